@@ -27,6 +27,8 @@ import { UserProofs } from './user-proofs.js'
 const INLINE_BYTES = 256 * 1024
 /** A user list above this size travels only when it has changed. */
 const USERS_ALWAYS_BYTES = 2048
+/** This many bytes of batches travel again, because a restarted peer lacks them and may ask for them too late. */
+const BATCHES_REPEATED_BYTES = 2048
 /** Limits the proposals examined per validator and seq. Two are enough to prove equivocation. */
 const PROPOSALS_PER_VALIDATOR = 3
 
@@ -169,10 +171,9 @@ export class ProposalPool {
         // A later ledger's config may allow what the current config forbids.
         const isCurrent = payload.seq <= current
         if (isCurrent && error instanceof CodecError && error !== INCOMPLETE) this.#broken.set(hash, payload.seq)
-        const name = `proposal of ${message.signed.key} for ledger ${payload.seq}`
-        // Missing parts prove no fault. The proposer may have crashed, or moved on while this node lags.
-        if (error === INCOMPLETE) this.#options.log.info(`${name} is incomplete: ${INCOMPLETE.message}`)
-        else this.#options.log.warn(`${name} left out: ${messageOf(error)}`)
+        this.#options.log.warn(
+          `proposal of ${message.signed.key} for ledger ${payload.seq} left out: ${messageOf(error)}`
+        )
         return null
       })
       .finally(() => {
@@ -282,7 +283,7 @@ export class ProposalPool {
     return list
   }
 
-  /** Keeps only the parts that are small and new to the peers. */
+  /** Keeps only the parts that are tiny, or small and new to the peers. */
   #forGossip(whole: ProposalMessage, { usersHash, forwards, seq }: ProposalPayload): ProposalMessage {
     const [usersPart, inputsPart, ...batches] = whole.parts as [Uint8Array, Uint8Array, ...Uint8Array[]]
     const parts: Uint8Array[] = []
@@ -291,9 +292,12 @@ export class ProposalPool {
     if (inputsPart.length <= INLINE_BYTES) parts.push(inputsPart)
     this.#lastUsersSent = usersHash
     let room = INLINE_BYTES
+    let repeatRoom = BATCHES_REPEATED_BYTES
     for (const [index, batch] of batches.entries()) {
       const hash = forwards[index] as Hash
-      if (this.#batchesSent.has(hash) || batch.length > room) continue
+      const repeatedBytes = this.#batchesSent.has(hash) ? batch.length : 0
+      if (repeatedBytes > repeatRoom || batch.length > room) continue
+      repeatRoom -= repeatedBytes
       room -= batch.length
       this.#batchesSent.set(hash, this.batches.get(hash)?.untilSeq ?? seq)
       parts.push(batch)

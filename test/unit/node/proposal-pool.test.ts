@@ -110,9 +110,8 @@ describe('proposals', () => {
   })
 
   it('are dropped without a word when their ledger is closed before their parts are here', async () => {
-    const logged: string[] = []
-    const note = (words: string) => logged.push(words)
-    const quiet = { ...log, info: note, warn: note } as unknown as typeof log
+    const warned: string[] = []
+    const quiet = { ...log, warn: (words: string) => warned.push(words) } as unknown as typeof log
     const options = { networkId, signer: makeSigner(), log: quiet, inputBytes: () => 8 * 1024 * 1024 }
     const pool = new ProposalPool({
       ...options,
@@ -124,11 +123,11 @@ describe('proposals', () => {
     const taken = pool.take(gossip, openProposal(gossip, networkId), [])
     pool.forgetBefore(draft.seq + 1)
     expect(await taken).toBeNull()
-    expect(logged).toEqual([])
+    expect(warned).toEqual([])
     // Open ones that nobody has are told of.
     const open = new ProposalPool({ ...options, fetch: async () => [] })
     expect(await open.take(gossip, openProposal(gossip, networkId), [])).toBeNull()
-    expect(logged.join()).toContain('is incomplete: nobody has all its parts')
+    expect(warned.join()).toContain('left out: nobody has all its parts')
   })
 
   it('of one validator are looked at only so often, unless a vote needs one', async () => {
@@ -205,7 +204,7 @@ describe('proposals with forward batches', () => {
 
   it('send a batch once, fetch what is missing, and keep what they have checked', async () => {
     const a = makePool()
-    const part = signInputs(observer, user, ['x'])
+    const part = signInputs(observer, user, ['x'.repeat(3000)])
     const [first, second] = [5, 6].map(async (seq) => a.pool.create({ ...(await draftWith(a.pool, [part])), seq }))
     const asked: string[] = []
     const b = makePool(async (hashes) => {
@@ -225,6 +224,14 @@ describe('proposals with forward batches', () => {
     expect((await late.pool.take(gossip, openProposal(gossip, networkId), []))?.inputs).toHaveLength(1)
     a.pool.sendPartsAgain()
     expect(a.pool.create({ ...(await draftWith(a.pool, [part])), seq: 7 }).gossip.parts).toHaveLength(3)
+  })
+
+  it('repeat a tiny batch, so that a restarted node needs no peer to complete them', async () => {
+    const { pool } = makePool()
+    const first = await draftWith(pool, [signInputs(observer, user, ['x'])])
+    pool.create(first)
+    const { gossip } = pool.create({ ...first, seq: 6 })
+    expect((await makePool().pool.take(gossip, openProposal(gossip, networkId), []))?.inputs).toHaveLength(1)
   })
 
   it('fetch batches that are too large for gossip', async () => {
