@@ -84,18 +84,13 @@ async function runNew(dir: string, options: NewOptions): Promise<void> {
   const { binary } = config.contract
   const id = identify(config)
   if (options.json) return printValue({ dir, ...id, binary })
+  const copied = program && `${join(dir, 'bin', basename(program))}, copied from ${program}`
+  const built = project && `${join(dir, 'bin')}, built from ${project}`
   printFields([
     ['directory', dir],
     ['public key', id.publicKey],
     ['peer id', id.peerId],
-    [
-      'contract',
-      program === null
-        ? project === null
-          ? [binary, ...config.contract.args].join(' ')
-          : `${join(dir, 'bin')}, built from ${project}`
-        : `${join(dir, 'bin', basename(program))}, copied from ${program}`
-    ]
+    ['contract', copied ?? built ?? [binary, ...config.contract.args].join(' ')]
   ])
   for (const warning of config.warnings) printNote(`note: ${warning}`)
   const missing = ready === null ? ` put the contract's program, executable, at ${binary}, then` : ''

@@ -2,7 +2,6 @@ import type { Command } from 'commander'
 import { adminRequest, type UnlRow, type UnlView } from '../../admin/index.js'
 import { isContractDir } from '../../config/index.js'
 import { formatCount } from '../../format.js'
-import { defaultDir } from '../default-dir.js'
 import { usageError } from '../errors.js'
 import { isInvitation, parseInvitation } from '../invitation-line.js'
 import { addInvited } from '../invitations.js'
@@ -56,20 +55,21 @@ async function runChange(kind: 'add-validator' | 'remove-validator', words: stri
 
 /** A single validator can propose any node, so its key is only suggested. An unset variable in a script must cast no vote. */
 async function describeCandidates(dir: string): Promise<string> {
-  const { observers } = await adminRequest(dir, '/v1/unl')
+  // The usage error matters more than a node that does not answer.
+  const { observers } = await adminRequest(dir, '/v1/unl').catch(() => ({ observers: [] }))
   const proposed = observers.filter(({ change }) => change === 'add')
   if (proposed.length === 0) return '`hp-p2p unl ls` shows the keys'
   return `proposed now: ${proposed.map(({ publicKey }) => publicKey).join(', ')}`
 }
 
-async function runAdd(words: string[], options: WishOptions, command: Command): Promise<void> {
+async function runAdd(words: string[], options: WishOptions): Promise<void> {
   const last = words.at(-1) as string
   if (await isContractDir(last)) {
     throw usageError(`name the invitation or the public key of the new validator; ${await describeCandidates(last)}`)
   }
-  const dirs = words.length > 1 ? words.slice(0, -1) : [defaultDir(command)]
+  const dirs = words.slice(0, -1)
   if (isInvitation(last)) await addInvited(dirs, parseInvitation(last), options)
-  else await runChange('add-validator', [...dirs, last], options)
+  else await runChange('add-validator', words, options)
 }
 
 const ABOUT = `

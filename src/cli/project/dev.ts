@@ -1,6 +1,4 @@
 import { existsSync } from 'node:fs'
-import { mkdtemp, rm } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { loadOrCreateKeyFile } from '../../client/node.js'
 import { messageOf } from '../../thrown.js'
@@ -13,6 +11,7 @@ import { CliError, usageError } from '../errors.js'
 import { formatAnswer, openPrompt, type Prompt, readLines, showPlain } from '../lines.js'
 import { untilSignal } from '../long-task.js'
 import { printable, printLine, printNote } from '../output.js'
+import { inWorkFolder } from '../work-folder.js'
 import { Conversation } from './conversation.js'
 import { type DevNetworkOptions, openDevNetwork } from './dev-network.js'
 import { installProgram } from './install.js'
@@ -169,11 +168,8 @@ export async function runDev(named: string, options: DevOptions): Promise<void> 
   if (!existsSync(join(folder, 'contract.json'))) {
     throw new CliError(`${folder} has no contract.json: go to a project, or make one with \`hp-p2p init <dir>\``)
   }
-  const workDir = await mkdtemp(join(tmpdir(), 'hp-dev-'))
-  try {
+  await inWorkFolder('dev', async (workDir) => {
     const run = new DevRun(new Project(folder, join(workDir, 'contract')), options)
     await (options.once ? run.test(join(workDir, 'net')) : run.develop())
-  } finally {
-    await rm(workDir, { recursive: true, force: true })
-  }
+  })
 }

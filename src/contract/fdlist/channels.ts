@@ -12,8 +12,7 @@ export interface ChannelOptions {
   outputs: OutputFiles
   stdout: number
   stderr: number
-  /** Our descriptors for the ends of the party line that the contract gets. */
-  /** Without these two, the party line is /dev/null. */
+  /** Our descriptors for the ends of the party line that the contract gets. Without them it gets /dev/null. */
   nplRead: number | undefined
   nplWrite: number | undefined
 }

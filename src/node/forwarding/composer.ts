@@ -2,7 +2,8 @@ import { PROPOSAL_LIMITS } from '../../codec/index.js'
 import type { ProposalUser } from '../../consensus/types.js'
 import type { PendingInputs, Selection } from '../../users/index.js'
 import type { ProposalContent } from '../consensus/proposal-content.js'
-import { type ForwardInbox, sizeOf } from './inbox.js'
+import { sizeOf } from './batch-selection.js'
+import type { ForwardInbox } from './inbox.js'
 
 /** What waits for a proposal, and how much of it fits. */
 export interface Supply {

@@ -4,6 +4,7 @@ import type { LedgerTip } from '../../consensus/close-ledger.js'
 import { isPremature, isSigned, isStale } from '../../consensus/nonces.js'
 import type { Hash, Ledger, ProposalInput, PublicKey } from '../../consensus/types.js'
 import { type BatchBook, type ForwardedBatch, isInTime, type OpenedBatch } from '../consensus/batches.js'
+import { BatchSelection, type ForwardRoom } from './batch-selection.js'
 import type { ForwardAnswer, ForwardRequest } from './wire.js'
 
 /** How much may wait for a ledger. */
@@ -57,20 +58,6 @@ export interface InboxOptions {
   onInputs: () => void
   /** Reports a batch that no honest observer would send. */
   onBadBatch: (observer: PublicKey, detail: string) => void
-}
-
-/** Room that a proposal has for forwarded batches. */
-export interface ForwardRoom {
-  bytes: number
-  inputs: number
-}
-
-/** Content bytes and inputs of batches. */
-export function sizeOf(batches: readonly ForwardedBatch[]): ForwardRoom {
-  return {
-    bytes: batches.reduce((sum, { bytes }) => sum + bytes, 0),
-    inputs: batches.reduce((sum, { inputs }) => sum + inputs.length, 0)
-  }
 }
 
 interface Waiting {
@@ -382,35 +369,5 @@ export class ForwardInbox {
       this.#observers.set(key, observer)
       return
     }
-  }
-}
-
-/** Batches chosen for one proposal, within what a proposal may hold. */
-class BatchSelection {
-  readonly batches: ForwardedBatch[] = []
-  readonly #seq: number
-  readonly #users = new Set<PublicKey>()
-  #entries = 0
-  #bytes: number
-  #inputs: number
-
-  constructor(seq: number, { bytes, inputs }: ForwardRoom) {
-    this.#seq = seq
-    this.#bytes = bytes
-    this.#inputs = inputs
-  }
-
-  add(batch: ForwardedBatch): void {
-    const { bytes, inputs, users } = batch
-    if (!isInTime(batch, this.#seq) || this.batches.length >= PROPOSAL_LIMITS.forwards) return
-    if (bytes > this.#bytes || inputs.length > this.#inputs) return
-    const fresh = users.filter(({ key }) => !this.#users.has(key))
-    if (this.#users.size + fresh.length > PROPOSAL_LIMITS.users) return
-    if (this.#entries + users.length > PROPOSAL_LIMITS.forwardUserEntries) return
-    for (const { key } of fresh) this.#users.add(key)
-    this.#entries += users.length
-    this.#bytes -= bytes
-    this.#inputs -= inputs.length
-    this.batches.push(batch)
   }
 }

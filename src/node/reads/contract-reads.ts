@@ -44,7 +44,7 @@ export interface ContractReadsOptions {
 
 /** A read waits for its turn, borrows a replica of the agreed state, and runs the contract there. */
 export class ContractReads implements Reads {
-  /** Monitoring learns through this of each read. */
+  /** Monitoring sets this to count and time the reads. */
   observer: ((answer: Promise<unknown>) => void) | null = null
   readonly #options: ContractReadsOptions
   /** Why this node serves no reads, or null. */
