@@ -4,11 +4,11 @@ import { objectKey, switchKey } from './specs.js'
 export const hotpocketKeys = {
   patch: objectKey({
     scope: 'network',
-    doc: 'For `hotpocket`: the fields of the first patch.cfg that have no key here, such as `version` and `environment`.'
+    doc: 'For `hotpocket`: further fields of the first patch.cfg.'
   }),
   contractkey: switchKey({
     fallback: false,
-    doc: 'Give a `hotpocket` contract this node’s secret key. The contract can then vote and sign as this node.'
+    doc: 'Give a `hotpocket` contract this node’s secret key, and thus its vote.'
   }),
   contractpeers: switchKey({
     fallback: false,

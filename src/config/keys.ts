@@ -1,9 +1,8 @@
 import { CONFIG_RANGES, type ConfigRange, LIMITS } from '../codec/limits.js'
 import { WIRE } from '../consensus/wire.js'
-import { DEFAULT_LIMITS as DEFAULT_CONTRACT_LIMITS } from '../contract/limits.js'
-import { DEFAULT_SANDBOX } from '../contract/sandbox/types.js'
 import { DEFAULT_LIMITS as DEFAULT_PEER_LIMITS, DEFAULT_REACH } from '../network/limits.js'
 import { DEFAULT_USER_LIMITS } from '../users/limits.js'
+import { contractKeys } from './contract-keys.js'
 import { hotpocketKeys } from './hotpocket-keys.js'
 import { readKeys } from './read-keys.js'
 import {
@@ -13,7 +12,6 @@ import {
   historyKey,
   integerKey,
   type KeySpec,
-  pathsKey,
   peersKey,
   portKey,
   publicKeysKey,
@@ -26,8 +24,7 @@ import {
 } from './specs.js'
 import type { LogLevel } from './types.js'
 
-const KIB = 1024
-const MIB = 1024 * KIB
+const MIB = 1024 * 1024
 /** The largest value that the user server supports. It stands for no limit. */
 export const INT32_MAX = 2 ** 31 - 1
 export const LOG_LEVELS: readonly LogLevel[] = ['trace', 'debug', 'info', 'warn', 'error', 'fatal', 'silent']
@@ -43,12 +40,12 @@ function agreed(range: ConfigRange): { min: number; max: number; fallback: numbe
 }
 
 const prototypeKeys = {
-  hotpocket: versionKey({ doc: 'Version of the file format.' }),
-  pubkey: hexKey({ bytes: 32, doc: 'Public key: the node’s identity and UNL entry.' }),
+  hotpocket: versionKey({ doc: 'File format version.' }),
+  pubkey: hexKey({ bytes: 32, doc: 'The node’s public key.' }),
   seckey: hexKey({
     bytes: 64,
     secret: true,
-    doc: 'Secret key, 64 bytes in hex: seed, then public key.'
+    doc: 'Secret key in hex: seed, then public key.'
   }),
   keytype: wordKey({ words: ['ed25519'], fallback: 'ed25519', doc: 'Signature algorithm.' }),
   binary: textKey({
@@ -68,20 +65,20 @@ const prototypeKeys = {
     doc: 'Public keys of the initial validators, 1 to 128.'
   }),
   ip: addressKey({ fallback: '0.0.0.0', doc: 'Bind address for peers and users; `::` for IPv6 and IPv4.' }),
-  peerport: portKey({ fallback: 22860, doc: 'WebSocket port for peers; 0 or null for off.' }),
+  peerport: portKey({ fallback: 22860, doc: 'WebSocket port for peers.' }),
   roundtime: integerKey({
     ...agreed(CONFIG_RANGES.roundtimeMs),
     unit: 'a number of milliseconds',
     scope: 'network',
-    doc: 'Time between ledgers of an idle network, ms.'
+    doc: 'Time between idle ledgers, ms.'
   }),
-  pubport: portKey({ fallback: 8080, doc: 'WebSocket port for users; 0 or null for off.' }),
+  pubport: portKey({ fallback: 8080, doc: 'WebSocket port for users.' }),
   pubmaxsize: integerKey({
     min: 1,
     max: 64 * MIB,
     fallback: DEFAULT_USER_LIMITS.messageBytes,
     unit: 'a number of bytes',
-    doc: 'Largest message of a user, bytes.'
+    doc: 'Bytes per message.'
   }),
   pubmaxcpm: integerKey({
     min: 0,
@@ -98,19 +95,19 @@ const networkKeys = {
     max: LIMITS.contractIdBytes,
     fallback: DEFAULT_CONTRACT_ID,
     scope: 'network',
-    doc: 'Name of the contract. Otherwise identical networks need different names, or they accept each other’s ledgers.'
+    doc: 'A name that keeps otherwise identical networks from accepting each other’s ledgers.'
   }),
   interface: wordKey({
     words: ['fdlist', 'hotpocket'],
     fallback: 'fdlist',
     scope: 'network',
-    doc: 'How the contract is run: `fdlist`, or `hotpocket` for contracts of HotPocket 0.6.'
+    doc: '`fdlist`, or `hotpocket` for HotPocket 0.6 contracts.'
   }),
   unsignedinputs: wordKey({
     words: ['auto', 'on', 'off'],
     fallback: 'auto',
     scope: 'network',
-    doc: 'Whether ledgers take inputs without a signature. `auto` is `on` for `fdlist` and `off` for `hotpocket`.'
+    doc: 'Accept unsigned inputs: `on`, `off`, or `auto` (only for `fdlist`).'
   }),
   wireversion: integerKey({
     min: WIRE.oldest,
@@ -118,7 +115,7 @@ const networkKeys = {
     fallback: WIRE.oldest,
     unit: 'a wire version',
     scope: 'network',
-    doc: 'Wire version at the first ledger. The network raises it by itself once all validators speak a newer one.'
+    doc: 'Initial wire version, which rises by itself.'
   }),
   minroundtime: integerKey({
     ...agreed(CONFIG_RANGES.minRoundtimeMs),
@@ -142,19 +139,19 @@ const networkKeys = {
     ...agreed(CONFIG_RANGES.userOutputBytes),
     unit: 'a number of bytes',
     scope: 'network',
-    doc: 'Output limit per user and execution, bytes.'
+    doc: 'Output bytes per user and execution.'
   }),
   outputbytes: integerKey({
     ...agreed(CONFIG_RANGES.ledgerOutputBytes),
     unit: 'a number of bytes',
     scope: 'network',
-    doc: 'Total output limit per execution, bytes.'
+    doc: 'Total output bytes per execution.'
   }),
   nplbytes: integerKey({
     ...agreed(CONFIG_RANGES.nplBytes),
     unit: 'a number of bytes',
     scope: 'network',
-    doc: 'Party line limit per node and execution, bytes.'
+    doc: 'Party line bytes per node and execution.'
   }),
   exectimeout: integerKey({
     ...agreed(CONFIG_RANGES.execTimeoutMs),
@@ -166,12 +163,12 @@ const networkKeys = {
     ...agreed(CONFIG_RANGES.listeners),
     unit: 'a number of users',
     scope: 'network',
-    doc: 'Users without input that the contract can write to, shared equally among validators. Each adds work to every ledger.'
+    doc: 'Idle users that the contract can write to. Each adds work to every ledger.'
   })
 }
 
 const nodeKeys = {
-  tcpport: portKey({ fallback: null, doc: 'Additional TCP port for peers; 0 or null for off.' }),
+  tcpport: portKey({ fallback: null, doc: 'Additional TCP port for peers.' }),
   announce: peersKey({
     max: 64,
     doc: 'Addresses to advertise instead of the bound ones.'
@@ -245,18 +242,18 @@ const nodeKeys = {
     max: 2 ** 48,
     fallback: 64 * MIB,
     unit: 'a number of bytes',
-    doc: 'Disk space for earlier states, from which `replay` starts, bytes. A state above half of it is not kept.'
+    doc: 'Bytes for the earlier states that `replay` needs.'
   }),
   shareresults: switchKey({
     fallback: true,
-    doc: 'Show recent results to validators and `observers`, so that they can report what differs.'
+    doc: 'Let validators and `observers` compare recent results.'
   }),
-  adminport: portKey({ fallback: null, doc: 'HTTP port for the metrics and the console; 0 or null for off.' }),
+  adminport: portKey({ fallback: null, doc: 'HTTP port for metrics and console.' }),
   adminip: addressKey({ fallback: '127.0.0.1', doc: 'Bind address of `adminport`, which is not encrypted.' }),
   loglevel: wordKey({ words: LOG_LEVELS, fallback: 'info', doc: 'Lowest severity that is logged.' }),
   hpport: portKey({
     fallback: null,
-    doc: `Port for HotPocket 0.6 clients, wss and ws; 0 for off. With the interface hotpocket the default is ${DEFAULT_HP_PORT}.`
+    doc: `Port for HotPocket 0.6 clients, wss and ws; ${DEFAULT_HP_PORT} under the interface hotpocket.`
   }),
   pubcert: textKey({
     what: 'a path',
@@ -320,88 +317,18 @@ const nodeKeys = {
     fallback: DEFAULT_USER_LIMITS.totalBufferedBytes,
     unit: 'a number of bytes',
     doc: 'Bytes buffered for all users, in both directions, before the largest holders are disconnected.'
-  }),
-  contractcpuseconds: integerKey({
-    min: 1,
-    max: 86_400,
-    fallback: DEFAULT_CONTRACT_LIMITS.cpuSeconds,
-    unit: 'a number of seconds',
-    doc: 'CPU time limit per execution, seconds.'
-  }),
-  contractmemory: integerKey({
-    min: MIB,
-    max: 2 ** 48,
-    fallback: DEFAULT_CONTRACT_LIMITS.memoryBytes,
-    unit: 'a number of bytes',
-    doc: 'Memory limit including child processes, bytes. The default shrinks on small machines; use one value on all nodes.'
-  }),
-  contractfiles: integerKey({
-    min: 16,
-    max: 1e6,
-    fallback: DEFAULT_CONTRACT_LIMITS.openFiles,
-    unit: 'a number of files',
-    doc: 'Open files per process, besides the given descriptors.'
-  }),
-  contractprocesses: integerKey({
-    min: 1,
-    max: 100_000,
-    fallback: DEFAULT_CONTRACT_LIMITS.processes,
-    unit: 'a number of processes',
-    doc: 'Limit of simultaneous processes.'
-  }),
-  contractfilebytes: integerKey({
-    min: MIB,
-    max: 2 ** 48,
-    fallback: DEFAULT_CONTRACT_LIMITS.fileBytes,
-    unit: 'a number of bytes',
-    doc: 'Size limit per file, bytes.'
-  }),
-  contractstatebytes: integerKey({
-    min: MIB,
-    max: 2 ** 48,
-    fallback: DEFAULT_CONTRACT_LIMITS.stateBytes,
-    unit: 'a number of bytes',
-    doc: 'Disk limit for the state and the contract’s files beside it, bytes.'
-  }),
-  sandbox: wordKey({
-    words: ['auto', 'on', 'off'],
-    fallback: DEFAULT_SANDBOX.mode,
-    doc: 'Use bubblewrap: `on` (required), `off`, or `auto` (warns if unavailable).'
-  }),
-  sandboxnetwork: wordKey({
-    words: ['none', 'host'],
-    fallback: DEFAULT_SANDBOX.network,
-    doc: 'Network in the sandbox: `none` or `host`.'
-  }),
-  sandboxpaths: pathsKey({
-    max: 64,
-    doc: 'Additional absolute paths readable in the sandbox.'
-  }),
-  sandboxtmpbytes: integerKey({
-    min: 64 * KIB,
-    max: 1024 * 1024 * MIB,
-    fallback: DEFAULT_CONTRACT_LIMITS.tmpBytes,
-    unit: 'a number of bytes',
-    doc: 'Size of the sandbox’s in-memory /tmp, bytes. Each file counts at least 4096.'
-  }),
-  contractlogbytes: integerKey({
-    min: 4 * KIB,
-    max: 1024 * MIB,
-    fallback: DEFAULT_CONTRACT_LIMITS.logBytes,
-    unit: 'a number of bytes',
-    doc: 'Size at which a contract log is rotated, bytes.'
-  }),
-  contractlogfiles: integerKey({
-    min: 1,
-    max: 100,
-    fallback: DEFAULT_CONTRACT_LIMITS.logFiles,
-    unit: 'a number of files',
-    doc: 'Log files kept per stream, including the current one.'
   })
 }
 
 /** Every key of hp.cfg. */
-export const CONFIG_KEYS = { ...prototypeKeys, ...networkKeys, ...nodeKeys, ...readKeys, ...hotpocketKeys }
+export const CONFIG_KEYS = {
+  ...prototypeKeys,
+  ...networkKeys,
+  ...nodeKeys,
+  ...contractKeys,
+  ...readKeys,
+  ...hotpocketKeys
+}
 
 export type ConfigKey = keyof typeof CONFIG_KEYS
 /** hp.cfg as it is read: each key with its value or its default. */

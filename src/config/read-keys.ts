@@ -13,7 +13,7 @@ export const readKeys = {
     max: 32,
     fallback: DEFAULT_READS.concurrency,
     unit: 'a number of reads',
-    doc: 'Reads that run at once. Each has the limits of an execution, and may need its own copy of the state.'
+    doc: 'Simultaneous reads. Each has an execution’s limits, and may copy the state.'
   }),
   readtimeout: integerKey({
     min: 100,

@@ -5,7 +5,7 @@ import { checkOneChain } from '../helpers/chain.js'
 import { Cluster } from '../helpers/cluster.js'
 import type { NodeProcess } from '../helpers/node-process.js'
 
-/** As docs/operation.md has it. */
+/** Replaces the program by hand, as protocols/deploy.md allows. */
 async function upgrade({ dir }: NodeProcess): Promise<void> {
   const path = join(dir, 'bin', 'release.sh')
   const program = (await readFile(path, 'utf8')).replace('release=1', 'release=2')

@@ -5,7 +5,10 @@ import { describe, expect, it } from 'vitest'
 
 const ROOT = fileURLToPath(new URL('../../', import.meta.url))
 const PAGES = ['README.md', 'SECURITY.md', ...filesIn(['docs', 'protocols'], /\.md$/)]
-const SOURCES = filesIn(['src', 'scripts', 'test', 'cfg', 'examples', 'protocols'], /\.([cm]?[jt]s|proto|service)$/)
+const SOURCES = filesIn(
+  ['src', 'scripts', 'test', 'cfg', 'examples', 'protocols'],
+  /\.([cm]?[jt]s|proto|service|ya?ml|py|go)$/
+)
 
 const read = (path: string): string => readFileSync(join(ROOT, path), 'utf8')
 const exists = (path: string): boolean => existsSync(join(ROOT, path))

@@ -41,15 +41,15 @@ describe('the sample', () => {
         return { taken: true }
       }
     })
-    expect(
-      await runSample('docs/client-library.md', 'Raw inputs and outputs', { 8080: Number(new URL(url).port) })
-    ).toBe('get back\n')
+    expect(await runSample('docs/clients.md', 'Raw inputs and outputs', { 8080: Number(new URL(url).port) })).toBe(
+      'get back\n'
+    )
     await server.stop()
   })
 
   it('of a node runs as printed, again and again', async () => {
     const ports = { 22860: await findFreePort(), 8080: await findFreePort() }
     for (let run = 0; run < 2; run++)
-      expect(await runSample('docs/clients.md', 'Embed a node', ports)).toContain("role: 'validator'")
+      expect(await runSample('docs/operation.md', 'Embed a node', ports)).toContain("role: 'validator'")
   })
 })
