@@ -2,36 +2,12 @@
 // node's start, and V8's code for a single script can be cached (src/cli/compiled.cts).
 // Packages with machine code, and packages that most nodes never load, stay outside.
 import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
-import { createRequire } from 'node:module'
 import { join } from 'node:path'
 import { build } from 'esbuild'
+import { PLUGINS } from './bundle-plugins.mjs'
 
 const OUT = 'dist/program'
 const OUTSIDE = ['@napi-rs/blake-hash', 'koffi', '@libp2p/webrtc', 'prom-client']
-
-/** Libraries import these modules of Node.js, which most nodes never call. Each is loaded at its first use instead. */
-const lazyBuiltins = {
-  name: 'lazy-builtins',
-  setup(bundler) {
-    bundler.onResolve({ filter: /^(node:)?(https|tls|zlib|dgram|readline)$/ }, ({ path, namespace }) =>
-      namespace === 'lazy' ? { path, external: true } : { path: path.replace('node:', ''), namespace: 'lazy' }
-    )
-    bundler.onLoad({ filter: /./, namespace: 'lazy' }, ({ path }) => ({
-      contents: `for (const name of ${JSON.stringify(Object.keys(createRequire(import.meta.url)(path)))})
-        Object.defineProperty(exports, name, { enumerable: true, get: () => require('node:${path}')[name] })`
-    }))
-  }
-}
-
-/** Of LevelDB's three dozen modules, only the loader of its machine code stays outside. */
-const levelBinding = {
-  name: 'level-binding',
-  setup(bundler) {
-    bundler.onResolve({ filter: /^\.\/binding$/ }, ({ resolveDir }) =>
-      resolveDir.endsWith('classic-level') ? { path: 'classic-level/binding.js', external: true } : undefined
-    )
-  }
-}
 
 rmSync(OUT, { recursive: true, force: true })
 const { metafile } = await build({
@@ -44,7 +20,7 @@ const { metafile } = await build({
   // Some of what stays outside are ES modules, which `require` of older Nodes does not take.
   supported: { 'dynamic-import': true },
   external: OUTSIDE,
-  plugins: [lazyBuiltins, levelBinding],
+  plugins: PLUGINS,
   define: { 'import.meta.url': 'MODULE_URL' },
   // A function, as Node makes of each module itself: src/cli/compiled.cts calls it.
   banner: {
@@ -53,6 +29,10 @@ const { metafile } = await build({
   footer: { js: '})' },
   // One byte for each character in memory, too.
   charset: 'ascii',
+  // Each process holds the source in memory. The names stay, for stack traces.
+  minifyWhitespace: true,
+  minifySyntax: true,
+  lineLimit: 200,
   legalComments: 'none',
   metafile: true,
   logLevel: 'warning'

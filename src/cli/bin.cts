@@ -9,8 +9,13 @@ process.env.UV_THREADPOOL_SIZE ??= '16'
 /** By then a node has run nearly all that it needs to take part in its network. */
 const KEEP_AFTER_MS = 10_000
 
-// In one file with its libraries (scripts/bundle.mjs).
-const program = compiled.load(path.join(__dirname, '../program/main.cjs'))
-// Of other commands too little would be kept.
-if (!program.isKept && ['run', 'join'].includes(process.argv[2] ?? '')) setTimeout(program.keep, KEEP_AFTER_MS).unref()
+const isNode = ['run', 'join'].includes(process.argv[2] ?? '')
+
+// scripts/bundle.mjs puts the program and its libraries into this one file.
+const program = compiled.load(path.join(__dirname, '../program/main.cjs'), isNode ? 'node' : 'command')
+if (!program.isComplete) {
+  if (isNode) setTimeout(program.keep, KEEP_AFTER_MS).unref()
+  // A process that fails has run too little of the program.
+  process.once('exit', (code) => code === 0 && program.keep())
+}
 program.run()

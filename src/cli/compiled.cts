@@ -6,13 +6,16 @@ import path = require('node:path')
 import v8 = require('node:v8')
 import vm = require('node:vm')
 
-const NAME = 'main.compiled'
 const DIGEST_BYTES = 32
+/** One process runs only a part of the program. This many processes in a row add their part to the cache. */
+const GENERATIONS = 6
 
 /** A script whose compiled form can be kept, so that later processes need not compile it: a third of a node's start. */
 interface Compiled {
   /** It came from a file. */
   isKept: boolean
+  /** Enough processes have added to the file, so `keep` would gain little. */
+  isComplete: boolean
   run(): void
   /** Keeps what is compiled by now, unless another process has since this one began. Without a writable folder nothing happens. */
   keep(): void
@@ -28,10 +31,15 @@ function isOwn(folder: string): boolean {
   return uid === process.getuid?.() && (mode & 0o022) === 0
 }
 
+/** A cache file holds a digest, V8's data, and the generation in one byte. This returns the last two. */
 function read(file: string, key: Buffer): Buffer | undefined {
   const bytes = fs.readFileSync(file)
   const data = bytes.subarray(DIGEST_BYTES)
   return sha256(key, data).equals(bytes.subarray(0, DIGEST_BYTES)) ? data : undefined
+}
+
+function generationOf(kept: Buffer | undefined): number {
+  return kept?.at(-1) ?? 0
 }
 
 function write(target: string, bytes: Buffer): void {
@@ -45,17 +53,13 @@ function write(target: string, bytes: Buffer): void {
   }
 }
 
-/** Returns the result of the first folder in which `work` succeeds. */
-function first<T>(folders: string[], work: (folder: string) => T | undefined): T | undefined {
-  for (const folder of folders) {
-    try {
-      const result = work(folder)
-      if (result !== undefined) return result
-    } catch {
-      // The folder is missing, protected or full.
-    }
+/** Returns undefined if `work` fails, as it does in a folder that is missing, protected or full. */
+function attempt<T>(work: () => T): T | undefined {
+  try {
+    return work()
+  } catch {
+    return undefined
   }
-  return undefined
 }
 
 /** Null for a user who has no home: without HOME, and not known to the system. */
@@ -69,43 +73,54 @@ function findOwnFolder(): string | null {
 
 /**
  * @param file a script that is one function, of what CommonJS gives a module
+ * @param kind names the cache. A short command would lose time by loading all that a node has compiled.
  * @param ownFolder of the user, for a program that is installed where its user may not write
  */
-function load(file: string, ownFolder = findOwnFolder()): Compiled {
+function load(file: string, kind: string, ownFolder = findOwnFolder()): Compiled {
   const startMs = Date.now()
   const source = fs.readFileSync(file)
+  // The tag depends on V8's version and flags, and V8 rejects the data of another tag.
+  const name = `main.compiled-${kind}-${v8.cachedDataVersionTag()}`
   // V8 itself checks only the length of the source.
-  const key = sha256(`${v8.cachedDataVersionTag()} `, source)
+  const key = sha256(`${name} `, source)
   const beside = path.dirname(file)
   const folders = ownFolder === null ? [beside] : [beside, ownFolder]
   const isSafe = (folder: string): boolean => folder === beside || isOwn(folder)
-  const cachedData = first(folders, (folder) => (isSafe(folder) ? read(path.join(folder, NAME), key) : undefined))
+  // A protected folder beside the program may hold an earlier generation than the user's folder.
+  const [kept] = folders
+    .flatMap((folder) => attempt(() => (isSafe(folder) ? read(path.join(folder, name), key) : undefined)) ?? [])
+    .sort((a, b) => generationOf(b) - generationOf(a))
   const script = new vm.Script(source.toString('latin1'), {
     filename: file,
-    ...(cachedData === undefined ? {} : { cachedData }),
+    ...(kept === undefined ? {} : { cachedData: kept.subarray(0, -1) }),
     importModuleDynamically: vm.constants.USE_MAIN_CONTEXT_DEFAULT_LOADER
   })
+  const generation = script.cachedDataRejected === false ? generationOf(kept) : 0
   return {
-    isKept: cachedData !== undefined && script.cachedDataRejected === false,
+    isKept: generation > 0,
+    isComplete: generation >= GENERATIONS,
     run: () => {
       const module = { exports: {} }
       script.runInThisContext()(module.exports, nodeModule.createRequire(file), module, file, beside)
     },
     keep: () => {
       let bytes: Buffer | undefined
-      first(folders, (folder) => {
+      const keepIn = (folder: string): boolean => {
         if (folder === ownFolder) fs.mkdirSync(folder, { recursive: true, mode: 0o700 })
-        if (!isSafe(folder)) return undefined
-        const target = path.join(folder, NAME)
+        if (!isSafe(folder)) return false
+        const target = path.join(folder, name)
         const known = fs.lstatSync(target, { throwIfNoEntry: false })
         if (known !== undefined && known.mtimeMs > startMs) return true
+        // Serializing is slow, and is skipped where its result could not be stored.
+        fs.accessSync(folder, fs.constants.W_OK)
         if (bytes === undefined) {
-          const data = script.createCachedData()
-          bytes = Buffer.concat([sha256(key, data), data])
+          const parts = [script.createCachedData(), Buffer.of(generation + 1)]
+          bytes = Buffer.concat([sha256(key, ...parts), ...parts])
         }
         write(target, bytes)
         return true
-      })
+      }
+      folders.some((folder) => attempt(() => keepIn(folder)))
     }
   }
 }

@@ -1,7 +1,6 @@
 #!/usr/bin/env node
-import '../network/shim.js'
 import { exitNow } from './exit.js'
-import { runProgram } from './program.js'
+import { runProgram } from './run-program.js'
 
 /** Ends the process once what was written to a pipe has left it. */
 function exitWith(code: number): void {

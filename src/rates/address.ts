@@ -10,7 +10,8 @@ export function addressGroupOf(address: string): string {
   const mapped = MAPPED_IPV4.exec(address)
   if (mapped?.[1] !== undefined) return mapped[1]
   const bare = address.split('%')[0] ?? ''
-  if (!isIPv6(bare)) return address
+  // The first calls of `isIPv6` compile a large pattern, which takes many milliseconds.
+  if (!bare.includes(':') || !isIPv6(bare)) return address
   const [head = '', tail] = bare.toLowerCase().split('::')
   const groups = head === '' ? [] : head.split(':')
   if (tail !== undefined) {

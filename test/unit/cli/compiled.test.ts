@@ -6,22 +6,27 @@ import {
   readdirSync,
   readFileSync,
   rmSync,
+  utimesSync,
   writeFileSync
 } from 'node:fs'
 import { createRequire } from 'node:module'
 import os, { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { cachedDataVersionTag } from 'node:v8'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 
 interface Compiled {
   isKept: boolean
+  isComplete: boolean
   run(): void
   keep(): void
 }
 /** As it was built: a CommonJS module, which comes before any other. */
 const { load } = createRequire(import.meta.url)('../../../dist/cli/compiled.cjs') as {
-  load(file: string, ownFolder?: string): Compiled
+  load(file: string, kind: string, ownFolder?: string): Compiled
 }
+
+const NAME = `main.compiled-node-${cachedDataVersionTag()}`
 
 const scriptOf = (word: string): string =>
   `(function (exports, require, module, __filename, __dirname) { globalThis.said = ${JSON.stringify(word)} + typeof require })`
@@ -46,13 +51,25 @@ describe('the compiled form of the program', () => {
   }
 
   it('is kept beside the program and used by the next process', () => {
-    const first = load(file, own)
+    const first = load(file, 'node', own)
     expect([first.isKept, said(first)]).toEqual([false, 'one function'])
     first.keep()
-    const second = load(file, own)
+    const second = load(file, 'node', own)
     expect([second.isKept, said(second)]).toEqual([true, 'one function'])
     expect(existsSync(own)).toBe(false)
-    expect(readdirSync(join(dir, 'program'))).toEqual(['main.cjs', 'main.compiled'])
+    expect(readdirSync(join(dir, 'program'))).toEqual(['main.cjs', NAME])
+  })
+
+  it('is complete after six processes of its kind have added to it', () => {
+    for (let generation = 0; generation < 6; generation++) {
+      const program = load(file, 'node', own)
+      expect(program.isComplete).toBe(false)
+      program.keep()
+      // The next process begins later than this write.
+      utimesSync(join(dir, 'program', NAME), 1, 1)
+    }
+    expect(load(file, 'node', own).isComplete).toBe(true)
+    expect(load(file, 'command', own).isKept).toBe(false)
   })
 
   it('is not needed by a user who has no home', () => {
@@ -62,7 +79,7 @@ describe('the compiled form of the program', () => {
       throw new Error('uv_os_homedir returned ENOENT')
     })
     try {
-      expect(said(load(file))).toBe('one function')
+      expect(said(load(file, 'node'))).toBe('one function')
       expect(homedir).toHaveBeenCalled()
     } finally {
       homedir.mockRestore()
@@ -71,13 +88,13 @@ describe('the compiled form of the program', () => {
   })
 
   it('is left out for another program of the same length, and when it is damaged', () => {
-    load(file, own).keep()
+    load(file, 'node', own).keep()
     writeFileSync(file, scriptOf('two '))
-    const changed = load(file, own)
+    const changed = load(file, 'node', own)
     expect([changed.isKept, said(changed)]).toEqual([false, 'two function'])
     writeFileSync(file, scriptOf('one '))
-    expect(load(file, own).isKept).toBe(true)
-    const kept = join(dir, 'program', 'main.compiled')
+    expect(load(file, 'node', own).isKept).toBe(true)
+    const kept = join(dir, 'program', NAME)
     const bytes = readFileSync(kept)
     for (const damaged of [
       bytes.subarray(0, 10),
@@ -86,21 +103,21 @@ describe('the compiled form of the program', () => {
       Buffer.alloc(0)
     ]) {
       writeFileSync(kept, damaged)
-      const program = load(file, own)
+      const program = load(file, 'node', own)
       expect([program.isKept, said(program)]).toEqual([false, 'one function'])
     }
   })
 
   it('is kept in a folder of the user when it cannot be beside the program, or nowhere', () => {
     // In its place lies a folder, which not even root can write to as a file.
-    mkdirSync(join(dir, 'program', 'main.compiled', 'taken'), { recursive: true })
-    load(file, own).keep()
-    expect(load(file, own).isKept).toBe(true)
+    mkdirSync(join(dir, 'program', NAME, 'taken'), { recursive: true })
+    load(file, 'node', own).keep()
+    expect(load(file, 'node', own).isKept).toBe(true)
     // Others could put a program of theirs there.
     chmodSync(own, 0o777)
-    expect(load(file, own).isKept).toBe(false)
+    expect(load(file, 'node', own).isKept).toBe(false)
     writeFileSync(join(dir, 'nowhere'), '')
-    const program = load(file, join(dir, 'nowhere', 'hp-p2p'))
+    const program = load(file, 'node', join(dir, 'nowhere', 'hp-p2p'))
     program.keep()
     expect(said(program)).toBe('one function')
   })

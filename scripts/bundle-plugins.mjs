@@ -1,0 +1,91 @@
+// The plugins of bundle.mjs. Each spares the program some work at its start.
+import { readFileSync } from 'node:fs'
+import { createRequire } from 'node:module'
+import { relative } from 'node:path'
+import { pathToFileURL } from 'node:url'
+
+/** The source of a module that has the exports of `path`, and loads `path` when one of them is first read. */
+const forwarding = (path, names) => `for (const name of ${JSON.stringify(names)})
+  Object.defineProperty(exports, name, { enumerable: true, get: () => require(${JSON.stringify(path)})[name] })`
+
+/** Libraries import these modules of Node.js, which most nodes never call. Each is loaded at its first use instead. */
+const lazyBuiltins = {
+  name: 'lazy-builtins',
+  setup(bundler) {
+    bundler.onResolve({ filter: /^(node:)?(https|tls|zlib|dgram|readline)$/ }, ({ path, namespace }) =>
+      namespace === 'lazy' ? { path, external: true } : { path: path.replace('node:', ''), namespace: 'lazy' }
+    )
+    bundler.onLoad({ filter: /./, namespace: 'lazy' }, ({ path }) => ({
+      contents: forwarding(`node:${path}`, Object.keys(createRequire(import.meta.url)(path)))
+    }))
+  }
+}
+
+/** Of LevelDB's three dozen modules, only the loader of its machine code stays outside. */
+const levelBinding = {
+  name: 'level-binding',
+  setup(bundler) {
+    bundler.onResolve({ filter: /^\.\/binding$/ }, ({ resolveDir }) =>
+      resolveDir.endsWith('classic-level') ? { path: 'classic-level/binding.js', external: true } : undefined
+    )
+  }
+}
+
+/** These modules compute curves or compile WebAssembly as they load, for work that libsodium and OpenSSL do here. */
+const LAZY_FILES =
+  /@noble\/curves\/(ed25519|secp256k1)\.js$|@libp2p\/noise\/dist\/src\/crypto\/(index|js)\.js$|@libp2p\/mdns\/dist\/src\/index\.js$/
+
+const lazyLibraries = {
+  name: 'lazy-libraries',
+  setup(bundler) {
+    const filter = /^@noble\/curves\/|^@libp2p\/mdns$|^\.\/crypto\/(index|js)\.js$/
+    bundler.onResolve({ filter }, async ({ path, kind, resolveDir, pluginData }) => {
+      if (pluginData === 'resolving') return undefined
+      const found = await bundler.resolve(path, { kind, resolveDir, pluginData: 'resolving' })
+      return LAZY_FILES.test(found.path) ? { path: relative('.', found.path), namespace: 'lazy-library' } : undefined
+    })
+    bundler.onLoad({ filter: /./, namespace: 'lazy-library' }, async ({ path }) => ({
+      contents: forwarding(`./${path}`, Object.keys(await import(pathToFileURL(path)))),
+      resolveDir: '.'
+    }))
+  }
+}
+
+/** A plugin that edits the matching files. The build fails when an update of a file has removed the text. */
+const replacing = (filter, text, replacement) => ({
+  name: `replace ${text}`,
+  setup(bundler) {
+    bundler.onLoad({ filter }, ({ path }) => {
+      const source = readFileSync(path, 'utf8')
+      if (!source.includes(text)) throw new Error(`${path} no longer contains ${text}`)
+      return { contents: source.replaceAll(text, replacement), loader: 'default' }
+    })
+  }
+})
+
+/** The peer store sorts only to compare records. `localeCompare` would load megabytes of collation tables for that. */
+const plainOrder = replacing(
+  /@libp2p\/peer-store\/dist\/src\/utils\/(to-peer-pb|dedupe-addresses)\.js$/,
+  'a.localeCompare(b)',
+  'Number(a > b) - Number(a < b)'
+)
+
+/** libsodium's wrapper is bundled. Its own search for the machine code takes a dozen modules, and is only the fallback. */
+const sodium = [
+  replacing(/src\/crypto\/sodium\.ts$/, "createRequire(import.meta.url)('sodium-native')", "require('sodium-native')"),
+  replacing(
+    /sodium-native\/index\.js$/,
+    "const binding = require('./binding')",
+    `const outside = require('node:module').createRequire(MODULE_URL)
+    const folder = require('node:path').dirname(outside.resolve('sodium-native'))
+    const libc = require('node:fs').existsSync('/etc/alpine-release') ? '-musl' : ''
+    let binding
+    try {
+      binding = outside(folder + '/prebuilds/' + process.platform + '-' + process.arch + libc + '/sodium-native.node')
+    } catch {
+      binding = outside(folder + '/binding.js')
+    }`
+  )
+]
+
+export const PLUGINS = [lazyBuiltins, lazyLibraries, levelBinding, plainOrder, ...sodium]
