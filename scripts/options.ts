@@ -1,6 +1,6 @@
 import { type ParseArgsConfig, parseArgs } from 'node:util'
 
-/** As parseArgs of node:util; --help prints `usage` and ends with 0, wrong options say what is wrong and end with 2. */
+/** Wraps parseArgs of node:util. --help prints `usage` and exits with 0; wrong options print the mistake and exit with 2. */
 export function parseOptions<T extends ParseArgsConfig>(usage: string, config: T): ReturnType<typeof parseArgs<T>> {
   const args = config.args ?? process.argv.slice(2)
   if (args.includes('--help') || args.includes('-h')) {

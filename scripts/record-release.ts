@@ -1,6 +1,6 @@
 /**
- * Writes what others rely on of this version, as the tests of later ones need it:
- * `npx tsx scripts/record-release.ts DIR > surface.json`, where DIR is a network of `devnet --dir` that runs.
+ * Records this version's public interface, against which later versions are tested:
+ * `npx tsx scripts/record-release.ts DIR > surface.json`, where DIR is a running network of `devnet --dir`.
  * test/fixtures/releases/README.md says more.
  */
 import { mkdtemp, rm } from 'node:fs/promises'

@@ -15,7 +15,7 @@ export interface Run<P> {
 /** A simulator, as far as it takes to run its seeds. */
 export interface Simulator<P, R extends Run<P>> {
   name: string
-  /** What tells it from others on the command line. */
+  /** The flag that selects this simulator on the command line. */
   flag: string
   marks: readonly string[]
   run(seed: number, options: { keepLines: boolean; override: Partial<P> }): R | Promise<R>
@@ -26,7 +26,7 @@ export interface Simulator<P, R extends Run<P>> {
   ): Promise<{ override: Partial<P>; outcome: R; runs: number } | null>
   /** The network of a run in words. */
   describe(profile: P): string
-  /** A figure beyond those of every simulator: the one of all runs so far with that of one more, and in words. */
+  /** Adds a run to the running total of this simulator's own figure. */
   add(figure: number, run: R): number
   say(figure: number): string
 }
@@ -60,7 +60,7 @@ export async function runSeeds<P, R extends Run<P>>(
   let traces = 0
   for (let seed = first; seed < first + count; seed++) {
     const run = await simulator.run(seed, { keepLines: trace, override })
-    // What hashes take of memory is given back between two turns of the loop.
+    // The memory of hashes is freed only between turns of the event loop.
     await new Promise((resolve) => setImmediate(resolve))
     sum.ledgers += run.ledgers
     sum.simulatedMs += run.simulatedMs

@@ -1,6 +1,6 @@
 /**
- * `npm run bench absence [-- --ledgers 1000]`: one of four nodes is killed, the others close ledgers with inputs of a
- * user, each of which changes the state, it is started again. Measured: until it stands on the last ledger, and until a ledger takes its proposal.
+ * `npm run bench absence [-- --ledgers 1000]` kills one of four nodes, and restarts it after many ledgers that change the
+ * state. It measures the time until the node has the last ledger, and until a ledger takes its proposal.
  */
 
 import { parseOptions } from '../options.js'

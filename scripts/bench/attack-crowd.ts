@@ -3,11 +3,11 @@ import type { Pace } from '../../test/helpers/hostile-user.js'
 import type { AttackProcess } from './attack-process.js'
 import { usageOf } from './processes.js'
 
-/** What has not connected by then does not: the figures are of those who have. */
+/** The figures leave out users who have not connected within this time. */
 const CONNECT_MAX_MS = 120_000
-/** Between two looks at how many are connected. */
+/** The interval at which connected users are counted. */
 const LOOK_MS = 250
-/** Those of the crowd who ask too, in the last phase. */
+/** This many users of the crowd send inputs in the last phase. */
 const ACTIVE_USERS = 20
 /** For a 99th percentile there must be enough answers. */
 const PHASE_MS = 10_000
@@ -16,10 +16,10 @@ const SETTLE_MS = 3000
 
 export interface CrowdOptions {
   users: number
-  /** Of the node that they connect to. */
+  /** The process of the node that the crowd connects to. */
   pid: number
   start: () => Promise<AttackProcess>
-  /** Attacks nobody, and takes this part of one processor. */
+  /** Starts a harmless process that uses this fraction of a processor. */
   bystander: (load: number) => Promise<AttackProcess>
   /** The pace of the honest, for this time and for as long as `isOver` is false. */
   measure: (ms: number, isOver?: () => boolean) => Promise<Pace[]>
@@ -62,8 +62,8 @@ function describePhase({ name, paces, newcomersMs, rssBytes, cpu, load }: Phase,
 }
 
 /**
- * The honest while the crowd connects, beside the crowd that says nothing, and while a few of it speak too; each against
- * their pace beside a process that takes as much of the processors as the crowd's did then, and sends nothing.
+ * Measures honest users while the crowd connects, while it idles, and while a few of its users send. Each phase's baseline
+ * runs beside a process that uses as much CPU as the crowd, but sends nothing.
  */
 export async function measureCrowd(options: CrowdOptions): Promise<string[][]> {
   const { users, pid, measure, timeNewcomers } = options

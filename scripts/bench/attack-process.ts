@@ -6,7 +6,7 @@ import { fileURLToPath } from 'node:url'
 import type { AttackerCommand, AttackerQuestion, AttackerReport } from './attacker.js'
 
 const ATTACKER = fileURLToPath(new URL('attacker.ts', import.meta.url))
-/** With 19 it would not come to attack at all beside other work. */
+/** At nice 19, other work would starve the attacker. */
 const GROUP_NICE = 10
 
 /** An attack in a process of its own. */
@@ -16,7 +16,7 @@ export interface AttackProcess {
   stop(): Promise<void>
 }
 
-/** From now on the process gets little more than what all others leave. */
+/** Lowers the priority of a process until it gets little more than idle time. */
 function setLowest(pid: number): void {
   setPriority(pid, constants.priority.PRIORITY_LOW)
   // Where the kernel groups processes by session, the group's own weight decides.
@@ -25,9 +25,8 @@ function setLowest(pid: number): void {
 }
 
 /**
- * Resolves when the attack goes on.
- *
- * @param isLowest of a low priority, so that it takes from the nodes what it takes over the network, and not their processors
+ * Resolves once the attack is running.
+ * @param isLowest gives the attacker a low priority, so that it does not compete with the nodes for processors
  */
 export async function startAttacker(command: AttackerCommand, isLowest: boolean): Promise<AttackProcess> {
   const child = fork(ATTACKER, [], { execArgv: ['--import', 'tsx'], detached: true, serialization: 'advanced' })

@@ -4,12 +4,12 @@ import type { AttackProcess } from './attack-process.js'
 import { usageOf } from './processes.js'
 
 export interface RoundOptions {
-  /** Of the node that is attacked. */
+  /** The process of the attacked node. */
   pid: number
-  /** Time for what an attack has left to pass. */
+  /** The time in which the nodes recover from an attack. */
   calmMs: number
   attack: () => Promise<AttackProcess>
-  /** Attacks nobody, and takes this part of one processor. */
+  /** Starts a harmless process that uses this fraction of a processor. */
   bystander: (load: number) => Promise<AttackProcess>
   /** The paces of the honest. */
   measure: () => Promise<Pace[]>
@@ -18,7 +18,7 @@ export interface RoundOptions {
 
 export interface Round {
   under: Pace[]
-  /** Of the same users beside a process that takes as much of the processors as the attacker did. */
+  /** The baseline: the same users beside a process that uses as much CPU as the attacker. */
   beside: Pace[]
   newcomersMs: string
   /** Processors that the attacked node with its contract took, and the attacker. */

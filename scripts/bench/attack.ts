@@ -1,13 +1,8 @@
 /**
- * `npm run bench attack [-- --connections 1000 --seconds 4 --users 10000 --on users|peers --only REGEXP --out FILE]`: what each
- * attack on one node costs two honest users, one at that node and one elsewhere: their median time of an answer and
- * their answers a second; the node's memory and CPU; how long a newcomer takes to get in. Three of four members run; the key
- * of the fourth is the attacker's.
+ * `npm run bench attack [-- --connections 1000 --seconds 4 --users 10000 --on users|peers --only REGEXP --out FILE]`
  *
- * The attacker has no machine of its own here. What it takes from the nodes by computing is not what its attack does to
- * them, so the same users are measured once more beside a process that takes as much of the processors and sends nothing.
- * Where the attackers are users whose inputs are executed like anybody's, that process has as many users who ask one
- * question after another. The ratios are to that.
+ * Measures what each attack on a node costs two honest users. The attacker shares the machine, so the baseline runs beside
+ * a process that uses as much CPU. See docs/development/attacks.md, "Method".
  */
 import { writeFileSync } from 'node:fs'
 import { setTimeout as delay } from 'node:timers/promises'
@@ -31,7 +26,7 @@ import { usageOf } from './processes.js'
 
 /** Until answers come no quicker any more. */
 const WARM_MS = 40_000
-/** Time for what an attack has left to pass. */
+/** The time in which the nodes recover from an attack. */
 const CALM_MS = 1500
 const NEWCOMER_MS = 5000
 /** Connections that a node has room for beside the crowd. */
@@ -131,7 +126,7 @@ try {
   const commandOf = (name: string | null, load = 0, askers = 0): AttackerCommand => ({
     ...{ name, load, askers, connections, crowdUsers, target }
   })
-  // A young process compiles as it goes: what is measured first would be slower than what is compared with it.
+  // A new process is still compiling, which would slow down the first measurement.
   await measure(WARM_MS)
   const head = [
     'attack',

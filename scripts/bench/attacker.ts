@@ -1,7 +1,4 @@
-/**
- * The process that attacks: says when it is loaded, takes one command from its parent, says when the attack goes on, and
- * answers questions: how much it did, and how soon those are answered whom it holds.
- */
+/** The attacker's process. It runs one command from its parent, and reports its progress and its users' latency. */
 import { setTimeout as delay } from 'node:timers/promises'
 import type { AttackRun, Target } from '../../test/helpers/attack.js'
 import { listAttacks } from '../../test/helpers/attacks.js'
@@ -13,7 +10,7 @@ import { keepBusy } from './bystander.js'
 const BEGIN_MS = 10_000
 
 export interface AttackerCommand {
-  /** Of the attack; `null` attacks nobody, but takes `load` of a processor, and has so many ordinary users. */
+  /** The attack's name. With `null`, the process only burns `load` of a processor and runs ordinary users. */
   name: string | null
   load?: number
   askers?: number
@@ -26,7 +23,7 @@ export type AttackerQuestion = { ask: 'count' } | { ask: 'pace'; users: number; 
 
 export interface AttackerReport {
   count: number
-  /** What it did in a second. */
+  /** The attacker's operations per second. */
   perS: number
   pace?: Pace | undefined
 }
@@ -54,7 +51,7 @@ async function begin(command: AttackerCommand): Promise<Attacking> {
 if (process.send !== undefined) {
   const say = (report: AttackerReport): void => void process.send?.(report)
   let attacking: Promise<Attacking> | null = null
-  // What a cut connection throws here and there is no fault of the node.
+  // Cut connections throw in many places, and those errors say nothing about the node.
   process.on('uncaughtException', () => {})
   process.on('unhandledRejection', () => {})
   process.on('disconnect', () => process.exit())

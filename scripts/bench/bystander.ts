@@ -5,9 +5,8 @@ import type { AttackRun } from '../../test/helpers/attack.js'
 const ROUND_MS = 10
 
 /**
- * What the honest lose to a process beside them that attacks nobody: it signs, as attackers do, and sends nothing.
- *
- * @param load the part of one processor that it takes, 0 to 1
+ * Burns CPU for the baseline by signing, as attackers do, but sends nothing.
+ * @param load the fraction of a processor to use, 0 to 1
  */
 export function keepBusy(load: number): AttackRun {
   const signer = new Signer(createKeyPair())
@@ -16,7 +15,7 @@ export function keepBusy(load: number): AttackRun {
   const work = (async () => {
     while (!isOver) {
       const startMs = performance.now()
-      // By its own use, since others take the processor from it.
+      // CPU time counts here, because other processes preempt this process.
       const { user, system } = process.cpuUsage()
       const used = (): number => {
         const now = process.cpuUsage({ user, system })

@@ -50,7 +50,7 @@ export function quantile(sorted: number[], q: number): number {
   return sorted[Math.min(sorted.length - 1, Math.floor(q * sorted.length))] as number
 }
 
-/** One input after another of one user, `pauseMs` after the last answer: from sending to the agreed output. */
+/** Times one user's inputs from sending to the agreed output, with `pauseMs` after each answer. */
 export async function measureLatency(user: HotPocketClient, count: number, pauseMs = 0): Promise<Latency> {
   const times: number[] = []
   for (let index = 0; index < count; index++) {
@@ -69,7 +69,7 @@ export function latencyOf(times: number[]): Latency {
   return { p50Ms: quantile(times, 0.5), p99Ms: quantile(times, 0.99), maxMs: times.at(-1) as number }
 }
 
-/** One large input, there and back. */
+/** Times the round trip of one large input. */
 export async function measureLarge(user: HotPocketClient, bytes: number): Promise<number> {
   const input = Buffer.alloc(bytes, 'a')
   const answer = receive(user, bytes)

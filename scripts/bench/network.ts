@@ -31,7 +31,7 @@ export interface BenchNetwork {
   stop(): Promise<void>
 }
 
-/** A folder with the echo that changes the state with every ledger, to be built by who starts a network with it. */
+/** Copies the echo contract that changes the state in every ledger. The caller must build it. */
 async function copyWriter(dir: string): Promise<string> {
   const folder = join(dir, 'writer')
   await cp(fileURLToPath(new URL('writer', import.meta.url)), folder, { recursive: true })

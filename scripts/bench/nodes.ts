@@ -21,7 +21,7 @@ import { closeUsers, connectUsers, startNetwork } from './network.js'
 interface Row {
   nodes: number
   latency: Latency
-  /** Of a user who thinks between the answer and the next input, so that the ledgers of the last one are over. */
+  /** The latency of a user who pauses after each answer, until the previous input's ledgers have closed. */
   latencyPaused: Latency
   /** The same with 1,000 more users connected; only where asked for. */
   latencyCrowded: Latency | null

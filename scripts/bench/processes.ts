@@ -23,7 +23,7 @@ function ticksOf(pid: number): number {
   }
 }
 
-/** What a process has used up to now, from /proc (Linux). */
+/** Reads the resource usage of a process from /proc. */
 export function usageOf(pid: number): Usage {
   // The time of contracts gathers in the launcher, which lives as long as the node.
   const ticks = listDescendants(pid, Number.POSITIVE_INFINITY).reduce((sum, member) => sum + ticksOf(member), 0)
@@ -32,7 +32,7 @@ export function usageOf(pid: number): Usage {
 }
 
 export interface Load {
-  /** Percent of one core, of one node: the mean over the nodes. */
+  /** The nodes' mean CPU use, in percent of a core. */
   cpuPercent: number
   /** Resident memory of the node that has most, MB. */
   rssMb: number

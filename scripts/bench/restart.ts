@@ -1,8 +1,9 @@
 /**
- * `npm run bench restart [-- --nodes 4 --users 4 --runs 5]`: one node of a network is killed and started again, while users of the
- * others ask without a pause (`--users 0`: a network at rest). Told for each run, in seconds since its process was started:
- * when it runs, when it has a quorum in touch, when it stands on the last ledger, when a certificate has its signature,
- * with the time of a processor that it had used by then.
+ * `npm run bench restart [-- --nodes 4 --users 4 --runs 5]` kills and restarts a node while users of the other nodes keep
+ * sending. With `--users 0` the network is idle.
+ *
+ * Each run prints the seconds until the node runs, reaches a quorum, has the last ledger, and signs a certificate. It also
+ * prints the CPU time that the node has used by then.
  */
 import { setTimeout as delay } from 'node:timers/promises'
 import Table from 'cli-table3'
@@ -81,7 +82,7 @@ try {
   const back = nodes - 1
   const users = await connectUsers({ ...network, urls: network.urls.slice(0, back) }, userCount)
   const asking = users.map((user) => askWithoutPause(user, ending.signal))
-  // A user whom nobody answers any more ends the measurement.
+  // The measurement fails if a user stops getting answers.
   const failed = Promise.all(asking).then(() => new Promise<never>(() => {}))
   const all: Times[] = []
   for (let run = 0; run < runs; run++) {

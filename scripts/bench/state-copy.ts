@@ -105,7 +105,7 @@ export async function measureCopy(options: CopyOptions, times: number): Promise<
   ]
 }
 
-/** What a copy takes when one file of a hundred has changed. */
+/** Measures a copy after one file in a hundred has changed. */
 export async function measureUpdate(options: CopyOptions): Promise<Figure> {
   const change = (stateDir: string) => fillFiles(stateDir, options.megabytes, options.fileCount, 100)
   const { copied } = await copyOnce({ ...options, change })

@@ -9,10 +9,7 @@ export interface Figure {
   note: string
 }
 
-/**
- * Writes files of equal size with content of their own for every KiB. With `step` only every so many of them, and other
- * content than the first time.
- */
+/** Writes files of equal size in which every KiB differs. With `step`, it rewrites every step-th file with new content. */
 export function fillFiles(stateDir: string, megabytes: number, count: number, step = 1): void {
   const bytes = Buffer.alloc(Math.max(1024, Math.floor((megabytes * 2 ** 20) / count)))
   for (let i = 0; i < count; i += step) {

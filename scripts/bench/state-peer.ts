@@ -1,4 +1,4 @@
-/** A process of its own that serves its state to a peer, or copies one: what a node does, without the node around it. */
+/** A process that serves its state to a peer or copies a peer's state, using only that part of a node. */
 import { once } from 'node:events'
 import fs from 'node:fs'
 import { pino } from 'pino'

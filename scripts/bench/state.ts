@@ -161,7 +161,7 @@ async function benchLarge(): Promise<void> {
   fs.rmSync(path.join(base, 'large'), { recursive: true })
 }
 
-/** What a node asks of the store for each ledger. */
+/** Makes the calls to the store that a node makes for each ledger. */
 async function closeLedger(store: StateStore): Promise<void> {
   const { root } = await store.scan()
   await store.findLackOfRoom()

@@ -1,10 +1,9 @@
 /**
- * The delay of the lab's internet, for kernels without netem: a process that takes every packet that crosses the internet
- * out of a tun device and puts it back some milliseconds later, in order. It also watches over its parent: when that one
- * has ended without tidying up, this one does.
+ * A process that delays the lab's packets, for kernels without netem. It reads each packet from a tun device and writes it
+ * back later, in order. It also cleans up if its parent dies.
  *
- * Arguments: the namespace, the device. Messages from the parent: `{ delayMs }`. To the parent: `{ ready: true }` once the
- * device is attached, and `{ delayMs, forwarded, dropped }` after each change.
+ * Its arguments are the namespace and the device, and the parent sends `{ delayMs }`.
+ * It sends `{ ready: true }` once the device is attached, and `{ delayMs, forwarded, dropped }` after each change.
  */
 import { closeSync, read, writeSync } from 'node:fs'
 import { setTimeout as delay } from 'node:timers/promises'
@@ -12,7 +11,7 @@ import { sweepDeadRuns } from './namespaces.js'
 import { enterNamespace, openTun } from './system.js'
 
 const MAX_PACKET_BYTES = 65_536
-/** Packets wait for their time up to this many bytes; what comes above is lost, as in a router. */
+/** Packets beyond this many queued bytes are dropped, as in a router. */
 const MAX_WAITING_BYTES = 64 * 1024 * 1024
 const COMPACT_AFTER = 1024
 const SWEEP_TRIES = 60

@@ -50,7 +50,7 @@ let labs = 0
 export class Internet {
   readonly #prefix = `${ownPrefix}${labs++}-`
   readonly #sites = new Map<string, Site>()
-  /** In the order of their making. */
+  /** The namespaces in the order of their creation. */
   readonly #namespaces: string[] = []
   readonly #dirs: string[] = []
   #delayLine: ChildProcess | null = null
@@ -60,7 +60,7 @@ export class Internet {
 
   private constructor() {}
 
-  /** Makes the router in the middle; removes first what dead runs have left. */
+  /** Removes the leftovers of dead runs, and creates the central router. */
   static async create(): Promise<Internet> {
     await sweepDeadRuns()
     const internet = new Internet()
@@ -141,7 +141,7 @@ export class Internet {
     await nft(this.#core, 'table ip partition\ndelete table ip partition')
   }
 
-  /** Gives a site the next public address, as a provider does overnight; what was translated to the old one is lost. */
+  /** Gives a site the next public address, as a provider does overnight. The old address's NAT mappings are lost. */
   async changePublicAddress(name: string): Promise<string> {
     const site = this.#site(name)
     const device = site.nat === null ? 'eth0' : 'wan'
@@ -191,7 +191,7 @@ export class Internet {
     this.#sites.clear()
   }
 
-  /** What is there, a line for each machine. */
+  /** Describes the layout, with a line for each machine. */
   describe(): string[] {
     return [...this.#sites.values()].map(({ name, nat, address, publicAddress, namespace }) => {
       const where = nat === null ? `public ${publicAddress}` : `${address} behind a ${nat} NAT at ${publicAddress}`
@@ -252,7 +252,7 @@ export class Internet {
     return net
   }
 
-  /** What comes from a site goes to the delay line; what comes from there finds its way by the main table. */
+  /** Routes a site's packets to the delay line. The main table routes them from there. */
   #detour(name: string): string {
     return `rule add iif to-${name} lookup ${DELAY_TABLE} pref ${DELAY_TABLE}`
   }
@@ -283,7 +283,7 @@ export class Internet {
   }
 
   #startDelayLine(): void {
-    // In a process group of its own: Ctrl-C is for the parent, which it outlives to tidy up if that one cannot.
+    // The delay line gets its own process group, so that it survives Ctrl-C and can clean up after the parent.
     const line = spawn(process.execPath, ['--import', 'tsx', DELAY_LINE, this.#core, DELAY_DEVICE], {
       detached: true,
       stdio: ['ignore', 'inherit', 'inherit', 'ipc']
@@ -293,7 +293,7 @@ export class Internet {
       once(line, 'message'),
       once(line, 'exit').then(([code, signal]) => Promise.reject(new Error(`the delay line ended (${signal ?? code})`)))
     ])
-    // Who sets a delay is told.
+    // `setDelay` reports the failure.
     this.#delayLineReady.catch(() => {})
   }
 }

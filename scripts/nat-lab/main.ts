@@ -129,5 +129,5 @@ try {
   console.error(`nat-lab: ${error instanceof Error ? error.message : error}`)
   process.exitCode = 1
 }
-// What waited for a network that was interrupted waits no longer.
+// Pending waits for an interrupted network would keep the process alive.
 process.exit()

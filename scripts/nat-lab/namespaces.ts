@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { run } from './system.js'
 
-/** Names are hplab-PID-START-NAME: the process that made it, and when that one started, since pids come again. */
+/** Names are hplab-PID-START-NAME. They include the creator's start time, because process ids are reused. */
 const PREFIX = 'hplab'
 const GONE_TIMEOUT_MS = 5_000
 
@@ -53,7 +53,7 @@ export async function removeNamespace(namespace: string): Promise<void> {
   await run('ip', ['netns', 'del', namespace])
 }
 
-/** Removes what runs left behind whose process is gone. Resolves with the names. */
+/** Removes the namespaces of runs whose process is gone, and returns their names. */
 export async function sweepDeadRuns(): Promise<string[]> {
   const swept: string[] = []
   for (const name of await listNamespaces(`${PREFIX}-`)) {

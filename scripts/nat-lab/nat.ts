@@ -1,8 +1,9 @@
 /**
- * How a home's router translates (RFC 4787):
- * - cone: the same outside port for a socket, whomever it talks to, and answers only from those it has talked to
- *   (endpoint-independent mapping, address and port-dependent filtering); what most homes have
- * - symmetric: another outside port for each destination; mobile and large providers
+ * The behaviour of a home's NAT (RFC 4787).
+ *
+ * A cone NAT keeps one outside port for a socket, and admits packets only from that socket's destinations. Most homes have
+ * this kind.
+ * A symmetric NAT picks a new outside port for each destination, as mobile and large providers do.
  */
 export type NatKind = 'cone' | 'symmetric'
 
@@ -40,7 +41,7 @@ export function natRules(kind: NatKind, lanHost: string, forward: number[]): str
     }`
 }
 
-/** What a home's router does beside translating. */
+/** The features of a home's router besides NAT. */
 export interface HomeOptions {
   /** TCP ports that the router's owner has opened to the home's machine. */
   forward?: number[]
@@ -48,7 +49,7 @@ export interface HomeOptions {
   portMapping?: boolean
 }
 
-/** The chains that miniupnpd fills with what it is asked for. */
+/** The chains that miniupnpd fills with requested mappings. */
 export const PORT_MAPPING_RULES = `
     table inet miniupnpd {
       chain forward { type filter hook forward priority filter; policy accept; }

@@ -26,7 +26,7 @@ export interface NodePlan {
   nat?: NatKind
   home?: HomeOptions
   role?: 'validator' | 'observer'
-  /** Names of the nodes that it is told of; the first node alone when absent. */
+  /** The names of its configured peers. The default is the first node. */
   peers?: string[]
   /** More keys of its hp.cfg. */
   config?: Record<string, unknown>
@@ -103,10 +103,7 @@ export class LabNetwork {
     await rm(join(dir, 'build'), { recursive: true, force: true })
   }
 
-  /**
-   * Makes a further machine, and on it with `hp-p2p join` a node of the running network that is told of one peer alone.
-   * Start it by `start`.
-   */
+  /** Adds a machine whose node joins the running network through one peer. Call `start` to run the node. */
   async join(name: string, through: string, nat?: NatKind, home?: HomeOptions): Promise<LabNode> {
     const { namespace } = await this.#addMachine(name, nat, home)
     const path = join(this.dir, name)
@@ -117,7 +114,7 @@ export class LabNetwork {
     return this.#addNode(name, 'observer', keys.publicKey)
   }
 
-  /** The multiaddr that others are told of a node. */
+  /** Returns the multiaddr at which peers dial a node. */
   address(name: string): string {
     return this.#addressOf(name, this.node(name).process.publicKey)
   }
@@ -213,12 +210,12 @@ export class LabNetwork {
     return Math.max(...(await this.statuses()).map(({ seq }) => seq))
   }
 
-  /** Of the running nodes, in their order. */
+  /** Returns the status of each running node, in order. */
   async statuses(): Promise<NodeStatus[]> {
     return Promise.all(this.running.map(({ process }) => process.waitFor('an answer', () => true)))
   }
 
-  /** A user of a node, who comes to it from its own machine. */
+  /** Connects a user from the node's own machine. */
   async connect(name: string, options: { reconnect?: boolean } = {}): Promise<User> {
     const user = await User.connect([this.node(name).process.userUrl], {
       reconnect: options.reconnect ?? false,
@@ -228,7 +225,7 @@ export class LabNetwork {
     return user
   }
 
-  /** What each running node says of each connected node of the network. */
+  /** Lists each running node's connections, as that node reports them. */
   async links(): Promise<{ from: string; to: string; row: PeerRow }[]> {
     const names = new Map(this.nodes.map(({ name, process }) => [process.publicKey, name]))
     const rows = this.running.map(async ({ name, process }) => {

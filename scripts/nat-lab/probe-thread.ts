@@ -1,6 +1,6 @@
 /**
- * A thread in a network namespace that tells hosts how the others see them, and asks in turn: a STUN of one datagram. The
- * answer to a datagram is the address and port it came from.
+ * A minimal STUN server and client, as a thread in a network namespace. It answers a datagram with its source address and
+ * port.
  */
 import { createSocket, type RemoteInfo } from 'node:dgram'
 import { parentPort, workerData } from 'node:worker_threads'
@@ -8,7 +8,7 @@ import { enterNamespace } from './system.js'
 
 export interface ProbeRequest {
   id: number
-  /** Whom to ask. */
+  /** The address of the server. */
   address: string
   port: number
   timeoutMs: number

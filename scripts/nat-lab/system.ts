@@ -52,7 +52,7 @@ export function run(
   })
 }
 
-/** Runs lines of `ip`, all or none of what follows the first that fails; in a namespace when one is named. */
+/** Runs lines of `ip`, optionally in a namespace, and stops at the first failure. */
 export async function ip(lines: string[], namespace?: string): Promise<void> {
   const where = namespace === undefined ? [] : ['-n', namespace]
   await run('ip', [...where, '-batch', '-'], { input: `${lines.join('\n')}\n` })
@@ -74,10 +74,7 @@ function loadLibrary(): ReturnType<typeof import('koffi')['load']> {
   return koffi.load(null)
 }
 
-/**
- * Moves the calling thread, and it alone, into a network namespace: sockets that it opens from now on are there, those
- * it has stay where they are. There is no way back but the end of the thread.
- */
+/** Moves only the calling thread into a network namespace, for good. Its existing sockets stay in their namespace. */
 export function enterNamespace(namespace: string): void {
   const setns = loadLibrary().func('int setns(int fd, int kind)')
   const fd = openSync(`/run/netns/${namespace}`, 'r')

@@ -9,8 +9,8 @@ export interface Talk {
 }
 
 /**
- * Lets a user at each of these nodes send one input of the contract `counter` after another until `ledgers` more are
- * closed. Every input is answered when it resolves; rejects when an answer is none.
+ * Keeps a user at each node sending to the contract `counter` until `ledgers` more have closed. Resolves once every input
+ * is answered, and rejects on a wrong answer.
  */
 export async function talkAtAll(network: LabNetwork, names: string[], ledgers: number): Promise<Talk> {
   const fromSeq = await network.newestSeq()

@@ -34,10 +34,10 @@ export const QUESTIONS: Question[] = [
   { method: 'POST', path: '/v1/peers/connect', body: { address: '{address}' } }
 ]
 
-/** What stands for the words in braces. */
+/** The values of the placeholders in braces. */
 export type Place = Record<'peer' | 'address' | 'root' | 'out', string>
 
-/** Of a running network of `devnet --dir`, whose first node is asked. */
+/** Reads the placeholders' values from a running network of `devnet --dir`. */
 export async function readPlace(dir: string, out: string): Promise<Place> {
   const { pubkey, tcpport } = JSON.parse(await readFile(join(dir, 'node2', 'cfg', 'hp.cfg'), 'utf8')) as {
     pubkey: string
@@ -52,7 +52,7 @@ export function fillIn({ method, path, body }: Question, place: Place): Question
   return JSON.parse(text.replace(/\{(peer|address|root|out)\}/g, (_, name: keyof Place) => place[name])) as Question
 }
 
-/** As a program of somebody else asks a node, without the library. */
+/** Queries a node as a third party's program would, without the library. */
 export function sendRequest(nodeDir: string, { method, path, body }: Question): Promise<unknown> {
   return new Promise((resolve, reject) => {
     const socketPath = join(nodeDir, 'hist', 'admin.sock')

@@ -10,14 +10,14 @@ export interface Target {
   tcpport: number
   /** Encoded; needed by attacks on the peer port. Strangers get it by asking. */
   genesis?: Uint8Array
-  /** Of a member whose node does not run. */
+  /** The keys of a member whose node does not run. */
   memberKeys?: KeyPair
 }
 
 export interface AttackRun {
-  /** What was done so far: requests answered, messages sent, connections opened. */
+  /** Counts the answered requests, sent messages or opened connections. */
   count: () => number
-  /** So many of those that it holds ask one question after another: how soon they are answered. */
+  /** Lets some of the attack's users send inputs one by one, and measures their pace. */
   ask?: (users: number, durationMs: number) => Promise<Pace>
   stop: () => Promise<void>
 }
@@ -26,7 +26,7 @@ export interface Attack {
   name: string
   /** The port that is attacked. */
   on: 'users' | 'peers'
-  /** Users of it whose inputs are executed like anybody's: as many honest ones cost the others something too. */
+  /** The number of the attack's users whose inputs are executed. The baseline gets as many honest users. */
   askers?: number
   start: (target: Target) => Promise<AttackRun>
 }

@@ -10,7 +10,7 @@ import { readState } from './state-files.js'
 
 const EMPTY = 'no outputs'
 
-/** What one stopped node has on its disk. */
+/** The chain on a stopped node's disk. */
 export interface Chain {
   dir: string
   ledgers: Ledger[]
@@ -49,8 +49,8 @@ export interface ChainCheck {
 }
 
 /**
- * Reads the chains of stopped nodes and fails unless they are one: each verified, no fork, equal outputs and state, no
- * input twice. Resolves with the longest.
+ * Verifies the chains of stopped nodes, and returns the longest. Fails on a fork, a repeated input, or differing outputs
+ * or state.
  */
 export async function checkOneChain(nodes: NodeProcess[], { isStateSettled = true }: ChainCheck = {}): Promise<Chain> {
   const chains: Chain[] = []

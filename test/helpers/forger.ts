@@ -17,11 +17,11 @@ import {
 import type { Genesis, Hash, ProposalUser, VoteKind } from '../../src/consensus/types.js'
 import { type KeyPair, Signer } from '../../src/crypto/index.js'
 
-/** Makes what the holder of a key can sign that an honest node would not. */
+/** Signs messages that an honest node would not send. */
 export class Forger {
   readonly networkId: Hash
   readonly unl: string[]
-  /** The ledger that the honest nodes decide next: what is said of one that is closed is not even looked at. */
+  /** The ledger that the honest nodes decide next. They ignore messages about closed ledgers. */
   seq = 1
   lcl: Hash = '00'.repeat(32)
   readonly #signer: Signer

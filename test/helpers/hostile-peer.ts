@@ -31,7 +31,7 @@ export interface DialOptions {
   hello?: boolean
 }
 
-/** What any stranger can ask a node for, not too often. */
+/** Fetches a node's genesis, which any stranger may do at a limited rate. */
 export async function askForGenesis(address: string): Promise<Genesis> {
   for (let tries = 1; ; tries++) {
     try {
@@ -44,7 +44,7 @@ export async function askForGenesis(address: string): Promise<Genesis> {
   }
 }
 
-/** A libp2p node of no manners with one connection: opens what streams it likes and writes what bytes it likes. */
+/** A libp2p node with one connection, on which it opens any stream and writes any bytes. */
 export class HostilePeer {
   readonly networkId: string
 
@@ -87,7 +87,7 @@ export class HostilePeer {
     return this.connection.status !== 'open'
   }
 
-  /** By the whole id of the protocol. */
+  /** Opens a stream by its full protocol id. */
   open(protocol: string): Promise<Stream> {
     const signal = AbortSignal.timeout(TIMEOUT_MS)
     return this.connection.newStream(protocol, { signal, maxOutboundStreams: 100_000 })
@@ -116,7 +116,7 @@ export class HostilePeer {
   }
 }
 
-/** Sends what can be sent: a stream may be cut at any time. */
+/** Sends if possible, since a stream may be reset at any time. */
 export function trySend(stream: Stream, bytes: Uint8Array): boolean {
   try {
     return stream.send(bytes)

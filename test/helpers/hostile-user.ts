@@ -9,7 +9,7 @@ import type { User } from './user.js'
 const UPGRADE =
   'GET / HTTP/1.1\r\nHost: x\r\nConnection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Version: 13\r\nSec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA==\r\n'
 
-/** A WebSocket to a user port that says what it is told to. */
+/** A WebSocket to a user port that sends arbitrary messages. */
 export class RawUser {
   readonly socket: WebSocket
   readonly closed: Promise<number>
@@ -147,14 +147,13 @@ export function paceOf(times: readonly number[], durationMs: number): Pace {
   }
 }
 
-/** Between an answer and the next question, at most, ms. */
+/** The longest pause between an answer and the next input. */
 const THINK_MS = 100
 
 /**
- * How soon an honest user is answered who asks again soon after an answer, and how often that would be without a pause.
- * Without one two such users would either always or never share a ledger, which makes more of a difference than most attacks.
- *
- * @param isOver looked at after `durationMs`, which is then the least time
+ * Measures an honest user's latency, and the answer rate without the pauses between inputs. Two users who never paused
+ * would always or never share a ledger, which matters more than most attacks.
+ * @param isOver extends the measurement beyond `durationMs` until it returns true
  */
 export async function measurePace(
   user: Pick<User, 'ask'>,

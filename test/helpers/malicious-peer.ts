@@ -19,7 +19,7 @@ import { Forger } from './forger.js'
 import type { NodeProcess } from './node-process.js'
 import { HOST } from './ports.js'
 
-/** What names the network of a node that does not run. */
+/** Reads the genesis of a stopped node. */
 export async function readGenesis(node: NodeProcess): Promise<Genesis> {
   const lock = await acquireNodeLock(node.dir)
   const store = await LedgerStore.open(contractPaths(node.dir).ledgers, { log: pino({ level: 'silent' }) })
@@ -40,12 +40,12 @@ export async function readKeys(node: NodeProcess): Promise<KeyPair> {
 export interface MaliciousOptions {
   genesis: Genesis
   keys?: KeyPair
-  /** What it says of its own last ledger. */
+  /** The last ledger that the peer claims to have. */
   seq?: number
   role?: 'validator' | 'observer'
 }
 
-/** A peer that speaks the protocols well and means ill: it passes hello with a key of its choice and says what it is told to. */
+/** A peer that passes hello with any key, and then sends well-formed but hostile messages. */
 export class MaliciousPeer extends Forger {
   private constructor(
     readonly network: Network,

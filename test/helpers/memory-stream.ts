@@ -2,7 +2,7 @@ import { defaultLogger } from '@libp2p/logger'
 import { AbstractStream } from '@libp2p/utils'
 import type { Uint8ArrayList } from 'uint8arraylist'
 
-/** A libp2p stream without a network: what is fed arrives, what is sent is dropped. */
+/** A libp2p stream without a network. It delivers the bytes that a test feeds, and drops sent bytes. */
 export class MemoryStream extends AbstractStream {
   constructor() {
     super({ id: 'memory', direction: 'inbound', log: defaultLogger().forComponent('fuzz'), protocol: '/fuzz/1' })

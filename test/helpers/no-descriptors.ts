@@ -3,7 +3,7 @@ import koffi from 'koffi'
 
 const RLIMIT_NOFILE = 7
 
-/** What `work` returns while this process can open nothing more. */
+/** Runs `work` while this process has no free file descriptors. */
 export function withoutDescriptors<T>(work: () => T): T {
   const setrlimit = koffi.load(null).func('int setrlimit(int resource, const unsigned long *limits)')
   const [, soft, hard] = /^Max open files +(\d+) +(\d+)/m.exec(readFileSync('/proc/self/limits', 'latin1')) ?? []

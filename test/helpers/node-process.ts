@@ -12,7 +12,7 @@ export const MAIN = process.env.HP_P2P_MAIN ?? fileURLToPath(new URL('../../dist
 const STOP_TIMEOUT_MS = 20_000
 const alive = new Set<ChildProcess>()
 
-// Whatever ends this process, no node outlives it; the channel to each child says so as well when this is not run.
+// No node may outlive this process. If this handler does not run, the closed channel ends each child.
 process.on('exit', () => {
   for (const child of alive) child.kill('SIGKILL')
 })
@@ -31,7 +31,7 @@ export class NodeProcess {
   readonly logPath: string
   /** Flags of Node.js for the next start. */
   nodeFlags: string[] = []
-  /** What the next start runs. */
+  /** The program for the next start. */
   main = MAIN
   #child: ChildProcess | null = null
   #exited: Promise<string> = Promise.resolve('never started')
@@ -126,7 +126,7 @@ export class NodeProcess {
     return adminRequest(this.dir, '/v1/peers')
   }
 
-  /** Of the contract's state. */
+  /** Describes the contract's state. */
   async state(): Promise<StateView> {
     return adminRequest(this.dir, '/v1/state')
   }
@@ -157,7 +157,7 @@ export class NodeProcess {
       })
   }
 
-  /** What the node warned of, and worse. */
+  /** Returns the log entries of level warn and above. */
   warnings(): LogEntry[] {
     return this.log().filter(({ level }) => level >= LEVEL_WARN)
   }
@@ -178,7 +178,7 @@ export class NodeProcess {
     }
   }
 
-  /** Ends what a killed node has left behind: its contract, when it hangs. */
+  /** Kills a hanging contract that a killed node has left behind. */
   killContract(): void {
     let pid: number
     try {

@@ -1,4 +1,4 @@
-/** Attacks on the peer port of one node: by strangers, by observers (anybody may be one) and by who holds a member's key. */
+/** Attacks on a node's peer port by strangers, observers and members. */
 import { randomBytes } from 'node:crypto'
 import { connect, type Socket } from 'node:net'
 import { setTimeout as delay, setImmediate as turn } from 'node:timers/promises'
@@ -47,7 +47,7 @@ export const REQUEST_NAMES = Object.keys(REQUESTS)
 /** Streams of one attacker that are under way at one time. */
 const PARALLEL = 48
 const PEERS = 4
-/** Between two attempts of a peer that is refused. */
+/** The retry delay of a refused peer. */
 const REFUSED_MS = 200
 
 interface Scene {
@@ -142,7 +142,7 @@ function requestFlood(name: string, who: Who): Attack {
   }
 }
 
-/** Asks for what is large and takes nothing of it. */
+/** Requests large answers and never reads them. */
 const slowReaders: Attack = {
   name: 'large answers that nobody reads (observers)',
   on: 'peers',
@@ -299,7 +299,7 @@ function halfOpen(name: string, port: (target: Target) => number, bytes: Uint8Ar
       const sockets = new Set<Socket>()
       let [count, isOver] = [0, false]
       const open = (): void => {
-        // From an address of its own: what is refused to one must not be refused to all.
+        // The attacker has its own address, so that limits per address spare the honest peers.
         const socket = connect({ port: port(target), host: target.host, localAddress: '127.0.0.66' })
         sockets.add(socket)
         count += 1

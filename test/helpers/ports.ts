@@ -2,7 +2,7 @@ import { tryPort } from '../../src/config/index.js'
 
 export const HOST = '127.0.0.1'
 
-/** Below the range from which systems take ports for outgoing connections, so that a stopped node finds its own again. */
+/** Ports lie below the ephemeral range, so that a restarted node finds its own still free. */
 const FIRST = 11_000
 const SHARES = 16
 const SHARE_PORTS = 550
@@ -18,7 +18,7 @@ export function findFreePort(): Promise<number> {
   return findFreeRow(1)
 }
 
-/** The first of so many ports in a row that nobody listens on, for `devnet --base-port`. */
+/** Returns the first of `length` consecutive free ports, for `devnet --base-port`. */
 export async function findFreeRow(length: number): Promise<number> {
   for (let tries = 0; tries < size; tries++) {
     if (cursor + length > size) cursor = 0

@@ -14,7 +14,7 @@ export async function sayHello(
   self: { networkId: string; publicKey: PublicKey; description: ReturnType<NetworkOptions['describe']> },
   target: PublicKey,
   more: Partial<HelloInfo> = {},
-  /** Of the verdict that accepts the target. */
+  /** The code of the verdict that accepts the target. */
   code = 'ok'
 ): Promise<void> {
   const { networkId, publicKey, description } = self

@@ -30,14 +30,14 @@ export function canMountDisks(): boolean {
   }
 }
 
-/** Makes `dir` a disk of its own of `mb` MB and so many inodes, 0 for no limit; it goes with `releaseDisk`. */
+/** Mounts a disk of `mb` MB at `dir`, until `releaseDisk`. An inode count of 0 means no limit. */
 export function mountSmallDisk(dir: string, mb: number, inodes = 0): void {
   mkdirSync(dir, { recursive: true })
   mount(dir, mb, inodes)
   mounted.add(dir)
 }
 
-/** Makes `dir` a disk that takes names for one which differ by case alone (NTFS over FUSE); false where that cannot be done. */
+/** Mounts a case-insensitive disk (NTFS over FUSE) at `dir`. Returns false if the machine cannot do that. */
 export function mountFoldingDisk(dir: string, mb = 64): boolean {
   const image = `${dir}.ntfs`
   try {

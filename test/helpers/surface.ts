@@ -5,11 +5,11 @@ import * as nodeClient from '../../src/client/node.js'
 import { createConfigSchema } from '../../src/config/index.js'
 import * as library from '../../src/index.js'
 
-/** What scripts and programs of others rely on, as test/fixtures/releases keeps it of each release. */
+/** The public interface, as test/fixtures/releases records it for each release. */
 export interface Surface {
-  /** By their words, '' for the program itself. */
+  /** The commands by name; '' is the program itself. */
   commands: Record<string, CommandSurface>
-  /** What each way into the package exports, types left out. */
+  /** The exports of each entry point, without types. */
   exports: Record<string, string[]>
   /** The JSON schema of hp.cfg. */
   config: ConfigSchema
@@ -19,7 +19,7 @@ export interface Surface {
 interface CommandSurface {
   /** '<dir>', '[file]', '<dir...>' */
   arguments: string[]
-  /** By their flags, '-n, --nodes' for example. */
+  /** The options by their flags, such as '-n, --nodes'. */
   options: Record<string, { takes: 'nothing' | 'perhaps a value' | 'a value'; choices?: string[] }>
 }
 
@@ -31,7 +31,7 @@ interface ConfigSchema {
 /** One request to the admin socket, and the shape of what came back. */
 export interface RecordedAnswer {
   method: 'GET' | 'POST'
-  /** With words in braces for what differs from network to network. */
+  /** The path, with placeholders in braces for values that differ between networks. */
   path: string
   body?: Record<string, unknown>
   shape: Shape
@@ -93,7 +93,7 @@ export function shapeOf(value: unknown): Shape {
   return Object.fromEntries(Object.entries(value).map(([name, part]) => [name, shapeOf(part)]))
 }
 
-/** Where a value has not what a shape names, as paths; more than it names is no fault. */
+/** Lists the paths at which a value lacks a part of the shape. Additional fields are allowed. */
 export function findMissing(shape: Shape, value: unknown, path = 'answer'): string[] {
   if (value === undefined) return [`${path} is gone`]
   if (shape === 'null' || value === null) return []

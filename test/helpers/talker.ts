@@ -2,8 +2,8 @@ import { setTimeout as delay } from 'node:timers/promises'
 import type { User } from './user.js'
 
 /**
- * Sends notes to the contract obedient.sh, one after another, each unlike any other, through losses of the connection.
- * What is not answered when a connection ends stays open: it may be in a ledger or not.
+ * Sends distinct notes to the contract obedient.sh one by one, across reconnects. A note that is unanswered when its
+ * connection ends may or may not be in a ledger.
  */
 export class Talker {
   readonly sent: string[] = []
@@ -14,7 +14,7 @@ export class Talker {
   constructor(
     readonly user: User,
     readonly name: string,
-    /** Between an answer and the next note. */
+    /** The pause between an answer and the next note. */
     private readonly pauseMs = 0
   ) {
     this.#done = this.#talk()

@@ -5,13 +5,13 @@ import { createKeyPair } from '../../src/crypto/index.js'
 import { type Attack, type AttackRun, keepOn, type Target } from './attack.js'
 import { HALF_UPGRADE, halfFrame, openRaw, type Pace, paceOf, RawUser, upgradeRaw } from './hostile-user.js'
 
-/** Below what one address may have, and have anew in a short time. */
+/** This number stays below an address's limits on connections and on their rate. */
 const PER_ADDRESS = 1900
 const BATCH = 50
-/** Of attackers with few connections: what is refused to them must not be refused to the honest. */
+/** Attackers with few connections use this address, so that limits per address spare the honest users. */
 const ATTACKER = '127.0.0.66'
 
-/** Between two attempts of one who is refused. */
+/** The retry delay of a refused attacker. */
 const REFUSED_MS = 10
 
 const urlOf = ({ host, pubport }: Target): string => `ws://${host}:${pubport}`
@@ -50,7 +50,7 @@ function endAll(run: AttackRun, users: RawUser[]): AttackRun {
 const cut = (socket: Socket): { end(): void } => ({ end: () => void socket.destroy() })
 const transportOf = (user: RawUser): Socket => (user.socket as unknown as { _socket: Socket })._socket
 
-/** Sends as fast as the node takes it, and joins anew when it is closed. */
+/** Sends as fast as the node reads, and reconnects when the node closes the connection. */
 function flood(name: string, keyCount: number, connections: number, bytes: number): Attack {
   return {
     name,
@@ -188,7 +188,7 @@ export async function askOrdinarily(target: Target, count: number): Promise<Atta
   return endAll({ count: () => times.length, stop: async () => {} }, users)
 }
 
-/** As many users as a node takes, who say nothing unless they are told to. Those that are refused are left out. */
+/** Connects idle users, who send only on request. Refused users are left out. */
 export function crowd(users: number): Attack {
   return {
     name: `${users} connected users`,

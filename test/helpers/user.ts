@@ -15,7 +15,7 @@ export class User {
   private constructor(
     readonly client: HotPocketClient,
     readonly keyPair: KeyPair,
-    /** What the failure of a wait shows beside what the user saw. */
+    /** Supplies further details for the error of a failed wait. */
     private readonly context: () => Promise<string>
   ) {
     client.on('output', ({ bytes }) => {

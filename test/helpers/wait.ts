@@ -1,6 +1,6 @@
 import { setTimeout as delay } from 'node:timers/promises'
 
-/** Far above what a slow shared machine needs; only a failing test waits so long. */
+/** This timeout is far above the needs of a slow machine. Only a failing test reaches it. */
 export const PATIENCE_MS = 60_000
 
 /** Polling backs off, because each request for a status takes CPU time from the nodes that the test waits for. */
