@@ -65,14 +65,14 @@ const prototypeKeys = {
     doc: 'Public keys of the initial validators, 1 to 128.'
   }),
   ip: addressKey({ fallback: '0.0.0.0', doc: 'Bind address for peers and users; `::` for IPv6 and IPv4.' }),
-  peerport: portKey({ fallback: 22860, doc: 'WebSocket port for peers.' }),
+  peerport: portKey({ fallback: 22860, doc: 'WebSocket port for peers; 0 or null for off.' }),
   roundtime: integerKey({
     ...agreed(CONFIG_RANGES.roundtimeMs),
     unit: 'a number of milliseconds',
     scope: 'network',
     doc: 'Time between idle ledgers, ms.'
   }),
-  pubport: portKey({ fallback: 8080, doc: 'WebSocket port for users.' }),
+  pubport: portKey({ fallback: 8080, doc: 'WebSocket port for users; 0 or null for off.' }),
   pubmaxsize: integerKey({
     min: 1,
     max: 64 * MIB,
@@ -253,7 +253,7 @@ const nodeKeys = {
   loglevel: wordKey({ words: LOG_LEVELS, fallback: 'info', doc: 'Lowest severity that is logged.' }),
   hpport: portKey({
     fallback: null,
-    doc: `Port for HotPocket 0.6 clients, wss and ws; ${DEFAULT_HP_PORT} under the interface hotpocket.`
+    doc: `Port for HotPocket 0.6 clients, wss and ws; 0 for off. The default is ${DEFAULT_HP_PORT} under the interface hotpocket.`
   }),
   pubcert: textKey({
     what: 'a path',
