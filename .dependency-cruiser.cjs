@@ -72,6 +72,13 @@ module.exports = {
       to: { circular: true, viaOnly: { pathNot: '^src/codec/pb/' } }
     },
     {
+      name: 'no-unresolved',
+      comment: 'an import that is not found escapes all other rules',
+      severity: 'error',
+      from: {},
+      to: { couldNotResolve: true, path: '^\\.' }
+    },
+    {
       name: 'no-orphans',
       severity: 'error',
       from: { orphan: true, pathNot: ['\\.d\\.ts$', 'shim', 'cli/bin'] },
@@ -114,8 +121,14 @@ module.exports = {
   ],
   options: {
     doNotFollow: { path: 'node_modules' },
-    tsPreCompilationDeps: 'specify',
-    tsConfig: { fileName: 'tsconfig.json' },
-    enhancedResolveOptions: { exportsFields: ['exports'], conditionNames: ['import', 'node', 'default'] }
+    tsPreCompilationDeps: true,
+    skipAnalysisNotInRules: true,
+    enhancedResolveOptions: {
+      exportsFields: ['exports'],
+      conditionNames: ['import', 'node', 'default'],
+      // Every import is tried with each extension, so the list is kept short.
+      extensions: ['.ts', '.tsx', '.cts', '.js'],
+      cachedInputFileSystem: { cacheDuration: 600_000 }
+    }
   }
 }
