@@ -69,7 +69,7 @@ module.exports = {
       name: 'no-circular',
       severity: 'error',
       from: {},
-      to: { circular: true, viaOnly: { pathNot: '^src/codec/pb/' } }
+      to: { circular: true }
     },
     {
       name: 'no-unresolved',

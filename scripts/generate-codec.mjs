@@ -1,25 +1,57 @@
 // Generates src/codec/pb/*.ts from protocols/*.proto. The result is committed, so that a build needs no protobuf tool.
-import { execFileSync } from 'node:child_process'
-import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { readdirSync, writeFileSync } from 'node:fs'
+import protobuf from 'protobufjs'
 
-const OUT = 'src/codec/pb'
+/** The TypeScript type and the default value of each scalar. */
+const SCALARS = {
+  bytes: ['Uint8Array', 'NO_BYTES'],
+  string: ['string', "''"],
+  uint32: ['number', '0'],
+  uint64: ['number', '0'],
+  bool: ['boolean', 'false']
+}
 
-/** The changes to the output of protons. */
-const EDITS = [
-  // Nothing uses the streaming decoders, which are half of the code.
-  [/^ {6}\}, function \* \(reader[\s\S]*?^ {6}\}\)$/gm, '      }, function * () {})'],
-  [/\n {2}export (?:interface \w+Event|function stream) [\s\S]*?^ {2}\}\n/gm, ''],
-  [', streamMessage', ''],
-  // A new empty array for each field's default would take longer than decoding the message.
-  ["import { alloc as uint8ArrayAlloc } from 'uint8arrays/alloc'", "import { NO_BYTES } from '../canonical.js'"],
-  ['uint8ArrayAlloc(0)', 'NO_BYTES']
-]
+function presenceOf({ repeated, options, partOf, resolvedType }) {
+  if (repeated) return 'repeated'
+  if (partOf && !options?.proto3_optional) return 'oneof'
+  return partOf || resolvedType ? 'optional' : 'implicit'
+}
 
-for (const name of readdirSync('protocols').filter((file) => file.endsWith('.proto'))) {
-  execFileSync('node_modules/.bin/protons', ['--output', OUT, `protocols/${name}`], { stdio: 'inherit' })
-  const path = `${OUT}/${name.replace(/proto$/, 'ts')}`
-  writeFileSync(
-    path,
-    EDITS.reduce((code, [from, to]) => code.replaceAll(from, to), readFileSync(path, 'utf8'))
-  )
+function describe(field, index) {
+  const { id, name, type, resolvedType } = field
+  const isKnown = !field.map && (type in SCALARS || resolvedType instanceof protobuf.Type)
+  if (!isKnown) throw new Error(`${field.fullName}: src/codec/protobuf does not know this type`)
+  if (id !== index + 1) throw new Error(`${field.fullName}: number the fields from 1, in order and without gaps`)
+  const presence = presenceOf(field)
+  const [typeName, empty] = SCALARS[type] ?? [type]
+  const row = `[${id}, '${name}', ${resolvedType ? type : `'${type}'`}${presence === 'implicit' ? '' : `, '${presence}'`}]`
+  if (presence === 'repeated') return { row, member: `${name}: ${typeName}[]`, initial: `${name}: []` }
+  if (presence === 'implicit') return { row, member: `${name}: ${typeName}`, initial: `${name}: ${empty}` }
+  return { row, member: `${name}?: ${typeName}` }
+}
+
+function render({ name, fieldsArray }) {
+  const fields = fieldsArray.map(describe)
+  return `export interface ${name} {
+${fields.map(({ member }) => `  ${member}`).join('\n')}
+}
+
+export const ${name} = new MessageType<${name}>(() => ({ ${fields.flatMap(({ initial }) => initial ?? []).join(', ')} }), [
+${fields.map(({ row }) => `  ${row}`).join(',\n')}
+])
+`
+}
+
+/** A message comes after the messages that it contains. */
+function withParts(type) {
+  return [...type.fieldsArray.flatMap(({ resolvedType }) => (resolvedType ? withParts(resolvedType) : [])), type]
+}
+
+for (const file of readdirSync('protocols').filter((name) => name.endsWith('.proto'))) {
+  const types = new Set(protobuf.loadSync(`protocols/${file}`).resolveAll().nestedArray.flatMap(withParts))
+  const head = `// \`npm run generate\` makes this file from protocols/${file}.
+import { MessageType } from '../protobuf/message-type.js'
+import { NO_BYTES } from '../protobuf/schema.js'
+`
+  writeFileSync(`src/codec/pb/${file.replace(/proto$/, 'ts')}`, [head, ...[...types].map(render)].join('\n'))
 }

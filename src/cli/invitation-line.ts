@@ -1,4 +1,4 @@
-import { asBytes, CodecError, checkInteger, checkLength, decodeCanonical, hashOf, hashToBytes } from '../codec/index.js'
+import { CodecError, checkInteger, checkLength, decodeCanonical, hashOf, hashToBytes } from '../codec/index.js'
 import * as pb from '../codec/pb/join.js'
 import type { Hash, PublicKey } from '../consensus/types.js'
 import { blake3Hex } from '../crypto/index.js'
@@ -29,7 +29,7 @@ export function isInvitation(text: string): boolean {
 }
 
 export function formatInvitation({ networkId, inviter, seed, ...rest }: Invitation): string {
-  const keys = { networkId: hashToBytes(networkId), inviter: hashToBytes(inviter), seed: asBytes(seed) }
+  const keys = { networkId: hashToBytes(networkId), inviter: hashToBytes(inviter), seed }
   const body = pb.InvitationLine.encode({ ...keys, ...rest })
   return PREFIX + Buffer.concat([body, checksumOf(body)]).toString('base64url')
 }

@@ -1,5 +1,5 @@
 import type { Attestation, ExecutionResult, Hash } from '../consensus/types.js'
-import { asBytes, CodecError, decodeCanonical, hashOf, hashToBytes } from './canonical.js'
+import { CodecError, decodeCanonical, hashOf, hashToBytes } from './canonical.js'
 import { decodeConsensusConfig, encodeConsensusConfig } from './genesis.js'
 import { configHashOf } from './hashes.js'
 import * as pb from './pb/consensus.js'
@@ -37,7 +37,7 @@ export function toPbResult({
     stateRoot: hashToBytes(stateRoot),
     outputsRoot: hashToBytes(outputsRoot),
     configHash: hashToBytes(configHash),
-    config: config === undefined ? new Uint8Array(0) : asBytes(encodeConsensusConfig(config))
+    config: config === undefined ? new Uint8Array(0) : encodeConsensusConfig(config)
   }
 }
 

@@ -1,5 +1,7 @@
-import type { DecodeOptions } from 'protons-runtime'
-import { withArrayBuffer } from 'uint8arrays/with-array-buffer'
+import { toHex } from '../crypto/hex.js'
+import type { MessageType } from './protobuf/message-type.js'
+import { Reader, TooManyElements } from './protobuf/reader.js'
+import type { Limits, Message } from './protobuf/schema.js'
 
 /**
  * malformed: not this message at all, or a field of the wrong length; not-canonical: readable, but not the one encoding
@@ -21,48 +23,44 @@ export class CodecError extends Error {
 export const HASH_BYTES = 32
 export const KEY_BYTES = 32
 export const SIGNATURE_BYTES = 64
-export const NO_BYTES = new Uint8Array(0)
-
-/** A generated protobuf codec (the namespace of a message in `pb/`). */
-export interface PbCodec<T> {
-  encode(message: Partial<T>): Uint8Array<ArrayBuffer>
-  decode(bytes: Uint8Array, options?: DecodeOptions<T>): T
-}
 
 export interface DecodeCanonicalOptions<T> {
   maxBytes: number
   /** What is decoded, for the error message, e.g. "ledger header". */
   name: string
   /** How many elements each repeated field may have. */
-  limits?: DecodeOptions<T>['limits']
+  limits?: Limits<T>
 }
 
 /**
- * Decodes `bytes` and accepts them only when encoding the result gives the same bytes: unknown fields, other field
- * orders, defaults that are spelled out and overlong numbers are all refused, so that one value has one encoding and
- * one hash. The result shares memory with `bytes`.
+ * Decodes only the canonical encoding, so that one value has one hash. Unknown fields, another order of fields,
+ * spelled-out defaults and padded numbers are refused. The result shares memory with `bytes`.
  *
  * @throws CodecError and nothing else
  */
-export function decodeCanonical<T>(codec: PbCodec<T>, bytes: Uint8Array, options: DecodeCanonicalOptions<T>): T {
+export function decodeCanonical<T extends object>(
+  type: MessageType<T>,
+  bytes: Uint8Array,
+  options: DecodeCanonicalOptions<T>
+): T {
   const { maxBytes, name, limits } = options
   if (bytes.length > maxBytes) {
     throw new CodecError('too-large', `${name}: ${bytes.length} bytes, at most ${maxBytes} are allowed`)
   }
-  let message: T
-  let again: Uint8Array
+  const reader = new Reader(bytes)
   try {
-    message = codec.decode(bytes, { limits })
-    again = codec.encode(message as Partial<T>)
+    const message = reader.readMessage(type, bytes.length, limits as Message | undefined)
+    if (reader.isCanonical) return message as T
   } catch (cause) {
-    const reason = cause instanceof Error ? cause.message : String(cause)
-    const tooMany = cause instanceof Error && cause.name === 'MaxLengthError'
-    throw new CodecError(tooMany ? 'too-large' : 'malformed', `${name}: ${reason}`, { cause })
+    throw toCodecError(cause, name)
   }
-  if (again.length !== bytes.length || Buffer.compare(again, bytes) !== 0) {
-    throw new CodecError('not-canonical', `${name}: the bytes are not its canonical encoding`)
-  }
-  return message
+  throw new CodecError('not-canonical', `${name}: the bytes are not its canonical encoding`)
+}
+
+/** Wraps an error of the protobuf reader. */
+export function toCodecError(cause: unknown, name: string): CodecError {
+  const code = cause instanceof TooManyElements ? 'too-large' : 'malformed'
+  return new CodecError(code, `${name}: ${(cause as Error).message}`, { cause })
 }
 
 const LOWER_HEX = /^[0-9a-f]*$/
@@ -91,7 +89,7 @@ export function checkHex(hex: string, length: number, name: string): string {
  */
 export function bytesToHex(bytes: Uint8Array, length: number, name = 'bytes'): string {
   checkLength(bytes, length, name)
-  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString('hex')
+  return toHex(bytes)
 }
 
 export function hashToBytes(hash: string): Uint8Array<ArrayBuffer> {
@@ -130,8 +128,5 @@ export function checkAscending(values: readonly string[], name: string): void {
     }
   }
 }
-
-/** The same bytes in the type that the generated code wants; copies only what lies in shared memory. */
-export const asBytes = withArrayBuffer
 
 export const UINT32_MAX = 0xffff_ffff

@@ -1,5 +1,5 @@
 import type { Hash, PublicKey, VoteKind, VoteSet } from '../consensus/types.js'
-import { asBytes, CodecError, checkLength, decodeCanonical, hashOf, hashToBytes, SIGNATURE_BYTES } from './canonical.js'
+import { CodecError, checkLength, decodeCanonical, hashOf, hashToBytes, SIGNATURE_BYTES } from './canonical.js'
 import { LIMITS } from './limits.js'
 import * as pb from './pb/consensus.js'
 import { PROPOSAL_LIMITS } from './proposal.js'
@@ -174,7 +174,7 @@ export function decodeVoteSet(bytes: Uint8Array, unl: readonly PublicKey[]): Vot
 }
 
 function toPbProposal({ signed, parts }: ProposalMessage): pb.ProposalMessage {
-  return { signed: toPbSigned(signed), parts: parts.map((part) => asBytes(part)) }
+  return { signed: toPbSigned(signed), parts }
 }
 
 function fromPbProposal(message: pb.ProposalMessage): ProposalMessage {
@@ -191,7 +191,7 @@ function toPbVoteSet({ seq, attempt, hash, signatures }: VoteSet, unl: readonly 
     signatures: signatures.map(({ validator, signature }) => {
       const index = unl.indexOf(validator)
       if (index < 0) throw new CodecError('out-of-range', `vote set: ${validator} is not in the UNL`)
-      return { validator: index, signature: asBytes(signature) }
+      return { validator: index, signature }
     })
   }
 }

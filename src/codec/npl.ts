@@ -1,5 +1,5 @@
 import type { Hash } from '../consensus/types.js'
-import { asBytes, bytesToHex, CodecError, decodeCanonical, HASH_BYTES, hexToBytes } from './canonical.js'
+import { bytesToHex, CodecError, decodeCanonical, HASH_BYTES, hexToBytes } from './canonical.js'
 import * as pbConsensus from './pb/consensus.js'
 import * as pb from './pb/npl.js'
 import { fromPbSigned, type Signed, toPbSigned } from './signed.js'
@@ -23,7 +23,7 @@ export function encodeNplPayload(message: NplPayload): Uint8Array {
     seq: message.seq,
     lcl: hexToBytes(message.lcl, HASH_BYTES, 'party line message: lcl'),
     ordinal: message.ordinal,
-    data: message.data === null ? new Uint8Array(0) : asBytes(message.data),
+    data: message.data === null ? new Uint8Array(0) : message.data,
     end: message.data === null
   })
 }

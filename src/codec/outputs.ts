@@ -1,6 +1,5 @@
 import type { ConsensusConfig, UserOutput } from '../consensus/types.js'
 import {
-  asBytes,
   bytesToHex,
   CodecError,
   checkAscending,
@@ -39,7 +38,7 @@ export function encodeOutputList(outputs: readonly UserOutput[]): Uint8Array {
   return pb.OutputList.encode({
     outputs: sortOutputs(outputs).map(({ user, content }) => ({
       key: hexToBytes(user, KEY_BYTES, 'outputs: user key'),
-      content: asBytes(content)
+      content
     }))
   })
 }

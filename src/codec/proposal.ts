@@ -2,7 +2,6 @@ import type { ConfigWish, ExecutionResult, Hash, ProposalUser } from '../consens
 import { taggedHash } from '../crypto/index.js'
 import { fromPbResult, toPbResult } from './attestation.js'
 import {
-  asBytes,
   bytesToHex,
   CodecError,
   checkAscending,
@@ -129,8 +128,8 @@ function userToPb({ key, proof }: ProposalUser): pb.UserEntry {
   return {
     key: hexToBytes(key, KEY_BYTES, 'user key'),
     expiryMs: proof.expiryMs,
-    nonce: asBytes(proof.nonce),
-    signature: asBytes(proof.signature)
+    nonce: proof.nonce,
+    signature: proof.signature
   }
 }
 
@@ -159,12 +158,7 @@ function usersFromPb(users: readonly pb.UserEntry[], name: string): ProposalUser
 }
 
 export function encodeInputList(inputs: ProposalListInput[]): Uint8Array {
-  return pb.InputList.encode({ inputs: inputs.map(inputToPb) })
-}
-
-function inputToPb({ user, ordinal, content, signature }: ProposalListInput): pb.UserInput {
-  const input = { user, ordinal, content: asBytes(content) }
-  return signature === undefined ? input : { ...input, signature: asBytes(signature) }
+  return pb.InputList.encode({ inputs })
 }
 
 /** @throws CodecError */
@@ -199,7 +193,7 @@ export function encodeForwardBatch(batch: ForwardBatch): Uint8Array {
     networkId: hashToBytes(batch.networkId),
     untilSeq: checkInteger(batch.untilSeq, 1, Number.MAX_SAFE_INTEGER, 'forward batch: untilSeq'),
     users: batch.users.map(userToPb),
-    inputs: batch.inputs.map(inputToPb)
+    inputs: batch.inputs
   })
 }
 

@@ -1,6 +1,5 @@
 import type { Certificate, ConsensusConfig, Ledger, LedgerInput, PublicKey, VoteSignature } from '../consensus/types.js'
 import {
-  asBytes,
   bytesToHex,
   CodecError,
   checkAscending,
@@ -88,9 +87,9 @@ export function encodeInputsPart(body: LedgerBody): Uint8Array {
   const inputs = body.inputs.map((input, position) => ({
     user: indices[position] as number,
     id: new Uint8Array(buffer, byteOffset + position * HASH_BYTES, HASH_BYTES),
-    content: asBytes(input.content),
+    content: input.content,
     untilSeq: input.untilSeq,
-    ...(input.signed && { signature: asBytes(input.signed.signature) })
+    ...(input.signed && { signature: input.signed.signature })
   }))
   return pb.LedgerBody.encode({ users: [], inputs })
 }
@@ -127,7 +126,7 @@ function certificateToPb(certificate: Certificate, unl: readonly PublicKey[]): p
     const index = indexOf.get(validator)
     if (index === undefined) throw new CodecError('out-of-range', `certificate: ${validator} is not in the UNL`)
     checkLength(signature, SIGNATURE_BYTES, 'certificate: signature')
-    return { validator: index, signature: asBytes(signature) }
+    return { validator: index, signature }
   })
   signatures.sort((a, b) => a.validator - b.validator)
   checkSignatureOrder(signatures)
@@ -193,10 +192,10 @@ export interface RecordParts {
 /** Exact bytes of a record from the exact bytes of its parts. */
 export function encodeRecordParts(parts: RecordParts): Uint8Array {
   return pb.LedgerRecord.encode({
-    header: asBytes(parts.header),
-    body: asBytes(parts.body),
+    header: parts.header,
+    body: parts.body,
     certificate: parts.certificate,
-    config: asBytes(parts.config)
+    config: parts.config
   })
 }
 

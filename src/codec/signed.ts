@@ -1,6 +1,6 @@
 import type { PublicKey } from '../consensus/types.js'
 import { type Signer, verifySignature } from '../crypto/index.js'
-import { asBytes, bytesToHex, CodecError, checkLength, hexToBytes, KEY_BYTES, SIGNATURE_BYTES } from './canonical.js'
+import { bytesToHex, CodecError, checkLength, hexToBytes, KEY_BYTES, SIGNATURE_BYTES } from './canonical.js'
 import type * as pb from './pb/consensus.js'
 import { type SigningDomain, signingBytes } from './signing.js'
 
@@ -21,9 +21,9 @@ export function isSignatureValid(domain: SigningDomain, signed: Signed): boolean
 
 export function toPbSigned(signed: Signed): pb.Signed {
   return {
-    payload: asBytes(signed.payload),
+    payload: signed.payload,
     key: hexToBytes(signed.key, KEY_BYTES, 'key'),
-    signature: asBytes(signed.signature)
+    signature: signed.signature
   }
 }
 

@@ -72,9 +72,7 @@ export const UNIT_MUTANTS: UnitMutant[] = [
   },
   {
     name: 'attestation not journaled',
-    replacements: [
-      { file: 'node/consensus/own-messages.ts', from: 'journal.add({ attestation: asBytes(payload) })', to: '' }
-    ],
+    replacements: [{ file: 'node/consensus/own-messages.ts', from: 'journal.add({ attestation: payload })', to: '' }],
     test: 'test/unit/node/consensus-driver.test.ts'
   },
   {

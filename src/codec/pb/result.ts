@@ -1,7 +1,6 @@
-import { decodeMessage, encodeMessage, MaxLengthError, message } from 'protons-runtime'
-import { NO_BYTES } from '../canonical.js'
-import type { Codec, DecodeOptions } from 'protons-runtime'
-import type { Uint8ArrayList } from 'uint8arraylist'
+// `npm run generate` makes this file from protocols/result.proto.
+import { MessageType } from '../protobuf/message-type.js'
+import { NO_BYTES } from '../protobuf/schema.js'
 
 export interface ResultRequest {
   seq: number
@@ -9,361 +8,46 @@ export interface ResultRequest {
   block?: number
 }
 
-export namespace ResultRequest {
-  let _codec: Codec<ResultRequest>
-
-  export const codec = (): Codec<ResultRequest> => {
-    if (_codec == null) {
-      _codec = message<ResultRequest>((obj, w, opts = {}) => {
-        if (opts.lengthDelimited !== false) {
-          w.fork()
-        }
-
-        if ((obj.seq != null && obj.seq !== 0)) {
-          w.uint32(8)
-          w.uint64Number(obj.seq)
-        }
-
-        if ((obj.item != null && obj.item !== '')) {
-          w.uint32(18)
-          w.string(obj.item)
-        }
-
-        if (obj.block != null) {
-          w.uint32(24)
-          w.uint32(obj.block)
-        }
-
-        if (opts.lengthDelimited !== false) {
-          w.ldelim()
-        }
-      }, (reader, length, opts = {}) => {
-        const obj: any = {
-          seq: 0,
-          item: ''
-        }
-
-        const end = length == null ? reader.len : reader.pos + length
-
-        while (reader.pos < end) {
-          const tag = reader.uint32()
-
-          switch (tag >>> 3) {
-            case 1: {
-              obj.seq = reader.uint64Number()
-              break
-            }
-            case 2: {
-              obj.item = reader.string()
-              break
-            }
-            case 3: {
-              obj.block = reader.uint32()
-              break
-            }
-            default: {
-              reader.skipType(tag & 7)
-              break
-            }
-          }
-        }
-
-        return obj
-      }, function * () {})
-    }
-
-    return _codec
-  }
-
-  export function encode (obj: Partial<ResultRequest>): Uint8Array<ArrayBuffer> {
-    return encodeMessage(obj, ResultRequest.codec())
-  }
-
-  export function decode (buf: Uint8Array | Uint8ArrayList, opts?: DecodeOptions<ResultRequest>): ResultRequest {
-    return decodeMessage(buf, ResultRequest.codec(), opts)
-  }
-}
+export const ResultRequest = new MessageType<ResultRequest>(() => ({ seq: 0, item: '' }), [
+  [1, 'seq', 'uint64'],
+  [2, 'item', 'string'],
+  [3, 'block', 'uint32', 'optional']
+])
 
 export interface ResultChange {
   item: string
-  digest: Uint8Array<ArrayBuffer>
+  digest: Uint8Array
 }
 
-export namespace ResultChange {
-  let _codec: Codec<ResultChange>
-
-  export const codec = (): Codec<ResultChange> => {
-    if (_codec == null) {
-      _codec = message<ResultChange>((obj, w, opts = {}) => {
-        if (opts.lengthDelimited !== false) {
-          w.fork()
-        }
-
-        if ((obj.item != null && obj.item !== '')) {
-          w.uint32(10)
-          w.string(obj.item)
-        }
-
-        if ((obj.digest != null && obj.digest.byteLength > 0)) {
-          w.uint32(18)
-          w.bytes(obj.digest)
-        }
-
-        if (opts.lengthDelimited !== false) {
-          w.ldelim()
-        }
-      }, (reader, length, opts = {}) => {
-        const obj: any = {
-          item: '',
-          digest: NO_BYTES
-        }
-
-        const end = length == null ? reader.len : reader.pos + length
-
-        while (reader.pos < end) {
-          const tag = reader.uint32()
-
-          switch (tag >>> 3) {
-            case 1: {
-              obj.item = reader.string()
-              break
-            }
-            case 2: {
-              obj.digest = reader.bytes()
-              break
-            }
-            default: {
-              reader.skipType(tag & 7)
-              break
-            }
-          }
-        }
-
-        return obj
-      }, function * () {})
-    }
-
-    return _codec
-  }
-
-  export function encode (obj: Partial<ResultChange>): Uint8Array<ArrayBuffer> {
-    return encodeMessage(obj, ResultChange.codec())
-  }
-
-  export function decode (buf: Uint8Array | Uint8ArrayList, opts?: DecodeOptions<ResultChange>): ResultChange {
-    return decodeMessage(buf, ResultChange.codec(), opts)
-  }
-}
+export const ResultChange = new MessageType<ResultChange>(() => ({ item: '', digest: NO_BYTES }), [
+  [1, 'item', 'string'],
+  [2, 'digest', 'bytes']
+])
 
 export interface ResultSummary {
   failure?: string
   changes: ResultChange[]
 }
 
-export namespace ResultSummary {
-  let _codec: Codec<ResultSummary>
-
-  export const codec = (): Codec<ResultSummary> => {
-    if (_codec == null) {
-      _codec = message<ResultSummary>((obj, w, opts = {}) => {
-        if (opts.lengthDelimited !== false) {
-          w.fork()
-        }
-
-        if (obj.failure != null) {
-          w.uint32(10)
-          w.string(obj.failure)
-        }
-
-        if (obj.changes != null && obj.changes.length > 0) {
-          for (const value of obj.changes) {
-            w.uint32(18)
-            ResultChange.codec().encode(value, w)
-          }
-        }
-
-        if (opts.lengthDelimited !== false) {
-          w.ldelim()
-        }
-      }, (reader, length, opts = {}) => {
-        const obj: any = {
-          changes: []
-        }
-
-        const end = length == null ? reader.len : reader.pos + length
-
-        while (reader.pos < end) {
-          const tag = reader.uint32()
-
-          switch (tag >>> 3) {
-            case 1: {
-              obj.failure = reader.string()
-              break
-            }
-            case 2: {
-              if (opts.limits?.changes != null && obj.changes.length === opts.limits.changes) {
-                throw new MaxLengthError('Decode error - repeated field "changes" had too many elements')
-              }
-
-              obj.changes.push(ResultChange.codec().decode(reader, reader.uint32(), {
-                limits: opts.limits?.changes$
-              }))
-              break
-            }
-            default: {
-              reader.skipType(tag & 7)
-              break
-            }
-          }
-        }
-
-        return obj
-      }, function * () {})
-    }
-
-    return _codec
-  }
-
-  export function encode (obj: Partial<ResultSummary>): Uint8Array<ArrayBuffer> {
-    return encodeMessage(obj, ResultSummary.codec())
-  }
-
-  export function decode (buf: Uint8Array | Uint8ArrayList, opts?: DecodeOptions<ResultSummary>): ResultSummary {
-    return decodeMessage(buf, ResultSummary.codec(), opts)
-  }
-}
+export const ResultSummary = new MessageType<ResultSummary>(() => ({ changes: [] }), [
+  [1, 'failure', 'string', 'optional'],
+  [2, 'changes', ResultChange, 'repeated']
+])
 
 export interface ResultItem {
   kind: number
-  blocks: Uint8Array<ArrayBuffer>[]
+  blocks: Uint8Array[]
 }
 
-export namespace ResultItem {
-  let _codec: Codec<ResultItem>
-
-  export const codec = (): Codec<ResultItem> => {
-    if (_codec == null) {
-      _codec = message<ResultItem>((obj, w, opts = {}) => {
-        if (opts.lengthDelimited !== false) {
-          w.fork()
-        }
-
-        if ((obj.kind != null && obj.kind !== 0)) {
-          w.uint32(8)
-          w.uint32(obj.kind)
-        }
-
-        if (obj.blocks != null && obj.blocks.length > 0) {
-          for (const value of obj.blocks) {
-            w.uint32(18)
-            w.bytes(value)
-          }
-        }
-
-        if (opts.lengthDelimited !== false) {
-          w.ldelim()
-        }
-      }, (reader, length, opts = {}) => {
-        const obj: any = {
-          kind: 0,
-          blocks: []
-        }
-
-        const end = length == null ? reader.len : reader.pos + length
-
-        while (reader.pos < end) {
-          const tag = reader.uint32()
-
-          switch (tag >>> 3) {
-            case 1: {
-              obj.kind = reader.uint32()
-              break
-            }
-            case 2: {
-              if (opts.limits?.blocks != null && obj.blocks.length === opts.limits.blocks) {
-                throw new MaxLengthError('Decode error - repeated field "blocks" had too many elements')
-              }
-
-              obj.blocks.push(reader.bytes())
-              break
-            }
-            default: {
-              reader.skipType(tag & 7)
-              break
-            }
-          }
-        }
-
-        return obj
-      }, function * () {})
-    }
-
-    return _codec
-  }
-
-  export function encode (obj: Partial<ResultItem>): Uint8Array<ArrayBuffer> {
-    return encodeMessage(obj, ResultItem.codec())
-  }
-
-  export function decode (buf: Uint8Array | Uint8ArrayList, opts?: DecodeOptions<ResultItem>): ResultItem {
-    return decodeMessage(buf, ResultItem.codec(), opts)
-  }
-}
+export const ResultItem = new MessageType<ResultItem>(() => ({ kind: 0, blocks: [] }), [
+  [1, 'kind', 'uint32'],
+  [2, 'blocks', 'bytes', 'repeated']
+])
 
 export interface ResultBlock {
-  content?: Uint8Array<ArrayBuffer>
+  content?: Uint8Array
 }
 
-export namespace ResultBlock {
-  let _codec: Codec<ResultBlock>
-
-  export const codec = (): Codec<ResultBlock> => {
-    if (_codec == null) {
-      _codec = message<ResultBlock>((obj, w, opts = {}) => {
-        if (opts.lengthDelimited !== false) {
-          w.fork()
-        }
-
-        if (obj.content != null) {
-          w.uint32(10)
-          w.bytes(obj.content)
-        }
-
-        if (opts.lengthDelimited !== false) {
-          w.ldelim()
-        }
-      }, (reader, length, opts = {}) => {
-        const obj: any = {}
-
-        const end = length == null ? reader.len : reader.pos + length
-
-        while (reader.pos < end) {
-          const tag = reader.uint32()
-
-          switch (tag >>> 3) {
-            case 1: {
-              obj.content = reader.bytes()
-              break
-            }
-            default: {
-              reader.skipType(tag & 7)
-              break
-            }
-          }
-        }
-
-        return obj
-      }, function * () {})
-    }
-
-    return _codec
-  }
-
-  export function encode (obj: Partial<ResultBlock>): Uint8Array<ArrayBuffer> {
-    return encodeMessage(obj, ResultBlock.codec())
-  }
-
-  export function decode (buf: Uint8Array | Uint8ArrayList, opts?: DecodeOptions<ResultBlock>): ResultBlock {
-    return decodeMessage(buf, ResultBlock.codec(), opts)
-  }
-}
+export const ResultBlock = new MessageType<ResultBlock>(() => ({  }), [
+  [1, 'content', 'bytes', 'optional']
+])

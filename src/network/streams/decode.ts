@@ -1,25 +1,23 @@
-import type { DecodeOptions } from 'protons-runtime'
-import { CodecError, type PbCodec } from '../../codec/canonical.js'
-import { messageOf } from '../../thrown.js'
+import { toCodecError } from '../../codec/canonical.js'
+import type { MessageType } from '../../codec/protobuf/message-type.js'
+import type { Limits } from '../../codec/protobuf/schema.js'
 
 /**
- * Decodes what a peer says of itself. Not `decodeCanonical`: fields of a later version are passed over, so that two
- * versions can tell each other that they differ.
+ * Decodes a peer's description of itself. Fields of a later version are skipped, so that two versions can tell each
+ * other that they differ.
  *
  * @throws CodecError and nothing else
  */
-export function decodeLenient<T>(
-  codec: PbCodec<T>,
+export function decodeLenient<T extends object>(
+  type: MessageType<T>,
   bytes: Uint8Array,
   name: string,
-  limits?: DecodeOptions<T>['limits']
+  limits?: Limits<T>
 ): T {
   try {
-    return codec.decode(bytes, { limits })
+    return type.decode(bytes, { limits })
   } catch (cause) {
-    const tooMany = cause instanceof Error && cause.name === 'MaxLengthError'
-    const reason = messageOf(cause)
-    throw new CodecError(tooMany ? 'too-large' : 'malformed', `${name}: ${reason}`, { cause })
+    throw toCodecError(cause, name)
   }
 }
 

@@ -1,12 +1,4 @@
-import {
-  asBytes,
-  CodecError,
-  decodeCanonical,
-  HASH_BYTES,
-  hexToBytes,
-  KEY_BYTES,
-  PROPOSAL_LIMITS
-} from '../../codec/index.js'
+import { CodecError, decodeCanonical, HASH_BYTES, hexToBytes, KEY_BYTES, PROPOSAL_LIMITS } from '../../codec/index.js'
 import * as pb from '../../codec/pb/journal.js'
 import type { Hash, PublicKey } from '../../consensus/types.js'
 import { CHECKSUM_BYTES, checksumOf } from '../../crypto/index.js'
@@ -34,7 +26,7 @@ export function encodeOwner(networkId: Hash, key: PublicKey, salt: Uint8Array): 
     version: VERSION,
     networkId: hexToBytes(networkId, HASH_BYTES),
     key: hexToBytes(key, KEY_BYTES),
-    salt: asBytes(salt)
+    salt
   }
   return frame(pb.JournalRecord.encode({ owner }), NO_SALT, OWNER_MARK)
 }

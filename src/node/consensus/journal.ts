@@ -1,6 +1,5 @@
 import { randomBytes } from 'node:crypto'
 import { readFile } from 'node:fs/promises'
-import { asBytes } from '../../codec/index.js'
 import * as pb from '../../codec/pb/journal.js'
 import type { Hash, PublicKey } from '../../consensus/types.js'
 import type { JournalFile } from './journal-file.js'
@@ -108,7 +107,7 @@ export class Journal {
   addPart(name: Hash, part: Uint8Array): void {
     if (this.#parts.has(name)) return
     this.#parts.add(name)
-    this.add({ part: asBytes(part) })
+    this.add({ part })
   }
 
   /** Returns once all added records are durable. */

@@ -1,5 +1,4 @@
 import {
-  asBytes,
   bytesToHex,
   CodecError,
   decodeAttestationPayload,
@@ -44,7 +43,7 @@ export interface Restored {
 export function addProposal(journal: Journal, kind: 'proposal' | 'content', { signed, parts }: ProposalMessage): void {
   const names = partNamesOf(decodeProposalPayload(signed.payload))
   for (const [index, name] of names.entries()) journal.addPart(name, parts[index] as Uint8Array)
-  journal.add({ [kind]: asBytes(encodeProposalMessage({ signed, parts: [] })) })
+  journal.add({ [kind]: encodeProposalMessage({ signed, parts: [] }) })
 }
 
 /** Adds a lock to the journal, with the proposals that are not in it yet: after a restart of all, somebody must know the content. */
@@ -68,7 +67,7 @@ export function addLock(
       attempt: lock.attempt,
       hash: hexToBytes(lock.ledger.hash, HASH_BYTES),
       proposals: proposals.map((hash) => hexToBytes(hash, HASH_BYTES)),
-      prevotes: asBytes(encodeVoteSet(lock.prevotes, unl))
+      prevotes: encodeVoteSet(lock.prevotes, unl)
     }
   })
 }
@@ -76,8 +75,8 @@ export function addLock(
 export function addVote(journal: Journal, { vote, signed }: OwnVote): void {
   journal.add({
     vote: {
-      payload: asBytes(signed.payload),
-      signature: asBytes(signed.signature),
+      payload: signed.payload,
+      signature: signed.signature,
       proposals: vote.proposals.map((proposal) => hexToBytes(proposal, HASH_BYTES))
     }
   })
@@ -181,7 +180,7 @@ function withParts(record: JournalRecord, parts: ReadonlyMap<Hash, Uint8Array>):
     if (part === undefined) throw damaged('it lacks a list that a proposal in it names')
     return part
   })
-  const whole = asBytes(encodeProposalMessage({ signed, parts: all }))
+  const whole = encodeProposalMessage({ signed, parts: all })
   return record.proposal === undefined ? { content: whole } : { proposal: whole }
 }
 

@@ -1,5 +1,4 @@
 import {
-  asBytes,
   encodeAttestationPayload,
   encodeCandidatePayload,
   encodeConsensusMessage,
@@ -70,7 +69,7 @@ export class OwnMessages {
   attest({ seq, lcl, result }: Effect<'attest'>): OwnMessage {
     const { networkId, signer, journal } = this.#options
     const payload = encodeAttestationPayload({ networkId, seq, lcl, result })
-    journal.add({ attestation: asBytes(payload) })
+    journal.add({ attestation: payload })
     this.#attestation = payload
     const signed = signPayload(SIGNING_DOMAINS.attestation, payload, signer)
     return {
@@ -152,7 +151,7 @@ export class OwnMessages {
     const { journal, pool } = this.#options
     journal.beginAnew()
     this.#inJournal = new Set()
-    if (this.#attestation !== null) journal.add({ attestation: asBytes(this.#attestation) })
+    if (this.#attestation !== null) journal.add({ attestation: this.#attestation })
     if (this.#proposal !== null) this.#journalProposal(this.#proposal)
     if (this.#lock !== null) addLock(journal, this.#lock, pool, this.#inJournal, unl)
     for (const own of this.#votes) addVote(journal, own)

@@ -1,6 +1,5 @@
 /** Both sides of the `result` request; protocols/sync.md specifies it. */
 import { BLOCKS_MAX, CHANGES_MAX, ITEM_KINDS, type Result } from '../../audit/compare/result.js'
-import { asBytes } from '../../codec/canonical.js'
 import { bytesToHex, CodecError, decodeCanonical, HASH_BYTES, hexToBytes } from '../../codec/index.js'
 import * as pb from '../../codec/pb/result.js'
 import { BLOCK_BYTES } from '../../state/index.js'
@@ -26,7 +25,7 @@ export async function answerRequest(request: Uint8Array, find: (seq: number) => 
     return pb.ResultItem.encode({ kind: ITEM_KINDS.indexOf(kind), blocks: hashes })
   }
   const content = await result.block(item, block)
-  return pb.ResultBlock.encode(content === null ? {} : { content: asBytes(content) })
+  return pb.ResultBlock.encode(content === null ? {} : { content })
 }
 
 /** A peer's result of ledger `seq`. Its methods throw CodecError for a malformed answer. */

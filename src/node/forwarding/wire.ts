@@ -1,4 +1,4 @@
-import { asBytes, bytesToHex, CodecError, decodeCanonical, HASH_BYTES, hexToBytes } from '../../codec/index.js'
+import { bytesToHex, CodecError, decodeCanonical, HASH_BYTES, hexToBytes } from '../../codec/index.js'
 import * as pb from '../../codec/pb/forward.js'
 import type { Hash } from '../../consensus/types.js'
 
@@ -22,7 +22,7 @@ export interface ForwardAnswer {
 const VERDICTS = ['taken', 'known', 'refused'] as const
 
 export function encodeForwardRequest(request: ForwardRequest): Uint8Array {
-  if ('batch' in request) return pb.ForwardRequest.encode({ batch: asBytes(request.batch) })
+  if ('batch' in request) return pb.ForwardRequest.encode({ batch: request.batch })
   return pb.ForwardRequest.encode({ hash: hexToBytes(request.hash, HASH_BYTES), bytes: request.bytes })
 }
 

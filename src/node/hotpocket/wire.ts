@@ -1,6 +1,5 @@
 /** The request protocol in which validators hand out their signatures of output roots. See protocols/sync.md. */
 import {
-  asBytes,
   bytesToHex,
   checkInteger,
   checkLength,
@@ -55,7 +54,7 @@ export function decodeSignaturesRequest(bytes: Uint8Array): SignaturesRequest {
 }
 
 export function encodeOutputSignature({ seq, signature }: OutputSignature): Uint8Array {
-  return pb.OutputSignature.encode({ seq, signature: asBytes(signature) })
+  return pb.OutputSignature.encode({ seq, signature })
 }
 
 /** The signature is a copy. @throws CodecError */

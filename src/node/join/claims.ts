@@ -1,6 +1,6 @@
 /** A claim proves that a node holds an invitation. It names that node, so no validator can use it for another. */
 import * as v from 'valibot'
-import { asBytes, decodeCanonical, hashOf, hashToBytes, SIGNING_DOMAINS, signingBytes } from '../../codec/index.js'
+import { decodeCanonical, hashOf, hashToBytes, SIGNING_DOMAINS, signingBytes } from '../../codec/index.js'
 import * as pb from '../../codec/pb/join.js'
 import type { Hash, PublicKey } from '../../consensus/types.js'
 import { createKeyPair, Signer, verifySignature } from '../../crypto/index.js'
@@ -38,7 +38,7 @@ export function createClaim({ seed, expiresMs }: InvitationSecret, networkId: Ha
 export function encodeClaim({ key, signature }: Claim, stage: ClaimStage): Uint8Array {
   return pb.Claim.encode({
     key: hashToBytes(key),
-    signature: asBytes(Buffer.from(signature, 'hex')),
+    signature: Buffer.from(signature, 'hex'),
     stage: STAGES.indexOf(stage)
   })
 }

@@ -1,7 +1,6 @@
 import { open, readdir, realpath, stat } from 'node:fs/promises'
 import { basename, isAbsolute, join, relative, sep } from 'node:path'
 import {
-  asBytes,
   bytesToHex,
   CodecError,
   checkAscending,
@@ -52,7 +51,7 @@ export function encodeManifest({ binary, args, files }: ContractManifest): Uint8
   return pb.ContractManifest.encode({
     binary,
     binargs: args,
-    files: files.map((file) => ({ ...file, hash: asBytes(hexToBytes(file.hash, HASH_BYTES)) }))
+    files: files.map((file) => ({ ...file, hash: hexToBytes(file.hash, HASH_BYTES) }))
   })
 }
 

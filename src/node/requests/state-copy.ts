@@ -44,13 +44,9 @@ export async function serveState(
     const copier = { name: peer, isMember: isMember(peer) }
     const { reader } = state
     const found = root === null ? [await reader.readRootChunk(copier)] : await reader.readChunks(root, wants, copier)
-    const chunks = found.map((content) => ({ present: content !== undefined, content: asBytes(content) }))
+    const chunks = found.map((content) => ({ present: content !== undefined, content: content ?? new Uint8Array(0) }))
     return pb.StateChunks.encode({ chunks })
   })
-}
-
-function asBytes(content: Uint8Array | undefined): Uint8Array<ArrayBuffer> {
-  return (content ?? new Uint8Array(0)) as Uint8Array<ArrayBuffer>
 }
 
 /** root null: which root is it that the state has now? */

@@ -185,7 +185,7 @@ async function ask(
     ...(signal === undefined ? {} : { signal })
   })
   try {
-    // The check for canonical encoding is skipped to save a copy. Each chunk is verified by its hash.
+    // Any encoding will do, because each chunk is verified by its hash.
     const { chunks } = pb.StateChunks.decode(answer, { limits: { chunks: REQUEST_CHUNKS_MAX } })
     return Array.from({ length: count }, (_, index) => (chunks[index]?.present ? chunks[index].content : undefined))
   } catch (error) {

@@ -1,10 +1,8 @@
 import * as datastoreLevel from 'datastore-level'
 import * as interfaceDatastore from 'interface-datastore'
 import * as itPipe from 'it-pipe'
-import * as protonsRuntime from 'protons-runtime'
 import * as snappyjs from 'snappyjs'
 import * as uint8arraylist from 'uint8arraylist'
-import * as uint8arraysBuffer from 'uint8arrays/with-array-buffer'
 import * as valibot from 'valibot'
 import { QUICK_HASH } from './quick-hash.js'
 
@@ -26,9 +24,7 @@ export const PACKAGES: ReadonlyMap<string, unknown> = new Map([
   ['it-pipe', as(itPipe)],
   // A simulated disk has no kernel to report its changes, so the state store falls back to full scans.
   ['koffi', asModule({})],
-  ['protons-runtime', as(protonsRuntime)],
   ['snappyjs', as(snappyjs)],
   ['uint8arraylist', as(uint8arraylist)],
-  ['uint8arrays/with-array-buffer', as(uint8arraysBuffer)],
   ['valibot', as(valibot)]
 ])

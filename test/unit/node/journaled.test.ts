@@ -1,7 +1,6 @@
 import { pino } from 'pino'
 import { describe, expect, it } from 'vitest'
 import {
-  asBytes,
   encodeProposalMessage,
   encodeUserList,
   SIGNING_DOMAINS,
@@ -77,8 +76,8 @@ it('what was said on a ledger that all have lost since binds on no other one', a
     })
     const payload = voteBytes(networkId, { seq: 1, attempt: 0, kind: 'prevote', hash: proposal.hash })
     const { signature } = signPayload(SIGNING_DOMAINS.vote, payload, signer)
-    const vote = { payload: asBytes(payload), signature: asBytes(signature), proposals: [] }
-    return [{ proposal: asBytes(encodeProposalMessage(whole)) }, { vote }]
+    const vote = { payload, signature, proposals: [] }
+    return [{ proposal: encodeProposalMessage(whole) }, { vote }]
   }
   const [lost, here] = [sayOn('ab'.repeat(32)), sayOn(tip.hash)]
   expect(await restore(...here)).toMatchObject({
@@ -152,8 +151,8 @@ it('one whose journal knows later ledgers than its store closes none of them aga
     const payload = voteBytes(networkId, { seq, attempt: 0, kind: 'prevote', hash: null })
     return {
       vote: {
-        payload: asBytes(payload),
-        signature: asBytes(signPayload(SIGNING_DOMAINS.vote, payload, signer).signature),
+        payload,
+        signature: signPayload(SIGNING_DOMAINS.vote, payload, signer).signature,
         proposals: []
       }
     }
@@ -225,7 +224,7 @@ describe('the users that a proposal names', () => {
     const { journal } = await open(file)
     await propose(journal, file, 1, some)
     const { records } = await open(file)
-    const part = (users: ProposalUser[]) => ({ part: asBytes(encodeUserList(users)) })
+    const part = (users: ProposalUser[]) => ({ part: encodeUserList(users) })
     expect(Buffer.from(records[0]?.part ?? [])).toEqual(Buffer.from(part(some).part))
     await expect(usersIn(records.slice(1), 1)).rejects.toThrow(/lacks a list.*move hist\/journal away/)
     await expect(usersIn([part(others), ...records.slice(1)], 1)).rejects.toThrow(JournalError)
@@ -237,6 +236,6 @@ describe('the users that a proposal names', () => {
       ...{ seq: 1, lcl: tip.hash, timeMs, result: { ...result, status: 'ok' as const }, wishes: [] },
       selection: { users: some, inputs: [] }
     })
-    expect(await usersIn([{ proposal: asBytes(encodeProposalMessage(whole)) }], 1)).toEqual(keysOf(some))
+    expect(await usersIn([{ proposal: encodeProposalMessage(whole) }], 1)).toEqual(keysOf(some))
   })
 })
