@@ -9,7 +9,7 @@ const only = (name, from, allowed, comment) => ({
     pathNot: [
       `^src/${from}/`,
       '^src/consensus/types',
-      '^src/(collections/|durable-file|format|internals|shell-word|thrown)',
+      '^src/(collections/|durable-file|files|format|internals|shell-word|thrown)',
       ...allowed.map((name) => `^src/${name}(/|\\.ts$)`)
     ]
   }
@@ -41,7 +41,7 @@ const rooms = (folder, lines) => {
 module.exports = {
   forbidden: [
     ...rooms('network', [
-      'errors emitter limits members scores types',
+      'errors limits members scores types',
       ['addresses', 'streams'],
       'repairs',
       'tasks context endpoint',

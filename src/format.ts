@@ -14,3 +14,8 @@ export function formatBytes(bytes: number): string {
 export function formatCount(count: number, noun: string): string {
   return `${count} ${noun}${count === 1 ? '' : 's'}`
 }
+
+/** Shortens a key or a hash for a message. */
+export function abbreviate(hex: string): string {
+  return `${hex.slice(0, 16)}…`
+}

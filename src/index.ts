@@ -1,7 +1,8 @@
 /**
- * The library: runs a node inside a program of one's own, reads and makes contract directories, asks a running node.
- * Importing it takes the place of the global `WebSocket`, which libp2p needs (network/shim.ts). Set UV_THREADPOOL_SIZE
- * to 16 before Node.js starts: synced writes to disk queue behind each other in its default of four threads.
+ * The library runs a node inside another program, reads and creates contract directories, and queries a running node.
+ *
+ * Importing it replaces the global `WebSocket`, which libp2p needs (network/shim.ts). Set UV_THREADPOOL_SIZE to 16
+ * before Node.js starts, because synced writes queue behind each other in the default four threads.
  */
 import './network/shim.js'
 

@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { dirname } from 'node:path'
 
-// By name, not by a relative path: this module also runs from inside the bundled program.
+// The manifest is resolved by package name, because this module also runs inside the bundled program.
 const MANIFEST = createRequire(import.meta.url).resolve('hp-p2p/package.json')
 
 /** The folder of this package, as installed. */

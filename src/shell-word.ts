@@ -1,4 +1,4 @@
-/** A text as one word of a command that is shown to be copied into a shell. */
+/** Quotes a text as one word of a shell command that the user may copy. */
 export function shellWord(text: string): string {
   return /^[\w@%+=:,./-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`
 }

@@ -1,7 +1,7 @@
 import { request } from 'node:http'
 import { resolve } from 'node:path'
 import type { PublicKey } from '../consensus/types.js'
-import { errorCodeOf } from '../thrown.js'
+import { errorCodeOf, messageOf } from '../thrown.js'
 import { AdminError, type AdminErrorCode } from './errors.js'
 import { holdsLock, readNodePid } from './lock.js'
 import type { ConfigView, UnlView } from './membership.js'
@@ -71,6 +71,11 @@ export interface AdminPosts {
   '/v1/state/diff': { body: StateDiffRequest; answer: StateDiffView }
 }
 
+interface CallOptions {
+  timeoutMs?: number
+  signal?: AbortSignal
+}
+
 interface Answer {
   status: number
   text: string
@@ -95,16 +100,11 @@ async function connectError(dir: string, error: unknown): Promise<AdminError> {
     return new AdminError('not-reachable', words)
   }
   if (code === 'EACCES' || code === 'EPERM') return await closedError(dir)
-  return new AdminError('not-reachable', `the node on ${where} cannot be reached (${(error as Error).message})`)
+  return new AdminError('not-reachable', `the node on ${where} cannot be reached (${messageOf(error)})`)
 }
 
-function fetchAnswer(
-  socketPath: string,
-  path: string,
-  body: string | null,
-  timeoutMs: number,
-  signal?: AbortSignal
-): Promise<Answer> {
+function fetchAnswer(socketPath: string, path: string, body: string | null, options: CallOptions): Promise<Answer> {
+  const { timeoutMs = DEFAULT_TIMEOUT_MS, signal } = options
   return new Promise((resolve, reject) => {
     const timer = setTimeout(() => {
       call.destroy(new AdminError('timeout', `the node did not answer within ${timeoutMs} ms`))
@@ -142,22 +142,12 @@ function readAnswer(answer: Answer): unknown {
   throw new AdminError(code, typeof error?.message === 'string' ? error.message : `the node answered ${answer.status}`)
 }
 
-async function ask(
-  dir: string,
-  path: string,
-  body: string | null,
-  timeoutMs: number,
-  signal?: AbortSignal
-): Promise<unknown> {
+async function ask(dir: string, path: string, body: string | null, options: CallOptions): Promise<unknown> {
   try {
     const short = await shortSocketPath(adminSocketPath(dir))
-    try {
-      return readAnswer(await fetchAnswer(short.path, path, body, timeoutMs, signal))
-    } finally {
-      await short.release()
-    }
+    return readAnswer(await fetchAnswer(short.path, path, body, options).finally(() => short.release()))
   } catch (error) {
-    signal?.throwIfAborted()
+    options.signal?.throwIfAborted()
     throw await connectError(dir, error)
   }
 }
@@ -171,7 +161,7 @@ export async function adminRequest<P extends keyof AdminAnswers>(
   path: P,
   options: { timeoutMs?: number } = {}
 ): Promise<AdminAnswers[P]> {
-  return (await ask(dir, path, null, options.timeoutMs ?? DEFAULT_TIMEOUT_MS)) as AdminAnswers[P]
+  return (await ask(dir, path, null, options)) as AdminAnswers[P]
 }
 
 /** Posts an operation to the running node. Throws like `adminRequest`, and also 'refused'. */
@@ -179,14 +169,7 @@ export async function adminPost<P extends keyof AdminPosts>(
   dir: string,
   path: P,
   body: AdminPosts[P]['body'],
-  options: { timeoutMs?: number; signal?: AbortSignal } = {}
+  options: CallOptions = {}
 ): Promise<AdminPosts[P]['answer']> {
-  const text = JSON.stringify(body)
-  return (await ask(
-    dir,
-    path,
-    text,
-    options.timeoutMs ?? DEFAULT_TIMEOUT_MS,
-    options.signal
-  )) as AdminPosts[P]['answer']
+  return (await ask(dir, path, JSON.stringify(body), options)) as AdminPosts[P]['answer']
 }

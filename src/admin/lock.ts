@@ -3,6 +3,7 @@ import { join, resolve } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { getSystemErrorName } from 'node:util'
 import koffi from 'koffi'
+import { statOrNull } from '../files.js'
 import { errorCodeOf } from '../thrown.js'
 import { AdminError } from './errors.js'
 import { checkHistory, refuseAsRoot } from './owner.js'
@@ -12,7 +13,7 @@ const LOCK_EXCLUSIVE = 2
 const LOCK_NON_BLOCKING = 4
 /** A starting node waits this long for a command that holds the lock, such as `ledger ls`. */
 const COMMAND_WAIT_MS = 10_000
-const LOOK_MS = 50
+const POLL_MS = 50
 
 type Flock = (fd: number, operation: number) => number
 let flock: Flock | null = null
@@ -68,7 +69,7 @@ export async function findNodeProcess(dir: string): Promise<number | null> {
   const descriptors = await readdir(`/proc/${pid}/fd`).catch(() => [])
   // The node opens this file early, before thousands of sockets.
   for (const fd of descriptors.map(Number).sort((a, b) => a - b)) {
-    const opened = await stat(`/proc/${pid}/fd/${fd}`).catch(() => null)
+    const opened = await statOrNull(`/proc/${pid}/fd/${fd}`)
     if (opened?.dev === dev && opened.ino === ino) return pid
   }
   return null
@@ -87,7 +88,7 @@ async function lockFile(dir: string, file: FileHandle, kind: LockHolder): Promis
     if (isOver) {
       throw new AdminError('refused', `a command works on ${resolve(dir)}${who}: try again when it has ended`)
     }
-    await delay(LOOK_MS)
+    await delay(POLL_MS)
   }
   await file.truncate(0)
   await file.write(`${process.pid}${kind === 'command' ? ' command' : ''}\n`, 0)
@@ -97,12 +98,7 @@ async function lockFile(dir: string, file: FileHandle, kind: LockHolder): Promis
     await file.truncate(0)
     await file.close()
   }
-  return {
-    release: () => {
-      released ??= release()
-      return released
-    }
-  }
+  return { release: () => (released ??= release()) }
 }
 
 /**
@@ -130,4 +126,10 @@ export async function acquireNodeLock(dir: string, kind: LockHolder = 'node'): P
     await file.close()
     throw error
   }
+}
+
+/** Holds a stopped node's directory while `work` runs. Throws like `acquireNodeLock`. */
+export async function withCommandLock<T>(dir: string, work: () => Promise<T>): Promise<T> {
+  const lock = await acquireNodeLock(dir, 'command')
+  return await work().finally(() => lock.release())
 }

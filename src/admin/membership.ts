@@ -28,7 +28,7 @@ export interface UnlRow {
 
 /** The UNL in force, and the nodes that could be added to it. */
 export interface UnlView {
-  /** Of this node. */
+  /** This node's role. */
   role: 'validator' | 'observer'
   threshold: number
   quorum: { needed: number; present: number; validators: number }
@@ -43,7 +43,7 @@ export interface UnlView {
 /** The config that the network agrees on. */
 export interface ConfigView {
   role: 'validator' | 'observer'
-  /** In force for the next ledger. */
+  /** The config in force for the next ledger. */
   agreed: ConsensusConfig
   /** The hash of the config in force, as ledgers carry it. */
   hash: Hash

@@ -55,7 +55,7 @@ export interface BackupResult {
   notes: string[]
 }
 
-/** Where a state stands in the chain. A ledger agrees on the state that the execution of the ledger before left. */
+/** The place of a state in the chain. Each ledger agrees on the state that the previous ledger's execution left. */
 export interface StateRootView {
   root: Hash
   /** The newest searched ledger that agrees on this root, or null. */

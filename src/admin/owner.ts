@@ -1,6 +1,7 @@
 import { constants } from 'node:fs'
-import { access, readdir, stat } from 'node:fs/promises'
+import { access, readdir } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
+import { statOrNull } from '../files.js'
 import { shellWord } from '../shell-word.js'
 import { errorCodeOf } from '../thrown.js'
 import { AdminError } from './errors.js'
@@ -13,11 +14,7 @@ function belongsTo(dir: string, uid: number | null): AdminError {
   return new AdminError('not-reachable', `${resolve(dir)} ${words}`)
 }
 
-const ownerOf = (path: string): Promise<number | null> =>
-  stat(path).then(
-    ({ uid }) => uid,
-    () => null
-  )
+const ownerOf = async (path: string): Promise<number | null> => (await statOrNull(path))?.uid ?? null
 
 /** Builds the error for a directory that this user may not access. */
 export async function closedError(dir: string): Promise<AdminError> {

@@ -8,7 +8,7 @@ import type { AdminSource } from './types.js'
 export const MAX_PINGS = 100
 /** The highest ledger number that a request may name. */
 export const MAX_SEQ = 2 ** 48
-const MAX_BAN_S = 10 * 365 * 24 * 3600
+export const MAX_BAN_S = 10 * 365 * 24 * 3600
 
 const key = v.pipe(
   v.string(),

@@ -32,7 +32,7 @@ export interface RolloutOperations {
   deployments(): Promise<DeploymentsView>
   /** Describes a program of this node or of its peers, without fetching the files. */
   describeProgram(hash: Hash, signal: AbortSignal): Promise<ProgramView>
-  /** Gives this validator's consent to the node that uses an invitation. Repeating it tells who that node is. */
+  /** Gives this validator's consent to the node that uses an invitation. A repeated call returns that node's key. */
   approveInvitation(request: InvitationRequest): Promise<{ holder: PublicKey | null }>
   revokeInvitations(): Promise<{ revoked: number }>
 }

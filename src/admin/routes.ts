@@ -38,7 +38,7 @@ const verifying: Running = new WeakMap()
 const examining: Running = new WeakMap()
 
 /** Concurrent requests for a slow answer share one computation. */
-function once(running: Running, source: AdminSource, work: () => Promise<unknown>): Promise<unknown> {
+function share(running: Running, source: AdminSource, work: () => Promise<unknown>): Promise<unknown> {
   const found = running.get(source)
   if (found !== undefined) return found
   const next = work().finally(() => running.delete(source))
@@ -48,12 +48,7 @@ function once(running: Running, source: AdminSource, work: () => Promise<unknown
 
 function getVerify(source: AdminSource): Promise<unknown> {
   if (source.verify === undefined) throw new AdminError('not-found', 'this node does not verify its ledgers')
-  const { verify } = source
-  return once(verifying, source, () => verify.call(source))
-}
-
-function getDoctor(source: AdminSource): Promise<unknown> {
-  return once(examining, source, () => source.doctor())
+  return share(verifying, source, source.verify.bind(source))
 }
 
 /** Answers a GET request. Throws `AdminError` 'not-found' or 'bad-request'. */
@@ -69,7 +64,7 @@ export async function answerRequest(source: AdminSource, target: string): Promis
   if (pathname === '/v1/config') return source.config()
   if (pathname === '/v1/programs') return source.deployments()
   if (pathname === '/v1/state') return source.state()
-  if (pathname === '/v1/doctor') return getDoctor(source)
+  if (pathname === '/v1/doctor') return share(examining, source, () => source.doctor())
   const root = /^\/v1\/state\/roots\/([0-9a-f]{64})$/.exec(pathname)
   if (root !== null) return source.stateRoot(root[1] as string)
   const ledger = /^\/v1\/ledgers\/([^/]{1,80})$/.exec(pathname)

@@ -1,8 +1,9 @@
+import { once } from 'node:events'
 import { chmod, lstat, unlink } from 'node:fs/promises'
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
 import { resolve } from 'node:path'
 import type { Logger } from 'pino'
-import { errorCodeOf } from '../thrown.js'
+import { errorCodeOf, messageOf } from '../thrown.js'
 import { AdminError } from './errors.js'
 import { acquireNodeLock, type NodeLock } from './lock.js'
 import { answerOperation } from './requests.js'
@@ -105,14 +106,14 @@ async function answer(
 }
 
 async function handle(options: AdminServerOptions, request: IncomingMessage, response: ServerResponse): Promise<void> {
-  // Only the socket's owner can connect. An Origin header reveals a browser that was tricked into the request.
   if (request.method !== 'GET' && request.method !== 'POST') {
     return sendError(response, 405, 'bad-request', 'only GET and POST are known here')
   }
+  // Only the socket's owner can connect. An Origin header reveals a browser that was tricked into the request.
   if (request.headers.origin !== undefined) return sendError(response, 403, 'bad-request', 'not for web pages')
   const target = request.url ?? ''
   if (target.length > MAX_URL_LENGTH) return sendError(response, 414, 'bad-request', 'the path is too long')
-  // The node's own work has no time limit here, only a silent client has.
+  // The idle timeout is meant for a silent client, and must not limit the node's own work.
   if (request.method === 'GET') request.socket.setTimeout(0)
   const leaving = new AbortController()
   response.once('close', () => leaving.abort(new AdminError('refused', 'who asked for it has gone')))
@@ -160,13 +161,7 @@ async function removeOldSocket(path: string): Promise<void> {
 async function listen(server: Server, path: string): Promise<void> {
   const short = await shortSocketPath(path)
   try {
-    await new Promise<void>((resolve, reject) => {
-      server.once('error', reject)
-      server.listen(short.path, () => {
-        server.off('error', reject)
-        resolve()
-      })
-    })
+    await once(server.listen(short.path), 'listening')
   } finally {
     await short.release()
   }
@@ -200,7 +195,7 @@ export async function createAdminServer(options: AdminServerOptions): Promise<Ad
     await releaseOwn()
     throw error instanceof AdminError
       ? error
-      : new AdminError('failed', `the admin socket ${path} cannot be opened (${(error as Error).message})`)
+      : new AdminError('failed', `the admin socket ${path} cannot be opened (${messageOf(error)})`)
   }
   server.on('error', (error) => options.log.warn({ err: error }, 'the admin server had an error'))
   let stopped: Promise<void> | null = null
@@ -209,11 +204,5 @@ export async function createAdminServer(options: AdminServerOptions): Promise<Ad
     await removeOldSocket(path)
     await releaseOwn()
   }
-  return {
-    path,
-    stop: () => {
-      stopped ??= stop()
-      return stopped
-    }
-  }
+  return { path, stop: () => (stopped ??= stop()) }
 }

@@ -1,7 +1,8 @@
 import { constants } from 'node:fs'
-import { access, mkdtemp, open, rm, symlink } from 'node:fs/promises'
+import { mkdtemp, open, symlink } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { basename, dirname, join, resolve } from 'node:path'
+import { exists, removeAll } from '../files.js'
 
 /** sun_path holds 108 bytes on Linux and 104 on macOS, the zero byte included. */
 const MAX_SOCKET_PATH_BYTES = 100
@@ -21,11 +22,7 @@ const fits = (path: string) => Buffer.byteLength(path) <= MAX_SOCKET_PATH_BYTES
 async function throughDescriptor(socket: string): Promise<ShortPath | null> {
   const folder = await open(dirname(socket), constants.O_RDONLY | constants.O_DIRECTORY)
   const path = `/proc/self/fd/${folder.fd}/${basename(socket)}`
-  const works = await access(dirname(path)).then(
-    () => true,
-    () => false
-  )
-  if (works) return { path, release: () => folder.close() }
+  if (await exists(dirname(path))) return { path, release: () => folder.close() }
   await folder.close()
   return null
 }
@@ -35,7 +32,7 @@ async function throughLink(socket: string): Promise<ShortPath> {
   const base = fits(join(tmpdir(), 'hp-XXXXXX', 'd', basename(socket))) ? tmpdir() : '/tmp'
   const place = await mkdtemp(join(base, 'hp-'))
   await symlink(dirname(socket), join(place, 'd'))
-  return { path: join(place, 'd', basename(socket)), release: () => rm(place, { recursive: true, force: true }) }
+  return { path: join(place, 'd', basename(socket)), release: () => removeAll(place) }
 }
 
 /**

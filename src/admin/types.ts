@@ -37,7 +37,7 @@ export interface QuorumStatus {
 export interface PaceStatus {
   roundtimeMs: number
   minRoundtimeMs: number
-  /** From the start of the last ledger's round to its close; null before the first. */
+  /** The duration of the last ledger's round, or null before the first ledger. */
   lastLedgerMs: number | null
   ledgersPerMinute: number
 }
@@ -114,7 +114,7 @@ export interface PeerRow {
   relay: PublicKey | null
   transport: string | null
   direction: 'inbound' | 'outbound' | null
-  /** Round trip. */
+  /** The round-trip time. */
   latencyMs: number | null
   /** The peer's clock minus ours. */
   clockOffsetMs: number | null
@@ -176,7 +176,7 @@ export interface StateView {
 export type CheckState = 'ok' | 'note' | 'warning' | 'problem'
 
 export interface DoctorCheck {
-  /** What was looked at, in a word or two. */
+  /** The subject of the check, in a word or two. */
   name: string
   state: CheckState
   found: string
@@ -216,7 +216,7 @@ export interface AdminReads {
   state(): StateView
   /** Looks for the newest ledger that agrees on a state. */
   stateRoot(root: Hash): Promise<StateRootView>
-  /** Looks at the node and its machine; takes some seconds at most. */
+  /** Examines the node and its machine, which takes a few seconds at most. */
   doctor(): Promise<DoctorReport>
   ledger(ref: LedgerRef): Promise<LedgerView | null>
   /** At most `count` ledgers from `from` upwards. */

@@ -1,10 +1,12 @@
-import { readFile, rm } from 'node:fs/promises'
+import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { pino } from 'pino'
 import { outputsRootOf } from '../codec/index.js'
 import { contractPaths, type NodeConfig } from '../config/index.js'
 import type { Hash } from '../consensus/types.js'
 import type { ContractLimits, ContractRunner, Execution, ExecutionOutcome } from '../contract/index.js'
+import { removeAll } from '../files.js'
+import { LOG_FILES } from '../logs/index.js'
 import { contractLimits, createRunner, type RunnerPlace } from '../node/disk.js'
 import { isStateError } from '../node/execution/state-repair.js'
 import { OPEN_READ } from '../state/files.js'
@@ -12,7 +14,7 @@ import { StateStore } from '../state/index.js'
 import { rootOf } from '../state/tree.js'
 import { LocalResult } from './compare/result.js'
 
-const LOGS = ['contract.stdout.log', 'contract.stderr.log']
+const LOGS = [LOG_FILES.stdout, LOG_FILES.stderr]
 const PRINTED_BYTES_MAX = 8192
 const log = pino({ level: 'silent' })
 
@@ -81,7 +83,7 @@ export class ScratchNode {
       const path = join(contractPaths(this.dir).log, name)
       const bytes = await readFile(path, { flag: OPEN_READ }).catch(() => Buffer.alloc(0))
       printed += bytes.subarray(-PRINTED_BYTES_MAX).toString()
-      await rm(path, { force: true, recursive: true })
+      await removeAll(path)
     }
     return printed.trimEnd()
   }

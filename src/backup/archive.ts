@@ -4,6 +4,7 @@ import { dirname, resolve } from 'node:path'
 import type { Hash } from '../consensus/types.js'
 import { createHasher } from '../crypto/index.js'
 import { syncDir } from '../durable-file.js'
+import { exists, readPieces, readRange } from '../files.js'
 import { errorCodeOf } from '../thrown.js'
 import { ArchiveError, toArchiveError } from './errors.js'
 
@@ -38,6 +39,13 @@ export interface Written {
   digest: Hash
 }
 
+function frameHead(type: number, payloadBytes: number): Buffer {
+  const head = Buffer.alloc(FRAME_HEAD_BYTES)
+  head.writeUInt8(type)
+  head.writeUInt32BE(payloadBytes, 1)
+  return head
+}
+
 /** Writes an archive under a temporary name, and moves it into place when it is complete. */
 export class ArchiveWriter {
   readonly #path: string
@@ -57,7 +65,7 @@ export class ArchiveWriter {
   /** Only the owner can read the new file. @throws ArchiveError 'exists' or 'io' */
   static async create(path: string, kind: ArchiveKind): Promise<ArchiveWriter> {
     const place = resolve(path)
-    if (await stat(place).catch(() => null)) {
+    if (await exists(place)) {
       throw new ArchiveError('exists', `${place} is there already: name another file or remove it`)
     }
     const draft = `${place}.${randomBytes(6).toString('hex')}.part`
@@ -75,16 +83,9 @@ export class ArchiveWriter {
     }
   }
 
-  get path(): string {
-    return this.#path
-  }
-
   /** @param type 1..254 */
   async write(type: number, payload: Uint8Array): Promise<void> {
-    const head = Buffer.alloc(FRAME_HEAD_BYTES)
-    head.writeUInt8(type)
-    head.writeUInt32BE(payload.length, 1)
-    this.#add(head)
+    this.#add(frameHead(type, payload.length))
     this.#add(payload)
     if (this.#pendingBytes >= PIECE_BYTES) await this.#flush()
   }
@@ -92,15 +93,12 @@ export class ArchiveWriter {
   /** The file is in its place and on disk when this returns. @throws ArchiveError 'io', 'exists' */
   async finish(): Promise<Written> {
     const hash = this.#hasher.digest()
-    const head = Buffer.alloc(FRAME_HEAD_BYTES)
-    head.writeUInt8(END)
-    head.writeUInt32BE(HASH_BYTES, 1)
-    this.#push(Buffer.concat([head, hash]))
+    this.#push(Buffer.concat([frameHead(END, HASH_BYTES), hash]))
     await this.#flush()
     try {
       await this.#file.sync()
       await this.#file.close()
-      if (await stat(this.#path).catch(() => null)) {
+      if (await exists(this.#path)) {
         throw new ArchiveError('exists', `${this.#path} was made by somebody else meanwhile: name another file`)
       }
       await rename(this.#draft, this.#path)
@@ -158,31 +156,17 @@ export async function writeArchive<T>(
 
 /** Reads an archive in pieces. The digest of the whole file is verified before any frame is returned. */
 export class ArchiveReader {
-  readonly path: string
-  readonly bytes: number
-  readonly #file: FileHandle
-  readonly #firstBytes: number
-  readonly #hash: Buffer
-  readonly #signal: AbortSignal | undefined
-
   private constructor(
-    path: string,
-    file: FileHandle,
-    bytes: number,
-    firstBytes: number,
-    hash: Buffer,
-    signal: AbortSignal | undefined
-  ) {
-    this.path = path
-    this.bytes = bytes
-    this.#file = file
-    this.#firstBytes = firstBytes
-    this.#hash = hash
-    this.#signal = signal
-  }
+    readonly path: string,
+    private readonly file: FileHandle,
+    readonly bytes: number,
+    private readonly firstLineBytes: number,
+    private readonly digest: Buffer,
+    private readonly signal: AbortSignal | undefined
+  ) {}
 
   /**
-   * @param signal ends the reading of it, now and later, with its reason
+   * @param signal aborts this call and all later reads
    * @throws ArchiveError 'io', 'no-archive', 'newer-version' or 'damaged'
    */
   static async open(path: string, kind: ArchiveKind, signal?: AbortSignal): Promise<ArchiveReader> {
@@ -202,24 +186,19 @@ export class ArchiveReader {
     }
   }
 
-  /** The BLAKE3-256 digest of all bytes before the last frame. */
-  get hash(): Hash {
-    return this.#hash.toString('hex')
-  }
-
   /**
-   * All frames but the last one, in order.
+   * Yields the frames in order, without the digest at the end.
    *
-   * @param maxBytes for each type the most bytes of its payload; undefined for one that does not belong here
-   * @throws ArchiveError 'damaged', also when the file was changed since it was opened
+   * @param maxBytes returns the payload limit of a frame type, or undefined for a forbidden type
+   * @throws ArchiveError 'damaged', also if the file has changed since it was opened
    */
   async *frames(maxBytes: (type: number) => number | undefined): AsyncGenerator<Frame> {
     const end = this.bytes - END_BYTES
-    const input = new PieceReader(this.#file, this.#firstBytes, end)
+    const input = new PieceReader(this.file, this.firstLineBytes, end)
     const hasher = createHasher()
-    hasher.update(await readExactly(this.#file, 0, this.#firstBytes))
+    hasher.update(await readRange(this.file, 0, this.firstLineBytes))
     while (input.at < end) {
-      this.#signal?.throwIfAborted()
+      this.signal?.throwIfAborted()
       const head = await input.take(FRAME_HEAD_BYTES)
       const type = head?.readUInt8() ?? 0
       const length = head?.readUInt32BE(1) ?? 0
@@ -232,7 +211,7 @@ export class ArchiveReader {
       hasher.update(payload)
       yield { type, payload }
     }
-    if (!hasher.digest().equals(this.#hash)) throw this.damaged('it was changed while it was read')
+    if (!hasher.digest().equals(this.digest)) throw this.damaged('it was changed while it was read')
   }
 
   damaged(what: string): ArchiveError {
@@ -240,13 +219,12 @@ export class ArchiveReader {
   }
 
   async close(): Promise<void> {
-    await this.#file.close()
+    await this.file.close()
   }
 }
 
 async function checkFirstLine(file: FileHandle, path: string, kind: ArchiveKind): Promise<number> {
-  const { buffer, bytesRead } = await file.read(Buffer.alloc(FIRST_LINE_MAX), 0, FIRST_LINE_MAX, 0)
-  const found = FIRST_LINE.exec(buffer.toString('latin1', 0, bytesRead))
+  const found = FIRST_LINE.exec((await readRange(file, 0, FIRST_LINE_MAX)).toString('latin1'))
   const wanted = kind === 'ledgers' ? 'file of `hp-p2p ledger export`' : 'file of `hp-p2p backup`'
   if (found === null) throw new ArchiveError('no-archive', `${path} is no ${wanted}`)
   const [line, has, version] = found as unknown as [string, ArchiveKind, string]
@@ -272,24 +250,18 @@ async function checkWhole(
   const cut = new ArchiveError('damaged', `${path} is damaged: its end is missing, it was not copied or written whole.`)
   const end = size - END_BYTES
   if (end < firstBytes) throw cut
-  const last = await readExactly(file, end, END_BYTES)
+  const last = await readRange(file, end, END_BYTES)
   if (last.readUInt8() !== END || last.readUInt32BE(1) !== HASH_BYTES) throw cut
   const hasher = createHasher()
-  const input = new PieceReader(file, 0, end)
-  for (let piece = await input.takeSome(); piece !== null; piece = await input.takeSome()) {
+  for await (const piece of readPieces(file, end, PIECE_BYTES)) {
     signal?.throwIfAborted()
     hasher.update(piece)
   }
   const hash = last.subarray(FRAME_HEAD_BYTES)
-  if (input.at !== end || !hasher.digest().equals(hash)) {
+  if (!hasher.digest().equals(hash)) {
     throw new ArchiveError('damaged', `${path} is damaged: its bytes were altered since it was written.`)
   }
   return hash
-}
-
-async function readExactly(file: FileHandle, at: number, length: number): Promise<Buffer> {
-  const { buffer, bytesRead } = await file.read(Buffer.alloc(length), 0, length, at)
-  return buffer.subarray(0, bytesRead)
 }
 
 /** Reads a file from `at` up to `end` through one buffer. */
@@ -303,16 +275,6 @@ class PieceReader {
     this.#file = file
     this.at = at
     this.#end = end
-  }
-
-  /** Returns the next available bytes, or null at the end. The next call may overwrite them. */
-  async takeSome(): Promise<Buffer | null> {
-    if (this.#piece.length === 0) await this.#fill()
-    const piece = this.#piece
-    if (piece.length === 0) return null
-    this.#piece = piece.subarray(piece.length)
-    this.at += piece.length
-    return piece
   }
 
   /** Returns a copy of exactly `length` bytes, or null if fewer are left. */
@@ -333,6 +295,6 @@ class PieceReader {
 
   async #fill(): Promise<void> {
     const length = Math.min(PIECE_BYTES, this.#end - this.at)
-    if (length > 0) this.#piece = await readExactly(this.#file, this.at, length)
+    if (length > 0) this.#piece = await readRange(this.#file, this.at, length)
   }
 }

@@ -1,8 +1,5 @@
-import { pino } from 'pino'
-import { acquireNodeLock, hasLedgers } from '../admin/index.js'
-import { contractPaths } from '../config/index.js'
-import { LedgerStore } from '../ledger/index.js'
-import { StateStore } from '../state/index.js'
+import { type BackupResult, hasLedgers } from '../admin/index.js'
+import type { LedgerStore } from '../ledger/index.js'
 import { ArchiveError } from './errors.js'
 import {
   type ExportOptions,
@@ -12,7 +9,8 @@ import {
   importLedgers
 } from './ledger-file.js'
 import type { LedgerProgress } from './ledger-frames.js'
-import { type BackupOptions, type BackupWritten, writeBackup } from './write-backup.js'
+import { withStateStore, withStoppedLedgers } from './stores.js'
+import { type BackupOptions, writeBackup } from './write-backup.js'
 
 /**
  * `exportLedgers` for a contract directory whose node does not run.
@@ -20,11 +18,7 @@ import { type BackupOptions, type BackupWritten, writeBackup } from './write-bac
  * @throws AdminError when it runs; ArchiveError; LedgerStoreError
  */
 export async function exportDirectory(dir: string, path: string, options: ExportOptions = {}): Promise<ExportResult> {
-  await requireLedgers(dir)
-  return await withStore(dir, async (store) => {
-    if (store.getGenesis() === null) throw new ArchiveError('missing', `${dir} has no ledgers yet`)
-    return await exportLedgers(store, path, options)
-  })
+  return await withChain(dir, (store) => exportLedgers(store, path, options))
 }
 
 /**
@@ -33,7 +27,7 @@ export async function exportDirectory(dir: string, path: string, options: Export
  * @throws AdminError when it runs; ArchiveError; LedgerStoreError
  */
 export async function importDirectory(dir: string, path: string, options: LedgerProgress = {}): Promise<ImportReport> {
-  return await withStore(dir, (store) => importLedgers(store, path, options))
+  return await withStoppedLedgers(dir, (store) => importLedgers(store, path, options))
 }
 
 /**
@@ -41,36 +35,18 @@ export async function importDirectory(dir: string, path: string, options: Ledger
  *
  * @throws AdminError when it runs; ArchiveError; LedgerStoreError; StateError
  */
-export async function backupDirectory(dir: string, path: string, options: BackupOptions = {}): Promise<BackupWritten> {
-  await requireLedgers(dir)
-  return await withStore(dir, async (ledgers) => {
-    if (ledgers.getGenesis() === null) throw new ArchiveError('missing', `${dir} has no ledgers yet`)
-    const paths = contractPaths(dir)
-    const log = pino({ level: 'silent' })
-    const state = await StateStore.open({ stateDir: paths.state, metaDir: paths.snapshot, log })
-    try {
-      return await writeBackup({ dir, ledgers, state }, path, options)
-    } finally {
-      await state.close()
-    }
-  })
+export async function backupDirectory(dir: string, path: string, options: BackupOptions = {}): Promise<BackupResult> {
+  return await withChain(dir, (ledgers) =>
+    withStateStore(dir, (state) => writeBackup({ dir, ledgers, state }, path, options))
+  )
 }
 
-async function requireLedgers(dir: string): Promise<void> {
+/** Like `withStoppedLedgers`, but refuses a node that has no ledgers yet. */
+async function withChain<T>(dir: string, use: (store: LedgerStore) => Promise<T>): Promise<T> {
   if (!(await hasLedgers(dir)))
     throw new ArchiveError('missing', `${dir} has no ledgers yet: they come with \`hp-p2p run\``)
-}
-
-async function withStore<T>(dir: string, use: (store: LedgerStore) => Promise<T>): Promise<T> {
-  const lock = await acquireNodeLock(dir, 'command')
-  try {
-    const store = await LedgerStore.open(contractPaths(dir).ledgers, { log: pino({ level: 'silent' }) })
-    try {
-      return await use(store)
-    } finally {
-      await store.close()
-    }
-  } finally {
-    await lock.release()
-  }
+  return await withStoppedLedgers(dir, async (store) => {
+    if (store.getGenesis() === null) throw new ArchiveError('missing', `${dir} has no ledgers yet`)
+    return await use(store)
+  })
 }

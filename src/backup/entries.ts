@@ -1,5 +1,6 @@
-import { type FileHandle, mkdir, open, symlink } from 'node:fs/promises'
+import { mkdir, open, symlink } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
+import { withOpen } from '../files.js'
 import { PATH_BYTES_MAX } from '../state/limits.js'
 import { checkLinkTarget, checkName } from '../state/tree.js'
 import { errorCodeOf } from '../thrown.js'
@@ -27,6 +28,8 @@ export type Entry =
   | { kind: 'file'; path: string; bytes: number; executable: boolean }
   | { kind: 'link'; path: string; target: string }
 
+const showPath = (path: string): string => JSON.stringify(path.slice(0, 100))
+
 export async function writeEntry(archive: ArchiveWriter, entry: Entry): Promise<void> {
   await archive.write(BACKUP_FRAMES.entry, Buffer.from(JSON.stringify(entry)))
 }
@@ -35,7 +38,7 @@ export async function writeEntry(archive: ArchiveWriter, entry: Entry): Promise<
 export async function writeFileEntry(
   archive: ArchiveWriter,
   file: { path: string; bytes: number; executable: boolean },
-  pieces: AsyncIterable<Uint8Array>
+  pieces: Iterable<Uint8Array> | AsyncIterable<Uint8Array>
 ): Promise<void> {
   await writeEntry(archive, { kind: 'file', ...file })
   let written = 0
@@ -53,7 +56,7 @@ export function readEntry(archive: ArchiveReader, payload: Buffer): Entry {
   const value = readJson(archive, payload)
   const { kind, path, bytes, executable, target } = value
   if (typeof path !== 'string') throw archive.damaged('an entry has no path')
-  const shown = JSON.stringify(path.slice(0, 100))
+  const shown = showPath(path)
   const problem = findPathProblem(path)
   if (problem !== null) throw archive.damaged(`the path ${shown} of an entry cannot be: ${problem}`)
   if (kind === 'dir') return { kind, path }
@@ -96,66 +99,45 @@ export function findPathProblem(path: string): string | null {
  * can follow a link.
  */
 export class EntryWriter {
-  readonly #dir: string
-  readonly #dirs: Set<string>
+  /** The directories that exist so far. */
+  readonly #dirs = new Set(['cfg', 'bin', 'state', 'hist'])
 
-  /** @param dirs that are there already, relative */
-  constructor(dir: string, dirs: string[]) {
-    this.#dir = dir
-    this.#dirs = new Set(dirs)
-  }
+  constructor(
+    private readonly dir: string,
+    private readonly archive: ArchiveReader,
+    private readonly frames: FrameQueue
+  ) {}
 
-  async write(archive: ArchiveReader, frames: FrameQueue, entry: Entry): Promise<void> {
-    const parent = dirname(entry.path)
-    if (!this.#dirs.has(parent)) {
-      throw archive.damaged(`${JSON.stringify(entry.path.slice(0, 100))} stands in no directory of the backup`)
+  async write(entry: Entry): Promise<void> {
+    if (!this.#dirs.has(dirname(entry.path))) {
+      throw this.archive.damaged(`${showPath(entry.path)} stands in no directory of the backup`)
     }
-    const place = join(this.#dir, entry.path)
+    const place = join(this.dir, entry.path)
     try {
       if (entry.kind === 'dir') {
         await mkdir(place)
         this.#dirs.add(entry.path)
       } else if (entry.kind === 'link') await symlink(entry.target, place)
-      else await this.#writeFile(archive, frames, entry, place)
+      else await this.#writeFile(entry, place)
     } catch (error) {
-      if (errorCodeOf(error) === 'EEXIST') {
-        throw archive.damaged(`${JSON.stringify(entry.path.slice(0, 100))} is there twice`)
-      }
+      if (errorCodeOf(error) === 'EEXIST') throw this.archive.damaged(`${showPath(entry.path)} is there twice`)
       throw toArchiveError(error, `${entry.path} cannot be restored`)
     }
   }
 
-  async #writeFile(
-    archive: ArchiveReader,
-    frames: FrameQueue,
-    entry: Entry & { kind: 'file' },
-    place: string
-  ): Promise<void> {
-    const mode = entry.path.startsWith('cfg/') ? 0o600 : entry.executable ? 0o755 : 0o644
-    const file = await open(place, 'wx', mode)
-    try {
-      await copyPieces(archive, frames, entry, file)
+  async #writeFile({ path, bytes, executable }: Entry & { kind: 'file' }, place: string): Promise<void> {
+    const mode = path.startsWith('cfg/') ? 0o600 : executable ? 0o755 : 0o644
+    await withOpen(open(place, 'wx', mode), async (file) => {
+      for (let left = bytes; left > 0; ) {
+        const frame = await this.frames.take(BACKUP_FRAMES.piece)
+        if (frame === null || frame.payload.length === 0 || frame.payload.length > left) {
+          throw this.archive.damaged(`${showPath(path)} has not ${bytes} bytes`)
+        }
+        await file.writeFile(frame.payload)
+        left -= frame.payload.length
+      }
       // The state is durable in its snapshot.
-      if (!entry.path.startsWith('state/')) await file.sync()
-    } finally {
-      await file.close()
-    }
-  }
-}
-
-async function copyPieces(
-  archive: ArchiveReader,
-  frames: FrameQueue,
-  entry: Entry & { kind: 'file' },
-  file: FileHandle
-): Promise<void> {
-  let left = entry.bytes
-  while (left > 0) {
-    const frame = await frames.take(BACKUP_FRAMES.piece)
-    if (frame === null || frame.payload.length === 0 || frame.payload.length > left) {
-      throw archive.damaged(`${JSON.stringify(entry.path.slice(0, 100))} has not ${entry.bytes} bytes`)
-    }
-    await file.writeFile(frame.payload)
-    left -= frame.payload.length
+      if (!path.startsWith('state/')) await file.sync()
+    })
   }
 }

@@ -1,10 +1,6 @@
-/** Ledgers in a file, and a whole node in a file. protocols/backup.md has the format. */
+/** Writes and reads exports of ledgers and backups of whole nodes. protocols/backup.md specifies the format. */
 export { backupDirectory, exportDirectory, importDirectory } from './directory.js'
 export { ArchiveError } from './errors.js'
-export {
-  exportLedgers,
-  importLedgers,
-  verifyExport
-} from './ledger-file.js'
+export { exportLedgers, importLedgers, verifyExport } from './ledger-file.js'
 export { type RestoreReport, restoreBackup } from './restore.js'
 export { type BackupParts, writeBackup } from './write-backup.js'

@@ -1,7 +1,7 @@
 import { genesisLedger, networkIdOf } from '../codec/index.js'
 import type { Genesis, Hash } from '../consensus/types.js'
 import type { LedgerStore } from '../ledger/index.js'
-import { ArchiveReader, type Written, writeArchive } from './archive.js'
+import { ArchiveReader, type ArchiveWriter, type Written, writeArchive } from './archive.js'
 import { ArchiveError } from './errors.js'
 import {
   FrameQueue,
@@ -38,12 +38,9 @@ export async function exportLedgers(
   try {
     const last = options.to ?? store.tip().seq
     const first = options.from ?? Math.min(store.first(), last + 1)
-    const {
-      bytes,
-      digest,
-      path: place
-    } = await writeArchive(path, 'ledgers', (archive) => writeLedgerFrames(archive, store, { first, last }, options))
-    return { path: place, bytes, digest, first, last }
+    const write = (archive: ArchiveWriter) => writeLedgerFrames(archive, store, { first, last }, options)
+    const { result: _, ...written } = await writeArchive(path, 'ledgers', write)
+    return { ...written, first, last }
   } finally {
     unpin()
   }
@@ -121,7 +118,7 @@ export async function importLedgers(
   return await readExport(path, options.signal, (frames) => importFrames(store, frames, path, options))
 }
 
-/** What `importLedgers` does, for frames within another archive. */
+/** Like `importLedgers`, but for the frames within a backup. */
 export async function importFrames(
   store: LedgerStore,
   frames: LedgerFrames,

@@ -50,7 +50,7 @@ export interface LedgerRange {
 export interface LedgerProgress {
   /** Called after each ledger. */
   onProgress?: ((seq: number, last: number | null) => void) | undefined
-  /** Aborting ends with the signal's reason as error. */
+  /** An abort rejects with the signal's reason. */
   signal?: AbortSignal | undefined
 }
 
@@ -123,14 +123,13 @@ export interface ReadLedger {
 /** Reads a chain's frames. Hashes, links, configs and certificates are verified before a ledger is returned. */
 export class LedgerFrames {
   readonly genesis: Genesis
-  /** Link record of the ledger before the first; null when that is ledger 1. */
+  /** The link record of the ledger before the first, or null if the archive begins with ledger 1. */
   readonly base: Uint8Array | null
   readonly #baseEntry: LedgerEntry | null
   readonly #archive: ArchiveReader
   readonly #frames: FrameQueue
   readonly #trust: TrustChain
   #previous: LedgerLink
-  #config: ConsensusConfig
 
   private constructor(archive: ArchiveReader, frames: FrameQueue, genesis: Genesis, base: Uint8Array | null) {
     this.#archive = archive
@@ -139,7 +138,6 @@ export class LedgerFrames {
     this.base = base
     this.#trust = new TrustChain(genesis)
     this.#previous = genesisLedger(genesis)
-    this.#config = genesis.config
     this.#baseEntry =
       base === null ? null : this.#decode('the ledger before the first one', () => decodeLinkRecord(base))
     if (this.#baseEntry?.header.seq === 0) throw this.#refuse('the ledger before the first one', 'it is ledger 0')
@@ -167,15 +165,15 @@ export class LedgerFrames {
 
   /** The config that the last ledger read has put or left in force. */
   get config(): ConsensusConfig {
-    return this.#config
+    return this.#trust.config
   }
 
-  /** seq of the first ledger of the archive, if it has any. */
+  /** The number of the archive's first ledger. */
   get first(): number {
     return (this.#baseEntry?.header.seq ?? 0) + 1
   }
 
-  /** Ledgers read that changed the config. */
+  /** The number of config changes that were read so far. */
   get milestones(): number {
     return this.#trust.milestones
   }
@@ -183,8 +181,7 @@ export class LedgerFrames {
   /** Reads the link records of the config changes before the base, and then verifies the base. */
   async *start(): AsyncGenerator<Uint8Array> {
     const base = this.#baseEntry
-    for (let frame = await this.#next('milestone'); frame !== null; frame = await this.#next('milestone')) {
-      const { payload } = frame
+    for await (const payload of this.#frames.takeAll(LEDGER_FRAMES.milestone)) {
       const name = `the milestone after ledger ${this.#trust.seq}`
       if (base === null) throw this.#refuse(name, 'there is no ledger after it')
       const entry = this.#decode(name, () => decodeLinkRecord(payload))
@@ -193,21 +190,18 @@ export class LedgerFrames {
     }
     if (base === null) return
     const { seq } = base.header
-    const isNew = base.config !== null && this.#trust.seq < seq
     if (this.#trust.seq > seq) throw this.#refuse(`ledger ${this.#trust.seq}`, `it is behind the base, ledger ${seq}`)
-    this.#check(seq, () => (isNew ? this.#trust.advance(base) : this.#trust.findProblem(base)))
+    this.#check(seq, () => this.#trust.acceptBase(base))
     this.#previous = { header: base.header, hash: base.hash }
-    this.#config = this.#trust.config
   }
 
   /** Yields the ledgers in order. Call `start` first. */
   async *ledgers(): AsyncGenerator<ReadLedger> {
-    for (let frame = await this.#next('ledger'); frame !== null; frame = await this.#next('ledger')) {
-      const { payload } = frame
+    for await (const payload of this.#frames.takeAll(LEDGER_FRAMES.ledger)) {
       const name = `ledger ${this.#previous.header.seq + 1}`
-      const { unl } = this.#config
+      const { unl } = this.config
       const { ledger, certificate } = this.#decode(name, () => decodeLedgerRecord(payload, unl))
-      this.#check(ledger.header.seq, () => findLedgerProblem(ledger, certificate, this.#previous, this.#config))
+      this.#check(ledger.header.seq, () => findLedgerProblem(ledger, certificate, this.#previous, this.config))
       const outputsBefore = await this.#outputsBefore(ledger)
       if (ledger.config !== null) this.#advance(ledger, certificate)
       this.#previous = { header: ledger.header, hash: ledger.hash }
@@ -217,11 +211,10 @@ export class LedgerFrames {
 
   #advance({ header, hash, config }: Ledger, certificate: Certificate): void {
     this.#check(header.seq, () => this.#trust.advance({ header, hash, config, certificate: () => certificate }))
-    this.#config = this.#trust.config
   }
 
   async #outputsBefore({ header }: Ledger): Promise<UserOutput[] | null> {
-    const frame = await this.#next('outputs')
+    const frame = await this.#frames.take(LEDGER_FRAMES.outputs)
     if (frame === null) return null
     const seq = header.seq - 1
     const name = `outputs of ledger ${seq}`
@@ -230,10 +223,6 @@ export class LedgerFrames {
     if (!isAgreed) throw this.#refuse(name, `they are not those that ledger ${header.seq} agreed on`)
     if (seq < this.first) throw this.#refuse(name, 'the ledger is not there')
     return outputs
-  }
-
-  #next(name: keyof typeof LEDGER_FRAMES): Promise<Frame | null> {
-    return this.#frames.take(LEDGER_FRAMES[name])
   }
 
   #decode<T>(name: string, decode: () => T): T {
@@ -271,6 +260,11 @@ export class FrameQueue {
     if (frame?.type !== type) return null
     this.#next = null
     return frame
+  }
+
+  /** Yields the payloads of the next frames, as long as they have this type. */
+  async *takeAll(type: number): AsyncGenerator<Buffer> {
+    for (let frame = await this.take(type); frame !== null; frame = await this.take(type)) yield frame.payload
   }
 
   /** Returns the next frame without consuming it, or null at the end. */

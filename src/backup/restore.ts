@@ -1,12 +1,12 @@
 import { randomBytes } from 'node:crypto'
-import { lstat, mkdir, readdir, realpath, rename, rm, stat } from 'node:fs/promises'
+import { lstat, mkdir, readdir, realpath, rename, stat } from 'node:fs/promises'
 import { dirname, resolve } from 'node:path'
-import { pino } from 'pino'
 import { networkIdOf } from '../codec/index.js'
 import {
   contractPaths,
   ensureContractDirs,
   isContractDir,
+  keyFieldsOf,
   loadConfig,
   parseConfigText,
   readConfigText,
@@ -15,14 +15,16 @@ import {
 import type { Hash, PublicKey } from '../consensus/types.js'
 import { createKeyPair } from '../crypto/index.js'
 import { syncDir } from '../durable-file.js'
-import { LedgerStore, verifyChain } from '../ledger/index.js'
-import { StateError, StateStore } from '../state/index.js'
+import { removeAll, statOrNull } from '../files.js'
+import { type LedgerStore, verifyChain } from '../ledger/index.js'
+import { StateError } from '../state/index.js'
 import { errorCodeOf } from '../thrown.js'
 import { ArchiveReader } from './archive.js'
 import { BACKUP_FRAMES, EntryWriter, JSON_BYTES_MAX, PIECE_BYTES_MAX, readEntry, readJson } from './entries.js'
 import { ArchiveError, toArchiveError } from './errors.js'
 import { importFrames } from './ledger-file.js'
 import { FrameQueue, LedgerFrames, type LedgerProgress, ledgerFrameBytes } from './ledger-frames.js'
+import { withLedgerStore, withStateStore } from './stores.js'
 import { type Manifest, METAS } from './write-backup.js'
 
 export interface RestoreReport {
@@ -50,8 +52,8 @@ export interface RestoreReport {
  * Creates a contract directory from a backup. The ledgers, the state and hp.cfg are verified in a temporary directory,
  * which is then renamed into place. A failure leaves nothing behind.
  *
- * @throws ArchiveError 'exists' when `dir` is there and not empty or a mount point, 'no-archive', 'damaged', 'not-proven', 'io';
- * ConfigError for an hp.cfg that cannot be
+ * @throws ArchiveError 'exists' if `dir` has content or is a mount point; 'no-archive', 'damaged', 'not-proven' or 'io'
+ * @throws ConfigError for an invalid hp.cfg
  */
 export async function restoreBackup(path: string, dir: string, options: LedgerProgress = {}): Promise<RestoreReport> {
   const place = await findPlace(resolve(dir))
@@ -66,7 +68,7 @@ export async function restoreBackup(path: string, dir: string, options: LedgerPr
     await putInPlace(draft, place)
     return { ...report, dir: place }
   } catch (error) {
-    await rm(draft, { recursive: true, force: true })
+    await removeAll(draft)
     throw toArchiveError(error, `${place} cannot be restored`)
   } finally {
     await frames.close()
@@ -77,10 +79,7 @@ export async function restoreBackup(path: string, dir: string, options: LedgerPr
 /** Resolves a link to its target, because a directory cannot be renamed onto a link. */
 async function findPlace(dir: string): Promise<string> {
   return await realpath(dir).catch(async (error: NodeJS.ErrnoException) => {
-    const isLink = await lstat(dir).then(
-      () => true,
-      () => false
-    )
+    const isLink = (await lstat(dir).catch(() => null)) !== null
     if (error.code !== 'ENOENT' || !isLink) return dir
     throw new ArchiveError('exists', `${dir} is a link to what is not there: make that directory or remove the link`)
   })
@@ -91,7 +90,7 @@ function mountPointError(place: string): ArchiveError {
 }
 
 async function isMountPoint(place: string): Promise<boolean> {
-  const found = await stat(place).catch(() => null)
+  const found = await statOrNull(place)
   return found !== null && found.dev !== (await stat(dirname(place))).dev
 }
 
@@ -152,8 +151,7 @@ class Restore {
     const manifest = await this.#readManifest()
     await this.#restoreFiles()
     const { publicKey, notes } = await this.#restoreConfig(manifest)
-    const store = await LedgerStore.open(contractPaths(this.#dir).ledgers, { log: pino({ level: 'silent' }) })
-    try {
+    return await withLedgerStore(this.#dir, async (store) => {
       const chain = await this.#restoreLedgers(store, manifest)
       await this.#restoreState(store, manifest)
       await this.#restoreMetas(store)
@@ -161,9 +159,7 @@ class Restore {
       const { networkId, seq, stateRoot, keys } = manifest
       const role = { isValidator: unl.includes(publicKey), validators: unl.length, isNewKey: !keys }
       return { publicKey, ...role, networkId, seq, stateRoot, ...chain, notes }
-    } finally {
-      await store.close()
-    }
+    })
   }
 
   async #readManifest(): Promise<Manifest> {
@@ -178,10 +174,9 @@ class Restore {
   }
 
   async #restoreFiles(): Promise<void> {
-    const writer = new EntryWriter(this.#dir, ['cfg', 'bin', 'state', 'hist'])
-    const { entry } = BACKUP_FRAMES
-    for (let frame = await this.#frames.take(entry); frame !== null; frame = await this.#frames.take(entry)) {
-      await writer.write(this.#archive, this.#frames, readEntry(this.#archive, frame.payload))
+    const writer = new EntryWriter(this.#dir, this.#archive, this.#frames)
+    for await (const payload of this.#frames.takeAll(BACKUP_FRAMES.entry)) {
+      await writer.write(readEntry(this.#archive, payload))
     }
   }
 
@@ -189,11 +184,7 @@ class Restore {
   async #restoreConfig({ keys }: Manifest): Promise<{ publicKey: PublicKey; notes: string[] }> {
     if (!(await isContractDir(this.#dir))) throw this.#archive.damaged('it has no hp.cfg')
     const value = parseConfigText((await readConfigText(this.#dir)).text)
-    if (!keys) {
-      const pair = createKeyPair()
-      const seckey = Buffer.from(pair.secretKey).toString('hex')
-      await writeConfig(this.#dir, { ...value, pubkey: pair.publicKey, seckey, keytype: 'ed25519' })
-    }
+    if (!keys) await writeConfig(this.#dir, { ...value, ...keyFieldsOf(createKeyPair()) })
     const config = await loadConfig(this.#dir, { checkFiles: false })
     const notes: string[] = []
     await loadConfig(this.#dir).catch((error: Error) => {
@@ -215,28 +206,24 @@ class Restore {
   async #restoreState(store: LedgerStore, { seq, stateRoot }: Manifest): Promise<void> {
     const agreed = (await store.header(seq))?.result.stateRoot
     if (agreed !== stateRoot) throw this.#archive.damaged(`ledger ${seq} did not agree on the state that it holds`)
-    const paths = contractPaths(this.#dir)
-    const log = pino({ level: 'silent' })
-    const state = await StateStore.open({ stateDir: paths.state, metaDir: paths.snapshot, log })
-    try {
-      const { root } = await state.scan()
-      this.#options.signal?.throwIfAborted()
-      if (root !== stateRoot) {
-        throw this.#archive.damaged(`its state has root ${root}, ledger ${seq} agreed on ${stateRoot}`)
+    await withStateStore(this.#dir, async (state) => {
+      try {
+        const { root } = await state.scan()
+        this.#options.signal?.throwIfAborted()
+        if (root !== stateRoot) {
+          throw this.#archive.damaged(`its state has root ${root}, ledger ${seq} agreed on ${stateRoot}`)
+        }
+        await state.commit(root)
+      } catch (error) {
+        if (!(error instanceof StateError) || error.code === 'disk-full' || error.code === 'io') throw error
+        throw this.#archive.damaged(`its state cannot be one: ${error.message}`)
       }
-      await state.commit(root)
-    } catch (error) {
-      if (!(error instanceof StateError) || error.code === 'disk-full' || error.code === 'io') throw error
-      throw this.#archive.damaged(`its state cannot be one: ${error.message}`)
-    } finally {
-      await state.close()
-    }
+    })
   }
 
   async #restoreMetas(store: LedgerStore): Promise<void> {
-    const { meta } = BACKUP_FRAMES
-    for (let frame = await this.#frames.take(meta); frame !== null; frame = await this.#frames.take(meta)) {
-      const { name, value } = readJson(this.#archive, frame.payload)
+    for await (const payload of this.#frames.takeAll(BACKUP_FRAMES.meta)) {
+      const { name, value } = readJson(this.#archive, payload)
       if (typeof name !== 'string' || !METAS.includes(name) || typeof value !== 'string') {
         throw this.#archive.damaged('it holds a value that no node keeps')
       }

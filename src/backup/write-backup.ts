@@ -1,7 +1,9 @@
 import { open, readdir, readlink, stat } from 'node:fs/promises'
 import { join } from 'node:path'
+import type { BackupResult } from '../admin/index.js'
 import { contractPaths, findOriginalRoot, loadConfig, parseConfigText, readConfigText } from '../config/index.js'
 import type { Hash } from '../consensus/types.js'
+import { listIfThere, readPieces, withOpen } from '../files.js'
 import type { LedgerStore } from '../ledger/index.js'
 import { VERSION } from '../package.js'
 import { BLOCK_BYTES, type DirNode, type FileNode, type StateStore } from '../state/index.js'
@@ -43,18 +45,6 @@ export interface Manifest {
   keys: boolean
 }
 
-export interface BackupWritten {
-  path: string
-  bytes: number
-  /** The ledger that agreed on the state. */
-  seq: number
-  /** The last ledger. */
-  tip: number
-  stateRoot: Hash
-  /** What was left out, in words. */
-  notes: string[]
-}
-
 /**
  * Writes hp.cfg, the contract's programs, the last agreed state, the ledgers and the operator's wishes into one new file,
  * readable by its owner alone.
@@ -65,7 +55,7 @@ export async function writeBackup(
   parts: BackupParts,
   path: string,
   options: BackupOptions = {}
-): Promise<BackupWritten> {
+): Promise<BackupResult> {
   const { ledgers, state } = parts
   const unpin = await ledgers.pin()
   try {
@@ -115,15 +105,11 @@ async function writeOnce(
   path: string,
   options: BackupOptions,
   { seq, root, tree }: AgreedState
-): Promise<BackupWritten> {
+): Promise<BackupResult> {
   const keys = options.keys ?? true
   const programAfter = async (tip: number) => (await ledgers.configAt(tip + 1))?.program
   const networkId = (await ledgers.header(0))?.networkId as Hash
-  const {
-    result,
-    bytes,
-    path: place
-  } = await writeArchive(path, 'backup', async (archive) => {
+  const written = await writeArchive(path, 'backup', async (archive) => {
     const manifest: Manifest = { version: VERSION, networkId, seq, stateRoot: root, keys }
     await archive.write(BACKUP_FRAMES.manifest, Buffer.from(JSON.stringify(manifest)))
     const program = await programAfter(ledgers.tip().seq)
@@ -144,7 +130,8 @@ async function writeOnce(
     }
     return { notes, last }
   })
-  return { path: place, bytes, seq, tip: result.last, stateRoot: root, notes: result.notes }
+  const { notes, last } = written.result
+  return { path: written.path, bytes: written.bytes, seq, tip: last, stateRoot: root, notes }
 }
 
 async function writeConfigEntry(archive: ArchiveWriter, dir: string, keys: boolean): Promise<string[]> {
@@ -152,7 +139,7 @@ async function writeConfigEntry(archive: ArchiveWriter, dir: string, keys: boole
   const value = parseConfigText(text)
   const { pubkey: _, seckey: __, ...others } = value
   const bytes = Buffer.from(keys ? text : `${JSON.stringify(others, null, 2)}\n`)
-  await writeFileEntry(archive, { path: 'cfg/hp.cfg', bytes: bytes.length, executable: false }, once(bytes))
+  await writeFileEntry(archive, { path: 'cfg/hp.cfg', bytes: bytes.length, executable: false }, [bytes])
   const config = await loadConfig(dir, { checkFiles: false })
   const { tls } = config.users
   const notes = tls === null ? [] : [`certificate and key for users, ${tls.certPath} and ${tls.keyPath}, are not in it`]
@@ -167,19 +154,12 @@ async function writeConfigEntry(archive: ArchiveWriter, dir: string, keys: boole
   return notes
 }
 
-async function* once(bytes: Uint8Array): AsyncGenerator<Uint8Array> {
-  yield bytes
-}
-
-/** Writes the original program as bin/, and the deployed programs. The restored node installs the one in force. */
+/** Writes the original program as bin/, and the deployed programs. The restored node installs the program in force. */
 async function writePrograms(archive: ArchiveWriter, dir: string): Promise<string[]> {
   const root = await findOriginalRoot(dir)
   const notes = await writeContract(archive, root)
   if (root !== (await findOriginalRoot(dir))) throw new ArchiveError('io', DEPLOYED_MEANWHILE)
-  const names = await readdir(contractPaths(dir).programs).catch((error: NodeJS.ErrnoException) => {
-    if (error.code === 'ENOENT') return []
-    throw error
-  })
+  const names = await listIfThere(contractPaths(dir).programs)
   const paths = names.map((name) => `${PROGRAMS}/${name}`).filter((path) => findPathProblem(path) === null)
   if (paths.length > 0) await writeEntry(archive, { kind: 'dir', path: PROGRAMS })
   for (const path of paths.sort()) {
@@ -225,26 +205,8 @@ async function writeContract(
 
 async function writeBinary(archive: ArchiveWriter, place: string, path: string): Promise<void> {
   const { size, mode } = await stat(place)
-  await writeFileEntry(archive, { path, bytes: size, executable: (mode & 0o111) !== 0 }, readPieces(place, size))
-}
-
-async function* readPieces(path: string, size: number): AsyncGenerator<Uint8Array> {
-  const file = await open(path, 'r')
-  try {
-    for (let at = 0; at < size; ) {
-      const { buffer, bytesRead } = await file.read(
-        Buffer.allocUnsafe(Math.min(PIECE_BYTES_MAX, size - at)),
-        0,
-        null,
-        at
-      )
-      if (bytesRead === 0) return
-      at += bytesRead
-      yield buffer.subarray(0, bytesRead)
-    }
-  } finally {
-    await file.close()
-  }
+  const entry = { path, bytes: size, executable: (mode & 0o111) !== 0 }
+  await withOpen(open(place, 'r'), (file) => writeFileEntry(archive, entry, readPieces(file, size, PIECE_BYTES_MAX)))
 }
 
 interface StateSource {
@@ -269,7 +231,7 @@ async function writeState(archive: ArchiveWriter, source: StateSource, path: str
   }
 }
 
-/** Blocks of a file of the agreed state, each checked, gathered into larger pieces. */
+/** Reads a file of the agreed state. Each block is checked, and blocks are joined into larger pieces. */
 async function* readBlocks(
   { state, root, signal }: StateSource,
   path: string,

@@ -1,6 +1,6 @@
-import * as v from 'valibot'
 import { AGREED_KEYS, AGREED_NUMBERS, CONFIG_KEY_NAMES, CONFIG_KEYS, nearestWord } from '../config/index.js'
 import type { ConfigWish } from '../consensus/types.js'
+import { messageOf } from '../thrown.js'
 import { CliError, usageError } from './errors.js'
 
 /** Explains how to change a key of hp.cfg that `config set` does not handle. */
@@ -26,7 +26,9 @@ export function readSetWish(name: string, text: string): ConfigWish {
     )
   }
   const key = AGREED_KEYS[number]
-  const parsed = v.safeParse(CONFIG_KEYS[key].schema, text)
-  if (!parsed.success) throw usageError(`${key} ${parsed.issues[0].message}`)
-  return { kind: 'set', name: number, value: parsed.output as number }
+  try {
+    return { kind: 'set', name: number, value: CONFIG_KEYS[key].read(text) as number }
+  } catch (error) {
+    throw usageError(`${key} ${messageOf(error)}`)
+  }
 }

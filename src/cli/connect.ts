@@ -9,7 +9,7 @@ export function connectUser(urls: string | string[], options: ClientOptions = {}
   return HotPocketClient.connect(urls, { ...options, keyPair, openWebSocket })
 }
 
-/** A socket that looks at the node's first message, and puts a SigningBridge in between if that is HotPocket 0.6's. */
+/** Detects the protocol from the node's first message, and inserts a SigningBridge for HotPocket 0.6. */
 class EitherSocket implements WebSocketLike {
   binaryType = 'arraybuffer'
   onopen = null

@@ -5,9 +5,9 @@ import { contractPaths } from '../config/index.js'
 
 export const DEFAULT_DIR_HELP = '<dir> may be left out: it is then $HP_P2P_DIR, or the only contract directory here.'
 
-/** These commands create their directory, so an existing one is no default for them. */
+/** These commands create their directory, so they never default to an existing directory. */
 const CREATING = new Set(['new', 'join', 'restore'])
-/** These commands cannot be undone, or their directory is no node's. */
+/** These commands cannot be undone, or do not work on a node's directory. */
 const WITHOUT_DEFAULT = new Set(['rekey', 'forget-votes', 'init', 'dev'])
 const NAMED_MAX = 5
 

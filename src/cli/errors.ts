@@ -1,7 +1,7 @@
 /** Exit codes of the program. */
 export const EXIT = { ok: 0, failed: 1, usage: 2, notReachable: 3 } as const
 
-/** A failure to be told in one line, with its exit code. */
+/** A failure that the program reports in one line, with its exit code. */
 export class CliError extends Error {
   constructor(
     message: string,

@@ -1,15 +1,7 @@
 import { publicKeyFromRaw } from '@libp2p/crypto/keys'
 import { peerIdFromPublicKey } from '@libp2p/peer-id'
+import type { NodeId } from '../admin/index.js'
 import type { NodeConfig } from '../config/index.js'
-import type { PublicKey } from '../consensus/types.js'
-
-export interface Identity {
-  publicKey: PublicKey
-  peerId: string
-  contractId: string
-  /** Multiaddrs from the configuration, with the peer id. */
-  multiaddrs: string[]
-}
 
 function addressesOf(config: NodeConfig): string[] {
   const { host, wsPort, tcpPort, announce } = config.network
@@ -22,7 +14,7 @@ function addressesOf(config: NodeConfig): string[] {
 }
 
 /** Derives a node's identity from its configuration alone. */
-export function identify(config: NodeConfig): Identity {
+export function identify(config: NodeConfig): Omit<NodeId, 'networkId'> {
   const publicKey = config.keys.publicKey
   const peerId = peerIdFromPublicKey(publicKeyFromRaw(Buffer.from(publicKey, 'hex'))).toString()
   const multiaddrs = addressesOf(config).map((address) =>

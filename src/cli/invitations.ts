@@ -10,7 +10,7 @@ import { describeSupport, type WishOptions, waitMsOf } from './wishes.js'
 
 const POLL_MS = 500
 
-/** Gives the consent of the validators in `dirs` to an invitation. Returns the node that has used it, if they know one. */
+/** Gives the consent of the validators in `dirs` to an invitation. Returns the node that has used it, or null. */
 export async function approveOn(dirs: string[], { networkId, seed, expiresMs }: Invitation): Promise<PublicKey | null> {
   let holder: PublicKey | null = null
   for (const dir of dirs) {

@@ -1,6 +1,7 @@
 import { createInterface } from 'node:readline'
 import type { HotPocketClient } from '../client/node.js'
-import { printable, printLines } from './output.js'
+import { messageOf } from '../thrown.js'
+import { printable, printableLines } from './output.js'
 import { type Answer, UserSession } from './session.js'
 
 /** The longest line that is read from a pipe. No node accepts a longer input. */
@@ -10,14 +11,14 @@ const MAX_OPEN = 256
 
 /** An answer for scripts: outputs on stdout, notices on stderr. */
 export function showPlain(answer: Answer): void {
-  const text = process.stdout.isTTY === true ? printLines(answer.text) : answer.text
+  const text = process.stdout.isTTY === true ? printableLines(answer.text) : answer.text
   if (answer.kind === 'output') process.stdout.write(`${text}\n`)
   else process.stderr.write(`hp-p2p: ${printable(answer.text)}\n`)
 }
 
 /** An answer for a prompt, with notices in parentheses. */
 export function formatAnswer({ kind, text }: Answer): string {
-  return kind === 'output' ? printLines(text) : `(${printable(text)})`
+  return kind === 'output' ? printableLines(text) : `(${printable(text)})`
 }
 
 /** Reads a stream line by line, with backpressure. */
@@ -107,7 +108,7 @@ export function openInteractiveSession(
     try {
       session.sendLine(line)
     } catch (error) {
-      prompt.show((error as Error).message)
+      prompt.show(messageOf(error))
     }
   })
   const session = new UserSession(client, (answer) => prompt.show(formatAnswer(answer)), lineEnd)

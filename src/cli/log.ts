@@ -78,20 +78,26 @@ function toStream(out: NodeJS.WriteStream, format: LogFormat): DestinationStream
   return { write }
 }
 
-function toFile(dir: string): DestinationStream {
+export interface NodeLogFile {
+  write(data: string | Uint8Array): void
+  close(): void
+}
+
+/** Appends to a node's log/node.log, and rotates it. Write errors are ignored. */
+export function openNodeLog(dir: string): NodeLogFile {
   const paths = contractPaths(dir)
   let file: LogFile | undefined
-  const write = (line: string): void => {
+  const write = (data: string | Uint8Array): void => {
     // Opening the log would bring back a directory that was removed or moved.
     if (!existsSync(paths.config)) return
     try {
       file ??= new LogFile(paths.log, LOG_FILES.node, FILE_BYTES, FILES)
-      writeSync(file.open(), line)
+      writeSync(file.open(), Buffer.from(data))
     } catch {
-      // The line still goes to stdout, and the node reports a full disk itself.
+      // A full disk must not end this process here. The node reports a full disk itself.
     }
   }
-  return { write }
+  return { write, close: () => file?.close() }
 }
 
 /** Logs readable lines to a terminal or the journal, and JSON lines otherwise. */
@@ -119,7 +125,7 @@ export function createNodeLogger(config: NodeConfig, options: NodeLogOptions): L
   const level = LOG_LEVELS.find((each) => each === loglevel || each === config.logLevel) as Level
   const streams = [
     { level: loglevel as Level, stream: toStream(stdout, logformat) },
-    { level, stream: toFile(config.dir) }
+    { level, stream: openNodeLog(config.dir) }
   ]
   return pino({ level, base: undefined }, multistream(streams))
 }

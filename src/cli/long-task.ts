@@ -1,4 +1,5 @@
 import { CliError } from './errors.js'
+import type { JsonOption } from './options.js'
 import { printNote } from './output.js'
 
 /** A running node may need hours to write a large backup or export. */
@@ -9,10 +10,7 @@ const STOP_SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const
 type OnProgress = (seq: number) => void
 
 /** Shows on a terminal which ledger `work` has reached, unless the command prints JSON. */
-export async function withProgress<T>(
-  options: { json?: boolean },
-  work: (onProgress: OnProgress) => Promise<T>
-): Promise<T> {
+export async function withProgress<T>(options: JsonOption, work: (onProgress: OnProgress) => Promise<T>): Promise<T> {
   const isShown = process.stderr.isTTY === true && !options.json
   let shownMs = 0
   try {
@@ -43,7 +41,7 @@ export async function untilSignal<T>(work: (signal: AbortSignal) => Promise<T>):
 
 /** Runs work that shows its progress and can be interrupted. */
 export function runLongTask<T>(
-  options: { json?: boolean },
+  options: JsonOption,
   work: (task: { onProgress: OnProgress; signal: AbortSignal }) => Promise<T>
 ): Promise<T> {
   return withProgress(options, (onProgress) => untilSignal((signal) => work({ onProgress, signal })))

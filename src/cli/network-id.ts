@@ -1,13 +1,13 @@
-import { stat } from 'node:fs/promises'
 import { networkIdOf } from '../codec/index.js'
 import { contractPaths, type NodeConfig } from '../config/index.js'
 import type { Hash } from '../consensus/types.js'
+import { exists } from '../files.js'
 import { createGenesis } from '../node/genesis.js'
 import { withLedgersIfAny } from './node-api.js'
 
 async function scanState(stateDir: string): Promise<Hash> {
   const { EMPTY_ROOT, hashState } = await import('../state/index.js')
-  if ((await stat(stateDir).catch(() => null)) === null) return EMPTY_ROOT
+  if (!(await exists(stateDir))) return EMPTY_ROOT
   return (await hashState(stateDir)).root
 }
 

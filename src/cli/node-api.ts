@@ -1,5 +1,9 @@
-import { AdminError, hasLedgers } from '../admin/index.js'
+import { AdminError, adminRequest, hasLedgers, type LedgerRef } from '../admin/index.js'
+import { withOpen } from '../files.js'
+import type { LedgerView } from '../ledger/index.js'
 import type { openOfflineLedgers } from '../node/index.js'
+import { CliError } from './errors.js'
+import { requireContractDir } from './options.js'
 
 export type OfflineLedgers = Awaited<ReturnType<typeof openOfflineLedgers>>
 
@@ -19,8 +23,7 @@ export async function orOffline<T>(answer: Promise<T>, offline: () => Promise<T>
 
 /** Holds the ledger store of a stopped node open while `read` runs. */
 export async function withLedgers<T>(dir: string, read: (ledgers: OfflineLedgers) => Promise<T>): Promise<T> {
-  const ledgers = await (await loadNode()).openOfflineLedgers(dir)
-  return await read(ledgers).finally(() => ledgers.close())
+  return await withOpen((await loadNode()).openOfflineLedgers(dir), read)
 }
 
 /** Like `withLedgers`, but returns null for a node that has never run, and creates no store for it. */
@@ -29,4 +32,22 @@ export async function withLedgersIfAny<T>(
   read: (ledgers: OfflineLedgers) => Promise<T>
 ): Promise<T | null> {
   return (await hasLedgers(dir)) ? await withLedgers(dir, read) : null
+}
+
+/** Asks the running node, or opens the ledger store of a stopped node. */
+export async function readLedgers<T>(
+  dir: string,
+  online: () => Promise<T>,
+  offline: (ledgers: OfflineLedgers) => Promise<T>
+): Promise<T> {
+  await requireContractDir(dir)
+  return await orOffline(online(), async () => {
+    if (!(await hasLedgers(dir))) throw new CliError(`${dir} has no ledgers yet: they come with \`hp-p2p run\``)
+    return await withLedgers(dir, offline)
+  })
+}
+
+export function readLedger(dir: string, ref: LedgerRef): Promise<LedgerView | null> {
+  const online = () => adminRequest(dir, `/v1/ledgers/${ref}`)
+  return readLedgers(dir, online, (ledgers) => ledgers.ledger(ref))
 }

@@ -1,11 +1,15 @@
 import { stat } from 'node:fs/promises'
 import { isIP } from 'node:net'
-import { InvalidArgumentError } from 'commander'
+import { type Command, InvalidArgumentError, Option } from 'commander'
 import { closedError } from '../admin/index.js'
 import { contractPaths, isContractDir, peerToMultiaddr } from '../config/index.js'
 import { CliError, usageError } from './errors.js'
 
-/** A parser of whole numbers for commander; a mistake is one line that names the flag. */
+export interface JsonOption {
+  json?: boolean
+}
+
+/** Returns a parser of whole numbers. Commander adds the flag's name to the error. */
 export function wholeNumber(min: number, max: number): (text: string) => number {
   return (text) => {
     const value = /^\d{1,15}$/.test(text) ? Number(text) : Number.NaN
@@ -25,6 +29,20 @@ export const portNumber = wholeNumber(1, 65535)
 
 /** As in hp.cfg, 0 opens no port. */
 export const portOrOff = wholeNumber(0, 65535)
+
+export type PortOptions = Partial<Record<'peerport' | 'tcpport' | 'pubport' | 'hpport', number>>
+
+export function addPortOptions(command: Command): Command {
+  return command
+    .option('--peerport <port>', 'port for peers, libp2p over WebSocket; 0 for off', portOrOff)
+    .option('--tcpport <port>', 'port for peers, libp2p over TCP; 0 for off', portOrOff)
+    .option('--pubport <port>', 'port for users; 0 for off', portOrOff)
+    .option('--hpport <port>', 'port for HotPocket 0.6 clients; 0 for off', portOrOff)
+}
+
+export function interfaceOption(description: string): Option {
+  return new Option('--interface <name>', description).choices(['fdlist', 'hotpocket'])
+}
 
 /** Parses `port`, `ip:port` or `[ipv6]:port`. A port alone is on the loopback. */
 export function listenAddress(text: string): { host: string; port: number } {

@@ -28,7 +28,7 @@ export function printable(text: string): string {
 }
 
 /** Escapes control characters, but keeps line breaks. */
-export function printLines(text: string): string {
+export function printableLines(text: string): string {
   return text.split('\n').map(printable).join('\n')
 }
 
@@ -47,6 +47,10 @@ export function formatFields(fields: Field[], terminal = terminalWidth()): strin
 
 export function formatRange(first: number, last: number): string {
   return first > last ? 'none' : `${first} to ${last}`
+}
+
+export function formatYesNo(value: boolean | null): string {
+  return value === null ? '-' : value ? 'yes' : 'no'
 }
 
 export function printFields(fields: Field[]): void {

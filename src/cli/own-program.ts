@@ -1,20 +1,15 @@
 import { constants } from 'node:fs'
-import { access, realpath, stat } from 'node:fs/promises'
+import { access, realpath } from 'node:fs/promises'
 import { basename, delimiter, dirname, isAbsolute, join, resolve } from 'node:path'
 import { findInPath } from '../config/index.js'
 import { isInSystem } from '../contract/sandbox/system-paths.js'
 import { findShebangFault } from '../contract/shebang.js'
+import { exists, statOrNull } from '../files.js'
 import { shellWord } from '../shell-word.js'
 import { CliError } from './errors.js'
 
-/** Where in a contract directory a program is that comes later. */
+/** Matches a path in the new contract directory, where the operator will put the program later. */
 const LATER = /^(\.\/)?(bin|state)\/./
-
-const isThere = (path: string): Promise<boolean> =>
-  access(path).then(
-    () => true,
-    () => false
-  )
 
 /** Throws CliError unless the file that an option names can be started as a contract. */
 export async function checkProgram(option: string, path: string): Promise<void> {
@@ -25,17 +20,17 @@ export async function checkProgram(option: string, path: string): Promise<void> 
   if (fault !== null) throw new CliError(`${option} cannot be started: ${fault}`)
 }
 
-/** A program of the system, or one that finds its libraries by its own place: as a copy it might not start. */
+/** True if the program belongs to the system, or finds its libraries by its own path. A copy might not start. */
 async function isInstalled(path: string): Promise<boolean> {
   const real = await realpath(path)
   const folders = (process.env.PATH ?? '').split(delimiter)
   if (isInSystem(path) || isInSystem(real) || folders.includes(dirname(path))) return true
-  return basename(dirname(real)) === 'bin' && (await isThere(join(dirname(real), '..', 'lib')))
+  return basename(dirname(real)) === 'bin' && (await exists(join(dirname(real), '..', 'lib')))
 }
 
 async function missingError(written: string): Promise<CliError> {
   const [program = '', ...args] = written.split(' ')
-  if (args.length > 0 && ((await isThere(resolve(program))) || (await findInPath(program)) !== null)) {
+  if (args.length > 0 && ((await exists(resolve(program))) || (await findInPath(program)) !== null)) {
     const right = `--binary ${shellWord(program)} --binargs ${shellWord(args.join(' '))}`
     return new CliError(`--binary takes the program alone: ${right}`)
   }
@@ -43,20 +38,20 @@ async function missingError(written: string): Promise<CliError> {
   return new CliError(`--binary: there is no program ${resolve(written)}: correct the path; ${later}`)
 }
 
-/** What `new` is told of the contract, as hp.cfg names it. */
+/** The contract that `new` was given, in the terms of hp.cfg. */
 export interface NamedContract {
   binary: string | undefined
   binargs: string | undefined
-  /** Of the user's own files the program itself, to be copied into bin/ of the new directory under its name. */
+  /** The user's own file that must be copied into bin/ of the new directory, or null. */
   program: string | null
 }
 
-/** The program of an interpreter: the first of its arguments that names a file. */
+/** Finds an interpreter's script, which is the first argument that names a file. */
 async function findScript(binary: string, binargs: string): Promise<NamedContract> {
   const words = binargs.split(/\s+/)
   for (const [index, word] of words.entries()) {
     const path = resolve(word)
-    if (word === '' || !(await stat(path).catch(() => null))?.isFile()) continue
+    if (word === '' || !(await statOrNull(path))?.isFile()) continue
     if (isAbsolute(word) && (await isInstalled(path))) break
     return { binary, binargs: words.with(index, `bin/${basename(path)}`).join(' '), program: path }
   }
@@ -64,14 +59,14 @@ async function findScript(binary: string, binargs: string): Promise<NamedContrac
 }
 
 /**
- * Finds what `--binary` and `--binargs` name: a program of the user's own, an installed one, or the place of one that comes
- * later. Throws CliError for what is none of them.
+ * Resolves `--binary` and `--binargs`. They name the user's own program, an installed program, or a path that the user
+ * fills later. Throws CliError for anything else.
  */
 export async function findContract(binary: string | undefined, binargs: string | undefined): Promise<NamedContract> {
   const named = { binary, binargs, program: null }
   if (binary === undefined) return named
   const path = resolve(binary)
-  const found = await stat(path).catch(() => null)
+  const found = await statOrNull(path)
   if (found?.isFile() !== true) {
     if (!binary.includes('/') && (await findInPath(binary)) !== null) return findScript(binary, binargs ?? '')
     if (found?.isDirectory()) throw new CliError(`--binary ${binary} is a folder: name the program in it`)

@@ -1,5 +1,7 @@
-import { type Frame, isFrame, splitFrames, tryDecodeText } from '../client/frames.js'
+import { encodeMessage, type Frame, isFrame, splitFrames, tryDecodeText } from '../client/frames.js'
+import type { Message } from '../client/index.js'
 import type { HotPocketClient, Notice, Output } from '../client/node.js'
+import { Changes } from '../collections/index.js'
 import { formatCount } from '../format.js'
 import { TokenBucket } from '../rates/token-bucket.js'
 import { inputIdOf } from '../users/proof.js'
@@ -24,20 +26,26 @@ export interface Answer {
   bytes: number
 }
 
-/** Text without its last line end, or hex digits for anything else. */
-export function formatBytes(bytes: Uint8Array): string {
+/** Formats text without its last line end, and other content as hex digits. */
+export function formatContent(bytes: Uint8Array): string {
   return tryDecodeText(bytes)?.replace(/\r?\n$/, '') ?? `0x${Buffer.from(bytes).toString('hex')}`
+}
+
+/** Converts the answer to a request or a read. */
+export function answerOf(message: Message): Answer {
+  const bytes = encodeMessage(message)
+  return { kind: 'output', text: formatContent(bytes), bytes: bytes.length }
 }
 
 /** A contract library's frames are shown without their framing, each on its own line. */
 function textOf(output: Output): string {
   return splitFrames(output.bytes)
-    .map((part) => (isFrame(part) ? formatFrame(part) : formatBytes(part)))
+    .map((part) => (isFrame(part) ? formatFrame(part) : formatContent(part)))
     .join('\n')
 }
 
 function formatFrame({ kind, payload }: Frame): string {
-  return `${kind === 'error' ? 'error: ' : ''}${formatBytes(payload)}`
+  return `${kind === 'error' ? 'error: ' : ''}${formatContent(payload)}`
 }
 
 function describeNotice(notice: Notice): string {
@@ -64,7 +72,7 @@ export class UserSession {
   #failure: Error | null = null
   /** The node's rate limit, or null until the node has announced it. */
   #rate: TokenBucket | null = null
-  #wake = new Set<() => void>()
+  readonly #changes = new Changes()
 
   constructor(
     readonly client: HotPocketClient,
@@ -97,12 +105,12 @@ export class UserSession {
   /** Waits until the node has said how many inputs it takes a minute. */
   async learnRate(): Promise<void> {
     const endMs = performance.now() + RATE_WAIT_MS
-    while (this.#rate === null && this.#failure === null && performance.now() < endMs) await this.#change(RATE_WAIT_MS)
+    while (this.#rate === null && this.#failure === null && performance.now() < endMs) await this.#changes.next(endMs)
   }
 
   /** Waits until the rate limit allows another input. The node disconnects users who exceed the limit. */
   async waitForTurn(): Promise<void> {
-    while (this.#failure === null && this.#rate?.take() === false) await this.#change(TURN_MS)
+    while (this.#failure === null && this.#rate?.take() === false) await this.#changes.next(performance.now() + TURN_MS)
   }
 
   /** Waits until at most `left` inputs are unsettled. Throws if the connection ends, or no input settles for `timeoutMs`. */
@@ -111,27 +119,15 @@ export class UserSession {
     while (this.#open.size > left) {
       const open = `${partOf(this.#open.size, this.#sent)} not settled`
       if (this.#failure !== null) throw new CliError(`${this.#failure.message}: ${open}`)
-      const leftMs = Math.max(startMs, this.#settledMs) + timeoutMs - performance.now()
-      if (leftMs <= 0) throw new CliError(`${open}: none was for ${timeoutMs / 1000} s`)
-      await this.#change(leftMs)
+      const endMs = Math.max(startMs, this.#settledMs) + timeoutMs
+      if (performance.now() >= endMs) throw new CliError(`${open}: none was for ${timeoutMs / 1000} s`)
+      await this.#changes.next(endMs)
     }
   }
 
   /** Throws if an input has failed. The notice with the reason has been shown already. */
   checkExecuted(): void {
     if (this.#lost > 0) throw new CliError(`${partOf(this.#lost, this.#sent)} had no effect`)
-  }
-
-  #change(timeoutMs: number): Promise<void> {
-    return new Promise((resolve) => {
-      const done = () => {
-        clearTimeout(timer)
-        this.#wake.delete(done)
-        resolve()
-      }
-      const timer = setTimeout(done, timeoutMs)
-      this.#wake.add(done)
-    })
   }
 
   #notice(notice: Notice): void {
@@ -148,7 +144,7 @@ export class UserSession {
       else if (notice.notice === 'input_dropped') this.#settle(notice.id, false)
       this.show({ kind: 'notice', text: describeNotice(notice), bytes: 0 })
     }
-    this.#notify()
+    this.#changes.notify()
   }
 
   #settle(id: string | undefined, isExecuted: boolean): void {
@@ -165,10 +161,6 @@ export class UserSession {
 
   #fail(error: Error): void {
     this.#failure ??= error
-    this.#notify()
-  }
-
-  #notify(): void {
-    for (const wake of [...this.#wake]) wake()
+    this.#changes.notify()
   }
 }

@@ -127,7 +127,7 @@ export class SigningBridge {
       this.#passNotice({ ...fields, notice, ids: ids.flatMap((hash: Hash) => this.#accepted.get(hash) ?? []) })
       for (const hash of ids) this.#accepted.delete(hash)
     } else {
-      // The client takes a node for one without reads unless it hears of them before the rate.
+      // The client assumes that a node serves no reads unless this notice comes before the rate.
       if (notice === 'input_rate' && this.#helo?.readTag)
         this.#passNotice({ notice: 'reads', concurrent: CONCURRENT_READS })
       this.#passNotice({ ...fields, notice })

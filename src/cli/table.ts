@@ -15,7 +15,7 @@ export interface Column<T> {
 }
 
 /** A column's cells, with their full width and their smallest readable width. */
-interface Laid {
+interface ColumnLayout {
   title: string
   cells: string[]
   right: boolean
@@ -29,18 +29,18 @@ const WRAPPED_WIDTH = 18
 /** Each column needs two spaces and a border, and the table needs a closing border. */
 const BORDER_WIDTH = 3
 
-function layOut<T>(rows: T[], column: Column<T>, isShort: boolean): Laid {
+function layOut<T>(rows: T[], column: Column<T>, isShort: boolean): ColumnLayout {
   const { title, right = false, wraps = false, spare } = column
   const cells = rows.map((row) => printable(isShort && column.short ? column.short(row) : column.value(row)))
   const width = [title, ...cells].reduce((most, { length }) => Math.max(most, length), 0)
   return { title, cells, right, spare, width, least: wraps ? Math.min(width, WRAPPED_WIDTH) : width }
 }
 
-const total = (columns: Laid[], key: 'width' | 'least'): number =>
+const total = (columns: ColumnLayout[], key: 'width' | 'least'): number =>
   columns.reduce((sum, column) => sum + column[key] + BORDER_WIDTH, 1)
 
 /** Narrows the widest column until the table fits. Columns above their minimum width are narrowed first. */
-function narrow(columns: Laid[], terminal: number): void {
+function narrow(columns: ColumnLayout[], terminal: number): void {
   for (let excess = total(columns, 'width') - terminal; excess > 0; excess--) {
     const ample = columns.filter(({ width, least }) => width > least)
     const widest = (ample.length > 0 ? ample : columns).reduce((one, other) => (other.width > one.width ? other : one))
@@ -50,7 +50,11 @@ function narrow(columns: Laid[], terminal: number): void {
 }
 
 /** Returns the columns that fit the terminal, and the titles of the dropped columns. */
-function chooseColumns<T>(rows: T[], columns: Column<T>[], terminal: number): { shown: Laid[]; left: string[] } {
+function chooseColumns<T>(
+  rows: T[],
+  columns: Column<T>[],
+  terminal: number
+): { shown: ColumnLayout[]; left: string[] } {
   const whole = columns.map((column) => layOut(rows, column, false))
   if (total(whole, 'width') <= terminal) return { shown: whole, left: [] }
   const shown = columns.map((column) => layOut(rows, column, true))
@@ -66,8 +70,8 @@ function chooseColumns<T>(rows: T[], columns: Column<T>[], terminal: number): { 
   return { shown, left }
 }
 
-function drawTable(columns: Laid[]): string {
-  const wrap = (text: string, { width }: Laid): string => wrapText(text, width, true).join('\n')
+function drawTable(columns: ColumnLayout[]): string {
+  const wrap = (text: string, { width }: ColumnLayout): string => wrapText(text, width, true).join('\n')
   const table = new Table({
     head: columns.map((column) => wrap(column.title, column)),
     colAligns: columns.map(({ right }) => (right ? 'right' : 'left')),
@@ -78,8 +82,8 @@ function drawTable(columns: Laid[]): string {
   return table.toString()
 }
 
-function plainTable(columns: Laid[]): string {
-  const line = (cellOf: (column: Laid) => string): string =>
+function plainTable(columns: ColumnLayout[]): string {
+  const line = (cellOf: (column: ColumnLayout) => string): string =>
     columns
       .map((column) => (column.right ? cellOf(column).padStart(column.width) : cellOf(column).padEnd(column.width)))
       .join('  ')

@@ -3,10 +3,7 @@ export function terminalWidth(): number | null {
   return process.stdout.isTTY === true && process.stdout.columns > 0 ? process.stdout.columns : null
 }
 
-/**
- * The lines of a text that is broken between words. A longer word stays whole, so that it can be copied, unless
- * `breaksWords` is on.
- */
+/** Wraps a text between words. An overlong word stays whole, so that it can be copied, unless `breaksWords` is set. */
 export function wrapText(text: string, width: number, breaksWords = false): string[] {
   const lines: string[] = []
   let line = ''

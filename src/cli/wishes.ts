@@ -61,6 +61,10 @@ export function describeSupport(change: PendingChangeView): string {
   return supporters.length >= needed || missing.length === 0 ? count : `${count}; not yet ${missing.join(', ')}`
 }
 
+export function describePending(change: PendingChangeView): string {
+  return `pending: ${describeWish(change.wish)}: ${describeSupport(change)}`
+}
+
 /** Returns 0 without `--wait`. */
 export function waitMsOf({ wait = 0 }: WishOptions): number {
   return (wait === true ? DEFAULT_WAIT_S : wait) * 1000
@@ -166,25 +170,18 @@ export async function wishOn(dirs: string[], wish: ConfigWish, options: WishOpti
   }
   const taken = answers.filter(({ outcome }) => outcome !== 'failed' && outcome !== 'not-counted')
   const change = taken.at(-1)?.change
-  if (
-    wish.kind === 'program' &&
-    !options.json &&
-    change &&
-    Math.max(change.supporters.length, taken.length) < change.needed
-  )
+  const needsOthers = change && Math.max(change.supporters.length, taken.length) < change.needed
+  if (wish.kind === 'program' && !options.json && needsOthers)
     printLine(`Other operators approve it with: hp-p2p deploy <dir> ${nameProgram(wish.hash)}`)
   let late: string | null = null
-  if (options.wait !== undefined && taken.length > 0) {
+  const isWaited = options.wait !== undefined && taken.length > 0
+  if (isWaited) {
     const timeoutMs = waitMsOf(options)
-    const view = await waitInForce(
-      taken.map(({ dir }) => dir),
-      wish,
-      timeoutMs
-    )
+    const takenDirs = taken.map(({ dir }) => dir)
+    const view = await waitInForce(takenDirs, wish, timeoutMs)
     if (view !== null) late = describeLate(wish, view, timeoutMs)
     else if (!options.json) printLine(`${describeWish(wish)}: in force`)
   }
-  const isWaited = options.wait !== undefined && taken.length > 0
   const inForce = isWaited ? late === null : taken.some(({ outcome }) => outcome !== 'pending')
   if (options.json) printValue({ wish, inForce, nodes: answers.map(({ exitCode: _, ...answer }) => answer) })
   finish(answers, late)

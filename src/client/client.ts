@@ -1,4 +1,4 @@
-import { Emitter } from './emitter.js'
+import { Emitter } from '../collections/emitter.js'
 import { HotPocketClientError } from './errors.js'
 import {
   answerOfRead,
@@ -37,7 +37,7 @@ export interface ClientEvents {
   message: unknown
   /** Why an input is in no ledger, or what became of a ledger. */
   notice: Notice
-  /** A connection ended. What was sent on it and not answered may or may not be in a ledger. */
+  /** A connection ended. Its unanswered inputs may or may not be in a ledger. */
   close: { url: string; code: number; reason: string; willReconnect: boolean }
   /** An attempt to connect failed, the client gave up, or the contract sent an error that names no request. */
   error: HotPocketClientError
@@ -63,7 +63,7 @@ export class HotPocketClient {
   readonly #urls: string[]
   readonly #keyPair: KeyPair
   readonly #options: Required<Omit<ClientOptions, 'keyPair' | 'signal'>>
-  readonly #emitter = new Emitter<ClientEvents>()
+  readonly #emitter = new Emitter<ClientEvents>(reportUncaught)
   readonly #abort = new AbortController()
   readonly #requests = new PendingRequests()
   /** The calls that wait for the next connection. */
@@ -162,7 +162,8 @@ export class HotPocketClient {
           const bytes = await this.#connection.reads.read(encodeMessage(input), signal)
           return { bytes, text: tryDecodeText(bytes) }
         } catch (error) {
-          // A read has no effect, so it is repeated after a lost connection. Only once, since it may be the cause.
+          // A read has no effect, so it is retried after a lost connection. It is retried only once, as it may be the
+          // cause.
           if (isRepeated || this.#isEnded || (error as HotPocketClientError).code !== 'closed') throw error
         }
       }
@@ -181,8 +182,8 @@ export class HotPocketClient {
   }
 
   /**
-   * Ends the client and waits until the connection is closed; with code 1000 the node has read all that was sent. May be
-   * called more than once.
+   * Ends the client, and waits until the connection is closed. Close code 1000 means that the node has read all inputs.
+   * Repeated calls are safe.
    */
   async close(): Promise<void> {
     this.#end(new HotPocketClientError('aborted', 'the client was closed'))
@@ -337,4 +338,10 @@ export class HotPocketClient {
       signal.addEventListener('abort', finish)
     })
   }
+}
+
+function reportUncaught(error: unknown): void {
+  queueMicrotask(() => {
+    throw error
+  })
 }

@@ -1,6 +1,7 @@
-import { randomBytes } from '@noble/hashes/utils.js'
+import { bytesToHex, randomBytes } from '@noble/hashes/utils.js'
+import { messageOf } from '../thrown.js'
 import { HotPocketClientError } from './errors.js'
-import { type KeyPair, type KeyTools, toHex } from './keys.js'
+import type { KeyPair, KeyTools } from './keys.js'
 import { encodeHelo, readChallenge } from './messages.js'
 import { PendingReads, READ_TAG_BYTES } from './reads.js'
 import { OPEN, type OpenWebSocket, type WebSocketLike } from './web-socket.js'
@@ -43,7 +44,9 @@ export async function openConnection(url: string, options: HandshakeOptions): Pr
     if (socket.readyState !== OPEN) throw closedError(url, 1006, 'before the challenge was answered')
     const timestampS = Math.floor(Date.now() / 1000)
     const tag = randomBytes(READ_TAG_BYTES)
-    socket.send(encodeHelo(challenge, keyPair.publicKey, timestampS, toHex(signature), options.notices, toHex(tag)))
+    socket.send(
+      encodeHelo(challenge, keyPair.publicKey, timestampS, bytesToHex(signature), options.notices, bytesToHex(tag))
+    )
     return { socket, url, challenge, reads: new PendingReads(socket, tag) }
   } catch (error) {
     discard(socket)
@@ -57,8 +60,10 @@ async function openSocket(url: string, openWebSocket: OpenWebSocket): Promise<We
     return await openWebSocket(url)
   } catch (error) {
     if (error instanceof HotPocketClientError) throw error
-    const cause = error instanceof Error ? error.message : String(error)
-    throw new HotPocketClientError('connect_failed', `cannot connect to ${url}: ${cause}`, { url, cause: error })
+    throw new HotPocketClientError('connect_failed', `cannot connect to ${url}: ${messageOf(error)}`, {
+      url,
+      cause: error
+    })
   }
 }
 

@@ -1,6 +1,7 @@
 import { randomBytes } from 'node:crypto'
 import { link, open, readFile, unlink } from 'node:fs/promises'
 import { createKeyPair, isKeyPair } from '../crypto/keys.js'
+import { withOpen } from '../files.js'
 import { errorCodeOf } from '../thrown.js'
 import { HotPocketClientError } from './errors.js'
 import type { KeyPair } from './keys.js'
@@ -69,13 +70,10 @@ async function writeKeyFile(path: string, keyPair: KeyPair): Promise<boolean> {
   }
   const temporary = `${path}.${randomBytes(6).toString('hex')}.tmp`
   try {
-    const file = await open(temporary, 'wx', 0o600)
-    try {
+    await withOpen(open(temporary, 'wx', 0o600), async (file) => {
       await file.writeFile(`${JSON.stringify(content, null, 2)}\n`)
       await file.sync()
-    } finally {
-      await file.close()
-    }
+    })
     await link(temporary, path)
     return true
   } catch (error) {

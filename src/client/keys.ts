@@ -1,4 +1,5 @@
 import { keygenAsync, signAsync } from '@noble/ed25519'
+import { bytesToHex } from '@noble/hashes/utils.js'
 import { HotPocketClientError } from './errors.js'
 
 /** A user's ed25519 keys. */
@@ -14,12 +15,6 @@ export interface KeyTools {
   createKeyPair(): KeyPair | Promise<KeyPair>
   /** ed25519 signature of the exact bytes, 64 bytes. */
   sign(data: Uint8Array, keyPair: KeyPair): Uint8Array | Promise<Uint8Array>
-}
-
-export function toHex(bytes: Uint8Array): string {
-  let hex = ''
-  for (const byte of bytes) hex += byte.toString(16).padStart(2, '0')
-  return hex
 }
 
 /** Throws when the environment has no WebCrypto: browsers offer it to pages of https:// and localhost alone. */
@@ -38,7 +33,7 @@ export const webKeyTools: KeyTools = {
     const both = new Uint8Array(64)
     both.set(secretKey)
     both.set(publicKey, 32)
-    return { publicKey: toHex(publicKey), secretKey: both }
+    return { publicKey: bytesToHex(publicKey), secretKey: both }
   },
   async sign(data, keyPair) {
     requireWebCrypto()

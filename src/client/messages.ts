@@ -1,6 +1,6 @@
 import { HotPocketClientError } from './errors.js'
 
-/** What the node tells a user beside outputs; `notice` says what it is about. */
+/** A message from the node that is not an output. `notice` names its kind. */
 export interface Notice {
   notice: string
   /** `input_refused`: which input of this connection, as `send` returned it. */
@@ -19,8 +19,8 @@ const CHALLENGE = /^[0-9a-f]{16,128}$/i
 const JSON_START = '{"hotpocket":'
 
 /**
- * The challenge in a node's first message. Only hex digits are signed, so that a hostile node cannot get a signature
- * of something that has a meaning elsewhere.
+ * Returns the challenge in a node's first message. Only hex digits are accepted, so that a hostile node cannot obtain a
+ * signature that is valid elsewhere.
  */
 export function readChallenge(data: unknown, url: string): string {
   let message: unknown

@@ -37,7 +37,7 @@ const NEVER_MS = 2 ** 31 - 1
 
 /** Times out on silence instead of a deadline, because a node that applies backpressure answers a close late. */
 class PatientWebSocket extends WebSocket {
-  #line: Socket | null = null
+  #socket: Socket | null = null
   #watch: NodeJS.Timeout | undefined
 
   constructor(
@@ -48,7 +48,7 @@ class PatientWebSocket extends WebSocket {
   ) {
     super(url, { ...options, closeTimeout: NEVER_MS } as SocketOptions)
     this.once('upgrade', ({ socket }) => {
-      this.#line = socket
+      this.#socket = socket
       this.#endAfterSilence(silentMs)
     })
     this.once('close', () => clearInterval(this.#watch))
@@ -63,12 +63,12 @@ class PatientWebSocket extends WebSocket {
   #endAfterSilence(silentMs: number): void {
     clearInterval(this.#watch)
     // Any received byte counts as activity, because a large output delays the next ping.
-    let before = this.#line?.bytesRead
+    let before = this.#socket?.bytesRead
     // An idle node still answers pings, unless the connection is closing.
     let isAsked = this.readyState === WebSocket.CLOSING
     const look = (): void => {
-      const isSilent = this.#line?.bytesRead === before
-      before = this.#line?.bytesRead
+      const isSilent = this.#socket?.bytesRead === before
+      before = this.#socket?.bytesRead
       const isOpen = this.readyState === WebSocket.OPEN
       if (isSilent && isAsked) this.terminate()
       else if (isSilent && isOpen) this.ping()

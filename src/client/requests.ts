@@ -1,8 +1,7 @@
 import { blake3 } from '@noble/hashes/blake3.js'
-import { concatBytes, hexToBytes, randomBytes, utf8ToBytes } from '@noble/hashes/utils.js'
+import { bytesToHex, concatBytes, hexToBytes, randomBytes, utf8ToBytes } from '@noble/hashes/utils.js'
 import { HotPocketClientError } from './errors.js'
 import { encodeFrame, type Frame, isSameBytes, tryDecodeText } from './frames.js'
-import { toHex } from './keys.js'
 import type { Notice } from './messages.js'
 import { Waiters } from './waiting.js'
 
@@ -21,7 +20,7 @@ export interface SentRequest extends Frame {
 
 /** Sends a request. Its id is random, because every connection of a key gets all of that key's outputs. */
 export function sendRequest(sender: Sender, kind: 'request' | 'confirm', payload: Uint8Array): SentRequest {
-  const frame = { id: toHex(randomBytes(12)), kind, payload }
+  const frame = { id: bytesToHex(randomBytes(12)), kind, payload }
   const content = encodeFrame(frame)
   // A binary input would make the node send the connection's later outputs as binary too.
   const ordinal = sender.send(tryDecodeText(content) ?? content)
@@ -40,7 +39,7 @@ export function sendRequest(sender: Sender, kind: 'request' | 'confirm', payload
 function inputIdOf(user: string, challenge: string, ordinal: number, content: Uint8Array): string {
   const position = hexToBytes(ordinal.toString(16).padStart(16, '0'))
   const domain = utf8ToBytes('hp-p2p/input/1\0')
-  return toHex(blake3(concatBytes(domain, hexToBytes(user), utf8ToBytes(challenge), position, content)))
+  return bytesToHex(blake3(concatBytes(domain, hexToBytes(user), utf8ToBytes(challenge), position, content)))
 }
 
 /** Matches what one node sends to the requests that wait for an answer. */

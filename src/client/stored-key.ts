@@ -1,13 +1,13 @@
-import { hexToBytes } from '@noble/hashes/utils.js'
+import { bytesToHex, hexToBytes } from '@noble/hashes/utils.js'
 import { HotPocketClientError } from './errors.js'
-import { type KeyPair, toHex, webKeyTools } from './keys.js'
+import { type KeyPair, webKeyTools } from './keys.js'
 
 /** Keeps a browser's user in `localStorage`. Every script of the page's origin can read the key there. */
 export async function loadOrCreateStoredKey(name = 'hp-p2p-key'): Promise<KeyPair> {
   if (localStorage.getItem(name) === null) {
     const { secretKey } = await webKeyTools.createKeyPair()
     // Another call may have stored a key in the meantime.
-    if (localStorage.getItem(name) === null) localStorage.setItem(name, toHex(secretKey))
+    if (localStorage.getItem(name) === null) localStorage.setItem(name, bytesToHex(secretKey))
   }
   const stored = localStorage.getItem(name) ?? ''
   if (!/^[0-9a-f]{128}$/.test(stored)) {

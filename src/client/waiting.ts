@@ -7,7 +7,7 @@ export interface CallOptions {
   signal?: AbortSignal
 }
 
-/** The default exceeds a contract's wall time, so that a failed execution is reported as such. */
+/** The default exceeds a contract's wall time, so that a failed execution is not reported as a timeout. */
 const TIMEOUT_MS = 60_000
 /** A longer timer would fire at once. */
 const TIMER_MS_MAX = 2 ** 31 - 1
@@ -31,7 +31,7 @@ export async function withDeadline<T>(options: CallOptions, work: (signal: Abort
   }
 }
 
-/** Returns a maker of signals that follow `signal`. Node.js would warn of more than ten listeners on one signal. */
+/** Returns a function that creates signals which follow `signal`. Node.js warns of more than ten listeners on a signal. */
 export function forkSignal(signal: AbortSignal): () => AbortSignal {
   const forks: AbortController[] = []
   signal.addEventListener('abort', () => {

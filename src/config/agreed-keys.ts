@@ -17,7 +17,7 @@ export const AGREED_KEYS: Record<ConfigNumber, ConfigKey> = {
 
 export const AGREED_NUMBERS = Object.keys(AGREED_KEYS) as ConfigNumber[]
 
-/** The keys of hp.cfg that state this config as a network's first, apart from `unl`. */
+/** Returns the keys of hp.cfg, except `unl`, with which a network begins with this config. */
 export function agreedKeysOf(config: ConsensusConfig): Record<string, unknown> {
   const numbers = Object.fromEntries(AGREED_NUMBERS.map((name) => [AGREED_KEYS[name], config[name]]))
   if (config.wireVersion !== undefined) numbers.wireversion = config.wireVersion

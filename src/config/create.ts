@@ -1,16 +1,17 @@
-import { mkdir, readdir, rm, stat } from 'node:fs/promises'
+import { mkdir } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { createKeyPair, type KeyPair } from '../crypto/index.js'
 import { replaceFile } from '../durable-file.js'
+import { isFile, listIfThere, removeAll } from '../files.js'
 import { shellWord } from '../shell-word.js'
-import { errorCodeOf } from '../thrown.js'
+import { errorCodeOf, messageOf } from '../thrown.js'
 import { crossCheck } from './cross-checks.js'
-import { ConfigError, type ConfigProblem, configError } from './errors.js'
+import { ConfigProblems, configError } from './errors.js'
 import { CONFIG_KEYS } from './keys.js'
 import { contractPaths } from './paths.js'
 import { checkConfigShape, parseConfigText, readConfigText } from './read.js'
 
-/** Keys of hp.cfg beside the key pair, as JSON values; what is absent gets its default. */
+/** The keys of a new hp.cfg, as JSON values. Absent keys get their defaults. */
 export interface CreateOptions {
   binary?: string
   binargs?: string | string[]
@@ -38,13 +39,16 @@ const SHOWN_KEYS = [
   'pubmaxcpm'
 ] as const
 
+/** Returns the keys of hp.cfg that hold a key pair. */
+export function keyFieldsOf({ publicKey, secretKey }: KeyPair): Record<string, string> {
+  return { pubkey: publicKey, seckey: Buffer.from(secretKey).toString('hex'), keytype: 'ed25519' }
+}
+
 function newConfig(options: CreateOptions, keys: KeyPair): Record<string, unknown> {
   const shown = Object.fromEntries(SHOWN_KEYS.map((name) => [name, CONFIG_KEYS[name].fallback]))
   return {
     hotpocket: '0.1',
-    pubkey: keys.publicKey,
-    seckey: Buffer.from(keys.secretKey).toString('hex'),
-    keytype: 'ed25519',
+    ...keyFieldsOf(keys),
     contractid: CONFIG_KEYS.contractid.fallback,
     binary: options.binary ?? 'bin/contract',
     binargs: options.binargs ?? [],
@@ -61,12 +65,9 @@ function newConfig(options: CreateOptions, keys: KeyPair): Record<string, unknow
 
 /** Throws `ConfigError` if the configuration would not load. */
 function checkConfig(value: Record<string, unknown>): void {
-  const problems: ConfigProblem[] = []
-  crossCheck(checkConfigShape(value), (code, key, text) => {
-    problems.push({ code, key, message: `hp.cfg: ${text}` })
-  })
-  const [first, ...rest] = problems
-  if (first !== undefined) throw new ConfigError([first, ...rest])
+  const problems = new ConfigProblems()
+  crossCheck(checkConfigShape(value), problems.report)
+  problems.throwIfAny()
 }
 
 /** Writes <dir>/cfg/hp.cfg, and refuses a configuration that would not load. */
@@ -89,8 +90,8 @@ export async function describeTaken(dir: string): Promise<string> {
 }
 
 /**
- * Makes a contract directory with a fresh key pair: bin, cfg/hp.cfg (0600), hist, state and log. Throws `ConfigError`
- * when `dir` is there already or an option is wrong; nothing is left behind then.
+ * Creates a contract directory with a fresh key pair: bin, cfg/hp.cfg (0600), hist, state and log. Throws
+ * `ConfigError`, and leaves nothing behind, if `dir` exists or an option is wrong.
  */
 export async function createContractDir(dir: string, options: CreateOptions = {}): Promise<{ publicKey: string }> {
   const keys = options.keys ?? createKeyPair()
@@ -102,33 +103,24 @@ export async function createContractDir(dir: string, options: CreateOptions = {}
     await mkdir(paths.dir)
   } catch (error) {
     const code = errorCodeOf(error)
-    if (code === 'EEXIST') {
-      throw configError('dir-exists', null, await describeTaken(paths.dir))
-    }
-    throw configError('dir-broken', null, `${paths.dir} cannot be made (${code || (error as Error).message})`)
+    if (code === 'EEXIST') throw configError('dir-exists', null, await describeTaken(paths.dir))
+    throw configError('dir-broken', null, `${paths.dir} cannot be made (${code || messageOf(error)})`)
   }
   try {
     await mkdir(paths.cfg)
     await ensureContractDirs(dir)
     await writeConfig(dir, value)
   } catch (error) {
-    await rm(paths.dir, { recursive: true, force: true })
+    await removeAll(paths.dir)
     throw error
   }
   return { publicKey: keys.publicKey }
 }
 
-async function listHistory(dir: string): Promise<string[]> {
-  return await readdir(contractPaths(dir).hist).catch((error: unknown) => {
-    if (errorCodeOf(error) === 'ENOENT') return []
-    throw error
-  })
-}
-
 export interface RekeyResult {
   oldPublicKey: string | null
   publicKey: string
-  /** As hp.cfg has it now. */
+  /** The UNL in the new hp.cfg. */
   unl: unknown[]
   /** Names in hist/ that belonged to the old key and are gone. */
   dropped: string[]
@@ -145,28 +137,19 @@ export async function rekeyContractDir(dir: string): Promise<RekeyResult> {
   const value = parseConfigText(text)
   const keys = createKeyPair()
   const oldPublicKey = typeof value.pubkey === 'string' ? value.pubkey : null
-  const history = await listHistory(dir)
+  const history = await listIfThere(contractPaths(dir).hist)
   const listed: unknown[] = Array.isArray(value.unl) ? value.unl : []
   const isAlone = listed.every((key) => key === oldPublicKey) && !history.includes('ledgers')
   const unl = isAlone ? [keys.publicKey] : [...listed, keys.publicKey]
-  const next = {
-    ...value,
-    pubkey: keys.publicKey,
-    seckey: Buffer.from(keys.secretKey).toString('hex'),
-    keytype: 'ed25519',
-    unl
-  }
+  const next = { ...value, ...keyFieldsOf(keys), unl }
   checkConfig(next)
   // The journal is removed first, so that a crash never leaves the new key with the old key's journal.
   const dropped = history.filter((name) => name === 'peers' || name.startsWith('journal'))
-  for (const name of dropped) await rm(join(contractPaths(dir).hist, name), { recursive: true, force: true })
+  for (const name of dropped) await removeAll(join(contractPaths(dir).hist, name))
   await writeConfig(dir, next)
   return { oldPublicKey, publicKey: keys.publicKey, unl, dropped }
 }
 
 export async function isContractDir(dir: string): Promise<boolean> {
-  return stat(contractPaths(dir).config).then(
-    (found) => found.isFile(),
-    () => false
-  )
+  return await isFile(contractPaths(dir).config)
 }

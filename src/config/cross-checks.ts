@@ -1,43 +1,23 @@
 import { isKeyPair } from '../crypto/index.js'
-import type { ConfigProblem } from './errors.js'
+import type { Report } from './errors.js'
 import type { RawConfig } from './keys.js'
 
-/** Reports one mistake. `text` is a single line without the file name. */
-export type Report = (code: ConfigProblem['code'], key: string, text: string) => void
-
-function checkKeys(raw: RawConfig, report: Report): void {
-  if (!isKeyPair(raw.pubkey, Buffer.from(raw.seckey, 'hex'))) {
-    report(
-      'key-pair',
-      'seckey',
-      'seckey does not belong to pubkey: put back the pair that was made together, or `hp-p2p rekey <dir>`'
-    )
-  }
-}
+/** The first key of each row must not exceed the second. */
+const ORDERED_KEYS = [
+  ['minroundtime', 'roundtime', ''],
+  ['pubmaxsize', 'ledgerbytes', ', so that such an input fits in no ledger'],
+  ['useroutputbytes', 'outputbytes', '']
+] as const
 
 /** Checks the rules that involve several keys: the key pair, bounds and ports. */
 export function crossCheck(raw: RawConfig, report: Report): void {
-  checkKeys(raw, report)
-  if (raw.minroundtime > raw.roundtime) {
-    report(
-      'wrong-value',
-      'minroundtime',
-      `minroundtime (${raw.minroundtime}) is above roundtime (${raw.roundtime}): lower it`
-    )
+  if (!isKeyPair(raw.pubkey, Buffer.from(raw.seckey, 'hex'))) {
+    const remedy = 'put back the pair that was made together, or `hp-p2p rekey <dir>`'
+    report('key-pair', 'seckey', `seckey does not belong to pubkey: ${remedy}`)
   }
-  if (raw.pubmaxsize > raw.ledgerbytes) {
-    report(
-      'wrong-value',
-      'pubmaxsize',
-      `pubmaxsize (${raw.pubmaxsize}) is above ledgerbytes (${raw.ledgerbytes}), so that such an input fits in no ledger: lower it`
-    )
-  }
-  if (raw.useroutputbytes > raw.outputbytes) {
-    report(
-      'wrong-value',
-      'useroutputbytes',
-      `useroutputbytes (${raw.useroutputbytes}) is above outputbytes (${raw.outputbytes}): lower it`
-    )
+  for (const [key, bound, effect] of ORDERED_KEYS) {
+    if (raw[key] <= raw[bound]) continue
+    report('wrong-value', key, `${key} (${raw[key]}) is above ${bound} (${raw[bound]})${effect}: lower it`)
   }
   if ((raw.pubcert === null) !== (raw.pubkeyfile === null)) {
     const missing = raw.pubcert === null ? 'pubcert' : 'pubkeyfile'

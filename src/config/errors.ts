@@ -1,4 +1,4 @@
-/** What kind of mistake a configuration holds; the text says which key and what to do about it. */
+/** The kind of a mistake in the configuration. The message names the key and the remedy. */
 export type ConfigErrorCode =
   | 'dir-missing'
   | 'dir-exists'
@@ -43,4 +43,22 @@ export class ConfigError extends Error {
 
 export function configError(code: ConfigErrorCode, key: string | null, message: string): ConfigError {
   return new ConfigError([{ code, key, message }])
+}
+
+/** Reports one mistake. `text` is a single line without the file name. */
+export type Report = (code: ConfigErrorCode, key: string, text: string) => void
+
+/** Collects the mistakes in hp.cfg, so that the operator learns all of them at once. */
+export class ConfigProblems {
+  readonly #found: ConfigProblem[] = []
+
+  readonly report: Report = (code, key, text) => {
+    const message = `hp.cfg: ${text}`
+    if (!this.#found.some((known) => known.message === message)) this.#found.push({ code, key, message })
+  }
+
+  throwIfAny(): void {
+    const [first, ...rest] = this.#found
+    if (first !== undefined) throw new ConfigError([first, ...rest])
+  }
 }

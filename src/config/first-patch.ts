@@ -3,7 +3,7 @@ import type { ConsensusConfig } from '../consensus/types.js'
 import { applyPatch, DEFAULT_SETTINGS, PatchError } from '../contract/hotpocket/patch.js'
 import type { ConfigKey, RawConfig } from './keys.js'
 import { nearestWord } from './nearest.js'
-import { showValue } from './specs.js'
+import { isJsonObject, showValue } from './specs.js'
 
 /** These fields of patch.cfg have keys of their own in hp.cfg. */
 const OWN_KEYS = new Map<string, ConfigKey>([
@@ -53,7 +53,7 @@ function checkNames(patch: object): void {
 
 function listFields(patch: object): string[] {
   return Object.entries(patch).flatMap(([name, value]) => {
-    const isSection = name !== 'environment' && typeof value === 'object' && value !== null && !Array.isArray(value)
+    const isSection = name !== 'environment' && isJsonObject(value)
     return isSection ? [name, ...Object.keys(value).map((field) => `${name}.${field}`)] : [name]
   })
 }

@@ -5,6 +5,7 @@ export {
   describeTaken,
   ensureContractDirs,
   isContractDir,
+  keyFieldsOf,
   type RekeyResult,
   rekeyContractDir,
   writeConfig
@@ -12,19 +13,11 @@ export {
 export { findOriginalRoot, isDeployed } from './deployed.js'
 export { ConfigError, type ConfigErrorCode, type ConfigProblem } from './errors.js'
 export { createConfigSchema } from './json-schema.js'
-export {
-  CONFIG_KEY_NAMES,
-  CONFIG_KEYS,
-  type ConfigKey,
-  LOG_LEVELS
-} from './keys.js'
+export { CONFIG_KEY_NAMES, CONFIG_KEYS, type ConfigKey, DEFAULT_HP_PORT, LOG_LEVELS } from './keys.js'
 export { findInPath, type LoadOptions, loadConfig } from './load.js'
 export { nearestWord } from './nearest.js'
 export { contractPaths } from './paths.js'
 export { checkPorts, tryPort } from './ports.js'
 export { parseConfigText, readConfigText } from './read.js'
-export { HISTORY_MIN, peerToMultiaddr } from './specs.js'
-export type {
-  LogLevel,
-  NodeConfig
-} from './types.js'
+export { HISTORY_MIN, isJsonObject, peerToMultiaddr } from './specs.js'
+export type { LogLevel, NodeConfig } from './types.js'

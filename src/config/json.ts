@@ -8,7 +8,7 @@ export interface JsonProblem {
   key?: string
 }
 
-class Stop extends Error {
+class ScanError extends Error {
   constructor(
     readonly at: number,
     readonly reason: string,
@@ -25,7 +25,7 @@ const WORD = /true|false|null/y
 const BLANK = /[ \t\r\n]*/y
 
 /** Common mistakes in hand-edited or pasted JSON, each with its explanation. */
-const STRAYS: [pattern: RegExp, reason: string][] = [
+const COMMON_MISTAKES: [pattern: RegExp, reason: string][] = [
   [/\/[/*]|#/y, 'JSON has no comments: remove this one'],
   [/```/y, 'the ``` of a copied text does not belong to it: remove the line'],
   [/['`\u2018-\u201f\u00ab\u00bb]/y, 'keys and texts stand in plain double quotes: "'],
@@ -59,10 +59,10 @@ class Scanner {
   }
 
   /** Explains a common mistake if the text matches, and otherwise names the expected token. */
-  #fault(expected: string): Stop {
+  #fault(expected: string): ScanError {
     const at = this.#at
-    const stray = STRAYS.find(([pattern]) => this.#match(pattern) !== null)
-    return new Stop(at, stray?.[1] ?? expected)
+    const mistake = COMMON_MISTAKES.find(([pattern]) => this.#match(pattern) !== null)
+    return new ScanError(at, mistake?.[1] ?? expected)
   }
 
   #blank(): void {
@@ -70,9 +70,9 @@ class Scanner {
   }
 
   #value(depth: number): void {
-    if (depth > MAX_DEPTH) throw new Stop(this.#at, 'it nests too deeply')
+    if (depth > MAX_DEPTH) throw new ScanError(this.#at, 'it nests too deeply')
     const character = this.text[this.#at]
-    if (character === undefined) throw new Stop(this.#at, 'the text ends too early')
+    if (character === undefined) throw new ScanError(this.#at, 'the text ends too early')
     if (character === '{') this.#members(depth, '}', true)
     else if (character === '[') this.#members(depth, ']', false)
     else if (character === '"') this.#string()
@@ -87,15 +87,15 @@ class Scanner {
     let end = start + 1
     while (end < this.text.length && this.text[end] !== '"') {
       if (this.text.charCodeAt(end) < 32)
-        throw new Stop(end, 'a string holds a line break or another control character')
+        throw new ScanError(end, 'a string holds a line break or another control character')
       end += this.text[end] === '\\' ? 2 : 1
     }
-    if (end >= this.text.length) throw new Stop(start, 'the string is not closed')
+    if (end >= this.text.length) throw new ScanError(start, 'the string is not closed')
     this.#at = end + 1
     try {
       return JSON.parse(this.text.slice(start, end + 1)) as string
     } catch {
-      throw new Stop(start, 'the string holds a bad escape')
+      throw new ScanError(start, 'the string holds a bad escape')
     }
   }
 
@@ -109,7 +109,7 @@ class Scanner {
     }
     for (let comma = this.#at; ; comma = this.#at - 1) {
       this.#blank()
-      if (this.text[this.#at] === end) throw new Stop(comma, `there is a comma too many, before the ${end}`)
+      if (this.text[this.#at] === end) throw new ScanError(comma, `there is a comma too many, before the ${end}`)
       if (keyed) this.#key(seen)
       this.#value(depth + 1)
       this.#blank()
@@ -125,7 +125,7 @@ class Scanner {
   #key(seen: Set<string>): void {
     const start = this.#at
     const key = this.#string()
-    if (seen.has(key)) throw new Stop(start, 'is there twice: keep one of them', key)
+    if (seen.has(key)) throw new ScanError(start, 'is there twice: keep one of them', key)
     seen.add(key)
     this.#blank()
     if (this.text[this.#at] !== ':') throw this.#fault('a colon is missing')
@@ -140,7 +140,7 @@ export function findJsonProblem(text: string): JsonProblem | null {
     new Scanner(text).scan()
     return null
   } catch (error) {
-    if (!(error instanceof Stop)) throw error
+    if (!(error instanceof ScanError)) throw error
     const before = text.slice(0, error.at)
     const line = before.split('\n').length
     const column = error.at - (before.lastIndexOf('\n') + 1) + 1

@@ -5,11 +5,13 @@ import { basename, delimiter, isAbsolute, join, resolve } from 'node:path'
 import { createSecureContext, type SecureContextOptions } from 'node:tls'
 import type { ConsensusConfig } from '../consensus/types.js'
 import { WIRE } from '../consensus/wire.js'
-import { errorCodeOf } from '../thrown.js'
+import { exists, isFile, statOrNull } from '../files.js'
+import { errorCodeOf, messageOf } from '../thrown.js'
 import { shareMemory } from './contract-memory.js'
-import { crossCheck, type Report } from './cross-checks.js'
+import { crossCheck } from './cross-checks.js'
 import { isDeployed } from './deployed.js'
-import { ConfigError, type ConfigProblem } from './errors.js'
+import type { Report } from './errors.js'
+import { ConfigProblems } from './errors.js'
 import { withFirstPatch } from './first-patch.js'
 import { CONFIG_KEY_NAMES, CONFIG_KEYS, INT32_MAX, type RawConfig } from './keys.js'
 import { readMemoryBytes } from './machine-memory.js'
@@ -25,7 +27,7 @@ export interface LoadOptions {
 /** Resolves the contract's program in the contract directory. A bare name is also looked up on PATH. */
 async function resolveBinary(written: string, dir: string): Promise<string> {
   const path = resolve(dir, written)
-  if (written.includes('/') || (await stat(path).catch(() => null)) !== null) return path
+  if (written.includes('/') || (await exists(path))) return path
   return (await findInPath(written)) ?? path
 }
 
@@ -33,8 +35,7 @@ export async function findInPath(name: string): Promise<string | null> {
   for (const folder of (process.env.PATH ?? '').split(delimiter)) {
     if (!isAbsolute(folder)) continue
     const path = join(folder, name)
-    const found = await stat(path).catch(() => null)
-    if (found?.isFile() && (await isExecutable(path))) return path
+    if ((await isFile(path)) && (await isExecutable(path))) return path
   }
   return null
 }
@@ -66,14 +67,14 @@ async function checkBinary(written: string, path: string, report: Report): Promi
 
 /** A wrong `bin_path` in the genesis would stay for ever. Once there are ledgers, they name the program. */
 async function checkFirstProgram({ dir, contract: { binary } }: NodeConfig, report: Report): Promise<void> {
-  const hasLedgers = (await stat(contractPaths(dir).ledgers).catch(() => null)) !== null
+  const hasLedgers = await exists(contractPaths(dir).ledgers)
   if (!hasLedgers && basename(binary) !== 'node') await checkBinary(binary, binary, report)
 }
 
 /** Warns of arguments that name a missing file in bin/, such as an interpreter's script. */
 async function checkArguments(args: string[], dir: string): Promise<string[]> {
   const named = args.filter((word) => /^(\.\/)?bin\/./.test(word))
-  const found = await Promise.all(named.map((word) => stat(resolve(dir, word)).catch(() => null)))
+  const found = await Promise.all(named.map((word) => statOrNull(resolve(dir, word))))
   return named
     .filter((_, index) => found[index] === null)
     .map((word) => `binargs names ${word}, and there is no ${resolve(dir, word)}: put it there`)
@@ -98,7 +99,7 @@ async function checkCertificate(tls: { certPath: string; keyPath: string }, repo
       createSecureContext(options)
       return null
     } catch (error) {
-      return (error as Error).message.split('\n')[0] as string
+      return messageOf(error).split('\n')[0] as string
     }
   }
   const certProblem = problemOf({ cert })
@@ -254,8 +255,8 @@ export async function loadConfig(dir: string, options: LoadOptions = {}): Promis
   const raw = checkConfigShape(given)
   const memory = shareMemory(raw, 'contractmemory' in given, readMemoryBytes())
   const paths = contractPaths(dir)
-  const problems: ConfigProblem[] = []
-  const report: Report = (code, key, message) => void problems.push({ code, key, message: `hp.cfg: ${message}` })
+  const problems = new ConfigProblems()
+  const { report } = problems
   crossCheck(raw, report)
   const warnings = [...warningsOf(raw, paths.config, mode), ...findLikelyMistakes(text, given)]
   if (memory.warning !== null) warnings.push(memory.warning)
@@ -271,11 +272,8 @@ export async function loadConfig(dir: string, options: LoadOptions = {}): Promis
         config.warnings.push(...(await checkArguments(raw.binargs, paths.dir)))
       }
     }
-    if (config.users.tls !== null) {
-      await checkCertificate(config.users.tls, report)
-    }
+    if (config.users.tls !== null) await checkCertificate(config.users.tls, report)
   }
-  const [first, ...rest] = problems
-  if (first !== undefined) throw new ConfigError([first, ...rest])
+  problems.throwIfAny()
   return config
 }

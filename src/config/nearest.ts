@@ -12,7 +12,7 @@ function editDistance(a: string, b: string): number {
   return previous[b.length] as number
 }
 
-/** The known word that a mistyped one most likely means, or null when none is close. */
+/** Returns the known word that is closest to a mistyped word, or null if none is close. */
 export function nearestWord(word: string, known: readonly string[]): string | null {
   const plain = word.slice(0, 64).toLowerCase().replace(/[-_ ]/g, '')
   let best: { name: string; distance: number } | null = null

@@ -1,37 +1,7 @@
 import { resolve } from 'node:path'
 
-/** Where the pieces of a contract directory lie, as absolute paths. */
-export interface ContractPaths {
-  dir: string
-  bin: string
-  cfg: string
-  /** hp.cfg. */
-  config: string
-  hist: string
-  state: string
-  log: string
-  /** Holds a folder of logs for each runner of reads. */
-  readLogs: string
-  /** LevelDB of the ledgers. */
-  ledgers: string
-  /** LevelDB of the peer store. */
-  peers: string
-  /** The path prefix of the journal files, which record what this node has signed. */
-  journal: string
-  snapshot: string
-  /** The deployed programs, by hash. */
-  programs: string
-  /** Holds the original bin/ while a deployed program takes its place. */
-  originalProgram: string
-  /** This file exists while bin/ belongs to a deployed program. */
-  deployedMark: string
-  /** Records the last ledger whose outputs were delivered to users. */
-  delivered: string
-  /** The last execution in format 1. The first start moves it into the ledger store. */
-  lastRun: string
-}
-
-export function contractPaths(dir: string): ContractPaths {
+/** Returns the absolute paths of the parts of a contract directory. */
+export function contractPaths(dir: string) {
   const at = (...parts: string[]) => resolve(dir, ...parts)
   return {
     dir: at(),
@@ -41,15 +11,24 @@ export function contractPaths(dir: string): ContractPaths {
     hist: at('hist'),
     state: at('state'),
     log: at('log'),
+    /** Holds a folder of logs for each runner of reads. */
     readLogs: at('log', 'reads'),
+    /** The LevelDB of the ledgers. */
     ledgers: at('hist', 'ledgers'),
+    /** The LevelDB of the peer store. */
     peers: at('hist', 'peers'),
+    /** The path prefix of the journal files, which record what this node has signed. */
     journal: at('hist', 'journal'),
     snapshot: at('hist', 'state'),
+    /** The deployed programs, by hash. */
     programs: at('hist', 'programs'),
+    /** Holds the original bin/ while a deployed program takes its place. */
     originalProgram: at('hist', 'programs', 'original'),
+    /** This file exists while bin/ belongs to a deployed program. */
     deployedMark: at('hist', 'programs', 'deployed'),
+    /** Records the last ledger whose outputs were delivered to users. */
     delivered: at('hist', 'delivered'),
+    /** The last execution in format 1. The first start moves it into the ledger store. */
     lastRun: at('hist', 'last-run')
   }
 }

@@ -1,14 +1,14 @@
 import { isIP } from 'node:net'
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
-import * as v from 'valibot'
 import { findKeyFault } from '../crypto/index.js'
+import { messageOf } from '../thrown.js'
 
 /** A JSON schema fragment. */
 export type JsonFragment = { [name: string]: unknown }
 
 /** Defines how a key of hp.cfg is parsed, and how the schema file and the documentation describe it. */
 export interface KeySpec<T> {
-  schema: v.GenericSchema<unknown, T>
+  read: Read<T>
   json: JsonFragment
   /** The default value, or undefined for a required key. */
   fallback: T | undefined
@@ -18,10 +18,10 @@ export interface KeySpec<T> {
   scope: 'node' | 'network'
 }
 
-/** Throws a string that finishes the sentence "<key> ..." when the value is wrong. */
+/** Parses a value. Throws WrongValue, whose message completes the sentence "<key> ...". */
 type Read<T> = (value: unknown) => T
 
-class WrongValue extends Error {}
+export class WrongValue extends Error {}
 
 /** A short rendering of a bad value, so that a message stays one line. */
 export function showValue(value: unknown): string {
@@ -33,28 +33,17 @@ function wrong(wanted: string, value: unknown): WrongValue {
   return new WrongValue(`must be ${wanted}; it is ${showValue(value)}`)
 }
 
-function schemaOf<T>(read: Read<T>): v.GenericSchema<unknown, T> {
-  return v.pipe(
-    v.unknown(),
-    v.rawTransform<unknown, T>(({ dataset, addIssue, NEVER }) => {
-      try {
-        return read(dataset.value)
-      } catch (error) {
-        if (!(error instanceof WrongValue)) throw error
-        addIssue({ message: error.message })
-        return NEVER
-      }
-    })
-  )
+export function isJsonObject(value: unknown): value is Record<string, unknown> {
+  return typeof value === 'object' && value !== null && !Array.isArray(value)
 }
 
-interface Wording {
+interface KeyOptions {
   doc: string
   scope?: 'node' | 'network'
 }
 
-function spec<T>(wording: Wording, json: JsonFragment, fallback: T | undefined, read: Read<T>): KeySpec<T> {
-  return { schema: schemaOf(read), json, fallback, doc: wording.doc, scope: wording.scope ?? 'node' }
+function spec<T>(options: KeyOptions, json: JsonFragment, fallback: T | undefined, read: Read<T>): KeySpec<T> {
+  return { read, json, fallback, doc: options.doc, scope: options.scope ?? 'node' }
 }
 
 function readInteger(value: unknown): number | null {
@@ -72,7 +61,7 @@ function integerFragment(min: number, max: number): JsonFragment {
   }
 }
 
-export interface IntegerWording extends Wording {
+export interface IntegerOptions extends KeyOptions {
   min: number
   max: number
   fallback: number
@@ -80,9 +69,9 @@ export interface IntegerWording extends Wording {
 }
 
 /** A whole number, as a JSON number or as the prototype's string of digits. */
-export function integerKey(wording: IntegerWording): KeySpec<number> {
-  const { min, max, unit, fallback } = wording
-  return spec(wording, integerFragment(min, max), fallback, (value) => {
+export function integerKey(options: IntegerOptions): KeySpec<number> {
+  const { min, max, unit, fallback } = options
+  return spec(options, integerFragment(min, max), fallback, (value) => {
     const number = readInteger(value)
     if (number === null || number < min || number > max) throw wrong(`${unit} from ${min} to ${max}`, value)
     return number
@@ -90,9 +79,9 @@ export function integerKey(wording: IntegerWording): KeySpec<number> {
 }
 
 /** A TCP port; null or 0 is off. */
-export function portKey(wording: Wording & { fallback: number | null }): KeySpec<number | null> {
+export function portKey(options: KeyOptions & { fallback: number | null }): KeySpec<number | null> {
   const json = { anyOf: [...(integerFragment(0, 65535).anyOf as JsonFragment[]), { type: 'null' }] }
-  return spec<number | null>(wording, json, wording.fallback, (value) => {
+  return spec<number | null>(options, json, options.fallback, (value) => {
     if (value === null) return null
     const number = readInteger(value)
     if (number === null || number > 65535 || number < 0) throw wrong('a port from 1 to 65535, or 0 for off', value)
@@ -101,13 +90,13 @@ export function portKey(wording: Wording & { fallback: number | null }): KeySpec
 }
 
 /** Lower-case hex digits of `bytes` bytes. The value of a secret is never shown. */
-export function hexKey(wording: Wording & { bytes: number; secret?: boolean }): KeySpec<string> {
-  const digits = wording.bytes * 2
+export function hexKey(options: KeyOptions & { bytes: number; secret?: boolean }): KeySpec<string> {
+  const digits = options.bytes * 2
   const json = { type: 'string', pattern: `^[0-9a-fA-F]{${digits}}$` }
-  return spec(wording, json, undefined, (value) => readHex(value, digits, wording.secret ?? false))
+  return spec(options, json, undefined, (value) => readHex(value, digits, options.secret ?? false))
 }
 
-/** A key that may be another node's. */
+/** Parses a public key, and refuses weak keys. */
 function readPublicKey(value: unknown): string {
   const key = readHex(value, 64, false)
   const fault = findKeyFault(key)
@@ -124,19 +113,19 @@ function readHex(value: unknown, digits: number, secret: boolean): string {
 
 /** One of a few words. */
 export function wordKey<T extends string>(
-  wording: Wording & { words: readonly T[]; fallback: T | undefined }
+  options: KeyOptions & { words: readonly T[]; fallback: T | undefined }
 ): KeySpec<T> {
-  const { words, fallback } = wording
+  const { words, fallback } = options
   const wanted = words.length === 1 ? showValue(words[0]) : `one of ${words.join(', ')}`
-  return spec(wording, { enum: words }, fallback, (value) => {
+  return spec(options, { enum: words }, fallback, (value) => {
     if (!words.includes(value as T)) throw wrong(wanted, value)
     return value as T
   })
 }
 
 /** A boolean, or the text "true" or "false". */
-export function switchKey(wording: Wording & { fallback: boolean }): KeySpec<boolean> {
-  return spec<boolean>(wording, { enum: [true, false, 'true', 'false'] }, wording.fallback, (value) => {
+export function switchKey(options: KeyOptions & { fallback: boolean }): KeySpec<boolean> {
+  return spec<boolean>(options, { enum: [true, false, 'true', 'false'] }, options.fallback, (value) => {
     if (value === true || value === 'true') return true
     if (value === false || value === 'false') return false
     throw wrong('true or false', value)
@@ -144,44 +133,45 @@ export function switchKey(wording: Wording & { fallback: boolean }): KeySpec<boo
 }
 
 /** A JSON object, whose fields the user of the key checks. */
-export function objectKey(wording: Wording): KeySpec<object> {
-  return spec<object>(wording, { type: 'object' }, {}, (value) => {
-    if (typeof value !== 'object' || value === null || Array.isArray(value)) throw wrong('a JSON object', value)
+export function objectKey(options: KeyOptions): KeySpec<object> {
+  return spec<object>(options, { type: 'object' }, {}, (value) => {
+    if (!isJsonObject(value)) throw wrong('a JSON object', value)
     return value
   })
 }
 
+type ListOptions = KeyOptions & { max: number }
+
+/** A list that is empty by default. Repeated entries count once. */
+function listKey(options: ListOptions, what: string, item: JsonFragment, readItem: Read<string>): KeySpec<string[]> {
+  const json = { type: 'array', maxItems: options.max, items: { type: 'string', ...item } }
+  return spec<string[]>(options, json, [], (value) => [...new Set(readList(value, options.max, what, readItem))])
+}
+
 /** Public keys of nodes; sorted and distinct in the result. */
-export function publicKeysKey(wording: Wording & { max: number }): KeySpec<string[]> {
-  const items = { type: 'string', pattern: '^[0-9a-fA-F]{64}$' }
-  return spec<string[]>(wording, { type: 'array', maxItems: wording.max, items }, [], (value) =>
-    [...new Set(readList(value, wording.max, 'public keys', readPublicKey))].sort()
-  )
+export function publicKeysKey(options: ListOptions): KeySpec<string[]> {
+  const list = listKey(options, 'public keys', { pattern: '^[0-9a-fA-F]{64}$' }, readPublicKey)
+  return { ...list, read: (value) => list.read(value).sort() }
 }
 
 /** STUN servers: `host:port`, with or without the `stun:` before it. */
-export function stunKey(wording: Wording & { max: number }): KeySpec<string[]> {
-  const json = { type: 'array', maxItems: wording.max, items: { type: 'string', minLength: 3, maxLength: 260 } }
-  return spec<string[]>(wording, json, [], (value) => [
-    ...new Set(
-      readList(value, wording.max, 'STUN servers', (item) => {
-        const text = typeof item === 'string' ? item.replace(/^stun:/, '') : ''
-        if (peerToMultiaddr(text) === null) throw wrong('a STUN server such as "stun.example.org:3478"', item)
-        return text
-      })
-    )
-  ])
+export function stunKey(options: ListOptions): KeySpec<string[]> {
+  return listKey(options, 'STUN servers', { minLength: 3, maxLength: 260 }, (item) => {
+    const text = typeof item === 'string' ? item.replace(/^stun:/, '') : ''
+    if (peerToMultiaddr(text) === null) throw wrong('a STUN server such as "stun.example.org:3478"', item)
+    return text
+  })
 }
 
 /** The version of the file format: "0.1", or the number 0.1. */
-export function versionKey(wording: Wording): KeySpec<'0.1'> {
-  return spec<'0.1'>(wording, { enum: ['0.1', 0.1] }, '0.1', (value) => {
+export function versionKey(options: KeyOptions): KeySpec<'0.1'> {
+  return spec<'0.1'>(options, { enum: ['0.1', 0.1] }, '0.1', (value) => {
     if (value !== '0.1' && value !== 0.1) throw wrong('"0.1", the version that this node reads', value)
     return '0.1'
   })
 }
 
-export interface TextWording extends Wording {
+export interface TextOptions extends KeyOptions {
   /** What the text is, for the message. */
   what: string
   max: number
@@ -189,11 +179,11 @@ export interface TextWording extends Wording {
 }
 
 /** A text without control characters. An absent key stays null if its fallback is null. */
-export function textKey(wording: TextWording): KeySpec<string | null> {
-  const { what, max, fallback } = wording
+export function textKey(options: TextOptions): KeySpec<string | null> {
+  const { what, max, fallback } = options
   const text = { type: 'string', minLength: 1, maxLength: max }
   const json = fallback === null ? { anyOf: [text, { type: 'null' }] } : text
-  return spec<string | null>(wording, json, fallback, (value) => {
+  return spec<string | null>(options, json, fallback, (value) => {
     if (value === null && fallback === null) return null
     const sound =
       typeof value === 'string' &&
@@ -212,14 +202,11 @@ function isUnicode(text: string): boolean {
 }
 
 function hasControl(text: string): boolean {
-  for (let index = 0; index < text.length; index++) {
-    if (text.charCodeAt(index) < 32) return true
-  }
-  return false
+  return [...text].some((character) => character < ' ')
 }
 
-export function addressKey(wording: Wording & { fallback: string }): KeySpec<string> {
-  return spec(wording, { type: 'string', minLength: 2, maxLength: 45 }, wording.fallback, (value) => {
+export function addressKey(options: KeyOptions & { fallback: string }): KeySpec<string> {
+  return spec(options, { type: 'string', minLength: 2, maxLength: 45 }, options.fallback, (value) => {
     if (typeof value !== 'string' || isIP(value) === 0)
       throw wrong('an IP address of this machine, 0.0.0.0 for all', value)
     return value
@@ -227,9 +214,9 @@ export function addressKey(wording: Wording & { fallback: string }): KeySpec<str
 }
 
 /** The contract's arguments: an array, or the prototype's string that is split on spaces. */
-export function argumentsKey(wording: Wording): KeySpec<string[]> {
+export function argumentsKey(options: KeyOptions): KeySpec<string[]> {
   const json = { anyOf: [{ type: 'string' }, { type: 'array', maxItems: 256, items: { type: 'string' } }] }
-  return spec<string[]>(wording, json, [], (value) => {
+  return spec<string[]>(options, json, [], (value) => {
     const list = typeof value === 'string' ? value.split(/\s+/).filter((part) => part !== '') : value
     const sound =
       Array.isArray(list) &&
@@ -242,9 +229,9 @@ export function argumentsKey(wording: Wording): KeySpec<string[]> {
 
 export const HISTORY_MIN = 16
 
-export function historyKey(wording: Wording): KeySpec<'full' | number> {
+export function historyKey(options: KeyOptions): KeySpec<'full' | number> {
   const json = { anyOf: [{ const: 'full' }, ...(integerFragment(HISTORY_MIN, 1e9).anyOf as JsonFragment[])] }
-  return spec<'full' | number>(wording, json, 'full', (value) => {
+  return spec<'full' | number>(options, json, 'full', (value) => {
     if (value === 'full') return 'full'
     const number = readInteger(value)
     if (number === null || number < HISTORY_MIN || number > 1e9) {
@@ -268,11 +255,11 @@ function readList<T>(value: unknown, max: number, what: string, readItem: Read<T
 }
 
 /** The validators; sorted and distinct in the result. */
-export function unlKey(wording: Wording & { max: number }): KeySpec<string[]> {
+export function unlKey(options: ListOptions): KeySpec<string[]> {
   const items = { type: 'string', pattern: '^[0-9a-fA-F]{64}$' }
-  const json = { type: 'array', minItems: 1, maxItems: wording.max, uniqueItems: true, items }
-  return spec<string[]>(wording, json, undefined, (value) => {
-    const keys = readList(value, wording.max, 'public keys', (item) => {
+  const json = { type: 'array', minItems: 1, maxItems: options.max, uniqueItems: true, items }
+  return spec<string[]>(options, json, undefined, (value) => {
+    const keys = readList(value, options.max, 'public keys', (item) => {
       if (typeof item === 'string' && /^ed[0-9a-fA-F]{64}$/i.test(item)) {
         throw new WrongValue(`has the prefix "ed": leave it out (${showValue(item.slice(2))})`)
       }
@@ -314,7 +301,7 @@ function readPeerAddress(value: unknown): string {
   try {
     address = multiaddr(text)
   } catch (error) {
-    throw new WrongValue(`is not a multiaddr: ${showValue(value)} (${(error as Error).message.split('\n')[0]})`)
+    throw new WrongValue(`is not a multiaddr: ${showValue(value)} (${messageOf(error).split('\n')[0]})`)
   }
   const names = address.getComponents().map((part) => part.name)
   if (!DIALLED.test(names.join('/'))) {
@@ -331,22 +318,11 @@ function readAbsolutePath(value: unknown): string {
   return value
 }
 
-/** Absolute paths; distinct in the result. */
-export function pathsKey(wording: Wording & { max: number }): KeySpec<string[]> {
-  const json = {
-    type: 'array',
-    maxItems: wording.max,
-    items: { type: 'string', pattern: '^/', minLength: 1, maxLength: 4096 }
-  }
-  return spec<string[]>(wording, json, [], (value) => [
-    ...new Set(readList(value, wording.max, 'absolute paths', readAbsolutePath))
-  ])
+export function pathsKey(options: ListOptions): KeySpec<string[]> {
+  return listKey(options, 'absolute paths', { pattern: '^/', minLength: 1, maxLength: 4096 }, readAbsolutePath)
 }
 
 /** Multiaddrs, or the prototype's `host:port`; distinct in the result. */
-export function peersKey(wording: Wording & { max: number }): KeySpec<string[]> {
-  const json = { type: 'array', maxItems: wording.max, items: { type: 'string', minLength: 3, maxLength: 1024 } }
-  return spec<string[]>(wording, json, [], (value) => [
-    ...new Set(readList(value, wording.max, 'addresses', readPeerAddress))
-  ])
+export function peersKey(options: ListOptions): KeySpec<string[]> {
+  return listKey(options, 'addresses', { minLength: 3, maxLength: 1024 }, readPeerAddress)
 }

@@ -88,7 +88,7 @@ export interface NodeConfig {
   history: 'full' | number
   /** Disk space for the checkpoints from which `replay` starts; none are kept if this is absent. */
   historyStateBytes?: number
-  /** False keeps results that were not agreed from other validators. */
+  /** False hides this node's recent results from other validators. */
   sharesResults?: boolean
   logLevel: LogLevel
   /** Valid but doubtful settings, one line each. */

@@ -1,10 +1,11 @@
 import { SIGNING_DOMAINS, signingBytes, voteBytes } from '../codec/index.js'
 import type { Certificate, Hash, PublicKey } from '../consensus/types.js'
 import { verifySignature } from '../crypto/index.js'
+import { messageOf } from '../thrown.js'
 
 /**
- * Says in words why a certificate does not prove that its ledger is closed, or null when it does: at least `q` distinct
- * members of `unl` signed a precommit for exactly its network, seq, attempt and hash, and no signature is wrong.
+ * Returns the reason why a certificate does not close its ledger, or null if it does. At least `q` distinct members of
+ * `unl` must have signed a precommit for its network, seq, attempt and hash. Every signature must be valid.
  */
 export function findCertificateProblem(
   certificate: Certificate,
@@ -25,7 +26,7 @@ export function findCertificateProblem(
   try {
     signed = signingBytes(SIGNING_DOMAINS.vote, voteBytes(networkId, { seq, attempt, kind: 'precommit', hash }))
   } catch (error) {
-    return error instanceof Error ? error.message : String(error)
+    return messageOf(error)
   }
   const wrong = signatures.find(({ validator, signature }) => !verifySignature(validator, signed, signature))
   return wrong === undefined ? null : `certificate signature of ${wrong.validator} is wrong`

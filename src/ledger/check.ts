@@ -9,7 +9,7 @@ export interface LedgerLink {
   hash: Hash
 }
 
-/** Why `ledger` contradicts itself, or null: header against hash, body against header. */
+/** Checks the hash against the header, and the header against the body. Returns the problem, or null. */
 export function findBodyProblem(ledger: Ledger): string | null {
   const { header, hash, users, inputs, config } = ledger
   if (ledgerHashOf(header) !== hash) return 'hash is not that of the header'
@@ -19,14 +19,14 @@ export function findBodyProblem(ledger: Ledger): string | null {
   return null
 }
 
-/** Why `ledger` says otherwise than its header whether it changes the config that `previous` agreed on, or null. */
+/** Checks that a ledger carries a config exactly if its header changes the config. Returns the problem, or null. */
 export function findConfigProblem(ledger: Ledger, previous: LedgerLink): string | null {
   const changes = ledger.header.result.configHash !== previous.header.result.configHash
   if (changes && ledger.config === null) return 'it changes the config, and the new one is not in it'
   return !changes && ledger.config !== null ? 'it has a config, and does not change it' : null
 }
 
-/** Why `header` does not follow `previous`, or null. */
+/** Checks that `header` follows `previous`. Returns the problem, or null. */
 export function findLinkProblem(header: LedgerHeader, previous: LedgerLink): string | null {
   if (header.networkId !== previous.header.networkId) return `networkId ${header.networkId} is of another network`
   if (header.seq !== previous.header.seq + 1) return `seq ${header.seq} does not follow ${previous.header.seq}`
@@ -36,7 +36,7 @@ export function findLinkProblem(header: LedgerHeader, previous: LedgerLink): str
   return null
 }
 
-/** Why `certificate` does not close the ledger `link` under `config`, the config of the ledger before it; or null. */
+/** Checks that `certificate` closes the ledger under the previous ledger's `config`. Returns the problem, or null. */
 export function findClosingProblem(link: LedgerLink, certificate: Certificate, config: ConsensusConfig): string | null {
   const { header, hash } = link
   if (certificate.seq !== header.seq) return `certificate is for seq ${certificate.seq}`
@@ -46,8 +46,9 @@ export function findClosingProblem(link: LedgerLink, certificate: Certificate, c
 }
 
 /**
- * Why a ledger with its certificate may not be appended after `previous`, or null. This is the whole check of a ledger
- * that comes from a peer: `config` must be the one that `previous` agreed on.
+ * The complete check of a ledger from a peer. Returns the reason why it may not follow `previous`, or null.
+ *
+ * @param config the config that `previous` agreed on
  */
 export function findLedgerProblem(
   ledger: Ledger,

@@ -3,14 +3,15 @@ import { join } from 'node:path'
 import { ClassicLevel } from 'classic-level'
 import { LevelDatastore } from 'datastore-level'
 import type { Key } from 'interface-datastore'
+import { messageOf } from '../thrown.js'
 import { checkAfterEarlyEnds, forgetEarlyEnds } from './early-ends.js'
 import { LedgerStoreError, REMEDY_DAMAGED } from './errors.js'
 import { seqDigits } from './keys.js'
 import { emptyDamagedBlocks } from './table-files.js'
 
-/** There once LevelDB takes no more writes, since it could not merge a damaged table. It leaves a file with such a name alone. */
+/** This file records that LevelDB failed to compact a damaged table, and refuses writes. LevelDB ignores the file. */
 const UNMERGED = 'unmerged'
-/** What a repair writes beside a new table of the log. */
+/** The space that a repair needs in addition to the table that it makes from the log. */
 const REPAIR_BYTES = 16 * 1024 * 1024
 
 export type WriteOp = { type: 'put'; key: Key; value: Uint8Array } | { type: 'del'; key: Key }
@@ -34,7 +35,7 @@ export interface SeqRange {
  */
 export class LedgerDb {
   readonly path: string
-  /** Files of LevelDB were damaged, and it was opened without what could not be read. */
+  /** True if files were damaged, and the database was opened without their unreadable parts. */
   readonly wasMended: boolean
   readonly #level: ClassicLevel<string, Uint8Array>
   readonly #datastore: LevelDatastore
@@ -47,11 +48,7 @@ export class LedgerDb {
     this.#datastore = new LevelDatastore(level as unknown as ConstructorParameters<typeof LevelDatastore>[0])
   }
 
-  /**
-   * What is damaged is left out, and opened is the rest.
-   *
-   * @throws LedgerStoreError 'locked', 'damaged' or 'io'
-   */
+  /** Opens the database, and drops any damaged parts. @throws LedgerStoreError 'locked', 'damaged' or 'io' */
   static async open(path: string): Promise<LedgerDb> {
     let isDamaged = await checkFiles(path)
     try {
@@ -65,7 +62,7 @@ export class LedgerDb {
       throw storeError(error, path)
     }
     try {
-      // Refused while another process has it open.
+      // This fails while another process has the database open.
       await level.open()
     } catch (error) {
       isDamaged = storeError(error, path).code === 'damaged'
@@ -93,8 +90,8 @@ export class LedgerDb {
   }
 
   /**
-   * After one write that failed all others do: LevelDB would go on behind a torn record in its log, and drop at the next
-   * start all that follows it there, synced or not.
+   * After a failed write, all later writes fail too. LevelDB would append them behind a torn log record, and drop them
+   * at the next start even if they were synced.
    */
   async write(ops: WriteOp[], options: WriteOptions): Promise<void> {
     if (this.#failed !== null) throw this.#failed
@@ -138,14 +135,14 @@ export class LedgerDb {
 }
 
 /**
- * LevelDB takes a directory without its CURRENT file for a new one and deletes what lies in it: not with our ledgers. True when
- * damage is to be left out.
+ * Restores a missing CURRENT file, without which LevelDB would take the directory for new and delete the ledgers.
+ * Returns true if the database needs a repair.
  */
 async function checkFiles(path: string): Promise<boolean> {
   try {
     await mkdir(path, { recursive: true })
     const names = await readdir(path)
-    // Not a manifest alone: that is what a kill leaves while the database is being made.
+    // A manifest alone is no data. A kill leaves it behind while the database is being created.
     const hasData = names.some((name) => /\.(ldb|sst|log)$/.test(name))
     const isLost = hasData && !names.includes('CURRENT')
     if (isLost) {
@@ -162,8 +159,8 @@ async function checkFiles(path: string): Promise<boolean> {
 }
 
 /**
- * LevelDB meets some damage only when it merges its tables. It takes no more writes then, and would not after any other start: the
- * next opening leaves out what cannot be read.
+ * LevelDB notices some damage only during a compaction, and then refuses writes even after a restart. The marker file
+ * makes the next start repair the database.
  */
 async function writeError(error: LedgerStoreError, path: string): Promise<LedgerStoreError> {
   if (error.code !== 'damaged') return error
@@ -176,21 +173,21 @@ async function writeError(error: LedgerStoreError, path: string): Promise<Ledger
   return new LedgerStoreError('unmerged', message, { cause: error })
 }
 
-/** What is lost with it are ledgers like other damaged ones. The files as they were go to the folder `lost`. */
+/** Repairs the database. Lost ledgers are treated like other damaged ledgers. The old files go to the folder `lost`. */
 async function leaveOutDamage(level: ClassicLevel<string, Uint8Array>): Promise<void> {
   await level.close()
   await checkRoom(level.location)
   await emptyDamagedBlocks(level.location)
   await ClassicLevel.repair(level.location)
   await level.open()
-  // Until all is merged an old value may hide a newer one.
+  // An old value may hide a newer value until everything is compacted.
   await level.compactRange('\0', '\u{10ffff}')
-  // Fails if the merge did.
+  // This write fails if the compaction has failed.
   await level.del('/')
   await rm(join(level.location, UNMERGED), { force: true })
 }
 
-/** LevelDB puts its log aside while it repairs, whether there was room for the table that it makes of it or not. */
+/** A repair discards LevelDB's log even if the disk has no space for the table that replaces it. */
 async function checkRoom(path: string): Promise<void> {
   const logs = (await readdir(path)).filter((name) => name.endsWith('.log'))
   const sizes = await Promise.all(logs.map(async (name) => (await stat(join(path, name))).size))
@@ -204,15 +201,15 @@ async function checkRoom(path: string): Promise<void> {
   )
 }
 
-/** What LevelDB says when another process, or this one, holds the lock. */
+/** Matches LevelDB's messages for a lock that any process holds. */
 const HELD = /temporarily unavailable|already held/i
 
 function storeError(error: unknown, path: string): LedgerStoreError {
   if (error instanceof LedgerStoreError) return error
   const cause = error instanceof Error && error.cause instanceof Error ? error.cause : error
-  const reason = cause instanceof Error ? cause.message : String(cause)
+  const reason = messageOf(cause)
   const code = cause instanceof Error && 'code' in cause ? String(cause.code) : ''
-  // LevelDB gives this code to whatever keeps it from locking, such as a file system that has no locks.
+  // LevelDB uses this code for any failure to lock, for example on a file system without locks.
   if (code === 'LEVEL_LOCKED' && !(reason.startsWith('IO error: lock ') && !HELD.test(reason))) {
     const message = `The ledger store ${path} is in use by another process. Stop that node first.`
     return new LedgerStoreError('locked', message, { cause })

@@ -1,31 +1,31 @@
-import { rm, stat, writeFile } from 'node:fs/promises'
+import { rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
+import { statOrNull } from '../files.js'
 import { emptyDamagedBlocks } from './table-files.js'
 
-/** One byte for each start in a row whose process ended early. LevelDB leaves a file with such a name alone. */
+/** This file has one byte for each consecutive start whose process ended early. LevelDB ignores the file. */
 const STARTS = 'starts'
-/** A start that came so long after the one before, or later, tells nothing of it. */
+/** A process counts as ended early only if the next start follows within this time. */
 const EARLY_MS = 3_600_000
 const EARLY_ENDS = 2
 
 /**
- * LevelDB maps its tables into memory: where the disk cannot read one, the process ends without a word (SIGBUS), at each start
- * again. Some garbage in them ends it by an assertion. So they are looked at by other means first when two processes in a row
- * that had the store open ended early.
+ * Checks LevelDB's tables after two consecutive processes have ended early. LevelDB maps tables into memory, so an
+ * unreadable table kills every start with SIGBUS. Garbage in a table can also fail an assertion.
  *
- * @returns true when one was damaged, and is no more
- * @throws LedgerStoreError 'damaged' when the disk cannot read one
+ * @returns true if damaged blocks were emptied
+ * @throws LedgerStoreError 'damaged' if the disk cannot read a table
  */
 export async function checkAfterEarlyEnds(path: string, read?: (file: string) => Promise<Buffer>): Promise<boolean> {
   const file = join(path, STARTS)
-  const last = await stat(file).catch(() => null)
+  const last = await statOrNull(file)
   const ends = last !== null && Math.abs(Date.now() - last.mtimeMs) < EARLY_MS ? last.size : 0
-  // On a full disk it is not counted.
+  // On a full disk, this start is not counted.
   await writeFile(file, '.'.repeat(Math.min(ends + 1, EARLY_ENDS))).catch(() => {})
   return ends >= EARLY_ENDS && (await emptyDamagedBlocks(path, read))
 }
 
-/** The store is closed in order. */
+/** Resets the count after a clean close. */
 export async function forgetEarlyEnds(path: string): Promise<void> {
   await rm(join(path, STARTS), { force: true }).catch(() => {})
 }

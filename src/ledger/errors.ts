@@ -1,9 +1,9 @@
 /**
- * locked: another process has the store open; damaged: the files or what they say are broken; newer-layout: written by
- * a newer version; other-network: the store belongs to another genesis; weak-key: the genesis names a validator that
- * nobody can be; missing: something needed is not stored; not-empty: it has ledgers already; not-proven: ledgers that
- * were given do not follow from the genesis; io: the disk refused (full, no permission); unmerged: nothing can be
- * written for damage that the next opening mends; closed: used after close.
+ * `locked`: another process has the store open. `damaged`: the files or their content are broken. `newer-layout`: a
+ * newer version wrote the store. `other-network`: the store has another genesis. `weak-key`: the genesis names a
+ * validator with a weak key. `missing`: needed data is not stored. `not-empty`: the store has ledgers already.
+ * `not-proven`: the given ledgers do not follow from the genesis. `io`: a disk operation failed. `unmerged`: damage
+ * prevents writes until the next start repairs it. `closed`: the store was used after `close`.
  */
 export type LedgerStoreErrorCode =
   | 'locked'
@@ -36,7 +36,7 @@ export function isDamage(error: unknown): error is LedgerStoreError {
   return error instanceof LedgerStoreError && error.code === 'damaged'
 }
 
-/** What is read, or null when it is damaged. */
+/** Returns the result of a read, or null if the data is damaged. */
 export async function orNull<T>(reading: Promise<T | null>): Promise<T | null> {
   try {
     return await reading

@@ -2,28 +2,24 @@ import { open, readFile } from 'node:fs/promises'
 import { CodecError, decodeGenesis, encodeGenesis, LIMITS } from '../codec/index.js'
 import type { Genesis } from '../consensus/types.js'
 import { replaceFile } from '../durable-file.js'
+import { readRange, withOpen } from '../files.js'
+import { errorCodeOf, messageOf } from '../thrown.js'
 import { LedgerStoreError } from './errors.js'
 
 /**
- * The genesis once more, beside the database: with it alone everything else can be fetched from peers again when the
- * database is lost or was moved away because it was damaged.
+ * The path of a copy of the genesis, beside the database. With this copy, a node that has lost its database can fetch
+ * everything else from peers.
  */
 export const genesisFileOf = (storePath: string): string => `${storePath}.genesis`
 
-/** null when there is no such file. @throws LedgerStoreError 'damaged' or 'io' */
+/** Returns null if the file is missing. @throws LedgerStoreError 'damaged' or 'io' */
 export async function readGenesisFile(storePath: string): Promise<Genesis | null> {
   const path = genesisFileOf(storePath)
   let bytes: Uint8Array
   try {
-    const file = await open(path, 'r')
-    try {
-      const { buffer, bytesRead } = await file.read(Buffer.alloc(LIMITS.genesisBytes + 1))
-      bytes = buffer.subarray(0, bytesRead)
-    } finally {
-      await file.close()
-    }
+    bytes = await withOpen(open(path, 'r'), (file) => readRange(file, 0, LIMITS.genesisBytes + 1))
   } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return null
+    if (errorCodeOf(error) === 'ENOENT') return null
     throw ioError(path, error)
   }
   try {
@@ -35,7 +31,7 @@ export async function readGenesisFile(storePath: string): Promise<Genesis | null
   }
 }
 
-/** On disk when this returns, whole or not at all. @throws LedgerStoreError 'io' */
+/** Writes the file atomically and durably. @throws LedgerStoreError 'io' */
 export async function writeGenesisFile(storePath: string, genesis: Genesis): Promise<void> {
   const path = genesisFileOf(storePath)
   const bytes = encodeGenesis(genesis)
@@ -49,6 +45,6 @@ export async function writeGenesisFile(storePath: string, genesis: Genesis): Pro
 }
 
 function ioError(path: string, error: unknown): LedgerStoreError {
-  const reason = error instanceof Error ? error.message : String(error)
+  const reason = messageOf(error)
   return new LedgerStoreError('io', `The genesis in ${path} cannot be read or written: ${reason}`, { cause: error })
 }

@@ -1,4 +1,4 @@
-/** The chain of closed ledgers: kept on disk, checked, shown. */
+/** Stores, verifies and shows the chain of closed ledgers. */
 export { findCertificateProblem, verifyCertificate } from './certificate.js'
 export { findBodyProblem, findClosingProblem, findLedgerProblem, findLinkProblem, type LedgerLink } from './check.js'
 export { isDamage, LedgerStoreError, type LedgerStoreErrorCode, orNull } from './errors.js'

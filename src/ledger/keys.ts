@@ -24,7 +24,7 @@ import type { Hash } from '../consensus/types.js'
 export const LAYOUT_VERSION = 1
 
 const key = (path: string) => new Key(path, false)
-/** As keys have it. */
+/** Pads a ledger number, so that keys sort by it. */
 export const seqDigits = (seq: number) => String(seq).padStart(16, '0')
 
 export const KEYS = {

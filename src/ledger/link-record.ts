@@ -4,16 +4,16 @@ import type { LedgerLink } from './check.js'
 
 /** A ledger without its users and inputs. */
 export interface LedgerEntry extends LedgerLink {
-  /** In force from the next ledger on when this one changes it, else null. */
+  /** The config that this ledger puts in force for the next, or null if the config stays. */
   config: ConsensusConfig | null
-  /** Validators are indices until the UNL in force is named. @throws CodecError */
+  /** The record names validators by index, so decoding needs the UNL in force. @throws CodecError */
   certificate(unl: readonly PublicKey[]): Certificate
 }
 
-/** Most bytes of a link record: header, certificate, config and what frames them. */
+/** The size limit of a link record: header, certificate, config and their framing. */
 export const LINK_RECORD_BYTES = LIMITS.headerBytes + LIMITS.certificateBytes + LIMITS.configBytes + 64
 
-/** A ledger record whose body is left out, whatever users and inputs the ledger has. @throws CodecError */
+/** Encodes a ledger record without its users and inputs. @throws CodecError */
 export function encodeLinkRecord(
   ledger: Pick<Ledger, 'header' | 'hash' | 'config'>,
   certificate: Certificate,
@@ -23,7 +23,7 @@ export function encodeLinkRecord(
 }
 
 /**
- * Decodes a link record. Nothing is verified: not the config against the header, not the signatures.
+ * Decodes a link record, without verifying its config or its signatures.
  *
  * @throws CodecError, also for a record with a body
  */

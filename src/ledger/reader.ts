@@ -23,13 +23,10 @@ export interface StoredLedger {
   certificate: Certificate | null
 }
 
-/** What `records` reads at once for a caller that names no limit. */
+/** The default limit of `records`. */
 const RECORDS_BYTES = 8 * 1024 * 1024
 
-/**
- * The reading half of the store. Answers are null for what is not stored; LedgerStoreError 'damaged' is thrown for what
- * contradicts itself.
- */
+/** The reading half of the store. Missing data reads as null, and inconsistent data throws LedgerStoreError 'damaged'. */
 export abstract class LedgerReader {
   protected readonly db: LedgerDb
   protected readonly table: LedgerTable
@@ -50,13 +47,13 @@ export abstract class LedgerReader {
     return this.chain?.repaired ?? null
   }
 
-  /** The newest ledger; after putGenesis there always is one. @throws LedgerStoreError 'missing' before it */
+  /** The newest ledger. @throws LedgerStoreError 'missing' before `putGenesis` */
   tip(): { seq: number; hash: Hash } {
     const { header, hash } = this.started().tip
     return { seq: header.seq, hash }
   }
 
-  /** seq of the oldest ledger that can be read in full, the genesis apart; tip + 1 when there is none. */
+  /** The number of the oldest complete ledger after the genesis, or tip + 1 if there is none. */
   first(): number {
     return this.started().first
   }
@@ -69,7 +66,7 @@ export abstract class LedgerReader {
     try {
       return { ledger: await this.table.body(entry), certificate: entry.certificate(await this.#unlOf(seq)) }
     } catch (error) {
-      // Pruned between the two reads.
+      // The ledger may have been pruned between the two reads.
       if (seq < this.started().first) return null
       throw error
     }
@@ -80,7 +77,7 @@ export abstract class LedgerReader {
     return seq === null ? null : await this.get(seq)
   }
 
-  /** seq of the ledger with this hash. */
+  /** Returns the number of the ledger with this hash. */
   async seqOf(hash: Hash): Promise<number | null> {
     const seq = await this.table.seqOf(hash)
     if (seq === null || seq === 0) return seq
@@ -90,7 +87,7 @@ export abstract class LedgerReader {
     return entry === null ? null : seq
   }
 
-  /** Header of a ledger, also of the genesis, of milestones and of the base, i.e. the one before `first()`. */
+  /** Headers are also kept for the genesis, the milestones and the base, which is the ledger before `first()`. */
   async header(seq: number): Promise<LedgerHeader | null> {
     return (await this.link(seq))?.header ?? null
   }
@@ -109,8 +106,8 @@ export abstract class LedgerReader {
   }
 
   /**
-   * Exact bytes of the records from..toInclusive that are stored, one at a time in order, ending early once `maxBytes`
-   * are reached (the first record comes whatever its size) or at the first one that is not stored.
+   * Yields the exact bytes of the records in a range, in order. It stops at the first missing record, or before
+   * `maxBytes` would be exceeded. The first record may have any size.
    */
   async *records(
     from: number,
@@ -131,7 +128,7 @@ export abstract class LedgerReader {
     try {
       return await this.table.record(seq)
     } catch (error) {
-      // What was pruned while it was read may lack its inputs.
+      // A ledger that was pruned during the read may lack its inputs.
       if (seq < this.first()) return null
       throw error
     }
@@ -142,7 +139,7 @@ export abstract class LedgerReader {
     return hash === zero.header.result.configHash ? genesis.config : await this.table.config(hash)
   }
 
-  /** The config in force for ledger `seq` (agreed by seq - 1), up to tip + 1, also for pruned ones; null when it is ahead. */
+  /** Returns the config in force for ledger `seq`, even if that ledger is pruned. Returns null beyond tip + 1. */
   async configAt(seq: number): Promise<ConsensusConfig | null> {
     const { genesis, first, tip } = this.started()
     if (!Number.isSafeInteger(seq) || seq > tip.header.seq + 1) return null
@@ -154,10 +151,7 @@ export abstract class LedgerReader {
     return hash === null ? genesis.config : await this.getConfig(hash)
   }
 
-  /**
-   * Exact bytes of the record of a ledger without its users and inputs: a link record. Of every ledger kept, of the
-   * base and of milestones; null for others and for the genesis.
-   */
+  /** Returns the link record of a kept ledger, the base or a milestone. Other ledgers and the genesis have none. */
   async linkRecord(seq: number): Promise<Uint8Array | null> {
     if (!Number.isSafeInteger(seq) || seq < 1 || seq > this.tip().seq) return null
     return await this.table.linkRecord(seq)
@@ -168,7 +162,7 @@ export abstract class LedgerReader {
     return this.table.milestones(Math.max(from, 1), this.tip().seq)
   }
 
-  /** Hash of the config that the last ledger up to `seq` which changed it put in force, as listed; null for none. */
+  /** Returns the config hash of the last milestone up to `seq`, or null if there is no milestone. */
   async milestoneConfig(seq: number): Promise<Hash | null> {
     return await this.table.milestoneConfig(seq)
   }

@@ -7,7 +7,7 @@ import { isDamage, orNull } from './errors.js'
 import { decodeSeq, encodeSeq, KEYS } from './keys.js'
 import type { LedgerTable } from './table.js'
 
-/** How far below the recorded tip a good ledger is looked for before the store counts as lost. */
+/** The store counts as lost unless a valid ledger lies within this distance below the recorded tip. */
 const SEARCHED_LEDGERS = 1000
 /** How many ledgers below the tip are checked for gaps at every start. */
 const LINKS_CHECKED = 64
@@ -29,12 +29,12 @@ interface StartOptions {
 }
 
 /**
- * Verifies the tip of the chain: header, body, certificate, and the links of the ledgers just below. A batch is written
- * whole or not at all, so a crash never leaves a torn tip; damaged files do. Then the newest ledger that is good is the
- * tip, and what lies above it is dropped. When none is near, the recorded tip stays if only what the ledgers contain is damaged,
- * and always where one validator alone has closed it.
+ * Verifies the tip's header, body and certificate, and the links just below it. Batches are atomic, so only damaged
+ * files can break the tip. The newest valid ledger then becomes the tip, and the ledgers above it are dropped.
  *
- * @throws LedgerStoreError 'damaged' when the chain itself is
+ * The recorded tip stays if a lone validator closed it, or if only bodies are damaged and no valid ledger is near.
+ *
+ * @throws LedgerStoreError 'damaged' if the chain itself is broken
  */
 export async function findTip(options: StartOptions): Promise<StartState> {
   const { db, table, first } = options
@@ -49,7 +49,7 @@ export async function findTip(options: StartOptions): Promise<StartState> {
     why ||= `ledger ${problem.seq}: ${problem.what}`
     seq = problem.seq - 1
   }
-  // One list of users may be all that is damaged, and shared by all these ledgers: their content is mended once the node runs.
+  // All these ledgers may share one damaged user list. The running node repairs their content.
   const isContentAlone = seq < lowest && (await findChainProblem(options, recorded.seq, false)) === null
   if (isContentAlone || (seq < recorded.seq && (await isClosedByOne(options, recorded.seq)))) {
     const last = (await linkAt(options, recorded.seq)) as LedgerLink
@@ -82,14 +82,14 @@ async function isClosedByOne(options: StartOptions, seq: number): Promise<boolea
   return findClosingProblem(entry, entry.certificate(config.unl), config) === null
 }
 
-/** The last ledger that changed the config must be known, and have put in force what the tip says. */
+/** The last milestone must be stored, and must have set the tip's config. */
 async function checkMilestones({ table, genesisLedger }: StartOptions, tip: LedgerLink): Promise<void> {
   const known = (await table.milestoneConfig(tip.header.seq)) ?? genesisLedger.header.result.configHash
   if (known === tip.header.result.configHash) return
   throw table.damaged(`config ${tip.header.result.configHash}`, 'the ledger that put it in force is missing')
 }
 
-/** Milestones above a tip that is the genesis were written by a start from a base that did not come to its end. */
+/** Milestones above the genesis tip show that a start from a base was interrupted. */
 async function isStartCut(db: LedgerDb, tip: LedgerLink): Promise<boolean> {
   if (tip.header.seq > 0) return false
   for await (const _ of db.keys(KEYS.allMilestones)) return true
@@ -101,9 +101,9 @@ async function linkAt({ table, genesisLedger }: StartOptions, seq: number): Prom
 }
 
 /**
- * The problem nearest to the genesis among the ledger `seq` and the links of those below it.
+ * Checks ledger `seq` and the links below it, and returns the first problem found.
  *
- * @param withBody users and inputs of the ledger count too
+ * @param withBody also checks the ledger's users and inputs
  */
 async function findChainProblem(
   options: StartOptions,
@@ -123,8 +123,7 @@ async function findChainProblem(
     }
     return null
   } catch (error) {
-    if (isDamage(error)) return { seq: at, what: error.message }
-    if (error instanceof CodecError) return { seq: at, what: error.message }
+    if (isDamage(error) || error instanceof CodecError) return { seq: at, what: error.message }
     throw error
   }
 }
@@ -149,7 +148,7 @@ async function findTipProblem(options: StartOptions, seq: number, withBody: bool
   return findLinkProblem(entry.header, previous) ?? findClosingProblem(entry, certificate, config)
 }
 
-/** In force for ledger `seq`, as the list of ledgers that changed it says. */
+/** Returns the config in force for ledger `seq`, according to the list of milestones. */
 async function configBefore(options: StartOptions, seq: number): Promise<ConsensusConfig | null> {
   const hash = await options.table.milestoneConfig(seq - 1)
   return hash === null ? options.genesis.config : await configOf(options, hash)
@@ -159,7 +158,7 @@ async function configOf({ table, genesis, genesisLedger }: StartOptions, hash: H
   return hash === genesisLedger.header.result.configHash ? genesis.config : await table.config(hash)
 }
 
-/** The recorded tip; when that is lost or contradicts the hash index, the highest ledger there is, without a hash. */
+/** Returns the recorded tip. If it is lost or contradicts the hash index, returns the highest ledger without a hash. */
 async function readTip(db: LedgerDb, base: number): Promise<{ seq: number; hash: Hash }> {
   const recorded = decodeSeq(await db.get(KEYS.tip))
   if (recorded !== null) {
@@ -175,7 +174,7 @@ async function highestSeq(db: LedgerDb, otherwise: number): Promise<number> {
   return highest
 }
 
-/** Drops everything above `tip`; the record of the tip is written last, so that a cut repair is repeated. */
+/** Drops everything above `tip`. The tip's record is written last, so that an interrupted repair is repeated. */
 export async function cutAbove(db: LedgerDb, tip: LedgerLink): Promise<void> {
   let ops: WriteOp[] = []
   for await (const op of opsToCut(db, tip)) {

@@ -1,4 +1,4 @@
 declare module 'snappyjs' {
-  /** @throws Error for what is no such data, or more than `bytesMax` */
+  /** @throws Error if the data is malformed, or expands to more than `bytesMax` */
   export function uncompress(compressed: Uint8Array, bytesMax?: number): Uint8Array
 }

@@ -9,11 +9,11 @@ import type { Chain } from './start.js'
 import { TrustChain } from './trust.js'
 import { linkOps } from './writing.js'
 
-/** Where a chain without its history begins: link records, from anybody. */
+/** The untrusted link records from which a chain begins without its history. */
 export interface Start {
   /** All ledgers up to the base that changed the config, ascending. */
   milestones: Iterable<Uint8Array> | AsyncIterable<Uint8Array>
-  /** The ledger to go on from; also when it changes the config itself. */
+  /** The ledger after which the chain continues. It may change the config itself. */
   base: Uint8Array
 }
 
@@ -29,15 +29,14 @@ export async function checkStart(
   const trust = new TrustChain(chain.genesis)
   const { header: tip } = chain.tip
   const base = readLink(baseBytes, 'the base')
-  /** Who leaves out changes of the config that are here could go on with the keys of those whom they removed. */
+  /** An attacker who omits known config changes could continue the chain with the keys of removed validators. */
   const checkInForce = (seq: number): void => {
     if (trust.configHash === tip.result.configHash) return
     throw notProven(`ledger ${seq}`, `changes of the config up to ledger ${tip.seq}, the last one here, are left out`)
   }
   for await (const bytes of milestones) {
-    const entry = readLink(bytes, `the milestone after ledger ${trust.seq}`)
+    const entry = readMilestone(bytes, trust, base)
     const { seq } = entry.header
-    if (seq > base.header.seq) throw notProven(`ledger ${seq}`, `it is behind the base, ledger ${base.header.seq}`)
     if (seq > tip.seq && trust.seq <= tip.seq) checkInForce(seq)
     check(`ledger ${seq}`, () => trust.advance(entry))
     if (seq <= tip.seq && (await linkAt(seq))?.hash !== entry.hash) {
@@ -45,12 +44,12 @@ export async function checkStart(
     }
   }
   if (trust.seq <= tip.seq) checkInForce(base.header.seq)
-  const isNew = base.config !== null && trust.seq < base.header.seq
-  check(`ledger ${base.header.seq}`, () => (isNew ? trust.advance(base) : trust.findProblem(base)))
+  check(`ledger ${base.header.seq}`, () => trust.acceptBase(base))
 }
 
 /**
- * Verifies a start and writes it into a store whose milestones are part of it. What makes it count, the tip, is written last, together with `finalOps`.
+ * Verifies a start, and writes it into a store whose milestones it includes. The last batch holds the tip and
+ * `finalOps`, and thereby commits the start.
  *
  * @returns the base
  * @throws LedgerStoreError 'not-proven'
@@ -68,9 +67,8 @@ export async function writeStart(
     let ops: WriteOp[] = []
     let written = 0
     for await (const bytes of start.milestones) {
-      const entry = readLink(bytes, `the milestone after ledger ${trust.seq}`)
+      const entry = readMilestone(bytes, trust, base)
       const { seq } = entry.header
-      if (seq > base.header.seq) throw notProven(`ledger ${seq}`, `it is behind the base, ledger ${base.header.seq}`)
       check(`ledger ${seq}`, () => trust.advance(entry))
       if (seq <= tipSeq) continue
       // The base is written at the end.
@@ -79,8 +77,7 @@ export async function writeStart(
       await db.write(ops, { sync: false })
       ops = []
     }
-    const isNew = base.config !== null && trust.seq < base.header.seq
-    check(`ledger ${base.header.seq}`, () => (isNew ? trust.advance(base) : trust.findProblem(base)))
+    check(`ledger ${base.header.seq}`, () => trust.acceptBase(base))
     await db.write([...ops, ...finalOps, ...linkOps(base, start.base), ...boundsOps(base)], { sync: true })
     return base
   } catch (error) {
@@ -94,6 +91,13 @@ function boundsOps({ header, hash }: LedgerEntry): WriteOp[] {
     { type: 'put', key: KEYS.first, value: encodeSeq(header.seq + 1) },
     { type: 'put', key: KEYS.tip, value: encodeSeq(header.seq, hash) }
   ]
+}
+
+function readMilestone(bytes: Uint8Array, trust: TrustChain, base: LedgerEntry): LedgerEntry {
+  const entry = readLink(bytes, `the milestone after ledger ${trust.seq}`)
+  const { seq } = entry.header
+  if (seq > base.header.seq) throw notProven(`ledger ${seq}`, `it is behind the base, ledger ${base.header.seq}`)
+  return entry
 }
 
 function readLink(bytes: Uint8Array, name: string): LedgerEntry {

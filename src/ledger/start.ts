@@ -9,7 +9,7 @@ import { decodeSeq, KEYS, LAYOUT_VERSION } from './keys.js'
 import { findTip, type StartState } from './repair.js'
 import type { LedgerTable } from './table.js'
 
-/** What is known of a chain without reading the disk. */
+/** The facts about a chain that the store keeps in memory. */
 export interface Chain {
   genesis: Genesis
   genesisLedger: Ledger
@@ -27,7 +27,7 @@ export interface Chain {
 export async function checkLayout(db: LedgerDb, table: LedgerTable): Promise<void> {
   const bytes = await db.get(KEYS.layout)
   if (bytes === null) {
-    // Lost with a damaged file: the ledgers are looked at one by one.
+    // A repair may have lost the version. The ledgers are then checked individually.
     if (!db.wasMended)
       for await (const _ of db.keys(KEYS.root)) throw table.damaged('the layout version', 'it is missing')
     const value = Buffer.from(String(LAYOUT_VERSION))
@@ -66,7 +66,7 @@ export async function loadChain(db: LedgerDb, table: LedgerTable): Promise<Chain
   return { genesis, genesisLedger: start.genesisLedger, first, tip, repaired }
 }
 
-/** From the file beside the database, if it is there. */
+/** Restores the genesis from its copy beside the database, if that copy exists. */
 async function restoreGenesis(db: LedgerDb): Promise<Uint8Array | null> {
   const genesis = await readGenesisFile(db.path)
   if (genesis === null) return null

@@ -35,16 +35,15 @@ export const KEPT_MIN = LIMITS.forwardLedgers
 export const KEPT_FOR_OTHERS = 3 * KEPT_MIN
 /** Ledgers that one batch of pruning drops. */
 const PRUNE_BATCH = 32
-/** Ledgers above `history` that are let pile up before pruning starts. */
+/** Pruning starts once the store holds this many ledgers beyond `history`. */
 const PRUNE_SLACK = 32
 /** Name and size of a meta value. */
 const META_NAME = /^[a-z0-9][a-z0-9.-]{0,63}$/
 const META_BYTES = 64 * 1024
 
 /**
- * The closed ledgers of one node in LevelDB, with certificates, configs, outputs and small values of the node. Reads
- * answer null for what is not stored and throw LedgerStoreError 'damaged' for what contradicts itself. Writes are done
- * one after another. A 1,000-user list is stored once for all ledgers that share it.
+ * Keeps a node's closed ledgers in LevelDB, with certificates, configs, outputs and small values. Writes are
+ * serialised. A user list is stored once for all ledgers that share it.
  */
 export class LedgerStore extends LedgerReader {
   readonly executions = new Executions(this.db, this.table, this, (write) => this.#exclusive(write))
@@ -97,7 +96,7 @@ export class LedgerStore extends LedgerReader {
     }
   }
 
-  /** Keeps the genesis beside the database; an empty one whose network is known from there goes on with that network. */
+  /** Keeps a copy of the genesis beside the database. An empty database takes its genesis from that copy. */
   async #openGenesis(): Promise<void> {
     const { path } = this.db
     if (this.chain !== null) return await writeGenesisFile(path, this.chain.genesis)
@@ -108,10 +107,9 @@ export class LedgerStore extends LedgerReader {
   }
 
   /**
-   * Makes this the store of the network of `genesis`; with the same genesis again it does nothing.
+   * Binds the store to the network of `genesis`. Repeating the call does nothing.
    *
-   * @throws LedgerStoreError 'other-network' when the store has another genesis, 'weak-key' when it names a validator that
-   * nobody can be
+   * @throws LedgerStoreError 'other-network' if the store has another genesis, 'weak-key' if a validator has a weak key
    */
   async putGenesis(genesis: Genesis): Promise<void> {
     const weak = this.chain === null ? findWeakValidator(genesis.config) : null
@@ -147,11 +145,10 @@ export class LedgerStore extends LedgerReader {
   }
 
   /**
-   * Starts without the ledgers before: the link record `base` becomes the tip, proven by those of all `milestones`
-   * before it, and `append` goes on from there. Ledgers up to the base are as if pruned. Bounded memory however many
-   * milestones there are; all or nothing, also when the process dies on the way.
+   * Starts the chain without its history. The `milestones` prove the `base`, which becomes the tip. Earlier ledgers
+   * count as pruned. The start is atomic even across a crash, and needs bounded memory.
    *
-   * @throws LedgerStoreError 'not-empty' when the store has ledgers, 'not-proven' when a record is none or does not
+   * @throws LedgerStoreError 'not-empty' if the store has ledgers, 'not-proven' if a record is malformed or does not
    * follow from the genesis
    */
   async startFrom(start: Start): Promise<void> {
@@ -168,10 +165,10 @@ export class LedgerStore extends LedgerReader {
   }
 
   /**
-   * Goes on from a later ledger, for a store that fell behind what anybody keeps: as `startFrom`, and the ledgers up to
-   * now are dropped, milestones apart. A start that contradicts a ledger that is here is refused.
+   * Like `startFrom`, for a store that has fallen behind the history of all peers. It drops the stored ledgers except
+   * the milestones, and refuses a start that contradicts them.
    *
-   * @throws LedgerStoreError 'not-proven', also when the base is not above the tip
+   * @throws LedgerStoreError 'not-proven', also if the base is not above the tip
    */
   async skipTo(start: { milestones: Uint8Array[]; base: Uint8Array }): Promise<void> {
     await this.#pruning
@@ -276,7 +273,7 @@ export class LedgerStore extends LedgerReader {
     await this.#exclusive(() => this.db.write([{ type: 'put', key: KEYS.meta(name), value }], options))
   }
 
-  /** Ledgers from `seq` on are still needed (to be executed), pruning leaves them; Infinity lets go. */
+  /** Protects the ledgers from `seq` on against pruning, because they await execution. Infinity releases them. */
   holdFrom(seq: number): void {
     this.#heldFrom = seq
   }
@@ -294,8 +291,8 @@ export class LedgerStore extends LedgerReader {
   }
 
   /**
-   * Drops ledgers below `keepFrom`, in small batches between which other work goes on. The newest `KEPT_MIN` always
-   * stay, and of those that changed the config header, certificate and config.
+   * Drops the ledgers below `keepFrom` in small batches, so that other work goes on. The newest `KEPT_MIN` ledgers and
+   * the link records of milestones always stay.
    */
   async prune(keepFrom: number): Promise<void> {
     const run = (this.#pruning ?? Promise.resolve()).then(() => this.#prune(keepFrom))

@@ -1,11 +1,12 @@
 import { copyFile, mkdir, open, readdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { uncompress } from 'snappyjs'
+import { withOpen } from '../files.js'
 import { LedgerStoreError, REMEDY_DAMAGED } from './errors.js'
 
 const FOOTER_BYTES = 48
 const MAGIC = 0xdb4775248b80fb57n
-/** After each block: how it is compressed, and the masked CRC-32C of it with that. */
+/** A block's trailer holds the compression type, and a masked CRC-32C of the block and that type. */
 const TRAILER_BYTES = 5
 const RAW = 0
 const SNAPPY = 1
@@ -14,18 +15,18 @@ const FILTER_NAME = 'filter.'
 
 interface Block {
   offset: number
-  /** Without its trailer. */
+  /** The size without the trailer. */
   bytes: number
   isFilter: boolean
 }
 
 /**
- * Empties the damaged blocks of all tables in a directory of LevelDB, which looks at no checksum when it reads: garbage can end the
- * process by an assertion, also while LevelDB repairs its files. What the other blocks hold stays. It needs no lock: nobody could
- * use what it changes. A table as it was is kept in the folder `lost`, where LevelDB puts what it leaves out itself.
+ * Empties the damaged blocks in all tables of a LevelDB directory. LevelDB verifies no checksums, so garbage can abort
+ * the process, even during a repair. No lock is needed, because only unusable blocks change. The original table is kept
+ * in LevelDB's folder `lost`.
  *
- * @returns true when there were any
- * @throws LedgerStoreError 'damaged' when the disk cannot read a table
+ * @returns true if any block was damaged
+ * @throws LedgerStoreError 'damaged' if the disk cannot read a table
  */
 export async function emptyDamagedBlocks(
   path: string,
@@ -35,18 +36,15 @@ export async function emptyDamagedBlocks(
   for (const name of await readdir(path)) {
     if (!/\.(ldb|sst)$/.test(name)) continue
     const table = await read(join(path, name)).catch((error) => refuse(join(path, name), error))
-    // One that LevelDB has just deleted is gone.
+    // LevelDB may have just deleted the table.
     if (table === null || !emptyBlocks(table)) continue
     isDamaged = true
     await mkdir(join(path, 'lost'), { recursive: true })
     await copyFile(join(path, name), join(path, 'lost', name))
-    const handle = await open(join(path, name), 'r+')
-    try {
-      await handle.write(table, 0, table.length, 0)
-      await handle.sync()
-    } finally {
-      await handle.close()
-    }
+    await withOpen(open(join(path, name), 'r+'), async (file) => {
+      await file.write(table, 0, table.length, 0)
+      await file.sync()
+    })
   }
   return isDamaged
 }
@@ -59,8 +57,9 @@ function refuse(file: string, error: NodeJS.ErrnoException): null {
 }
 
 /**
- * @param table a file as LevelDB's doc/table_format.md has it, altered in place
- * @returns true when blocks were damaged. Where the end says that it is no table, LevelDB leaves it out itself.
+ * Returns true if blocks were damaged. A file without a valid footer is skipped, because LevelDB drops it itself.
+ *
+ * @param table a file in the format of LevelDB's doc/table_format.md, which is changed in place
  */
 function emptyBlocks(table: Buffer): boolean {
   const footer = table.length - FOOTER_BYTES
@@ -86,7 +85,7 @@ function isWhole(table: Buffer, { offset, bytes }: Block): boolean {
 }
 
 function empty(table: Buffer, { offset, bytes, isFilter }: Block): void {
-  // No entries; as a filter, one that lets all keys through.
+  // Zeros make a block without entries, and set bits make a filter that matches every key.
   table.fill(isFilter ? 0xff : 0, offset, offset + bytes)
   table[offset + bytes] = RAW
   table.writeUInt32LE(checksumOf(table.subarray(offset, offset + bytes + 1)), offset + bytes + 1)
@@ -97,7 +96,7 @@ function contentOf(table: Buffer, { offset, bytes }: Block): Buffer {
   return table[offset + bytes] === SNAPPY ? Buffer.from(uncompress(content, INDEX_BYTES_MAX)) : content
 }
 
-/** Each entry: bytes shared with the key before it, others, bytes of the value; the rest of the key; the value, which is a place. */
+/** An index entry has three lengths (shared key, rest of the key, value), the rest of the key, and a block handle. */
 function blocksIn(index: Buffer): Block[] {
   const blocks: Block[] = []
   const restarts = index.readUInt32LE(index.length - 4)
@@ -136,14 +135,14 @@ class Reader {
   }
 }
 
-/** Of each byte, by the polynomial of Castagnoli, reversed. */
+/** The lookup table for the reversed Castagnoli polynomial. */
 const CRC_TABLE = Uint32Array.from({ length: 256 }, (_, byte) => {
   let crc = byte
   for (let bit = 0; bit < 8; bit++) crc = crc & 1 ? (crc >>> 1) ^ 0x82f63b78 : crc >>> 1
   return crc
 })
 
-/** CRC-32C, masked as LevelDB does it: turned by 15 bits, and a constant added. */
+/** Computes a CRC-32C with LevelDB's mask, which rotates it by 15 bits and adds a constant. */
 function checksumOf(bytes: Uint8Array): number {
   let crc = 0xffffffff
   for (const byte of bytes) crc = (CRC_TABLE[(crc ^ byte) & 255] as number) ^ (crc >>> 8)

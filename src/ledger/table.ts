@@ -25,8 +25,8 @@ import { decodeLinkRecord, type LedgerEntry } from './link-record.js'
 const CONFIGS_CACHED = 16
 
 /**
- * Reads what lies in the database and refuses what contradicts itself: every answer is either right in itself, null
- * because it is not stored, or a LedgerStoreError 'damaged' that names the ledger.
+ * Reads and cross-checks the database's values. Missing data reads as null. Inconsistent data throws a LedgerStoreError
+ * 'damaged' that names the ledger.
  */
 export class LedgerTable {
   readonly #db: LedgerDb
@@ -61,7 +61,7 @@ export class LedgerTable {
     return (await this.#read(seq))?.bytes ?? null
   }
 
-  /** LevelDB does not notice every damage itself: what it gives must be what was written with the hash. */
+  /** LevelDB misses some damage, so each record is checked against its digest in the hash index. */
   async #read(seq: number): Promise<{ bytes: Uint8Array; entry: LedgerEntry } | null> {
     const bytes = await this.#db.get(KEYS.ledger(seq))
     if (bytes === null) return null
@@ -70,7 +70,7 @@ export class LedgerTable {
     if (entry.header.seq !== seq) throw this.damaged(name, `it says that it is ledger ${entry.header.seq}`)
     const indexed = decodeSeq(await this.#db.get(KEYS.hash(entry.hash)))
     if (indexed?.seq !== seq || indexed.hash !== blake3Hex(bytes)) {
-      // Pruned between the two reads.
+      // The ledger may have been pruned between the two reads.
       if (!(await this.#db.has(KEYS.ledger(seq)))) return null
       throw this.damaged(name, 'it is not what the hash index says')
     }
@@ -97,7 +97,7 @@ export class LedgerTable {
     return config
   }
 
-  /** seqs of the ledgers from..to that change the config, in order. */
+  /** Yields the numbers of the milestones in a range, in order. */
   milestones(from: number, to: number): AsyncGenerator<number> {
     return this.#db.seqs(KEYS.allMilestones, { from, to })
   }

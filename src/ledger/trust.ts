@@ -4,33 +4,29 @@ import { findClosingProblem, findLinkProblem, type LedgerLink } from './check.js
 import type { LedgerEntry } from './link-record.js'
 
 /**
- * Follows the configs of a chain from its genesis without the ledgers between: each ledger that changes the config (a
- * milestone) is certified by the config in force before it, so that in the end any ledger's certificate can be checked.
- * protocols/ledger.md says what this proves and what it does not.
+ * Follows a chain's configs from its genesis, without the ledgers between them. Each ledger that changes the config (a
+ * milestone) is certified under the previous config. protocols/ledger.md says what this proves.
  */
 export class TrustChain {
   #last: LedgerLink
   #config: ConsensusConfig
-  #configHash: Hash
   #milestones = 0
 
   constructor(genesis: Genesis) {
     this.#last = genesisLedger(genesis)
     this.#config = genesis.config
-    this.#configHash = this.#last.header.result.configHash
   }
 
-  /** In force after the last milestone. */
+  /** The config in force after the last milestone. */
   get config(): ConsensusConfig {
     return this.#config
   }
 
-  /** Hash of `config`. */
   get configHash(): Hash {
-    return this.#configHash
+    return this.#last.header.result.configHash
   }
 
-  /** seq of the last milestone; 0 when there is none. */
+  /** The number of the last milestone, or 0. */
   get seq(): number {
     return this.#last.header.seq
   }
@@ -40,28 +36,32 @@ export class TrustChain {
     return this.#milestones
   }
 
-  /** Takes the next milestone, or says why it is none and leaves all as it was. */
+  /** Accepts the next milestone and returns null. For an invalid milestone, it returns the reason and changes nothing. */
   advance(entry: LedgerEntry): string | null {
     const { header, hash, config } = entry
     if (config === null) return 'it does not change the config'
     if (configHashOf(config) !== header.result.configHash) return 'config is not that of the header'
-    if (header.result.configHash === this.#configHash) return 'it has a config, and does not change it'
+    if (header.result.configHash === this.configHash) return 'it has a config, and does not change it'
     const problem = this.#findClosingProblem(entry)
     if (problem !== null) return problem
     this.#last = { header, hash }
     this.#config = config
-    this.#configHash = header.result.configHash
     this.#milestones += 1
     return null
   }
 
-  /** Why `entry` is not a ledger closed under the config in force with no milestone between, or null. */
+  /** Like `advance`, for the base of a chain without history. The base may or may not be a new milestone. */
+  acceptBase(base: LedgerEntry): string | null {
+    return base.config !== null && this.seq < base.header.seq ? this.advance(base) : this.findProblem(base)
+  }
+
+  /** Checks that `entry` was closed under the config in force, with no milestone between. Returns the problem, or null. */
   findProblem(entry: LedgerEntry): string | null {
     const { header, hash } = entry
     if (header.seq === this.seq && this.seq > 0) {
       return hash === this.#last.hash ? null : `it is not the ledger ${this.#last.hash} that changed the config`
     }
-    if (entry.config !== null || header.result.configHash !== this.#configHash) {
+    if (entry.config !== null || header.result.configHash !== this.configHash) {
       return 'it has another config than the last ledger that changed it'
     }
     return this.#findClosingProblem(entry)

@@ -1,8 +1,9 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { CodecError, EMPTY_OUTPUTS_ROOT } from '../codec/index.js'
 import type { Certificate, ConsensusConfig, Genesis, Ledger, LedgerHeader } from '../consensus/types.js'
+import { messageOf } from '../thrown.js'
 import { findLedgerProblem, type LedgerLink } from './check.js'
-import { LedgerStoreError } from './errors.js'
+import { isDamage } from './errors.js'
 import { InputAudit } from './input-audit.js'
 import { decodeLinkRecord, type LedgerEntry } from './link-record.js'
 import type { LedgerStore } from './store.js'
@@ -15,15 +16,15 @@ export interface VerifyOptions {
   to?: number
   /** Called now and then with the seq just checked. */
   onProgress?: (seq: number, lastSeq: number) => void
-  /** Aborting ends with the signal's reason as error. */
+  /** An abort rejects with the signal's reason. */
   signal?: AbortSignal
-  /** As an earlier call left it that ended below `from`: what it followed is not read again. Goes on with this one. */
+  /** The trust chain of an earlier call that ended below `from`. This call continues it, and skips its milestones. */
   trust?: TrustChain
   /** Skips the users' signatures and nonces. A search for damage needs only the hashes that cover them. */
   trustsInputs?: boolean
 }
 
-/** What is wrong, and with which ledger: with the outputs of its execution, or with the rest. */
+/** A fault in a ledger, or in the outputs of its execution. */
 export interface LedgerProblem {
   seq: number
   part: 'ledger' | 'outputs'
@@ -32,14 +33,14 @@ export interface LedgerProblem {
 
 export interface VerifyReport {
   ok: boolean
-  /** Ledgers found good. */
+  /** The number of valid ledgers. */
   checked: number
   /** The range asked for, within what is kept. */
   firstSeq: number
   lastSeq: number
   /** Executions whose agreed outputs are not stored here, which is no fault: the node may have skipped them. */
   outputsMissing: number
-  /** Ledgers found good that changed the config, also those of which no more is kept. */
+  /** The number of valid milestones, including pruned ledgers. */
   milestones: number
   problem: LedgerProblem | null
 }
@@ -47,10 +48,8 @@ export interface VerifyReport {
 const PROGRESS_EVERY = 256
 
 /**
- * Checks the stored chain again, offline: the ledgers that changed the config, each against the config in force before
- * it, from the genesis on; then each header against its hash and the one before, rising time, users and inputs against
- * the header, the certificate against the UNL that the ledger before agreed on, stored outputs against the root that
- * the ledger after agreed on. Ends at the first problem.
+ * Verifies the stored chain, and stops at the first problem. The milestones are followed from the genesis on. Each
+ * ledger's hash, link, time, body and certificate are then checked. Stored outputs must have the agreed root.
  */
 export async function verifyChain(store: LedgerStore, options: VerifyOptions = {}): Promise<VerifyReport> {
   const unpin = await store.pin()
@@ -61,7 +60,7 @@ export async function verifyChain(store: LedgerStore, options: VerifyOptions = {
   }
 }
 
-/** What is wrong, and with which ledger. */
+/** Ends a verification at the ledger that is at fault. */
 class Fault extends Error {
   readonly seq: number
 
@@ -80,7 +79,7 @@ class Verification {
   #milestone: number | null = null
   readonly #trust: TrustChain
   readonly #inputs = new InputAudit()
-  /** The ledger looked at, and what of it. */
+  /** The ledger and the part that are being checked. */
   #seq = 0
   #part: LedgerProblem['part'] = 'ledger'
 
@@ -103,27 +102,22 @@ class Verification {
       return report
     } catch (error) {
       const isFault = error instanceof Fault || error instanceof CodecError
-      const isDamage = error instanceof LedgerStoreError && error.code === 'damaged'
-      if (!isFault && !isDamage) throw error
+      if (!isFault && !isDamage(error)) throw error
       const seq = error instanceof Fault ? error.seq : this.#seq
-      return { ...report, ok: false, problem: { seq, part: this.#part, what: (error as Error).message } }
+      return { ...report, ok: false, problem: { seq, part: this.#part, what: messageOf(error) } }
     } finally {
       await this.#milestones.return(undefined)
     }
   }
 
-  /** Follows the changes of the config up to the ledger before the first one checked, and checks its certificate. */
+  /** Follows the milestones up to the ledger before the range, and checks that ledger's certificate. */
   async #checkBase(): Promise<LedgerLink> {
     const { firstSeq } = this.#report
     await this.#nextMilestone()
     while (this.#milestone !== null && this.#milestone < firstSeq) {
       this.#options.signal?.throwIfAborted()
       this.#seq = this.#milestone
-      const entry = await this.#readLink(this.#seq)
-      await this.#checkListed(entry)
-      this.#refuse(this.#trust.advance(entry))
-      this.#report.milestones += 1
-      await this.#nextMilestone()
+      await this.#acceptMilestone(await this.#readLink(this.#seq))
       await nextTurn()
     }
     this.#seq = firstSeq - 1
@@ -169,7 +163,7 @@ class Verification {
     return { ledger, certificate }
   }
 
-  /** Outputs of the ledger before `header`, on which `header` agrees. */
+  /** Checks the previous ledger's outputs, on which `header` agrees. */
   async #checkOutputs(header: LedgerHeader): Promise<void> {
     const seq = header.seq - 1
     if (seq < this.#store.first() || header.result.status !== 'ok') return
@@ -181,24 +175,24 @@ class Verification {
     this.#part = 'ledger'
   }
 
-  /** Those that others start from must be the ledgers that changed the config, and all of them. */
+  /** Other nodes start from the list of milestones, so it must name exactly the ledgers that changed the config. */
   async #checkMilestone(entry: LedgerEntry): Promise<void> {
     const { seq } = entry.header
     const isListed = this.#milestone === seq
     if (isListed !== (entry.config !== null)) {
       throw new Fault(seq, `the list of ledgers that changed the config ${isListed ? 'has' : 'lacks'} it`)
     }
-    if (!isListed) return
-    await this.#checkListed(entry)
+    if (isListed) await this.#acceptMilestone(entry)
+  }
+
+  async #acceptMilestone(entry: LedgerEntry): Promise<void> {
+    const { seq, result } = entry.header
+    if ((await this.#store.milestoneConfig(seq)) !== result.configHash) {
+      throw new Fault(seq, 'the list of ledgers that changed the config has another config for it')
+    }
     this.#refuse(this.#trust.advance(entry))
     this.#report.milestones += 1
     await this.#nextMilestone()
-  }
-
-  /** The list says of a ledger which config it put in force. */
-  async #checkListed({ header }: LedgerEntry): Promise<void> {
-    if ((await this.#store.milestoneConfig(header.seq)) === header.result.configHash) return
-    throw new Fault(header.seq, 'the list of ledgers that changed the config has another config for it')
   }
 
   async #nextMilestone(): Promise<void> {

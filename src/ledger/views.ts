@@ -15,7 +15,7 @@ export interface LedgerSummary {
   inputBytes: number
   /** What the ledger agreed on about the execution of seq - 1. */
   result: { status: string; stateRoot: Hash; outputsRoot: Hash; configHash: Hash }
-  /** Proposals that carried the result, of all that the ledger is built from: "3/4". */
+  /** The share of the ledger's proposals that carried the result, as in "3/4". */
   support: string
   /** null for the genesis. */
   certificate: { attempt: number; signers: number } | null
@@ -107,13 +107,13 @@ function summarise({ ledger, certificate }: StoredLedger): LedgerSummary {
   }
 }
 
-/** A time that no calendar has is shown as its number. */
+/** A time outside the range of dates is shown as a number. */
 function isoTime(timeMs: number): string {
   const date = new Date(timeMs)
   return Number.isNaN(date.getTime()) ? String(timeMs) : date.toISOString()
 }
 
-/** Users with inputs first, since those are what one looks for. */
+/** Users with inputs come first, because operators look for them. */
 function listUsers({ users, inputs }: Ledger): LedgerView['userList'] {
   const byUser = new Map(users.map((user) => [user, [] as Ledger['inputs']]))
   for (const input of inputs) byUser.get(input.user)?.push(input)
@@ -128,7 +128,7 @@ function listUsers({ users, inputs }: Ledger): LedgerView['userList'] {
 
 async function viewOutputs(store: LedgerStore, seq: number): Promise<LedgerView['outputs']> {
   const kept = await store.getOutputs(seq)
-  // Outputs that are none are not kept.
+  // An empty list of outputs is not stored.
   const isNone = kept === null && (await store.header(seq + 1))?.result.outputsRoot === EMPTY_OUTPUTS_ROOT
   const outputs = isNone ? [] : kept
   if (outputs === null) return null
@@ -148,7 +148,7 @@ function sumBytes(contents: readonly { content: Uint8Array }[]): number {
   return contents.reduce((sum, { content }) => sum + content.length, 0)
 }
 
-/** Text when it is text that a terminal can show as it is, else hex. */
+/** Shows printable text as it is, and other content as hex digits. */
 function viewContent(content: Uint8Array): ContentView {
   const head = Buffer.from(content.subarray(0, PREVIEW_BYTES))
   // A character cut at the end of the preview is no reason to show hex.

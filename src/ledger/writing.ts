@@ -17,7 +17,7 @@ import { decodeSeq, encodeSeq, KEYS } from './keys.js'
 import { encodeLinkRecord, type LedgerEntry } from './link-record.js'
 import type { LedgerTable } from './table.js'
 
-/** A caller that appends something else than the next ledger has a bug. @throws AssertionError */
+/** Appending anything but the next ledger is a bug in the caller. @throws AssertionError */
 export function assertNext(ledger: Ledger, certificate: Certificate, previous: LedgerLink): void {
   const { header } = ledger
   assert.equal(header.seq, previous.header.seq + 1, `append: ledger ${header.seq} after tip ${previous.header.seq}`)
@@ -57,7 +57,7 @@ export async function appendOps(
   const isStored = isPreviousWhole && header.usersHash === before.usersHash
   if (ledger.users.length > 0 && !isStored && !(await db.has(key)))
     ops.push({ type: 'put', key, value: encodeUsersPart(ledger.users) })
-  // Also after a base with the same users: the list may be one that ended long before it.
+  // This also applies after a base with the same users, because their list may have ended long before the base.
   if (header.usersHash !== before.usersHash || isFirst)
     ops.push({ type: 'del', key: KEYS.usersUntil(header.usersHash) })
   if (header.usersHash !== before.usersHash && before.usersHash !== EMPTY_USERS_HASH) {
@@ -69,10 +69,7 @@ export async function appendOps(
   return ops
 }
 
-/**
- * Everything that is kept of one ledger, to be written over what is damaged; without its body when it is older than
- * `first`.
- */
+/** Returns the writes that replace a damaged ledger. A ledger below `first` is written without its body. */
 export function replaceOps(
   ledger: Ledger,
   certificate: Certificate,
@@ -91,7 +88,7 @@ export function replaceOps(
   return ops
 }
 
-/** Header, certificate and config of a ledger, and what finds them. */
+/** Returns the writes for a ledger's header, certificate and config, and for their indexes. */
 export function linkOps(entry: Pick<LedgerEntry, 'header' | 'hash' | 'config'>, linkRecord: Uint8Array): WriteOp[] {
   const { header, hash, config } = entry
   const ops: WriteOp[] = [
@@ -107,8 +104,8 @@ export function linkOps(entry: Pick<LedgerEntry, 'header' | 'hash' | 'config'>, 
 }
 
 /**
- * One step of pruning: ledgers first..last go. `last` itself stays as the base without its body, and so do milestones
- * for good. Damaged ledgers go like others: nobody may have them any more to mend them.
+ * Returns the writes that prune the ledgers first..last. Milestones and `last`, the new base, keep their link records.
+ * Damaged ledgers are pruned too, because no peer may still have a copy for their repair.
  */
 export async function pruneOps(db: LedgerDb, table: LedgerTable, first: number, last: number): Promise<WriteOp[]> {
   const ops: WriteOp[] = []

@@ -1,3 +1,5 @@
+import type { LogSource } from './reader.js'
+
 const LEVELS: Record<number, string> = { 10: 'trace', 20: 'debug', 30: 'info', 40: 'warn', 50: 'error', 60: 'fatal' }
 const OWN_FIELDS = new Set(['level', 'time', 'pid', 'hostname', 'msg', 'part', 'err'])
 
@@ -41,4 +43,9 @@ export function parseLogLine(line: string): LogEntry {
   const message = `${typeof part === 'string' ? `${part}: ` : ''}${typeof msg === 'string' ? msg : ''}`
   const text = fields.length > 0 ? `${message}  ${fields.join(' ')}` : message
   return { timeMs: time, level: LEVELS[level] ?? String(level), text }
+}
+
+/** A contract's lines are never parsed, so they cannot pass for the node's. */
+export function toLogEntry(source: LogSource, text: string): LogEntry {
+  return source === 'node' ? parseLogLine(text) : { timeMs: null, level: null, text }
 }

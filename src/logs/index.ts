@@ -1,3 +1,3 @@
 /** Reads the logs of a node and of its contract. */
-export { type LogEntry, parseLogLine } from './entry.js'
+export { type LogEntry, parseLogLine, toLogEntry } from './entry.js'
 export { LOG_FILES, LogReader, type LogSource, readLastLines } from './reader.js'

@@ -1,5 +1,6 @@
 import { constants } from 'node:fs'
 import { type FileHandle, lstat, open } from 'node:fs/promises'
+import { readRange } from '../files.js'
 import { errorCodeOf } from '../thrown.js'
 
 /** The files in log/. */
@@ -20,11 +21,6 @@ async function openLog(path: string): Promise<FileHandle | null> {
     if (!['ENOENT', 'ELOOP', 'ENXIO'].includes(errorCodeOf(error) ?? '')) throw error
   }
   return null
-}
-
-async function readRange(file: FileHandle, start: number, end: number): Promise<Buffer> {
-  const { buffer, bytesRead } = await file.read(Buffer.alloc(end - start), 0, end - start, start)
-  return buffer.subarray(0, bytesRead)
 }
 
 function splitLines(bytes: Buffer): string[] {
@@ -52,7 +48,8 @@ export class LogReader {
       try {
         const { size } = await file.stat()
         if (file === this.#file) this.#offset = size
-        const older = splitLines(await readRange(file, Math.max(0, size - budget), size))
+        const length = Math.min(size, budget)
+        const older = splitLines(await readRange(file, size - length, length))
         // The first line is cut. It is kept only when there is nothing else to show.
         if (size > budget && older.length + lines.length > 1) older.shift()
         lines = older.concat(lines)
@@ -77,7 +74,7 @@ export class LogReader {
       if (current?.ino !== ino) await this.close()
       return []
     }
-    const bytes = await readRange(this.#file, this.#offset, Math.min(size, this.#offset + CHUNK_BYTES))
+    const bytes = await readRange(this.#file, this.#offset, Math.min(size - this.#offset, CHUNK_BYTES))
     // An unfinished line waits while the file grows, because its rest may follow.
     const mayWait = size !== this.#lastSize && bytes.length < CHUNK_BYTES
     const taken = bytes.lastIndexOf(NEWLINE) + 1 || (mayWait ? 0 : bytes.length)

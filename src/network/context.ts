@@ -1,7 +1,7 @@
 import type { Logger } from 'pino'
+import { Emitter } from '../collections/index.js'
 import type { PublicKey } from '../consensus/types.js'
 import { openFilesMax } from '../rates/open-files.js'
-import { Emitter } from './emitter.js'
 import { DEFAULT_LIMITS, DEFAULT_REACH, fitToOpenFiles, type NetworkLimits } from './limits.js'
 import { Members } from './members.js'
 import { Tasks } from './tasks.js'

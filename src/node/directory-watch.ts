@@ -1,7 +1,7 @@
 import { statSync } from 'node:fs'
 import { NodeError } from './errors.js'
 
-const LOOK_MS = 2000
+const POLL_MS = 2000
 
 /**
  * Notices when the contract directory of a running node is moved or removed. Parts with open files would carry on,
@@ -45,7 +45,7 @@ export class DirectoryWatch {
       if (problem === null) return
       this.stop()
       onGone(problem)
-    }, LOOK_MS)
+    }, POLL_MS)
   }
 
   stop(): void {

@@ -1,4 +1,5 @@
 import { explainNoRoom } from '../state/index.js'
+import { errorCodeOf } from '../thrown.js'
 
 /** The node cannot start or go on; the message is one line that says what to do. */
 export class NodeError extends Error {
@@ -16,11 +17,11 @@ export class NodeError extends Error {
 const FULL_WORDS = /no space left on device|disk quota exceeded/i
 const CAUSES_MAX = 8
 
-/** There was no room, there were no inodes, or the quota is used up, as far as the error or one of its causes tells. */
+/** True if the error or one of its causes reports a lack of space, inodes or quota. */
 export function isDiskFull(error: unknown): boolean {
   let next = error
   for (let depth = 0; depth < CAUSES_MAX && next instanceof Error; depth++) {
-    const { code } = next as NodeJS.ErrnoException
+    const code = errorCodeOf(next)
     if (code === 'ENOSPC' || code === 'EDQUOT' || code === 'disk-full' || FULL_WORDS.test(next.message)) return true
     next = next.cause
   }

@@ -3,7 +3,7 @@ import type { ConsensusConfig, Genesis, Hash } from '../consensus/types.js'
 import { taggedHash } from '../crypto/index.js'
 import type { SelfDescription } from '../network/index.js'
 
-/** What this node says of its network when it meets another: enough to say in words how two networks differ. */
+/** A node sends this description in its hello, so that a peer can explain how two networks differ. */
 export type NetworkDescription = Omit<SelfDescription, 'role' | 'seq' | 'lcl'>
 
 export function describeNetwork(genesis: Genesis): NetworkDescription {
@@ -22,7 +22,7 @@ export function describeNetwork(genesis: Genesis): NetworkDescription {
   }
 }
 
-/** Why the configuration makes another network than the one whose ledgers are here, in words; null when it is the same. */
+/** Returns the key of hp.cfg that differs from the stored genesis, or null if the two agree. */
 export function findGenesisDifference(stored: Genesis, contractId: string, config: ConsensusConfig): string | null {
   if (stored.contractId !== contractId) return 'contractid'
   const names: [keyof ConsensusConfig, string][] = [

@@ -1,4 +1,3 @@
-import * as v from 'valibot'
 import { describe, expect, it } from 'vitest'
 import { CONFIG_KEYS, type ConfigKey } from '../../src/config/index.js'
 import { listReleases, readReleaseSurface } from '../helpers/release.js'
@@ -42,7 +41,7 @@ describe.each(listReleases())('what scripts of release %s use is still there', (
     const spec = CONFIG_KEYS[key as ConfigKey]
     if (spec === undefined) return
     for (const value of valuesOf(property)) {
-      expect(v.safeParse(spec.schema, value).issues?.[0].message, JSON.stringify(value)).toBeUndefined()
+      expect(() => spec.read(value), JSON.stringify(value)).not.toThrow()
     }
   })
 })

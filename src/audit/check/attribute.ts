@@ -8,7 +8,7 @@ import { FIRST_WORLD, SECOND_WORLD, SEEDS, VARIATIONS, type World } from './worl
 
 /** The clock runs again after this time, so that a contract that waits for a deadline still ends. */
 const STILL_WORLD: World = { ...FIRST_WORLD, frozenMs: 10_000 }
-/** Two random values share so few leading bytes that differences this close are the same leak. */
+/** Differences this close count as the same leak, because two random values may share a few leading bytes. */
 const SAME_PLACE_BYTES = 3
 
 export interface Leak extends Comparison {

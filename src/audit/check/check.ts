@@ -11,7 +11,7 @@ import { FIRST_WORLD, SECOND_WORLD } from './world.js'
 
 export interface CheckReport {
   ok: boolean
-  /** The ledgers that were executed in both worlds. The last is the one that leaked, if any did. */
+  /** The ledgers that were executed in both worlds. A ledger that leaks ends the list. */
   ledgers: CheckedLedger[]
   leaks: Leak[]
   /** What this check could not show. */

@@ -15,7 +15,7 @@ export interface Subject extends Pick<CreateOptions, 'binary' | 'binargs' | 'ext
   install(dir: string, node: number): Promise<void>
 }
 
-/** What one ledger came to in each world of an experiment. */
+/** The results of one ledger in each world of an experiment. */
 export interface StepResults {
   step: Step
   runs: ScratchRun[]
@@ -23,7 +23,7 @@ export interface StepResults {
   printed: string
 }
 
-interface Seat {
+interface Participant {
   world: World
   node: ScratchNode
   installed: string[]
@@ -47,17 +47,19 @@ export class Lab {
 
   /** Yields each ledger's results. Their changed content stays readable after the experiment. */
   async *run(worlds: readonly World[], steps: readonly Step[]): AsyncGenerator<StepResults> {
-    const seats: Seat[] = []
+    const participants: Participant[] = []
     try {
-      for (const world of worlds) seats.push(await this.#open(world))
-      const nodes = seats.map(({ node }) => node)
+      for (const world of worlds) participants.push(await this.#open(world))
+      const nodes = participants.map(({ node }) => node)
       const first = nodes[0] as ScratchNode
       this.sandbox = first.runner.sandbox
       connect(nodes)
       let config: ConsensusConfig = first.config.consensus
       for (const step of steps) {
         this.#step = step
-        const pending = seats.map((seat) => this.#execute(seat, { ...step, unl: config.unl, config }))
+        const pending = participants.map((participant) =>
+          this.#execute(participant, { ...step, unl: config.unl, config })
+        )
         // No directory may be removed while the other contract still runs.
         await Promise.allSettled(pending)
         const runs = await Promise.all(pending)
@@ -65,12 +67,12 @@ export class Lab {
         config = runs[0]?.result.parts.config ?? config
       }
     } finally {
-      for (const { node } of seats) await node.close()
+      for (const { node } of participants) await node.close()
       for (const { folder } of worlds) await removeTree(join(this.dir, folder), this.dir)
     }
   }
 
-  async #open(world: World): Promise<Seat> {
+  async #open(world: World): Promise<Participant> {
     const { subject, tracer, validators } = this
     const dir = join(this.dir, world.folder)
     const unl = validators.map(({ publicKey }) => publicKey)
@@ -83,7 +85,7 @@ export class Lab {
     return { world, installed: listOwnFiles(dir), node: await ScratchNode.open(config, { dir, intercept }) }
   }
 
-  async #execute({ world, node, installed }: Seat, execution: Execution): Promise<ScratchRun> {
+  async #execute({ world, node, installed }: Participant, execution: Execution): Promise<ScratchRun> {
     const run = await node.execute(execution, this.signal)
     await run.result.save(node.state.stateDir)
     await (run.status === 'ok' ? node.state.commit(run.stateRoot) : node.state.rollback())

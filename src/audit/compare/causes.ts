@@ -24,7 +24,7 @@ export type Cause = keyof typeof CAUSES
 const USUAL: Cause[] = ['clock', 'random', 'map-order', 'pid', 'path']
 export const USUAL_CAUSES = USUAL.map((cause) => CAUSES[cause][0]).join(', ')
 
-/** What the differing words of two results look like. The first match counts. */
+/** Patterns in differing values that suggest a cause. The first match counts. */
 const LOOKS: [Cause, RegExp][] = [
   ['path', /^\/[^/]+\//],
   ['clock', /\d\d:\d\d:\d\d|(?<![\w.])[12]\d{9}(\d{3}){0,3}(?!\w)/],

@@ -15,7 +15,7 @@ type Pair<T> = [T, T]
 
 /** All texts are safe for a terminal. */
 export interface Difference {
-  /** Whose output, or which file. */
+  /** Names the user's output or the file. */
   what: string
   /** The first differing byte, from 0; null where the contents were not compared. */
   offset: number | null

@@ -52,7 +52,7 @@ export interface ResultParts {
   secret?: Uint8Array
 }
 
-/** A result on this machine. It only holds references until somebody asks, so a node can afford one for each ledger. */
+/** A result on this machine. It holds only references until it is read, which makes it cheap to keep for each ledger. */
 export class LocalResult implements Result {
   readonly parts: ResultParts
   readonly #saved = new Map<Hash, Uint8Array>()

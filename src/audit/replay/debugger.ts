@@ -29,7 +29,7 @@ cmd.Cmd.__init__ = init
 export interface DebuggerOptions {
   /** A shell command that runs in place of the contract, or null for the user's shell. */
   command: string | null
-  /** Is told the working directory, just before the start. */
+  /** Called with the working directory, just before the start. */
   onStart: (dir: string) => void
 }
 

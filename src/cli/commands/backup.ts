@@ -5,15 +5,10 @@ import type { RestoreReport } from '../../backup/index.js'
 import { shellWord } from '../../shell-word.js'
 import { LONG_TASK_TIMEOUT_MS, runLongTask } from '../long-task.js'
 import { loadBackup, orOffline } from '../node-api.js'
-import { requireContractDir } from '../options.js'
+import { type JsonOption, requireContractDir } from '../options.js'
 import { formatRange, printFields, printLine, printNote, printValue } from '../output.js'
 
-interface BackupCommandOptions {
-  keys: boolean
-  json?: boolean
-}
-
-async function runBackup(dir: string, file: string, options: BackupCommandOptions): Promise<void> {
+async function runBackup(dir: string, file: string, options: JsonOption & { keys: boolean }): Promise<void> {
   await requireContractDir(dir)
   const path = resolve(file)
   const { keys } = options
@@ -52,7 +47,7 @@ function adviceOf(report: RestoreReport): string[] {
   return lines
 }
 
-async function runRestore(file: string, dir: string, options: { json?: boolean }): Promise<void> {
+async function runRestore(file: string, dir: string, options: JsonOption): Promise<void> {
   const { restoreBackup } = await loadBackup()
   const report = await runLongTask(options, (task) => restoreBackup(file, dir, task))
   for (const note of report.notes) printNote(`note: ${note}`)

@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
-import { type Command, Option } from 'commander'
+import type { Command } from 'commander'
 import type { CheckReport } from '../../audit/check/check.js'
 import { CAUSES, USUAL_CAUSES } from '../../audit/compare/causes.js'
 import { describeComparison } from '../../audit/compare/compare.js'
@@ -11,8 +11,8 @@ import { prepareContract } from '../devnet/contract.js'
 import { isDevkitFolder, readDevkitFolder, type Seed } from '../devnet/devkit.js'
 import { CliError } from '../errors.js'
 import { untilSignal } from '../long-task.js'
-import { collect, wholeNumber } from '../options.js'
-import { printLine, printLines, printNote, printValue } from '../output.js'
+import { collect, interfaceOption, wholeNumber } from '../options.js'
+import { printableLines, printLine, printNote, printValue } from '../output.js'
 import { inWorkFolder } from '../work-folder.js'
 
 interface CheckOptions {
@@ -81,7 +81,7 @@ async function runCheck(named: string, options: CheckOptions): Promise<void> {
     })
   )
   if (options.json) printValue(report)
-  else printLine(printLines(formatReport(report).join('\n')))
+  else printLine(printableLines(formatReport(report).join('\n')))
   for (const note of report.notes) printNote(`note: ${note}`)
   if (report.leaks.length > 0) throw new CliError('the contract is not deterministic')
   if (!report.ok) throw new CliError('the contract failed, so the check is incomplete: --input sends other inputs')
@@ -94,12 +94,7 @@ export function addCheckCommand(program: Command): void {
     .description('Run a contract in two different worlds, and say what makes its results differ.')
     .option('--input <text>', "an input; may be repeated (default: the project's sample, or hello)", collect)
     .option('--inputs <file>', 'a file with one input on each line')
-    .addOption(
-      new Option('--interface <name>', 'default: hotpocket for a folder with hp.cfg.override').choices([
-        'fdlist',
-        'hotpocket'
-      ])
-    )
+    .addOption(interfaceOption('default: hotpocket for a folder with hp.cfg.override'))
     .option('--rounds <n>', 'how often to run it all, with other random bytes', wholeNumber(1, 100), ROUNDS)
     .option('--json', 'print JSON')
     .addHelpText('after', "\nExample:\n  hp-p2p check ./count.py --input 'add 2' --input get")

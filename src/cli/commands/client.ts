@@ -1,13 +1,13 @@
 import type { Command } from 'commander'
-import { encodeMessage, type Message } from '../../client/frames.js'
+import type { Message } from '../../client/frames.js'
 import { type HotPocketClient, HotPocketClientError, loadOrCreateKeyFile } from '../../client/node.js'
 import { errorCodeOf } from '../../thrown.js'
 import { connectUser } from '../connect.js'
 import { CliError, EXIT, usageError } from '../errors.js'
 import { openInteractiveSession, sendLines, sendOneByOne, showPlain } from '../lines.js'
 import { collect, seconds } from '../options.js'
-import { printable, printNote } from '../output.js'
-import { type Answer, formatBytes, SESSION_NOTICES, UserSession } from '../session.js'
+import { printable, printLine, printNote } from '../output.js'
+import { type Answer, answerOf, SESSION_NOTICES, UserSession } from '../session.js'
 
 interface ClientOptions {
   key?: string
@@ -23,8 +23,7 @@ async function connect(url: string, keyFile: string | undefined, reconnect: bool
   if (!/^wss?:\/\/./.test(url) || !URL.canParse(url)) throw usageError(`"${url}" is not a ws:// or wss:// URL`)
   const keyPair = keyFile === undefined ? undefined : await loadOrCreateKeyFile(keyFile)
   try {
-    const options = { reconnect, notices: SESSION_NOTICES }
-    return await connectUser(url, keyPair === undefined ? options : { ...options, keyPair })
+    return await connectUser(url, { reconnect, notices: SESSION_NOTICES, keyPair })
   } catch (error) {
     if (!(error instanceof HotPocketClientError)) throw error
     const isAway = error.code === 'connect_failed' || error.code === 'timeout'
@@ -38,7 +37,7 @@ async function connect(url: string, keyFile: string | undefined, reconnect: bool
 }
 
 function showJson(answer: Answer): void {
-  process.stdout.write(`${JSON.stringify(answer)}\n`)
+  printLine(JSON.stringify(answer))
 }
 
 async function runScripted(url: string, options: ClientOptions): Promise<void> {
@@ -68,8 +67,7 @@ async function runCalls(
   const show = options.json ? showJson : showPlain
   try {
     for (const message of messages) {
-      const bytes = encodeMessage(await client[call]<Message>(message, { timeoutMs: options.timeout * 1000 }))
-      show({ kind: 'output', text: formatBytes(bytes), bytes: bytes.length })
+      show(answerOf(await client[call]<Message>(message, { timeoutMs: options.timeout * 1000 })))
     }
   } finally {
     void client.close()
@@ -106,9 +104,9 @@ async function runClient(url: string, options: ClientOptions): Promise<void> {
 export function addClientCommand(program: Command): void {
   program
     .command('client <url>')
-    .description('A user: sends lines to a contract and prints its outputs.')
-    .option('--key <file>', 'the user\u2019s keys; made with mode 0600 when missing; a new user when not given')
-    .option('--send <text>', 'send this and wait until it is executed; may be given again and again', collect)
+    .description('Connect as a user, send lines to a contract, and print its outputs.')
+    .option('--key <file>', 'the user\u2019s key file, created with mode 0600 if missing (default: a new user)')
+    .option('--send <text>', 'send this and wait until it is executed; repeatable', collect)
     .option(
       '--request <text>',
       'ask a contract that uses a contract library; fails if it answers with an error',

@@ -14,10 +14,10 @@ import { wireOf } from '../../consensus/wire.js'
 import { formatCount } from '../../format.js'
 import { readSetWish } from '../config-names.js'
 import { usageError } from '../errors.js'
-import { requireContractDir } from '../options.js'
+import { type JsonOption, requireContractDir } from '../options.js'
 import { printLine, printValue } from '../output.js'
 import { formatTable } from '../table.js'
-import { addWishOptions, describeSupport, describeWish, type WishOptions, wishOn } from '../wishes.js'
+import { addWishOptions, describePending, type WishOptions, wishOn } from '../wishes.js'
 
 /** A setting that is local to this node. */
 interface LocalSetting {
@@ -78,7 +78,7 @@ function formatConfig(config: ConfigView, local: LocalSetting[]): string {
   )
   const { length } = config.agreed.unl
   const unl = `unl: ${formatCount(length, 'validator')} (\`hp-p2p unl ls\`)`
-  const pending = config.pending.map((change) => `pending: ${describeWish(change.wish)}: ${describeSupport(change)}`)
+  const pending = config.pending.map(describePending)
   const own = formatTable(local, [
     { title: 'of this node', value: (row) => row.name },
     { title: 'in hp.cfg', value: (row) => (row.isDefault ? '-' : formatValue(row.value)), wraps: true },
@@ -88,7 +88,7 @@ function formatConfig(config: ConfigView, local: LocalSetting[]): string {
   return [agreed, unl, wire, ...pending, '', own].join('\n')
 }
 
-async function runList(dir: string, options: { json?: boolean }): Promise<void> {
+async function runList(dir: string, options: JsonOption): Promise<void> {
   await requireContractDir(dir)
   const config = await adminRequest(dir, '/v1/config')
   const local = await readLocal(dir)

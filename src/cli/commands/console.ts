@@ -1,4 +1,5 @@
 import { spawn } from 'node:child_process'
+import { once } from 'node:events'
 import { rm, stat, writeFile } from 'node:fs/promises'
 import { hostname } from 'node:os'
 import { join } from 'node:path'
@@ -24,7 +25,7 @@ async function openBrowser(dir: string, url: URL): Promise<void> {
   })
   const browser = spawn(BROWSER || 'xdg-open', [pathToFileURL(path).href], { detached: true, stdio: 'ignore' })
   browser.unref()
-  await new Promise((resolve, reject) => browser.once('spawn', resolve).once('error', reject))
+  await once(browser, 'spawn')
 }
 
 async function runConsole(dir: string, options: { port?: number; open: boolean; json?: boolean }): Promise<void> {

@@ -1,4 +1,5 @@
 import type { Command } from 'commander'
+import { DEFAULT_NODES, NODES_MAX } from '../devnet/ports.js'
 import { portNumber, wholeNumber } from '../options.js'
 import type { DevOptions } from '../project/dev.js'
 
@@ -19,7 +20,7 @@ export function addDevCommand(program: Command): void {
       '--once',
       'for tests: send the lines of stdin, or else the sample, to a temporary network; print the answers'
     )
-    .option('-n, --nodes <n>', 'how many nodes (default 4)', wholeNumber(1, 64))
+    .option('-n, --nodes <n>', `how many nodes (default ${DEFAULT_NODES})`, wholeNumber(1, NODES_MAX))
     .option('--base-port <port>', 'first of the ports, ten for each node (default 8080, or free ones)', portNumber)
     .addHelpText('after', ABOUT)
     .action(async (project: string, options: DevOptions) =>

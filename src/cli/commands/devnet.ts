@@ -1,21 +1,21 @@
 import { fstatSync } from 'node:fs'
-import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
-import { type Command, InvalidArgumentError, Option } from 'commander'
+import { type Command, InvalidArgumentError } from 'commander'
 import type { HotPocketClient } from '../../client/node.js'
+import { withTempDir } from '../../files.js'
 import { formatCount } from '../../format.js'
 import { connectUser } from '../connect.js'
 import { Cluster, runCluster } from '../devnet/cluster.js'
 import { ContractOutput } from '../devnet/contract-output.js'
 import { devkitNumber } from '../devnet/devkit.js'
 import { type ContractInterface, interfaceOf, type Network, openNetwork } from '../devnet/network.js'
-import { NodeProcess } from '../devnet/node-process.js'
-import { userUrls } from '../devnet/ports.js'
+import type { NodeProcess } from '../devnet/node-process.js'
+import { DEFAULT_NODES, NODES_MAX, userUrls } from '../devnet/ports.js'
 import { CliError, usageError } from '../errors.js'
 import { openInteractiveSession, sendLines, showPlain } from '../lines.js'
 import { untilSignal } from '../long-task.js'
-import { portNumber, seconds, wholeNumber } from '../options.js'
+import { interfaceOption, portNumber, seconds, wholeNumber } from '../options.js'
 import { printable, printLine, printNote, printValue } from '../output.js'
 import { type Answer, SESSION_NOTICES, UserSession } from '../session.js'
 
@@ -34,7 +34,7 @@ interface DevnetOptions {
   json?: boolean
 }
 
-function describeNetwork(cluster: Cluster): unknown {
+function describeNetwork(cluster: Cluster): object {
   const { network, nodes } = cluster
   return {
     dir: network.dir,
@@ -49,12 +49,8 @@ function lineEndOf({ network }: Cluster): string {
   return interfaceOf(network) === 'hotpocket' ? '' : '\n'
 }
 
-async function connect(cluster: Cluster, reconnect: boolean): Promise<HotPocketClient> {
-  return connectUser(userUrls(cluster.network), {
-    reconnect,
-    notices: SESSION_NOTICES,
-    signal: cluster.signal
-  })
+function connect({ network, signal }: Cluster, reconnect: boolean): Promise<HotPocketClient> {
+  return connectUser(userUrls(network), { reconnect, notices: SESSION_NOTICES, signal })
 }
 
 /** Sends the contract's sample one by one; fails when an answer does not come. */
@@ -84,7 +80,7 @@ async function playSample(cluster: Cluster, options: DevnetOptions): Promise<voi
     }
   } finally {
     await client.close()
-    if (options.json) printValue({ ...(describeNetwork(cluster) as object), answers })
+    if (options.json) printValue({ ...describeNetwork(cluster), answers })
   }
 }
 
@@ -148,40 +144,33 @@ function chooseLogs(network: Network, options: DevnetOptions): string[] {
   return network.nodeDirs.slice(logs - 1, logs)
 }
 
-async function runDevnet(options: DevnetOptions): Promise<void> {
-  const isTemporary = options.dir === undefined
-  const dir = isTemporary ? await mkdtemp(join(tmpdir(), 'hp-devnet-')) : resolve(options.dir as string)
-  try {
-    const { nodes, contract, basePort } = options
-    const network = await untilSignal(async (signal) => {
-      const opened = await openNetwork({ dir, nodes, contract, basePort, interface: options.interface, signal })
-      signal.throwIfAborted()
-      return opened
-    })
-    const what = `${formatCount(network.nodes, 'node')} in ${dir}, ports from ${network.basePort}`
-    const kept = isTemporary
-      ? ', removed at the end (--dir keeps a network)'
-      : network.isNew
-        ? ''
-        : ', with their ledgers'
-    if (!options.json) printLine(`${what}${kept}\ncontract ${network.contract}: ${printable(network.description)}`)
-    if (network.note !== null) printNote(network.note)
-    const output = new ContractOutput(chooseLogs(network, options), printNote)
-    const cluster = new Cluster(
-      network,
-      network.nodeDirs.map((path) => new NodeProcess(path))
-    )
-    await runCluster(cluster, options, () => serve(cluster, output, options)).finally(() => output.stop())
-  } finally {
-    if (isTemporary) await rm(dir, { recursive: true, force: true })
-  }
+function runDevnet(options: DevnetOptions): Promise<void> {
+  const run = (dir: string) => runIn(dir, options)
+  return options.dir === undefined ? withTempDir(join(tmpdir(), 'hp-devnet-'), run) : run(resolve(options.dir))
+}
+
+async function runIn(dir: string, options: DevnetOptions): Promise<void> {
+  const { nodes, contract, basePort } = options
+  const network = await untilSignal(async (signal) => {
+    const opened = await openNetwork({ dir, nodes, contract, basePort, interface: options.interface, signal })
+    signal.throwIfAborted()
+    return opened
+  })
+  const what = `${formatCount(network.nodes, 'node')} in ${dir}, ports from ${network.basePort}`
+  const history = network.isNew ? '' : ', with their ledgers'
+  const kept = options.dir === undefined ? ', removed at the end (--dir keeps a network)' : history
+  if (!options.json) printLine(`${what}${kept}\ncontract ${network.contract}: ${printable(network.description)}`)
+  if (network.note !== null) printNote(network.note)
+  const output = new ContractOutput(chooseLogs(network, options), printNote)
+  const cluster = new Cluster(network)
+  await runCluster(cluster, options, () => serve(cluster, output, options)).finally(() => output.stop())
 }
 
 export function addDevnetCommand(program: Command): void {
   program
     .command('devnet')
     .description('Run a whole network on this machine, a process for each node; your lines go to its contract.')
-    .option('-n, --nodes <n>', 'how many nodes (default 4; 3 for hotpocket)', wholeNumber(1, 64))
+    .option('-n, --nodes <n>', `how many nodes (default ${DEFAULT_NODES}; 3 for hotpocket)`, wholeNumber(1, NODES_MAX))
     .option('--dir <dir>', 'where the network lies, new or stopped before; a temporary directory when not given')
     .option(
       '--contract <name>',
@@ -193,10 +182,9 @@ export function addDevnetCommand(program: Command): void {
       portNumber
     )
     .addOption(
-      new Option(
-        '--interface <name>',
+      interfaceOption(
         'with hotpocket, --contract is a folder as for hpdevkit, and replaces the ledgers and state in --dir'
-      ).choices(['fdlist', 'hotpocket'])
+      )
     )
     .option(
       '--logs <node>',

@@ -1,9 +1,10 @@
 import { existsSync } from 'node:fs'
-import { copyFile, rm } from 'node:fs/promises'
+import { copyFile } from 'node:fs/promises'
 import { basename, join, resolve } from 'node:path'
 import { type Command, Option } from 'commander'
-import { acquireNodeLock } from '../../admin/index.js'
+import { withCommandLock } from '../../admin/index.js'
 import { CONFIG_KEY_NAMES, CONFIG_KEYS, createContractDir, loadConfig, rekeyContractDir } from '../../config/index.js'
+import { removeAll } from '../../files.js'
 import { shellWord } from '../../shell-word.js'
 import { readDevkitFolder } from '../devnet/devkit.js'
 import { withContract } from '../devnet/network.js'
@@ -11,23 +12,19 @@ import { CliError, usageError } from '../errors.js'
 import { identify } from '../identity.js'
 import { adviseOnKey, readAgreed } from '../new-key.js'
 import { loadNode } from '../node-api.js'
-import { portOrOff, requireContractDir } from '../options.js'
+import { addPortOptions, type JsonOption, type PortOptions, requireContractDir } from '../options.js'
 import { printable, printFields, printLine, printNote, printValue } from '../output.js'
 import { findContract } from '../own-program.js'
 
-interface NewOptions {
+interface NewOptions extends PortOptions {
   binary?: string
   binargs?: string
-  peerport?: number
-  pubport?: number
-  hpport?: number
-  tcpport?: number
   contractid?: string
   hotpocket?: string
   json?: boolean
 }
 
-/** A contract's folder may not choose the node's own settings, such as its sandbox or who gets its key. */
+/** A contract's folder may not choose the node's own settings, such as the sandbox or access to the secret key. */
 const KEYS_OF_CONTRACT = [
   'binary',
   'binargs',
@@ -35,17 +32,20 @@ const KEYS_OF_CONTRACT = [
   ...CONFIG_KEY_NAMES.filter((name) => CONFIG_KEYS[name].scope === 'network')
 ]
 
+/** A failure removes the new directory, so that the operator can retry the same command. */
+async function removeOnFailure(dir: string, filling: Promise<unknown>): Promise<void> {
+  await filling.catch(async (error: unknown) => {
+    await removeAll(dir)
+    throw error
+  })
+}
+
 async function createForHotPocket(dir: string, folder: string, options: NewOptions, extra: object): Promise<void> {
   const { keys = {}, note, install } = await readDevkitFolder(folder, dir)
   const taken = Object.entries(keys).filter(([name]) => KEYS_OF_CONTRACT.includes(name))
   await createContractDir(dir, { ...options, extra: { ...Object.fromEntries(taken), ...extra } })
-  try {
-    await install(dir, 0)
-    await loadConfig(dir)
-  } catch (error) {
-    await rm(dir, { recursive: true, force: true })
-    throw error
-  }
+  await removeOnFailure(dir, install(dir, 0))
+  await removeOnFailure(dir, loadConfig(dir))
   if (note !== null) printNote(note)
   const left = Object.keys(keys).filter((name) => !KEYS_OF_CONTRACT.includes(name))
   printNote(`note: a devnet would also set ${printable(left.join(', '))}; put into cfg/hp.cfg what the contract needs`)
@@ -56,10 +56,7 @@ async function createForProject(dir: string, folder: string, options: NewOptions
     throw usageError(`${folder} names its arguments in contract.json: leave out --binargs`)
   await withContract(resolve(folder), undefined, async ({ binary, binargs, install, note }) => {
     await createContractDir(dir, { ...options, binary, binargs, extra: { ...extra } })
-    await install(dir).catch(async (error: unknown) => {
-      await rm(dir, { recursive: true, force: true })
-      throw error
-    })
+    await removeOnFailure(dir, install(dir))
     if (note !== null) printNote(note)
   })
 }
@@ -71,14 +68,8 @@ async function runNew(dir: string, options: NewOptions): Promise<void> {
   if (project !== null) await createForProject(dir, project, options, extra)
   else if (options.hotpocket === undefined) await createContractDir(dir, { ...options, ...contract, extra })
   else await createForHotPocket(dir, options.hotpocket, options, extra)
-  if (program !== null) {
-    // Follows a link, whose target may not be there on another machine.
-    await copyFile(program, join(dir, 'bin', basename(program))).catch(async (error: unknown) => {
-      // Removing the directory lets the operator retry the same command.
-      await rm(dir, { recursive: true, force: true })
-      throw error
-    })
-  }
+  // The copy follows a link, because its target may be missing on another machine.
+  if (program !== null) await removeOnFailure(dir, copyFile(program, join(dir, 'bin', basename(program))))
   const ready = await loadConfig(dir).catch(() => null)
   const config = ready ?? (await loadConfig(dir, { checkFiles: false }))
   const { binary } = config.contract
@@ -99,11 +90,10 @@ async function runNew(dir: string, options: NewOptions): Promise<void> {
   )
 }
 
-async function runRekey(dir: string, options: { json?: boolean }): Promise<void> {
+async function runRekey(dir: string, options: JsonOption): Promise<void> {
   await requireContractDir(dir)
   const agreed = await readAgreed(dir)
-  const lock = await acquireNodeLock(dir, 'command')
-  try {
+  await withCommandLock(dir, async () => {
     const result = await rekeyContractDir(dir)
     const id = identify(await loadConfig(dir, { checkFiles: false }))
     if (options.json) return printValue({ dir, oldPublicKey: result.oldPublicKey, ...id, dropped: result.dropped })
@@ -114,12 +104,10 @@ async function runRekey(dir: string, options: { json?: boolean }): Promise<void>
       ['dropped', result.dropped.length === 0 ? '-' : result.dropped.map((name) => `hist/${name}`).join(', ')]
     ])
     for (const line of adviseOnKey(agreed, result)) printLine(line)
-  } finally {
-    await lock.release()
-  }
+  })
 }
 
-async function runForgetVotes(dir: string, options: { json?: boolean }): Promise<void> {
+async function runForgetVotes(dir: string, options: JsonOption): Promise<void> {
   await requireContractDir(dir)
   if ((await readAgreed(dir)) === null) throw new CliError(`${dir} has no ledgers yet: it has never voted`)
   await (await loadNode()).forgetVotes(dir)
@@ -129,16 +117,16 @@ async function runForgetVotes(dir: string, options: { json?: boolean }): Promise
 }
 
 export function addDirectoryCommands(program: Command): void {
-  program
+  const create = program
     .command('new <dir>')
     .description('Make a contract directory with a fresh key pair.')
     .option(
       '--binary <path>',
-      'the contract: a program of yours or a project of `init`, which is copied to bin/; an installed one, such as /usr/bin/python3; or bin/NAME for one that you will put there'
+      'the contract: your own program or `init` project (copied to bin/), an installed program such as /usr/bin/python3, or bin/NAME for a program that you add later'
     )
     .option(
       '--binargs <args>',
-      'its arguments, split on spaces; the program that an installed one is to run, such as contract.py, is copied to bin/'
+      "the program's arguments, split on spaces; an interpreter's script, such as contract.py, is copied to bin/"
     )
     .addOption(
       new Option(
@@ -146,10 +134,7 @@ export function addDirectoryCommands(program: Command): void {
         'a HotPocket 0.6 contract with its state, in a folder as for hpdevkit'
       ).conflicts(['binary', 'binargs'])
     )
-    .option('--peerport <port>', 'port for peers, libp2p over WebSocket; 0 for off', portOrOff)
-    .option('--tcpport <port>', 'port for peers, libp2p over TCP; 0 for off', portOrOff)
-    .option('--pubport <port>', 'port for users; 0 for off', portOrOff)
-    .option('--hpport <port>', 'port for HotPocket 0.6 clients; 0 for off', portOrOff)
+  addPortOptions(create)
     .option('--contractid <text>', 'name of the contract, the same on every node')
     .option('--json', 'print JSON')
     .addHelpText(
@@ -159,21 +144,21 @@ export function addDirectoryCommands(program: Command): void {
     .action(runNew)
   program
     .command('rekey <dir>')
-    .description('Give a copied contract directory keys of its own; peer store and journal of the old key are dropped.')
+    .description("Give a copied contract directory its own keys, and drop the old key's peer store and journal.")
     .option('--json', 'print JSON')
     .addHelpText('after', '\nExample:\n  cp -r node1 node2 && hp-p2p rekey ./node2')
     .action(runRekey)
   program
     .command('forget-votes <dir>')
     .description(
-      'Let a validator without its journal vote at its next start: where it is the only one, or so many were restored or lost theirs together that no ledger closes.'
+      'Let a validator that lost its journal vote at its next start. Use it for a lone validator, or when so many were restored or lost their journals that no ledger closes.'
     )
     .option('--json', 'print JSON')
     .addHelpText(
       'after',
       `
-Run it on every validator that waits, while all of them are stopped and each has the newest ledgers there are. A validator
-that may have voted on a ledger that others still know would contradict itself: where only a few lost their journals, wait.
+Stop all validators that wait, make sure that each has the newest ledgers, and run this command on each of them.
+If only a few lost their journals, wait instead: they could contradict votes that other validators still know.
 
 Example:
   hp-p2p forget-votes ./node1`

@@ -3,7 +3,7 @@ import { adminRequest, type DoctorReport } from '../../admin/index.js'
 import { formatCount } from '../../format.js'
 import { CliError } from '../errors.js'
 import { orOffline } from '../node-api.js'
-import { requireContractDir } from '../options.js'
+import { type JsonOption, requireContractDir } from '../options.js'
 import { printable, printLine, printValue } from '../output.js'
 import { terminalWidth, wrapText } from '../terminal.js'
 
@@ -25,7 +25,7 @@ function formatReport({ checks }: DoctorReport): string {
     .join('\n')
 }
 
-async function runDoctor(dir: string, options: { json?: boolean }): Promise<void> {
+async function runDoctor(dir: string, options: JsonOption): Promise<void> {
   await requireContractDir(dir)
   const report = await orOffline(adminRequest(dir, '/v1/doctor', { timeoutMs: TIMEOUT_MS }), async () => {
     const { examineDirectory } = await import('../../node/operator/doctor/stopped.js')
@@ -43,7 +43,7 @@ async function runDoctor(dir: string, options: { json?: boolean }): Promise<void
 export function addDoctorCommand(program: Command): void {
   program
     .command('doctor <dir>')
-    .description('Look at a node, running or not, and its machine; say what is amiss and what to do about it.')
+    .description('Check a running or stopped node and its machine, and suggest a remedy for each problem.')
     .option('--json', 'print JSON')
     .addHelpText('after', '\nIt ends with exit code 1 when there is a problem.\n\nExample:\n  hp-p2p doctor ./node1')
     .action(runDoctor)

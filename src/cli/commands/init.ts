@@ -1,7 +1,8 @@
-import { mkdir, readdir, rm, writeFile } from 'node:fs/promises'
+import { mkdir, readdir, writeFile } from 'node:fs/promises'
 import { basename, dirname, join, resolve } from 'node:path'
 import { type Command, Option } from 'commander'
 import { findInPath } from '../../config/index.js'
+import { removeAll } from '../../files.js'
 import { PACKAGE_DIR } from '../../package.js'
 import { shellWord } from '../../shell-word.js'
 import { errorCodeOf } from '../../thrown.js'
@@ -38,7 +39,7 @@ async function writeProject(dir: string, files: Map<string, string>): Promise<vo
       await writeFile(join(dir, path), text, { flag: 'wx' })
     }
   } catch (error) {
-    for (const name of names) await rm(join(dir, name), { recursive: true, force: true })
+    for (const name of names) await removeAll(join(dir, name))
     throw error
   }
 }

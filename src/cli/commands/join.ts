@@ -9,18 +9,14 @@ import { CliError, EXIT } from '../errors.js'
 import { type Invitation, isInvitation, parseInvitation } from '../invitation-line.js'
 import { createLogger } from '../log.js'
 import { loadNode } from '../node-api.js'
-import { nodeAddress, portOrOff } from '../options.js'
+import { addPortOptions, nodeAddress, type PortOptions } from '../options.js'
 import { printable, printFields, printLine, printNote } from '../output.js'
 import { describeSupport } from '../wishes.js'
 import { runNode } from './run.js'
 
-interface JoinCommandOptions {
+interface JoinCommandOptions extends PortOptions {
   network?: string
   history: 'full' | number
-  peerport?: number
-  tcpport?: number
-  pubport?: number
-  hpport?: number
   start: boolean
   loglevel?: NodeConfig['logLevel']
 }
@@ -66,26 +62,20 @@ function describeProgress({ seq, target, backlog, copy, sync }: NodeProgress): s
 }
 
 /** Shows the node's progress, and resolves when the node has caught up. */
-function follow(node: () => RunningNode): Promise<void> {
-  const terminal = process.stderr.isTTY === true
-  let saidMs = 0
-  return new Promise((resolve) => {
-    const timer = setInterval(() => {
-      const progress = node().progress()
-      const isThere =
-        progress.sync === 'synced' && progress.copy === null && progress.seq >= progress.target && progress.backlog <= 2
-      const line = describeProgress(progress)
-      if (terminal) process.stderr.write(`\r\x1b[K${line}${isThere ? '\n' : ''}`)
-      else if (isThere || performance.now() - saidMs > LINE_MS) {
-        saidMs = performance.now()
-        printNote(line)
-      }
-      if (!isThere) return
-      clearInterval(timer)
-      resolve()
-    }, POLL_MS)
-    timer.unref()
-  })
+async function followProgress(node: () => RunningNode): Promise<void> {
+  let printedMs = 0
+  for (let isSynced = false; !isSynced; ) {
+    await delay(POLL_MS, undefined, { ref: false })
+    const progress = node().progress()
+    const { sync, copy, seq, target, backlog } = progress
+    isSynced = sync === 'synced' && copy === null && seq >= target && backlog <= 2
+    const line = describeProgress(progress)
+    if (process.stderr.isTTY === true) process.stderr.write(`\r\x1b[K${line}${isSynced ? '\n' : ''}`)
+    else if (isSynced || performance.now() - printedMs > LINE_MS) {
+      printedMs = performance.now()
+      printNote(line)
+    }
+  }
 }
 
 /** Reports the consent that is still missing, until the node is a validator. */
@@ -169,7 +159,7 @@ async function runJoin(dir: string, given: string, options: JoinCommandOptions):
       const isFirst = current === null
       current = node
       if (!isFirst) return
-      void follow(() => current as RunningNode).then(async () => {
+      void followProgress(() => current as RunningNode).then(async () => {
         if (invitation !== undefined) return await followAdmission(() => current as RunningNode)
         printLine(`The node follows the network as an observer. To make it a validator, the operators of a quorum run:`)
         printLine(`  hp-p2p unl add <their directory> ${joined.publicKey}`)
@@ -179,7 +169,7 @@ async function runJoin(dir: string, given: string, options: JoinCommandOptions):
 }
 
 export function addJoinCommand(program: Command): void {
-  program
+  const join = program
     .command('join <dir> <address>')
     .description(
       'Make a node of a running network from one peer: network, config, contract, ledgers, state; then run it.'
@@ -191,10 +181,7 @@ export function addJoinCommand(program: Command): void {
       historyOf,
       5000
     )
-    .option('--peerport <port>', 'port for peers, libp2p over WebSocket; 0 for off', portOrOff)
-    .option('--tcpport <port>', 'port for peers, libp2p over TCP; 0 for off', portOrOff)
-    .option('--pubport <port>', 'port for users; 0 for off', portOrOff)
-    .option('--hpport <port>', 'port for HotPocket 0.6 clients; 0 for off', portOrOff)
+  addPortOptions(join)
     .option('--no-start', 'make the directory and do not run the node')
     .addOption(new Option('--loglevel <level>', 'what to log').choices(LOG_LEVELS))
     .addHelpText(

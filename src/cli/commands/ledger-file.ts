@@ -4,7 +4,7 @@ import { adminPost, MAX_SEQ } from '../../admin/index.js'
 import { formatCount } from '../../format.js'
 import { LONG_TASK_TIMEOUT_MS, runLongTask } from '../long-task.js'
 import { loadBackup, orOffline } from '../node-api.js'
-import { requireContractDir, wholeNumber } from '../options.js'
+import { type JsonOption, requireContractDir, wholeNumber } from '../options.js'
 import { formatRange, printFields, printLine, printValue } from '../output.js'
 
 interface ExportCommandOptions {
@@ -31,7 +31,7 @@ async function runExport(dir: string, file: string, options: ExportCommandOption
   ])
 }
 
-async function runImport(dir: string, file: string, options: { json?: boolean }): Promise<void> {
+async function runImport(dir: string, file: string, options: JsonOption): Promise<void> {
   await requireContractDir(dir)
   const { importDirectory } = await loadBackup()
   const result = await runLongTask(options, (task) => importDirectory(dir, file, task))
@@ -45,7 +45,7 @@ async function runImport(dir: string, file: string, options: { json?: boolean })
 }
 
 /** Verifies a file of exported ledgers. */
-export async function verifyFile(file: string, options: { json?: boolean }): Promise<void> {
+export async function verifyFile(file: string, options: JsonOption): Promise<void> {
   const { verifyExport } = await loadBackup()
   const report = await runLongTask(options, (task) => verifyExport(file, task))
   if (options.json) return printValue({ ok: true, ...report })

@@ -1,11 +1,9 @@
-import { stat } from 'node:fs/promises'
 import type { Command } from 'commander'
 import {
   AdminError,
   adminRequest,
   type ContentView,
   DEFAULT_LEDGERS,
-  hasLedgers,
   type LedgerRef,
   type LedgerSummary,
   type LedgerView,
@@ -15,31 +13,19 @@ import {
   type VerifyResult
 } from '../../admin/index.js'
 import { isContractDir } from '../../config/index.js'
+import { statOrNull } from '../../files.js'
 import { formatCount } from '../../format.js'
 import { shellWord } from '../../shell-word.js'
 import { CliError, usageError } from '../errors.js'
 import { withProgress } from '../long-task.js'
-import { type OfflineLedgers, orOffline, withLedgers } from '../node-api.js'
-import { requireContractDir, wholeNumber } from '../options.js'
+import { type OfflineLedgers, readLedger, readLedgers } from '../node-api.js'
+import { type JsonOption, wholeNumber } from '../options.js'
 import { formatFields, printLine, printNote, printValue } from '../output.js'
 import { formatTable } from '../table.js'
 import { addLedgerFileCommands, verifyFile } from './ledger-file.js'
 
-/** Checking a long chain takes its time. */
+/** Verifying a long chain can take up to an hour. */
 const VERIFY_TIMEOUT_MS = 3_600_000
-
-/** Asks the running node, else opens its store. */
-export async function readLedgers<T>(
-  dir: string,
-  online: () => Promise<T>,
-  offline: (ledgers: OfflineLedgers) => Promise<T>
-): Promise<T> {
-  await requireContractDir(dir)
-  return await orOffline(online(), async () => {
-    if (!(await hasLedgers(dir))) throw new CliError(`${dir} has no ledgers yet: they come with \`hp-p2p run\``)
-    return await withLedgers(dir, offline)
-  })
-}
 
 interface ListOptions {
   from?: number
@@ -146,13 +132,9 @@ async function sortArguments(first: string, second: string): Promise<{ ref: Ledg
   throw usageError(`"${wrong}" is no ledger: name it by its number, its hash (64 hex digits) or "latest"`)
 }
 
-async function runShow(first: string, second: string, options: { json?: boolean }): Promise<void> {
+async function runShow(first: string, second: string, options: JsonOption): Promise<void> {
   const { ref, dir } = await sortArguments(first, second)
-  const ledger = await readLedgers(
-    dir,
-    () => adminRequest(dir, `/v1/ledgers/${ref}`),
-    (ledgers) => ledgers.ledger(ref)
-  )
+  const ledger = await readLedger(dir, ref)
   if (ledger === null)
     throw new CliError(
       `there is no ledger ${ref} in ${dir}: \`hp-p2p ledger ls ${shellWord(dir)}\` shows which there are`
@@ -176,8 +158,8 @@ function describeVerified(result: VerifyResult): string {
   return `${checked} ledgers are sound: hashes, links and certificates; ${formatCount(milestones, 'change')} of the config${older}`
 }
 
-async function runVerify(dir: string, options: { json?: boolean }): Promise<void> {
-  const found = await stat(dir).catch(() => null)
+async function runVerify(dir: string, options: JsonOption): Promise<void> {
+  const found = await statOrNull(dir)
   if (found?.isFile()) return await verifyFile(dir, options)
   const result = await readLedgers(
     dir,

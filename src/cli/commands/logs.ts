@@ -4,7 +4,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { type Command, Option } from 'commander'
 import { closedError } from '../../admin/index.js'
 import { contractPaths, LOG_LEVELS, type LogLevel, loadConfig } from '../../config/index.js'
-import { LOG_FILES, type LogEntry, LogReader, type LogSource, parseLogLine } from '../../logs/index.js'
+import { LOG_FILES, type LogEntry, LogReader, type LogSource, toLogEntry } from '../../logs/index.js'
 import { errorCodeOf } from '../../thrown.js'
 import { DEFAULT_READS } from '../../users/limits.js'
 import { formatLogEntry, hasColor } from '../log.js'
@@ -29,10 +29,8 @@ const LINES_MAX = 1_000_000
 const SEARCHED_BYTES = 20 * 1024 * 1024
 
 function toEntries(source: LogSource, lines: string[], lowest: LogLevel = 'trace'): LogEntry[] {
-  // A contract's lines are never parsed, so they cannot pass for the node's.
-  if (source !== 'node') return lines.map((text) => ({ timeMs: null, level: null, text }))
   const hidden: unknown[] = LOG_LEVELS.slice(0, LOG_LEVELS.indexOf(lowest))
-  return lines.map(parseLogLine).filter(({ level }) => !hidden.includes(level))
+  return lines.map((line) => toLogEntry(source, line)).filter(({ level }) => !hidden.includes(level))
 }
 
 async function print(source: LogSource, entries: LogEntry[], options: LogsOptions): Promise<void> {

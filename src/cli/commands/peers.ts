@@ -1,10 +1,10 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import type { Command } from 'commander'
-import { adminPost, adminRequest, MAX_PINGS, type PeerRow } from '../../admin/index.js'
+import { adminPost, adminRequest, MAX_BAN_S, MAX_PINGS, type PeerRow } from '../../admin/index.js'
 import { formatBytes } from '../../format.js'
 import { CliError } from '../errors.js'
-import { nodeAddress, requireContractDir, seconds, wholeNumber } from '../options.js'
-import { formatMs, formatTime, printLine, printValue } from '../output.js'
+import { type JsonOption, nodeAddress, requireContractDir, seconds, wholeNumber } from '../options.js'
+import { formatMs, formatTime, formatYesNo, printLine, printValue } from '../output.js'
 import { type Column, formatTable } from '../table.js'
 
 /** Dialling an unresponsive address takes long. */
@@ -13,10 +13,6 @@ const PING_TIMEOUT_MS = 60_000
 const PING_INTERVAL_MS = 1000
 const DEFAULT_WATCH_S = 2
 const DEFAULT_PINGS = 4
-
-interface JsonOption {
-  json?: boolean
-}
 
 interface PeersOptions extends JsonOption {
   watch?: number | true
@@ -56,16 +52,12 @@ function formatPeers(peers: PeerRow[], isWide: boolean): string {
     { title: 'peer id', value: (peer) => (isWide ? peer.peerId : `\u2026${peer.peerId.slice(-8)}`), spare: 3 },
     { title: 'role', value: (peer) => `${peer.role}${peer.offersRelay === true ? ', relay' : ''}`, wraps: true },
     { title: 'link', value: describeLink, wraps: true },
-    {
-      title: 'dir',
-      value: (peer) => (peer.direction === null ? '-' : peer.direction === 'inbound' ? 'in' : 'out'),
-      spare: 4
-    },
+    { title: 'dir', value: (peer) => peer.direction?.replace('bound', '') ?? '-', spare: 4 },
     { title: 'address', value: (peer) => text(peer.address), short: shortAddress, wraps: true, spare: 9 },
     { title: 'latency', value: (peer) => formatMs(peer.latencyMs), right: true, spare: 10 },
     { title: 'clock', value: (peer) => formatOffset(peer.clockOffsetMs), right: true, spare: 8 },
     { title: 'ledger', value: (peer) => text(peer.seq), right: true },
-    { title: 'synced', value: (peer) => (peer.synced === null ? '-' : peer.synced ? 'yes' : 'no') },
+    { title: 'synced', value: (peer) => formatYesNo(peer.synced) },
     { title: 'score', value: (peer) => String(Math.round(peer.score)), right: true, spare: 7 },
     { title: 'in', value: (peer) => formatBytes(peer.bytesIn), right: true, spare: 6 },
     { title: 'out', value: (peer) => formatBytes(peer.bytesOut), right: true, spare: 5 },
@@ -84,7 +76,7 @@ async function showPeers(dir: string, options: PeersOptions): Promise<void> {
     return printLine(JSON.stringify({ timeMs: Date.now(), peers }))
   }
   if (options.watch !== undefined) {
-    // Clears the terminal; in a pipe each table stands below the last.
+    // A terminal is cleared for each table, while a pipe gets the tables in sequence.
     if (process.stdout.isTTY === true) process.stdout.write('\x1b[H\x1b[2J')
     printLine(`${formatTime(Date.now())}, ${peers.filter(({ connected }) => connected).length} connected`)
   }
@@ -136,11 +128,7 @@ async function runUnban(dir: string, peer: string, options: JsonOption): Promise
   printLine(`${answer.publicKey} ${answer.wasBanned ? 'may connect again' : 'was not banned'}`)
 }
 
-interface PingOptions extends JsonOption {
-  count: number
-}
-
-async function runPing(dir: string, peer: string, options: PingOptions): Promise<void> {
+async function runPing(dir: string, peer: string, options: JsonOption & { count: number }): Promise<void> {
   await requireContractDir(dir)
   const times: (number | null)[] = []
   let key = peer
@@ -174,11 +162,11 @@ export function addPeersCommands(program: Command): void {
   const peers = program
     .command('peers')
     .enablePositionalOptions()
-    .argument('<dir>', 'the contract directory (./connect for one that is named as a command below)')
-    .description('One row for each peer that a running node knows; connect to one, ban one, let one in again.')
-    .option('--watch [seconds]', `look again and again, every ${DEFAULT_WATCH_S} s unless given`, seconds)
+    .argument('<dir>', 'the contract directory; write ./connect for a directory named like a subcommand')
+    .description('List the peers that a running node knows, or connect to, ban or unban a peer.')
+    .option('--watch [seconds]', `refresh the list, every ${DEFAULT_WATCH_S} s unless given`, seconds)
     .option('--wide', 'whole keys and peer ids')
-    .option('--json', 'print JSON; with --watch a line for each look')
+    .option('--json', 'print JSON; with --watch, one line for each refresh')
     .addHelpText('after', '\nExample:\n  hp-p2p peers ./node1 --watch')
     .action(runPeers)
   peers
@@ -193,7 +181,7 @@ export function addPeersCommands(program: Command): void {
     .argument('<peer>', PEER)
     .description('Cut a peer off and keep it out, also over restarts of the node.')
     .option('--reason <text>', 'for the log and for `peers`')
-    .option('--seconds <n>', 'for how long; a day unless given', wholeNumber(1, 10 * 365 * 86_400))
+    .option('--seconds <n>', 'for how long; a day unless given', wholeNumber(1, MAX_BAN_S))
     .option('--json', 'print JSON')
     .addHelpText('after', '\nExample:\n  hp-p2p peers ban ./node1 3f1a9c --seconds 3600 --reason "floods us"')
     .action(runBan)

@@ -10,11 +10,10 @@ import { formatCount } from '../../format.js'
 import { errorCodeOf } from '../../thrown.js'
 import { CliError, usageError } from '../errors.js'
 import { LONG_TASK_TIMEOUT_MS, runLongTask } from '../long-task.js'
-import { loadBackup, orOffline } from '../node-api.js'
+import { loadBackup, orOffline, readLedger, readLedgers } from '../node-api.js'
 import { requireContractDir, wholeNumber } from '../options.js'
-import { printLine, printLines, printNote, printValue } from '../output.js'
+import { printableLines, printLine, printNote, printValue } from '../output.js'
 import { inWorkFolder } from '../work-folder.js'
-import { readLedgers } from './ledger.js'
 
 interface ReplayCommandOptions {
   seq?: number
@@ -33,11 +32,7 @@ const SHELL_HELP =
 
 async function openLedgers(dir: string, signal: AbortSignal): Promise<LedgerSource> {
   const show = async (ref: number | 'latest') => {
-    const ledger = await readLedgers(
-      dir,
-      () => adminRequest(dir, `/v1/ledgers/${ref}`),
-      (ledgers) => ledgers.ledger(ref)
-    )
+    const ledger = await readLedger(dir, ref)
     if (ledger === null) throw new CliError(`there is no ledger ${ref} in ${dir}`)
     return ledger
   }
@@ -70,7 +65,7 @@ async function makeKeptFolder(named: string, dir: string): Promise<string> {
 }
 
 function printReport({ from, to, counts, findings, printed, notes }: ReplayReport, verdicts: typeof VERDICTS): void {
-  if (printed !== '') printLine(printLines(printed))
+  if (printed !== '') printLine(printableLines(printed))
   for (const { seq, verdict, lines } of findings) {
     printLine([`ledger ${seq} ${verdicts[verdict].words}`, ...lines].join('\n  '))
   }
@@ -95,7 +90,7 @@ async function runReplay(dir: string, options: ReplayCommandOptions): Promise<vo
     if (shell) printNote(`This shell stands before ledger ${seq}, in ${folder}, without a sandbox.\n${SHELL_HELP}`)
   }
   const debug = shell || exec !== undefined ? startDebugger({ command: exec ?? null, onStart }) : undefined
-  // A progress line would get in a debugger's way, as it would in that of JSON.
+  // The progress line is hidden for a debugger, just as for JSON.
   const report = await runLongTask({ json: options.json === true || debug !== undefined }, async (task) => {
     const openSource = () => openLedgers(dir, task.signal)
     const config = await loadConfig(dir, { checkFiles: false })

@@ -32,7 +32,7 @@ function waitForStop(log: Logger): Promise<string> {
   })
 }
 
-/** Resolves with a fault that nobody handled: the node cannot be trusted to go on after it. */
+/** Resolves with the first unhandled error, after which the node cannot be trusted to go on. */
 function waitForFault(log: Logger): Promise<Error> {
   return new Promise((resolve) => {
     const fail = (error: unknown) => {
@@ -129,5 +129,5 @@ export function addRunCommand(program: Command): void {
       listenAddress
     )
     .addHelpText('after', '\nExample:\n  hp-p2p run ./node1')
-    .action((dir: string, options: RunOptions) => runNode(dir, options))
+    .action(runNode)
 }

@@ -5,13 +5,9 @@ import { formatCount } from '../../format.js'
 import { identify } from '../identity.js'
 import { findNetworkId } from '../network-id.js'
 import { orOffline } from '../node-api.js'
-import { requireContractDir } from '../options.js'
+import { type JsonOption, requireContractDir } from '../options.js'
 import { formatFields, formatMs, formatSeconds, formatTime, printFields, printLine, printValue } from '../output.js'
 import { describeSupport, describeWish } from '../wishes.js'
-
-interface JsonOption {
-  json?: boolean
-}
 
 async function runId(dir: string, options: JsonOption): Promise<void> {
   await requireContractDir(dir)

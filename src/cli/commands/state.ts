@@ -1,4 +1,3 @@
-import { access } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { Command } from 'commander'
 import {
@@ -10,7 +9,7 @@ import {
   type StateRootView
 } from '../../admin/index.js'
 import { contractPaths, isContractDir } from '../../config/index.js'
-import type { DirNode } from '../../state/index.js'
+import { exists } from '../../files.js'
 import { CliError } from '../errors.js'
 import { orOffline, withLedgers } from '../node-api.js'
 import { requireContractDir, wholeNumber } from '../options.js'
@@ -23,7 +22,7 @@ const SHOWN_DEFAULT = 50
 const SHOWN_MAX = 1000
 
 interface StateHash {
-  /** agreed: what a running node has committed. files: what lies in the directory. */
+  /** `agreed` is the state that a running node has committed, and `files` is the content of the directory. */
   of: 'agreed' | 'files'
   root: string
   files: number | null
@@ -39,28 +38,16 @@ async function askNode(dir: string): Promise<StateHash> {
   return { of: 'agreed', root, files, bytes, isIntact, ledger: await adminRequest(dir, `/v1/state/roots/${root}`) }
 }
 
-/** Files and symlinks, as a running node counts them. */
-function countFiles({ children }: DirNode): number {
-  let files = 0
-  for (const node of children.values()) files += node.kind === 'dir' ? countFiles(node) : 1
-  return files
-}
-
 async function hashFiles(stateDir: string, findLedger: (root: string) => Promise<StateRootView | null>) {
-  const { hashState } = await import('../../state/index.js')
+  const { hashState, measureTree } = await import('../../state/index.js')
   const { root, tree, bytes } = await hashState(stateDir)
-  const files = countFiles(tree)
-  const found: StateHash = { of: 'files', root, files, bytes, isIntact: true, ledger: await findLedger(root) }
-  return found
+  const { files } = measureTree(tree)
+  return { of: 'files', root, files, bytes, isIntact: true, ledger: await findLedger(root) } satisfies StateHash
 }
 
 /** Returns null if the node has no ledgers yet. */
 async function findLedger(dir: string, root: string): Promise<StateRootView | null> {
-  try {
-    await access(contractPaths(dir).ledgers)
-  } catch {
-    return null
-  }
+  if (!(await exists(contractPaths(dir).ledgers))) return null
   return await withLedgers(dir, (ledgers) => ledgers.stateRoot(root))
 }
 
@@ -156,13 +143,11 @@ async function runDiff(
 export function addStateCommands(program: Command): void {
   const state = program
     .command('state')
-    .description('Name the contract\u2019s state by its root, and compare it with that of a peer.')
+    .description('Show the root hash of the contract\u2019s state, or compare the state with a peer\u2019s.')
     .addHelpText('after', '\nExample:\n  hp-p2p state hash ./node1')
   state
     .command('hash <dir>')
-    .description(
-      'The root of a node\u2019s state and the ledger that agrees on it; of any other directory, its root as a state.'
-    )
+    .description('Show a node\u2019s state root and the ledger that agrees on it, or hash any directory as a state.')
     .option('--files', 'of a running node: read its files as they are now, not the last agreed state')
     .option('--json', 'print JSON')
     .addHelpText('after', '\nExample:\n  hp-p2p state hash ./node1')
@@ -170,7 +155,7 @@ export function addStateCommands(program: Command): void {
   state
     .command('diff <dir> <peer>')
     .description(
-      'What the state of a running node and the one that a peer (its key, or first digits of it) has now differ in.'
+      'List how a running node\u2019s state differs from a peer\u2019s. Name the peer by its key or a prefix.'
     )
     .option('--files', 'compare the files as they are now, not the last agreed state')
     .option('--max <n>', 'how many differences to show', wholeNumber(1, SHOWN_MAX), SHOWN_DEFAULT)

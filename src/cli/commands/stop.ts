@@ -32,12 +32,8 @@ async function runStop(dir: string, { timeout, force }: { timeout: number; force
   const pid = await findNodeProcess(dir)
   if (pid === null) {
     // `hasLedgers` throws for another user's directory, whose node may well be running.
-    const answers =
-      (await hasLedgers(dir)) &&
-      (await orOffline(
-        adminRequest(dir, '/v1/id').then(() => true),
-        async () => false
-      ))
+    const ask = () => adminRequest(dir, '/v1/id').then(() => true)
+    const answers = (await hasLedgers(dir)) && (await orOffline(ask(), async () => false))
     if (answers) throw new CliError(`the node on ${where} runs in another container, or as another user: stop it there`)
     return printLine(`No node runs on ${where}.`)
   }

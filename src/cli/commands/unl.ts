@@ -5,12 +5,10 @@ import { formatCount } from '../../format.js'
 import { usageError } from '../errors.js'
 import { isInvitation, parseInvitation } from '../invitation-line.js'
 import { addInvited } from '../invitations.js'
-import { requireContractDir } from '../options.js'
-import { printLine, printValue } from '../output.js'
+import { type JsonOption, requireContractDir } from '../options.js'
+import { formatYesNo, printLine, printValue } from '../output.js'
 import { formatTable } from '../table.js'
-import { addWishOptions, describeSupport, describeWish, type WishOptions, wishOn } from '../wishes.js'
-
-const yesNo = (value: boolean | null): string => (value === null ? '-' : value ? 'yes' : 'no')
+import { addWishOptions, describePending, type WishOptions, wishOn } from '../wishes.js'
 
 function formatUnl(unl: UnlView): string {
   const { needed, present, validators } = unl.quorum
@@ -18,17 +16,16 @@ function formatUnl(unl: UnlView): string {
   const table = formatTable<UnlRow>(rows, [
     { title: 'key', value: (row) => row.publicKey, wraps: true },
     { title: 'role', value: (row) => row.role },
-    { title: 'connected', value: (row) => (row.self ? 'this node' : yesNo(row.connected)) },
-    { title: 'in sync', value: (row) => yesNo(row.synced) },
+    { title: 'connected', value: (row) => (row.self ? 'this node' : formatYesNo(row.connected)) },
+    { title: 'in sync', value: (row) => formatYesNo(row.synced) },
     { title: 'ledger', value: (row) => (row.seq === null ? '-' : String(row.seq)), right: true },
     { title: 'change', value: (row) => (row.change === null ? '-' : row.change) }
   ])
   const quorum = `${formatCount(validators, 'validator')}, ${present} in touch, ${needed} close a ledger (threshold ${unl.threshold} %)`
-  const pending = unl.pending.map((change) => `pending: ${describeWish(change.wish)}: ${describeSupport(change)}`)
-  return [table, quorum, ...pending].join('\n')
+  return [table, quorum, ...unl.pending.map(describePending)].join('\n')
 }
 
-async function runList(dir: string, options: { json?: boolean }): Promise<void> {
+async function runList(dir: string, options: JsonOption): Promise<void> {
   await requireContractDir(dir)
   const unl = await adminRequest(dir, '/v1/unl')
   if (options.json) return printValue(unl)

@@ -3,6 +3,7 @@ import { chmod, copyFile, mkdir, readdir, realpath, rmdir, stat } from 'node:fs/
 import { basename, isAbsolute, join, normalize, relative, resolve } from 'node:path'
 import { isWithin } from '../../contract/sandbox/programs.js'
 import { findShebangFault } from '../../contract/shebang.js'
+import { exists, isFile } from '../../files.js'
 import {
   CONTRACT_BYTES_MAX,
   CONTRACT_FILES_MAX,
@@ -27,7 +28,6 @@ export interface Bundle {
   manifest: ContractManifest
 }
 
-const isFile = async (path: string) => (await stat(path).catch(() => null))?.isFile() === true
 const isInBin = (word: string) => /^(\.\/)?bin\/./.test(word)
 const toWords = (args: string | string[]) => (Array.isArray(args) ? args : args.split(/\s+/).filter(Boolean))
 
@@ -98,7 +98,7 @@ async function applyOptions(command: Command, options: BundleOptions, path: stri
 async function checkCommand({ binary, args }: Command, root: string): Promise<void> {
   const remedy = 'name the command with --binary and --binargs'
   for (const word of [binary, ...args].filter(isInBin)) {
-    if ((await stat(join(root, word)).catch(() => null)) === null)
+    if (!(await exists(join(root, word))))
       throw new CliError(`the command needs ${word}, which is not among the deployed files: ${remedy}`)
   }
   if (![binary, ...args].some((word) => /(^|[\s='"])(\.\/)?bin\b/.test(word)))

@@ -1,4 +1,4 @@
-import { mkdtemp, stat } from 'node:fs/promises'
+import { stat } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
@@ -12,14 +12,16 @@ import {
 } from '../../admin/index.js'
 import type { Hash } from '../../consensus/types.js'
 import { ORIGINAL_PROGRAM } from '../../consensus/wishes.js'
-import { copyFolder, remove } from '../../node/deploy/folders.js'
+import { withTempDir } from '../../files.js'
+import { copyFolder } from '../../node/deploy/folders.js'
 import { ProgramStore } from '../../node/deploy/store.js'
 import { manifestHash } from '../../node/join/contract-files.js'
 import { shellWord } from '../../shell-word.js'
 import { CliError, usageError } from '../errors.js'
 import { LONG_TASK_TIMEOUT_MS, untilSignal } from '../long-task.js'
+import type { JsonOption } from '../options.js'
 import { printFields, printLine, printValue } from '../output.js'
-import { describeSupport, describeWish, nameProgram, type WishOptions, wishOn } from '../wishes.js'
+import { describePending, nameProgram, type WishOptions, wishOn } from '../wishes.js'
 import { type BundleOptions, createBundle } from './bundle.js'
 import { describeChanges, findChanges } from './changes.js'
 
@@ -41,13 +43,13 @@ function describeProgram(dir: string, hash: Hash): Promise<ProgramView> {
   return adminPost(dir, '/v1/programs/describe', { hash }, { timeoutMs: LONG_TASK_TIMEOUT_MS })
 }
 
-export async function listDeployments(dir: string, options: { json?: boolean }): Promise<void> {
+export async function listDeployments(dir: string, options: JsonOption): Promise<void> {
   const { deployments } = await adminRequest(dir, '/v1/programs')
   const pending = (await adminRequest(dir, '/v1/config')).pending.filter(({ wish }) => wish.kind === 'program')
   if (options.json) return printValue({ deployments, pending })
   const mark = (index: number) => (index === deployments.length - 1 ? ' (in force)' : '')
   printFields(deployments.map(({ hash, seq }, index) => [`from ledger ${seq}`, nameProgram(hash) + mark(index)]))
-  for (const change of pending) printLine(`pending: ${describeWish(change.wish)}: ${describeSupport(change)}`)
+  for (const change of pending) printLine(describePending(change))
 }
 
 /** Approves a program on the nodes in `dirs`. `named` is a path, a hash, `previous` or `original`. */
@@ -100,9 +102,8 @@ async function stage(dirs: string[], path: string, current: ProgramView, options
   })
   if (!found?.isFile() && !found?.isDirectory())
     throw new CliError(`there is no file or folder ${path}: name one, or a hash of 64 digits, "previous" or "original"`)
-  return await untilSignal(async (signal) => {
-    const workDir = await mkdtemp(join(tmpdir(), 'hp-p2p-deploy-'))
-    try {
+  return await untilSignal((signal) =>
+    withTempDir(join(tmpdir(), 'hp-p2p-deploy-'), async (workDir) => {
       const { bin, manifest } = await createBundle(path, current, options, workDir, signal)
       for (const dir of options.dryRun ? [] : dirs) {
         await refuseAsRoot(dir)
@@ -110,13 +111,11 @@ async function stage(dirs: string[], path: string, current: ProgramView, options
         signal.throwIfAborted()
       }
       return { hash: manifestHash(manifest), program: manifest }
-    } finally {
-      await remove(workDir)
-    }
-  })
+    })
+  )
 }
 
-/** Fails if the new program does. An idle network with long rounds may not run it in time, which is no failure. */
+/** Throws if the new program's first run fails. An idle network may not run it in time, which is no failure. */
 async function checkFirstRun(dirs: string[], before: Hash): Promise<void> {
   const dir = dirs[0] as string
   const { seq } = (await adminRequest(dir, '/v1/programs')).deployments.at(-1) as Deployment

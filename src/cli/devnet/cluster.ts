@@ -1,26 +1,26 @@
+import { once } from 'node:events'
 import { formatCount } from '../../format.js'
 import { CliError } from '../errors.js'
 import { printLine, printNote } from '../output.js'
 import { formatTable } from '../table.js'
 import { DifferenceReports } from './difference-reports.js'
 import type { Network } from './network.js'
-import type { NodeProcess } from './node-process.js'
+import { NodeProcess } from './node-process.js'
 import { userUrls } from './ports.js'
 
 const START_TIMEOUT_MS = 90_000
 
-/** The running nodes and what ends them. */
+/** Starts a network's nodes as child processes, and stops them on request. */
 export class Cluster {
   /** Prints reports about the nodes. An open prompt replaces it, to keep them off the line that is being typed. */
   show = printNote
+  readonly nodes: NodeProcess[]
   readonly #interrupt = new AbortController()
   #died: string | null = null
 
-  constructor(
-    readonly network: Network,
-    readonly nodes: NodeProcess[]
-  ) {
-    for (const node of nodes) void node.exited.then((how) => this.#report(node, how))
+  constructor(readonly network: Network) {
+    this.nodes = network.nodeDirs.map((dir) => new NodeProcess(dir))
+    for (const node of this.nodes) void node.exited.then((how) => this.#report(node, how))
   }
 
   /** Aborted by the first Ctrl-C. */
@@ -55,25 +55,19 @@ export class Cluster {
     await Promise.all(this.nodes.map((node) => node.stop()))
   }
 
-  waitForInterrupt(): Promise<void> {
-    if (this.signal.aborted) return Promise.resolve()
-    return new Promise((done) => this.signal.addEventListener('abort', () => done(), { once: true }))
+  async waitForInterrupt(): Promise<void> {
+    if (!this.signal.aborted) await once(this.signal, 'abort')
   }
 }
 
-function printNetwork(cluster: Cluster): void {
-  const { network, nodes } = cluster
-  printLine(
-    formatTable(
-      nodes.map((node, index) => ({ node, index })),
-      [
-        { title: 'node', value: ({ index }) => `node${index + 1}` },
-        { title: 'for users', value: ({ index }) => userUrls(network, 'wss')[index] as string },
-        { title: 'process', value: ({ node }) => String(node.pid), right: true },
-        { title: 'log', value: ({ node }) => node.logPath, wraps: true }
-      ]
-    )
-  )
+function formatNetwork({ network, nodes }: Cluster): string {
+  const rows = nodes.map((node, index) => ({ node, index }))
+  return formatTable(rows, [
+    { title: 'node', value: ({ index }) => `node${index + 1}` },
+    { title: 'for users', value: ({ index }) => userUrls(network, 'wss')[index] as string },
+    { title: 'process', value: ({ node }) => String(node.pid), right: true },
+    { title: 'log', value: ({ node }) => node.logPath, wraps: true }
+  ])
 }
 
 /** Waits until the nodes are ready, calls `serve`, and stops the nodes. Signals interrupt the cluster meanwhile. */
@@ -103,7 +97,7 @@ export async function runCluster(
       printLine(
         `${formatCount(cluster.nodes.length, 'node')} ready in ${((performance.now() - startMs) / 1000).toFixed(1)} s`
       )
-      printNetwork(cluster)
+      printLine(formatNetwork(cluster))
     }
     await serve()
     if (options.once && cluster.died !== null) throw new CliError(cluster.died)

@@ -2,12 +2,13 @@ import { closeSync, constants, fstatSync, lstatSync, openSync, readdirSync, read
 import { basename, join } from 'node:path'
 import { StringDecoder } from 'node:string_decoder'
 import { contractPaths } from '../../config/index.js'
+import { LOG_FILES } from '../../logs/index.js'
 import { printable } from '../output.js'
 
 const POLL_MS = 100
 /** A terminal could not keep up with more than this from one file in one poll. */
 const POLL_BYTES = 64 * 1024
-const LOGS = ['contract.stdout.log', 'contract.stderr.log']
+const LOGS = [LOG_FILES.stdout, LOG_FILES.stderr]
 
 /** Follows one log through its rotations. */
 class FollowedLog {

@@ -1,6 +1,7 @@
 import { spawn } from 'node:child_process'
-import { chmod, copyFile, cp, mkdir, readdir, readFile, stat } from 'node:fs/promises'
+import { chmod, copyFile, cp, mkdir, readdir, readFile } from 'node:fs/promises'
 import { basename, join, resolve } from 'node:path'
+import { exists, statOrNull } from '../../files.js'
 import { PACKAGE_DIR } from '../../package.js'
 import { CliError } from '../errors.js'
 import { printable } from '../output.js'
@@ -36,12 +37,9 @@ async function listExamples(): Promise<string> {
 
 export async function readManifest(folder: string): Promise<Manifest> {
   const path = join(folder, 'contract.json')
-  let text: string
-  try {
-    text = await readFile(path, 'utf8')
-  } catch {
+  const text = await readFile(path, 'utf8').catch(() => {
     throw new CliError(`${path} cannot be read: a contract's folder needs one (examples/ shows how)`)
-  }
+  })
   return parseManifest(text, path)
 }
 
@@ -71,7 +69,7 @@ export function runBuild(argv: string[], folder: string, signal?: AbortSignal): 
 }
 
 async function copyIfThere(from: string, to: string): Promise<void> {
-  const found = await stat(from).catch(() => null)
+  const found = await statOrNull(from)
   if (found?.isDirectory()) await cp(from, to, { recursive: true })
 }
 
@@ -91,8 +89,8 @@ async function prepareFolder(
     const problem = await runBuild(manifest.build, staged, signal)
     signal?.throwIfAborted()
     if (problem === 'missing' && manifest.fallback !== undefined && mayFallBack) {
-      const twin = await prepareFolder(join(EXAMPLES, basename(manifest.fallback)), workDir, false)
-      return { ...twin, note: `${manifest.build[0]} is not installed: ${twin.name} runs instead of ${manifest.name}` }
+      const other = await prepareFolder(join(EXAMPLES, basename(manifest.fallback)), workDir, false)
+      return { ...other, note: `${manifest.build[0]} is not installed: ${other.name} runs instead of ${manifest.name}` }
     }
     if (problem !== null)
       throw new CliError(`${manifest.name} could not be built with ${manifest.build[0]} (${printable(problem)})`)
@@ -129,14 +127,14 @@ function contractOfFile(path: string): Contract {
   }
 }
 
-/** What `--contract` names: a folder of examples/, a folder with a contract.json, or an executable file. */
+/** Resolves `--contract`, which names an example, a folder with a contract.json, or an executable file. */
 async function findContract(named: string): Promise<{ path: string; isFolder: boolean }> {
   if (/^[a-z0-9-]{1,64}$/.test(named)) {
     const path = join(EXAMPLES, named)
-    if ((await stat(join(path, 'contract.json')).catch(() => null)) !== null) return { path, isFolder: true }
+    if (await exists(join(path, 'contract.json'))) return { path, isFolder: true }
   }
   const path = resolve(named)
-  const found = await stat(path).catch(() => null)
+  const found = await statOrNull(path)
   if (found === null) {
     throw new CliError(`--contract ${named}: neither an example (${await listExamples()}) nor a file or folder`)
   }

@@ -3,7 +3,8 @@ import { randomUUID } from 'node:crypto'
 import { existsSync } from 'node:fs'
 import { cp, readdir, readFile, realpath, stat } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
-import { contractPaths, parseConfigText } from '../../config/index.js'
+import { contractPaths, DEFAULT_HP_PORT, parseConfigText } from '../../config/index.js'
+import { statOrNull } from '../../files.js'
 import { messageOf } from '../../thrown.js'
 import { CliError, usageError } from '../errors.js'
 import { wholeNumber } from '../options.js'
@@ -11,6 +12,7 @@ import { printable } from '../output.js'
 import { type Contract, nameOfFile } from './contract.js'
 import { type Override, translateOverride } from './override.js'
 import type { PortPlan } from './ports.js'
+import { NODES_MAX } from './ports.js'
 
 const OVERRIDE = 'hp.cfg.override'
 const DISPARATE = 'disparate'
@@ -18,7 +20,7 @@ const DISPARATE = 'disparate'
 const TAKEN_NAMES = ['bin', 'cfg', 'hist', 'log', 'state', 'patch.cfg']
 const COPY = { recursive: true, verbatimSymlinks: true }
 
-/** What the nodes of a new network start with. */
+/** The program, state and settings with which the nodes of a new network start. */
 export interface Seed extends Omit<Contract, 'install' | 'installProgram'> {
   /** Further keys of hp.cfg. */
   keys?: Record<string, unknown>
@@ -36,11 +38,11 @@ export function devkitNumber(name: string, max: number): number | undefined {
 }
 
 /** With a base port, the ports for peers follow those for users, so that one option moves the whole network. */
-export function devkitPorts(basePort: number | undefined, nodes = devkitNumber('HP_CLUSTER_SIZE', 64) ?? 3): PortPlan {
+export function devkitPorts(basePort?: number, nodes = devkitNumber('HP_CLUSTER_SIZE', NODES_MAX) ?? 3): PortPlan {
   if (basePort !== undefined) return { nodes, basePort, peerBasePort: basePort + nodes }
   return {
     nodes,
-    basePort: devkitNumber('HP_USER_PORT_BEGIN', 65_535) ?? 8081,
+    basePort: devkitNumber('HP_USER_PORT_BEGIN', 65_535) ?? DEFAULT_HP_PORT,
     peerBasePort: devkitNumber('HP_PEER_PORT_BEGIN', 65_535) ?? 22_861
   }
 }
@@ -56,7 +58,7 @@ export async function readDevkitFolder(
   networkDir: string,
   contractId: string = randomUUID()
 ): Promise<Seed> {
-  if ((await stat(named).catch(() => null))?.isDirectory() !== true) {
+  if ((await statOrNull(named))?.isDirectory() !== true) {
     throw new CliError(`${named} is no folder: name the one with the built contract, such as dist/`)
   }
   const folder = await realpath(named)
@@ -93,7 +95,7 @@ async function readOverride(folder: string): Promise<Override> {
     if (!(await stat(path)).isFile()) throw new Error('it is not a file')
     const bytes = await readFile(path)
     if (bytes.includes(0)) throw new Error('it seems to be saved as UTF-16: save it as UTF-8')
-    // The decoder drops the mark with which editors on Windows begin a file.
+    // The decoder drops a byte order mark.
     return translateOverride(parseConfigText(new TextDecoder().decode(bytes)))
   } catch (error) {
     throw new CliError(`${path}: ${printable(messageOf(error).replace(/^hp\.cfg:? ?|: \{ "hotpocket".*/g, ''))}`)

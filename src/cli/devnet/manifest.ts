@@ -1,10 +1,11 @@
 import * as v from 'valibot'
 import { parseConfigText } from '../../config/index.js'
+import { messageOf } from '../../thrown.js'
 import { CliError } from '../errors.js'
 
 const texts = (max: number) => v.pipe(v.array(v.pipe(v.string(), v.maxLength(65_536))), v.maxLength(max))
 
-/** contract.json of an example: what is needed to run it as a contract. */
+/** The schema of contract.json, which says how to build and run a contract. */
 const MANIFEST = v.strictObject({
   name: v.pipe(v.string(), v.regex(/^[a-z0-9][a-z0-9-]{0,63}$/, 'must be lower-case letters, digits and hyphens')),
   description: v.pipe(v.string(), v.maxLength(1000)),
@@ -24,7 +25,7 @@ export function parseManifest(text: string, path: string): Manifest {
   try {
     value = parseConfigText(text)
   } catch (error) {
-    throw new CliError(`${path}: ${(error as Error).message.replace(/hp\.cfg:? ?/, '')}`)
+    throw new CliError(`${path}: ${messageOf(error).replace(/hp\.cfg:? ?/, '')}`)
   }
   const result = v.safeParse(MANIFEST, value)
   if (result.success) return result.output

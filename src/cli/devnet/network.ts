@@ -1,4 +1,4 @@
-import { mkdir, mkdtemp, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises'
+import { mkdir, readdir, readFile, rename, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import * as v from 'valibot'
@@ -13,17 +13,27 @@ import {
 } from '../../config/index.js'
 import { WIRE } from '../../consensus/wire.js'
 import { createKeyPair } from '../../crypto/index.js'
+import { removeAll, withTempDir } from '../../files.js'
 import { formatCount } from '../../format.js'
 import { CliError, usageError } from '../errors.js'
 import { type Contract, nameOfFile, namesOfContract, prepareContract } from './contract.js'
 import { devkitPorts, isDevkitFolder, readDevkitFolder, type Seed } from './devkit.js'
-import { addressKeysOf, findFreePorts, findTakenPort, HOST, type PortPlan, requireFreePorts } from './ports.js'
+import {
+  addressKeysOf,
+  DEFAULT_NODES,
+  findFreePorts,
+  findTakenPort,
+  HOST,
+  NODES_MAX,
+  type PortPlan,
+  requireFreePorts
+} from './ports.js'
 
 const PORT = v.pipe(v.number(), v.integer(), v.minValue(1), v.maxValue(65_535))
 const MIB = 1024 * 1024
 
 const RECORD = v.strictObject({
-  nodes: v.pipe(v.number(), v.integer(), v.minValue(1), v.maxValue(64)),
+  nodes: v.pipe(v.number(), v.integer(), v.minValue(1), v.maxValue(NODES_MAX)),
   basePort: PORT,
   peerBasePort: v.optional(PORT),
   contract: v.string(),
@@ -41,7 +51,7 @@ export interface NetworkOptions {
   nodes: number | undefined
   contract: string | undefined
   basePort: number | undefined
-  /** By default, the network or the contract's folder tells. */
+  /** The default is the interface of the existing network, or else follows from the contract's folder. */
   interface?: ContractInterface | undefined
   /** An abort removes the partly created network. */
   signal?: AbortSignal
@@ -85,12 +95,7 @@ export async function withContract<T>(
   signal: AbortSignal | undefined,
   use: (contract: Contract) => Promise<T>
 ): Promise<T> {
-  const workDir = await mkdtemp(join(tmpdir(), 'hp-build-'))
-  try {
-    return await use(await prepareContract(named, workDir, signal))
-  } finally {
-    await rm(workDir, { recursive: true, force: true })
-  }
+  return await withTempDir(join(tmpdir(), 'hp-build-'), async (dir) => use(await prepareContract(named, dir, signal)))
 }
 
 async function createNodes(
@@ -148,23 +153,23 @@ async function createNetwork(options: NetworkOptions): Promise<Network> {
         await requireFreePorts(devkitPorts(basePort, options.nodes))
       )
     }
-    const nodes = options.nodes ?? 4
+    const nodes = options.nodes ?? DEFAULT_NODES
     return await withContract(named ?? 'echo', options.signal, async (contract) =>
       create(contract, await (basePort === undefined ? findFreePorts(nodes) : requireFreePorts({ nodes, basePort })))
     )
   } catch (error) {
-    for (const name of await readdir(dir)) await rm(join(dir, name), { recursive: true, force: true })
+    for (const name of await readdir(dir)) await removeAll(join(dir, name))
     throw error
   }
 }
 
 async function recordNew(dir: string, plan: PortPlan, contract: Seed): Promise<Network> {
-  const record = { ...plan, ...wordsOf(contract) }
+  const record = { ...plan, ...summaryOf(contract) }
   await writeRecord(dir, record)
   return { ...record, dir, isNew: true, nodeDirs: listNodeDirs(dir, plan.nodes), note: contract.note }
 }
 
-function wordsOf({ name, description, sample }: Seed): Pick<NetworkRecord, 'contract' | 'description' | 'sample'> {
+function summaryOf({ name, description, sample }: Seed): Pick<NetworkRecord, 'contract' | 'description' | 'sample'> {
   return { contract: name, description, sample }
 }
 
@@ -195,7 +200,7 @@ async function renewProgram(dir: string, record: NetworkRecord, contract: Contra
   const { binary, binargs } = contract
   for (const path of listNodeDirs(dir, record.nodes)) await contract.installProgram(path)
   await changeNodes(dir, record.nodes, () => ({ binary, binargs }))
-  return { ...record, ...wordsOf(contract) }
+  return { ...record, ...summaryOf(contract) }
 }
 
 /** A HotPocket contract is part of its state, so a new version begins a new chain. The keys and the contract id stay. */
@@ -204,23 +209,16 @@ async function redeploy(dir: string, plan: PortPlan, named: string): Promise<Net
   const configs = await Promise.all(nodeDirs.map((path) => loadConfig(path, { checkFiles: false })))
   const contract = await readDevkitFolder(named, dir, configs[0]?.contractId)
   // The new nodes are made aside, so that a mistake in the folder leaves the old network as it is.
-  const aside = await mkdtemp(join(dir, 'deploy-'))
-  try {
-    await createNodes(
-      aside,
-      plan,
-      contract,
-      configs.map(({ keys }) => keys)
-    )
+  await withTempDir(join(dir, 'deploy-'), async (aside) => {
+    const keys = configs.map((config) => config.keys)
+    await createNodes(aside, plan, contract, keys)
     // Free ports do not prove that the nodes are stopped, because --base-port may name others.
     for (const path of nodeDirs) await (await acquireNodeLock(path, 'command')).release()
     for (const [index, path] of nodeDirs.entries()) {
       await rename(path, join(aside, `old${index}`))
       await rename(nodeDir(aside, index), path)
     }
-  } finally {
-    await rm(aside, { recursive: true, force: true })
-  }
+  })
   const emptied = 'the old ledgers and state are replaced; without --contract a network goes on with them'
   return await recordNew(dir, plan, { ...contract, note: [emptied, contract.note ?? []].flat().join('\n') })
 }

@@ -1,17 +1,15 @@
 import { type ChildProcess, spawn } from 'node:child_process'
-import { mkdirSync } from 'node:fs'
-import { open } from 'node:fs/promises'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { setTimeout as delay } from 'node:timers/promises'
 import { AdminError, adminRequest, type NodeStatus } from '../../admin/index.js'
+import { LOG_FILES, readLastLines } from '../../logs/index.js'
 import { PACKAGE_DIR } from '../../package.js'
 import { CliError } from '../errors.js'
-import { formatLogLine } from '../log.js'
+import { formatLogLine, type NodeLogFile, openNodeLog } from '../log.js'
 import { printable } from '../output.js'
-import { RotatingFile } from '../rotating-file.js'
 
-/** Sets the size of the thread pool before anything else. */
+/** This entry point sets the size of the thread pool before it loads the program. */
 const PROGRAM = join(PACKAGE_DIR, 'dist/cli/bin.cjs')
 /** All nodes share this machine's cores. The garbage collector's helper threads would slow the other nodes down. */
 const NODE_FLAGS = ['--single-threaded-gc']
@@ -21,44 +19,21 @@ const POLL_MS = 50
 /** A node has this long to stop in order before it is killed. */
 const STOP_TIMEOUT_MS = 15_000
 
-function lastLines(text: string): string[] {
-  return text
-    .split('\n')
-    .filter((line) => line !== '')
-    .slice(-TAIL_LINES)
-}
-
-/** The end of a file as text. */
-async function readTail(path: string): Promise<string> {
-  const file = await open(path)
-  try {
-    const { size } = await file.stat()
-    const { buffer, bytesRead } = await file.read(
-      Buffer.alloc(TAIL_BYTES),
-      0,
-      TAIL_BYTES,
-      Math.max(0, size - TAIL_BYTES)
-    )
-    return buffer.subarray(0, bytesRead).toString()
-  } finally {
-    await file.close()
-  }
-}
+const lastLines = (lines: string[]): string[] => lines.filter((line) => line !== '').slice(-TAIL_LINES)
 
 /** One node of the local network: a child process with its log. */
 export class NodeProcess {
   readonly exited: Promise<string>
   readonly logPath: string
   readonly #child: ChildProcess
-  readonly #log: RotatingFile
+  readonly #log: NodeLogFile
   #tail = ''
   #stopping = false
   #alive = true
 
   constructor(readonly dir: string) {
-    mkdirSync(join(dir, 'log'), { recursive: true })
-    this.logPath = join(dir, 'log', 'node.log')
-    this.#log = new RotatingFile(this.logPath)
+    this.logPath = join(dir, 'log', LOG_FILES.node)
+    this.#log = openNodeLog(dir)
     // The node gets its own process group, so that Ctrl-C reaches it only through this process. The IPC channel tells
     // the node when this process dies.
     this.#child = spawn(process.execPath, [...NODE_FLAGS, PROGRAM, 'run', dir, '--no-logfile'], {
@@ -94,7 +69,7 @@ export class NodeProcess {
   }
 
   #take(chunk: Buffer): void {
-    this.#log.write(chunk)
+    if (this.#alive) this.#log.write(chunk)
     this.#tail = (this.#tail + chunk.toString()).slice(-TAIL_BYTES)
   }
 
@@ -104,15 +79,15 @@ export class NodeProcess {
 
   /** The last lines of the log, for people. */
   tail(): string {
-    return lastLines(this.#tail)
+    return lastLines(this.#tail.split('\n'))
       .map((line) => `    ${formatLogLine(line, false)}`)
       .join('\n')
   }
 
   /** Quotes the end of the log that explains a contract's failure. The node's log is used if the contract logged nothing. */
   async explainFailure(): Promise<string> {
-    const path = join(this.dir, 'log', 'contract.stderr.log')
-    const said = lastLines(await readTail(path).catch(() => ''))
+    const path = join(this.dir, 'log', LOG_FILES.stderr)
+    const said = lastLines(await readLastLines(path, Number.POSITIVE_INFINITY, TAIL_BYTES).catch(() => []))
     if (said.length === 0) return `the node's log, ${this.logPath}, ends with:\n${this.tail()}`
     return `the contract's log, ${path}, ends with:\n${said.map((line) => `    ${printable(line)}`).join('\n')}`
   }
@@ -126,7 +101,7 @@ export class NodeProcess {
     }
   }
 
-  /** Waits until the node stands on the last ledger with a quorum in touch. */
+  /** Waits until the node is synced and connected to a quorum. */
   async waitUntilReady(timeoutMs: number, signal: AbortSignal): Promise<NodeStatus> {
     const endMs = Date.now() + timeoutMs
     let last: NodeStatus | null = null

@@ -1,6 +1,6 @@
 /** Translates hp.cfg.override, a part of HotPocket's own hp.cfg, into keys of this node's hp.cfg. */
 import { CONFIG_RANGES } from '../../codec/limits.js'
-import { AGREED_NUMBERS, agreedKeysOf } from '../../config/index.js'
+import { AGREED_NUMBERS, agreedKeysOf, isJsonObject } from '../../config/index.js'
 import type { ConfigNumber, ConsensusConfig } from '../../consensus/types.js'
 import { applyPatch, patchOf } from '../../contract/hotpocket/patch.js'
 
@@ -12,14 +12,14 @@ export interface Override {
   notes: string[]
 }
 
-/** This section holds keys of this node's hp.cfg, for what HotPocket has no field. */
+/** This section holds the keys of this node's hp.cfg that have no counterpart in HotPocket. */
 const OWN_SECTION = 'hp-p2p'
 /** The devnet needs these keys as it sets them. */
 const DEVNET_KEYS = ['pubkey', 'seckey', 'unl', 'interface', 'peers', 'hpport', 'pubport', 'peerport', 'tcpport']
 const LOG_LEVELS = new Map<unknown, string>(Object.entries({ dbg: 'debug', inf: 'info', wrn: 'warn', err: 'error' }))
 const MIB = 1024 * 1024
 
-/** What a contract finds under hpdevkit. A limit of 0 becomes the highest that a network can agree on. */
+/** The defaults of hpdevkit. A limit of 0 becomes the highest value that a network can agree on. */
 const DEVKIT_PATCH = {
   bin_path: '/usr/bin/node',
   bin_args: 'index.js',
@@ -76,19 +76,15 @@ function devkitConfig(): ConsensusConfig {
   return applyPatch({ ...numbers, unl: [], interface: 'hotpocket', signedOnly: true }, DEVKIT_PATCH).config
 }
 
-function isSection(value: unknown): value is Keys {
-  return typeof value === 'object' && value !== null && !Array.isArray(value)
-}
-
 function sectionOf(override: Keys, name: string): Keys {
   const section = override[name] ?? {}
-  if (!isSection(section)) throw new Error(`${name} must be a JSON object`)
+  if (!isJsonObject(section)) throw new Error(`${name} must be a JSON object`)
   return section
 }
 
 /** Lists the values of all sections by their dotted names. */
 function listFields(section: object, prefix = ''): [name: string, value: unknown][] {
   return Object.entries(section).flatMap(([name, value]) =>
-    isSection(value) ? listFields(value, `${prefix}${name}.`) : [[prefix + name, value]]
+    isJsonObject(value) ? listFields(value, `${prefix}${name}.`) : [[prefix + name, value]]
   )
 }

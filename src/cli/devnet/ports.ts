@@ -5,6 +5,8 @@ import { formatCount } from '../../format.js'
 import { CliError, usageError } from '../errors.js'
 
 export const HOST = '127.0.0.1'
+export const DEFAULT_NODES = 4
+export const NODES_MAX = 64
 /** Each node has a row of ports: the first for users, then peers over WebSocket, then peers over TCP. */
 const PORT_STEP = 10
 /** These ports lie below the system's range for outgoing connections. */
@@ -33,7 +35,7 @@ function portsOf({ basePort, peerBasePort }: PortPlan, index: number) {
 
 const listPorts = (plan: PortPlan) => Array.from({ length: plan.nodes }, (_, index) => portsOf(plan, index))
 
-/** The keys of hp.cfg that say where a node listens, and whom it dials. */
+/** Returns the keys of hp.cfg for a node's ports and peers. */
 export function addressKeysOf(plan: PortPlan, index: number): Record<string, unknown> {
   const others = listPorts(plan).filter((_, other) => other !== index)
   const peers = others.map(({ peerport, tcpport }) => `/ip4/${HOST}/tcp/${tcpport === 0 ? `${peerport}/ws` : tcpport}`)

@@ -1,8 +1,8 @@
-import { encodeMessage, type Message } from '../../client/frames.js'
+import type { Message } from '../../client/frames.js'
 import { HotPocketClient, HotPocketClientError, type KeyPair } from '../../client/node.js'
 import type { Cluster } from '../devnet/cluster.js'
 import { userUrls } from '../devnet/ports.js'
-import { type Answer, formatBytes, SESSION_NOTICES, UserSession } from '../session.js'
+import { type Answer, answerOf, SESSION_NOTICES, UserSession } from '../session.js'
 
 const TIMEOUT_MS = 60_000
 const READ = /^\/read(?: |$)/
@@ -32,8 +32,7 @@ export class Conversation {
       if (error instanceof HotPocketClientError && error.code === 'contract_error') return `error: ${error.message}`
       throw error
     })
-    const bytes = encodeMessage(answer)
-    session.show({ kind: 'output', text: formatBytes(bytes), bytes: bytes.length })
+    session.show(answerOf(answer))
   }
 
   close(): Promise<void> {

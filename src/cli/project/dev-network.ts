@@ -1,17 +1,18 @@
-import { readdir, rm } from 'node:fs/promises'
+import { readdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { acquireNodeLock, refuseAsRoot } from '../../admin/index.js'
-import { isContractDir } from '../../config/index.js'
+import { CONFIG_KEYS, isContractDir } from '../../config/index.js'
+import { removeAll } from '../../files.js'
 import { formatCount } from '../../format.js'
 import { messageOf } from '../../thrown.js'
 import { DEV_NETWORK } from '../devnet/contract.js'
 import { type Network, openNetwork } from '../devnet/network.js'
-import { findFreePorts, findTakenPort, requireFreePorts } from '../devnet/ports.js'
+import { DEFAULT_NODES, findFreePorts, findTakenPort, requireFreePorts } from '../devnet/ports.js'
 import { CliError } from '../errors.js'
 import type { Project } from './project.js'
 
-/** A single node's default port, and thus that of the manual's clients. */
-const USUAL_BASE_PORT = 8080
+/** The manual's clients connect to a single node's default port. */
+const USUAL_BASE_PORT = CONFIG_KEYS.pubport.fallback as number
 
 export interface DevNetworkOptions {
   nodes?: number
@@ -45,11 +46,11 @@ export async function openDevNetwork(
   const kept = names.filter((name) => /^node\d+$/.test(name))
   for (const name of kept) await requireStopped(join(dir, name))
   const isNew = options.reset === true || names.length === 0
-  const nodes = options.nodes ?? (isNew ? 4 : kept.length)
+  const nodes = options.nodes ?? (isNew ? DEFAULT_NODES : kept.length)
   if (!isNew && !names.includes('devnet.json')) throw new CliError(`${dir} is incomplete: --reset makes a new network`)
   if (!isNew && nodes !== kept.length)
     throw new CliError(`${dir} has ${formatCount(kept.length, 'node')}: --reset makes a new network`)
   const basePort = await choosePort(nodes, options.basePort)
-  if (isNew) await rm(dir, { recursive: true, force: true })
+  if (isNew) await removeAll(dir)
   return openNetwork({ dir, nodes, basePort, contract: isNew ? project.staged : undefined, signal })
 }

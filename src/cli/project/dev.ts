@@ -5,7 +5,6 @@ import { messageOf } from '../../thrown.js'
 import { Cluster, runCluster } from '../devnet/cluster.js'
 import { ContractOutput } from '../devnet/contract-output.js'
 import { type Network, openNetwork } from '../devnet/network.js'
-import { NodeProcess } from '../devnet/node-process.js'
 import { userUrls } from '../devnet/ports.js'
 import { CliError, usageError } from '../errors.js'
 import { formatAnswer, openPrompt, type Prompt, readLines, showPlain } from '../lines.js'
@@ -90,10 +89,7 @@ class DevRun {
     const logs = new ContractOutput(network.nodeDirs, (line) =>
       this.#output.take(withProjectPaths(line, network, this.project.folder))
     )
-    const cluster = new Cluster(
-      network,
-      network.nodeDirs.map((dir) => new NodeProcess(dir))
-    )
+    const cluster = new Cluster(network)
     cluster.show = this.#show
     const { once } = this.options
     try {

@@ -1,7 +1,8 @@
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { adminPost, adminRequest } from '../../admin/index.js'
-import { copyFolder, remove } from '../../node/deploy/folders.js'
+import { removeAll } from '../../files.js'
+import { copyFolder } from '../../node/deploy/folders.js'
 import { ProgramStore } from '../../node/deploy/store.js'
 import { manifestHash } from '../../node/join/contract-files.js'
 import { createBundle } from '../deploy/bundle.js'
@@ -18,7 +19,7 @@ export async function installProgram(staged: string, { nodes, signal }: Cluster)
   if (first === undefined) throw new CliError('no node runs any more')
   const inForce = async () => (await adminRequest(first, '/v1/programs')).deployments.at(-1)
   const workDir = `${staged}-bundle`
-  await remove(workDir)
+  await removeAll(workDir)
   const { bin, manifest } = await createBundle(staged, { binary: '', args: [] }, {}, workDir, signal)
   const hash = manifestHash(manifest)
   const isInForce = (await inForce())?.hash === hash

@@ -3,7 +3,7 @@ const GATHER_MS = 350
 const SEEN_LINES_MAX = 1000
 const SEPARATOR = ' | '
 
-/** Shows once what several nodes print alike, so that a difference between them stands out. */
+/** Merges the lines that several nodes print alike, so that a difference between the nodes stands out. */
 export class MergedOutput {
   /** A broken contract prints its traceback for every idle ledger. While this is set, such repeats are hidden. */
   isFailing = false

@@ -3,8 +3,8 @@ import { readFile, realpath, stat } from 'node:fs/promises'
 import { createServer, type IncomingMessage } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { extname, join } from 'node:path'
+import { HOST } from '../devnet/ports.js'
 
-const HOST = '127.0.0.1'
 /** A foreign site can point its own name at this machine, so other names are refused. */
 const OWN_HOST = /^(127\.0\.0\.1|localhost)(:\d+)?$/i
 
@@ -34,7 +34,7 @@ async function findFile(folder: string, nodeUrls: string[], request: IncomingMes
   return isServed ? { name, content: await readFile(path) } : null
 }
 
-/** Serves a project's page on the loopback, with the nodes' addresses as /nodes.json. A taken port gives way to any. */
+/** Serves a project's page on the loopback, with the nodes' URLs as /nodes.json. A taken port is replaced by a free port. */
 export async function servePage(folder: string, nodeUrls: string[], port: number): Promise<PageServer> {
   const server = createServer(async (request, response) => {
     const file = await findFile(folder, nodeUrls, request).catch(() => null)

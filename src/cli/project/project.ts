@@ -1,9 +1,10 @@
 import { existsSync } from 'node:fs'
-import { cp, mkdir, rm, writeFile } from 'node:fs/promises'
+import { cp, mkdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
+import { removeAll } from '../../files.js'
 import { readManifest, runBuild } from '../devnet/contract.js'
 import { CliError } from '../errors.js'
-import { printLines } from '../output.js'
+import { printableLines } from '../output.js'
 import { Fingerprint } from './fingerprint.js'
 
 const PROGRAM = ['bin', 'contract.json']
@@ -38,7 +39,7 @@ export class Project {
     try {
       if (isEdited) await this.#build(show, signal)
     } finally {
-      // What a failed build leaves behind must not count as a new program.
+      // The files of a failed build must not count as a new program.
       this.#stagedProgram = this.#program.take()
     }
     if (!isEdited && this.#stagedProgram === before) return false
@@ -57,13 +58,13 @@ export class Project {
     signal.throwIfAborted()
     if (problem === null) return
     if (problem === 'missing') throw new CliError(`${build[0]} is not installed, and contract.json builds with it`)
-    show(printLines(problem))
+    show(printableLines(problem))
     throw new CliError('the build failed')
   }
 
   async #stage(): Promise<void> {
     const { build: _, state = 'state', ...manifest } = await readManifest(this.folder)
-    await rm(this.staged, { recursive: true, force: true })
+    await removeAll(this.staged)
     await mkdir(this.staged, { recursive: true })
     await writeFile(join(this.staged, 'contract.json'), JSON.stringify(manifest))
     const [bin, seed] = [join(this.folder, 'bin'), join(this.folder, state)]

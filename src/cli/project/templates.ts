@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { PACKAGE_DIR } from '../../package.js'
 
 interface Template {
-  /** The programs that build and run the contract, and the same in words. */
+  /** The programs that build and run the contract. `needs` describes them to the user. */
   tools: string[]
   needs: string
   source: string

@@ -1,5 +1,5 @@
 import type { Member } from '../types.js'
-import { describeLink, standingOf } from './members.js'
+import { describeLink, statusOf } from './members.js'
 
 const RADIUS = 100
 const LABELLED_MAX = 12
@@ -36,7 +36,7 @@ export function LinkMap({ members, isHalted }: { members: Member[]; isHalted: bo
       {[...peers, ...members.filter(({ isSelf }) => isSelf)].map((member) => {
         const { publicKey, isSelf } = member
         const { x, y } = placeOf(publicKey)
-        const { tone, word } = standingOf(member, isHalted)
+        const { tone, word } = statusOf(member, isHalted)
         return (
           <g key={publicKey} class={isSelf ? 'self' : tone} transform={`translate(${x} ${y})`}>
             <title>{`${publicKey.slice(0, 8)}: ${word}; link: ${describeLink(member)}`}</title>

@@ -5,7 +5,7 @@ import type { Tone } from './parts.js'
 const LATE_LEDGERS = 3
 
 /** Sums up how a node is doing. Nobody counts as voting while no ledger closes. */
-export function standingOf(member: Member, isHalted: boolean): { tone: Tone; word: string } {
+export function statusOf(member: Member, isHalted: boolean): { tone: Tone; word: string } {
   const recent = member.participation.slice(-LATE_LEDGERS)
   // A validator's messages may arrive through other peers.
   if (!member.connected && (isHalted || recent.at(-1) !== 'included')) return { tone: 'bad', word: 'absent' }

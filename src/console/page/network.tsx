@@ -3,7 +3,7 @@ import { formatBytes } from '../../format.js'
 import type { Member, Snapshot } from '../types.js'
 import { Checks, needsAttention } from './health.js'
 import { LinkMap } from './link-map.js'
-import { describeLink, standingOf } from './members.js'
+import { describeLink, statusOf } from './members.js'
 import {
   Badge,
   Card,
@@ -120,7 +120,7 @@ export function Network(snapshot: Snapshot) {
   const state: Column<Member> = [
     'State',
     (member) => {
-      const { tone, word } = standingOf(member, isHalted)
+      const { tone, word } = statusOf(member, isHalted)
       return <Badge tone={tone}>{word}</Badge>
     }
   ]

@@ -1,12 +1,12 @@
 /** The peer table: the connections of this node, and the primary connection of each peer. */
 import '../shim.js'
 import type { Connection } from '@libp2p/interface'
+import type { Emitter } from '../../collections/index.js'
 import type { PublicKey } from '../../consensus/types.js'
 import { toPeerId } from '../addresses/peer-id.js'
 import { localAddressOf } from '../addresses/socket.js'
 import type { Context } from '../context.js'
 import { createEmitter } from '../context.js'
-import type { Emitter } from '../emitter.js'
 import type { PeerScores, ScoreRule } from '../scores.js'
 import { activeNow, setActiveTimeout } from '../streams/active-clock.js'
 import type { HelloInfo, PeerStatus } from '../types.js'

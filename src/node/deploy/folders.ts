@@ -1,7 +1,8 @@
 import { constants } from 'node:fs'
-import { access, copyFile, lstat, mkdir, open, readdir, readlink, rm, symlink } from 'node:fs/promises'
+import { access, copyFile, lstat, mkdir, open, readdir, readlink, symlink } from 'node:fs/promises'
 import { join } from 'node:path'
 import { syncDir } from '../../durable-file.js'
+import { removeAll, withOpen } from '../../files.js'
 
 /** Copies files, folders and links. Links are not followed, and special files are left out. */
 export async function copyFolder(from: string, to: string): Promise<void> {
@@ -19,18 +20,15 @@ export async function syncFolder(folder: string): Promise<void> {
   for (const entry of await readdir(folder, { withFileTypes: true })) {
     const path = join(folder, entry.name)
     if (entry.isDirectory()) await syncFolder(path)
-    else if (entry.isFile()) {
-      const file = await open(path, 'r')
-      await file.sync().finally(() => file.close())
-    }
+    else if (entry.isFile()) await withOpen(open(path, 'r'), (file) => file.sync())
   }
   await syncDir(folder)
 }
 
 /** Empties a folder in place, because it may be a mount point. A link is removed instead, and its target stays intact. */
 export async function emptyFolder(folder: string): Promise<void> {
-  if ((await lstat(folder).catch(() => null))?.isDirectory() !== true) return await remove(folder)
-  for (const name of await readdir(folder)) await remove(join(folder, name))
+  if ((await lstat(folder).catch(() => null))?.isDirectory() !== true) return await removeAll(folder)
+  for (const name of await readdir(folder)) await removeAll(join(folder, name))
 }
 
 /** Throws the system's error unless this process may copy and empty the folder. A link or a missing folder passes. */
@@ -41,8 +39,4 @@ export async function checkReplaceable(folder: string): Promise<void> {
     const path = join(folder, entry.name)
     await (entry.isFile() ? access(path, constants.R_OK) : checkReplaceable(path))
   }
-}
-
-export function remove(path: string): Promise<void> {
-  return rm(path, { recursive: true, force: true })
 }

@@ -24,7 +24,7 @@ export async function openPrograms(parts: DeployParts): Promise<Programs> {
   const { config, ledgers, network, peers, wishes, signal, log } = parts
   const store = new ProgramStore(config.dir)
   await servePrograms(network, store)
-  // Validators come first, in random order, so that a slow one does not hold up every node.
+  // Validators come first, in random order, so that a slow validator does not hold up every node.
   const sources = () => [...new Set([...peers.validators().sort(() => Math.random() - 0.5), ...network.connected()])]
   const fetcher = new ProgramFetcher({ network, store, sources })
   const findNeeded = async () => [

@@ -64,7 +64,7 @@ export class Programs {
     return await reading.finally(() => this.#reads.delete(reading))
   }
 
-  /** Never rejects, because a program too many does no harm. */
+  /** Removes unneeded programs. It never rejects, because a leftover program does no harm. */
   async prune(): Promise<void> {
     try {
       await this.store.prune(new Set(await this.#options.findNeeded()))

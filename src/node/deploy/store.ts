@@ -1,10 +1,11 @@
-import { mkdir, mkdtemp, readdir, readFile, rename, stat, utimes, writeFile } from 'node:fs/promises'
+import { mkdir, readdir, readFile, rename, utimes, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
 import { CodecError } from '../../codec/index.js'
 import { contractPaths, findOriginalRoot, isDeployed, type NodeConfig } from '../../config/index.js'
 import type { Hash } from '../../consensus/types.js'
 import { replaceFile, syncDir } from '../../durable-file.js'
+import { removeAll, statOrNull, withTempDir } from '../../files.js'
 import { errorCodeOf } from '../../thrown.js'
 import { NodeError } from '../errors.js'
 import {
@@ -16,7 +17,7 @@ import {
   encodeManifest,
   manifestHash
 } from '../join/contract-files.js'
-import { copyFolder, emptyFolder, remove, syncFolder } from './folders.js'
+import { copyFolder, emptyFolder, syncFolder } from './folders.js'
 
 const DRAFT = 'draft-'
 /** A draft of this age was left by a killed process. */
@@ -66,28 +67,25 @@ export class ProgramStore {
     const root = this.rootOf(hash)
     if ((await this.verified(hash)) !== null) return await utimes(root, new Date(), new Date())
     await mkdir(this.#folder, { recursive: true })
-    const draft = await mkdtemp(join(this.#folder, DRAFT))
-    try {
+    await withTempDir(join(this.#folder, DRAFT), async (draft) => {
       await mkdir(join(draft, 'bin'))
       await fill(draft)
       if (!(await holds(draft, manifest))) throw new NodeError(`the files are not those of program ${hash}`)
       await writeFile(join(draft, 'manifest'), encodeManifest(manifest))
       await syncFolder(draft)
       if ((await this.verified(hash)) !== null) return
-      await remove(root)
+      await removeAll(root)
       await rename(draft, root)
       await syncDir(this.#folder)
       await syncDir(contractPaths(this.#dir).hist)
-    } finally {
-      await remove(draft)
-    }
+    })
   }
 
   /** Fills bin/ with a stored program. A crash leaves the mark set, so the next start checks bin/ and fills it again. */
   async install(hash: Hash, manifest: ContractManifest): Promise<void> {
     const { bin, originalProgram, deployedMark } = contractPaths(this.#dir)
     if (!(await isDeployed(this.#dir))) {
-      await remove(originalProgram)
+      await removeAll(originalProgram)
       await mkdir(bin, { recursive: true })
       await copyFolder(bin, join(originalProgram, 'bin'))
       await syncFolder(originalProgram)
@@ -104,7 +102,7 @@ export class ProgramStore {
     await this.#fillBin(originalProgram)
     // Nothing checks the original later, so it must be durable before the mark goes.
     await syncFolder(bin)
-    await remove(deployedMark)
+    await removeAll(deployedMark)
     await syncDir(this.#folder)
   }
 
@@ -113,11 +111,11 @@ export class ProgramStore {
     const spare: { path: string; timeMs: number }[] = []
     for (const name of await readdir(this.#folder).catch(() => [])) {
       const path = join(this.#folder, name)
-      const timeMs = (await stat(path).catch(() => null))?.mtimeMs ?? Date.now()
-      if (name.startsWith(DRAFT) && timeMs < Date.now() - DRAFT_MAX_MS) await remove(path)
+      const timeMs = (await statOrNull(path))?.mtimeMs ?? Date.now()
+      if (name.startsWith(DRAFT) && timeMs < Date.now() - DRAFT_MAX_MS) await removeAll(path)
       else if (/^[0-9a-f]{64}$/.test(name) && !needed.has(name)) spare.push({ path, timeMs })
     }
-    for (const { path } of spare.sort((a, b) => b.timeMs - a.timeMs).slice(SPARE_MAX)) await remove(path)
+    for (const { path } of spare.sort((a, b) => b.timeMs - a.timeMs).slice(SPARE_MAX)) await removeAll(path)
   }
 
   async #fillBin(root: string): Promise<void> {

@@ -2,6 +2,7 @@
 import { CodecError, hashOf } from '../../codec/index.js'
 import { BoundedMap } from '../../collections/index.js'
 import type { Hash, PublicKey } from '../../consensus/types.js'
+import { abbreviate } from '../../format.js'
 import type { Network } from '../../network/index.js'
 import { NodeError } from '../errors.js'
 import { type ContractManifest, encodeManifest, manifestHash, readPieceBelow } from '../join/contract-files.js'
@@ -70,7 +71,7 @@ export class ProgramFetcher {
         return manifest
       } catch (error) {
         if (!(error instanceof NodeError || error instanceof CodecError)) throw error
-        reason ??= `${peer.slice(0, 16)}…: ${error.message}`
+        reason ??= `${abbreviate(peer)}: ${error.message}`
       }
     }
     throw new NodeError(`no peer hands over program ${hash} (${reason ?? 'none is connected'})`)

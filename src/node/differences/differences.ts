@@ -12,6 +12,7 @@ import type { LedgerStore } from '../../ledger/index.js'
 import { type Network, RequestError } from '../../network/index.js'
 import { TokenBucket } from '../../rates/token-bucket.js'
 import type { StateStore } from '../../state/index.js'
+import { messageOf } from '../../thrown.js'
 import type { Chain } from '../consensus/chain.js'
 import { isSame, type Run } from '../execution/run.js'
 import { pause } from '../pause.js'
@@ -104,7 +105,7 @@ export class Differences {
       })
   }
 
-  /** A contract that is given the node's secret key may leak just that, and no peer or log may learn it. */
+  /** A contract that gets the node's secret key may leak it into its result. No peer or log may learn the key. */
   #createResult(parts: ResultParts): LocalResult {
     return new LocalResult({ ...parts, secret: this.#options.config.keys.secretKey })
   }
@@ -162,7 +163,7 @@ export class Differences {
           return describeComparison(comparison, [OWN_SIDE, `node ${peer.slice(0, 8)}`])
       } catch (error) {
         if (error instanceof CodecError) network.report(peer, 'wrong-answer', error.message)
-        log.debug(`${peer} does not show its result of ledger ${seq}: ${(error as Error).message}`)
+        log.debug(`${peer} does not show its result of ledger ${seq}: ${messageOf(error)}`)
       }
     }
     return null

@@ -2,7 +2,7 @@ import { PROPOSAL_LIMITS } from '../../codec/index.js'
 import type { PublicKey } from '../../consensus/types.js'
 import { type ForwardedBatch, isInTime } from '../consensus/batches.js'
 
-/** Room that a proposal has for forwarded batches. */
+/** The capacity that a proposal has left for forwarded batches. */
 export interface ForwardRoom {
   bytes: number
   inputs: number

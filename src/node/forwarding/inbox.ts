@@ -177,7 +177,7 @@ export class ForwardInbox {
     }
   }
 
-  /** No ledger can take these signed inputs, so they must not keep calling for one. */
+  /** No ledger can take these signed inputs, so they must not trigger further ledgers. */
   *#staleInputs(): Generator<ProposalInput> {
     const tip = this.#options.tip()
     for (const { batches } of this.#observers.values()) {

@@ -103,7 +103,7 @@ export class LedgerQueries {
     return [result]
   }
 
-  /** What users sent in private mode stays private when the contract changes the mode later. */
+  /** Messages from private mode stay private, even if the contract changes the mode later. */
   async #isPublic(seq: number): Promise<boolean> {
     const { ledgers, chain } = this.#options
     const configs = [chain.agreed, await ledgers.configAt(seq)]

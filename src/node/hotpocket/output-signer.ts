@@ -1,10 +1,9 @@
 import { EMPTY_OUTPUTS_ROOT } from '../../codec/index.js'
-import { BoundedMap } from '../../collections/index.js'
+import { BoundedMap, Changes } from '../../collections/index.js'
 import type { Signer } from '../../crypto/index.js'
 import { type LedgerStore, orNull } from '../../ledger/index.js'
 import type { Chain } from '../consensus/chain.js'
 import type { SettledOutputs } from '../execution/answers.js'
-import { Changes } from './changes.js'
 import { OutputTree } from './output-tree.js'
 import { KEPT_LEDGERS, type SignatureSource } from './wire.js'
 

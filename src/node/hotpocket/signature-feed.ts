@@ -1,10 +1,9 @@
 import type { Logger } from 'pino'
 import { CodecError } from '../../codec/index.js'
-import { BoundedMap } from '../../collections/index.js'
+import { BoundedMap, Changes } from '../../collections/index.js'
 import type { PublicKey } from '../../consensus/types.js'
 import { type Network, RequestError } from '../../network/index.js'
 import { messageOf } from '../../thrown.js'
-import { Changes } from './changes.js'
 import {
   decodeOutputSignature,
   encodeSignaturesRequest,
@@ -32,7 +31,7 @@ export interface SignatureFeedOptions {
   log: Logger
 }
 
-/** Follows the signatures of another validator for as long as they are wanted. Whoever uses one verifies it. */
+/** Follows another validator's signatures for as long as they are wanted. The caller must verify them. */
 export class SignatureFeed implements SignatureSource {
   readonly changes = new Changes()
   readonly #options: SignatureFeedOptions

@@ -9,8 +9,8 @@ import {
   SIGNATURE_BYTES
 } from '../../codec/canonical.js'
 import * as pb from '../../codec/pb/sync.js'
+import type { Changes } from '../../collections/index.js'
 import type { PublicKey } from '../../consensus/types.js'
-import type { Changes } from './changes.js'
 
 export const SERVICE = 'output-signatures'
 export const MESSAGE_BYTES = 96

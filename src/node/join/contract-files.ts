@@ -13,6 +13,7 @@ import * as pb from '../../codec/pb/join.js'
 import { contractPaths, findOriginalRoot, type NodeConfig } from '../../config/index.js'
 import type { Hash } from '../../consensus/types.js'
 import { createHasher, taggedHash } from '../../crypto/index.js'
+import { exists, readPieces, readRange, withOpen } from '../../files.js'
 import { NodeError } from '../errors.js'
 
 /** The limits on handing bin/ to a new node: file count, total bytes, and bytes per response. */
@@ -159,18 +160,11 @@ async function listFiles(folder: string): Promise<string[]> {
 }
 
 async function hashFile(path: string): Promise<Hash> {
-  const file = await open(path, 'r')
-  try {
+  return await withOpen(open(path, 'r'), async (file) => {
     const hasher = createHasher()
-    const piece = Buffer.alloc(PIECE_BYTES)
-    for (;;) {
-      const { bytesRead } = await file.read(piece, 0, PIECE_BYTES)
-      if (bytesRead === 0) return hasher.digest().toString('hex')
-      hasher.update(piece.subarray(0, bytesRead))
-    }
-  } finally {
-    await file.close()
-  }
+    for await (const piece of readPieces(file, (await file.stat()).size, PIECE_BYTES)) hasher.update(piece)
+    return hasher.digest().toString('hex')
+  })
 }
 
 /** One piece of a file of the manifest. @throws NodeError when there is no such file */
@@ -189,19 +183,12 @@ export async function readPieceBelow(
   const target = await findShown(root, secrets, join(root, path))
   // Opening a named pipe would otherwise block until it has a writer.
   if (target === null || !(await stat(target)).isFile()) throw new NodeError(`there is no file ${path}`)
-  const file = await open(target, 'r')
-  try {
-    const piece = Buffer.alloc(PIECE_BYTES)
-    const { bytesRead } = await file.read(piece, 0, PIECE_BYTES, offset)
-    return piece.subarray(0, bytesRead)
-  } finally {
-    await file.close()
-  }
+  return await withOpen(open(target, 'r'), (file) => readRange(file, offset, PIECE_BYTES))
 }
 
 /** Falls back to a lookup on PATH, with a warning, if the contract's program is missing on this machine. */
 export async function chooseCommand({ binary }: ContractManifest): Promise<{ command: string; warnings: string[] }> {
-  if (!isAbsolute(binary) || (await stat(binary).catch(() => null)) !== null) return { command: binary, warnings: [] }
+  if (!isAbsolute(binary) || (await exists(binary))) return { command: binary, warnings: [] }
   const command = basename(binary)
   const warning = `the contract's program ${binary} is not on this machine: ${command} is looked up on PATH instead`
   return { command, warnings: [warning] }

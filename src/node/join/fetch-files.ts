@@ -5,6 +5,7 @@ import { CodecError, decodeCanonical, hashToBytes } from '../../codec/index.js'
 import * as pb from '../../codec/pb/join.js'
 import type { Hash, PublicKey } from '../../consensus/types.js'
 import { createHasher } from '../../crypto/index.js'
+import { withOpen } from '../../files.js'
 import { type Network, RequestError, type RequestOptions } from '../../network/index.js'
 import { NodeError } from '../errors.js'
 import {
@@ -38,7 +39,7 @@ function send(
 
 export async function fetchManifest(source: FileSource, signal: AbortSignal): Promise<ContractManifest> {
   const request = { path: '', offset: 0 }
-  const answer = await asking('its contract', () =>
+  const answer = await withRetries('its contract', () =>
     send(source, request, {
       maxResponseBytes: MANIFEST_BYTES_MAX,
       timeouts: { firstByteMs: 60_000, totalMs: 90_000 },
@@ -61,8 +62,7 @@ export async function fetchFiles(
   for (const file of files) {
     const path = join(parts.dir, ...file.path.split('/'))
     await mkdir(dirname(path), { recursive: true })
-    const out = await open(path, 'wx', file.executable ? 0o755 : 0o644)
-    try {
+    await withOpen(open(path, 'wx', file.executable ? 0o755 : 0o644), async (out) => {
       const hasher = createHasher()
       for (let offset = 0; offset < file.bytes; ) {
         const content = await fetchPiece(parts, file, offset, signal)
@@ -74,9 +74,7 @@ export async function fetchFiles(
         throw new NodeError(`${file.path} of the contract changed while it was fetched: try again`)
       }
       await out.sync()
-    } finally {
-      await out.close()
-    }
+    })
   }
 }
 
@@ -88,7 +86,7 @@ async function fetchPiece(
 ): Promise<Uint8Array> {
   const request = { path, offset }
   const options = { maxResponseBytes: PIECE_BYTES + 64, timeouts: PIECE_TIMEOUTS, signal }
-  const answer = await asking(path, () => send(source, request, options))
+  const answer = await withRetries(path, () => send(source, request, options))
   const { content } = decodeCanonical(pb.ContractPiece, answer, { maxBytes: PIECE_BYTES + 64, name: path })
   const expected = Math.min(PIECE_BYTES, bytes - offset)
   if (content.length !== expected) {
@@ -97,7 +95,7 @@ async function fetchPiece(
   return content
 }
 
-async function asking<T>(what: string, ask: () => Promise<T>): Promise<T> {
+async function withRetries<T>(what: string, ask: () => Promise<T>): Promise<T> {
   for (let attempt = 1; ; attempt++) {
     try {
       return await ask()

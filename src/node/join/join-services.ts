@@ -5,6 +5,7 @@ import type { NodeConfig } from '../../config/index.js'
 import type { Genesis } from '../../consensus/types.js'
 import { type LedgerStore, LINK_RECORD_BYTES } from '../../ledger/index.js'
 import { type Network, RequestError } from '../../network/index.js'
+import { messageOf } from '../../thrown.js'
 import { NodeError } from '../errors.js'
 import { readRequest } from '../read-request.js'
 import { encodeManifest, MANIFEST_BYTES_MAX, readManifest, readPiece } from './contract-files.js'
@@ -32,17 +33,13 @@ export async function serveJoining(
   log: Logger
 ): Promise<void> {
   await serveFiles(network, JOIN_SERVICES.contract, new ContractService(config, log))
-  await network.handle(
-    JOIN_SERVICES.start,
-    1,
-    {
-      maxRequestBytes: REQUEST_BYTES,
-      maxResponseBytes: LINK_RECORD_BYTES,
-      rateLimit: START_RATE,
-      parallel: { perPeer: 1, observers: 4 }
-    },
-    (request) => serveStart(ledgers, request)
-  )
+  const limits = {
+    maxRequestBytes: REQUEST_BYTES,
+    maxResponseBytes: LINK_RECORD_BYTES,
+    rateLimit: START_RATE,
+    parallel: { perPeer: 1, observers: 4 }
+  }
+  await network.handle(JOIN_SERVICES.start, 1, limits, (request) => serveStart(ledgers, request))
 }
 
 /** `program` is the unchecked field of the request. A NodeError or CodecError refuses the request. */
@@ -98,7 +95,7 @@ class ContractService implements FileService {
     reading.then(
       () => setTimeout(forget, MANIFEST_KEPT_MS).unref(),
       (error: unknown) => {
-        this.#log.warn(`the contract cannot be handed to new nodes: ${(error as Error).message}`)
+        this.#log.warn(`the contract cannot be handed to new nodes: ${messageOf(error)}`)
         forget()
       }
     )

@@ -1,4 +1,4 @@
-import { mkdtemp, rename, rm, stat } from 'node:fs/promises'
+import { rename } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { basename, dirname, join, resolve } from 'node:path'
 import type { Logger } from 'pino'
@@ -23,6 +23,7 @@ import {
 } from '../../config/index.js'
 import type { Genesis, Hash, PublicKey } from '../../consensus/types.js'
 import { createKeyPair, type KeyPair } from '../../crypto/index.js'
+import { exists, removeAll, withOpen, withTempDir } from '../../files.js'
 import { formatCount } from '../../format.js'
 import { LedgerStore } from '../../ledger/index.js'
 import {
@@ -37,6 +38,7 @@ import { Journal, openJournalFile } from '../consensus/journal.js'
 import { noteJournal } from '../consensus/journal-note.js'
 import { NodeError } from '../errors.js'
 import { describeNetwork } from '../genesis.js'
+import { pause } from '../pause.js'
 import { type Claim, type ClaimStage, createClaim, type InvitationSecret, saveClaim, sendClaim } from './claims.js'
 import { type ContractManifest, chooseCommand, manifestHash } from './contract-files.js'
 import { fetchFiles, fetchManifest } from './fetch-files.js'
@@ -44,6 +46,7 @@ import { fetchStartRecords } from './start-records.js'
 
 const INVITATION_TIMEOUT_MS = 15_000
 const HELLO_TIMEOUT_MS = 20_000
+const HELLO_POLL_MS = 20
 
 export interface JoinOptions {
   /** The directory to be made. */
@@ -92,18 +95,18 @@ export async function prepareJoin(options: JoinOptions): Promise<Joined> {
   const lock = await acquireNodeLock(place, 'command')
   try {
     const draft = join(place, 'node')
-    await rm(draft, { recursive: true, force: true })
+    await removeAll(draft)
     const joined = await prepareIn(draft, options)
     await rename(draft, dir)
     return joined
   } finally {
-    await rm(place, { recursive: true, force: true })
+    await removeAll(place)
     await lock.release()
   }
 }
 
 async function prepareIn(dir: string, options: JoinOptions): Promise<Joined> {
-  const { address, signal, onStep, log } = options
+  const { address, signal, onStep } = options
   const keyPair = createKeyPair()
   const invited = await askForInvitation(address, { keyPair, timeoutMs: INVITATION_TIMEOUT_MS, signal })
   const genesis = readInvitation(invited.invitation, address)
@@ -115,24 +118,17 @@ async function prepareIn(dir: string, options: JoinOptions): Promise<Joined> {
   }
   onStep(`network ${networkId}, contract id ${JSON.stringify(genesis.contractId)}`)
   // This peer store is temporary, because the node discovers its peers again when it runs.
-  const peerStore = await mkdtemp(join(tmpdir(), 'hp-p2p-join-'))
-  try {
-    const network = await connect(peerStore, keyPair, genesis, address, invited.peer, log, signal)
+  return await withTempDir(join(tmpdir(), 'hp-p2p-join-'), async (peerStore) => {
+    const network = await connect(peerStore, keyPair, genesis, options)
     try {
+      await waitForPeer(network, invited.peer, signal)
       const claim = options.invitation && createClaim(options.invitation, networkId, keyPair.publicKey)
-      const parts = { network, peer: invited.peer, dir, genesis, keyPair, claim }
-      return {
-        publicKey: keyPair.publicKey,
-        networkId,
-        contractId: genesis.contractId,
-        ...(await fetchAll(parts, options))
-      }
+      const fetched = await fetchAll({ network, peer: invited.peer, dir, genesis, keyPair, claim }, options)
+      return { publicKey: keyPair.publicKey, networkId, contractId: genesis.contractId, ...fetched }
     } finally {
       await network.stop()
     }
-  } finally {
-    await rm(peerStore, { recursive: true, force: true })
-  }
+  })
 }
 
 interface Parts {
@@ -215,18 +211,10 @@ export function readInvitation(bytes: Uint8Array, address: string): Genesis {
   }
 }
 
-/** Connects to the one peer, without listening. */
-async function connect(
-  dataDir: string,
-  keyPair: KeyPair,
-  genesis: Genesis,
-  address: string,
-  peer: PublicKey,
-  log: Logger,
-  signal: AbortSignal
-): Promise<Network> {
+/** Starts a network that dials only the given address, and does not listen. */
+function connect(dataDir: string, keyPair: KeyPair, genesis: Genesis, { address, log }: JoinOptions): Promise<Network> {
   const zero = genesisLedger(genesis)
-  const network = await createNetwork({
+  return createNetwork({
     keyPair,
     networkId: zero.header.networkId,
     validators: () => genesis.config.unl,
@@ -237,40 +225,23 @@ async function connect(
     agentVersion: `hp-p2p/${VERSION}`,
     log
   })
-  try {
-    await waitForPeer(network, peer, signal)
-    return network
-  } catch (error) {
-    await network.stop()
-    throw error
-  }
 }
 
-function waitForPeer(network: Network, peer: PublicKey, signal: AbortSignal): Promise<void> {
-  return new Promise((resolve, reject) => {
-    const isThere = (): boolean => network.connected().includes(peer)
-    const finish = (error: Error | null): void => {
-      clearInterval(poll)
-      clearTimeout(timer)
-      signal.removeEventListener('abort', onAbort)
-      if (error === null) resolve()
-      else reject(error)
+async function waitForPeer(network: Network, peer: PublicKey, signal: AbortSignal): Promise<void> {
+  const endMs = performance.now() + HELLO_TIMEOUT_MS
+  for (;;) {
+    await pause(HELLO_POLL_MS, signal)
+    signal.throwIfAborted()
+    if (network.connected().includes(peer)) return
+    const why = network.peers().find(({ publicKey }) => publicKey === peer)?.lastError ?? 'no answer'
+    if (why.startsWith('refused by the peer')) {
+      throw new NodeError(
+        `the node does not take this one in: ${why}. The key of this attempt is ${network.publicKey}.`
+      )
     }
-    const lastError = (): string =>
-      network.peers().find(({ publicKey }) => publicKey === peer)?.lastError ?? 'no answer'
-    const onAbort = (): void => finish(signal.reason)
-    const poll = setInterval(() => {
-      if (isThere()) finish(null)
-      else if (/^refused by the peer/.test(lastError())) {
-        const words = `the node does not take this one in: ${lastError()}. The key of this attempt is ${network.publicKey}.`
-        finish(new NodeError(words))
-      }
-    }, 20)
-    const timer = setTimeout(() => {
-      finish(new NodeError(`the node was reached and did not complete the first words: ${lastError()}`))
-    }, HELLO_TIMEOUT_MS)
-    signal.addEventListener('abort', onAbort)
-  })
+    if (performance.now() > endMs)
+      throw new NodeError(`the node was reached and did not complete the first words: ${why}`)
+  }
 }
 
 function describeContract({ binary, args, files }: ContractManifest): string {
@@ -281,8 +252,7 @@ function describeContract({ binary, args, files }: ContractManifest): string {
 /** Fetches the starting ledger, verifies it from the genesis on, and stores it. */
 async function fetchStart(parts: Parts, { ledgers, log, signal, onStep }: JoinOptions): Promise<number> {
   const { dir, genesis } = parts
-  const store = await LedgerStore.open(contractPaths(dir).ledgers, { log })
-  try {
+  return await withOpen(LedgerStore.open(contractPaths(dir).ledgers, { log }), async (store) => {
     await store.putGenesis(genesis)
     if (parts.claim !== undefined) await saveClaim(store, parts.claim)
     // A new key has never voted, so an empty journal is complete.
@@ -300,14 +270,5 @@ async function fetchStart(parts: Parts, { ledgers, log, signal, onStep }: JoinOp
     const { seq } = store.tip()
     onStep(`ledger ${seq} is proven, with ${formatCount(records.length, 'change')} of the config before it`)
     return seq
-  } finally {
-    await store.close()
-  }
-}
-
-async function exists(path: string): Promise<boolean> {
-  return stat(path).then(
-    () => true,
-    () => false
-  )
+  })
 }

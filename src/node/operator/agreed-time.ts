@@ -26,11 +26,9 @@ export function describeTimeAhead(aheadMs: number): string {
 }
 
 function describeSpan(ms: number): string {
-  const [days, hours, minutes] = [ms / 86_400_000, ms / 3_600_000, ms / 60_000].map(Math.floor) as [
-    number,
-    number,
-    number
-  ]
+  const days = Math.floor(ms / 86_400_000)
+  const hours = Math.floor(ms / 3_600_000)
+  const minutes = Math.floor(ms / 60_000)
   if (days > 1) return `${days} days`
   if (hours > 1) return `${hours} hours`
   return minutes > 1 ? `${minutes} minutes` : `${Math.floor(ms / 1000)} s`

@@ -29,7 +29,7 @@ export async function seekAdmission(node: NodeView, isSynced: () => boolean): Pr
   await saveClaim(ledgers, null)
 }
 
-/** A node whose contract does not work, for want of an interpreter perhaps, would make the executions of a small network void. */
+/** A node whose contract fails, perhaps for lack of an interpreter, would void the executions of a small network. */
 function couldVote({ driver, executor, backlog, programs, stateRepair }: NodeView): boolean {
   const isBusy = backlog.size > USUAL_BACKLOG || programs.problem !== null || stateRepair.copy?.running === true
   return !isBusy && driver.silence === null && executor.isInAgreement

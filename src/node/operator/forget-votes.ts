@@ -1,8 +1,6 @@
 import { rm } from 'node:fs/promises'
-import { pino } from 'pino'
-import { acquireNodeLock } from '../../admin/index.js'
+import { withStoppedLedgers } from '../../backup/stores.js'
 import { contractPaths } from '../../config/index.js'
-import { LedgerStore } from '../../ledger/index.js'
 import { forgetJournal } from '../consensus/journal-note.js'
 
 /**
@@ -12,18 +10,9 @@ import { forgetJournal } from '../consensus/journal-note.js'
  * @throws AdminError when its node runs; LedgerStoreError
  */
 export async function forgetVotes(dir: string): Promise<void> {
-  const paths = contractPaths(dir)
-  const lock = await acquireNodeLock(dir, 'command')
-  try {
-    const ledgers = await LedgerStore.open(paths.ledgers, { log: pino({ level: 'silent' }) })
-    try {
-      // After a kill in between, the journal binds again.
-      await forgetJournal(ledgers)
-      await rm(paths.journal, { force: true })
-    } finally {
-      await ledgers.close()
-    }
-  } finally {
-    await lock.release()
-  }
+  await withStoppedLedgers(dir, async (ledgers) => {
+    // After a kill between these two steps, the journal still binds the validator.
+    await forgetJournal(ledgers)
+    await rm(contractPaths(dir).journal, { force: true })
+  })
 }

@@ -4,7 +4,7 @@ import { type LedgerStore, type LedgerSummary, type LedgerView, summary, view } 
 /**
  * Returns null if the latest ledger is requested and the node has no complete ledger yet.
  *
- * @throws AdminError 'not-found' that says why another one is not here
+ * @throws AdminError 'not-found' with the reason why any other ledger is missing
  */
 export async function showLedger(store: LedgerStore, ref: LedgerRef): Promise<LedgerView | null> {
   const found = await view(store, ref === 'latest' ? store.tip().seq : ref)

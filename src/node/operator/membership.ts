@@ -15,11 +15,10 @@ import { quorumOf } from '../../consensus/quorum.js'
 import type { ConfigWish, ConsensusConfig, PublicKey } from '../../consensus/types.js'
 import { isFulfilled, targetOfWish } from '../../consensus/wishes.js'
 import { findKeyFault } from '../../crypto/index.js'
+import { abbreviate } from '../../format.js'
 import { prepareApproval } from './deploys.js'
 import { type NodeView, quorumStatus } from './node-view.js'
 import type { PendingChange } from './wishes.js'
-
-const short = (key: PublicKey): string => `${key.slice(0, 16)}…`
 
 function roleOf(node: NodeView): 'validator' | 'observer' {
   return node.driver.isValidator ? 'validator' : 'observer'
@@ -161,11 +160,11 @@ function findUnready(node: NodeView, key: PublicKey): string | null {
   const peer = node.network.peer(key)
   if (!peer.connected) {
     const why = peer.lastError === null ? '' : ` (${peer.lastError})`
-    return `${short(key)} is not connected to this node${why}: start it as an observer first`
+    return `${abbreviate(key)} is not connected to this node${why}: start it as an observer first`
   }
   if (isSynced(node, key) === true) return null
   const reached = peer.seq === null ? '' : `: it is at ledger ${peer.seq} of ${node.driver.tip.seq}`
-  return `${short(key)} is not in sync yet${reached}; wait until it is`
+  return `${abbreviate(key)} is not in sync yet${reached}; wait until it is`
 }
 
 /** Returns an objection if the connected validators are no quorum under `next`, and otherwise null. */
@@ -174,6 +173,6 @@ function findLostQuorum(node: NodeView, next: ConsensusConfig): string | null {
   const present = next.unl.filter((key) => connected.has(key))
   const needed = quorumOf(next.unl.length, next.threshold)
   if (present.length >= needed) return null
-  const absent = next.unl.filter((key) => !connected.has(key)).map(short)
+  const absent = next.unl.filter((key) => !connected.has(key)).map(abbreviate)
   return `the network would stand still: of ${next.unl.length} validators then, ${needed} are needed to close a ledger and ${present.length} are in touch (not ${absent.join(', ')})`
 }

@@ -53,7 +53,7 @@ export function describeDiverged({ executor, stateRepair }: Pick<NodeView, 'exec
     : `${diverged}; the last copy failed: ${copyFailure.message}`
 }
 
-/** The first words in the log of a node that runs. */
+/** Logs the node's role and any setup warnings at its start. */
 export function logStart(node: NodeView): void {
   const { driver, ledgers, log, networkId } = node
   const { agreed } = node.chain

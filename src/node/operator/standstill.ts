@@ -58,7 +58,7 @@ function noticeOf(standstill: Standstill): UserNotice {
   return { notice: 'standstill', status: 'began', needed, validators, missing, silent, reason }
 }
 
-/** Tells the log and the users when the network stands still, who is missing, and when it goes on. */
+/** Reports the beginning and the end of a standstill, with the missing validators, to the log and to users. */
 export class StandstillWatch {
   readonly #node: View & Pick<NodeView, 'users'>
   readonly #log: Logger

@@ -1,6 +1,7 @@
 import type { Logger } from 'pino'
 import type { ConfigWish, Ledger, PublicKey } from '../../consensus/types.js'
 import { WIRE, wireOf } from '../../consensus/wire.js'
+import { abbreviate } from '../../format.js'
 import type { Network } from '../../network/index.js'
 import type { Chain, LedgerFollower } from '../consensus/chain.js'
 import { NodeError } from '../errors.js'
@@ -56,7 +57,7 @@ export class WireUpgrade implements LedgerFollower, WishSource {
     if (lagging.length === 0) return null
     const names = lagging.map((key) => {
       const version = this.#versionOf(key)
-      return `${key.slice(0, 16)}… (${version === 0 ? 'not connected' : `speaks ${version}`})`
+      return `${abbreviate(key)} (${version === 0 ? 'not connected' : `speaks ${version}`})`
     })
     return `the network stays at wire version ${this.#version}, without signed inputs and deploy, until all validators speak ${WIRE.newest}: update, start or remove ${names.join(', ')}`
   }

@@ -3,12 +3,7 @@ import { decodeWishes, encodeWishes, WISHES_MAX } from '../../codec/index.js'
 import * as pb from '../../codec/pb/consensus.js'
 import type { ConfigWish, ConsensusConfig, Ledger, PublicKey } from '../../consensus/types.js'
 import { applyWishes, compareWishes, isFulfilled, targetOfWish } from '../../consensus/wishes.js'
-
-/** The store that keeps wishes across restarts. */
-export interface WishStore {
-  getMeta(name: string): Promise<Uint8Array | null>
-  putMeta(name: string, value: Uint8Array): Promise<void>
-}
+import type { MetaStore } from '../stored-json.js'
 
 /** A change that somebody wishes for. */
 export interface PendingChange {
@@ -29,7 +24,7 @@ const META = 'wishes'
 
 /** Tracks the config changes that this node's operator and the other validators wish for. */
 export class Wishes {
-  readonly #store: WishStore
+  readonly #store: MetaStore
   readonly #heard = new Map<PublicKey, { seq: number; wishes: ConfigWish[] }>()
   readonly #sources: WishSource[] = []
   #own: ConfigWish[]
@@ -37,14 +32,14 @@ export class Wishes {
   /** Changes of the own wishes are serialised, so that none overwrites another. */
   #changing: Promise<unknown> = Promise.resolve()
 
-  private constructor(store: WishStore, own: ConfigWish[], { program }: ConsensusConfig) {
+  private constructor(store: MetaStore, own: ConfigWish[], { program }: ConsensusConfig) {
     this.#program = program
     this.#store = store
     this.#own = own
   }
 
-  /** @param config in force: what it fulfils is forgotten */
-  static async load(store: WishStore, config: ConsensusConfig, log?: Logger): Promise<Wishes> {
+  /** @param config the config in force; wishes that it fulfils are dropped */
+  static async load(store: MetaStore, config: ConsensusConfig, log?: Logger): Promise<Wishes> {
     const bytes = await store.getMeta(META)
     let own: ConfigWish[] = []
     try {
@@ -55,11 +50,8 @@ export class Wishes {
         'the changes that were asked of this node are damaged and forgotten: ask for them again'
       )
     }
-    return new Wishes(
-      store,
-      own.filter((wish) => !isFulfilled(wish, config)),
-      config
-    )
+    const open = own.filter((wish) => !isFulfilled(wish, config))
+    return new Wishes(store, open, config)
   }
 
   addSources(...sources: WishSource[]): void {
@@ -80,9 +72,8 @@ export class Wishes {
   /**
    * Records a wish, which replaces any contrary wish. Wishing for the value in force withdraws a pending wish.
    *
-   * @returns 'pending'; 'in-force' when there is nothing to be changed; 'taken-back' when there is nothing to be
-   *   changed any more
-   * @throws CodecError when the wish is out of range or there are too many
+   * @returns 'in-force' if the config has this value, 'taken-back' if that withdrew a wish, and otherwise 'pending'
+   * @throws CodecError if the wish is out of range, or there are too many wishes
    */
   add(wish: ConfigWish, config: ConsensusConfig): Promise<'pending' | 'in-force' | 'taken-back'> {
     return this.#change(async () => {

@@ -11,7 +11,7 @@ import {
 } from '../../../src/admin/index.js'
 import { answerRequest } from '../../../src/admin/routes.js'
 import { portNumber, portOrOff, seconds, wholeNumber } from '../../../src/cli/options.js'
-import { printable, printLines } from '../../../src/cli/output.js'
+import { printable, printableLines } from '../../../src/cli/output.js'
 import { createProgram } from '../../../src/cli/program.js'
 import { claim, target } from '../engine/target.js'
 import { hashHex, makeTempDir, textOf, utf8 } from './shared.js'
@@ -167,7 +167,7 @@ export const interfaceTargets = [
       // biome-ignore lint/suspicious/noControlCharactersInRegex: these must be gone
       claim(!/[\x00-\x08\x0a-\x1f\x7f-\x9f\u2028\u2029]/.test(printable(text)), 'a control character is left')
       // biome-ignore lint/suspicious/noControlCharactersInRegex: these must be gone
-      claim(!/[\x00-\x08\x0b-\x1f\x7f-\x9f]/.test(printLines(text)), 'a control character is left in a line')
+      claim(!/[\x00-\x08\x0b-\x1f\x7f-\x9f]/.test(printableLines(text)), 'a control character is left in a line')
     }
   }))
 ]

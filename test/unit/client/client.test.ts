@@ -1,7 +1,6 @@
 import { once } from 'node:events'
-import { readdirSync, readFileSync } from 'node:fs'
+import { readFileSync } from 'node:fs'
 import { type AddressInfo, createServer } from 'node:net'
-import { fileURLToPath } from 'node:url'
 import { pino } from 'pino'
 import { afterEach, describe, expect, it, vi } from 'vitest'
 import { WebSocketServer } from 'ws'
@@ -310,21 +309,18 @@ describe('keys', () => {
 })
 
 it('the browser entry imports nothing of Node', () => {
-  const folder = fileURLToPath(new URL('../../../src/client/', import.meta.url))
-  const known = new Set(readdirSync(folder))
   const seen = new Set<string>()
   const outside = new Set<string>()
   const visit = (file: string): void => {
     if (seen.has(file)) return
     seen.add(file)
-    const source = readFileSync(`${folder}${file}`, 'utf8')
+    const source = readFileSync(new URL(file), 'utf8')
     for (const [, specifier = ''] of source.matchAll(/(?:from|import)\s*\(?\s*'([^']+)'/g)) {
-      const own = specifier.startsWith('./') ? specifier.slice(2).replace(/\.js$/, '.ts') : null
-      if (own !== null && known.has(own)) visit(own)
+      if (specifier.startsWith('.')) visit(new URL(specifier.replace(/\.js$/, '.ts'), file).href)
       else outside.add(specifier)
     }
   }
-  visit('index.ts')
+  visit(new URL('../../../src/client/index.ts', import.meta.url).href)
   expect(seen.size).toBeGreaterThan(5)
   expect([...outside].sort()).toEqual(['@noble/ed25519', '@noble/hashes/blake3.js', '@noble/hashes/utils.js'])
 })

@@ -32,7 +32,7 @@ export function examineWarnings({ warnings }: Pick<NodeConfig, 'warnings'>): Doc
   return others.map((warning) => check('hp.cfg', 'note', warning))
 }
 
-/** @param shortcomings what a state may have that cannot be kept there, or null */
+/** @param shortcomings describes the features of a state that this file system lacks, or is null */
 export function examineFileSystem(shortcomings: string | null): DoctorCheck[] {
   return shortcomings === null ? [] : [check('file system', 'warning', shortcomings, FILE_SYSTEM_ADVICE)]
 }
@@ -51,11 +51,7 @@ export async function examineSecret(dir: string): Promise<DoctorCheck> {
  */
 export async function examineLinks(dir: string): Promise<DoctorCheck[]> {
   const { dir: top, bin, cfg, hist, log } = contractPaths(dir)
-  const isLink = (path: string) =>
-    readlink(path).then(
-      () => true,
-      () => false
-    )
+  const isLink = async (path: string) => (await readlink(path).catch(() => null)) !== null
   const places = [bin, cfg, hist, log]
   const areLinks = await Promise.all(places.map(isLink))
   const links = places.filter((_, index) => areLinks[index]).map((path) => relative(top, path))

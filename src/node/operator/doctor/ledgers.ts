@@ -20,12 +20,8 @@ export async function examineLedgers(store: LedgerStore): Promise<DoctorCheck> {
     const found = `${kept} are here, the newest ${report.checked} are sound`
     const repaired = store.repaired()
     if (repaired === null) return check(name, 'ok', found)
-    return check(
-      name,
-      'warning',
-      `${found}; damaged ones were dropped at the start and fetched again`,
-      `look after the disk; ${advice}`
-    )
+    const repair = 'damaged ones were dropped at the start and fetched again'
+    return check(name, 'warning', `${found}; ${repair}`, `look after the disk; ${advice}`)
   } catch (error) {
     if (!(error instanceof LedgerStoreError)) throw error
     return check(name, 'problem', error.message, advice)

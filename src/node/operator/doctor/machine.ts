@@ -1,17 +1,18 @@
 /** What a node needs of its machine. */
 
 import { randomBytes } from 'node:crypto'
-import { constants } from 'node:fs'
-import { type FileHandle, open, statfs, unlink } from 'node:fs/promises'
+import { open, statfs, unlink } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { DoctorCheck } from '../../../admin/index.js'
+import { withOpen } from '../../../files.js'
 import { formatBytes } from '../../../format.js'
 import { openFilesMax } from '../../../rates/open-files.js'
+import { messageOf } from '../../../thrown.js'
 import { adviseOnFiles, check } from './check.js'
 
 const MIB = 1024 * 1024
-const ROOM_LITTLE = 1024 * MIB
-const ROOM_NONE = 64 * MIB
+const SPACE_LITTLE = 1024 * MIB
+const SPACE_NONE = 64 * MIB
 const INODES_LITTLE = 10_000
 const INODES_NONE = 100
 const SYNCS = 15
@@ -22,9 +23,14 @@ const SYNC_TOTAL_MS = 3000
 const FILES_LITTLE = 4096
 const OLDEST_NODE = { major: 20, minor: 19 }
 
-/** @param keeps the folder in which the node keeps its data */
-export async function examineMachine(keeps: string, { quick = false } = {}): Promise<DoctorCheck[]> {
-  return [examineRuntime(), examineFiles(), ...(await examineRoom(keeps)), ...(quick ? [] : [await examineSync(keeps)])]
+/** @param dataDir the folder in which the node keeps its data */
+export async function examineMachine(dataDir: string, { quick = false } = {}): Promise<DoctorCheck[]> {
+  return [
+    examineRuntime(),
+    examineFiles(),
+    ...(await examineSpace(dataDir)),
+    ...(quick ? [] : [await examineSync(dataDir)])
+  ]
 }
 
 function examineRuntime(): DoctorCheck {
@@ -46,20 +52,20 @@ function examineFiles(): DoctorCheck {
   return check('open files', 'warning', `${found}: too few for many users and peers`, advice)
 }
 
-async function examineRoom(folder: string): Promise<DoctorCheck[]> {
+async function examineSpace(folder: string): Promise<DoctorCheck[]> {
   try {
     const { bavail, bsize, blocks, files, ffree } = await statfs(folder)
     return [examineBytes(bavail * bsize, blocks * bsize), ...examineInodes(ffree, files)]
   } catch (error) {
-    return [check('disk space', 'note', `not known (${(error as Error).message})`)]
+    return [check('disk space', 'note', `not known (${messageOf(error)})`)]
   }
 }
 
 function examineBytes(left: number, all: number): DoctorCheck {
   const found = `${formatBytes(left)} of ${formatBytes(all)} are free`
   const advice = 'make room, set `history` to keep fewer ledgers, or move the directory'
-  if (left < ROOM_NONE) return check('disk space', 'problem', found, advice)
-  return left < ROOM_LITTLE ? check('disk space', 'warning', found, advice) : check('disk space', 'ok', found)
+  if (left < SPACE_NONE) return check('disk space', 'problem', found, advice)
+  return left < SPACE_LITTLE ? check('disk space', 'warning', found, advice) : check('disk space', 'ok', found)
 }
 
 /** Reports nothing if enough inodes are free, or if the file system allocates them on demand. */
@@ -81,7 +87,7 @@ async function examineSync(folder: string): Promise<DoctorCheck> {
     const advice = 'each ledger waits for several of these: use an SSD, or a disk with a battery-backed cache'
     return check(name, median < SYNC_TOO_SLOW_MS ? 'note' : 'warning', found, advice)
   } catch (error) {
-    const found = `cannot write into ${folder} (${(error as Error).message})`
+    const found = `cannot write into ${folder} (${messageOf(error)})`
     return check(name, 'problem', found, adviseOnFiles(error, folder))
   }
 }
@@ -89,9 +95,8 @@ async function examineSync(folder: string): Promise<DoctorCheck> {
 /** Returns the duration of each sync in ms, ascending. */
 async function timeSyncs(folder: string): Promise<number[]> {
   const path = join(folder, `.doctor-${randomBytes(8).toString('hex')}`)
-  const file: FileHandle = await open(path, constants.O_WRONLY | constants.O_CREAT | constants.O_EXCL, 0o600)
-  try {
-    // Nothing is left behind, however this ends.
+  return await withOpen(open(path, 'wx', 0o600), async (file) => {
+    // The file is unlinked at once, so that even a kill leaves nothing behind.
     await unlink(path)
     const times: number[] = []
     const startMs = performance.now()
@@ -102,7 +107,5 @@ async function timeSyncs(folder: string): Promise<number[]> {
       times.push(performance.now() - beforeMs)
     }
     return times.sort((a, b) => a - b)
-  } finally {
-    await file.close()
-  }
+  })
 }

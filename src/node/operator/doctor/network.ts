@@ -1,5 +1,5 @@
 import type { DoctorCheck } from '../../../admin/index.js'
-import { formatCount } from '../../../format.js'
+import { abbreviate, formatCount } from '../../../format.js'
 import type { PeerInfo, ReachabilityInfo } from '../../../network/index.js'
 import type { NodeView } from '../node-view.js'
 import { check } from './check.js'
@@ -69,7 +69,7 @@ function examineNat({ natKind, observed, portMappings }: ReachabilityInfo): Doct
 function examineRelays({ state, relays, offersRelay }: ReachabilityInfo): DoctorCheck {
   const offer = offersRelay ? '; this node serves others as relay' : ''
   if (relays.length > 0) {
-    const names = relays.map(({ publicKey }) => `${publicKey.slice(0, 16)}…`).join(', ')
+    const names = relays.map(({ publicKey }) => `${abbreviate(publicKey)}`).join(', ')
     const one = relays.length === 1 ? 'a second relay keeps this node reachable when the first goes' : null
     return check('relays', one === null ? 'ok' : 'note', `places at ${relays.length}: ${names}${offer}`, one)
   }
@@ -87,7 +87,7 @@ function examineValidators(peers: PeerInfo[]): DoctorCheck {
   if (absent.length === 0) return check('validators', 'ok', found)
   const named = absent.slice(0, NAMED_MAX).map((peer) => {
     const why = peer.lastError ?? (peer.address === null ? 'no address is known' : 'not dialled yet')
-    return `${peer.publicKey.slice(0, 16)}…: ${why}`
+    return `${abbreviate(peer.publicKey)}: ${why}`
   })
   const more = absent.length > NAMED_MAX ? `; and ${absent.length - NAMED_MAX} more` : ''
   const advice = 'see that they run and can be dialled; `hp-p2p peers connect` tries an address at once'
@@ -97,9 +97,7 @@ function examineValidators(peers: PeerInfo[]): DoctorCheck {
 function examineBans(peers: PeerInfo[]): DoctorCheck {
   const banned = peers.filter(({ bannedUntil }) => bannedUntil !== null)
   if (banned.length === 0) return check('bans', 'ok', 'nobody is banned')
-  const names = banned
-    .slice(0, NAMED_MAX)
-    .map(({ publicKey, banReason }) => `${publicKey.slice(0, 16)}… (${banReason})`)
+  const names = banned.slice(0, NAMED_MAX).map(({ publicKey, banReason }) => `${abbreviate(publicKey)} (${banReason})`)
   const isMember = banned.some(({ inUnl }) => inUnl)
   const found = `${banned.length} banned: ${names.join(', ')}`
   return check('bans', isMember ? 'warning' : 'note', found, '`hp-p2p peers unban` lets a peer in again')

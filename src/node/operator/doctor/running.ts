@@ -1,5 +1,6 @@
 import type { DoctorCheck, DoctorReport, NodeStatus } from '../../../admin/index.js'
 import { contractPaths } from '../../../config/index.js'
+import { abbreviate } from '../../../format.js'
 import { DUPLICATE_KEY_ADVICE } from '../../../network/index.js'
 import { FILE_SYSTEM_ADVICE, StateError } from '../../../state/index.js'
 import { describeFailures } from '../../execution/failures.js'
@@ -89,7 +90,7 @@ function examineState(node: NodeView): DoctorCheck {
   if (!state.isIntact) {
     return check('state', 'warning', 'the kept copy is damaged', 'look after the disk; the node mends it from peers')
   }
-  return check('state', 'ok', `root ${state.committedRoot.slice(0, 16)}…`)
+  return check('state', 'ok', `root ${abbreviate(state.committedRoot)}`)
 }
 
 function examineKey({ network, publicKey }: NodeView): DoctorCheck {

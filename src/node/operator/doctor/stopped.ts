@@ -1,11 +1,13 @@
-import { mkdtemp, rm, stat } from 'node:fs/promises'
+import { mkdtemp } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pino } from 'pino'
-import { AdminError, acquireNodeLock, type DoctorCheck, type DoctorReport } from '../../../admin/index.js'
+import { AdminError, type DoctorCheck, type DoctorReport, withCommandLock } from '../../../admin/index.js'
+import { withLedgerStore } from '../../../backup/stores.js'
 import { networkIdOf } from '../../../codec/index.js'
 import { ConfigError, checkPorts, contractPaths, loadConfig, type NodeConfig } from '../../../config/index.js'
-import { LedgerStore, LedgerStoreError } from '../../../ledger/index.js'
+import { exists, removeAll } from '../../../files.js'
+import { type LedgerStore, LedgerStoreError } from '../../../ledger/index.js'
 import { describeLacks, findLacks } from '../../../state/index.js'
 import { createRunner } from '../../disk.js'
 import { check } from './check.js'
@@ -23,25 +25,25 @@ export async function examineDirectory(dir: string): Promise<DoctorReport> {
   const running = await examineLocked(dir, config, checks)
   checks.push(await examineSecret(dir), ...(await examineLinks(dir)))
   const { hist } = contractPaths(dir)
-  const isMade = (await stat(hist).catch(() => null)) !== null
-  const keeps = isMade ? hist : dir
-  checks.push(...(await tryFileSystem(keeps)), ...(await examineMachine(keeps)))
+  const dataDir = (await exists(hist)) ? hist : dir
+  checks.push(...(await tryFileSystem(dataDir)), ...(await examineMachine(dataDir)))
   return { running, checks }
 }
 
-async function tryFileSystem(keeps: string): Promise<DoctorCheck[]> {
-  const trial = await mkdtemp(join(keeps, '.doctor-')).catch(() => null)
+async function tryFileSystem(dataDir: string): Promise<DoctorCheck[]> {
+  const trial = await mkdtemp(join(dataDir, '.doctor-')).catch(() => null)
   // Another check reports why the directory is not writable.
   if (trial === null) return []
   try {
-    return examineFileSystem(describeLacks(keeps, await findLacks(trial)))
+    return examineFileSystem(describeLacks(dataDir, await findLacks(trial)))
   } finally {
-    await rm(trial, { recursive: true, force: true })
+    await removeAll(trial)
   }
 }
 
-function tell(error: ConfigError, checks: DoctorCheck[]): void {
-  for (const { message } of error.problems) checks.push(check('hp.cfg', 'problem', message.replace(/^hp\.cfg: /, '')))
+function toChecks(name: string, error: unknown): DoctorCheck[] {
+  if (!(error instanceof ConfigError)) throw error
+  return error.problems.map(({ message }) => check(name, 'problem', message.replace(/^hp\.cfg: /, '')))
 }
 
 async function examineConfig(dir: string, checks: DoctorCheck[]): Promise<NodeConfig | null> {
@@ -51,8 +53,7 @@ async function examineConfig(dir: string, checks: DoctorCheck[]): Promise<NodeCo
     checks.push(...examineWarnings(config))
     return config
   } catch (error) {
-    if (!(error instanceof ConfigError)) throw error
-    tell(error, checks)
+    checks.push(...toChecks('hp.cfg', error))
     return null
   }
 }
@@ -60,15 +61,12 @@ async function examineConfig(dir: string, checks: DoctorCheck[]): Promise<NodeCo
 /** Runs the checks that need the directory's lock. Returns true if a node holds the lock. */
 async function examineLocked(dir: string, config: NodeConfig | null, checks: DoctorCheck[]): Promise<boolean> {
   try {
-    const lock = await acquireNodeLock(dir, 'command')
-    try {
+    await withCommandLock(dir, async () => {
       checks.unshift(
         check('node', 'note', 'it does not run', 'start it with `hp-p2p run`; it tells more while it runs')
       )
       await examineStores(dir, config, checks)
-    } finally {
-      await lock.release()
-    }
+    })
     return false
   } catch (error) {
     if (!(error instanceof AdminError)) throw error
@@ -93,28 +91,24 @@ async function examinePorts(config: NodeConfig, checks: DoctorCheck[]): Promise<
     await checkPorts(config)
     checks.push(check('ports', 'ok', 'those of hp.cfg are free'))
   } catch (error) {
-    if (!(error instanceof ConfigError)) throw error
-    for (const { message } of error.problems) checks.push(check('ports', 'problem', message.replace(/^hp\.cfg: /, '')))
+    checks.push(...toChecks('ports', error))
   }
 }
 
-/** The network of the ledgers, or null when there is none yet or it cannot be read. */
+/** Returns the network id, or null if the store is empty or unreadable. */
 async function examineStore(dir: string, config: NodeConfig | null, checks: DoctorCheck[]): Promise<string | null> {
   const { ledgers } = contractPaths(dir)
-  if ((await stat(ledgers).catch(() => null)) === null) {
+  if (!(await exists(ledgers))) {
     checks.push(check('ledgers', 'note', 'there are none yet: they come with the first start'))
     return null
   }
   try {
-    const store = await LedgerStore.open(ledgers, { log })
-    try {
+    return await withLedgerStore(dir, async (store) => {
       const genesis = store.getGenesis()
       if (genesis === null) checks.push(check('ledgers', 'note', 'there are none yet'))
       else checks.push(await examineLedgers(store), ...(await examineRole(store, config)))
       return genesis === null ? null : networkIdOf(genesis)
-    } finally {
-      await store.close()
-    }
+    })
   } catch (error) {
     if (!(error instanceof LedgerStoreError)) throw error
     checks.push(check('ledgers', 'problem', error.message))
@@ -140,6 +134,6 @@ async function trySandbox(config: NodeConfig): Promise<DoctorCheck[]> {
     return examineSurroundings(runner)
   } finally {
     await runner.stop()
-    await rm(logDir, { recursive: true, force: true })
+    await removeAll(logDir)
   }
 }

@@ -2,7 +2,7 @@ import { join } from 'node:path'
 import type { AdminSource, DoctorCheck } from '../../../admin/index.js'
 import { AGREED_KEYS, AGREED_NUMBERS, CONFIG_KEYS, contractPaths } from '../../../config/index.js'
 import type { ConsoleSource, Details, Member, Overview } from '../../../console/index.js'
-import { LOG_FILES, parseLogLine, readLastLines } from '../../../logs/index.js'
+import { LOG_FILES, readLastLines, toLogEntry } from '../../../logs/index.js'
 import { examineNode } from '../doctor/running.js'
 import type { NodeView } from '../node-view.js'
 import type { Activity } from './activity.js'
@@ -31,7 +31,7 @@ export function createConsoleSource(node: NodeView, admin: AdminSource, activity
     log: async (source) => {
       const path = join(contractPaths(node.config.dir).log, LOG_FILES[source])
       const lines = await readLastLines(path, LOG_LINES, LOG_BYTES)
-      return lines.map((text) => (source === 'node' ? parseLogLine(text) : { timeMs: null, level: null, text }))
+      return lines.map((line) => toLogEntry(source, line))
     }
   }
 }

@@ -1,8 +1,9 @@
 /** The metrics that are read off the node at each scrape. */
-import { readdir, stat, statfs } from 'node:fs/promises'
+import { readdir, statfs } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { AdminSource, NodeStatus, SyncState } from '../../../admin/index.js'
 import { contractPaths } from '../../../config/index.js'
+import { statOrNull } from '../../../files.js'
 import type { NodeView } from '../node-view.js'
 import { cached } from './cached.js'
 
@@ -51,7 +52,7 @@ export function createSampler(node: NodeView, admin: AdminSource): () => Promise
 /** Files are examined one at a time, which leaves the thread pool to consensus. A compaction may remove some meanwhile. */
 async function measureFolder(path: string): Promise<number> {
   let bytes = 0
-  for (const name of await readdir(path)) bytes += (await stat(join(path, name)).catch(() => null))?.size ?? 0
+  for (const name of await readdir(path)) bytes += (await statOrNull(join(path, name)))?.size ?? 0
   return bytes
 }
 

@@ -11,23 +11,20 @@ export class Emitter<Events extends object> {
 
   /** Returns a function that removes the listener. */
   on<K extends keyof Events>(name: K, listener: Listener<Events[K]>): () => void {
-    let listeners = this.#listeners.get(name)
-    if (listeners === undefined) {
-      listeners = new Set()
-      this.#listeners.set(name, listeners)
-    }
-    listeners.add(listener as Listener<never>)
+    const listeners = this.#listeners.get(name) ?? new Set()
+    this.#listeners.set(name, listeners)
+    listeners.add(listener)
     return () => this.off(name, listener)
   }
 
   off<K extends keyof Events>(name: K, listener: Listener<Events[K]>): void {
-    this.#listeners.get(name)?.delete(listener as Listener<never>)
+    this.#listeners.get(name)?.delete(listener)
   }
 
   emit<K extends keyof Events>(name: K, event: Events[K]): void {
     for (const listener of [...(this.#listeners.get(name) ?? [])]) {
       try {
-        ;(listener as Listener<Events[K]>)(event)
+        listener(event as never)
       } catch (error) {
         this.#onError(error, String(name))
       }

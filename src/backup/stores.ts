@@ -1,0 +1,21 @@
+/** Opens the stores of a contract directory for a command, without a node. */
+import { pino } from 'pino'
+import { withCommandLock } from '../admin/index.js'
+import { contractPaths } from '../config/index.js'
+import { withOpen } from '../files.js'
+import { LedgerStore } from '../ledger/index.js'
+import { StateStore } from '../state/index.js'
+
+export function withLedgerStore<T>(dir: string, use: (store: LedgerStore) => Promise<T>): Promise<T> {
+  return withOpen(LedgerStore.open(contractPaths(dir).ledgers, { log: pino({ level: 'silent' }) }), use)
+}
+
+/** Like `withLedgerStore`, but also locks the directory. @throws AdminError if its node runs */
+export function withStoppedLedgers<T>(dir: string, use: (store: LedgerStore) => Promise<T>): Promise<T> {
+  return withCommandLock(dir, () => withLedgerStore(dir, use))
+}
+
+export function withStateStore<T>(dir: string, use: (store: StateStore) => Promise<T>): Promise<T> {
+  const { state, snapshot } = contractPaths(dir)
+  return withOpen(StateStore.open({ stateDir: state, metaDir: snapshot, log: pino({ level: 'silent' }) }), use)
+}

@@ -1,0 +1,65 @@
+/** Small file operations that many parts need. durable-file.ts has the writes that survive a power cut. */
+import type { Stats } from 'node:fs'
+import { type FileHandle, mkdtemp, readdir, rm, stat } from 'node:fs/promises'
+import { errorCodeOf } from './thrown.js'
+
+/** Runs `use` on a file, a store or an archive, and closes it afterwards. */
+export async function withOpen<Resource extends { close(): Promise<void> }, T>(
+  opening: Promise<Resource>,
+  use: (resource: Resource) => Promise<T>
+): Promise<T> {
+  const resource = await opening
+  try {
+    return await use(resource)
+  } finally {
+    await resource.close()
+  }
+}
+
+/** Runs `use` in a new directory whose path begins with `prefix`, and removes the directory afterwards. */
+export async function withTempDir<T>(prefix: string, use: (dir: string) => Promise<T>): Promise<T> {
+  const dir = await mkdtemp(prefix)
+  return await use(dir).finally(() => removeAll(dir))
+}
+
+/** Removes a file, or a directory with its content. A missing path is no error. */
+export function removeAll(path: string): Promise<void> {
+  return rm(path, { recursive: true, force: true })
+}
+
+/** Returns null if the path cannot be examined, for whatever reason. */
+export function statOrNull(path: string): Promise<Stats | null> {
+  return stat(path).catch(() => null)
+}
+
+export async function exists(path: string): Promise<boolean> {
+  return (await statOrNull(path)) !== null
+}
+
+export async function isFile(path: string): Promise<boolean> {
+  return (await statOrNull(path))?.isFile() === true
+}
+
+/** Lists a directory. A missing directory counts as empty. */
+export function listIfThere(dir: string): Promise<string[]> {
+  return readdir(dir).catch((error: unknown) => {
+    if (errorCodeOf(error) === 'ENOENT') return []
+    throw error
+  })
+}
+
+/** Reads up to `length` bytes from `position`. */
+export async function readRange(file: FileHandle, position: number, length: number): Promise<Buffer> {
+  const { buffer, bytesRead } = await file.read(Buffer.alloc(length), 0, length, position)
+  return buffer.subarray(0, bytesRead)
+}
+
+/** Reads the first `size` bytes of a file in pieces. A shorter file ends the pieces early. */
+export async function* readPieces(file: FileHandle, size: number, pieceBytes: number): AsyncGenerator<Buffer> {
+  for (let position = 0; position < size; ) {
+    const piece = await readRange(file, position, Math.min(pieceBytes, size - position))
+    if (piece.length === 0) return
+    position += piece.length
+    yield piece
+  }
+}
