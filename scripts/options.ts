@@ -14,3 +14,16 @@ export function parseOptions<T extends ParseArgsConfig>(usage: string, config: T
     process.exit(2)
   }
 }
+
+/** Ends the script for wrong usage. */
+export function refuse(what: string): never {
+  console.error(what)
+  process.exit(2)
+}
+
+/** Reads the value of the option `name` as a whole number. */
+export function readCount(value: string, name: string, min = 0): number {
+  const count = Number(value)
+  if (Number.isSafeInteger(count) && count >= min) return count
+  return refuse(`--${name} ${value} is not a whole number of at least ${min}`)
+}

@@ -18,17 +18,15 @@ export interface Simulator<P, R extends Run<P>> {
   /** The flag that selects this simulator on the command line. */
   flag: string
   marks: readonly string[]
-  run(seed: number, options: { keepLines: boolean; override: Partial<P> }): R | Promise<R>
-  shrink(
-    seed: number,
-    override: Partial<P>,
-    log: (line: string) => void
-  ): Promise<{ override: Partial<P>; outcome: R; runs: number } | null>
+  run(seed: number, options: { keepLines: boolean; override: Partial<P> }): Promise<R>
+  shrink(seed: number, override: Partial<P>): Promise<{ override: Partial<P>; outcome: R; runs: number } | null>
   /** The network of a run in words. */
   describe(profile: P): string
   /** Adds a run to the running total of this simulator's own figure. */
   add(figure: number, run: R): number
-  say(figure: number): string
+  say(figure: number): string | Promise<string>
+  /** The processor time of all runs so far. */
+  cpuSeconds(): number
 }
 
 export interface RunOptions<P> {
@@ -46,6 +44,8 @@ export interface RunOptions<P> {
 const FAILURES_SHOWN = 3
 const LINES_SHOWN = 80
 const FAILED_SHOWN = 20
+/** Results are taken in the order of their seeds. So many are asked for ahead, lest one long run leave the other jobs idle. */
+const RUNS_AHEAD = 200
 
 /** Runs seeds and prints what came of them. @returns exit code */
 export async function runSeeds<P, R extends Run<P>>(
@@ -53,15 +53,16 @@ export async function runSeeds<P, R extends Run<P>>(
   { first, count, override, trace, shrink, quiet }: RunOptions<P>
 ): Promise<number> {
   const startedMs = performance.now()
-  const startedCpu = process.cpuUsage()
   const marks = new Map<string, number>()
   const sum = { ledgers: 0, simulatedMs: 0, healed: 0, healingMaxMs: 0, figure: 0 }
   const failed: number[] = []
   let traces = 0
+  const ahead: Promise<R>[] = []
   for (let seed = first; seed < first + count; seed++) {
-    const run = await simulator.run(seed, { keepLines: trace, override })
-    // The memory of hashes is freed only between turns of the event loop.
-    await new Promise((resolve) => setImmediate(resolve))
+    while (ahead.length < Math.min(RUNS_AHEAD, first + count - seed)) {
+      ahead.push(simulator.run(seed + ahead.length, { keepLines: trace, override }))
+    }
+    const run = await (ahead.shift() as Promise<R>)
     sum.ledgers += run.ledgers
     sum.simulatedMs += run.simulatedMs
     sum.healed += run.healingMs === null ? 0 : 1
@@ -78,8 +79,7 @@ export async function runSeeds<P, R extends Run<P>>(
       console.log(`seed ${seed}: ${run.ledgers} ledgers, trace ${run.traceHash}`)
     }
   }
-  const { user, system } = process.cpuUsage(startedCpu)
-  const perHour = Math.round((count / ((user + system) / 1e6)) * 3600)
+  const perHour = Math.round((count / simulator.cpuSeconds()) * 3600)
   if (!quiet) {
     console.log('reached in this many runs:')
     for (const mark of simulator.marks) console.log(`  ${String(marks.get(mark) ?? 0).padStart(7)}  ${mark}`)
@@ -87,7 +87,7 @@ export async function runSeeds<P, R extends Run<P>>(
   const seconds = ((performance.now() - startedMs) / 1000).toFixed(1)
   console.log(
     `${count} ${simulator.name} from ${first} in ${seconds} s (${perHour} an hour and core), ` +
-      `${(sum.simulatedMs / 3_600_000).toFixed(1)} simulated hours, ${sum.ledgers} ledgers, ${simulator.say(sum.figure)}, ` +
+      `${(sum.simulatedMs / 3_600_000).toFixed(1)} simulated hours, ${sum.ledgers} ledgers, ${await simulator.say(sum.figure)}, ` +
       `${sum.healed} healed within ${Math.round(sum.healingMaxMs)} ms, traces ${traces.toString(16)}`
   )
   if (failed.length > 0) console.log(`${failed.length} failed: ${failed.slice(0, FAILED_SHOWN).join(' ')}`)
@@ -97,11 +97,13 @@ export async function runSeeds<P, R extends Run<P>>(
 /** The readable end of a failing run, what it broke, and the command that repeats it. */
 async function reportFailure<P, R extends Run<P>>(
   simulator: Simulator<P, R>,
-  { seed, violation, profile, traceHash }: R,
+  { seed, violation: first, profile, traceHash }: R,
   override: Partial<P>,
   all: boolean
 ): Promise<void> {
-  const { lines } = await simulator.run(seed, { keepLines: true, override })
+  // Only a run that keeps its lines has stacks in its errors.
+  const { lines, violation: replayed } = await simulator.run(seed, { keepLines: true, override })
+  const violation = replayed ?? first
   console.log(lines.slice(all ? 0 : -LINES_SHOWN).join('\n'))
   console.log(`seed ${seed} (${simulator.describe(profile)}): ${violation?.kind}: ${violation?.message}`)
   const more = Object.keys(override).length > 0 ? ` --profile '${JSON.stringify(override)}'` : ''
@@ -114,7 +116,7 @@ async function reportShrunk<P, R extends Run<P>>(
   override: Partial<P>,
   all: boolean
 ): Promise<void> {
-  const shrunk = await simulator.shrink(seed, override, (line) => console.log(line))
+  const shrunk = await simulator.shrink(seed, override)
   if (shrunk === null) return
   console.log(`smallest after ${shrunk.runs} runs:`)
   await reportFailure(simulator, shrunk.outcome, shrunk.override, all)

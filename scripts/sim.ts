@@ -1,29 +1,13 @@
-/** npm run sim -- [--whole] --seed S --count N [--trace] [--shrink] [--profile JSON] [--quiet]: see docs/development/simulator.md. */
-import { parseArgs } from 'node:util'
-import { closeLedger, tipOf } from '../src/consensus/close-ledger.js'
-import { Consensus } from '../src/consensus/consensus.js'
-import { shrink } from '../test/sim/cuts.js'
+/** Runs seeds of either simulator: see docs/development/simulator.md. */
 import { MARKS } from '../test/sim/marks.js'
 import type { Profile } from '../test/sim/profile.js'
-import { shrinkWhole } from '../test/sim/whole/cuts.js'
 import { WHOLE_MARKS } from '../test/sim/whole/marks.js'
 import type { WholeProfile } from '../test/sim/whole/profile.js'
-import { sourcesHash } from '../test/sim/whole/program.js'
-import { createPrograms, simulateWhole, type WholeOutcome } from '../test/sim/whole/whole-world.js'
-import { type Outcome, simulate } from '../test/sim/world.js'
+import type { WholeOutcome } from '../test/sim/whole/whole-world.js'
+import type { Outcome } from '../test/sim/world.js'
+import { parseOptions, readCount, refuse } from './options.js'
+import { SimPool } from './sim-pool.js'
 import { runSeeds, type Simulator } from './sim-runs.js'
-
-function refuse(what: string): never {
-  console.error(what)
-  process.exit(2)
-}
-
-function readCount(value: string | undefined, name: string, fallback: number): number {
-  if (value === undefined) return fallback
-  const count = Number(value)
-  if (Number.isSafeInteger(count) && count >= 0) return count
-  return refuse(`--${name} ${value} is not a whole number`)
-}
 
 function readProfile(text: string | undefined): object {
   if (text === undefined) return {}
@@ -34,37 +18,13 @@ function readProfile(text: string | undefined): object {
   return refuse(`--profile ${text} is not a JSON object`)
 }
 
-const core = { Consensus, closeLedger, tipOf }
-
-const ofCore: Simulator<Profile, Outcome> = {
-  name: 'seeds',
-  flag: '',
-  marks: MARKS,
-  run: (seed, options) => simulate(core, seed, options),
-  shrink: (seed, override, log) => shrink(core, seed, override, log),
-  describe: ({ n, quorum, byzantine }) => `n=${n} q=${quorum} byzantine=${byzantine}`,
-  add: (most, { attemptMax }) => Math.max(most, attemptMax),
-  say: (most) => `attempts up to ${most}`
-}
-
-function createOfWhole(): Simulator<WholeProfile, WholeOutcome> {
-  const programs = createPrograms()
-  return {
-    name: 'seeds of whole nodes',
-    flag: ' --whole',
-    marks: WHOLE_MARKS,
-    run: (seed, options) => simulateWhole(programs, seed, options),
-    shrink: (seed, override, log) => shrinkWhole(programs, seed, override, log),
-    describe: ({ n, quorum, byzantine }) => `n=${n} q=${quorum} byzantine=${byzantine}`,
-    add: (sum, { events }) => sum + events,
-    say: (sum) => `${sum} events, sources ${sourcesHash()}`
-  }
-}
-
-const { values } = parseArgs({
+const USAGE =
+  'usage: npm run sim -- [--whole] [--seed 1] [--count 100] [--jobs 1] [--trace] [--shrink] [--profile JSON] [--quiet]'
+const { values } = parseOptions(USAGE, {
   options: {
-    seed: { type: 'string' },
-    count: { type: 'string' },
+    seed: { type: 'string', default: '1' },
+    count: { type: 'string', default: '100' },
+    jobs: { type: 'string', default: '1' },
     trace: { type: 'boolean', default: false },
     shrink: { type: 'boolean', default: false },
     profile: { type: 'string' },
@@ -72,8 +32,38 @@ const { values } = parseArgs({
     whole: { type: 'boolean', default: false }
   }
 })
-const { trace, quiet } = values
-const first = readCount(values.seed, 'seed', 1)
-const count = readCount(values.count, 'count', 100)
-const options = { first, count, override: readProfile(values.profile), trace, quiet, shrink: values.shrink }
-process.exitCode = await (values.whole ? runSeeds(createOfWhole(), options) : runSeeds(ofCore, options))
+const { trace, quiet, shrink } = values
+const first = readCount(values.seed, 'seed')
+const count = readCount(values.count, 'count')
+const options = { first, count, override: readProfile(values.profile), trace, quiet, shrink }
+const pool = await SimPool.start(readCount(values.jobs, 'jobs', 1))
+
+const common = {
+  describe: ({ n, quorum, byzantine }: Profile | WholeProfile) => `n=${n} q=${quorum} byzantine=${byzantine}`,
+  cpuSeconds: () => pool.cpuSeconds
+}
+
+const ofCore: Simulator<Profile, Outcome> = {
+  ...common,
+  name: 'seeds',
+  flag: '',
+  marks: MARKS,
+  run: (...args) => pool.call('runCore', ...args),
+  shrink: (...args) => pool.call('shrinkCore', ...args),
+  add: (most, { attemptMax }) => Math.max(most, attemptMax),
+  say: (most) => `attempts up to ${most}`
+}
+
+const ofWhole: Simulator<WholeProfile, WholeOutcome> = {
+  ...common,
+  name: 'seeds of whole nodes',
+  flag: ' --whole',
+  marks: WHOLE_MARKS,
+  run: (...args) => pool.call('runWhole', ...args),
+  shrink: (...args) => pool.call('shrinkWhole', ...args),
+  add: (sum, { events }) => sum + events,
+  say: async (sum) => `${sum} events, sources ${await pool.call('sourcesHash')}`
+}
+
+process.exitCode = await (values.whole ? runSeeds(ofWhole, options) : runSeeds(ofCore, options))
+pool.close()

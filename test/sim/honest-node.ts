@@ -1,5 +1,4 @@
 import { LIMITS } from '../../src/codec/limits.js'
-import { type LedgerTip, tipOf } from '../../src/consensus/close-ledger.js'
 import type { Consensus } from '../../src/consensus/consensus.js'
 import type { ConsensusEffect, ConsensusEvent, Journaled, Lock } from '../../src/consensus/events.js'
 import type {
@@ -93,8 +92,8 @@ export class HonestNode implements Peer {
   get up(): boolean {
     return this.#memory !== null
   }
-  get tip(): LedgerTip {
-    return tipOf(this.#disk.ledgers.at(-1)?.ledger ?? this.#genesis)
+  get tip(): Ledger['header'] {
+    return (this.#disk.ledgers.at(-1)?.ledger ?? this.#genesis).header
   }
   get attempt(): number {
     return this.#memory?.core.attempt ?? 0

@@ -1,5 +1,6 @@
 import type { ViolationKind } from './checks.js'
-import type { Mutant, Replacement } from './mutants.js'
+import type { Mutant } from './mutants.js'
+import type { Replacement } from './replacements.js'
 
 function mutant(name: string, expected: ViolationKind[], replacement: Replacement, firstSeed = 1): Mutant {
   const needs: Mutant['needs'] = ({ config }) => config.interface === 'hotpocket'

@@ -43,18 +43,21 @@ export const SIGNATURE = new Uint8Array(64)
  * nodes enter under their own key only.
  */
 export class Signatures {
-  readonly #votes = new Set<string>()
-  readonly #proposals = new Set<string>()
+  /** Nested maps spare the building and hashing of a long key for every message that arrives. */
+  readonly #votes = new Map<PublicKey, Map<Hash | null, Pick<Vote, 'seq' | 'attempt' | 'kind'>[]>>()
+  readonly #proposals = new Map<PublicKey, Set<Hash>>()
   readonly #byHash = new Map<Hash, Proposal>()
   readonly #candidates = new Set<string>()
 
   signVote(vote: Omit<Vote, 'signature'>): Vote {
-    this.#votes.add(voteKey(vote.validator, vote.seq, vote.attempt, vote.kind, vote.hash))
-    return { ...vote, signature: SIGNATURE }
+    const { validator, seq, attempt, kind, hash, proposals } = vote
+    const byHash = entryOf(this.#votes, validator, () => new Map())
+    entryOf(byHash, hash, () => []).push({ seq, attempt, kind })
+    return { validator, seq, attempt, kind, hash, proposals, signature: SIGNATURE }
   }
 
   signProposal(proposal: Proposal): Proposal {
-    this.#proposals.add(`${proposal.validator} ${proposal.hash}`)
+    entryOf(this.#proposals, proposal.validator, () => new Set()).add(proposal.hash)
     this.#byHash.set(proposal.hash, proposal)
     return proposal
   }
@@ -70,11 +73,12 @@ export class Signatures {
   }
 
   isVoteSigned(validator: PublicKey, seq: number, attempt: number, kind: VoteKind, hash: string | null): boolean {
-    return this.#votes.has(voteKey(validator, seq, attempt, kind, hash))
+    const signed = this.#votes.get(validator)?.get(hash) ?? []
+    return signed.some((vote) => vote.seq === seq && vote.attempt === attempt && vote.kind === kind)
   }
 
   isProposalSigned(proposal: Proposal): boolean {
-    return this.#proposals.has(`${proposal.validator} ${proposal.hash}`)
+    return this.#proposals.get(proposal.validator)?.has(proposal.hash) === true
   }
 
   /** What the node's driver checks before the core sees a message: every signature on its own, and nothing else. */
@@ -94,11 +98,12 @@ export class Signatures {
   }
 }
 
+function entryOf<K, V>(map: Map<K, V>, key: K, create: () => NoInfer<V>): V {
+  if (!map.has(key)) map.set(key, create())
+  return map.get(key) as V
+}
+
 /** The prevotes of a candidate are not part of what its coordinator signs. */
 function candidateKey({ validator, seq, attempt, hash, proposals }: Candidate): string {
   return `${validator} ${seq} ${attempt} ${hash} ${proposals.join()}`
-}
-
-function voteKey(validator: PublicKey, seq: number, attempt: number, kind: VoteKind, hash: string | null): string {
-  return `${validator} ${seq} ${attempt} ${kind} ${hash}`
 }

@@ -1,13 +1,12 @@
-import { readFileSync } from 'node:fs'
 import { describe, expect, test } from 'vitest'
-import { closeLedger, tipOf } from '../../src/consensus/close-ledger.js'
-import { Consensus } from '../../src/consensus/consensus.js'
-import { hunt, loadMutant, MUTANTS } from './mutants.js'
+import { importBundled } from './bundle.js'
+import { applyReplacements } from './replacements.js'
 import { UNIT_MUTANTS } from './unit-mutants.js'
-import { WHOLE_MUTANTS } from './whole/whole-mutants.js'
-import { simulate } from './world.js'
+import { DISK_MUTANTS } from './whole/disk-mutants.js'
+import { PEER_MUTANTS } from './whole/peer-mutants.js'
 
-const CORE = { Consensus, closeLedger, tipOf }
+const { CORE, hunt, loadMutant, MUTANTS, simulate } =
+  await importBundled<typeof import('./index.js')>('test/sim/index.ts')
 
 describe('mutants are found', () => {
   test.each(MUTANTS)('$name', { timeout: 120_000 }, async (mutant) => {
@@ -20,15 +19,10 @@ describe('mutants are found', () => {
 
 /** All of them are run by `npm run mutants`; here it is seen at once when the source has moved on. */
 describe('mutants that take longer', () => {
-  test.each([...UNIT_MUTANTS, ...WHOLE_MUTANTS])('$name: what it replaces is there once', ({ replacements }) => {
-    const texts = new Map<string, string>()
-    for (const { file, from, to } of replacements) {
-      const text = texts.get(file) ?? readFileSync(new URL(`../../src/${file}`, import.meta.url), 'utf8')
-      expect(text.split(from).length - 1, `${file}: ${from}`).toBe(1)
-      texts.set(
-        file,
-        text.replace(from, () => to)
-      )
+  test.each([...UNIT_MUTANTS, ...DISK_MUTANTS, ...PEER_MUTANTS])(
+    '$name: what it replaces is there once',
+    ({ replacements }) => {
+      expect(() => applyReplacements('src', replacements)).not.toThrow()
     }
-  })
+  )
 })

@@ -1,26 +1,21 @@
-import { readFile } from 'node:fs/promises'
 import { createRequire } from 'node:module'
-import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
+import { join, relative } from 'node:path'
 import { compileFunction } from 'node:vm'
 import { build, type Plugin } from 'esbuild'
+import { ROOT } from './bundle.js'
 import type { ViolationKind } from './checks.js'
 import { HOTPOCKET_MUTANTS } from './hotpocket-mutants.js'
+import { seedsToTry } from './killers.js'
 import { drawProfile, type Profile } from './profile.js'
 import { Random } from './random.js'
+import { applyReplacements, type Replacement } from './replacements.js'
 import { RULE_MUTANTS } from './rule-mutants.js'
 import { type Core, type Outcome, simulate } from './world.js'
-
-export interface Replacement {
-  /** In src/consensus. */
-  file: string
-  from: string
-  to: string
-}
 
 /** A fault put into a copy of the core; the simulator must find it. */
 export interface Mutant {
   name: string
+  /** Files are relative to src/consensus. */
   replacements: Replacement[]
   /** Kinds of violation of which one must be found. */
   expected: ViolationKind[]
@@ -325,7 +320,7 @@ const FIRST_MUTANTS: Mutant[] = [
 /** Faults in the core that the simulator must find. */
 export const MUTANTS: Mutant[] = [...FIRST_MUTANTS, ...RULE_MUTANTS, ...HOTPOCKET_MUTANTS]
 
-const CONSENSUS = fileURLToPath(new URL('../../src/consensus/', import.meta.url))
+const CONSENSUS = join(ROOT, 'src/consensus')
 const ENTRY = "export { Consensus } from './consensus.js'; export { closeLedger, tipOf } from './close-ledger.js'"
 
 /**
@@ -334,19 +329,14 @@ const ENTRY = "export { Consensus } from './consensus.js'; export { closeLedger,
  * @throws Error when a text to replace is not there: the mutant must then be brought up to date
  */
 export async function loadMutant(mutant: Mutant): Promise<Core> {
-  const mutated = new Map<string, string>()
-  for (const { file, from, to } of mutant.replacements) {
-    const path = join(CONSENSUS, file)
-    const parts = (mutated.get(path) ?? (await readFile(path, 'utf8'))).split(from)
-    if (parts.length !== 2) throw new Error(`mutant ${mutant.name}: ${file} has not once: ${from}`)
-    mutated.set(path, parts.join(to))
-  }
+  const mutated = applyReplacements('src/consensus', mutant.replacements)
   const mutate: Plugin = {
     name: 'mutate',
     setup: ({ onLoad }) =>
-      onLoad({ filter: /consensus/ }, ({ path }) =>
-        mutated.has(path) ? { contents: mutated.get(path), loader: 'ts' } : null
-      )
+      onLoad({ filter: /consensus/ }, ({ path }) => {
+        const contents = mutated.get(relative(CONSENSUS, path))
+        return contents === undefined ? null : { contents, loader: 'ts' }
+      })
   }
   const { outputFiles } = await build({
     stdin: { contents: ENTRY, resolveDir: CONSENSUS },
@@ -364,9 +354,8 @@ export async function loadMutant(mutant: Mutant): Promise<Core> {
 
 /** Runs seeds until one finds the mutant's fault. @returns null when none of `seeds` did */
 export function hunt(core: Core, mutant: Mutant, firstSeed: number, seeds: number): Outcome | null {
-  for (let seed = firstSeed, ran = 0; ran < seeds; seed++) {
-    if (mutant.needs?.(drawProfile(new Random(seed))) === false) continue
-    ran++
+  const suits = (seed: number): boolean => mutant.needs?.(drawProfile(new Random(seed))) !== false
+  for (const seed of seedsToTry(mutant.name, firstSeed, seeds, suits)) {
     const outcome = simulate(core, seed, { healing: mutant.expected.includes('no-progress') })
     if (outcome.violation !== null && mutant.expected.includes(outcome.violation.kind)) return outcome
   }

@@ -1,15 +1,13 @@
 import { describe, expect, test } from 'vitest'
-import { closeLedger, tipOf } from '../../src/consensus/close-ledger.js'
-import { Consensus } from '../../src/consensus/consensus.js'
 import { quorumOf } from '../../src/consensus/quorum.js'
-import { shrink } from './cuts.js'
+import { importBundled } from './bundle.js'
 import { MARKS, type Mark } from './marks.js'
-import { hunt, loadMutant, MUTANTS, type Mutant } from './mutants.js'
-import { drawProfile, expectedQuorum } from './profile.js'
+import type { Mutant } from './mutants.js'
 import { Random } from './random.js'
-import { simulate } from './world.js'
 
-const CORE = { Consensus, closeLedger, tipOf }
+const { CORE, drawProfile, expectedQuorum, hunt, loadMutant, MUTANTS, shrink, simulate } =
+  await importBundled<typeof import('./index.js')>('test/sim/index.ts')
+
 const PIECES = 6
 const PIECE_SEEDS = 50
 /** What the pieces have not reached must be reached by these seeds. The first is known to give up a lock, which is rare. */

@@ -1,9 +1,4 @@
-import { execFile } from 'node:child_process'
-import { cp, mkdtemp, readFile, rm, symlink, writeFile } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
-import type { Replacement } from './mutants.js'
+import type { Replacement } from './replacements.js'
 
 /** A fault outside of the core: the tests named must fail with it. */
 export interface UnitMutant {
@@ -534,59 +529,3 @@ export const UNIT_MUTANTS: UnitMutant[] = [
     test: 'test/unit/node/npl-bridge.test.ts'
   }
 ]
-
-const ROOT = fileURLToPath(new URL('../../', import.meta.url))
-const TEST_MAX_MS = 120_000
-const LINKED = ['node_modules', 'package.json', 'tsconfig.json', 'protocols', 'cfg', 'examples', 'docs']
-
-/**
- * Runs the tests of a mutant in a copy of the repository.
- *
- * @param mutant without replacements: the tests as they are
- * @returns name of the first test that fails, null when all pass
- * @throws Error when a text to replace is not there once, or the tests cannot run
- */
-export async function runUnitMutant({ name, replacements, test }: UnitMutant): Promise<string | null> {
-  const folder = await mkdtemp(join(tmpdir(), 'hp-p2p-mutant-'))
-  try {
-    for (const part of ['src', 'test']) await cp(join(ROOT, part), join(folder, part), { recursive: true })
-    for (const part of LINKED) await symlink(join(ROOT, part), join(folder, part))
-    for (const { file, from, to } of replacements) {
-      const path = join(folder, 'src', file)
-      const text = await readFile(path, 'utf8')
-      if (text.split(from).length !== 2) throw new Error(`mutant ${name}: ${file} has not once: ${from}`)
-      await writeFile(
-        path,
-        text.replace(from, () => to)
-      )
-    }
-    await writeFile(join(folder, 'vitest.config.mjs'), `export default { test: { include: ['${test}'], bail: 1 } }\n`)
-    return await runTests(folder)
-  } finally {
-    await rm(folder, { recursive: true, force: true })
-  }
-}
-
-interface Report {
-  success: boolean
-  testResults: { message: string; assertionResults: { status: string; fullName: string }[] }[]
-}
-
-async function runTests(folder: string): Promise<string | null> {
-  const vitest = join(ROOT, 'node_modules/vitest/vitest.mjs')
-  const output = join(folder, 'report.json')
-  const args = [vitest, 'run', '--root', folder, '--reporter=json', `--outputFile=${output}`]
-  const said = await new Promise<string>((resolve) => {
-    execFile(process.execPath, args, { cwd: folder, timeout: TEST_MAX_MS }, (_, stdout, stderr) =>
-      resolve(stdout + stderr)
-    )
-  })
-  const text = await readFile(output, 'utf8').catch(() => {
-    throw new Error(`the tests did not run: ${said.slice(-500)}`)
-  })
-  const { success, testResults } = JSON.parse(text) as Report
-  const results = testResults.flatMap(({ assertionResults }) => assertionResults)
-  if (results.length === 0) throw new Error(`no test ran: ${testResults.map(({ message }) => message).join()} ${said}`)
-  if (success) return null
-  return results.find(({ status }) => status === 'failed')?.fullName ?? 'the tests'
-}

@@ -5,8 +5,6 @@ import { SPOKEN } from './sim-runner.js'
 import type { Stage } from './stage.js'
 import { HIST_PATH, type WholeNode } from './whole-node.js'
 
-type LedgerChecks = typeof import('../../../src/ledger/check.js')
-
 /** Ledgers that a node may be behind the others with its executions when it is asked to stop. */
 const STATE_BEHIND_MAX = 20
 /** After this, ms, a node is looked at that has begun anew by itself meanwhile. */
@@ -43,11 +41,13 @@ export class Audit {
       isStopped = true
       this.open--
     }
-    this.#checkNode(node, onStopped).catch((error: Error) => {
-      // A node that restarts by itself closes its store, and is audited again in its next life.
-      if (node.lives !== lives || !node.isUp || node.node?.signal.aborted) return
-      this.#stage.checks.fail('chain', `${node.name} cannot be read: ${error.stack ?? error.message}`)
-    })
+    node
+      .run(() => this.#checkNode(node, onStopped))
+      .catch((error: Error) => {
+        // A node that restarts by itself closes its store, and is audited again in its next life.
+        if (node.lives !== lives || !node.isUp || node.node?.signal.aborted) return
+        this.#stage.checks.fail('chain', `${node.name} cannot be read: ${error.stack ?? error.message}`)
+      })
     const lookAgain = (): void => {
       if (isStopped) return
       if (node.lives !== lives) this.#check(node)
@@ -60,7 +60,7 @@ export class Audit {
     const { node } = of
     if (node === null) return
     const { ledgers, state } = node
-    const { findLedgerProblem } = this.#clean.shared<LedgerChecks>('ledger/check')
+    const { findLedgerProblem } = this.#clean
     const unpin = await ledgers.pin()
     const tip = ledgers.tip().seq
     for (let seq = Math.max(1, ledgers.first()); seq <= tip; seq++) {

@@ -96,16 +96,18 @@ export class Crowd {
       if (to.users?.isConnected(user) === false) to.users.connect(user)
       const source = to.users?.sourceOf(user)
       if (!source) return
-      to.node?.users.signed.submit(
-        source,
-        input.content,
-        input.signed.signature,
-        { maxOffset: 0, userBytes: 0 },
-        (told) => {
-          if (told.status !== 'accepted') return
-          marks.add('signed input accepted')
-          checks.inputAccepted(to, input.id, told)
-        }
+      to.run(() =>
+        to.node?.users.signed.submit(
+          source,
+          input.content,
+          input.signed.signature,
+          { maxOffset: 0, userBytes: 0 },
+          (told) => {
+            if (told.status !== 'accepted') return
+            marks.add('signed input accepted')
+            checks.inputAccepted(to, input.id, told)
+          }
+        )
       )
     }
     submit(nodes[user.home] as WholeNode)

@@ -1,6 +1,7 @@
 import { type Shrunk, shrinkRun } from '../shrink.js'
 import type { WholeProfile } from './profile.js'
-import { type Programs, simulateWhole, type WholeOutcome } from './whole-world.js'
+import type { Program } from './program.js'
+import { simulateWhole, type WholeOutcome } from './whole-world.js'
 
 /** What can be left out of a run of whole nodes, one after another, and how. */
 const CUTS: Partial<WholeProfile>[] = [
@@ -55,10 +56,10 @@ const CUTS: Partial<WholeProfile>[] = [
 
 /** Leaves out what a failing run of whole nodes does not need; null when the seed does not fail. */
 export function shrinkWhole(
-  programs: Programs,
+  program: Program,
   seed: number,
   override: Partial<WholeProfile>,
   log: (line: string) => void
 ): Promise<Shrunk<WholeProfile, WholeOutcome> | null> {
-  return shrinkRun((cut) => simulateWhole(programs, seed, { override: cut }), CUTS, override, log)
+  return shrinkRun((cut) => simulateWhole(program, seed, { override: cut }), CUTS, override, log)
 }

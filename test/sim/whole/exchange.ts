@@ -1,12 +1,15 @@
 import type { RequestError } from '../../../src/network/errors.js'
 import type { RequestOptions } from '../../../src/network/index.js'
 import type { Hub } from './hub.js'
+import { runIn } from './running.js'
 import type { SimNetwork } from './sim-network.js'
 
 const FIRST_BYTE_MS = 10_000
 const SILENCE_MS = 20_000
 /** What is on a way that is cut tries again so often. */
 export const CUT_RETRY_MS = 200
+/** `abort` would otherwise make such an exception for every request, which is slow. */
+const ABORTED: unknown = AbortSignal.abort().reason
 
 /** One request and its answer, message by message, in order; the peer may be gone or cut off on the way. */
 export class Exchange {
@@ -60,7 +63,7 @@ export class Exchange {
       return
     }
     this.#hub.clock.schedule(this.#hub.delay(), () => {
-      if (to.process.isAlive) arrive()
+      if (to.process.isAlive) runIn(to.process, arrive)
     })
   }
 
@@ -138,7 +141,7 @@ export class Exchange {
   end(): void {
     this.#isOver = true
     // Nobody tells a process that has ended.
-    if (this.#to.process.isAlive) this.#stop.abort()
+    if (this.#to.process.isAlive) runIn(this.#to.process, () => this.#stop.abort(ABORTED))
     this.#options.signal?.removeEventListener('abort', this.#onAbort)
   }
 }

@@ -81,9 +81,10 @@ export class Healing {
   /** One alone that lacks its journal waits for its operator, who sees that nobody is ahead of it. */
   #letGoOn(): void {
     const { checks } = this.#stage
-    const [last, ...others] = checks.config.unl
-    const alone = this.#honest.find(({ publicKey }) => publicKey === last)
-    if (others.length > 0 || alone === undefined || !alone.isUp || alone.node === null) return
+    const { unl } = checks.config
+    if (unl.length > 1) return
+    const alone = this.#honest.find(({ publicKey }) => publicKey === unl[0])
+    if (alone === undefined || !alone.isUp || alone.node === null) return
     const { driver, ledgers } = alone.node
     if (driver.silence !== null && ledgers.tip().seq === checks.newest) this.#faults.forgetVotes(alone)
   }

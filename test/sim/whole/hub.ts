@@ -92,7 +92,7 @@ export class Hub {
   }
 
   isCut(from: PublicKey, to: PublicKey): boolean {
-    return this.#cut.has(`${from}>${to}`)
+    return this.#cut.size > 0 && this.#cut.has(`${from}>${to}`)
   }
 
   losesRequest(): boolean {

@@ -1,4 +1,4 @@
-import type { Replacement } from '../mutants.js'
+import type { Replacement } from '../replacements.js'
 import type { WholeViolationKind } from './checks.js'
 import type { WholeProfile } from './profile.js'
 

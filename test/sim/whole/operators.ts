@@ -38,7 +38,7 @@ export class Operators {
         const wanted = random.chance(0.9) ? wish : null
         clock.schedule(random.fraction() * profile.changeEveryMs, () => {
           this.#wanted.set(node, wanted)
-          this.tell(node)
+          node.run(() => this.tell(node))
         })
       }
     })

@@ -10,41 +10,54 @@ function quickSignature(key: string, data: Uint8Array): Uint8Array {
   return Buffer.concat([half, half])
 }
 
-class QuickSigner {
-  readonly publicKey: string
+let isReal = false
 
-  constructor({ publicKey }: keys.KeyPair) {
-    this.publicKey = publicKey
+/** Chooses between ed25519 and its cheap substitute for the run that begins. */
+export function useRealSignatures(real: boolean): void {
+  isReal = real
+}
+
+/** Deriving a key takes as long as many events, so all runs share their keys and signers. */
+const keyPairs = new Map<number, keys.KeyPair>()
+const signers = new WeakMap<keys.KeyPair, keys.Signer>()
+
+export function keyPairOf(seed: number): keys.KeyPair {
+  const pair = keyPairs.get(seed) ?? keys.createKeyPair(Buffer.alloc(32, seed))
+  keyPairs.set(seed, pair)
+  return pair
+}
+
+class EitherSigner {
+  readonly publicKey: string
+  readonly #real: keys.Signer | null
+
+  constructor(pair: keys.KeyPair) {
+    this.publicKey = pair.publicKey
+    this.#real = isReal ? (signers.get(pair) ?? new keys.Signer(pair)) : null
+    if (this.#real !== null) signers.set(pair, this.#real)
   }
 
   sign(data: Uint8Array): Uint8Array {
-    return quickSignature(this.publicKey, data)
+    return this.#real?.sign(data) ?? quickSignature(this.publicKey, data)
   }
 }
 
-/** In place of the module crypto/keys. */
-export const QUICK_KEYS = {
-  ...keys,
-  Signer: QuickSigner,
-  verifySignature: (key: string, data: Uint8Array, signature: Uint8Array): boolean =>
-    Buffer.compare(quickSignature(key, data), signature) === 0,
-  __esModule: true
-}
+export const SimSigner = EitherSigner as unknown as typeof keys.Signer
 
 const VERIFIED_MAX = 20_000
 const verified = new Map<string, boolean>()
 
-/** In place of the module crypto/keys: real signatures, each of them verified once for all nodes. */
-export const ONCE_VERIFIED_KEYS = {
-  ...keys,
-  verifySignature: (key: string, data: Uint8Array, signature: Uint8Array): boolean => {
-    const id = `${key} ${Buffer.from(signature).toString('hex')} ${quickHash(data).toString('hex')}`
-    const known = verified.get(id)
-    if (known !== undefined) return known
-    const isValid = keys.verifySignature(key, data, signature)
-    if (verified.size >= VERIFIED_MAX) verified.clear()
-    verified.set(id, isValid)
-    return isValid
-  },
-  __esModule: true
+/** A real signature is verified once for all nodes. */
+function verifySignature(key: string, data: Uint8Array, signature: Uint8Array): boolean {
+  if (!isReal) return Buffer.compare(quickSignature(key, data), signature) === 0
+  const id = `${key} ${Buffer.from(signature).toString('hex')} ${quickHash(data).toString('hex')}`
+  const known = verified.get(id)
+  if (known !== undefined) return known
+  const isValid = keys.verifySignature(key, data, signature)
+  if (verified.size >= VERIFIED_MAX) verified.clear()
+  verified.set(id, isValid)
+  return isValid
 }
+
+/** In place of the module crypto/keys. */
+export const SIM_KEYS = { ...keys, Signer: SimSigner, verifySignature }

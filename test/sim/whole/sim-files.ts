@@ -76,6 +76,31 @@ export interface Inode {
   target: string
 }
 
+class Stats<N extends number | bigint> {
+  constructor(
+    readonly kind: Inode['kind'],
+    readonly dev: N,
+    readonly ino: N,
+    readonly mode: N,
+    readonly nlink: N,
+    readonly size: N,
+    readonly mtimeMs: N,
+    readonly ctimeMs: N,
+    readonly mtimeNs?: bigint,
+    readonly ctimeNs?: bigint
+  ) {}
+
+  isFile(): boolean {
+    return this.kind === 'file'
+  }
+  isDirectory(): boolean {
+    return this.kind === 'dir'
+  }
+  isSymbolicLink(): boolean {
+    return this.kind === 'link'
+  }
+}
+
 const TYPES = { file: constants.S_IFREG, dir: constants.S_IFDIR, link: constants.S_IFLNK }
 const ERRNOS: Record<string, number> = {
   ENOENT: 2,
@@ -282,16 +307,10 @@ export class SimFiles {
   statOf(inode: Inode, bigint: boolean): object {
     const size = inode.kind === 'link' ? inode.target.length : inode.data.size
     const mode = TYPES[inode.kind] | inode.mode
-    const is = {
-      isFile: () => inode.kind === 'file',
-      isDirectory: () => inode.kind === 'dir',
-      isSymbolicLink: () => inode.kind === 'link'
-    }
-    const ms = Number(inode.timeNs / 1_000_000n)
-    if (!bigint) return { dev: 1, ino: inode.ino, mode, nlink: 1, size, mtimeMs: ms, ctimeMs: ms, ...is }
-    const large = { dev: 1n, ino: BigInt(inode.ino), mode: BigInt(mode), nlink: 1n, size: BigInt(size) }
-    const times = { mtimeMs: BigInt(ms), ctimeMs: BigInt(ms), mtimeNs: inode.timeNs, ctimeNs: inode.timeNs }
-    return { ...large, ...times, ...is }
+    const { kind, ino, timeNs } = inode
+    const ms = timeNs / 1_000_000n
+    if (!bigint) return new Stats(kind, 1, ino, mode, 1, size, Number(ms), Number(ms))
+    return new Stats(kind, 1n, BigInt(ino), BigInt(mode), 1n, BigInt(size), ms, ms, timeNs, timeNs)
   }
 
   #make(kind: Inode['kind'], mode: number): Inode {

@@ -1,8 +1,8 @@
 import { constants } from 'node:fs'
 import { promisify } from 'node:util'
+import { runningProcess } from './running.js'
 import { fileError, type SimFiles } from './sim-files.js'
 import type { Handle, IoKind } from './sim-process.js'
-import type { Seat } from './surroundings.js'
 
 type Path = string | Buffer
 interface RemoveOptions {
@@ -25,9 +25,9 @@ const textOf = (path: Path): string => path.toString()
 type Io = <T>(kind: IoKind, call: () => T) => Promise<T>
 
 /** The part of node:fs that the node uses, over the simulated files of the machine of its process. */
-export function createFs(seat: Seat): { fs: object; promises: object } {
-  const sync = new SyncCalls(seat)
-  const io: Io = (kind, call) => seat.process.io(kind, call)
+export function createFs(): { fs: object; promises: object } {
+  const sync = new SyncCalls()
+  const io: Io = (kind, call) => runningProcess().io(kind, call)
   const callback = <A extends unknown[], T>(kind: 'read' | 'write' | 'sync', name: string, call: (...args: A) => T) => {
     const run = (...args: A): Promise<T> => io(kind, () => call(...args))
     const plain = (...args: unknown[]): void => {
@@ -91,17 +91,11 @@ function createPromises(sync: SyncCalls, io: Io): object {
 
 /** Calls that take no time, as the page cache makes most of them. Bound, since programs take them one by one. */
 class SyncCalls {
-  readonly #seat: Seat
-
-  constructor(seat: Seat) {
-    this.#seat = seat
-  }
-
   get #files(): SimFiles {
-    return this.#seat.process.machine.files
+    return runningProcess().machine.files
   }
   get #handles(): Map<number, Handle> {
-    return this.#seat.process.handles
+    return runningProcess().handles
   }
 
   calls(): object {
@@ -121,7 +115,7 @@ class SyncCalls {
     const isWriting = (bits & (constants.O_WRONLY | constants.O_RDWR)) !== 0
     if (inode.kind === 'dir' && isWriting) throw fileError('EISDIR', 'open', file)
     if ((bits & constants.O_TRUNC) !== 0 && inode.data.size > 0) this.#files.resize(inode, 0)
-    const fd = this.#seat.process.nextFd++
+    const fd = runningProcess().nextFd++
     this.#handles.set(fd, { inode, at: 0, appends: (bits & constants.O_APPEND) !== 0 })
     return fd
   }
@@ -227,7 +221,7 @@ class SyncCalls {
   }
 
   readFileSync = (path: Path | number, encoding?: BufferEncoding): Buffer | string => {
-    if (path === BOOT_ID) return this.#seat.process.machine.bootId
+    if (path === BOOT_ID) return runningProcess().machine.bootId
     const inode = typeof path === 'number' ? this.#handle(path).inode : this.#files.get(textOf(path), 'open')
     const bytes = Buffer.from(inode.data.view)
     // As a read from the start, after which the handle stands at the end.

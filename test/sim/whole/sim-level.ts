@@ -1,6 +1,6 @@
 import type { Random } from '../random.js'
+import { runningProcess } from './running.js'
 import type { IoKind } from './sim-process.js'
-import type { Seat } from './surroundings.js'
 
 type Op = { type: 'put'; key: string; value: Uint8Array } | { type: 'del'; key: string }
 interface Range {
@@ -99,14 +99,14 @@ function apply(to: Map<string, Uint8Array>, ops: Op[]): void {
 }
 
 /** The class that stands for ClassicLevel: the part that the ledger store uses. */
-export function createLevelClass(seat: Seat): unknown {
-  const io = <T>(kind: IoKind, call: () => T): Promise<T> => seat.process.io(kind, call)
+export function createLevelClass(): unknown {
+  const io = <T>(kind: IoKind, call: () => T): Promise<T> => runningProcess().io(kind, call)
   return class SimLevel {
     readonly #files: LevelFiles
     #isOpen = false
 
     constructor(path: string) {
-      this.#files = seat.process.machine.level(path)
+      this.#files = runningProcess().machine.level(path)
     }
 
     async open(): Promise<void> {
@@ -131,7 +131,7 @@ export function createLevelClass(seat: Seat): unknown {
 
     batch(ops: Op[], { sync = false } = {}): Promise<void> {
       return io(sync ? 'sync' : 'write', () => {
-        if (seat.process.machine.files.isFull) throw new Error('IO error: ledgers: No space left on device')
+        if (runningProcess().machine.files.isFull) throw new Error('IO error: ledgers: No space left on device')
         this.#open().write(ops, sync)
       })
     }

@@ -13,14 +13,14 @@ import type {
 } from '../../../src/network/index.js'
 import { CUT_RETRY_MS, Exchange } from './exchange.js'
 import type { Hub } from './hub.js'
-import { quickHash } from './quick-hash.js'
+import { runIn } from './running.js'
 import type { SimProcess } from './sim-process.js'
 
 const STATUS_INTERVAL_MS = 2000
 /** Gossip does not deliver the same bytes again for so long, unless they are sent as new ones. */
 const SEEN_MS = 120_000
 
-const idOf = (bytes: Uint8Array): string => quickHash(bytes).toString('latin1')
+const idOf = (bytes: Buffer): string => bytes.toString('latin1')
 
 type Listener = (event: never) => void
 interface Service {
@@ -97,7 +97,7 @@ export class SimNetwork {
   }
 
   #emit<K extends keyof NetworkEvents>(name: K, event: NetworkEvents[K]): void {
-    for (const listener of this.#listeners.get(name) ?? []) listener(event as never)
+    for (const listener of this.#listeners.get(name) ?? []) runIn(this.process, () => listener(event as never))
   }
 
   onGossip(topic: Topic, handler: GossipHandler): () => void {
@@ -123,7 +123,7 @@ export class SimNetwork {
     if (!resend && (this.#seen.get(id) ?? Number.NEGATIVE_INFINITY) > nowMs - SEEN_MS) return
     this.#seen.set(id, nowMs)
     this.#hub.events.onDelivered(this.publicKey, from, bytes)
-    const verdict = this.#gossip.get(topic)?.(bytes, from)
+    const verdict = runIn(this.process, () => this.#gossip.get(topic)?.(bytes, from))
     void Promise.resolve(verdict).then((given) => {
       if (given === 'reject') this.#hub.events.onBlamed(this.publicKey, from, `its ${topic} message was rejected`)
     })
@@ -230,7 +230,7 @@ export class SimNetwork {
 
   /** How far this node is, as it says. */
   get #place(): { seq: number; lcl: Hash } {
-    const { seq, lcl } = this.#options.describe()
+    const { seq, lcl } = runIn(this.process, () => this.#options.describe())
     return { seq: this.#hub.manners.get(this.publicKey)?.claims(seq) ?? seq, lcl }
   }
 

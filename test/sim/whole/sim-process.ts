@@ -1,7 +1,9 @@
 import type { Clock } from '../clock.js'
 import type { Random } from '../random.js'
+import { runIn } from './running.js'
 import { type Inode, SimFiles } from './sim-files.js'
 import { LevelFiles } from './sim-level.js'
+import type { WholeNode } from './whole-node.js'
 
 export type IoKind = 'read' | 'write' | 'sync'
 
@@ -96,6 +98,7 @@ export interface Handle {
  * disk never return.
  */
 export class SimProcess {
+  readonly host: WholeNode
   readonly machine: Machine
   isAlive = true
   /** By file descriptor. */
@@ -105,11 +108,10 @@ export class SimProcess {
   readonly #calls = new Set<() => unknown>()
   /** What timers of this process have thrown; a real process would have died of it. */
   onUncaught: (error: unknown) => void = () => {}
-  /** Nothing of it runs after this. */
-  onEnded: () => void = () => {}
 
-  constructor(machine: Machine) {
-    this.machine = machine
+  constructor(host: WholeNode) {
+    this.host = host
+    this.machine = host.machine
   }
 
   /** Does `call` at the disk, after the time that such a thing takes. */
@@ -123,7 +125,7 @@ export class SimProcess {
         if (!this.isAlive) return
         this.#calls.delete(call)
         try {
-          resolve(call())
+          resolve(runIn(this, call))
         } catch (error) {
           reject(error)
         }
@@ -138,20 +140,19 @@ export class SimProcess {
     for (const call of this.#calls) {
       if (!this.machine.random.chance(0.5)) continue
       try {
-        call()
+        runIn(this, call)
       } catch {
         // Nobody is left to hear of it.
       }
     }
     this.#calls.clear()
     this.machine.processEnded()
-    this.onEnded()
   }
 
   /** Waits as a contract or a remote hand would: `run` is not called once the process has ended. */
   after(ms: number, run: () => void): void {
     this.machine.clock.schedule(ms, () => {
-      if (this.isAlive) run()
+      if (this.isAlive) runIn(this, run)
     })
   }
 }

@@ -1,9 +1,9 @@
 import type { ConsensusConfig } from '../../../src/consensus/types.js'
-import type { ContractError } from '../../../src/contract/errors.js'
+import { ContractError } from '../../../src/contract/errors.js'
 import type { Execution, ExecutionOutcome, RunnerOptions } from '../../../src/contract/index.js'
 import { type ContractFiles, type ContractResult, runContract } from './contract.js'
+import { runningProcess } from './running.js'
 import type { SimFiles } from './sim-files.js'
-import type { SimProcess } from './sim-process.js'
 
 /** Writes of one execution that take time: with many inputs the rest goes at once. */
 const STEPS_WAITED = 12
@@ -28,86 +28,80 @@ export interface Conduct {
 export const SPOKEN = 'spoken'
 
 /** What stands for the runner of contracts in one process: the contract is another process on the same machine. */
-export function createRunnerClass(
-  process: SimProcess,
-  conductOf: (seq: number) => Conduct,
-  makeError: (message: string) => ContractError
-): unknown {
-  return class SimRunner {
-    readonly capabilities = { sandbox: 'none', processBound: 'watch', lacks: [] }
-    readonly sandbox = { active: false }
-    onNpl = (): void => {}
-    readonly #files: StateFiles
-    #isStopped = false
-    #stop: (() => void) | null = null
+export class SimRunner {
+  readonly capabilities = { sandbox: 'none', processBound: 'watch', lacks: [] }
+  readonly sandbox = { active: false }
+  onNpl = (): void => {}
+  readonly #process = runningProcess()
+  readonly #files: StateFiles
+  #isStopped = false
+  #stop: (() => void) | null = null
 
-    constructor(options: RunnerOptions) {
-      this.#files = new StateFiles(process.machine.files, `${options.dir}/state`)
+  constructor(options: RunnerOptions) {
+    this.#files = new StateFiles(this.#process.machine.files, `${options.dir}/state`)
+  }
+
+  async start(): Promise<void> {}
+  setLimits(): void {}
+  setNplPeers(): void {}
+  deliverNpl(): void {}
+
+  async execute(execution: Execution): Promise<ExecutionOutcome> {
+    if (this.#isStopped) throw new ContractError('stopped', 'the contract runner is stopped')
+    const { machine, host } = this.#process
+    const startMs = machine.clock.nowMs
+    const conduct = host.events.conductOf(host, execution.seq)
+    const result = await this.#run(execution, conduct)
+    if (this.#isStopped) throw new ContractError('stopped', 'the contract was stopped')
+    const durationMs = machine.clock.nowMs - startMs
+    const reason = result.status === 'failed' ? 'the contract failed' : null
+    const outputs = result.status === 'failed' ? [] : result.outputs
+    const rest = {
+      exitCode: 0,
+      signal: null,
+      nplMessages: 0,
+      nplBytesSent: 0,
+      ...(result.status === 'ok' && conduct.request && { config: conduct.request })
     }
+    return { status: result.status, reason, outputs, durationMs, ...rest }
+  }
 
-    async start(): Promise<void> {}
-    setLimits(): void {}
-    setNplPeers(): void {}
-    deliverNpl(): void {}
-
-    async execute(execution: Execution): Promise<ExecutionOutcome> {
-      if (this.#isStopped) throw makeError('the contract runner is stopped')
-      const startMs = process.machine.clock.nowMs
-      const conduct = conductOf(execution.seq)
-      const result = await this.#run(execution, conduct)
-      if (this.#isStopped) throw makeError('the contract was stopped')
-      const durationMs = process.machine.clock.nowMs - startMs
-      const reason = result.status === 'failed' ? 'the contract failed' : null
-      const outputs = result.status === 'failed' ? [] : result.outputs
-      const rest = {
-        exitCode: 0,
-        signal: null,
-        nplMessages: 0,
-        nplBytesSent: 0,
-        ...(result.status === 'ok' && conduct.request && { config: conduct.request })
+  async #run(execution: Execution, { stepMs, crashes, differs, word, kill }: Conduct): Promise<ContractResult> {
+    if (kill !== null) {
+      this.#process.after(stepMs, kill)
+      await this.#wait(2 * stepMs)
+    }
+    const steps = runContract(this.#files, execution)
+    for (let step = 0; ; step++) {
+      if (step < STEPS_WAITED) await this.#wait(stepMs)
+      if (this.#isStopped || (crashes && step > 0)) return { status: 'failed' }
+      try {
+        const { done, value } = steps.next()
+        if (done !== true) continue
+        if (crashes) return { status: 'failed' }
+        if (differs) this.#files.write('stray', Buffer.from(`${execution.seq} ${this.#process.machine.wallMs}`))
+        const hasInputs = execution.users.some(({ inputs }) => inputs.length > 0)
+        if (word !== null && hasInputs && value.status === 'ok') this.#files.write(SPOKEN, Buffer.from(word))
+        return value
+      } catch {
+        // The disk is full.
+        return { status: 'failed' }
       }
-      return { status: result.status, reason, outputs, durationMs, ...rest }
-    }
-
-    async #run(execution: Execution, { stepMs, crashes, differs, word, kill }: Conduct): Promise<ContractResult> {
-      if (kill !== null) {
-        process.after(stepMs, kill)
-        await this.#wait(2 * stepMs)
-      }
-      const steps = runContract(this.#files, execution)
-      for (let step = 0; ; step++) {
-        if (step < STEPS_WAITED) await this.#wait(stepMs)
-        if (this.#isStopped || (crashes && step > 0)) return { status: 'failed' }
-        try {
-          const { done, value } = steps.next()
-          if (done !== true) continue
-          if (crashes) return { status: 'failed' }
-          if (differs) this.#files.write('stray', Buffer.from(`${execution.seq} ${startOf(process)}`))
-          const hasInputs = execution.users.some(({ inputs }) => inputs.length > 0)
-          if (word !== null && hasInputs && value.status === 'ok') this.#files.write(SPOKEN, Buffer.from(word))
-          return value
-        } catch {
-          // The disk is full.
-          return { status: 'failed' }
-        }
-      }
-    }
-
-    #wait(ms: number): Promise<void> {
-      return new Promise((resolve) => {
-        this.#stop = resolve
-        process.after(ms, resolve)
-      })
-    }
-
-    async stop(): Promise<void> {
-      this.#isStopped = true
-      this.#stop?.()
     }
   }
-}
 
-const startOf = (process: SimProcess): number => process.machine.wallMs
+  #wait(ms: number): Promise<void> {
+    return new Promise((resolve) => {
+      this.#stop = resolve
+      this.#process.after(ms, resolve)
+    })
+  }
+
+  async stop(): Promise<void> {
+    this.#isStopped = true
+    this.#stop?.()
+  }
+}
 
 /** The state directory of a node. */
 class StateFiles implements ContractFiles {

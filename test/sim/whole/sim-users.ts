@@ -8,6 +8,7 @@ import type {
   UserServerStatus
 } from '../../../src/users/index.js'
 import { challengeOf, inputIdOf } from '../../../src/users/proof.js'
+import { runIn } from './running.js'
 import type { SimProcess } from './sim-process.js'
 
 export interface SimUser {
@@ -116,9 +117,11 @@ export class SimUserServer implements Pick<UserServer, keyof UserServer> {
     const key = user.signer.publicKey
     this.#events.onSent(user, inputIdOf(key, challenge, ordinal, content), content)
     session.ordinal += 1
-    const { taken } = this.#options.onInput({ user: key, proof, sessionId: challenge, ordinal }, content)
-    if (this.#options.isCrowded?.(key) === true) this.#held.add(key)
-    return taken
+    return runIn(this.#process, () => {
+      const { taken } = this.#options.onInput({ user: key, proof, sessionId: challenge, ordinal }, content)
+      if (this.#options.isCrowded?.(key) === true) this.#held.add(key)
+      return taken
+    })
   }
 
   deliver(user: PublicKey, content: Uint8Array): number {
@@ -139,6 +142,6 @@ export class SimUserServer implements Pick<UserServer, keyof UserServer> {
   #changed(): void {
     this.#list = null
     this.version += 1
-    this.#options.onUsersChanged?.()
+    runIn(this.#process, () => this.#options.onUsersChanged?.())
   }
 }

@@ -1,26 +1,8 @@
 import * as childProcess from 'node:child_process'
 import * as crypto from 'node:crypto'
-import { asModule } from './packages.js'
+import { runIn, runningProcess } from './running.js'
 import { createFs } from './sim-fs.js'
 import { createLevelClass } from './sim-level.js'
-import type { SimProcess } from './sim-process.js'
-
-/** What a program is given in place of the globals of a process. */
-export const GLOBALS = [
-  'setTimeout',
-  'clearTimeout',
-  'setInterval',
-  'clearInterval',
-  'setImmediate',
-  'clearImmediate',
-  'Date',
-  'performance'
-] as const
-
-/** A place for one process after another: what is made for it means the process that has it when it is used. */
-export interface Seat {
-  process: SimProcess
-}
 
 interface Timer {
   run: () => void
@@ -28,12 +10,12 @@ interface Timer {
 }
 
 /** Timers and clocks. */
-export function createGlobals(seat: Seat): Record<(typeof GLOBALS)[number], unknown> {
+function createGlobals(): Record<string, unknown> {
   const clear = (timer: Timer | undefined): void => {
     if (timer !== undefined) timer.isLive = false
   }
   const begin = (run: (...args: unknown[]) => void, ms = 1, args: unknown[] = [], isRepeated = false): Timer => {
-    const { process } = seat
+    const process = runningProcess()
     const { machine } = process
     const waitMs = Math.max(1, ms) / machine.rate
     const timer = {
@@ -43,7 +25,7 @@ export function createGlobals(seat: Seat): Record<(typeof GLOBALS)[number], unkn
         timer.isLive = isRepeated
         if (isRepeated) machine.clock.schedule(waitMs, timer.run)
         try {
-          run(...args)
+          runIn(process, () => run(...args))
         } catch (error) {
           process.onUncaught(error)
         }
@@ -57,11 +39,11 @@ export function createGlobals(seat: Seat): Record<(typeof GLOBALS)[number], unkn
   }
   const setImmediate = (run: (...args: unknown[]) => void, ...args: unknown[]): Timer => {
     const soon = { isLive: true, run: () => {} }
-    const { process } = seat
+    const process = runningProcess()
     process.machine.clock.schedule(0, () => {
       if (!soon.isLive || !process.isAlive) return
       try {
-        run(...args)
+        runIn(process, () => run(...args))
       } catch (error) {
         process.onUncaught(error)
       }
@@ -70,11 +52,11 @@ export function createGlobals(seat: Seat): Record<(typeof GLOBALS)[number], unkn
   }
   class SimDate extends Date {
     constructor(...args: ConstructorParameters<typeof Date> | []) {
-      if (args.length === 0) super(Math.floor(seat.process.machine.wallMs))
+      if (args.length === 0) super(Math.floor(runningProcess().machine.wallMs))
       else super(...args)
     }
     static override now(): number {
-      return Math.floor(seat.process.machine.wallMs)
+      return Math.floor(runningProcess().machine.wallMs)
     }
   }
   return {
@@ -84,18 +66,19 @@ export function createGlobals(seat: Seat): Record<(typeof GLOBALS)[number], unkn
     clearInterval: clear,
     setImmediate,
     clearImmediate: clear,
+    queueMicrotask: (run: () => void) => void Promise.resolve().then(run),
     Date: SimDate,
-    performance: { now: () => seat.process.machine.clock.nowMs * seat.process.machine.rate }
+    performance: { now: () => runningProcess().machine.clock.nowMs * runningProcess().machine.rate }
   }
 }
 
 /** Files, databases and randomness, in place of the modules of these names. */
-export function createModules(seat: Seat): Map<string, unknown> {
-  const { fs, promises } = createFs(seat)
+function createModules(): Map<string, unknown> {
+  const { fs, promises } = createFs()
   const wait = <T>(ms: number, value?: T, options?: { signal?: AbortSignal }): Promise<T | undefined> =>
     new Promise((resolve, reject) => {
       const { signal } = options ?? {}
-      const { process } = seat
+      const process = runningProcess()
       const { clock, rate } = process.machine
       const abort = (): void => reject(Object.assign(new Error('aborted'), { name: 'AbortError' }))
       if (signal?.aborted === true) return abort()
@@ -107,18 +90,22 @@ export function createModules(seat: Seat): Map<string, unknown> {
       })
     })
   const randomBytes = (count: number): Buffer =>
-    Buffer.from(Array.from({ length: count }, () => seat.process.machine.random.between(0, 255)))
+    Buffer.from(Array.from({ length: count }, () => runningProcess().machine.random.between(0, 255)))
   // As where there is no such program: what it is called for is then done by other means.
   const execFile = (...args: unknown[]): void => {
     const done = args.at(-1) as (error: Error) => void
-    seat.process.after(1, () => done(new Error('no such program')))
+    runningProcess().after(1, () => done(new Error('no such program')))
   }
   return new Map<string, unknown>([
-    ['node:fs', asModule(fs)],
-    ['node:fs/promises', asModule(promises)],
-    ['node:timers/promises', asModule({ setTimeout: wait, setImmediate: () => wait(0) })],
-    ['node:crypto', asModule({ ...crypto, randomBytes, randomUUID: () => randomBytes(16).toString('hex') })],
-    ['node:child_process', asModule({ ...childProcess, execFile })],
-    ['classic-level', asModule({ ClassicLevel: createLevelClass(seat) })]
+    ['node:fs', fs],
+    ['node:fs/promises', promises],
+    ['node:timers/promises', { setTimeout: wait, setImmediate: () => wait(0) }],
+    ['node:crypto', { ...crypto, randomBytes, randomUUID: () => randomBytes(16).toString('hex') }],
+    ['node:child_process', { ...childProcess, execFile }],
+    ['classic-level', { ClassicLevel: createLevelClass() }]
   ])
 }
+
+/** What a program is given in place of the globals of a process. */
+export const GLOBALS = createGlobals()
+export const SYSTEM_MODULES = createModules()

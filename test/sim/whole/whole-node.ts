@@ -1,28 +1,18 @@
 import type { Logger } from 'pino'
 import type { ProposalMessage } from '../../../src/codec/index.js'
 import type { NodeConfig } from '../../../src/config/index.js'
-import { contractPaths } from '../../../src/config/paths.js'
 import type { ConsensusConfig, Ledger, Proposal, PublicKey } from '../../../src/consensus/types.js'
-import { ContractError } from '../../../src/contract/errors.js'
-import { DEFAULT_LIMITS as CONTRACT_LIMITS } from '../../../src/contract/limits.js'
 import type { KeyPair } from '../../../src/crypto/index.js'
-import { groupOf } from '../../../src/network/addresses/eviction.js'
-import { NetworkError, RequestError } from '../../../src/network/errors.js'
-import type { NetworkOptions } from '../../../src/network/index.js'
-import { DEFAULT_LIMITS as NETWORK_LIMITS } from '../../../src/network/limits.js'
-import type { ProposalPool } from '../../../src/node/consensus/proposal-pool.js'
 import type { NodeError } from '../../../src/node/errors.js'
-import type { Executor } from '../../../src/node/execution/executor.js'
-import type { HotPocketNode, openNode } from '../../../src/node/node.js'
-import { type PeerShare, PeerTimes } from '../../../src/rates/peer-rates.js'
-import { DEFAULT_USER_LIMITS, type UserServerOptions } from '../../../src/users/index.js'
+import type { HotPocketNode } from '../../../src/node/node.js'
+import { DEFAULT_USER_LIMITS } from '../../../src/users/limits.js'
 import type { Hub } from './hub.js'
-import { asModule } from './packages.js'
-import type { Modules, Program } from './program.js'
-import { SimNetwork } from './sim-network.js'
+import type { Program } from './program.js'
+import { runIn } from './running.js'
+import type { SimNetwork } from './sim-network.js'
 import { type Machine, SimProcess } from './sim-process.js'
-import { type Conduct, createRunnerClass } from './sim-runner.js'
-import { SimUserServer, type UserEvents } from './sim-users.js'
+import type { Conduct } from './sim-runner.js'
+import type { SimUserServer, UserEvents } from './sim-users.js'
 
 export type CrashKind = 'kill' | 'power'
 
@@ -61,9 +51,9 @@ export class WholeNode {
   /** It is Byzantine: who speaks beside it with its key wants to know what it hears. */
   isWatched = false
   readonly #program: Program
-  readonly #hub: Hub
+  readonly hub: Hub
   readonly #config: NodeConfig
-  readonly #events: NodeEvents
+  readonly events: NodeEvents
   #process: SimProcess | null = null
 
   constructor(
@@ -76,8 +66,8 @@ export class WholeNode {
     this.keys = keys
     this.machine = machine
     this.#program = around.program
-    this.#hub = around.hub
-    this.#events = around.events
+    this.hub = around.hub
+    this.events = around.events
     this.#config = configOf(keys, around.consensus, around.history)
     machine.files.add(DIR, 'dir', 0o755)
     machine.files.add(`${DIR}/hist`, 'dir', 0o755)
@@ -98,16 +88,20 @@ export class WholeNode {
   start(): void {
     if (this.#process !== null) return
     this.lives++
-    const process = new SimProcess(this.machine)
+    const process = new SimProcess(this)
     this.#process = process
-    process.onUncaught = (error) => this.#events.onUncaught(this, error)
-    const modules = this.#program.begin(process)
-    this.#setStandIns(process, modules)
-    const root = modules.load<{ openNode: typeof openNode }>('node/node')
-    root.openNode(this.#config, this.#log(process)).then(
-      (node) => this.#started(process, node),
-      (error: Error) => this.#ended(process, error)
+    process.onUncaught = (error) => this.events.onUncaught(this, error)
+    runIn(process, () =>
+      this.#program.openNode(this.#config, this.#log(process)).then(
+        (node) => this.#started(process, node),
+        (error: Error) => this.#ended(process, error)
+      )
     )
+  }
+
+  /** Calls into the node within its present process. */
+  run<T>(call: () => T): T {
+    return runIn(this.#process ?? undefined, call)
   }
 
   /** The node stops in order. */
@@ -115,7 +109,7 @@ export class WholeNode {
     const process = this.#process
     if (process === null || !this.isUp) return
     this.isStopping = true
-    this.node?.lifecycle.stop().then(() => {
+    this.run(() => this.node?.lifecycle.stop())?.then(() => {
       if (this.#process !== process) return
       this.#end()
       done()
@@ -146,87 +140,13 @@ export class WholeNode {
     })
     this.node = node
     this.isUp = true
-    this.#events.onUp(this)
+    this.events.onUp(this)
   }
 
   #ended(process: SimProcess, error: NodeError | Error): void {
     if (this.#process !== process) return
     this.#end()
-    this.#events.onFailed(this, error)
-  }
-
-  /** What a simulated node has in place of libp2p, sockets, child processes and the operator's door. */
-  #setStandIns(process: SimProcess, modules: Modules): void {
-    const makeError = (code: RequestError['code'], message: string): Error => new RequestError(code, message)
-    const openNetwork = async (options: NetworkOptions): Promise<SimNetwork> => {
-      const network = new SimNetwork(this.#hub, process, options, makeError)
-      if (process.isAlive) this.network = network
-      return network
-    }
-    class SimPeerTimes extends PeerTimes {
-      constructor(share: PeerShare, burstMs: number, maxPeers: number) {
-        super(share, burstMs, maxPeers, () => process.machine.clock.nowMs)
-      }
-    }
-    const network = { openNetwork, groupOf, RequestError, NetworkError, DEFAULT_LIMITS: NETWORK_LIMITS }
-    modules.replace('network/index', asModule({ ...network, PeerTimes: SimPeerTimes }))
-    const conductOf = (seq: number): Conduct => this.#events.conductOf(this, seq)
-    const ContractRunner = createRunnerClass(process, conductOf, (words) => new ContractError('stopped', words))
-    modules.replace('contract/index', asModule({ ContractRunner, ContractError, DEFAULT_LIMITS: CONTRACT_LIMITS }))
-    const events = this.#events.users(this)
-    const setUsers = (server: SimUserServer): void => {
-      this.users = server
-    }
-    class UserServer extends SimUserServer {
-      constructor(options: UserServerOptions) {
-        super(options, process, events)
-        setUsers(this)
-      }
-    }
-    modules.replace('users/user-server', asModule({ UserServer }))
-    modules.replace('users/listener', asModule({}))
-    const acquireNodeLock = async (): Promise<object> => ({ release: async () => {} })
-    const createAdminServer = async (): Promise<object> => ({ stop: async () => {} })
-    modules.replace('admin/index', asModule({ acquireNodeLock, createAdminServer }))
-    modules.replace('package', asModule({ VERSION: 'simulated' }))
-    modules.replace('config/index', asModule({ contractPaths, isDeployed: async () => false }))
-    modules.replace('node/operator/operations', asModule({ createOperations: () => ({}) }))
-    modules.replace('node/operator/doctor/running', asModule({ examineNode: async () => ({}) }))
-    modules.replace('node/consensus/proposal-pool', this.#watchedPool(process, modules))
-    // The last one: what it needs must be in its place.
-    modules.replace('node/execution/executor', this.#watchedExecutor(process, modules))
-  }
-
-  /** The executor, which is told of each closed ledger once it is in the store. */
-  #watchedExecutor(process: SimProcess, modules: Modules): object {
-    const module = modules.own<{ Executor: typeof Executor }>('node/execution/executor')
-    const onLedger = (ledger: Ledger): void => {
-      if (process.isAlive) this.#events.onLedger(this, ledger)
-    }
-    class WatchedExecutor extends module.Executor {
-      override ledgerClosed(ledger: Ledger): void {
-        onLedger(ledger)
-        super.ledgerClosed(ledger)
-      }
-    }
-    return { ...module, Executor: WatchedExecutor }
-  }
-
-  /** For a Byzantine node one that tells of each proposal it has checked. */
-  #watchedPool(process: SimProcess, modules: Modules): object {
-    const module = modules.own<{ ProposalPool: typeof ProposalPool }>('node/consensus/proposal-pool')
-    if (!this.isWatched) return { ...module }
-    const onProposal = (proposal: Proposal, message: ProposalMessage | undefined): void => {
-      if (process.isAlive && message !== undefined) this.#events.onProposal(this, proposal, message)
-    }
-    class WatchedPool extends module.ProposalPool {
-      override async take(...work: Parameters<ProposalPool['take']>): Promise<Proposal | null> {
-        const proposal = await super.take(...work)
-        if (proposal !== null) onProposal(proposal, this.whole(proposal.hash))
-        return proposal
-      }
-    }
-    return { ...module, ProposalPool: WatchedPool }
+    this.events.onFailed(this, error)
   }
 
   #log(process: SimProcess): Logger {
@@ -235,7 +155,7 @@ export class WholeNode {
       (first: unknown, second?: string): void => {
         if (!process.isAlive) return
         const words = typeof first === 'string' ? first : `${second ?? ''} ${wordsOf(first)}`
-        this.#events.onLog(this, level, words)
+        this.events.onLog(this, level, words)
       }
     const nothing = (): void => {}
     const log = {

@@ -28,10 +28,11 @@ import type {
   PublicKey,
   Vote
 } from '../../../src/consensus/types.js'
-import { createKeyPair, type Signer } from '../../../src/crypto/index.js'
+import type { Signer } from '../../../src/crypto/index.js'
 import { challengeOf, inputIdOf } from '../../../src/users/proof.js'
 import type { Message } from '../messages.js'
 import type { Scene } from '../scene.js'
+import { keyPairOf, SimSigner } from './quick-keys.js'
 import type { Stage } from './stage.js'
 
 const NONCE = Buffer.alloc(16)
@@ -50,20 +51,17 @@ export class WholeScene implements Scene {
   readonly forwarded: ProposalInput[] = []
   readonly #stage: Stage
   readonly #liars: ReadonlySet<number>
-  readonly #SignerClass: typeof Signer
   readonly #signers = new Map<PublicKey, Signer>()
   /** Proposals of others that were heard, and own ones. */
   readonly #messages = new Map<Hash, { seq: number; message: ProposalMessage }>()
   readonly #ordinals = new Map<Hash, number>()
   readonly #batchOf = new Map<Hash, Batch>()
 
-  /** @param SignerClass signs as the program that is run expects it */
-  constructor(stage: Stage, liars: ReadonlySet<number>, SignerClass: typeof Signer) {
+  constructor(stage: Stage, liars: ReadonlySet<number>) {
     this.#stage = stage
     this.#liars = liars
-    this.#SignerClass = SignerClass
     for (const { index, keys } of stage.nodes)
-      if (liars.has(index)) this.#signers.set(keys.publicKey, new SignerClass(keys))
+      if (liars.has(index)) this.#signers.set(keys.publicKey, new SimSigner(keys))
   }
 
   get random() {
@@ -207,7 +205,7 @@ export class WholeScene implements Scene {
   }
 
   lie(index: number, numbers: readonly number[]): { users: ProposalUser[]; inputs: ProposalInput[] } {
-    const keys = createKeyPair(Buffer.alloc(32, 200 + index))
+    const keys = keyPairOf(200 + index)
     const user = keys.publicKey
     const challenge = challengeOf(
       this.networkId,
@@ -215,7 +213,7 @@ export class WholeScene implements Scene {
       0,
       NONCE
     )
-    const signature = new this.#SignerClass(keys).sign(Buffer.from(challenge))
+    const signature = new SimSigner(keys).sign(Buffer.from(challenge))
     const inputs = numbers.map((number) => {
       const content = Buffer.from(`add by a liar ${number}`)
       const id = inputIdOf(user, challenge, number, content)

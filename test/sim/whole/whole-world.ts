@@ -1,10 +1,9 @@
 import type { ConsensusConfig, Ledger } from '../../../src/consensus/types.js'
 import { WIRE } from '../../../src/consensus/wire.js'
-import { createKeyPair, type KeyPair, type Signer } from '../../../src/crypto/index.js'
+import type { KeyPair } from '../../../src/crypto/index.js'
 import { ByzantineNode } from '../byzantine-node.js'
 import { Clock } from '../clock.js'
 import { ColludingNode, Plot } from '../colluding-node.js'
-import type { Replacement } from '../mutants.js'
 import { Random } from '../random.js'
 import { Trace } from '../trace.js'
 import { Audit } from './audit.js'
@@ -18,22 +17,16 @@ import { findOverflow } from './limits.js'
 import type { WholeMark } from './marks.js'
 import { Operators } from './operators.js'
 import { drawWholeProfile, resizeWhole, type WholeProfile } from './profile.js'
-import { Program } from './program.js'
-import { ONCE_VERIFIED_KEYS, QUICK_KEYS } from './quick-keys.js'
+import { loadProgram, type Program } from './program.js'
+import { keyPairOf, SimSigner, useRealSignatures } from './quick-keys.js'
+import { followPromises } from './running.js'
 import { Machine } from './sim-process.js'
 import type { Conduct } from './sim-runner.js'
 import type { SimUser } from './sim-users.js'
 import type { Stage } from './stage.js'
+import { takeTurns } from './turns.js'
 import { WholeNode } from './whole-node.js'
 import { WholeScene } from './whole-scene.js'
-
-/** The sources to run, with real signatures and with hashes that stand for them. */
-export interface Programs {
-  real: Program
-  quick: Program
-  /** As `quick`, with the limits of `hasSmallLimits`. */
-  small: Program
-}
 
 export interface WholeOutcome {
   seed: number
@@ -59,33 +52,20 @@ const HEALING_MAX_MS = 240_000
 /** What nodes hold is counted about this often, ms. */
 const COUNT_EVERY_MS = 1000
 
-const SMALL_LIMITS: Replacement[] = [
-  { file: 'node/consensus/journal.ts', from: 'RESET_BYTES = 4 * 1024 * 1024', to: 'RESET_BYTES = 300' },
-  { file: 'state/snapshot.ts', from: 'JOURNAL_BYTES_MAX = 64 * 1024 * 1024', to: 'JOURNAL_BYTES_MAX = 1500' },
-  { file: 'state/changes.ts', from: 'INLINE_BYTES_MAX = 8 * 1024 * 1024', to: 'INLINE_BYTES_MAX = 100' }
-]
-
-export function createPrograms(replacements: readonly Replacement[] = []): Programs {
-  const quickKeys = new Map([['crypto/keys', QUICK_KEYS]])
-  return {
-    real: new Program(replacements, new Map([['crypto/keys', ONCE_VERIFIED_KEYS]])),
-    quick: new Program(replacements, quickKeys),
-    small: new Program([...replacements, ...SMALL_LIMITS], quickKeys)
-  }
-}
-
-/** One run of whole nodes. All that happens follows from the seed. */
-export async function simulateWhole(
-  programs: Programs,
-  seed: number,
-  options: WholeOptions = {}
-): Promise<WholeOutcome> {
-  const world = new WholeWorld(programs, seed, options)
+/** One run of whole nodes. All that happens follows from the seed. Runs must not overlap. */
+export async function simulateWhole(program: Program, seed: number, options: WholeOptions = {}): Promise<WholeOutcome> {
+  const world = new WholeWorld(program, await loadProgram(), seed, options)
   const onRejection = (error: unknown): void => world.uncaught(error)
   process.on('unhandledRejection', onRejection)
+  const stopFollowing = followPromises()
+  const { stackTraceLimit } = Error
+  // Every missing file or key makes an error. Stacks are costly, and only the replay of a failure needs them.
+  if (options.keepLines !== true) Error.stackTraceLimit = 0
   try {
     return await world.run()
   } finally {
+    Error.stackTraceLimit = stackTraceLimit
+    stopFollowing()
     process.off('unhandledRejection', onRejection)
   }
 }
@@ -114,7 +94,7 @@ class WholeWorld implements Stage {
   readonly #audit: Audit
   readonly #operators: Operators
 
-  constructor(programs: Programs, seed: number, { keepLines = false, override = {} }: WholeOptions) {
+  constructor(program: Program, clean: Program, seed: number, { keepLines = false, override = {} }: WholeOptions) {
     this.#seed = seed
     const { n: size, ...others } = override
     const drawn = new Random(seed)
@@ -129,8 +109,9 @@ class WholeWorld implements Stage {
     this.random = this.profile.turn > 0 ? new Random(seed + this.profile.turn * 2 ** 32) : drawn
     const random = this.random
     const { n, observers, threshold, roundtimeMs, minRoundtimeMs, history, inputEveryMs } = this.profile
-    const { real, small, quick } = programs
-    this.#program = this.profile.realSignatures ? real : this.profile.hasSmallLimits ? small : quick
+    this.#program = program
+    useRealSignatures(this.profile.realSignatures)
+    program.useSmallLimits(this.profile.hasSmallLimits && !this.profile.realSignatures)
     this.#trace = new Trace(keepLines)
     const pairs = Array.from({ length: n + observers }, (_, index) => keyPairOf(index + 1))
     const unl = pairs.slice(0, n).map(({ publicKey }) => publicKey)
@@ -176,28 +157,27 @@ class WholeWorld implements Stage {
     })
     this.nodes = pairs.map((keys, index) => this.#createNode(index, keys, history))
     this.#byKey = new Map(this.nodes.map((node) => [node.publicKey, node]))
-    const { Signer: UserSigner } = this.#program.shared<{ Signer: typeof Signer }>('crypto/keys')
-    this.#createLiars(UserSigner)
+    this.#createLiars()
     const honest = this.nodes.filter((node) => !this.isLiar(node))
     const homes = honest.filter(({ index }) => index < n).map(({ index }) => index)
     const users: SimUser[] = Array.from({ length: this.profile.users }, (_, index) => {
-      const signer = new UserSigner(keyPairOf(100 + index))
+      const signer = new SimSigner(keyPairOf(100 + index))
       return { name: `u${index}`, signer, home: index === 0 && observers > 0 ? n : random.pick(homes), sent: 0 }
     })
     this.#operators = new Operators(this, honest)
     this.#faults = new Faults(this)
     this.#crowd = new Crowd(this, users)
-    this.#audit = new Audit(this, this.profile.realSignatures ? CLEAN.real : CLEAN.quick)
+    this.#audit = new Audit(this, clean)
     if (n === 1) this.marks.add('one validator')
   }
 
   /** Some of the validators are Byzantine; all of these know one another. */
-  #createLiars(SignerClass: typeof Signer): void {
+  #createLiars(): void {
     const { n, byzantine, colludes } = this.profile
     if (byzantine === 0) return
     this.marks.add(colludes ? 'collusion on a false result' : 'Byzantine validators')
     const chosen = this.random.shuffle(this.nodes.slice(0, n)).slice(0, byzantine)
-    const scene = new WholeScene(this, new Set(chosen.map(({ index }) => index)), SignerClass)
+    const scene = new WholeScene(this, new Set(chosen.map(({ index }) => index)))
     const plot = new Plot()
     for (const node of chosen) {
       const { index, publicKey } = node
@@ -215,7 +195,7 @@ class WholeWorld implements Stage {
     return this.#liars.has(node)
   }
 
-  #createNode(index: number, keys: ReturnType<typeof createKeyPair>, history: number): WholeNode {
+  #createNode(index: number, keys: KeyPair, history: number): WholeNode {
     const random = this.random
     const { drift, skewMs, slowDisks, crashOnIoRate } = this.profile
     const machine = new Machine({
@@ -290,12 +270,13 @@ class WholeWorld implements Stage {
   }
 
   /** Runs what is due, one thing after another; all that follows from one happens before the next. */
-  async #runUntil(untilMs: number, isDone: () => boolean): Promise<void> {
-    while (this.checks.violation === null && this.clock.nowMs < untilMs && !isDone()) {
-      if (!this.clock.step(untilMs)) return
+  #runUntil(untilMs: number, isDone: () => boolean): Promise<void> {
+    return takeTurns(() => {
+      if (this.checks.violation !== null || this.clock.nowMs >= untilMs || isDone()) return false
+      if (!this.clock.step(untilMs)) return false
       this.#events++
-      await turn()
-    }
+      return true
+    })
   }
 
   uncaught(error: unknown, node?: WholeNode): void {
@@ -434,21 +415,4 @@ class WholeWorld implements Stage {
     }
     return this.clock.nowMs - fromMs
   }
-}
-
-/** The sources as they are: what judges a mutant must not have its fault. */
-const CLEAN = createPrograms()
-
-const keyPairs = new Map<number, KeyPair>()
-
-/** Made once for all runs. */
-function keyPairOf(seed: number): KeyPair {
-  const pair = keyPairs.get(seed) ?? createKeyPair(Buffer.alloc(32, seed))
-  keyPairs.set(seed, pair)
-  return pair
-}
-
-/** Returns when all that follows at once from what has happened has happened. */
-function turn(): Promise<void> {
-  return new Promise((resolve) => setImmediate(resolve))
 }

@@ -1,12 +1,12 @@
 import { execFile } from 'node:child_process'
-import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { describe, expect, test } from 'vitest'
-import { shrinkWhole } from './cuts.js'
+import { importBundled, ROOT } from '../bundle.js'
 import type { WholeMark } from './marks.js'
-import { QUIET } from './mutant-profiles.js'
-import { huntWhole, WHOLE_MUTANTS, WHOLE_SEEDS_MAX, type WholeMutant } from './whole-mutants.js'
-import { createPrograms, simulateWhole } from './whole-world.js'
+import { QUIET, type WholeMutant } from './mutant-profiles.js'
+
+const { huntWhole, loadProgram, shrinkWhole, simulateWhole, WHOLE_MUTANTS, WHOLE_SEEDS_MAX } =
+  await importBundled<typeof import('./index.js')>('test/sim/whole/index.ts')
 
 const PIECES = 4
 const PIECE_SEEDS = 6
@@ -29,8 +29,7 @@ const MARKS: WholeMark[] = [
   'healed with a quorum alone'
 ]
 
-const ROOT = fileURLToPath(new URL('../../../', import.meta.url))
-const programs = createPrograms()
+const program = await loadProgram()
 const marks = new Set<WholeMark>()
 
 describe('whole nodes on simulated machines', () => {
@@ -39,7 +38,7 @@ describe('whole nodes on simulated machines', () => {
     { timeout: 120_000 },
     async (first) => {
       for (let seed = first; seed < first + PIECE_SEEDS; seed++) {
-        const { violation, ledgers, healingMs, marks: reached } = await simulateWhole(programs, seed)
+        const { violation, ledgers, healingMs, marks: reached } = await simulateWhole(program, seed)
         expect(violation, `seed ${seed}; replay: npm run sim -- --whole --seed ${seed} --count 1 --trace`).toBeNull()
         expect(ledgers).toBeGreaterThanOrEqual(4)
         expect(healingMs).not.toBeNull()
@@ -56,7 +55,7 @@ describe('whole nodes on simulated machines', () => {
     const seeds = [3, 4]
     const run = async (): Promise<string[]> => {
       const hashes: string[] = []
-      for (const seed of seeds) hashes.push((await simulateWhole(programs, seed)).traceHash)
+      for (const seed of seeds) hashes.push((await simulateWhole(program, seed)).traceHash)
       return hashes
     }
     const hashes = await run()
@@ -71,7 +70,7 @@ describe('whole nodes on simulated machines', () => {
     const mutant = WHOLE_MUTANTS.find(({ name }) => name.startsWith('result proposed before its record')) as WholeMutant
     for (const seed of [1, 2, 3]) {
       const override = { ...mutant.override, faultMs: 3000 }
-      const { violation } = await simulateWhole(programs, seed, { override })
+      const { violation } = await simulateWhole(program, seed, { override })
       expect(violation, `seed ${seed} with ${JSON.stringify(override)}`).toBeNull()
     }
   })
@@ -81,7 +80,7 @@ describe('whole nodes on simulated machines', () => {
     const override = { ...QUIET, n: 3, quorum: 3, roundtimeMs: 200, inputEveryMs: 200, ...faults }
     // Any change of the node's timing changes which seeds get there.
     for (let seed = 1; seed <= WHOLE_SEEDS_MAX; seed++) {
-      const { violation, marks: reached } = await simulateWhole(programs, seed, { override })
+      const { violation, marks: reached } = await simulateWhole(program, seed, { override })
       expect(violation).toBeNull()
       if (reached.has('began anew with a mended ledger')) return
     }
@@ -90,7 +89,7 @@ describe('whole nodes on simulated machines', () => {
 
   test('a failing run is cut down to one that fails in the same way with less', { timeout: 120_000 }, async () => {
     const mutant = WHOLE_MUTANTS.find(({ name }) => name === 'inputs in a ledger wait on') as WholeMutant
-    const faulty = createPrograms(mutant.replacements)
+    const faulty = await loadProgram(mutant.replacements)
     const seed = (await huntWhole(mutant, WHOLE_SEEDS_MAX))!.seed
     const shrunk = await shrinkWhole(faulty, seed, { faultLedgers: 8 }, () => {})
     expect(shrunk?.outcome.violation?.kind).toBe('input-twice')
@@ -106,6 +105,6 @@ describe('whole nodes on simulated machines', () => {
     const mutant = WHOLE_MUTANTS.find(({ name }) => name.startsWith('driver goes on')) as WholeMutant
     const found = await huntWhole(mutant, WHOLE_SEEDS_MAX)
     expect(found?.violation?.kind).toBe('not-durable')
-    expect((await simulateWhole(programs, found!.seed, { override: mutant.override ?? {} })).violation).toBeNull()
+    expect((await simulateWhole(program, found!.seed, { override: mutant.override ?? {} })).violation).toBeNull()
   })
 })

@@ -1,0 +1,70 @@
+import { CORE, hunt, loadMutant, MUTANTS, simulate } from './index.js'
+import { type Killer, readKillers } from './killers.js'
+import type { Mutant } from './mutants.js'
+import { UNIT_MUTANTS, type UnitMutant } from './unit-mutants.js'
+import { findFailingTest, UNNAMED } from './unit-runner.js'
+import { huntWhole, loadProgram, simulateWhole, WHOLE_MUTANTS, WHOLE_SEEDS_MAX } from './whole/index.js'
+import type { WholeMutant } from './whole/mutant-profiles.js'
+
+interface Verdict {
+  /** Null for a mutant that is alive. A run or test that also fails without the fault kills nothing. */
+  killer: Killer | null
+  by: string
+}
+
+function verdictOf(killer: Killer, by: string, isSound: boolean): Verdict {
+  return isSound ? { killer, by } : { killer: null, by: `${by}, without the fault too` }
+}
+
+async function judgeCore(mutant: Mutant): Promise<Verdict> {
+  const found = hunt(await loadMutant(mutant), mutant, mutant.firstSeed, mutant.seedsMax)
+  if (found === null) return { killer: null, by: `none of ${mutant.seedsMax} seeds` }
+  const { seed, violation } = found
+  return verdictOf(seed, `seed ${seed}: ${violation?.kind}`, simulate(CORE, seed).violation === null)
+}
+
+async function judgeWhole(mutant: WholeMutant): Promise<Verdict> {
+  const found = await huntWhole(mutant, WHOLE_SEEDS_MAX)
+  if (found === null) return { killer: null, by: `none of ${WHOLE_SEEDS_MAX} seeds of whole nodes` }
+  const { seed, violation } = found
+  const control = await simulateWhole(await loadProgram(), seed, { override: mutant.override ?? {} })
+  return verdictOf(seed, `whole nodes, seed ${seed}: ${violation?.kind}`, control.violation === null)
+}
+
+/** The first failure of each selection of tests without any fault. */
+const controls = new Map<string, string | null>()
+
+async function runControl(test: string, only?: string): Promise<string | null> {
+  const key = JSON.stringify([test, only])
+  if (!controls.has(key)) controls.set(key, await findFailingTest(test, [], only))
+  return controls.get(key) ?? null
+}
+
+async function judgeUnit({ name, replacements, test }: UnitMutant): Promise<Verdict> {
+  const recorded = readKillers()[name]
+  if (typeof recorded === 'string' && recorded !== UNNAMED) {
+    const failed = await findFailingTest(test, replacements, recorded)
+    if (failed !== null && (await runControl(test, recorded)) === null)
+      return { killer: failed, by: `${test}: ${failed}` }
+  }
+  const failed = await findFailingTest(test, replacements)
+  if (failed === null) return { killer: null, by: `not by ${test}` }
+  const broken = await runControl(test)
+  return verdictOf(failed, `${test}: ${broken ?? failed}`, broken === null)
+}
+
+const TRIALS = [
+  ...MUTANTS.map((mutant) => ({ kind: 'core', name: mutant.name, judge: () => judgeCore(mutant) })),
+  ...WHOLE_MUTANTS.map((mutant) => ({ kind: 'whole', name: mutant.name, judge: () => judgeWhole(mutant) })),
+  ...UNIT_MUTANTS.map((mutant) => ({ kind: 'unit', name: mutant.name, judge: () => judgeUnit(mutant) }))
+]
+
+export const MUTANT_NAMES = TRIALS.map(({ kind, name }) => ({ kind, name }))
+
+export async function judgeMutant(kind: string, name: string): Promise<Verdict & { tookMs: number }> {
+  const [trial, twin] = TRIALS.filter((other) => other.kind === kind && other.name === name)
+  if (trial === undefined || twin !== undefined) throw new Error(`exactly one mutant must be named ${name}`)
+  const startedMs = performance.now()
+  const verdict = await trial.judge().catch((error: Error) => ({ killer: null, by: error.message }))
+  return { ...verdict, tookMs: performance.now() - startedMs }
+}

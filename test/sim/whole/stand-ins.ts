@@ -1,0 +1,93 @@
+import { contractPaths } from '../../../src/config/paths.js'
+import { ContractError } from '../../../src/contract/errors.js'
+import { DEFAULT_LIMITS as CONTRACT_LIMITS } from '../../../src/contract/limits.js'
+import { groupOf } from '../../../src/network/addresses/eviction.js'
+import { NetworkError, RequestError } from '../../../src/network/errors.js'
+import type { NetworkOptions } from '../../../src/network/index.js'
+import { DEFAULT_LIMITS as NETWORK_LIMITS } from '../../../src/network/limits.js'
+import type { ProposalPool } from '../../../src/node/consensus/proposal-pool.js'
+import type { Executor } from '../../../src/node/execution/executor.js'
+import { type PeerShare, PeerTimes } from '../../../src/rates/peer-rates.js'
+import type { UserServerOptions } from '../../../src/users/index.js'
+import { SIM_KEYS } from './quick-keys.js'
+import { runningProcess } from './running.js'
+import { SimNetwork } from './sim-network.js'
+import { SimRunner } from './sim-runner.js'
+import { SimUserServer } from './sim-users.js'
+
+async function openNetwork(options: NetworkOptions): Promise<SimNetwork> {
+  const process = runningProcess()
+  const network = new SimNetwork(process.host.hub, process, options, (code, message) => new RequestError(code, message))
+  if (process.isAlive) process.host.network = network
+  return network
+}
+
+class SimPeerTimes extends PeerTimes {
+  constructor(share: PeerShare, burstMs: number, maxPeers: number) {
+    const { clock } = runningProcess().machine
+    super(share, burstMs, maxPeers, () => clock.nowMs)
+  }
+}
+
+class UserServer extends SimUserServer {
+  constructor(options: UserServerOptions) {
+    const process = runningProcess()
+    const { host } = process
+    super(options, process, host.events.users(host))
+    host.users = this
+  }
+}
+
+const acquireNodeLock = async (): Promise<object> => ({ release: async () => {} })
+const createAdminServer = async (): Promise<object> => ({ stop: async () => {} })
+
+/** What a simulated node has in place of libp2p, sockets, child processes and the admin API, by path below src. */
+export const STAND_INS: ReadonlyMap<string, object> = new Map(
+  Object.entries({
+    'admin/index': { acquireNodeLock, createAdminServer },
+    'config/index': { contractPaths, isDeployed: async () => false },
+    'contract/index': { ContractRunner: SimRunner, ContractError, DEFAULT_LIMITS: CONTRACT_LIMITS },
+    'crypto/keys': SIM_KEYS,
+    'network/index': {
+      openNetwork,
+      groupOf,
+      RequestError,
+      NetworkError,
+      DEFAULT_LIMITS: NETWORK_LIMITS,
+      PeerTimes: SimPeerTimes
+    },
+    'node/hotpocket/port': {},
+    'node/operator/doctor/running': { examineNode: async () => ({}) },
+    'node/operator/monitoring/index': {},
+    'node/operator/operations': { createOperations: () => ({}) },
+    package: { VERSION: 'simulated' },
+    'users/listener': {},
+    'users/user-server': { UserServer }
+  })
+)
+
+/** The executor hears of each closed ledger once it is in the store, and passes it on to the checks. */
+export function watchExecutor({ prototype }: typeof Executor): void {
+  const { ledgerClosed } = prototype
+  prototype.ledgerClosed = function (...closed) {
+    const { isAlive, host } = runningProcess()
+    if (isAlive) host.events.onLedger(host, closed[0])
+    ledgerClosed.apply(this, closed)
+  }
+}
+
+/** The pool of a Byzantine node tells of each proposal that it has checked. */
+export function watchPool({ prototype }: typeof ProposalPool): void {
+  const { take } = prototype
+  async function takeAndTell(this: ProposalPool, ...work: Parameters<typeof take>) {
+    const proposal = await take.apply(this, work)
+    if (proposal === null) return null
+    const { isAlive, host } = runningProcess()
+    const message = this.whole(proposal.hash)
+    if (isAlive && message !== undefined) host.events.onProposal(host, proposal, message)
+    return proposal
+  }
+  prototype.take = function (...work) {
+    return (runningProcess().host.isWatched ? takeAndTell : take).apply(this, work)
+  }
+}
