@@ -2,13 +2,14 @@
  * `npm run bench` measures networks of real processes; `npm run bench state` the state store alone, `npm run bench absence` a return after many ledgers, `npm run bench restart` one after a kill,
  * `npm run bench attack` what hostile users cost the others, `npm run bench sandbox` what the sandbox costs an execution,
  * `npm run bench reads` read-only runs, `npm run bench scale` the messages of large networks.
- * `npm run bench signed` compares the two user protocols.
+ * `npm run bench signed` compares the two user protocols, and `npm run bench rival` hp-p2p with CometBFT.
  */
 const BENCHES: Record<string, () => Promise<unknown>> = {
   absence: () => import('./absence.js'),
   attack: () => import('./attack.js'),
   reads: () => import('./reads.js'),
   restart: () => import('./restart.js'),
+  rival: () => import('./rival/index.js'),
   sandbox: () => import('./sandbox.js'),
   scale: () => import('./scale.js'),
   signed: () => import('./signed.js'),

@@ -1,0 +1,115 @@
+import { type ChildProcess, execFileSync, spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { closeSync, openSync, readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { findFreePorts, HOST, userUrls } from '../../../src/cli/devnet/ports.js'
+import type { Cluster, Site } from './cluster.js'
+import { connectCrowd, connectUser, query } from './comet-rpc.js'
+
+/** The fastest configuration found, by section and key of config.toml. */
+const SETTINGS = {
+  log_level: 'error',
+  'consensus.timeout_commit': '0s',
+  'consensus.skip_timeout_commit': true,
+  'consensus.create_empty_blocks': false,
+  // On loopback, these two sleeps make most of the latency.
+  'consensus.peer_gossip_sleep_duration': '2ms',
+  'p2p.flush_throttle_timeout': '1ms',
+  'p2p.pex': false,
+  'mempool.size': 200_000,
+  'mempool.cache_size': 400_000,
+  'mempool.recheck': false,
+  'tx_index.indexer': 'null',
+  'storage.discard_abci_responses': true,
+  'rpc.max_open_connections': 5000,
+  'rpc.max_subscription_clients': 10_000,
+  'rpc.max_subscriptions_per_client': 1000,
+  'rpc.experimental_subscription_buffer_size': 20_000,
+  'rpc.experimental_websocket_write_buffer_size': 20_000,
+  'rpc.pprof_laddr': ''
+}
+/** The `block_id_flag` of a validator that signed the block. */
+const SIGNED = 2
+
+interface Commit {
+  signed_header: { commit: { height: string; signatures: { block_id_flag: number; validator_address: string }[] } }
+}
+
+/** @throws Error for a key that the file lacks, since CometBFT would then run slower than it can */
+function configure(path: string, settings: Record<string, unknown>): void {
+  const missing = new Set(Object.keys(settings))
+  let prefix = ''
+  const text = readFileSync(path, 'utf8').replace(
+    /^\[(.+)\]$|^(\w+) = .*$/gm,
+    (line, section?: string, key?: string) => {
+      if (section !== undefined) prefix = `${section}.`
+      return missing.delete(prefix + key) ? `${key} = ${JSON.stringify(settings[prefix + key])}` : line
+    }
+  )
+  if (missing.size > 0) throw new Error(`this version of CometBFT has no setting ${[...missing].join(', ')}`)
+  writeFileSync(path, text)
+}
+
+/** The network that `cometbft testnet` makes, with the kvstore that is built into the node. */
+export async function createCometCluster(site: Site, binary: string): Promise<Cluster> {
+  const { dir, size } = site
+  const command = (...args: string[]): string => execFileSync(binary, args, { encoding: 'utf8', stdio: 'pipe' }).trim()
+  command('testnet', '--home', dir, '--v', String(size), '--o', dir, '--populate-persistent-peers=false')
+  const nodes = userUrls(await findFreePorts(size)).map((url, index) => {
+    const home = join(dir, `node${index}`)
+    const { host, port } = new URL(url)
+    const { address } = JSON.parse(readFileSync(join(home, 'config/priv_validator_key.json'), 'utf8')) as {
+      address: string
+    }
+    return { home, address, rpc: host, p2p: `${HOST}:${Number(port) + 1}`, id: command('show-node-id', '--home', home) }
+  })
+  for (const node of nodes) {
+    const peers = nodes.filter((other) => other !== node).map(({ id, p2p }) => `${id}@${p2p}`)
+    configure(join(node.home, 'config/config.toml'), {
+      ...SETTINGS,
+      'rpc.laddr': `tcp://${node.rpc}`,
+      'p2p.laddr': `tcp://${node.p2p}`,
+      'p2p.persistent_peers': peers.join()
+    })
+  }
+  const nodeAt = (index: number) => nodes[index] as (typeof nodes)[number]
+  const children: ChildProcess[] = []
+  const kill = async (child?: ChildProcess): Promise<void> => {
+    if (child?.kill('SIGKILL')) await once(child, 'exit')
+  }
+  const stop = async (): Promise<void> => {
+    process.off('exit', stop)
+    await Promise.all(children.map(kill))
+  }
+  process.on('exit', stop)
+  return {
+    size,
+    window: 32,
+    pids: () => children.map(({ pid }) => pid as number),
+    start: (index) => {
+      children[index] = startNode(binary, nodeAt(index).home, site)
+    },
+    kill: (index) => kill(children[index]),
+    connect: (index) => connectUser(nodeAt(index).rpc, site),
+    // CometBFT is faster with all users at one node.
+    connectCrowd: (count) => connectCrowd(nodeAt(0).rpc, site, count),
+    certificate: async () => {
+      const { height, signatures } = (await query<Commit>(nodeAt(0).rpc, 'commit')).signed_header.commit
+      const signers = signatures
+        .filter((signature) => signature.block_id_flag === SIGNED)
+        .map((signature) => nodes.findIndex(({ address }) => address === signature.validator_address))
+      return { height: Number(height), signers }
+    },
+    stop
+  }
+}
+
+function startNode(binary: string, home: string, { fail }: Site): ChildProcess {
+  const logPath = join(home, 'node.log')
+  const log = openSync(logPath, 'a')
+  const child = spawn(binary, ['start', '--home', home, '--proxy_app', 'kvstore'], { stdio: ['ignore', log, log] })
+  closeSync(log)
+  return child.on('error', fail).on('exit', () => {
+    if (!child.killed) fail(new Error(`the node in ${home} ended:\n${readFileSync(logPath, 'utf8').slice(-1000)}`))
+  })
+}

@@ -1,0 +1,96 @@
+import { once } from 'node:events'
+import { join } from 'node:path'
+import { pathToFileURL } from 'node:url'
+import { adminRequest } from '../../../dist/admin/index.js'
+import { parseConfigText, readConfigText, writeConfig } from '../../../dist/config/index.js'
+import { createKeyPair, Signer } from '../../../dist/crypto/index.js'
+import { userUrls } from '../../../src/cli/devnet/ports.js'
+import { type Cluster, INPUT_BYTES, nextInput, openSocket, type Site, type User } from './cluster.js'
+
+type Networks = typeof import('../../../dist/cli/devnet/network.js')
+type Processes = typeof import('../../../dist/cli/devnet/node-process.js')
+
+/** The network that `devnet` of the built copy in `packageDir` makes, with the C echo contract. */
+export async function createHpCluster(site: Site, packageDir: string, sandbox: 'on' | 'off'): Promise<Cluster> {
+  const load = (file: string) => import(pathToFileURL(join(packageDir, 'dist/cli/devnet', file)).href)
+  const { openNetwork }: Networks = await load('network.js')
+  const { NodeProcess }: Processes = await load('node-process.js')
+  const { size } = site
+  const network = await openNetwork({
+    dir: join(site.dir, 'network'),
+    nodes: size,
+    contract: 'echo',
+    basePort: undefined
+  })
+  const dirs = network.nodeDirs
+  for (const dir of dirs) await writeConfig(dir, { ...parseConfigText((await readConfigText(dir)).text), sandbox })
+  const urls = userUrls(network)
+  const nodes: InstanceType<typeof NodeProcess>[] = []
+  const connect = (node: number): Promise<User> => connectUser(urls[node % size] as string, site)
+  let keys: string[] | undefined
+  return {
+    size,
+    window: 256,
+    pids: () => nodes.map(({ pid }) => pid),
+    start: (index) => {
+      const node = new NodeProcess(dirs[index] as string)
+      nodes[index] = node
+      void node.exited.then((how) => {
+        if (!node.isStopping) site.fail(new Error(`node ${index} ended with ${how}:\n${node.tail()}`))
+      })
+    },
+    kill: async (index) => {
+      nodes[index]?.kill()
+      await nodes[index]?.exited
+    },
+    connect,
+    connectCrowd: (count) => Promise.all(Array.from({ length: count }, (_, index) => connect(index))),
+    certificate: async () => {
+      keys ??= await Promise.all(dirs.map(async (dir) => (await adminRequest(dir, '/v1/status')).publicKey))
+      const { seq, certificate } = await adminRequest(dirs[0] as string, '/v1/ledgers/latest')
+      return { height: seq, signers: keys.flatMap((key, index) => (certificate?.signers.includes(key) ? index : [])) }
+    },
+    stop: async () => {
+      await Promise.all(nodes.map((node) => node.stop()))
+    }
+  }
+}
+
+function heloFor(greeting: Buffer): string {
+  const { challenge } = JSON.parse(greeting.toString()) as { challenge: string }
+  const signer = new Signer(createKeyPair())
+  const sig = Buffer.from(signer.sign(Buffer.from(challenge))).toString('hex')
+  return JSON.stringify({
+    type: 'helo',
+    challenge,
+    pubkey: signer.publicKey,
+    sig,
+    timestamp: Math.floor(Date.now() / 1000)
+  })
+}
+
+/** A bare socket is used, as for CometBFT, because the users share the processors with the nodes. */
+async function connectUser(url: string, site: Site): Promise<User> {
+  const unanswered: string[] = []
+  let isGreeted = false
+  const socket = await openSocket(url, site, (data, from) => {
+    if (!isGreeted) {
+      isGreeted = true
+      return from.send(heloFor(data))
+    }
+    const inputs = unanswered.splice(0, Math.ceil(data.length / INPUT_BYTES))
+    if (data.toString() !== inputs.join('').toUpperCase()) throw new Error(`wrong answer: ${data.subarray(0, 200)}`)
+    user.onAnswers(inputs.length)
+  })
+  const user: User = {
+    send: () => {
+      const input = nextInput()
+      unanswered.push(input)
+      socket.send(input)
+    },
+    onAnswers: () => {},
+    close: () => socket.close()
+  }
+  if (!isGreeted) await once(socket, 'message')
+  return user
+}

@@ -1,0 +1,153 @@
+import { setTimeout as delay } from 'node:timers/promises'
+import { type Latency, latencyOf } from '../measures.js'
+import { measureLoad, usageOf } from '../processes.js'
+import type { Cluster, User } from './cluster.js'
+
+const POLL_MS = 25
+/** The interval at which a steady load sends the inputs that are due. */
+const TICK_MS = 2
+
+function ask(user: User): Promise<unknown> {
+  return new Promise((resolve) => {
+    user.onAnswers = resolve
+    user.send()
+  })
+}
+
+/** The loads that both systems are put under. Their waits reject once `signal` aborts. */
+export class Loads {
+  readonly #cluster: Cluster
+  readonly #signal: AbortSignal
+
+  constructor(cluster: Cluster, signal: AbortSignal) {
+    this.#cluster = cluster
+    this.#signal = signal
+  }
+
+  async #wait(ms: number): Promise<void> {
+    await delay(ms)
+    this.#signal.throwIfAborted()
+  }
+
+  /** Includes the nodes' launchers and contracts. */
+  #cpuMs(): number {
+    return this.#cluster.pids().reduce((sum, pid) => sum + 1000 * usageOf(pid).cpuS, 0)
+  }
+
+  /** Starts all nodes. @returns the seconds until each has answered a user of its own */
+  async start(): Promise<number> {
+    const startMs = performance.now()
+    const startNode = async (_: unknown, node: number): Promise<void> => {
+      this.#cluster.start(node)
+      let user: User | null = null
+      while (user === null) {
+        await this.#wait(POLL_MS)
+        user = await this.#cluster.connect(node).catch(() => null)
+      }
+      await ask(user)
+      user.close()
+    }
+    await Promise.all(Array.from({ length: this.#cluster.size }, startNode))
+    return (performance.now() - startMs) / 1000
+  }
+
+  /** @returns the means over the nodes */
+  async idle(settleMs: number, ms: number): Promise<{ idlePercent: number; idleMib: number }> {
+    await this.#wait(settleMs)
+    const pids = this.#cluster.pids()
+    const { load } = await measureLoad(pids, () => this.#wait(ms))
+    const rssBytes = pids.reduce((sum, pid) => sum + usageOf(pid).rssBytes, 0)
+    return { idlePercent: load.cpuPercent, idleMib: rssBytes / pids.length / 2 ** 20 }
+  }
+
+  /** Sends one input after another. `cpuMs` is the processor time of all nodes for one input. */
+  async oneByOne(user: User, ms: number, pauseMs = 0): Promise<Latency & { cpuMs: number }> {
+    const times: number[] = []
+    const cpuBeforeMs = this.#cpuMs()
+    const endMs = performance.now() + ms
+    do {
+      if (pauseMs > 0) await this.#wait(pauseMs)
+      const sentMs = performance.now()
+      await ask(user)
+      times.push(performance.now() - sentMs)
+    } while (performance.now() < endMs)
+    return { ...latencyOf(times), cpuMs: (this.#cpuMs() - cpuBeforeMs) / times.length }
+  }
+
+  /** Keeps each user's window full. @returns answers a second */
+  async saturate(users: User[], warmUpMs: number, ms: number): Promise<number> {
+    let sent = 0
+    let answered = 0
+    let isSending = true
+    const send = (user: User, count: number): void => {
+      sent += count
+      for (let left = count; left > 0; left--) user.send()
+    }
+    for (const user of users) {
+      user.onAnswers = (count) => {
+        answered += count
+        if (isSending) send(user, count)
+      }
+      send(user, this.#cluster.window)
+    }
+    await this.#wait(warmUpMs)
+    const [startMs, before] = [performance.now(), answered]
+    await this.#wait(ms)
+    while (answered === before) await this.#wait(POLL_MS)
+    const rate = (1000 * (answered - before)) / (performance.now() - startMs)
+    isSending = false
+    while (answered < sent) await this.#wait(POLL_MS)
+    return rate
+  }
+
+  /** Sends at a fixed rate. A latency counts from when its input was due, so that a late sender hides no stall. */
+  async steady(users: User[], perSecond: number, ms: number): Promise<Latency> {
+    const total = Math.ceil((perSecond * ms) / 1000)
+    const startMs = performance.now()
+    const dueMs = (input: number): number => startMs + (1000 * input) / perSecond
+    const times: number[] = []
+    for (const [index, user] of users.entries()) {
+      let oldest = index
+      user.onAnswers = (count) => {
+        const nowMs = performance.now()
+        for (let left = count; left > 0; left--, oldest += users.length) times.push(nowMs - dueMs(oldest))
+      }
+    }
+    for (let sent = 0; times.length < total; await this.#wait(TICK_MS)) {
+      const nowMs = performance.now()
+      while (sent < total && dueMs(sent) <= nowMs) users[sent++ % users.length]?.send()
+    }
+    return latencyOf(times)
+  }
+
+  /** Kills the last node while two users keep asking. @returns the seconds from its new start until it has signed */
+  async restart(awayMs: number): Promise<number> {
+    const cluster = this.#cluster
+    const victim = cluster.size - 1
+    const users = await Promise.all([cluster.connect(0), cluster.connect(1)])
+    for (const user of users) {
+      user.onAnswers = user.send
+      user.send()
+    }
+    await this.#untilSigned(victim, 0)
+    await cluster.kill(victim)
+    await this.#wait(awayMs)
+    // A vote that the node sent before its death must not count.
+    let last = await cluster.certificate()
+    for (; last.signers.includes(victim); last = await cluster.certificate()) await this.#wait(POLL_MS)
+    this.#signal.throwIfAborted()
+    const startMs = performance.now()
+    cluster.start(victim)
+    await this.#untilSigned(victim, last.height)
+    for (const user of users) user.close()
+    return (performance.now() - startMs) / 1000
+  }
+
+  async #untilSigned(node: number, afterHeight: number): Promise<void> {
+    for (;;) {
+      await this.#wait(POLL_MS)
+      const { height, signers } = await this.#cluster.certificate()
+      if (height > afterHeight && signers.includes(node)) return
+    }
+  }
+}

@@ -1,0 +1,58 @@
+const LABELS = {
+  nextP50Ms: 'next input at once, p50, ms',
+  nextP99Ms: 'next input at once, p99, ms',
+  pausedP50Ms: '250 ms after the last answer, p50, ms',
+  firstP50Ms: 'the first 10 s after a start, at once, p50, ms',
+  inputsPerS: 'inputs/s, 50 users',
+  halfP50Ms: 'latency at half of that rate, p50, ms',
+  halfP99Ms: 'latency at half of that rate, p99, ms',
+  cpuMs: 'CPU of all nodes for one input, ms',
+  idlePercent: 'one idle node, % of a core',
+  idleMib: 'one idle node, MiB',
+  restartS: 'a killed node signs again, s',
+  readyS: 'network ready, s'
+}
+
+export type Figures = Partial<Record<keyof typeof LABELS, number>>
+
+export interface Sample extends Figures {
+  system: string
+  nodes: number
+}
+
+function median(values: number[]): number {
+  const sorted = values.toSorted((a, b) => a - b)
+  const middle = (sorted.length - 1) / 2
+  return ((sorted[Math.floor(middle)] ?? Number.NaN) + (sorted[Math.ceil(middle)] ?? Number.NaN)) / 2
+}
+
+/** A median of fewer turns than `pairs` says so. */
+function formatMedian(values: number[], pairs: number): string {
+  if (values.length === 0) return 'failed'
+  const text = median(values).toLocaleString('en-US', { maximumSignificantDigits: 3 })
+  return values.length < pairs ? `${text} (${values.length} of ${pairs} turns)` : text
+}
+
+/** A Markdown table of each system's medians, and of their ratios to the last system's. */
+export function formatTable(samples: readonly Sample[], systems: readonly string[], pairs: number): string {
+  const head = ['Nodes', 'Figure', ...systems, ...systems.slice(0, -1).map((name) => `${name} / ${systems.at(-1)}`)]
+  const rows = [head, head.map(() => '---')]
+  for (const size of new Set(samples.map(({ nodes }) => nodes))) {
+    for (const figure of Object.keys(LABELS) as (keyof Figures)[]) {
+      const columns = systems.map((name) =>
+        samples
+          .filter(({ system, nodes }) => system === name && nodes === size)
+          .flatMap((sample) => sample[figure] ?? [])
+      )
+      if (columns.flat().length === 0) continue
+      const ratios = columns.slice(0, -1).map((values) => median(values) / median(columns.at(-1) ?? []))
+      rows.push([
+        String(size),
+        LABELS[figure],
+        ...columns.map((values) => formatMedian(values, pairs)),
+        ...ratios.map((ratio) => (Number.isFinite(ratio) ? ratio.toFixed(2) : ''))
+      ])
+    }
+  }
+  return rows.map((cells) => `| ${cells.join(' | ')} |`).join('\n')
+}
