@@ -1,4 +1,5 @@
 export { blake3, blake3Hex, CHECKSUM_BYTES, checksumOf, createHasher, taggedHash } from './hash.js'
+export { toHex } from './hex.js'
 export {
   createKeyPair,
   isKeyPair,

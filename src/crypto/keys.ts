@@ -1,6 +1,7 @@
-import { createPrivateKey, createPublicKey, generateKeyPairSync, type KeyObject, sign, verify } from 'node:crypto'
+import { createPrivateKey, createPublicKey, type KeyObject, randomBytes, sign, verify } from 'node:crypto'
 import { BoundedMap } from '../collections/index.js'
 import type { PublicKey } from '../consensus/types.js'
+import { toHex } from './hex.js'
 import { loadSodium } from './sodium.js'
 import { isPublicKey, isSmallOrder } from './weak-keys.js'
 
@@ -8,6 +9,7 @@ import { isPublicKey, isSmallOrder } from './weak-keys.js'
 const PKCS8_PREFIX = Buffer.from('302e020100300506032b657004220420', 'hex')
 const SPKI_PREFIX = Buffer.from('302a300506032b6570032100', 'hex')
 
+const SEED_BYTES = 32
 export const SIGNATURE_BYTES = 64
 export const PUBLIC_KEY_BYTES = 32
 
@@ -19,14 +21,14 @@ export interface KeyPair {
 }
 
 /** A key pair from a fresh random seed, or from the 32-byte `seed`. */
-export function createKeyPair(seed?: Uint8Array): KeyPair {
-  const privateKey =
-    seed === undefined
-      ? generateKeyPairSync('ed25519').privateKey
-      : createPrivateKey({ key: Buffer.concat([PKCS8_PREFIX, seed]), format: 'der', type: 'pkcs8' })
-  const rawSeed = privateKey.export({ format: 'der', type: 'pkcs8' }).subarray(-32)
-  const publicKey = createPublicKey(privateKey).export({ format: 'der', type: 'spki' }).subarray(-32)
-  return { publicKey: publicKey.toString('hex'), secretKey: Buffer.concat([rawSeed, publicKey]) }
+export function createKeyPair(seed: Uint8Array = randomBytes(SEED_BYTES)): KeyPair {
+  const publicKey = Buffer.from(parseSeed(seed).export({ format: 'jwk' }).x as string, 'base64url')
+  return { publicKey: publicKey.toString('hex'), secretKey: Buffer.concat([seed, publicKey]) }
+}
+
+function parseSeed(seed: Uint8Array): KeyObject {
+  if (seed.length !== SEED_BYTES) throw new RangeError(`a seed has ${SEED_BYTES} bytes, not ${seed.length}`)
+  return createPrivateKey({ key: Buffer.concat([PKCS8_PREFIX, seed]), format: 'der', type: 'pkcs8' })
 }
 
 /** True when the 64-byte libsodium secret key belongs to the public key: both halves are checked. */
@@ -40,20 +42,22 @@ export function isKeyPair(publicKey: PublicKey, secretKey: Uint8Array): boolean 
 export class Signer {
   readonly publicKey: PublicKey
   readonly #secretKey: Uint8Array
-  readonly #parsed: KeyObject
+  #parsed: KeyObject | undefined
 
   constructor(pair: KeyPair) {
     this.publicKey = pair.publicKey
     const seed = pair.secretKey.subarray(0, 32)
     // The public half is derived again, because signatures with a wrong half would reveal the secret.
     this.#secretKey = createKeyPair(seed).secretKey
-    this.#parsed = createPrivateKey({ key: Buffer.concat([PKCS8_PREFIX, seed]), format: 'der', type: 'pkcs8' })
   }
 
   /** ed25519 signature of the exact bytes, 64 bytes. */
   sign(data: Uint8Array): Uint8Array {
     const sodium = loadSodium()
-    if (sodium === null) return sign(null, data, this.#parsed)
+    if (sodium === null) {
+      this.#parsed ??= parseSeed(this.#secretKey.subarray(0, SEED_BYTES))
+      return sign(null, data, this.#parsed)
+    }
     const signature = Buffer.allocUnsafe(SIGNATURE_BYTES)
     sodium.crypto_sign_detached(signature, data, this.#secretKey)
     return signature
@@ -84,8 +88,7 @@ export function verifySignature(
 ): boolean {
   if (signature.length !== SIGNATURE_BYTES || !isPublicKey(key)) return false
   // The owner of any key can choose a first half of small order.
-  if (isSmallOrder(Buffer.from(signature.buffer, signature.byteOffset, SIGNATURE_BYTES / 2).toString('hex')))
-    return false
+  if (isSmallOrder(toHex(signature.subarray(0, SIGNATURE_BYTES / 2)))) return false
   try {
     if (sodium === null) return verify(null, data, parsePublicKey(key), signature)
     return sodium.crypto_sign_verify_detached(signature, data, Buffer.from(key, 'hex'))

@@ -183,6 +183,12 @@ export class Network {
     this.#parts.exchanges.announceStatus()
   }
 
+  /** The topic's messages so far have lost their use, so peers that missed them are no longer offered them. */
+  withdraw(topic: Topic): void {
+    const gossip = this.#parts?.gossip
+    gossip?.router.withdraw(gossip.topics[topic])
+  }
+
   /** The peer broke a rule; see scores.ts for what that costs. */
   report(peer: PublicKey, rule: ScoreRule, detail: string): void {
     this.#parts.peers.report(peer, rule, detail)

@@ -96,7 +96,7 @@ export class Intake {
         const startMs = performance.now()
         const answer = this.#handlers.get(topic)?.(message.data.subarray(HEADER_BYTES), from) ?? 'ignore'
         const handlerMs = performance.now() - startMs
-        const verdict = await answer
+        const verdict = typeof answer === 'string' ? answer : await answer
         costMs += verdict === 'uncharged' ? -baseMs / messages.length : handlerMs
         if (verdict === 'reject') peers.report(from, 'rejected-message', `on ${topic}`)
         else if (verdict !== 'ignore') this.#passOn(from, id, message)
@@ -127,7 +127,13 @@ export class Intake {
     router.offer(id, message)
     const sender = this.hasCuts ? peers.get(from) : undefined
     if (sender === undefined) return
-    const targets = chooseForwards(self, reachOf(sender), peers.all().map(reachOf), members.validators(), id.msgId)
+    const targets = chooseForwards(
+      self,
+      reachOf(sender),
+      peers.all().map(reachOf),
+      members.validators(),
+      Buffer.from(id, 'hex')
+    )
     if (targets.length === 0) return
     const frame = encodeMessageFrame(message)
     for (const target of targets) {

@@ -15,6 +15,7 @@ export class UnreadBudget {
 
   /** @param bytes 0 when the stream has completed a frame, or has ended */
   set(stream: Abortable, bytes: number): void {
+    if (bytes === 0 && this.#total === 0) return
     this.#total += bytes - (this.#held.get(stream) ?? 0)
     if (bytes === 0) {
       this.#held.delete(stream)

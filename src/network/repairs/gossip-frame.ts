@@ -4,6 +4,7 @@
  * Test: gossip-frame.test.ts.
  */
 import { RPC } from '@libp2p/gossipsub/message'
+import { endsWith } from '../streams/chunks.js'
 import { encodeVarint } from '../streams/frames.js'
 import type { GossipMessage, Rpc } from './gossipsub.js'
 
@@ -68,13 +69,25 @@ export function decodeRpc(frame: Uint8Array): Rpc {
 
 const utf8 = new TextDecoder('utf-8', { ignoreBOM: true })
 
+/** Most messages have the topic of the message before. A topic beyond this length is not remembered. */
+const TOPIC_BYTES = 128
+let lastTopic = { bytes: new Uint8Array(0), name: '' }
+
+function decodeTopic(bytes: Uint8Array): string {
+  if (bytes.length === lastTopic.bytes.length && endsWith(bytes, lastTopic.bytes)) return lastTopic.name
+  const name = utf8.decode(bytes)
+  if (bytes.length <= TOPIC_BYTES) lastTopic = { bytes: new Uint8Array(bytes), name }
+  return name
+}
+
 function decodeMessage(bytes: Uint8Array): Rpc['messages'][number] {
   const message: Rpc['messages'][number] = {}
   for (const fields = new FieldReader(bytes); fields.hasMore(); ) {
     const number = fields.readNumber()
     const name = MESSAGE_FIELDS[number - 1]
     if (name === undefined || message[name] !== undefined) throw new Error(`a message has a field ${number} too many`)
-    if (name === 'topic') message.topic = utf8.decode(fields.readBody())
+    if (name === 'topic') message.topic = decodeTopic(fields.readBody())
+    else if (name === 'data') message.data = fields.readBody()
     else message[name] = fields.readBody()
   }
   return message

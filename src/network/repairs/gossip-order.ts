@@ -1,6 +1,7 @@
 import type { Stream } from '@libp2p/interface'
 import type { Uint8ArrayList } from 'uint8arraylist'
 import { internalsOf } from '../../internals.js'
+import { endsWith } from '../streams/chunks.js'
 import type { OutboundGossip } from './gossipsub.js'
 
 /** The party line may send this fraction of the bytes that overtake it, so that consensus cannot starve it. */
@@ -32,7 +33,7 @@ export function sendConsensusFirst(gossip: OutboundGossip, partyLineTopic: strin
     // A frame that is sent even in part cannot be overtaken.
     while (waitingBytes > writeBuffer.byteLength) passFirst()
     // A frame with messages ends with their topic.
-    const isPartyLine = topic.equals(frame.subarray(Math.max(0, frame.byteLength - topic.byteLength)))
+    const isPartyLine = endsWith(frame, topic)
     if (isPartyLine || waiting.length === 0 || stream.writeStatus !== 'writable') {
       stream.send(frame)
       if (!isPartyLine) return

@@ -37,6 +37,8 @@ export class GossipRouter {
   readonly #createStream: GossipInternals['createOutboundStream']
   /** For each peer whose stream is being opened: the connection in use, and the one to try afterwards. */
   readonly #opening = new Map<string, { connection: Connection; next?: Connection }>()
+  /** The messages that enter gossipsub's cache with its next heartbeat. */
+  #offers: { id: MessageId; message: GossipMessage }[] = []
   #topology: Topology | null = null
   /** The wall clock minus the monotonic clock. */
   #clockAheadMs = Date.now() - performance.now()
@@ -62,6 +64,13 @@ export class GossipRouter {
     this.#pubsub = pubsub
     this.#createStream = pubsub.createOutboundStream.bind(pubsub)
     pubsub.createOutboundStream = async (peerId, connection) => void this.#open(peerId, connection)
+    const heartbeat = pubsub.heartbeat.bind(pubsub)
+    pubsub.heartbeat = () => {
+      for (const { id, message } of this.#offers.splice(0)) {
+        pubsub.mcache.put({ msgId: Buffer.from(id, 'hex'), msgIdStr: id }, message, true)
+      }
+      return heartbeat()
+    }
     pubsub.createInboundStream = (peerId, stream) => {
       const close = () => stream.close().catch((error: Error) => stream.abort(error))
       void pubsub.streamsInbound.get(peerId.toString())?.close()
@@ -98,14 +107,19 @@ export class GossipRouter {
   /** Returns the id of a new message, or null for a duplicate. */
   markSeen(data: Uint8Array): MessageId | null {
     const id = messageIdOf(data)
-    if (this.#pubsub.seenCache.has(id.msgIdStr)) return null
-    this.#pubsub.seenCache.put(id.msgIdStr)
+    if (this.#pubsub.seenCache.has(id)) return null
+    this.#pubsub.seenCache.put(id)
     return id
   }
 
   /** gossipsub announces the message by IHAVE, and sends it to the peers that ask. */
   offer(id: MessageId, message: GossipMessage): void {
-    this.#pubsub.mcache.put(id, message, true)
+    this.#offers.push({ id, message })
+  }
+
+  /** Drops the topic's offers that have not been announced yet. */
+  withdraw(topic: string): void {
+    this.#offers = this.#offers.filter(({ message }) => message.topic !== topic)
   }
 
   /** Returns false if the peer has no open stream. */

@@ -1,7 +1,7 @@
 /** gossipsub's options, and the private members that gossip-router.ts relies on. */
 import { type GossipSub, type gossipsub, StrictNoSign } from '@libp2p/gossipsub'
 import type { Connection, PeerId, Startable, Stream } from '@libp2p/interface'
-import { blake3Hex } from '../../crypto/index.js'
+import { blake3Hex, toHex } from '../../crypto/index.js'
 import { internalsOf } from '../../internals.js'
 import type { NetworkLimits } from '../limits.js'
 import type { Chunk } from '../streams/chunks.js'
@@ -15,10 +15,8 @@ export interface GossipMessage {
   data: Uint8Array
 }
 
-export interface MessageId {
-  msgId: Uint8Array
-  msgIdStr: string
-}
+/** A message's id, in hex. */
+export type MessageId = string
 
 export interface Rpc {
   subscriptions: unknown[]
@@ -28,9 +26,7 @@ export interface Rpc {
 }
 
 export function messageIdOf(data: Uint8Array): MessageId {
-  // A Buffer from the native module would cost more than the hash.
-  const msgId = Buffer.from(blake3Hex(data).slice(0, 2 * MESSAGE_ID_BYTES), 'hex')
-  return { msgId, msgIdStr: msgId.toString('latin1') }
+  return blake3Hex(data).slice(0, 2 * MESSAGE_ID_BYTES)
 }
 
 /** gossipsub's wrapper around a stream. */
@@ -54,15 +50,17 @@ export interface OutboundGossip extends GossipStream {
  * paths.test.ts).
  * - `topics`, `seenCache`, `mcache`: its scores, events and promises make a small message expensive, and without a mesh
  * it forwards nothing. Messages therefore only enter its caches, from which it repairs losses (paths.test.ts).
+ * - `heartbeat`: it announces every vote to every peer, long after the vote's ledger has closed (paths.test.ts).
  */
 export interface GossipInternals extends Startable {
   protocols: string[]
+  heartbeat(): Promise<void>
   handleReceivedRpc(from: PeerId, rpc: Rpc): Promise<void>
   createOutboundStream(peerId: PeerId, connection: Connection): Promise<void>
   createInboundStream(peerId: PeerId, stream: Stream): void
   /** The subscribers of each topic. */
   topics: Map<string, Set<string>>
-  mcache: { put(id: MessageId, message: GossipMessage, isValidated: boolean): unknown }
+  mcache: { put(id: { msgId: Uint8Array; msgIdStr: string }, message: GossipMessage, isValidated: boolean): unknown }
   streamsOutbound: Map<string, OutboundGossip>
   streamsInbound: Map<string, GossipStream>
   /** These caches expire by the wall clock, and keep growing after it steps back (cluster.test.ts). */
@@ -72,6 +70,7 @@ export interface GossipInternals extends Startable {
 
 const NAMES = [
   'protocols',
+  'heartbeat',
   'handleReceivedRpc',
   'createOutboundStream',
   'createInboundStream',
@@ -111,7 +110,7 @@ export function gossipsubOptions(limits: NetworkLimits, topics: string[]): Param
     maxOutboundBufferSize: limits.maxGossipBacklogBytes,
     mcacheLength: 3,
     mcacheGossip: 2,
-    msgIdToStrFn: (id: Uint8Array) => Buffer.from(id.buffer, id.byteOffset, id.byteLength).toString('latin1'),
+    msgIdToStrFn: toHex,
     // Peers are scored by scores.ts alone; gossipsub would score down whoever shares an address with ten others.
     scoreParams: { IPColocationFactorWeight: 0, behaviourPenaltyWeight: 0 }
   }

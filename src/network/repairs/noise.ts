@@ -114,7 +114,8 @@ function writeRecord(transport: AbstractMessageStream, record: Uint8Array): void
 
 class RecordWriter {
   readonly #secure: SecureStream
-  #batch = new Uint8ArrayList()
+  #batch: Uint8Array[] = []
+  #bytes = 0
   #chunks = 0
 
   constructor(secure: SecureStream) {
@@ -124,14 +125,16 @@ class RecordWriter {
 
   /** Returns false if the sender should wait for 'drain'. */
   send(chunk: Chunk): boolean {
-    if (this.#batch.byteLength === 0) process.nextTick(this.#flushUnlessFull)
-    if (++this.#chunks > WAITING_MAX.chunks || this.#batch.byteLength > WAITING_MAX.bytes) {
+    if (this.#bytes === 0) process.nextTick(this.#flushUnlessFull)
+    if (++this.#chunks > WAITING_MAX.chunks || this.#bytes > WAITING_MAX.bytes) {
       this.#takeBatch()
       this.#secure.abort(new Error('too much waits for the peer to read it'))
       return false
     }
-    this.#batch.append(chunk)
-    if (this.#batch.byteLength >= BATCH_BYTES) this.#flushUnlessFull()
+    if (chunk instanceof Uint8Array) this.#batch.push(chunk)
+    else for (const piece of chunk) this.#batch.push(piece)
+    this.#bytes += chunk.byteLength
+    if (this.#bytes >= BATCH_BYTES) this.#flushUnlessFull()
     return !this.#secure.stream.writableNeedsDrain
   }
 
@@ -139,9 +142,10 @@ class RecordWriter {
     if (!this.#secure.stream.writableNeedsDrain) this.flush()
   }
 
-  #takeBatch(): Uint8ArrayList {
+  #takeBatch(): Uint8Array[] {
     const batch = this.#batch
-    this.#batch = new Uint8ArrayList()
+    this.#batch = []
+    this.#bytes = 0
     this.#chunks = 0
     return batch
   }
@@ -149,7 +153,8 @@ class RecordWriter {
   flush(): void {
     const { stream: transport, handshake } = this.#secure
     if (this.#chunks === 0) return
-    const batch = flatten(this.#takeBatch())
+    const pieces = this.#takeBatch()
+    const batch = pieces.length === 1 ? (pieces[0] as Uint8Array) : Buffer.concat(pieces)
     try {
       for (let at = 0; at < batch.byteLength && transport.writeStatus === 'writable'; at += MAX_PLAINTEXT_BYTES) {
         const end = Math.min(at + MAX_PLAINTEXT_BYTES, batch.byteLength)

@@ -38,10 +38,9 @@ interface Sender extends Stream {
   sendWindowCapacity: number
   sendingData: boolean
   getSendFlags(): number
-  sendFrame(header: Header, data: Chunk): boolean
 }
 
-const SENDER_NAMES = ['streamId', 'sendWindowCapacity', 'sendingData', 'getSendFlags', 'sendFrame'] as const
+const SENDER_NAMES = ['streamId', 'sendWindowCapacity', 'sendingData', 'getSendFlags'] as const
 
 function readUint(bytes: Uint8Array, start: number, end: number): number {
   let value = 0
@@ -89,7 +88,17 @@ export function readFramesDirectly(muxer: StreamMuxer, connection: MessageStream
   readDirectly(connection, demuxer.onData)
 }
 
-export function sendFramesDirectly(yamuxStream: object): void {
+function encodeDataFrame(flags: number, streamId: number, data: Uint8Array): Uint8Array {
+  const frame = Buffer.allocUnsafe(HEADER_BYTES + data.length)
+  // The version and the type are both zero.
+  frame.writeUInt32BE(flags, 0)
+  frame.writeUInt32BE(streamId, 4)
+  frame.writeUInt32BE(data.length, 8)
+  frame.set(data, HEADER_BYTES)
+  return frame
+}
+
+export function sendFramesDirectly(yamuxStream: object, muxer: { send(frame: Chunk): boolean }): void {
   const stream = internalsOf<Sender>(LIBRARY, yamuxStream, SENDER_NAMES)
   const enqueue = stream.send.bind(stream)
   stream.send = (data) => {
@@ -99,6 +108,6 @@ export function sendFramesDirectly(yamuxStream: object): void {
     if (!isIdle || !fits || stream.writeStatus !== 'writable') return enqueue(data)
     stream.sendWindowCapacity -= length
     // Under backpressure the muxer itself tells all its streams to wait.
-    return stream.sendFrame({ type: TYPE_DATA, flag: stream.getSendFlags(), streamID: stream.streamId, length }, data)
+    return muxer.send(encodeDataFrame(stream.getSendFlags(), stream.streamId, flatten(data)))
   }
 }

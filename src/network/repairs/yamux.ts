@@ -13,6 +13,7 @@ interface YamuxStream {
 }
 
 interface YamuxMuxer {
+  send(frame: Uint8Array): boolean
   _newStream(...args: unknown[]): YamuxStream
 }
 
@@ -51,12 +52,12 @@ export function repairedYamux(init?: YamuxMuxerInit): () => StreamMuxerFactory {
 }
 
 function repairStreams(muxer: StreamMuxer): StreamMuxer {
-  const internals = internalsOf<YamuxMuxer>(LIBRARY, muxer, ['_newStream'])
+  const internals = internalsOf<YamuxMuxer>(LIBRARY, muxer, ['_newStream', 'send'])
   const newStream = internals._newStream.bind(muxer)
   let shortestMs = Number.POSITIVE_INFINITY
   internals._newStream = (...args) => {
     const stream = internalsOf<YamuxStream>(LIBRARY, newStream(...args), STREAM_NAMES)
-    sendFramesDirectly(stream)
+    sendFramesDirectly(stream, internals)
     const getRoundTrip = stream.getRTT
     stream.getRTT = () => {
       const lastMs = getRoundTrip()

@@ -11,6 +11,14 @@ export function flatten(chunk: Chunk): Uint8Array {
   return chunk instanceof Uint8Array ? chunk : chunk.subarray()
 }
 
+/** For a short `end`, this loop is quicker than a call into native code. */
+export function endsWith(chunk: Chunk, end: Uint8Array): boolean {
+  if (chunk.length < end.length) return false
+  const bytes = chunk instanceof Uint8Array ? chunk : chunk.subarray(-end.length)
+  for (let back = 1; back <= end.length; back++) if (bytes[bytes.length - back] !== end[end.length - back]) return false
+  return true
+}
+
 /**
  * Hands arriving bytes to `read` without the event and the three lists that libp2p creates for each chunk.
  * `read` must do what the stream's only 'message' listener does. That listener still gets the bytes that had to wait.

@@ -36,6 +36,10 @@ export class FrameReader {
   readonly #undoShortcut: () => void
   #buffer = new Uint8ArrayList()
   #pieces = 0
+  /** The next frame, if it came alone in one chunk. It then skips the buffer. */
+  #whole: Uint8Array | null = null
+  /** The limit of the read under way, or 0. */
+  #maxBytes = 0
   /** The length of the frame being read, once its prefix is consumed. */
   #length: number | null = null
   /** The signal that wakes this reader. A long-lived stream subscribes once, not for each frame. */
@@ -56,7 +60,7 @@ export class FrameReader {
 
   /** Bytes received and not yet read, here and in the stream. */
   get bufferedBytes(): number {
-    return this.#buffer.byteLength + this.#stream.readBufferLength
+    return (this.#whole?.length ?? 0) + this.#buffer.byteLength + this.#stream.readBufferLength
   }
 
   /**
@@ -76,6 +80,7 @@ export class FrameReader {
   async readBytes(maxBytes: number, deadline: Deadline): Promise<Uint8Array | null> {
     const { signal } = deadline
     this.#deadline = deadline
+    this.#maxBytes = maxBytes
     try {
       for (;;) {
         signal.throwIfAborted()
@@ -90,6 +95,7 @@ export class FrameReader {
       }
     } finally {
       this.#deadline = null
+      this.#maxBytes = 0
     }
   }
 
@@ -102,6 +108,9 @@ export class FrameReader {
 
   /** Returns null while the frame is incomplete. */
   #takeFrame(maxBytes: number): Uint8Array | null {
+    const whole = this.#whole
+    this.#whole = null
+    if (whole !== null) return whole
     this.#length ??= this.#takeLength(maxBytes)
     if (this.#length === null || this.#buffer.byteLength < this.#length) return null
     // A copy lets the chunks go, which may be much larger than the frame.
@@ -143,7 +152,10 @@ export class FrameReader {
   readonly #onMessage = (event: StreamMessageEvent): void => this.#append(event.data)
 
   #append(chunk: Chunk): void {
-    this.#buffer.append(chunk)
+    const isNext = this.#whole === null && this.#length === null && this.#buffer.byteLength === 0
+    const whole = isNext ? findLoneFrame(chunk, this.#maxBytes) : null
+    if (whole === null) this.#buffer.append(chunk)
+    else this.#whole = whole
     // A peer may send one byte at a time.
     if (++this.#pieces > MANY_PIECES && this.#pieces * PIECE_BYTES > this.#buffer.byteLength) {
       this.#buffer = new Uint8ArrayList(this.#buffer.slice())
@@ -167,6 +179,14 @@ export class FrameReader {
 
   // Data may follow in the same frame as the end, hence one turn later.
   readonly #onRemoteEnd = (): void => queueMicrotask(() => this.#wake?.())
+}
+
+/** Returns the content of a chunk that is exactly one frame with a length of two bytes, as every vote is. */
+function findLoneFrame(chunk: Chunk, maxBytes: number): Uint8Array | null {
+  const length = chunk.length - 2
+  if (!(chunk instanceof Uint8Array) || length < 0x80 || length >= 0x4000 || length > maxBytes) return null
+  if (chunk[0] !== ((length & 0x7f) | 0x80) || chunk[1] !== length >> 7) return null
+  return new Uint8Array(chunk.buffer, chunk.byteOffset + 2, length)
 }
 
 /** Buffered data stays readable after the connection has ended. Only the window update fails then, which is ignored. */

@@ -47,6 +47,8 @@ export class Peers implements LedgerFollower {
 
   ledgerClosed({ config }: Ledger): void {
     if (config !== null) this.#network.setMembers(config.unl)
+    // A peer that missed this ledger fetches it whole. Early messages about the next ledger are resent by their authors.
+    this.#network.withdraw('consensus')
     this.#network.updateSelf()
   }
 }

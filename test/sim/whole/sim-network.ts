@@ -216,6 +216,9 @@ export class SimNetwork {
   }
 
   /** Tells the peers how far this node is; now or as soon as the interval allows. */
+  /** The simulated gossip repairs no losses, so it has no offers. */
+  withdraw(): void {}
+
   updateSelf(): void {
     if (this.#isStatusDue || !this.isOpen) return
     this.#isStatusDue = true

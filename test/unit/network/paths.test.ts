@@ -147,6 +147,28 @@ describe('nodes that cannot reach each other', { timeout: 60_000 }, () => {
     expect(reader.network.connected()).toEqual([one.publicKey])
   })
 
+  it('are offered no gossip that the node between them has withdrawn', async () => {
+    const [one, two, three] = createKeyPairs(3) as [KeyPair, KeyPair, KeyPair]
+    const middle = await startNode(one, { relay: 'off' })
+    const hidden = { peers: [middle.address], listen: { wsPort: null } }
+    const [author, reader] = [await startNode(two, hidden), await startNode(three, hidden)]
+    middle.network.onGossip('consensus', (content) => {
+      // The next tick comes after the offer, and before any heartbeat.
+      if (Buffer.from(content).toString() === 'stale') process.nextTick(() => middle.network.withdraw('consensus'))
+      return 'accept'
+    })
+    const got = listen(reader)
+    const publish = (text: string) => author.network.publish('consensus', Buffer.from(text), { resend: true })
+    const subscribers = () => [middle, author].map(({ network }) => network.subscribers('consensus').length)
+    await vi.waitFor(() => expect(subscribers()).toEqual([2, 1]), 50_000)
+    await publish('stale')
+    await vi.waitFor(async () => {
+      await publish('fresh')
+      expect(got).toContain('fresh')
+    }, 50_000)
+    expect(got).not.toContain('stale')
+  })
+
   it('say so to each member that they meet: it may have forgotten what it was told before', () => {
     const [member, absent, observer] = createKeyPairs(3).map(({ publicKey }) => publicKey) as [string, string, string]
     const told: string[] = []

@@ -1,0 +1,28 @@
+import { expect, it } from 'vitest'
+import { Deadline } from '../../../src/network/streams/deadline.js'
+import { encodeVarint, FrameReader } from '../../../src/network/streams/frames.js'
+import { MemoryStream } from '../../helpers/memory-stream.js'
+
+const never = new Deadline(Number.POSITIVE_INFINITY)
+const frameOf = (content: Uint8Array) => Uint8Array.from([...encodeVarint(content.length), ...content])
+
+it('keeps frames in order, whether they come alone, together or cut', async () => {
+  // The content of the first frame looks like a frame itself.
+  const contents = [frameOf(new Uint8Array(128)), new Uint8Array(130).fill(2), new Uint8Array(130).fill(3)]
+  const bytes = Buffer.concat(contents.map(frameOf))
+  for (const cuts of [[132, 264], [2, 132], [1, 2, 132], [264], [133]]) {
+    const stream = new MemoryStream()
+    const reader = new FrameReader(stream as never)
+    const first = reader.readBytes(130, never)
+    for (const [index, start] of [0, ...cuts].entries()) stream.feed(bytes.subarray(start, cuts[index]))
+    expect([await first, await reader.readBytes(130, never), await reader.readBytes(130, never)]).toEqual(contents)
+    expect(reader.bufferedBytes).toBe(0)
+  }
+})
+
+it('refuses a frame beyond the limit that comes alone', async () => {
+  const stream = new MemoryStream()
+  const read = new FrameReader(stream as never).readBytes(129, never)
+  stream.feed(frameOf(new Uint8Array(130)))
+  await expect(read).rejects.toMatchObject({ code: 'too-large' })
+})
