@@ -82,6 +82,18 @@ export const UNIT_MUTANTS: UnitMutant[] = [
     test: 'test/unit/node/gossip-intake.test.ts'
   },
   {
+    name: 'relayed attestation trusted like a direct one',
+    replacements: [
+      { file: 'node/consensus/gossip-intake.ts', from: 'isUnchecked = from === validator &&', to: 'isUnchecked =' }
+    ],
+    test: 'test/unit/node/gossip-intake.test.ts'
+  },
+  {
+    name: 'unchecked attestation passed on',
+    replacements: [{ file: 'node/consensus/gossip-intake.ts', from: 'return isUnchecked ||', to: 'return' }],
+    test: 'test/unit/node/gossip-intake.test.ts'
+  },
+  {
     name: 'a key of small order taken',
     replacements: [{ file: 'crypto/weak-keys.ts', from: 'return SMALL_ORDER_SIGNED.has(point)', to: 'return false' }],
     test: 'test/unit/crypto/signatures.test.ts'

@@ -182,10 +182,12 @@ export class GossipIntake {
     this.#noteHeard(seq, validator, from)
     const name = `attestation ${validator}`
     if (this.#heard.has(seq, name) || isFull()) return 'ignore'
-    if (!isSignatureValid(SIGNING_DOMAINS.attestation, signed)) return 'reject'
+    // The connection proves its author, and an attestation enters no certificate. An unchecked one is never passed on.
+    const isUnchecked = from === validator && !this.#handsOn()
+    if (!isUnchecked && !isSignatureValid(SIGNING_DOMAINS.attestation, signed)) return 'reject'
     this.#heard.add(seq, name, null)
     push({ type: 'attestation', attestation: { validator, seq, lcl, result } })
-    return this.#options.hasOldPeers?.() ? 'ignore' : 'accept'
+    return isUnchecked || this.#options.hasOldPeers?.() ? 'ignore' : 'accept'
   }
 
   #onVote(signed: Signed, hint: Hash[], from: PublicKey): Verdict {

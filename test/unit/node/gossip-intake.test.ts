@@ -79,6 +79,7 @@ describe('what other nodes say', () => {
   })
 
   it('reaches the core once, when it is an attestation that a validator has signed for this network', () => {
+    handsOn = true
     const result = { status: 'ok', stateRoot: VOTE.hash, outputsRoot: VOTE.hash, configHash: VOTE.hash } as const
     const hear = (signer: Signer, changes = {}, key = signer.publicKey) => {
       const payload = encodeAttestationPayload({ networkId, seq: SEQ, lcl: VOTE.hash, result, ...changes })
@@ -91,6 +92,19 @@ describe('what other nodes say', () => {
     expect(events).toEqual([
       { type: 'attestation', attestation: { validator: ann.publicKey, seq: SEQ, lcl: VOTE.hash, result } }
     ])
+  })
+
+  it('counts an unchecked attestation only from its author, and never passes it on', () => {
+    const result = { status: 'ok', stateRoot: VOTE.hash, outputsRoot: VOTE.hash, configHash: VOTE.hash } as const
+    const payload = encodeAttestationPayload({ networkId, seq: SEQ, lcl: VOTE.hash, result })
+    const signed = { payload, key: ann.publicKey, signature: new Uint8Array(64).fill(1) }
+    const hear = (from: Signer) =>
+      intake.receive(encodeConsensusMessage({ type: 'attestation', signed }), from.publicKey)
+    expect(hear(bob)).toBe('reject')
+    handsOn = true
+    expect([hear(ann), events.length]).toEqual(['reject', 0])
+    handsOn = false
+    expect([hear(ann), events.length]).toEqual(['ignore', 1])
   })
 
   it('is handed on anew, now and then, while validators do not reach each other', () => {
