@@ -74,6 +74,11 @@ export function hexToBytes(hex: string, length: number, name = 'hex string'): Ui
   return Buffer.from(checkHex(hex, length, name), 'hex')
 }
 
+/** Like `hexToBytes` for a hash or key, but writes into `target`. */
+export function writeHash(target: Buffer, at: number, hex: string, name: string): void {
+  target.write(checkHex(hex, HASH_BYTES, name), at, HASH_BYTES, 'hex')
+}
+
 /** @throws CodecError 'malformed' unless `hex` is the lower-case hex of `length` bytes. */
 export function checkHex(hex: string, length: number, name: string): string {
   if (typeof hex !== 'string' || hex.length !== length * 2 || !LOWER_HEX.test(hex)) {

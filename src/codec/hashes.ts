@@ -9,7 +9,7 @@ import type {
   UserOutput
 } from '../consensus/types.js'
 import { blake3Hex, taggedHash } from '../crypto/index.js'
-import { checkHex, checkInteger, HASH_BYTES, hexToBytes, KEY_BYTES } from './canonical.js'
+import { checkHex, checkInteger, HASH_BYTES, hexToBytes, KEY_BYTES, writeHash } from './canonical.js'
 import { encodeConsensusConfig, encodeGenesis } from './genesis.js'
 import { encodeLedgerHeader } from './header.js'
 import { sortOutputs } from './outputs.js'
@@ -76,6 +76,8 @@ function contentHashOf(content: Uint8Array): Hash {
   return hash
 }
 
+/** The offsets within the hashed bytes of one input, which begin with its user's key. */
+const ROW = { id: 32, content: 64, untilSeq: 96, bytes: 104 }
 const inputsHashes = new WeakMap<readonly LedgerInput[], Hash>()
 
 /**
@@ -88,27 +90,25 @@ export function inputsHashOf(inputs: readonly LedgerInput[]): Hash {
   if (inputs.length === 0) return EMPTY_INPUTS_HASH
   const known = inputsHashes.get(inputs)
   if (known !== undefined) return known
-  const fields: string[] = []
+  const rows = Buffer.alloc(inputs.length * ROW.bytes)
+  let at = 0
+  let lastUser: PublicKey | undefined
   for (const { user, id, content, untilSeq, signed } of inputs) {
-    fields.push(
-      checkHex(user, KEY_BYTES, 'user key'),
-      checkHex(id, HASH_BYTES, 'input id'),
-      contentHashOf(content),
-      // The first byte of untilSeq is always zero. It marks a signed input, so that no peer can strip a signature.
-      signed === undefined ? uint64Hex(untilSeq) : `01${uint64Hex(untilSeq).slice(2)}`
-    )
+    if (at > 0 && user === lastUser) rows.copyWithin(at, at - ROW.bytes, at - ROW.bytes + KEY_BYTES)
+    else writeHash(rows, at, user, 'user key')
+    writeHash(rows, at + ROW.id, id, 'input id')
+    rows.write(contentHashOf(content), at + ROW.content, HASH_BYTES, 'hex')
+    if (untilSeq !== 0) {
+      rows.writeBigUInt64BE(BigInt(checkInteger(untilSeq, 0, Number.MAX_SAFE_INTEGER, 'untilSeq')), at + ROW.untilSeq)
+    }
+    // The first byte of untilSeq is always zero. It marks a signed input, so that no peer can strip a signature.
+    if (signed !== undefined) rows[at + ROW.untilSeq] = 1
+    lastUser = user
+    at += ROW.bytes
   }
-  const hash = taggedHash(HASH_DOMAINS.inputs, Buffer.from(fields.join(''), 'hex'))
+  const hash = taggedHash(HASH_DOMAINS.inputs, rows)
   inputsHashes.set(inputs, hash)
   return hash
-}
-
-const ZERO_HEX = '0'.repeat(16)
-
-/** Eight bytes, big-endian. */
-function uint64Hex(value: number): string {
-  if (value === 0) return ZERO_HEX
-  return checkInteger(value, 0, Number.MAX_SAFE_INTEGER, 'untilSeq').toString(16).padStart(16, '0')
 }
 
 /** Hash of the outputs in the order of the user keys; users without output do not count. @throws CodecError */

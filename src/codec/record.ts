@@ -1,10 +1,17 @@
-import type { Certificate, ConsensusConfig, Ledger, LedgerInput, PublicKey, VoteSignature } from '../consensus/types.js'
+import type {
+  Certificate,
+  ConsensusConfig,
+  Hash,
+  Ledger,
+  LedgerInput,
+  PublicKey,
+  VoteSignature
+} from '../consensus/types.js'
 import {
   bytesToHex,
   CodecError,
   checkAscending,
   checkCount,
-  checkHex,
   checkInteger,
   checkLength,
   decodeCanonical,
@@ -12,7 +19,8 @@ import {
   hexToBytes,
   KEY_BYTES,
   SIGNATURE_BYTES,
-  UINT32_MAX
+  UINT32_MAX,
+  writeHash
 } from './canonical.js'
 import { decodeConsensusConfig, encodeConsensusConfig } from './genesis.js'
 import { ledgerHashOfBytes } from './hashes.js'
@@ -37,18 +45,21 @@ function checkInputs(inputs: readonly LedgerInput[], userIndices: readonly numbe
   const seen = new Set<number>()
   let bytes = 0
   let last = -1
-  for (const [position, input] of inputs.entries()) {
+  const ids = new Set<Hash>()
+  for (let position = 0; position < inputs.length; position++) {
+    const input = inputs[position] as LedgerInput
     const index = userIndices[position] as number
     if (index >= userCount) throw new CodecError('out-of-range', `ledger body: input ${position} has no listed user`)
     if (index !== last && seen.has(index)) {
       throw new CodecError('out-of-range', `ledger body: input ${position} is apart from the others of its user`)
     }
-    seen.add(index)
+    if (index !== last) seen.add(index)
+    ids.add(input.id)
     last = index
     bytes += input.content.length
-    checkInteger(input.untilSeq, 0, Number.MAX_SAFE_INTEGER, `ledger body: untilSeq of input ${position}`)
+    checkInteger(input.untilSeq, 0, Number.MAX_SAFE_INTEGER, 'ledger body: untilSeq of an input')
   }
-  if (new Set(inputs.map(({ id }) => id)).size !== inputs.length) {
+  if (ids.size !== inputs.length) {
     throw new CodecError('out-of-range', 'ledger body: an input is listed twice')
   }
   checkCount(bytes, LIMITS.inputBytesPerLedger, 'ledger body: input bytes')
@@ -61,6 +72,7 @@ function checkInputs(inputs: readonly LedgerInput[], userIndices: readonly numbe
  * @throws CodecError
  */
 export function encodeLedgerBody(body: LedgerBody): Uint8Array {
+  if (body.users.length === 0 && body.inputs.length === 0) return Buffer.alloc(0)
   return Buffer.concat([encodeUsersPart(body.users), encodeInputsPart(body)])
 }
 
@@ -78,19 +90,13 @@ export function encodeInputsPart(body: LedgerBody): Uint8Array {
   const indexOf = new Map(body.users.map((user, index) => [user, index]))
   const indices = body.inputs.map((input) => indexOf.get(input.user) ?? Number.POSITIVE_INFINITY)
   checkInputs(body.inputs, indices, body.users.length)
-  // One conversion of all ids takes a fraction of the time of one for each.
-  const ids = Buffer.from(
-    body.inputs.map(({ id }) => checkHex(id, HASH_BYTES, 'ledger body: input id')).join(''),
-    'hex'
-  )
-  const { buffer, byteOffset } = ids
-  const inputs = body.inputs.map((input, position) => ({
-    user: indices[position] as number,
-    id: new Uint8Array(buffer, byteOffset + position * HASH_BYTES, HASH_BYTES),
-    content: input.content,
-    untilSeq: input.untilSeq,
-    ...(input.signed && { signature: input.signed.signature })
-  }))
+  const ids = Buffer.allocUnsafe(body.inputs.length * HASH_BYTES)
+  const inputs = body.inputs.map(({ id, content, untilSeq, signed }, position) => {
+    const at = position * HASH_BYTES
+    writeHash(ids, at, id, 'ledger body: input id')
+    const user = indices[position] as number
+    return { user, id: ids.subarray(at, at + HASH_BYTES), content, untilSeq, signature: signed?.signature }
+  })
   return pb.LedgerBody.encode({ users: [], inputs })
 }
 

@@ -15,9 +15,13 @@ export const SIGNING_DOMAINS = {
 
 export type SigningDomain = (typeof SIGNING_DOMAINS)[keyof typeof SIGNING_DOMAINS]
 
-/** What is signed: the domain in UTF-8, a zero byte, the payload. */
+/** A signature covers the ASCII domain, a zero byte and the payload. */
 export function signingBytes(domain: SigningDomain, payload: Uint8Array): Uint8Array {
-  return Buffer.concat([Buffer.from(`${domain}\0`), payload])
+  const bytes = Buffer.allocUnsafe(domain.length + 1 + payload.length)
+  for (let index = 0; index < domain.length; index++) bytes[index] = domain.charCodeAt(index)
+  bytes[domain.length] = 0
+  bytes.set(payload, domain.length + 1)
+  return bytes
 }
 
 /** What a vote says; the validator is known from the key that signs. */

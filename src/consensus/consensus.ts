@@ -286,7 +286,7 @@ export class Consensus {
   }
 
   #tryPropose(): void {
-    if (!this.#speaks()) return
+    if (!this.#pace.hasTurn || !this.#speaks()) return
     // The answer to a signed input names the ledger that agrees on it, so an attestation would not do.
     const isWanted = this.#heard.size > 0 || this.#tip.hasSignedInputs
     const outlook = this.wire < WIRE.attestations ? 'hopeless' : this.#results.outlook(this.#expected)

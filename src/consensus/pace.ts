@@ -27,6 +27,11 @@ export class Pace {
     this.#lastInputCount = lastInputCount
   }
 
+  /** True from the execution of the last ledger until the proposal. */
+  get hasTurn(): boolean {
+    return !this.#hasProposed && this.#result !== null
+  }
+
   /** A ledger is closed: the next seq begins. */
   reset(lastInputCount: number, config: ConsensusConfig): void {
     this.#config = config

@@ -5,10 +5,19 @@ const ATTEMPTS_AHEAD = 8
 /** Votes of attempts longer ago than this are dropped: who still needs them catches up instead. */
 const ATTEMPTS_BACK = 32
 
-/** The votes of one attempt, one of each kind from each validator. */
-class AttemptVotes {
-  readonly prevote = new Map<PublicKey, Vote>()
-  readonly precommit = new Map<PublicKey, Vote>()
+/** The votes of one kind in one attempt. They are counted as they come, because every event asks for the count. */
+class StepVotes extends Map<PublicKey, Vote> {
+  readonly #counts = new Map<Hash | null, number>()
+  leader: Hash | null = null
+  most = 0
+
+  count(hash: Hash | null): void {
+    const count = (this.#counts.get(hash) ?? 0) + 1
+    this.#counts.set(hash, count)
+    if (count <= this.most) return
+    this.leader = hash
+    this.most = count
+  }
 }
 
 export interface Tally {
@@ -24,8 +33,9 @@ export interface Tally {
 
 /** Votes of one seq. Only votes of members of the UNL may be added; a second vote of one validator is not counted. */
 export class VoteBook {
-  readonly #attempts = new Map<number, AttemptVotes>()
+  readonly #attempts = new Map<number, Record<VoteKind, StepVotes>>()
   readonly #latest = new Map<PublicKey, number>()
+  #highest = 0
 
   /** @returns false when the vote was known, out of the window, or contradicts one that is counted */
   add(vote: Vote, currentAttempt: number): boolean {
@@ -33,11 +43,12 @@ export class VoteBook {
     if (vote.attempt > currentAttempt + ATTEMPTS_AHEAD || vote.attempt < currentAttempt - ATTEMPTS_BACK) return false
     let votes = this.#attempts.get(vote.attempt)
     if (votes === undefined) {
-      votes = new AttemptVotes()
+      votes = { prevote: new StepVotes(), precommit: new StepVotes() }
       this.#attempts.set(vote.attempt, votes)
     }
     if (votes[vote.kind].has(vote.validator)) return false
     votes[vote.kind].set(vote.validator, vote)
+    votes[vote.kind].count(vote.hash)
     return true
   }
 
@@ -49,30 +60,23 @@ export class VoteBook {
   /** Notes that a validator has reached an attempt. */
   see(validator: PublicKey, attempt: number): void {
     if (attempt > (this.#latest.get(validator) ?? -1)) this.#latest.set(validator, attempt)
+    this.#highest = Math.max(this.#highest, attempt)
   }
 
   /** The highest attempt that `count` validators have reached, or -1. */
   attemptReachedBy(count: number): number {
+    if (this.#highest === 0) return this.#latest.size >= count ? 0 : -1
     const reached = [...this.#latest.values()].sort((a, b) => b - a)
     return reached[count - 1] ?? -1
   }
 
   tally(attempt: number, kind: VoteKind): Tally {
     const votes = this.#attempts.get(attempt)?.[kind]
-    const counts = new Map<Hash | null, number>()
-    let leader: Hash | null = null
-    let most = 0
-    for (const { hash } of votes?.values() ?? []) {
-      const count = (counts.get(hash) ?? 0) + 1
-      counts.set(hash, count)
-      if (count > most) {
-        leader = hash
-        most = count
-      }
-    }
     let gone = 0
-    for (const [validator, latest] of this.#latest) if (latest > attempt && !votes?.has(validator)) gone++
-    return { total: votes?.size ?? 0, leader, most, gone }
+    if (this.#highest > attempt) {
+      for (const [validator, latest] of this.#latest) if (latest > attempt && !votes?.has(validator)) gone++
+    }
+    return { total: votes?.size ?? 0, leader: votes?.leader ?? null, most: votes?.most ?? 0, gone }
   }
 
   /** Votes for one hash, as they stand in a certificate. */

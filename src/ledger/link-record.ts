@@ -15,11 +15,11 @@ export const LINK_RECORD_BYTES = LIMITS.headerBytes + LIMITS.certificateBytes + 
 
 /** Encodes a ledger record without its users and inputs. @throws CodecError */
 export function encodeLinkRecord(
-  ledger: Pick<Ledger, 'header' | 'hash' | 'config'>,
+  { header, hash, config }: Pick<Ledger, 'header' | 'hash' | 'config'>,
   certificate: Certificate,
   unl: readonly PublicKey[]
 ): Uint8Array {
-  return encodeLedgerRecord({ ...ledger, users: [], inputs: [] }, certificate, unl)
+  return encodeLedgerRecord({ header, hash, users: [], inputs: [], config }, certificate, unl)
 }
 
 /**

@@ -105,7 +105,8 @@ export class PendingInputs {
     const id = signature?.id ?? inputIdOf(user, sessionId, ordinal, content)
     if (this.#entries.has(id)) return { taken: false, reason: 'this input is waiting already' }
     const queue = this.#queues.get(user) ?? this.#createQueue(user, signature !== undefined)
-    const entry: Entry = { input: { user, ordinal, id, content, ...signature }, sessionId, proof, queue, isHeld: false }
+    const input = signature === undefined ? { user, ordinal, id, content } : { user, ordinal, content, ...signature }
+    const entry: Entry = { input, sessionId, proof, queue, isHeld: false }
     queue.entries.add(entry)
     queue.bytes += content.length
     this.#entries.set(id, entry)

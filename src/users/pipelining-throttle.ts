@@ -28,8 +28,9 @@ const PIPELINED_WAIT_MS = 1000
 export class PipeliningThrottle {
   readonly #now: () => number
   readonly #pipelined: TimeShare
-  /** Up to two senders of each recent ledger, which is enough to tell whether there are several. */
-  readonly #last: PublicKey[][] = []
+  /** The newest sender and their ledger, and the last ledger with an input of any other user. */
+  #newest: { user: PublicKey | null; ledger: number } = { user: null, ledger: Number.NEGATIVE_INFINITY }
+  #otherLedger = Number.NEGATIVE_INFINITY
   /** Users with exactly one input in a ledger and none unanswered before it, oldest first. */
   readonly #patient = new Map<PublicKey, { ledger: number; atMs: number }>()
   #ledgers = 0
@@ -37,7 +38,6 @@ export class PipeliningThrottle {
   #authors: ReadonlySet<PublicKey> = new Set()
   /** When `#authors` got their answers; null before that. */
   #answeredMs: number | null = null
-  #hasSeveralSenders = false
   /** When a ledger last held pipelined inputs of this node. */
   #servedMs = Number.NEGATIVE_INFINITY
   /** When the last ledger began, if it has pipelined inputs. */
@@ -51,7 +51,7 @@ export class PipeliningThrottle {
 
   /** True if recent ledgers hold inputs of more than one user. */
   get hasSeveralSenders(): boolean {
-    return this.#hasSeveralSenders
+    return this.#otherLedger > this.#ledgers - REMEMBERED_LEDGERS
   }
 
   /** True while an input of this user is in a ledger and its answer is still to come. */
@@ -70,6 +70,7 @@ export class PipeliningThrottle {
    * @param isPipelining identifies this node's pipelining users, who do not wait for each other
    */
   waitMs(isPipelining: (user: PublicKey) => boolean): number {
+    if (this.#patient.size === 0) return 0
     const waitMs = Math.min(this.#pipelined.spend(0), this.#servedMs + PIPELINED_WAIT_MS - this.#now())
     return waitMs > 0 && this.hasPatient(isPipelining) ? waitMs : 0
   }
@@ -91,6 +92,8 @@ export class PipeliningThrottle {
     let hasPipelined = false
     const followsAnswers = this.#answeredMs !== null && this.#answeredMs <= beganMs
     for (const [user, count] of counts) {
+      if (user !== this.#newest.user) this.#otherLedger = this.#newest.ledger
+      this.#newest = { user, ledger: this.#ledgers }
       this.#patient.delete(user)
       if (isPipelining(user)) this.#servedMs = this.#now()
       if (count > 1 || isPipelining(user)) hasPipelined = true
@@ -104,9 +107,6 @@ export class PipeliningThrottle {
     this.#authors = new Set(counts.keys())
     this.#answeredMs = null
     this.#pipelinedSinceMs = hasPipelined ? beganMs : null
-    this.#last.push([...counts.keys()].slice(0, 2))
-    if (this.#last.length > REMEMBERED_LEDGERS) this.#last.shift()
-    this.#hasSeveralSenders = new Set(this.#last.flat()).size > 1
   }
 
   #isThere({ ledger, atMs }: { ledger: number; atMs: number }): boolean {

@@ -44,8 +44,9 @@ export function verifyUserProof(networkId: Hash, nodeKey: PublicKey, userKey: Pu
   return verifySignature(userKey, Buffer.from(challenge), proof.signature)
 }
 
-/** Inputs come in runs of one session, whose key and challenge are then checked and converted once. */
-let lastSession: { userKey: PublicKey; challenge: string; prefix: Buffer } | null = null
+/** These bytes precede an input's content in its id. Inputs come in runs of one session, which share all but the ordinal. */
+const prefix = Buffer.alloc(PUBLIC_KEY_BYTES + 64 + 8)
+let lastSession: { userKey: PublicKey; challenge: string } | null = null
 
 /**
  * What names an input everywhere: the user, the session (its challenge), the place of the input in the session, and
@@ -55,12 +56,12 @@ let lastSession: { userKey: PublicKey; challenge: string; prefix: Buffer } | nul
  */
 export function inputIdOf(userKey: PublicKey, challenge: string, ordinal: number, content: Uint8Array): Hash {
   if (lastSession?.userKey !== userKey || lastSession.challenge !== challenge) {
-    const key = Buffer.from(userKey, 'hex')
-    if (key.length !== PUBLIC_KEY_BYTES) throw new RangeError(`user key must be 64 hex digits, not "${userKey}"`)
+    if (!HEX_32_BYTES.test(userKey)) throw new RangeError(`user key must be 64 hex digits, not "${userKey}"`)
     if (!HEX_32_BYTES.test(challenge)) throw new RangeError('challenge must be 64 lower-case hex digits')
-    lastSession = { userKey, challenge, prefix: Buffer.concat([key, Buffer.from(challenge), encodeUint64(0)]) }
+    prefix.write(userKey, 'hex')
+    prefix.write(challenge, PUBLIC_KEY_BYTES, 'latin1')
+    lastSession = { userKey, challenge }
   }
-  const { prefix } = lastSession
   prefix.writeUInt32BE(Math.floor(ordinal / 2 ** 32), prefix.length - 8)
   prefix.writeUInt32BE(ordinal % 2 ** 32, prefix.length - 4)
   return taggedHash(INPUT_DOMAIN, prefix, content)

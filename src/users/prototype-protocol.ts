@@ -1,3 +1,4 @@
+import { TurnBudget } from '../rates/turn-budget.js'
 import { CloseCode } from './close-codes.js'
 import { PrototypeReads } from './prototype-reads.js'
 import { READS_PER_USER, type Reads } from './reads.js'
@@ -14,6 +15,10 @@ const READS_PER_CONNECTION = READS_PER_USER / 4
 const NOTICES_ON_REQUEST = new Set(['inputs_settled', 'input_rate', 'standstill', 'requests_settled'])
 /** The first byte of a request; see protocols/messages.md. */
 const FRAME_START = 0x1e
+/** A turn of the event loop for each input costs more than the input. All connections share this time for bursts. */
+const BURST_MS = 2
+/** The next connection gets its turn after this many inputs. */
+const BURST_INPUTS = 16
 
 /** The first message of a connection, byte for byte. */
 export function encodeChallenge(challenge: string): Buffer {
@@ -63,13 +68,16 @@ export function parseHelo(data: Uint8Array): Helo | string {
 class PrototypeSession implements ProtocolSession {
   readonly #link: ProtocolLink
   readonly #reads: Reads | undefined
+  readonly #bursts: TurnBudget
+  #inputs = 0
   /** Null unless the helo has asked for reads. */
   #ownReads: PrototypeReads | null = null
   /** What the user sent last; the helo is text, as a rule. */
   #speaksText = true
   #notices: string[] = []
 
-  constructor(link: ProtocolLink, reads: Reads | undefined) {
+  constructor(link: ProtocolLink, reads: Reads | undefined, bursts: TurnBudget) {
+    this.#bursts = bursts
     this.#link = link
     this.#reads = reads
   }
@@ -103,6 +111,7 @@ class PrototypeSession implements ProtocolSession {
     if (data[0] === FRAME_START)
       this.#notices = this.#notices.map((name) => (name === 'requests_settled' ? 'inputs_settled' : name))
     this.#link.takeInput(data)
+    if (++this.#inputs % BURST_INPUTS !== 0 && this.#bursts.hasTime()) this.#link.hurry()
   }
 
   sendOutput(output: Uint8Array, isText: boolean): boolean {
@@ -117,7 +126,8 @@ class PrototypeSession implements ProtocolSession {
 
 /** The protocol of the Hot Pocket prototype: a challenge, its answer, then every message is an input or an output. */
 export function createPrototypeProtocol(reads?: Reads): UserProtocol {
-  return { name: 'hotpocket-0.1', handshakeBytes: 4_096, open: (link) => new PrototypeSession(link, reads) }
+  const bursts = new TurnBudget(BURST_MS)
+  return { name: 'hotpocket-0.1', handshakeBytes: 4_096, open: (link) => new PrototypeSession(link, reads, bursts) }
 }
 
 /** The protocol without reads. */

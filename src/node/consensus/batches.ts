@@ -120,12 +120,12 @@ export function identifyInputs(
   node: PublicKey,
   { users, inputs, untilSeq }: Pick<ForwardBatch, 'users' | 'inputs' | 'untilSeq'>
 ): ProposalInput[] {
-  const challenges = new Map<number, string>()
+  const challenges = new Array<string | undefined>(users.length)
   return inputs.map(({ user: index, ordinal, content, signature }) => {
     const { key, proof } = users[index] as ProposalUser
     if (signature !== undefined) return { user: key, content, untilSeq, ...openSignedInput(content, signature) }
-    const challenge = challenges.get(index) ?? challengeOf(networkId, node, proof.expiryMs, proof.nonce)
-    challenges.set(index, challenge)
+    const challenge = challenges[index] ?? challengeOf(networkId, node, proof.expiryMs, proof.nonce)
+    challenges[index] = challenge
     return { user: key, id: inputIdOf(key, challenge, ordinal, content), content, untilSeq }
   })
 }
@@ -137,7 +137,7 @@ export function indexInputs({ users, inputs }: Selection): ForwardBatch['inputs'
     user: index.get(user) as number,
     ordinal,
     content,
-    ...(signed && { signature: signed.signature })
+    signature: signed?.signature
   }))
 }
 

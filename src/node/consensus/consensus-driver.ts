@@ -71,6 +71,8 @@ export class ConsensusDriver {
   #working = true
   #isStarted = false
   #stopped = false
+  /** The core remembers waiting inputs until it proposes, so one event serves any number of them. */
+  #hasToldOfInputs = false
   readonly #own: OwnMessages
   /** When the first proposal for the ledger being decided arrived, by performance.now(). */
   #beganMs: number | null = null
@@ -185,6 +187,8 @@ export class ConsensusDriver {
   }
 
   inputsWaiting(): void {
+    if (this.#hasToldOfInputs) return
+    this.#hasToldOfInputs = true
     this.#push({ type: 'inputs-waiting' })
   }
 
@@ -216,18 +220,20 @@ export class ConsensusDriver {
     if (this.#working) return
     // The work is deferred, because the sender of a message must not be charged for the time that its effects take.
     this.#working = true
-    queueMicrotask(() => void this.#run([]))
+    void Promise.resolve().then(() => this.#run([]))
   }
 
   /** Carries out `effects`, then steps through the queue until it is empty. */
   async #run(effects: ConsensusEffect[]): Promise<void> {
     this.#working = true
     try {
-      await this.#perform(effects)
+      if (effects.length > 0) await this.#perform(effects)
       while (this.#queue.length > 0 && !this.#stopped) {
         const events = this.silenceEndedBy === null ? [this.#clock(), ...this.#queue] : this.#queue
         this.#queue = []
-        await this.#perform(events.flatMap((event) => this.#core.step(event)))
+        const due: ConsensusEffect[] = []
+        for (const event of events) for (const effect of this.#core.step(event)) due.push(effect)
+        if (due.length > 0) await this.#perform(due)
       }
     } catch (error) {
       this.#stopped = true
@@ -243,7 +249,7 @@ export class ConsensusDriver {
 
   #rest(): void {
     this.#working = false
-    for (const resolve of this.#idle.splice(0)) resolve()
+    while (this.#idle.length > 0) this.#idle.shift()?.()
   }
 
   /** Resolves when no event waits and no effect is under way. */
@@ -281,6 +287,7 @@ export class ConsensusDriver {
   #propose({ seq, lcl, result }: Extract<ConsensusEffect, { type: 'propose' }>): OwnMessage {
     this.#beganMs ??= performance.now()
     this.observer?.proposed(this.#options.signer.publicKey, seq)
+    this.#hasToldOfInputs = false
     const selection = this.#partners.source.compose(seq)
     return this.#own.propose({ seq, lcl, result, timeMs: Date.now(), selection, wishes: this.#options.wishes.own })
   }

@@ -45,11 +45,17 @@ export function toProposal(
   forwards: readonly ForwardedBatch[]
 ): Proposal {
   const { seq, lcl, timeMs, result, wishes } = payload
-  const all = {
+  return {
+    hash: proposalHashOf(signed),
+    validator: signed.key,
+    seq,
+    lcl,
+    timeMs,
+    result,
     users: uniteUsers(users, forwards),
-    inputs: forwards.length === 0 ? inputs : [...inputs, ...forwards.flatMap((batch) => batch.inputs)]
+    inputs: forwards.length === 0 ? inputs : [...inputs, ...forwards.flatMap((batch) => batch.inputs)],
+    wishes
   }
-  return { hash: proposalHashOf(signed), validator: signed.key, seq, lcl, timeMs, result, ...all, wishes }
 }
 
 function uniteUsers(users: ProposalUser[], forwards: readonly ForwardedBatch[]): ProposalUser[] {

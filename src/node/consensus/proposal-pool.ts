@@ -124,13 +124,9 @@ export class ProposalPool {
     }
     const signed = signPayload(SIGNING_DOMAINS.proposal, encodeProposalPayload(payload), signer)
     const whole = { signed, parts: [usersPart.part, inputsPart, ...forwards.map(({ part }) => part)] }
-    const own = inputs.map(({ user, id, content, signed }) => ({
-      user,
-      id,
-      content,
-      untilSeq: 0,
-      ...(signed && { signed })
-    }))
+    const own = inputs.map(({ user, id, content, signed }) =>
+      signed === undefined ? { user, id, content, untilSeq: 0 } : { user, id, content, untilSeq: 0, signed }
+    )
     const proposal = toProposal(payload, whole, users, own, forwards)
     this.#checked.set(proposal.hash, { proposal, whole })
     return { proposal, whole, gossip: this.#forGossip(whole, payload) }
