@@ -4,8 +4,9 @@ import { Reader, TooManyElements } from './protobuf/reader.js'
 import type { Limits, Message } from './protobuf/schema.js'
 
 /**
- * malformed: not this message at all, or a field of the wrong length; not-canonical: readable, but not the one encoding
- * of what it says; too-large: more bytes or elements than the limit; out-of-range: a value that is not allowed.
+ * `malformed`: the bytes are another message, or a field has the wrong length. `not-canonical`: the bytes are readable,
+ * but not the canonical encoding. `too-large`: a limit on bytes or elements is exceeded. `out-of-range`: a value is not
+ * allowed.
  */
 export type CodecErrorCode = 'malformed' | 'not-canonical' | 'too-large' | 'out-of-range'
 

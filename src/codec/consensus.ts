@@ -5,7 +5,7 @@ import * as pb from './pb/consensus.js'
 import { PROPOSAL_LIMITS } from './proposal.js'
 import { fromPbSigned, type Signed, toPbSigned } from './signed.js'
 
-/** A proposal as it travels: signed, with those of its parts that are sent along. */
+/** A signed proposal on the wire, with the parts that are sent along. */
 export interface ProposalMessage {
   signed: Signed
   parts: Uint8Array[]
@@ -21,7 +21,7 @@ export interface VotePayload {
 
 export interface VoteMessage {
   signed: Signed
-  /** For a prevote: what its ledger is built from; a hint, not signed. */
+  /** An unsigned hint in a prevote, which names the proposals of its ledger. */
   proposals: Hash[]
 }
 
@@ -31,7 +31,7 @@ export interface CandidatePayload {
   attempt: number
   hash: Hash
   proposals: Hash[]
-  /** Of the prevotes that come with it; null when none do. */
+  /** The attempt of the attached prevotes, or null without them. */
   validAttempt: number | null
 }
 
@@ -58,7 +58,7 @@ export type ConsensusMessage =
   | { type: 'evidence'; first: Signed; second: Signed }
   | { type: 'attestation'; signed: Signed }
 
-/** @param unl sorted; gives the index of each signer of a candidate's prevotes, and matters to nothing else */
+/** @param unl the sorted UNL, which is needed only to index the signers of a candidate's prevotes */
 export function encodeConsensusMessage(message: ConsensusMessage, unl: readonly PublicKey[] = []): Uint8Array {
   return pb.ConsensusMessage.encode(toPbMessage(message, unl))
 }

@@ -16,7 +16,7 @@ import { CONFIG_RANGES, LIMITS } from './limits.js'
 import * as pb from './pb/ledger.js'
 
 /** Version of the genesis, and with it of every rule that members of a network must share. */
-export const GENESIS_VERSION = 3
+const GENESIS_VERSION = 3
 
 /**
  * Checks a config as every node does before it uses one: UNL sorted, distinct, 1..128 keys, numbers in their ranges.
@@ -39,8 +39,8 @@ export function checkConsensusConfig(config: ConsensusConfig): void {
 }
 
 /**
- * Which key of the UNL can be no validator's, and why, or null. The config of an old network may have one, and is valid all
- * the same: no signature of such a key counts.
+ * Returns a weak key in the UNL with its fault, or null. An old network's config may have a weak key and is still
+ * valid, because that key's signatures never count.
  */
 export function findWeakValidator({ unl }: ConsensusConfig): { key: PublicKey; fault: string } | null {
   for (const key of unl) {

@@ -15,7 +15,7 @@ import { encodeLedgerHeader } from './header.js'
 import { sortOutputs } from './outputs.js'
 
 /** Domain of each hash; a zero byte and the hashed bytes follow. */
-export const HASH_DOMAINS = {
+const HASH_DOMAINS = {
   genesis: 'hp-p2p/genesis/1',
   config: 'hp-p2p/config/1',
   ledger: 'hp-p2p/ledger/1',
@@ -44,7 +44,7 @@ export function ledgerHashOfBytes(headerBytes: Uint8Array): Hash {
   return taggedHash(HASH_DOMAINS.ledger, headerBytes)
 }
 
-/** The users hashed last: ledger after ledger has the same, and each hashes them several times. */
+/** The last user list is cached, because consecutive ledgers share it and each hashes it several times. */
 let lastUsers: { users: readonly PublicKey[]; hash: Hash } = { users: [], hash: taggedHash(HASH_DOMAINS.users) }
 
 /**

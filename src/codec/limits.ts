@@ -3,9 +3,9 @@ import type { ConfigNumber } from '../consensus/types.js'
 const KIB = 1024
 const MIB = 1024 * KIB
 
-/** What one encoded thing may hold. A decoder refuses more before it builds anything from it. */
+/** The limits of encoded messages. A decoder checks them before it builds any value. */
 export const LIMITS = {
-  /** Validators of a UNL: with more, every ledger's certificate would no longer fit in one packet of some kilobytes. */
+  /** The size of a UNL. This limit keeps each certificate within a few kilobytes. */
   validators: 128,
   /** Connected users of one ledger: the contract gets two descriptors for each. */
   usersPerLedger: 4096,
@@ -36,8 +36,8 @@ export const LIMITS = {
   /** An encoded vote payload: two hashes and three numbers. */
   voteBytes: 128,
   /**
-   * A forwarded or signed input is valid for this many ledgers at most. Every member remembers for as long which it has
-   * taken, so it must hold the last ledgers, this many of them, to take part.
+   * A forwarded or signed input is valid for at most this many ledgers. A validator must hold as many recent ledgers,
+   * to know which inputs were taken.
    */
   forwardLedgers: 64
 } as const
@@ -51,7 +51,7 @@ export interface ConfigRange {
   what: string
 }
 
-/** The numbers of the config, each with that of its field in ledger.proto. */
+/** The config's numeric settings, each with its field number in ledger.proto. */
 export const CONFIG_NUMBERS: Record<ConfigNumber, number> = {
   threshold: 2,
   roundtimeMs: 3,

@@ -43,14 +43,14 @@ export const PROPOSAL_LIMITS = {
   /** A proposal with all its parts. */
   messageBytes: 77 * 1024 * 1024,
   nonceBytes: 16,
-  /** Each ledger is later than the one before: where false times have been agreed on, there are still some left. */
+  /** Ledger times rise strictly. This limit leaves room for later ledgers even after a false time was agreed. */
   timeMs: 2 ** 52
 } as const
 
 const PROPOSAL_HASH_DOMAIN = 'hp-p2p/proposal-hash/1'
 const PART_HASH_DOMAIN = 'hp-p2p/part/1'
 
-/** What one validator signs for one seq; the user and input lists stand in it by hash. */
+/** The payload that a validator signs for one seq. It names the user list and the input list by hash. */
 export interface ProposalPayload {
   networkId: Hash
   seq: number
@@ -178,7 +178,7 @@ function checkUserIndices(inputs: readonly ProposalListInput[], userCount: numbe
   }
 }
 
-/** What an observer signs for its users, so that a validator can put their inputs into its proposals. */
+/** An observer signs this batch, so that a validator can propose the inputs of the observer's users. */
 export interface ForwardBatch {
   networkId: Hash
   /** The last ledger that may take it. */
@@ -197,7 +197,7 @@ export function encodeForwardBatch(batch: ForwardBatch): Uint8Array {
   })
 }
 
-/** Of the right form; neither the signature around it nor the proofs of its users are checked here. @throws CodecError */
+/** Checks only the form, and neither the batch's signature nor its users' proofs. @throws CodecError */
 export function decodeForwardBatch(payload: Uint8Array): ForwardBatch {
   const name = 'forward batch'
   const message = decodeCanonical(pb.ForwardBatch, payload, {

@@ -233,7 +233,7 @@ export interface ParsedRecord {
 }
 
 /**
- * Decodes a record. Nothing is verified: not the hashes of the body against the header, not the signatures.
+ * Decodes a record, without verifying its body or its signatures.
  *
  * @throws CodecError
  */

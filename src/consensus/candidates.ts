@@ -3,7 +3,7 @@ import type { Candidate, PublicKey, VoteSet } from './types.js'
 /** Candidates for attempts further ahead than this are not kept. */
 const ATTEMPTS_AHEAD = 4
 
-/** What the coordinators of one seq's attempts put to the vote: one candidate of each. */
+/** Holds the coordinator's candidate for each attempt of one seq. */
 export class CandidateBook {
   readonly #seq: number
   readonly #unl: readonly PublicKey[]
@@ -27,14 +27,14 @@ export class CandidateBook {
     return this.#byAttempt.get(attempt)
   }
 
-  /** True when the candidate is of its attempt's coordinator, and valid if it says so. */
+  /** True if the candidate comes from its attempt's coordinator, and any prevotes in it prove its validity. */
   isInOrder(candidate: Candidate): boolean {
     const { validator, attempt, prevotes } = candidate
     if (validator !== this.coordinator(attempt)) return false
     return prevotes === null || this.#makesValid(prevotes, candidate)
   }
 
-  /** @returns false when it comes too late or too early, or is not the first */
+  /** @returns false if the candidate is stale, too far ahead, or not the first of its attempt */
   add(candidate: Candidate, currentAttempt: number): boolean {
     const { attempt } = candidate
     if (attempt < currentAttempt || attempt > currentAttempt + ATTEMPTS_AHEAD) return false
@@ -47,7 +47,7 @@ export class CandidateBook {
     for (const attempt of this.#byAttempt.keys()) if (attempt < currentAttempt) this.#byAttempt.delete(attempt)
   }
 
-  /** True when `prevotes` are those of a quorum of an earlier attempt for the ledger of `candidate`. */
+  /** True if `prevotes` are a quorum for the candidate's ledger, from an earlier attempt. */
   #makesValid(prevotes: VoteSet, { seq, attempt, hash }: Candidate): boolean {
     return prevotes.seq === seq && prevotes.hash === hash && prevotes.attempt < attempt && this.#isQuorum(prevotes)
   }

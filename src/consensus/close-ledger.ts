@@ -16,7 +16,7 @@ import type {
 } from './types.js'
 import { changeConfig } from './wishes.js'
 
-/** What a ledger needs to know of the one before it. */
+/** The facts about the last ledger that the next ledger builds on. */
 export interface LedgerTip {
   networkId: Hash
   seq: number
@@ -27,7 +27,7 @@ export interface LedgerTip {
   configHash: Hash
   /** Inputs in the ledger. */
   inputCount: number
-  /** Forwarded inputs that the last ledgers took and a later one could still take: id -> the last that could. */
+  /** The forwarded inputs that recent ledgers took and that have not expired, each with its last valid ledger. */
   forwarded: ReadonlyMap<Hash, number>
   nonces: Nonces
   hasSignedInputs: boolean
@@ -36,9 +36,9 @@ export interface LedgerTip {
 const NONE: ReadonlyMap<Hash, number> = new Map()
 
 /**
- * The tip that `ledger` makes.
+ * Builds the tip for `ledger`.
  *
- * @param before the ledgers before it: the last `LIMITS.forwardLedgers`, in any order; the others may be left out
+ * @param before the previous `LIMITS.forwardLedgers` ledgers, in any order; older ledgers are not needed
  */
 export function tipOf(ledger: Ledger, before: readonly Pick<Ledger, 'header' | 'inputs'>[] = []): LedgerTip {
   const { seq } = ledger.header
@@ -52,7 +52,7 @@ export function tipOf(ledger: Ledger, before: readonly Pick<Ledger, 'header' | '
   return describeTip(ledger, forwarded.size === 0 ? NONE : forwarded, nonces)
 }
 
-/** The tip that `ledger` makes on top of `tip`. */
+/** Advances `tip` by `ledger`. */
 export function nextTip(tip: LedgerTip, ledger: Ledger): LedgerTip {
   const { seq } = ledger.header
   const hasNew = ledger.inputs.some(({ untilSeq }) => untilSeq > seq)
@@ -79,10 +79,10 @@ function describeTip(ledger: Ledger, forwarded: ReadonlyMap<Hash, number>, nonce
 }
 
 /**
- * The ledger that follows `tip` when `proposals` (at least a quorum, of distinct validators, all for tip.seq + 1 and
- * tip.hash) are the candidate. A pure function: every node that knows the candidate computes the same ledger.
+ * Builds the ledger that follows `tip`. The function is pure, so all nodes with the same candidate get the same ledger.
  *
- * @param config in force for the ledger: its hash is tip.configHash
+ * @param proposals the candidate: at least a quorum of distinct validators, all for tip.seq + 1 and tip.hash
+ * @param config the config in force, whose hash is tip.configHash
  */
 export function closeLedger(tip: LedgerTip, proposals: Proposal[], config: ConsensusConfig): Ledger {
   const candidate = [...proposals].sort((a, b) => compare(a.validator, b.validator))
@@ -111,25 +111,24 @@ function compare(a: string, b: string): number {
   return a < b ? -1 : a > b ? 1 : 0
 }
 
-/** The lower median: with fewer than half of the values false it lies between two true ones. */
+/** Returns the lower median. It lies between two honest values as long as fewer than half of the values are false. */
 function median(values: number[]): number {
   const sorted = [...values].sort((a, b) => a - b)
   return sorted[Math.floor((sorted.length - 1) / 2)] as number
 }
 
 /**
- * Users who say nothing and have a place in a ledger, of those that one validator names: each costs every node's contract
- * two descriptors, so that a crowd at one node neither takes the places of the others' users nor more than its part of
- * everybody's time.
+ * Returns how many users without input one validator may bring into a ledger. Each costs every node's contract two
+ * descriptors. Equal shares keep a crowd at one node from taking the other nodes' places and time.
  *
- * @param listeners of the config
- * @param validators in the UNL, or with a proposal in the candidate
+ * @param listeners the config's total
+ * @param validators the size of the UNL, or of the candidate
  */
 export function listenersPerValidator(listeners: number, validators: number): number {
   return Math.ceil(listeners / validators)
 }
 
-/** Users with inputs, and of each proposal's others, in its order, the first as far as their places go. */
+/** Chooses all users with inputs, and each proposal's first idle users up to its share. */
 function chooseUsers(candidate: Proposal[], inputs: LedgerInput[], listeners: number): PublicKey[] {
   const withInputs = new Set(inputs.map(({ user }) => user))
   const others = new Set<PublicKey>()
@@ -145,7 +144,7 @@ function chooseUsers(candidate: Proposal[], inputs: LedgerInput[], listeners: nu
   return [...withInputs, ...[...others].sort(compare).slice(0, places)].sort(compare)
 }
 
-/** The result that enough of the candidate carries; void when there is none. */
+/** Returns the result with enough support in the candidate, or a void result. */
 function agreeOnResult(
   tip: LedgerTip,
   candidate: Proposal[],
@@ -173,12 +172,13 @@ export function resultKeyOf({ status, stateRoot, outputsRoot, configHash, config
 }
 
 /**
- * Proposals that must carry a result for it to be agreed. More than half, so that there is one at most; and one more
- * than the Byzantine validators that safety bears, so that these alone never reach it. Where the contract is
- * deterministic and at most n - q are faulty, the others always reach it, for c >= q and 3q > 2n: there are at least
- * c - (n - q) of them, which is no less than q - (n - q) = 2q - n, and more than c / 2 since c / 2 >= q / 2 > n / 3 > n - q.
+ * Returns how many proposals must carry a result for it to be agreed. A majority makes the result unique. The number
+ * also exceeds the tolerated Byzantine validators, so that they cannot reach it alone.
  *
- * @param c proposals in the candidate, at least q
+ * Honest validators always reach it if the contract is deterministic and at most n - q are faulty. With c >= q and 3q >
+ * 2n, they number at least c - (n - q) >= 2q - n. They are also a majority, since c / 2 >= q / 2 > n / 3 > n - q.
+ *
+ * @param c the proposals in the candidate, at least q
  */
 function supportNeeded(c: number, n: number, q: number): number {
   return Math.max(Math.floor(c / 2) + 1, safeFaults(n, q) + 1)
@@ -197,8 +197,8 @@ export function certaintyNeeded({ unl, threshold }: ConsensusConfig): number {
 }
 
 /**
- * Whoever has a forwarded input may propose it, more than once and long after: it is taken in its time, and once. A
- * validator's own users' inputs are proposed by that validator alone, which answers for their being proposed once.
+ * Any validator can replay a forwarded input, so a ledger takes it only once and only before it expires. The inputs of
+ * a validator's own users come only from that validator, which is responsible for not repeating them.
  */
 function mayTake({ seq, forwarded }: LedgerTip, { id, untilSeq }: ProposalInput): boolean {
   if (untilSeq === 0) return true
@@ -213,8 +213,8 @@ interface UserQueue {
 }
 
 /**
- * Inputs of all proposals, each once. One of each user in turn until a limit of bytes, inputs or users: nobody crowds
- * the others out, and a user whose next input no longer fits is left for the next ledger, whose order is another.
+ * Merges the proposals' inputs without duplicates. Users are served round-robin, up to the limits on bytes, inputs and
+ * users. A user whose next input does not fit waits for the next ledger, which orders the users differently.
  */
 function chooseInputs(
   tip: LedgerTip,

@@ -30,17 +30,17 @@ import { WIRE } from './wire.js'
 export interface ConsensusOptions {
   /** The wire version that a config puts in force. By default all nodes speak the newest. */
   wireOf?: ((config: ConsensusConfig) => number) | undefined
-  /** Own key; a node whose key is not in the UNL follows without a word: an observer. */
+  /** This node's key. A node outside the UNL is an observer, which follows without voting. */
   self: PublicKey
-  /** In force for the next ledger. */
+  /** The config in force for the next ledger. */
   config: ConsensusConfig
   /** The last closed ledger. */
   tip: LedgerTip
-  /** Own deeds for tip.seq + 1 or later, from the journal. */
+  /** This validator's journaled messages for tip.seq + 1 or later. */
   journaled?: Journaled | null
   /** What this validator does not know at its start. */
   silenceReasons?: readonly SilenceReason[]
-  /** What the event 'clock' says, at the start. */
+  /** The initial value of the 'clock' event. */
   latestMs?: number
   timeouts?: Timeouts
 }
@@ -56,7 +56,7 @@ export interface ConsensusOptions {
 export class Consensus {
   readonly #self: PublicKey
   readonly #timeouts: Timeouts
-  /** Own deeds of a seq that is still to come, or being decided, from before a restart. */
+  /** This validator's messages from before a restart, for the current seq or a later seq. */
   readonly #journaled: Journaled | null
   readonly #silence: Silence
   readonly #pace: Pace
@@ -65,7 +65,7 @@ export class Consensus {
   }
   #effects: ConsensusEffect[] = []
   #tip: LedgerTip
-  /** In force for the ledger being decided, with what follows from it. */
+  /** The config in force for the ledger being decided. The fields below derive from it. */
   #config: ConsensusConfig
   #unl: readonly PublicKey[] = []
   #members: ReadonlySet<PublicKey> = new Set()
@@ -74,10 +74,10 @@ export class Consensus {
   #timers: Timers
   #decision: Decision
   #results: ResultTally
-  /** Validators whose proposals for the last ledger arrived, and stragglers: they are waited for. */
+  /** The validators to wait for: the last ledger's proposers, and the stragglers. */
   #expected: Set<PublicKey>
   #heard = new Set<PublicKey>()
-  /** Those of the ledger before. */
+  /** The validators whose proposals arrived for the previous ledger. */
   #heardLast: ReadonlySet<PublicKey> = new Set()
   /** Validators that have voted since the last ledger was closed, on it or the next. */
   #voted = new Set<PublicKey>()
@@ -110,18 +110,18 @@ export class Consensus {
   get tip(): LedgerTip {
     return this.#tip
   }
-  /** True when a quorum of prevotes of this attempt has been acted on: another one changes nothing. */
+  /** True if this attempt's quorum of prevotes has been acted on, so that further prevotes change nothing. */
   hasPrevoteQuorum(seq: number, attempt: number): boolean {
     return seq === this.seq && this.#decision.validAttempt === attempt
   }
   get attempt(): number {
     return this.#decision.attempt
   }
-  /** In force for the ledger being decided. */
+  /** The config in force for the ledger being decided. */
   get config(): ConsensusConfig {
     return this.#config
   }
-  /** Its validators, sorted. */
+  /** The validators of that config, sorted. */
   get unl(): readonly PublicKey[] {
     return this.#unl
   }
@@ -139,7 +139,7 @@ export class Consensus {
   get silence(): SilenceReason | null {
     return this.isValidator ? this.#silence.reasonAt(this.seq, this.#unl.length, this.#quorum) : null
   }
-  /** The ledger that ended the silence of a validator that did not know what it had said; 0 when it knew, null while it lasts. */
+  /** The ledger that ended the silence after a lost journal. It is 0 without a loss, and null while the silence lasts. */
   get silenceEndedBy(): number | null {
     return this.#silence.endedBy
   }
@@ -147,14 +147,14 @@ export class Consensus {
     return this.#members.has(this.#self)
   }
 
-  /** Effects with which the life of the core begins. Call once. */
+  /** Returns the core's first effects. Call this once. */
   start(): ConsensusEffect[] {
     this.#pace.setTimers(this.#timers)
     this.#progress()
     return this.#take()
   }
 
-  /** What follows from `event`. Events that are out of place, of strangers, or known are ignored. */
+  /** Returns the effects of `event`. Stale events, duplicates and events from outside the UNL are ignored. */
   step(event: ConsensusEvent): ConsensusEffect[] {
     this.#apply(event)
     this.#progress()
@@ -225,7 +225,7 @@ export class Consensus {
       return
     }
     if (proposal.seq !== this.seq || proposal.lcl !== this.#tip.hash) return
-    // One that came early was checked by the config before: who gets it later would refuse it, and could not vote with us.
+    // An early proposal was checked under the previous config. Validators that get it later would refuse it.
     if (inputBytesOf(proposal) > this.#config.ledgerInputBytes) return
     // Validators of an older release could not read a ledger with such an input.
     if (this.wire < WIRE.signedInputs && proposal.inputs.some(({ signed }) => signed !== undefined)) return
@@ -257,7 +257,7 @@ export class Consensus {
     if (vote.seq === this.seq) this.#decision.addVote(vote)
   }
 
-  /** A late vote of one that proposed in time says nothing of whether it is still there. */
+  /** A late vote does not show that a validator is still up, if that validator proposed in time. */
   #noteVoter(validator: PublicKey, seq: number): void {
     if (seq === this.seq || !this.#heardLast.has(validator)) this.#voted.add(validator)
   }
@@ -271,7 +271,7 @@ export class Consensus {
     if (candidate.seq === this.seq) this.#decision.addCandidate(candidate)
   }
 
-  /** True when a message is for a later seq; says that ledgers may be missing here. */
+  /** True if a message is for a later seq. It then also reports that this node may be behind. */
   #isEarly(seq: number, from: PublicKey): boolean {
     if (seq <= this.seq) return false
     this.#emit({ type: 'behind', seq, from })
@@ -315,7 +315,7 @@ export class Consensus {
     if (ledger.config !== null) {
       this.#adoptConfig(ledger.config)
       this.#stragglers.keepOnly(this.#members)
-      // Who has left is not waited for; who has come is, once it is heard.
+      // A removed validator is no longer awaited. A new validator is awaited once it has been heard.
       this.#expected = new Set([...this.#expected].filter((validator) => this.#members.has(validator)))
     }
     this.#heardLast = this.#heard

@@ -3,16 +3,16 @@ import type { Content, ProposalBook } from './proposal-book.js'
 import type { Timers } from './timers.js'
 import type { Hash, PublicKey } from './types.js'
 
-/** Who said of which proposals a ledger is made; a false word leads to another hash and to nothing else. */
+/** Each validator's claim about a ledger's proposals. A false claim only yields another hash, and is harmless. */
 interface Hints {
   proposals: Map<PublicKey, Hash[]>
-  /** In which it was last said. */
+  /** The attempt of the latest hint. */
   attempt: number
 }
 
 export interface ContentFinderOptions {
   seq: number
-  /** How many there are: a ledger has no more proposals. */
+  /** The number of validators, which bounds a ledger's proposals. */
   validators: number
   proposals: ProposalBook
   timers: Timers
@@ -20,10 +20,10 @@ export interface ContentFinderOptions {
   emit: (effect: ConsensusEffect) => void
 }
 
-/** Where a ledger's proposals are to be had is forgotten this many attempts after it was last said. */
+/** A ledger's hints are dropped this many attempts after the latest hint. */
 const ATTEMPTS_KEPT = 32
 
-/** Finds the content of ledgers that others of one seq vote on, and asks for what is missing of it. */
+/** Finds the content of the ledgers that other validators vote on in one seq, and fetches missing proposals. */
 export class ContentFinder {
   readonly #seq: number
   readonly #validators: number
@@ -32,7 +32,7 @@ export class ContentFinder {
   readonly #resendMs: number
   readonly #emit: (effect: ConsensusEffect) => void
   readonly #hints = new Map<Hash, Hints>()
-  /** Asked for since the last `askAgain`, by ledger and validator. */
+  /** The requests since the last `askAgain`, by ledger and validator. */
   readonly #asked = new Set<string>()
 
   constructor({ seq, validators, proposals, timers, resendMs, emit }: ContentFinderOptions) {
@@ -87,7 +87,7 @@ export class ContentFinder {
     this.#proposals.want(proposals)
     const others = [...(this.#hints.get(ledger)?.proposals.keys() ?? [])].filter((validator) => validator !== from)
     this.#emit({ type: 'fetch', seq: this.#seq, proposals: missing, from: [from, ...others] })
-    // What is asked for may be lost too: the next resend asks again.
+    // The request may get lost, so the next resend repeats it.
     this.#timers.set('resend', this.#resendMs)
   }
 }

@@ -23,13 +23,13 @@ export interface DecisionOptions {
   /** The validators, sorted. */
   unl: readonly PublicKey[]
   quorum: number
-  /** False for an observer, and for a validator that no longer knows its votes: it follows without a word. */
+  /** False for an observer and for a silent validator, which both follow without voting. */
   speaks: boolean
   /** The last closed ledger. */
   tip: LedgerTip
   /** Validators that are waited for; may grow. */
   expected: ReadonlySet<PublicKey>
-  /** Own deeds for this seq from before a restart. */
+  /** This validator's messages for this seq from before a restart. */
   journaled: Journaled | null
   timeouts: Timeouts
   timers: Timers
@@ -38,7 +38,7 @@ export interface DecisionOptions {
 
 type Step = 'propose' | 'prevote' | 'precommit'
 
-/** Nobody follows others further than this: half of the attempts that can be encoded are left to go on from there. */
+/** No node skips beyond this attempt, which leaves half of the encodable attempts for further progress. */
 const SKIP_MAX = 2 ** 31
 
 /** How one ledger is decided: the attempts, votes and lock of one seq. Line numbers are those of algorithm 1. */
@@ -86,7 +86,7 @@ export class Decision {
     return this.#attempt
   }
 
-  // What has come: signed by members of the UNL, for this seq
+  // Messages for this seq, signed by members of the UNL
 
   addProposal(proposal: Proposal): void {
     const outcome = this.#proposals.add(proposal)
@@ -120,15 +120,15 @@ export class Decision {
     } else if (kind === 'precommit') this.#enterAttempt(this.#attempt + 1) // Lines 65-67
   }
 
-  // What follows from it
+  // Rules
 
   skipAttempts(): void {
-    // Lines 55-56: of this many validators one at least is honest and up.
+    // Lines 55-56: at least one of this many validators is honest and up.
     const reached = Math.min(SKIP_MAX, this.#votes.attemptReachedBy(this.#options.unl.length - this.#quorum + 1))
     if (reached > this.#attempt) this.#enterAttempt(reached)
   }
 
-  /** Gives the votes that are due. @returns the ledger that is closed, if one is: this decision is then over */
+  /** Casts the votes that are due. @returns the closed ledger, which ends this decision, or null */
   decide(): { ledger: Ledger; certificate: Certificate } | null {
     this.#tryCandidate()
     this.#tryPrevote()
@@ -152,12 +152,12 @@ export class Decision {
 
   // Candidates and prevotes
 
-  /** The coordinator of an attempt puts its valid value, else what it holds, to the vote (lines 14-19). */
+  /** An attempt's coordinator proposes its valid value, or else a ledger from the proposals that it holds (lines 14-19). */
   #tryCandidate(): void {
     const { self, speaks } = this.#options
     if (this.#attempt === 0 || this.#candidates.coordinator(this.#attempt) !== self) return
     if (this.#candidateMade || !speaks) return
-    // Where all must vote, no ledger closes without one that has forgotten its proposal and made another.
+    // A unanimous quorum also needs a validator that equivocated because it forgot its first proposal.
     const content = this.#valid ?? this.#build(this.#proposals.held()) ?? this.#build(this.#proposals.firsts())
     if (content === null) return
     this.#candidateMade = true
@@ -179,13 +179,13 @@ export class Decision {
   #tryPrevote(): void {
     if (this.#step !== 'propose') return
     const { leader, most } = this.#votes.tally(this.#attempt, 'prevote')
-    // A quorum has already voted: nothing is to be waited for.
+    // A quorum has voted already, so waiting is pointless.
     if (leader !== null && most >= this.#quorum && this.#contents.find(leader)) this.#prevoteIfAllowed(leader, -1)
     else if (this.#attempt === 0) this.#tryLeaderlessPrevote()
     else this.#tryPrevoteCandidate()
   }
 
-  /** Lines 22-33; the prevotes that come with a candidate were checked when it came, their signatures by the caller. */
+  /** Lines 22-33. A candidate's prevotes were checked on arrival, and the caller has verified their signatures. */
   #tryPrevoteCandidate(): void {
     const candidate = this.#candidates.at(this.#attempt)
     if (candidate && this.#contents.find(candidate.hash)) {
@@ -202,11 +202,11 @@ export class Decision {
     this.#vote('prevote', free || unlocked ? hash : null)
   }
 
-  /** Attempt 0 has no leader: each prevotes for what it holds once all that it expects is there. */
+  /** Attempt 0 has no leader. Each validator prevotes for its own set of proposals once all expected proposals are in. */
   #tryLeaderlessPrevote(): void {
     const content = this.#buildHeldIfComplete()
     if (content !== null) this.#prevoteIfAllowed(content.ledger.hash, -1)
-    // Too many have contradicted themselves: a coordinator may know of one proposal of each.
+    // Too many validators have equivocated. A later coordinator can pick one proposal of each.
     else if (this.#proposeTimerOver) this.#vote('prevote', null)
   }
 
@@ -228,7 +228,8 @@ export class Decision {
       else if (this.#step === 'prevote') this.#vote('precommit', null) // Lines 44-46
       return
     }
-    // Who has gone on may never send its vote of this attempt again; without it the others would wait for ever.
+    // A validator in a later attempt may never resend this vote, so it counts too. The others would otherwise wait
+    // forever.
     if (this.#step !== 'prevote' || total + gone < this.#quorum) return
     if (this.#isHopeless(most, total)) this.#vote('precommit', null)
     else this.#timers.set('prevote', this.#delayMs(this.#timeouts.prevoteMs)) // Lines 34-35
@@ -264,7 +265,7 @@ export class Decision {
     return null
   }
 
-  // Parts
+  // Helpers
 
   #vote(kind: VoteKind, hash: Hash | null): void {
     this.#step = kind
@@ -299,7 +300,7 @@ export class Decision {
     this.#candidates.forget(attempt)
     this.#contents.forget(attempt)
     this.#timers.enterAttempt(attempt)
-    // Nothing is done twice in one attempt, and none comes back.
+    // An attempt never returns, so its votes need no further guard against repeats.
     this.#voted.clear()
     this.#proposals.trim((hash) => this.#valid?.ledger.hash === hash || this.#lock?.ledger.hash === hash)
   }
@@ -315,7 +316,7 @@ export class Decision {
     this.#lock = journaled.lock
     this.#valid = journaled.lock
     if (journaled.lock !== null) this.#proposals.keep(journaled.lock)
-    // What was sent before the restart may have been lost, and every validator may have been restarted.
+    // Messages from before the restart may be lost, because all validators may have restarted.
     this.#resend()
   }
 }

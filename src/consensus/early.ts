@@ -1,11 +1,11 @@
 import type { Attestation, Candidate, Proposal, PublicKey, Vote } from './types.js'
 
-/** Votes of one validator for the next seq that are kept are of attempts below this. */
+/** Early votes are kept only for this many attempts. */
 const ATTEMPTS = 4
 
 /**
- * Messages for the next seq, kept until it begins: a node that is only a little behind needs no other copy. Bounded: of
- * each validator the last attestation, proposal and candidate, and one vote of each kind in each of the first attempts.
+ * Keeps messages for the next seq until it begins, so that a node which is slightly behind needs no resend. It holds
+ * each validator's last attestation, proposal and candidate, and one vote per kind and attempt.
  */
 export class EarlyMessages {
   readonly #attestations = new Map<PublicKey, Attestation>()
@@ -23,7 +23,7 @@ export class EarlyMessages {
 
   keepVote(vote: Vote): void {
     const name = `${vote.validator} ${vote.attempt} ${vote.kind}`
-    // A copy that another has handed on has no hint.
+    // A relayed copy has no hint.
     if (vote.attempt < ATTEMPTS && (vote.proposals.length > 0 || !this.#votes.has(name))) this.#votes.set(name, vote)
   }
 
@@ -31,7 +31,7 @@ export class EarlyMessages {
     this.#candidates.set(candidate.validator, candidate)
   }
 
-  /** In the order in which they are to be looked at. */
+  /** The caller replays the four kinds of messages in the order of these methods. */
   attestations(): Iterable<Attestation> {
     return this.#attestations.values()
   }

@@ -23,8 +23,8 @@ export interface Timer {
 }
 
 /**
- * What happens to a validator. Signatures are checked before an event is made, and `validator` is the signer; own
- * proposals and votes come back as events too, once they are in the journal.
+ * The inputs of the core. The caller checks signatures first, and `validator` is the signer. This validator's proposals
+ * and votes also come back as events, once they are in the journal.
  */
 export type ConsensusEvent =
   | { type: 'executed'; seq: number; result: ExecutionResult }
@@ -32,18 +32,18 @@ export type ConsensusEvent =
   | { type: 'proposal'; proposal: Proposal }
   | { type: 'attestation'; attestation: Attestation }
   | { type: 'vote'; vote: Vote }
-  /** A validator votes with the others; this vote came when it no longer counted. */
+  /** A vote came too late to count, but shows that its validator takes part. */
   | { type: 'late-vote'; validator: PublicKey; seq: number }
   | { type: 'candidate'; candidate: Candidate }
   | { type: 'timer'; timer: Timer }
-  /** No clock of an honest validator is further: a ledger of a later time is ahead of them. Counts during a Silence alone. */
+  /** An upper bound on the clocks of honest validators. It matters only during a Silence. */
   | { type: 'clock'; latestMs: number }
-  /** The validator says, asked by this process, that it has voted on no ledger after `seq`. Counts during a Silence alone. */
+  /** The validator has told this process that it voted on no ledger after `seq`. It matters only during a Silence. */
   | { type: 'voted-until'; validator: PublicKey; seq: number }
   /** A ledger from a peer, whose certificate has been checked. */
   | { type: 'certified'; ledger: Ledger; certificate: Certificate }
 
-/** What makes a lock recoverable: the content of its ledger and the prevotes that made it. */
+/** A lock with all that its recovery needs: the ledger's content and the quorum of prevotes. */
 export interface Lock {
   attempt: number
   ledger: Ledger
@@ -66,7 +66,7 @@ export type ConsensusEffect =
       hash: Hash | null
       proposals: Hash[]
       lock: Lock | null
-      /** In force for `seq`, sorted: gives the signers of the lock's prevotes their numbers. */
+      /** The sorted UNL in force for `seq`. The lock's signers are encoded as indices into it. */
       unl: readonly PublicKey[]
     }
   /** Sign and send a candidate, and hand it back as an event. */
@@ -77,15 +77,15 @@ export type ConsensusEffect =
       hash: Hash
       proposals: Hash[]
       prevotes: VoteSet | null
-      /** In force for `seq`, sorted. */
+      /** The sorted UNL in force for `seq`. */
       unl: readonly PublicKey[]
     }
   | { type: 'timer'; timer: Timer; delayMs: number }
-  /** Get proposals that others vote on, from those who should have them. */
+  /** Fetch the proposals that votes name, from the validators that should have them. */
   | { type: 'fetch'; seq: number; proposals: Hash[]; from: PublicKey[] }
   /**
-   * Send own proposal, votes and candidate of `attempt`, and the precommit of the lock, again: they may have been lost.
-   * Hand them back as events too: after a restart that is how they come to be counted; known ones are ignored.
+   * Resend this validator's proposal, its votes and candidate of `attempt`, and the lock's precommit. Also hand them
+   * back as events, so that the core counts them after a restart. The core ignores duplicates.
    */
   | { type: 'resend'; seq: number; attempt: number }
   /** Whatever ledger comes after `seq`, it agrees on this result of executing `seq`: its outputs need not wait. */
@@ -97,7 +97,7 @@ export type ConsensusEffect =
   /** A validator is at a later seq: ledgers are missing here. */
   | { type: 'behind'; seq: number; from: PublicKey }
 
-/** Own deeds read back from the journal; they bind after a restart. */
+/** This validator's messages as read back from the journal. They still bind it after a restart. */
 export interface Journaled {
   seq: number
   attested?: ExecutionResult | undefined
@@ -115,7 +115,7 @@ export interface Timeouts {
   /** Added for each attempt, ms. */
   stepMs: number
   maxMs: number
-  /** Between repeats of own messages while a ledger does not close, ms. */
+  /** The interval between resends while no ledger closes, ms. */
   resendMs: number
 }
 

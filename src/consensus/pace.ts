@@ -13,7 +13,7 @@ export interface Turn {
 /** Decides when this validator proposes, and when an attestation does instead. Both wait for the last execution. */
 export class Pace {
   #config: ConsensusConfig
-  /** Of the last ledger; null until it is executed. */
+  /** The last ledger's result, or null until it is executed. */
   #result: ExecutionResult | null = null
   #attested: ExecutionResult | null = null
   #lastInputCount: number

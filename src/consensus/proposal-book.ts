@@ -2,7 +2,7 @@ import { closeLedger, type LedgerTip } from './close-ledger.js'
 import { quorumOf } from './quorum.js'
 import type { ConsensusConfig, Hash, Ledger, Proposal, PublicKey } from './types.js'
 
-/** Ledgers built for one seq that are kept at most; a Byzantine validator can name many candidates. */
+/** Limits the ledgers that are kept for one seq, because a Byzantine validator can name many candidates. */
 const LEDGERS_MAX = 64
 
 export interface Content {
@@ -54,12 +54,12 @@ export class ProposalBook {
     return [...this.#first.keys()]
   }
 
-  /** The proposals to build a candidate from: those of validators that made just one. */
+  /** The proposals for a candidate, which excludes the equivocators. */
   held(): Proposal[] {
     return [...this.#first.values()].filter((proposal) => !this.#equivocators.has(proposal.validator))
   }
 
-  /** One of each validator, also of those that made two: who names them shows the others which. */
+  /** The first proposal of every validator, including equivocators. A candidate names them by hash, so all nodes agree. */
   firsts(): Proposal[] {
     return [...this.#first.values()]
   }
@@ -101,7 +101,7 @@ export class ProposalBook {
     return this.build(proposals)
   }
 
-  /** Lets proposals be kept although their validator made another. */
+  /** Allows these proposals to be kept even if their validators have equivocated. */
   want(hashes: Hash[]): void {
     for (const hash of hashes) this.#wanted.add(hash)
   }

@@ -8,12 +8,12 @@ export function quorumOf(n: number, threshold: number): number {
   return Math.max(Math.floor((2 * n) / 3) + 1, Math.ceil((threshold * n) / 100))
 }
 
-/** Byzantine validators with which two quorums still share an honest one: no fork is possible. */
+/** The most Byzantine validators that cannot cause a fork, because any two quorums still share an honest validator. */
 export function safeFaults(n: number, quorum: number): number {
   return 2 * quorum - n - 1
 }
 
-/** Silent validators with which ledgers still close. */
+/** The most silent validators with which ledgers still close. */
 export function liveFaults(n: number, quorum: number): number {
   return n - quorum
 }

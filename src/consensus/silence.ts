@@ -97,8 +97,8 @@ export class Silence {
   }
 
   /**
-   * @param members validators that have closed the ledger
-   * @param quorum of them
+   * @param members the UNL that closed the ledger
+   * @param quorum the quorum of that UNL
    */
   ledgerClosed(
     { seq, timeMs }: { seq: number; timeMs: number },

@@ -1,14 +1,15 @@
 import type { PublicKey } from './types.js'
 
-/** Ledgers from one fruitless wait for a validator to the next one; doubled each time. */
+/** The number of ledgers between two waits for a straggler. It doubles after each fruitless wait. */
 const GAP_FIRST = 2
 const GAP_MAX = 64
 
 /**
- * Validators that vote and do not propose: they have all ledgers and are behind in executing them, as after a restart. When
- * the network executes as fast as they do, they never get there, and their users' inputs into no ledger, unless they are
- * waited for once. Who cannot use that, as its state is still being copied, is waited for ever more seldom, and by all in
- * the same ledgers: those whose numbers the gap divides.
+ * A straggler votes but does not propose, because it lags in execution, for example after a restart. If the network
+ * executes equally fast, the straggler catches up only when the others wait for it.
+ *
+ * A wait does not help a validator that is still copying its state, so the waits back off. All validators wait in the
+ * same ledgers, whose numbers are multiples of the gap.
  */
 export class Stragglers {
   readonly #gaps = new Map<PublicKey, number>()
@@ -30,7 +31,7 @@ export class Stragglers {
     })
   }
 
-  /** The UNL is another. */
+  /** Forgets the validators that have left the UNL. */
   keepOnly(members: ReadonlySet<PublicKey>): void {
     for (const validator of this.#gaps.keys()) if (!members.has(validator)) this.#gaps.delete(validator)
   }

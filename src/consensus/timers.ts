@@ -1,9 +1,9 @@
 import type { ConsensusEffect, TimerKind } from './events.js'
 
-/** Timers of a whole seq; the others are of one attempt. */
+/** These timers last for a whole seq. The other timers belong to one attempt. */
 const LASTING = new Set<TimerKind>(['resend', 'min-pace', 'idle-pace'])
 
-/** The timers of one seq: each is set once, those of an attempt once in it. */
+/** Sets each timer at most once in its seq or attempt. */
 export class Timers {
   readonly #seq: number
   readonly #emit: (effect: ConsensusEffect) => void

@@ -28,7 +28,7 @@ export interface ConsensusConfig {
   nplBytes: number
   /** Wall time of one execution, ms. */
   execTimeoutMs: number
-  /** Users without input whom a ledger names: those whom the contract can answer all the same. */
+  /** How many users without input a ledger may list. The contract can write to them too. */
   listeners: number
   /** How the contract is run. Absent for `fdlist`. */
   interface?: 'hotpocket'
@@ -56,7 +56,7 @@ export type ConfigWish =
   | { kind: 'program'; hash: Hash }
   | { kind: 'wire'; version: number }
 
-/** What names a network: every member computes the same `networkId` from it. */
+/** The definition of a network, from which every member computes the same `networkId`. */
 export interface Genesis {
   contractId: string
   config: ConsensusConfig
@@ -69,7 +69,7 @@ export interface ExecutionResult {
   status: 'ok' | 'failed'
   stateRoot: Hash
   outputsRoot: Hash
-  /** Of `config`, or else of the config that the executed ledger has put in force. */
+  /** The hash of `config`, or else of the config that the executed ledger has put in force. */
   configHash: Hash
   /** The config that the contract asks for. The ledger that agrees on the result puts it in force. */
   config?: ConsensusConfig
@@ -80,7 +80,7 @@ export interface AgreedResult {
   status: 'ok' | 'failed' | 'void'
   stateRoot: Hash
   outputsRoot: Hash
-  /** Of the config in force from seq + 1 on. */
+  /** The hash of the config in force from seq + 1 on. */
   configHash: Hash
 }
 
@@ -92,7 +92,7 @@ export interface LedgerHeader {
   timeMs: number
   usersHash: Hash
   inputsHash: Hash
-  /** Of the execution of seq - 1. */
+  /** The result of executing seq - 1. */
   result: AgreedResult
   /** How many proposals of the candidate carried the result. */
   support: number
@@ -112,7 +112,7 @@ export interface LedgerInput {
   user: PublicKey
   id: Hash
   content: Uint8Array
-  /** Of an input that an observer forwarded: the last ledger that might take it. 0 for those of a validator's own users. */
+  /** The last ledger that may take a forwarded input. It is 0 for the inputs of a validator's own users. */
   untilSeq: number
   /** The content of a signed input is its exact container, and its id is the hash of the signature. */
   signed?: InputSignature
@@ -125,7 +125,7 @@ export interface Ledger {
   users: PublicKey[]
   /** Grouped by user in the order of hash(lcl, user key), which nobody can choose; each user's in its own order. */
   inputs: LedgerInput[]
-  /** In force from seq + 1 on when this ledger changes the config, else null. */
+  /** The config that this ledger puts in force from seq + 1 on, or null if the config stays. */
   config: ConsensusConfig | null
 }
 
@@ -171,11 +171,11 @@ export interface Proposal {
   lcl: Hash
   timeMs: number
   result: ExecutionResult
-  /** Those of the proposer, and those of the observers whose batches it took up. */
+  /** The proposer's users, and the users in its forwarded batches. */
   users: ProposalUser[]
   /** Each user's inputs in their own order. */
   inputs: ProposalInput[]
-  /** What its operator wishes to be changed, in the order of `compareWishes`. */
+  /** The config changes that the proposer's operator wishes for, in the order of `compareWishes`. */
   wishes: ConfigWish[]
 }
 
@@ -196,14 +196,14 @@ export interface Vote {
   proposals: Hash[]
 }
 
-/** What the coordinator of attempt >= 1 puts to the vote. */
+/** The ledger that the coordinator of an attempt >= 1 puts to the vote. */
 export interface Candidate {
   validator: PublicKey
   seq: number
   attempt: number
   hash: Hash
   proposals: Hash[]
-  /** When the ledger is the coordinator's valid value: the q prevotes of an earlier attempt that made it so. */
+  /** The quorum of earlier prevotes that made this ledger the coordinator's valid value, or null. */
   prevotes: VoteSet | null
 }
 

@@ -2,7 +2,7 @@ import type { Hash, PublicKey, Vote, VoteKind, VoteSet } from './types.js'
 
 /** Votes for attempts further ahead than this are only noted as seen, so that memory stays bounded. */
 const ATTEMPTS_AHEAD = 8
-/** Votes of attempts longer ago than this are dropped: who still needs them catches up instead. */
+/** Votes that are more attempts old than this are dropped. A node that still needs them catches up instead. */
 const ATTEMPTS_BACK = 32
 
 /** The votes of one kind in one attempt. They are counted as they come, because every event asks for the count. */
@@ -52,7 +52,7 @@ export class VoteBook {
     return true
   }
 
-  /** What the counted vote of this validator, attempt and kind is for; undefined when there is none. */
+  /** Returns the hash in the counted vote of this validator, attempt and kind, or undefined without such a vote. */
   hashOf({ validator, attempt, kind }: Vote): Hash | null | undefined {
     return this.#attempts.get(attempt)?.[kind].get(validator)?.hash
   }

@@ -15,7 +15,7 @@ const KINDS: Record<ConfigWish['kind'], number> = {
   wire: 5
 }
 
-/** What a wish is about: of two wishes with the same target a validator can have one only. */
+/** Names the setting or key that a wish concerns. A validator has at most one wish for each target. */
 export function targetOfWish(wish: ConfigWish): string {
   if (wish.kind === 'program' || wish.kind === 'wire') return wish.kind
   return wish.kind === 'set' ? wish.name : wish.key
@@ -45,9 +45,8 @@ export function isFulfilled(wish: ConfigWish, config: ConsensusConfig): boolean 
 }
 
 /**
- * The config after the wishes that at least `quorum` of the proposals carry, or null when it stays as it is. With fewer
- * a change could be made by validators that are faulty; and since two quorums share an honest validator, which wishes
- * for one thing at a time, two contrary wishes never both have one.
+ * Applies the wishes that at least `quorum` proposals carry. Returns null if the config stays. A smaller number would
+ * let faulty validators make a change. Contrary wishes never both pass, because two quorums share an honest validator.
  */
 export function changeConfig(config: ConsensusConfig, proposals: Proposal[], quorum: number): ConsensusConfig | null {
   const carried = new Map<string, { wish: ConfigWish; count: number }>()
@@ -65,8 +64,8 @@ export function changeConfig(config: ConsensusConfig, proposals: Proposal[], quo
 }
 
 /**
- * `config` with the wishes that keep it valid. One that is not possible yet is tried again after the others: both of a
- * pair like roundtime and minroundtime may be possible only in one order.
+ * Applies the wishes that keep `config` valid. A refused wish is retried after the others, because a pair like
+ * roundtime and minroundtime may be valid in only one order.
  */
 export function applyWishes(config: ConsensusConfig, wishes: ConfigWish[]): ConsensusConfig {
   let current = config
@@ -75,7 +74,7 @@ export function applyWishes(config: ConsensusConfig, wishes: ConfigWish[]): Cons
     const refused: ConfigWish[] = []
     for (const wish of left) {
       const next = applyWish(current, wish)
-      if (!isForNobody(wish) && isValid(next)) current = next
+      if (!addsWeakKey(wish) && isValid(next)) current = next
       else refused.push(wish)
     }
     if (refused.length === 0 || refused.length === left.length) return current
@@ -94,8 +93,8 @@ function applyWish(config: ConsensusConfig, wish: ConfigWish): ConsensusConfig {
   return { ...config, unl: wish.kind === 'remove-validator' ? others : [...others, wish.key].sort() }
 }
 
-/** Whoever likes could vote with such a key, and not all nodes would count it. */
-function isForNobody(wish: ConfigWish): boolean {
+/** Anybody could vote with a weak key, and nodes would disagree on whether the vote counts. */
+function addsWeakKey(wish: ConfigWish): boolean {
   return wish.kind === 'add-validator' && findKeyFault(wish.key) !== null
 }
 

@@ -54,7 +54,7 @@ export function execError(code: string, binary: string): ContractError {
   return new ContractError('start-failed', why === null ? message : `${message}: ${why}`)
 }
 
-/** Words a system error of execve(2) for a program that patch.cfg names. The node must not open such a path. */
+/** Explains an error of execve(2) for a program that patch.cfg names. The node must not open that path itself. */
 export function agreedExecError(code: string, binary: string): ContractError {
   const why =
     findRemedy(code) ??

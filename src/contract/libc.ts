@@ -31,7 +31,7 @@ export function bindLibc(library: CLibrary | null): BoundLibc {
   return bound
 }
 
-/** null without koffi. */
+/** Returns null if koffi is not available. */
 export function openLibrary(): CLibrary | null {
   try {
     const koffi = createRequire(import.meta.url)('koffi') as typeof import('koffi')

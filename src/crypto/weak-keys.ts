@@ -26,14 +26,14 @@ function withSign(point: string): string {
 }
 
 /**
- * True for the encoding of a point of small order. For such a key a signature can be made without a secret, and as the
- * first half of a signature newer versions of Node.js refuse it, others do not.
+ * True if the point has small order. Anybody can sign for a key of small order. Versions of Node.js also disagree on
+ * signatures that begin with a point of small order.
  */
 export function isSmallOrder(point: string): boolean {
   return SMALL_ORDER_SIGNED.has(point)
 }
 
-/** Why a key of 64 lower-case hex digits can name neither a node nor a user, in words that follow "it"; null when it can. */
+/** Returns the reason why a key is unfit for a node or a user, or null. The reason completes the sentence "it ...". */
 export function findKeyFault(key: PublicKey): string | null {
   if (isSmallOrder(key)) return 'is of small order, so that anybody could sign for it'
   return NOT_CANONICAL.test(key) ? 'is not in its canonical form' : null

@@ -29,7 +29,7 @@ export class NetworkError extends Error {
   }
 }
 
-export const REQUEST_ERROR_CODES = [
+const REQUEST_ERROR_CODES = [
   'not-connected',
   'timeout',
   'too-large',

@@ -1,4 +1,4 @@
-/** Every limit of the network in one place: what a peer may send, open, hold or ask for, and how long it may take. */
+/** The limits on what a peer may send, open, hold or request, and on how long it may take. */
 export interface NetworkLimits {
   /** Bytes of one gossip message without its frame; at most 4 MiB, above which gossipsub delivers nothing. */
   maxGossipBytes: number

@@ -35,8 +35,8 @@ interface WebRtcModule {
 const WEBRTC_PACKAGE: string = '@libp2p/webrtc'
 
 /**
- * The WebRTC transport, whose package is not one of ours: it brings 300 MB of React Native along. Throws NetworkError
- * 'not-installed' that says how to install it without.
+ * Loads the WebRTC transport. Its package is optional, because it pulls in 300 MB of React Native. Throws NetworkError
+ * 'not-installed' with instructions that avoid that download.
  */
 export async function createWebRtc(stun: readonly string[]): Promise<TransportFactory> {
   let loaded: WebRtcModule

@@ -2,7 +2,7 @@ import { BoundedMap } from '../collections/index.js'
 import type { PublicKey } from '../consensus/types.js'
 import type { NetworkLimits } from './limits.js'
 
-/** What a peer did wrong, and what it costs. A peer at or below `limits.banBelowScore` (-100) is cut and banned for a while. */
+/** The penalty for each offence. A peer at or below `limits.banBelowScore` (-100) is disconnected and banned for a while. */
 export const PENALTIES = {
   /** A signature that does not verify: nobody sends one by accident. */
   'bad-signature': 25,

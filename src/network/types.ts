@@ -71,13 +71,13 @@ export interface PeerInfo {
   /** In the current UNL of this node. */
   inUnl: boolean
   connected: boolean
-  /** Open connections; 1, save for a moment after both sides have dialled or while a relayed one is replaced. */
+  /** The open connections. There is more than one only after simultaneous dials, or while a relayed link is replaced. */
   connections: number
-  /** What the peer says that it is. */
+  /** The role that the peer claims. */
   role: Role | null
   /** Remote address while connected, else the address that would be dialled first. */
   address: string | null
-  /** Every address known of it, the best first. */
+  /** All known addresses of the peer, best first. */
   addresses: string[]
   /** All bytes go through a relay; null while not connected. */
   relayed: boolean | null
@@ -94,7 +94,7 @@ export interface PeerInfo {
   wireVersion: number | null
   seq: number | null
   lcl: Hash | null
-  /** It serves others as relay. */
+  /** True if the peer offers to relay for other nodes. */
   offersRelay: boolean | null
   /** Members of the UNL that it says it cannot reach. */
   unreached: PublicKey[]
@@ -165,7 +165,7 @@ export type Topic = 'consensus' | 'npl'
  * The time is not charged to the peer, so the handler must bound it.
  */
 export type Verdict = 'accept' | 'uncharged' | 'ignore' | 'reject'
-/** `from` is the peer that handed the message on, and no proof of who wrote it. */
+/** `from` is the peer that delivered the message, which need not be its author. */
 export type GossipHandler = (content: Uint8Array, from: PublicKey) => Verdict | Promise<Verdict>
 
 export interface NetworkEvents {
@@ -203,7 +203,7 @@ export interface NetworkOptions {
     wsPort: number | null
     tcpPort: number | null
   }
-  /** Multiaddrs that others shall dial, when they are not those we listen on. */
+  /** The multiaddrs to announce instead of the listening addresses. */
   announce?: string[]
   /** Multiaddrs with or without /p2p; dialled for ever. */
   peers: string[]
@@ -214,7 +214,7 @@ export interface NetworkOptions {
   reachability?: 'auto' | 'public' | 'private'
   /** Whether this node serves as a relay; 'auto' does so when it can be dialled. */
   relay?: 'auto' | 'on' | 'off'
-  /** Multiaddrs of the relays to use; none for any connected ones. */
+  /** The multiaddrs of the relays to use. Without any, every connected relay may be used. */
   relays?: string[]
   /** How many relays to use while this node cannot be dialled. */
   relayCount?: number

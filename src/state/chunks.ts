@@ -47,7 +47,7 @@ export function isChunk(want: ChunkWant, bytes: Uint8Array): boolean {
 }
 
 /** Chunks of a level of content of `size` bytes. */
-export function chunkCount(size: number, level: number): number {
+function chunkCount(size: number, level: number): number {
   let count = blockCount(size)
   for (let i = 0; i < level; i++) count = Math.ceil(count / LIST_FANOUT)
   return count

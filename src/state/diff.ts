@@ -36,7 +36,7 @@ export interface StateDiff {
   differences: Difference[]
   /** How many there are in all. */
   total: number
-  /** What was fetched to find out: only listings of directories that differ. */
+  /** The bytes fetched for the comparison, which needs only the listings of differing directories. */
   fetchedBytes: number
 }
 
@@ -63,8 +63,9 @@ export interface DiffOptions {
 const LISTING_BYTES_MAX = 64 * 1024 * 1024
 
 /**
- * Compares our state with the one that sources name by a root. Writes nothing. Throws StateError 'unavailable' when no
- * source has the state, 'bad-chunk' when it is none, 'limit' when it is too large, and the reason of `signal`.
+ * Compares the local state with a root that the sources hold, without writing anything. An abort throws its reason.
+ *
+ * @throws StateError 'unavailable' if no source has the state, 'bad-chunk' if it is invalid, 'limit' if it is too large
  */
 export async function diffState(options: DiffOptions): Promise<StateDiff> {
   const { local, remote, fetchChunks, onBadSource = () => undefined } = options

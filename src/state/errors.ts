@@ -13,11 +13,11 @@ export type StateErrorCode =
   | 'snapshot-damaged'
   /** The file system has no room left, or no inodes, or the quota is used up. */
   | 'disk-full'
-  /** The file system gives back something else than what was written. */
+  /** The file system returns other content than was written. */
   | 'not-kept'
   /** Another error of the file system. */
   | 'io'
-  /** A source sent bytes that are not those that the root asks for. */
+  /** A source sent bytes that do not match the root. */
   | 'bad-chunk'
   /** No source has what the root asks for; a later attempt goes on from what was fetched. */
   | 'unavailable'

@@ -73,7 +73,7 @@ export async function fetchAll(
 ): Promise<void> {
   const controller = new AbortController()
   const { signal } = controller
-  // One listener of each request under way.
+  // Each running request adds a listener.
   setMaxListeners(0, signal)
   const abort = () => controller.abort(options.signal.reason)
   options.signal.addEventListener('abort', abort, { once: true })
@@ -188,9 +188,9 @@ function adaptPace(pace: Pace, options: FetcherOptions, tookMs: number | undefin
   }
 }
 
-/** The answer, or why there is none. A source that never answers counts as one that failed. */
+/** Returns the answer or the error. A timeout counts as a failure of the source. */
 async function ask(options: FetcherOptions, job: Job, signal: AbortSignal): Promise<ChunkAnswer | Error> {
-  // One controller by hand: a composite signal would stay alive, with the answer, as long as `signal` does.
+  // A composite signal is avoided, because it would keep the answer in memory as long as `signal` lives.
   const controller = new AbortController()
   const abort = () => controller.abort(signal.reason)
   signal.addEventListener('abort', abort, { once: true })

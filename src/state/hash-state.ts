@@ -12,14 +12,15 @@ export interface HashedState {
   tree: DirNode
   /** Files, directories and symlinks. */
   entries: number
-  /** Of all files. */
+  /** The total size of all files. */
   bytes: number
 }
 
 /**
- * The root of a directory of files as a state, from reading all of it. Writes nothing and needs no store, so that it
- * works beside a running node and on any copy. Throws StateError 'io' when the directory cannot be read,
- * 'unsupported-entry' for what cannot be in a state, 'changing' when a file is written meanwhile, 'limit'.
+ * Reads a whole directory, and computes its root as a state. It writes nothing, so it also works beside a running node.
+ *
+ * @throws StateError 'io' if the directory is unreadable, 'unsupported-entry' for an entry that no state may have,
+ * 'changing' if a file is written meanwhile, or 'limit'
  */
 export async function hashState(stateDir: string, limits: Partial<StateLimits> = {}): Promise<HashedState> {
   const dir = path.resolve(stateDir)

@@ -165,7 +165,7 @@ class ByteWriter {
   }
 }
 
-/** For bytes whose checksum is right. */
+/** Reads bytes whose checksum has been verified. */
 class ByteReader {
   readonly #bytes: Buffer
   readonly #view: DataView

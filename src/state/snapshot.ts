@@ -30,7 +30,7 @@ export interface SnapshotOptions {
 
 /** How a state that was copied becomes the snapshot. */
 export interface InstallPlan {
-  /** What the snapshot was when the changes were planned. */
+  /** The snapshot's tree when the changes were planned. */
   from: DirNode
   changes: readonly Change[]
   /** Path of a change -> the prepared file, as the journal names it. */

@@ -103,9 +103,9 @@ export class StagingArea {
   }
 
   /**
-   * The staged file for `node` at `at`: one that an earlier copy began, or a new one.
+   * Returns the staged file for `node` at `at`. A file from an earlier copy is resumed.
    *
-   * @param needsDuplicate the state directory will need it too
+   * @param needsDuplicate true if the state directory also needs the file
    */
   claim(at: string, node: FileNode, needsDuplicate: boolean): StagedFile {
     const key = keyOf(at)

@@ -20,11 +20,11 @@ export interface SyncProgress {
   phase: 'tree' | 'content' | 'applying' | 'done'
   /** Bytes of content that have to be put in place, known from phase 'content' on. */
   totalBytes: number
-  /** Of these, here by now: localBytes + resumedBytes + fetchedContentBytes. */
+  /** The bytes that are in place: localBytes + resumedBytes + fetchedContentBytes. */
   doneBytes: number
-  /** Of these, found on this node in another place or state. */
+  /** The bytes that were found on this node, at another path or in another state. */
   localBytes: number
-  /** Of these, fetched by an earlier, cut copy. */
+  /** The bytes that an interrupted copy had fetched. */
   resumedBytes: number
   /** Files that are new or differ, known from phase 'content' on. */
   totalFiles: number
@@ -89,7 +89,7 @@ export async function syncState(options: SyncOptions): Promise<SyncProgress> {
       copy = new Copy(options, { pack, staging, local, ...trees, signal })
       await copy.run(target)
     } catch (error) {
-      // What copies of other states have left may take the room that the next attempt needs.
+      // Leftovers from copies of other states may take the space that the next attempt needs.
       if (toStateError(error, 'copying the state').code === 'disk-full') await copy?.trim(0)
       throw error
     } finally {

@@ -114,7 +114,7 @@ export class TargetTree {
     this.#known = known
   }
 
-  /** Takes a chunk that was asked for and checked; returns what is needed next because of it. */
+  /** Takes a requested and verified chunk, and returns the further chunks that it calls for. */
   add(want: ChunkWant, bytes: Uint8Array): ChunkWant[] {
     if (want.level === ROOT_LEVEL) {
       const top = decodeRootChunk(this.#root, bytes)

@@ -56,7 +56,7 @@ export const NO_BLOCKS: Uint8Array = new Uint8Array(0)
 export const ROOT_CHUNK_BYTES = 8 + HASH_BYTES
 
 /** Content hash of zero bytes. */
-export const EMPTY_CONTENT: Hash = blake3Hex(new Uint8Array(0))
+const EMPTY_CONTENT: Hash = blake3Hex(new Uint8Array(0))
 export const EMPTY_DIR: DirNode = {
   kind: 'dir',
   children: NameMap.EMPTY,
@@ -194,9 +194,11 @@ export function encodeListing(children: Iterable<readonly [string, TreeNode]>): 
 }
 
 /**
- * The entries of a listing, checked: known kinds, valid names in ascending order without duplicates, symlinks that
- * stay inside the tree from a directory `depth` levels below the top, sizes that a number holds. Throws StateError
- * 'bad-chunk' for anything else, 'limit' for more than `entriesMax`: in memory they take many times their bytes.
+ * Decodes and checks the listing of a directory `depth` levels below the top. Kinds must be known, names valid and
+ * strictly ascending, and sizes safe integers. Symlinks must stay inside the tree.
+ *
+ * @throws StateError 'bad-chunk' for an invalid listing, or 'limit' beyond `entriesMax`, because entries take far more
+ * memory than their encoding
  */
 export function decodeListing(
   listing: Uint8Array,
@@ -273,8 +275,8 @@ export function checkName(name: string): string | undefined {
 }
 
 /**
- * What is wrong with a symlink's target in a directory `depth` levels below the top; undefined when it stays inside.
- * `..` may stand at the start only: after a name, which may be a symlink itself, it could lead anywhere.
+ * Returns the problem with a symlink's target at `depth`, or undefined if it stays inside the tree. `..` is allowed
+ * only at the start. After a name, which may itself be a symlink, it could lead anywhere.
  */
 export function checkLinkTarget(target: string, depth: number): string | undefined {
   if (target === '' || Buffer.byteLength(target) > LINK_BYTES_MAX) return 'is empty or too long'

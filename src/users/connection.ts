@@ -99,7 +99,7 @@ export class Connection {
       this.#hadMessage = true
       this.#receiver._allowSynchronousEvents = false
       this.#countUnfinished()
-      // Messages are handed over one by one: the other side may have gone without a close before the last of them.
+      // Messages arrive one per turn, so the connection may have ended before the last message.
       if (!this.#isClosing) events.message(data as Buffer, binary)
     })
     ws.on('ping', (data) => this.#countPing(data))

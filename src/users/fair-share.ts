@@ -2,8 +2,8 @@ import type { PublicKey } from '../consensus/types.js'
 import type { PendingInput } from './types.js'
 
 /**
- * What a proposal takes beyond each user's first input while several users send. A fuller ledger takes longer, so the
- * heaviest sender would otherwise set everybody's pace.
+ * Limits what a proposal takes beyond each user's first input, while several users send. A fuller ledger takes longer,
+ * so the heaviest sender would otherwise set everybody's pace.
  */
 export interface FairShare {
   userInputs: number

@@ -1,6 +1,6 @@
 /**
- * Users over WebSockets: who is connected to this node, with the proof of it; their inputs until a ledger has them;
- * the way back for outputs. The wire is specified in protocols/users.md; one file per wire protocol.
+ * Serves users over WebSockets. This part authenticates them, queues their inputs until a ledger takes them, and
+ * delivers their outputs. protocols/users.md specifies the wire.
  */
 export { followCertificate, readCertificate } from './certificate.js'
 export { CloseCode } from './close-codes.js'

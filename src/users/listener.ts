@@ -97,7 +97,7 @@ export class Listener {
     this.#upgrader.close()
   }
 
-  /** A socket that could not even be told why it is refused is dropped; this bounds sockets that say nothing. */
+  /** Drops a socket if there is no room even to explain a refusal. This also bounds silent sockets. */
   #admit(socket: Socket): void {
     if (this.#sockets.size >= this.#socketsMax) return void socket.destroy()
     const group = addressGroupOf(socket.remoteAddress ?? '')
@@ -129,7 +129,7 @@ export class Listener {
       return
     }
     this.#acceptQueue.enter(group, {
-      // A client that has closed its side is not gone for the system until it is read.
+      // The system reports that a client has closed its side only once the socket is read.
       isGone: () => socket.destroyed || !socket.readable,
       refuse: () => this.#refuse(socket),
       letIn: () => {

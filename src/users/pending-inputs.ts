@@ -308,7 +308,7 @@ export class PendingInputs {
     return this.#userList.update(connected, senders, maxListed)
   }
 
-  /** The connected users and those with inputs waiting; the latter with the proof that their inputs need. */
+  /** Merges the connected users with the users who have pending inputs. Pending inputs decide which proof is used. */
   #mergeUsers(connected: ProposalUser[]): ProposalUser[] {
     if (this.#queues.size === 0) return connected
     const users = new Map(connected.map((user) => [user.key, user]))

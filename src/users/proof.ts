@@ -32,9 +32,8 @@ export function challengeOf(networkId: Hash, nodeKey: PublicKey, expiryMs: numbe
 }
 
 /**
- * True when `proof` shows that the user connected to `nodeKey` in this network; false for anything malformed, never an
- * error. Time plays no part: the node kept the expiry when it took the answer, and every node must come to the same
- * verdict whenever it looks.
+ * True if `proof` shows that the user connected to `nodeKey` in this network. Malformed input gives false. The expiry
+ * is ignored, because the node enforced it at the handshake and the verdict must not depend on the time.
  */
 export function verifyUserProof(networkId: Hash, nodeKey: PublicKey, userKey: PublicKey, proof: UserProof): boolean {
   if (!HEX_32_BYTES.test(networkId) || !isPublicKey(nodeKey) || !isPublicKey(userKey)) return false
@@ -49,10 +48,9 @@ const prefix = Buffer.alloc(PUBLIC_KEY_BYTES + 64 + 8)
 let lastSession: { userKey: PublicKey; challenge: string } | null = null
 
 /**
- * What names an input everywhere: the user, the session (its challenge), the place of the input in the session, and
- * the content. Other nodes compute it from a proposal.
+ * Computes an input's id from its user, session, position and content. Other nodes compute the same id from a proposal.
  *
- * @param ordinal how many inputs the user sent on the same connection before this one
+ * @param ordinal the number of earlier inputs on the same connection
  */
 export function inputIdOf(userKey: PublicKey, challenge: string, ordinal: number, content: Uint8Array): Hash {
   if (lastSession?.userKey !== userKey || lastSession.challenge !== challenge) {

@@ -11,7 +11,7 @@ const HEX_SIGNATURE = /^[0-9a-f]{128}$/i
 const HEX_TAG = /^[0-9a-f]{32}$/i
 /** A connection is told to use only a part of its user's reads, since the user may have more connections. */
 const READS_PER_CONNECTION = READS_PER_USER / 4
-/** The prototype's clients know nothing of these, and take whatever they do not know for an output. */
+/** The prototype's clients do not know these notices, and would take them for outputs. */
 const NOTICES_ON_REQUEST = new Set(['inputs_settled', 'input_rate', 'standstill', 'requests_settled'])
 /** The first byte of a request; see protocols/messages.md. */
 const FRAME_START = 0x1e
@@ -35,7 +35,7 @@ interface Helo {
   pubkey: string
   /** 64 bytes. */
   signature: Uint8Array
-  /** Those of NOTICES_ON_REQUEST that the user asks for. */
+  /** The notices of NOTICES_ON_REQUEST that the user asks for. */
   notices: string[]
   /** The 16 bytes with which this connection's reads begin. */
   readTag?: Buffer
@@ -72,7 +72,7 @@ class PrototypeSession implements ProtocolSession {
   #inputs = 0
   /** Null unless the helo has asked for reads. */
   #ownReads: PrototypeReads | null = null
-  /** What the user sent last; the helo is text, as a rule. */
+  /** True if the user's last message was text, as the helo usually is. */
   #speaksText = true
   #notices: string[] = []
 

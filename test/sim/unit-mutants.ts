@@ -100,7 +100,7 @@ export const UNIT_MUTANTS: UnitMutant[] = [
   },
   {
     name: 'a validator made of a key of small order by wish',
-    replacements: [{ file: 'consensus/wishes.ts', from: '!isForNobody(wish) && ', to: '' }],
+    replacements: [{ file: 'consensus/wishes.ts', from: '!addsWeakKey(wish) && ', to: '' }],
     test: 'test/unit/consensus/wishes.test.ts'
   },
   {

@@ -7,16 +7,16 @@ type Koffi = typeof import('koffi')
 export interface CLibrary {
   /** Throws when there is no such function. */
   func: ReturnType<Koffi['load']>['func']
-  /** Of the last call that failed. */
+  /** Returns the error number of the last failed call. */
   errno: () => number
-  /** Of the first byte, for structures that hold pointers. */
+  /** Returns the address of the first byte, for structures that hold pointers. */
   addressOf: (bytes: Uint8Array) => bigint
 }
 
 /** How one call is made from functions of the C library. Throws when one of them is missing. */
 export type Binders = { [Name in keyof Libc]: (c: CLibrary) => Libc[Name] }
 
-/** null when it is missing, and can be done without. */
+/** Binds an optional function, and returns null if it is missing. */
 export function bindOptional<T>(bind: () => T): T | null {
   try {
     return bind()

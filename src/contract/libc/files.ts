@@ -41,7 +41,7 @@ export const files: Pick<
       try {
         writeSync(fd, content)
         seal(fd)
-        // One that is open to be written cannot be executed.
+        // A file cannot be executed while it is open for writing.
         return openSync(`/proc/self/fd/${fd}`, 'r')
       } finally {
         closeSync(fd)
@@ -65,7 +65,7 @@ export const files: Pick<
     const fcntl = bindFcntl(c)
     const closeRange = bindOptional(() => c.func('int close_range(unsigned int first, unsigned int last, int flags)'))
     return () => {
-      // One call where the kernel (5.11) and the library know it.
+      // A single call suffices if the kernel (5.11) and the C library have close_range.
       if (closeRange?.(3, FD_MAX, CLOSE_RANGE_CLOEXEC) === 0) return
       for (const name of readdirSync('/proc/self/fd')) {
         if (Number(name) >= 3) fcntl(Number(name), F_SETFD, FD_CLOEXEC)
@@ -88,7 +88,7 @@ export const files: Pick<
   }
 }
 
-/** With a fixed third argument: koffi prepares each call of a variadic function anew. */
+/** Binds fcntl with a fixed third argument, because koffi prepares each call of a variadic function anew. */
 export function bindFcntl(c: CLibrary): (fd: number, command: number, value: number) => number {
   return c.func('int fcntl(int fd, int command, int value)')
 }

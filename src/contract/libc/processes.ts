@@ -69,7 +69,7 @@ export const processes: Pick<Binders, 'spawn' | 'adoptOrphans' | 'wait' | 'waitF
     return (file, args, env, dir, stdio) => {
       const actions = Buffer.alloc(SPAWN_STRUCT_BYTES)
       const attributes = Buffer.alloc(SPAWN_STRUCT_BYTES)
-      // What lies where the new process has its own would be overwritten before its turn comes.
+      // A source descriptor within the child's range would be overwritten before it is duplicated.
       const moved = new Map<number, number>()
       check(initActions(actions))
       check(initAttributes(attributes))
@@ -88,8 +88,8 @@ export const processes: Pick<Binders, 'spawn' | 'adoptOrphans' | 'wait' | 'waitF
         const command = addChdir === null ? enterDir(dir, file, args) : [file, ...args]
         const pid = [0]
         const environment = Object.entries(env).map(([name, value]) => `${name}=${value}`)
-        // Children inherit it and nothing else sets it. It is the node's for a moment, which its threads may notice
-        // only where it is not the usual one anyway.
+        // A child gets its umask only by inheritance. The node's threads notice the brief change only if their umask
+        // differs.
         const mask = umask(UMASK)
         try {
           check(posixSpawn(pid, command[0], actions, attributes, [...command, null], [...environment, null]))

@@ -64,7 +64,8 @@ export const sockets: Pick<Binders, SocketCall | 'openPipe'> = {
         if (size > 0) return { kind: 'message', size }
         if (size < 0) {
           const errno = c.errno()
-          // Of messages that the other side did not read is told once, before those that it sent.
+          // The kernel reports the other side's unread messages once, before it delivers the messages that this side
+          // has yet to read.
           if (errno === EINTR || errno === ECONNRESET) continue
           return { kind: errno === EAGAIN ? 'nothing' : 'closed' }
         }

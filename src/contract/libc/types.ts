@@ -1,4 +1,4 @@
-/** What a look at a message socket found. */
+/** The result of polling a message socket. */
 export type Received =
   /** `size` may be larger than the buffer: the rest of the message is lost. */
   { kind: 'message'; size: number } | { kind: 'nothing' } | { kind: 'closed' }
@@ -6,16 +6,16 @@ export type Received =
 export interface FileFacts {
   /** Bytes. */
   size: number
-  /** Of 512 bytes each. */
+  /** The allocated blocks, of 512 bytes each. */
   blocks: number
   mode: number
-  /** When anything of it was changed last, in a unit of its own; to a few ms with older kernels. */
+  /** The time of the file's last change, in an opaque unit. Older kernels round it to a few ms. */
   changed: number
 }
 
 /** The few calls of the C library that Node has no API for. */
 export interface Libc {
-  /** Both ends, close-on-exec; each write on one is one read on the other. */
+  /** Opens a socket pair, close-on-exec, that preserves message boundaries. */
   openMessageSockets(): [ours: number, theirs: number]
   /** Both ends of a stream, close-on-exec. */
   openStreamSockets(): [ours: number, theirs: number]
@@ -29,11 +29,11 @@ export interface Libc {
   createProgram(name: string, content: Uint8Array): number
   /** An empty file in memory, close-on-exec, which `seal` can close to writers. Throws an error with the system's code. */
   createFile(name: string): number
-  /** From here on nobody can alter the file in memory, whoever opens it. */
+  /** Makes a file in memory immutable for every process. */
   seal(fd: number): void
-  /** Marks every descriptor from 3 close-on-exec, also those that the node itself was started with. */
+  /** Marks every descriptor from 3 close-on-exec, including inherited descriptors. */
   protectDescriptors(): void
-  /** null where it cannot be told. */
+  /** Returns null if the file cannot be examined. */
   lookAt(fd: number): FileFacts | null
   /** An extended attribute of a file, at most 64 bytes; null when it has none of that name. */
   readAttribute(path: string, name: string): string | null
@@ -46,16 +46,13 @@ export interface Libc {
    * the value ours. Returns its pid, for `wait`. Throws an error with the system's code.
    */
   spawn(file: string, args: string[], env: Record<string, string>, dir: string, stdio: readonly number[]): number
-  /**
-   * Makes this process the parent of descendants that lose theirs, as `init` is elsewhere, or no longer: in a container there
-   * may be nobody else who waits for them, and they would stay as zombies.
-   */
+  /** Turns this process into a subreaper, or back. A container may have no `init`, so orphans would stay as zombies. */
   adoptOrphans(isOn: boolean): void
-  /** The status of wait(2) once a child of this process has ended, else null; asks once for each end. */
+  /** Returns the status of wait(2), or null while the child runs. Each exit is reported only once. */
   wait(pid: number): number | null
   /** Asks for all that have ended in a process group and are children of this process: none of them stays as a zombie. */
   waitForGroup(group: number): void
 }
 
-/** Those calls that this machine has. What needs one that is missing does without it, and nothing else does. */
+/** The calls that this machine has. A missing call affects only the feature that needs it. */
 export type BoundLibc = Partial<Libc>

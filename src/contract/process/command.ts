@@ -19,7 +19,7 @@ export interface ResourceLimit {
   hard: number
 }
 
-/** Where the contract finds programs: the system's, then the Node that runs the node, for contracts written in it. */
+/** The contract's PATH: the system's folders, and then the folder of this Node.js, for JavaScript contracts. */
 export const CONTRACT_PATH = [
   '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin',
   dirname(process.execPath)

@@ -126,7 +126,7 @@ function* countBytes(top: string): Generator<void, number> {
   let bytes = 0
   let looks = 0
   for (let dir = waiting.pop(); dir !== undefined; dir = waiting.pop()) {
-    // Not readdir: that reads the whole directory in one go, however large it is.
+    // readdir is avoided, because it reads a directory of any size at once.
     let open: Dir
     try {
       openUp(dir)

@@ -40,7 +40,7 @@ export class RunMarker {
     let hadSome = false
     const isSureOfScope = scope !== null && scope === this.#scope
     if (scope !== null && this.#scope !== null && !isSureOfScope) {
-      // The machine or the container has been started anew since, and nothing of that time is left.
+      // The machine or container has restarted since then, so no process of that run is left.
     } else if (leader === null) {
       hadSome = await endGroup(pid, startTicks, env)
     } else if (leader.startTicks === startTicks && (isSureOfScope || hasEnvironment(pid, env))) {
@@ -122,7 +122,7 @@ async function endGroup(leader: number, startTicks: number, env: Record<string, 
   return hadSome
 }
 
-/** Whether the process was started with all of it, as hardly any is but the contract's own. */
+/** True if the process was started with all these variables, which is unlikely for any process but the contract. */
 function hasEnvironment(pid: number, env: Record<string, string>): boolean {
   try {
     const there = new Set(readFileSync(`/proc/${pid}/environ`, 'utf8').split('\0'))

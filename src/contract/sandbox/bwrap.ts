@@ -23,7 +23,7 @@ export interface BwrapFacts {
   isSetuid: boolean
 }
 
-export const INSTALL_ADVICE =
+const INSTALL_ADVICE =
   'install it with the system\u2019s package manager (Debian, Ubuntu: apt-get install bubblewrap; Fedora: dnf install bubblewrap; Alpine: apk add bubblewrap)'
 
 const NAMESPACE_ADVICE =

@@ -52,9 +52,8 @@ export interface Layout {
 }
 
 /**
- * The file system that the contract sees: a read-only system, a bounded /tmp, and at its own place the contract
- * directory without the node's own. The contract could have left a symlink where a directory is expected: such a path
- * is given to bwrap only as what lstat says that it is.
+ * Builds the contract's file system: a read-only system, a bounded /tmp, and the contract directory without the node's
+ * files. A contract may replace a directory with a symlink, so bwrap gets each path as the type that lstat reports.
  */
 export function buildLayout(options: LayoutOptions): Layout {
   const { dir, system, readable, secretPaths, tmpBytes } = options

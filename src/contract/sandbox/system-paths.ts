@@ -1,8 +1,8 @@
 import { lstatSync, readdirSync, readlinkSync } from 'node:fs'
 
-/** Where programs and libraries lie; on many systems all but /usr are symlinks into it. */
+/** The folders of programs and libraries. On many systems the others are symlinks into /usr. */
 const SYSTEM = ['/usr', '/bin', '/sbin', '/lib', '/lib32', '/lib64', '/libx32', '/nix/store', '/gnu/store']
-/** What programs of the system need to start. No /etc/ssl as a whole: it holds private keys. */
+/** The settings that system programs need. /etc/ssl is not mounted whole, because it holds private keys. */
 const SETTINGS = [
   '/etc/ld.so.cache',
   '/etc/ld.so.conf',
@@ -12,7 +12,7 @@ const SETTINGS = [
   '/etc/pki/tls/openssl.cnf',
   '/etc/crypto-policies'
 ]
-/** What finding other machines needs. */
+/** The settings for name resolution. */
 const NETWORK_SETTINGS = [
   '/etc/resolv.conf',
   '/etc/hosts',

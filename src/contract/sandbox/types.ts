@@ -13,13 +13,13 @@ export interface SandboxOptions {
 
 export const DEFAULT_SANDBOX: SandboxOptions = { mode: 'auto', network: 'none', paths: [] }
 
-/** What operators see of it. */
+/** The sandbox's status, for operators. */
 export interface SandboxFact {
   mode: SandboxMode
   active: boolean
   /** Why it is not active, and what to do; null when it is, or was not asked for. */
   reason: string | null
-  /** Of bubblewrap; null when it was not found. */
+  /** The version of bubblewrap, or null if it was not found. */
   version: string | null
 }
 

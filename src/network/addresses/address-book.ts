@@ -45,7 +45,7 @@ export class AddressBook {
     return this.#peers.has(peer)
   }
 
-  /** The best first: fewest failures, then worked lately. */
+  /** Orders the addresses by fewest failures, and then by most recent success. */
   known(peer: PublicKey): Readonly<KnownAddress>[] {
     return [...(this.#peers.get(peer) ?? [])].sort((a, b) => a.failures - b.failures || b.workedMs - a.workedMs)
   }

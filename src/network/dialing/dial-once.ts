@@ -36,7 +36,7 @@ export async function dialOnce(
       const remote = toPublicKey(connection.remotePeer)
       const postponed = remote === null ? undefined : targets.get(remote)
       if (postponed !== undefined && postponed !== target) {
-        // Refused at hello: the address waits as long as the node behind it.
+        // After a refusal at hello, the address gets the same backoff as its node.
         target.notBeforeMs = Math.max(target.notBeforeMs, postponed.notBeforeMs)
         target.lastError = postponed.lastError
       }

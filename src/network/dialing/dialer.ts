@@ -252,7 +252,7 @@ export class Dialer {
 
   #begin(target: Target): void {
     if (target.timer !== null) {
-      // Postponed while it waited in a queue: its timer brings it back.
+      // The target was postponed while it was queued. Its timer will bring it back.
       this.#leaveQueues(target)
       return
     }
@@ -306,7 +306,7 @@ export class Dialer {
   async #dialKnown(target: Target, key: PublicKey): Promise<boolean> {
     target.tried.clear()
     let told = 0
-    // Chosen anew each time: better addresses may have become known meanwhile.
+    // The address is chosen anew each time, because better addresses may have arrived meanwhile.
     const next = (): Candidate | undefined => this.#order.next(key, target.tried, told)
     if (next() === undefined) target.lastError = { text: NO_ADDRESS, atMs: Date.now() }
     for (let chosen = next(); chosen !== undefined; chosen = next()) {

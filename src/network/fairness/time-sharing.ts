@@ -44,7 +44,7 @@ export class TimeSharing {
     const isTrusted = ({ publicKey }: Link): boolean => this.#parts.members.isTrusted(publicKey)
     const relays = new Set(links.filter(isTrusted).map(({ connection }) => relayOf(connection.remoteAddr.toString())))
     for (const link of links) {
-      // What a member sends through a relay comes over the relay's socket.
+      // A validator's relayed traffic arrives on the relay's socket.
       this.#classify(link.connection, isTrusted(link) || relays.has(link.connection.remotePeer.toString()))
     }
   }

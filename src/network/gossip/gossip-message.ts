@@ -19,7 +19,7 @@ export function encodeMessage(topic: Topic, content: Uint8Array, resend: boolean
   return data
 }
 
-/** What is wrong with one of the messages, or null. `topics` are gossipsub's names of them. */
+/** Returns the problem of an invalid message, or null. `topics` holds gossipsub's topic names. */
 export function findProblem(
   messages: Rpc['messages'],
   topics: readonly string[],

@@ -20,7 +20,7 @@ const MAX_UNMET = 64
 
 export class Contacts {
   readonly #parts: ContactsParts
-  /** Nodes outside of the UNL by the peer that first told of them. */
+  /** The nodes outside the UNL, by the peer that first reported them. */
   readonly #told: BoundedMap<PublicKey, Set<PublicKey>>
 
   constructor(parts: ContactsParts) {

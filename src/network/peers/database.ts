@@ -26,7 +26,7 @@ export async function openPeerStore(store: LevelDatastore, log: Logger): Promise
     const damage = ends < ENDS_MAX ? await openWhole(level) : `${ends} processes in a row ended while they opened it`
     if (damage === null) return
     await level.close()
-    // Refused while another process has it open.
+    // This fails while another process has the store open.
     await ClassicLevel.destroy(path)
     await level.open()
     log.warn({ path, damage }, 'the peer store was damaged and is begun anew: known addresses and bans are lost')
@@ -47,7 +47,7 @@ async function openWhole(level: Level): Promise<string | null> {
     // Earlier versions let libp2p store every peer that ever connected.
     for await (const key of level.keys()) if (key.startsWith('/peers/')) await level.del(key)
     await level.compactRange('\0', '\u{10ffff}')
-    // Fails if the merge did.
+    // This write fails if the compaction has failed.
     await level.del('/')
     return null
   } catch (error) {

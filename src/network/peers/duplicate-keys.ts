@@ -8,7 +8,7 @@ import type { PublicKey } from '../../consensus/types.js'
 
 /** The verdict code for a duplicate key. An accepting verdict can carry it too. */
 export const DUPLICATE_KEY = 'twin'
-/** What the operators of both nodes, and of those that meet them, are told. */
+/** The remedy for the operators of both nodes, and of their peers. */
 export const DUPLICATE_KEY_ADVICE =
   'it was copied, or stolen: stop one of the two; `hp-p2p rekey <dir>` gives a copied directory a key of its own'
 

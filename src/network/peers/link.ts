@@ -37,7 +37,7 @@ export interface Link {
   clockOffsetMs: number
   admitted: Promise<PublicKey | null>
   settle: (key: PublicKey | null) => void
-  /** Our hello on it said that there is no other connection that works. */
+  /** True if this node's hello on the link reported no other working connection. */
   saidAlone: boolean
   /** Cancels the hello timeout. */
   cancelTimer: () => void

@@ -149,7 +149,7 @@ export class Greeter {
         deadline
       )
       const done = finishStream(stream)
-      // Only a trusted peer is believed that our key is a duplicate.
+      // Only a trusted peer can convince this node that its key is a duplicate.
       if (received.code === DUPLICATE_KEY && given.accepted && this.#parts.members.isTrusted(publicKey))
         this.#reportOwnDuplicate()
       if (given.accepted && received.accepted) {

@@ -1,11 +1,11 @@
 /**
- * NAT-PMP, RFC 6886: asks the router for its outside address and for a forwarded TCP port. Own code, since the libraries
- * for it take datagrams of any sender and break on short ones.
+ * NAT-PMP (RFC 6886) asks the router for its external address and for a forwarded TCP port. The existing libraries are
+ * not used, because they accept datagrams from any sender and crash on short datagrams.
  */
 import { createSocket } from 'node:dgram'
 import { raceAbort } from '../streams/deadline.js'
 
-export const NAT_PMP_PORT = 5351
+const NAT_PMP_PORT = 5351
 const OP_EXTERNAL_IP = 0
 const OP_MAP_TCP = 2
 const ANSWER = 128
@@ -52,7 +52,7 @@ export class NatPmp {
     return { externalPort: answer.readUInt16BE(10), lifetimeS: answer.readUInt32BE(12) }
   }
 
-  /** One exchange on a socket of its own, which hears the router alone. */
+  /** Each exchange has its own socket, which receives only from the router. */
   async #ask(request: Buffer, answerBytes: number, signal: AbortSignal): Promise<Buffer> {
     signal.throwIfAborted()
     const socket = createSocket('udp4')

@@ -56,7 +56,7 @@ interface Answer {
 export class Reachability {
   readonly #parts: ReachabilityParts
   readonly #answers = new Map<PublicKey, Answer>()
-  /** When peers were asked lately, whatever came of it. */
+  /** The time of the last request to each peer, whatever its outcome. */
   readonly #askedMs = new Map<PublicKey, number>()
   readonly #startedMs = activeNow()
   /** Counts the failed rounds in a row. */

@@ -10,9 +10,9 @@ const VERSIONS = [1, 2]
 const ASK_EVERY_MS = 2000
 
 /**
- * Where the first router that answers describes itself. Rejects with the signal's reason when there is none.
+ * Returns the description URL of the first router that answers. Without an answer, it rejects with the signal's reason.
  *
- * @param internalHost own address on the network that is asked
+ * @param internalHost this machine's address on the network to search
  */
 export async function findRouter(internalHost: string, signal: AbortSignal, group = GROUP): Promise<URL> {
   signal.throwIfAborted()

@@ -7,7 +7,7 @@ import { randomInt } from 'node:crypto'
 import { request } from 'node:http'
 import { isIPv4 } from 'node:net'
 
-/** In the order in which they are tried: a router may have several, of which one has a connection. */
+/** These services are tried in order, because a router may offer several while only one is connected. */
 const SERVICES = ['WANIPConnection:2', 'WANIPConnection:1', 'WANPPPConnection:1'].map(
   (name) => `urn:schemas-upnp-org:service:${name}`
 )
@@ -72,7 +72,7 @@ export class UpnpRouter {
     return ip
   }
 
-  /** Asks for the same port outside, or the one that was given before; takes another one where that is taken. */
+  /** Requests the same external port, or the port of the earlier mapping. A taken port is replaced by another. */
   async map(port: number, lifetimeS: number, description: string, signal: AbortSignal): Promise<number> {
     let externalPort = this.#given.get(port) ?? port
     let leaseS = lifetimeS
@@ -128,7 +128,7 @@ export class UpnpRouter {
   }
 }
 
-/** One request from our address; with a body, one for an action. */
+/** Sends one request from this machine's address. A request with a body calls an action. */
 function exchange(
   url: URL,
   localAddress: string,

@@ -5,7 +5,7 @@ import { internalsOf } from '../../internals.js'
 import type { NetworkLimits } from '../limits.js'
 import { WEBSOCKET_LIMITS } from './globals.js'
 
-/** What is used of the listeners of @libp2p/tcp and @libp2p/websockets. */
+/** The members of the @libp2p/tcp and @libp2p/websockets listeners that this repair uses. */
 interface TcpListener {
   server: Server
 }

@@ -21,7 +21,7 @@ const RECORDS: Framing = {
   sizeOf: (bytes, at) => LENGTH_BYTES + (bytes[at] as number) * 0x100 + (bytes[at + 1] as number)
 }
 
-/** What is used of the encrypted stream of @libp2p/noise. */
+/** The members of @libp2p/noise's encrypted stream that this repair uses. */
 interface SecureStream extends AbstractMessageStream {
   /** The transport that carries the ciphertext. */
   stream: AbstractMessageStream

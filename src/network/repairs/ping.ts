@@ -30,7 +30,7 @@ export function createPingService(components: PingComponents): ReturnType<Return
   return ping()(bounded)
 }
 
-/** What is used of the muxer of @libp2p/yamux. */
+/** The members of the @libp2p/yamux muxer that this repair uses. */
 interface Pinger {
   activePing?: unknown
   ping(): Promise<number>

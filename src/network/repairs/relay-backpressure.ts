@@ -20,7 +20,7 @@ interface Flow {
 
 type NewStream = Pick<Connection, 'newStream' | 'remotePeer'>
 
-/** What is used of libp2p's relay server beyond its interface. */
+/** The private members of libp2p's relay server that this repair uses. */
 interface RelayServer {
   onHop(stream: Stream, connection: Connection): Promise<void>
   handleConnect(init: { stream: { unwrap(): Stream } }, options: object): Promise<void>

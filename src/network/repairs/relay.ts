@@ -20,7 +20,7 @@ const MAX_RELAYED = 256
 const LIBRARY = '@libp2p/circuit-relay-v2'
 const STORE_NAMES = ['get', 'reserve', 'removeReservation'] as const
 
-/** What is used of the server's side. */
+/** The members of the relay server that this repair uses. */
 interface RelayServer {
   reservationStore: {
     get(peer: PeerId): { signal: { clear(): void } } | undefined
@@ -78,7 +78,7 @@ export function releaseReservations<T extends object>(relay: T, events: TypedEve
   return relay
 }
 
-/** What is used of the client's side of @libp2p/circuit-relay-v2. */
+/** The members of the @libp2p/circuit-relay-v2 client that this repair uses. */
 export interface ReservationStore {
   addRelay(peer: PeerId, type: 'configured'): Promise<unknown>
   hasReservation(peer: PeerId): boolean

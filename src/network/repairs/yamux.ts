@@ -3,7 +3,7 @@ import { type YamuxMuxerInit, yamux } from '@libp2p/yamux'
 import { internalsOf } from '../../internals.js'
 import { readFramesDirectly, sendFramesDirectly } from './yamux-frames.js'
 
-/** What is used of a stream of @libp2p/yamux 8. */
+/** The members of a @libp2p/yamux 8 stream that this repair uses. */
 interface YamuxStream {
   state: number
   recvWindow: number

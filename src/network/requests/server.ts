@@ -251,7 +251,7 @@ export class RequestServer {
           await send(next.value)
         }
       } finally {
-        // Not awaited: a generator that hangs in its own await would never come back.
+        // The return is not awaited, because a generator that hangs in an await would never finish.
         iterator.return?.()?.catch(() => {})
       }
     } finally {

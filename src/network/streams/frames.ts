@@ -69,7 +69,7 @@ export class FrameReader {
    * broken length, and the reason of the deadline as it is. Every byte that arrives starts the deadline anew.
    */
   async read(maxBytes: number, deadline: Deadline): Promise<Frame | null> {
-    // One more for the kind.
+    // The frame's kind takes one more byte.
     const bytes = await this.readBytes(maxBytes + 1, deadline)
     if (bytes === null) return null
     if (bytes.byteLength === 0) throw new RequestError('bad-response', 'the peer sent an empty frame')

@@ -128,7 +128,7 @@ export class ConsensusDriver {
   get quorum(): number {
     return this.#core.quorum
   }
-  /** In force for the ledger being decided. */
+  /** The config in force for the ledger being decided. */
   get config(): ConsensusConfig {
     return this.#core.config
   }
@@ -156,7 +156,7 @@ export class ConsensusDriver {
     return this.#intake.equivocators
   }
 
-  /** Validators that have said something of the ledger being decided, or a later one, in the last `ms`. */
+  /** The validators that sent a message about the current ledger or a later ledger within the last `ms`. */
   heardWithin(ms: number): PublicKey[] {
     return this.#intake.heardWithin(ms)
   }

@@ -76,7 +76,7 @@ export class GossipIntake {
     this.#lastHeard.clear()
   }
 
-  /** Validators that have said something of the ledger being decided, or a later one, in the last `ms`. */
+  /** The validators that sent a message about the current ledger or a later ledger within the last `ms`. */
   heardWithin(ms: number): PublicKey[] {
     const sinceMs = performance.now() - ms
     return [...this.#lastHeard].filter(([, atMs]) => atMs > sinceMs).map(([validator]) => validator)
@@ -236,7 +236,7 @@ export class GossipIntake {
     if (!this.#options.core.members.has(signed.key) || signed.key === self || payload.seq < this.#options.core.seq)
       return 'ignore'
     const { seq, attempt, hash, proposals } = payload
-    // Its prevotes may cost a hundred signature checks: one candidate of each coordinator is enough.
+    // A candidate's prevotes may cost a hundred signature checks, so each coordinator gets one candidate per attempt.
     const name = `candidate ${attempt} ${signed.key}`
     const coordinator = core.unl[(seq + attempt) % core.unl.length]
     if (attempt < 1 || signed.key !== coordinator) return 'ignore'

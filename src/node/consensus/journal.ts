@@ -20,8 +20,8 @@ export { JournalError, type JournalRecord } from './journal-format.js'
 const RESET_BYTES = 4 * 1024 * 1024
 
 /**
- * Reads the journal file at `path` and changes nothing; a running node may write to it meanwhile. Throws JournalError
- * when it is damaged or another's, and what reading a file throws.
+ * Inspects a journal file without changing it, while a node may be writing to it. Throws JournalError if the journal is
+ * damaged or belongs to another node. File errors pass through.
  */
 export async function inspectJournalFile(
   path: string,

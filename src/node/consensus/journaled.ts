@@ -22,7 +22,7 @@ import { type Journal, JournalError, type JournalRecord } from './journal.js'
 import { openProposal, partNamesOf } from './proposal-parts.js'
 import type { ProposalPool } from './proposal-pool.js'
 
-/** An own vote with what is sent of it. */
+/** A vote of this validator, with its form on the wire. */
 export interface OwnVote {
   vote: Vote
   signed: Signed
@@ -39,14 +39,14 @@ export interface Restored {
   newest: { seq: number; records: JournalRecord[] }
 }
 
-/** Adds a whole proposal to the journal: its parts stand before it, where they are not there already. */
+/** Adds a proposal to the journal, preceded by the parts that the journal lacks. */
 export function addProposal(journal: Journal, kind: 'proposal' | 'content', { signed, parts }: ProposalMessage): void {
   const names = partNamesOf(decodeProposalPayload(signed.payload))
   for (const [index, name] of names.entries()) journal.addPart(name, parts[index] as Uint8Array)
   journal.add({ [kind]: encodeProposalMessage({ signed, parts: [] }) })
 }
 
-/** Adds a lock to the journal, with the proposals that are not in it yet: after a restart of all, somebody must know the content. */
+/** Adds a lock and its missing proposals to the journal, so that the content survives a restart of all validators. */
 export function addLock(
   journal: Journal,
   lock: Lock,

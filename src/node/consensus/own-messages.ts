@@ -125,7 +125,7 @@ export class OwnMessages {
 
   /** Ledger `seq` is on disk. */
   async ledgerClosed(seq: number): Promise<void> {
-    // What the journal holds of later ledgers still binds.
+    // The journal's records for later ledgers still bind this validator.
     if (seq >= this.#newest.seq) await this.#options.journal.ledgerClosed()
     this.#attestation = null
     this.#proposal = null

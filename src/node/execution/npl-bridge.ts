@@ -25,7 +25,7 @@ export interface NplBridgeOptions {
   tipSeq: () => number
   /** Only validators speak on the party line. */
   isValidator: (key: PublicKey) => boolean
-  /** `again`: also when the same bytes were published before. */
+  /** With `again`, the bytes are sent even if they were published before. */
   publish: (bytes: Uint8Array, again: boolean) => void
   deliver: (message: ReceivedNplMessage) => void
 }

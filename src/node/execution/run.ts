@@ -16,7 +16,7 @@ import type {
 } from '../../consensus/types.js'
 import type { Execution, ExecutionOutcome } from '../../contract/index.js'
 
-/** What a ledger came to on this node. The next ledger says whether the network agrees. */
+/** A ledger's outcome on this node. The next ledger says whether the network agrees. */
 export interface Run {
   ledger: Ledger
   result: ExecutionResult

@@ -47,8 +47,8 @@ export class LedgerRepair {
   }
 
   /**
-   * @param trust as far as the ledgers before the damaged one are found good
-   * @returns false when nobody has now what is missing
+   * @param trust the trust chain of the verified ledgers before the damage
+   * @returns false if no peer has the missing data now
    */
   async mend({ seq, part }: LedgerProblem, trust: TrustChain): Promise<boolean> {
     if (part === 'outputs') return await this.#mendOutputs(seq)

@@ -144,7 +144,7 @@ export class Scrub {
         signal.throwIfAborted()
         const { seq } = problem
         leave(left, { from: seq, to: seq + 1, problem, tries: tries + 1 })
-        // Without a ledger that changed the config those after it cannot be checked.
+        // The ledgers after a missing milestone cannot be checked.
         if (seq < next - 1) return leave(left, { from: next, to, problem: null, tries })
         next++
       }
@@ -186,7 +186,7 @@ export class Scrub {
   }
 }
 
-/** Remembers a range for another try; when there are too many, the last one grows over it. */
+/** Keeps a range for a retry. If the list is full, its last range is extended instead. */
 function leave(left: Range[], range: Range): void {
   const last = left.at(-1)
   if (last !== undefined && last.from === range.from && last.to === range.to) return

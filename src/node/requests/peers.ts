@@ -4,7 +4,7 @@ import type { Network } from '../../network/index.js'
 import type { Chain, LedgerFollower } from '../consensus/chain.js'
 import { fetchOutputs } from './outputs.js'
 
-/** The connected peers as the node's parts need them: whom to ask, and how to reach all of them. */
+/** Chooses the connected peers to ask, and publishes to all of them. */
 export class Peers implements LedgerFollower {
   readonly #network: Network
   readonly #chain: Chain

@@ -24,9 +24,9 @@ const RATE_LIMIT = { perSecond: 200, burst: 400 }
 const PARALLEL = { perPeer: 8, observers: 16 }
 
 /**
- * Answers for chunks of agreed states.
+ * Serves chunks of agreed states.
  *
- * @param isMember whether a peer is in the UNL: it comes before others where not all can copy at one time
+ * @param isMember identifies validators, which take precedence when not all peers can copy at once
  */
 export async function serveState(
   network: Network,
@@ -49,7 +49,7 @@ export async function serveState(
   })
 }
 
-/** root null: which root is it that the state has now? */
+/** A null root asks for the current root. */
 function readRequest(request: Uint8Array): { root: Hash | null; wants: ChunkWant[] } {
   try {
     const limits = { wants: REQUEST_CHUNKS_MAX }
@@ -87,7 +87,7 @@ export async function copyState(root: Hash, options: StateCopyOptions): Promise<
   const sources = new StateSources(network, root)
   const copying = new AbortController()
   try {
-    // Before anything else: a large state takes longer to be looked at here than peers need for the next ledger.
+    // The peers must pin the root first. Scanning a large state here takes longer than their next ledger.
     if (!(await sources.keep(AbortSignal.any([signal, copying.signal])))) {
       throw new StateError('unavailable', 'no peer that is connected has the wanted state')
     }

@@ -86,7 +86,7 @@ export class StateSources {
   /** Peers that timed out or lacked a chunk. */
   readonly #poor = new Set<PublicKey>()
   readonly #open = new Map<PublicKey, number>()
-  /** When each may be asked again, performance.now(). */
+  /** The time at which each peer may be asked again, by performance.now(). */
   readonly #nextMs = new Map<PublicKey, number>()
   #turn = 0
 
@@ -148,7 +148,7 @@ export class StateSources {
       )
     const quick = peers.filter(({ publicKey }) => !this.#poor.has(publicKey))
     const validators = quick.filter(({ inUnl }) => inUnl)
-    // Every other attempt goes to all, since the quick ones may not have this state.
+    // Every second attempt considers all peers, because the quick peers may lack this state.
     const choice = attempt % 2 === 1 || quick.length === 0 ? peers : validators.length > 0 ? validators : quick
     const open = choice.map(({ publicKey }) => this.#open.get(publicKey) ?? 0)
     const least = choice.filter((_, index) => open[index] === Math.min(...open))

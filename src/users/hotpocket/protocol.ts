@@ -20,7 +20,7 @@ const SHARED_REQUESTS_PER_SECOND = 1000
 /** All bursts of inputs together are read for this long in a turn. At one input a turn, the last ones would expire unread. */
 const BURST_MS = 10
 
-/** What all connections draw on. */
+/** The resources that all connections share. */
 interface Shared {
   requests: TokenBucket
   bursts: TurnBudget

@@ -1,4 +1,4 @@
-/** Node.js reads X.509 certificates and cannot make one. This file writes the smallest useful one (RFC 5280). */
+/** Node.js can read X.509 certificates, but cannot create them. This file writes a minimal certificate (RFC 5280). */
 import { generateKeyPairSync, randomBytes, sign, X509Certificate } from 'node:crypto'
 import { createSecureContext } from 'node:tls'
 import type { Logger } from 'pino'
