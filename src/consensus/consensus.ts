@@ -27,6 +27,9 @@ import type {
 } from './types.js'
 import { WIRE } from './wire.js'
 
+/** Beyond this many validators, the wait for attestations grows with the number of messages. */
+const SMALL_UNL = 10
+
 export interface ConsensusOptions {
   /** The wire version that a config puts in force. By default all nodes speak the newest. */
   wireOf?: ((config: ConsensusConfig) => number) | undefined
@@ -296,7 +299,8 @@ export class Consensus {
     this.#emit({ ...turn, seq: this.seq, lcl: this.#tip.hash })
     if (turn.type === 'propose') this.#timers.set('resend', resendMs)
     else {
-      this.#timers.set('attest', proposeMs / 2)
+      // The last of many attestations comes later than the last of a few, and a needless ledger costs more.
+      this.#timers.set('attest', (proposeMs / 2) * Math.max(1, this.#unl.length / SMALL_UNL) ** 2)
       // Attestations are not resent. An observer that missed one answers with the next ledger, however long a round is.
       this.#timers.set('confirm', resendMs)
     }

@@ -94,6 +94,11 @@ export const UNIT_MUTANTS: UnitMutant[] = [
     test: 'test/unit/node/gossip-intake.test.ts'
   },
   {
+    name: 'many attestations awaited no longer than a few',
+    replacements: [{ file: 'consensus/consensus.ts', from: 'SMALL_UNL = 10', to: 'SMALL_UNL = 128' }],
+    test: 'test/sim/straggler.test.ts'
+  },
+  {
     name: 'a key of small order taken',
     replacements: [{ file: 'crypto/weak-keys.ts', from: 'return SMALL_ORDER_SIGNED.has(point)', to: 'return false' }],
     test: 'test/unit/crypto/signatures.test.ts'
