@@ -4,6 +4,8 @@ import { createRequire } from 'node:module'
 import { relative } from 'node:path'
 import { pathToFileURL } from 'node:url'
 
+const exportsOf = (builtin) => Object.keys(createRequire(import.meta.url)(builtin))
+
 /** The source of a module that has the exports of `path`, and loads `path` when one of them is first read. */
 const forwarding = (path, names) => `for (const name of ${JSON.stringify(names)})
   Object.defineProperty(exports, name, { enumerable: true, get: () => require(${JSON.stringify(path)})[name] })`
@@ -16,7 +18,23 @@ const lazyBuiltins = {
       namespace === 'lazy' ? { path, external: true } : { path: path.replace('node:', ''), namespace: 'lazy' }
     )
     bundler.onLoad({ filter: /./, namespace: 'lazy' }, ({ path }) => ({
-      contents: forwarding(`node:${path}`, Object.keys(createRequire(import.meta.url)(path)))
+      contents: forwarding(`node:${path}`, exportsOf(path))
+    }))
+  }
+}
+
+/** esbuild would wrap every export of these modules again for each file that imports their default. */
+const sharedBuiltins = {
+  name: 'shared-builtins',
+  setup(bundler) {
+    const filter = /^(node:)?(assert\/strict|crypto|events|fs|fs\/promises|http|net|os|path|process|util)$/
+    bundler.onResolve({ filter }, ({ path, kind, namespace }) =>
+      kind === 'import-statement' && namespace !== 'shared'
+        ? { path: path.replace('node:', ''), namespace: 'shared' }
+        : undefined
+    )
+    bundler.onLoad({ filter: /./, namespace: 'shared' }, ({ path }) => ({
+      contents: `export { ${exportsOf(path)} } from 'node:${path}'; export default require('node:${path}')`
     }))
   }
 }
@@ -88,4 +106,4 @@ const sodium = [
   )
 ]
 
-export const PLUGINS = [lazyBuiltins, lazyLibraries, levelBinding, plainOrder, ...sodium]
+export const PLUGINS = [lazyBuiltins, sharedBuiltins, lazyLibraries, levelBinding, plainOrder, ...sodium]
