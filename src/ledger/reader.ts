@@ -25,6 +25,8 @@ export interface StoredLedger {
 
 /** The default limit of `records`. */
 const RECORDS_BYTES = 8 * 1024 * 1024
+/** Each read waits for a turn of the event loop, which is long on a busy node. This many ledgers share their turns. */
+const PREFETCHED = 8
 
 /** The reading half of the store. Missing data reads as null, and inconsistent data throws LedgerStoreError 'damaged'. */
 export abstract class LedgerReader {
@@ -53,6 +55,12 @@ export abstract class LedgerReader {
     return { seq: header.seq, hash }
   }
 
+  /** Header and hash of the newest ledger, without a read. */
+  tipLink(): LedgerLink {
+    const { header, hash } = this.started().tip
+    return { header, hash }
+  }
+
   /** The number of the oldest complete ledger after the genesis, or tip + 1 if there is none. */
   first(): number {
     return this.started().first
@@ -70,6 +78,13 @@ export abstract class LedgerReader {
       if (seq < this.started().first) return null
       throw error
     }
+  }
+
+  /** Like `get` without the certificate, whose signers would need a read of the ledger before. */
+  async ledger(seq: number): Promise<Ledger | null> {
+    if (seq === 0) return this.started().genesisLedger
+    const entry = await this.#entry(seq)
+    return entry === null || seq < this.first() ? null : await this.#unlessPruned(seq, this.table.body(entry))
   }
 
   async getByHash(hash: Hash): Promise<StoredLedger | null> {
@@ -115,8 +130,13 @@ export abstract class LedgerReader {
     { maxBytes = RECORDS_BYTES }: { maxBytes?: number } = {}
   ): AsyncGenerator<Uint8Array> {
     let sent = 0
-    for (let seq = Math.max(from, 1); seq <= Math.min(toInclusive, this.tip().seq); seq++) {
-      const bytes = await this.#record(seq)
+    const reads: (() => Promise<Uint8Array | null>)[] = []
+    for (let seq = Math.max(from, 1); ; seq++) {
+      const last = Math.min(toInclusive, this.tip().seq, seq + PREFETCHED - 1)
+      while (seq + reads.length <= last) reads.push(this.table.prefetch(seq + reads.length))
+      const read = reads.shift()
+      if (read === undefined) return
+      const bytes = await this.#unlessPruned(seq, read())
       if (seq < this.first()) return
       if (bytes === null || (sent > 0 && sent + bytes.length > maxBytes)) return
       sent += bytes.length
@@ -124,9 +144,9 @@ export abstract class LedgerReader {
     }
   }
 
-  async #record(seq: number): Promise<Uint8Array | null> {
+  async #unlessPruned<T>(seq: number, reading: Promise<T>): Promise<T | null> {
     try {
-      return await this.table.record(seq)
+      return await reading
     } catch (error) {
       // A ledger that was pruned during the read may lack its inputs.
       if (seq < this.first()) return null

@@ -47,9 +47,17 @@ export class LedgerTable {
     return { header, hash, users: [...users.keys], inputs: inputs.list, config }
   }
 
+  /** Starts to read a link record, which is small. The returned function adds the body, and gives the whole record. */
+  prefetch(seq: number): () => Promise<Uint8Array | null> {
+    const link = this.#read(seq)
+    // The caller may stop before this record.
+    link.catch(() => {})
+    return () => this.record(seq, link)
+  }
+
   /** Exact bytes of the whole record. */
-  async record(seq: number): Promise<Uint8Array | null> {
-    const found = await this.#read(seq)
+  async record(seq: number, link = this.#read(seq)): Promise<Uint8Array | null> {
+    const found = await link
     if (found === null) return null
     const { users, inputs } = await this.#bodyOf(found.entry.header)
     const parts = decodeRecordParts(found.bytes)

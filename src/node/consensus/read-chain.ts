@@ -24,8 +24,10 @@ export async function readTip(ledgers: LedgerStore, log: Logger): Promise<{ tip:
   const before: Ledger[] = []
   const first = ledgers.first()
   let damaged = 0
-  for (let old = Math.max(first, seq - LIMITS.forwardLedgers); old <= seq; old++) {
-    const kept = await tryRead(ledgers, old)
+  const from = Math.max(first, seq - LIMITS.forwardLedgers)
+  const recent = await Promise.all(Array.from({ length: seq - from + 1 }, (_, index) => tryRead(ledgers, from + index)))
+  for (const [index, kept] of recent.entries()) {
+    const old = from + index
     if (kept === 'damaged') damaged = old
     else if (kept !== null && old < seq) before.push(kept)
     else if (kept !== null) last = kept
@@ -61,7 +63,7 @@ export async function readToExecute(
 
 async function tryRead(ledgers: LedgerStore, seq: number): Promise<Ledger | 'damaged' | null> {
   try {
-    return (await ledgers.get(seq))?.ledger ?? null
+    return await ledgers.ledger(seq)
   } catch (error) {
     if (isDamage(error)) return 'damaged'
     throw error

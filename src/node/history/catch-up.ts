@@ -93,12 +93,16 @@ export class CatchUp {
     return (this.#claims.get(peer) ?? 0) > this.#options.tip()
   }
 
-  /** A peer has closed ledger `seq`, as far as it says. */
-  hear(seq: number, peer: PublicKey): void {
+  /**
+   * A peer has closed ledger `seq`, as far as it says.
+   *
+   * @param isMissed the votes on that ledger will not arrive, so there is no reason to wait for them
+   */
+  hear(seq: number, peer: PublicKey, isMissed = false): void {
     if (this.#stopping.signal.aborted || seq <= this.#options.tip()) return
     if (!this.#claims.has(peer) && this.#claims.size >= CLAIMS_MAX) return
     this.#claims.set(peer, Math.max(seq, this.#claims.get(peer) ?? 0))
-    this.#running ??= this.#run()
+    this.#running ??= this.#run(isMissed)
   }
 
   async stop(): Promise<void> {
@@ -106,9 +110,9 @@ export class CatchUp {
     await this.#running
   }
 
-  async #run(): Promise<void> {
+  async #run(isMissed: boolean): Promise<void> {
     const { log, tip } = this.#options
-    if (this.target <= tip() + FEW_LEDGERS) await pause(PATIENCE_MS, this.#stopping.signal)
+    if (!isMissed && this.target <= tip() + FEW_LEDGERS) await pause(PATIENCE_MS, this.#stopping.signal)
     while (!this.#stopping.signal.aborted && this.#isBehindAny()) {
       const startMs = performance.now()
       const before = tip()

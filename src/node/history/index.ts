@@ -6,7 +6,7 @@ import type { LedgerStore } from '../../ledger/index.js'
 import type { Network } from '../../network/index.js'
 import type { Chain } from '../consensus/chain.js'
 import type { ConsensusDriver } from '../consensus/consensus-driver.js'
-import { readConfig, readTip, readTipLink } from '../consensus/read-chain.js'
+import { readConfig, readTip } from '../consensus/read-chain.js'
 import type { Backlog } from '../execution/backlog.js'
 import type { PassedOver } from '../execution/passed-over.js'
 import type { Lifecycle } from '../lifecycle.js'
@@ -33,7 +33,7 @@ export function createCatchUp(parts: Parts & { config: NodeConfig; chain: Chain 
     // The core's tip would be wrong here: it is ahead while its ledger is being written.
     tip: () => ledgers.tip().seq,
     link: async () => {
-      const link = await readTipLink(ledgers)
+      const link = ledgers.tipLink()
       return { link, config: await readConfig(ledgers, link.header.result.configHash) }
     },
     peersAt: (seq) => peers.at(seq),
@@ -50,6 +50,10 @@ export function createCatchUp(parts: Parts & { config: NodeConfig; chain: Chain 
       if (skipped !== null) lifecycle.restart(skipped)
     },
     gapPatienceMs: history === 'full' ? ARCHIVE_PATIENCE_MS : 0
+  })
+  network.on('peer:connect', ({ publicKey }) => {
+    // A node without other peers has heard no votes.
+    if (network.connected().length === 1) catchUp.hear(network.peer(publicKey).seq ?? 0, publicKey, true)
   })
   network.on('peer:status', ({ publicKey, status }) => catchUp.hear(status.seq, publicKey))
   return catchUp

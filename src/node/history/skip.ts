@@ -42,7 +42,7 @@ export async function skipLostLedgers(peers: readonly PublicKey[], options: Skip
   return null
 }
 
-/** @returns whether the store begins anew */
+/** @returns whether the store now begins at a later ledger */
 async function skipTo(peer: PublicKey, seq: number, options: SkipOptions): Promise<boolean> {
   const { network, ledgers, history, log, signal } = options
   try {

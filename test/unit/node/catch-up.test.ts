@@ -25,6 +25,20 @@ function makeCatchUp(options: Partial<CatchUpOptions>) {
   })
 }
 
+it.each([true, false])('asks for the next ledger at once only if its votes were missed: %s', async (isMissed) => {
+  let isAsked = false
+  const catchUp = makeCatchUp({
+    tip: () => 5,
+    fetch: () => {
+      isAsked = true
+      throw new Error('the peer is gone')
+    }
+  })
+  catchUp.hear(6, 'peer', isMissed)
+  await catchUp.stop()
+  expect(isAsked).toBe(isMissed)
+})
+
 describe('a claim of ledgers that do not exist', () => {
   it('is forgotten once its peer has nothing to show, and asked for once', async () => {
     const asked: string[] = []

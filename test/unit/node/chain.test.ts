@@ -31,6 +31,6 @@ it('a node starts although what its last ledger contains is damaged', async () =
   const chain = makeChain(20)
   for (const { ledger, certificate } of chain) await store.append(ledger, certificate, { sync: false })
   const { hash = '' } = chain.at(-1)?.ledger ?? {}
-  vi.spyOn(store, 'get').mockRejectedValue(new LedgerStoreError('damaged', 'users of the ledger'))
+  vi.spyOn(store, 'ledger').mockRejectedValue(new LedgerStoreError('damaged', 'users of the ledger'))
   expect(await readTip(store, log)).toMatchObject({ tip: { seq: 20, hash }, knownFrom: 20 + 64 })
 })
