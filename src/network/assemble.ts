@@ -83,11 +83,11 @@ async function buildParts(context: Context, store: LevelDatastore, privateKey: P
   const server = new RequestServer({ ...base, time })
 
   // Reaching other nodes, and being reached.
-  const dialer = new Dialer(base)
+  const dialer = new Dialer({ ...base, sockets })
   const upgrades = new Upgrades(base)
   const liveness = new Liveness({ ...base, dialer })
   const portMapper = new PortMapper(base)
-  const reachability = new Reachability({ ...base, client, server, portMapper })
+  const reachability = new Reachability({ ...base, client, server, portMapper, liveness })
   const connected = { ...base, client, server, dialer, upgrades, liveness, portMapper, reachability }
 
   // The protocols of the network layer itself.

@@ -16,9 +16,7 @@ export function startMaintenance(parts: Parts): void {
     dialer.wakeAll()
   })
   for (const { publicKey, leftMs, reason } of scores.bans()) dialer.postpone(publicKey, leftMs, reason)
-  const configured = [...relays.configured, ...parseConfigured(options.peers, log, limits.maxAddressLength)]
-  for (const address of configured) dialer.addConfigured(address)
-  dialer.wakeAll()
+  dialer.start([...relays.configured, ...parseConfigured(options.peers, log, limits.maxAddressLength)])
 }
 
 function check(parts: Parts, localAddresses: LocalAddresses): void {

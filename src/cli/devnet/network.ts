@@ -16,6 +16,7 @@ import { createKeyPair } from '../../crypto/index.js'
 import { removeAll, withTempDir } from '../../files.js'
 import { formatCount } from '../../format.js'
 import { CliError, usageError } from '../errors.js'
+import { peerIdOf } from '../identity.js'
 import { type Contract, nameOfFile, namesOfContract, prepareContract } from './contract.js'
 import { devkitPorts, isDevkitFolder, readDevkitFolder, type Seed } from './devkit.js'
 import {
@@ -105,6 +106,7 @@ async function createNodes(
   keys = Array.from({ length: plan.nodes }, () => createKeyPair())
 ): Promise<void> {
   const unl = keys.map((pair) => pair.publicKey).sort()
+  const peerIds = keys.map((pair) => peerIdOf(pair.publicKey))
   for (const [index, pair] of keys.entries()) {
     const path = nodeDir(dir, index)
     await createContractDir(path, {
@@ -115,7 +117,7 @@ async function createNodes(
       extra: {
         contractid: `devnet-${contract.name}`,
         ip: HOST,
-        ...addressKeysOf(plan, index),
+        ...addressKeysOf(plan, index, peerIds),
         roundtime: 1000,
         minroundtime: 0,
         wireversion: WIRE.newest,

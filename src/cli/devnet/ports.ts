@@ -35,10 +35,17 @@ function portsOf({ basePort, peerBasePort }: PortPlan, index: number) {
 
 const listPorts = (plan: PortPlan) => Array.from({ length: plan.nodes }, (_, index) => portsOf(plan, index))
 
-/** Returns the keys of hp.cfg for a node's ports and peers. */
-export function addressKeysOf(plan: PortPlan, index: number): Record<string, unknown> {
-  const others = listPorts(plan).filter((_, other) => other !== index)
-  const peers = others.map(({ peerport, tcpport }) => `/ip4/${HOST}/tcp/${tcpport === 0 ? `${peerport}/ws` : tcpport}`)
+/**
+ * Returns the keys of hp.cfg for a node's ports and peers.
+ *
+ * @param peerIds of all nodes. Without them both nodes of a pair dial, to learn who is at the address.
+ */
+export function addressKeysOf(plan: PortPlan, index: number, peerIds?: readonly string[]): Record<string, unknown> {
+  const addresses = listPorts(plan).map(({ peerport, tcpport }, node) => {
+    const transport = `/ip4/${HOST}/tcp/${tcpport === 0 ? `${peerport}/ws` : tcpport}`
+    return peerIds === undefined ? transport : `${transport}/p2p/${peerIds[node]}`
+  })
+  const peers = addresses.toSpliced(index, 1)
   return { ...portsOf(plan, index), peers }
 }
 

@@ -51,6 +51,8 @@ export class DialOrder {
     const known = this.#parts.book.known(peer)
     const transports = known.map(({ transport }) => transport)
     const others = configured.filter((transport) => !transports.includes(transport))
+    // A reported address must not abort the dial of an equally good address that the operator chose.
+    const isConfigured = ({ transport }: { transport: string }): number => Number(configured.includes(transport))
     const own = toPeerId(this.#parts.self).toString()
     return (
       [...known, ...others.map((transport) => ({ transport, workedMs: 0, failures: 0 }))]
@@ -58,7 +60,7 @@ export class DialOrder {
         .map((address) => ({ ...address, rank: this.#rank(address) }))
         // A connected relay fails fast, so its earlier failures do not matter.
         .map((address) => (address.rank === RELAY_AT_HAND ? { ...address, failures: 0 } : address))
-        .sort((a, b) => a.failures - b.failures || a.rank - b.rank)
+        .sort((a, b) => a.failures - b.failures || a.rank - b.rank || isConfigured(b) - isConfigured(a))
         .map(({ transport, workedMs }) => ({ transport, isConfirmed: workedMs > 0 || configured.includes(transport) }))
     )
   }

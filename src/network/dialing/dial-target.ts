@@ -6,6 +6,8 @@ export interface Target {
   id: string
   key: PublicKey | null
   failures: number
+  /** How often a due dial has waited for a connection that was under way. */
+  yields: number
   notBeforeMs: number
   timer: NodeJS.Timeout | null
   dialling: boolean
@@ -25,6 +27,7 @@ export function createTarget(id: string, key: PublicKey | null): Target {
     id,
     key,
     failures: 0,
+    yields: 0,
     notBeforeMs: 0,
     timer: null,
     dialling: false,

@@ -6,10 +6,8 @@ import '../shim.js'
 import { peerIdFromString } from '@libp2p/peer-id'
 import { multiaddr } from '@multiformats/multiaddr'
 import type { PublicKey } from '../../consensus/types.js'
-import type { AddressBook } from '../addresses/address-book.js'
 import { type DialAddress, relayOf, withPeerId } from '../addresses/addresses.js'
 import { toPeerId, toPublicKey } from '../addresses/peer-id.js'
-import type { Context } from '../context.js'
 import type { Endpoint } from '../endpoint.js'
 import type { Peers } from '../peers/peers.js'
 import { backoffMs, dialsAtOnce, type Rank, rankOf } from './backoff.js'
@@ -17,11 +15,11 @@ import { dialOnce } from './dial-once.js'
 import { type Candidate, DialOrder, TOLD_IN_A_ROW } from './dial-order.js'
 import { DialQueue } from './dial-queue.js'
 import { createTarget, explainNoAddress, NO_ADDRESS, type Target } from './dial-target.js'
+import { knownValidators, shouldYield, type TurnParts, turnDelayMs } from './turns.js'
 
-export interface DialerParts extends Context {
+export interface DialerParts extends TurnParts {
   endpoint: Endpoint
   peers: Peers
-  book: AddressBook
 }
 
 /** After a failed dial that took longer than this, connected relays are retried first. */
@@ -59,6 +57,13 @@ export class Dialer {
     parts.tasks.onStop(() => this.#stop())
   }
 
+  /** Dials every node that is known at the start. */
+  start(configured: readonly DialAddress[]): void {
+    for (const peer of knownValidators(this.#parts)) this.#schedule(this.#target(peer), 0)
+    for (const address of configured) this.addConfigured(address)
+    this.wakeAll()
+  }
+
   addConfigured(address: DialAddress): void {
     const key = address.peerId === null ? null : toPublicKey(peerIdFromString(address.peerId))
     if (key === null) {
@@ -89,7 +94,7 @@ export class Dialer {
   wake(peer: PublicKey): void {
     if (peer === this.#parts.self || this.#parts.peers.isResponsive(peer)) return
     const target = this.#target(peer)
-    if (target.timer === null && !target.dialling) this.#schedule(target, this.#turnDelayMs(peer))
+    if (target.timer === null && !target.dialling) this.#schedule(target, turnDelayMs(this.#parts, peer))
   }
 
   /** Like `wake`, but a new address of a trusted peer also resets its backoff. */
@@ -102,7 +107,7 @@ export class Dialer {
     target.newsMs = nowMs
     target.failures = 0
     if (!target.dialling) {
-      this.#schedule(target, this.#turnDelayMs(peer))
+      this.#schedule(target, turnDelayMs(this.#parts, peer))
       return
     }
     this.#reconsider(target, peer)
@@ -145,7 +150,7 @@ export class Dialer {
 
   #dialSoon(target: Target): void {
     target.failures = 0
-    this.#schedule(target, target.key === null ? 0 : this.#turnDelayMs(target.key))
+    this.#schedule(target, target.key === null ? 0 : turnDelayMs(this.#parts, target.key))
   }
 
   /** Aborts the running dial if a better address is known. */
@@ -160,7 +165,7 @@ export class Dialer {
     const target = this.#target(peer)
     target.failures = 0
     target.lostMs = target.eagerMs = performance.now()
-    if (!target.dialling) this.#schedule(target, this.#turnDelayMs(peer))
+    if (!target.dialling) this.#schedule(target, turnDelayMs(this.#parts, peer))
   }
 
   /** Dials a second connection beside a stale one, and retries until the peer is heard. */
@@ -225,11 +230,6 @@ export class Dialer {
     }
   }
 
-  /** The node with the lower key dials first, which avoids duplicate connections. */
-  #turnDelayMs(peer: PublicKey): number {
-    return this.#parts.self < peer ? 0 : this.#parts.limits.dialTurnDelayMs
-  }
-
   #unschedule(target: Target): void {
     if (target.timer !== null) clearTimeout(target.timer)
     target.timer = null
@@ -244,7 +244,10 @@ export class Dialer {
         target.timer = null
         // A ban of months outlasts the longest timer.
         if (waitMs > TIMER_MAX_MS) this.#schedule(target, 0)
-        else this.#begin(target)
+        else if (shouldYield(this.#parts, this.#targets.values(), target)) {
+          target.yields++
+          this.#schedule(target, this.#parts.limits.dialTurnDelayMs)
+        } else this.#begin(target)
       },
       Math.min(waitMs, TIMER_MAX_MS)
     )
@@ -306,7 +309,7 @@ export class Dialer {
   async #dialKnown(target: Target, key: PublicKey): Promise<boolean> {
     target.tried.clear()
     let told = 0
-    // The address is chosen anew each time, because better addresses may have arrived meanwhile.
+    // Each dial chooses again, because better addresses may have become known meanwhile.
     const next = (): Candidate | undefined => this.#order.next(key, target.tried, told)
     if (next() === undefined) target.lastError = { text: NO_ADDRESS, atMs: Date.now() }
     for (let chosen = next(); chosen !== undefined; chosen = next()) {

@@ -21,6 +21,8 @@ const LOG_MISSING_MS = 60_000
 const LOG_MISSING_AFTER_MS = 10_000
 /** After this time without a further validator, the missing validators are taken for unreachable. */
 const CONNECTING_MS = 1500
+/** A large network gets longer, because its handshakes run side by side and all end late. */
+const CONNECTING_MS_PER_VALIDATOR = 250
 
 interface Redial {
   sinceMs: number
@@ -51,7 +53,8 @@ export class Liveness {
 
   /** True while this node keeps reaching more validators than ever before, as it does after its start. */
   get isConnecting(): boolean {
-    return activeNow() - this.#peak.atMs < CONNECTING_MS
+    const scaledMs = CONNECTING_MS_PER_VALIDATOR * this.#parts.members.validators().length
+    return activeNow() - this.#peak.atMs < Math.max(CONNECTING_MS, scaledMs)
   }
 
   /** Members of the UNL to which there is no working connection. */

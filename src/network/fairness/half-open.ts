@@ -17,6 +17,10 @@ export class HalfOpenSockets {
     this.#max = max
   }
 
+  get size(): number {
+    return this.#waiting.size
+  }
+
   add(socket: Socket, isWebSocket: boolean): void {
     const ip = ipOfSocket(socket)
     const name = nameOf(ip, socket.remotePort, isWebSocket)

@@ -51,6 +51,11 @@ export class InboundSockets implements SocketGate {
     })
   }
 
+  /** Whether some node is connecting, whose key is not known yet. */
+  get isHandshaking(): boolean {
+    return this.#stages.some(({ silent, handshaking }) => silent.size + handshaking.size > 0)
+  }
+
   accept(socket: Socket, isWebSocket: boolean): void {
     if (this.#isClosed) {
       socket.destroy()

@@ -1,4 +1,4 @@
-/** The first exchange on a connection: who the two nodes are, and whether they belong to the same network. */
+/** Hello is the first exchange on a connection. It identifies both nodes, and checks that they share a network. */
 import type { Stream } from '@libp2p/interface'
 import { bytesToHex, CodecError, checkInteger } from '../../codec/canonical.js'
 import { Hello, Verdict } from '../../codec/pb/network.js'

@@ -135,10 +135,13 @@ export class Exchanges {
   askWhileMissing(): void {
     const { self, limits, peers, members, tasks } = this.#parts
     const nowMs = performance.now()
-    const isEager = nowMs - this.#startedMs < EAGER_MS
+    const missing = members.validators().filter((key) => key !== self && peers.get(key) === undefined)
+    // A validator with a configured address is probably still starting.
+    const isEager =
+      nowMs - this.#startedMs < EAGER_MS && missing.some((key) => members.configuredAddresses(key).length === 0)
     if (!isEager && nowMs - this.#askedMs < limits.missingPeersIntervalMs * 0.9) return
     this.#askedMs = nowMs
-    if (members.validators().every((key) => key === self || peers.get(key) !== undefined)) return
+    if (missing.length === 0) return
     const shuffled = peers.keys().sort(() => Math.random() - 0.5)
     const count = this.#parts.liveness.isConnecting ? 1 : ASKED_AT_ONCE
     for (const key of shuffled.slice(0, count)) tasks.run(this.askForPeers(key))

@@ -14,7 +14,7 @@ import { UpnpRouter } from './upnp.js'
 const SEARCH_TIMEOUT_MS = 10_000
 const MAP_TIMEOUT_MS = 10_000
 const LEASE_S = 3600
-/** A router that was started anew has forgotten what it forwards, and may have another address outside. */
+/** A restarted router has lost its mappings, and may have another external address. */
 const RENEW_MS = 60_000
 /** The backoff between searches for a router doubles from the first value up to the second. */
 const FIRST_RETRY_MS = 5000

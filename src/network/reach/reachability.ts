@@ -29,6 +29,7 @@ export interface ReachabilityParts extends Context {
   server: RequestServer
   nat: NatStatus
   portMapper: PortMapper
+  liveness?: { readonly isConnecting: boolean }
 }
 
 const NAME = 'dial-back'
@@ -47,6 +48,8 @@ const FAILED_ROUNDS = 2
 const STARVED_MS = 1000
 /** Peers allow one request in this time after a short burst, and eventually ban a node that asks more often. */
 const ASK_AGAIN_MS = 5000
+/** The first round waits this many times as long while validators still connect, whose handshakes matter more. */
+const CONNECTING_DELAYS = 4
 
 interface Answer {
   reached: boolean
@@ -76,7 +79,7 @@ export class Reachability {
     await this.#parts.server.handle(NAME, 1, options, (body, from, signal) => this.#serve(body, from, signal))
   }
 
-  /** There are new ways to dial this node: the peers are asked anew. */
+  /** Asks the peers again, because there are new ways to dial this node. */
   reset(): void {
     this.#answers.clear()
     this.#failedRounds = 0
@@ -89,8 +92,10 @@ export class Reachability {
       this.#decide('private')
       return
     }
+    const delayMs =
+      this.#parts.limits.reachabilityDelayMs * (this.#parts.liveness?.isConnecting ? CONNECTING_DELAYS : 1)
     // A node behind a NAT does not wait, because it may need a relay soon.
-    if (activeNow() - this.#startedMs < this.#parts.limits.reachabilityDelayMs && this.#isSeenAsIs()) return
+    if (activeNow() - this.#startedMs < delayMs && this.#isSeenAsIs()) return
     const nowMs = performance.now()
     const asked = this.#chooseAsked()
     const isConfirmed = this.#parts.nat.state === 'public' && this.#failedRounds === 0

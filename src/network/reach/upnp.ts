@@ -1,7 +1,6 @@
 /**
- * UPnP: has a router forward TCP ports. Own code, since the libraries for it search on every network card, take in whatever
- * a router sends, and either speak to routers of version 2 alone or have not been kept for years. Every version of the
- * service has the three actions that are used here.
+ * Asks a router by UPnP to forward TCP ports. Every version of the service has the three actions that are used here.
+ * The existing libraries search on every network card, and accept unbounded answers. The maintained ones need version 2.
  */
 import { randomInt } from 'node:crypto'
 import { request } from 'node:http'

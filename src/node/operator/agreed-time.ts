@@ -12,7 +12,7 @@ type View = Pick<NodeView, 'driver' | 'network'>
  */
 export function timeAheadMs({ driver, network }: View): number {
   const { seq, timeMs } = driver.tip
-  if (seq === 0) return 0
+  if (seq === 0 || timeMs - Date.now() <= AHEAD_MIN_MS) return 0
   const offsets = network.peers().flatMap(({ clockOffsetMs }) => (clockOffsetMs === null ? [] : [clockOffsetMs]))
   const middle = offsets.sort((a, b) => a - b)[Math.floor(offsets.length / 2)] ?? 0
   const aheadMs = timeMs - Date.now() - Math.max(0, middle)

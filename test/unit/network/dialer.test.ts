@@ -23,19 +23,26 @@ const [own, member, teller, ...others] = createKeyPairs(103).map(({ publicKey })
 ]
 
 /** A dialer whose dials last until they are ended. */
-function startDialer(limits: Partial<typeof DEFAULT_LIMITS> = {}, wantsOthers = true, isRelayAt = () => false) {
+function startDialer(
+  limits: Partial<typeof DEFAULT_LIMITS> = {},
+  wantsOthers = true,
+  isRelayAt = () => false,
+  validators = [own, member]
+) {
   const all = { ...DEFAULT_LIMITS, redialMinMs: 1, redialMaxMs: 1, dialTurnDelayMs: 0, ...limits }
   const { log } = createLog()
   const book = new AddressBook({ put: () => {}, delete: () => {} } as unknown as Datastore, all, log)
   const dials = new Map<PublicKey | null, (words?: string) => void>()
   const dialled = new Set<PublicKey | null>()
   const addresses: string[] = []
+  const sockets = { isHandshaking: false }
   const dialer = new Dialer(
     fakeParts(
-      { limits: all, validators: () => [own, member] },
+      { limits: all, validators: () => validators },
       {
         self: own,
         book,
+        sockets,
         peers: { isRelayAt, wantsOthers: () => wantsOthers },
         endpoint: {
           dial: (address, signal) =>
@@ -55,8 +62,46 @@ function startDialer(limits: Partial<typeof DEFAULT_LIMITS> = {}, wantsOthers = 
       }
     )
   )
-  return { dialer, book, dials, dialled, addresses }
+  return { dialer, book, dials, dialled, addresses, sockets }
 }
+
+describe('the turn to dial', () => {
+  const lowest = '00'.repeat(31).concat('01')
+  const transport = '/ip4/127.0.0.1/tcp/1'
+
+  function startWithLowerPeer() {
+    vi.useFakeTimers()
+    onTestFinished(() => void vi.useRealTimers())
+    const started = startDialer({ dialTurnDelayMs: 300 }, true, () => false, [own, lowest])
+    started.book.add(lowest, [transport])
+    return started
+  }
+
+  it('is not awaited after a restart, and a known address that is also configured gets one dial', async () => {
+    const { dialer, addresses } = startWithLowerPeer()
+    dialer.start([parseAddress(transport)])
+    await vi.advanceTimersByTimeAsync(10)
+    expect(addresses).toEqual([`${transport}/p2p/${toPeerId(lowest)}`])
+  })
+
+  it('goes to a configured address before a reported one', async () => {
+    const { dialer, addresses } = startWithLowerPeer()
+    const configured = `/ip4/127.0.0.1/tcp/2/p2p/${toPeerId(lowest)}`
+    dialer.start([parseAddress(configured)])
+    await vi.advanceTimersByTimeAsync(10)
+    expect(addresses).toEqual([configured])
+  })
+
+  it('comes later during an inbound handshake, even if that never ends', async () => {
+    const { dialer, addresses, sockets } = startWithLowerPeer()
+    sockets.isHandshaking = true
+    dialer.wake(lowest)
+    await vi.advanceTimersByTimeAsync(1700)
+    expect(addresses).toHaveLength(0)
+    await vi.advanceTimersByTimeAsync(200)
+    expect(addresses).toHaveLength(1)
+  })
+})
 
 describe('the dialer', () => {
   it('does not dial who was postponed while others came first', async () => {

@@ -1,0 +1,34 @@
+/** Decides which of two nodes dials. A second connection would cost both a handshake, only to be closed. */
+import type { PublicKey } from '../../consensus/types.js'
+import type { AddressBook } from '../addresses/address-book.js'
+import type { Context } from '../context.js'
+import type { Target } from './dial-target.js'
+
+export interface TurnParts extends Context {
+  book: AddressBook
+  sockets?: { readonly isHandshaking: boolean }
+}
+
+/** Anybody can keep a handshake open, so a target waits this many turns at most in its whole life. */
+const YIELDS_MAX = 5
+
+/** The node with the lower key dials first. */
+export function turnDelayMs({ self, limits }: TurnParts, peer: PublicKey): number {
+  return self < peer ? 0 : limits.dialTurnDelayMs
+}
+
+/** The validators that this node knew before its start. They have backed off meanwhile, and will not dial soon. */
+export function knownValidators({ self, members, book }: TurnParts): PublicKey[] {
+  return members.validators().filter((key) => key !== self && book.has(key))
+}
+
+/** Whether a due dial should wait another turn, because a connection to the same node may be under way. */
+export function shouldYield(
+  parts: TurnParts,
+  targets: Iterable<Target>,
+  { id, key, yields, failures }: Target
+): boolean {
+  if (yields >= YIELDS_MAX) return false
+  if (key === null) return [...targets].some(({ current }) => current?.transport === id)
+  return parts.sockets?.isHandshaking === true && (key < parts.self || failures > 0)
+}
