@@ -3,8 +3,14 @@ import { once } from 'node:events'
 import { bundle } from '../test/sim/bundle.js'
 import type { Answer, Tasks } from './sim-worker.js'
 
-/** Most of a run's objects die with it in a young generation of this size. Helper threads would only cost time. */
-const FLAGS = ['--min-semi-space-size=32', '--max-semi-space-size=32', '--single-threaded-gc']
+/** Garbage is collected seldom and in one piece, because pauses do not matter here. */
+const FLAGS = [
+  '--min-semi-space-size=32',
+  '--max-semi-space-size=32',
+  '--single-threaded-gc',
+  '--heap-growing-percent=300',
+  '--no-incremental-marking'
+]
 /** glibc keeps freed buffers instead of returning them to the kernel, which spares their page faults. */
 const ENV = { MALLOC_TRIM_THRESHOLD_: String(2 ** 28), MALLOC_MMAP_THRESHOLD_: String(2 ** 24) }
 

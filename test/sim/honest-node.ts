@@ -14,6 +14,7 @@ import type {
 import { isFulfilled } from '../../src/consensus/wishes.js'
 import { blake3Hex } from '../../src/crypto/index.js'
 import { execute } from './execution.js'
+import { idOf } from './ids.js'
 import { type ClosedLedger, type Message, type Peer, SIGNATURE } from './messages.js'
 import type { World } from './world.js'
 
@@ -71,7 +72,7 @@ export class HonestNode implements Peer {
     this.#clockRate = 0.9 + world.random.fraction() * 0.2
     this.setClock()
     this.users = [0, 1].map((user) => ({
-      key: blake3Hex(Buffer.from(`user ${user} of ${index}`)),
+      key: idOf(`user ${user} of ${index}`),
       proof: { expiryMs: 0, nonce: new Uint8Array(16), signature: SIGNATURE }
     }))
   }
@@ -231,7 +232,7 @@ export class HonestNode implements Peer {
     if (this.#memory === null || this.#memory.inputs.length > 50) return
     const { random } = this.#world
     const user = random.pick(this.users).key
-    const id = blake3Hex(Buffer.from(`input ${this.#disk.inputsTaken++} of ${user}`))
+    const id = idOf(`input ${this.#disk.inputsTaken++} of ${user}`)
     this.#memory.inputs.push({ user, id, content: new Uint8Array(random.between(1, 15)), untilSeq: 0 })
     this.#apply({ type: 'inputs-waiting' })
   }

@@ -1,5 +1,5 @@
 import type { ConsensusConfig, PublicKey } from '../../src/consensus/types.js'
-import { blake3Hex } from '../../src/crypto/index.js'
+import { idOf } from './ids.js'
 import type { Random } from './random.js'
 
 const YEAR_MS = 365 * 86_400_000
@@ -73,7 +73,7 @@ export function expectedQuorum(n: number, threshold: number): number {
 }
 
 export function keyOf(name: string): PublicKey {
-  return blake3Hex(Buffer.from(`key of ${name}`))
+  return idOf(`key of ${name}`)
 }
 
 /** Mostly small: most faults need no more nodes, and small networks run through more of them in the same time. */

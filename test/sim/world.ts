@@ -4,7 +4,6 @@ import { type closeLedger, type LedgerTip, tipOf } from '../../src/consensus/clo
 import type { Consensus } from '../../src/consensus/consensus.js'
 import { DEFAULT_TIMEOUTS } from '../../src/consensus/events.js'
 import type { ConfigWish, ConsensusConfig, Ledger, ProposalInput, PublicKey } from '../../src/consensus/types.js'
-import { blake3Hex } from '../../src/crypto/index.js'
 import { ByzantineNode } from './byzantine-node.js'
 import { Changes } from './changes.js'
 import { Checks, Violation, type ViolationKind } from './checks.js'
@@ -12,6 +11,7 @@ import { Clock } from './clock.js'
 import { ColludingNode, Plot } from './colluding-node.js'
 import { executeTruly } from './execution.js'
 import { HonestNode } from './honest-node.js'
+import { idOf } from './ids.js'
 import type { Mark } from './marks.js'
 import { type ClosedLedger, type Peer, SIGNATURE, Signatures } from './messages.js'
 import { Network } from './network.js'
@@ -97,7 +97,7 @@ export class World {
     if (this.profile.turn > 0) this.random = new Random(seed + this.profile.turn * 2 ** 32)
     this.trace = new Trace(keepLines)
     const { config, n, byzantine, observers, strangers, slowNodes, forkHunt, lone, colludes } = this.profile
-    this.genesis = genesisLedger({ contractId: 'sim', config, stateRoot: blake3Hex(Buffer.from('state')) })
+    this.genesis = genesisLedger({ contractId: 'sim', config, stateRoot: idOf('state') })
     const drawn = this.random.shuffle(Array.from({ length: n }, (_, index) => index))
     const order = forkHunt ? [lone, ...drawn.filter((index) => index !== lone)] : drawn
     for (const index of order.slice(0, byzantine)) this.#byzantine.add(index)
@@ -118,7 +118,7 @@ export class World {
     this.#changes = createChanges()
     this.#patches = new Patches(this.random, this.profile.changeEveryMs > 0 ? createChanges() : null)
     const lyingUsers = new Set<PublicKey>()
-    for (const index of this.#byzantine) lyingUsers.add(blake3Hex(Buffer.from(`user 0 of ${index}`)))
+    for (const index of this.#byzantine) lyingUsers.add(idOf(`user 0 of ${index}`))
     this.checks = new Checks(this.profile, this.signatures, lyingUsers, new Set(byzantineKeys))
     this.network = new Network(this.clock, this.random, this.profile, this.peers, (to, message, from) => {
       this.trace.fold(Math.floor(this.clock.nowMs * 1000))
@@ -286,7 +286,7 @@ export class World {
     const nonce = BigInt(forwarded.length + random.between(1, 4))
     const input: ProposalInput = {
       user: keyOf(`signing user ${random.between(0, 1)}`),
-      id: blake3Hex(Buffer.from(`signed ${forwarded.length}`)),
+      id: idOf(`signed ${forwarded.length}`),
       content: new Uint8Array(random.between(1, 15)),
       untilSeq: 0,
       signed: { signature: SIGNATURE, nonce, maxSeq: this.checks.ledgers + random.between(1, 6) }
@@ -302,8 +302,8 @@ export class World {
     this.clock.schedule(this.random.fraction() * 2 * forwardEveryMs, () => {
       const { random } = this
       const input: ProposalInput = {
-        user: blake3Hex(Buffer.from(`user ${random.between(0, 1)} of an observer`)),
-        id: blake3Hex(Buffer.from(`forwarded ${this.forwarded.length}`)),
+        user: idOf(`user ${random.between(0, 1)} of an observer`),
+        id: idOf(`forwarded ${this.forwarded.length}`),
         content: new Uint8Array(random.between(1, 15)),
         untilSeq: this.checks.ledgers + random.between(1, 6)
       }
