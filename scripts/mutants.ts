@@ -33,9 +33,9 @@ for (const [index, { name, verdict }] of trials.entries()) {
   table.push([name, killer === null ? `ALIVE: ${by}` : by, seconds])
   if (killer === null) alive++
   else killers[name] = killer
+  if (values.record) writeKillers(Object.fromEntries(all.map((mutant) => [mutant.name, killers[mutant.name]])))
 }
 pool.close()
-if (values.record) writeKillers(Object.fromEntries(all.map(({ name }) => [name, killers[name]])))
 console.log(table.toString())
 console.log(`${trials.length - alive} of ${trials.length} mutants killed`)
 process.exitCode = alive > 0 ? 1 : 0

@@ -1,4 +1,4 @@
-import { readFileSync, writeFileSync } from 'node:fs'
+import { readFileSync, renameSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { ROOT } from './bundle.js'
 
@@ -13,7 +13,9 @@ export function readKillers(): Record<string, Killer> {
 }
 
 export function writeKillers(killers: Record<string, Killer | undefined>): void {
-  writeFileSync(PATH, `${JSON.stringify(killers, null, 2)}\n`)
+  // Running jobs read the file meanwhile.
+  writeFileSync(`${PATH}.tmp`, `${JSON.stringify(killers, null, 2)}\n`)
+  renameSync(`${PATH}.tmp`, PATH)
 }
 
 /** Yields the mutant's recorded seed, and then `count` suitable seeds from `first` on. */

@@ -9,6 +9,10 @@ const { CORE, hunt, loadMutant, MUTANTS, simulate } =
   await importBundled<typeof import('./index.js')>('test/sim/index.ts')
 
 describe('mutants are found', () => {
+  test('what they replace is there once', () => {
+    for (const { replacements } of MUTANTS) expect(() => applyReplacements('src/consensus', replacements)).not.toThrow()
+  })
+
   test.each(MUTANTS)('$name', { timeout: 120_000 }, async (mutant) => {
     const core = await loadMutant(mutant)
     const found = hunt(core, mutant, mutant.firstSeed, mutant.seedsMax)

@@ -176,9 +176,7 @@ const FIRST_MUTANTS: Mutant[] = [
   },
   {
     name: 'nothing said again after a restart',
-    replacements: [
-      { file: DECISION, from: 'may have been restarted.\n    this.#resend()', to: 'may have been restarted.' }
-    ],
+    replacements: [{ file: DECISION, from: '\n    this.#resend()', to: '' }],
     firstSeed: 1,
     seedsMax: 400,
     expected: ['no-progress']
