@@ -58,7 +58,7 @@ export class ContractRunner {
   readonly #hotpocket: HotPocketInterface
   readonly #disk: DiskUsage | null
   readonly #reaper: OrphanReaper
-  readonly #devices = new DeviceGuard()
+  readonly #devices: DeviceGuard
   readonly #env: Record<string, string>
   readonly #earlyMessages: EarlyMessages
   readonly #finished = new BoundedMap<string, Finished>(FINISHED_MAX)
@@ -66,6 +66,7 @@ export class ContractRunner {
   #connected: () => PublicKey[] = () => []
   #current: Current | null = null
   #lastSeq: number | null = null
+  #hasUsedPartyLine = false
   #isStopped = false
 
   /** Throws ContractError 'invalid-options' when a limit is out of range. */
@@ -74,6 +75,7 @@ export class ContractRunner {
     this.#limits = checkLimits(options.limits)
     const { logDir, limits } = options
     this.#tools = createRunTools(options)
+    this.#devices = new DeviceGuard(this.#tools.libc)
     this.#marker = new RunMarker(logDir)
     this.#reaper = new OrphanReaper(this.#tools.libc)
     this.#hotpocket = new HotPocketInterface(options, {
@@ -123,6 +125,9 @@ export class ContractRunner {
 
   /** Limits that the network agreed on; they hold from the next execution. Throws like the constructor. */
   setLimits(limits: Partial<ContractLimits>): void {
+    const names = Object.keys(limits) as (keyof ContractLimits)[]
+    // Unchanged limits keep their object, which the launcher then compares at a glance.
+    if (names.every((name) => limits[name] === this.#limits[name])) return
     this.#limits = checkLimits({ ...this.#limits, ...limits })
   }
 
@@ -152,6 +157,7 @@ export class ContractRunner {
       throw this.#isStopped ? new ContractError('stopped', 'the contract was stopped') : error
     } finally {
       line.finish()
+      this.#hasUsedPartyLine ||= line.sentMessages > 0
       this.#finished.set(keyOf(execution), { count: line.sentMessages, answered: new Set() })
       this.#current = null
       if (!this.#isStopped && supervisor.firstSpec !== null) this.#tools.starter.prepareNext(supervisor.firstSpec)
@@ -176,7 +182,8 @@ export class ContractRunner {
       this.#lastSeq = execution.seq
       for (const message of this.#earlyMessages.take(execution.seq, execution.lcl)) partyLine.receive(message)
     }
-    const context = { options, tools: this.#tools, spec, execution, supervisor, partyLine, onStarted }
+    const hasUsedPartyLine = this.#hasUsedPartyLine
+    const context = { options, tools: this.#tools, spec, execution, supervisor, partyLine, hasUsedPartyLine, onStarted }
     const { config } = execution
     const result = await (config?.interface === 'hotpocket' ? this.#hotpocket.run(context, config) : runFdList(context))
     return {

@@ -182,7 +182,7 @@ function closeOnError<T>(fd: number, open: () => T): T {
 
 /** Writes all chunks with one call. After a short write, writing the rest either succeeds or throws the cause. */
 function writeChunks(fd: number, chunks: Uint8Array[]): void {
-  let skipped = writevSync(fd, chunks)
+  let skipped = chunks.length > 1 ? writevSync(fd, chunks) : 0
   for (const chunk of chunks) {
     let offset = Math.min(skipped, chunk.length)
     skipped -= offset

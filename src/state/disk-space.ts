@@ -2,7 +2,7 @@ import fs from 'node:fs'
 import path from 'node:path'
 import { errorCodeOf } from '../thrown.js'
 import { changedBytes, largeChanges, planChanges } from './changes.js'
-import { type DirNode, findNode, type TreeNode } from './tree.js'
+import { type DirNode, findNode, sameNode, type TreeNode } from './tree.js'
 
 const MIB = 1024 * 1024
 /** A commit leaves this much space free for the node, or `RESERVE_PART` of a small disk. */
@@ -27,6 +27,7 @@ export async function findLackOfRoom(
   stateDir: string,
   readBytes: number
 ): Promise<string | null> {
+  if (sameNode(from, to)) return null
   const { bavail, blocks, bsize } = fs.statfsSync(stateDir)
   const free = bavail * bsize
   const reserve = Math.min(RESERVE_BYTES, blocks * bsize * RESERVE_PART)

@@ -32,7 +32,7 @@ export async function runFdList(context: RunContext): Promise<RunResult> {
         channels.closeGiven()
         reading?.closeChildEnd()
         if (reading !== undefined) partyLine.start(() => reading.open())
-        writing?.start(partyLine)
+        writing?.start(partyLine, context.hasUsedPartyLine)
         context.onStarted()
       },
       check: () => channels.checkOutputs(),

@@ -56,14 +56,14 @@ export class HotPocketChannels implements Channels {
   }
 
   onStarted(): void {
-    const { partyLine, onStarted } = this.#context
+    const { partyLine, hasUsedPartyLine, onStarted } = this.#context
     const npl = this.#npl
     this.#given.splice(0).forEach(closeQuietly)
     this.outputs.start()
     this.#control.start({ onMessage: (data) => this.#obey(data), onClosed: () => {} })
     if (npl === null) return
     partyLine.start(() => openPacketStream(this.#libc, npl))
-    npl.start(partyLine)
+    npl.start(partyLine, hasUsedPartyLine)
     onStarted()
   }
 

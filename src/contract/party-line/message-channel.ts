@@ -46,7 +46,9 @@ export class MessageChannel {
     return this.#isClosed ? null : this.#ours
   }
 
-  start(events: MessageEvents): void {
+  /** @param expectsMessages if false, polling begins at its slow pace, and a quick contract ends before the first poll */
+  start(events: MessageEvents, expectsMessages = true): void {
+    if (!expectsMessages) this.#idlePolls = BUSY_POLLS
     // Our copy would keep the socket open for ever.
     closeQuietly(this.childEnd)
     this.#events = events

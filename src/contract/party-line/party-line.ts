@@ -49,6 +49,7 @@ export class PartyLine implements MessageEvents {
   #sentBytes = 0
   #hasReceived = false
   #isWritingClosed = false
+  #hasContractEnded = false
   #startedMs = 0
   /** When the reading side ends at the latest. */
   #endMs = Number.POSITIVE_INFINITY
@@ -80,6 +81,7 @@ export class PartyLine implements MessageEvents {
 
   /** The contract has ended and reads nothing more. Its last messages may still follow. */
   stopDelivery(): void {
+    this.#hasContractEnded = true
     this.#toContract?.destroy()
     this.#toContract = null
     this.#openStream = null
@@ -115,6 +117,8 @@ export class PartyLine implements MessageEvents {
   /** The contract closed its writing side, or it is gone. */
   onClosed(): void {
     if (this.#isWritingClosed || this.#isFinished) return
+    // Nobody waits on an unused line whose contract has ended, so it needs no timers.
+    if (this.#hasContractEnded && !this.#isWatched) return
     this.#isWritingClosed = true
     // The contract keeps half of the remaining time. Otherwise a node that never stops sending could fail it
     // everywhere.

@@ -18,22 +18,28 @@ export interface WatchdogOptions {
 /** Looks at a running execution from outside, and tells when it is past a limit. */
 export class Watchdog {
   readonly #options: WatchdogOptions
-  readonly #wall: NodeJS.Timeout
+  readonly #deadlineMs: number
   #timer: NodeJS.Timeout
   #isWeighing = false
   #isStopped = false
 
   constructor(options: WatchdogOptions) {
     this.#options = options
-    const { execTimeoutMs } = options.limits
-    this.#wall = setTimeout(() => this.#trip(`wall time limit of ${execTimeoutMs} ms`), execTimeoutMs)
-    this.#timer = setTimeout(() => this.#tick(), FIRST_LOOK_MS)
+    this.#deadlineMs = performance.now() + options.limits.execTimeoutMs
+    this.#timer = this.#schedule(FIRST_LOOK_MS)
   }
 
   stop(): void {
     this.#isStopped = true
-    clearTimeout(this.#wall)
     clearTimeout(this.#timer)
+  }
+
+  /** One timer serves the next look or the deadline, whichever comes first. */
+  #schedule(waitMs: number): NodeJS.Timeout {
+    const leftMs = Math.ceil(this.#deadlineMs - performance.now())
+    if (leftMs > waitMs) return setTimeout(() => this.#tick(), waitMs)
+    const reason = `wall time limit of ${this.#options.limits.execTimeoutMs} ms`
+    return setTimeout(() => this.#trip(reason), Math.max(0, leftMs))
   }
 
   #tick(): void {
@@ -44,7 +50,7 @@ export class Watchdog {
       // A fault of the node, such as a broken disk, must not fail the contract. The next poll tries again.
     }
     if (reason !== null) this.#trip(reason)
-    else this.#timer = setTimeout(() => this.#tick(), LOOK_EVERY_MS)
+    else this.#timer = this.#schedule(LOOK_EVERY_MS)
   }
 
   #trip(reason: string): void {

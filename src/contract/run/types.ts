@@ -13,6 +13,8 @@ export interface RunContext {
   execution: Execution
   supervisor: Supervisor
   partyLine: PartyLine
+  /** Whether an earlier execution has sent a message. */
+  hasUsedPartyLine: boolean
   /** The contract runs, and its party line takes messages from now on. */
   onStarted: () => void
 }

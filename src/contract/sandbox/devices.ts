@@ -1,4 +1,5 @@
 import { closeSync, constants, fchmodSync, fstatSync, openSync } from 'node:fs'
+import type { BoundLibc } from '../libc.js'
 import { SANDBOX_DEVICES } from './layout.js'
 
 /**
@@ -7,16 +8,18 @@ import { SANDBOX_DEVICES } from './layout.js'
  */
 export class DeviceGuard {
   readonly #devices: { fd: number; path: string; mode: number }[] = []
+  readonly #libc: BoundLibc
 
   /** Does nothing where the contract owns no device. */
-  constructor() {
+  constructor(libc: BoundLibc) {
+    this.#libc = libc
     if (process.getuid?.() !== 0) return
     for (const path of SANDBOX_DEVICES) {
       try {
         const fd = openSync(path, constants.O_RDONLY)
         this.#devices.push({ fd, path, mode: fstatSync(fd).mode })
       } catch {
-        // not here: not shown either
+        // The sandbox cannot show a device that the machine lacks.
       }
     }
   }
@@ -25,7 +28,7 @@ export class DeviceGuard {
   restore(): string | null {
     let changed: string | null = null
     for (const { fd, path, mode } of this.#devices) {
-      if (fstatSync(fd).mode === mode) continue
+      if ((this.#libc.lookAt?.(fd) ?? fstatSync(fd)).mode === mode) continue
       fchmodSync(fd, mode & 0o7777)
       changed = path
     }
