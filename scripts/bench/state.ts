@@ -1,22 +1,23 @@
 /**
  * `npm run bench state [-- --mb 1024 --files 10000 --memory-mb 2048 --times 3 --dir DIR --json FILE]`: the state store,
  * and copies between two processes on this machine. Figures depend on the machine and on what else it does; the ratio of
- * the first root to reading and hashing is taken within one run.
+ * the first root to reading and hashing is taken within one run. `npm run bench state one-file` measures only the large file.
  */
 import fs from 'node:fs'
 import { cpus, loadavg, tmpdir } from 'node:os'
 import path from 'node:path'
 import Table from 'cli-table3'
 import { pino } from 'pino'
-import { blake3 } from '../../dist/crypto/index.js'
-import { StateStore } from '../../dist/state/index.js'
+import { ContractRunner, DEFAULT_LIMITS } from '../../src/contract/index.js'
+import { blake3 } from '../../src/crypto/index.js'
+import { StateStore } from '../../src/state/index.js'
 import { parseOptions } from '../options.js'
 import { measureCopy, measureUpdate } from './state-copy.js'
 import { type Figure, fillFiles } from './state-files.js'
 
 const USAGE =
-  'usage: npm run bench state -- [--mb 1024] [--files 10000] [--memory-mb 2048, 0 to leave it out] [--times 3] [--dir DIR] [--json FILE]'
-const { values } = parseOptions(USAGE, {
+  'usage: npm run bench state -- [one-file] [--mb 1024] [--files 10000] [--memory-mb 2048, 0 to leave it out] [--times 3] [--dir DIR] [--json FILE]'
+const { values, positionals } = parseOptions(USAGE, {
   allowPositionals: true,
   options: {
     mb: { type: 'string', default: '1024' },
@@ -186,13 +187,33 @@ async function benchManyFiles(dirs: number): Promise<void> {
   fs.rmSync(path.join(base, 'many'), { recursive: true })
 }
 
+/** A sandboxed `dd` seeks and writes. The time includes its execution. */
+async function benchLoggedWrites(store: StateStore): Promise<void> {
+  const dir = path.dirname(store.stateDir)
+  const key = '1'.repeat(64)
+  const runner = new ContractRunner({
+    ...{ dir, logDir: path.join(dir, 'log'), publicKey: key, log, binary: 'dd' },
+    args: ['if=/dev/urandom', 'of=state/d0/file0', 'bs=64', 'count=1', 'seek=5000', 'conv=notrunc', 'status=none'],
+    limits: DEFAULT_LIMITS
+  })
+  const work = async () => {
+    const writes = store.requestWrites()
+    const { reason } = await runner.execute({ seq: 1, lcl: key, timeMs: 0, unl: [key], users: [], writes })
+    if (reason !== null) throw new Error(reason)
+    await closeLedger(store)
+  }
+  const name = `one file of ${megabytes} MB, 64 bytes changed by a contract: execution + ledger`
+  await repeat(name, '< 25 ms', 31, () => undefined, work).finally(() => runner.stop())
+}
+
 async function benchOneFile(): Promise<void> {
   const store = await open('one')
   fillFiles(store.stateDir, megabytes, 1)
   await scanAndCommit(store)
   const change = (i: number) => patch(path.join(store.stateDir, 'd0/file0'), i, i * 500_000)
-  const name = `one file of ${megabytes} MB, 4 KB changed: scan + commit`
+  const name = `one file of ${megabytes} MB, 4 KB changed from outside: scan + commit`
   await repeat(name, '', 5, change, () => scanAndCommit(store))
+  await benchLoggedWrites(store)
   await store.close()
   fs.rmSync(path.join(base, 'one'), { recursive: true })
 }
@@ -207,13 +228,17 @@ async function benchCopies(): Promise<void> {
   add(await measureUpdate({ base, megabytes: 100, fileCount: 1000 }))
 }
 
-try {
+async function benchAll(): Promise<void> {
   await benchTiny()
   await benchLarge()
   await benchManyFiles(100)
   await benchManyFiles(1)
   await benchOneFile()
   await benchCopies()
+}
+
+try {
+  await (positionals.includes('one-file') ? benchOneFile() : benchAll())
 } finally {
   fs.rmSync(base, { recursive: true, force: true })
 }

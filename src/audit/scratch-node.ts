@@ -59,7 +59,9 @@ export class ScratchNode {
     signal.throwIfAborted()
     signal.addEventListener('abort', kill)
     runner.setLimits({ ...contractLimits(config, execution.config ?? config.consensus), ...limits })
-    const outcome = await runner.execute(execution).finally(() => signal.removeEventListener('abort', kill))
+    const outcome = await runner
+      .execute({ ...execution, writes: state.requestWrites() })
+      .finally(() => signal.removeEventListener('abort', kill))
     signal.throwIfAborted()
     const failure = outcome.reason ?? (await this.#scan())
     const before = state.committedTree

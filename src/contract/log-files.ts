@@ -48,6 +48,11 @@ export class LogFile {
     return this.#fd
   }
 
+  /** The descriptor of the last execution. */
+  get current(): number | null {
+    return this.#fd
+  }
+
   /** Called while the contract runs. True when the log was cut. */
   bound(): boolean {
     if (this.#fd === null || fstatSync(this.#fd).size <= 2 * this.#maxBytes) return false

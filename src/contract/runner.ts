@@ -110,6 +110,11 @@ export class ContractRunner {
     return this.#tools.starter.facts
   }
 
+  /** How many executions got an interpreter that was started ahead. */
+  get startsAhead(): number {
+    return this.#tools.starter.ahead.hits
+  }
+
   /**
    * Ends a contract that an earlier run of this node left running, and tries the sandbox out. Call it before the state
    * is looked at. Throws ContractError 'sandbox-missing' when the contract must have a sandbox and there is none.
@@ -251,6 +256,7 @@ export class ContractRunner {
     return new Supervisor({
       dir,
       intercept,
+      writes: execution.writes,
       tools: this.#tools,
       disk: this.#disk,
       devices: this.#devices,

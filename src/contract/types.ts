@@ -50,7 +50,19 @@ export interface DeployedProgram {
   args: string[]
 }
 
+/** Asks where an execution writes in some files. Only a standing sandbox answers, and only if the contract ends by itself. */
+export interface WriteLog {
+  files: readonly { dev: bigint; ino: bigint }[]
+  /**
+   * @param ranges the bytes that the sandbox's init process wrote for the contract, by index in `files`. An empty range says
+   *   that the contract opened the file for writing. Null says that it may have written without any event of the kernel.
+   * @param stops how often the contract had to wait for the log
+   */
+  report(ranges: { file: number; start: number; end: number }[] | null, stops: number): void
+}
+
 export interface Execution {
+  writes?: WriteLog | undefined
   program?: DeployedProgram
   seq: number
   lcl: Hash

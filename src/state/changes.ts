@@ -79,9 +79,25 @@ export function* changedBlocks(node: FileNode, base: FileNode | undefined): Gene
   const baseBlocks = base === undefined ? 0 : blockCount(base.size)
   const count = blockCount(node.size)
   for (let index = 0; index < count; index++) {
+    if (
+      index % RUN_BLOCKS === 0 &&
+      index + RUN_BLOCKS <= Math.min(count, baseBlocks) &&
+      isSameRun(node, base!, index)
+    ) {
+      index += RUN_BLOCKS - 1
+      continue
+    }
     const isPresent = index < baseBlocks ? isSameBlock(node, base!, index) : blockHash(node, index) === ZERO_BLOCK_HASH
     if (!isPresent) yield index
   }
+}
+
+/** The hashes of this many blocks are compared in one call, because most of a large file is unchanged. */
+const RUN_BLOCKS = 128
+
+function isSameRun(a: FileNode, b: FileNode, first: number): boolean {
+  const hashesOf = ({ blocks }: FileNode) => blocks.subarray(first * HASH_BYTES, (first + RUN_BLOCKS) * HASH_BYTES)
+  return Buffer.compare(hashesOf(a), hashesOf(b)) === 0
 }
 
 function isSameBlock(a: FileNode, b: FileNode, index: number): boolean {

@@ -1,6 +1,6 @@
 import fs from 'node:fs'
 import { OPEN_READ } from './files.js'
-import { IN, type Inotify } from './inotify.js'
+import { hasNoWriter, IN, type Inotify } from './inotify.js'
 import { compareNames } from './name-map.js'
 import { hasSameStat, isTrackedDir, type Tracked, type TrackedFile } from './tracked.js'
 import { decodeText } from './tree.js'
@@ -112,7 +112,7 @@ export class DirWatch {
       const id = this.#watches.add(path, FILE_MASK, this.#onFileEvent.bind(this, name, this.#watches.scans))
       if (id === undefined) return false
       this.#watched.set(name, id)
-      return this.#watches.inotify.hasNoWriter(fd) && hasSameStat(file, fs.fstatSync(fd, { bigint: true }))
+      return hasNoWriter(fd) && hasSameStat(file, fs.fstatSync(fd, { bigint: true }))
     } catch {
       // Watching is optional. The file stays polled, and the scan reports any error that matters.
       return false

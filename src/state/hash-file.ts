@@ -2,12 +2,14 @@ import fs, { type BigIntStats } from 'node:fs'
 import { open } from 'node:fs/promises'
 import { blake3 } from '../crypto/index.js'
 import { StateError } from './errors.js'
-import { readAtSync } from './file-io.js'
+import { readAt, readAtSync } from './file-io.js'
 import { OPEN_READ } from './files.js'
+import type { ByteRange } from './followed-file.js'
 import { BLOCK_BYTES } from './limits.js'
 import type { Pacer } from './pacer.js'
 import { hasSameStat, type TrackedFile, trustAt } from './tracked.js'
 import { blockCount, type FileNode, HASH_BYTES, makeFile } from './tree.js'
+import type { WriteTracker } from './write-tracker.js'
 
 /** The size of one read, which must be a whole number of blocks. */
 const CHUNK_BYTES = 16 * BLOCK_BYTES
@@ -31,8 +33,15 @@ export interface HashedFile {
  *
  * @param rel the path for messages
  * @param last an earlier result, of which only the `racyBytes` are read again if the stat data are the same
+ * @param writes may know where the file differs from `last`
  */
-export async function hashFile(file: string, rel: string, pacer: Pacer, last?: TrackedFile): Promise<HashedFile> {
+export async function hashFile(
+  file: string,
+  rel: string,
+  pacer: Pacer,
+  last?: TrackedFile,
+  writes?: WriteTracker
+): Promise<HashedFile> {
   for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
     const nowMs = Date.now()
     const fd = fs.openSync(file, OPEN_READ)
@@ -40,13 +49,18 @@ export async function hashFile(file: string, rel: string, pacer: Pacer, last?: T
       const stat = fs.fstatSync(fd, { bigint: true })
       if (!stat.isFile()) continue
       const size = Number(stat.size)
-      const hashed = size <= CHUNK_BYTES ? hashSmall(fd, size) : await hashLarge(file, stat, last)
+      const followed = writes?.follow(rel, fd, stat, last)
+      const written = followed?.takeWritten(fd, stat, last)
+      let hashed = written && last?.node.kind === 'file' ? await hashWritten(fd, size, last.node, written) : undefined
+      hashed ??= size <= CHUNK_BYTES ? hashSmall(fd, size) : await hashLarge(file, stat, last)
       if (hashed === undefined) continue
       const { blocks, readBytes = size, racyBytes } = hashed
       const after = fs.fstatSync(fd, { bigint: true })
       if (after.size !== stat.size || after.mtimeNs !== stat.mtimeNs || after.ctimeNs !== stat.ctimeNs) continue
       pacer.due(size >> 12)
-      return { node: makeFile((stat.mode & 0o100n) !== 0n, size, blocks), stat, nowMs, readBytes, racyBytes }
+      const node = makeFile((stat.mode & 0o100n) !== 0n, size, blocks)
+      followed?.hashed(node)
+      return { node, stat, nowMs, readBytes, racyBytes }
     } finally {
       fs.closeSync(fd)
     }
@@ -76,6 +90,35 @@ function hashSmall(fd: number, size: number): HashedBlocks | undefined {
   const hashes = new Uint8Array(blockCount(size) * HASH_BYTES)
   hashBlocks(SMALL_BUFFER.subarray(0, size), hashes, 0)
   return { blocks: hashes }
+}
+
+/** Reads only the blocks that may differ from `base`. Returns undefined if the file is better read whole. */
+async function hashWritten(
+  fd: number,
+  size: number,
+  base: FileNode,
+  written: ByteRange[]
+): Promise<HashedBlocks | undefined> {
+  if (written.some(({ start, end }) => start === 0 && end >= size)) return undefined
+  const isStale = new Uint8Array(blockCount(size))
+  const resized = size === base.size ? [] : [{ start: Math.min(size, base.size), end: size }]
+  for (const { start, end } of [...written, ...resized])
+    isStale.fill(1, Math.floor(start / BLOCK_BYTES), blockCount(end))
+  const hashes = new Uint8Array(isStale.length * HASH_BYTES)
+  hashes.set(base.blocks.subarray(0, hashes.length))
+  const buffer = Buffer.allocUnsafeSlow(CHUNK_BYTES)
+  let readBytes = 0
+  for (let first = isStale.indexOf(1); first >= 0; ) {
+    let next = first + 1
+    while (isStale[next] === 1 && (next - first) * BLOCK_BYTES < CHUNK_BYTES) next++
+    const bytes = buffer.subarray(0, Math.min(size, next * BLOCK_BYTES) - first * BLOCK_BYTES)
+    // The first blocks are read on the main thread, like a small file.
+    if ((await readAt(fd, bytes, first * BLOCK_BYTES, CHUNK_BYTES - readBytes)) < bytes.length) return undefined
+    hashBlocks(bytes, hashes, first)
+    readBytes += bytes.length
+    first = isStale.indexOf(1, next)
+  }
+  return { blocks: hashes, readBytes }
 }
 
 /** Reading the next chunk overlaps with hashing the current chunk. */

@@ -70,6 +70,14 @@ export function isNotifying(dir: string): boolean {
   return isOnLocalDisk(dir) && ARCHITECTURES.includes(process.arch)
 }
 
+/** The kernel grants a read lease only if no process has the file open for writing, or mapped for writing. */
+export function hasNoWriter(fd: number): boolean {
+  libc ??= bindLibc()
+  // A writer that arrives during the lease raises a signal. SIGURG is ignored, while the default would end the node.
+  if (libc.fcntl(fd, F_SETSIG, os.constants.signals.SIGURG) !== 0) return false
+  return libc.fcntl(fd, F_SETLEASE, F_RDLCK) === 0 && libc.fcntl(fd, F_SETLEASE, F_UNLCK) === 0
+}
+
 /** An inotify instance for the tree at one directory. */
 export class Inotify {
   /** The watches that all programs of this user may hold together. */
@@ -127,13 +135,6 @@ export class Inotify {
       }
     }
     return false
-  }
-
-  /** The kernel grants a read lease only if no process has the file open for writing, or mapped for writing. */
-  hasNoWriter(fd: number): boolean {
-    // A writer that arrives during the lease raises a signal. SIGURG is ignored, while the default would end the node.
-    if (libc.fcntl(fd, F_SETSIG, os.constants.signals.SIGURG) !== 0) return false
-    return libc.fcntl(fd, F_SETLEASE, F_RDLCK) === 0 && libc.fcntl(fd, F_SETLEASE, F_UNLCK) === 0
   }
 
   /** False for a directory that folds case, where an event may spell a name differently from the listing. */

@@ -26,6 +26,7 @@ import {
   updateTracked
 } from './tracked.js'
 import { checkLinkTarget, checkName, type DirNode, decodeText, type LinkNode, sameNode, type TreeNode } from './tree.js'
+import type { WriteTracker } from './write-tracker.js'
 
 export interface ScanOptions {
   dir: string
@@ -36,6 +37,8 @@ export interface ScanOptions {
   last: TrackedDir | undefined
   /** Tells which entries may differ from `last`. Without it, every entry is checked. */
   watch?: DirWatch | undefined
+  /** Tells which parts of large files may differ from `last`. Without it, a changed file is read whole. */
+  writes?: WriteTracker | undefined
   /** False if a file can change without its timestamps, in which case every file is read. Defaults to true. */
   hasTrueTimes?: boolean
   /** True if every change of a name is known to update its directory's ctime. */
@@ -232,7 +235,13 @@ export class Scanner {
 
   async #scanFile(file: string, rel: string, stat: BigIntStats, last: TrackedFile | undefined): Promise<TrackedFile> {
     this.#countBytes(Number(stat.size))
-    const hashed = await hashFile(file, rel, this.#pacer, this.#hasReliableTimes(stat) ? last : undefined)
+    const hashed = await hashFile(
+      file,
+      rel,
+      this.#pacer,
+      this.#hasReliableTimes(stat) ? last : undefined,
+      this.#options.writes
+    )
     this.stats.hashedFiles++
     this.stats.hashedBytes += hashed.readBytes
     this.#countBytes(hashed.node.size - Number(stat.size))

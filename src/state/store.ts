@@ -10,6 +10,7 @@ import { describeLacks, FILE_SYSTEM_ADVICE, findLacks } from './file-system.js'
 import { hasTrueTimes, isOnLocalDisk, removeTree, syncPaths } from './files.js'
 import { IndexCache } from './index-cache.js'
 import type { ScanIndex } from './index-file.js'
+import { isNotifying } from './inotify.js'
 import { DEFAULT_LIMITS, NO_LIMITS, type StateLimits } from './limits.js'
 import { SnapshotReader } from './reader.js'
 import { restoreChanges } from './restore.js'
@@ -19,6 +20,7 @@ import { duplicatesDir } from './staging.js'
 import { changedPaths, type TrackedDir } from './tracked.js'
 import { type DirNode, rootOf } from './tree.js'
 import { Watcher } from './watcher.js'
+import { type WriteRequest, WriteTracker } from './write-tracker.js'
 
 export interface StateStoreOptions {
   /** The contract's files: an ordinary directory. Made when missing. */
@@ -27,6 +29,8 @@ export interface StateStoreOptions {
   metaDir: string
   log: Logger
   limits?: Partial<StateLimits>
+  /** From this size on, which must exceed one block, the writes to a file are worth logging. */
+  largeFileBytes?: number
 }
 
 export interface ScanResult extends ScanStats {
@@ -54,6 +58,7 @@ export class StateStore {
   readonly #snapshot: Snapshot
   readonly #indexCache: IndexCache
   readonly #watcher: Watcher | undefined
+  readonly #writes: WriteTracker | undefined
   readonly #times: Pick<ScanOptions, 'hasTrueTimes' | 'hasTrueDirTimes'>
   /** The state directory as last scanned. `#scannedRoot` is set only if that scan was complete. */
   #tracked: TrackedDir | undefined
@@ -62,7 +67,7 @@ export class StateStore {
   #scannedAt: Moment | undefined
   /** The tree that is known to be durable, if any. */
   #preserved: TrackedDir | undefined
-  /** The bytes that the last scan hashed. */
+  /** At least the size of the files that the last scan read, in whole or in part. */
   #readBytes = 0
   #queue: Promise<unknown> = Promise.resolve()
   #closed = false
@@ -82,6 +87,7 @@ export class StateStore {
     this.#indexCache = indexCache
     // Events cannot be matched to entries on a file system that alters names.
     this.#watcher = lacks.length === 0 ? new Watcher(this.stateDir, options.log) : undefined
+    this.#writes = isNotifying(this.stateDir) ? new WriteTracker(options.largeFileBytes) : undefined
     this.#times = { hasTrueTimes: hasTrueTimes(this.stateDir), hasTrueDirTimes: isOnLocalDisk(this.stateDir) }
     this.reader = new SnapshotReader(snapshot, this.metaDir)
   }
@@ -122,6 +128,11 @@ export class StateStore {
   /** The tree of the last scan, if any. */
   get scannedTree(): DirNode | undefined {
     return this.#scannedRoot === undefined ? undefined : this.#tracked?.node
+  }
+
+  /** Call this before an execution. If the sandbox answers the request, the next scan reads only the written parts of large files. */
+  requestWrites(): WriteRequest | undefined {
+    return this.#writes?.request()
   }
 
   /**
@@ -251,7 +262,7 @@ export class StateStore {
     } catch (error) {
       this.#log.warn({ err: error }, 'the snapshot of the state could not be put on the disk: the next start does it')
     }
-    await Promise.all([this.#indexCache.save(this.#index), this.#watcher?.close()])
+    await Promise.all([this.#indexCache.save(this.#index), this.#watcher?.close(), this.#writes?.close()])
     await this.reader.close()
     this.#snapshot.close()
   }
@@ -261,6 +272,7 @@ export class StateStore {
     const result = this.#queue.then(work).catch((error: unknown) => {
       // The watcher may have noted entries as checked whose results are now lost.
       this.#watcher?.reset()
+      this.#writes?.forget()
       throw toStateError(error, doing)
     })
     this.#queue = result.catch(() => undefined)
@@ -273,17 +285,20 @@ export class StateStore {
     const putBackToMs = this.#findClockRewind()
     const scannedAt = readClocks()
     if (putBackToMs !== undefined) this.#watcher?.reset()
+    this.#writes?.beginScan()
     const scanner = new Scanner({
       putBackToMs,
       dir: this.stateDir,
       scratchDir: this.#snapshot.scratchDir,
       last: this.#tracked,
       watch: this.#watcher?.beginScan(this.#tracked?.entries ?? 0),
+      writes: this.#writes,
       ...this.#times,
       normalise: 'all',
       ...options
     })
     this.#tracked = await scanner.run()
+    this.#writes?.endScan(this.#tracked, scanner.stats.hashedBytes)
     this.#scannedAt = scannedAt
     return [this.#tracked, scanner.stats]
   }
@@ -302,7 +317,7 @@ export class StateStore {
     const [{ node }, stats] = await this.#track({ unsupported: 'throw', limits: this.#limits })
     const root = rootOf(node)
     this.#scannedRoot = root
-    this.#readBytes = stats.hashedBytes
+    this.#readBytes = stats.hashedBytes + (this.#writes?.bytes ?? 0)
     await this.#indexCache.saveIfStale(this.#index, stats)
     return { ...stats, root, changed: root !== this.committedRoot, durationMs: performance.now() - startMs }
   }
@@ -310,6 +325,7 @@ export class StateStore {
   /** Checks every entry, whatever the kernel has reported. */
   async #scanAll(): Promise<Hash> {
     this.#watcher?.reset()
+    this.#writes?.forget()
     return (await this.#scan()).root
   }
 
@@ -364,6 +380,7 @@ export class StateStore {
       files: duplicates
     })
     this.#tracked = await adoptTree(this.stateDir, tree, found, nowMs)
+    this.#writes?.restored(this.#tracked)
     this.#scannedRoot = rootOf(tree)
   }
 

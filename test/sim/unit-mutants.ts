@@ -115,7 +115,7 @@ export const UNIT_MUTANTS: UnitMutant[] = [
   },
   {
     name: 'a file that is mapped for writing gets a watch',
-    replacements: [{ file: 'state/dir-watch.ts', from: 'this.#watches.inotify.hasNoWriter(fd) && ', to: '' }],
+    replacements: [{ file: 'state/dir-watch.ts', from: 'hasNoWriter(fd) && ', to: '' }],
     test: 'test/unit/state/watcher.test.ts'
   },
   {
@@ -134,6 +134,49 @@ export const UNIT_MUTANTS: UnitMutant[] = [
       { file: 'state/dir-watch.ts', from: ' && hasSameStat(file, fs.fstatSync(fd, { bigint: true }))', to: '' }
     ],
     test: 'test/unit/state/watcher.test.ts'
+  },
+  {
+    name: 'write log: a second writer is overlooked',
+    replacements: [
+      {
+        file: 'state/followed-file.ts',
+        from: 'writers?.modified === Math.min(1, written.length)',
+        to: 'writers !== undefined'
+      }
+    ],
+    test: 'test/unit/state/write-log.test.ts'
+  },
+  {
+    name: 'write log: a mapping of another process is overlooked',
+    replacements: [
+      { file: 'state/followed-file.ts', from: ' && writers.closed <= Math.min(1, logged.length)', to: '' }
+    ],
+    test: 'test/unit/state/write-log.test.ts'
+  },
+  {
+    name: 'write log: a writer that is still there is overlooked',
+    replacements: [{ file: 'state/followed-file.ts', from: '= hasNoWriter(fd)', to: '= true' }],
+    test: 'test/unit/state/write-log.test.ts'
+  },
+  {
+    name: 'write log: a writer during the scan is overlooked',
+    replacements: [{ file: 'state/followed-file.ts', from: ' || late.modified + late.closed > 0', to: '' }],
+    test: 'test/unit/state/write-log.test.ts'
+  },
+  {
+    name: 'write log: a writer during a rollback is overlooked',
+    replacements: [{ file: 'state/followed-file.ts', from: 'isOnlyWriter && ', to: '' }],
+    test: 'test/unit/state/write-log.test.ts'
+  },
+  {
+    name: 'write log: a hole at the old end is not hashed',
+    replacements: [{ file: 'state/hash-file.ts', from: '[...written, ...resized]', to: 'written' }],
+    test: 'test/unit/state/write-log.test.ts'
+  },
+  {
+    name: 'write log: an incomplete log is believed',
+    replacements: [{ file: 'contract/launcher/write-log.ts', from: 'last.start === 1 ? ranges : null', to: 'ranges' }],
+    test: 'test/unit/state/write-log.test.ts'
   },
   {
     name: 'an overflow of the inotify queue is ignored',

@@ -2,7 +2,7 @@ import { type OnReadOpts, Socket, type SocketConstructorOpts } from 'node:net'
 import { setTimeout as delay } from 'node:timers/promises'
 import type { Libc } from '../libc.js'
 import { closeQuietly } from '../temp-files.js'
-import { decodeReport, encodeOrder, REPORT_BYTES, type Report } from './protocol.js'
+import { decodeReport, encodeOrder, type Order, REPORT_BYTES, type Report } from './protocol.js'
 
 /** SCM_MAX_FD of Linux. */
 const FDS_PER_MESSAGE = 253
@@ -50,10 +50,10 @@ export class LauncherConnection {
   }
 
   /** Sends the contract's descriptors, unless the launcher has ended. Throws a system error. */
-  async order(fds: readonly number[], openFilesLimit: number): Promise<void> {
-    const order = encodeOrder(fds.length, openFilesLimit)
+  async order(order: Order, fds: readonly number[]): Promise<void> {
+    const bytes = encodeOrder(order)
     for (let index = 0; index < fds.length && this.#isOpen; ) {
-      const result = this.#libc.send(this.#orders, order, fds.slice(index, index + FDS_PER_MESSAGE))
+      const result = this.#libc.send(this.#orders, bytes, fds.slice(index, index + FDS_PER_MESSAGE))
       if (result === 'closed') return
       if (result === 'full') await delay(1)
       else index += FDS_PER_MESSAGE

@@ -16,10 +16,14 @@ import {
 } from '../process/start.js'
 import type { SandboxLaunch } from '../sandbox/launch.js'
 import { SandboxProcesses } from '../sandbox/processes.js'
+import type { FilterPart } from '../sandbox/seccomp.js'
+import type { InterpreterStart } from '../start/interpreter.js'
 import type { RecordProcess, RunningContract, StartSpec, StartTools } from '../start/types.js'
 import { closeQuietly, readWhole } from '../temp-files.js'
+import type { WriteLog } from '../types.js'
 import { type ConnectionCalls, LauncherConnection } from './connection.js'
-import { encodeSetup, type LauncherMode, PROGRAM_FD, type Report } from './protocol.js'
+import { encodeSetup, type LauncherMode, type Order, PROGRAM_FD, type Report } from './protocol.js'
+import { beginWriteLog, finishWriteLog } from './write-log.js'
 
 /** A launcher answers within milliseconds, so only a stuck machine reaches this timeout. */
 const START_TIMEOUT_MS = 10_000
@@ -37,6 +41,8 @@ export interface LauncherOptions extends StartTools {
   program: number
   mode: LauncherMode
   spec: StartSpec
+  /** Lets the init process of a standing sandbox trace the contract, to log its writes or to start this interpreter ahead. */
+  tracing?: { interpreter: InterpreterStart | null } | undefined
 }
 
 /**
@@ -44,10 +50,13 @@ export interface LauncherOptions extends StartTools {
  * An execution that has to be killed takes the launcher with it.
  */
 export class Launcher {
+  /** Whether the last execution got an interpreter that was started ahead. */
+  wasAhead = false
   readonly #options: LauncherOptions
   readonly #connection: LauncherConnection
   /** This file holds what the shell and bwrap say if they fail. */
   readonly #stderr: number = -1
+  readonly #writeLog: number | null = null
   readonly #launch: SandboxLaunch | null = null
   readonly #child: StartedProcess
   /** The launcher and all its descendants. */
@@ -56,6 +65,7 @@ export class Launcher {
   #state: 'idle' | 'busy' | 'killed' = 'idle'
   /** A sandbox is recorded once, and an unconfined contract at each start. */
   #recorded: number | null = null
+  #lastOrder: Order | null = null
   #closing: Promise<void> | null = null
 
   /** Throws a system error. */
@@ -67,7 +77,8 @@ export class Launcher {
     try {
       this.#stderr = files.openAppend()
       given.push(files.openContent(this.#encodeSetup()))
-      const stdio = [this.#stderr, this.#stderr, this.#stderr, ...given, options.program]
+      if (this.mayTrace) this.#writeLog = files.openAppend()
+      const stdio = [this.#writeLog ?? this.#stderr, this.#stderr, this.#stderr, ...given, options.program]
       const program = {
         file: `/proc/self/fd/${PROGRAM_FD}`,
         args: [...(spec.wrapper ?? []), spec.binary, ...spec.args]
@@ -90,18 +101,38 @@ export class Launcher {
       this.#launch === null ? new ProcessGroup(pid, null, libc) : new SandboxProcesses(pid, this.#launch, libc, group)
   }
 
+  get mayTrace(): boolean {
+    return this.#options.tracing !== undefined
+  }
+
+  get hasInterpreter(): boolean {
+    return Boolean(this.#options.tracing?.interpreter)
+  }
+
   /** Returns why an execution of `spec` would differ from that in a new launcher, or null. */
   findDifference(spec: StartSpec): string | null {
     const { spec: own, group } = this.#options
     if (this.#state !== 'idle' || !this.#connection.isOpen) return 'the launcher has ended'
     if (!isDeepStrictEqual(spec, own)) return 'the program or its limits have changed'
-    if (group?.isBurdened(spec.limits)) return 'earlier executions have left memory in the control group'
+    // The memory of a waiting interpreter is the next execution's own. The group was measured before its start.
+    if (!this.#lastOrder?.isAhead && group?.isBurdened(spec.limits))
+      return 'earlier executions have left memory in the control group'
     const path = this.#launch?.layout.host.findChange(spec.view?.isReadOnly ? READ_SYSTEM_AGE_MS : 0) ?? null
     return path === null ? null : `${path} has changed`
   }
 
+  /** Starts the interpreter for an execution like the last one. Returns false if that is not possible now. */
+  async startAhead(logs: readonly number[]): Promise<boolean> {
+    const { spec, group, files } = this.#options
+    const last = this.#lastOrder
+    if (last === null || last.isAhead || this.#state !== 'idle' || group?.isBurdened(spec.limits)) return false
+    const stdin = files.openContent([])
+    await this.#order({ ...last, isAhead: true }, [stdin, ...logs]).finally(() => closeQuietly(stdin))
+    return true
+  }
+
   /** Starts an execution. If this throws, no code of the contract has run, and the launcher is closed. */
-  async start(fds: readonly number[], record: RecordProcess): Promise<RunningContract> {
+  async start(fds: readonly number[], record: RecordProcess, writes?: WriteLog): Promise<RunningContract> {
     const { spec, group, libc } = this.#options
     const timer = setTimeout(() => this.#kill(), Math.max(START_TIMEOUT_MS, spec.limits.execTimeoutMs))
     this.#state = 'busy'
@@ -109,9 +140,15 @@ export class Launcher {
       const pid = this.#launch === null ? await this.#expect('waiting') : this.#child.pid
       if (pid !== this.#recorded) record(pid)
       this.#recorded = pid
-      await this.#connection.order(fds, openFilesLimit(spec.limits, fds.length))
-      await this.#expect('started')
-      return this.#follow(this.#launch === null ? new ProcessGroup(pid, group, libc, this.#child.pid) : null)
+      const logsWrites = writes !== undefined && this.#writeLog !== null && beginWriteLog(this.#writeLog, writes)
+      const fdCount = fds.length
+      await this.#order(
+        { fdCount, openFilesLimit: openFilesLimit(spec.limits, fdCount), logsWrites, isAhead: false },
+        fds
+      )
+      this.wasAhead = (await this.#expect('started')) === 1
+      const unconfined = this.#launch === null ? new ProcessGroup(pid, group, libc, this.#child.pid) : null
+      return this.#follow(unconfined, logsWrites ? writes : undefined)
     } catch (error) {
       await this.close()
       throw error
@@ -126,15 +163,24 @@ export class Launcher {
     return this.#closing
   }
 
+  #order(order: Order, fds: readonly number[]): Promise<void> {
+    this.#lastOrder = order
+    return this.#connection.order(order, fds)
+  }
+
   #encodeSetup(): Uint8Array[] {
-    const { mode, sandbox, spec } = this.#options
+    const { mode, sandbox, spec, tracing } = this.#options
+    const filter = (part: FilterPart) => sandbox?.filter(part) ?? NO_FILTER
     const tasks = mode === 'unconfined' ? undefined : sandbox?.taskLimit(spec.limits, mode)
     return encodeSetup({
       dir: spec.workDir ?? spec.dir,
       env: spec.agreedEnv ?? spec.env,
       mode,
       hasOwnNetwork: sandbox?.hasOwnNetwork ?? false,
-      filters: [sandbox?.filter('inherited') ?? NO_FILTER, sandbox?.filter('rest') ?? NO_FILTER],
+      filters: this.mayTrace
+        ? [filter('inherited-by-tracer'), filter('rest'), filter('tracing')]
+        : [filter('inherited'), filter('rest'), NO_FILTER],
+      interpreter: tracing?.interpreter ?? null,
       limits: resourceLimits(spec.limits, { tasks }),
       tmpBytes: spec.limits.tmpBytes
     })
@@ -151,7 +197,7 @@ export class Launcher {
   }
 
   /** @param unconfined the contract's processes if there is no sandbox */
-  #follow(unconfined: ProcessGroup | null): RunningContract {
+  #follow(unconfined: ProcessGroup | null, writes: WriteLog | undefined): RunningContract {
     return {
       measure: (max) => (unconfined ?? this.#processes).measure(max),
       kill: () => {
@@ -164,13 +210,13 @@ export class Launcher {
         await unconfined?.clear()
         return true
       },
-      whenEnded: () => this.#whenEnded(),
+      whenEnded: () => this.#whenEnded(writes),
       // An unconfined contract can pass its descriptors to any process of the machine.
       canReuseOutputs: () => unconfined === null && this.#state === 'idle'
     }
   }
 
-  async #whenEnded(): Promise<Exit | Error> {
+  async #whenEnded(writes: WriteLog | undefined): Promise<Exit | Error> {
     const report = await this.#connection.next()
     if (report?.kind === 'failed') {
       const { binary, agreedEnv } = this.#options.spec
@@ -178,6 +224,8 @@ export class Launcher {
     }
     if (report?.kind !== 'ended' && report?.kind !== 'ended-with-strays') return KILLED
     if (report.kind === 'ended' && this.#state === 'busy') this.#state = 'idle'
+    if (writes !== undefined && this.#writeLog !== null && this.#state === 'idle')
+      finishWriteLog(this.#writeLog, writes)
     // Every sandbox must tell the same exit, and bwrap without a launcher knows only a shell's code.
     return this.#launch === null ? readStatus(report.value) : readShellCode(toShellCode(report.value))
   }
@@ -205,5 +253,6 @@ export class Launcher {
     this.#connection.close()
     this.#launch?.close()
     closeQuietly(this.#stderr)
+    if (this.#writeLog !== null) closeQuietly(this.#writeLog)
   }
 }

@@ -2,17 +2,19 @@
 #include <linux/filter.h>
 #include <sys/resource.h>
 
-/* The launcher starts with these descriptors. It never holds one from OWN_FDS on. */
-enum { ORDERS = 3, REPORTS, SETUP, PROGRAM, OWN_FDS };
+/* The launcher starts with these descriptors. The contract's process inherits none from OWN_FDS on. */
+enum { WRITE_LOG, ORDERS = 3, REPORTS, SETUP, PROGRAM, OWN_FDS = 8 };
 
 enum mode { UNCONFINED, STANDING_SANDBOX, SINGLE_USE_SANDBOX };
 
 /*
- * The content of SETUP. The limits are followed by the steps of both seccomp filters, and then by strings: the contract
- * directory, the mount options of /tmp, and the environment.
+ * The content of SETUP. The limits are followed by the steps of the seccomp filters, and then by strings: the contract
+ * directory, the mount options of /tmp, an interpreter's script, the environment, the interpreter's command, and the paths
+ * that it must not see ahead of its ledger.
  */
 struct setup {
-  unsigned long mode, has_own_network, limit_count, variable_count, inherited_steps, rest_steps;
+  unsigned long mode, has_own_network, limit_count, variable_count, command_count, path_count;
+  unsigned long inherited_steps, rest_steps, tracing_steps;
   struct {
     unsigned long resource;
     struct rlimit values;
@@ -21,13 +23,32 @@ struct setup {
 
 /* Each message on ORDERS repeats the order, and carries the next descriptors of the contract (SCM_RIGHTS). */
 struct order {
-  unsigned fd_count, open_files_limit;
+  unsigned fd_count, open_files_limit, logs_writes;
+  /* Such an order predicts the next one. It carries placeholders for the three standard descriptors, and gets no report. */
+  unsigned is_ahead;
 };
+
+/* WRITE_LOG begins with the node's list of files. */
+struct logged_files {
+  unsigned long count;
+  struct {
+    unsigned long device, inode;
+  } files[16];
+};
+
+/*
+ * The init process appends the written ranges to WRITE_LOG. An empty range says that the file was opened for writing. The last
+ * entry holds LAST_RANGE, whether the log is complete, and how often the contract was stopped.
+ */
+struct range {
+  long file, start, end;
+};
+enum { LAST_RANGE = -1, RANGES_MAX = 65536 };
 
 enum report {
   /* The next contract will have this pid. A sandbox does not report it. */
   WAITING,
-  /* No code of the contract runs before this report. */
+  /* No code of the contract runs before this report. The value is 1 if its interpreter was started ahead. */
   STARTED,
   /* A system call has failed with this errno. */
   FAILED,

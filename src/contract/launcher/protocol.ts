@@ -1,5 +1,6 @@
 /** What the node and the launcher tell each other. protocol.h is the launcher's side, and explains the fields. */
 import type { ResourceLimit } from '../process/command.js'
+import type { InterpreterStart } from '../start/interpreter.js'
 
 export const PROGRAM_FD = 6
 export const REPORT_BYTES = 8
@@ -21,20 +22,37 @@ export interface Setup {
   mode: LauncherMode
   hasOwnNetwork: boolean
   limits: ResourceLimit[]
-  filters: [inherited: Uint8Array, rest: Uint8Array]
+  filters: [inherited: Uint8Array, rest: Uint8Array, tracing: Uint8Array]
+  interpreter: InterpreterStart | null
   dir: string
   tmpBytes: number
   env: Record<string, string>
 }
 
-export function encodeSetup({ mode, hasOwnNetwork, limits, filters, dir, tmpBytes, env }: Setup): Uint8Array[] {
+export interface Order {
+  fdCount: number
+  openFilesLimit: number
+  logsWrites: boolean
+  isAhead: boolean
+}
+
+export function encodeSetup(setup: Setup): Uint8Array[] {
+  const { mode, hasOwnNetwork, limits, filters, dir, tmpBytes, env } = setup
+  const { script = '', command = [], contractPaths = [] } = setup.interpreter ?? {}
   const variables = Object.entries(env).map(([name, value]) => `${name}=${value}`)
   const numbers = [
-    ...[MODES.indexOf(mode), Number(hasOwnNetwork), limits.length, variables.length],
+    ...[
+      MODES.indexOf(mode),
+      Number(hasOwnNetwork),
+      limits.length,
+      variables.length,
+      command.length,
+      contractPaths.length
+    ],
     ...filters.map((filter) => filter.length / FILTER_STEP_BYTES),
     ...limits.flatMap(({ resource, soft, hard }) => [RESOURCES[resource], soft, hard])
   ]
-  const strings = [dir, `mode=0755,size=${tmpBytes}`, ...variables]
+  const strings = [dir, `mode=0755,size=${tmpBytes}`, script, ...variables, ...command, ...contractPaths]
   return [
     new Uint8Array(BigUint64Array.from(numbers, BigInt).buffer),
     ...filters,
@@ -42,10 +60,12 @@ export function encodeSetup({ mode, hasOwnNetwork, limits, filters, dir, tmpByte
   ]
 }
 
-export function encodeOrder(fdCount: number, openFilesLimit: number): Uint8Array {
-  const order = Buffer.allocUnsafe(8)
+export function encodeOrder({ fdCount, openFilesLimit, logsWrites, isAhead }: Order): Uint8Array {
+  const order = Buffer.allocUnsafe(16)
   order.writeUInt32LE(fdCount, 0)
   order.writeUInt32LE(openFilesLimit, 4)
+  order.writeUInt32LE(Number(logsWrites), 8)
+  order.writeUInt32LE(Number(isAhead), 12)
   return order
 }
 

@@ -7,6 +7,7 @@ import { type Exit, KILLED } from '../process/start.js'
 import { Watchdog } from '../process/watchdog.js'
 import type { DeviceGuard } from '../sandbox/devices.js'
 import type { Intercept, RecordProcess, RunningContract, StartSpec } from '../start/types.js'
+import type { WriteLog } from '../types.js'
 import type { RunTools } from './tools.js'
 
 /** The descriptors of one process, and the node's work on them. */
@@ -28,6 +29,8 @@ export interface SupervisorOptions {
   disk: DiskUsage | null
   devices: DeviceGuard
   record: RecordProcess
+  /** This covers the execution's first program. */
+  writes?: WriteLog | undefined
   intercept?: Intercept | undefined
   /** The log of a stream was cut because it grew too fast. */
   onLogCut: () => void
@@ -64,8 +67,9 @@ export class Supervisor {
   /** Runs a program until none of its processes is left. Throws ContractError 'start-failed'. */
   async run(spec: StartSpec, channels: Channels): Promise<Exit> {
     const { tools, record, intercept } = this.#options
+    const writes = this.#firstSpec === null ? this.#options.writes : undefined
     this.#firstSpec ??= spec
-    const start = (given: StartSpec, fds: readonly number[]) => tools.starter.start(given, fds, record)
+    const start = (given: StartSpec, fds: readonly number[]) => tools.starter.start(given, fds, record, writes)
     const contract = await (intercept ?? start)(spec, channels.fds, start).catch((error: unknown) => {
       throw startError(error)
     })

@@ -28,6 +28,8 @@ export function createRunTools(options: RunnerOptions) {
     searchPath: CONTRACT_PATH,
     log
   })
-  const starter = new Starter({ ...shared, sandbox, dir, log })
+  // A process can have only one tracer, and `check` and `replay` bring their own.
+  const mayTrace = options.intercept === undefined
+  const starter = new Starter({ ...shared, sandbox, dir, log, logFiles: [stdout, stderr], mayTrace })
   return { ...shared, sandbox, starter, outputs: new OutputFiles(files, libc), stdout, stderr }
 }

@@ -40,8 +40,9 @@ export class SandboxProcesses implements Processes {
     // Until the contract's process exists, the init process may still see the host's /tmp.
     if (init === undefined || pids.length === 0) return sumUsage([])
     const totals = sumWithin(pids, max)
-    // The init process has reaped the orphans, and holds their CPU time.
-    totals.cpuSeconds += readUsage(init)?.childrenCpuSeconds ?? 0
+    // The init process has reaped the orphans, and holds their CPU time. It may also write in the contract's stead.
+    const { cpuSeconds = 0, childrenCpuSeconds = 0 } = readUsage(init) ?? {}
+    totals.cpuSeconds += cpuSeconds + childrenCpuSeconds
     return { ...totals, tmpBytes: measureTmp(init) }
   }
 

@@ -43,7 +43,7 @@ function realPathOf(path: string): string {
 }
 
 /** Whether the contract can write it: it could name any file of the machine there, to be shown it. */
-function isInState(path: string, dir: string): boolean {
+export function isInState(path: string, dir: string): boolean {
   return isWithin(path, join(dir, 'state')) || isWithin(realPathOf(path), join(realPathOf(dir), 'state'))
 }
 
@@ -62,7 +62,8 @@ function chainOf(binary: string, dir: string, searchPath: string): string[] {
   return chain
 }
 
-function interpreterOf(file: string): string[] {
+/** Returns the words of a script's shebang line. */
+export function interpreterOf(file: string): string[] {
   const head = Buffer.alloc(SHEBANG_BYTES)
   let size = 0
   try {

@@ -123,12 +123,20 @@ const OPENS: [name: string, flags: number, mode: number][] = [
 
 /** The launcher needs these calls for each execution, so it cannot forbid them to itself. */
 const LAUNCHER_CALLS = new Set(['clone', 'unshare', 'mount'])
+/** An init process needs these calls to trace its contract. */
+const TRACER_CALLS = new Set([...TRACING, 'pidfd_getfd', 'kcmp'])
 
 /**
  * The kernel takes 0.4 ms to compile the `whole` filter. The launcher therefore installs the large `inherited` part once,
- * and only the small `rest` for each execution.
+ * and only the small `rest` for each execution. If the init process traces, `inherited` is split into `inherited-by-tracer` and
+ * `tracing`, which only the contract gets.
  */
-export type FilterPart = 'whole' | 'inherited' | 'rest'
+export type FilterPart = 'whole' | 'inherited' | 'rest' | 'inherited-by-tracer' | 'tracing'
+
+function partsOf(call: string): FilterPart[] {
+  if (LAUNCHER_CALLS.has(call)) return ['whole', 'rest']
+  return ['whole', 'inherited', TRACER_CALLS.has(call) ? 'tracing' : 'inherited-by-tracer']
+}
 
 /**
  * Builds a filter for seccomp(2) in classic BPF. Returns null if the architecture's calls are unknown. The filter kills
@@ -153,8 +161,7 @@ export function buildSyscallFilter(
   const calls: Call[] = []
   const onCall = (name: string, steps: Uint8Array[]): void => {
     const number = machine.numbers[name]
-    const isInPart = part === 'whole' || part === (LAUNCHER_CALLS.has(name) ? 'rest' : 'inherited')
-    if (number !== undefined && isInPart) calls.push({ number, steps })
+    if (number !== undefined && partsOf(name).includes(part)) calls.push({ number, steps })
   }
   for (const name of hasTracer ? REFUSED : [...REFUSED, ...TRACING]) onCall(name, [refuse])
   for (const name of ABSENT) onCall(name, [step(RETURN, ERRNO + ENOSYS)])

@@ -1,14 +1,19 @@
 import type { Logger } from 'pino'
+import { errorCodeOf } from '../../thrown.js'
 import { findRemedy } from '../errors.js'
 import { Launcher, StaleSandbox } from '../launcher/launcher.js'
 import { PROGRAMS } from '../launcher/programs.js'
 import { type BoundLibc, hasCalls } from '../libc.js'
 import { DEFAULT_LIMITS } from '../limits.js'
+import type { LogFile } from '../log-files.js'
 import { explainFailure } from '../sandbox/bwrap.js'
 import type { Sandbox } from '../sandbox/sandbox.js'
 import type { StartMethod } from '../sandbox/types.js'
 import { closeQuietly, readWhole } from '../temp-files.js'
+import type { WriteLog } from '../types.js'
+import { AheadPolicy, hasIdleCore } from './ahead-policy.js'
 import { startDirectly } from './direct.js'
+import { findInterpreterStart } from './interpreter.js'
 import type { RecordProcess, RunningContract, StartSpec, StartTools } from './types.js'
 
 /** Neither a shell nor bwrap exits with this code by itself. */
@@ -21,11 +26,17 @@ const LAUNCHER_CALLS = ['createProgram', 'openMessageSockets', 'openPipe', 'send
 const ATTEMPTS_MAX = 3
 /** The next single-use sandbox waits this long, so that the execution's results are sent first. */
 const PREPARE_DELAY_MS = 5
+/** An interpreter's start takes much more CPU time, so it also waits for the users' answers. */
+const AHEAD_DELAY_MS = 20
+/** Tracing a start costs CPU time too. On a busy machine, it pays only if the ledgers leave a pause. */
+const BUSY_DELAY_MS = 100
 
 export interface StarterOptions extends StartTools {
   sandbox: Sandbox
   dir: string
   log: Logger
+  logFiles: [stdout: LogFile, stderr: LogFile]
+  mayTrace: boolean
 }
 
 export interface StartFacts {
@@ -40,8 +51,10 @@ export interface StartFacts {
 /** Starts contracts by the cheapest method that works on this machine, and replaces a launcher that is stale. */
 export class Starter {
   readonly facts: StartFacts = { method: 'direct', replaced: 0, lastReason: null }
+  readonly ahead = new AheadPolicy()
   readonly #options: StarterOptions
   #tools: StartTools
+  #isTracingRefused = false
   #program: number | null = null
   #probing: Promise<void> | null = null
   #launcher: Launcher | null = null
@@ -60,39 +73,66 @@ export class Starter {
   }
 
   /** Starts a contract whose descriptors are `fds`, from 0 on. Throws a system error. */
-  async start(spec: StartSpec, fds: readonly number[], record: RecordProcess): Promise<RunningContract> {
+  async start(
+    spec: StartSpec,
+    fds: readonly number[],
+    record: RecordProcess,
+    writes?: WriteLog
+  ): Promise<RunningContract> {
     clearTimeout(this.#prepareTimer)
     await this.#preparing
     const difference = this.#launcher?.findDifference(spec) ?? null
     if (difference !== null) await this.#discard(difference)
+    const logsWrites = writes !== undefined && this.#canTrace
+    if (logsWrites && this.#launcher?.mayTrace === false)
+      await this.#discard('writes to large files are logged from now on')
     for (let attempt = 1; ; attempt++) {
       const isNew = this.#launcher === null
-      this.#launcher ??= this.#openLauncher(spec)
+      this.#launcher ??= this.#openLauncher(spec, logsWrites)
       if (this.#launcher === null) return await startDirectly(this.#tools, spec, fds, record)
+      const launcher = this.#launcher
       try {
-        return await this.#launcher.start(fds, record)
+        const contract = await launcher.start(fds, record, writes)
+        this.ahead.executed(launcher.wasAhead)
+        return contract
       } catch (error) {
         const isStale = error instanceof StaleSandbox
         await this.#discard((error as Error).message)
-        if ((isNew && !isStale) || attempt === ATTEMPTS_MAX) throw error
+        // A security policy may kill an init process that tries to trace. Other faults come with a system error.
+        if (isNew && !isStale && launcher.mayTrace && errorCodeOf(error) === undefined) this.#isTracingRefused = true
+        else if ((isNew && !isStale) || attempt >= ATTEMPTS_MAX) throw error
       }
     }
   }
 
-  /** Call this after each execution. A single-use sandbox is then replaced while the node is idle. */
+  /** Call this after each execution. While the node is idle, a single-use sandbox is replaced, or an interpreter starts. */
   prepareNext(spec: StartSpec): void {
-    if (this.facts.method !== 'single-use') return
-    clearTimeout(this.#prepareTimer)
-    const prepare = async () => {
-      await this.#closeLauncher()
-      this.#launcher = this.#openLauncher(spec)
+    if (this.facts.method === 'single-use') {
+      this.#prepareLater(PREPARE_DELAY_MS, async () => {
+        await this.#closeLauncher()
+        this.#launcher = this.#openLauncher(spec, false)
+      })
+    } else if (this.#launcher?.hasInterpreter && this.ahead.isWanted) {
+      this.#prepareLater(AHEAD_DELAY_MS, async () => {
+        if (hasIdleCore()) await this.#startAhead()
+        else this.#prepareLater(BUSY_DELAY_MS, () => this.#startAhead())
+      })
     }
+  }
+
+  async #startAhead(): Promise<void> {
+    const logs = this.#options.logFiles.map(({ current }) => current)
+    if (logs.every((fd) => fd !== null) && (await this.#launcher?.startAhead(logs))) this.ahead.startedAhead()
+  }
+
+  #prepareLater(delayMs: number, prepare: () => Promise<void>): void {
+    clearTimeout(this.#prepareTimer)
     this.#prepareTimer = setTimeout(() => {
       // If a fault persists, the next execution reports it.
       this.#preparing = Promise.resolve(this.#preparing)
         .then(prepare)
         .catch(() => {})
-    }, PREPARE_DELAY_MS).unref()
+    }, delayMs).unref()
   }
 
   /** No execution may be running. Idempotent. */
@@ -106,13 +146,27 @@ export class Starter {
     this.#program = null
   }
 
+  get #canTrace(): boolean {
+    const hasInit = this.facts.method === 'standing' && this.#tools.sandbox !== null
+    return hasInit && process.arch === 'x64' && this.#options.mayTrace && !this.#isTracingRefused
+  }
+
   /** Returns null if contracts start without a launcher. */
-  #openLauncher(spec: StartSpec): Launcher | null {
+  #openLauncher(spec: StartSpec, logsWrites: boolean): Launcher | null {
     const { method } = this.facts
     const { libc, sandbox } = this.#tools
     const program = this.#program
     if (method === 'direct' || program === null || !hasCalls(libc, ...LAUNCHER_CALLS)) return null
-    return new Launcher({ ...this.#tools, libc, program, spec, mode: sandbox === null ? 'unconfined' : method })
+    const interpreter = this.#canTrace ? findInterpreterStart(spec) : null
+    const tracing = interpreter !== null || (logsWrites && this.#canTrace) ? { interpreter } : undefined
+    return new Launcher({
+      ...this.#tools,
+      libc,
+      program,
+      spec,
+      tracing,
+      mode: sandbox === null ? 'unconfined' : method
+    })
   }
 
   async #closeLauncher(): Promise<void> {

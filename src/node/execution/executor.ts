@@ -233,7 +233,8 @@ export class Executor implements LedgerFollower {
     const startMs = performance.now()
     this.#signal.throwIfAborted()
     runner.setLimits(contractLimits(config, agreed))
-    const outcome = await runner.execute({ ...executionOf(ledger, agreed), ...installed }).catch((error: unknown) => {
+    const execution = { ...executionOf(ledger, agreed), ...installed, writes: state.requestWrites() }
+    const outcome = await runner.execute(execution).catch((error: unknown) => {
       if (error instanceof ContractError) return error
       throw error
     })

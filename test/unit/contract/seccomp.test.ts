@@ -11,15 +11,18 @@ const AUDIT = { x64: 0xc000003e, arm64: 0xc00000b7 }
 type Architecture = keyof typeof AUDIT
 
 const buildParts = (architecture: Architecture) =>
-  (['whole', 'inherited', 'rest'] as const).map((part) =>
+  (['whole', 'inherited', 'rest', 'inherited-by-tracer', 'tracing'] as const).map((part) =>
     Buffer.from(buildSyscallFilter(architecture, part) as Uint8Array)
   )
 const FILTERS = { x64: buildParts('x64'), arm64: buildParts('arm64') }
 
 /** Returns the verdict on a call, which must be the same under the whole filter and under the launcher's two parts. */
 function judge(architecture: Architecture, number: number, args: number[] = [], audit = AUDIT[architecture]): number {
-  const [whole, inherited, rest] = FILTERS[architecture].map((program) => interpret(program, number, args, audit))
+  const [whole, inherited, rest, byTracer, tracing] = FILTERS[architecture].map((program) =>
+    interpret(program, number, args, audit)
+  )
   expect(rest === ALLOW ? inherited : rest, `call ${number} in two parts`).toBe(whole)
+  expect(tracing === ALLOW ? byTracer : tracing, `call ${number} under a tracer`).toBe(inherited)
   return whole as number
 }
 

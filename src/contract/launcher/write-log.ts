@@ -1,0 +1,39 @@
+/** The file through which the node names large files, and the launcher says where they were written. See protocol.h. */
+import { fstatSync, ftruncateSync, writeSync } from 'node:fs'
+import { readWhole } from '../temp-files.js'
+import type { WriteLog } from '../types.js'
+
+const FILES_MAX = 16
+const HEAD_WORDS = 1 + 2 * FILES_MAX
+const RANGE_WORDS = 3
+const WORD_BYTES = 8
+const LAST_RANGE = -1
+
+/** Returns false if the execution must do without a log. */
+export function beginWriteLog(fd: number, { files }: WriteLog): boolean {
+  if (files.length > FILES_MAX) return false
+  const head = new BigUint64Array(HEAD_WORDS)
+  head.set([BigInt(files.length), ...files.flatMap(({ dev, ino }) => [dev, ino])])
+  try {
+    ftruncateSync(fd)
+    return writeSync(fd, head) === head.byteLength
+  } catch {
+    // The directory for temporary files is full.
+    return false
+  }
+}
+
+/** Hands the ranges to `log`, unless the launcher could not finish its record. */
+export function finishWriteLog(fd: number, log: WriteLog): void {
+  const { size } = fstatSync(fd)
+  const count = (size / WORD_BYTES - HEAD_WORDS) / RANGE_WORDS
+  if (!Number.isInteger(count)) return
+  const { buffer, byteOffset } = readWhole(fd, size)
+  const words = new BigInt64Array(buffer, byteOffset + HEAD_WORDS * WORD_BYTES, count * RANGE_WORDS)
+  const ranges = Array.from({ length: count }, (_, index) => {
+    const word = (offset: number) => Number(words[index * RANGE_WORDS + offset])
+    return { file: word(0), start: word(1), end: word(2) }
+  })
+  const last = ranges.pop()
+  if (last?.file === LAST_RANGE) log.report(last.start === 1 ? ranges : null, last.end)
+}

@@ -1,0 +1,41 @@
+import { readFileSync } from 'node:fs'
+import { availableParallelism } from 'node:os'
+
+const SKIPS_MAX = 63
+
+/** Returns whether a core will be free once this thread sleeps. */
+export function hasIdleCore(): boolean {
+  try {
+    const [, , , runnable = ''] = readFileSync('/proc/loadavg', 'latin1').split(' ')
+    return Number.parseInt(runnable, 10) <= availableParallelism()
+  } catch {
+    return false
+  }
+}
+
+/** Decides whether to start an interpreter ahead. A start that is thrown away doubles the cost, so repeated misses pause it. */
+export class AheadPolicy {
+  hits = 0
+  #isWaiting = false
+  #skips = 0
+  #nextSkips = 0
+
+  get isWanted(): boolean {
+    return this.#skips === 0
+  }
+
+  startedAhead(): void {
+    this.#isWaiting = true
+  }
+
+  executed(wasAhead: boolean): void {
+    if (wasAhead) {
+      this.hits++
+      this.#nextSkips >>= 1
+    } else if (this.#isWaiting) {
+      this.#skips = this.#nextSkips
+      this.#nextSkips = Math.min(SKIPS_MAX, 2 * this.#nextSkips + 1)
+    } else if (this.#skips > 0) this.#skips--
+    this.#isWaiting = false
+  }
+}
