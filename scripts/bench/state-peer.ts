@@ -58,20 +58,22 @@ async function start(setup: PeerSetup): Promise<void> {
   network = await createNetwork({
     keyPair: setup.keyPair,
     networkId: ZERO,
-    validators: () => setup.validators,
-    describe: () => ({
-      contractId: 'bench',
-      unlHash: ZERO,
-      configHash: ZERO,
-      genesisStateRoot: ZERO,
-      threshold: 80,
-      roundtimeMs: 1000,
-      minRoundtimeMs: 0,
-      limitsHash: ZERO,
-      role: 'validator',
-      seq: 0,
-      lcl: ZERO
-    }),
+    node: {
+      validators: () => setup.validators,
+      describe: () => ({
+        contractId: 'bench',
+        unlHash: ZERO,
+        configHash: ZERO,
+        genesisStateRoot: ZERO,
+        threshold: 80,
+        roundtimeMs: 1000,
+        minRoundtimeMs: 0,
+        limitsHash: ZERO,
+        role: 'validator',
+        seq: 0,
+        lcl: ZERO
+      })
+    },
     listen: { host: '127.0.0.1', wsPort: 0, tcpPort: null },
     peers: setup.peers,
     dataDir: setup.dataDir,

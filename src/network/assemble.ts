@@ -96,8 +96,10 @@ async function buildParts(context: Context, store: LevelDatastore, privateKey: P
   const exchanges = new Exchanges({ ...connected, selfInfo })
   const greeter = new Greeter({ ...connected, selfInfo, admission })
   for (const part of [greeter, exchanges, reachability]) await part.start()
-  if (options.invitation !== undefined) {
-    await node.handle(JOIN_PROTOCOL, new Inviter(options.invitation, log).onStream, { maxInboundStreams: 4 })
+  if (options.node.invitation !== undefined) {
+    await node.handle(JOIN_PROTOCOL, new Inviter(options.node.invitation.bind(options.node), log).onStream, {
+      maxInboundStreams: 4
+    })
   }
 
   return {

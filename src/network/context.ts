@@ -8,7 +8,6 @@ import { Tasks } from './tasks.js'
 import type { NetworkEvents, NetworkOptions } from './types.js'
 
 const DEFAULT_OPTIONS = {
-  isBusy: () => false,
   announce: [],
   restrict: false,
   observers: [],
@@ -52,7 +51,7 @@ export function createContext(options: NetworkOptions): Context {
     limits: fitToOpenFiles({ ...DEFAULT_LIMITS, ...options.limits }, openFilesMax()),
     log,
     events: createEmitter(log),
-    members: new Members(options),
+    members: new Members(options.node),
     tasks: new Tasks(log)
   }
 }

@@ -1,18 +1,18 @@
 import type { PublicKey } from '../consensus/types.js'
-import type { NetworkOptions } from './types.js'
+import type { LocalNode } from './types.js'
 
 /** The trusted peers: the validators of the UNL and the peers that the operator configured. They always get a connection slot. */
 export class Members {
-  readonly #options: Pick<NetworkOptions, 'validators'>
+  readonly #node: Pick<LocalNode, 'validators'>
   readonly #configured = new Map<PublicKey, Set<string>>()
   #unl: PublicKey[] | null = null
 
-  constructor(options: Pick<NetworkOptions, 'validators'>) {
-    this.#options = options
+  constructor(node: Pick<LocalNode, 'validators'>) {
+    this.#node = node
   }
 
   validators(): PublicKey[] {
-    return this.#unl ?? this.#options.validators()
+    return this.#unl ?? this.#node.validators()
   }
 
   setValidators(unl: readonly PublicKey[]): void {

@@ -49,7 +49,7 @@ export class SelfInfo {
   hello(alone: boolean, remote: string): Omit<HelloInfo, 'protocolVersion'> {
     const { self, options, nat } = this.#parts
     return {
-      ...options.describe(),
+      ...options.node.describe(),
       agent: options.agentVersion,
       networkId: options.networkId,
       publicKey: self,
@@ -64,7 +64,7 @@ export class SelfInfo {
 
   status(): PeerStatus {
     const { options, nat, liveness } = this.#parts
-    const { seq, lcl, role } = options.describe()
+    const { seq, lcl, role } = options.node.describe()
     return {
       seq,
       lcl,

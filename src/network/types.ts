@@ -184,18 +184,23 @@ export interface NetworkEvents {
   reachability: ReachabilityInfo
 }
 
+/** The node that a network serves. */
+export interface LocalNode {
+  /** The UNL in force. */
+  validators(): PublicKey[]
+  describe(): SelfDescription
+  /** The oldest wire version with which a peer is accepted. By default every version that this node speaks will do. */
+  oldestWire?(peer: PublicKey): number
+  /** Whether users wait for this node. Untrusted peers then get only a small share of its time. */
+  isBusy?(): boolean
+  /** The answer to strangers who want to join. Without it they get none. */
+  invitation?(): Uint8Array
+}
+
 export interface NetworkOptions {
   keyPair: KeyPair
   networkId: Hash
-  /** The UNL in force. */
-  validators: () => PublicKey[]
-  describe: () => SelfDescription
-  /** The oldest wire version with which a peer is accepted. By default every version that this node speaks will do. */
-  oldestWire?: (peer: PublicKey) => number
-  /** Whether users wait for this node. Untrusted peers then get only a small share of its time. */
-  isBusy?: () => boolean
-  /** The answer to strangers who want to join. Without it they get none. */
-  invitation?: () => Uint8Array
+  node: LocalNode
   listen: {
     /** An IP address; 0.0.0.0 or :: for all. */
     host: string

@@ -23,17 +23,19 @@ export function networkOptions(
     ...reach,
     keyPair: config.keys,
     networkId,
-    validators: () => chain.agreed.unl,
-    describe: () => ({
-      ...description,
-      role: chain.isValidator(config.keys.publicKey) ? 'validator' : 'observer',
-      seq: ledgers.tip().seq,
-      lcl: ledgers.tip().hash
-    }),
-    oldestWire: (peer) => wire.oldestFor(peer),
-    isBusy: () => users.isBusy,
+    node: {
+      validators: () => chain.agreed.unl,
+      describe: () => ({
+        ...description,
+        role: chain.isValidator(config.keys.publicKey) ? 'validator' : 'observer',
+        seq: ledgers.tip().seq,
+        lcl: ledgers.tip().hash
+      }),
+      oldestWire: (peer) => wire.oldestFor(peer),
+      isBusy: () => users.isBusy,
+      invitation: () => invitationOf(genesis, ledgers.tip().seq)
+    },
     listen: { host: reach.host, wsPort: reach.wsPort, tcpPort: reach.tcpPort },
-    invitation: () => invitationOf(genesis, ledgers.tip().seq),
     dataDir: contractPaths(config.dir).hist,
     agentVersion: `hp-p2p/${VERSION}`,
     limits: { maxConnections, maxConnectionsPerAddress, maxPendingConnections },

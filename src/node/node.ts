@@ -81,13 +81,7 @@ async function assemble(config: NodeConfig, log: Logger, lifecycle: Lifecycle): 
 
   // Users and peers, neither of which can connect yet
   const { signal } = lifecycle
-  const users = new UserInputs({
-    config,
-    networkId,
-    chain,
-    tip: chain.agreed.unl.length === 1 ? { ...disk.tip, knownFrom } : disk.tip,
-    log
-  })
+  const users = new UserInputs({ config, networkId, chain, tip: { ...disk.tip, knownFrom }, log })
   const wire = new WireUpgrade(chain, signer.publicKey, log)
   const network = await openNetwork(networkOptions(config, disk, users, wire, log))
   wire.connect(network)
@@ -154,6 +148,16 @@ async function assemble(config: NodeConfig, log: Logger, lifecycle: Lifecycle): 
   connectContractPeers(base)
   const scrub = createScrub({ ...base, ...execution, driver, knownFrom })
 
+  lifecycle.onStop('execution', () => Promise.all([executor.stop(), passedOver.stop()]))
+  lifecycle.onStop('reads', () => reads.stop())
+  lifecycle.onStop('consensus', () => driver.stop())
+  lifecycle.onStop('forwarding', () => forwarding.stop())
+  lifecycle.onStop('catch-up', () => catchUp.stop())
+  lifecycle.onStop('check of the ledgers', () => scrub.stop())
+  lifecycle.onStop('party line', () => partyLine.stop())
+
+  const hpPort = await prepareHpPort({ ...baseFor('users'), genesis, driver, executor, catchUp, closes, proofs, reads })
+
   // These two lines close the circle: what consensus draws on, and what follows from each closed ledger, in order.
   driver.connect({ source, executor, catchUp })
   chain.addFollowers(
@@ -165,16 +169,9 @@ async function assemble(config: NodeConfig, log: Logger, lifecycle: Lifecycle): 
     executor,
     wishes,
     invitations,
-    createJournalTrust(disk, driver, log)
+    createJournalTrust(disk, driver, log),
+    ...(hpPort === undefined ? [] : [hpPort.events])
   )
-
-  lifecycle.onStop('execution', () => Promise.all([executor.stop(), passedOver.stop()]))
-  lifecycle.onStop('reads', () => reads.stop())
-  lifecycle.onStop('consensus', () => driver.stop())
-  lifecycle.onStop('forwarding', () => forwarding.stop())
-  lifecycle.onStop('catch-up', () => catchUp.stop())
-  lifecycle.onStop('check of the ledgers', () => scrub.stop())
-  lifecycle.onStop('party line', () => partyLine.stop())
 
   // Services for peers
   network.onGossip('consensus', driver.onGossip.bind(driver))
@@ -186,17 +183,13 @@ async function assemble(config: NodeConfig, log: Logger, lifecycle: Lifecycle): 
   await serveVotedUntil(network, driver)
   await serveJoining(network, config, ledgers, log)
 
-  const hpPort = await prepareHpPort({ ...baseFor('users'), genesis, driver, executor, catchUp, closes, proofs, reads })
-  if (hpPort !== undefined) chain.addFollowers(hpPort.events)
-
   // Peers are admitted this late because their traffic would slow down every step above.
   await users.listen(source, reads, hpPort)
   lifecycle.onStop('user server', () => users.stop())
   await network.start()
   executor.start().catch((error: unknown) => lifecycle.fail(error))
   driver.start()
-  // The only validator of a new network agrees on the wire version at once, however long a round is.
-  if (wishes.own.some(({ kind }) => kind === 'wire')) driver.inputsWaiting()
+  wire.hasten(wishes.own, driver)
   new VotedUntilPoll({ ...consensus, driver }).start()
   scrub.start()
 

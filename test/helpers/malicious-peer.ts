@@ -65,8 +65,10 @@ export class MaliciousPeer extends Forger {
     const network = await createNetwork({
       keyPair: keys,
       networkId: networkIdOf(genesis),
-      validators: () => genesis.config.unl,
-      describe: () => ({ ...describeNetwork(genesis), role, seq, lcl: '00'.repeat(32) }),
+      node: {
+        validators: () => genesis.config.unl,
+        describe: () => ({ ...describeNetwork(genesis), role, seq, lcl: '00'.repeat(32) })
+      },
       listen: { host: HOST, wsPort: 0, tcpPort: null },
       peers: targets.map(({ ports }) => `/ip4/${HOST}/tcp/${ports.peerport}/ws`),
       dataDir: join(await makeTempDir(), 'peer'),

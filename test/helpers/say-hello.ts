@@ -11,7 +11,7 @@ const TIMEOUT_MS = 10_000
 /** Says hello on a new stream as `self` would, without a node. Throws an error with the reason of a refusal. */
 export async function sayHello(
   stream: Stream,
-  self: { networkId: string; publicKey: PublicKey; description: ReturnType<NetworkOptions['describe']> },
+  self: { networkId: string; publicKey: PublicKey; description: ReturnType<NetworkOptions['node']['describe']> },
   target: PublicKey,
   more: Partial<HelloInfo> = {},
   /** The code of the verdict that accepts the target. */

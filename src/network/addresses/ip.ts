@@ -27,3 +27,8 @@ export function isPublicIp(address: string): boolean {
   const family = isIP(address)
   return family !== 0 && !special.check(address, family === 4 ? 'ipv4' : 'ipv6')
 }
+
+/** Strips the IPv6 prefix from a mapped IPv4 address, and the interface from an IPv6 address. */
+export function plainIp(address: string): string {
+  return address.replace(/^::ffff:(?=\d+\.)/, '').replace(/%.*$/, '')
+}

@@ -1,5 +1,5 @@
 import { networkInterfaces } from 'node:os'
-import { plainIp } from './socket.js'
+import { plainIp } from './ip.js'
 
 let lastRead: string[] = []
 

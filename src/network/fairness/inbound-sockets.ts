@@ -1,7 +1,7 @@
 import type { Socket } from 'node:net'
 import { AcceptQueue } from '../../rates/accept-queue.js'
 import { addressGroupOf } from '../../rates/address.js'
-import { plainIp } from '../addresses/socket.js'
+import { plainIp } from '../addresses/ip.js'
 import type { Context } from '../context.js'
 import type { Endpoint } from '../endpoint.js'
 import type { SocketGate } from '../repairs/listeners.js'
@@ -15,14 +15,14 @@ const HANDSHAKES_PER_SECOND = 50
 const MAX_WAIT_MS = 2000
 
 /** The stages of a socket before it is a connection. */
-function createStages({ limits, options: { isBusy } }: Context) {
+function createStages({ limits, options: { node } }: Context) {
   return {
     silent: new HalfOpenSockets(limits.maxSilentSockets),
     queue: new AcceptQueue({
       perSecond: HANDSHAKES_PER_SECOND,
       waitingMax: limits.maxSilentSockets,
       waitMaxMs: MAX_WAIT_MS,
-      isBusy
+      isBusy: () => node.isBusy?.() === true
     }),
     handshaking: new HalfOpenSockets(limits.maxPendingConnections)
   }

@@ -69,7 +69,7 @@ export class Outsiders {
     if (this.#turnMs === null) {
       this.#turnMs = nowMs
       setImmediate(() => this.#endTurn())
-    } else if (nowMs - this.#turnMs > TURN_MS && this.#resting === null && this.#options.isBusy()) {
+    } else if (nowMs - this.#turnMs > TURN_MS && this.#resting === null && this.#options.node.isBusy?.()) {
       this.#resting = { timer: null, paused: this.#pauseAll([]) }
     }
   }
@@ -77,7 +77,7 @@ export class Outsiders {
   #endTurn(): void {
     const tookMs = performance.now() - (this.#turnMs as number)
     this.#turnMs = null
-    const restMs = !this.#isOver && this.#options.isBusy() ? this.time.spend(tookMs) : 0
+    const restMs = !this.#isOver && this.#options.node.isBusy?.() ? this.time.spend(tookMs) : 0
     // Sockets that have passed `NEWCOMER_BYTES` are paused too.
     if (this.#resting !== null) this.#pauseAll(this.#resting.paused)
     if (this.#resting?.timer) return

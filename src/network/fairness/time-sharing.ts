@@ -4,10 +4,10 @@ import { PeerTimes } from '../../rates/peer-rates.js'
 import type { TimeShare } from '../../rates/time-share.js'
 import { relayOf } from '../addresses/addresses.js'
 import { toPublicKey } from '../addresses/peer-id.js'
-import { socketOf } from '../addresses/socket.js'
 import type { Context } from '../context.js'
 import type { Link } from '../peers/link.js'
 import type { Peers } from '../peers/peers.js'
+import { socketOf } from '../repairs/socket.js'
 import { Outsiders } from './outsiders.js'
 
 export interface TimeSharingParts extends Context {
@@ -29,7 +29,7 @@ export class TimeSharing {
 
   /** The budget that answers to the peer are charged to, or null while no user waits. */
   answerTime(peer: PublicKey): TimeShare | null {
-    if (!this.#parts.options.isBusy()) return null
+    if (!this.#parts.options.node.isBusy?.()) return null
     return this.#parts.members.isTrusted(peer) ? this.#answers.of(peer) : this.outsiders.time
   }
 

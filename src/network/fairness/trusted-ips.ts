@@ -2,9 +2,9 @@ import type { PublicKey } from '../../consensus/types.js'
 import { addressGroupOf } from '../../rates/address.js'
 import type { AddressBook } from '../addresses/address-book.js'
 import { ipOf, isRelayed, needsRelay } from '../addresses/addresses.js'
-import { remoteOf } from '../addresses/socket.js'
 import type { Context } from '../context.js'
 import type { Peers } from '../peers/peers.js'
+import { remoteOf } from '../repairs/socket.js'
 
 export interface TrustedIpsParts extends Context {
   peers: Peers

@@ -5,10 +5,10 @@ import type { Context } from '../context.js'
 import { RequestError } from '../errors.js'
 import type { Peer } from '../peers/link.js'
 import type { Peers } from '../peers/peers.js'
+import { FrameReader } from '../repairs/frames.js'
 import { decodeRpc } from '../repairs/gossip-frame.js'
 import type { ScoreRule } from '../scores.js'
 import { Deadline } from '../streams/deadline.js'
-import { FrameReader } from '../streams/frames.js'
 import type { Intake } from './intake.js'
 
 /** gossipsub answers IWANT with many messages in one frame, which its encoder bounds at 4 MiB. */

@@ -1,7 +1,7 @@
 import { BoundedMap } from '../../collections/index.js'
 import type { PublicKey } from '../../consensus/types.js'
 import { WIRE } from '../../consensus/wire.js'
-import type { HelloInfo, NetworkOptions } from '../types.js'
+import type { HelloInfo, LocalNode } from '../types.js'
 
 type Versions = Pick<HelloInfo, 'protocolVersion' | 'newestVersion'>
 
@@ -26,11 +26,11 @@ export function findVersionGap(ours: Versions, theirs: Versions): string | null 
  * The dialler speaks first, so it may learn that number only from a refusal.
  */
 export class VersionOffers {
-  readonly #options: Pick<NetworkOptions, 'oldestWire'>
+  readonly #node: Pick<LocalNode, 'oldestWire'>
   readonly #exact: BoundedMap<PublicKey, number>
 
-  constructor(options: Pick<NetworkOptions, 'oldestWire'>, maxPeers: number) {
-    this.#options = options
+  constructor(node: Pick<LocalNode, 'oldestWire'>, maxPeers: number) {
+    this.#node = node
     this.#exact = new BoundedMap(maxPeers)
   }
 
@@ -40,7 +40,7 @@ export class VersionOffers {
       if (!theirs.newestVersion && theirs.protocolVersion < WIRE.newest) this.#exact.set(peer, theirs.protocolVersion)
       else this.#exact.delete(peer)
     }
-    const oldest = this.#options.oldestWire?.(peer) ?? WIRE.oldest
+    const oldest = this.#node.oldestWire?.(peer) ?? WIRE.oldest
     return { protocolVersion: Math.max(oldest, this.#exact.get(peer) ?? 0), newestVersion: WIRE.newest }
   }
 }

@@ -3,7 +3,6 @@ import type { Connection, Stream } from '@libp2p/interface'
 import type { PublicKey } from '../../consensus/types.js'
 import { toError } from '../../thrown.js'
 import { toPublicKey } from '../addresses/peer-id.js'
-import { remoteOf } from '../addresses/socket.js'
 import type { Admission } from '../admission.js'
 import type { Context } from '../context.js'
 import type { Dialer } from '../dialing/dialer.js'
@@ -21,11 +20,12 @@ import {
 import type { Link } from '../peers/link.js'
 import type { Peers } from '../peers/peers.js'
 import { describeOutdated, newestOf, VersionOffers } from '../peers/versions.js'
+import { finishStream } from '../repairs/frames.js'
+import { remoteOf } from '../repairs/socket.js'
 import type { PeerScores } from '../scores.js'
 import type { SelfInfo } from '../self-info.js'
 import { activeNow } from '../streams/active-clock.js'
 import { Deadline } from '../streams/deadline.js'
-import { finishStream } from '../streams/frames.js'
 import type { HelloInfo } from '../types.js'
 
 export interface GreeterParts extends Context {
@@ -46,7 +46,7 @@ export class Greeter {
 
   constructor(parts: GreeterParts) {
     this.#parts = parts
-    this.#versions = new VersionOffers(parts.options, parts.limits.maxKnownPeers)
+    this.#versions = new VersionOffers(parts.options.node, parts.limits.maxKnownPeers)
     this.duplicateKeys = new DuplicateKeys(parts.limits.maxKnownPeers)
   }
 
@@ -64,7 +64,7 @@ export class Greeter {
   }
 
   #dropIfOutdated(hello: HelloInfo): void {
-    const needed = this.#parts.options.oldestWire?.(hello.publicKey) ?? 0
+    const needed = this.#parts.options.node.oldestWire?.(hello.publicKey) ?? 0
     if (newestOf(hello) >= needed) return
     this.#parts.peers.disconnect(hello.publicKey, 'version', describeOutdated(newestOf(hello), needed))
   }

@@ -18,11 +18,11 @@ import { toError } from '../../thrown.js'
 import { ipOf, parseAddress } from '../addresses/addresses.js'
 import { toPrivateKey, toPublicKey } from '../addresses/peer-id.js'
 import { NetworkError } from '../errors.js'
+import { FRAME_MESSAGE, FrameReader, finishStream, writeFrame } from '../repairs/frames.js'
 import { repairedNoise } from '../repairs/noise.js'
 import { repairedWebSockets } from '../repairs/websocket-dial.js'
 import { repairedYamux } from '../repairs/yamux.js'
 import { Deadline } from '../streams/deadline.js'
-import { FRAME_MESSAGE, FrameReader, finishStream, writeFrame } from '../streams/frames.js'
 
 export const JOIN_PROTOCOL = '/hp/join/1'
 

@@ -4,8 +4,7 @@
  * Test: gossip-frame.test.ts.
  */
 import { RPC } from '@libp2p/gossipsub/message'
-import { endsWith } from '../streams/chunks.js'
-import { encodeVarint } from '../streams/frames.js'
+import { encodeVarint, endsWith } from '../streams/chunks.js'
 import type { GossipMessage, Rpc } from './gossipsub.js'
 
 const SUBSCRIPTION = 1

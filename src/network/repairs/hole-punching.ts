@@ -2,7 +2,7 @@
 import { type DCUtRServiceComponents, dcutr } from '@libp2p/dcutr'
 import type { Connection, Startable } from '@libp2p/interface'
 import type { Registrar } from '@libp2p/interface-internal'
-import { resumeReading } from '../streams/frames.js'
+import { resumeReading } from './frames.js'
 import { afterHello, type HelloGate, interceptStreams, withOverrides } from './registrar.js'
 
 /**

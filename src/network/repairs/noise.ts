@@ -5,8 +5,9 @@ import { Uint8ArrayList } from 'uint8arraylist'
 import { loadSodium } from '../../crypto/sodium.js'
 import { internalsOf } from '../../internals.js'
 import { toError } from '../../thrown.js'
-import { type Chunk, flatten, readDirectly } from '../streams/chunks.js'
+import { type Chunk, flatten } from '../streams/chunks.js'
 import { type Framing, Splitter } from '../streams/splitter.js'
+import { readDirectly } from './direct-read.js'
 import { createNoiseCrypto, TAG_BYTES } from './noise-crypto.js'
 
 const LENGTH_BYTES = 2

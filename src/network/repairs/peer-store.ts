@@ -1,4 +1,5 @@
 import type { Libp2p, Peer, PeerId } from '@libp2p/interface'
+import { BoundedMap } from '../../collections/index.js'
 
 /** Well below the time after which the store forgets a peer. */
 const REMEMBERED_MS = 10 * 60 * 1000
@@ -21,17 +22,11 @@ interface Entry {
  */
 export function repairPeerStore(node: Pick<Libp2p, 'peerStore' | 'peerId' | 'getProtocols'>): void {
   const store = node.peerStore
-  const entries = new Map<string, Entry>()
+  const entries = new BoundedMap<string, Entry>(PEERS_MAX)
   const touch = async (peerId: PeerId): Promise<Entry> => {
-    const id = peerId.toString()
-    const entry = entries.get(id) ?? { peerId }
-    entries.delete(id)
-    entries.set(id, entry)
-    const [oldest] = entries.size > PEERS_MAX ? entries.values() : []
-    if (oldest !== undefined) {
-      entries.delete(oldest.peerId.toString())
-      await store.delete(oldest.peerId)
-    }
+    const [oldest] = entries
+    const entry = entries.touch(peerId.toString(), () => ({ peerId }))
+    if (oldest !== undefined && !entries.has(oldest[0])) await store.delete(oldest[1].peerId)
     return entry
   }
   for (const name of ['save', 'patch'] as const) {

@@ -4,7 +4,7 @@ import { type PingComponents, ping } from '@libp2p/ping'
 import { internalsOf } from '../../internals.js'
 import { toError } from '../../thrown.js'
 import { raceAbort } from '../streams/deadline.js'
-import { finishStream } from '../streams/frames.js'
+import { finishStream } from './frames.js'
 import { interceptStreams } from './registrar.js'
 
 const PROTOCOL = '/ipfs/ping/1.0.0'

@@ -6,7 +6,7 @@
 import type { Connection, Stream, StreamMessageEvent } from '@libp2p/interface'
 import { messageStreamToDuplex } from '@libp2p/utils'
 import { internalsOf } from '../../internals.js'
-import { finishStream, resumeReading, STREAM_BUFFER_BYTES } from '../streams/frames.js'
+import { finishStream, resumeReading, STREAM_BUFFER_BYTES } from './frames.js'
 
 /** A side is paused when this many of its bytes wait for the other side. */
 const HELD_MAX_BYTES = 512 * 1024

@@ -8,7 +8,7 @@ import {
 import type { Libp2pEvents, PeerId, Transport, TypedEventTarget } from '@libp2p/interface'
 import { internalsOf } from '../../internals.js'
 import type { NetworkLimits } from '../limits.js'
-import { resumeReading } from '../streams/frames.js'
+import { resumeReading } from './frames.js'
 import { afterHello, type HelloGate, interceptStreams } from './registrar.js'
 import { addBackpressure } from './relay-backpressure.js'
 

@@ -10,8 +10,9 @@
 import type { MessageStream, Stream, StreamMuxer } from '@libp2p/interface'
 import { internalsOf } from '../../internals.js'
 import { toError } from '../../thrown.js'
-import { type Chunk, flatten, readDirectly } from '../streams/chunks.js'
+import { type Chunk, flatten } from '../streams/chunks.js'
 import { type Framing, Splitter } from '../streams/splitter.js'
+import { readDirectly } from './direct-read.js'
 
 const LIBRARY = '@libp2p/yamux'
 const HEADER_BYTES = 12

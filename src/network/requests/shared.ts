@@ -5,8 +5,8 @@ import type { Context } from '../context.js'
 import type { Endpoint } from '../endpoint.js'
 import type { TimeSharing } from '../fairness/time-sharing.js'
 import type { Peers } from '../peers/peers.js'
+import { writeFrame } from '../repairs/frames.js'
 import { Deadline } from '../streams/deadline.js'
-import { writeFrame } from '../streams/frames.js'
 
 /** libp2p's limit for each protocol and connection. Our own limit is lower, and answers with a reason. */
 export const MAX_STREAMS = 256

@@ -1,7 +1,4 @@
-import type { MessageStream } from '@libp2p/interface'
-import type { AbstractMessageStream } from '@libp2p/utils'
 import type { Uint8ArrayList } from 'uint8arraylist'
-import { internalsOf } from '../../internals.js'
 
 /** Bytes as libp2p's streams pass them on. */
 export type Chunk = Uint8Array | Uint8ArrayList
@@ -19,26 +16,10 @@ export function endsWith(chunk: Chunk, end: Uint8Array): boolean {
   return true
 }
 
-/**
- * Hands arriving bytes to `read` without the event and the three lists that libp2p creates for each chunk.
- * `read` must do what the stream's only 'message' listener does. That listener still gets the bytes that had to wait.
- *
- * @returns a function that undoes the shortcut
- */
-export function readDirectly(stream: MessageStream, read: (chunk: Chunk) => void): () => void {
-  const source = internalsOf<AbstractMessageStream>('@libp2p/utils', stream, [
-    'onData',
-    'readStatus',
-    'remoteWriteStatus'
-  ])
-  const { onData } = source
-  source.onData = (chunk) => {
-    const isFlowing = source.readStatus === 'readable' && source.remoteWriteStatus === 'writable'
-    const isNext = stream.readBufferLength === 0 && chunk.byteLength > 0
-    if (isFlowing && isNext && stream.listenerCount('message') === 1) read(chunk)
-    else onData.call(stream, chunk)
-  }
-  return () => {
-    source.onData = onData
-  }
+export function encodeVarint(value: number): number[] {
+  const bytes: number[] = []
+  let rest = value
+  for (; rest >= 0x80; rest = Math.floor(rest / 0x80)) bytes.push((rest % 0x80) | 0x80)
+  bytes.push(rest)
+  return bytes
 }

@@ -55,7 +55,7 @@ export class UserInputs {
     this.pending = new PendingInputs({ inputBytes: this.#inputBytes() })
     this.signed = new SignedInputs(
       this.pending,
-      options.tip,
+      options.chain.agreed.unl.length === 1 ? options.tip : { ...options.tip, knownFrom: 0 },
       () => this.#offerAfterBurst(),
       () => wireOf(options.chain.agreed) >= WIRE.signedInputs
     )

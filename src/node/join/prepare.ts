@@ -217,8 +217,10 @@ function connect(dataDir: string, keyPair: KeyPair, genesis: Genesis, { address,
   return createNetwork({
     keyPair,
     networkId: zero.header.networkId,
-    validators: () => genesis.config.unl,
-    describe: () => ({ ...describeNetwork(genesis), role: 'observer', seq: 0, lcl: zero.hash }),
+    node: {
+      validators: () => genesis.config.unl,
+      describe: () => ({ ...describeNetwork(genesis), role: 'observer', seq: 0, lcl: zero.hash })
+    },
     listen: { host: '127.0.0.1', wsPort: null, tcpPort: null },
     peers: [address],
     dataDir,

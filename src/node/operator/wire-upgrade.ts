@@ -44,6 +44,11 @@ export class WireUpgrade implements LedgerFollower, WishSource {
     return this.#isWished ? [{ kind: 'wire', version: WIRE.newest }] : []
   }
 
+  /** The only validator of a new network agrees on the wire version at its start, however long a round is. */
+  hasten(own: readonly ConfigWish[], driver: { inputsWaiting(): void }): void {
+    if (own.some(({ kind }) => kind === 'wire')) driver.inputsWaiting()
+  }
+
   ledgerClosed({ config, header }: Ledger): void {
     if (config === null || wireOf(config) === this.#version) return
     this.#version = this.#readVersion()

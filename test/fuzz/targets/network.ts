@@ -8,12 +8,12 @@ import type { Contacts } from '../../../src/network/peers/contacts.js'
 import { readGoodbye } from '../../../src/network/peers/goodbye.js'
 import { decodeHello, decodeVerdict, encodeHello, judgeHello } from '../../../src/network/peers/hello.js'
 import { Exchanges, type ExchangesParts } from '../../../src/network/protocols/exchanges.js'
+import { FRAME_END, FRAME_ERROR, FRAME_MESSAGE, FrameReader } from '../../../src/network/repairs/frames.js'
 import { RequestClient } from '../../../src/network/requests/client.js'
 import type { RequestHandler } from '../../../src/network/requests/server.js'
 import { RequestServer } from '../../../src/network/requests/server.js'
 import type { RequestParts } from '../../../src/network/requests/shared.js'
 import { Deadline } from '../../../src/network/streams/deadline.js'
-import { FRAME_END, FRAME_ERROR, FRAME_MESSAGE, FrameReader } from '../../../src/network/streams/frames.js'
 import { type HelloInfo, type NetworkOptions, PROTOCOL_VERSION } from '../../../src/network/types.js'
 import { MemoryStream } from '../../helpers/memory-stream.js'
 import { pushVarint } from '../engine/mutate/bytes.js'
@@ -69,7 +69,13 @@ const ADDRESS_WORDS = ['/ip4/', '/ip6/', '/dns4/', '/tcp/', '/ws', '/wss', '/tls
 
 function makeContext(): Context {
   const limits = { requestsPerSecond: Number.MAX_SAFE_INTEGER, requestsBurst: Number.MAX_SAFE_INTEGER }
-  const options = { keyPair: { publicKey: SELF }, networkId: NETWORK_ID, validators: () => [PEER], limits, log: silent }
+  const options = {
+    keyPair: { publicKey: SELF },
+    networkId: NETWORK_ID,
+    node: { validators: () => [PEER] },
+    limits,
+    log: silent
+  }
   return createContext(options as NetworkOptions)
 }
 

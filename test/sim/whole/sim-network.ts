@@ -186,7 +186,7 @@ export class SimNetwork {
   }
 
   peers(): PeerInfo[] {
-    const keys = new Set([...this.#options.validators(), ...this.#peers.keys()])
+    const keys = new Set([...this.#options.node.validators(), ...this.#peers.keys()])
     keys.delete(this.publicKey)
     return [...keys].sort().map((key) => this.peer(key))
   }
@@ -195,7 +195,7 @@ export class SimNetwork {
     const known = this.#peers.get(publicKey)
     const info: Partial<PeerInfo> = {
       publicKey,
-      inUnl: this.#options.validators().includes(publicKey),
+      inUnl: this.#options.node.validators().includes(publicKey),
       connected: known !== undefined,
       address: known === undefined ? null : `/sim/${publicKey.slice(0, 8)}`,
       latencyMs: known === undefined ? null : 1,
@@ -233,7 +233,7 @@ export class SimNetwork {
 
   /** How far this node is, as it says. */
   get #place(): { seq: number; lcl: Hash } {
-    const { seq, lcl } = runIn(this.process, () => this.#options.describe())
+    const { seq, lcl } = runIn(this.process, () => this.#options.node.describe())
     return { seq: this.#hub.manners.get(this.publicKey)?.claims(seq) ?? seq, lcl }
   }
 

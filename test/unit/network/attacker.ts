@@ -69,7 +69,7 @@ export async function startAttacker(
   const connection = await node.dial(multiaddr(target.address))
   const instance = randomBytes(16).toString('hex')
   const greet = async (on: Connection, alone: boolean): Promise<void> => {
-    const self = { networkId: NETWORK_ID, publicKey: pair.publicKey, description: target.options.describe() }
+    const self = { networkId: NETWORK_ID, publicKey: pair.publicKey, description: target.options.node.describe() }
     const stream = await on.newStream(HELLO_PROTOCOL)
     const relay = onReserve !== undefined
     await sayHello(stream, self, toPublicKey(on.remotePeer) as PublicKey, { instance, alone, relay })

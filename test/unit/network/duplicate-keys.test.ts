@@ -85,7 +85,7 @@ it('a node believes members that its key is used twice, and no stranger', { time
   const node = await startNode(own, { validators: () => [publicKey, member.publicKey] })
   for (const pair of [stranger, member]) {
     const { connection } = await startAttacker(node, false, { pair })
-    const self = { networkId: NETWORK_ID, publicKey: pair.publicKey, description: node.options.describe() }
+    const self = { networkId: NETWORK_ID, publicKey: pair.publicKey, description: node.options.node.describe() }
     await sayHello(await connection.newStream(HELLO_PROTOCOL), self, publicKey, {}, DUPLICATE_KEY)
     await until('it is connected', () => node.network.connected().includes(pair.publicKey))
     expect(node.network.duplicateKeys()).toEqual(pair === member ? [publicKey] : [])

@@ -1,6 +1,7 @@
 import { expect, it } from 'vitest'
+import { FrameReader } from '../../../src/network/repairs/frames.js'
+import { encodeVarint } from '../../../src/network/streams/chunks.js'
 import { Deadline } from '../../../src/network/streams/deadline.js'
-import { encodeVarint, FrameReader } from '../../../src/network/streams/frames.js'
 import { MemoryStream } from '../../helpers/memory-stream.js'
 
 const never = new Deadline(Number.POSITIVE_INFINITY)

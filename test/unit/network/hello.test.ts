@@ -159,8 +159,8 @@ describe('a node', { timeout: 60_000 }, () => {
     const [a, b] = await startCluster(2)
     if (a === undefined || b === undefined) throw new Error('unreachable')
     const lcl = 'cd'.repeat(32)
-    const described = b.options.describe
-    b.options.describe = () => ({ ...described(), seq: 42, lcl })
+    const described = b.options.node.describe
+    b.options.node.describe = () => ({ ...described(), seq: 42, lcl })
     const heard = nextEvent(a.network, 'peer:status', ({ status }) => status.seq === 42)
     b.network.updateSelf()
     expect(await heard).toMatchObject({ publicKey: b.network.publicKey, status: { seq: 42, lcl, role: 'validator' } })

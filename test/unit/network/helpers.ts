@@ -1,3 +1,4 @@
+import type { LocalNode } from '../../../src/network/types.js'
 import '../../../src/network/shim.js'
 import { once } from 'node:events'
 import { mkdtemp, rm } from 'node:fs/promises'
@@ -50,32 +51,35 @@ export interface TestNode {
 
 type Overrides = Partial<Omit<NetworkOptions, 'listen'>> & {
   listen?: Partial<NetworkOptions['listen']>
-  description?: Partial<ReturnType<NetworkOptions['describe']>>
+  validators?: LocalNode['validators']
+  description?: Partial<ReturnType<LocalNode['describe']>>
 }
 
 /** A node on loopback with free ports; stopped and removed when the test ends. */
 export async function startNode(keyPair: KeyPair, overrides: Overrides = {}): Promise<TestNode> {
-  const { listen, description, ...rest } = overrides
+  const { listen, description, validators = () => [], ...rest } = overrides
   const dataDir = rest.dataDir ?? (await mkdtemp(join(tmpdir(), 'hp-network-')))
   const { log, lines } = createLog()
   const options: NetworkOptions = {
     keyPair,
     networkId: NETWORK_ID,
-    validators: () => [],
-    describe: () => ({
-      contractId: 'test',
-      unlHash: OTHER,
-      configHash: OTHER,
-      genesisStateRoot: OTHER,
-      threshold: 67,
-      roundtimeMs: 1000,
-      minRoundtimeMs: 0,
-      limitsHash: OTHER,
-      role: 'validator',
-      seq: 0,
-      lcl: '00'.repeat(32),
-      ...description
-    }),
+    node: {
+      validators,
+      describe: () => ({
+        contractId: 'test',
+        unlHash: OTHER,
+        configHash: OTHER,
+        genesisStateRoot: OTHER,
+        threshold: 67,
+        roundtimeMs: 1000,
+        minRoundtimeMs: 0,
+        limitsHash: OTHER,
+        role: 'validator',
+        seq: 0,
+        lcl: '00'.repeat(32),
+        ...description
+      })
+    },
     peers: [],
     agentVersion: 'hp-p2p/test',
     log,
@@ -153,14 +157,14 @@ type Fakes<Parts> = { [Name in keyof Parts]?: Partial<Parts[Name]> }
 
 /** What one part needs to run alone: a real context, an empty peer table, and `fakes` for the other parts. */
 export function fakeParts<Parts extends Context>(
-  options: Partial<NetworkOptions>,
+  { validators = () => [], isBusy, ...options }: Partial<NetworkOptions & Pick<LocalNode, 'validators' | 'isBusy'>>,
   fakes: Fakes<NoInfer<Parts>>
 ): Parts {
   const listen = { host: '127.0.0.1', wsPort: null, tcpPort: null }
   const defaults = {
     keyPair: createKeyPair(),
     networkId: NETWORK_ID,
-    validators: () => [],
+    node: { validators, isBusy },
     log: createLog().log,
     listen
   }

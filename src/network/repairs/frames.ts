@@ -1,14 +1,14 @@
 /**
- * Length-prefixed frames on a libp2p stream, with back-pressure both ways. The stream helpers of @libp2p/utils buffer
- * without telling the sender to wait, and `onDrain()` of its streams resolves only once; hence this module.
- *
- * Frame: unsigned varint of the length of what follows, one byte kind, body.
+ * Fault: the stream helpers of @libp2p/utils buffer without backpressure, and a stream's `onDrain()` resolves only once.
+ * Repair: this module reads and writes frames itself. A frame is its length as a varint, a byte for its kind, and a body.
+ * Test: frames.test.ts, requests.test.ts.
  */
 import type { Stream, StreamCloseEvent, StreamMessageEvent } from '@libp2p/interface'
 import { Uint8ArrayList } from 'uint8arraylist'
 import { RequestError } from '../errors.js'
-import { type Chunk, readDirectly } from './chunks.js'
-import { type Deadline, raceAbort, withDeadline } from './deadline.js'
+import { type Chunk, encodeVarint } from '../streams/chunks.js'
+import { type Deadline, raceAbort, withDeadline } from '../streams/deadline.js'
+import { readDirectly } from './direct-read.js'
 
 export const FRAME_MESSAGE = 0
 export const FRAME_END = 1
@@ -196,14 +196,6 @@ export function resumeReading(stream: Stream): void {
   } catch (error) {
     if (stream.status === 'open') throw error
   }
-}
-
-export function encodeVarint(value: number): number[] {
-  const bytes: number[] = []
-  let rest = value
-  for (; rest >= 0x80; rest = Math.floor(rest / 0x80)) bytes.push((rest % 0x80) | 0x80)
-  bytes.push(rest)
-  return bytes
 }
 
 async function waitWritable(stream: Stream, signal: AbortSignal): Promise<void> {

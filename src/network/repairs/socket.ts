@@ -1,9 +1,14 @@
 import type { Socket } from 'node:net'
 import type { Connection } from '@libp2p/interface'
 import { internalsOf } from '../../internals.js'
-import { needsRelay } from './addresses.js'
+import { needsRelay } from '../addresses/addresses.js'
+import { plainIp } from '../addresses/ip.js'
 
-/** The socket below a connection, which libp2p does not expose. Relayed and WebRTC connections have none. */
+/**
+ * Fault: libp2p hides a connection's socket, and with it the local address and the IP address behind a dialled name.
+ * Repair: this function reads the socket. Relayed and WebRTC connections have none.
+ * Test: names.test.ts.
+ */
 export function socketOf(connection: Connection): Socket | null {
   const { maConn } = internalsOf<{ maConn: { socket?: Socket; websocket?: { _socket?: Socket } } }>(
     'libp2p',
@@ -11,11 +16,6 @@ export function socketOf(connection: Connection): Socket | null {
     ['maConn']
   )
   return maConn.socket ?? maConn.websocket?._socket ?? null
-}
-
-/** Strips the IPv6 prefix from a mapped IPv4 address, and the interface from an IPv6 address. */
-export function plainIp(address: string): string {
-  return address.replace(/^::ffff:(?=\d+\.)/, '').replace(/%.*$/, '')
 }
 
 /** A closed socket no longer knows its remote address, so the address is cached. */
