@@ -9,6 +9,8 @@ import vm = require('node:vm')
 const DIGEST_BYTES = 32
 /** One process runs only a part of the program. This many processes in a row add their part to the cache. */
 const GENERATIONS = 6
+/** Each version of Node.js and each set of flags leaves its own caches. A folder keeps the newest. */
+const CACHES_MAX = 8
 
 /** A script whose compiled form can be kept, so that later processes need not compile it: a third of a node's start. */
 interface Compiled {
@@ -45,12 +47,18 @@ function generationOf(kept: Buffer | undefined): number {
 function write(target: string, bytes: Buffer): void {
   const draft = `${target}.${process.pid}`
   try {
-    fs.writeFileSync(draft, bytes, { flag: 'wx' })
+    fs.writeFileSync(draft, bytes, { flag: 'wx', mode: 0o644 })
     fs.renameSync(draft, target)
   } catch (error) {
     fs.rmSync(draft, { force: true })
     throw error
   }
+}
+
+function evictOldest(folder: string): void {
+  const files = fs.readdirSync(folder).flatMap((name) => (name.startsWith('main.compiled') ? path.join(folder, name) : []))
+  files.sort((a, b) => fs.lstatSync(b).mtimeMs - fs.lstatSync(a).mtimeMs)
+  for (const file of files.slice(CACHES_MAX)) fs.rmSync(file)
 }
 
 /** Returns undefined if `work` fails, as it does in a folder that is missing, protected or full. */
@@ -118,6 +126,7 @@ function load(file: string, kind: string, ownFolder = findOwnFolder()): Compiled
           bytes = Buffer.concat([sha256(key, ...parts), ...parts])
         }
         write(target, bytes)
+        attempt(() => evictOldest(folder))
         return true
       }
       folders.some((folder) => attempt(() => keepIn(folder)))

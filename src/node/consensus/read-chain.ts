@@ -25,6 +25,8 @@ export async function readTip(ledgers: LedgerStore, log: Logger): Promise<{ tip:
   const first = ledgers.first()
   let damaged = 0
   const from = Math.max(first, seq - LIMITS.forwardLedgers)
+  // This read caches the user list, which the parallel reads would otherwise each decode.
+  if (from < seq) await tryRead(ledgers, seq)
   const recent = await Promise.all(Array.from({ length: seq - from + 1 }, (_, index) => tryRead(ledgers, from + index)))
   for (const [index, kept] of recent.entries()) {
     const old = from + index

@@ -6,6 +6,7 @@ import {
   readdirSync,
   readFileSync,
   rmSync,
+  statSync,
   utimesSync,
   writeFileSync
 } from 'node:fs'
@@ -49,6 +50,22 @@ describe('the compiled form of the program', () => {
     program.run()
     return (globalThis as { said?: unknown }).said
   }
+
+  it('is writable only by its owner under any umask, and evicts the oldest caches', () => {
+    const old = Array.from({ length: 8 }, (_, tag) => join(dir, 'program', `main.compiled-node-${tag}`))
+    for (const [age, path] of old.entries()) {
+      writeFileSync(path, '')
+      utimesSync(path, 100 - age, 100 - age)
+    }
+    const umask = process.umask(0)
+    try {
+      load(file, 'node', own).keep()
+    } finally {
+      process.umask(umask)
+    }
+    expect(statSync(join(dir, 'program', NAME)).mode & 0o022).toBe(0)
+    expect(old.filter((path) => !existsSync(path))).toEqual(old.slice(-1))
+  })
 
   it('is kept beside the program and used by the next process', () => {
     const first = load(file, 'node', own)
