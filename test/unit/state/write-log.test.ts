@@ -121,18 +121,26 @@ describe.skipIf(lack !== null)('the log of writes', () => {
     expect((await scan()).hashedBytes).toBe(FILE_BYTES)
   })
 
-  it.each(['follow', 'restored'] as const)('finds a write in the middle of a call of the store: %s', async (method) => {
+  it('finds a write that comes after the log was checked', async () => {
+    const { outside, execute, scan } = await open()
+    await execute(FIRST_BLOCK)
+    const spy = vi.spyOn(WriteTracker.prototype, 'beginScan').mockImplementation(function (this: WriteTracker) {
+      spy.mockRestore()
+      this.beginScan()
+      outside(line('map'))
+    })
+    await scan()
+  })
+
+  it('finds a write during a rollback', async () => {
     const { store, outside, execute, scan } = await open()
     await execute(FIRST_BLOCK)
-    const spy = vi.spyOn(WriteTracker.prototype, method).mockImplementation(function (
-      this: WriteTracker,
-      ...args: unknown[]
-    ) {
+    const spy = vi.spyOn(WriteTracker.prototype, 'restored').mockImplementation(function (this: WriteTracker, top) {
       spy.mockRestore()
       outside(line('map'))
-      return Reflect.apply(this[method], this, args)
+      this.restored(top)
     })
-    await (method === 'follow' ? store.scan() : store.rollback())
+    await store.rollback()
     await execute(FIRST_BLOCK)
     await scan()
   })
