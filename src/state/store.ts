@@ -4,6 +4,7 @@ import type { Logger } from 'pino'
 import type { Hash } from '../consensus/types.js'
 import { adoptTree } from './adopt.js'
 import { planChanges } from './changes.js'
+import { findClockRewind, type Moment, readClocks } from './clocks.js'
 import { findLackOfRoom } from './disk-space.js'
 import { isUnreadable, StateError, toStateError } from './errors.js'
 import { describeLacks, FILE_SYSTEM_ADVICE, findLacks } from './file-system.js'
@@ -39,9 +40,6 @@ export interface ScanResult extends ScanStats {
   changed: boolean
   durationMs: number
 }
-
-/** The wall clock and the monotonic clock may drift this far apart without being set. */
-const CLOCK_NOISE_MS = 20
 
 /**
  * The contract's state on this node: hashing, commit, rollback and crash recovery. Calls run one at a time. No program
@@ -282,7 +280,7 @@ export class StateStore {
   /** Brings `#tracked` up to date with the state directory. */
   async #track(options: Pick<ScanOptions, 'unsupported' | 'limits' | 'wanted'>): Promise<[TrackedDir, ScanStats]> {
     this.#scannedRoot = undefined
-    const putBackToMs = this.#findClockRewind()
+    const putBackToMs = findClockRewind(this.#scannedAt)
     const scannedAt = readClocks()
     if (putBackToMs !== undefined) this.#watcher?.reset()
     this.#writes?.beginScan()
@@ -301,15 +299,6 @@ export class StateStore {
     this.#writes?.endScan(this.#tracked, scanner.stats.hashedBytes)
     this.#scannedAt = scannedAt
     return [this.#tracked, scanner.stats]
-  }
-
-  /** If the wall clock was set back since the last scan, returns the earliest time that it can have shown, in ms. */
-  #findClockRewind(): number | undefined {
-    const last = this.#scannedAt
-    if (last === undefined) return undefined
-    const now = readClocks()
-    const earliestMs = Math.floor(now.dayMs - (now.steadyMs - last.steadyMs))
-    return last.dayMs - earliestMs > CLOCK_NOISE_MS ? earliestMs : undefined
   }
 
   async #scan(): Promise<ScanResult> {
@@ -387,16 +376,6 @@ export class StateStore {
   get #index(): ScanIndex {
     return { state: this.#tracked, snapshot: this.#snapshot.isIntact ? this.#snapshot.tracked : undefined }
   }
-}
-
-/** A reading of the wall clock and the monotonic clock. */
-interface Moment {
-  dayMs: number
-  steadyMs: number
-}
-
-function readClocks(): Moment {
-  return { dayMs: Date.now(), steadyMs: performance.now() }
 }
 
 function checkDirs(stateDir: string, metaDir: string): void {
