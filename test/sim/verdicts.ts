@@ -16,6 +16,15 @@ function verdictOf(killer: Killer, by: string, isSound: boolean): Verdict {
   return isSound ? { killer, by } : { killer: null, by: `${by}, without the fault too` }
 }
 
+const controls = new Map<string, string | null>()
+
+/** Many mutants share their run without a fault, so it is made once. @returns its failure, or null */
+async function control(what: unknown[], run: () => Promise<string | null>): Promise<string | null> {
+  const key = JSON.stringify(what)
+  if (!controls.has(key)) controls.set(key, await run())
+  return controls.get(key) ?? null
+}
+
 async function judgeCore(mutant: Mutant): Promise<Verdict> {
   const found = hunt(await loadMutant(mutant), mutant, mutant.firstSeed, mutant.seedsMax)
   if (found === null) return { killer: null, by: `none of ${mutant.seedsMax} seeds` }
@@ -27,17 +36,15 @@ async function judgeWhole(mutant: WholeMutant): Promise<Verdict> {
   const found = await huntWhole(mutant, WHOLE_SEEDS_MAX)
   if (found === null) return { killer: null, by: `none of ${WHOLE_SEEDS_MAX} seeds of whole nodes` }
   const { seed, violation } = found
-  const control = await simulateWhole(await loadProgram(), seed, { override: mutant.override ?? {} })
-  return verdictOf(seed, `whole nodes, seed ${seed}: ${violation?.kind}`, control.violation === null)
+  const { override = {} } = mutant
+  const broken = await control([seed, override], async () => {
+    return (await simulateWhole(await loadProgram(), seed, { override })).violation?.kind ?? null
+  })
+  return verdictOf(seed, `whole nodes, seed ${seed}: ${violation?.kind}`, broken === null)
 }
 
-/** The first failure of each selection of tests without any fault. */
-const controls = new Map<string, string | null>()
-
-async function runControl(test: string, only?: string): Promise<string | null> {
-  const key = JSON.stringify([test, only])
-  if (!controls.has(key)) controls.set(key, await findFailingTest(test, [], only))
-  return controls.get(key) ?? null
+function runControl(test: string, only?: string): Promise<string | null> {
+  return control([test, only], () => findFailingTest(test, [], only))
 }
 
 async function judgeUnit({ name, replacements, test }: UnitMutant): Promise<Verdict> {
