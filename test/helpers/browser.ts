@@ -9,6 +9,13 @@ const CHROMIUM = (await findInPath('chromium')) ?? (await findInPath('chromium-b
 export const HAS_BROWSER = CHROMIUM !== null
 if (!HAS_BROWSER) console.warn('Chromium is not installed: the tests in a browser are skipped')
 
+/** Chromium renders its own address bar as web pages, which takes two thirds of its start. */
+const OWN_PAGES = 'WebUIOmniboxPopup,WebUIOmniboxAimPopup,InitialWebUI,WebUIReloadButton,PreloadTopChromeWebUI'
+/** Our list replaces Playwright's, so it must also name the features that go online or delay a page. */
+const ONLINE = 'MediaRouter,OptimizationHints,NetworkTimeServiceQuerying,AimEnabled,PreconnectToSearch,LensOverlay'
+const DELAYING = 'HttpsUpgrades,PaintHolding,AvoidUnnecessaryBeforeUnloadCheckSync,DestroyProfileOnBrowserClose'
+const FLAGS = ['--disable-gpu', '--no-proxy-server', `--disable-features=${OWN_PAGES},${ONLINE},${DELAYING}`]
+
 export interface BrowserPage {
   page: Page
   /** The page's uncaught exceptions and console errors so far. */
@@ -18,7 +25,7 @@ export interface BrowserPage {
 /** Opens an empty page in the system's Chromium, which is closed when the test or suite ends. */
 export async function openPage(options: BrowserContextOptions = {}): Promise<BrowserPage> {
   if (CHROMIUM === null) throw new Error('Chromium is not installed')
-  const browser = await chromium.launch({ executablePath: CHROMIUM, args: ['--disable-gpu', '--no-proxy-server'] })
+  const browser = await chromium.launch({ executablePath: CHROMIUM, args: FLAGS })
   onCleanup(() => browser.close())
   const page = await (await browser.newContext(options)).newPage()
   page.setDefaultTimeout(PATIENCE_MS)
