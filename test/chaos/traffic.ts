@@ -1,3 +1,4 @@
+import { EventEmitter, once } from 'node:events'
 import { setTimeout as delay } from 'node:timers/promises'
 import { HotPocketClient, type Notice } from '../../src/client/node.js'
 import { createKeyPair, type KeyPair } from '../../src/crypto/index.js'
@@ -27,6 +28,7 @@ export interface Heard {
 /** An answer is waited for so long before the next input goes out all the same. */
 const ANSWER_MS = 15_000
 const CONNECT_AGAIN_MS = 200
+const DEADLINE_CHECK_MS = 500
 
 /** One user: sends numbered lines to one node, hears answers from that one and maybe from another. */
 export class ChaosUser {
@@ -36,6 +38,7 @@ export class ChaosUser {
   /** Answered lines, whoever answered. */
   readonly #answers = new Map<string, number>()
   readonly #clients: HotPocketClient[] = []
+  readonly #events = new EventEmitter()
   readonly #abort = new AbortController()
   /** Home connections so far; the current one has this number. */
   #connection = 0
@@ -99,10 +102,17 @@ export class ChaosUser {
       }
       while (performance.now() < endMs && this.#connection === connection && this.#isConnected) {
         if (this.#answers.has(text)) return true
-        await delay(10)
+        await this.#waitForChange()
       }
     }
     return false
+  }
+
+  /** Resolves at the next output or close, or when it is time to check the deadlines. */
+  async #waitForChange(): Promise<void> {
+    const timer = setTimeout(() => this.#events.emit('change'), DEADLINE_CHECK_MS)
+    await once(this.#events, 'change')
+    clearTimeout(timer)
   }
 
   async #join(node: number, isHome: boolean): Promise<HotPocketClient> {
@@ -124,6 +134,7 @@ export class ChaosUser {
     })
     client.on('close', () => {
       if (isHome) this.#isConnected = false
+      this.#events.emit('change')
     })
     client.on('error', () => {})
     client.on('output', ({ bytes }) => {
@@ -133,6 +144,7 @@ export class ChaosUser {
         const text = this.lineOf(line)
         this.#answers.set(text, (this.#answers.get(text) ?? 0) + 1)
       }
+      this.#events.emit('change')
     })
     client.on('notice', (notice) => {
       heard.notices.push(notice)
@@ -182,7 +194,7 @@ export class ChaosUser {
       const endMs = performance.now() + ANSWER_MS
       while (!this.#stopped && performance.now() < endMs && this.#connection === connection && this.#isConnected) {
         if (texts.every((text) => this.#answers.has(text))) break
-        await delay(10)
+        await this.#waitForChange()
       }
       if (this.plan.pauseMs > 0) await delay(this.plan.pauseMs)
     }

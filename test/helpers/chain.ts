@@ -43,6 +43,11 @@ export async function readChain(node: NodeProcess): Promise<Chain> {
   }
 }
 
+interface LongestChain extends Chain {
+  /** The chains of all nodes. */
+  all: Chain[]
+}
+
 export interface ChainCheck {
   /** The contract's state may be compared: nothing was under way when the nodes stopped. Default true. */
   isStateSettled?: boolean
@@ -52,7 +57,10 @@ export interface ChainCheck {
  * Verifies the chains of stopped nodes, and returns the longest. Fails on a fork, a repeated input, or differing outputs
  * or state.
  */
-export async function checkOneChain(nodes: NodeProcess[], { isStateSettled = true }: ChainCheck = {}): Promise<Chain> {
+export async function checkOneChain(
+  nodes: NodeProcess[],
+  { isStateSettled = true }: ChainCheck = {}
+): Promise<LongestChain> {
   const chains: Chain[] = []
   for (const node of nodes) chains.push(await readChain(node))
   const longest = chains.reduce((best, chain) => (chain.ledgers.length > best.ledgers.length ? chain : best))
@@ -67,7 +75,7 @@ export async function checkOneChain(nodes: NodeProcess[], { isStateSettled = tru
     if (isStateSettled) expect([...chain.state], `state of ${chain.dir}`).toEqual([...longest.state])
   }
   expectNoInputTwice(longest)
-  return longest
+  return { ...longest, all: chains }
 }
 
 function showOutputs(outputs: UserOutput[]): string {

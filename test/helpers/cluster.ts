@@ -10,7 +10,7 @@ import { createKeyPair } from '../../src/crypto/index.js'
 import { NodeProcess } from './node-process.js'
 import { findFreePort, HOST } from './ports.js'
 import { User } from './user.js'
-import { waitUntil } from './wait.js'
+import { PATIENCE_MS, waitUntil } from './wait.js'
 
 const FIXTURES = new URL('../fixtures/contracts/', import.meta.url).pathname
 
@@ -117,17 +117,29 @@ export class Cluster {
 
   /** Waits until each running node has been synced and in touch with all running validators. It may lag again afterwards. */
   async waitUntilReady(): Promise<void> {
-    const running = this.nodes.filter((node) => node.isRunning)
     const validators = this.nodes.slice(0, this.validators).filter((node) => node.isRunning).length
-    await Promise.all(
-      running.map((node) =>
-        node.waitFor(
-          'ready',
-          ({ sync, quorum, seq }) => sync === 'synced' && quorum.present >= validators && seq > 0,
-          CATCH_UP_MS
-        )
-      )
+    await this.#waitForEach(
+      'ready',
+      ({ sync, quorum, seq }) => sync === 'synced' && quorum.present >= validators && seq > 0,
+      CATCH_UP_MS
     )
+  }
+
+  /** Polls one running node after another, because they mostly arrive together and each poll slows them down. */
+  async #waitForEach(what: string, condition: (status: NodeStatus) => boolean, timeoutMs = PATIENCE_MS): Promise<void> {
+    const endMs = Date.now() + timeoutMs
+    const awaited = this.nodes.filter((node) => node.isRunning)
+    for (const [index, node] of awaited.entries()) {
+      await node.waitFor(
+        what,
+        (status) => {
+          for (const other of awaited.slice(index + 1))
+            if (!other.isRunning) throw new Error(`the node in ${other.dir} ended\n${other.tail()}`)
+          return condition(status)
+        },
+        endMs - Date.now()
+      )
+    }
   }
 
   async stopAll(): Promise<string[]> {
@@ -154,8 +166,7 @@ export class Cluster {
 
   /** Waits until every running node has closed ledger `seq`. */
   async waitForSeq(seq: number, timeoutMs?: number): Promise<void> {
-    const running = this.nodes.filter((node) => node.isRunning)
-    await Promise.all(running.map((node) => node.waitFor(`ledger ${seq}`, (status) => status.seq >= seq, timeoutMs)))
+    await this.#waitForEach(`ledger ${seq}`, (status) => status.seq >= seq, timeoutMs)
   }
 
   /**
@@ -164,14 +175,10 @@ export class Cluster {
    */
   async waitUntilSettled(): Promise<void> {
     const newest = await this.newestSeq()
-    const running = this.nodes.filter((node) => node.isRunning)
     // The execution of newest + 1 begins when the result of `newest` is in its place.
-    await Promise.all(
-      running.map((node) =>
-        node.waitFor(`ledger ${newest} settled`, ({ lastExecution, outputsAwaited }) => {
-          return (lastExecution?.seq ?? 0) > newest && outputsAwaited === 0
-        })
-      )
+    await this.#waitForEach(
+      `ledger ${newest} settled`,
+      ({ lastExecution, outputsAwaited }) => (lastExecution?.seq ?? 0) > newest && outputsAwaited === 0
     )
   }
 

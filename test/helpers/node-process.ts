@@ -157,6 +157,10 @@ export class NodeProcess {
       })
   }
 
+  hasLogged(words: RegExp): boolean {
+    return this.log().some(({ msg }) => words.test(String(msg)))
+  }
+
   /** Returns the log entries of level warn and above. */
   warnings(): LogEntry[] {
     return this.log().filter(({ level }) => level >= LEVEL_WARN)

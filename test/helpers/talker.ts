@@ -15,7 +15,7 @@ export class Talker {
     readonly user: User,
     readonly name: string,
     /** The pause between an answer and the next note. */
-    private readonly pauseMs = 0
+    public pauseMs = 0
   ) {
     this.#done = this.#talk()
   }
@@ -37,7 +37,7 @@ export class Talker {
         continue
       }
       this.sent.push(note)
-      while (this.user.closes.length === connections && !this.#isAnswered(note)) await delay(20)
+      while (this.user.closes.length === connections && !this.#isAnswered(note)) await this.user.waitForChange()
       if (this.pauseMs > 0 && !this.#stopped) await delay(this.pauseMs)
     }
     for (const note of this.sent) this.#isAnswered(note)

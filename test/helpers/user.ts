@@ -21,10 +21,13 @@ export class User {
     client.on('output', ({ bytes }) => {
       this.outputs.push(bytes)
       this.#text += Buffer.from(bytes).toString('latin1')
-      this.#events.emit('output')
+      this.#events.emit('change')
     })
     client.on('notice', (notice) => this.notices.push(notice))
-    client.on('close', ({ code, reason }) => this.closes.push(`${code} ${reason}`))
+    client.on('close', ({ code, reason }) => {
+      this.closes.push(`${code} ${reason}`)
+      this.#events.emit('change')
+    })
     client.on('error', () => {})
   }
 
@@ -69,10 +72,15 @@ export class User {
     return Buffer.from(this.outputs[before] as Uint8Array).toString()
   }
 
+  /** Resolves at the next output, or when the connection ends. */
+  async waitForChange(): Promise<void> {
+    await once(this.#events, 'change')
+  }
+
   async #waitForOutput(what: string, hasCome: () => boolean, timeoutMs = PATIENCE_MS): Promise<void> {
     const signal = AbortSignal.timeout(timeoutMs)
     try {
-      while (!hasCome()) await once(this.#events, 'output', { signal })
+      while (!hasCome()) await once(this.#events, 'change', { signal })
     } catch {
       throw new Error(`waited ${timeoutMs / 1000} s for: ${what}\n${await this.describe()}`)
     }
