@@ -38,8 +38,8 @@ const cores = Math.min(await countIdleCores(), 8)
 // Real nodes run first: they leave the program's compile cache, with which every later command starts sooner.
 const realNodes = {
   isolate: false,
-  // The long tests put their networks under full load.
-  maxWorkers: isLong ? 1 : cores,
+  // A network often waits for a timeout, so there are more workers than cores. The long tests put it under full load.
+  maxWorkers: isLong ? 1 : Math.floor(1.5 * cores),
   sequence: { groupOrder: 1 },
   testTimeout: 240_000,
   hookTimeout: 90_000

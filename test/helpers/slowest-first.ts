@@ -4,6 +4,7 @@ import { BaseSequencer, type TestSpecification } from 'vitest/node'
 const SLOW = [
   /process\/(crashes|recovery|chaos|malicious-peer|examples|agreement|join|moving-user|disk-room)\.test/,
   /process\/(rolling-update|rollout|templates|sdk|check|replay|monitoring|hotpocket-clients)\.test/,
+  /process\/(lost-journal|scripted-user|contracts|alone)\.test/,
   /test\/(sim|fuzz)\//,
   /unit\/(ledger\/crash|state\/(sizes|crash\/kill))\.test/
 ]

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { checkOneChain, expectOutputsKept, inputsOf, readChain } from '../helpers/chain.js'
+import { checkOneChain, expectOutputsKept, inputsOf } from '../helpers/chain.js'
 import { Cluster } from '../helpers/cluster.js'
 
 describe('a network of four', () => {
@@ -7,14 +7,21 @@ describe('a network of four', () => {
     const cluster = await Cluster.start({ contract: 'counter' })
     const users = await Promise.all([0, 1, 2, 3].map((index) => cluster.connect(index)))
     let sent = 0
+    let isOver = false
     // Users take turns in no order: each sends its next input as soon as the last one is answered.
     const talk = async (user: (typeof users)[number]): Promise<void> => {
-      while ((await cluster.node(0).waitFor('an answer', () => true)).seq < 100) {
+      while (!isOver) {
         sent += 1
         expect(await user.ask('add 1\n')).toMatch(/^\d+\n$/)
       }
     }
-    await Promise.all(users.map(talk))
+    const reached = cluster
+      .node(0)
+      .waitFor('ledger 100', ({ seq }) => seq >= 100, 240_000)
+      .finally(() => {
+        isOver = true
+      })
+    await Promise.all([reached, ...users.map(talk)])
     await cluster.waitForSeq(100)
     const totals = await Promise.all(users.map((user) => user.ask('get\n')))
     expect(totals).toEqual(Array(4).fill(`${sent}\n`))
@@ -24,7 +31,7 @@ describe('a network of four', () => {
     const chain = await checkOneChain(cluster.nodes)
     expect(inputsOf(chain).filter(({ text }) => text === 'add 1\n')).toHaveLength(sent)
     expect(chain.state.get('counter')).toBe(`${sent}\n`)
-    for (const node of cluster.nodes) expectOutputsKept(await readChain(node), 100)
+    for (const own of chain.all) expectOutputsKept(own, 100)
     for (const node of cluster.nodes) expect(node.faults()).toEqual([])
   })
 })

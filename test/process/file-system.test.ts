@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, it, vi } from 'vitest'
 import type { DoctorReport } from '../../src/admin/index.js'
-import { runCli } from '../helpers/cli.js'
+import { callCli } from '../helpers/call-cli.js'
 import { Cluster, onCleanup } from '../helpers/cluster.js'
 import { mountFoldingDisk, releaseDisk } from '../helpers/small-disk.js'
 
@@ -28,7 +28,7 @@ it('a node whose file system cannot hold the agreed state says so, and does not 
   await cluster.waitForSeq(seq + 5)
   expect(await node.status()).toMatchObject({ sync: 'diverged' })
   expect(node.log().some(({ msg }) => /differ by case alone.*ext4/.test(msg))).toBe(true)
-  const { checks } = JSON.parse((await runCli(['doctor', node.dir, '--json'])).stdout) as DoctorReport
+  const { checks } = JSON.parse((await callCli(['doctor', node.dir, '--json'])).stdout) as DoctorReport
   const state = checks.find(({ name }) => name === 'state')
   expect(state).toMatchObject({ state: 'problem', advice: expect.stringContaining('ext4') })
   expect(isNamed(state?.found ?? '')).toBe(true)

@@ -2,6 +2,7 @@ import { readFile, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { parseConfigText, readConfigText, writeConfig } from '../../src/config/index.js'
+import { callCli } from '../helpers/call-cli.js'
 import { runCli } from '../helpers/cli.js'
 import { Cluster } from '../helpers/cluster.js'
 import { HotPocket, HotPocketUser } from '../helpers/hotpocket-user.js'
@@ -29,8 +30,12 @@ await cluster.startAll()
 /** A starved validator may sign too late for one output, so the user asks until the client has verified one. */
 async function expectProof(index: number, protocol: string): Promise<void> {
   const trustedServerKeys = [`ed${cluster.node(index).publicKey}`]
-  const trusting = await HotPocketUser.connect(urlOf(index), { protocol, trustedServerKeys })
-  const twin = await HotPocketUser.connect(urlOf(index, 'ws'), { keys: trusting.keys })
+  const keys = await HotPocket.generateKeys()
+  // HotPocket's client takes a second for each connect.
+  const [trusting, twin] = await Promise.all([
+    HotPocketUser.connect(urlOf(index), { keys, protocol, trustedServerKeys }),
+    HotPocketUser.connect(urlOf(index, 'ws'), { keys })
+  ])
   const { outputs } = await cluster.waitUntil('a verified output', async () => {
     expect((await twin.ask('proven')).outputs).toEqual(['PROVEN'])
     return trusting.events[0]
@@ -66,7 +71,7 @@ describe.each(['json', 'bson'])("HotPocket's client with %s", (protocol) => {
   })
 
   it("queries ledgers, and sees no other user's data in private mode", async () => {
-    const [user, other] = [await connect({ protocol }), await connect({ protocol })]
+    const [user, other] = await Promise.all([connect({ protocol }), connect({ protocol })])
     const { ledgerSeqNo: seq, ledgerHash: hash, outputHash } = await user.ask('secret')
     const query = ({ client }: HotPocketUser, at: number) => client.getLedgerBySeqNo(at, true, true)
     expect(await query(user, seq - 1)).toMatchObject({ inputs: [{ blob: shown('secret') }] })
@@ -119,7 +124,7 @@ it('answers while one of four validators is down, and proves again once it has l
   expect((await user.ask('still here')).outputs).toEqual(['STILL HERE'])
   const remove = ['unl', 'remove', ...cluster.nodes.slice(0, 3).map(({ dir }) => dir), cluster.node(3).publicKey]
   // A node refuses the wish during a moment in which it is out of touch with another.
-  await cluster.waitUntil('three wishes', async () => (await runCli(remove)).code === 0)
+  await cluster.waitUntil('three wishes', async () => (await callCli(remove)).code === 0)
   expect(await cluster.waitUntil('the new UNL', () => lists[0])).toEqual(unl.slice(0, 3).sort())
   await expectProof(0, 'bson')
 })

@@ -89,19 +89,19 @@ describe('hp-p2p join', () => {
     const cluster = await Cluster.start({ nodes: 1, contract: 'counter' })
     const address = await addressOf(cluster.node(0))
     const dir = join(cluster.dir, 'joined')
-    const other = await runCli(['join', dir, address, '--no-start', '--network', '0'.repeat(64)])
+    const other = await callCli(['join', dir, address, '--no-start', '--network', '0'.repeat(64)])
     expect(other).toMatchObject({ code: 1, stderr: expect.stringMatching(/belongs to network .*, not to 0000/) })
     const nobody = `${HOST}:${await findFreePort()}`
     const none = await runCli(['join', dir, nobody, '--no-start'])
     expect(none).toMatchObject({ code: 3, stderr: expect.stringMatching(/does not tell its network/) })
-    const there = await runCli(['join', cluster.node(0).dir, address, '--no-start'])
+    const there = await callCli(['join', cluster.node(0).dir, address, '--no-start'])
     expect(there).toMatchObject({
       code: 1,
       stderr: expect.stringMatching(/is a node already, .* `hp-p2p run .*` runs it/)
     })
-    const wrong = await runCli(['join', dir, 'http://example', '--no-start'])
+    const wrong = await callCli(['join', dir, 'http://example', '--no-start'])
     expect(wrong).toMatchObject({ code: 2, stderr: expect.stringMatching(/is no address of a node: .*hp-p2p id/) })
-    const unusable = await runCli(['join', dir, '/ip4/127.0.0.1/udp/1', '--no-start'])
+    const unusable = await callCli(['join', dir, '/ip4/127.0.0.1/udp/1', '--no-start'])
     expect(unusable).toMatchObject({ code: 1, stderr: expect.stringMatching(/no usable peer address/) })
     // Nothing is left behind.
     expect(readdirSync(cluster.dir).filter((name) => name.includes('join'))).toEqual([])

@@ -2,12 +2,12 @@ import { rename, stat, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import type { DoctorReport } from '../../src/admin/index.js'
-import { runCli } from '../helpers/cli.js'
+import { callCli } from '../helpers/call-cli.js'
 import { Cluster } from '../helpers/cluster.js'
 
 /** What `doctor` says about one thing. */
 async function examine(dir: string, name: string): Promise<DoctorReport['checks'][number] | undefined> {
-  const { stdout } = await runCli(['doctor', dir, '--json'])
+  const { stdout } = await callCli(['doctor', dir, '--json'])
   return (JSON.parse(stdout) as DoctorReport).checks.find((check) => check.name === name)
 }
 
@@ -71,7 +71,7 @@ describe('what an operator is told', () => {
     expect(await stat(node.dir).catch(() => null)).toBeNull()
     await rename(moved, node.dir)
     expect(node.tail()).toMatch(/was moved or removed while the node ran: start the node again/)
-    expect(await runCli(['ledger', 'verify', node.dir])).toMatchObject({ code: 0 })
+    expect(await callCli(['ledger', 'verify', node.dir])).toMatchObject({ code: 0 })
     await cluster.startAll()
     const again = await cluster.connect(0)
     expect(await again.ask('add 1\n')).toBe('2\n')

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import type { DoctorReport, PeerRow, PingResult, StateView } from '../../src/admin/index.js'
 import { adminRequest } from '../../src/admin/index.js'
-import { callCli } from '../helpers/call-cli.js'
+import { callCli, callJson } from '../helpers/call-cli.js'
 import { runCli, runJson } from '../helpers/cli.js'
 import { Cluster } from '../helpers/cluster.js'
 import type { NodeProcess } from '../helpers/node-process.js'
@@ -42,12 +42,12 @@ describe('looking after peers', () => {
     await node.start()
     await node.waitFor('the others', ({ quorum }) => quorum.present === 3)
     expect(await rowOf(node, other)).toMatchObject(banned)
-    const report = await runJson<DoctorReport>(['doctor', node.dir])
+    const report = await callJson<DoctorReport>(['doctor', node.dir])
     expect([stateOf(report, 'bans'), stateOf(report, 'validators')]).toEqual(['warning', 'warning'])
 
     expect(await runJson(['peers', 'unban', node.dir, other.publicKey])).toMatchObject({ wasBanned: true })
     await node.waitFor('all validators', ({ quorum }) => quorum.present === 4)
-    expect(await runJson(['peers', 'unban', node.dir, other.publicKey])).toMatchObject({ wasBanned: false })
+    expect(await callJson(['peers', 'unban', node.dir, other.publicKey])).toMatchObject({ wasBanned: false })
 
     // The observer is named in every hp.cfg, but a validator may dial it before its own turn comes.
     const observer = cluster.node(4)
@@ -81,7 +81,7 @@ describe('looking after peers', () => {
     expect(await user.ask('add 3\n')).toBe('3\n')
     await cluster.waitUntilSettled()
     const well = await cluster.waitUntil('a report of a synced node', async () => {
-      const report = await runJson<DoctorReport>(['doctor', node.dir])
+      const report = await callJson<DoctorReport>(['doctor', node.dir])
       return stateOf(report, 'node') === 'ok' ? report : null
     })
     expect(well.running).toBe(true)

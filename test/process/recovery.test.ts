@@ -1,6 +1,7 @@
+import { existsSync } from 'node:fs'
 import { mkdir, readdir, readFile, rename, rm, truncate, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { describe, expect, it, vi } from 'vitest'
+import { beforeAll, describe, expect, it, vi } from 'vitest'
 import type { StateDiffView } from '../../src/admin/index.js'
 import { contractPaths, parseConfigText, readConfigText, writeConfig } from '../../src/config/index.js'
 import { callCli, callJson } from '../helpers/call-cli.js'
@@ -9,6 +10,7 @@ import { runJson } from '../helpers/cli.js'
 import { Cluster, onCleanup } from '../helpers/cluster.js'
 import { NodeProcess } from '../helpers/node-process.js'
 import { findFreePort, HOST } from '../helpers/ports.js'
+import type { User } from '../helpers/user.js'
 
 async function checkAll(cluster: Cluster, counter: string): Promise<void> {
   await cluster.waitUntilReady()
@@ -32,24 +34,61 @@ async function dataFiles(node: NodeProcess): Promise<string[]> {
 }
 
 // Nodes start many times here, on machines that may be slow.
-vi.setConfig({ testTimeout: 400_000 })
+vi.setConfig({ testTimeout: 400_000, hookTimeout: 400_000 })
 
-describe('a validator whose ledgers were damaged while it was down', () => {
-  it('goes on from what is left, or from nothing, with the help of its peers', async () => {
-    // The pauses between ledgers let a starved node catch up.
-    const cluster = await Cluster.start({ nodes: 4, contract: 'counter', config: { roundtime: 2000 } })
-    const user = await cluster.connect(0)
-    expect(await user.ask('add 5\n')).toBe('5\n')
-    await cluster.closeLedgers(20, user, 'get\n')
+/** Four validators and a user, which the tests of one `describe` share. */
+async function shareNetwork(config = {}) {
+  const cluster = await Cluster.create({ contract: 'counter', config })
+  let user: User
+  let counter = 0
+  const addOne = async () => expect(await user.ask('add 1\n')).toBe(`${++counter}\n`)
+  const start = async () => {
+    await cluster.startAll()
+    user = await cluster.connect(0)
+    await addOne()
+  }
+  beforeAll(async () => {
+    await start()
+    await cluster.waitUntilSettled()
+  })
+  const closeLedgers = (count: number) => cluster.closeLedgers(count, user, 'get\n')
+  return { cluster, start, addOne, closeLedgers, stopAndCheck: () => checkAll(cluster, `${counter}\n`) }
+}
+
+// Each test harms another node, so that the second repair hides nothing from the check at the end.
+describe('a network with damaged files', async () => {
+  // The pauses between ledgers let a starved node catch up.
+  const { cluster, addOne, closeLedgers, stopAndCheck } = await shareNetwork({ roundtime: 2000 })
+
+  it('tells what the files of a node differ in from the state of a peer', async () => {
+    const node = cluster.node(1)
+    const planted = join(contractPaths(node.dir).state, 'planted')
+    const diff = ['state', 'diff', node.dir, cluster.node(0).publicKey]
+    await cluster.waitUntil('equal states', async () => (await runJson<{ isEqual: boolean }>(diff)).isEqual)
+    // The node removes the file after its next execution, which may come before or during the comparison.
+    const found = await cluster.waitUntil('the difference', async () => {
+      await writeFile(planted, 'not agreed')
+      const { code, stdout } = await callCli([...diff, '--files', '--json'])
+      if (code !== 0) return null
+      const { differences } = JSON.parse(stdout) as StateDiffView
+      return differences.find(({ path }) => path === 'planted') ?? null
+    })
+    expect(found.kind).toBe('removed')
+    await addOne()
+    await cluster.waitUntil('the repair', () => !existsSync(planted))
+  })
+
+  it('helps a validator with damaged ledgers to go on from what is left, or from nothing', async () => {
+    await closeLedgers(20)
     const hurt = cluster.node(3)
 
     await hurt.stop()
     const [file] = await dataFiles(hurt)
     await truncate(file as string, Math.floor((await readFile(file as string)).length / 2))
-    expect(await user.ask('add 1\n')).toBe('6\n')
+    await addOne()
     await hurt.start()
     await cluster.waitUntilReady()
-    await cluster.closeLedgers(3, user, 'get\n')
+    await closeLedgers(3)
 
     await hurt.stop()
     const { ledgers } = contractPaths(hurt.dir)
@@ -59,22 +98,20 @@ describe('a validator whose ledgers were damaged while it was down', () => {
 
     await hurt.stop()
     await rename(ledgers, `${ledgers}.damaged`)
-    expect(await user.ask('add 1\n')).toBe('7\n')
+    await addOne()
     await hurt.start()
     await cluster.waitUntilReady()
-    await cluster.closeLedgers(3, user, 'get\n')
-    await checkAll(cluster, '7\n')
+    await closeLedgers(3)
+    await stopAndCheck()
   })
 })
 
-describe('a node restored from a backup', () => {
-  it('that was made while it ran, catches up and takes part again', async () => {
-    const cluster = await Cluster.start({ nodes: 4, contract: 'counter' })
-    const user = await cluster.connect(0)
-    expect(await user.ask('add 5\n')).toBe('5\n')
-    await cluster.waitUntilSettled()
+describe('a network with backups', async () => {
+  const { cluster, start, addOne, closeLedgers, stopAndCheck } = await shareNetwork()
+
+  it('takes back a node from a backup that was made while it ran', async () => {
     const lost = cluster.node(3)
-    const file = join(cluster.dir, 'node3.hpb')
+    const file = join(cluster.dir, 'running.hpb')
     const made = await runJson<{ seq: number; stateRoot: string }>(['backup', lost.dir, file])
     expect(made.seq).toBeGreaterThan(0)
     const again = await callCli(['backup', lost.dir, file])
@@ -82,10 +119,10 @@ describe('a node restored from a backup', () => {
       code: 1,
       stderr: expect.stringContaining('is there already')
     })
-    expect(await user.ask('add 1\n')).toBe('6\n')
+    await addOne()
     await lost.stop()
     await rm(lost.dir, { recursive: true })
-    expect(await user.ask('add 1\n')).toBe('7\n')
+    await addOne()
     const report = await runJson(['restore', file, lost.dir])
     expect(report).toMatchObject({
       publicKey: lost.publicKey,
@@ -95,17 +132,12 @@ describe('a node restored from a backup', () => {
     })
     await lost.start()
     await cluster.waitUntilReady()
-    expect(await user.ask('add 1\n')).toBe('8\n')
-    await cluster.closeLedgers(5, user, 'get\n')
-    await checkAll(cluster, '8\n')
+    await addOne()
+    await closeLedgers(5)
+    await stopAndCheck()
   })
-})
 
-describe('a network of which all nodes were restored from backups', () => {
-  it('closes ledgers again once its operators say that nothing binds the validators', async () => {
-    const cluster = await Cluster.start({ nodes: 4, contract: 'counter' })
-    expect(await (await cluster.connect(0)).ask('add 5\n')).toBe('5\n')
-    await cluster.waitUntilSettled()
+  it('closes ledgers again after all nodes were restored, once its operators say that nothing binds the validators', async () => {
     await cluster.stopAll()
     for (const { dir } of cluster.nodes) {
       const file = `${dir}.hpb`
@@ -123,11 +155,9 @@ describe('a network of which all nodes were restored from backups', () => {
     for (const { dir, publicKey } of cluster.nodes) {
       expect(await callJson(['forget-votes', dir])).toEqual({ dir, publicKey })
     }
-    await cluster.startAll()
-    const user = await cluster.connect(0)
-    expect(await user.ask('add 1\n')).toBe('6\n')
-    await cluster.closeLedgers(2, user, 'get\n')
-    await checkAll(cluster, '6\n')
+    await start()
+    await closeLedgers(2)
+    await stopAndCheck()
   })
 })
 
@@ -141,7 +171,7 @@ describe('a validator that was alone, restored from a backup', () => {
     const file = `${node.dir}.hpb`
     await runJson(['backup', node.dir, file])
     await rm(node.dir, { recursive: true })
-    await runJson(['restore', file, node.dir])
+    await callJson(['restore', file, node.dir])
     await cluster.launchAll()
     const { seq } = await node.waitFor('its word', ({ warnings }) => warnings.some((it) => it.includes('forget-votes')))
     const user = await cluster.connect(0)
@@ -172,7 +202,7 @@ describe('exported ledgers', () => {
     const paths = contractPaths(target.dir)
     await rm(paths.hist, { recursive: true })
     await mkdir(paths.hist)
-    expect(await runJson(['ledger', 'import', target.dir, file])).toMatchObject({ added: made.last, tip: made.last })
+    expect(await callJson(['ledger', 'import', target.dir, file])).toMatchObject({ added: made.last, tip: made.last })
     const cut = join(cluster.dir, 'cut.hpl')
     await writeFile(cut, (await readFile(file)).subarray(0, -100))
     expect(await callCli(['ledger', 'import', target.dir, cut])).toMatchObject({
@@ -209,7 +239,7 @@ describe('a running node', () => {
     const { last } = await runJson<{ last: number }>(['ledger', 'export', source.dir, ledgers])
     expect(await callJson(['ledger', 'verify', ledgers])).toMatchObject({ ok: true, last })
     const file = join(cluster.dir, 'node1.hpb')
-    await runJson(['backup', '--no-keys', source.dir, file])
+    await callJson(['backup', '--no-keys', source.dir, file])
     const { seckey } = parseConfigText((await readConfigText(source.dir)).text) as { seckey: string }
     expect(seckey).toMatch(/^[0-9a-f]{64,}$/)
     expect((await readFile(file)).includes(seckey)).toBe(false)
@@ -223,27 +253,6 @@ describe('a running node', () => {
     expect(await user.ask('add 1\n')).toBe('6\n')
     const { seq } = await cluster.node(0).waitFor('an answer', () => true)
     await another.waitFor('being in step', (status) => status.sync === 'synced' && status.seq >= seq)
-    await checkAll(cluster, '6\n')
-  })
-
-  it('tells what its files differ in from the state of a peer', async () => {
-    const cluster = await Cluster.start({ nodes: 4, contract: 'counter' })
-    const user = await cluster.connect(0)
-    expect(await user.ask('add 5\n')).toBe('5\n')
-    await cluster.waitUntilSettled()
-    const node = cluster.node(3)
-    const diff = ['state', 'diff', node.dir, cluster.node(0).publicKey]
-    await cluster.waitUntil('equal states', async () => (await runJson<{ isEqual: boolean }>(diff)).isEqual)
-    // The node removes the file after its next execution, which may come before or during the comparison.
-    const found = await cluster.waitUntil('the difference', async () => {
-      await writeFile(join(contractPaths(node.dir).state, 'planted'), 'not agreed')
-      const { code, stdout } = await callCli([...diff, '--files', '--json'])
-      if (code !== 0) return null
-      const { differences } = JSON.parse(stdout) as StateDiffView
-      return differences.find(({ path }) => path === 'planted') ?? null
-    })
-    expect(found.kind).toBe('removed')
-    expect(await user.ask('add 1\n')).toBe('6\n')
     await checkAll(cluster, '6\n')
   })
 })

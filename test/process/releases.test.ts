@@ -12,6 +12,7 @@ import { MAIN } from '../helpers/node-process.js'
 import { findFreeRow } from '../helpers/ports.js'
 import { listReleases, readReleaseSurface, unpackRelease } from '../helpers/release.js'
 import { findMissing } from '../helpers/surface.js'
+import { User } from '../helpers/user.js'
 import { waitUntil } from '../helpers/wait.js'
 
 /** What the sample network of each release holds. */
@@ -46,8 +47,11 @@ async function startNetwork(dir: string): Promise<RunningNetwork> {
 
 /** Asks the counter by way of each node. */
 async function readCounters({ userUrls }: RunningNetwork): Promise<string[]> {
-  const answers = await Promise.all(userUrls.map((url) => runCli(['client', url, '--send', 'get'])))
-  return answers.map(({ stdout }) => stdout.trim())
+  const ask = async (url: string): Promise<string> => {
+    const user = await User.connect([url])
+    return (await user.ask('get\n').finally(() => user.close())).trim()
+  }
+  return await Promise.all(userUrls.map(ask))
 }
 
 describe.each(listReleases())('what release %s has stored', (name) => {
@@ -86,7 +90,7 @@ describe.each(listReleases())('what release %s has stored', (name) => {
     const node = join(dir, 'node2')
     const config = await readFile(join(node, 'cfg', 'hp.cfg'), 'utf8')
     await rm(node, { recursive: true })
-    expect(await runCli(['restore', join(base, 'node2.hpb'), node])).toMatchObject({ code: 0 })
+    expect(await callCli(['restore', join(base, 'node2.hpb'), node])).toMatchObject({ code: 0 })
     expect(await readFile(join(node, 'cfg', 'hp.cfg'), 'utf8')).toBe(config)
     const network = await startNetwork(dir)
     await waitUntil('the restored node has every ledger', async () => {
@@ -106,6 +110,6 @@ describe.each(listReleases())('what release %s has stored', (name) => {
     await cp(join(base, 'network', 'node3'), node, { recursive: true })
     await rm(join(node, 'hist'), { recursive: true })
     expect(await runJson(['ledger', 'import', node, file])).toMatchObject({ first: 1, last: 45, added: 45, tip: 45 })
-    expect(await runCli(['ledger', 'verify', node])).toMatchObject({ code: 0, stderr: '' })
+    expect(await callCli(['ledger', 'verify', node])).toMatchObject({ code: 0, stderr: '' })
   })
 })

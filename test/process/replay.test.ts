@@ -6,8 +6,11 @@ import { exportDirectory } from '../../src/backup/index.js'
 import { genesisLedger, outputsRootOf } from '../../src/codec/index.js'
 import { contractPaths, createContractDir, loadConfig } from '../../src/config/index.js'
 import type { AgreedResult } from '../../src/consensus/types.js'
+import { blake3 } from '../../src/crypto/index.js'
 import { LedgerStore } from '../../src/ledger/index.js'
+import { makeDir } from '../../src/state/directory.js'
 import { hashState } from '../../src/state/index.js'
+import { makeFile, rootOf } from '../../src/state/tree.js'
 import { callCli } from '../helpers/call-cli.js'
 import { runCli } from '../helpers/cli.js'
 import { Cluster, makeTempDir } from '../helpers/cluster.js'
@@ -41,12 +44,12 @@ async function forge(claims: Claim[], checkpoints = [1]): Promise<string> {
   const dir = join(await makeTempDir(), 'node')
   await createContractDir(dir)
   writeFiles(dir, { 'bin/contract': ADDER, 'bin/adder.py': PYTHON_ADDER }, 0o755)
-  const rootOf = async (sum: number, seq: number) => {
+  const stateAt = async (sum: number, seq: number) => {
     if (checkpoints.includes(seq)) writeFiles(dir, { [`hist/checkpoints/${seq}-4096/sum`]: `${sum}\n` })
-    writeFiles(dir, { 'state/sum': `${sum}\n` })
-    return (await hashState(join(dir, 'state'))).root
+    const content = Buffer.from(`${sum}\n`)
+    return rootOf(await makeDir([['sum', makeFile(false, content.length, blake3(content))]]))
   }
-  const genesis = { ...GENESIS, stateRoot: await rootOf(0, 1) }
+  const genesis = { ...GENESIS, stateRoot: await stateAt(0, 1) }
   const store = await LedgerStore.open(contractPaths(dir).ledgers, { log })
   await store.putGenesis(genesis)
   let ledger = genesisLedger(genesis)
@@ -56,9 +59,10 @@ async function forge(claims: Claim[], checkpoints = [1]): Promise<string> {
     await store.append(ledger, certify(ledger), { sync: false })
     const outputs = status === 'ok' ? outputsOf(output) : []
     await store.putOutputs(ledger.header.seq, outputs)
-    result = { status, stateRoot: await rootOf(sum, ledger.header.seq + 1), outputsRoot: outputsRootOf(outputs) }
+    result = { status, stateRoot: await stateAt(sum, ledger.header.seq + 1), outputsRoot: outputsRootOf(outputs) }
   }
   await store.close()
+  writeFiles(dir, { 'state/sum': '0\n' })
   return dir
 }
 

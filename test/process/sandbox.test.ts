@@ -25,6 +25,7 @@ import {
   type SandboxOptions
 } from '../../src/contract/index.js'
 import type { BoundLibc } from '../../src/contract/libc.js'
+import { useBundledScript } from '../helpers/bundled-script.js'
 import { Cluster, onCleanup } from '../helpers/cluster.js'
 import { MINIMAL_LIBC } from '../helpers/minimal-libc.js'
 import { findSandboxLack } from '../helpers/sandbox-lack.js'
@@ -347,6 +348,8 @@ describe.skipIf(reason !== null)(title, { timeout: 120_000 }, () => {
     expect(await attack(['call', 285, OUTPUT, KEEP_SIZE | PUNCH_HOLE, 0, 4096])).toEqual([0])
   })
 
+  const changeDevice = useBundledScript(new URL('../fixtures/change-device.ts', import.meta.url))
+
   it('undoes what a contract of root does to a device', ({ skip }) => {
     const { dir } = makePrison()
     // A device of the test's own stands in for that of the machine.
@@ -354,7 +357,7 @@ describe.skipIf(reason !== null)(title, { timeout: 120_000 }, () => {
     spawnSync('mknod', ['-m', '666', device, 'c', '1', '7'])
     const replaced = ['--mount', 'sh', '-c', 'mount --bind "$0" /dev/full && : < /dev/full && exec "$@"', device]
     skip(spawnSync('unshare', [...replaced, 'true']).status !== 0, 'no device can be made and mounted here')
-    const node = [process.execPath, '--import', 'tsx', 'test/fixtures/change-device.ts', join(dir, 'node')]
+    const node = [process.execPath, changeDevice(), join(dir, 'node')]
     expect(execFileSync('unshare', [...replaced, ...node], { encoding: 'utf8' })).toBe(
       'it changed the mode of /dev/full'
     )

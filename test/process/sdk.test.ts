@@ -4,6 +4,7 @@ import { cp, readFile, rename, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
+import { adminRequest } from '../../src/admin/index.js'
 import { HotPocketClient, QuorumClient } from '../../src/client/node.js'
 import { createKeyPair } from '../../src/crypto/index.js'
 import { PACKAGE_DIR } from '../../src/package.js'
@@ -36,7 +37,15 @@ const cluster = await Cluster.create({
   config: { roundtime: 10_000, reads: 'on', readtimeout: 60_000 }
 })
 for (const { dir } of cluster.nodes) await cp(programs, join(dir, 'bin'), { recursive: true })
-await cluster.startAll()
+await cluster.launchAll()
+// An input closes the first ledger, which would otherwise take a whole round time.
+await cluster
+  .node(0)
+  .waitFor('all validators', ({ sync, quorum }) => sync === 'synced' && quorum.present === 4, 3 * PATIENCE_MS)
+const opener = await cluster.connect(0)
+opener.send('\n')
+await cluster.waitUntilReady()
+await opener.close()
 const urls = cluster.nodes.map((node) => node.userUrl)
 const validators = cluster.nodes.map((node) => node.publicKey).sort()
 const keyPair = createKeyPair()
@@ -202,10 +211,15 @@ for (const { language, interpreter, program } of LIBRARIES) {
 
 it('`client` sends lines, requests and reads', async () => {
   const client = (...args: string[]) => runCli(['client', urls[0] as string, '--timeout', '60', ...args])
-  expect(await client('--send', '["set","cli","a\\nb"]', '--send', '["get","cli"]')).toMatchObject({
-    code: 0,
-    stdout: 'a\nb\n'
+  const seq = await cluster.newestSeq()
+  const sending = client('--send', '["set","cli","a\\nb"]', '--send', '["get","cli"]')
+  // An input without an output is settled by the next ledger, which this request brings about early.
+  await cluster.waitUntil('the first line', async () => {
+    const ledgers = await adminRequest(cluster.node(0).dir, '/v1/ledgers?count=100')
+    return ledgers.some((ledger) => ledger.seq > seq && ledger.inputs > 0)
   })
+  await ask('echo')
+  expect(await sending).toMatchObject({ code: 0, stdout: 'a\nb\n' })
   expect(await client('--read', '["keys","cli"]')).toMatchObject({ code: 0, stdout: '["cli"]\n' })
   expect(await client('--request', 'echo1\n2', '--request', '["refuse","a"]')).toEqual({
     code: 1,
