@@ -269,12 +269,14 @@ class PieceReader {
   at: number
   readonly #file: FileHandle
   readonly #end: number
+  readonly #buffer: Buffer
   #piece: Buffer = Buffer.alloc(0)
 
   constructor(file: FileHandle, at: number, end: number) {
     this.#file = file
     this.at = at
     this.#end = end
+    this.#buffer = Buffer.allocUnsafe(Math.min(PIECE_BYTES, end - at))
   }
 
   /** Returns a copy of exactly `length` bytes, or null if fewer are left. */
@@ -295,6 +297,8 @@ class PieceReader {
 
   async #fill(): Promise<void> {
     const length = Math.min(PIECE_BYTES, this.#end - this.at)
-    if (length > 0) this.#piece = await readRange(this.#file, this.at, length)
+    if (length <= 0) return
+    const { bytesRead } = await this.#file.read(this.#buffer, 0, length, this.at)
+    this.#piece = this.#buffer.subarray(0, bytesRead)
   }
 }

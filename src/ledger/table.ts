@@ -23,6 +23,8 @@ import { decodeLinkRecord, type LedgerEntry } from './link-record.js'
 
 /** How many configs are kept decoded. */
 const CONFIGS_CACHED = 16
+/** A walk along the chain reads each entry three times: for itself, for the next UNL, and for the previous outputs. */
+const ENTRIES_CACHED = 8
 
 /**
  * Reads and cross-checks the database's values. Missing data reads as null. Inconsistent data throws a LedgerStoreError
@@ -31,6 +33,8 @@ const CONFIGS_CACHED = 16
 export class LedgerTable {
   readonly #db: LedgerDb
   readonly #configs = new BoundedMap<Hash, ConsensusConfig>(CONFIGS_CACHED)
+  /** Entries by the digest of their bytes. The bytes are read anew each time, so the cache hides no damage. */
+  readonly #entries = new BoundedMap<Hash, LedgerEntry>(ENTRIES_CACHED)
   #users: { hash: Hash; keys: PublicKey[]; bytes: Uint8Array } | null = null
 
   constructor(db: LedgerDb) {
@@ -74,10 +78,11 @@ export class LedgerTable {
     const bytes = await this.#db.get(KEYS.ledger(seq))
     if (bytes === null) return null
     const name = `ledger ${seq}`
-    const entry = this.#reading(name, () => decodeLinkRecord(bytes))
+    const digest = blake3Hex(bytes)
+    const entry = this.#entries.touch(digest, () => this.#reading(name, () => decodeLinkRecord(bytes)))
     if (entry.header.seq !== seq) throw this.damaged(name, `it says that it is ledger ${entry.header.seq}`)
     const indexed = decodeSeq(await this.#db.get(KEYS.hash(entry.hash)))
-    if (indexed?.seq !== seq || indexed.hash !== blake3Hex(bytes)) {
+    if (indexed?.seq !== seq || indexed.hash !== digest) {
       // The ledger may have been pruned between the two reads.
       if (!(await this.#db.has(KEYS.ledger(seq)))) return null
       throw this.damaged(name, 'it is not what the hash index says')

@@ -1,6 +1,7 @@
 import fs, { type BigIntStats } from 'node:fs'
 import { open } from 'node:fs/promises'
 import { blake3 } from '../crypto/index.js'
+import { ZERO_BLOCK, ZERO_BLOCK_HASH } from './changes.js'
 import { StateError } from './errors.js'
 import { readAt, readAtSync } from './file-io.js'
 import { OPEN_READ } from './files.js'
@@ -15,6 +16,7 @@ import type { WriteTracker } from './write-tracker.js'
 const CHUNK_BYTES = 16 * BLOCK_BYTES
 /** A file that changes while it is read gets this many attempts. */
 const ATTEMPTS = 3
+const ZERO_HASH = Buffer.from(ZERO_BLOCK_HASH, 'hex')
 const SMALL_BUFFER = Buffer.allocUnsafeSlow(CHUNK_BYTES)
 
 export interface HashedFile {
@@ -78,7 +80,9 @@ interface HashedBlocks {
 
 function hashBlocks(bytes: Uint8Array, hashes: Uint8Array, firstIndex: number): void {
   for (let at = 0, index = firstIndex; at < bytes.length; at += BLOCK_BYTES, index++) {
-    hashes.set(blake3(bytes.subarray(at, Math.min(at + BLOCK_BYTES, bytes.length))), index * HASH_BYTES)
+    const block = bytes.subarray(at, at + BLOCK_BYTES)
+    // Sparse files are mostly zeros, and comparing is much faster than hashing.
+    hashes.set(Buffer.compare(block, ZERO_BLOCK) === 0 ? ZERO_HASH : blake3(block), index * HASH_BYTES)
   }
 }
 

@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto'
 import fs from 'node:fs'
 import { promisify } from 'node:util'
 import type { Hash } from '../consensus/types.js'
-import { blake3 } from '../crypto/index.js'
+import { blake3, CHECKSUM_BYTES, checksumOf } from '../crypto/index.js'
 import { replaceFile } from '../durable-file.js'
 import { errorCodeOf } from '../thrown.js'
 import type { Operation } from './changes.js'
@@ -15,7 +15,7 @@ const fdatasync = promisify(fs.fdatasync)
 
 const MAGIC = Buffer.from('hp-p2p state journal 1\n')
 const SALT_BYTES = 16
-const SUM_BYTES = 8
+const SUM_BYTES = CHECKSUM_BYTES
 /** Magic, salt, root, checksum. */
 const HEADER_BYTES = MAGIC.length + SALT_BYTES + 32 + SUM_BYTES
 /** Length of the payload, checksum. */
@@ -220,7 +220,7 @@ export class Journal {
   #checksum(position: number, payload: Uint8Array): Buffer {
     const place = Buffer.alloc(8)
     place.writeBigUInt64BE(BigInt(position))
-    return blake3(Buffer.concat([this.#salt, place, payload])).subarray(0, SUM_BYTES)
+    return checksumOf(this.#salt, place, payload)
   }
 
   async #flush(): Promise<void> {
