@@ -1,10 +1,19 @@
-import { expect, it } from 'vitest'
+import { beforeAll, expect, it } from 'vitest'
 import { Fuzzer } from './engine/fuzzer.js'
 import { TARGETS } from './targets/index.js'
 
 /** Enough to notice a fault that is easily met; `npm run fuzz` looks further. */
 const EXECUTIONS = 2000
 const SEED = 20_260_101
+
+// Most inputs end in an error, and capturing its stack costs more than parsing. `npm run fuzz` shows the stacks.
+beforeAll(() => {
+  const { stackTraceLimit } = Error
+  Error.stackTraceLimit = 0
+  return () => {
+    Error.stackTraceLimit = stackTraceLimit
+  }
+})
 
 for (const entry of TARGETS) {
   it(`${entry.name}: ${entry.about}`, { timeout: 60_000 }, async () => {

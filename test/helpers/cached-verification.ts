@@ -1,18 +1,25 @@
-import type * as Keys from '../../src/crypto/keys.js'
+import { afterAll, beforeAll } from 'vitest'
+import { loadSodium } from '../../src/crypto/sodium.js'
 
 /**
- * For `vi.mock` of src/crypto/keys.js, in tests that verify one chain many times.
- * Each distinct key, message and signature is still verified by the real function, but only once.
+ * Remembers libsodium's verdicts during the tests of a file that verifies one chain many times.
+ * Each distinct signature, key and message is still verified by the real function, but only once.
  */
-export function withCachedVerification(keys: typeof Keys): typeof Keys {
-  const verdicts = new Map<string, boolean>()
-  return {
-    ...keys,
-    verifySignature(key, data, signature) {
-      const id = `${key} ${Buffer.from(data).toString('base64')} ${Buffer.from(signature).toString('base64')}`
-      const verdict = verdicts.get(id) ?? keys.verifySignature(key, data, signature)
+export function useCachedVerification(): void {
+  const sodium = loadSodium()
+  if (sodium === null) return
+  const verify = sodium.crypto_sign_verify_detached
+  beforeAll(() => {
+    const verdicts = new Map<string, boolean>()
+    sodium.crypto_sign_verify_detached = (signature, message, key) => {
+      // Signatures and keys have fixed lengths, so the concatenation is unambiguous.
+      const id = Buffer.concat([signature, key, message]).toString('latin1')
+      const verdict = verdicts.get(id) ?? verify(signature, message, key)
       verdicts.set(id, verdict)
       return verdict
     }
-  }
+  })
+  afterAll(() => {
+    sodium.crypto_sign_verify_detached = verify
+  })
 }

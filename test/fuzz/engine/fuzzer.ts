@@ -174,6 +174,8 @@ export class Fuzzer {
 
   #checkLeak(heapBefore: number): void {
     const heldBytes = this.#pool.reduce((sum, input) => sum + input.length, 0)
+    // A collection is slow and can only shrink the heap.
+    if (process.memoryUsage().heapUsed - heapBefore < LEAK_BYTES) return
     const grown = heapAfterCollection() - heapBefore - 2 * heldBytes
     if (grown < LEAK_BYTES) return
     const finding = new Finding('leak', `the heap grew by ${grown} bytes over ${this.#executions} executions`)

@@ -8,6 +8,7 @@ import { LEDGER_FRAMES } from '../../../src/backup/ledger-frames.js'
 import { encodeGenesis, encodeLedgerRecord, encodeOutputList } from '../../../src/codec/index.js'
 import { blake3 } from '../../../src/crypto/index.js'
 import { LedgerStore, verifyChain } from '../../../src/ledger/index.js'
+import { useCachedVerification } from '../../helpers/cached-verification.js'
 import { useInlineReads } from '../../helpers/inline-reads.js'
 import { certify, GENESIS, log, makeDir, makeLedger, SIGNERS, ZERO } from '../ledger/chain.js'
 import {
@@ -20,10 +21,7 @@ import {
   type Step
 } from '../ledger/changing-chain.js'
 
-vi.mock('../../../src/crypto/keys.js', async (original) => {
-  const { withCachedVerification } = await import('../../helpers/cached-verification.js')
-  return withCachedVerification(await original())
-})
+useCachedVerification()
 
 vi.setConfig({ testTimeout: 120_000, hookTimeout: 60_000 })
 useInlineReads()

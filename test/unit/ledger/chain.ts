@@ -1,5 +1,4 @@
 import { mkdtemp, rm } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import pino from 'pino'
 import {
@@ -25,6 +24,7 @@ import type {
 } from '../../../src/consensus/types.js'
 import { blake3Hex, createKeyPair, Signer } from '../../../src/crypto/index.js'
 import type { LedgerLink, LedgerStore } from '../../../src/ledger/index.js'
+import { quickDir } from '../../helpers/quick-dir.js'
 
 export const log = pino({ level: 'silent' })
 
@@ -137,6 +137,6 @@ export function makeChain(length: number, previous: LedgerLink = ZERO): Closed[]
 
 /** A fresh directory and what removes it. */
 export async function makeDir(): Promise<{ path: string; remove: () => Promise<void> }> {
-  const root = await mkdtemp(join(tmpdir(), 'hp-ledger-'))
+  const root = await mkdtemp(join(quickDir(), 'hp-ledger-'))
   return { path: join(root, 'hist', 'ledgers'), remove: () => rm(root, { recursive: true, force: true }) }
 }

@@ -2,20 +2,19 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdir, readdir, readFile, rename, rm, truncate, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
+import { isDeepStrictEqual } from 'node:util'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { configHashOf } from '../../../src/codec/index.js'
 import { genesisFileOf } from '../../../src/ledger/genesis-file.js'
 import { LedgerStore, LedgerStoreError, verifyChain } from '../../../src/ledger/index.js'
 import { useBundledScript } from '../../helpers/bundled-script.js'
+import { useCachedVerification } from '../../helpers/cached-verification.js'
 import { useInlineReads } from '../../helpers/inline-reads.js'
 import { IS_LONG } from '../../helpers/long.js'
 import { GENESIS, log, makeDir } from './chain.js'
 import { appendAll, fillStore, makeChangingChain, milestonesOf, type Step } from './changing-chain.js'
 
-vi.mock('../../../src/crypto/keys.js', async (original) => {
-  const { withCachedVerification } = await import('../../helpers/cached-verification.js')
-  return withCachedVerification(await original())
-})
+useCachedVerification()
 
 vi.setConfig({ testTimeout: 60_000, hookTimeout: 60_000 })
 useInlineReads()
@@ -121,7 +120,8 @@ async function expectRightOrDamaged(store: LedgerStore): Promise<void> {
   const orDamaged = async <T>(read: Promise<T>, right: T): Promise<void> => {
     try {
       const found = await read
-      if (found !== null) expect(found).toEqual(right)
+      // The matcher costs more than the read, so it is asked only about values that may differ.
+      if (found !== null && !isDeepStrictEqual(found, right)) expect(found).toEqual(right)
     } catch (error) {
       expect(error).toMatchObject({ name: 'LedgerStoreError', code: 'damaged' })
     }
@@ -139,7 +139,8 @@ async function expectRightOrDamaged(store: LedgerStore): Promise<void> {
     )
     if (seq <= store.tip().seq + 1 && seq >= store.first()) await orDamaged(store.configAt(seq), config)
   }
-  await Promise.all(steps.map(check))
+  // A few ledgers at a time stay within the store's cache of decoded entries.
+  for (let at = 0; at < steps.length; at += 6) await Promise.all(steps.slice(at, at + 6).map(check))
 }
 
 const isDataFile = (name: string) => /\.(log|ldb)$/.test(name)

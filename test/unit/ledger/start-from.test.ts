@@ -5,6 +5,7 @@ import type { LedgerHeader } from '../../../src/consensus/types.js'
 import type { Signer } from '../../../src/crypto/index.js'
 import { encodeLinkRecord, KEPT_MIN, LedgerStore, type Start, verifyChain } from '../../../src/ledger/index.js'
 import { KEYS } from '../../../src/ledger/keys.js'
+import { useCachedVerification } from '../../helpers/cached-verification.js'
 import { useInlineReads } from '../../helpers/inline-reads.js'
 import { certify, GENESIS, log, makeConfig, makeDir, SIGNERS, ZERO } from './chain.js'
 import {
@@ -18,10 +19,7 @@ import {
   UNLS
 } from './changing-chain.js'
 
-vi.mock('../../../src/crypto/keys.js', async (original) => {
-  const { withCachedVerification } = await import('../../helpers/cached-verification.js')
-  return withCachedVerification(await original())
-})
+useCachedVerification()
 
 vi.setConfig({ testTimeout: 60_000, hookTimeout: 60_000 })
 useInlineReads()

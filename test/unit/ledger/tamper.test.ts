@@ -13,6 +13,7 @@ import { blake3Hex } from '../../../src/crypto/index.js'
 import { checkAfterEarlyEnds } from '../../../src/ledger/early-ends.js'
 import { encodeLinkRecord, LedgerStore, summary, verifyChain, view } from '../../../src/ledger/index.js'
 import { encodeSeq, KEYS } from '../../../src/ledger/keys.js'
+import { useCachedVerification } from '../../helpers/cached-verification.js'
 import { useInlineReads } from '../../helpers/inline-reads.js'
 import {
   type Closed,
@@ -29,10 +30,7 @@ import {
   ZERO
 } from './chain.js'
 
-vi.mock('../../../src/crypto/keys.js', async (original) => {
-  const { withCachedVerification } = await import('../../helpers/cached-verification.js')
-  return withCachedVerification(await original())
-})
+useCachedVerification()
 
 vi.setConfig({ testTimeout: 60_000, hookTimeout: 60_000 })
 useInlineReads()

@@ -3,7 +3,6 @@ import '../../../src/network/shim.js'
 import { once } from 'node:events'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { type AddressInfo, createServer } from 'node:net'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { type Logger, pino } from 'pino'
 import { onTestFinished } from 'vitest'
@@ -14,6 +13,7 @@ import { createNetwork, type Network, type NetworkEvents, type NetworkOptions } 
 import { DEFAULT_LIMITS } from '../../../src/network/limits.js'
 import { Peers } from '../../../src/network/peers/peers.js'
 import { PeerScores } from '../../../src/network/scores.js'
+import { quickDir } from '../../helpers/quick-dir.js'
 
 export const NETWORK_ID = 'aa'.repeat(32)
 const OTHER = '11'.repeat(32)
@@ -58,7 +58,7 @@ type Overrides = Partial<Omit<NetworkOptions, 'listen'>> & {
 /** A node on loopback with free ports; stopped and removed when the test ends. */
 export async function startNode(keyPair: KeyPair, overrides: Overrides = {}): Promise<TestNode> {
   const { listen, description, validators = () => [], ...rest } = overrides
-  const dataDir = rest.dataDir ?? (await mkdtemp(join(tmpdir(), 'hp-network-')))
+  const dataDir = rest.dataDir ?? (await mkdtemp(join(quickDir(), 'hp-network-')))
   const { log, lines } = createLog()
   const options: NetworkOptions = {
     keyPair,

@@ -10,14 +10,12 @@ import type { ProposalPool } from '../../../src/node/consensus/proposal-pool.js'
 import { Scrub } from '../../../src/node/history/scrub.js'
 import { serveJoining } from '../../../src/node/join/join-services.js'
 import { serve } from '../../../src/node/requests/services.js'
+import { useCachedVerification } from '../../helpers/cached-verification.js'
 import { useInlineReads } from '../../helpers/inline-reads.js'
 import { log, makeDir } from '../ledger/chain.js'
 import { fillStore, makeChangingChain, type Step } from '../ledger/changing-chain.js'
 
-vi.mock('../../../src/crypto/keys.js', async (original) => {
-  const { withCachedVerification } = await import('../../helpers/cached-verification.js')
-  return withCachedVerification(await original())
-})
+useCachedVerification()
 
 vi.setConfig({ testTimeout: 60_000, hookTimeout: 60_000 })
 useInlineReads()

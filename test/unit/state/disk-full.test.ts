@@ -57,6 +57,7 @@ describe.skipIf(!isAllowed)('a full disk', { timeout: 240_000 }, () => {
   const reopen = async () => {
     store = await open()
   }
+  const zeros = Buffer.alloc(DISK_KIB * 1024)
   const ballast = () => path.join(disk, 'ballast')
 
   /** Leaves that much room on the disk. */
@@ -64,7 +65,7 @@ describe.skipIf(!isAllowed)('a full disk', { timeout: 240_000 }, () => {
     fs.rmSync(ballast(), { force: true })
     const { bavail, bsize } = fs.statfsSync(disk)
     const bytes = bavail * bsize - kib * 1024
-    if (bytes > 0) fs.writeFileSync(ballast(), Buffer.alloc(bytes))
+    if (bytes > 0) fs.writeFileSync(ballast(), zeros.subarray(0, bytes))
   }
 
   function fill(seed: number): void {

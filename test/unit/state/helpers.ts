@@ -13,12 +13,7 @@ export const MEMORY_DIR: string | undefined =
 /** For tests that need a file system whose times count. */
 export const DISK_DIR: string = hasTrueTimes(tmpdir()) ? tmpdir() : '/var/tmp'
 
-/** A directory in memory when there is so much room in it; making and removing very many files is slow elsewhere. */
-export function quickDir(bytes: number): string {
-  if (MEMORY_DIR === undefined) return tmpdir()
-  const { bavail, bsize } = fs.statfsSync(MEMORY_DIR)
-  return bavail * bsize > bytes ? MEMORY_DIR : tmpdir()
-}
+export { quickDir } from '../../helpers/quick-dir.js'
 
 export class Sandbox {
   readonly dir: string
@@ -75,10 +70,11 @@ export function listTree(dir: string, prefix = ''): Record<string, string> {
 /** Bytes that differ from block to block and from seed to seed. */
 export function makeBytes(size: number, seed: number): Buffer {
   const bytes = Buffer.alloc(size)
-  let x = (seed * 2654435761 + 1) >>> 0
+  const view = new DataView(bytes.buffer, bytes.byteOffset, size)
+  let x = (seed * 2654435761 + 1) | 0
   for (let i = 0; i + 4 <= size; i += 4) {
-    x = (Math.imul(x, 1664525) + 1013904223) >>> 0
-    bytes.writeUInt32LE(x, i)
+    x = (Math.imul(x, 1664525) + 1013904223) | 0
+    view.setInt32(i, x, true)
   }
   return bytes
 }

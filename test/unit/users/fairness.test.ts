@@ -186,11 +186,15 @@ describe('the user server', () => {
     // And one message of each connection that was on its way already.
     expect(waiting).toBeLessThan(CROWDED + 4)
     expect(server.status().connections).toBe(3)
-    await waitUntil('the rest', () => {
-      waiting = 0
-      server.readOn(() => true)
-      return sizes.get(keys.publicKey) === 2 * EACH * SIZE
-    })
+    await waitUntil(
+      'the rest',
+      () => {
+        waiting = 0
+        server.readOn(() => true)
+        return sizes.get(keys.publicKey) === 2 * EACH * SIZE
+      },
+      { everyMs: 10 }
+    )
     expect(most).toBeLessThan(CROWDED + 4)
     expect(server.status()).toMatchObject({ connections: 3, closedByCode: {} })
   })

@@ -35,7 +35,7 @@ export const NUMBERS: readonly number[] = [
 ]
 
 export function randomBytes(random: Random, length: number): Uint8Array {
-  return Uint8Array.from({ length }, () => random.between(0, 255))
+  return new Uint8Array(length).map(() => random.between(0, 255))
 }
 
 /** A place in the input, its end included. */

@@ -26,16 +26,17 @@ class Cursor {
   /** NaN when there is none. */
   varint(): number {
     let value = 0
-    for (let index = 0; index < 10; index++) {
+    for (let index = 0, scale = 1; index < 10; index++, scale *= 0x80) {
       const byte = this.bytes[this.at++]
       if (byte === undefined) return Number.NaN
-      value += (byte & 0x7f) * 2 ** (7 * index)
+      value += (byte & 0x7f) * scale
       if (byte < 0x80) return value
     }
     return Number.NaN
   }
 
   take(count: number): Uint8Array {
+    if (count === 0) return NOTHING
     this.at += count
     return this.bytes.subarray(this.at - count, this.at)
   }
@@ -74,10 +75,10 @@ function write(
     if (wire === 0) pushVarint(head, value, extra)
     else if (wire === 2) pushVarint(head, Math.max(0, content.length + (lie?.at === index ? lie.by : 0)), extra)
     if (content.length === 0) continue
-    parts.push(Uint8Array.from(head), content)
+    parts.push(new Uint8Array(head), content)
     head = []
   }
-  parts.push(Uint8Array.from(head))
+  parts.push(new Uint8Array(head))
   return Buffer.concat(parts)
 }
 
