@@ -1,5 +1,6 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { defineConfig } from 'vitest/config'
+import { builtSources } from './test/helpers/built-sources.js'
 import { countIdleCores } from './test/helpers/idle-cores.js'
 import { SlowestFirst } from './test/helpers/slowest-first.js'
 
@@ -15,19 +16,29 @@ const LONG = [
 /** These files use up the machine on purpose, or need it undisturbed, and would fail beside others. */
 const EXCLUSIVE = ['test/process/{fork-bomb,floods}.test.ts']
 
-/** A test file that replaces modules, or measures or changes its whole process, cannot share that process. */
-const NEEDS_OWN_PROCESS =
-  /vi\.(mock|doMock)\(|syncBuiltinESMExports|setFlagsFromString|memoryUsage|\/proc\/self\/fd|seteuid|no-descriptors/
+/** Vitest can replace only the modules that it has transformed itself. */
+const REPLACES_MODULES = /vi\.(mock|doMock)\(/
 
-/** The fuzzer measures CPU time and turns on V8's coverage. The simulators leave large heaps behind. */
-const ALWAYS_ISOLATED = /^test\/(fuzz|sim)\//
+/** A test file that measures or changes its whole process cannot share that process. */
+const NEEDS_OWN_PROCESS = /syncBuiltinESMExports|setFlagsFromString|memoryUsage|\/proc\/self\/fd|seteuid|no-descriptors/
 
-const isolated = readdirSync(new URL('test', import.meta.url), { recursive: true, encoding: 'utf8' })
-  .filter((file) => /^(unit|property|sim|fuzz)\/.*\.test\.ts$/.test(file))
+const unitFiles = readdirSync(new URL('test', import.meta.url), { recursive: true, encoding: 'utf8' })
+  .filter((file) => /^(unit|sim|fuzz)\/.*\.test\.ts$/.test(file))
   .map((file) => `test/${file}`)
-  .filter(
-    (file) => ALWAYS_ISOLATED.test(file) || NEEDS_OWN_PROCESS.test(readFileSync(new URL(file, import.meta.url), 'utf8'))
-  )
+const textOf = (file: string): string => readFileSync(new URL(file, import.meta.url), 'utf8')
+// The simulators compile the sources themselves, and leave large heaps behind.
+const onSources = unitFiles.filter((file) => file.startsWith('test/sim/') || REPLACES_MODULES.test(textOf(file)))
+// The fuzzer measures CPU time and turns on V8's coverage.
+const isolated = unitFiles.filter((file) => file.startsWith('test/fuzz/') || NEEDS_OWN_PROCESS.test(textOf(file)))
+
+// `npm test` has just built dist/ and says so. Other runs take the sources, because dist/ may be stale.
+const plugins = process.env.HP_BUILT === undefined ? [] : [builtSources]
+
+const common = {
+  setupFiles: ['test/helpers/equal-bytes.ts'],
+  // The built package is loaded by Node.js itself, as it is for its users.
+  server: { deps: { external: [/\/dist\//] } }
+}
 
 const isLong = process.env.HP_LONG !== undefined
 const exclude = isLong ? [] : LONG
@@ -37,6 +48,7 @@ const cores = Math.min(await countIdleCores(), 8)
 
 // Real nodes run first: they leave the program's compile cache, with which every later command starts sooner.
 const realNodes = {
+  ...common,
   isolate: false,
   // A network often waits for a timeout, so there are more workers than cores. The long tests put it under full load.
   maxWorkers: isLong ? 1 : Math.floor(1.5 * cores),
@@ -46,15 +58,22 @@ const realNodes = {
 }
 
 // Many unit tests wait for a timer or a disk, so there are more workers than cores.
-const units = { maxWorkers: 2 * cores, sequence: { groupOrder: 3 }, testTimeout: 60_000, hookTimeout: 60_000 }
+const units = {
+  ...common,
+  maxWorkers: 2 * cores,
+  sequence: { groupOrder: 3 },
+  testTimeout: 60_000,
+  hookTimeout: 60_000
+}
 
 export default defineConfig({
   test: {
     sequence: { sequencer: SlowestFirst },
     projects: [
       // Real nodes in network namespaces; skipped with a word where they cannot be made.
-      { test: { ...realNodes, name: 'netns', include: ['test/netns/**/*.test.ts'], exclude } },
+      { plugins, test: { ...realNodes, name: 'netns', include: ['test/netns/**/*.test.ts'], exclude } },
       {
+        plugins,
         test: {
           ...realNodes,
           name: 'process',
@@ -63,6 +82,7 @@ export default defineConfig({
         }
       },
       {
+        plugins,
         test: {
           ...realNodes,
           name: 'process-exclusive',
@@ -72,19 +92,21 @@ export default defineConfig({
         }
       },
       {
+        plugins,
         test: {
           ...units,
           name: 'unit',
-          include: ['test/{unit,property,sim,fuzz}/**/*.test.ts'],
-          exclude: isolated,
+          include: ['test/{unit,sim,fuzz}/**/*.test.ts'],
+          exclude: [...isolated, ...onSources],
           // Loading libp2p anew for each file would take longer than most files' tests.
           isolate: false,
-          setupFiles: ['test/helpers/restore-globals.ts'],
-          // The built package is loaded by Node.js itself, as it is for its users.
-          server: { deps: { external: [/\/dist\//] } }
+          // Under V8's default limits, tests with large buffers spend a third of their time in full collections.
+          execArgv: ['--initial-old-space-size=512', '--min-semi-space-size=16'],
+          setupFiles: [...common.setupFiles, 'test/helpers/restore-globals.ts']
         }
       },
-      { test: { ...units, name: 'unit-isolated', include: isolated } }
+      { plugins, test: { ...units, name: 'unit-isolated', include: isolated, exclude: onSources } },
+      { test: { ...units, name: 'unit-sources', include: onSources } }
     ]
   }
 })

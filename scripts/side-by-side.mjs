@@ -1,9 +1,30 @@
 // Runs the named scripts of package.json at the same time, and fails when any of them fails.
+// The first script has priority. The others take turns, and use the processor time that it leaves.
 import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { constants, getPriority, setPriority } from 'node:os'
 
-for (const name of process.argv.slice(2)) {
-  spawn('npm', ['run', '--silent', name], { stdio: 'inherit' }).on('close', (code) => {
-    console.log(`npm run ${name}: ${code === 0 ? 'passed' : 'FAILED'}`)
-    if (code !== 0) process.exitCode = 1
-  })
+// The lowest priority would starve on a busy machine. Only root may ask for a higher priority than it has.
+const BACKGROUND = Math.max(getPriority(), constants.priority.PRIORITY_BELOW_NORMAL)
+const failed = []
+
+async function run(name, inBackground) {
+  const child = spawn('npm', ['run', '--silent', name], { stdio: 'inherit' })
+  if (inBackground) setPriority(child.pid, BACKGROUND)
+  const [code] = await once(child, 'close')
+  console.log(`npm run ${name}: ${code === 0 ? 'passed' : 'FAILED'}`)
+  if (code !== 0) failed.push(name)
+}
+
+const [first, ...others] = process.argv.slice(2)
+let isFirstRunning = true
+const running = run(first, false).then(() => {
+  isFirstRunning = false
+})
+for (const name of others) await run(name, isFirstRunning)
+await running
+
+if (failed.length > 0) {
+  console.log(`FAILED: ${failed.join(', ')}`)
+  process.exitCode = 1
 }

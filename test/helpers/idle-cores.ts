@@ -3,7 +3,8 @@ import { setTimeout as delay } from 'node:timers/promises'
 
 const SAMPLE_MS = 250
 
-const idleMs = (): number => cpus().reduce((sum, { times }) => sum + times.idle, 0)
+/** Programs of low priority give way to the tests, so their time counts as idle. */
+const idleMs = (): number => cpus().reduce((sum, { times }) => sum + times.idle + times.nice, 0)
 
 /** How many cores other programs leave unused right now, at least one. */
 export async function countIdleCores(): Promise<number> {
