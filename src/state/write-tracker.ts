@@ -4,15 +4,17 @@ import { type ByteRange, FollowedFile } from './followed-file.js'
 import { findTracked, hasSameStat, type TrackedDir, type TrackedFile } from './tracked.js'
 
 /** Reading a smaller file costs little more than logging its writes. */
-const LARGE_FILE_BYTES = 16 * 1024 * 1024
+const LARGE_FILE_BYTES = 32 * 1024 * 1024
 const FILES_MAX = 16
 /** One stop of the contract takes about as long as reading and hashing this much. */
-const BYTES_PER_STOP = 16 * 1024
+const BYTES_PER_STOP = 8 * 1024
 /** Logging pauses once a run of logs that did not pay has cost as much as this many whole reads. */
 const LOSSES_MAX = 4
 export const PAUSE_EXECUTIONS = 64
 /** A file that has not changed for this many scans gives its place to another. */
 const IDLE_SCANS = 64
+/** A file that has not changed for this many scans is no longer worth any log. */
+const FORGOTTEN_SCANS = 1024
 
 type LoggedRange = ByteRange & { file: number }
 
@@ -51,8 +53,6 @@ export class WriteTracker {
     const log = this.#log
     this.#log = undefined
     this.#stops = log?.stops ?? 0
-    // The log may have slowed the contract until it was killed, so a second attempt runs without it.
-    if (log?.stops === 0) this.#pause = 1
     this.#scans++
     for (const { file } of this.#files.values()) {
       file.account(log?.ranges.filter((range) => log.files[range.file] === file) ?? [])
@@ -78,9 +78,9 @@ export class WriteTracker {
 
   endScan(top: TrackedDir, hashedBytes: number): void {
     this.bytes = 0
-    for (const [path, { file }] of this.#files) {
+    for (const [path, { file, changedAt }] of this.#files) {
       const node = this.#nodeOf(top, path, file)
-      if (node === undefined || file.isLost) this.#drop(path)
+      if (node === undefined || file.isLost || this.#scans - changedAt > FORGOTTEN_SCANS) this.#drop(path)
       else this.bytes += node.size
     }
     if (this.#stops === 0) return

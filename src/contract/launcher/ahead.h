@@ -25,7 +25,6 @@ static int await_stop(void) {
     if (WIFSTOPPED(status)) on_stop(task, status);
   }
   if (!WIFSTOPPED(status) || (EVENT_OF(status) == 0 && WSTOPSIG(status) != SYSCALL_STOP)) end(1);
-  if (EVENT_OF(status) == PTRACE_EVENT_CLONE) has_several_tasks = 1;
   char program[SEEN_PATH_MAX];
   if (EVENT_OF(status) == PTRACE_EVENT_EXEC && !(leads_to_system("/proc/2/exe", program) && remember(program))) discard();
   return EVENT_OF(status);

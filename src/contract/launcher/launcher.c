@@ -68,7 +68,6 @@ static void become_contract(void) {
     report(reports, STARTED, 0);
     has_started = 1;
   }
-  if (order.logs_writes) install_write_filter();
   long result = SYS(execve, arguments[1], arguments + 1, environment);
   /* The shell runs a script that names no interpreter, as with execvp(3). */
   if (result == -ENOEXEC) result = SYS(execve, arguments[0], arguments, environment);

@@ -140,7 +140,8 @@ export class Launcher {
       const pid = this.#launch === null ? await this.#expect('waiting') : this.#child.pid
       if (pid !== this.#recorded) record(pid)
       this.#recorded = pid
-      const logsWrites = writes !== undefined && this.#writeLog !== null && beginWriteLog(this.#writeLog, writes)
+      const logsWrites =
+        writes !== undefined && this.#writeLog !== null && beginWriteLog(this.#writeLog, writes, spec.limits)
       const fdCount = fds.length
       await this.#order(
         { fdCount, openFilesLimit: openFilesLimit(spec.limits, fdCount), logsWrites, isAhead: false },

@@ -30,6 +30,8 @@ struct order {
 
 /* WRITE_LOG begins with the node's list of files. */
 struct logged_files {
+  /* The log is given up after this many stops of the contract. */
+  long stops_max;
   unsigned long count;
   struct {
     unsigned long device, inode;

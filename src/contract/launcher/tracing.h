@@ -26,7 +26,7 @@ static void await_order(struct order *next) {
 /* Returns false where a security policy forbids tracing. */
 static int seize(void) {
   long options = PTRACE_O_TRACESYSGOOD | PTRACE_O_TRACEEXEC;
-  if (order.logs_writes) options |= PTRACE_O_TRACESECCOMP | PTRACE_O_TRACECLONE | PTRACE_O_TRACEFORK | PTRACE_O_TRACEVFORK;
+  if (order.logs_writes) options |= PTRACE_O_TRACECLONE | PTRACE_O_TRACEFORK | PTRACE_O_TRACEVFORK;
   /* The waiting process shares this flag with us. No code of the contract exists yet that could use the moment. */
   check(SYS(prctl, PR_SET_DUMPABLE, 1));
   long result = SYS(ptrace, PTRACE_SEIZE, CONTRACT, 0, options);
@@ -62,7 +62,8 @@ static void start_ahead(void) {
   if (order.logs_writes) open_write_log();
   report(REPORTS, STARTED, 1);
   has_started = 1;
-  SYS(ptrace, order.logs_writes ? PTRACE_CONT : PTRACE_DETACH, CONTRACT);
+  if (order.logs_writes) on_stop(CONTRACT, W_STOPCODE(SYSCALL_STOP));
+  else SYS(ptrace, PTRACE_DETACH, CONTRACT);
 }
 
 /* Returns once the contract is on its way. */
@@ -81,7 +82,6 @@ static void start_traced(void) {
 /* The node asks for no tracing on other architectures. */
 #define await_tracer() end(1)
 #define start_traced() end(1)
-#define install_write_filter() end(1)
 #define close_write_log() end(1)
 #define on_stop(task, status) end(1)
 

@@ -4,52 +4,32 @@
  * The init process performs these writes in the contract's stead, so no thread can move a write after it was logged. The
  * kernel tells the node if any other process has written. Only the changes that the kernel keeps quiet about must all be
  * noticed here.
+ *
+ * Every call stops the contract. A seccomp filter would spare most stops, but the tracer could then never leave.
  */
 #include <limits.h>
 #include <linux/kcmp.h>
-#include <stddef.h>
 
 #define WRITE_BYTES_MAX (16 << 20)
 #define FILE_END LONG_MAX
-#define PIDFD_OF_THREAD O_EXCL
 /* With this result the kernel repeats an interrupted call, unless a signal handler runs. */
 #define ERESTARTNOHAND 514
 /* These stand for a descriptor of no logged file, and for a descriptor that cannot be inspected. */
 enum { OTHER_FILE = -1, UNKNOWN_FILE = -2 };
 
-#define LOAD(field) BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(struct seccomp_data, field))
-#define SKIP_UNLESS(value, steps) BPF_JUMP(BPF_JMP | BPF_JEQ, value, 0, steps)
-#define RETURN(action) BPF_STMT(BPF_RET, SECCOMP_RET_##action)
-#define STOP_AT(name) SKIP_UNLESS(SYS_##name, 1), RETURN(TRACE)
-#define BY_ARGUMENT(name, index, mask, value, equal, other) \
-  SKIP_UNLESS(SYS_##name, 5), LOAD(args[index]), BPF_STMT(BPF_ALU | BPF_AND, mask), SKIP_UNLESS(value, 1), RETURN(equal), RETURN(other)
-
-/* The sandbox's refusals take precedence over this filter. They cover io_uring and other architectures. */
-static const struct sock_filter WRITE_FILTER[] = {
-  LOAD(nr),
-  STOP_AT(write), STOP_AT(pwrite64), STOP_AT(writev), STOP_AT(pwritev), STOP_AT(pwritev2), STOP_AT(ftruncate),
-  STOP_AT(close), STOP_AT(close_range), STOP_AT(dup2), STOP_AT(dup3),
-  STOP_AT(splice), STOP_AT(fallocate), STOP_AT(io_setup), STOP_AT(seccomp),
-  BY_ARGUMENT(mmap, 3, MAP_SHARED | MAP_ANONYMOUS, MAP_SHARED, TRACE, ALLOW),
-  BY_ARGUMENT(open, 1, O_ACCMODE, O_RDONLY, ALLOW, TRACE),
-  BY_ARGUMENT(openat, 2, O_ACCMODE, O_RDONLY, ALLOW, TRACE),
-  /* Requests of type 'T' concern terminals and flags. Others may exchange a file's blocks. */
-  BY_ARGUMENT(ioctl, 1, 0xff00, 'T' << 8, ALLOW, TRACE),
-  RETURN(ALLOW)
-};
+/* A call that we have performed gets this number plus its result. The sandbox refuses it, and its exit gets the result. */
+#define PERFORMED 0x70000000UL
+/* PTRACE_GETEVENTMSG tells these stops apart. */
+enum { CALL_ENTRY = 1, CALL_EXIT };
 
 static struct logged_files logged;
 static long range_count, stop_count;
-/* The contract's process may set this while it still shares our memory. */
-static volatile int is_log_incomplete;
-static int has_several_tasks;
+/* Once this is set, each task is let go at its next stop. */
+static int is_log_incomplete;
+/* The current stop's call was performed, so its task must stop once more. */
+static int owes_result;
 /* These count the calls under way that rely on an inspected descriptor, and those that may replace a descriptor. */
 static long inspected_calls, replacing_calls;
-
-static void install_write_filter(void) {
-  struct sock_fprog filter = {sizeof WRITE_FILTER / sizeof *WRITE_FILTER, (struct sock_filter *)WRITE_FILTER};
-  if (SYS(prctl, PR_SET_SECCOMP, SECCOMP_MODE_FILTER, &filter) < 0) is_log_incomplete = 1;
-}
 
 static void open_write_log(void) {
   if (SYS(pread64, WRITE_LOG, &logged, sizeof logged) != sizeof logged) end(1);
@@ -85,9 +65,8 @@ static int inspect(long task, unsigned fd) {
 }
 
 static long copy_descriptor(long task, unsigned fd) {
-  /* Before Linux 6.9, only a main thread has a pidfd. */
-  long owner = SYS(pidfd_open, SYS(kcmp, task, CONTRACT, KCMP_FILES) == 0 ? CONTRACT : task);
-  if (owner < 0) owner = SYS(pidfd_open, task, PIDFD_OF_THREAD);
+  if (task != CONTRACT && SYS(kcmp, task, CONTRACT, KCMP_FILES) != 0) return -1;
+  long owner = SYS(pidfd_open, CONTRACT);
   long copy = SYS(pidfd_getfd, owner, fd);
   SYS(close, owner);
   return copy;
@@ -150,53 +129,79 @@ static void take_over_write(long task, registers *regs) {
   long result = perform(task, regs, file, copy);
   SYS(close, copy);
   if (result < 0) return log_range(file, 0, FILE_END);
-  /* The kernel skips a call with this number. */
-  regs->orig_rax = -1;
-  regs->rax = result;
+  regs->orig_rax = PERFORMED + result;
+  owes_result = 1;
   SYS(ptrace, PTRACE_SETREGS, task, 0, regs);
 }
 
 /* Another thread could swap a logged file in between our look at a descriptor and its use, so such calls must not overlap. */
-static int count_call(long *calls, int is_entry) {
-  if (!has_several_tasks) return 0;
+static void count_call(long *calls, int is_entry) {
   *calls += is_entry ? 1 : -1;
   if (inspected_calls > 0 && replacing_calls > 0) is_log_incomplete = 1;
-  return 1;
 }
 
 /* Handles a call that may change the file behind `fd` without any notification. */
-static int on_quiet_call(long task, unsigned fd, int is_entry) {
+static void on_quiet_call(long task, unsigned fd, int is_entry) {
   int file = is_entry ? inspect(task, fd) : OTHER_FILE;
   if (file == UNKNOWN_FILE) is_log_incomplete = 1;
   if (file >= 0) log_range(file, 0, FILE_END);
-  return count_call(&inspected_calls, is_entry);
+  count_call(&inspected_calls, is_entry);
 }
 
-/* Handles the entry or the exit of a call of WRITE_FILTER. Returns whether its exit matters. */
-static int on_call(long task, int is_entry) {
+static int ends_log(const registers *regs) {
+  switch (regs->orig_rax) {
+    /* The end of a child would interrupt a traced parent's calls, even if the parent ignores SIGCHLD. */
+    case SYS_fork: case SYS_vfork:
+      return 1;
+    case SYS_clone:
+      return (regs->rdi & (CLONE_THREAD | CLONE_UNTRACED)) != CLONE_THREAD;
+    /* These name their files in memory. Requests of type 'T' concern only terminals and flags. */
+    case SYS_io_setup:
+      return 1;
+    case SYS_ioctl:
+      return _IOC_TYPE(regs->rsi) != 'T';
+    /* Our writes would bypass a filter of the contract's own. */
+    case SYS_seccomp:
+      return 1;
+    case SYS_prctl:
+      return (int)regs->rdi == PR_SET_SECCOMP;
+  }
+  /* The kernel ignores the upper half of the number, which could disguise any call. */
+  return regs->orig_rax >= PERFORMED;
+}
+
+static void on_call(long task) {
   registers regs;
-  if (SYS(ptrace, PTRACE_GETREGS, task, 0, &regs) < 0) return 0;
+  unsigned long stop = 0;
+  SYS(ptrace, PTRACE_GETEVENTMSG, task, 0, &stop);
+  if (SYS(ptrace, PTRACE_GETREGS, task, 0, &regs) < 0) return;
+  int is_entry = stop == CALL_ENTRY;
+  if (stop == CALL_EXIT && regs.orig_rax - PERFORMED <= WRITE_BYTES_MAX) {
+    regs.rax = regs.orig_rax - PERFORMED;
+    SYS(ptrace, PTRACE_SETREGS, task, 0, &regs);
+  }
+  if (is_entry ? ends_log(&regs) : stop != CALL_EXIT) is_log_incomplete = 1;
+  if (is_log_incomplete) return;
   switch (regs.orig_rax) {
     case SYS_write: case SYS_pwrite64: case SYS_writev: case SYS_pwritev: case SYS_pwritev2: case SYS_ftruncate:
-      take_over_write(task, &regs);
-      return 0;
+      if (is_entry) take_over_write(task, &regs);
+      return;
     case SYS_open: case SYS_openat: {
-      int file = is_entry || (long)regs.rax < 0 ? OTHER_FILE : inspect(task, regs.rax);
+      int is_for_writing = (regs.orig_rax == SYS_open ? regs.rsi : regs.rdx) & O_ACCMODE;
+      int file = !is_entry && is_for_writing && (long)regs.rax >= 0 ? inspect(task, regs.rax) : OTHER_FILE;
       if (file >= 0) log_range(file, 0, 0);
-      return 1;
+      return;
     }
     case SYS_close: case SYS_close_range: case SYS_dup2: case SYS_dup3:
       return count_call(&replacing_calls, is_entry);
     case SYS_mmap:
-      return on_quiet_call(task, regs.r8, is_entry);
+      if ((regs.r10 & (MAP_SHARED | MAP_ANONYMOUS)) == MAP_SHARED) on_quiet_call(task, regs.r8, is_entry);
+      return;
     case SYS_splice:
       return on_quiet_call(task, regs.rdx, is_entry);
     case SYS_fallocate:
       return on_quiet_call(task, regs.rdi, is_entry);
   }
-  /* Asynchronous I/O and ioctl requests name their files in memory. A filter of the contract's own could bypass ours. */
-  is_log_incomplete = 1;
-  return 0;
 }
 
 /* Even an ignored signal wakes a traced task. A call such as epoll_wait would then fail, which it does not without a tracer. */
@@ -205,20 +210,19 @@ static void hide_interruption(long task) {
   if (SYS(ptrace, PTRACE_GETREGS, task, 0, &regs) < 0 || (long)regs.orig_rax < 0 || (long)regs.rax != -EINTR) return;
   regs.rax = -ERESTARTNOHAND;
   SYS(ptrace, PTRACE_SETREGS, task, 0, &regs);
+  /* The call's timeout begins anew, which must not happen again and again. */
+  is_log_incomplete = 1;
 }
 
 /* Handles any stop of a traced task, and lets the task go on. */
 static void on_stop(long task, int status) {
-  int event = EVENT_OF(status), signal = WSTOPSIG(status), request = PTRACE_CONT, delivered = 0;
-  stop_count++;
-  if (task != CONTRACT || (event >= PTRACE_EVENT_FORK && event <= PTRACE_EVENT_CLONE)) has_several_tasks = 1;
-  if (event == PTRACE_EVENT_SECCOMP) {
-    if (!is_log_incomplete && on_call(task, 1)) request = PTRACE_SYSCALL;
-  } else if (signal == SYSCALL_STOP) on_call(task, 0);
-  else if (event == PTRACE_EVENT_STOP && signal != SIGTRAP) request = PTRACE_LISTEN;
+  int event = EVENT_OF(status), signal = WSTOPSIG(status), delivered = 0;
+  if (++stop_count > logged.stops_max && logged.stops_max > 0) is_log_incomplete = 1;
+  owes_result = 0;
+  if (signal == SYSCALL_STOP) on_call(task);
   else if (event == 0) {
     hide_interruption(task);
     delivered = signal;
-  }
-  SYS(ptrace, request, task, 0, delivered);
+  } else if (event == PTRACE_EVENT_STOP && signal != SIGTRAP) is_log_incomplete = 1;
+  SYS(ptrace, is_log_incomplete && !owes_result ? PTRACE_DETACH : PTRACE_SYSCALL, task, 0, delivered);
 }

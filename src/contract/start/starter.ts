@@ -30,6 +30,8 @@ const PREPARE_DELAY_MS = 5
 const AHEAD_DELAY_MS = 20
 /** Tracing a start costs CPU time too. On a busy machine, it pays only if the ledgers leave a pause. */
 const BUSY_DELAY_MS = 100
+/** After a tracing launcher has died at its start, new launchers do not trace for this long. */
+const TRACE_RETRY_MS = 600_000
 
 export interface StarterOptions extends StartTools {
   sandbox: Sandbox
@@ -54,7 +56,7 @@ export class Starter {
   readonly ahead = new AheadPolicy()
   readonly #options: StarterOptions
   #tools: StartTools
-  #isTracingRefused = false
+  #traceFromMs = 0
   #program: number | null = null
   #probing: Promise<void> | null = null
   #launcher: Launcher | null = null
@@ -99,7 +101,8 @@ export class Starter {
         const isStale = error instanceof StaleSandbox
         await this.#discard((error as Error).message)
         // A security policy may kill an init process that tries to trace. Other faults come with a system error.
-        if (isNew && !isStale && launcher.mayTrace && errorCodeOf(error) === undefined) this.#isTracingRefused = true
+        if (isNew && !isStale && launcher.mayTrace && errorCodeOf(error) === undefined)
+          this.#traceFromMs = performance.now() + TRACE_RETRY_MS
         else if ((isNew && !isStale) || attempt >= ATTEMPTS_MAX) throw error
       }
     }
@@ -148,7 +151,7 @@ export class Starter {
 
   get #canTrace(): boolean {
     const hasInit = this.facts.method === 'standing' && this.#tools.sandbox !== null
-    return hasInit && process.arch === 'x64' && this.#options.mayTrace && !this.#isTracingRefused
+    return hasInit && process.arch === 'x64' && this.#options.mayTrace && performance.now() >= this.#traceFromMs
   }
 
   /** Returns null if contracts start without a launcher. */

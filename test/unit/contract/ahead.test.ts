@@ -165,6 +165,7 @@ it.each<[string, string | undefined, Record<string, string>?]>([
   ['/usr/bin/env A=/node x', undefined],
   ['/usr/../contract/node x', undefined],
   ['/usr/bin/node link/../x', undefined],
+  ['/usr/bin/node -- x', undefined],
   ['./node x', undefined],
   ['/bin/sh x', undefined]
 ])('the script that %s may wait for is %s', (command, script, agreedEnv = {}) => {

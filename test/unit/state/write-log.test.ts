@@ -15,8 +15,10 @@ const FILE_BYTES = 8 * BLOCK_BYTES + 100
 const LEDGERS = Number(process.env.HP_WRITE_LEDGERS ?? 60)
 const SEED = Number(process.env.HP_WRITE_SEED ?? 1)
 /** The ways of scribe.c after which only the written blocks are read, and the others. */
-const LOGGED = 'write writev pwrite pwritev append regrow thread child stop open read-only map-other'.split(' ')
-const UNLOGGED = 'map aio splice sendfile copy punch truncate reopen pwritev2 fault limit exchange'.split(' ')
+const LOGGED = 'write writev pwrite pwritev append regrow thread open read-only map-other'.split(' ')
+const UNLOGGED = 'map aio splice sendfile copy punch truncate reopen pwritev2 fault limit child stop exchange'.split(
+  ' '
+)
 
 async function findLack(): Promise<string | null> {
   if (spawnSync('cc', ['--version']).status !== 0 || !fs.existsSync('/usr/bin/python3'))
@@ -88,6 +90,17 @@ describe.skipIf(lack !== null)('the log of writes', () => {
       expect(root, way).toBe((await hashState(twin.box.stateDir)).root)
       if (LOGGED.includes(way)) expect(hashedBytes, way).toBeLessThan(4 * BLOCK_BYTES)
     }
+  })
+
+  it('lets go of a contract that forks, or that makes too many calls', async () => {
+    const { runner, execute, scan } = await open()
+    const isTracedAfter = async (input: string) => /^tracer 1/m.test(await execute(input + line('tracer')))
+    expect(await isTracedAfter(line('thread'))).toBe(true)
+    expect(await isTracedAfter(line('child'))).toBe(false)
+    await scan()
+    runner.setLimits({ cpuSeconds: 2 })
+    expect(await isTracedAfter(FIRST_BLOCK.repeat(200) + line('map'))).toBe(false)
+    await scan()
   })
 
   it('hashes the hole before a write beyond the end', async () => {
