@@ -202,7 +202,7 @@ async function benchLoggedWrites(store: StateStore): Promise<void> {
     if (reason !== null) throw new Error(reason)
     await closeLedger(store)
   }
-  const name = `one file of ${megabytes} MB, 64 bytes changed by a contract: execution + ledger`
+  const name = `one file of ${megabytes} MB, 64 bytes changed by a contract, tracewrites: execution + ledger`
   await repeat(name, '< 25 ms', 31, () => undefined, work).finally(() => runner.stop())
 }
 

@@ -60,7 +60,7 @@ export class ScratchNode {
     signal.addEventListener('abort', kill)
     runner.setLimits({ ...contractLimits(config, execution.config ?? config.consensus), ...limits })
     const outcome = await runner
-      .execute({ ...execution, writes: state.requestWrites() })
+      .execute({ ...execution, writes: config.contract.tracesWrites ? state.requestWrites() : undefined })
       .finally(() => signal.removeEventListener('abort', kill))
     signal.throwIfAborted()
     const failure = outcome.reason ?? (await this.#scan())

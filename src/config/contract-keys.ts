@@ -1,6 +1,6 @@
 import { DEFAULT_LIMITS as DEFAULT_CONTRACT_LIMITS } from '../contract/limits.js'
 import { DEFAULT_SANDBOX } from '../contract/sandbox/types.js'
-import { integerKey, pathsKey, wordKey } from './specs.js'
+import { integerKey, pathsKey, switchKey, wordKey } from './specs.js'
 
 const KIB = 1024
 const MIB = 1024 * KIB
@@ -69,6 +69,14 @@ export const contractKeys = {
     fallback: DEFAULT_CONTRACT_LIMITS.tmpBytes,
     unit: 'a number of bytes',
     doc: 'Bytes of the sandbox’s in-memory /tmp.'
+  }),
+  startahead: switchKey({
+    fallback: true,
+    doc: 'Start sandboxed Node.js and Python before the ledger. Their uptime includes the wait.'
+  }),
+  tracewrites: switchKey({
+    fallback: false,
+    doc: 'Hash only the written blocks of large state files. Slows system calls: see protocols/contract.md.'
   }),
   contractlogbytes: integerKey({
     min: 4 * KIB,

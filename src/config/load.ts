@@ -232,6 +232,8 @@ function normalise(raw: RawConfig, dir: string, warnings: string[]): NodeConfig 
         logFiles: raw.contractlogfiles
       },
       sandbox: { mode: raw.sandbox, network: raw.sandboxnetwork, paths: raw.sandboxpaths },
+      ...(!raw.startahead && { startsAhead: false }),
+      ...(raw.tracewrites && { tracesWrites: true }),
       ...(raw.contractkey && { getsKey: true }),
       ...(raw.contractpeers && { choosesPeers: true })
     },

@@ -63,6 +63,10 @@ export interface ContractConfig {
   args: string[]
   limits: ContractLimitsConfig
   sandbox: SandboxOptions
+  /** Interpreters start ahead of their ledger unless this is false. */
+  startsAhead?: boolean
+  /** The sandbox logs where the contract writes in large files. */
+  tracesWrites?: boolean
   /** A `hotpocket` contract gets the node's secret key. */
   getsKey?: boolean
   /** A `hotpocket` contract may name peers to dial. */

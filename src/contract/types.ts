@@ -28,6 +28,8 @@ export interface RunnerOptions {
   secretPaths?: string[]
   /** Missing values come from DEFAULT_SANDBOX. */
   sandbox?: Partial<SandboxOptions>
+  /** Interpreters start ahead of their ledger unless this is false. */
+  startsAhead?: boolean | undefined
   /** Added to the contract's minimal environment. */
   env?: Record<string, string>
   /** Lets `check` and `replay` put a tracer or a debugger around the contract. */

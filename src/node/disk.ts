@@ -93,6 +93,7 @@ export function createRunner(config: NodeConfig, log: Logger, place: RunnerPlace
     limits: contractLimits(config, config.consensus),
     secretPaths: [paths.cfg, ...(config.users.tls === null ? [] : [config.users.tls.keyPath])],
     sandbox: config.contract.sandbox,
+    startsAhead: config.contract.startsAhead,
     log: log.child({ part: 'contract' }),
     ...place
   })

@@ -32,6 +32,8 @@ export class WriteTracker {
   readonly #files = new Map<string, { file: FollowedFile; changedAt: number }>()
   /** The request since the last scan. A report that comes after a scan is ignored. */
   #log: { files: FollowedFile[]; ranges: LoggedRange[]; stops: number } | undefined
+  /** A store that is never asked for a log follows no file. */
+  #isWanted = false
   #stops = 0
   #scans = 0
   #losses = 0
@@ -43,6 +45,7 @@ export class WriteTracker {
   }
 
   request(): WriteRequest | undefined {
+    this.#isWanted = true
     if (this.#files.size === 0 || this.#pause-- > 0) return undefined
     const log = { files: [...this.#files.values()].map(({ file }) => file), ranges: [], stops: 0 }
     this.#log = log
@@ -61,7 +64,7 @@ export class WriteTracker {
 
   /** The scan is about to read this open file. Returns its follower, if it has or deserves one. */
   follow(path: string, fd: number, stat: BigIntStats, last: TrackedFile | undefined): FollowedFile | undefined {
-    if (stat.size < this.#largeBytes) return undefined
+    if (!this.#isWanted || stat.size < this.#largeBytes) return undefined
     const isChangedInPlace = last?.ino === stat.ino && !hasSameStat(last, stat)
     const known = this.#files.get(path)
     if (known?.file.ino === stat.ino && known.file.dev === stat.dev) {

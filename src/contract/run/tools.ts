@@ -13,7 +13,7 @@ export type RunTools = ReturnType<typeof createRunTools>
 
 /** Builds the parts that every execution uses. They live as long as the runner. */
 export function createRunTools(options: RunnerOptions) {
-  const { dir, logDir, limits, log } = options
+  const { dir, logDir, limits, log, startsAhead = true } = options
   const stdout = new LogFile(logDir, 'contract.stdout.log', limits.logBytes, limits.logFiles)
   const stderr = new LogFile(logDir, 'contract.stderr.log', limits.logBytes, limits.logFiles)
   const libc = options.libc ?? loadLibc()
@@ -30,6 +30,6 @@ export function createRunTools(options: RunnerOptions) {
   })
   // A process can have only one tracer, and `check` and `replay` bring their own.
   const mayTrace = options.intercept === undefined
-  const starter = new Starter({ ...shared, sandbox, dir, log, logFiles: [stdout, stderr], mayTrace })
+  const starter = new Starter({ ...shared, sandbox, dir, log, logFiles: [stdout, stderr], mayTrace, startsAhead })
   return { ...shared, sandbox, starter, outputs: new OutputFiles(files, libc), stdout, stderr }
 }

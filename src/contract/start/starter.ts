@@ -39,6 +39,7 @@ export interface StarterOptions extends StartTools {
   log: Logger
   logFiles: [stdout: LogFile, stderr: LogFile]
   mayTrace: boolean
+  startsAhead: boolean
 }
 
 export interface StartFacts {
@@ -160,7 +161,7 @@ export class Starter {
     const { libc, sandbox } = this.#tools
     const program = this.#program
     if (method === 'direct' || program === null || !hasCalls(libc, ...LAUNCHER_CALLS)) return null
-    const interpreter = this.#canTrace ? findInterpreterStart(spec) : null
+    const interpreter = this.#canTrace && this.#options.startsAhead ? findInterpreterStart(spec) : null
     const tracing = interpreter !== null || (logsWrites && this.#canTrace) ? { interpreter } : undefined
     return new Launcher({
       ...this.#tools,

@@ -233,7 +233,8 @@ export class Executor implements LedgerFollower {
     const startMs = performance.now()
     this.#signal.throwIfAborted()
     runner.setLimits(contractLimits(config, agreed))
-    const execution = { ...executionOf(ledger, agreed), ...installed, writes: state.requestWrites() }
+    const writes = config.contract.tracesWrites ? state.requestWrites() : undefined
+    const execution = { ...executionOf(ledger, agreed), ...installed, writes }
     const outcome = await runner.execute(execution).catch((error: unknown) => {
       if (error instanceof ContractError) return error
       throw error

@@ -72,6 +72,7 @@ describe.skipIf(lack !== null)('the log of writes', () => {
       fill()
       return (await store.scan()).root
     }
+    store.requestWrites()
     await store.commit(await reset())
     return { box, store, runner, outside, execute, scan, reset }
   }
