@@ -22,9 +22,8 @@ export async function findSocketOwner(port: number, pids: (number | null)[]): Pr
   for (const [index, pid] of pids.entries()) {
     if (pid === null) continue
     const fds = await readdir(`/proc/${pid}/fd`).catch(() => [] as string[])
-    for (const fd of fds) {
-      if ((await readlink(`/proc/${pid}/fd/${fd}`).catch(() => '')) === wanted) return index
-    }
+    const targets = await Promise.all(fds.map((fd) => readlink(`/proc/${pid}/fd/${fd}`).catch(() => '')))
+    if (targets.includes(wanted)) return index
   }
   return null
 }

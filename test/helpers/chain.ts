@@ -28,14 +28,14 @@ export async function readChain(node: NodeProcess): Promise<Chain> {
     expect(store.repaired(), `damage in ${node.dir}`).toBeNull()
     const report = await verifyChain(store)
     expect(report.problem, `chain of ${node.dir}`).toBeNull()
-    const ledgers: Ledger[] = []
     const outputs = new Map<number, UserOutput[] | null>()
-    for (let seq = 0; seq <= store.tip().seq; seq++) {
+    const read = async (seq: number): Promise<Ledger> => {
       const stored = await store.get(seq)
       if (stored === null) throw new Error(`${node.dir} lacks ledger ${seq}`)
-      ledgers.push(stored.ledger)
       outputs.set(seq, await store.getOutputs(seq))
+      return stored.ledger
     }
+    const ledgers = await Promise.all(Array.from({ length: store.tip().seq + 1 }, (_, seq) => read(seq)))
     return { dir: node.dir, ledgers, outputs, state: readState(join(node.dir, 'state')) }
   } finally {
     await store.close()
@@ -61,8 +61,7 @@ export async function checkOneChain(
   nodes: NodeProcess[],
   { isStateSettled = true }: ChainCheck = {}
 ): Promise<LongestChain> {
-  const chains: Chain[] = []
-  for (const node of nodes) chains.push(await readChain(node))
+  const chains = await Promise.all(nodes.map(readChain))
   const longest = chains.reduce((best, chain) => (chain.ledgers.length > best.ledgers.length ? chain : best))
   for (const chain of chains) {
     for (const ledger of chain.ledgers) {
