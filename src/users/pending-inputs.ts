@@ -189,6 +189,8 @@ export class PendingInputs {
       if (queue === undefined) continue
       this.#queues.delete(user)
       this.#queues.set(user, queue)
+      // Other nodes now take this user for patient, and hold back their own inputs. The next ledger corrects them.
+      if (queue.entries.size > 1 && this.#throttle.seemsPatient(user)) continue
       this.#countFree(queue, -1)
       queue.isPipelined = true
       this.#countFree(queue, 1)

@@ -75,6 +75,11 @@ export class PipeliningThrottle {
     return waitMs > 0 && this.hasPatient(isPipelining) ? waitMs : 0
   }
 
+  /** True if the ledgers so far show this user as patient. */
+  seemsPatient(user: PublicKey): boolean {
+    return this.#patient.has(user)
+  }
+
   /** True while a patient user is active. */
   hasPatient(isPipelining: (user: PublicKey) => boolean): boolean {
     for (const [user, last] of this.#patient) if (this.#isThere(last) && !isPipelining(user)) return true

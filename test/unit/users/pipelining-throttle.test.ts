@@ -151,3 +151,21 @@ describe('a user who does not wait for answers', () => {
     expect(partOf(20_000, play)).toBe(1)
   })
 })
+
+it('lets a user who only seems patient show the truth once, so that nodes do not wait for each other', () => {
+  // The pipelined share is spent, and user 9 of another node counts as patient.
+  for (let ledger = 0; ledger < 20; ledger++) close(8, 8)
+  const serveOne = (user: number): void => {
+    const inputs = pending.select(1000, []).inputs.filter((input) => input.user === KEYS[user])
+    pending.ledgerClosed(inputs.slice(0, 1))
+  }
+  for (let input = 0; input < 6; input++) send(3)
+  for (let ledger = 0; ledger < 3; ledger++) serveOne(3)
+  pending.ledgerClosed([{ user: KEYS[9] as string, id: '' }])
+
+  for (let input = 0; input < 6; input++) send(1)
+  serveOne(1)
+  expect(next()).toEqual([1])
+  serveOne(1)
+  expect(next()).toEqual([])
+})
