@@ -56,7 +56,9 @@ function write(target: string, bytes: Buffer): void {
 }
 
 function evictOldest(folder: string): void {
-  const files = fs.readdirSync(folder).flatMap((name) => (name.startsWith('main.compiled') ? path.join(folder, name) : []))
+  const files = fs
+    .readdirSync(folder)
+    .flatMap((name) => (name.startsWith('main.compiled') ? path.join(folder, name) : []))
   files.sort((a, b) => fs.lstatSync(b).mtimeMs - fs.lstatSync(a).mtimeMs)
   for (const file of files.slice(CACHES_MAX)) fs.rmSync(file)
 }
