@@ -1,7 +1,6 @@
 #!/usr/bin/env node
 import path = require('node:path')
 import compiled = require('./compiled.cjs')
-import compilerFlags = require('./compiler-flags.cjs')
 
 // The thread pool of libuv reads its size when it starts, which is when the first ES module is loaded: too late for
 // anything that an ES module sets. Writes to disk, each with a sync, would queue behind each other in four threads.
@@ -11,7 +10,6 @@ process.env.UV_THREADPOOL_SIZE ??= '16'
 const KEEP_AFTER_MS = 10_000
 
 const isNode = ['run', 'join'].includes(process.argv[2] ?? '')
-if (isNode) compilerFlags.setForNode()
 
 // scripts/bundle.mjs puts the program and its libraries into this one file.
 const program = compiled.load(path.join(__dirname, '../program/main.cjs'), isNode ? 'node' : 'command')
