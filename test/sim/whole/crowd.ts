@@ -5,9 +5,13 @@ import type { SimUser } from './sim-users.js'
 import type { Stage } from './stage.js'
 import type { WholeNode } from './whole-node.js'
 
+/** Nodes remember a nonce for 64 ledgers, and an input here is valid for up to 20. */
+const RECENT_LEDGERS = 44
+
 /** The users, who connect, send inputs and wait for their answers. */
 export class Crowd {
   readonly #stage: Stage
+  readonly #nonces: { user: SimUser; nonce: number; seq: number }[] = []
   readonly #users: readonly SimUser[]
   /** What users have sent after the faults and want to see answered. */
   readonly #probes = new Map<SimUser, string>()
@@ -86,10 +90,19 @@ export class Crowd {
       this.#stage.marks.add('input refused or lost')
   }
 
-  /** Nonces now and then fall or repeat. The user sends the same input again later, to any honest node. */
+  /** Nonces now and then fall or repeat, but never to one that nodes may rightly have forgotten by the input's expiry. */
+  #drawNonce(user: SimUser): number {
+    const { random, checks } = this.#stage
+    const old = this.#nonces.filter((used) => used.user === user && used.seq < checks.newest - RECENT_LEDGERS)
+    const nonce = Math.max(user.sent + random.between(0, 2), ...old.map((used) => used.nonce + 1))
+    this.#nonces.push({ user, nonce, seq: checks.newest })
+    return nonce
+  }
+
+  /** The user sends the same input again later, to any honest node. */
   #sendSigned(user: SimUser, text: string): void {
     const { random, checks, nodes, clock, marks } = this.#stage
-    const input = signInput(user.signer, text, user.sent + random.between(0, 2), checks.newest + random.between(1, 20))
+    const input = signInput(user.signer, text, this.#drawNonce(user), checks.newest + random.between(1, 20))
     checks.inputSent(input.id, input.user)
     const submit = (to: WholeNode): void => {
       if (!to.isUp || to.isStopping || this.#stage.isLiar(to) || this.isProbing) return
