@@ -14,7 +14,7 @@ import { quorumOf } from './quorum.js'
 import { ResultTally } from './result-tally.js'
 import { Silence, type SilenceReason } from './silence.js'
 import { Stragglers } from './stragglers.js'
-import { Timers } from './timers.js'
+import { Timers, timeoutsFor } from './timers.js'
 import type {
   Attestation,
   Candidate,
@@ -26,9 +26,6 @@ import type {
   Vote
 } from './types.js'
 import { WIRE } from './wire.js'
-
-/** Beyond this many validators, the wait for attestations grows with the number of messages. */
-const SMALL_UNL = 10
 
 export interface ConsensusOptions {
   /** The wire version that a config puts in force. By default all nodes speak the newest. */
@@ -58,7 +55,7 @@ export interface ConsensusOptions {
  */
 export class Consensus {
   readonly #self: PublicKey
-  readonly #timeouts: Timeouts
+  readonly #baseTimeouts: Timeouts
   /** This validator's messages from before a restart, for the current seq or a later seq. */
   readonly #journaled: Journaled | null
   readonly #silence: Silence
@@ -74,6 +71,7 @@ export class Consensus {
   #members: ReadonlySet<PublicKey> = new Set()
   readonly #wireOf: (config: ConsensusConfig) => number
   #quorum = 0
+  #timeouts = DEFAULT_TIMEOUTS
   #timers: Timers
   #decision: Decision
   #results: ResultTally
@@ -91,7 +89,7 @@ export class Consensus {
     this.#wireOf = options.wireOf ?? (() => WIRE.newest)
     this.#self = options.self
     this.#config = options.config
-    this.#timeouts = options.timeouts ?? DEFAULT_TIMEOUTS
+    this.#baseTimeouts = options.timeouts ?? DEFAULT_TIMEOUTS
     this.#adoptConfig(options.config)
     this.#journaled = options.journaled ?? null
     const latestMs = options.latestMs ?? Number.POSITIVE_INFINITY
@@ -299,10 +297,9 @@ export class Consensus {
     this.#emit({ ...turn, seq: this.seq, lcl: this.#tip.hash })
     if (turn.type === 'propose') this.#timers.set('resend', resendMs)
     else {
-      // The last of many attestations comes later than the last of a few, and a needless ledger costs more.
-      this.#timers.set('attest', (proposeMs / 2) * Math.max(1, this.#unl.length / SMALL_UNL) ** 2)
+      this.#timers.set('attest', proposeMs / 2)
       // Attestations are not resent. An observer that missed one answers with the next ledger, however long a round is.
-      this.#timers.set('confirm', resendMs)
+      this.#timers.set('confirm', this.#baseTimeouts.resendMs)
     }
   }
 
@@ -343,6 +340,7 @@ export class Consensus {
     this.#unl = [...config.unl].sort()
     this.#members = new Set(this.#unl)
     this.#quorum = quorumOf(this.#unl.length, config.threshold)
+    this.#timeouts = timeoutsFor(this.#unl.length, this.#baseTimeouts)
   }
 
   #beginDecision(): Decision {

@@ -1,4 +1,21 @@
-import type { ConsensusEffect, TimerKind } from './events.js'
+import type { ConsensusEffect, Timeouts, TimerKind } from './events.js'
+
+/** Beyond this many validators, timeouts grow with the number of messages, up to a factor of `STRETCH_MAX`. */
+const SMALL_UNL = 10
+const STRETCH_MAX = 4
+
+/** A timeout that expires while messages are still being processed causes more messages, and so does a resend. */
+export function timeoutsFor(validators: number, base: Timeouts): Timeouts {
+  const stretch = Math.min(STRETCH_MAX, Math.max(1, validators / SMALL_UNL) ** 2)
+  return {
+    proposeMs: stretch * base.proposeMs,
+    prevoteMs: stretch * base.prevoteMs,
+    precommitMs: stretch * base.precommitMs,
+    stepMs: stretch * base.stepMs,
+    maxMs: base.maxMs,
+    resendMs: stretch * base.resendMs
+  }
+}
 
 /** These timers last for a whole seq. The other timers belong to one attempt. */
 const LASTING = new Set<TimerKind>(['resend', 'min-pace', 'idle-pace'])

@@ -58,7 +58,10 @@ class PacedValidator {
         this.net.send(this, { type: 'attestation', attestation: { ...effect, validator: this.key } })
       } else if (effect.type === 'result-certain') {
         this.net.answered.add(this.key)
+      } else if (effect.type === 'resend') {
+        this.net.waste.resends++
       } else if (effect.type === 'vote') {
+        if (effect.attempt > 0) this.net.waste.laterVotes++
         const { seq, attempt, kind, hash, proposals } = effect
         const signature = new Uint8Array(64)
         this.net.send(this, {
@@ -82,12 +85,14 @@ export class PacedNet {
   readonly validators: PacedValidator[]
   /** How many proposals each ledger is made of. */
   readonly sizes = new Map<number, number>()
+  readonly waste = { resends: 0, laterVotes: 0 }
   readonly #random = new Random(7)
 
   /** @param lateMs how much longer each validator's first execution takes */
   constructor(
     lateMs: number[],
-    readonly load: 'busy' | 'one input'
+    readonly load: 'busy' | 'one input',
+    private readonly delayMaxMs = 4
   ) {
     this.config = makeConfig(lateMs.length)
     this.validators = this.config.unl.map((key, index) => new PacedValidator(key, this, lateMs[index]!))
@@ -95,7 +100,7 @@ export class PacedNet {
 
   send(from: PacedValidator, event: ConsensusEvent): void {
     for (const to of this.validators) {
-      this.clock.schedule(to === from ? 0 : this.#random.between(1, 4), () => to.hear(event))
+      this.clock.schedule(to === from ? 0 : this.#random.between(1, this.delayMaxMs), () => to.hear(event))
     }
   }
 

@@ -3,6 +3,7 @@ import { LIMITS } from '../../src/codec/limits.js'
 import { type closeLedger, type LedgerTip, tipOf } from '../../src/consensus/close-ledger.js'
 import type { Consensus } from '../../src/consensus/consensus.js'
 import { DEFAULT_TIMEOUTS } from '../../src/consensus/events.js'
+import { timeoutsFor } from '../../src/consensus/timers.js'
 import type { ConfigWish, ConsensusConfig, Ledger, ProposalInput, PublicKey } from '../../src/consensus/types.js'
 import { ByzantineNode } from './byzantine-node.js'
 import { Changes } from './changes.js'
@@ -420,7 +421,7 @@ export class World {
     // Some more may become validators by what is on its way.
     const n = config.unl.length + (changeEveryMs > 0 ? 3 : 0)
     const quorum = changeEveryMs > 0 ? 1 : expectedQuorum(n, config.threshold)
-    const { proposeMs, stepMs, maxMs, resendMs } = this.timeouts
+    const { proposeMs, stepMs, maxMs, resendMs } = timeoutsFor(n, this.timeouts)
     const attemptMs = (at: number) => 3.5 * Math.min(proposeMs + at * stepMs, maxMs)
     const firstMs = (n + 4) * attemptMs(attempt + n + 2)
     const nextMs = (n - quorum + 4) * attemptMs(n - quorum + 4) + config.roundtimeMs + slowExecutionMs + 2 * resendMs
