@@ -9,7 +9,10 @@ export interface TurnParts extends Context {
   sockets?: { readonly isHandshaking: boolean }
 }
 
-/** Anybody can keep a handshake open, so a target waits this many turns at most in its whole life. */
+/**
+ * Anybody can keep a handshake open, so a target waits this many turns at most in its whole life. A larger network gets
+ * one turn for each validator, because its handshakes run side by side and all end late.
+ */
 const YIELDS_MAX = 5
 
 /** The node with the lower key dials first. */
@@ -28,7 +31,7 @@ export function shouldYield(
   targets: Iterable<Target>,
   { id, key, yields, failures }: Target
 ): boolean {
-  if (yields >= YIELDS_MAX) return false
+  if (yields >= Math.max(YIELDS_MAX, parts.members.validators().length)) return false
   if (key === null) return [...targets].some(({ current }) => current?.transport === id)
   return parts.sockets?.isHandshaking === true && (key < parts.self || failures > 0)
 }

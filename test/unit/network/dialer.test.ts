@@ -69,10 +69,10 @@ describe('the turn to dial', () => {
   const lowest = '00'.repeat(31).concat('01')
   const transport = '/ip4/127.0.0.1/tcp/1'
 
-  function startWithLowerPeer() {
+  function startWithLowerPeer(further: PublicKey[] = []) {
     vi.useFakeTimers()
     onTestFinished(() => void vi.useRealTimers())
-    const started = startDialer({ dialTurnDelayMs: 300 }, true, () => false, [own, lowest])
+    const started = startDialer({ dialTurnDelayMs: 300 }, true, () => false, [own, lowest, ...further])
     started.book.add(lowest, [transport])
     return started
   }
@@ -97,6 +97,16 @@ describe('the turn to dial', () => {
     sockets.isHandshaking = true
     dialer.wake(lowest)
     await vi.advanceTimersByTimeAsync(1700)
+    expect(addresses).toHaveLength(0)
+    await vi.advanceTimersByTimeAsync(200)
+    expect(addresses).toHaveLength(1)
+  })
+
+  it('waits for the inbound handshakes of a large network one turn for each validator', async () => {
+    const { dialer, addresses, sockets } = startWithLowerPeer(others.slice(0, 6))
+    sockets.isHandshaking = true
+    dialer.wake(lowest)
+    await vi.advanceTimersByTimeAsync(2600)
     expect(addresses).toHaveLength(0)
     await vi.advanceTimersByTimeAsync(200)
     expect(addresses).toHaveLength(1)
