@@ -28,9 +28,6 @@
 #include "execution.h"
 #include "tracing.h"
 
-/* Namespaces are replaced this long after an execution, so that the node can send its results first. */
-#define REST_NS 5000000
-
 static long parent;
 
 /* Copies one of the launcher's descriptors to a number beyond those of the contract. */
@@ -129,7 +126,7 @@ __attribute__((noreturn)) static void serve_as_init(void) {
   if (order.logs_writes) close_write_log();
   report(REPORTS, ENDED, status);
   struct pollfd next_order = {ORDERS, POLLIN, 0};
-  SYS(ppoll, &next_order, 1, &(struct timespec){.tv_nsec = REST_NS});
+  SYS(ppoll, &next_order, 1, &(struct timespec){.tv_nsec = order.rest_ms * 1000000L});
   end(next_order.revents & POLLHUP ? 1 : 0);
 }
 

@@ -29,6 +29,11 @@ import { beginWriteLog, finishWriteLog } from './write-log.js'
 const START_TIMEOUT_MS = 10_000
 /** A read has no result to agree on, so it may see an update of the machine this late. */
 const READ_SYSTEM_AGE_MS = 1000
+/**
+ * A sandbox is renewed halfway to the next execution, if that comes after the same pause as the last one. The users'
+ * answers are out by then.
+ */
+const REST_MS = { min: 5, max: 100 }
 const NO_FILTER = new Uint8Array()
 const STDERR_BYTES_MAX = 300
 
@@ -66,6 +71,7 @@ export class Launcher {
   /** A sandbox is recorded once, and an unconfined contract at each start. */
   #recorded: number | null = null
   #lastOrder: Order | null = null
+  #endedMs = performance.now()
   #closing: Promise<void> | null = null
 
   /** Throws a system error. */
@@ -143,8 +149,9 @@ export class Launcher {
       const logsWrites =
         writes !== undefined && this.#writeLog !== null && beginWriteLog(this.#writeLog, writes, spec.limits)
       const fdCount = fds.length
+      const restMs = Math.round(Math.max(REST_MS.min, Math.min(REST_MS.max, (performance.now() - this.#endedMs) / 2)))
       await this.#order(
-        { fdCount, openFilesLimit: openFilesLimit(spec.limits, fdCount), logsWrites, isAhead: false },
+        { fdCount, openFilesLimit: openFilesLimit(spec.limits, fdCount), logsWrites, isAhead: false, restMs },
         fds
       )
       this.wasAhead = (await this.#expect('started')) === 1
@@ -219,6 +226,7 @@ export class Launcher {
 
   async #whenEnded(writes: WriteLog | undefined): Promise<Exit | Error> {
     const report = await this.#connection.next()
+    this.#endedMs = performance.now()
     if (report?.kind === 'failed') {
       const { binary, agreedEnv } = this.#options.spec
       return (agreedEnv === undefined ? execError : agreedExecError)(getSystemErrorName(-report.value), binary)

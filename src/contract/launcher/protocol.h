@@ -26,6 +26,8 @@ struct order {
   unsigned fd_count, open_files_limit, logs_writes;
   /* Such an order predicts the next one. It carries placeholders for the three standard descriptors, and gets no report. */
   unsigned is_ahead;
+  /* The namespaces are replaced this long after the execution, which is less than a second, or at the next order. */
+  unsigned rest_ms;
 };
 
 /* WRITE_LOG begins with the node's list of files. */

@@ -34,6 +34,7 @@ export interface Order {
   openFilesLimit: number
   logsWrites: boolean
   isAhead: boolean
+  restMs: number
 }
 
 export function encodeSetup(setup: Setup): Uint8Array[] {
@@ -60,12 +61,13 @@ export function encodeSetup(setup: Setup): Uint8Array[] {
   ]
 }
 
-export function encodeOrder({ fdCount, openFilesLimit, logsWrites, isAhead }: Order): Uint8Array {
-  const order = Buffer.allocUnsafe(16)
+export function encodeOrder({ fdCount, openFilesLimit, logsWrites, isAhead, restMs }: Order): Uint8Array {
+  const order = Buffer.allocUnsafe(20)
   order.writeUInt32LE(fdCount, 0)
   order.writeUInt32LE(openFilesLimit, 4)
   order.writeUInt32LE(Number(logsWrites), 8)
   order.writeUInt32LE(Number(isAhead), 12)
+  order.writeUInt32LE(restMs, 16)
   return order
 }
 

@@ -54,6 +54,7 @@ static void start_ahead(void) {
   struct order next;
   await_order(&next);
   order.is_ahead = 0;
+  order.rest_ms = next.rest_ms;
   if (!is_equal((char *)&next, (char *)&order, sizeof order) || !are_seen_files_unchanged()) discard();
   seen = 0;
   check_mounts();
