@@ -98,6 +98,7 @@ export class Reachability {
     if (activeNow() - this.#startedMs < delayMs && this.#isSeenAsIs()) return
     const nowMs = performance.now()
     const asked = this.#chooseAsked()
+    this.#countAccepted(asked)
     const isConfirmed = this.#parts.nat.state === 'public' && this.#failedRounds === 0
     const roundMs = isConfirmed
       ? STABLE_ROUND_MS
@@ -109,7 +110,9 @@ export class Reachability {
       if (!holds && !asked.some(({ publicKey }) => publicKey === key)) this.#answers.delete(key)
     }
     const fresh = [...this.#answers.values()].filter(({ atMs }) => nowMs - atMs < roundMs)
-    if (fresh.length >= ASKED_PEERS) return
+    // A further answer could not outvote a majority.
+    if (fresh.length >= ASKED_PEERS || (isConfirmed && 2 * fresh.filter(({ reached }) => reached).length > ASKED_PEERS))
+      return
     for (const [key, atMs] of this.#askedMs) if (nowMs - atMs >= ASK_AGAIN_MS) this.#askedMs.delete(key)
     const next = asked.find(({ publicKey }) => {
       return !this.#askedMs.has(publicKey) && nowMs - (this.#answers.get(publicKey)?.atMs ?? -roundMs) >= roundMs
@@ -120,6 +123,25 @@ export class Reachability {
       this.#asking = null
     })
     this.#parts.tasks.run(this.#asking)
+  }
+
+  /** A peer that has lately dialled this node, with no router in between, has shown all that a dial-back could. */
+  #countAccepted(asked: Peer[]): void {
+    const diallers = asked.filter(({ publicKey, primary: { connection, verifiedMs } }) => {
+      const isNew = !this.#answers.has(publicKey) && activeNow() - (verifiedMs ?? 0) < ROUND_MS
+      return isNew && connection.direction === 'inbound' && localPortOf(connection) !== null
+    })
+    if (diallers.length === 0 || !this.#isSeenAsIs()) return
+    for (const { publicKey } of diallers) this.#answers.set(publicKey, { reached: true, atMs: performance.now() })
+    this.#confirmIfReached()
+  }
+
+  #confirmIfReached(): boolean {
+    const answers = [...this.#answers.values()]
+    if (2 * answers.filter(({ reached }) => reached).length <= answers.length) return false
+    this.#failedRounds = 0
+    this.#decide('public')
+    return true
   }
 
   #listening(): string[] {
@@ -196,13 +218,7 @@ export class Reachability {
       this.#answers.delete(publicKey)
       return
     }
-    const answers = [...this.#answers.values()]
-    const yes = answers.filter((answer) => answer.reached).length
-    if (yes * 2 > answers.length) {
-      this.#failedRounds = 0
-      this.#decide('public')
-      return
-    }
+    if (this.#confirmIfReached()) return
     // Answers that arrive close together count as one round.
     const nowMs = performance.now()
     if (this.#failedRounds === 0 || nowMs - this.#roundStartMs >= FIRST_ROUND_MS) {

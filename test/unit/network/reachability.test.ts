@@ -4,10 +4,11 @@ import type { PublicKey } from '../../../src/consensus/types.js'
 import type { Peer } from '../../../src/network/peers/link.js'
 import { NatStatus } from '../../../src/network/reach/nat-status.js'
 import { Reachability } from '../../../src/network/reach/reachability.js'
+import { activeNow } from '../../../src/network/streams/active-clock.js'
 import { createKeyPairs, fakeParts, until } from './helpers.js'
 
 function peerOf(publicKey: PublicKey, observed = '/ip4/8.8.4.4/tcp/1'): Peer {
-  return { publicKey, primary: { relayed: false }, hello: { observed } } as Peer
+  return { publicKey, primary: { relayed: false, connection: { direction: 'outbound' } }, hello: { observed } } as Peer
 }
 
 /** A node that these peers see at an address that is not of its machine; `reaches` is what each says. */
@@ -72,21 +73,40 @@ describe('whether others can dial this node', () => {
     expect(asked).toEqual([member])
   })
 
-  it('is not asked of a member again because it was away', async () => {
+  it.each([
+    ['/ip4/127.0.0.1/tcp/1', 0, []],
+    ['/ip4/127.0.0.1/tcp/1', 60_000, [member]],
+    ['/ip4/8.8.4.4/tcp/1', 0, [member]]
+  ])(
+    'is shown by a connection accepted at %s, %i ms old, if that is new and no router is between',
+    (observed, ageMs, expected) => {
+      vi.useFakeTimers({ toFake: ['performance'] })
+      onTestFinished(() => void vi.useRealTimers())
+      const asked: PublicKey[] = []
+      const reachability = start([member], [member], (peer) => asked.push(peer) < 0, observed)
+      vi.advanceTimersByTime(100_000)
+      const connection = { direction: 'inbound', maConn: { socket: { localPort: 1 } } }
+      Object.assign(reachability.table[0]!.primary, { connection, verifiedMs: activeNow() - ageMs })
+      reachability.check()
+      expect([asked, reachability.nat.state]).toEqual([expected, expected.length === 0 ? 'public' : 'unknown'])
+    }
+  )
+
+  it('is not asked of a third member once two agree, nor of a member again because it was away', async () => {
     const members = createKeyPairs(3).map(({ publicKey }) => publicKey) as [PublicKey, ...PublicKey[]]
     const asked: PublicKey[] = []
     const reachability = start(members, members, (peer) => asked.push(peer) > 0)
     const { table } = reachability
-    await until('all have answered', () => {
+    await until('two have answered', () => {
       reachability.check()
-      return asked.length === members.length
+      return asked.length === 2
     })
     await new Promise((resolve) => setImmediate(resolve))
     const [back] = table.splice(0, 1) as [Peer]
     reachability.check()
     table.push(back)
     reachability.check()
-    expect(asked).toHaveLength(members.length)
+    expect(asked).toHaveLength(2)
   })
 
   it('asks no peer more often than peers allow, though it fails at once or this machine changes its addresses', async () => {
