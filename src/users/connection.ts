@@ -53,6 +53,7 @@ export class Connection {
   #silentSweeps = 0
   #isClosing = false
   #isHeld = false
+  #isGathering = false
   #restTimer: NodeJS.Timeout | undefined
   #closing: AbortController | null = null
   /** Resumes parsing the bytes that were read before the hold. */
@@ -193,6 +194,12 @@ export class Connection {
     this.#updateReading()
   }
 
+  /** While this is on, new bytes gather in the kernel. Messages that were read already still arrive. */
+  gather(isOn: boolean): void {
+    this.#isGathering = isOn
+    this.#updateSocket()
+  }
+
   /** Lets the next message follow in this turn of the event loop, unless reading is paused. */
   hurry(): void {
     this.#receiver._allowSynchronousEvents = !this.#isStopped
@@ -227,10 +234,16 @@ export class Connection {
       this.#readRest = null
       readRest?.()
     }
-    if (this.#ws.isPaused === !this.#isRead) return
-    this.#silentSweeps = 0
-    if (this.#isRead) this.#ws.resume()
-    else this.#ws.pause()
+    if (this.#updateSocket()) this.#silentSweeps = 0
+  }
+
+  /** Returns true if it has paused or resumed the socket. */
+  #updateSocket(): boolean {
+    const isPaused = !this.#isRead || (this.#isGathering && !this.isClosing)
+    if (this.#ws.isPaused === isPaused) return false
+    if (isPaused) this.#ws.pause()
+    else this.#ws.resume()
+    return true
   }
 
   /** Cuts the connection at once. */

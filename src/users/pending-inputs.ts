@@ -207,6 +207,11 @@ export class PendingInputs {
     this.#throttle.usersAnswered()
   }
 
+  /** True if at least two inputs follow the user's oldest. Fewer would not show that the user is pipelining. */
+  hasSeveral(user: PublicKey): boolean {
+    return (this.#queues.get(user)?.entries.size ?? 0) > 2
+  }
+
   /** True if the user's queue is above its high-water mark. Reading should pause before inputs have to be refused. */
   isCrowded(user: PublicKey): boolean {
     const queue = this.#queues.get(user)

@@ -118,9 +118,10 @@ export class PipeliningThrottle {
     return ledger > this.#ledgers - PATIENT_LEDGERS || atMs > this.#now() - PATIENT_MS
   }
 
-  /** Charges the last ledger's duration to the pipelined share, if the ledger held pipelined inputs. */
+  /** Charges the last ledger's duration to the pipelined share, if its pipelined inputs may have delayed anybody. */
   ledgerExecuted(): void {
-    if (this.#pipelinedSinceMs !== null) this.#pipelined.spend(this.#now() - this.#pipelinedSinceMs)
+    if (this.#pipelinedSinceMs !== null && this.#patient.size > 0)
+      this.#pipelined.spend(this.#now() - this.#pipelinedSinceMs)
     this.#pipelinedSinceMs = null
   }
 }

@@ -112,6 +112,8 @@ export class Port {
   #createServer(): Server {
     const { tls, allowsPlain = false } = this.#options
     const http = {
+      // A paused socket would otherwise go on reading, one small message at a time, until its buffer is full.
+      highWaterMark: 1,
       maxHeaderSize: HEADER_BYTES,
       headersTimeout: this.#handshakeMs,
       requestTimeout: this.#handshakeMs,

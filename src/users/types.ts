@@ -27,6 +27,8 @@ export interface UserServerOptions {
   onInput: InputHandler
   /** Backpressure: if this returns true, the user's connections are not read until `readOn` releases them. */
   isCrowded?: (user: PublicKey) => boolean
+  /** True if the user sends a stream of inputs, of which no more can be proposed before the next `readOn`. */
+  isEarly?: (user: PublicKey) => boolean
   /** True while users wait for answers from this node. Defaults to false. */
   isBusy?: () => boolean
   /** The list of `users()` changed. */

@@ -8,6 +8,7 @@ import type { PeerRates } from '../rates/peer-rates.js'
 import { Admission } from './admission.js'
 import { CloseCode } from './close-codes.js'
 import { Connection, limitHandshakeBytes } from './connection.js'
+import { Gathering } from './gathering.js'
 import { checkUserLimits, fitToOpenFiles, type UserLimits } from './limits.js'
 import { Listener } from './listener.js'
 import { Port, type TlsFiles } from './port.js'
@@ -43,6 +44,7 @@ export class UserServer {
   readonly #rates: PeerRates
   /** Users whose connections are paused by backpressure. */
   readonly #held = new Set<PublicKey>()
+  readonly #gathering = new Gathering()
   readonly #closedByCode: Record<string, number> = {}
   /** The notice that each new connection receives. */
   #lasting: UserNotice | null = null
@@ -142,8 +144,9 @@ export class UserServer {
     for (const { key } of this.#table.list()) this.notify(key, notice)
   }
 
-  /** Resumes reading from the paused users whose queues have drained. */
+  /** Resumes reading after a ledger, except from the users whose queues are still too long. */
   readOn(isRelieved: (user: PublicKey) => boolean): void {
+    this.#gathering.end()
     for (const user of this.#held) {
       if (!isRelieved(user)) continue
       this.#held.delete(user)
@@ -321,6 +324,7 @@ export class UserServer {
       return
     }
     if (this.#options.isCrowded?.(connection.user) === true) this.#hold(connection.user)
+    else if (this.#options.isEarly?.(connection.user) === true) this.#gathering.add(connection)
     if (verdict.taken) {
       this.#counts.inputsTaken += 1
       return

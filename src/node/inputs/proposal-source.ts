@@ -20,6 +20,8 @@ export interface ProposalSourceOptions {
  * forwarded. An observer or a silent validator forwards its users' inputs instead.
  */
 export class ProposalSource implements LedgerFollower {
+  /** True from this validator's proposal until its ledger closes. No further input can be proposed meanwhile. */
+  hasProposed = false
   readonly #options: ProposalSourceOptions
   readonly #composer = new Composer()
   #offerTimer: NodeJS.Timeout | undefined
@@ -52,6 +54,7 @@ export class ProposalSource implements LedgerFollower {
   compose(seq: number): ProposalContent {
     const { users, forwarding, chain } = this.#options
     const { ledgerInputBytes, listeners, unl } = chain.agreed
+    this.hasProposed = true
     forwarding.forwarder.proposing(seq)
     return this.#composer.compose(seq, {
       pending: users.pending,
@@ -65,6 +68,7 @@ export class ProposalSource implements LedgerFollower {
   /** Removes the ledger's inputs from all queues, and announces the inputs that are left. */
   ledgerClosed(ledger: Ledger, beganMs: number): void {
     const { users, forwarding, chain, driver } = this.#options
+    this.hasProposed = false
     users.ledgerClosed(ledger, beganMs)
     forwarding.inbox.ledgerClosed(ledger)
     forwarding.forwarder.ledgerClosed(ledger, chain.agreed.unl)

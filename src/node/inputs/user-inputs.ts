@@ -25,6 +25,7 @@ const SIGNED_ONLY = "this network takes only signed inputs: connect to the node'
 /** The next step on the way of an input: the ProposalSource. */
 interface InputSink {
   readonly hasInputs: boolean
+  readonly hasProposed: boolean
   offer(): void
   usersChanged(): void
 }
@@ -92,6 +93,7 @@ export class UserInputs {
         return verdict
       },
       isCrowded: (user) => this.pending.isCrowded(user),
+      isEarly: (user) => sink.hasProposed && this.pending.hasSeveral(user),
       isBusy: () => this.isBusy,
       onUsersChanged: () => sink.usersChanged()
     })

@@ -81,6 +81,17 @@ describe('a user who does not wait for answers', () => {
     expect(turns).toEqual([[1], [1], [1]])
   })
 
+  it('owes nothing for the time in which nobody else was there', () => {
+    send(1)
+    partOf(20_000, () => close())
+    close(3)
+    send(1)
+    send(1)
+    expect(close()).toEqual([1])
+    send(1)
+    expect(pending.selectableInMs).toBe(0)
+  })
+
   it('does not keep those back who wait', () => {
     close(3)
     send(1)
@@ -154,7 +165,7 @@ describe('a user who does not wait for answers', () => {
 
 it('lets a user who only seems patient show the truth once, so that nodes do not wait for each other', () => {
   // The pipelined share is spent, and user 9 of another node counts as patient.
-  for (let ledger = 0; ledger < 20; ledger++) close(8, 8)
+  for (let ledger = 0; ledger < 20; ledger++) close(8, 8, ...(ledger % 2 === 0 ? [9] : []))
   const serveOne = (user: number): void => {
     const inputs = pending.select(1000, []).inputs.filter((input) => input.user === KEYS[user])
     pending.ledgerClosed(inputs.slice(0, 1))

@@ -1,0 +1,46 @@
+import { setImmediate as turn } from 'node:timers/promises'
+import { expect, it, onTestFinished, vi } from 'vitest'
+import { waitUntil } from '../../helpers/wait.js'
+import { RawUser, startServer } from './helpers.js'
+
+/** A server whose user has sent one input that was early, and three more that wait unread. */
+async function startGathering() {
+  const { server, url, taken } = await startServer({ isEarly: () => taken.length === 1 })
+  onTestFinished(async () => {
+    vi.useRealTimers()
+    await server.stop()
+  })
+  const user = await RawUser.join(url)
+  await waitUntil('the user is known', () => server.status().users === 1)
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] })
+  const texts = (): string[] => taken.map(({ content }) => content.toString())
+  const untilTaken = async (count: number): Promise<void> => {
+    while (taken.length < count) await turn()
+  }
+  user.send('1')
+  await untilTaken(1)
+  for (const text of ['2', '3', '4']) await new Promise((resolve) => user.ws.send(text, resolve))
+  for (let count = 0; count < 50; count++) await turn()
+  expect(texts()).toEqual(['1'])
+  return { server, user, texts, untilTaken }
+}
+
+it('reads the inputs that follow an early one when the ledger has closed', async () => {
+  const { server, texts, untilTaken } = await startGathering()
+  server.readOn(() => true)
+  await untilTaken(4)
+  expect(texts()).toEqual(['1', '2', '3', '4'])
+})
+
+it('reads them after a tenth of a second if no ledger closes', async () => {
+  const { texts, untilTaken } = await startGathering()
+  vi.advanceTimersByTime(100)
+  await untilTaken(4)
+  expect(texts()).toEqual(['1', '2', '3', '4'])
+})
+
+it('closes a gathering connection in order', async () => {
+  const { server, user } = await startGathering()
+  await server.stop()
+  expect((await user.closed).code).toBe(1001)
+})
