@@ -21,6 +21,8 @@ import { repairedNoise } from './repairs/noise.js'
 import { repairPeerStore } from './repairs/peer-store.js'
 import { createPingService } from './repairs/ping.js'
 import { createRelayServer } from './repairs/relay.js'
+import { socketOf } from './repairs/socket.js'
+import { addShortcuts } from './repairs/socket-shortcuts.js'
 import { repairedWebSockets } from './repairs/websocket-dial.js'
 import { repairedYamux } from './repairs/yamux.js'
 import type { PeerScores } from './scores.js'
@@ -37,6 +39,9 @@ export interface NodeParts extends Context {
 const RELAYED_PENDING = 4
 /** Each open stream can hold a window of unread bytes. The limit on parallel requests is lower than this. */
 const MAX_STREAMS_OF_PEER = 400
+
+/** Node.js would restart such a timeout at every read and write. Hello and liveness.ts end silent connections sooner. */
+const NO_SOCKET_TIMEOUTS = { inboundSocketInactivityTimeout: 0, outboundSocketInactivityTimeout: 0 }
 
 /** libp2p creates several loggers for every stream, although they print nothing unless DEBUG is set. */
 const SILENT: Logger = Object.assign(() => {}, {
@@ -78,7 +83,12 @@ export async function createNode(parts: NodeParts, privateKey: PrivateKey): Prom
     privateKey,
     addresses: { listen, ...(options.announce.length > 0 ? { announce: options.announce } : {}) },
     nodeInfo: { name: 'hp-p2p', version: options.agentVersion, userAgent: options.agentVersion },
-    transports: [repairedWebSockets(), tcp({ dialOpts }), parts.relays.createTransport, ...webrtc],
+    transports: [
+      repairedWebSockets(),
+      tcp({ dialOpts, ...NO_SOCKET_TIMEOUTS }),
+      parts.relays.createTransport,
+      ...webrtc
+    ],
     peerDiscovery: options.mdns ? [createLocalDiscovery(parts)] : [],
     connectionEncrypters: [repairedNoise()],
     streamMuxers: [repairedYamux({ maxInboundStreams: MAX_STREAMS_OF_PEER })],
@@ -109,8 +119,10 @@ export async function createNode(parts: NodeParts, privateKey: PrivateKey): Prom
     }
   })
   repairPeerStore(node)
-  // Hello tells all that this node needs to know. Only hole punching waits for identify.
   node.addEventListener('connection:open', ({ detail: connection }) => {
+    const socket = socketOf(connection)
+    if (socket !== null) addShortcuts(socket)
+    // Hello tells all that this node needs to know. Only hole punching waits for identify.
     if (isRelayed(connection.remoteAddr.toString())) node.services.identify.identify(connection).catch(() => {})
   })
   return node

@@ -35,6 +35,12 @@ export class GossipReader {
   readonly #stopping = new AbortController()
   /** The size of a complete frame that is not processed yet. */
   #frameBytes = 0
+  /** The cost of the frames since the reader last yielded. */
+  #sinceTurnMs = 0
+  /** False if the last charge has used up the peer's budget. */
+  #hasTime = false
+  /** gossipsub's work on the last frame, while it lasts. */
+  #control: Promise<void> | null = null
 
   constructor(parts: GossipReaderParts, peer: Peer, stream: Stream) {
     this.#parts = parts
@@ -68,42 +74,59 @@ export class GossipReader {
   }
 
   async #readFrames(deadline: Deadline): Promise<void> {
-    const { intake } = this.#parts
-    let sinceTurnMs = 0
-    let costMs = 0
     // The first frame waits too, so that opening new streams gains no time.
-    while (this.#spend(costMs) === 0 || (await this.#rest())) {
+    while (this.#spend(0) === 0 || (await this.#rest())) {
       // Without yielding, buffered frames would block the event loop for the peer's whole burst.
-      sinceTurnMs += costMs
-      if (sinceTurnMs > TURN_MS) {
+      if (this.#sinceTurnMs > TURN_MS) {
         await turn()
-        sinceTurnMs = 0
+        this.#sinceTurnMs = 0
       }
-      const frame = await this.#frames.readBytes(MAX_GOSSIP_FRAME_BYTES, deadline)
+      const frame = await this.#frames.readBytes(MAX_GOSSIP_FRAME_BYTES, deadline, this.#takeAtOnce)
       if (frame === null) return
-      intake.unread.set(this.#stream, 0)
+      this.#parts.intake.unread.set(this.#stream, 0)
       this.#frameBytes = frame.byteLength
       this.#reportUnread()
+      await this.#control
       // Other peers may have spent a shared budget while the frame arrived.
       if (this.#spend(0) > 0 && !(await this.#rest())) return
-      const startMs = performance.now()
-      try {
-        const rpc = decodeRpc(frame)
-        costMs = performance.now() - startMs
-        costMs += await intake.take(this.#peer.publicKey, rpc, frame.byteLength)
-      } catch (error) {
-        this.#penalise('garbage', `a gossip frame does not decode: ${messageOf(error)}`)
-        costMs = performance.now() - startMs
-      }
+      this.#take(frame)
+      await this.#control
       this.#frameBytes = 0
       this.#reportUnread()
+    }
+  }
+
+  /** Spares a validator's vote the way through promises. Returns false if the frame has to wait for its turn. */
+  readonly #takeAtOnce = (frame: Uint8Array): boolean => {
+    const isDue = this.#hasTime && this.#control === null && this.#sinceTurnMs <= TURN_MS
+    if (!isDue || this.#stopping.signal.aborted || !this.#parts.members.isValidator(this.#peer.publicKey)) return false
+    this.#take(frame)
+    return true
+  }
+
+  #take(frame: Uint8Array): void {
+    const startMs = performance.now()
+    try {
+      const rpc = decodeRpc(frame)
+      const decodeMs = performance.now() - startMs
+      const costMs = this.#parts.intake.take(this.#peer.publicKey, rpc, frame.byteLength)
+      if (typeof costMs === 'number') return void this.#spend(decodeMs + costMs)
+      this.#control = costMs.then((ms) => {
+        this.#spend(decodeMs + ms)
+        this.#control = null
+      })
+    } catch (error) {
+      this.#penalise('garbage', `a gossip frame does not decode: ${messageOf(error)}`)
+      this.#spend(performance.now() - startMs)
     }
   }
 
   /** Charges the time to the peer, and returns how many ms reading must pause. */
   #spend(ms: number): number {
     const restMs = this.#parts.intake.timeOf(this.#peer.publicKey).spend(ms)
-    return restMs < REST_MIN_MS ? 0 : restMs
+    this.#sinceTurnMs += ms
+    this.#hasTime = restMs < REST_MIN_MS
+    return this.#hasTime ? 0 : restMs
   }
 
   /** Waits until the peer has time again. Returns false if the rest of the stream must be dropped. */

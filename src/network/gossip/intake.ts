@@ -70,10 +70,10 @@ export class Intake {
 
   /**
    * Processes a frame and returns its estimated cost in ms. Elapsed time would overcharge the sender: it includes this
-   * node's own work, such as closing the ledger that a message completes.
+   * node's own work, such as closing the ledger that a message completes. Only gossipsub's part of a frame takes a promise.
    */
-  async take(from: PublicKey, rpc: Rpc, bytes: number): Promise<number> {
-    const { peers, limits, router, topics, log } = this.#parts
+  take(from: PublicKey, rpc: Rpc, bytes: number): number | Promise<number> {
+    const { peers, limits, router, topics, events, log } = this.#parts
     const { messages } = rpc
     const baseMs = bytes * BYTE_MS + messages.length * MESSAGE_MS
     const problem = findProblem(messages, this.#topicNames, limits.maxGossipBytes)
@@ -94,27 +94,28 @@ export class Intake {
       if (id === null) continue
       try {
         const startMs = performance.now()
-        const answer = this.#handlers.get(topic)?.(message.data.subarray(HEADER_BYTES), from) ?? 'ignore'
-        const handlerMs = performance.now() - startMs
-        const verdict = typeof answer === 'string' ? answer : await answer
-        costMs += verdict === 'uncharged' ? -baseMs / messages.length : handlerMs
+        const verdict = this.#handlers.get(topic)?.(message.data.subarray(HEADER_BYTES), from) ?? 'ignore'
+        costMs += verdict === 'uncharged' ? -baseMs / messages.length : performance.now() - startMs
         if (verdict === 'reject') peers.report(from, 'rejected-message', `on ${topic}`)
         else if (verdict !== 'ignore') this.#passOn(from, id, message)
       } catch (error) {
         log.error({ err: error, topic }, 'a gossip handler failed')
       }
     }
-    const hasMore = rpc.subscriptions.length > 0 || rpc.control !== undefined || rpc.tip !== undefined
-    return hasMore || messages.length === 0 ? costMs + (await this.#takeControl(from, rpc)) : costMs
+    if (rpc.tip !== undefined && peers.get(from) !== undefined)
+      events.emit('peer:tip', { publicKey: from, tip: rpc.tip })
+    if (rpc.subscriptions.length > 0 || rpc.control !== undefined)
+      return this.#takeControl(from, rpc).then((controlMs) => costMs + controlMs)
+    // A frame without messages must not be free.
+    return messages.length === 0 ? baseMs + MESSAGE_MS : costMs
   }
 
-  /** Processes everything but the messages, and returns the elapsed ms. */
+  /** Processes subscriptions and control messages, and returns the elapsed ms. */
   async #takeControl(from: PublicKey, rpc: Rpc): Promise<number> {
-    const { peers, router, events, log } = this.#parts
+    const { peers, router, log } = this.#parts
     const startMs = performance.now()
     const peer = peers.get(from)
     if (peer === undefined) return 0
-    if (rpc.tip !== undefined) events.emit('peer:tip', { publicKey: from, tip: rpc.tip })
     await router.receiveControl(peerIdOf(peer), rpc).catch((error: unknown) => {
       log.debug({ err: error, peer: from }, 'gossip could not be handled')
     })

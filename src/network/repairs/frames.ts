@@ -45,6 +45,7 @@ export class FrameReader {
   /** The signal that wakes this reader. A long-lived stream subscribes once, not for each frame. */
   #signal: AbortSignal | null = null
   #deadline: Deadline | null = null
+  #takeAtOnce: ((frame: Uint8Array) => boolean) | undefined
   #failure: Error | null = null
   #wake: (() => void) | null = null
 
@@ -76,9 +77,18 @@ export class FrameReader {
     return { kind: bytes[0] as number, body: bytes.subarray(1) }
   }
 
-  /** Like `read`, for frames without a kind byte. */
-  async readBytes(maxBytes: number, deadline: Deadline): Promise<Uint8Array | null> {
+  /**
+   * Like `read`, for frames without a kind byte.
+   *
+   * @param takeAtOnce is offered each next frame that arrives alone. If it takes the frame, the read goes on waiting.
+   */
+  async readBytes(
+    maxBytes: number,
+    deadline: Deadline,
+    takeAtOnce?: (frame: Uint8Array) => boolean
+  ): Promise<Uint8Array | null> {
     const { signal } = deadline
+    this.#takeAtOnce = takeAtOnce
     this.#deadline = deadline
     this.#maxBytes = maxBytes
     try {
@@ -154,6 +164,10 @@ export class FrameReader {
   #append(chunk: Chunk): void {
     const isNext = this.#whole === null && this.#length === null && this.#buffer.byteLength === 0
     const whole = isNext ? findLoneFrame(chunk, this.#maxBytes) : null
+    if (whole !== null && this.#takeAtOnce?.(whole) === true) {
+      this.#onBytes?.(chunk.byteLength)
+      return
+    }
     if (whole === null) this.#buffer.append(chunk)
     else this.#whole = whole
     // A peer may send one byte at a time.
@@ -181,12 +195,13 @@ export class FrameReader {
   readonly #onRemoteEnd = (): void => queueMicrotask(() => this.#wake?.())
 }
 
-/** Returns the content of a chunk that is exactly one frame with a length of two bytes, as every vote is. */
+/** Returns the content of a chunk that is exactly one frame with a length of one or two bytes, as every vote is. */
 function findLoneFrame(chunk: Chunk, maxBytes: number): Uint8Array | null {
-  const length = chunk.length - 2
-  if (!(chunk instanceof Uint8Array) || length < 0x80 || length >= 0x4000 || length > maxBytes) return null
-  if (chunk[0] !== ((length & 0x7f) | 0x80) || chunk[1] !== length >> 7) return null
-  return new Uint8Array(chunk.buffer, chunk.byteOffset + 2, length)
+  const start = chunk.length <= 0x80 ? 1 : 2
+  const length = chunk.length - start
+  if (!(chunk instanceof Uint8Array) || length < 1 || length >= 0x4000 || length > maxBytes) return null
+  const isWhole = start === 1 ? chunk[0] === length : chunk[0] === ((length & 0x7f) | 0x80) && chunk[1] === length >> 7
+  return isWhole ? new Uint8Array(chunk.buffer, chunk.byteOffset + start, length) : null
 }
 
 /** Buffered data stays readable after the connection has ended. Only the window update fails then, which is ignored. */

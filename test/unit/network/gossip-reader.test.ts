@@ -13,16 +13,16 @@ const GOOD = frameOf(2)
 const BAD = Buffer.from([2, 0, 7])
 
 /** Starts a reader whose peer has time while `hasTime` says so. `said` lists the frames taken and the penalties. */
-function startReader(hasTime: (said: string[]) => boolean = () => true) {
+function startReader(hasTime: (said: string[]) => boolean = () => true, isValidator = false) {
   const said: string[] = []
   const held: number[] = []
   const peer = { publicKey: 'aa'.repeat(32) } as Peer
   const parts = fakeParts<GossipReaderParts>(
-    {},
+    { validators: () => (isValidator ? [peer.publicKey] : []) },
     {
       peers: { get: () => peer, report: (_, rule) => void said.push(rule) },
       intake: {
-        take: async (_, { messages }) => said.push(`took ${messages[0]?.data?.length}`),
+        take: (_, { messages }) => said.push(`took ${messages[0]?.data?.length}`) * 0,
         timeOf: () => ({ spend: (_: number) => (hasTime(said) ? 0 : 5) }) as TimeShare,
         unread: { set: (_, bytes) => void held.push(bytes) } as UnreadBudget
       }
@@ -61,6 +61,19 @@ it('reads no more than it has time for: the rest stays with the sender', async (
   hasTime = true
   await end()
   expect(said).toEqual(Array(sent).fill('took 65536'))
+})
+
+it('takes the small frames of a validator as they arrive, in order, and only while it has time', async () => {
+  let limit = 2
+  const { stream, said, end } = startReader(({ length }) => length < limit, true)
+  for (const bytes of [1, 200, 3, 4]) stream.feed(frameOf(bytes))
+  expect(said).toEqual(['took 1', 'took 200'])
+  await turn()
+  expect(said).toHaveLength(2)
+  limit = 9
+  stream.feed(frameOf(5))
+  await end()
+  expect(said).toEqual(['took 1', 'took 200', 'took 3', 'took 4', 'took 5'])
 })
 
 it('holds a frame back if other peers have used up the time while it arrived', async () => {
