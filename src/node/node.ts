@@ -175,6 +175,7 @@ async function assemble(config: NodeConfig, log: Logger, lifecycle: Lifecycle): 
 
   // Services for peers
   network.onGossip('consensus', driver.onGossip.bind(driver))
+  network.on('peer:ready', ({ publicKey }) => void driver.greet(publicKey))
   await forwarding.start()
   await proofs.start()
   await serve(network, pool, ledgers)

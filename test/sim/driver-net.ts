@@ -75,7 +75,11 @@ class DriverNode {
         log,
         timeouts: TIMEOUTS,
         maxGossipBytes: GOSSIP_BYTES,
-        peers: { relaysGossip: false, publish: (_, bytes) => life === this.#life && this.#publish(bytes) },
+        peers: {
+          relaysGossip: false,
+          publish: (_, bytes) => life === this.#life && this.#publish(bytes),
+          repeatTo: () => {}
+        },
         wishes: { own: [], hear: () => {} },
         chain: { agreed: config, append: (ledger, certificate) => this.#persist(life, { ledger, certificate }) },
         lifecycle: { fail: (error) => life === this.#life && this.#net.fail(error as Error) }

@@ -34,7 +34,11 @@ export interface ConsensusDriverOptions {
   /** What the disk lacks, apart from what the journal's records show. */
   silenceReasons: readonly SilenceReason[]
   pool: ProposalPool
-  peers: { readonly relaysGossip: boolean; publish(topic: 'consensus', bytes: Uint8Array, resend: boolean): void }
+  peers: {
+    readonly relaysGossip: boolean
+    publish(topic: 'consensus', bytes: Uint8Array, resend: boolean, deferred?: readonly PublicKey[]): void
+    repeatTo(peer: PublicKey, bytes: Uint8Array): void
+  }
   wishes: { readonly own: ConfigWish[]; hear(validator: PublicKey, seq: number, wishes: ConfigWish[]): void }
   lifecycle: Pick<Lifecycle, 'fail'>
   log: Logger
@@ -65,6 +69,7 @@ export class ConsensusDriver {
   readonly #log: Logger
   readonly #timers = new Set<NodeJS.Timeout>()
   readonly #idle: (() => void)[] = []
+  readonly #ungreeted = new Set<PublicKey>()
   #partners!: DriverPartners
   #queue: ConsensusEvent[] = []
   /** True before `start` too, so that early events wait in the queue. */
@@ -76,6 +81,8 @@ export class ConsensusDriver {
   readonly #own: OwnMessages
   /** When the first proposal for the ledger being decided arrived, by performance.now(). */
   #beganMs: number | null = null
+  /** The validators that named no user for the last ledger. Nobody there waits for an attestation. */
+  #withoutUsers: PublicKey[] = []
   readonly #intake: GossipIntake
 
   private constructor(options: ConsensusDriverOptions, core: Consensus, restored: Restored | null) {
@@ -197,6 +204,17 @@ export class ConsensusDriver {
     this.#push({ type: 'voted-until', validator, seq })
   }
 
+  /** Tells a validator that has just connected what it has missed of the ledger being decided. */
+  async greet(peer: PublicKey): Promise<void> {
+    if (!this.#core.members.has(peer) || this.#ungreeted.has(peer)) return
+    this.#ungreeted.add(peer)
+    // A message that is made during an effect may not be in the journal yet.
+    while (this.#working) await this.#settled()
+    this.#ungreeted.delete(peer)
+    if (this.#stopped) return
+    for (const bytes of this.#own.toResend(this.seq, this.attempt)) this.#options.peers.repeatTo(peer, bytes)
+  }
+
   /** Hands over a ledger with a checked certificate. Resolves once the ledger is stored or ignored. */
   async certified(ledger: Ledger, certificate: Certificate): Promise<void> {
     this.#push({ type: 'certified', ledger, certificate })
@@ -279,7 +297,7 @@ export class ConsensusDriver {
   async #say(messages: OwnMessage[]): Promise<void> {
     await this.#options.journal.flush()
     for (const { bytes, event } of messages) {
-      this.#options.peers.publish('consensus', bytes, false)
+      this.#options.peers.publish('consensus', bytes, false, event.type === 'attestation' ? this.#withoutUsers : [])
       this.#queue.push(event)
     }
   }
@@ -344,6 +362,7 @@ export class ConsensusDriver {
     this.#timers.clear()
     const beganMs = this.#beganMs ?? performance.now()
     this.#beganMs = null
+    this.#withoutUsers = this.#options.pool.proposersWithoutUsers(ledger.header.proposals)
     await this.#options.chain.append(ledger, certificate, beganMs)
     await this.#own.ledgerClosed(ledger.header.seq)
     this.#options.pool.forgetBefore(ledger.header.seq)

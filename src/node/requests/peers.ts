@@ -33,11 +33,16 @@ export class Peers implements LedgerFollower {
     return peers.sort((a, b) => Number(b.inUnl) - Number(a.inUnl)).map(({ publicKey }) => publicKey)
   }
 
-  /** @param resend the same bytes were published before, and must also reach peers that have seen them */
-  publish(topic: 'consensus' | 'npl', bytes: Uint8Array, resend: boolean): void {
-    this.#network.publish(topic, bytes, { resend }).catch((error: unknown) => {
+  /** The last two parameters are those of `PublishOptions`. */
+  publish(topic: 'consensus' | 'npl', bytes: Uint8Array, resend: boolean, deferred: readonly PublicKey[] = []): void {
+    this.#network.publish(topic, bytes, { resend, deferred }).catch((error: unknown) => {
       if (!this.#signal.aborted) this.#log.warn({ err: error }, 'a message could not be sent')
     })
+  }
+
+  /** Sends a published consensus message to a peer that came too late for it. */
+  repeatTo(peer: PublicKey, bytes: Uint8Array): void {
+    this.#network.repeatTo(peer, 'consensus', bytes)
   }
 
   /** Asks every peer, because what a peer has claimed may be seconds old. */

@@ -7,10 +7,12 @@ import type {
   NetworkEvents,
   NetworkOptions,
   PeerInfo,
+  PublishOptions,
   RequestHandler,
   RequestOptions,
   Topic
 } from '../../../src/network/index.js'
+import { DEFAULT_LIMITS } from '../../../src/network/limits.js'
 import { CUT_RETRY_MS, Exchange } from './exchange.js'
 import type { Hub } from './hub.js'
 import { runIn } from './running.js'
@@ -53,6 +55,7 @@ export class SimNetwork {
   readonly #heldUp = new Set<SimNetwork>()
   #lastStatusMs = Number.NEGATIVE_INFINITY
   #isStatusDue = false
+  readonly #lastPublished = new Map<Topic, Buffer>()
 
   constructor(
     hub: Hub,
@@ -105,16 +108,35 @@ export class SimNetwork {
     return () => void this.#gossip.delete(topic)
   }
 
-  async publish(topic: Topic, content: Uint8Array, { resend = false } = {}): Promise<void> {
+  async publish(
+    topic: Topic,
+    content: Uint8Array,
+    { resend = false, deferred = [] }: PublishOptions = {}
+  ): Promise<void> {
     if (!this.isOpen) return
     const bytes = Buffer.from(content)
     const id = idOf(bytes)
     this.#hub.events.onPublished(this.publicKey, topic, bytes)
-    const manners = this.#hub.manners.get(this.publicKey)
-    for (const { node } of this.#peers.values()) {
-      if (manners?.sends(node.publicKey, topic) === false) continue
-      this.#hub.send(this.publicKey, node.publicKey, () => node.receive(topic, bytes, this.publicKey, resend, id))
-    }
+    this.#lastPublished.set(topic, bytes)
+    for (const peer of this.#peers.keys()) if (!deferred.includes(peer)) this.#send(peer, topic, bytes, resend, id)
+    if (deferred.length === 0) return
+    this.process.after(DEFAULT_LIMITS.deferredGossipMs, () => {
+      if (!this.isOpen || this.#lastPublished.get(topic) !== bytes) return
+      for (const peer of deferred) this.#send(peer, topic, bytes, resend, id)
+    })
+  }
+
+  repeatTo(peer: PublicKey, topic: Topic, content: Uint8Array): void {
+    if (!this.isOpen) return
+    const bytes = Buffer.from(content)
+    this.#hub.events.onPublished(this.publicKey, topic, bytes)
+    this.#send(peer, topic, bytes, false, idOf(bytes))
+  }
+
+  #send(peer: PublicKey, topic: Topic, bytes: Buffer, resend: boolean, id: string): void {
+    const node = this.#peers.get(peer)?.node
+    if (node === undefined || this.#hub.manners.get(this.publicKey)?.sends(peer, topic) === false) return
+    this.#hub.send(this.publicKey, peer, () => node.receive(topic, bytes, this.publicKey, resend, id))
   }
 
   receive(topic: Topic, bytes: Buffer, from: PublicKey, resend: boolean, id = idOf(bytes)): void {
@@ -270,6 +292,7 @@ export class SimNetwork {
     this.#peers.set(other.publicKey, { node: other, seq, lcl })
     this.#emit('peer:connect', { publicKey: other.publicKey, role: 'validator', address: '/sim' })
     this.#emit('peer:status', { publicKey: other.publicKey, status: { seq, lcl } } as NetworkEvents['peer:status'])
+    this.#emit('peer:ready', { publicKey: other.publicKey })
   }
 
   lose(other: SimNetwork): void {

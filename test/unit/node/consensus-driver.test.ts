@@ -1,5 +1,5 @@
 import { pino } from 'pino'
-import { expect, it, vi } from 'vitest'
+import { expect, it, onTestFinished, vi } from 'vitest'
 import {
   decodeConsensusMessage,
   decodeProposalPayload,
@@ -10,7 +10,7 @@ import {
   signPayload,
   voteBytes
 } from '../../../src/codec/index.js'
-import { tipOf } from '../../../src/consensus/close-ledger.js'
+import { closeLedger, tipOf } from '../../../src/consensus/close-ledger.js'
 import type { ProposalUser } from '../../../src/consensus/types.js'
 import type { Signer } from '../../../src/crypto/index.js'
 import { ConsensusDriver, type ConsensusDriverOptions } from '../../../src/node/consensus/consensus-driver.js'
@@ -44,7 +44,7 @@ const OPTIONS = {
   silenceReasons: [],
   timeouts: { proposeMs: 1, prevoteMs: 1, precommitMs: 1, stepMs: 0, maxMs: 1, resendMs: 1000 },
   maxGossipBytes: 1024 * 1024,
-  peers: { relaysGossip: false, publish: () => {} },
+  peers: { relaysGossip: false, publish: () => {}, repeatTo: () => {} },
   wishes: { own: [], hear: () => {} },
   lifecycle: { fail: (error: unknown) => expect.fail(String(error)) }
 } satisfies Partial<ConsensusDriverOptions>
@@ -91,7 +91,7 @@ it('proposes the result that it attested before a restart, whatever a second exe
   const runUntilFirstMessage = async (result: typeof attested) => {
     const { journal, records } = await Journal.open(file, networkId, signer.publicKey)
     const sent: Uint8Array[] = []
-    const peers = { relaysGossip: false, publish: (_: string, bytes: Uint8Array) => void sent.push(bytes) }
+    const peers = { ...OPTIONS.peers, publish: (_: string, bytes: Uint8Array) => void sent.push(bytes) }
     const timeouts = { ...OPTIONS.timeouts, proposeMs: 1e6, resendMs: 1e6 }
     const chain = { agreed: { ...config, roundtimeMs: 1e6 }, append: async () => {} }
     const pool = makePool(networkId)
@@ -109,6 +109,67 @@ it('proposes the result that it attested before a restart, whatever a second exe
   expect((await runUntilFirstMessage(attested)).type).toBe('attestation')
   const message = await runUntilFirstMessage({ ...attested, outputsRoot: '03'.repeat(32) })
   expect(message.type === 'proposal' && decodeProposalPayload(message.proposal.signed.payload).result).toEqual(attested)
+})
+
+/** A started driver of validator 0 in a network whose timers never expire. */
+async function startDriver(file: MemoryFile, peers: Partial<ConsensusDriverOptions['peers']>) {
+  const { journal, records } = await Journal.open(file, networkId, signer.publicKey)
+  const timeouts = { ...OPTIONS.timeouts, proposeMs: 1e6, resendMs: 1e6 }
+  const chain = { agreed: { ...config, roundtimeMs: 1e6 }, append: async () => {} }
+  const pool = makePool(networkId)
+  const options = { ...OPTIONS, networkId, chain, tip: tipOf(genesis), journal, pool, timeouts }
+  const driver = await ConsensusDriver.create({ ...options, peers: { ...OPTIONS.peers, ...peers } }, records)
+  driver.connect(IDLE_PARTNERS)
+  driver.start()
+  onTestFinished(() => driver.stop())
+  return { driver, pool }
+}
+
+const UNCHANGED = { ...genesis.header.result, status: 'ok' as const }
+
+it('repeats its proposal to a validator that connects, but only once the proposal is in the journal', async () => {
+  const file = new MemoryFile()
+  const repeated: [string, string][] = []
+  const repeatTo = (peer: string, bytes: Uint8Array) =>
+    void repeated.push([peer, decodeConsensusMessage(bytes, OPTIONS.maxGossipBytes).type])
+  const { driver } = await startDriver(file, { repeatTo })
+  const endSync = await new Promise<() => void>((resolve) => {
+    file.sync = () => new Promise((end) => resolve(end))
+    driver.executed(0, UNCHANGED)
+    driver.inputsWaiting()
+  })
+  const [validator, stranger] = [SIGNERS[1]!.publicKey, SIGNERS[4]!.publicKey]
+  const greetings = [validator, validator, stranger].map((peer) => driver.greet(peer))
+  await new Promise(setImmediate)
+  const early = [...repeated]
+  endSync()
+  await Promise.all(greetings)
+  expect([early, repeated]).toEqual([[], [[validator, 'proposal']]])
+})
+
+it('defers its attestation for the validators whose proposals named no user, and nothing else', async () => {
+  const published: [string, readonly string[]][] = []
+  const { driver, pool } = await startDriver(new MemoryFile(), {
+    publish: (_, bytes, __, deferred = []) =>
+      void published.push([decodeConsensusMessage(bytes, OPTIONS.maxGossipBytes).type, deferred])
+  })
+  const [user] = makeUsers(1) as [ProposalUser]
+  const input = { user: user.key, ordinal: 0, id: '04'.repeat(32), content: Buffer.from('input') }
+  const draft = { seq: 1, lcl: genesis.hash, timeMs: 1, result: UNCHANGED, wishes: [] }
+  const proposals = [[user], []].map(
+    (users) => pool.create({ ...draft, selection: { users, inputs: users.length > 0 ? [input] : [] } }).proposal
+  )
+  Object.assign(proposals[1]!, { validator: SIGNERS[1]!.publicKey })
+  const ledger = closeLedger(tipOf(genesis), proposals, config)
+  await driver.certified(ledger, { seq: 1, attempt: 0, hash: ledger.hash, signatures: [] })
+  driver.executed(1, { ...UNCHANGED, outputsRoot: '02'.repeat(32) })
+  await vi.waitFor(() => expect(published).toHaveLength(1), 20_000)
+  driver.inputsWaiting()
+  await vi.waitFor(() => expect(published).toHaveLength(2), 20_000)
+  expect(published).toEqual([
+    ['attestation', [SIGNERS[1]!.publicKey]],
+    ['proposal', []]
+  ])
 })
 
 function makeUsers(count: number): ProposalUser[] {
@@ -134,7 +195,7 @@ async function measureIdle(users: ProposalUser[]): Promise<{ written: number; se
       journal,
       pool: makePool(first.header.networkId),
       peers: {
-        relaysGossip: false,
+        ...OPTIONS.peers,
         publish: (_, bytes) => {
           sent += bytes.length
         }

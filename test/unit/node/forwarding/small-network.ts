@@ -84,7 +84,7 @@ export class SmallNode {
         log,
         timeouts: TIMEOUTS,
         maxGossipBytes: 1024 * 1024,
-        peers: { relaysGossip: false, publish: (_, bytes) => this.world.publish(this.key, bytes) },
+        peers: { relaysGossip: false, repeatTo: () => {}, publish: (_, bytes) => this.world.publish(this.key, bytes) },
         wishes: {
           get own() {
             return ownWishes()
