@@ -48,8 +48,8 @@ interface Current {
 
 /** Runs the contract, one execution at a time, and joins it to the party line. */
 export class ContractRunner {
-  /** The node sets this to broadcast our contract's messages. */
-  onNpl: (message: NplMessage) => void = () => {}
+  /** The node sets this to broadcast our contract's messages, or to send an end message only to the node `to`. */
+  onNpl: (message: NplMessage, to?: PublicKey) => void = () => {}
   /** The node sets this to hear which peers a `hotpocket` contract asks for. */
   onPeerChanges: (changes: PeerChanges) => void = () => {}
   readonly #options: RunnerOptions
@@ -265,11 +265,14 @@ export class ContractRunner {
     })
   }
 
-  /** Repeats our end message once for each late node, which would otherwise wait for us. */
+  /**
+   * Repeats our end message once to each late node, which would otherwise wait for us. A broadcast would be answered by
+   * all finished nodes, and each answer again.
+   */
   #answerEnd(finished: Finished, { seq, lcl, sender }: ReceivedNplMessage): void {
     if (finished.answered.has(sender) || finished.answered.size >= FINISHED_MAX * 16) return
     finished.answered.add(sender)
-    this.onNpl({ seq, lcl, ordinal: finished.count, end: true })
+    this.onNpl({ seq, lcl, ordinal: finished.count, end: true }, sender)
   }
 
   #logFailure(execution: Execution, outcome: ExecutionOutcome): void {

@@ -27,6 +27,7 @@ export interface NplBridgeOptions {
   isValidator: (key: PublicKey) => boolean
   /** With `again`, the bytes are sent even if they were published before. */
   publish: (bytes: Uint8Array, again: boolean) => void
+  repeatTo: (peer: PublicKey, bytes: Uint8Array) => void
   deliver: (message: ReceivedNplMessage) => void
 }
 
@@ -66,12 +67,17 @@ export class NplBridge {
     this.#options = options
   }
 
-  send(message: NplMessage): void {
+  /** @param to the one node that still needs this end message */
+  send(message: NplMessage, to?: PublicKey): void {
     const { networkId, signer, isValidator } = this.#options
     if (!isValidator(signer.publicKey)) return
     const { seq, lcl, ordinal } = message
     const payload = encodeNplPayload({ networkId, seq, lcl, ordinal, data: message.end ? null : message.data })
     const bytes = encodeSigned(signPayload(SIGNING_DOMAINS.npl, payload, signer))
+    if (to !== undefined) {
+      this.#options.repeatTo(to, bytes)
+      return
+    }
     // The unsent messages of an earlier ledger are stale.
     if (seq > this.#seq) this.#clear()
     this.#seq = Math.max(seq, this.#seq)
@@ -96,7 +102,7 @@ export class NplBridge {
       // Both buckets are charged or neither, because tokens taken for a waiting message would be lost.
       if (this.#messages.left === 0 || !this.#bytes.take(next.bytes.length)) break
       this.#messages.take()
-      // An end mark is resent for each validator that joins the execution late.
+      // A repeated execution may end with the same bytes.
       this.#options.publish(next.bytes, next.isEnd)
       this.#sent += 1
     }
@@ -128,6 +134,8 @@ export class NplBridge {
       deliver(data === null ? { sender, seq, lcl, ordinal, end: true } : { sender, seq, lcl, ordinal, data })
       // The author is charged only after the signature check, because anybody can forge a name.
       time?.spend(performance.now() - startMs)
+      // Only the author's own peers wait for the end of a contract that has sent nothing.
+      if (data === null && ordinal === 0 && sender === from) return 'ignore'
       return time === null ? 'accept' : 'uncharged'
     } catch (error) {
       if (!(error instanceof CodecError)) throw error

@@ -28,9 +28,10 @@ export function connectPartyLine({ networkId, signer, ledgers, chain, runner, ne
     tipSeq: () => ledgers.tip().seq,
     isValidator: (key) => chain.isValidator(key),
     publish: (bytes, again) => peers.publish('npl', bytes, again),
+    repeatTo: (peer, bytes) => network.repeatTo(peer, 'npl', bytes),
     deliver: (message) => runner.deliverNpl(message)
   })
-  runner.onNpl = (message) => bridge.send(message)
+  runner.onNpl = (message, to) => bridge.send(message, to)
   runner.setNplPeers(() => peers.validators())
   network.onGossip('npl', (bytes, from) => bridge.receive(bytes, from))
   return bridge

@@ -22,10 +22,11 @@ function connect(
   )
   for (const [from, runner] of runners.entries()) {
     runner.setNplPeers(() => NODES.filter((_, to) => to !== from && to < runners.length))
-    runner.onNpl = (message) => {
+    runner.onNpl = (message, only) => {
       sent[from]?.push(message)
       setImmediate(() => {
         for (const [to, other] of runners.entries()) {
+          if (only !== undefined && only !== NODES[to]) continue
           if (to !== from && !isLost(from, to)) other.deliverNpl({ ...message, sender: NODES[from] as string })
         }
       })
@@ -132,6 +133,17 @@ describe('the party line', { timeout: 60_000 }, () => {
       first.deliverNpl({ seq, lcl, sender: NODES[1] as string, ordinal, data: Buffer.from('late') })
     }
     expect(net.sent[0]).toEqual([{ seq, lcl, ordinal: 0, end: true }])
+  })
+
+  it('is not set off among finished nodes by the end of a late one', async () => {
+    const net = connect(Array(3).fill({ binary: '/bin/true' }))
+    const finished = net.runners.slice(0, 2)
+    await Promise.all(finished.map((runner) => runner.execute(execution())))
+    for (const messages of net.sent) messages.length = 0
+    const { seq, lcl } = execution()
+    for (const runner of finished) runner.deliverNpl({ seq, lcl, sender: NODES[2] as string, ordinal: 0, end: true })
+    for (let hop = 0; hop < 3; hop++) await new Promise(setImmediate)
+    expect(net.sent.map(({ length }) => length)).toEqual([1, 1, 0])
   })
 
   it('does not keep a contract alive that ignores it', async () => {

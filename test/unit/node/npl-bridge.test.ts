@@ -26,6 +26,7 @@ describe('the party line between nodes', () => {
       tipSeq: () => 3,
       isValidator: () => true,
       publish: () => {},
+      repeatTo: () => {},
       deliver: () => {},
       ...options
     })
@@ -44,6 +45,19 @@ describe('the party line between nodes', () => {
       { sender: pair.publicKey, seq: 3, ordinal: 0 },
       { sender: pair.publicKey, seq: 3, ordinal: 1, end: true }
     ])
+  })
+
+  it('repeats an end to the late node alone, which does not pass an empty one on', () => {
+    const pair = createKeyPair()
+    const late = makeBridge()
+    const verdicts: unknown[] = []
+    const from = makeBridge({
+      signer: new Signer(pair),
+      publish: () => expect.fail('it was broadcast'),
+      repeatTo: (peer, bytes) => verdicts.push([peer, late.receive(bytes, pair.publicKey)])
+    })
+    from.send({ seq: 3, lcl: lclOf(3), ordinal: 0, end: true }, 'late')
+    expect(verdicts).toEqual([['late', 'ignore']])
   })
 
   it('sends no faster than peers take it, all of it in order', () => {
