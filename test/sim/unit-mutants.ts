@@ -95,7 +95,7 @@ export const UNIT_MUTANTS: UnitMutant[] = [
   },
   {
     name: 'many attestations awaited no longer than a few',
-    replacements: [{ file: 'consensus/consensus.ts', from: 'SMALL_UNL = 10', to: 'SMALL_UNL = 128' }],
+    replacements: [{ file: 'consensus/timers.ts', from: 'SMALL_UNL = 10', to: 'SMALL_UNL = 128' }],
     test: 'test/sim/straggler.test.ts'
   },
   {
@@ -577,11 +577,56 @@ export const UNIT_MUTANTS: UnitMutant[] = [
     replacements: [
       {
         file: 'network/gossip/gossip-reader.ts',
-        from: 'return restMs < REST_MIN_MS ? 0 : restMs',
-        to: 'return 0'
+        from: 'this.#hasTime = restMs < REST_MIN_MS',
+        to: 'this.#hasTime = true'
       }
     ],
     test: 'test/unit/network/gossip-reader.test.ts'
+  },
+  {
+    name: 'a validator’s gossip is taken at once beyond its time',
+    replacements: [
+      { file: 'network/gossip/gossip-reader.ts', from: 'const isDue = this.#hasTime &&', to: 'const isDue =' }
+    ],
+    test: 'test/unit/network/gossip-reader.test.ts'
+  },
+  {
+    name: 'a direct write overtakes the bytes that wait',
+    replacements: [
+      {
+        file: 'network/repairs/socket-shortcuts.ts',
+        from: ' || socket.writableLength > 0 || socket.writableCorked > 0',
+        to: ''
+      }
+    ],
+    test: 'test/unit/network/socket-shortcuts.test.ts'
+  },
+  {
+    name: 'a large network has the timeouts of a small one',
+    replacements: [{ file: 'consensus/timers.ts', from: 'const STRETCH_MAX = 4', to: 'const STRETCH_MAX = 1' }],
+    test: 'test/sim/large.test.ts'
+  },
+  {
+    name: 'a proposal is repeated to a new peer before it is in the journal',
+    replacements: [
+      { file: 'node/consensus/consensus-driver.ts', from: 'while (this.#working) await this.#settled()', to: '' }
+    ],
+    test: 'test/unit/node/consensus-driver.test.ts'
+  },
+  {
+    name: 'an attestation is deferred for validators with users',
+    replacements: [{ file: 'node/consensus/proposal-pool.ts', from: 'proposal?.users.length === 0', to: 'proposal' }],
+    test: 'test/unit/node/consensus-driver.test.ts'
+  },
+  {
+    name: 'finished nodes answer each other on the party line',
+    replacements: [{ file: 'contract/runner.ts', from: 'end: true }, sender)', to: 'end: true })' }],
+    test: 'test/unit/contract/npl.test.ts'
+  },
+  {
+    name: 'pipelining users owe time that delayed nobody',
+    replacements: [{ file: 'users/pipelining-throttle.ts', from: ' && this.#patient.size > 0', to: '' }],
+    test: 'test/unit/users/pipelining-throttle.test.ts'
   },
   {
     name: 'a party line message counts as often as it is repeated',
