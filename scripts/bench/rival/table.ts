@@ -6,6 +6,8 @@ const LABELS = {
   inputsPerS: 'inputs/s, 50 users',
   halfP50Ms: 'latency at half of that rate, p50, ms',
   halfP99Ms: 'latency at half of that rate, p99, ms',
+  steadyP50Ms: 'latency at 2,000 inputs/s, p50, ms',
+  steadyP99Ms: 'latency at 2,000 inputs/s, p99, ms',
   cpuMs: 'CPU of all nodes for one input, ms',
   idlePercent: 'one idle node, % of a core',
   idleMib: 'one idle node, MiB',

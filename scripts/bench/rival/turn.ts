@@ -6,10 +6,12 @@ import type { Cluster, System } from './cluster.js'
 import { Loads } from './loads.js'
 import type { Figures } from './table.js'
 
-export const ROWS = ['ready', 'idle', 'next', 'paused', 'rate', 'half', 'first', 'restart'] as const
+export const ROWS = ['ready', 'idle', 'next', 'paused', 'rate', 'half', 'steady', 'first', 'restart'] as const
 export type Row = (typeof ROWS)[number]
 
 const CROWD = 50
+/** Both systems can keep this rate, so their latencies compare under the same load. */
+const STEADY_PER_S = 2000
 const PAUSE_MS = 250
 /** A network that has not finished its loads by then is stuck. */
 const NETWORK_MAX_MS = 240_000
@@ -39,19 +41,24 @@ async function measureRunning({ rows, scale, report }: Turn, cluster: Cluster, l
   report({ readyS: await loads.start() })
   const user = await cluster.connect(0)
   if (wants('idle')) report(await loads.idle(3000 * scale, 5000 * scale))
-  if (wants('next', 'paused', 'rate', 'half')) await loads.oneByOne(user, 6000 * scale)
+  if (wants('next', 'paused', 'rate', 'half', 'steady')) await loads.oneByOne(user, 6000 * scale)
   if (wants('next')) {
     const { p50Ms, p99Ms, cpuMs } = await loads.oneByOne(user, 7000 * scale)
     report({ nextP50Ms: p50Ms, nextP99Ms: p99Ms, cpuMs })
   }
   if (wants('paused')) report({ pausedP50Ms: (await loads.oneByOne(user, 7000 * scale, PAUSE_MS)).p50Ms })
-  if (!wants('rate', 'half')) return
+  if (!wants('rate', 'half', 'steady')) return
   const crowd = await cluster.connectCrowd(CROWD)
   const inputsPerS = await loads.saturate(crowd, 3000 * scale, 8000 * scale)
   report({ inputsPerS })
-  if (!wants('half')) return
-  const { p50Ms, p99Ms } = await loads.steady(crowd, inputsPerS / 2, 6000 * scale)
-  report({ halfP50Ms: p50Ms, halfP99Ms: p99Ms })
+  if (wants('half')) {
+    const { p50Ms, p99Ms } = await loads.steady(crowd, inputsPerS / 2, 6000 * scale)
+    report({ halfP50Ms: p50Ms, halfP99Ms: p99Ms })
+  }
+  if (wants('steady')) {
+    const { p50Ms, p99Ms } = await loads.steady(crowd, STEADY_PER_S, 6000 * scale)
+    report({ steadyP50Ms: p50Ms, steadyP99Ms: p99Ms })
+  }
 }
 
 async function measureStarting({ rows, scale, report }: Turn, cluster: Cluster, loads: Loads): Promise<void> {
