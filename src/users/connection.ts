@@ -194,7 +194,7 @@ export class Connection {
     this.#updateReading()
   }
 
-  /** While this is on, new bytes gather in the kernel. Messages that were read already still arrive. */
+  /** Pauses or resumes the socket alone. Messages that were read already still arrive. */
   gather(isOn: boolean): void {
     this.#isGathering = isOn
     this.#updateSocket()

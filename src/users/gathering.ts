@@ -2,24 +2,37 @@ import type { Connection } from './connection.js'
 
 /** Reading resumes after this time even if no ledger closes, so that pings and reads are still answered. */
 const GATHER_MAX_MS = 100
+/** A larger input is worth a read of its own, and should arrive while the validators vote. */
+const SMALL_BYTES = 1024
 
 /**
- * The connections whose inputs cannot be proposed before the next ledger closes. Their inputs gather in the kernel until
- * then, because one read of many inputs costs little more than a read of one.
+ * The connections whose inputs cannot be proposed before the next ledger closes. They are paused until then, because one
+ * read of many small inputs costs little more than a read of one.
  */
 export class Gathering {
-  readonly #connections = new Set<Pick<Connection, 'gather'>>()
+  readonly #connections = new Set<Connection>()
+  /** Set from the first pause until the ledger closes. */
   #timer: NodeJS.Timeout | undefined
+  #isOverdue = false
 
-  add(connection: Pick<Connection, 'gather'>): void {
-    if (this.#connections.has(connection)) return
-    if (this.#connections.size === 0) this.#timer = setTimeout(() => this.end(), GATHER_MAX_MS).unref()
+  add(connection: Connection, inputBytes: number): void {
+    if (inputBytes > SMALL_BYTES || this.#isOverdue || this.#connections.has(connection)) return
+    this.#timer ??= setTimeout(() => {
+      this.#isOverdue = true
+      this.#resume()
+    }, GATHER_MAX_MS).unref()
     this.#connections.add(connection)
     connection.gather(true)
   }
 
-  end(): void {
+  ledgerClosed(): void {
     clearTimeout(this.#timer)
+    this.#timer = undefined
+    this.#isOverdue = false
+    this.#resume()
+  }
+
+  #resume(): void {
     for (const connection of this.#connections) connection.gather(false)
     this.#connections.clear()
   }

@@ -207,7 +207,7 @@ export class PendingInputs {
     this.#throttle.usersAnswered()
   }
 
-  /** True if at least two inputs follow the user's oldest. Fewer would not show that the user is pipelining. */
+  /** True if three or more of the user's inputs wait. */
   hasSeveral(user: PublicKey): boolean {
     return (this.#queues.get(user)?.entries.size ?? 0) > 2
   }

@@ -112,7 +112,7 @@ export class Port {
   #createServer(): Server {
     const { tls, allowsPlain = false } = this.#options
     const http = {
-      // A paused socket would otherwise go on reading, one small message at a time, until its buffer is full.
+      // A paused socket would otherwise go on reading small messages until its buffer is full. TLS ignores this.
       highWaterMark: 1,
       maxHeaderSize: HEADER_BYTES,
       headersTimeout: this.#handshakeMs,

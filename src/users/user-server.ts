@@ -146,7 +146,7 @@ export class UserServer {
 
   /** Resumes reading after a ledger, except from the users whose queues are still too long. */
   readOn(isRelieved: (user: PublicKey) => boolean): void {
-    this.#gathering.end()
+    this.#gathering.ledgerClosed()
     for (const user of this.#held) {
       if (!isRelieved(user)) continue
       this.#held.delete(user)
@@ -324,7 +324,7 @@ export class UserServer {
       return
     }
     if (this.#options.isCrowded?.(connection.user) === true) this.#hold(connection.user)
-    else if (this.#options.isEarly?.(connection.user) === true) this.#gathering.add(connection)
+    else if (this.#options.isEarly?.(connection.user) === true) this.#gathering.add(connection, content.length)
     if (verdict.taken) {
       this.#counts.inputsTaken += 1
       return

@@ -131,6 +131,8 @@ export class Reachability {
       const isNew = !this.#answers.has(publicKey) && activeNow() - (verifiedMs ?? 0) < ROUND_MS
       return isNew && connection.direction === 'inbound' && localPortOf(connection) !== null
     })
+    // More answers than a round renews would outvote the later rounds for ever.
+    diallers.splice(Math.max(0, ASKED_PEERS - this.#answers.size))
     if (diallers.length === 0 || !this.#isSeenAsIs()) return
     for (const { publicKey } of diallers) this.#answers.set(publicKey, { reached: true, atMs: performance.now() })
     this.#confirmIfReached()

@@ -27,6 +27,8 @@ export interface NplBridgeOptions {
   isValidator: (key: PublicKey) => boolean
   /** With `again`, the bytes are sent even if they were published before. */
   publish: (bytes: Uint8Array, again: boolean) => void
+  /** The connected nodes outside the UNL. */
+  observers: () => PublicKey[]
   repeatTo: (peer: PublicKey, bytes: Uint8Array) => void
   deliver: (message: ReceivedNplMessage) => void
 }
@@ -57,6 +59,8 @@ export class NplBridge {
   /** The newest ledger of which something was sent. */
   #seq = 0
   #sent = 0
+  /** The ledger whose end was last repeated to the observers. */
+  #repeatedSeq: number | null = null
   #timer: NodeJS.Timeout | null = null
   /** The time spent on each author whose messages are relayed. */
   readonly #relayed = new PeerTimes({ most: RELAYED_SHARE }, RELAYED_BURST_MS, LIMITS.validators)
@@ -75,7 +79,7 @@ export class NplBridge {
     const payload = encodeNplPayload({ networkId, seq, lcl, ordinal, data: message.end ? null : message.data })
     const bytes = encodeSigned(signPayload(SIGNING_DOMAINS.npl, payload, signer))
     if (to !== undefined) {
-      this.#options.repeatTo(to, bytes)
+      this.#repeatEnd(seq, bytes, to)
       return
     }
     // The unsent messages of an earlier ledger are stale.
@@ -87,6 +91,16 @@ export class NplBridge {
 
   stop(): void {
     this.#clear()
+  }
+
+  #repeatEnd(seq: number, bytes: Uint8Array, to: PublicKey): void {
+    const { repeatTo, observers } = this.#options
+    // The end is still queued for all nodes. Sent ahead of the messages, it would make them look lost.
+    if (seq === this.#seq && this.#queue.length > 0) return
+    repeatTo(to, bytes)
+    // An observer's contract waits for the end as well, but cannot ask for it.
+    if (seq !== this.#repeatedSeq) for (const observer of observers()) repeatTo(observer, bytes)
+    this.#repeatedSeq = seq
   }
 
   #clear(): void {

@@ -28,6 +28,7 @@ export function connectPartyLine({ networkId, signer, ledgers, chain, runner, ne
     tipSeq: () => ledgers.tip().seq,
     isValidator: (key) => chain.isValidator(key),
     publish: (bytes, again) => peers.publish('npl', bytes, again),
+    observers: () => network.connected().filter((key) => !chain.isValidator(key)),
     repeatTo: (peer, bytes) => network.repeatTo(peer, 'npl', bytes),
     deliver: (message) => runner.deliverNpl(message)
   })

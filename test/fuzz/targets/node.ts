@@ -319,6 +319,7 @@ export const nodeTargets = [
         tipSeq: () => 7,
         isValidator: (key) => UNL.includes(key),
         publish: () => {},
+        observers: () => [],
         repeatTo: () => {},
         deliver: (message) => {
           claim(Number.isSafeInteger(message.seq) && Number.isSafeInteger(message.ordinal), 'a number that is none')

@@ -92,6 +92,25 @@ describe('whether others can dial this node', () => {
     }
   )
 
+  it('is judged anew by dial-backs, however many peers have once dialled it', async () => {
+    vi.useFakeTimers({ toFake: ['performance'] })
+    onTestFinished(() => void vi.useRealTimers())
+    const members = createKeyPairs(9).map(({ publicKey }) => publicKey)
+    const reachability = start(members, members, () => false, '/ip4/127.0.0.1/tcp/1')
+    vi.advanceTimersByTime(100_000)
+    const connection = { direction: 'inbound', maConn: { socket: { localPort: 1 } } }
+    for (const { primary } of reachability.table) Object.assign(primary, { connection, verifiedMs: activeNow() })
+    reachability.check()
+    expect(reachability.nat.state).toBe('public')
+    vi.advanceTimersByTime(300_000)
+    for (let second = 0; second < 20; second++) {
+      reachability.check()
+      await new Promise(setImmediate)
+      vi.advanceTimersByTime(1000)
+    }
+    expect(reachability.nat.state).toBe('private')
+  })
+
   it('is not asked of a third member once two agree, nor of a member again because it was away', async () => {
     const members = createKeyPairs(3).map(({ publicKey }) => publicKey) as [PublicKey, ...PublicKey[]]
     const asked: PublicKey[] = []

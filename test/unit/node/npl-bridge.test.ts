@@ -26,6 +26,7 @@ describe('the party line between nodes', () => {
       tipSeq: () => 3,
       isValidator: () => true,
       publish: () => {},
+      observers: () => [],
       repeatTo: () => {},
       deliver: () => {},
       ...options
@@ -58,6 +59,19 @@ describe('the party line between nodes', () => {
     })
     from.send({ seq: 3, lcl: lclOf(3), ordinal: 0, end: true }, 'late')
     expect(verdicts).toEqual([['late', 'ignore']])
+  })
+
+  it('repeats an end to observers once, and to nobody ahead of queued messages', () => {
+    const repeated: string[] = []
+    const bridge = makeBridge({ observers: () => ['observer'], repeatTo: (peer) => repeated.push(peer) })
+    const about = { seq: 3, lcl: lclOf(3) }
+    for (let ordinal = 0; ordinal < 1100; ordinal++) bridge.send({ ...about, ordinal, data: Buffer.from('x') })
+    const end = { ...about, ordinal: 1100, end: true as const }
+    bridge.send(end)
+    bridge.send(end, 'early')
+    vi.advanceTimersByTime(1000)
+    for (const peer of ['late', 'later']) bridge.send(end, peer)
+    expect(repeated).toEqual(['late', 'observer', 'later'])
   })
 
   it('sends no faster than peers take it, all of it in order', () => {

@@ -5,7 +5,7 @@ import { RawUser, startServer } from './helpers.js'
 
 /** A server whose user has sent one input that was early, and three more that wait unread. */
 async function startGathering() {
-  const { server, url, taken } = await startServer({ isEarly: () => taken.length === 1 })
+  const { server, url, taken } = await startServer({ isEarly: () => true })
   onTestFinished(async () => {
     vi.useRealTimers()
     await server.stop()
@@ -26,17 +26,19 @@ async function startGathering() {
 }
 
 it('reads the inputs that follow an early one when the ledger has closed', async () => {
-  const { server, texts, untilTaken } = await startGathering()
-  server.readOn(() => true)
-  await untilTaken(4)
+  const { server, texts } = await startGathering()
+  // A paused socket reads once more, so the inputs may come in two pieces.
+  for (; texts().length < 4; await turn()) server.readOn(() => true)
   expect(texts()).toEqual(['1', '2', '3', '4'])
 })
 
-it('reads them after a tenth of a second if no ledger closes', async () => {
-  const { texts, untilTaken } = await startGathering()
+it('reads them after a tenth of a second if no ledger closes, and pauses no more', async () => {
+  const { user, texts, untilTaken } = await startGathering()
   vi.advanceTimersByTime(100)
   await untilTaken(4)
-  expect(texts()).toEqual(['1', '2', '3', '4'])
+  user.send('5')
+  await untilTaken(5)
+  expect(texts()).toEqual(['1', '2', '3', '4', '5'])
 })
 
 it('closes a gathering connection in order', async () => {
