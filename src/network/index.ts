@@ -29,7 +29,6 @@ export {
   type PeerStatus,
   type PortMappingInfo,
   PROTOCOL_VERSION,
-  type PublishOptions,
   type ReachabilityInfo,
   type RelayInfo,
   type Role,

@@ -614,11 +614,6 @@ export const UNIT_MUTANTS: UnitMutant[] = [
     test: 'test/unit/node/consensus-driver.test.ts'
   },
   {
-    name: 'an attestation is deferred for validators with users',
-    replacements: [{ file: 'node/consensus/proposal-pool.ts', from: 'proposal?.users.length === 0', to: 'proposal' }],
-    test: 'test/unit/node/consensus-driver.test.ts'
-  },
-  {
     name: 'finished nodes answer each other on the party line',
     replacements: [{ file: 'contract/runner.ts', from: 'end: true }, sender)', to: 'end: true })' }],
     test: 'test/unit/contract/npl.test.ts'

@@ -36,7 +36,7 @@ export interface ConsensusDriverOptions {
   pool: ProposalPool
   peers: {
     readonly relaysGossip: boolean
-    publish(topic: 'consensus', bytes: Uint8Array, resend: boolean, deferred?: readonly PublicKey[]): void
+    publish(topic: 'consensus', bytes: Uint8Array, resend: boolean): void
     repeatTo(peer: PublicKey, bytes: Uint8Array): void
   }
   wishes: { readonly own: ConfigWish[]; hear(validator: PublicKey, seq: number, wishes: ConfigWish[]): void }
@@ -81,8 +81,6 @@ export class ConsensusDriver {
   readonly #own: OwnMessages
   /** When the first proposal for the ledger being decided arrived, by performance.now(). */
   #beganMs: number | null = null
-  /** The validators that named no user for the last ledger. Nobody there waits for an attestation. */
-  #withoutUsers: PublicKey[] = []
   readonly #intake: GossipIntake
 
   private constructor(options: ConsensusDriverOptions, core: Consensus, restored: Restored | null) {
@@ -297,7 +295,7 @@ export class ConsensusDriver {
   async #say(messages: OwnMessage[]): Promise<void> {
     await this.#options.journal.flush()
     for (const { bytes, event } of messages) {
-      this.#options.peers.publish('consensus', bytes, false, event.type === 'attestation' ? this.#withoutUsers : [])
+      this.#options.peers.publish('consensus', bytes, false)
       this.#queue.push(event)
     }
   }
@@ -362,7 +360,6 @@ export class ConsensusDriver {
     this.#timers.clear()
     const beganMs = this.#beganMs ?? performance.now()
     this.#beganMs = null
-    this.#withoutUsers = this.#options.pool.proposersWithoutUsers(ledger.header.proposals)
     await this.#options.chain.append(ledger, certificate, beganMs)
     await this.#own.ledgerClosed(ledger.header.seq)
     this.#options.pool.forgetBefore(ledger.header.seq)
