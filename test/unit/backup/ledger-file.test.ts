@@ -111,14 +111,17 @@ describe('an export', () => {
     const source = await filled(100)
     const first = await exportLedgers(source, file, { to: 100 })
     let done = 100
+    const writes: Promise<void>[] = []
     const second = await exportLedgers(source, `${file}2`, {
       to: 100,
       onProgress: () => {
         // The node goes on while it is read, and would prune.
-        if (done < LENGTH) void appendAll(source, [at(++done)])
-        if (done === 120) void source.prune(60)
+        if (done < LENGTH) writes.push(appendAll(source, [at(++done)]))
+        if (done === 120) writes.push(source.prune(60))
       }
     })
+    await Promise.all(writes)
+    expect(source.tip().seq).toBe(LENGTH)
     expect(second.digest).toBe(first.digest)
     expect(await readFile(`${file}2`)).toEqual(await readFile(file))
   })

@@ -90,14 +90,16 @@ describe('a cluster', () => {
     const contents = Array.from({ length: 400 }, (_, index) => Buffer.from(`message ${index}`))
     for (const content of contents) await first.network.publish('npl', content)
     await until('all messages', () => count === contents.length)
+    const published: Promise<unknown>[] = []
     vi.useFakeTimers({ toFake: ['Date'], now: Date.now() - 86_400_000 })
     try {
       // One that both still know would be known for two minutes more: each is sent again once.
       await until('one of them again', () => {
         const content = contents.pop()
-        if (content !== undefined) void first.network.publish('npl', content)
+        if (content !== undefined) published.push(first.network.publish('npl', content))
         return count > 400
       })
+      await Promise.all(published)
     } finally {
       vi.useRealTimers()
     }
