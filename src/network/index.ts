@@ -29,6 +29,7 @@ export {
   type PeerStatus,
   type PortMappingInfo,
   PROTOCOL_VERSION,
+  type PublishOptions,
   type ReachabilityInfo,
   type RelayInfo,
   type Role,

@@ -93,6 +93,8 @@ export interface NetworkLimits {
   noGossipTimeoutMs: number
   /** Own status goes to the peers no more often than this. */
   statusIntervalMs: number
+  /** Gossip that a peer does not wait for is held back this long, which is well below the wait for attestations. */
+  deferredGossipMs: number
 
   /**
    * Dial-backs wait this long after the start, while peers are busy with the node's return. Behind a NAT they do not
@@ -170,6 +172,7 @@ export const DEFAULT_LIMITS: Readonly<NetworkLimits> = {
   silentPeerTimeoutMs: 20_000,
   noGossipTimeoutMs: 15_000,
   statusIntervalMs: 2000,
+  deferredGossipMs: 50,
   reachabilityDelayMs: 5000,
 
   banBelowScore: -100,

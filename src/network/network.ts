@@ -22,6 +22,7 @@ import type {
   NetworkOptions,
   PeerInfo,
   PeerStatus,
+  PublishOptions,
   ReachabilityInfo,
   Topic
 } from './types.js'
@@ -118,9 +119,11 @@ export class Network {
    * Sends to the current `subscribers`; other peers miss the message. Equal content is delivered once in two minutes,
    * unless `resend` is set. Throws NetworkError 'too-large' or 'not-started'.
    */
-  async publish(topic: Topic, content: Uint8Array, options: { resend?: boolean } = {}): Promise<void> {
+  async publish(topic: Topic, content: Uint8Array, options: PublishOptions = {}): Promise<void> {
     this.#parts.tasks.throwIfStopped()
-    this.#parts.gossip.publish(topic, content, options.resend)
+    // Any peer may have to forward the message to a validator that this node cannot reach.
+    const mayDefer = this.#parts.liveness.unreached.length === 0
+    this.#parts.gossip.publish(topic, content, mayDefer ? options : { ...options, deferred: [] })
   }
 
   /** Sends a published message to a subscriber that came too late for it. */

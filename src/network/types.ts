@@ -168,6 +168,13 @@ export type Verdict = 'accept' | 'uncharged' | 'ignore' | 'reject'
 /** `from` is the peer that delivered the message, which need not be its author. */
 export type GossipHandler = (content: Uint8Array, from: PublicKey) => Verdict
 
+export interface PublishOptions {
+  /** The content was published before, and must also reach the peers that have seen it. */
+  resend?: boolean
+  /** These peers get the message `deferredGossipMs` later, or never if the topic's next message comes first. */
+  deferred?: readonly PublicKey[]
+}
+
 export interface NetworkEvents {
   /** The peer has passed hello. */
   'peer:connect': { publicKey: PublicKey; role: Role; address: string }

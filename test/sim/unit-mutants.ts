@@ -614,6 +614,23 @@ export const UNIT_MUTANTS: UnitMutant[] = [
     test: 'test/unit/node/consensus-driver.test.ts'
   },
   {
+    name: 'an attestation is deferred for validators with users',
+    replacements: [{ file: 'node/consensus/proposal-pool.ts', from: 'proposal?.users.length === 0', to: 'proposal' }],
+    test: 'test/unit/node/consensus-driver.test.ts'
+  },
+  {
+    name: 'a validator with users defers its attestation',
+    replacements: [
+      { file: 'node/consensus/consensus-driver.ts', from: "'attestation' && this.isDeferring", to: "'attestation'" }
+    ],
+    test: 'test/unit/node/consensus-driver.test.ts'
+  },
+  {
+    name: 'a late early answer reaches a user who has just moved here',
+    replacements: [{ file: 'node/execution/executor.ts', from: 'driver.isDeferring ?', to: 'false ?' }],
+    test: 'test/unit/node/executor.test.ts'
+  },
+  {
     name: 'finished nodes answer each other on the party line',
     replacements: [{ file: 'contract/runner.ts', from: 'end: true }, sender)', to: 'end: true })' }],
     test: 'test/unit/contract/npl.test.ts'

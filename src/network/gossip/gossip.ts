@@ -13,7 +13,7 @@ import { cutSlowest } from '../repairs/gossip-backlog.js'
 import { encodeMessageFrame, encodeTipFrame } from '../repairs/gossip-frame.js'
 import { GossipRouter, type RouterOwner } from '../repairs/gossip-router.js'
 import { READERS_MAX } from '../repairs/gossipsub.js'
-import type { Topic } from '../types.js'
+import type { PublishOptions, Topic } from '../types.js'
 import { encodeMessage, MAX_CONTENT_BYTES, TOPICS } from './gossip-message.js'
 import { GossipReader } from './gossip-reader.js'
 import { Intake } from './intake.js'
@@ -35,6 +35,7 @@ interface GossipPeer {
 export class Gossip implements RouterOwner, Startable {
   readonly #parts: GossipParts
   readonly #peers = new Map<string, GossipPeer>()
+  readonly #deferred: Partial<Record<Topic, NodeJS.Timeout>> = {}
   readonly topics: Record<Topic, string>
   readonly router: GossipRouter
   readonly intake: Intake
@@ -53,6 +54,7 @@ export class Gossip implements RouterOwner, Startable {
   }
 
   async stop(): Promise<void> {
+    for (const topic of TOPICS) clearTimeout(this.#deferred[topic])
     await this.router.pubsub.stop()
   }
 
@@ -71,7 +73,7 @@ export class Gossip implements RouterOwner, Startable {
    * Sends to every subscriber. The same content reaches a node once in two minutes, unless `resend` is set. Throws
    * NetworkError 'too-large'.
    */
-  publish(topic: Topic, content: Uint8Array, resend = false): void {
+  publish(topic: Topic, content: Uint8Array, { resend = false, deferred = [] }: PublishOptions): void {
     const max = Math.min(this.#parts.limits.maxGossipBytes, MAX_CONTENT_BYTES)
     if (content.byteLength > max) {
       throw new NetworkError('too-large', `a gossip message may have ${max} bytes; this one has ${content.byteLength}`)
@@ -81,11 +83,16 @@ export class Gossip implements RouterOwner, Startable {
     if (messageId === null) return
     this.router.offer(messageId, message)
     const frame = encodeMessageFrame(message)
-    for (const id of this.router.subscribers(message.topic)) {
-      const peer = this.#peers.get(id)
-      if (peer !== undefined && this.router.send(id, frame))
-        this.#parts.peers.count(peer.publicKey, 'out', message.data.byteLength)
+    const send = (toDeferred: boolean): void => {
+      for (const id of this.router.subscribers(message.topic)) {
+        const key = this.#peers.get(id)?.publicKey
+        if (key !== undefined && deferred.includes(key) === toDeferred && this.router.send(id, frame))
+          this.#parts.peers.count(key, 'out', message.data.byteLength)
+      }
     }
+    send(false)
+    clearTimeout(this.#deferred[topic])
+    if (deferred.length > 0) this.#deferred[topic] = setTimeout(send, this.#parts.limits.deferredGossipMs, true)
   }
 
   /** Sends a published message to a subscriber that came too late for it. */

@@ -36,7 +36,7 @@ export interface ConsensusDriverOptions {
   pool: ProposalPool
   peers: {
     readonly relaysGossip: boolean
-    publish(topic: 'consensus', bytes: Uint8Array, resend: boolean): void
+    publish(topic: 'consensus', bytes: Uint8Array, resend: boolean, deferred?: readonly PublicKey[]): void
     repeatTo(peer: PublicKey, bytes: Uint8Array): void
   }
   wishes: { readonly own: ConfigWish[]; hear(validator: PublicKey, seq: number, wishes: ConfigWish[]): void }
@@ -81,6 +81,8 @@ export class ConsensusDriver {
   readonly #own: OwnMessages
   /** When the first proposal for the ledger being decided arrived, by performance.now(). */
   #beganMs: number | null = null
+  /** The validators that named no user for the last ledger. They defer their attestations to each other. */
+  #withoutUsers: PublicKey[] = []
   readonly #intake: GossipIntake
 
   private constructor(options: ConsensusDriverOptions, core: Consensus, restored: Restored | null) {
@@ -155,6 +157,10 @@ export class ConsensusDriver {
   }
   get isValidator(): boolean {
     return this.#core.isValidator
+  }
+  /** True when this validator had no users in the last ledger, so that attestations may reach it late. */
+  get isDeferring(): boolean {
+    return this.#withoutUsers.includes(this.#options.signer.publicKey)
   }
   /** Validators that were caught signing two proposals for one seq. */
   get equivocators(): string[] {
@@ -295,7 +301,9 @@ export class ConsensusDriver {
   async #say(messages: OwnMessage[]): Promise<void> {
     await this.#options.journal.flush()
     for (const { bytes, event } of messages) {
-      this.#options.peers.publish('consensus', bytes, false)
+      // A validator with users defers nothing, because it may answer them and then die.
+      const deferred = event.type === 'attestation' && this.isDeferring ? this.#withoutUsers : []
+      this.#options.peers.publish('consensus', bytes, false, deferred)
       this.#queue.push(event)
     }
   }
@@ -360,6 +368,7 @@ export class ConsensusDriver {
     this.#timers.clear()
     const beganMs = this.#beganMs ?? performance.now()
     this.#beganMs = null
+    this.#withoutUsers = this.#options.pool.proposersWithoutUsers(ledger.header.proposals)
     await this.#options.chain.append(ledger, certificate, beganMs)
     await this.#own.ledgerClosed(ledger.header.seq)
     this.#options.pool.forgetBefore(ledger.header.seq)

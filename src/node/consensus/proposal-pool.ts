@@ -207,6 +207,14 @@ export class ProposalPool {
     return this.#checked.get(hash)?.whole
   }
 
+  /** The validators whose proposals among these are held here, and name no user. */
+  proposersWithoutUsers(hashes: readonly Hash[]): PublicKey[] {
+    return hashes.flatMap((hash) => {
+      const proposal = this.#checked.get(hash)?.proposal
+      return proposal?.users.length === 0 ? proposal.validator : []
+    })
+  }
+
   /** Drops what belongs to ledgers before `seq`. */
   forgetBefore(seq: number): void {
     this.#oldest = Math.max(this.#oldest, seq)

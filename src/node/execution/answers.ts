@@ -25,7 +25,10 @@ export interface SettledOutputs {
 export interface AnswersOptions {
   users: Users
   /** The way to the users on `hpport`, whose outputs wait for the validators' signatures. */
-  proofs: { settled(result: SettledOutputs): void; deliver(result: SettledOutputs): PublicKey[] }
+  proofs: {
+    settled(result: SettledOutputs): void
+    deliver(result: SettledOutputs, mayHear: (user: PublicKey) => boolean): PublicKey[]
+  }
   chain: Pick<Chain, 'agreed'>
 }
 
@@ -47,8 +50,16 @@ export class Answers {
     return (this.#options.users.server?.users().length ?? 0) > 0
   }
 
-  /** Callers may give the same ledger again, and in any order. */
-  async give(settlement: Settlement): Promise<void> {
+  connectedUsers(): Set<PublicKey> {
+    return new Set(this.#options.users.server?.users().map(({ key }) => key))
+  }
+
+  /**
+   * Callers may give the same ledger again, and in any order.
+   *
+   * @param audience limits the answer to these users
+   */
+  async give(settlement: Settlement, audience: ReadonlySet<PublicKey> | null = null): Promise<void> {
     const { ledger } = settlement
     const { timeMs } = ledger.header
     this.#options.proofs.settled(resultOf(settlement))
@@ -56,22 +67,25 @@ export class Answers {
     // An earlier process may have answered this ledger, even if damage has taken its record.
     if (timeMs <= this.#markAtStartMs) return
     // A ledger beyond the mark is unanswered for certain, so its users need not wait for the store.
-    const told = this.#mark.take(timeMs) ? this.#tell(settlement) : null
-    await this.#executions.answerOnce(ledger, () => told ?? this.#tell(settlement))
+    const tell = () => this.#tell(settlement, (user) => audience?.has(user) ?? true)
+    const told = this.#mark.take(timeMs) ? tell() : null
+    await this.#executions.answerOnce(ledger, () => told ?? tell())
   }
 
   /** @returns the users who were sent anything */
-  #tell(settlement: Settlement): PublicKey[] {
+  #tell(settlement: Settlement, mayHear: (user: PublicKey) => boolean): PublicKey[] {
     const { users, proofs, chain } = this.#options
     const { server } = users
     if (server === null) return []
     const { status, ledger } = settlement
     const failure = failureOf(settlement)
-    const told = new Set(proofs.deliver(resultOf(settlement)))
+    const told = new Set(proofs.deliver(resultOf(settlement), mayHear))
     for (const { user, content } of outputsOf(settlement)) {
+      if (!mayHear(user)) continue
       for (const message of splitOutput(content, chain.agreed)) if (server.deliver(user, message) > 0) told.add(user)
     }
     for (const [user, ids] of inputIdsByUser(ledger)) {
+      if (!mayHear(user)) continue
       if (failure !== null && server.notify(user, failure) > 0) told.add(user)
       // This notice comes last, because clients take it as the end of what these inputs have caused.
       if (server.notify(user, { notice: 'inputs_settled', seq: ledger.header.seq, status, ids }) > 0) told.add(user)

@@ -1,6 +1,6 @@
 import type { Logger } from 'pino'
 import type { NodeConfig } from '../../config/index.js'
-import type { ConsensusConfig, ExecutionResult, Hash, Ledger, LedgerHeader } from '../../consensus/types.js'
+import type { ConsensusConfig, ExecutionResult, Hash, Ledger, LedgerHeader, PublicKey } from '../../consensus/types.js'
 import { ContractError, type ContractRunner, type Execution } from '../../contract/index.js'
 import { ATTEMPTS_MAX, isDamage, type LedgerStore, orNull } from '../../ledger/index.js'
 import type { StateStore } from '../../state/index.js'
@@ -76,6 +76,8 @@ export class Executor implements LedgerFollower {
   #lastExecution: LastExecution | null = null
   /** The run that waits for the next ledger. */
   #unsettled: Run | null = null
+  /** The users who may get the early answer of that run; null for all who are connected by then. */
+  #audience: ReadonlySet<PublicKey> | null = null
   /** The newest result that is known before the ledger which agrees on it. */
   #certain: { seq: number; result: ExecutionResult } | null = null
   /** The header of the ledger executed last, which the store may have pruned since. */
@@ -277,10 +279,12 @@ export class Executor implements LedgerFollower {
 
   /** Hands a result to consensus, for the next proposal. */
   #report(run: Run): void {
-    const { ledgers, backlog, pending, driver } = this.#options
+    const { ledgers, backlog, answers, pending, driver } = this.#options
     const { seq } = run.ledger.header
     this.#signal.throwIfAborted()
     this.#unsettled = run
+    // Another node may answer well before this one. A user who moves here in between must not be answered again.
+    this.#audience = driver.isDeferring ? answers.connectedUsers() : null
     backlog.executed(seq)
     ledgers.holdFrom(seq)
     if (seq === ledgers.tip().seq) pending.ledgerExecuted()
@@ -298,7 +302,7 @@ export class Executor implements LedgerFollower {
       return
     this.agreedState.certain(this.#unsettled)
     answers
-      .give({ status: 'ok', ledger, outputs, stateRoot: result.stateRoot })
+      .give({ status: 'ok', ledger, outputs, stateRoot: result.stateRoot }, this.#audience)
       .catch((error: unknown) => lifecycle.fail(error))
     if (ledger.header.seq === ledgers.tip().seq) pending.usersAnswered()
   }

@@ -33,9 +33,9 @@ export class Peers implements LedgerFollower {
     return peers.sort((a, b) => Number(b.inUnl) - Number(a.inUnl)).map(({ publicKey }) => publicKey)
   }
 
-  /** @param resend the same bytes were published before, and must also reach peers that have seen them */
-  publish(topic: 'consensus' | 'npl', bytes: Uint8Array, resend: boolean): void {
-    this.#network.publish(topic, bytes, { resend }).catch((error: unknown) => {
+  /** The last two parameters are those of `PublishOptions`. */
+  publish(topic: 'consensus' | 'npl', bytes: Uint8Array, resend: boolean, deferred: readonly PublicKey[] = []): void {
+    this.#network.publish(topic, bytes, { resend, deferred }).catch((error: unknown) => {
       if (!this.#signal.aborted) this.#log.warn({ err: error }, 'a message could not be sent')
     })
   }

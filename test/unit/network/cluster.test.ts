@@ -29,7 +29,7 @@ describe('a cluster', () => {
     }
   })
 
-  it('repeats a message to one peer alone', { timeout: 60_000 }, async () => {
+  it('sends a deferred message later, or never if the next one comes first', { timeout: 60_000 }, async () => {
     const [sender, ...receivers] = (await startCluster(3)).map(({ network }) => network)
     const got = receivers.map((network) => {
       const texts: string[] = []
@@ -39,10 +39,18 @@ describe('a cluster', () => {
       })
       return texts
     })
-    sender!.repeatTo(receivers[1]!.publicKey, 'consensus', Buffer.from('missed'))
-    await sender!.publish('consensus', Buffer.from('for all'))
-    await until('both have the last message', () => got.every((texts) => texts.includes('for all')))
-    expect(got).toEqual([['for all'], ['missed', 'for all']])
+    const deferred = [receivers[1]!.publicKey]
+    void sender!.publish('consensus', Buffer.from('replaced'), { deferred })
+    // The offer by IHAVE would bring the message after all.
+    sender!.withdraw('consensus')
+    void sender!.publish('consensus', Buffer.from('late'), { deferred })
+    sender!.withdraw('consensus')
+    sender!.repeatTo(deferred[0]!, 'consensus', Buffer.from('first'))
+    await until('both have the last message', () => got.every((texts) => texts.includes('late')))
+    expect(got).toEqual([
+      ['replaced', 'late'],
+      ['first', 'late']
+    ])
   })
 
   it('has a stopped node back after its restart, with gossip both ways', { timeout: 60_000 }, async () => {

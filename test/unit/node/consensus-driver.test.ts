@@ -10,7 +10,7 @@ import {
   signPayload,
   voteBytes
 } from '../../../src/codec/index.js'
-import { tipOf } from '../../../src/consensus/close-ledger.js'
+import { closeLedger, tipOf } from '../../../src/consensus/close-ledger.js'
 import type { ProposalUser } from '../../../src/consensus/types.js'
 import type { Signer } from '../../../src/crypto/index.js'
 import { ConsensusDriver, type ConsensusDriverOptions } from '../../../src/node/consensus/consensus-driver.js'
@@ -122,7 +122,7 @@ async function startDriver(file: MemoryFile, peers: Partial<ConsensusDriverOptio
   driver.connect(IDLE_PARTNERS)
   driver.start()
   onTestFinished(() => driver.stop())
-  return driver
+  return { driver, pool }
 }
 
 const UNCHANGED = { ...genesis.header.result, status: 'ok' as const }
@@ -132,7 +132,7 @@ it('repeats its proposal to a validator that connects, but only once the proposa
   const repeated: [string, string][] = []
   const repeatTo = (peer: string, bytes: Uint8Array) =>
     void repeated.push([peer, decodeConsensusMessage(bytes, OPTIONS.maxGossipBytes).type])
-  const driver = await startDriver(file, { repeatTo })
+  const { driver } = await startDriver(file, { repeatTo })
   const endSync = await new Promise<() => void>((resolve) => {
     file.sync = () => new Promise((end) => resolve(end))
     driver.executed(0, UNCHANGED)
@@ -145,6 +145,35 @@ it('repeats its proposal to a validator that connects, but only once the proposa
   endSync()
   await Promise.all(greetings)
   expect([early, repeated]).toEqual([[], [[validator, 'proposal']]])
+})
+
+it.each([
+  ['defers its attestation for validators without users, if it has none itself', 1, [0, 2]],
+  ['defers nothing if it has users', 0, []]
+])('%s', async (_name, withUser, deferredFor) => {
+  const published: [string, readonly string[]][] = []
+  const { driver, pool } = await startDriver(new MemoryFile(), {
+    publish: (_, bytes, __, deferred = []) =>
+      void published.push([decodeConsensusMessage(bytes, OPTIONS.maxGossipBytes).type, deferred.toSorted()])
+  })
+  const [user] = makeUsers(1) as [ProposalUser]
+  const input = { user: user.key, ordinal: 0, id: '04'.repeat(32), content: Buffer.from('input') }
+  const draft = { seq: 1, lcl: genesis.hash, timeMs: 1, result: UNCHANGED, wishes: [] }
+  const proposals = [0, 1, 2].map((index) => {
+    const selection = index === withUser ? { users: [user], inputs: [input] } : { users: [], inputs: [] }
+    const { proposal } = pool.create({ ...draft, timeMs: index + 1, selection })
+    return Object.assign(proposal, { validator: SIGNERS[index]!.publicKey })
+  })
+  const ledger = closeLedger(tipOf(genesis), proposals, config)
+  await driver.certified(ledger, { seq: 1, attempt: 0, hash: ledger.hash, signatures: [] })
+  driver.executed(1, { ...UNCHANGED, outputsRoot: '02'.repeat(32) })
+  await vi.waitFor(() => expect(published).toHaveLength(1), 20_000)
+  driver.inputsWaiting()
+  await vi.waitFor(() => expect(published).toHaveLength(2), 20_000)
+  expect(published).toEqual([
+    ['attestation', deferredFor.map((index) => SIGNERS[index]!.publicKey).sort()],
+    ['proposal', []]
+  ])
 })
 
 function makeUsers(count: number): ProposalUser[] {

@@ -65,6 +65,8 @@ class Rig {
   #scanned = rootAfter(0)
   executionMs = 0
   hasUsers = true
+  users = [USER]
+  readonly audiences: unknown[] = []
   readonly executor: Executor
   readonly passedOver: PassedOver
   readonly lifecycle = new Lifecycle(tmpdir(), pino({ level: 'silent' }))
@@ -101,7 +103,7 @@ class Rig {
       ledgers,
       state: fakes.state,
       runner: { ...fakes.contract, setLimits: () => {}, stop: async () => {} },
-      driver: { executed: fakes.onExecuted },
+      driver: { executed: fakes.onExecuted, isDeferring: fakes.isDeferring },
       pending: { ledgerExecuted: () => {}, usersAnswered: () => {} },
       network: fakes,
       peers: fakes,
@@ -148,6 +150,7 @@ class Rig {
         rig.asked.push(seq)
         return answerOf(seq)
       },
+      isDeferring: false,
       findRoots: async (): Promise<Hash[]> => [],
       copyState: async (root: Hash) => {
         rig.copied.push(root)
@@ -161,7 +164,12 @@ class Rig {
     }
   }
 
-  async give(settlement: Settlement): Promise<void> {
+  connectedUsers(): Set<string> {
+    return new Set(this.users)
+  }
+
+  async give(settlement: Settlement, audience?: unknown): Promise<void> {
+    this.audiences.push(audience)
     const { seq } = settlement.ledger.header
     if (seq === this.backlog.newest) this.certain.push(settlement)
     else if (seq < (this.settled.at(-1)?.ledger.header.seq ?? 0)) this.late.push(settlement)
@@ -302,6 +310,18 @@ describe('a result that is certain before the next ledger', () => {
     expect(rig.certain.length).toBe(1)
     rig.executor.resultCertain(2, resultOf(2))
     expect(rig.certain[1]).toMatchObject({ ledger: { header: { seq: 2 } } })
+    await rig.lifecycle.stop()
+  })
+
+  it.each([
+    ['only the users of before, where attestations come late', true, new Set([USER])],
+    ['users who connected after the execution too', false, null]
+  ])('reaches %s', async (_name, isDeferring, audience) => {
+    const rig = new Rig({ isDeferring })
+    await rig.waitUntilIdle()
+    rig.users = [USER, 'cd'.repeat(32)]
+    rig.executor.resultCertain(1, resultOf(1))
+    expect(rig.audiences).toEqual([audience])
     await rig.lifecycle.stop()
   })
 
