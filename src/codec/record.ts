@@ -140,7 +140,8 @@ function certificateToPb(certificate: Certificate, unl: readonly PublicKey[]): p
     seq: certificate.seq,
     attempt: certificate.attempt,
     hash: hexToBytes(certificate.hash, HASH_BYTES, 'certificate: hash'),
-    signatures
+    signatures,
+    isUnanimous: certificate.isUnanimous === true
   }
 }
 
@@ -164,7 +165,13 @@ function certificateFromPb(message: pb.Certificate, unl: readonly PublicKey[]): 
     return { validator: key, signature }
   })
   const hash = bytesToHex(message.hash, HASH_BYTES, 'certificate: hash')
-  return { seq: message.seq, attempt: message.attempt, hash, signatures }
+  return {
+    seq: message.seq,
+    attempt: message.attempt,
+    hash,
+    signatures,
+    ...(message.isUnanimous && { isUnanimous: true })
+  }
 }
 
 /**

@@ -113,7 +113,7 @@ export class Consensus {
   }
   /** True if this attempt's quorum of prevotes has been acted on, so that further prevotes change nothing. */
   hasPrevoteQuorum(seq: number, attempt: number): boolean {
-    return seq === this.seq && this.#decision.validAttempt === attempt
+    return seq === this.seq && this.#decision.hasPrevoteQuorum(attempt)
   }
   get attempt(): number {
     return this.#decision.attempt
@@ -352,6 +352,7 @@ export class Consensus {
       config: this.#config,
       unl: this.#unl,
       quorum: this.#quorum,
+      wire: this.wire,
       speaks: this.#speaks(),
       tip: this.#tip,
       expected: this.#expected,

@@ -3,6 +3,7 @@ import type { LedgerTip } from './close-ledger.js'
 import { ContentFinder } from './content-finder.js'
 import type { ConsensusEffect, Journaled, Lock, Timeouts, TimerKind } from './events.js'
 import { type Content, ProposalBook } from './proposal-book.js'
+import { safeFaults } from './quorum.js'
 import type { Timers } from './timers.js'
 import type {
   Candidate,
@@ -15,7 +16,8 @@ import type {
   Vote,
   VoteKind
 } from './types.js'
-import { VoteBook } from './vote-book.js'
+import { mayCloseUnanimously } from './unanimity.js'
+import { type Tally, VoteBook } from './vote-book.js'
 
 export interface DecisionOptions {
   self: PublicKey
@@ -23,6 +25,8 @@ export interface DecisionOptions {
   /** The validators, sorted. */
   unl: readonly PublicKey[]
   quorum: number
+  /** The wire version in force. */
+  wire: number
   /** False for an observer and for a silent validator, which both follow without voting. */
   speaks: boolean
   /** The last closed ledger. */
@@ -37,9 +41,12 @@ export interface DecisionOptions {
 }
 
 type Step = 'propose' | 'prevote' | 'precommit'
+type Closed = { ledger: Ledger; certificate: Certificate }
 
 /** No node skips beyond this attempt, which leaves half of the encodable attempts for further progress. */
 const SKIP_MAX = 2 ** 31
+/** The last prevotes are awaited for this share of `prevoteMs`. A precommit that comes too soon only costs messages. */
+const UNANIMITY_WAIT = 0.1
 
 /** How one ledger is decided: the attempts, votes and lock of one seq. Line numbers are those of algorithm 1. */
 export class Decision {
@@ -61,6 +68,7 @@ export class Decision {
   #valid: Lock | null = null
   #candidateMade = false
   #proposeTimerOver = false
+  #unanimityTimerOver = false
 
   constructor(options: DecisionOptions) {
     const { tip, config, unl, quorum, timeouts, timers, emit } = options
@@ -78,12 +86,13 @@ export class Decision {
     if (options.journaled !== null) this.#restore(options.journaled)
   }
 
-  /** Attempt of the newest quorum of prevotes for a ledger whose content is known; null before the first. */
-  get validAttempt(): number | null {
-    return this.#valid?.attempt ?? null
-  }
   get attempt(): number {
     return this.#attempt
+  }
+
+  /** True if this attempt's quorum of prevotes has been acted on, and further prevotes cannot close its ledger. */
+  hasPrevoteQuorum(attempt: number): boolean {
+    return this.#valid?.attempt === attempt && !(attempt === 0 && this.#mayBeUnanimous(this.#valid))
   }
 
   // Messages for this seq, signed by members of the UNL
@@ -114,6 +123,7 @@ export class Decision {
     if (kind === 'resend') this.#resend()
     else if (attempt !== this.#attempt) return
     else if (kind === 'propose') this.#proposeTimerOver = true
+    else if (kind === 'unanimity') this.#unanimityTimerOver = true
     else if (kind === 'prevote') {
       // Lines 61-64: no quorum for one value in time.
       if (this.#step === 'prevote') this.#vote('precommit', null)
@@ -129,11 +139,12 @@ export class Decision {
   }
 
   /** Casts the votes that are due. @returns the closed ledger, which ends this decision, or null */
-  decide(): { ledger: Ledger; certificate: Certificate } | null {
+  decide(): Closed | null {
+    this.#tryRelease()
     this.#tryCandidate()
     this.#tryPrevote()
     this.#tryPrecommit()
-    return this.#findClosed()
+    return this.#findUnanimous() ?? this.#findClosed()
   }
 
   /** Moves on when the precommits of this attempt cannot close a ledger any more; else sets their timer. */
@@ -150,15 +161,51 @@ export class Decision {
     return false
   }
 
+  // Closing by the prevotes of all
+
+  #mayBeUnanimous({ ledger }: Content): boolean {
+    return mayCloseUnanimously(ledger.header, this.#options.config, this.#options.wire)
+  }
+
+  #pledge(hash: Hash): void {
+    const content = this.#proposals.content(hash)
+    if (content === undefined || !this.#mayBeUnanimous(content)) return
+    this.#lock = { attempt: 0, ledger: content.ledger, proposals: content.proposals, prevotes: null }
+  }
+
+  /** One of this many dissenters is honest, which shows that the pledged ledger cannot have closed unanimously. */
+  #tryRelease(): void {
+    if (this.#lock?.prevotes !== null) return
+    const liarsMax = safeFaults(this.#options.unl.length, this.#quorum)
+    if (this.#votes.dissenters(this.#lock.ledger.hash) > liarsMax) this.#lock = null
+  }
+
+  /** True while a precommit may still prove needless. */
+  #awaitsUnanimity({ most, total }: Tally): boolean {
+    if (this.#attempt > 0 || this.#lock?.prevotes !== null || most < total || this.#unanimityTimerOver) return false
+    this.#timers.set('unanimity', UNANIMITY_WAIT * this.#timeouts.prevoteMs)
+    return true
+  }
+
+  #findUnanimous(): Closed | null {
+    const { leader, most } = this.#votes.tally(0, 'prevote')
+    if (leader === null || most < this.#options.unl.length) return null
+    const content = this.#contents.find(leader)
+    if (content === undefined || !this.#mayBeUnanimous(content)) return null
+    const prevotes = this.#votes.voteSet(this.#seq, 0, 'prevote', leader)
+    return { ledger: content.ledger, certificate: { ...prevotes, isUnanimous: true } }
+  }
+
   // Candidates and prevotes
 
-  /** An attempt's coordinator proposes its valid value, or else a ledger from the proposals that it holds (lines 14-19). */
+  /** The coordinator proposes its valid value, or its pledge, or else a ledger of the proposals that it holds (lines 14-19). */
   #tryCandidate(): void {
     const { self, speaks } = this.#options
     if (this.#attempt === 0 || this.#candidates.coordinator(this.#attempt) !== self) return
     if (this.#candidateMade || !speaks) return
-    // A unanimous quorum also needs a validator that equivocated because it forgot its first proposal.
-    const content = this.#valid ?? this.#build(this.#proposals.held()) ?? this.#build(this.#proposals.firsts())
+    const bound = this.#valid ?? this.#lock
+    // A quorum of all also needs a validator that equivocated because it forgot its first proposal.
+    const content = bound ?? this.#build(this.#proposals.held()) ?? this.#build(this.#proposals.firsts())
     if (content === null) return
     this.#candidateMade = true
     this.#emit({
@@ -199,6 +246,7 @@ export class Decision {
   #prevoteIfAllowed(hash: Hash, validAttempt: number): void {
     const free = this.#lock === null || this.#lock.ledger.hash === hash
     const unlocked = this.#lock !== null && validAttempt >= this.#lock.attempt && validAttempt < this.#attempt
+    if (free && this.#attempt === 0) this.#pledge(hash)
     this.#vote('prevote', free || unlocked ? hash : null)
   }
 
@@ -221,7 +269,9 @@ export class Decision {
 
   #tryPrecommit(): void {
     if (this.#step === 'propose') return
-    const { leader, most, total, gone } = this.#votes.tally(this.#attempt, 'prevote')
+    const tally = this.#votes.tally(this.#attempt, 'prevote')
+    const { leader, most, total, gone } = tally
+    if (most >= this.#quorum && this.#awaitsUnanimity(tally)) return
     if (most >= this.#quorum) {
       if (leader !== null)
         this.#lockOn(leader) // Lines 36-43
@@ -254,7 +304,7 @@ export class Decision {
     return most + this.#options.unl.length - total < this.#quorum
   }
 
-  #findClosed(): { ledger: Ledger; certificate: Certificate } | null {
+  #findClosed(): Closed | null {
     for (const attempt of this.#votes.attempts()) {
       const { leader, most } = this.#votes.tally(attempt, 'precommit')
       if (leader === null || most < this.#quorum) continue
@@ -273,7 +323,7 @@ export class Decision {
     const key = `${this.#attempt} ${kind}`
     if (this.#voted.has(key)) return
     this.#voted.set(key, hash)
-    const lock = kind === 'precommit' && hash !== null ? this.#lock : null
+    const lock = hash !== null && (kind === 'precommit' || this.#attempt === 0) ? this.#lock : null
     const content = hash === null ? undefined : this.#proposals.content(hash)
     const proposals = kind === 'prevote' ? (content?.ledger.header.proposals ?? []) : []
     const { unl } = this.#options
@@ -314,7 +364,7 @@ export class Decision {
     const last = (kind: VoteKind): boolean => this.#voted.has(`${this.#attempt} ${kind}`)
     this.#step = last('precommit') ? 'precommit' : last('prevote') ? 'prevote' : 'propose'
     this.#lock = journaled.lock
-    this.#valid = journaled.lock
+    this.#valid = journaled.lock?.prevotes ? journaled.lock : null
     if (journaled.lock !== null) this.#proposals.keep(journaled.lock)
     // Messages from before the restart may be lost, because all validators may have restarted.
     this.#resend()

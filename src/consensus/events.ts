@@ -14,7 +14,7 @@ import type {
 
 /** 'attest' ends the wait for the others' attestations. 'confirm' makes the ledger after an attestation due. */
 export type PaceTimerKind = 'min-pace' | 'idle-pace' | 'attest' | 'confirm'
-export type TimerKind = PaceTimerKind | 'propose' | 'prevote' | 'precommit' | 'resend'
+export type TimerKind = PaceTimerKind | 'propose' | 'unanimity' | 'prevote' | 'precommit' | 'resend'
 
 export interface Timer {
   kind: TimerKind
@@ -48,7 +48,8 @@ export interface Lock {
   attempt: number
   ledger: Ledger
   proposals: Proposal[]
-  prevotes: VoteSet
+  /** Null for a pledge, the weak lock that comes with a prevote in attempt 0. */
+  prevotes: VoteSet | null
 }
 
 /** What the caller has to do, in this order. */

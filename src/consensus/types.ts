@@ -143,8 +143,11 @@ export interface VoteSet {
   signatures: VoteSignature[]
 }
 
-/** q precommits of one attempt: proof that the ledger is closed. */
-export type Certificate = VoteSet
+/** Proof that a ledger is closed: q precommits of one attempt, unless `isUnanimous`. */
+export interface Certificate extends VoteSet {
+  /** The signatures are the prevotes of all validators in attempt 0. */
+  isUnanimous?: true
+}
 
 export interface UserProof {
   /** When the challenge ran out, ms since the epoch. */

@@ -1,7 +1,16 @@
 import type { ConsensusConfig } from './types.js'
 
 /** The range of wire versions that this release speaks, and the version that brought each feature. */
-export const WIRE = { oldest: 2, newest: 4, attestations: 3, tips: 3, signedInputs: 4, programs: 4 } as const
+export const WIRE = {
+  oldest: 2,
+  newest: 5,
+  attestations: 3,
+  tips: 3,
+  signedInputs: 4,
+  programs: 4,
+  upgrades: 4,
+  unanimity: 5
+} as const
 
 /** Returns the wire version in force: every node understands it, and no node broadcasts anything newer. */
 export function wireOf(config: ConsensusConfig): number {

@@ -5,7 +5,8 @@ import { messageOf } from '../thrown.js'
 
 /**
  * Returns the reason why a certificate does not close its ledger, or null if it does. At least `q` distinct members of
- * `unl` must have signed a precommit for its network, seq, attempt and hash. Every signature must be valid.
+ * `unl` must have signed a precommit for its network, seq, attempt and hash. A unanimous certificate needs the
+ * prevotes of all members in attempt 0 instead. Every signature must be valid.
  */
 export function findCertificateProblem(
   certificate: Certificate,
@@ -13,18 +14,21 @@ export function findCertificateProblem(
   q: number,
   networkId: Hash
 ): string | null {
-  const { seq, attempt, hash, signatures } = certificate
+  const { seq, attempt, hash, signatures, isUnanimous } = certificate
   if (signatures.length > unl.length)
     return `certificate has ${signatures.length} signatures for a UNL of ${unl.length}`
   const members = new Set(unl)
   const signers = new Set(signatures.map(({ validator }) => validator))
   if (signers.size !== signatures.length) return 'certificate counts a validator twice'
   if (signers.size < q) return `certificate has ${signers.size} signatures, the quorum is ${q}`
+  if (isUnanimous && (signers.size < unl.length || attempt > 0))
+    return `certificate of prevotes has ${signers.size} of ${unl.length} signatures, from attempt ${attempt}`
   for (const signer of signers)
     if (!members.has(signer)) return `certificate signer ${signer} is not in the UNL in force`
+  const kind = isUnanimous ? 'prevote' : 'precommit'
   let signed: Uint8Array
   try {
-    signed = signingBytes(SIGNING_DOMAINS.vote, voteBytes(networkId, { seq, attempt, kind: 'precommit', hash }))
+    signed = signingBytes(SIGNING_DOMAINS.vote, voteBytes(networkId, { seq, attempt, kind, hash }))
   } catch (error) {
     return messageOf(error)
   }

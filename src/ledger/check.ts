@@ -1,6 +1,8 @@
 import { configHashOf, inputsHashOf, ledgerHashOf, usersHashOf } from '../codec/index.js'
 import { quorumOf } from '../consensus/quorum.js'
 import type { Certificate, ConsensusConfig, Hash, Ledger, LedgerHeader } from '../consensus/types.js'
+import { mayCloseUnanimously } from '../consensus/unanimity.js'
+import { wireOf } from '../consensus/wire.js'
 import { findCertificateProblem } from './certificate.js'
 
 /** Header and hash of a ledger. */
@@ -41,6 +43,8 @@ export function findClosingProblem(link: LedgerLink, certificate: Certificate, c
   const { header, hash } = link
   if (certificate.seq !== header.seq) return `certificate is for seq ${certificate.seq}`
   if (certificate.hash !== hash) return `certificate is for ledger ${certificate.hash}`
+  if (certificate.isUnanimous && !mayCloseUnanimously(header, config, wireOf(config)))
+    return 'certificate consists of prevotes, which cannot close this ledger'
   const q = quorumOf(config.unl.length, config.threshold)
   return findCertificateProblem(certificate, config.unl, q, header.networkId)
 }

@@ -1,5 +1,5 @@
 import { execFileSync, spawnSync } from 'node:child_process'
-import { mkdirSync, symlinkSync } from 'node:fs'
+import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { buildSync } from 'esbuild'
@@ -9,7 +9,8 @@ const ROOT = fileURLToPath(new URL('../../', import.meta.url))
 /** The last commit of each older wire version that this release must run beside. */
 export const OLD_RELEASES = [
   { wire: 2, isPublished: true, commit: 'e1ad5caa144ad207c66d5debda597e60ce2251b8' },
-  { wire: 3, isPublished: false, commit: 'ebc2566aa58cceec02be028d735b3ba598f8795c' }
+  { wire: 3, isPublished: false, commit: 'ebc2566aa58cceec02be028d735b3ba598f8795c' },
+  { wire: 4, isPublished: true, commit: 'ad6660bf79c45b2df6e4a0ef3e0a15870bfca115' }
 ]
 
 export function hasCommit(commit: string): boolean {
@@ -19,11 +20,14 @@ export function hasCommit(commit: string): boolean {
 /** Bundles a commit's sources in `dir` with today's libraries, and returns the path of its program. */
 export function buildRelease(commit: string, dir: string): string {
   mkdirSync(dir, { recursive: true })
-  const archive = ['archive', commit, 'src', 'scripts/bundle.mjs', 'package.json', 'tsconfig.json']
+  const archive = ['archive', commit, 'src', 'scripts', 'package.json', 'tsconfig.json']
   const input = execFileSync('git', archive, { cwd: ROOT, maxBuffer: 64 * 1024 * 1024 })
   execFileSync('tar', ['-x', '--no-same-owner', '-C', dir], { input })
   symlinkSync(join(ROOT, 'node_modules'), join(dir, 'node_modules'))
-  execFileSync(process.execPath, ['scripts/bundle.mjs'], { cwd: dir })
+  // The list of licences cannot be made through a linked node_modules, and no test reads it.
+  const script = join(dir, 'scripts/bundle.mjs')
+  writeFileSync(script, readFileSync(script, 'utf8').replace('Object.keys(inputs)', '[]'))
+  execFileSync(process.execPath, [script], { cwd: dir })
   buildSync({
     absWorkingDir: dir,
     entryPoints: ['src/cli/*.cts'],

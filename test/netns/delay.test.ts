@@ -13,8 +13,8 @@ import { createNetwork, describeLab } from './setup.js'
 
 const NAMES = ['one', 'two', 'three', 'four']
 const DELAY_MS = 150
-/** Proposals, prevotes, precommits. */
-const DELAYS_OF_A_LEDGER = 3
+/** Proposals and prevotes. */
+const DELAYS_OF_A_LEDGER = 2
 /** The first proposal to those who have no input, a ledger, and the attestations, all of the same outputs. */
 const DELAYS_OF_AN_ANSWER = 1 + DELAYS_OF_A_LEDGER + 1
 const SLACK = 1.5
@@ -55,7 +55,8 @@ describeLab('a wide network', () => {
     const without = await measure(network)
     console.log(formatFigures(`${DELAY_MS} ms each way`, { firstLedgerMs, directness, ledgers, answers }))
     console.log(formatFigures('no delay', without))
-    expect(ledgers.p50 - without.ledgers.p50).toBeLessThanOrEqual(SLACK * DELAYS_OF_A_LEDGER * DELAY_MS)
+    // The users wait for the attestations before they send the inputs of the next ledger.
+    expect(ledgers.p50 - without.ledgers.p50).toBeLessThanOrEqual(SLACK * (DELAYS_OF_A_LEDGER + 1) * DELAY_MS)
     expect(answers.p50 - without.answers.p50).toBeLessThanOrEqual(SLACK * DELAYS_OF_AN_ANSWER * DELAY_MS)
     // Nothing is faster than the delay, else it was not there.
     expect(ledgers.p50).toBeGreaterThanOrEqual(DELAYS_OF_A_LEDGER * DELAY_MS - 5)

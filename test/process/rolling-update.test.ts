@@ -48,10 +48,12 @@ it.for(OLD_RELEASES.filter(({ isPublished }) => isPublished || IS_LONG))(
     await update(1, 0)
     await update(2, 4)
 
-    expect(await wireAt(first)).toBe(WIRE.oldest)
+    const inForce = wire < WIRE.upgrades ? WIRE.oldest : wire
+    expect(await wireAt(first)).toBe(inForce)
     const lagging = `${last.publicKey.slice(0, 16)}… (speaks ${wire})`
     await first.waitFor('the old validator’s name', ({ warnings }) => warnings.join().includes(lagging))
-    expect((await callCli(['deploy', first.dir, 'original'])).stderr).toContain('stays at wire version 2')
+    if (inForce < WIRE.programs)
+      expect((await callCli(['deploy', first.dir, 'original'])).stderr).toContain('stays at wire version 2')
     // A message that the peer cannot read costs 25 points. A busy peer may lose a few to rate limits.
     for (const node of cluster.nodes) expect((await node.peers()).filter(({ score }) => score < -10)).toEqual([])
 

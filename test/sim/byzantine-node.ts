@@ -329,6 +329,8 @@ export function forgeLedgers(
   const kind = random.between(0, 4)
   if (kind === 0) return outOfTurn
   if (kind === 1) return [{ ledger: forged, certificate }]
+  if (kind === 2 && certificate.isUnanimous)
+    return [{ ledger, certificate: { ...certificate, signatures: certificate.signatures.slice(1) } }]
   if (kind === 2) return [{ ledger, certificate: { ...certificate, attempt: certificate.attempt + 1 } }]
   return kind === 3
     ? [{ ledger: forged, certificate: { ...certificate, hash: forged.hash } }]

@@ -90,6 +90,7 @@ export class Checks {
     this.#votes.set(key, vote.hash)
     if (vote.kind === 'prevote' || vote.hash === null) return
     if (lock?.ledger.hash !== vote.hash) throw new Violation('precommit', `${describe(vote)} without its content`)
+    if (lock.prevotes === null) throw new Violation('precommit', `${describe(vote)} on a mere pledge`)
     const problem = this.#findVotesProblem(lock.prevotes, 'prevote')
     if (problem !== null || lock.attempt !== vote.attempt || lock.prevotes.attempt !== vote.attempt) {
       throw new Violation('precommit', `${describe(vote)} without a quorum of prevotes: ${problem}`)
@@ -179,7 +180,14 @@ export class Checks {
   findCertificateProblem({ ledger, certificate }: ClosedLedger): string | null {
     if (certificate.hash !== ledger.hash) return 'its certificate is for another ledger'
     if (certificate.seq !== ledger.header.seq) return 'its certificate is for another seq'
-    return this.#findVotesProblem(certificate, 'precommit')
+    if (!certificate.isUnanimous) return this.#findVotesProblem(certificate, 'precommit')
+    const { unl, threshold } = this.configAt(certificate.seq)
+    const n = unl.length
+    if (this.#profile.wire < 5 || n === 1 || 3 * expectedQuorum(n, threshold) !== 2 * n + 1)
+      return 'prevotes close nothing in this network'
+    if (certificate.attempt > 0 || ledger.header.proposals.length < n) return 'its prevotes were no pledges'
+    if (certificate.signatures.length < n) return `${certificate.signatures.length} of ${n} prevotes`
+    return this.#findVotesProblem(certificate, 'prevote')
   }
 
   #findVotesProblem(votes: ClosedLedger['certificate'], kind: Vote['kind']): string | null {

@@ -29,6 +29,7 @@ const CUTS: Partial<Profile>[] = [
   { failingRate: 0 },
   { slowNodes: 0 },
   { executionMs: 0 },
+  { pledgeHunt: false },
   { forkHunt: false },
   { inputEveryMs: 60_000 },
   { faultLedgers: 3 },

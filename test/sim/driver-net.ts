@@ -4,7 +4,8 @@ import {
   decodeProposalPayload,
   decodeVotePayload,
   EMPTY_OUTPUTS_ROOT,
-  genesisLedger
+  genesisLedger,
+  type Signed
 } from '../../src/codec/index.js'
 import { type LedgerTip, tipOf } from '../../src/consensus/close-ledger.js'
 import type { Hash, Ledger, ProposalUser } from '../../src/consensus/types.js'
@@ -41,7 +42,8 @@ class DriverNode {
   readonly #stopping: Promise<void>[] = []
   /** What it has published: a vote's or proposal's name -> what it says. */
   readonly #said = new Map<string, string>()
-  readonly #precommits = new Map<number, Hash>()
+  /** The ledger of the last pledge or precommit for each seq. */
+  readonly #bound = new Map<number, Hash>()
   #life = 0
 
   constructor(net: DriverNet, signer: Signer, random: Random) {
@@ -145,7 +147,7 @@ class DriverNode {
     const message = decodeConsensusMessage(bytes, GOSSIP_BYTES)
     if (message.type === 'proposal' || message.type === 'vote') {
       const { signed } = message.type === 'vote' ? message.vote : message.proposal
-      const { seq } = message.type === 'vote' ? this.#noteVote(signed.payload) : decodeProposalPayload(signed.payload)
+      const { seq } = message.type === 'vote' ? this.#noteVote(message.vote) : decodeProposalPayload(signed.payload)
       if (message.type === 'proposal') this.#note(`proposal ${seq}`, Buffer.from(signed.payload).toString('hex'))
       if (this.disk.durable.indexOf(signed.payload) < 0) this.#net.fail(new Error(`a ${message.type} is not on disk`))
       if (seq !== this.tip.seq + 1) this.#net.fail(new Error(`a ${message.type} for ${seq} on top of ${this.tip.seq}`))
@@ -153,10 +155,11 @@ class DriverNode {
     this.#net.deliver(this, bytes)
   }
 
-  #noteVote(payload: Uint8Array): { seq: number } {
-    const { seq, attempt, kind, hash } = decodeVotePayload(payload)
+  #noteVote({ signed, proposals }: { signed: Signed; proposals: Hash[] }): { seq: number } {
+    const { seq, attempt, kind, hash } = decodeVotePayload(signed.payload)
     this.#note(`${kind} ${seq}/${attempt}`, hash ?? 'nil')
-    if (kind === 'precommit' && hash !== null) this.#precommits.set(seq, hash)
+    const isPledge = attempt === 0 && proposals.length === this.#net.nodes.length
+    if ((kind === 'precommit' || isPledge) && hash !== null) this.#bound.set(seq, hash)
     return { seq }
   }
 
@@ -185,10 +188,9 @@ class DriverNode {
         this.#net.fail(new Error(`${name} is forgotten`))
     }
     const lock = restored?.journaled.lock ?? null
-    const precommit = this.#precommits.get(seq)
+    const bound = this.#bound.get(seq)
     if (lock !== null) this.#net.locksRestored++
-    if (precommit !== undefined && lock?.ledger.hash !== precommit)
-      this.#net.fail(new Error(`the lock of ${seq} is forgotten`))
+    if (bound !== undefined && lock?.ledger.hash !== bound) this.#net.fail(new Error(`the lock of ${seq} is forgotten`))
   }
 }
 

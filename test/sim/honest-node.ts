@@ -117,7 +117,8 @@ export class HonestNode implements Peer {
           ? []
           : [{ cause: 'journal-lost', untilMs: this.#disk.unsureSinceMs + CLOCK_MARGIN_MS }],
       latestMs: this.#timeMs() + CLOCK_MARGIN_MS,
-      timeouts: world.timeouts
+      timeouts: world.timeouts,
+      wireOf: () => world.profile.wire
     })
     this.#memory = {
       core,
@@ -147,7 +148,8 @@ export class HonestNode implements Peer {
     if (journal === null) return
     if (journal.seq > core.seq) world.mark('ledgers older than the journal')
     if (journal.seq === core.seq && journal.attested && !journal.proposal) world.mark('restart with an attestation')
-    if (journal.seq === core.seq && journal.lock !== null) world.mark('restart with a lock')
+    if (journal.seq === core.seq && journal.lock !== null)
+      world.mark(journal.lock.prevotes === null ? 'restart with a pledge' : 'restart with a lock')
     if (journal.seq === core.seq && journal.votes.length > 0) world.mark('restart with own votes')
   }
 
@@ -411,7 +413,9 @@ export class HonestNode implements Peer {
     const world = this.#world
     if (hash === null) world.mark(`${kind} for nil`)
     if (kind !== 'prevote' || hash === null || lock === null || attempt <= lock.attempt) return
-    world.mark(lock.ledger.hash === hash ? 'lock kept in a later attempt' : 'lock given up for a valid value')
+    const isKept = lock.ledger.hash === hash
+    if (lock.prevotes === null) world.mark(isKept ? 'pledge kept in a later attempt' : 'pledge given up')
+    else world.mark(isKept ? 'lock kept in a later attempt' : 'lock given up for a valid value')
   }
 
   #journalFor(seq: number): Journaled & { ownVotes: Vote[] } {

@@ -1,6 +1,10 @@
 /** What runs should reach somewhere: a branch that no run reaches is not tested, whatever the number of runs. */
 export const MARKS = [
   'closed in a later attempt',
+  'closed unanimously',
+  'pledge kept in a later attempt',
+  'pledge given up',
+  'restart with a pledge',
   'prevote for nil',
   'precommit for nil',
   'lock kept in a later attempt',

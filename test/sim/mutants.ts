@@ -6,6 +6,7 @@ import { ROOT } from './bundle.js'
 import type { ViolationKind } from './checks.js'
 import { HOTPOCKET_MUTANTS } from './hotpocket-mutants.js'
 import { seedsToTry } from './killers.js'
+import { PLEDGE_MUTANTS } from './pledge-mutants.js'
 import { drawProfile, type Profile } from './profile.js'
 import { Random } from './random.js'
 import { applyReplacements, type Replacement } from './replacements.js'
@@ -47,7 +48,13 @@ const FIRST_MUTANTS: Mutant[] = [
   },
   {
     name: 'lock forgotten at restart',
-    replacements: [{ file: DECISION, from: 'this.#lock = journaled.lock\n    this.#valid = journaled.lock', to: '' }],
+    replacements: [
+      {
+        file: DECISION,
+        from: 'this.#lock = journaled.lock\n    this.#valid = journaled.lock?.prevotes ?',
+        to: 'this.#lock = journaled.lock?.prevotes ? null : journaled.lock\n    this.#valid = false ?'
+      }
+    ],
     firstSeed: 4578,
     seedsMax: 3000,
     expected: ['fork'],
@@ -316,7 +323,7 @@ const FIRST_MUTANTS: Mutant[] = [
 ]
 
 /** Faults in the core that the simulator must find. */
-export const MUTANTS: Mutant[] = [...FIRST_MUTANTS, ...RULE_MUTANTS, ...HOTPOCKET_MUTANTS]
+export const MUTANTS: Mutant[] = [...FIRST_MUTANTS, ...RULE_MUTANTS, ...PLEDGE_MUTANTS, ...HOTPOCKET_MUTANTS]
 
 const CONSENSUS = join(ROOT, 'src/consensus')
 const ENTRY = "export { Consensus } from './consensus.js'; export { closeLedger, tipOf } from './close-ledger.js'"

@@ -65,7 +65,8 @@ export class Network {
   }
 
   #lossOf(from: number, to: number, message: Message): number {
-    const { precommitLossRate, proposalLossRate, forkHunt, lucky, lone, byzantine } = this.#profile
+    const { precommitLossRate, proposalLossRate, forkHunt, pledgeHunt, lucky, lone, byzantine } = this.#profile
+    if (pledgeHunt) return from === lucky && message.type === 'vote' && message.vote.attempt === 0 ? 0.9 : 0
     if (message.type === 'proposal') return forkHunt && from === lone ? 0.8 : proposalLossRate
     if (message.type === 'candidate' || message.type === 'attestation') return 0
     // A Byzantine validator knows the network better than others.

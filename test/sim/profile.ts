@@ -1,4 +1,5 @@
 import type { ConsensusConfig, PublicKey } from '../../src/consensus/types.js'
+import { WIRE } from '../../src/consensus/wire.js'
 import { idOf } from './ids.js'
 import type { Random } from './random.js'
 
@@ -21,6 +22,8 @@ export interface Profile {
   /** Nodes that are not in the UNL and vote all the same. */
   strangers: number
   config: ConsensusConfig
+  /** The wire version that all nodes speak. */
+  wire: number
   lossRate: number
   precommitLossRate: number
   proposalLossRate: number
@@ -36,6 +39,8 @@ export interface Profile {
    * misses prevotes and is not heard in time, others crash. What remains of the quorum must close the same ledger.
    */
   forkHunt: boolean
+  /** The hunt is aimed at pledges instead: the lucky node alone gets all prevotes. */
+  pledgeHunt: boolean
   lucky: number
   lone: number
   /** Probability that a crash also takes the last ledger, when all other nodes have it. */
@@ -101,7 +106,7 @@ export function drawProfile(random: Random): Profile {
   const profile = drawAny(random, random.pick([4, 4, 4, 4, 5, 7]))
   // The Byzantine validator, if there is one, coordinates; otherwise the lone node does, for the lock to be needed.
   const [lucky, lone] = random.shuffle(Array.from({ length: profile.n }, (_, index) => index)) as [number, number]
-  return {
+  const hunt = {
     ...profile,
     forkHunt: true,
     lucky,
@@ -114,6 +119,26 @@ export function drawProfile(random: Random): Profile {
     crashRate: random.pick([0, 0, 0.001]),
     downMs: random.pick([10, 500]),
     slowNodes: 0
+  }
+  // Drawn from what is drawn already, so that the other seeds keep their meaning.
+  return hunt.n !== 5 && hunt.faultMs % 4 === 1 ? aimAtPledges(hunt) : hunt
+}
+
+function aimAtPledges(profile: Profile): Profile {
+  const quorum = expectedQuorum(profile.n, 67)
+  return {
+    ...profile,
+    pledgeHunt: true,
+    wire: WIRE.newest,
+    config: { ...profile.config, threshold: 67 },
+    quorum,
+    byzantine: profile.n - quorum,
+    colludes: false,
+    changeEveryMs: 0,
+    journalLossRate: 0,
+    aheadMs: 0,
+    precommitLossRate: 0,
+    proposalLossRate: 0
   }
 }
 
@@ -162,6 +187,7 @@ function drawAny(random: Random, n: number): Profile {
     crashRate: random.pick([0, 0, 0.0005, 0.003, 0.015]),
     downMs: random.pick([10, 1000, 5000]),
     forkHunt: false,
+    pledgeHunt: false,
     lucky: 0,
     lone: 0,
     ledgerLossRate: random.pick([0, 0, 0.5]),
@@ -187,5 +213,6 @@ function drawAny(random: Random, n: number): Profile {
   // Users sign inputs there, and the contract changes the config.
   const config: ConsensusConfig =
     profile.faultMs % 5 === 4 ? { ...profile.config, interface: 'hotpocket' } : profile.config
-  return { ...profile, config, aheadMs: isAhead ? YEAR_MS : 0 }
+  const wire = profile.faultMs % 3 === 0 ? WIRE.unanimity - 1 : WIRE.newest
+  return { ...profile, config, wire, aheadMs: isAhead ? YEAR_MS : 0 }
 }

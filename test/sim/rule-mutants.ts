@@ -137,8 +137,8 @@ export const RULE_MUTANTS: Mutant[] = [
     replacements: [
       {
         file: 'decision.ts',
-        from: "const lock = kind === 'precommit' && hash !== null ? this.#lock : null",
-        to: "const lock = kind === 'precommit' && hash !== null && this.#attempt === 0 ? this.#lock : null"
+        from: "kind === 'precommit' || this.#attempt === 0",
+        to: 'this.#attempt === 0'
       }
     ],
     firstSeed: 1,

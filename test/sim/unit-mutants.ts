@@ -26,6 +26,41 @@ export const UNIT_MUTANTS: UnitMutant[] = [
     test: 'test/unit/consensus/attestation.test.ts'
   },
   {
+    name: 'a certificate of prevotes needs only a quorum',
+    replacements: [{ file: 'ledger/certificate.ts', from: 'signers.size < unl.length || ', to: '' }],
+    test: 'test/unit/ledger/certificate.test.ts'
+  },
+  {
+    name: 'a certificate of prevotes may be of a later attempt',
+    replacements: [{ file: 'ledger/certificate.ts', from: ' || attempt > 0', to: '' }],
+    test: 'test/unit/ledger/certificate.test.ts'
+  },
+  {
+    name: 'a certificate of prevotes counts where nobody pledged',
+    replacements: [{ file: 'ledger/check.ts', from: 'certificate.isUnanimous && ', to: 'false && ' }],
+    test: 'test/unit/ledger/certificate.test.ts'
+  },
+  {
+    name: 'pledges among other numbers than 3f + 1',
+    replacements: [{ file: 'consensus/unanimity.ts', from: ' && n === 3 * f + 1', to: '' }],
+    test: 'test/unit/consensus/unanimity.test.ts'
+  },
+  {
+    name: 'the last prevote is dropped after the precommit',
+    replacements: [{ file: 'consensus/decision.ts', from: '!(attempt === 0 && ', to: '!(false && ' }],
+    test: 'test/unit/consensus/unanimity.test.ts'
+  },
+  {
+    name: 'pledge not read back',
+    replacements: [{ file: 'node/consensus/journaled.ts', from: 'if (isPledge(record.lock)) lock = newLock', to: '' }],
+    test: 'test/unit/node/journaled.test.ts'
+  },
+  {
+    name: 'a hidden pledge is voted against',
+    replacements: [{ file: 'node/consensus/journaled.ts', from: '(hasPledged || ', to: '(' }],
+    test: 'test/unit/node/journaled.test.ts'
+  },
+  {
     name: 'config of a contract withheld by one validator',
     replacements: [{ file: 'consensus/close-ledger.ts', from: 'config !== undefined}', to: '0}' }],
     test: 'test/unit/consensus/signed.test.ts'

@@ -19,6 +19,7 @@ import { Network } from './network.js'
 import { isLeftToContract, Patches } from './patches.js'
 import { drawProfile, expectedQuorum, keyOf, type Profile, resize } from './profile.js'
 import { Random } from './random.js'
+import { SplittingNode } from './splitting-node.js'
 import { Trace } from './trace.js'
 import { createScene } from './world-scene.js'
 
@@ -97,7 +98,8 @@ export class World {
     this.profile = { ...(size === undefined ? profile : resize(profile, size)), ...others }
     if (this.profile.turn > 0) this.random = new Random(seed + this.profile.turn * 2 ** 32)
     this.trace = new Trace(keepLines)
-    const { config, n, byzantine, observers, strangers, slowNodes, forkHunt, lone, colludes } = this.profile
+    const { config, n, byzantine, observers, strangers, slowNodes, forkHunt, pledgeHunt, lucky, lone, colludes } =
+      this.profile
     this.genesis = genesisLedger({ contractId: 'sim', config, stateRoot: idOf('state') })
     const drawn = this.random.shuffle(Array.from({ length: n }, (_, index) => index))
     const order = forkHunt ? [lone, ...drawn.filter((index) => index !== lone)] : drawn
@@ -109,6 +111,7 @@ export class World {
     this.peers = Array.from({ length: n + observers + strangers }, (_, index) => {
       const key = keyOf(`node ${index}`)
       if (!this.#byzantine.has(index)) return new HonestNode(this, index, key, this.genesis, slow.has(index))
+      if (pledgeHunt && index < n) return new SplittingNode(scene, index, key, plot, lucky)
       return colludes && index < n ? new ColludingNode(scene, index, key, plot) : new ByzantineNode(scene, index, key)
     })
     this.#honest = this.peers.filter((peer) => peer instanceof HonestNode)
@@ -192,6 +195,7 @@ export class World {
     const taken = new Set(ledger.inputs.map(({ id }) => id))
     const reached: [Mark, boolean][] = [
       ['closed in a later attempt', certificate.attempt > 0],
+      ['closed unanimously', certificate.isUnanimous === true],
       ['void result', result.status === 'void'],
       ['failed result', result.status === 'failed'],
       ['UNL grown', after.unl.length > before.unl.length],

@@ -125,13 +125,15 @@ export interface Certificate {
   attempt: number
   hash: Uint8Array
   signatures: CertificateSignature[]
+  isUnanimous: boolean
 }
 
-export const Certificate = new MessageType<Certificate>(() => ({ seq: 0, attempt: 0, hash: NO_BYTES, signatures: [] }), [
+export const Certificate = new MessageType<Certificate>(() => ({ seq: 0, attempt: 0, hash: NO_BYTES, signatures: [], isUnanimous: false }), [
   [1, 'seq', 'uint64'],
   [2, 'attempt', 'uint32'],
   [3, 'hash', 'bytes'],
-  [4, 'signatures', CertificateSignature, 'repeated']
+  [4, 'signatures', CertificateSignature, 'repeated'],
+  [5, 'isUnanimous', 'bool']
 ])
 
 export interface LedgerRecord {

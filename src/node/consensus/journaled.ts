@@ -67,7 +67,7 @@ export function addLock(
       attempt: lock.attempt,
       hash: hexToBytes(lock.ledger.hash, HASH_BYTES),
       proposals: proposals.map((hash) => hexToBytes(hash, HASH_BYTES)),
-      prevotes: encodeVoteSet(lock.prevotes, unl)
+      prevotes: lock.prevotes === null ? new Uint8Array(0) : encodeVoteSet(lock.prevotes, unl)
     }
   })
 }
@@ -157,10 +157,13 @@ async function restoreRecords(
       newLock = readLock(record.lock, tip, proposals, config)
       if (newLock === null && isTipWhole) throw damaged('it holds a lock on a ledger that its proposals do not make')
       isLockHidden ||= newLock === null
+      // A pledge needs no vote beside it, because a compaction drops the prevote of attempt 0.
+      if (isPledge(record.lock)) lock = newLock
     }
   }
-  if (isLockHidden && votes.some(({ vote }) => vote.kind === 'precommit' && vote.hash !== null)) {
-    // Without the lock the validator could vote against a ledger that its own precommit has closed.
+  const hasPledged = current.some((record) => record.lock !== undefined && isPledge(record.lock))
+  if (isLockHidden && (hasPledged || votes.some(({ vote }) => vote.kind === 'precommit' && vote.hash !== null))) {
+    // Without the lock the validator could vote against a ledger that its own vote has closed.
     return { journaled: { seq: seq + 1, proposal: null, votes: [], lock: null }, votes: [], silenceReasons, newest }
   }
   const said = votes.map(({ vote: { attempt, kind, hash } }) => ({ attempt, kind, hash }))
@@ -214,6 +217,10 @@ function readVote(record: NonNullable<JournalRecord['vote']>, self: PublicKey): 
   return { signed, vote: { validator: self, seq, attempt, kind, hash, signature: record.signature, proposals } }
 }
 
+function isPledge({ prevotes }: NonNullable<JournalRecord['lock']>): boolean {
+  return prevotes.length === 0
+}
+
 /** @returns null when its proposals make another ledger on this tip */
 function readLock(
   record: NonNullable<JournalRecord['lock']>,
@@ -228,6 +235,6 @@ function readLock(
   })
   const ledger = closeLedger(tip, content, config)
   if (ledger.hash !== bytesToHex(record.hash, HASH_BYTES)) return null
-  const prevotes = decodeVoteSet(record.prevotes, [...config.unl].sort())
+  const prevotes = isPledge(record) ? null : decodeVoteSet(record.prevotes, [...config.unl].sort())
   return { attempt: record.attempt, ledger, proposals: content, prevotes }
 }

@@ -37,7 +37,7 @@ export class OwnMessages {
   #proposal: OwnProposal | null = null
   /** The votes that still bind this validator. */
   #votes: OwnVote[]
-  /** The lock of the last precommit for a ledger. */
+  /** The lock of the last precommit for a ledger, or else the pledge. */
   #lock: Lock | null
   #candidate: { attempt: number; bytes: Uint8Array } | null = null
   #inJournal = new Set<Hash>()

@@ -9,14 +9,15 @@ import type { WishSource } from './wishes.js'
 
 type WireNetwork = Pick<Network, 'peer' | 'dropOutdated'>
 
-/** Moves the network to the newest wire version as soon as every validator speaks it. */
+/** Moves the network to the newest wire version that every validator speaks. */
 export class WireUpgrade implements LedgerFollower, WishSource {
   readonly #chain: Pick<Chain, 'agreed' | 'isValidator'>
   readonly #self: PublicKey
   readonly #log: Logger
   #network: WireNetwork | null = null
   #version: number
-  #isWished = false
+  /** The version that this validator wishes for, or 0. */
+  #wished = 0
 
   constructor(chain: Pick<Chain, 'agreed' | 'isValidator'>, self: PublicKey, log: Logger) {
     this.#chain = chain
@@ -32,16 +33,19 @@ export class WireUpgrade implements LedgerFollower, WishSource {
 
   /** The oldest wire version with which a peer is accepted. */
   oldestFor(peer: PublicKey): number {
-    return this.#isWished && !this.#chain.isValidator(peer) ? WIRE.newest : this.#version
+    return this.#chain.isValidator(peer) ? this.#version : Math.max(this.#wished, this.#version)
   }
 
   wishes(others: readonly ConfigWish[]): ConfigWish[] {
     if (this.#version >= WIRE.newest) return []
-    const wasWished = this.#isWished
-    this.#isWished = this.#chain.isValidator(this.#self) && this.#findLagging(others).length === 0
+    const before = this.#wished
+    const common = Math.min(WIRE.newest, ...this.#listValidators(others).map((key) => this.#versionOf(key)))
+    // Releases before this version cannot decode the wish.
+    const isPossible = this.#chain.isValidator(this.#self) && common >= WIRE.upgrades && common > this.#version
+    this.#wished = isPossible ? common : 0
     // An old observer cannot decode the wish. It would ban this node, and never learn the reason.
-    if (this.#isWished && !wasWished) this.#network?.dropOutdated()
-    return this.#isWished ? [{ kind: 'wire', version: WIRE.newest }] : []
+    if (this.#wished > before) this.#network?.dropOutdated()
+    return isPossible ? [{ kind: 'wire', version: common }] : []
   }
 
   /** The only validator of a new network agrees on the wire version at its start, however long a round is. */
@@ -58,19 +62,21 @@ export class WireUpgrade implements LedgerFollower, WishSource {
 
   /** Names the validators that keep the network on an old version. Returns null if there are none. */
   describeDelay(wishes: readonly ConfigWish[]): string | null {
-    const lagging = this.#version >= WIRE.newest ? [] : this.#findLagging(wishes)
+    if (this.#version >= WIRE.newest) return null
+    const lagging = this.#listValidators(wishes).filter((key) => this.#versionOf(key) < WIRE.newest)
     if (lagging.length === 0) return null
     const names = lagging.map((key) => {
       const version = this.#versionOf(key)
       return `${abbreviate(key)} (${version === 0 ? 'not connected' : `speaks ${version}`})`
     })
-    return `the network stays at wire version ${this.#version}, without signed inputs and deploy, until all validators speak ${WIRE.newest}: update, start or remove ${names.join(', ')}`
+    const loss = this.#version < WIRE.signedInputs ? 'without signed inputs and deploy' : 'with slower answers'
+    return `the network stays at wire version ${this.#version}, ${loss}, until all validators speak ${WIRE.newest}: update, start or remove ${names.join(', ')}`
   }
 
   /** Wished-for validators count too, because one ledger could add them and shut them out. */
-  #findLagging(wishes: readonly ConfigWish[]): PublicKey[] {
+  #listValidators(wishes: readonly ConfigWish[]): PublicKey[] {
     const coming = wishes.flatMap((wish) => (wish.kind === 'add-validator' ? [wish.key] : []))
-    return [...this.#chain.agreed.unl, ...coming].filter((key) => this.#versionOf(key) < WIRE.newest)
+    return [...this.#chain.agreed.unl, ...coming]
   }
 
   #versionOf(key: PublicKey): number {

@@ -76,6 +76,7 @@ export class Audit {
       if (stored.ledger.hash !== this.#stage.checks.chain.get(seq)?.hash)
         this.#stage.checks.fail('fork', `${of.name} at ledger ${seq}`)
       const { ledger, certificate } = stored
+      if (certificate?.isUnanimous) this.#stage.marks.add('closed unanimously')
       if ((certificate?.attempt ?? 0) > 0) this.#stage.marks.add('closed in a later attempt')
       const outputs = await ledgers.getOutputs(seq)
       const agreed = this.#stage.checks.chain.get(seq + 1)?.header.result.outputsRoot

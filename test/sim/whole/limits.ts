@@ -22,6 +22,7 @@ const MOST: Record<string, number | ((scale: Scale) => number)> = {
   'AttemptVotes.precommit': perMember,
   'AttemptVotes.prevote': perMember,
   'BatchBook.known': 2048,
+  'VoteBook.prevoted': perMember,
   'CandidateBook.byAttempt': 41,
   'CatchUp.claims': perMember,
   'CatchUp.failures': perMember,

@@ -1,5 +1,6 @@
 /** What runs of whole nodes should reach somewhere. */
 export const WHOLE_MARKS = [
+  'closed unanimously',
   'closed in a later attempt',
   'ledgers fetched',
   'proposals fetched',

@@ -24,6 +24,7 @@ const MARKS: WholeMark[] = [
   'input forwarded by an observer',
   'signed input accepted',
   'config changed by the contract',
+  'closed unanimously',
   'output delivered',
   'output before its ledger',
   'healed with a quorum alone'

@@ -41,9 +41,9 @@ function lockAndMoveOn(): { validator: Validator; locked: Ledger; other: Ledger 
 }
 
 describe('the common case', () => {
-  test('four healthy validators close a ledger in three message delays, without a timer', () => {
+  test('validators that keep no pledges close a ledger in three message delays, without a timer', () => {
     const unl = makeUnl(4)
-    const validators = unl.map((self) => new Validator(4, { self }))
+    const validators = unl.map((self) => new Validator(4, { self, wireOf: () => 4 }))
     let effects: ConsensusEffect[] = []
     for (const validator of validators)
       effects = validator.apply({ type: 'executed', seq: 6, result: RESULT }, { type: 'inputs-waiting' })
@@ -264,8 +264,9 @@ describe('traps', () => {
   test('a coordinator names one proposal of a validator that made two, where no ledger could be made without it', () => {
     const makers = (n: number): (string | undefined)[] => {
       const validator = new Validator(n)
-      validator.propose(...validator.unl.keys())
+      validator.propose(1)
       validator.apply({ type: 'proposal', proposal: makeProposal(validator.unl[1]!, { salt: 'second' }) })
+      validator.propose(...validator.unl.keys())
       for (let attempt = 0; validator.unl[(7 + attempt) % n] !== validator.unl[0] || attempt === 0; attempt++) {
         validator.vote([...validator.unl.keys()], 'prevote', null, attempt)
         validator.vote([...validator.unl.keys()], 'precommit', null, attempt)

@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest'
+import { decodeCertificate, encodeCertificate } from '../../../src/codec/index.js'
 import { quorumOf } from '../../../src/consensus/quorum.js'
 import type { Certificate } from '../../../src/consensus/types.js'
 import {
@@ -51,6 +52,22 @@ describe('a certificate', () => {
     }
     expect(verifyCertificate(good, unl, q, '00'.repeat(32))).toBe(false)
     expect(verifyCertificate(certify(ledger), unl, 4, networkId)).toBe(false)
+  })
+
+  it('of prevotes closes a ledger only where all of them were pledges', () => {
+    const config = { ...GENESIS.config, wireVersion: 5 }
+    const all = SIGNERS.slice(0, 4)
+    const unanimous = certify(ledger, all, 0, 'prevote')
+    const { isUnanimous, ...unmarked } = unanimous
+    const partial = { ...ledger, header: { ...ledger.header, proposals: ledger.header.proposals.slice(1) } }
+    expect(findClosingProblem(ledger, decodeCertificate(encodeCertificate(unanimous, unl), unl), config)).toBeNull()
+    expect(findClosingProblem(ledger, certify(ledger, all.slice(1), 0, 'prevote'), config)).toContain('3 of 4')
+    expect(findClosingProblem(ledger, certify(ledger, all, 1, 'prevote'), config)).toContain('attempt 1')
+    expect(findClosingProblem(ledger, unmarked, config)).toContain('wrong')
+    expect(findClosingProblem(ledger, { ...certify(ledger, all), isUnanimous: true }, config)).toContain('wrong')
+    expect(findClosingProblem(ledger, unanimous, { ...config, wireVersion: 4 })).toContain('cannot close')
+    expect(findClosingProblem(ledger, unanimous, { ...config, threshold: 100 })).toContain('cannot close')
+    expect(findClosingProblem(partial, unanimous, config)).toContain('cannot close')
   })
 
   it('of another ledger does not close this one', () => {

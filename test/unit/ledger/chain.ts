@@ -20,7 +20,8 @@ import type {
   Genesis,
   Ledger,
   LedgerInput,
-  UserOutput
+  UserOutput,
+  VoteKind
 } from '../../../src/consensus/types.js'
 import { blake3Hex, createKeyPair, Signer } from '../../../src/crypto/index.js'
 import type { LedgerLink, LedgerStore } from '../../../src/ledger/index.js'
@@ -103,12 +104,17 @@ export function makeLedger(previous: LedgerLink, content: Content = {}): Ledger 
   return { header, hash: ledgerHashOf(header), users, inputs, config }
 }
 
-export function certify(ledger: LedgerLink, signers = SIGNERS.slice(0, 3), attempt = 0): Certificate {
+export function certify(
+  ledger: LedgerLink,
+  signers = SIGNERS.slice(0, 3),
+  attempt = 0,
+  kind: VoteKind = 'precommit'
+): Certificate {
   const { networkId, seq } = ledger.header
-  const payload = voteBytes(networkId, { seq, attempt, kind: 'precommit', hash: ledger.hash })
+  const payload = voteBytes(networkId, { seq, attempt, kind, hash: ledger.hash })
   const signed = signingBytes(SIGNING_DOMAINS.vote, payload)
   const signatures = signers.map((signer) => ({ validator: signer.publicKey, signature: signer.sign(signed) }))
-  return { seq, attempt, hash: ledger.hash, signatures }
+  return { seq, attempt, hash: ledger.hash, signatures, ...(kind === 'prevote' && { isUnanimous: true }) }
 }
 
 export interface Closed {

@@ -97,54 +97,59 @@ it('what was said on a ledger that all have lost since binds on no other one', a
   })
 })
 
-it('a lock whose ledger a damaged one before it hides is not voted against, and binds once that is mended', async () => {
-  // All must vote: nothing else would keep this validator silent.
-  const [self, ...others] = SIGNERS.slice(0, 3) as [Signer, ...Signer[]]
-  const config = makeConfig([self, ...others])
-  const makePool = (by: Signer) =>
-    new ProposalPool({ networkId, signer: by, log, inputBytes: () => 1024, fetch: async () => [] })
-  const pool = makePool(self)
-  const observer = new Signer(createKeyPair())
-  const user = new TestUser(observer.publicKey, networkId)
-  const inputs = ['x', 'y'].map((text, ordinal) => ({ user: 0, ordinal, content: Buffer.from(text) }))
-  const batch = await pool.batches.check(
-    pool.batches.open(signBatch(observer, { networkId, untilSeq: 40, users: [user.entry], inputs }))
-  )
-  // An earlier ledger had room for the first input alone, so that the batch is proposed again.
-  const whole: LedgerTip = { ...tip, forwarded: new Map([[batch?.inputs[0]?.id ?? '', 40]]) }
-  const result = { status: 'ok' as const, ...{ stateRoot, configHash, outputsRoot: ZERO.header.result.outputsRoot } }
-  const selection = { users: [], inputs: [], forwards: batch === null ? [] : [batch] }
-  const { proposal } = pool.create({ seq: 1, lcl: tip.hash, timeMs, result, selection, wishes: [] })
-  const ledger = closeLedger(whole, [proposal], config)
-  expect(ledger.inputs).toHaveLength(1)
+it.each(['lock', 'pledge'])(
+  'a %s that a damaged ledger hides is not voted against, and binds once that is mended',
+  async (kind) => {
+    // All must vote: nothing else would keep this validator silent.
+    const [self, ...others] = SIGNERS.slice(0, 3) as [Signer, ...Signer[]]
+    const config = makeConfig([self, ...others])
+    const makePool = (by: Signer) =>
+      new ProposalPool({ networkId, signer: by, log, inputBytes: () => 1024, fetch: async () => [] })
+    const pool = makePool(self)
+    const observer = new Signer(createKeyPair())
+    const user = new TestUser(observer.publicKey, networkId)
+    const inputs = ['x', 'y'].map((text, ordinal) => ({ user: 0, ordinal, content: Buffer.from(text) }))
+    const batch = await pool.batches.check(
+      pool.batches.open(signBatch(observer, { networkId, untilSeq: 40, users: [user.entry], inputs }))
+    )
+    // An earlier ledger had room for the first input alone, so that the batch is proposed again.
+    const whole: LedgerTip = { ...tip, forwarded: new Map([[batch?.inputs[0]?.id ?? '', 40]]) }
+    const result = { status: 'ok' as const, ...{ stateRoot, configHash, outputsRoot: ZERO.header.result.outputsRoot } }
+    const selection = { users: [], inputs: [], forwards: batch === null ? [] : [batch] }
+    const { proposal } = pool.create({ seq: 1, lcl: tip.hash, timeMs, result, selection, wishes: [] })
+    const ledger = closeLedger(whole, [proposal], config)
+    expect(ledger.inputs).toHaveLength(1)
 
-  const file = new MemoryFile()
-  const { journal } = await Journal.open(file, networkId, self.publicKey)
-  const vote = { seq: 1, attempt: 0, kind: 'precommit' as const, hash: ledger.hash }
-  const prevotes = { ...certify(ledger, [self, ...others]), kind: 'prevote' as const }
-  addLock(journal, { attempt: 0, ledger, proposals: [proposal], prevotes }, pool, new Set(), [...config.unl])
-  const signed = signPayload(SIGNING_DOMAINS.vote, voteBytes(networkId, vote), self)
-  const { signature } = signed
-  addVote(journal, { signed, vote: { ...vote, validator: self.publicKey, signature, proposals: [] } })
-  await journal.flush()
-  const { records } = await Journal.open(file, networkId, self.publicKey)
-  const restoreOn = async (on: LedgerTip, isWhole: boolean) =>
-    (await restoreJournaled(records, on, makePool(self), config, self.publicKey, isWhole))?.journaled ?? null
+    const file = new MemoryFile()
+    const { journal } = await Journal.open(file, networkId, self.publicKey)
+    const vote = { seq: 1, attempt: 0, kind: 'precommit' as const, hash: ledger.hash }
+    const prevotes = kind === 'lock' ? certify(ledger, [self, ...others]) : null
+    addLock(journal, { attempt: 0, ledger, proposals: [proposal], prevotes }, pool, new Set(), [...config.unl])
+    const signed = signPayload(SIGNING_DOMAINS.vote, voteBytes(networkId, vote), self)
+    const { signature } = signed
+    // A compacted journal holds a pledge without its vote.
+    if (kind === 'lock')
+      addVote(journal, { signed, vote: { ...vote, validator: self.publicKey, signature, proposals: [] } })
+    await journal.flush()
+    const { records } = await Journal.open(file, networkId, self.publicKey)
+    const restoreOn = async (on: LedgerTip, isWhole: boolean) =>
+      (await restoreJournaled(records, on, makePool(self), config, self.publicKey, isWhole))?.journaled ?? null
 
-  const hidden = await restoreOn(tip, false)
-  const core = new Consensus({
-    self: self.publicKey,
-    config,
-    tip,
-    journaled: hidden,
-    silenceReasons: [{ cause: 'history-incomplete', speaksFrom: 64 }]
-  })
-  expect(core.silence).not.toBeNull()
-  core.step({ type: 'certified', ledger, certificate: certify(ledger, [self, ...others]) })
-  expect(core).toMatchObject({ seq: 2, silence: null })
-  expect((await restoreOn(whole, true))?.lock?.ledger.hash).toBe(ledger.hash)
-  await expect(restoreOn(tip, true)).rejects.toThrow(JournalError)
-})
+    const hidden = await restoreOn(tip, false)
+    const core = new Consensus({
+      self: self.publicKey,
+      config,
+      tip,
+      journaled: hidden,
+      silenceReasons: [{ cause: 'history-incomplete', speaksFrom: 64 }]
+    })
+    expect(core.silence).not.toBeNull()
+    core.step({ type: 'certified', ledger, certificate: certify(ledger, [self, ...others]) })
+    expect(core).toMatchObject({ seq: 2, silence: null })
+    expect((await restoreOn(whole, true))?.lock?.ledger.hash).toBe(ledger.hash)
+    await expect(restoreOn(tip, true)).rejects.toThrow(JournalError)
+  }
+)
 
 it('one whose journal knows later ledgers than its store closes none of them again while it is alone', async () => {
   const sayOn = (seq: number): JournalRecord => {

@@ -32,6 +32,16 @@ it('waits for every validator, also an absent or a wished-for one, and drops old
   expect(['ann', 'observer'].map((key) => wire.oldestFor(key))).toEqual([WIRE.oldest, WIRE.newest])
 })
 
+it('moves to the newest version that all validators speak, if they can read the wish', () => {
+  expect(createUpgrade({ ann: 3 }).wire.wishes([])).toEqual([])
+  const { wire } = createUpgrade({ ann: 4 })
+  expect(wire.wishes([])).toEqual([{ kind: 'wire', version: 4 }])
+  expect(wire.oldestFor('observer')).toBe(4)
+  const atFour = createUpgrade({ ann: 4 }, { wireVersion: 4 }).wire
+  expect(atFour.wishes([])).toEqual([])
+  expect(atFour.describeDelay([])).toMatch(/stays at wire version 4, with slower answers.*ann… \(speaks 4\)/)
+})
+
 it('starts at 4 with a new field in the genesis, and stops beyond its own version', () => {
   expect(createUpgrade({}, { signedOnly: true }).wire.oldestFor('ann')).toBe(4)
   expect(createUpgrade({}, { interface: 'hotpocket' }).wire.oldestFor('ann')).toBe(4)

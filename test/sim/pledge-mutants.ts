@@ -1,0 +1,81 @@
+import type { Mutant } from './mutants.js'
+
+const inPledgeHunt: Pick<Mutant, 'firstSeed' | 'seedsMax' | 'needs'> = {
+  firstSeed: 1,
+  seedsMax: 400,
+  needs: ({ pledgeHunt }) => pledgeHunt
+}
+
+/** Faults in the rules for closing a ledger by the prevotes of all validators. */
+export const PLEDGE_MUTANTS: Mutant[] = [
+  {
+    name: 'prevote without a pledge',
+    replacements: [{ file: 'decision.ts', from: 'if (free && this.#attempt === 0) this.#pledge(hash)', to: '' }],
+    expected: ['fork'],
+    ...inPledgeHunt
+  },
+  {
+    name: 'pledge not written down',
+    replacements: [
+      { file: 'decision.ts', from: "kind === 'precommit' || this.#attempt === 0", to: "kind === 'precommit'" }
+    ],
+    expected: ['fork'],
+    ...inPledgeHunt
+  },
+  {
+    name: 'pledge released by dissenters who may all lie',
+    replacements: [{ file: 'decision.ts', from: '> liarsMax', to: '>= liarsMax' }],
+    expected: ['fork'],
+    ...inPledgeHunt
+  },
+  {
+    name: 'pledge released by prevotes for nil',
+    replacements: [{ file: 'vote-book.ts', from: "kind !== 'prevote' || hash === null", to: "kind !== 'prevote'" }],
+    expected: ['fork'],
+    ...inPledgeHunt
+  },
+  {
+    name: 'pledge never released',
+    replacements: [{ file: 'decision.ts', from: '    this.#tryRelease()\n', to: '' }],
+    expected: ['no-progress'],
+    ...inPledgeHunt
+  },
+  {
+    name: 'coordinator ignores its pledge',
+    replacements: [{ file: 'decision.ts', from: 'this.#valid ?? this.#lock', to: 'this.#valid' }],
+    expected: ['no-progress'],
+    ...inPledgeHunt
+  },
+  {
+    name: 'last prevote awaited for ever',
+    replacements: [{ file: 'decision.ts', from: ' || this.#unanimityTimerOver', to: '' }],
+    expected: ['no-progress'],
+    firstSeed: 1,
+    seedsMax: 1500,
+    needs: ({ n, quorum }) => 3 * quorum === 2 * n + 1
+  },
+  {
+    name: 'closed by the prevotes of all but one',
+    replacements: [
+      { file: 'decision.ts', from: 'most < this.#options.unl.length)', to: 'most < this.#options.unl.length - 1)' }
+    ],
+    expected: ['certificate', 'fork'],
+    ...inPledgeHunt
+  },
+  {
+    name: 'closed by prevotes that were no pledges',
+    replacements: [
+      { file: 'decision.ts', from: ' || !this.#mayBeUnanimous(content)) return null', to: ') return null' }
+    ],
+    expected: ['certificate', 'fork'],
+    firstSeed: 1,
+    seedsMax: 400
+  },
+  {
+    name: 'closed unanimously among older releases',
+    replacements: [{ file: 'unanimity.ts', from: 'wire >= WIRE.unanimity && ', to: '' }],
+    expected: ['certificate'],
+    firstSeed: 1,
+    seedsMax: 400
+  }
+]
