@@ -1,5 +1,5 @@
-import { EMPTY_OUTPUTS_ROOT, encodeOutputList, outputsRootOf } from '../codec/index.js'
-import type { AgreedResult, Hash, LedgerHeader, PublicKey, UserOutput } from '../consensus/types.js'
+import { EMPTY_INPUTS_HASH, EMPTY_OUTPUTS_ROOT, encodeOutputList, outputsRootOf } from '../codec/index.js'
+import type { AgreedResult, Hash, PublicKey, UserOutput } from '../consensus/types.js'
 import type { LedgerLink } from './check.js'
 import type { LedgerDb, WriteOp } from './db.js'
 import { orNull } from './errors.js'
@@ -26,6 +26,9 @@ type Exclusive = <T>(write: () => Promise<T>) => Promise<T>
  *
  * Outputs are written once, with the result. The batch that appends the next ledger deletes them unless that ledger
  * agrees on them. Therefore all stored outputs below the tip are agreed.
+ *
+ * That batch also carries what would otherwise cost two writes of their own: who was told the last answer, and the first
+ * attempt of the new ledger.
  */
 export class Executions {
   readonly #db: LedgerDb
@@ -38,6 +41,10 @@ export class Executions {
   /** The root of the stored outputs of the tip; null without any. */
   #tipOutputs: Hash | 'damaged' | null = null
   #attemptsBegun = 0
+  /** True while the cached record waits for the next write. */
+  #isUnwritten = false
+  /** The ledger whose first attempt was counted with its append, until that attempt begins. */
+  #countedAhead: { seq: number; hash: Hash } | null = null
 
   constructor(db: LedgerDb, table: LedgerTable, ledgers: LedgerReader, exclusive: Exclusive) {
     this.#db = db
@@ -71,6 +78,10 @@ export class Executions {
   begin({ header: { seq }, hash }: LedgerLink): Promise<boolean> {
     return this.#exclusive(async () => {
       const record = await this.get(seq, hash)
+      if (this.#countedAhead?.hash === hash && !this.#isUnwritten) {
+        this.#remember(seq, { ...record, attempts: 1 })
+        return true
+      }
       if (record.attempts >= ATTEMPTS_MAX) return false
       await this.#write(seq, { ...record, attempts: record.attempts + 1 }, this.#attemptsBegun++ < SYNCED_ATTEMPTS)
       return true
@@ -107,15 +118,44 @@ export class Executions {
       const record = await this.get(seq, hash)
       // A pruned ledger has lost its record, and may have been answered.
       if (record.told !== null || seq < this.#ledgers.first()) return
-      await this.#write(seq, { ...record, told: tell() }, false)
+      const answered = { ...record, told: tell() }
+      // The node marks its newest answer outside the store too, so a kill before the next write repeats nothing.
+      if (seq !== this.#ledgers.tip().seq || seq !== this.#cached?.seq) return await this.#write(seq, answered, false)
+      this.#remember(seq, answered)
+      this.#isUnwritten = true
     })
   }
 
   /** The store adds these operations to the batch that appends the ledger `next`. */
-  appendOps(next: LedgerHeader): WriteOp[] {
+  appendOps({ header: next, hash }: LedgerLink): WriteOp[] {
     const root = this.#tipOutputs
     this.#tipOutputs = null
-    return root === null || agreesOn(next.result, root) ? [] : [{ type: 'del', key: KEYS.outputs(next.seq - 1) }]
+    const ops = this.#takeUnwritten()
+    const keepsOutputs = root === null || agreesOn(next.result, root)
+    if (!keepsOutputs) ops.push({ type: 'del', key: KEYS.outputs(next.seq - 1) })
+    if (next.inputsHash === EMPTY_INPUTS_HASH || !this.#isUpToDate(next.seq)) return ops
+    this.#countedAhead = { seq: next.seq, hash }
+    return [...ops, putOp(next.seq, { ledgerHash: hash, attempts: 1, result: null, told: null })]
+  }
+
+  /** The store writes these operations when it closes. An attempt that never began does not count. */
+  closeOps(): WriteOp[] {
+    const ahead = this.#countedAhead
+    return ahead === null
+      ? this.#takeUnwritten()
+      : [...this.#takeUnwritten(), { type: 'del', key: KEYS.execution(ahead.seq) }]
+  }
+
+  /** True if ledger `seq` has no record, and will be executed next. The ledger before it may have been skipped. */
+  #isUpToDate(seq: number): boolean {
+    if (this.#countedAhead !== null || this.#cached?.record.result == null) return false
+    return seq > this.#highestSeq && seq <= this.#cached.seq + 2
+  }
+
+  #takeUnwritten(): WriteOp[] {
+    const unwritten = this.#isUnwritten ? this.#cached : null
+    this.#isUnwritten = false
+    return unwritten === null ? [] : [putOp(unwritten.seq, unwritten.record)]
   }
 
   async #read(seq: number): Promise<ExecutionRecord | null> {
@@ -126,8 +166,12 @@ export class Executions {
 
   async #write(seq: number, record: ExecutionRecord, sync: boolean, ops: WriteOp[] = []): Promise<void> {
     if (seq < this.#ledgers.first()) return
-    const value = encodeExecutionRecord(record)
-    await this.#db.write([...ops, { type: 'put', key: KEYS.execution(seq), value }], { sync })
+    await this.#db.write([...this.#takeUnwritten(), ...ops, putOp(seq, record)], { sync })
+    this.#remember(seq, record)
+  }
+
+  #remember(seq: number, record: ExecutionRecord): void {
+    if (this.#countedAhead !== null && seq >= this.#countedAhead.seq) this.#countedAhead = null
     this.#cached = { seq, record }
     this.#highestSeq = Math.max(seq, this.#highestSeq)
   }
@@ -137,6 +181,10 @@ export class Executions {
     for await (const seq of this.#db.seqs(KEYS.allExecutions, range)) return seq
     return 0
   }
+}
+
+function putOp(seq: number, record: ExecutionRecord): WriteOp {
+  return { type: 'put', key: KEYS.execution(seq), value: encodeExecutionRecord(record) }
 }
 
 function agreesOn(agreed: AgreedResult, outputsRoot: Hash): boolean {

@@ -211,7 +211,7 @@ export class LedgerStore extends LedgerReader {
       const config = await this.configOf(chain.tip.header.result.configHash)
       const to = { previous: chain.tip, config, first: chain.first, isPreviousWhole: chain.tip.hash === this.#appended }
       const ops = await appendOps(this.db, ledger, certificate, to)
-      await this.db.write([...ops, ...this.executions.appendOps(ledger.header)], options)
+      await this.db.write([...ops, ...this.executions.appendOps(ledger)], options)
       chain.tip = { header: ledger.header, hash: ledger.hash }
       this.#appended = ledger.hash
     })
@@ -343,6 +343,8 @@ export class LedgerStore extends LedgerReader {
     this.#closing ??= (async () => {
       await this.#pruning
       await this.#writes.catch(() => {})
+      // A store that takes no more writes must still close. Nothing depends on these.
+      await this.db.write(this.executions.closeOps(), { sync: false }).catch(() => {})
       await this.db.close()
     })()
     await this.#closing

@@ -1,7 +1,8 @@
 import { existsSync } from 'node:fs'
 import { symlink, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { describe, expect, it, vi } from 'vitest'
+import { ClassicLevel } from 'classic-level'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { encodeOutputList } from '../../../src/codec/index.js'
 import type { Ledger } from '../../../src/consensus/types.js'
 import { blake3Hex } from '../../../src/crypto/index.js'
@@ -52,6 +53,29 @@ describe('an execution record', () => {
     expect((await rig.ledgers.executions.get(1, ledger.hash)).result).toEqual(resultOf('mine'))
     await rig.ledgers.prune(3)
     expect((await rig.ledgers.executions.get(1, ledger.hash)).result).toBeNull()
+  })
+})
+
+describe('the batch that appends a ledger', () => {
+  it('carries the last answer and the first attempt, which cost no write of their own', async () => {
+    const { rig, ledger } = await executed()
+    const batch = vi.spyOn(ClassicLevel.prototype, 'batch')
+    onTestFinished(() => batch.mockRestore())
+    await rig.ledgers.executions.answerOnce(ledger, () => [USER])
+    const next = await rig.close()
+    expect(await rig.ledgers.executions.begin(next)).toBe(true)
+    expect(batch).toHaveBeenCalledOnce()
+    await rig.restart()
+    expect((await rig.ledgers.executions.get(1, ledger.hash)).told).toEqual([USER])
+    expect((await rig.ledgers.executions.get(2, next.hash)).attempts).toBe(1)
+  })
+
+  it('counts no attempt that an orderly stop prevents, and none for the ledgers behind it', async () => {
+    const { rig } = await executed()
+    const waiting = [await rig.close(), await rig.close()]
+    await rig.restart()
+    for (const { header, hash } of waiting)
+      expect((await rig.ledgers.executions.get(header.seq, hash)).attempts).toBe(0)
   })
 })
 
