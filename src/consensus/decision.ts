@@ -62,6 +62,8 @@ export class Decision {
   readonly #votes = new VoteBook()
   /** Own votes of this attempt, and after a restart those of earlier ones. */
   readonly #voted = new Map<string, Hash | null>()
+  /** The validators that have prevoted for other ledgers than the pledged one. */
+  readonly #dissenters = new Set<PublicKey>()
   #attempt = 0
   #step: Step = 'propose'
   #lock: Lock | null = null
@@ -163,6 +165,11 @@ export class Decision {
 
   // Closing by the prevotes of all
 
+  /** The ledger of this validator's pledge; null without one, and once a lock has replaced it. */
+  get #pledged(): Hash | null {
+    return this.#lock !== null && this.#lock.prevotes === null ? this.#lock.ledger.hash : null
+  }
+
   #mayBeUnanimous({ ledger }: Content): boolean {
     return mayCloseUnanimously(ledger.header, this.#options.config, this.#options.wire)
   }
@@ -173,16 +180,24 @@ export class Decision {
     this.#lock = { attempt: 0, ledger: content.ledger, proposals: content.proposals, prevotes: null }
   }
 
-  /** One of this many dissenters is honest, which shows that the pledged ledger cannot have closed unanimously. */
+  /** An honest dissenter shows that the pledged ledger cannot have closed unanimously. */
   #tryRelease(): void {
-    if (this.#lock?.prevotes !== null) return
+    const pledged = this.#pledged
+    if (pledged === null) return
+    for (const attempt of this.#votes.attempts()) {
+      // Only earlier attempts count, so that the votes show who broke a pledge first.
+      if (attempt >= this.#attempt) break
+      for (const { validator, hash } of this.#votes.votes(attempt, 'prevote')) {
+        if (hash !== null && hash !== pledged) this.#dissenters.add(validator)
+      }
+    }
     const liarsMax = safeFaults(this.#options.unl.length, this.#quorum)
-    if (this.#votes.dissenters(this.#lock.ledger.hash) > liarsMax) this.#lock = null
+    if (this.#dissenters.size > liarsMax) this.#lock = null
   }
 
   /** True while a precommit may still prove needless. */
   #awaitsUnanimity({ most, total }: Tally): boolean {
-    if (this.#attempt > 0 || this.#lock?.prevotes !== null || most < total || this.#unanimityTimerOver) return false
+    if (this.#attempt > 0 || this.#pledged === null || most < total || this.#unanimityTimerOver) return false
     this.#timers.set('unanimity', UNANIMITY_WAIT * this.#timeouts.prevoteMs)
     return true
   }

@@ -35,14 +35,11 @@ export interface Tally {
 export class VoteBook {
   readonly #attempts = new Map<number, Record<VoteKind, StepVotes>>()
   readonly #latest = new Map<PublicKey, number>()
-  /** The ledger that each validator has prevoted for in any attempt; null once there are several. */
-  readonly #prevoted = new Map<PublicKey, Hash | null>()
   #highest = 0
 
   /** @returns false when the vote was known, out of the window, or contradicts one that is counted */
   add(vote: Vote, currentAttempt: number): boolean {
     this.see(vote.validator, vote.attempt)
-    this.#notePrevote(vote)
     if (vote.attempt > currentAttempt + ATTEMPTS_AHEAD || vote.attempt < currentAttempt - ATTEMPTS_BACK) return false
     let votes = this.#attempts.get(vote.attempt)
     if (votes === undefined) {
@@ -53,19 +50,6 @@ export class VoteBook {
     votes[vote.kind].set(vote.validator, vote)
     votes[vote.kind].count(vote.hash)
     return true
-  }
-
-  #notePrevote({ validator, kind, hash }: Vote): void {
-    if (kind !== 'prevote' || hash === null) return
-    const isOnly = !this.#prevoted.has(validator) || this.#prevoted.get(validator) === hash
-    this.#prevoted.set(validator, isOnly ? hash : null)
-  }
-
-  /** How many validators have prevoted for another ledger than this, in any attempt. */
-  dissenters(hash: Hash): number {
-    let count = 0
-    for (const prevoted of this.#prevoted.values()) if (prevoted !== hash) count++
-    return count
   }
 
   /** Returns the hash in the counted vote of this validator, attempt and kind, or undefined without such a vote. */

@@ -4,9 +4,11 @@ import { verifySignature } from '../crypto/index.js'
 import { messageOf } from '../thrown.js'
 
 /**
- * Returns the reason why a certificate does not close its ledger, or null if it does. At least `q` distinct members of
+ * Returns what is wrong with a certificate's signatures, or null. At least `q` distinct members of
  * `unl` must have signed a precommit for its network, seq, attempt and hash. A unanimous certificate needs the
  * prevotes of all members in attempt 0 instead. Every signature must be valid.
+ *
+ * Only `findClosingProblem` also checks that such prevotes were pledges, so callers must use that for a ledger.
  */
 export function findCertificateProblem(
   certificate: Certificate,

@@ -155,7 +155,7 @@ export class Executions {
   #takeUnwritten(): WriteOp[] {
     const unwritten = this.#isUnwritten ? this.#cached : null
     this.#isUnwritten = false
-    return unwritten === null ? [] : [putOp(unwritten.seq, unwritten.record)]
+    return unwritten === null || unwritten.seq < this.#ledgers.first() ? [] : [putOp(unwritten.seq, unwritten.record)]
   }
 
   async #read(seq: number): Promise<ExecutionRecord | null> {

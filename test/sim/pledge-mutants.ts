@@ -30,7 +30,7 @@ export const PLEDGE_MUTANTS: Mutant[] = [
   },
   {
     name: 'pledge released by prevotes for nil',
-    replacements: [{ file: 'vote-book.ts', from: "kind !== 'prevote' || hash === null", to: "kind !== 'prevote'" }],
+    replacements: [{ file: 'decision.ts', from: 'hash !== null && hash !== pledged', to: 'hash !== pledged' }],
     expected: ['fork'],
     ...inPledgeHunt
   },

@@ -51,6 +51,16 @@ export const UNIT_MUTANTS: UnitMutant[] = [
     test: 'test/unit/consensus/unanimity.test.ts'
   },
   {
+    name: 'pledge released by dissent in the same attempt',
+    replacements: [{ file: 'consensus/decision.ts', from: 'if (attempt >= this.#attempt) break', to: '' }],
+    test: 'test/unit/consensus/unanimity.test.ts'
+  },
+  {
+    name: 'a silent peer is asked first for the next ledger again',
+    replacements: [{ file: 'node/history/catch-up.ts', from: ' + Number(wasSilent(peer))', to: '' }],
+    test: 'test/unit/node/catch-up.test.ts'
+  },
+  {
     name: 'pledge not read back',
     replacements: [{ file: 'node/consensus/journaled.ts', from: 'if (isPledge(record.lock)) lock = newLock', to: '' }],
     test: 'test/unit/node/journaled.test.ts'
@@ -462,6 +472,13 @@ export const UNIT_MUTANTS: UnitMutant[] = [
   {
     name: 'outputs kept on which the next ledger does not agree',
     replacements: [{ file: 'ledger/executions.ts', from: 'root === null || agreesOn(next.result, root)', to: 'true' }],
+    test: 'test/unit/node/execution-records.test.ts'
+  },
+  {
+    name: 'an attempt that never began counts',
+    replacements: [
+      { file: 'ledger/executions.ts', from: 'const ahead = this.#countedAhead', to: 'const ahead = null' }
+    ],
     test: 'test/unit/node/execution-records.test.ts'
   },
   {

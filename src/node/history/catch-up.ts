@@ -2,6 +2,7 @@ import { pipe } from 'it-pipe'
 import type { Logger } from 'pino'
 import { CodecError, parseLedgerRecord } from '../../codec/index.js'
 import * as pb from '../../codec/pb/sync.js'
+import { BoundedMap } from '../../collections/index.js'
 import type { Certificate, ConsensusConfig, Ledger, PublicKey } from '../../consensus/types.js'
 import { findLedgerProblem, type LedgerLink } from '../../ledger/index.js'
 import { RequestError, type RequestOptions } from '../../network/index.js'
@@ -21,6 +22,8 @@ const ROUND_MIN_MS = 50
 const ANSWER_TIMEOUT_MS = 60_000
 /** A peer that sends nothing for this long may be down, and other peers have the same ledgers. */
 const SILENCE_MS = 5000
+/** Such a peer is asked last for this long. A Byzantine validator could otherwise delay every single ledger. */
+const DEMOTION_MS = 60_000
 /** This bound exceeds the number of connections and validators. */
 const CLAIMS_MAX = 1024
 /** The next ledger counts as lost only after this many rounds, because a peer that has it may fail to answer. */
@@ -70,6 +73,8 @@ export class CatchUp {
   readonly #claims = new Map<PublicKey, number>()
   /** How often each peer has failed to deliver. Peers with fewer failures are asked first. */
   readonly #failures = new Map<PublicKey, number>()
+  /** When peers last left a request unanswered, by performance.now(). This outlasts a run. */
+  readonly #silentAtMs = new BoundedMap<PublicKey, number>(CLAIMS_MAX)
   /** Rounds in a row in which peers were further and nobody had the ledger `next`. */
   #gaps = { next: 0, rounds: 0, sinceMs: 0 }
   #running: Promise<void> | null = null
@@ -141,13 +146,19 @@ export class CatchUp {
     const next = tip() + 1
     const failures = (peer: PublicKey): number => this.#failures.get(peer) ?? 0
     const peers = [...new Set([...peersAt(next), ...this.#claims.keys()])]
-    peers.sort((a, b) => failures(a) - failures(b))
+    const sinceMs = performance.now() - DEMOTION_MS
+    const wasSilent = (peer: PublicKey): boolean => (this.#silentAtMs.get(peer) ?? sinceMs) > sinceMs
+    const rank = (peer: PublicKey): number => failures(peer) + Number(wasSilent(peer))
+    peers.sort((a, b) => rank(a) - rank(b))
     const further: PublicKey[] = []
     let isSure = true
     for (const peer of peers) {
       if (this.#stopping.signal.aborted) return 0
       const { adopted, whole, isGap, isSilent } = await this.#fetchFrom(peer, next)
-      if (isSilent) isSure = false
+      if (isSilent) {
+        isSure = false
+        this.#silentAtMs.set(peer, performance.now())
+      }
       if (isGap && (this.#claims.get(peer) ?? 0) > next) further.push(peer)
       if (!whole) this.#failures.set(peer, failures(peer) + 1)
       if (adopted > 0) {

@@ -63,14 +63,17 @@ export class WireUpgrade implements LedgerFollower, WishSource {
   /** Names the validators that keep the network on an old version. Returns null if there are none. */
   describeDelay(wishes: readonly ConfigWish[]): string | null {
     if (this.#version >= WIRE.newest) return null
-    const lagging = this.#listValidators(wishes).filter((key) => this.#versionOf(key) < WIRE.newest)
+    const [next, loss] =
+      this.#version < WIRE.upgrades
+        ? [WIRE.upgrades, 'without signed inputs and deploy']
+        : [WIRE.newest, 'with slower answers']
+    const lagging = this.#listValidators(wishes).filter((key) => this.#versionOf(key) < next)
     if (lagging.length === 0) return null
     const names = lagging.map((key) => {
       const version = this.#versionOf(key)
       return `${abbreviate(key)} (${version === 0 ? 'not connected' : `speaks ${version}`})`
     })
-    const loss = this.#version < WIRE.signedInputs ? 'without signed inputs and deploy' : 'with slower answers'
-    return `the network stays at wire version ${this.#version}, ${loss}, until all validators speak ${WIRE.newest}: update, start or remove ${names.join(', ')}`
+    return `the network stays at wire version ${this.#version}, ${loss}, until all validators speak ${next}: update, start or remove ${names.join(', ')}`
   }
 
   /** Wished-for validators count too, because one ledger could add them and shut them out. */

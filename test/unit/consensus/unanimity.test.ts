@@ -61,12 +61,13 @@ describe('the prevotes of all validators', () => {
 
 describe('a pledge', () => {
   test.each([
-    ['holds against as many dissenters as may lie', [3], false],
-    ['is released by one more', [2, 3], true]
-  ])('%s', (_name, dissenters, isReleased) => {
+    ['holds against as many dissenters as may lie', [3], 0, false],
+    ['is released by one more', [2, 3], 0, true],
+    ['holds against dissent in the current attempt', [2, 3], 2, false]
+  ])('%s', (_name, dissenters, attempt, isReleased) => {
     const { validator } = prevoteForAll()
     const other = validator.ledgerOf(1, 2, 3)
-    validator.vote(dissenters, 'prevote', other)
+    validator.vote(dissenters, 'prevote', other, attempt)
     expect(prevoteOnCandidate(validator, other)).toBe(`2 prevote ${isReleased ? other.hash : null}`)
   })
 

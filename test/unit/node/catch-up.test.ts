@@ -39,6 +39,27 @@ it.each([true, false])('asks for the next ledger at once only if its votes were 
   expect(isAsked).toBe(isMissed)
 })
 
+it('asks a peer that left a request unanswered last for the next missed ledger too', async () => {
+  let seq = 5
+  const asked: string[] = []
+  const catchUp = makeCatchUp({
+    tip: () => seq,
+    peersAt: () => ['mute', 'honest'],
+    // biome-ignore lint/correctness/useYield: the ledger closes by votes meanwhile
+    fetch: async function* (peer) {
+      asked.push(peer)
+      if (peer === 'mute') throw new Error('no answer')
+      seq += 1
+    }
+  })
+  for (const missed of [6, 7]) {
+    catchUp.hear(missed, 'honest', true)
+    while (catchUp.target > 0) await new Promise((resolve) => setTimeout(resolve, 10))
+  }
+  expect(asked).toEqual(['mute', 'honest', 'honest'])
+  await catchUp.stop()
+})
+
 describe('a claim of ledgers that do not exist', () => {
   it('is forgotten once its peer has nothing to show, and asked for once', async () => {
     const asked: string[] = []

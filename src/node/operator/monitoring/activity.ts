@@ -97,7 +97,7 @@ export class Activity extends EventEmitter<ActivityEvents> implements LedgerFoll
     if (row.inputs > 0 || row.differed || (row.result ?? 'ok') !== 'ok') this.eventful = withRow(this.eventful, row)
   }
 
-  /** A certificate holds only the first quorum of votes, so the proposals tell better who keeps up. */
+  /** A certificate may hold only the first quorum of votes, so the proposals tell better who keeps up. */
   #tally({ header }: Ledger, beganMs: number): void {
     const proposers = new Set(header.proposals.map((hash) => this.#node.pool.whole(hash)?.signed.key))
     // A fetched ledger comes without its proposals.

@@ -71,7 +71,7 @@ function countLedgers(registry: Registry, activity: Activity): void {
 function countVotes(registry: Registry, activity: Activity): void {
   const each = (name: string, help: string, ...labels: string[]) =>
     counter(registry, `validator_${name}_total`, help, 'validator', ...labels)
-  const votes = each('votes', 'Votes in certificates, which hold the first quorum to arrive.')
+  const votes = each('votes', 'Votes in certificates, which may hold only the first quorum to arrive.')
   const ledgers = each('ledgers', "Ledgers by the fate of the validator's proposal.", 'proposal')
   const proposals = each('proposals', 'Proposals that arrived.')
   const delays = each('proposal_delay_seconds', 'Summed delay of the proposals behind the first of their ledger.')
