@@ -1,4 +1,3 @@
-import { EMPTY_OUTPUTS_ROOT } from '../codec/ledger.js'
 import type { PaceTimerKind } from './events.js'
 import type { Outlook } from './result-tally.js'
 import type { Timers } from './timers.js'
@@ -76,8 +75,8 @@ export class Pace {
     if (this.#hasProposed || this.#result === null) return null
     // Users may have their answers on the strength of the attestation, so a second execution cannot replace its result.
     const result = this.#attested ?? this.#result
-    const isAwaited =
-      this.#lastInputCount > 0 && (result.status === 'failed' || result.outputsRoot !== EMPTY_OUTPUTS_ROOT)
+    // Users wait for the notice that their inputs are settled, even where there is no output.
+    const isAwaited = this.#lastInputCount > 0
     const isOverdue = outlook === 'open' && this.#expired.has('attest')
     const needsLedger = result.status === 'failed' || result.config !== undefined || outlook === 'hopeless' || isOverdue
     const isTime = this.#expired.has('idle-pace') || this.#expired.has('confirm')

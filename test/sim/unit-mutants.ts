@@ -61,6 +61,11 @@ export const UNIT_MUTANTS: UnitMutant[] = [
     test: 'test/unit/node/catch-up.test.ts'
   },
   {
+    name: 'inputs without an output wait for the next ledger',
+    replacements: [{ file: 'node/execution/executor.ts', from: '(ledger.inputs.length > 0 && ', to: '(false && ' }],
+    test: 'test/unit/node/executor.test.ts'
+  },
+  {
     name: 'pledge not read back',
     replacements: [{ file: 'node/consensus/journaled.ts', from: 'if (isPledge(record.lock)) lock = newLock', to: '' }],
     test: 'test/unit/node/journaled.test.ts'

@@ -298,8 +298,8 @@ export class Executor implements LedgerFollower {
     const { ledgers, answers, pending, lifecycle } = this.#options
     if (this.#signal.aborted || this.#unsettled === null) return
     const { ledger, result, outputs } = this.#unsettled
-    if (ledger.header.seq !== this.#certain?.seq || outputs.length === 0 || !isSame(result, this.#certain.result))
-      return
+    const isAwaited = outputs.length > 0 || (ledger.inputs.length > 0 && result.status === 'ok')
+    if (ledger.header.seq !== this.#certain?.seq || !isAwaited || !isSame(result, this.#certain.result)) return
     this.agreedState.certain(this.#unsettled)
     answers
       .give({ status: 'ok', ledger, outputs, stateRoot: result.stateRoot }, this.#audience)

@@ -50,6 +50,12 @@ describe('attestations', () => {
     expect(validator.timer('confirm')[0]).toMatchObject({ type: 'propose', result })
   })
 
+  test('are sent for inputs without an output too, and not for a ledger without inputs', () => {
+    const silent: ConsensusEvent = { type: 'executed', seq: 6, result: RESULT }
+    expect(typesOf(new Validator(4, { tip }).apply(silent))).toContain('attest')
+    expect(new Validator().apply(executed())).toEqual([])
+  })
+
   test('count together with proposals', () => {
     const effects = waitForLast().apply({ type: 'proposal', proposal: makeProposal(unl[3]!, { result }) })
     expect(typesOf(effects)).toEqual(['result-certain', 'propose', 'timer'])

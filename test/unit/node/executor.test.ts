@@ -325,6 +325,18 @@ describe('a result that is certain before the next ledger', () => {
     await rig.lifecycle.stop()
   })
 
+  it('settles inputs that have no output', async () => {
+    const execute = async () =>
+      ({ status: 'ok', reason: null, durationMs: 0, outputs: [] }) as unknown as ExecutionOutcome
+    const rig = new Rig({ contract: { execute } })
+    await rig.waitUntilIdle()
+    rig.close(2, { hasInput: true, executed: 0 })
+    await rig.waitUntilIdle()
+    rig.executor.resultCertain(2, { ...resultOf(0), outputsRoot: EMPTY_OUTPUTS_ROOT })
+    expect(rig.certain).toMatchObject([{ status: 'ok', ledger: { header: { seq: 2 } }, outputs: [] }])
+    await rig.lifecycle.stop()
+  })
+
   it('says nothing of outputs that came out otherwise here', async () => {
     const rig = new Rig()
     await rig.waitUntilIdle()
