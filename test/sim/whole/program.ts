@@ -11,6 +11,7 @@ import type { openNode } from '../../../src/node/node.js'
 import { ROOT } from '../bundle.js'
 import { applyReplacements, type Replacement } from '../replacements.js'
 import { makeDebuggable } from './debuggable.js'
+import { TrackedAbortSignal } from './joined-signals.js'
 import { PACKAGES } from './packages.js'
 import { STAND_INS, watchExecutor, watchPool } from './stand-ins.js'
 import { GLOBALS, SYSTEM_MODULES } from './surroundings.js'
@@ -61,7 +62,7 @@ async function createProgram(faults: readonly Replacement[]): Promise<Program> {
   const code = await compile(applyReplacements('src', [...faults, ...SMALL_LIMITS]))
   const limitSetters: ((isSmall: boolean) => void)[] = []
   const module = { exports: {} as Exports }
-  const scope = { ...GLOBALS, module, require: requireModule, limitSetters }
+  const scope = { ...GLOBALS, AbortSignal: TrackedAbortSignal, module, require: requireModule, limitSetters }
   compileFunction(`'use strict';${code}`, Object.keys(scope), { filename: 'simulated-node' })(...Object.values(scope))
   watchExecutor(module.exports.Executor)
   watchPool(module.exports.ProposalPool)

@@ -12,6 +12,7 @@ import { Crowd } from './crowd.js'
 import { Faults, STOP_MAX_MS } from './faults.js'
 import { Healing } from './healing.js'
 import { Hub } from './hub.js'
+import { releaseJoinedSignals } from './joined-signals.js'
 import { Liar } from './liar.js'
 import { findOverflow } from './limits.js'
 import type { WholeMark } from './marks.js'
@@ -66,6 +67,7 @@ export async function simulateWhole(program: Program, seed: number, options: Who
   } finally {
     Error.stackTraceLimit = stackTraceLimit
     stopFollowing()
+    releaseJoinedSignals()
     process.off('unhandledRejection', onRejection)
   }
 }
