@@ -158,6 +158,8 @@ export class Faults {
     const last = kept.at(-1)
     if (last === undefined) return
     const seq = random.chance(0.4) ? last : random.pick(kept)
+    // A UNL that has shrunk to one closes ledgers that nobody else has, and nothing could bring back their only copy.
+    if (this.#stage.checks.configAt(seq).unl.length === 1 && profile.n > 1) return
     const key = seq === last ? KEYS.ledger(seq).toString() : this.#pickRecord(node, seq)
     level.flipBit(key, random)
     this.#stage.checks.forgets(node)
