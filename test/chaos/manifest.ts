@@ -21,6 +21,9 @@ export type FaultKind = (typeof FAULT_KINDS)[number]
 /** These leave everything on the disk as it was: any number of nodes may have them at once. */
 const HARMLESS: readonly FaultKind[] = ['kill', 'kill-again', 'freeze', 'stop', 'partition']
 
+/** A validator may give no vote for a while after one of these. */
+export const SILENCING: readonly FaultKind[] = ['ledgers-damaged', 'journal-damaged', 'journal-deleted']
+
 export interface UserPlan {
   /** Node that takes the inputs. */
   home: number

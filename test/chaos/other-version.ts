@@ -1,5 +1,6 @@
 import { cpSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
+import { WIRE } from '../../src/consensus/wire.js'
 import { MAIN } from '../helpers/node-process.js'
 
 interface Change {
@@ -16,11 +17,16 @@ export interface OtherVersion {
   says: RegExp
 }
 
+const NEXT = WIRE.newest + 1
+
 /** What a later version of the wire protocol could change. */
 export const OTHER_VERSIONS: OtherVersion[] = [
   {
-    name: 'protocol version 5 in hello',
-    changes: [{ file: 'consensus/wire.js', from: 'oldest: 2, newest: 4', to: 'oldest: 5, newest: 5' }],
+    name: `protocol version ${NEXT} in hello`,
+    changes: [
+      { file: 'consensus/wire.js', from: `oldest: ${WIRE.oldest},`, to: `oldest: ${NEXT},` },
+      { file: 'consensus/wire.js', from: `newest: ${WIRE.newest},`, to: `newest: ${NEXT},` }
+    ],
     says: /your protocol version [^"]*/
   },
   {

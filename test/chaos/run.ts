@@ -3,7 +3,15 @@ import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { Faults } from './faults.js'
 import { judge, type Verdict } from './judge.js'
-import { describeManifest, drawManifest, drawRound, type FaultKind, type Manifest, type RoundPlan } from './manifest.js'
+import {
+  describeManifest,
+  drawManifest,
+  drawRound,
+  type FaultKind,
+  type Manifest,
+  type RoundPlan,
+  SILENCING
+} from './manifest.js'
 import { ChaosNetwork } from './network.js'
 import { Timeline } from './timeline.js'
 import { ChaosUser } from './traffic.js'
@@ -140,11 +148,18 @@ class ChaosRun {
 
   async #round(plan: RoundPlan): Promise<void> {
     const { watch, network, manifest } = this
-    const silent = network.nodes.filter((_, index) => network.isValidator(index) && watch.isSilent(index)).length
     const hurt = new Set(plan.faults.map(({ node }) => node))
     const hurtValidators = [...hurt].filter((index) => network.isValidator(index)).length
     const spare = manifest.validators - manifest.quorum
-    this.#isMeasured = hurtValidators + silent <= spare
+    const countSilent = (): number =>
+      network.nodes.filter((_, index) => network.isValidator(index) && watch.isSilent(index)).length
+    const leavesQuorum = (): boolean => hurtValidators + countSilent() <= spare
+    // A network with more silent validators than it can spare waits for its operators, so it would never heal.
+    if (plan.faults.some(({ kind }) => SILENCING.includes(kind))) {
+      await watch.until('the silent validators to vote again', leavesQuorum, HEAL_MS)
+    }
+    const silent = countSilent()
+    this.#isMeasured = leavesQuorum()
     const isWithin = this.#isMeasured
     this.timeline.tell(
       `round ${this.rounds}: ${plan.faults.length} nodes${isWithin ? '' : ', more than the quorum can do without'}${silent > 0 ? `, ${silent} silent without journal` : ''}`
