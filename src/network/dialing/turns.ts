@@ -21,8 +21,10 @@ export function turnDelayMs({ self, limits }: TurnParts, peer: PublicKey): numbe
 }
 
 /** The validators that this node knew before its start. They have backed off meanwhile, and will not dial soon. */
-export function knownValidators({ self, members, book }: TurnParts): PublicKey[] {
-  return members.validators().filter((key) => key !== self && book.has(key))
+export function knownValidators({ self, members, book, options }: TurnParts): PublicKey[] {
+  // The book lacks the validators that have always dialled first, so the ledgers tell that this node has run before.
+  const isBack = options.node.describe().seq > 0
+  return members.validators().filter((key) => key !== self && (isBack || book.has(key)))
 }
 
 /** Whether a due dial should wait another turn, because a connection to the same node may be under way. */

@@ -27,7 +27,8 @@ function startDialer(
   limits: Partial<typeof DEFAULT_LIMITS> = {},
   wantsOthers = true,
   isRelayAt = () => false,
-  validators = [own, member]
+  validators = [own, member],
+  seq = 0
 ) {
   const all = { ...DEFAULT_LIMITS, redialMinMs: 1, redialMaxMs: 1, dialTurnDelayMs: 0, ...limits }
   const { log } = createLog()
@@ -38,7 +39,7 @@ function startDialer(
   const sockets = { isHandshaking: false }
   const dialer = new Dialer(
     fakeParts(
-      { limits: all, validators: () => validators },
+      { limits: all, validators: () => validators, seq },
       {
         self: own,
         book,
@@ -82,6 +83,18 @@ describe('the turn to dial', () => {
     dialer.start([parseAddress(transport)])
     await vi.advanceTimersByTimeAsync(10)
     expect(addresses).toEqual([`${transport}/p2p/${toPeerId(lowest)}`])
+  })
+
+  it.each([
+    { seq: 0, dials: 0 },
+    { seq: 1, dials: 1 }
+  ])('is awaited for a validator that was never dialled only before the first ledger: %o', async ({ seq, dials }) => {
+    vi.useFakeTimers()
+    onTestFinished(() => void vi.useRealTimers())
+    const { dialer, addresses } = startDialer({ dialTurnDelayMs: 300 }, true, () => false, [own, lowest], seq)
+    dialer.start([parseAddress(`${transport}/p2p/${toPeerId(lowest)}`)])
+    await vi.advanceTimersByTimeAsync(10)
+    expect(addresses).toHaveLength(dials)
   })
 
   it('goes to a configured address before a reported one', async () => {

@@ -157,14 +157,19 @@ type Fakes<Parts> = { [Name in keyof Parts]?: Partial<Parts[Name]> }
 
 /** What one part needs to run alone: a real context, an empty peer table, and `fakes` for the other parts. */
 export function fakeParts<Parts extends Context>(
-  { validators = () => [], isBusy, ...options }: Partial<NetworkOptions & Pick<LocalNode, 'validators' | 'isBusy'>>,
+  {
+    validators = () => [],
+    isBusy,
+    seq = 0,
+    ...options
+  }: Partial<NetworkOptions & Pick<LocalNode, 'validators' | 'isBusy'> & { seq: number }>,
   fakes: Fakes<NoInfer<Parts>>
 ): Parts {
   const listen = { host: '127.0.0.1', wsPort: null, tcpPort: null }
   const defaults = {
     keyPair: createKeyPair(),
     networkId: NETWORK_ID,
-    node: { validators, isBusy },
+    node: { validators, isBusy, describe: () => ({ seq }) },
     log: createLog().log,
     listen
   }
