@@ -35,7 +35,8 @@ export interface InputView extends ContentView {
 
 /** `ledger show`; plain JSON of bounded size, whatever the ledger holds. */
 export interface LedgerView extends Omit<LedgerSummary, 'certificate'> {
-  certificate: { attempt: number; signers: PublicKey[] } | null
+  /** The prevotes of all validators close a ledger sooner than a quorum's precommits. */
+  certificate: { attempt: number; votes: 'prevotes' | 'precommits'; signers: PublicKey[] } | null
   proposals: Hash[]
   networkId: Hash
   usersHash: Hash
@@ -71,6 +72,7 @@ export async function view(store: LedgerStore, ref: number | string): Promise<Le
     ...summarise(stored),
     certificate: certificate && {
       attempt: certificate.attempt,
+      votes: certificate.isUnanimous ? 'prevotes' : 'precommits',
       signers: certificate.signatures.map(({ validator }) => validator)
     },
     proposals: header.proposals,

@@ -111,6 +111,7 @@ function formatLedger(ledger: LedgerView): string {
     ['outputs', formatOutputs(ledger.outputs)],
     ['proposals', ledger.proposals],
     ['attempt', certificate === null ? '-' : String(certificate.attempt)],
+    ['closed by', certificate?.votes ?? '-'],
     ['signed by', certificate === null ? [] : certificate.signers]
   ])
 }

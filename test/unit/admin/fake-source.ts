@@ -57,7 +57,7 @@ export function summaryOf(seq: number): LedgerSummary {
 export function viewOf(seq: number): LedgerView {
   return {
     ...summaryOf(seq),
-    certificate: seq === 0 ? null : { attempt: 0, signers: [KEY] },
+    certificate: seq === 0 ? null : { attempt: 0, votes: 'precommits', signers: [KEY] },
     proposals: [HASH],
     networkId: HASH,
     usersHash: HASH,

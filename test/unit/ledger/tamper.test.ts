@@ -338,6 +338,15 @@ describe('views', () => {
     }
     await store.close()
   })
+
+  it('tell which votes have closed a ledger', async () => {
+    const store = await LedgerStore.open(dir.path, { log })
+    const next = await nextOf(store)
+    await store.append(next, certify(next, SIGNERS.slice(0, 4), 0, 'prevote'), { sync: false })
+    expect((await view(store, LENGTH))?.certificate?.votes).toBe('precommits')
+    expect((await view(store, LENGTH + 1))?.certificate?.votes).toBe('prevotes')
+    await store.close()
+  })
 })
 
 describe('a table that the disk cannot read, which would end the process', () => {
