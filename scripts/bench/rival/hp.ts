@@ -11,7 +11,12 @@ type Networks = typeof import('../../../dist/cli/devnet/network.js')
 type Processes = typeof import('../../../dist/cli/devnet/node-process.js')
 
 /** The network that `devnet` of the built copy in `packageDir` makes, with the C echo contract. */
-export async function createHpCluster(site: Site, packageDir: string, sandbox: 'on' | 'off'): Promise<Cluster> {
+export async function createHpCluster(
+  site: Site,
+  packageDir: string,
+  sandbox: 'on' | 'off',
+  runtime = process.execPath
+): Promise<Cluster> {
   const load = (file: string) => import(pathToFileURL(join(packageDir, 'dist/cli/devnet', file)).href)
   const { openNetwork }: Networks = await load('network.js')
   const { NodeProcess }: Processes = await load('node-process.js')
@@ -33,7 +38,7 @@ export async function createHpCluster(site: Site, packageDir: string, sandbox: '
     window: 256,
     pids: () => nodes.map(({ pid }) => pid),
     start: (index) => {
-      const node = new NodeProcess(dirs[index] as string)
+      const node = new NodeProcess(dirs[index] as string, runtime)
       nodes[index] = node
       void node.exited.then((how) => {
         if (!node.isStopping) site.fail(new Error(`node ${index} ended with ${how}:\n${node.tail()}`))

@@ -11,13 +11,14 @@ import { createHpCluster } from './hp.js'
 import { type Figures, formatTable, type Sample } from './table.js'
 import { ROWS, type Row, runTurn } from './turn.js'
 
-const NAMES = ['sandbox', 'plain', 'before', 'cometbft'] as const
+const NAMES = ['sandbox', 'plain', 'before', 'runtime', 'cometbft'] as const
 /** A smaller network has no quorum while a node is down. */
 const RESTART_NODES_MIN = 4
 
 const USAGE = `usage: npm run bench rival -- [options]
   --cometbft FILE  CometBFT's program (default: cometbft on the PATH)
   --before DIR     another built copy of hp-p2p, to be measured with its sandbox
+  --runtime FILE   another Node.js, on which this copy is measured with its sandbox
   --systems LIST   of ${NAMES.join()}; ratios are to the last one (default: all)
   --nodes LIST     sizes of the networks (default: 4,7,16)
   --rows LIST      of ${ROWS.join()} (default: all up to 4 nodes, latency above)
@@ -29,6 +30,7 @@ const { values } = parseOptions(USAGE, {
   options: {
     cometbft: { type: 'string', default: 'cometbft' },
     before: { type: 'string' },
+    runtime: { type: 'string' },
     systems: { type: 'string' },
     nodes: { type: 'string', default: '4,7,16' },
     rows: { type: 'string' },
@@ -56,7 +58,15 @@ function readCometVersion(): string {
 and give --cometbft "$(go env GOPATH)/bin/cometbft", or leave it out with --systems sandbox,plain`)
 }
 
-const names = readList('systems', NAMES) ?? NAMES.filter((name) => name !== 'before' || values.before !== undefined)
+function readRuntimeVersion(): string {
+  const run = values.runtime ? spawnSync(values.runtime, ['--version'], { encoding: 'utf8' }) : null
+  return run?.status === 0
+    ? run.stdout.trim()
+    : refuse('--runtime must name a Node.js program, such as /opt/node-24/bin/node')
+}
+
+const isGiven = (name: string): boolean => (name !== 'before' && name !== 'runtime') || values[name] !== undefined
+const names = readList('systems', NAMES) ?? NAMES.filter(isGiven)
 const rows = readList('rows', ROWS)
 const sizes = values.nodes
   .split(',')
@@ -68,12 +78,14 @@ const before = resolve(values.before ?? '')
 if (names.includes('before') && (values.before === undefined || !existsSync(join(before, 'dist/cli/bin.cjs')))) {
   refuse('--before must name a copy of hp-p2p in which npm run build has run')
 }
+const runtime = names.includes('runtime') ? `, runtime ${readRuntimeVersion()}` : ''
 const rival = names.includes('cometbft') ? `, CometBFT ${readCometVersion()}` : ''
 
 const SYSTEMS: Record<(typeof NAMES)[number], System> = {
   sandbox: (site) => createHpCluster(site, PACKAGE_DIR, 'on'),
   plain: (site) => createHpCluster(site, PACKAGE_DIR, 'off'),
   before: (site) => createHpCluster(site, before, 'on'),
+  runtime: (site) => createHpCluster(site, PACKAGE_DIR, 'on', values.runtime),
   cometbft: (site) => createCometCluster(site, values.cometbft)
 }
 
@@ -102,5 +114,5 @@ async function measure(name: (typeof NAMES)[number], size: number): Promise<void
 for (const size of sizes) {
   for (let pair = 0; pair < pairs; pair++) for (const name of names) await measure(name, size)
 }
-const machine = `${cpus().length} cores (${cpus()[0]?.model}), Node.js ${process.version}${rival}`
+const machine = `${cpus().length} cores (${cpus()[0]?.model}), Node.js ${process.version}${runtime}${rival}`
 console.log(`${machine}; --pairs ${pairs} --scale ${scale}\n\n${formatTable(samples, names, pairs)}`)

@@ -31,12 +31,16 @@ export class NodeProcess {
   #stopping = false
   #alive = true
 
-  constructor(readonly dir: string) {
+  /** @param runtime the Node.js program that runs the node */
+  constructor(
+    readonly dir: string,
+    runtime = process.execPath
+  ) {
     this.logPath = join(dir, 'log', LOG_FILES.node)
     this.#log = openNodeLog(dir)
     // The node gets its own process group, so that Ctrl-C reaches it only through this process. The IPC channel tells
     // the node when this process dies.
-    this.#child = spawn(process.execPath, [...NODE_FLAGS, PROGRAM, 'run', dir, '--no-logfile'], {
+    this.#child = spawn(runtime, [...NODE_FLAGS, PROGRAM, 'run', dir, '--no-logfile'], {
       detached: true,
       stdio: ['ignore', 'pipe', 'pipe', 'ipc']
     })
