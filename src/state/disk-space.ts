@@ -12,6 +12,22 @@ const RESERVE_PART = 1 / 20
 const SECTOR_BYTES = 512
 /** Small changes lie in the journal and in the snapshot. */
 const SMALL_COPIES = 2
+/** The journal takes at most this fraction of the space that is free beyond the reserve. */
+const JOURNAL_SHARE = 1 / 4
+/** Emptying a smaller journal frees too little for the syncs that it takes. */
+const JOURNAL_BYTES_MIN = 256 * 1024
+
+/** True if a journal of this size should be emptied, because the ledgers and the state may need its room. */
+export function crowdsDisk(journalBytes: number, dir: string): boolean {
+  if (journalBytes <= JOURNAL_BYTES_MIN) return false
+  const { free, reserve } = measureRoom(dir)
+  return journalBytes > (free - reserve) * JOURNAL_SHARE
+}
+
+function measureRoom(dir: string): { free: number; reserve: number } {
+  const { bavail, blocks, bsize } = fs.statfsSync(dir)
+  return { free: bavail * bsize, reserve: Math.min(RESERVE_BYTES, blocks * bsize * RESERVE_PART) }
+}
 
 /**
  * Returns why a commit would leave too little disk space, or null. A small commit that does not grow the state may use
@@ -28,9 +44,7 @@ export async function findLackOfRoom(
   readBytes: number
 ): Promise<string | null> {
   if (sameNode(from, to)) return null
-  const { bavail, blocks, bsize } = fs.statfsSync(stateDir)
-  const free = bavail * bsize
-  const reserve = Math.min(RESERVE_BYTES, blocks * bsize * RESERVE_PART)
+  const { free, reserve } = measureRoom(stateDir)
   if (free - SMALL_COPIES * readBytes >= reserve) return null
   const changes = await planChanges(from, to)
   const large = new Set<unknown>(largeChanges(changes))

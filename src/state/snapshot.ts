@@ -4,6 +4,7 @@ import type { Logger } from 'pino'
 import type { Hash } from '../consensus/types.js'
 import { adoptTree } from './adopt.js'
 import { type BlockReader, type Change, operationsOf, planChanges } from './changes.js'
+import { crowdsDisk } from './disk-space.js'
 import { StateError, toStateError } from './errors.js'
 import { removeTree, syncPaths } from './files.js'
 import { Journal } from './journal.js'
@@ -177,7 +178,7 @@ export class Snapshot {
     try {
       // Older groups must not be replayed before this one in two cases. A prepared file can be moved only once, and
       // changes after damage apply to the files as they are now.
-      const isWanted = staged.size > 0 || this.#damaged || this.#journal.size > JOURNAL_BYTES_MAX
+      const isWanted = staged.size > 0 || this.#damaged || this.#isJournalLong()
       if (this.#journal.needsReset || (isWanted && this.#journal.size > 0)) {
         await this.#restartJournal(this.#journal.root, new Set(staged.values()))
       }
@@ -191,6 +192,11 @@ export class Snapshot {
       }
       throw error
     }
+  }
+
+  #isJournalLong(): boolean {
+    const { size } = this.#journal
+    return size > JOURNAL_BYTES_MAX || crowdsDisk(size, this.#options.metaDir)
   }
 
   /** Carries out what an I/O error left undone. */

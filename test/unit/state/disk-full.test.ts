@@ -103,6 +103,8 @@ describe.skipIf(!isAllowed)('a full disk', { timeout: 240_000 }, () => {
     let agreed = store.committedRoot
     for (const [turn, room] of ROOMS.entries()) {
       leave(ROOMY_KIB)
+      // A commit frees the journal of earlier turns, which would add to its room. Closing the store empties it.
+      if (turn % 3 !== 0) await store.close().then(reopen)
       fill(turn)
       leave(room)
       let scanned: string | undefined

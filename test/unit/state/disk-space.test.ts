@@ -1,4 +1,4 @@
-import { mkdtempSync, rmSync, truncateSync, writeFileSync } from 'node:fs'
+import { mkdtempSync, rmSync, statSync, truncateSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pino } from 'pino'
@@ -60,6 +60,18 @@ describe.skipIf(!isPossible)('room for the commit of a state', () => {
     await commit()
     write('large', 24 * MB, 2)
     expect(await examine()).toMatch(/^lack of disk space/)
+  })
+
+  it('is not used up by the journal of earlier commits', async () => {
+    const KB = 1024
+    fillDisk(dir, 8 * MB)
+    // These commits write twice as much into the journal as the disk has room for.
+    for (let round = 0; round < 80; round++) {
+      write('book', 200 * KB + round, round)
+      expect(await examine()).toBeNull()
+      await commit()
+    }
+    expect(statSync(join(dir, 'meta', 'journal')).size).toBeLessThan(2 * MB)
   })
 
   it('is there for holes, and for a small change where ledgers have filled the disk, but not for growth', async () => {
