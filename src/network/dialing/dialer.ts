@@ -15,7 +15,7 @@ import { dialOnce } from './dial-once.js'
 import { type Candidate, DialOrder, TOLD_IN_A_ROW } from './dial-order.js'
 import { DialQueue } from './dial-queue.js'
 import { createTarget, explainNoAddress, NO_ADDRESS, type Target } from './dial-target.js'
-import { knownValidators, shouldYield, type TurnParts, turnDelayMs } from './turns.js'
+import { shouldYield, type TurnParts, Turns } from './turns.js'
 
 export interface DialerParts extends TurnParts {
   endpoint: Endpoint
@@ -36,6 +36,7 @@ const HURRY_INTERVAL_MS = 10_000
 export class Dialer {
   readonly #parts: DialerParts
   readonly #order: DialOrder
+  readonly #turns: Turns
   readonly #targets = new Map<string, Target>()
   /** Configured addresses that came without a peer id. */
   readonly #keyless = new Set<string>()
@@ -45,11 +46,13 @@ export class Dialer {
   constructor(parts: DialerParts) {
     this.#parts = parts
     this.#order = new DialOrder(parts)
+    this.#turns = new Turns(parts)
     const queueOf = (rank: Rank): DialQueue<Target> => new DialQueue(dialsAtOnce(rank, parts.limits))
     this.#queues = { 0: queueOf(0), 1: queueOf(1), 2: queueOf(2) }
     const { events } = parts.peers
-    events.on('connect', ({ publicKey }) => {
+    events.on('connect', ({ publicKey, hello }) => {
       this.connected(publicKey)
+      if (this.#turns.endFirstAt(hello.seq)) this.#dialWaitingValidators()
       this.#onRelayConnected(publicKey)
     })
     events.on('disconnect', ({ publicKey }) => this.lost(publicKey))
@@ -59,7 +62,7 @@ export class Dialer {
 
   /** Dials every node that is known at the start. */
   start(configured: readonly DialAddress[]): void {
-    for (const peer of knownValidators(this.#parts)) this.#schedule(this.#target(peer), 0)
+    for (const peer of this.#turns.start()) this.#schedule(this.#target(peer), 0)
     for (const address of configured) this.addConfigured(address)
     this.wakeAll()
   }
@@ -94,7 +97,7 @@ export class Dialer {
   wake(peer: PublicKey): void {
     if (peer === this.#parts.self || this.#parts.peers.isResponsive(peer)) return
     const target = this.#target(peer)
-    if (target.timer === null && !target.dialling) this.#schedule(target, turnDelayMs(this.#parts, peer))
+    if (target.timer === null && !target.dialling) this.#schedule(target, this.#turns.delayMs(peer))
   }
 
   /** Like `wake`, but a new address of a trusted peer also resets its backoff. */
@@ -107,7 +110,7 @@ export class Dialer {
     target.newsMs = nowMs
     target.failures = 0
     if (!target.dialling) {
-      this.#schedule(target, turnDelayMs(this.#parts, peer))
+      this.#schedule(target, this.#turns.delayMs(peer))
       return
     }
     this.#reconsider(target, peer)
@@ -124,6 +127,13 @@ export class Dialer {
         const isBehind = this.#parts.book.addresses(key).some((transport) => relayOf(transport) === relayId)
         if (isBehind) this.#dialSoon(target)
       }
+    }
+  }
+
+  #dialWaitingValidators(): void {
+    for (const key of this.#parts.members.validators()) {
+      const target = this.#targets.get(key)
+      if (target !== undefined && target.timer !== null && target.failures === 0) this.#schedule(target, 0)
     }
   }
 
@@ -150,7 +160,7 @@ export class Dialer {
 
   #dialSoon(target: Target): void {
     target.failures = 0
-    this.#schedule(target, target.key === null ? 0 : turnDelayMs(this.#parts, target.key))
+    this.#schedule(target, target.key === null ? 0 : this.#turns.delayMs(target.key))
   }
 
   /** Aborts the running dial if a better address is known. */
@@ -165,7 +175,7 @@ export class Dialer {
     const target = this.#target(peer)
     target.failures = 0
     target.lostMs = target.eagerMs = performance.now()
-    if (!target.dialling) this.#schedule(target, turnDelayMs(this.#parts, peer))
+    if (!target.dialling) this.#schedule(target, this.#turns.delayMs(peer))
   }
 
   /** Dials a second connection beside a stale one, and retries until the peer is heard. */

@@ -15,16 +15,47 @@ export interface TurnParts extends Context {
  */
 const YIELDS_MAX = 5
 
-/** The node with the lower key dials first. */
-export function turnDelayMs({ self, limits }: TurnParts, peer: PublicKey): number {
-  return self < peer ? 0 : limits.dialTurnDelayMs
-}
+/** A starting node needs about one turn to dial this many validators. */
+const DIALS_PER_TURN = 4
+/** A restarted node dials this many validators out of turn, to learn whether the network is running. */
+const SCOUTS = 3
 
-/** The validators that this node knew before its start. They have backed off meanwhile, and will not dial soon. */
-export function knownValidators({ self, members, book, options }: TurnParts): PublicKey[] {
-  // The book lacks the validators that have always dialled first, so the ledgers tell that this node has run before.
-  const isBack = options.node.describe().seq > 0
-  return members.validators().filter((key) => key !== self && (isBack || book.has(key)))
+/** The node with the lower key dials first. */
+export class Turns {
+  readonly #parts: TurnParts
+  /** Validators that start together have many dials to make, so their first turn lasts until this time. */
+  #firstEndMs = 0
+
+  constructor(parts: TurnParts) {
+    this.#parts = parts
+  }
+
+  /** Returns the validators to dial at once. They may have backed off while this node was away. */
+  start(): PublicKey[] {
+    const { self, limits, members, book, options } = this.#parts
+    const validators = members.validators()
+    if (members.isValidator(self))
+      this.#firstEndMs = performance.now() + (limits.dialTurnDelayMs * validators.length) / DIALS_PER_TURN
+    // The book lacks the validators that have always dialled first, so the ledgers tell that this node has run before.
+    const isBack = options.node.describe().seq > 0
+    const known = validators.filter((key) => key < self && (isBack || book.has(key)))
+    // The nearest keys differ from node to node, so no validator gets the scouts of all.
+    return members.isValidator(self) ? known.sort().slice(-SCOUTS) : known
+  }
+
+  delayMs(peer: PublicKey): number {
+    const { self, limits, members } = this.#parts
+    if (self < peer) return 0
+    return Math.max(limits.dialTurnDelayMs, members.isValidator(peer) ? this.#firstEndMs - performance.now() : 0)
+  }
+
+  /** Ends the first turn if a peer's ledger shows that the network has run without this node. Returns true if it does. */
+  endFirstAt(peerSeq: number): boolean {
+    // The nodes of a stopped network can differ by one ledger.
+    if (performance.now() >= this.#firstEndMs || peerSeq <= this.#parts.options.node.describe().seq + 1) return false
+    this.#firstEndMs = 0
+    return true
+  }
 }
 
 /** Whether a due dial should wait another turn, because a connection to the same node may be under way. */

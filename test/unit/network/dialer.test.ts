@@ -8,19 +8,16 @@ import { AddressBook } from '../../../src/network/addresses/address-book.js'
 import type { DialAddress } from '../../../src/network/addresses/addresses.js'
 import { parseAddress } from '../../../src/network/addresses/addresses.js'
 import { toPeerId, toPublicKey } from '../../../src/network/addresses/peer-id.js'
-import { Dialer } from '../../../src/network/dialing/dialer.js'
+import { Dialer, type DialerParts } from '../../../src/network/dialing/dialer.js'
 import { DEFAULT_LIMITS } from '../../../src/network/index.js'
 import { Contacts } from '../../../src/network/peers/contacts.js'
 import type { Peer } from '../../../src/network/peers/link.js'
 import { findFreePort } from '../../helpers/ports.js'
 import { createKeyPairs, createLog, fakeParts, startNode, until } from './helpers.js'
 
-const [own, member, teller, ...others] = createKeyPairs(103).map(({ publicKey }) => publicKey) as [
-  PublicKey,
-  PublicKey,
-  PublicKey,
-  ...PublicKey[]
-]
+/** The node under test has the highest key. */
+const keys = createKeyPairs(103).map(({ publicKey }) => publicKey)
+const [own, member, teller, ...others] = keys.sort().reverse() as [PublicKey, PublicKey, PublicKey, ...PublicKey[]]
 
 /** A dialer whose dials last until they are ended. */
 function startDialer(
@@ -37,33 +34,31 @@ function startDialer(
   const dialled = new Set<PublicKey | null>()
   const addresses: string[] = []
   const sockets = { isHandshaking: false }
-  const dialer = new Dialer(
-    fakeParts(
-      { limits: all, validators: () => validators, seq },
-      {
-        self: own,
-        book,
-        sockets,
-        peers: { isRelayAt, wantsOthers: () => wantsOthers },
-        endpoint: {
-          dial: (address, signal) =>
-            new Promise<Connection>((_resolve, reject) => {
-              const { peerId } = parseAddress(address.toString())
-              const peer = peerId === null ? null : toPublicKey(peerIdFromString(peerId))
-              addresses.push(address.toString())
-              const end = (words = 'nobody answers'): void => {
-                dials.delete(peer)
-                reject(new Error(words))
-              }
-              dials.set(peer, end)
-              dialled.add(peer)
-              signal.addEventListener('abort', () => end(), { once: true })
-            })
-        }
+  const parts = fakeParts<DialerParts>(
+    { limits: all, validators: () => validators, seq },
+    {
+      self: own,
+      book,
+      sockets,
+      peers: { isRelayAt, wantsOthers: () => wantsOthers },
+      endpoint: {
+        dial: (address, signal) =>
+          new Promise<Connection>((_resolve, reject) => {
+            const { peerId } = parseAddress(address.toString())
+            const peer = peerId === null ? null : toPublicKey(peerIdFromString(peerId))
+            addresses.push(address.toString())
+            const end = (words = 'nobody answers'): void => {
+              dials.delete(peer)
+              reject(new Error(words))
+            }
+            dials.set(peer, end)
+            dialled.add(peer)
+            signal.addEventListener('abort', () => end(), { once: true })
+          })
       }
-    )
+    }
   )
-  return { dialer, book, dials, dialled, addresses, sockets }
+  return { dialer: new Dialer(parts), events: parts.peers.events, book, dials, dialled, addresses, sockets }
 }
 
 describe('the turn to dial', () => {
@@ -95,6 +90,41 @@ describe('the turn to dial', () => {
     dialer.start([parseAddress(`${transport}/p2p/${toPeerId(lowest)}`)])
     await vi.advanceTimersByTimeAsync(10)
     expect(addresses).toHaveLength(dials)
+  })
+
+  describe('of a starting validator among 16', () => {
+    const seq = 5
+    const lower = others.slice(0, 15)
+
+    function start(lastSeq: number) {
+      vi.useFakeTimers()
+      onTestFinished(() => void vi.useRealTimers())
+      const started = startDialer({ dialTurnDelayMs: 300 }, true, () => false, [own, ...lower], lastSeq)
+      started.dialer.start(lower.map((key) => parseAddress(`${transport}/p2p/${toPeerId(key)}`)))
+      return started
+    }
+
+    it.each([
+      { lastSeq: 0, atOnce: 0 },
+      { lastSeq: seq, atOnce: 3 }
+    ])('comes late, because the others may be starting too: %o', async ({ lastSeq, atOnce }) => {
+      const { dialled } = start(lastSeq)
+      await vi.advanceTimersByTimeAsync(1100)
+      expect(dialled.size).toBe(atOnce)
+      await vi.advanceTimersByTimeAsync(200)
+      expect(dialled.size).toBe(15)
+    })
+
+    it.each([
+      { peerSeq: seq + 1, dials: 3 },
+      { peerSeq: seq + 2, dials: 15 }
+    ])('comes at once if a peer shows that the network runs: %o', async ({ peerSeq, dials }) => {
+      const { dialled, events } = start(seq)
+      await vi.advanceTimersByTimeAsync(10)
+      events.emit('connect', { publicKey: [...dialled][0], hello: { seq: peerSeq } } as Peer)
+      await vi.advanceTimersByTimeAsync(10)
+      expect(dialled.size).toBe(dials)
+    })
   })
 
   it('goes to a configured address before a reported one', async () => {
