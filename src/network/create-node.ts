@@ -91,7 +91,8 @@ export async function createNode(parts: NodeParts, privateKey: PrivateKey): Prom
     ],
     peerDiscovery: options.mdns ? [createLocalDiscovery(parts)] : [],
     connectionEncrypters: [repairedNoise()],
-    streamMuxers: [repairedYamux({ maxInboundStreams: MAX_STREAMS_OF_PEER })],
+    // liveness.ts pings every peer, which also tells yamux the round trip.
+    streamMuxers: [repairedYamux({ maxInboundStreams: MAX_STREAMS_OF_PEER, enableKeepAlive: false })],
     connectionGater: gater,
     connectionManager: {
       // admission.ts enforces the real limit once the peer is known. libp2p would refuse validators too.

@@ -1,13 +1,25 @@
+import { readFileSync } from 'node:fs'
+
 let known: number | null = null
 
 /** Returns this process's limit on open files and sockets as of the first call, or Infinity if it has none. */
 export function openFilesMax(): number {
-  known ??= readLimit()
+  known ??= readFromProc() ?? readFromReport()
   return known
 }
 
-/** A report resolves the remote name of every open connection. Read it early, while there are few. */
-function readLimit(): number {
+/** Returns null on a system without Linux's /proc. */
+function readFromProc(): number | null {
+  try {
+    const soft = /^Max open files +(\d+)/m.exec(readFileSync('/proc/self/limits', 'latin1'))?.[1]
+    return soft === undefined ? null : Number(soft)
+  } catch {
+    return null
+  }
+}
+
+/** A report takes milliseconds, and resolves the remote name of every open connection. Read it early, while there are few. */
+function readFromReport(): number {
   const report = process.report.getReport() as { userLimits?: { open_files?: { soft?: number | string } } }
   const soft = report.userLimits?.open_files?.soft
   return typeof soft === 'number' ? soft : Number.POSITIVE_INFINITY

@@ -1,9 +1,12 @@
-import { readdirSync, readFileSync } from 'node:fs'
+import { closeSync, openSync, readdirSync, readFileSync, readSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
 import { withSpareDescriptor } from './spare-descriptor.js'
 
 /** Linux gives CPU times in /proc in units of USER_HZ, which is 100 on every architecture that Node runs on. */
 const TICKS_PER_SECOND = 100
+
+/** The start of a mapping in smaps holds a path, and then its sizes. */
+const MAPPING_BYTES_MAX = 8192
 
 let knownPageBytes = 0
 
@@ -147,10 +150,27 @@ export function listGroup(group: number): ProcessUsage[] {
 
 function pageBytes(): number {
   if (knownPageBytes === 0) {
-    const match = /^KernelPageSize:\s+(\d+) kB$/m.exec(readProc('/proc/self/smaps') ?? '')
+    const match = /^KernelPageSize:\s+(\d+) kB$/m.exec(readFirstMapping())
     knownPageBytes = match === null ? 4096 : Number(match[1]) * 1024
   }
   return knownPageBytes
+}
+
+/** The kernel walks the pages of every mapping that is read, so the whole file would take milliseconds. */
+function readFirstMapping(): string {
+  try {
+    return withSpareDescriptor(() => {
+      const fd = openSync('/proc/self/smaps', 'r')
+      try {
+        const bytes = Buffer.alloc(MAPPING_BYTES_MAX)
+        return bytes.toString('latin1', 0, readSync(fd, bytes))
+      } finally {
+        closeSync(fd)
+      }
+    })
+  } catch {
+    return ''
+  }
 }
 
 function readProc(path: string): string | null {

@@ -4,13 +4,18 @@ import { plainIp } from './ip.js'
 let lastRead: string[] = []
 
 /** The IP addresses of this machine. If the call fails, for example for lack of descriptors, the last result holds. */
-export function readOwnAddresses(): string[] {
+function readOwnAddresses(): string[] {
   try {
     lastRead = Object.values(networkInterfaces()).flatMap((each) => each?.map(({ address }) => address) ?? [])
   } catch {
     // The next call, a second later, tries again.
   }
   return lastRead
+}
+
+/** The IP addresses of this machine as of the last look, which is at most a second old in a running network. */
+export function ownAddresses(): string[] {
+  return lastRead.length > 0 ? lastRead : readOwnAddresses()
 }
 
 /** An address is gone after this many checks in a row have missed it. A cable may be unplugged for a moment. */

@@ -7,7 +7,7 @@ import { DialBack, DialBackResult } from '../../codec/pb/network.js'
 import type { PublicKey } from '../../consensus/types.js'
 import { ipOf, needsRelay, parseAddress, withPeerId } from '../addresses/addresses.js'
 import { isPublicIp } from '../addresses/ip.js'
-import { readOwnAddresses } from '../addresses/local-address.js'
+import { ownAddresses } from '../addresses/local-address.js'
 import type { Context } from '../context.js'
 import type { Endpoint } from '../endpoint.js'
 import { RequestError } from '../errors.js'
@@ -192,7 +192,7 @@ export class Reachability {
 
   /** The peers see this node at addresses of its own machine: no router translates them. */
   #isSeenAsIs(): boolean {
-    const own = new Set(readOwnAddresses())
+    const own = new Set(ownAddresses())
     const observations = this.#observations()
     return observations.length > 0 && observations.every(({ observed }) => own.has(ipOf(observed) as string))
   }
