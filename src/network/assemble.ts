@@ -21,9 +21,10 @@ import { BanStore } from './peers/ban-store.js'
 import { Contacts } from './peers/contacts.js'
 import { openPeerStore } from './peers/database.js'
 import { Peers } from './peers/peers.js'
-import { Exchanges } from './protocols/exchanges.js'
 import { Greeter } from './protocols/greeter.js'
 import { Inviter, JOIN_PROTOCOL } from './protocols/invitation.js'
+import { PeerExchange } from './protocols/peer-exchange.js'
+import { StatusExchange } from './protocols/status-exchange.js'
 import { NatStatus } from './reach/nat-status.js'
 import { PortMapper } from './reach/port-mapping.js'
 import { Reachability } from './reach/reachability.js'
@@ -93,9 +94,10 @@ async function buildParts(context: Context, store: LevelDatastore, privateKey: P
   // The protocols of the network layer itself.
   const selfInfo = new SelfInfo(connected)
   const admission = new Admission(connected)
-  const exchanges = new Exchanges({ ...connected, selfInfo })
+  const peerExchange = new PeerExchange(connected)
+  const statusExchange = new StatusExchange({ ...connected, selfInfo })
   const greeter = new Greeter({ ...connected, selfInfo, admission })
-  for (const part of [greeter, exchanges, reachability]) await part.start()
+  for (const part of [greeter, statusExchange, peerExchange, reachability]) await part.start()
   if (options.node.invitation !== undefined) {
     await node.handle(JOIN_PROTOCOL, new Inviter(options.node.invitation.bind(options.node), log).onStream, {
       maxInboundStreams: 4
@@ -112,7 +114,8 @@ async function buildParts(context: Context, store: LevelDatastore, privateKey: P
     sockets,
     selfInfo,
     admission,
-    exchanges,
+    peerExchange,
+    statusExchange,
     greeter
   }
 }

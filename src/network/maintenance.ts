@@ -6,13 +6,13 @@ const CHECK_INTERVAL_MS = 1000
 
 /** Dials the known peers and starts all periodic work. It ends with `parts.tasks`. */
 export function startMaintenance(parts: Parts): void {
-  const { options, limits, log, tasks, scores, dialer, liveness, exchanges, relays } = parts
+  const { options, limits, log, tasks, scores, dialer, liveness, peerExchange, relays } = parts
   const localAddresses = new LocalAddresses()
   localAddresses.look()
   tasks.every(CHECK_INTERVAL_MS, () => check(parts, localAddresses))
   tasks.every(limits.pingIntervalMs, () => liveness.pingAll())
   tasks.every(limits.peersExchangeIntervalMs, () => {
-    exchanges.askAllForPeers()
+    peerExchange.askNextForPeers()
     dialer.wakeAll()
   })
   for (const { publicKey, leftMs, reason } of scores.bans()) dialer.postpone(publicKey, leftMs, reason)
@@ -25,12 +25,12 @@ function check(parts: Parts, localAddresses: LocalAddresses): void {
   if (localAddresses.look()) onAddressChange(parts)
   parts.peers.abortFrom(localAddresses.isGone)
   parts.gossipMonitor.check()
-  if (parts.liveness.check()) parts.exchanges.announceStatus()
+  if (parts.liveness.check()) parts.statusExchange.announceStatus()
   parts.reachability.check()
   parts.relays.check()
   parts.upgrades.check()
   if (parts.nat.wantsPortMapping || parts.portMapper.mappings.length > 0) parts.portMapper.check()
-  parts.exchanges.askWhileMissing()
+  parts.peerExchange.askWhileMissing()
   // A validator may have joined the UNL, or have no dial pending.
   for (const key of parts.members.validators()) parts.dialer.wake(key)
 }

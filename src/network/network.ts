@@ -183,12 +183,12 @@ export class Network {
 
   /** Asks the peer how far it is. Throws RequestError. */
   status(peer: PublicKey): Promise<PeerStatus> {
-    return this.#parts.exchanges.askStatus(peer)
+    return this.#parts.statusExchange.askStatus(peer)
   }
 
   /** Tells the peers seq, lcl and role as `describe()` gives them now; at most every `statusIntervalMs`. */
   updateSelf(): void {
-    this.#parts.exchanges.announceStatus()
+    this.#parts.statusExchange.announceStatus()
   }
 
   /** The topic's messages so far have lost their use, so peers that missed them are no longer offered them. */

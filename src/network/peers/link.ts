@@ -39,6 +39,8 @@ export interface Link {
   settle: (key: PublicKey | null) => void
   /** True if this node's hello on the link reported no other working connection. */
   saidAlone: boolean
+  /** The status that this node's hello has told on the link, until a status request replaces it. */
+  greeting: PeerStatus | null
   /** Cancels the hello timeout. */
   cancelTimer: () => void
 }
@@ -61,6 +63,7 @@ export function createLink(connection: Connection, publicKey: PublicKey): Link {
     admitted,
     settle,
     saidAlone: false,
+    greeting: null,
     cancelTimer: () => {}
   }
 }

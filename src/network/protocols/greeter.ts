@@ -17,7 +17,7 @@ import {
   type HelloVerdict,
   judgeHello
 } from '../peers/hello.js'
-import type { Link } from '../peers/link.js'
+import { type Link, statusOf } from '../peers/link.js'
 import type { Peers } from '../peers/peers.js'
 import { describeOutdated, newestOf, VersionOffers } from '../peers/versions.js'
 import { finishStream } from '../repairs/frames.js'
@@ -153,6 +153,7 @@ export class Greeter {
       if (received.code === DUPLICATE_KEY && given.accepted && this.#parts.members.isTrusted(publicKey))
         this.#reportOwnDuplicate()
       if (given.accepted && received.accepted) {
+        link.greeting = statusOf(ours)
         const peer = this.#parts.peers.accept(link, theirs)
         if (peer !== null) this.#parts.admission.makeRoomFor(peer)
         // The network may have moved on during the exchange.

@@ -7,7 +7,8 @@ import { NetworkError, RequestError } from '../../../src/network/errors.js'
 import type { Contacts } from '../../../src/network/peers/contacts.js'
 import { readGoodbye } from '../../../src/network/peers/goodbye.js'
 import { decodeHello, decodeVerdict, encodeHello, judgeHello } from '../../../src/network/peers/hello.js'
-import { Exchanges, type ExchangesParts } from '../../../src/network/protocols/exchanges.js'
+import { PeerExchange, type PeerExchangeParts } from '../../../src/network/protocols/peer-exchange.js'
+import { StatusExchange, type StatusExchangeParts } from '../../../src/network/protocols/status-exchange.js'
 import { FRAME_END, FRAME_ERROR, FRAME_MESSAGE, FrameReader } from '../../../src/network/repairs/frames.js'
 import { RequestClient } from '../../../src/network/requests/client.js'
 import type { RequestHandler } from '../../../src/network/requests/server.js'
@@ -102,7 +103,8 @@ function makeExchanges(onTold: (...told: Parameters<Contacts['hear']>) => void) 
     contacts: { remember: () => false, hear: onTold },
     dialer: { hearOf: () => {} }
   }
-  return { exchanges: new Exchanges(host as unknown as ExchangesParts), handlers, state }
+  const parts = host as unknown as PeerExchangeParts & StatusExchangeParts
+  return { peerExchange: new PeerExchange(parts), statusExchange: new StatusExchange(parts), handlers, state }
 }
 
 function frame(kind: number, body: Uint8Array | string): Uint8Array {
@@ -211,8 +213,8 @@ export const networkTargets = [
     0.3
   ),
   target('status', 'a status request is answered, or refused and reported', async () => {
-    const { exchanges, handlers, state } = makeExchanges(() => {})
-    await exchanges.start()
+    const { statusExchange, handlers, state } = makeExchanges(() => {})
+    await statusExchange.start()
     const handler = handlers.get('status')!
     return {
       shape: 'protobuf',
@@ -234,7 +236,7 @@ export const networkTargets = [
   }),
   target('peers', 'a list of peers is taken in part, or reported', async () => {
     const told: string[][] = []
-    const { exchanges, state } = makeExchanges((_teller, about, addresses) => {
+    const { peerExchange, state } = makeExchanges((_teller, about, addresses) => {
       claim(/^[0-9a-f]{64}$/.test(about), 'a peer of no key was told of')
       told.push(checkToldAddresses(addresses, about, '/ip4/10.0.0.9/tcp/1', 8, 256))
     })
@@ -254,7 +256,7 @@ export const networkTargets = [
         state.answer = input
         const reports = state.reports
         told.length = 0
-        await exchanges.askForPeers(PEER)
+        await peerExchange.askForPeers(PEER)
         for (const addresses of told) {
           claim(addresses.length <= 8, 'more addresses of one peer than allowed were taken')
           for (const each of addresses) claim(!isLoopback(each), `the loopback address ${each} was taken from afar`)

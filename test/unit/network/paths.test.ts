@@ -2,7 +2,7 @@ import { describe, expect, it, vi } from 'vitest'
 import type { KeyPair } from '../../../src/crypto/index.js'
 import { chooseForwards } from '../../../src/network/gossip/forwarding.js'
 import type { Peer } from '../../../src/network/peers/link.js'
-import { Exchanges, type ExchangesParts } from '../../../src/network/protocols/exchanges.js'
+import { StatusExchange, type StatusExchangeParts } from '../../../src/network/protocols/status-exchange.js'
 import type { PeerStatus } from '../../../src/network/types.js'
 import {
   createKeyPairs,
@@ -185,11 +185,11 @@ describe('nodes that cannot reach each other', { timeout: 60_000 }, () => {
       relay: false,
       unreached: [absent]
     }
-    const parts = fakeParts<ExchangesParts>(
+    const parts = fakeParts<StatusExchangeParts>(
       { validators: () => [member, absent] },
       { client: { request }, liveness: { unreached: [absent] }, selfInfo: { status: () => status } }
     )
-    new Exchanges(parts)
+    new StatusExchange(parts)
     for (const publicKey of [member, observer]) parts.peers.events.emit('connect', { publicKey } as Peer)
     expect(told).toEqual([member])
   })

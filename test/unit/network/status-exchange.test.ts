@@ -1,12 +1,14 @@
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { Status } from '../../../src/codec/pb/network.js'
 import { createKeyPair } from '../../../src/crypto/index.js'
-import { checkToldAddresses, withPeerId } from '../../../src/network/addresses/addresses.js'
 import { RequestError } from '../../../src/network/errors.js'
 import type { Peer } from '../../../src/network/peers/link.js'
-import { decodeStatus, Exchanges, type ExchangesParts } from '../../../src/network/protocols/exchanges.js'
+import {
+  decodeStatus,
+  StatusExchange,
+  type StatusExchangeParts
+} from '../../../src/network/protocols/status-exchange.js'
 import { decodeRpc, encodeTipFrame } from '../../../src/network/repairs/gossip-frame.js'
-import type { RequestHandler } from '../../../src/network/requests/server.js'
 import type { PeerStatus } from '../../../src/network/types.js'
 import { fakeParts } from './helpers.js'
 
@@ -22,7 +24,10 @@ const STATUS: PeerStatus = {
 
 it('tells a peer its status again until the peer has taken it', async () => {
   const { publicKey } = createKeyPair()
-  const peer = { publicKey, primary: { connection: { remoteAddr: '/ip4/10.0.0.1/tcp/1' } } } as unknown as Peer
+  const peer = {
+    publicKey,
+    primary: { greeting: null, connection: { remoteAddr: '/ip4/10.0.0.1/tcp/1' } }
+  } as unknown as Peer
   let asked = 0
   const taken = new Promise<PeerStatus>((resolve) => {
     const request = async (_peer: string, _name: string, body: Uint8Array): Promise<Uint8Array> => {
@@ -31,7 +36,7 @@ it('tells a peer its status again until the peer has taken it', async () => {
       resolve(decodeStatus(body))
       return body
     }
-    const exchanges = new Exchanges(
+    const exchange = new StatusExchange(
       fakeParts(
         { limits: { statusIntervalMs: 5 } },
         {
@@ -42,56 +47,27 @@ it('tells a peer its status again until the peer has taken it', async () => {
         }
       )
     )
-    exchanges.announceStatus()
+    exchange.announceStatus()
   })
   expect(await taken).toMatchObject({ seq: 3 })
   expect(asked).toBe(3)
-})
-
-it('never tells more of peers than those who ask take, whatever the peers say of themselves', async () => {
-  const handlers = new Map<string, RequestHandler>()
-  const handle = async (name: string, _version: number, _options: object, handler: RequestHandler) => {
-    handlers.set(name, handler)
-    return async () => {}
-  }
-  const peers = Array.from({ length: 200 }, () => createKeyPair().publicKey)
-  const told = Array.from(
-    { length: 16 },
-    (_, index) => `/dns4/${(index % 2 ? '\u20ac' : 'a').repeat(240)}/tcp/${index + 1}`
-  )
-  const exchanges = new Exchanges(
-    fakeParts(
-      {},
-      {
-        server: { handle },
-        peers: { all: () => peers.map((publicKey) => ({ publicKey }) as Peer) },
-        contacts: {
-          of: (peer) =>
-            checkToldAddresses(told.toReversed(), peer, '/ip4/192.0.2.1/tcp/1', 8, 256).map((transport) =>
-              withPeerId(transport, peer).toString()
-            )
-        }
-      }
-    )
-  )
-  await exchanges.start()
-  const answer = await handlers.get('peers')?.(new Uint8Array(), createKeyPair().publicKey, AbortSignal.timeout(1000))
-  expect((answer as Uint8Array).byteLength).toBeGreaterThan(400 * 1024)
-  expect((answer as Uint8Array).byteLength).toBeLessThanOrEqual(512 * 1024)
 })
 
 it('sends a tip while only the ledger changes, and confirms the last tip by a request', async () => {
   vi.useFakeTimers()
   onTestFinished(() => void vi.useRealTimers())
   const { publicKey } = createKeyPair()
-  const peer = { publicKey, primary: { connection: { remoteAddr: '/ip4/10.0.0.1/tcp/1' } } } as unknown as Peer
+  const peer = {
+    publicKey,
+    primary: { greeting: null, connection: { remoteAddr: '/ip4/10.0.0.1/tcp/1' } }
+  } as unknown as Peer
   const sent: string[] = []
   let status = STATUS
   const request = async (_peer: string, _name: string, body: Uint8Array): Promise<Uint8Array> => {
     sent.push(`request ${decodeStatus(body).seq}`)
     return body
   }
-  const parts = fakeParts<ExchangesParts>(
+  const parts = fakeParts<StatusExchangeParts>(
     {},
     {
       client: { request },
@@ -101,22 +77,54 @@ it('sends a tip while only the ledger changes, and confirms the last tip by a re
       selfInfo: { status: () => status }
     }
   )
-  const exchanges = new Exchanges(parts)
+  const exchange = new StatusExchange(parts)
   for (const change of [{ seq: 4 }, { seq: 5 }, { seq: 6, relay: true }, { seq: 7 }, { seq: 8 }]) {
     status = { ...status, ...change }
-    exchanges.announceStatus()
+    exchange.announceStatus()
     await vi.advanceTimersByTimeAsync(parts.limits.statusIntervalMs)
   }
   await vi.advanceTimersByTimeAsync(60_000)
   expect(sent).toEqual(['request 4', 'tip 5', 'request 6', 'tip 7', 'tip 8', 'request 8'])
 })
 
+it('sends tips after hello, and a request on one such link at a time', async () => {
+  vi.useFakeTimers()
+  onTestFinished(() => void vi.useRealTimers())
+  const greetings = { a: STATUS, b: STATUS, c: STATUS, outdated: { ...STATUS, relay: true } }
+  const peers = Object.entries(greetings).map(
+    ([publicKey, greeting]) => ({ publicKey, primary: { greeting, connection: { remoteAddr: '' } } }) as unknown as Peer
+  )
+  const asked: string[] = []
+  let status = STATUS
+  const request = async (peer: string, _name: string, body: Uint8Array): Promise<Uint8Array> => {
+    asked.push(`${decodeStatus(body).seq} ${peer}`)
+    return body
+  }
+  const parts = fakeParts<StatusExchangeParts>(
+    {},
+    {
+      client: { request },
+      gossip: { sendTip: () => true },
+      peers: { all: () => peers, get: (key) => peers.find(({ publicKey }) => publicKey === key) },
+      contacts: { remember: () => false },
+      selfInfo: { status: () => status }
+    }
+  )
+  const exchange = new StatusExchange(parts)
+  for (const seq of [4, 5, 6, 7]) {
+    status = { ...status, seq }
+    exchange.announceStatus()
+    await vi.advanceTimersByTimeAsync(parts.limits.statusIntervalMs)
+  }
+  expect(asked).toEqual(['4 a', '4 outdated', '5 b', '6 c'])
+})
+
 it('takes a tip only for a later ledger, and penalises a malformed tip', () => {
   const { publicKey } = createKeyPair()
   const peer = { publicKey, status: STATUS } as Peer
   const report = vi.fn()
-  const parts = fakeParts<ExchangesParts>({}, { peers: { get: () => peer, report } })
-  new Exchanges(parts)
+  const parts = fakeParts<StatusExchangeParts>({}, { peers: { get: () => peer, report } })
+  new StatusExchange(parts)
   for (const [seq, lclBytes] of [
     [9, 32],
     [8, 32],

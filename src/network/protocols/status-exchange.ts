@@ -1,51 +1,39 @@
-/** The two protocols of the network layer itself: `status` and `peers`. */
+/** The `status` protocol: peers tell each other their last ledger, their addresses, and whom they cannot reach. */
 import { setTimeout as delay } from 'node:timers/promises'
 import { bytesToHex, checkInteger } from '../../codec/canonical.js'
-import { PeerList, Status } from '../../codec/pb/network.js'
+import { Status } from '../../codec/pb/network.js'
 import type { PublicKey } from '../../consensus/types.js'
 import { PeerRates } from '../../rates/peer-rates.js'
-import { TokenBucket } from '../../rates/token-bucket.js'
 import type { Context } from '../context.js'
-import type { Dialer } from '../dialing/dialer.js'
 import type { Liveness } from '../dialing/liveness.js'
 import type { Upgrades } from '../dialing/upgrades.js'
 import type { Gossip } from '../gossip/gossip.js'
 import type { Contacts } from '../peers/contacts.js'
-import type { Link, Peer } from '../peers/link.js'
+import type { Link } from '../peers/link.js'
 import type { Peers } from '../peers/peers.js'
 import { remoteOf } from '../repairs/socket.js'
 import type { RequestClient } from '../requests/client.js'
 import type { RequestServer } from '../requests/server.js'
-import type { PeerScores, ScoreRule } from '../scores.js'
+import type { ScoreRule } from '../scores.js'
 import type { SelfInfo } from '../self-info.js'
 import { decodeLenient, fromHex, printable, wellFormed } from '../streams/decode.js'
 import type { PeerStatus } from '../types.js'
 
-export interface ExchangesParts extends Context {
+export interface StatusExchangeParts extends Context {
   peers: Peers
-  scores: PeerScores
   contacts: Contacts
   gossip: Gossip
   client: RequestClient
   server: RequestServer
-  dialer: Dialer
   upgrades: Upgrades
   liveness: Liveness
   selfInfo: SelfInfo
 }
 
 const STATUS = 'status'
-const PEERS = 'peers'
 const MAX_STATUS_BYTES = 16 * 1024
 const MAX_STATUS_ADDRESSES = 16
 const MAX_UNREACHED = 128
-const MAX_PEERS_BYTES = 512 * 1024
-const MAX_TOLD_PEERS = 200
-const MAX_TOLD_ADDRESSES = 8
-/** After the start, peers are asked for missing members every second. */
-const EAGER_MS = 15_000
-/** This many peers are asked for addresses at a time. */
-const ASKED_AT_ONCE = 3
 /** A tip is not acknowledged. If no newer status follows within this many intervals, the full status confirms it. */
 const CONFIRM_TIP_AFTER = 2
 const MAX_TIP_BYTES = 64
@@ -84,30 +72,21 @@ function withoutTip({ seq, lcl, ...rest }: PeerStatus): string {
   return JSON.stringify(rest)
 }
 
-export class Exchanges {
-  readonly #parts: ExchangesParts
-  readonly #startedMs = performance.now()
+export class StatusExchange {
+  readonly #parts: StatusExchangeParts
   /** The status that was last acknowledged on each link, with the tips sent since. A restarted peer has a new link. */
   readonly #acknowledged = new WeakMap<Link, PeerStatus>()
   readonly #tipRates: PeerRates
   #confirmTimer: NodeJS.Timeout | undefined
-  /** Peers that connect at the same time know much the same addresses, so a few of them are asked. */
-  readonly #asksAfterHello = new TokenBucket(1, ASKED_AT_ONCE)
-  #askedMs = 0
   #lastAnnouncedMs = Number.NEGATIVE_INFINITY
   #announceTimer: NodeJS.Timeout | null = null
 
-  constructor(parts: ExchangesParts) {
+  constructor(parts: StatusExchangeParts) {
     this.#parts = parts
     this.#tipRates = new PeerRates(TIP_RATE, parts.limits.maxKnownPeers)
     parts.peers.events.on('connect', ({ publicKey }) => this.#onConnect(publicKey))
     parts.events.on('peer:tip', ({ publicKey, tip }) => this.#takeTip(publicKey, tip))
     parts.events.on('self:addresses', () => this.announceStatus())
-    parts.events.on('peer:discovered', ({ publicKey, addresses }) => {
-      if (!this.#isWanted(publicKey)) return
-      parts.contacts.remember(publicKey, '', addresses)
-      parts.dialer.wake(publicKey)
-    })
     parts.tasks.onStop(() => {
       clearTimeout(this.#announceTimer ?? undefined)
       clearTimeout(this.#confirmTimer)
@@ -120,31 +99,12 @@ export class Exchanges {
       this.#takeStatus(from, body, 'bad-request')
       return encodeStatus(this.#statusFor(from))
     })
-    const rateLimit = { perSecond: 1, burst: 10 }
-    await server.handle(PEERS, 1, { maxRequestBytes: 16, rateLimit }, async (_body, from) => this.#listPeers(from))
   }
 
   #onConnect(peer: PublicKey): void {
     const { tasks, liveness, members } = this.#parts
-    if (this.#asksAfterHello.take()) tasks.run(this.askForPeers(peer))
     // Hello does not name the validators that we cannot reach, and the peer needs them to forward gossip for us.
     if (liveness.unreached.length > 0 && members.isValidator(peer)) tasks.run(this.askStatus(peer))
-  }
-
-  /** Asks a few peers for addresses while validators are missing. Runs every second. */
-  askWhileMissing(): void {
-    const { self, limits, peers, members, tasks } = this.#parts
-    const nowMs = performance.now()
-    const missing = members.validators().filter((key) => key !== self && peers.get(key) === undefined)
-    // A validator with a configured address is probably still starting.
-    const isEager =
-      nowMs - this.#startedMs < EAGER_MS && missing.some((key) => members.configuredAddresses(key).length === 0)
-    if (!isEager && nowMs - this.#askedMs < limits.missingPeersIntervalMs * 0.9) return
-    this.#askedMs = nowMs
-    if (missing.length === 0) return
-    const shuffled = peers.keys().sort(() => Math.random() - 0.5)
-    const count = this.#parts.liveness.isConnecting ? 1 : ASKED_AT_ONCE
-    for (const key of shuffled.slice(0, count)) tasks.run(this.askForPeers(key))
   }
 
   /** Throws RequestError. */
@@ -156,8 +116,10 @@ export class Exchanges {
       maxResponseBytes: MAX_STATUS_BYTES,
       signal: this.#parts.tasks.signal
     })
-    if (link !== undefined && withoutTip(status) === withoutTip(this.#parts.selfInfo.status()))
+    if (link !== undefined && withoutTip(status) === withoutTip(this.#parts.selfInfo.status())) {
       this.#acknowledged.set(link, status)
+      link.greeting = null
+    }
     return this.#takeStatus(peer, answer, 'wrong-answer')
   }
 
@@ -165,9 +127,19 @@ export class Exchanges {
   #statusFor(peer: PublicKey): PeerStatus {
     const status = this.#parts.selfInfo.status()
     const link = this.#parts.peers.get(peer)?.primary
-    const known = link && this.#acknowledged.get(link)
-    if (link && known && withoutTip(known) !== withoutTip(status)) this.#acknowledged.delete(link)
+    const known = link && this.#knownOn(link)
+    if (link && known && withoutTip(known) !== withoutTip(status)) this.#forget(link)
     return status
+  }
+
+  /** Returns what the peer has been told on the link, or null if that is uncertain. */
+  #knownOn(link: Link): PeerStatus | null {
+    return this.#acknowledged.get(link) ?? link.greeting
+  }
+
+  #forget(link: Link): void {
+    this.#acknowledged.delete(link)
+    link.greeting = null
   }
 
   /** Sends the status to all peers as soon as `statusIntervalMs` allows. */
@@ -189,9 +161,13 @@ export class Exchanges {
     const rest = withoutTip(status)
     const tip = Status.encode({ seq: status.seq, lcl: fromHex(status.lcl) })
     const tipped: PublicKey[] = []
+    // Hello does not clear the unreached validators that a peer remembers from an earlier link, so each link needs a
+    // request. One link is due at a time, because requests on all would slow down a network's first ledgers.
+    const due = peers.all().find(({ primary }) => primary.greeting !== null)
+    if (due !== undefined) this.#forget(due.primary)
     for (const { publicKey, primary } of peers.all()) {
-      const known = this.#acknowledged.get(primary)
-      const lacksTipOnly = known !== undefined && known.seq < status.seq && withoutTip(known) === rest
+      const known = this.#knownOn(primary)
+      const lacksTipOnly = known !== null && known.seq < status.seq && withoutTip(known) === rest
       if (lacksTipOnly && gossip.sendTip(publicKey, tip)) {
         this.#acknowledged.set(primary, status)
         tipped.push(publicKey)
@@ -236,23 +212,6 @@ export class Exchanges {
     }
   }
 
-  askAllForPeers(): void {
-    for (const { publicKey } of this.#parts.peers.all()) void this.askForPeers(publicKey)
-  }
-
-  async askForPeers(peer: PublicKey): Promise<void> {
-    try {
-      const answer = await this.#parts.client.request(peer, PEERS, new Uint8Array(), {
-        timeouts: TIMEOUTS,
-        maxResponseBytes: MAX_PEERS_BYTES,
-        signal: this.#parts.tasks.signal
-      })
-      this.#takePeers(peer, answer)
-    } catch (error) {
-      this.#parts.log.debug({ err: error, peer }, 'a peer did not tell its peers')
-    }
-  }
-
   #takeStatus(peer: PublicKey, body: Uint8Array, rule: ScoreRule): PeerStatus {
     let status: PeerStatus
     try {
@@ -267,45 +226,5 @@ export class Exchanges {
     if (contacts.remember(peer, remoteOf(connected.primary.connection), status.addresses)) upgrades.retry(peer)
     peers.setStatus(connected, status)
     return status
-  }
-
-  #listPeers(from: PublicKey): Uint8Array {
-    const peers = this.#parts.peers
-      .all()
-      .filter(({ publicKey }) => publicKey !== from)
-      .slice(0, MAX_TOLD_PEERS)
-      .map(({ publicKey }) => ({
-        publicKey: fromHex(publicKey),
-        addresses: this.#parts.contacts.of(publicKey).slice(0, MAX_TOLD_ADDRESSES)
-      }))
-    return PeerList.encode({ peers })
-  }
-
-  #takePeers(teller: PublicKey, body: Uint8Array): void {
-    const connected = this.#parts.peers.get(teller)
-    if (connected === undefined) return
-    try {
-      const list = PeerList.decode(body, {
-        limits: { peers: MAX_TOLD_PEERS, peers$: { addresses: MAX_TOLD_ADDRESSES } }
-      })
-      if (list.peers.some(({ publicKey }) => publicKey.byteLength !== 32)) throw new Error('a key has not 32 bytes')
-      for (const { publicKey, addresses } of list.peers) {
-        this.#hear(connected, Buffer.from(publicKey).toString('hex'), addresses)
-      }
-    } catch (error) {
-      this.#parts.peers.report(teller, 'wrong-answer', `peers: ${(error as Error).message}`)
-    }
-  }
-
-  #hear(teller: Peer, about: PublicKey, addresses: readonly string[]): void {
-    const { contacts, dialer, upgrades } = this.#parts
-    const isNews = this.#isWanted(about) ? contacts.hear(teller, about, addresses) : null
-    if (isNews === null) return
-    dialer.hearOf(about, isNews)
-    if (isNews) upgrades.retry(about)
-  }
-
-  #isWanted(peer: PublicKey): boolean {
-    return peer !== this.#parts.self && !this.#parts.scores.isBanned(peer)
   }
 }

@@ -1,0 +1,165 @@
+/** The `peers` protocol: nodes tell each other the addresses of their peers. */
+import { PeerList } from '../../codec/pb/network.js'
+import type { PublicKey } from '../../consensus/types.js'
+import { TokenBucket } from '../../rates/token-bucket.js'
+import type { Context } from '../context.js'
+import type { Dialer } from '../dialing/dialer.js'
+import type { Liveness } from '../dialing/liveness.js'
+import type { Upgrades } from '../dialing/upgrades.js'
+import type { Contacts } from '../peers/contacts.js'
+import type { Peer } from '../peers/link.js'
+import type { Peers } from '../peers/peers.js'
+import type { RequestClient } from '../requests/client.js'
+import type { RequestServer } from '../requests/server.js'
+import type { PeerScores } from '../scores.js'
+import { fromHex } from '../streams/decode.js'
+
+export interface PeerExchangeParts extends Context {
+  peers: Peers
+  scores: PeerScores
+  contacts: Contacts
+  client: RequestClient
+  server: RequestServer
+  dialer: Dialer
+  upgrades: Upgrades
+  liveness: Liveness
+}
+
+const PEERS = 'peers'
+const MAX_PEERS_BYTES = 512 * 1024
+const MAX_TOLD_PEERS = 200
+const MAX_TOLD_ADDRESSES = 8
+/** After the start, peers are asked for missing members every second. */
+const EAGER_MS = 15_000
+/** This many peers are asked for addresses at a time. */
+const ASKED_AT_ONCE = 3
+/** This many peers are asked in each regular round. */
+const POLLED_AT_ONCE = 6
+const TIMEOUTS = { dialMs: 5000, firstByteMs: 5000, totalMs: 10_000 }
+
+export class PeerExchange {
+  readonly #parts: PeerExchangeParts
+  readonly #startedMs = performance.now()
+  /** Peers that connect at the same time know much the same addresses, so a few of them are asked. */
+  readonly #asksAfterHello = new TokenBucket(1, ASKED_AT_ONCE)
+  /** The regular round in which each peer was last asked, or connected. */
+  readonly #lastRounds = new WeakMap<Peer, number>()
+  #rounds = 0
+  #askedMs = 0
+
+  constructor(parts: PeerExchangeParts) {
+    this.#parts = parts
+    parts.peers.events.on('connect', (peer) => {
+      // A new peer goes to the end of the queue. Strangers who keep reconnecting would otherwise take every turn.
+      this.#lastRounds.set(peer, this.#rounds)
+      if (!this.#expectsAllAsConfigured() && this.#asksAfterHello.take())
+        parts.tasks.run(this.askForPeers(peer.publicKey))
+    })
+    parts.events.on('peer:discovered', ({ publicKey, addresses }) => {
+      if (!this.#isWanted(publicKey)) return
+      parts.contacts.remember(publicKey, '', addresses)
+      parts.dialer.wake(publicKey)
+    })
+  }
+
+  async start(): Promise<void> {
+    const { server } = this.#parts
+    const rateLimit = { perSecond: 1, burst: 10 }
+    await server.handle(PEERS, 1, { maxRequestBytes: 16, rateLimit }, async (_body, from) => this.#listPeers(from))
+  }
+
+  /** True while validators keep connecting at their configured addresses. The first peer's list is then enough. */
+  #expectsAllAsConfigured(): boolean {
+    const { peers, members, liveness } = this.#parts
+    if (peers.all().length < 2 || !liveness.isConnecting) return false
+    const missing = this.#missing()
+    return missing.length > 0 && missing.every((key) => members.configuredAddresses(key).length > 0)
+  }
+
+  #missing(): PublicKey[] {
+    const { self, peers, members } = this.#parts
+    return members.validators().filter((key) => key !== self && peers.get(key) === undefined)
+  }
+
+  /** Asks a few peers for addresses while validators are missing. Runs every second. */
+  askWhileMissing(): void {
+    const { limits, peers, members, tasks } = this.#parts
+    const nowMs = performance.now()
+    const missing = this.#missing()
+    // A validator with a configured address is probably still starting.
+    const isEager =
+      nowMs - this.#startedMs < EAGER_MS && missing.some((key) => members.configuredAddresses(key).length === 0)
+    if (!isEager && nowMs - this.#askedMs < limits.missingPeersIntervalMs * 0.9) return
+    this.#askedMs = nowMs
+    if (missing.length === 0) return
+    const shuffled = peers.keys().sort(() => Math.random() - 0.5)
+    const count = this.#parts.liveness.isConnecting ? 1 : ASKED_AT_ONCE
+    for (const key of shuffled.slice(0, count)) tasks.run(this.askForPeers(key))
+  }
+
+  /** Asks the peers that were asked longest ago. Asking all would cost each node the square of the network's size. */
+  askNextForPeers(): void {
+    const round = ++this.#rounds
+    const lastRound = (peer: Peer): number => this.#lastRounds.get(peer) ?? 0
+    const peers = this.#parts.peers.all().sort((a, b) => lastRound(a) - lastRound(b))
+    for (const peer of peers.slice(0, POLLED_AT_ONCE)) {
+      this.#lastRounds.set(peer, round)
+      void this.askForPeers(peer.publicKey)
+    }
+  }
+
+  async askForPeers(peer: PublicKey): Promise<void> {
+    try {
+      const answer = await this.#parts.client.request(peer, PEERS, new Uint8Array(), {
+        timeouts: TIMEOUTS,
+        maxResponseBytes: MAX_PEERS_BYTES,
+        signal: this.#parts.tasks.signal
+      })
+      this.#takePeers(peer, answer)
+    } catch (error) {
+      this.#parts.log.debug({ err: error, peer }, 'a peer did not tell its peers')
+    }
+  }
+
+  #listPeers(from: PublicKey): Uint8Array {
+    const peers = this.#parts.peers
+      .all()
+      .filter(({ publicKey }) => publicKey !== from)
+      .slice(0, MAX_TOLD_PEERS)
+      .map(({ publicKey }) => ({
+        publicKey: fromHex(publicKey),
+        addresses: this.#parts.contacts.of(publicKey).slice(0, MAX_TOLD_ADDRESSES)
+      }))
+    return PeerList.encode({ peers })
+  }
+
+  #takePeers(teller: PublicKey, body: Uint8Array): void {
+    const connected = this.#parts.peers.get(teller)
+    if (connected === undefined) return
+    try {
+      const list = PeerList.decode(body, {
+        limits: { peers: MAX_TOLD_PEERS, peers$: { addresses: MAX_TOLD_ADDRESSES } }
+      })
+      if (list.peers.some(({ publicKey }) => publicKey.byteLength !== 32)) throw new Error('a key has not 32 bytes')
+      for (const { publicKey, addresses } of list.peers) {
+        this.#hear(connected, Buffer.from(publicKey).toString('hex'), addresses)
+      }
+    } catch (error) {
+      this.#parts.peers.report(teller, 'wrong-answer', `peers: ${(error as Error).message}`)
+    }
+  }
+
+  #hear(teller: Peer, about: PublicKey, addresses: readonly string[]): void {
+    const { peers, contacts, dialer, upgrades } = this.#parts
+    // A peer with a working direct connection tells its addresses itself.
+    if (peers.get(about)?.primary.relayed === false && peers.isResponsive(about)) return
+    const isNews = this.#isWanted(about) ? contacts.hear(teller, about, addresses) : null
+    if (isNews === null) return
+    dialer.hearOf(about, isNews)
+    if (isNews) upgrades.retry(about)
+  }
+
+  #isWanted(peer: PublicKey): boolean {
+    return peer !== this.#parts.self && !this.#parts.scores.isBanned(peer)
+  }
+}
