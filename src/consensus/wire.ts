@@ -3,13 +3,16 @@ import type { ConsensusConfig } from './types.js'
 /** The range of wire versions that this release speaks, and the version that brought each feature. */
 export const WIRE = {
   oldest: 2,
-  newest: 5,
+  newest: 6,
   attestations: 3,
   tips: 3,
   signedInputs: 4,
   programs: 4,
   upgrades: 4,
-  unanimity: 5
+  unanimity: 5,
+  provenLocks: 6,
+  separateOutputs: 6,
+  recovery: 6
 } as const
 
 /** Returns the wire version in force: every node understands it, and no node broadcasts anything newer. */
