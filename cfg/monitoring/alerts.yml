@@ -81,6 +81,7 @@ groups:
         expr: |
           increase(hp_p2p_execution_differences_total[15m]) > 0
           or ignoring (result) increase(hp_p2p_ledger_results_total{result="void"}[15m]) > 0
+          or ignoring (result) increase(hp_p2p_ledger_results_total{result="state-only"}[15m]) > 0
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} got a result that the network did not agree on"

@@ -25,6 +25,8 @@ export type ClientErrorCode =
   | 'input_refused'
   /** The request's ledger failed or was void. The request may be sent again. */
   | 'no_effect'
+  /** The request was executed, but the nodes did not agree on the outputs of its ledger. Sending it again repeats it. */
+  | 'answer_dropped'
   /** The contract ran, but wrote no answer that names the request. */
   | 'no_answer'
   /** The answer is malformed, or belongs to an altered request. */

@@ -5,6 +5,8 @@ import { encodeFrame, type Frame, isSameBytes, tryDecodeText } from './frames.js
 import type { Notice } from './messages.js'
 import { Waiters } from './waiting.js'
 
+const LOSSES = ['execution_failed', 'ledger_void', 'outputs_dropped']
+
 interface Sender {
   readonly publicKey: string
   readonly challenge: string | null
@@ -45,8 +47,8 @@ function inputIdOf(user: string, challenge: string, ordinal: number, content: Ui
 /** Matches what one node sends to the requests that wait for an answer. */
 export class PendingRequests {
   readonly #waiters = new Waiters<string, SentRequest, Frame>()
-  /** The notice with the reason of a failure precedes the notice that names the inputs. */
-  #lastFailure: Notice | null = null
+  /** The notice that says why a ledger has no outputs precedes the notice that names the inputs. */
+  #lastLoss: Notice | null = null
 
   wait(request: SentRequest, signal: AbortSignal): Promise<Frame> {
     return this.#waiters.wait(request.id, request, signal)
@@ -64,8 +66,8 @@ export class PendingRequests {
 
   takeNotice(notice: Notice, challenge: string | null): void {
     const refusal = () => new HotPocketClientError('input_refused', `the node refused the request: ${notice.reason}`)
-    if (notice.notice === 'execution_failed' || notice.notice === 'ledger_void') {
-      this.#lastFailure = notice
+    if (LOSSES.includes(notice.notice)) {
+      this.#lastLoss = notice
     } else if (notice.notice === 'input_refused') {
       this.#reject((request) => request.challenge === challenge && request.ordinal === notice.input, refusal)
     } else if (notice.notice === 'input_dropped') {
@@ -89,12 +91,19 @@ export class PendingRequests {
   }
 
   #explainSilence({ seq, status }: Notice): HotPocketClientError {
+    const loss = this.#lastLoss?.seq === seq ? this.#lastLoss : null
+    if (status === 'ok' && loss?.notice === 'outputs_dropped') {
+      const cause = 'the nodes did not agree on the outputs'
+      return new HotPocketClientError('answer_dropped', `ledger ${seq} executed the request, but ${cause}`)
+    }
     if (status === 'ok') {
       const remedy = 'use `send` for a contract that has no contract library'
       return new HotPocketClientError('no_answer', `ledger ${seq} gave no answer to the request: ${remedy}`)
     }
-    const reason = this.#lastFailure?.seq === seq ? this.#lastFailure?.reason : status
-    return new HotPocketClientError('no_effect', `the request had no effect in ledger ${seq}: ${reason}`)
+    return new HotPocketClientError(
+      'no_effect',
+      `the request had no effect in ledger ${seq}: ${loss?.reason ?? status}`
+    )
   }
 }
 

@@ -16,7 +16,7 @@ import * as pb from './pb/ledger.js'
 /** Version of the ledger header. */
 const LEDGER_VERSION = 3
 
-const RESULT_STATUSES: readonly AgreedResult['status'][] = ['ok', 'failed', 'void']
+const RESULT_STATUSES: readonly AgreedResult['status'][] = ['ok', 'failed', 'void', 'state-only']
 
 function checkHeader(header: LedgerHeader): void {
   checkInteger(header.seq, 0, Number.MAX_SAFE_INTEGER, 'ledger header: seq')

@@ -14,6 +14,7 @@ import type {
   ProposalInput,
   PublicKey
 } from './types.js'
+import { WIRE, wireOf } from './wire.js'
 import { changeConfig } from './wishes.js'
 
 /** The facts about the last ledger that the next ledger builds on. */
@@ -144,27 +145,58 @@ function chooseUsers(candidate: Proposal[], inputs: LedgerInput[], listeners: nu
   return [...withInputs, ...[...others].sort(compare).slice(0, places)].sort(compare)
 }
 
-/** Returns the result with enough support in the candidate, or a void result. */
+/** True if the ledgers that close under `config` may agree on a state without its outputs, as HotPocket does. */
+export function separatesOutputs(config: ConsensusConfig): boolean {
+  return config.interface === 'hotpocket' && wireOf(config) >= WIRE.separateOutputs
+}
+
+/**
+ * Returns the result with enough support in the candidate, else the state with enough support, else a void result.
+ *
+ * A state needs the same support as a whole result, so it is as unique and as hard to forge. The whole result comes
+ * first, so outputs that have their support are never dropped, and early answers stay true.
+ */
 function agreeOnResult(
   tip: LedgerTip,
   candidate: Proposal[],
-  { unl, threshold, interface: contractInterface }: ConsensusConfig
+  inForce: ConsensusConfig
 ): { result: AgreedResult; support: number; requested: ConsensusConfig | null } {
+  const { unl, threshold } = inForce
   const needed = supportNeeded(candidate.length, unl.length, quorumOf(unl.length, threshold))
+  const results = candidate.map(({ result }) => result)
+  const whole = findCommonest(results)
+  const isStateOnly = whole.support < needed && separatesOutputs(inForce)
+  const { result, support } = isStateOnly ? findCommonest(statesOf(results)) : whole
+  if (result === null || support < needed) {
+    return {
+      result: { status: 'void', stateRoot: tip.stateRoot, outputsRoot: EMPTY_OUTPUTS_ROOT, configHash: tip.configHash },
+      support: whole.support,
+      requested: null
+    }
+  }
+  const { config = null, ...agreed } = result
+  // The config is agreed with the state, so that a contract never finds one of them changed without the other.
+  const requested = inForce.interface === 'hotpocket' && agreed.status === 'ok' ? config : null
+  const status = isStateOnly ? 'state-only' : agreed.status
+  return { result: { ...agreed, status, configHash: tip.configHash }, support, requested }
+}
+
+/** Returns the successful results without their outputs. */
+function statesOf(results: ExecutionResult[]): ExecutionResult[] {
+  const successful = results.filter(({ status }) => status === 'ok')
+  return successful.map((result) => ({ ...result, outputsRoot: EMPTY_OUTPUTS_ROOT }))
+}
+
+function findCommonest(results: ExecutionResult[]): { result: ExecutionResult | null; support: number } {
   const counts = new Map<string, number>()
-  for (const { result } of candidate) counts.set(resultKeyOf(result), (counts.get(resultKeyOf(result)) ?? 0) + 1)
-  for (const { result } of candidate) {
-    const support = counts.get(resultKeyOf(result)) as number
-    const { config = null, ...agreed } = result
-    // The config is agreed with the state, so that a contract never finds one of them changed without the other.
-    const requested = contractInterface === 'hotpocket' && agreed.status === 'ok' ? config : null
-    if (support >= needed) return { result: { ...agreed, configHash: tip.configHash }, support, requested }
+  let commonest: ReturnType<typeof findCommonest> = { result: null, support: 0 }
+  for (const result of results) {
+    const key = resultKeyOf(result)
+    const support = (counts.get(key) ?? 0) + 1
+    counts.set(key, support)
+    if (support > commonest.support) commonest = { result, support }
   }
-  return {
-    result: { status: 'void', stateRoot: tip.stateRoot, outputsRoot: EMPTY_OUTPUTS_ROOT, configHash: tip.configHash },
-    support: Math.max(0, ...counts.values()),
-    requested: null
-  }
+  return commonest
 }
 
 export function resultKeyOf({ status, stateRoot, outputsRoot, configHash, config }: ExecutionResult): string {

@@ -75,9 +75,12 @@ export interface ExecutionResult {
   config?: ConsensusConfig
 }
 
-/** Result of seq - 1 as a ledger agrees on it; void when no result had enough support. */
+/**
+ * Result of seq - 1 as a ledger agrees on it. It is `state-only` when the state and the config had enough support and
+ * the outputs had not, and void when nothing had.
+ */
 export interface AgreedResult {
-  status: 'ok' | 'failed' | 'void'
+  status: 'ok' | 'failed' | 'void' | 'state-only'
   stateRoot: Hash
   outputsRoot: Hash
   /** The hash of the config in force from seq + 1 on. */

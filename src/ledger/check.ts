@@ -1,4 +1,5 @@
-import { configHashOf, inputsHashOf, ledgerHashOf, usersHashOf } from '../codec/index.js'
+import { configHashOf, EMPTY_OUTPUTS_ROOT, inputsHashOf, ledgerHashOf, usersHashOf } from '../codec/index.js'
+import { separatesOutputs } from '../consensus/close-ledger.js'
 import { quorumOf } from '../consensus/quorum.js'
 import type { Certificate, ConsensusConfig, Hash, Ledger, LedgerHeader } from '../consensus/types.js'
 import { mayCloseUnanimously } from '../consensus/unanimity.js'
@@ -38,6 +39,13 @@ export function findLinkProblem(header: LedgerHeader, previous: LedgerLink): str
   return null
 }
 
+/** Checks that a ledger drops outputs only where the previous ledger's `config` allows it. Returns the problem, or null. */
+function findResultProblem({ result }: LedgerHeader, config: ConsensusConfig): string | null {
+  if (result.status !== 'state-only') return null
+  if (!separatesOutputs(config)) return 'it agrees on a state without its outputs, which its config does not allow'
+  return result.outputsRoot === EMPTY_OUTPUTS_ROOT ? null : 'it drops the outputs, and names some'
+}
+
 /** Checks that `certificate` closes the ledger under the previous ledger's `config`. Returns the problem, or null. */
 export function findClosingProblem(link: LedgerLink, certificate: Certificate, config: ConsensusConfig): string | null {
   const { header, hash } = link
@@ -64,6 +72,7 @@ export function findLedgerProblem(
     findBodyProblem(ledger) ??
     findLinkProblem(ledger.header, previous) ??
     findConfigProblem(ledger, previous) ??
+    findResultProblem(ledger.header, config) ??
     findClosingProblem(ledger, certificate, config)
   )
 }

@@ -45,7 +45,13 @@ export interface LedgerView extends Omit<LedgerSummary, 'certificate'> {
   /** Users that userList leaves out. */
   usersNotListed: number
   /** Outputs of the execution of this ledger, when they are stored. */
-  outputs: { users: number; bytes: number; firstOutputs: (ContentView & { user: PublicKey })[] } | null
+  outputs: {
+    users: number
+    bytes: number
+    firstOutputs: (ContentView & { user: PublicKey })[]
+    /** The next ledger agreed on the state of the execution, and not on its outputs. */
+    areDropped?: true
+  } | null
 }
 
 const USERS_LISTED = 100
@@ -130,8 +136,10 @@ function listUsers({ users, inputs }: Ledger): LedgerView['userList'] {
 
 async function viewOutputs(store: LedgerStore, seq: number): Promise<LedgerView['outputs']> {
   const kept = await store.getOutputs(seq)
+  const agreed = kept?.length ? undefined : (await store.header(seq + 1))?.result
+  if (agreed?.status === 'state-only') return { users: 0, bytes: 0, firstOutputs: [], areDropped: true }
   // An empty list of outputs is not stored.
-  const isNone = kept === null && (await store.header(seq + 1))?.result.outputsRoot === EMPTY_OUTPUTS_ROOT
+  const isNone = kept === null && agreed?.outputsRoot === EMPTY_OUTPUTS_ROOT
   const outputs = isNone ? [] : kept
   if (outputs === null) return null
   const config = store.getGenesis()?.config ?? {}

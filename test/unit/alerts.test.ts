@@ -33,6 +33,7 @@ const CASES: [alert: string, series: Record<string, [healthy: string, faulty?: s
   ],
   ['HpResultsDiffer', { hp_p2p_execution_differences_total: ['3+0', '3+1'] }],
   ['HpResultsDiffer', { 'hp_p2p_ledger_results_total{result="void"}': ['3+0', '3+1'] }],
+  ['HpResultsDiffer', { 'hp_p2p_ledger_results_total{result="state-only"}': ['3+0', '3+1'] }],
   [
     'HpExecutionsSlow',
     {

@@ -21,10 +21,12 @@ export async function describeAgainstAgreed(
 ): Promise<string[]> {
   const { parts } = own
   const failure = agreed.status === 'failed' ? 'the ledger does not record why' : null
-  const known = new LocalResult({ ...parts, ...state, failure, outputs: outputs ?? parts.outputs })
+  // Where no outputs were agreed, none can differ.
+  const agreedOutputs = agreed.status === 'state-only' ? parts.outputs : outputs
+  const known = new LocalResult({ ...parts, ...state, failure, outputs: agreedOutputs ?? parts.outputs })
   const lines = describeComparison(await compareResults(own, known), [side, 'agreed'])
   if (failure !== null || parts.failure !== null) return lines
-  if (outputs === null && outputsRootOf([...parts.outputs]) !== agreed.outputsRoot) {
+  if (agreedOutputs === null && outputsRootOf([...parts.outputs]) !== agreed.outputsRoot) {
     lines.push(
       `the outputs differ, and the agreed ones are not at hand; ${side} wrote ${await listChanges(own, ITEMS.output)}`
     )

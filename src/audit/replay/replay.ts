@@ -1,7 +1,7 @@
 import type { NodeConfig } from '../../config/index.js'
 import type { AgreedResult } from '../../consensus/types.js'
 import type { Intercept } from '../../contract/start/types.js'
-import { executionOf } from '../../node/execution/run.js'
+import { executionOf, isConfirmed } from '../../node/execution/run.js'
 import { describeAgainstAgreed, listChanges } from '../compare/agreed.js'
 import { escapeText } from '../compare/compare.js'
 import { AuditError } from '../errors.js'
@@ -14,6 +14,7 @@ import { type AgreedLedger, type LedgerSource, readAgreed } from './ledgers.js'
 /** What a replay can say about a ledger, and whether the audit passes with it. */
 export const VERDICTS = {
   same: { passes: true, words: 'gave the agreed result' },
+  stateOnly: { passes: true, words: 'gave the agreed state; the network dropped the outputs' },
   failed: { passes: true, words: 'failed, as agreed' },
   skipped: { passes: true, words: 'started no contract' },
   void: { passes: true, words: 'had no agreed result to compare (void)' },
@@ -29,6 +30,9 @@ export const VERDICTS = {
 } as const
 
 export type Verdict = keyof typeof VERDICTS
+
+/** The verdict on a run that confirms what was agreed. */
+const CONFIRMED = { ok: 'same', failed: 'failed', 'state-only': 'stateOnly' } as const
 
 /** Further ledgers are only counted. */
 const FINDINGS_MAX = 20
@@ -166,7 +170,7 @@ class Replay {
     const limits = debug === undefined ? {} : { execTimeoutMs: DEBUGGER_TIMEOUT_MS }
     const run = await node.execute(executionOf(ledger, config), this.#options.signal, limits)
     if (isSingle) this.report.printed = await node.takePrinted()
-    const asked = agreed.status === 'ok' ? run.result.parts.config : undefined
+    const asked = agreed.status === 'ok' || agreed.status === 'state-only' ? run.result.parts.config : undefined
     const configs = compareConfigs(config, asked ?? config, nextConfig)
     if (configs.hasOtherChanges && seq >= from) {
       this.note("validators or limits changed without the contract's request, which counts as the operators' wish")
@@ -212,8 +216,8 @@ function verdictOf(
   configs: ConfigComparison
 ): Verdict {
   if (agreed.status === 'void') return 'void'
-  const isSame = status === agreed.status && stateRoot === agreed.stateRoot && outputsRoot === agreed.outputsRoot
-  if (isSame && configs.verdict === 'same') return status === 'ok' ? 'same' : 'failed'
+  const isSame = isConfirmed({ status, stateRoot, outputsRoot }, agreed)
+  if (isSame && configs.verdict === 'same') return CONFIRMED[agreed.status]
   if (outcome.nplMessages > 0) return 'partyLine'
   if (isSame) return configs.verdict
   return agreed.status === 'failed' && status === 'ok' ? 'notFailed' : 'differs'

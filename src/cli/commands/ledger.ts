@@ -90,18 +90,20 @@ function formatUsers(ledger: LedgerView): string[] {
 
 function formatOutputs(outputs: LedgerView['outputs']): string[] {
   if (outputs === null) return ['not stored']
+  if (outputs.areDropped) return ['dropped: the inputs took effect, but the nodes did not agree on the outputs']
   return outputs.firstOutputs.map((output) => `${output.user}  ${formatContent(output)}`)
 }
 
 function formatLedger(ledger: LedgerView): string {
   const { result, certificate } = ledger
+  const status = result.status === 'state-only' ? 'state-only (the outputs were dropped)' : result.status
   return formatFields([
     ['seq', String(ledger.seq)],
     ['hash', ledger.hash],
     ['previous', ledger.prevHash],
     ['network id', ledger.networkId],
     ['time', formatIso(ledger.time)],
-    ['result before', `${result.status}, carried by ${ledger.support} proposals`],
+    ['result before', `${status}, carried by ${ledger.support} proposals`],
     ['state root', result.stateRoot],
     ['outputs root', result.outputsRoot],
     ['config hash', result.configHash],

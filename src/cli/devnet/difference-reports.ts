@@ -10,7 +10,7 @@ const POLL_MS = 25
 /** Prints what the nodes log about differing results. Of the reports on one ledger, only the first is shown. */
 export class DifferenceReports {
   #shown: { seq: number; node: NodeProcess } | null = null
-  #hasVoid = false
+  #isReportDue = false
 
   constructor(
     nodes: readonly NodeProcess[],
@@ -19,14 +19,14 @@ export class DifferenceReports {
     for (const node of nodes) node.onLogLine((line) => this.#take(node, line))
   }
 
-  /** Waits until a void ledger has been explained, if there was any. */
+  /** Waits until a void ledger or dropped outputs have been explained, if there were any. */
   async settled(signal: AbortSignal): Promise<void> {
     const endMs = Date.now() + REPORT_WAIT_MS
-    while (this.#hasVoid && this.#shown === null && !signal.aborted && Date.now() < endMs) await delay(POLL_MS)
+    while (this.#isReportDue && this.#shown === null && !signal.aborted && Date.now() < endMs) await delay(POLL_MS)
   }
 
   #take(node: NodeProcess, line: string): void {
-    this.#hasVoid ||= line.includes(' is void')
+    this.#isReportDue ||= / is void|outputs of ledger \d+ are dropped/.test(line)
     // A node that is killed may leave half a line.
     if (!/^\{"level":40,.*"part":"differences".*[^\\]"\}$/.test(line)) return
     const { seq, msg } = JSON.parse(line) as { seq: number; msg: string }

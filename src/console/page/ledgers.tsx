@@ -22,8 +22,15 @@ import { request } from './requests.js'
 
 function Result({ result, differed }: LedgerRow) {
   if (result === null) return <Badge tone="plain">pending</Badge>
-  if (differed) return <Badge tone="warn">{result}, differed here</Badge>
-  return <Badge tone={result === 'ok' ? 'good' : 'bad'}>{result}</Badge>
+  const words = result === 'state-only' ? 'outputs dropped' : result
+  if (differed) return <Badge tone="warn">{words}, differed here</Badge>
+  if (result === 'state-only') return <Badge tone="warn">{words}</Badge>
+  return <Badge tone={result === 'ok' ? 'good' : 'bad'}>{words}</Badge>
+}
+
+function explainNoOutputs(outputs: LedgerView['outputs']): string {
+  if (outputs === null) return 'The outputs are not agreed yet, or no longer kept.'
+  return outputs.areDropped ? 'The inputs took effect, but the nodes did not agree on the outputs.' : 'No outputs.'
 }
 
 function Messages({ title, rows, empty }: { title: string; rows: (ContentView & { user: string })[]; empty: string }) {
@@ -68,11 +75,7 @@ function LedgerContent({ name, isSettled }: { name: string; isSettled: boolean }
         }}
       />
       <Messages title="Input" rows={inputs} empty="No inputs." />
-      <Messages
-        title="Output"
-        rows={outputs?.firstOutputs ?? []}
-        empty={outputs === null ? 'The outputs are not agreed yet, or no longer kept.' : 'No outputs.'}
-      />
+      <Messages title="Output" rows={outputs?.firstOutputs ?? []} empty={explainNoOutputs(outputs)} />
     </>
   )
 }

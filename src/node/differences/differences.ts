@@ -14,7 +14,7 @@ import { TokenBucket } from '../../rates/token-bucket.js'
 import type { StateStore } from '../../state/index.js'
 import { messageOf } from '../../thrown.js'
 import type { Chain } from '../consensus/chain.js'
-import { isSame, type Run } from '../execution/run.js'
+import { isConfirmed, isSame, type Run } from '../execution/run.js'
 import { pause } from '../pause.js'
 import type { Peers } from '../requests/peers.js'
 import { ANSWER_BYTES, answerRequest, REQUEST_BYTES, remoteResult } from './wire.js'
@@ -79,7 +79,7 @@ export class Differences {
 
   /** The executor calls this before it commits or rolls back `run`. The report follows in the background. */
   async settling(run: Run, agreed: AgreedResult): Promise<void> {
-    if (run.isSkipped) return
+    if (run.isSkipped || run.lacksOutputs) return
     const { state, log } = this.#options
     const { seq } = run.ledger.header
     const isAgreed = isSame(run.result, agreed)
@@ -98,7 +98,7 @@ export class Differences {
     this.#keep(seq, result, !isAgreed)
     if (isAgreed || this.#isReporting || !this.#reports.take()) return
     this.#isReporting = true
-    void this.#report(seq, result, agreed)
+    void this.#report(seq, result, agreed, isConfirmed(run.result, agreed))
       .catch(giveUp)
       .finally(() => {
         this.#isReporting = false
@@ -136,13 +136,19 @@ export class Differences {
     return result
   }
 
-  async #report(seq: number, own: LocalResult, agreed: AgreedResult): Promise<void> {
+  /** @param isDropped the state of `own` is agreed, and no outputs are */
+  async #report(seq: number, own: LocalResult, agreed: AgreedResult, isDropped: boolean): Promise<void> {
     const { log, signal } = this.#options
     const isVoid = agreed.status === 'void'
-    const found = (await this.#compareWithPeers(seq, own)) ?? (await this.#describeAlone(seq, own, agreed))
+    const found =
+      (await this.#compareWithPeers(seq, own)) ??
+      (isVoid || isDropped ? await describeOwn(own) : await this.#describeOutvoted(seq, own, agreed))
     if (signal.aborted) return
+    let headline = `${OWN_SIDE} was outvoted on ledger ${seq}`
+    if (isVoid) headline = `the results of ledger ${seq} differ, so it is void`
+    if (isDropped) headline = `the outputs of ledger ${seq} differ, so they are dropped; its state is kept`
     const lines = [
-      isVoid ? `the results of ledger ${seq} differ, so it is void` : `${OWN_SIDE} was outvoted on ledger ${seq}`,
+      headline,
       ...found,
       `usual causes: ${USUAL_CAUSES}, another program; \`hp-p2p check\` finds what leaks`
     ]
@@ -175,11 +181,14 @@ export class Differences {
     return remoteResult(seq, (request) => network.request(peer, SERVICE, request, options))
   }
 
-  async #describeAlone(seq: number, own: LocalResult, agreed: AgreedResult): Promise<string[]> {
+  async #describeOutvoted(seq: number, own: LocalResult, agreed: AgreedResult): Promise<string[]> {
     const { peers, signal } = this.#options
-    const { status, outputsRoot } = agreed
-    if (status === 'void') return [`no validator showed another result; ${OWN_SIDE} wrote ${await listChanges(own)}`]
+    const { outputsRoot } = agreed
     const outputs = outputsRoot === EMPTY_OUTPUTS_ROOT ? [] : await peers.fetchOutputs(seq, outputsRoot, signal)
     return await describeAgainstAgreed(own, OWN_SIDE, agreed, { outputs, state: null })
   }
+}
+
+async function describeOwn(own: LocalResult): Promise<string[]> {
+  return [`no validator showed another result; ${OWN_SIDE} wrote ${await listChanges(own)}`]
 }

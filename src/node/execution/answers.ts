@@ -8,6 +8,7 @@ import type { DeliveredMark } from './delivered.js'
 /** The agreed outcome of a ledger's execution. */
 export type Settlement =
   | { status: 'ok'; ledger: Ledger; outputs: UserOutput[]; stateRoot: Hash }
+  | { status: 'state-only'; ledger: Ledger; stateRoot: Hash }
   | { status: 'failed'; ledger: Ledger; reason: string }
   | { status: 'void'; ledger: Ledger }
 
@@ -15,7 +16,7 @@ interface Users {
   readonly server: Pick<UserServer, 'deliver' | 'notify' | 'users'> | null
 }
 
-/** The agreed or certain result of one execution. A failed or void execution has no outputs. */
+/** The agreed or certain result of one execution. Only an execution with the status `ok` has outputs. */
 export interface SettledOutputs {
   seq: number
   stateRoot: Hash
@@ -77,8 +78,10 @@ export class Answers {
     const { users, proofs, chain } = this.#options
     const { server } = users
     if (server === null) return []
-    const { status, ledger } = settlement
-    const failure = failureOf(settlement)
+    const { ledger } = settlement
+    // Clients take any other status than `ok` as a sign that the inputs had no effect, and may send them again.
+    const status = settlement.status === 'state-only' ? 'ok' : settlement.status
+    const loss = lossOf(settlement)
     const told = new Set(proofs.deliver(resultOf(settlement), mayHear))
     for (const { user, content } of outputsOf(settlement)) {
       if (!mayHear(user)) continue
@@ -86,7 +89,7 @@ export class Answers {
     }
     for (const [user, ids] of inputIdsByUser(ledger)) {
       if (!mayHear(user)) continue
-      if (failure !== null && server.notify(user, failure) > 0) told.add(user)
+      if (loss !== null && server.notify(user, loss) > 0) told.add(user)
       // This notice comes last, because clients take it as the end of what these inputs have caused.
       if (server.notify(user, { notice: 'inputs_settled', seq: ledger.header.seq, status, ids }) > 0) told.add(user)
     }
@@ -100,13 +103,18 @@ function outputsOf(settlement: Settlement): UserOutput[] {
 
 function resultOf(settlement: Settlement): SettledOutputs {
   const { seq, result } = settlement.ledger.header
-  const { stateRoot } = settlement.status === 'ok' ? settlement : result
+  const { stateRoot } = 'stateRoot' in settlement ? settlement : result
   return { seq, stateRoot, outputs: outputsOf(settlement) }
 }
 
-function failureOf(settlement: Settlement): UserNotice | null {
+/** The notice that says why there are no outputs. */
+function lossOf(settlement: Settlement): UserNotice | null {
   const { seq } = settlement.ledger.header
   if (settlement.status === 'ok') return null
+  if (settlement.status === 'state-only') {
+    const reason = 'the inputs took effect, but the nodes did not agree on the outputs'
+    return { notice: 'outputs_dropped', seq, reason }
+  }
   return settlement.status === 'void'
     ? { notice: 'ledger_void', seq, reason: 'the nodes did not agree on a result: it has no effect' }
     : { notice: 'execution_failed', seq, reason: settlement.reason }

@@ -1,51 +1,40 @@
-import type { Logger } from 'pino'
-import type { NodeConfig } from '../../config/index.js'
-import type { ConsensusConfig, ExecutionResult, Hash, Ledger, LedgerHeader, PublicKey } from '../../consensus/types.js'
-import { ContractError, type ContractRunner, type Execution } from '../../contract/index.js'
-import { ATTEMPTS_MAX, isDamage, type LedgerStore, orNull } from '../../ledger/index.js'
-import type { StateStore } from '../../state/index.js'
-import type { PendingInputs } from '../../users/index.js'
+import type {
+  AgreedResult,
+  ConsensusConfig,
+  ExecutionResult,
+  Hash,
+  Ledger,
+  LedgerHeader,
+  PublicKey
+} from '../../consensus/types.js'
+import { ContractError } from '../../contract/index.js'
+import { ATTEMPTS_MAX, isDamage, orNull } from '../../ledger/index.js'
 import type { LedgerFollower } from '../consensus/chain.js'
-import type { ConsensusDriver } from '../consensus/consensus-driver.js'
 import { readConfig, readToExecute } from '../consensus/read-chain.js'
 import { contractLimits } from '../disk.js'
 import { NodeError } from '../errors.js'
-import type { Lifecycle } from '../lifecycle.js'
 import { pause } from '../pause.js'
 import { AgreedState } from './agreed-state.js'
-import type { Answers } from './answers.js'
-import type { Backlog } from './backlog.js'
+import type { ExecutorOptions, Installed } from './executor-options.js'
 import { Failures } from './failures.js'
-import type { PassedOver } from './passed-over.js'
 import { findFirstToExecute, findUncommittedRun } from './resume.js'
-import { executionOf, failedRun, isSame, isSkipped, type Run, resultOf, skippedRun } from './run.js'
-import { isStateError, type StateRepair } from './state-repair.js'
+import {
+  describeResult,
+  executionOf,
+  failedRun,
+  isConfirmed,
+  isSame,
+  isSkipped,
+  mayCommit,
+  type Run,
+  resultOf,
+  skippedRun
+} from './run.js'
+import { isStateError } from './state-repair.js'
+
+export type { ExecutorOptions }
 
 const REPAIR_RETRY_MS = 2000
-
-type Installed = Pick<Execution, 'program'>
-
-export interface ExecutorOptions {
-  config: NodeConfig
-  ledgers: LedgerStore
-  state: StateStore
-  runner: ContractRunner
-  /** Puts a program into bin/, or returns null if it cannot yet. Without this part, every ledger runs the original. */
-  programs?: { prepare(hash: Hash | undefined): Promise<Installed | null> }
-  backlog: Backlog
-  stateRepair: StateRepair
-  driver: ConsensusDriver
-  /** Measures how long a ledger takes until it is executed and answered. */
-  pending: PendingInputs
-  answers: Answers
-  passedOver: PassedOver
-  /** Sees each run before it is committed or rolled back. */
-  differences?: { settling(run: Run, agreed: LedgerHeader['result']): Promise<void> }
-  /** Hears of each ledger while the state that it builds on is the committed one. */
-  checkpoints?: { executing(header: LedgerHeader): void }
-  lifecycle: Lifecycle
-  log: Logger
-}
 
 export interface LastExecution {
   seq: number
@@ -206,10 +195,14 @@ export class Executor implements LedgerFollower {
   }
 
   /** The interface never changes, so the config of the genesis tells it. */
+  get #firstConfig(): ConsensusConfig {
+    return this.#options.ledgers.getGenesis()?.config ?? this.#options.config.consensus
+  }
+
   #isSkipped(ledger: Ledger): Promise<boolean> {
-    const { ledgers, config } = this.#options
+    const { ledgers } = this.#options
     const headerOf = async (seq: number) => (this.#previous?.seq === seq ? this.#previous : await ledgers.header(seq))
-    return isSkipped(ledger, ledgers.getGenesis()?.config ?? config.consensus, headerOf)
+    return isSkipped(ledger, this.#firstConfig, headerOf)
   }
 
   async #runRecorded(ledger: Ledger, isAgreed: boolean): Promise<Run | null> {
@@ -318,32 +311,38 @@ export class Executor implements LedgerFollower {
     await this.#options.differences?.settling(run, agreed)
     const { ledger, result, reason } = run
     const { seq } = ledger.header
-    if (!run.isSkipped) this.isInAgreement = isSame(result, agreed)
+    if (!run.isSkipped) this.isInAgreement = isConfirmed(result, agreed)
     if (agreed.status === 'void') {
       if (reason === null) this.failures.failed(seq, 'void: the nodes did not agree on a result')
       log.warn(`execution of ledger ${seq} is void: no result had enough support`)
       await answers.give({ status: 'void', ledger })
       return await stateRepair.rollBack()
     }
-    if (!isSame(result, agreed)) {
-      log.warn(`our result of ledger ${seq} (${describe(result)}) is not the agreed one (${describe(agreed)})`)
+    if (agreed.status === 'state-only')
+      log.warn(`the outputs of ledger ${seq} are dropped: the nodes agreed on its state, and not on its outputs`)
+    if (!isConfirmed(result, agreed)) {
+      const [ours, theirs] = [describeResult(result), describeResult(agreed)]
+      log.warn(`our result of ledger ${seq} (${ours}) is not the agreed one (${theirs})`)
       this.observer?.differed(seq)
-    } else if (await this.#commit(run)) return true
+    }
+    if (await this.#commit(run, agreed)) return true
     const isRolledBack = await stateRepair.rollBack()
     if (agreed.status === 'failed')
       await answers.give({ status: 'failed', ledger, reason: reason ?? 'failed on most nodes' })
     if (agreed.status === 'failed' || !isRolledBack) return isRolledBack
     // A limit, a crash or a hand in the state directory may have hit this node alone, so one retry is worth it.
     const retry = await orNull(this.#execute(ledger, true))
-    if (retry !== null && isSame(retry.result, agreed) && (await this.#commit(retry))) return true
+    if (retry !== null && (await this.#commit(retry, agreed))) return true
     await stateRepair.rollBack()
     return false
   }
 
-  /** Commits an agreed run and answers its users. @returns false when the files have changed since the run */
-  async #commit({ ledger, result, outputs, reason, isSkipped }: Run): Promise<boolean> {
-    const { state, answers, log } = this.#options
-    if (isSkipped) return true
+  /** Commits a run and answers its users. @returns false when it is not agreed, or its files have changed since */
+  async #commit(run: Run, agreed: AgreedResult): Promise<boolean> {
+    const { state, log } = this.#options
+    const { ledger, result } = run
+    if (!mayCommit(result, agreed, this.#firstConfig)) return false
+    if (run.isSkipped) return true
     try {
       await state.commit(result.stateRoot)
     } catch (error) {
@@ -352,13 +351,21 @@ export class Executor implements LedgerFollower {
       log.warn(`the state was changed after the execution of ledger ${seq}, not by the contract: ${error.message}`)
       return false
     }
-    if (reason === null) this.failures.worked()
-    await answers.give(
-      reason === null
-        ? { status: 'ok', ledger, outputs, stateRoot: result.stateRoot }
-        : { status: 'failed', ledger, reason }
-    )
+    if (run.reason === null) this.failures.worked()
+    await this.#answer(run, agreed)
     return true
+  }
+
+  /** The run's own outputs go out only if they are the agreed ones. Other agreed outputs come from peers. */
+  #answer({ ledger, result, outputs, reason }: Run, agreed: AgreedResult): Promise<void> {
+    const { answers, passedOver } = this.#options
+    const { seq } = ledger.header
+    const { stateRoot } = result
+    if (agreed.status === 'state-only') return answers.give({ status: 'state-only', ledger, stateRoot })
+    if (!isSame(result, agreed)) return passedOver.settle(seq, seq + 1)
+    return answers.give(
+      reason === null ? { status: 'ok', ledger, outputs, stateRoot } : { status: 'failed', ledger, reason }
+    )
   }
 
   // Copying instead of executing
@@ -384,8 +391,4 @@ export class Executor implements LedgerFollower {
     await passedOver.settle(unanswered, seq)
     return true
   }
-}
-
-function describe({ status, stateRoot }: { status: string; stateRoot: Hash }): string {
-  return `${status}, state ${stateRoot.slice(0, 8)}`
 }

@@ -28,7 +28,7 @@ const RETRY_MAX_MS = 60_000
 /** The outputs are given up after this many failed rounds, which take more than ten minutes. */
 const FAILED_ROUNDS_MAX = 16
 
-/** Answers the ledgers that the executor has not settled, with outputs from their execution records or from peers. */
+/** Answers the ledgers for which the executor has no agreed outputs, with outputs from their execution records or from peers. */
 export class PassedOver {
   readonly #options: PassedOverOptions
   readonly #signal: AbortSignal
@@ -151,6 +151,7 @@ export class PassedOver {
       if (this.#signal.aborted || ledger === null || agreed === undefined) return null
       const { status, outputsRoot } = agreed
       if (status === 'void') return { status, ledger }
+      if (status === 'state-only') return { status, ledger, stateRoot: agreed.stateRoot }
       if (status === 'failed') return { status, ledger, reason: 'failed on most nodes' }
       const recorded = await ledgers.executions.outputs(seq, outputsRoot)
       const outputs = recorded ?? (await peers.fetchOutputs(seq, outputsRoot, signal))

@@ -1,10 +1,10 @@
 /** Finds where executions continue after a restart, from the execution records and the state on disk. */
 import { configHashOf, EMPTY_OUTPUTS_ROOT } from '../../codec/index.js'
-import type { Hash } from '../../consensus/types.js'
+import type { ExecutionResult, Hash } from '../../consensus/types.js'
 import { type LedgerStore, orNull } from '../../ledger/index.js'
 import type { StateStore } from '../../state/index.js'
 import { readToExecute } from '../consensus/read-chain.js'
-import type { Run } from './run.js'
+import { isSame, mayCommit, type Run } from './run.js'
 import { isStateError } from './state-repair.js'
 
 type Ledgers = Pick<LedgerStore, 'tip' | 'first' | 'header' | 'getOutputs'>
@@ -35,11 +35,19 @@ export async function findUncommittedRun(
     const configHash = result.config === undefined ? inForce : configHashOf(result.config)
     // A damaged snapshot is no obstacle: the state directory may be the only copy that a lone validator has.
     if (state.isIntact && stateRoot !== state.committedRoot) return null
+    const run = { ledger, result: { ...result, configHash }, reason: null, isSkipped: false }
     const outputs = await ledgers.executions.outputs(seq, result.outputsRoot)
-    if (outputs === null || (await state.examine()) !== result.stateRoot) return null
-    return { ledger, result: { ...result, configHash }, outputs, reason: null, isSkipped: false }
+    if (outputs === null && !(await needsNoOutputs(ledgers, seq, run.result))) return null
+    if ((await state.examine()) !== result.stateRoot) return null
+    return outputs === null ? { ...run, outputs: [], lacksOutputs: true } : { ...run, outputs }
   }
   return null
+}
+
+/** True if the next ledger keeps the state of this result without its outputs, which the store has therefore deleted. */
+async function needsNoOutputs(ledgers: LedgerStore, seq: number, result: ExecutionResult): Promise<boolean> {
+  const agreed = (await orNull(ledgers.header(seq + 1)))?.result
+  return agreed !== undefined && !isSame(result, agreed) && mayCommit(result, agreed, ledgers.getGenesis()?.config)
 }
 
 /**

@@ -25,6 +25,8 @@ export interface Run {
   reason: string | null
   /** True for a ledger that does not start the contract. */
   isSkipped: boolean
+  /** The run was read back after a restart, when the next ledger had discarded its outputs. */
+  lacksOutputs?: true
 }
 
 export function skippedRun(ledger: Ledger): Run {
@@ -67,9 +69,35 @@ export async function isSkipped(
   return previous.inputsHash !== EMPTY_INPUTS_HASH
 }
 
-/** The config is not compared, because the agreeing ledger may put a newer config in force. */
-export function isSame(own: ExecutionResult, agreed: AgreedResult): boolean {
+/** What is compared with an agreed result. The config is not, because the agreeing ledger may put a newer one in force. */
+type Outcome = Pick<ExecutionResult, 'status' | 'stateRoot' | 'outputsRoot'>
+
+export function isSame(own: Outcome, agreed: AgreedResult): boolean {
   return own.status === agreed.status && own.stateRoot === agreed.stateRoot && own.outputsRoot === agreed.outputsRoot
+}
+
+/** True if the execution left the agreed state, whatever it wrote to its users. */
+function hasAgreedState(own: Outcome, agreed: AgreedResult): boolean {
+  const counts = agreed.status === 'ok' || agreed.status === 'state-only'
+  return counts && own.status === 'ok' && own.stateRoot === agreed.stateRoot
+}
+
+/** True if nothing that the ledger agrees on contradicts this result. */
+export function isConfirmed(own: Outcome, agreed: AgreedResult): boolean {
+  return agreed.status === 'state-only' ? hasAgreedState(own, agreed) : isSame(own, agreed)
+}
+
+/** True if the node may commit this result. Under `hotpocket`, the state counts apart from the outputs. */
+export function mayCommit(
+  own: Outcome,
+  agreed: AgreedResult,
+  config: Pick<ConsensusConfig, 'interface'> | undefined
+): boolean {
+  return isSame(own, agreed) || (config?.interface === 'hotpocket' && hasAgreedState(own, agreed))
+}
+
+export function describeResult({ status, stateRoot, outputsRoot }: AgreedResult): string {
+  return `${status}, state ${stateRoot.slice(0, 8)}, outputs ${outputsRoot.slice(0, 8)}`
 }
 
 /** A ledger as the contract sees it: every user, with the inputs in the ledger's order. */

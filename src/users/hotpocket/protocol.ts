@@ -121,12 +121,23 @@ class HotPocketSession implements ProtocolSession, Recipient {
   }
 
   sendNotice(notice: UserNotice): boolean {
+    if (!this.#wantsNotices) return this.#sendUnasked(notice)
     // An input's status says these two things already.
-    if (!this.#wantsNotices || notice.notice === 'input_refused' || notice.notice === 'input_dropped') return false
+    if (notice.notice === 'input_refused' || notice.notice === 'input_dropped') return false
     const send = () => this.#send({ type: 'notice', ...notice })
     if (this.#earlyNotices !== null) this.#earlyNotices.push(notice)
     else if (notice.notice === 'standstill') send()
     else this.#backend.afterOutputs(send)
+    return true
+  }
+
+  /**
+   * An accepted input whose answer never comes looks lost, and its user may repeat it. HotPocket's client logs the type of
+   * a message that it does not know, and goes on, so the type tells the news.
+   */
+  #sendUnasked({ notice, seq, reason }: UserNotice): boolean {
+    if (notice !== 'outputs_dropped' || this.#earlyNotices !== null) return false
+    this.#backend.afterOutputs(() => this.#send({ type: notice, ledger_seq_no: Number(seq), reason: String(reason) }))
     return true
   }
 

@@ -208,7 +208,13 @@ export const DISK_MUTANTS: WholeMutant[] = [
   },
   {
     name: 'own result committed although another is agreed',
-    replacements: [{ file: 'node/execution/executor.ts', from: 'if (!isSame(result, agreed))', to: 'if (false)' }],
+    replacements: [
+      {
+        file: 'node/execution/executor.ts',
+        from: 'if (!mayCommit(result, agreed, this.#firstConfig))',
+        to: 'if (false)'
+      }
+    ],
     expected: ['state', 'fatal', 'no-progress'],
     needs: ({ flaky }) => flaky > 0,
     override: { flakyRate: 0.3 }

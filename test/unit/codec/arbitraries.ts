@@ -58,7 +58,7 @@ export const header: fc.Arbitrary<LedgerHeader> = fc
     usersHash: hash,
     inputsHash: hash,
     result: fc.record({
-      status: fc.constantFrom('ok' as const, 'failed' as const, 'void' as const),
+      status: fc.constantFrom('ok' as const, 'failed' as const, 'void' as const, 'state-only' as const),
       stateRoot: hash,
       outputsRoot: hash,
       configHash: hash

@@ -222,7 +222,7 @@ describe('values that are not allowed', () => {
   it('an unknown version or result', () => {
     const message = pb.LedgerHeader.decode(encodeLedgerHeader(header))
     expect(outcome('header', pb.LedgerHeader.encode({ ...message, version: 1 }))).toBe('out-of-range')
-    expect(outcome('header', pb.LedgerHeader.encode({ ...message, resultStatus: 3 }))).toBe('out-of-range')
+    expect(outcome('header', pb.LedgerHeader.encode({ ...message, resultStatus: 4 }))).toBe('out-of-range')
     expect(outcome('header', pb.LedgerHeader.encode({ ...message, prevHash: new Uint8Array(31) }))).toBe('malformed')
     const genesis = pb.Genesis.decode(encodeGenesis({ contractId: 'x', config, stateRoot: key(1) }))
     expect(outcome('genesis', pb.Genesis.encode({ ...genesis, version: 1 }))).toBe('out-of-range')

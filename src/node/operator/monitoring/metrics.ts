@@ -54,10 +54,15 @@ function countLedgers(registry: Registry, activity: Activity): void {
   const inputs = counter(registry, 'ledger_inputs_total', 'Inputs in ledgers, from the users of all nodes.')
   const bytes = counter(registry, 'ledger_input_bytes_total', 'Bytes of the inputs in ledgers.')
   const retries = counter(registry, 'consensus_retries_total', 'Voting attempts beyond the first of each ledger.')
-  const results = counter(registry, 'ledger_results_total', 'Agreed results; void means no agreement.', 'result')
+  const results = counter(
+    registry,
+    'ledger_results_total',
+    'Agreed results; void means no agreement, and state-only none on the outputs.',
+    'result'
+  )
   const duration = histogram(registry, 'consensus_duration_seconds', 'Time from first proposal to stored ledger.')
   // A series must exist at zero, or `increase` misses its first event.
-  for (const result of ['ok', 'failed', 'void']) results.inc({ result }, 0)
+  for (const result of ['ok', 'failed', 'void', 'state-only']) results.inc({ result }, 0)
   activity.on('closed', ({ header }, row, { attempt }) => {
     closed.inc()
     inputs.inc(row.inputs)

@@ -1,0 +1,38 @@
+import type { Logger } from 'pino'
+import type { NodeConfig } from '../../config/index.js'
+import type { Hash, LedgerHeader } from '../../consensus/types.js'
+import type { ContractRunner, Execution } from '../../contract/index.js'
+import type { LedgerStore } from '../../ledger/index.js'
+import type { StateStore } from '../../state/index.js'
+import type { PendingInputs } from '../../users/index.js'
+import type { ConsensusDriver } from '../consensus/consensus-driver.js'
+import type { Lifecycle } from '../lifecycle.js'
+import type { Answers } from './answers.js'
+import type { Backlog } from './backlog.js'
+import type { PassedOver } from './passed-over.js'
+import type { Run } from './run.js'
+import type { StateRepair } from './state-repair.js'
+
+export type Installed = Pick<Execution, 'program'>
+
+export interface ExecutorOptions {
+  config: NodeConfig
+  ledgers: LedgerStore
+  state: StateStore
+  runner: ContractRunner
+  /** Puts a program into bin/, or returns null if it cannot yet. Without this part, every ledger runs the original. */
+  programs?: { prepare(hash: Hash | undefined): Promise<Installed | null> }
+  backlog: Backlog
+  stateRepair: StateRepair
+  driver: ConsensusDriver
+  /** Measures how long a ledger takes until it is executed and answered. */
+  pending: PendingInputs
+  answers: Answers
+  passedOver: PassedOver
+  /** Sees each run before it is committed or rolled back. */
+  differences?: { settling(run: Run, agreed: LedgerHeader['result']): Promise<void> }
+  /** Hears of each ledger while the state that it builds on is the committed one. */
+  checkpoints?: { executing(header: LedgerHeader): void }
+  lifecycle: Lifecycle
+  log: Logger
+}
