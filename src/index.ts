@@ -27,9 +27,9 @@ export {
   type LoadOptions,
   loadConfig,
   type NodeConfig,
-  type RekeyResult,
-  rekeyContractDir
+  type RekeyResult
 } from './config/index.js'
 export type { LedgerSummary, LedgerView, VerifyReport } from './ledger/index.js'
 export { NodeError, openOfflineLedgers, type RunningNode, type StartOptions, startNode } from './node/index.js'
+export { rekeyContractDir } from './node/operator/rekey.js'
 export { VERSION } from './package.js'

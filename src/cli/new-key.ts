@@ -3,6 +3,8 @@ import { quorumOf } from '../consensus/quorum.js'
 import type { ConsensusConfig } from '../consensus/types.js'
 import { withLedgersIfAny } from './node-api.js'
 
+export const loadRekey = () => import('../node/operator/rekey.js')
+
 /** Reads the agreed config from a stopped node's ledgers. Returns null if the node has no ledgers. */
 export async function readAgreed(dir: string): Promise<ConsensusConfig | null> {
   return await withLedgersIfAny(dir, (ledgers) => ledgers.config())

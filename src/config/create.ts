@@ -132,7 +132,7 @@ export interface RekeyResult {
  * The new key joins the UNL. The old key's peer store and journal are dropped, while ledgers and state stay. In a
  * single-node network that has never run, the new key replaces the old key, which would never vote.
  */
-export async function rekeyContractDir(dir: string): Promise<RekeyResult> {
+export async function replaceKey(dir: string): Promise<RekeyResult> {
   const { text } = await readConfigText(dir)
   const value = parseConfigText(text)
   const keys = createKeyPair()

@@ -7,7 +7,7 @@ export {
   isContractDir,
   keyFieldsOf,
   type RekeyResult,
-  rekeyContractDir,
+  replaceKey,
   writeConfig
 } from './create.js'
 export { findOriginalRoot, isDeployed } from './deployed.js'

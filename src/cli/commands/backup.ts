@@ -1,9 +1,10 @@
 import { resolve } from 'node:path'
 import type { Command } from 'commander'
-import { adminPost } from '../../admin/index.js'
+import { adminPost, withCommandLock } from '../../admin/index.js'
 import type { RestoreReport } from '../../backup/index.js'
 import { shellWord } from '../../shell-word.js'
 import { LONG_TASK_TIMEOUT_MS, runLongTask } from '../long-task.js'
+import { loadRekey } from '../new-key.js'
 import { loadBackup, orOffline } from '../node-api.js'
 import { type JsonOption, requireContractDir } from '../options.js'
 import { formatRange, printFields, printLine, printNote, printValue } from '../output.js'
@@ -50,6 +51,7 @@ function adviceOf(report: RestoreReport): string[] {
 async function runRestore(file: string, dir: string, options: JsonOption): Promise<void> {
   const { restoreBackup } = await loadBackup()
   const report = await runLongTask(options, (task) => restoreBackup(file, dir, task))
+  if (report.isNewKey) await withCommandLock(dir, async () => (await loadRekey()).adoptNewKey(dir, report.publicKey))
   for (const note of report.notes) printNote(`note: ${note}`)
   if (options.json) return printValue(report)
   printFields([

@@ -3,14 +3,14 @@ import { copyFile } from 'node:fs/promises'
 import { basename, join, resolve } from 'node:path'
 import { type Command, Option } from 'commander'
 import { withCommandLock } from '../../admin/index.js'
-import { CONFIG_KEY_NAMES, CONFIG_KEYS, createContractDir, loadConfig, rekeyContractDir } from '../../config/index.js'
+import { CONFIG_KEY_NAMES, CONFIG_KEYS, createContractDir, loadConfig } from '../../config/index.js'
 import { removeAll } from '../../files.js'
 import { shellWord } from '../../shell-word.js'
 import { readDevkitFolder } from '../devnet/devkit.js'
 import { withContract } from '../devnet/network.js'
 import { CliError, usageError } from '../errors.js'
 import { identify } from '../identity.js'
-import { adviseOnKey, readAgreed } from '../new-key.js'
+import { adviseOnKey, loadRekey, readAgreed } from '../new-key.js'
 import { loadNode } from '../node-api.js'
 import { addPortOptions, type JsonOption, type PortOptions, requireContractDir } from '../options.js'
 import { printable, printFields, printLine, printNote, printValue } from '../output.js'
@@ -94,7 +94,7 @@ async function runRekey(dir: string, options: JsonOption): Promise<void> {
   await requireContractDir(dir)
   const agreed = await readAgreed(dir)
   await withCommandLock(dir, async () => {
-    const result = await rekeyContractDir(dir)
+    const result = await (await loadRekey()).rekeyContractDir(dir)
     const id = identify(await loadConfig(dir, { checkFiles: false }))
     if (options.json) return printValue({ dir, oldPublicKey: result.oldPublicKey, ...id, dropped: result.dropped })
     printFields([

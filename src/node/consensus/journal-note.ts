@@ -1,10 +1,12 @@
 /** The ledger store notes the salt of its journal. Another salt at the next start shows that one of the two was lost. */
 import type { Logger } from 'pino'
+import { networkIdOf } from '../../codec/index.js'
 import { CLOCK_MARGIN_MS, type SilenceReason } from '../../consensus/silence.js'
+import type { PublicKey } from '../../consensus/types.js'
 import type { LedgerStore } from '../../ledger/index.js'
 import type { LedgerFollower } from './chain.js'
 import type { ConsensusDriver } from './consensus-driver.js'
-import type { Journal } from './journal.js'
+import { Journal, openJournalFile } from './journal.js'
 
 const JOURNAL = 'journal'
 /** A loss that is dated further ahead was noted by a wrong clock, and could silence the node for years. */
@@ -34,6 +36,23 @@ export async function noteJournal(ledgers: LedgerStore, journal: Journal, isFres
   const lostAtMs = isFresh && !isKnown ? 0 : nowMs
   await ledgers.putMeta(JOURNAL, Buffer.from(`${journal.salt} ${lostAtMs}`))
   return lostAtMs || null
+}
+
+/**
+ * Gives a key that was made a moment ago its empty journal, which is complete because the key has never voted.
+ *
+ * The journal names the key, and the note names the journal. No other key can therefore use this trust, and it is gone
+ * with the journal. A store without a genesis needs nothing, because its first start begins the journal.
+ *
+ * @throws JournalError if the journal of another key is still there
+ */
+export async function beginJournal(ledgers: LedgerStore, path: string, newKey: PublicKey): Promise<void> {
+  const genesis = ledgers.getGenesis()
+  if (genesis === null) return
+  const { journal, isNew } = await Journal.open(await openJournalFile(path), networkIdOf(genesis), newKey)
+  await journal.close()
+  // A journal that exists already shows that a node has run with the key, and its note holds.
+  if (isNew) await trustJournal(ledgers, journal)
 }
 
 export function silenceAfterLoss(lostAtMs: number | null): SilenceReason[] {

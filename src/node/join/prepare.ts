@@ -34,8 +34,7 @@ import {
   RequestError
 } from '../../network/index.js'
 import { VERSION } from '../../package.js'
-import { Journal, openJournalFile } from '../consensus/journal.js'
-import { noteJournal } from '../consensus/journal-note.js'
+import { beginJournal } from '../consensus/journal-note.js'
 import { NodeError } from '../errors.js'
 import { describeNetwork } from '../genesis.js'
 import { pause } from '../pause.js'
@@ -257,14 +256,7 @@ async function fetchStart(parts: Parts, { ledgers, log, signal, onStep }: JoinOp
   return await withOpen(LedgerStore.open(contractPaths(dir).ledgers, { log }), async (store) => {
     await store.putGenesis(genesis)
     if (parts.claim !== undefined) await saveClaim(store, parts.claim)
-    // A new key has never voted, so an empty journal is complete.
-    const { journal } = await Journal.open(
-      await openJournalFile(contractPaths(dir).journal),
-      networkIdOf(genesis),
-      parts.keyPair.publicKey
-    )
-    await noteJournal(store, journal, true)
-    await journal.close()
+    await beginJournal(store, contractPaths(dir).journal, parts.keyPair.publicKey)
     const records = await fetchStartRecords(parts.network, parts.peer, ledgers, signal)
     const base = records.pop()
     if (base === undefined) return 0

@@ -2,7 +2,7 @@ import { mkdir, mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import { ConfigError, createContractDir, loadConfig, rekeyContractDir } from '../../../src/config/index.js'
+import { ConfigError, createContractDir, loadConfig, replaceKey } from '../../../src/config/index.js'
 import { createKeyPair } from '../../../src/crypto/index.js'
 
 let base: string
@@ -54,7 +54,7 @@ describe('createContractDir', () => {
   })
 })
 
-describe('rekeyContractDir', () => {
+describe('replaceKey', () => {
   it('gives new keys, drops what belonged to the old ones, keeps the rest', async () => {
     const old = await createContractDir(dir, { binary: process.execPath })
     for (const folder of ['ledgers', 'peers']) {
@@ -64,7 +64,7 @@ describe('rekeyContractDir', () => {
     for (const file of ['journal', 'journal.1']) await writeFile(join(dir, 'hist', file), 'x')
     await writeFile(join(dir, 'state', 'data'), 'x')
 
-    const result = await rekeyContractDir(dir)
+    const result = await replaceKey(dir)
 
     expect(result.oldPublicKey).toBe(old.publicKey)
     expect(result.publicKey).not.toBe(old.publicKey)
@@ -80,11 +80,11 @@ describe('rekeyContractDir', () => {
 
   it('replaces the key in a network of one that has never been started, and adds it to one of several', async () => {
     const old = await createContractDir(dir)
-    const alone = await rekeyContractDir(dir)
+    const alone = await replaceKey(dir)
     expect((await loadConfig(dir, { checkFiles: false })).consensus.unl).toEqual([alone.publicKey])
     const other = join(base, 'other')
     const { publicKey } = await createContractDir(other, { unl: [old.publicKey], keys: createKeyPair() })
-    const added = await rekeyContractDir(other)
+    const added = await replaceKey(other)
     expect(added).toMatchObject({ oldPublicKey: publicKey, unl: [old.publicKey, added.publicKey] })
   })
 
@@ -94,7 +94,7 @@ describe('rekeyContractDir', () => {
     const broken = (await readFile(path, 'utf8')).replace('"roundtime": 1000', '"roundtime": -1')
     await writeFile(path, broken)
     await writeFile(join(dir, 'hist', 'journal'), 'x')
-    await expect(rekeyContractDir(dir)).rejects.toMatchObject({ code: 'wrong-value', key: 'roundtime' })
+    await expect(replaceKey(dir)).rejects.toMatchObject({ code: 'wrong-value', key: 'roundtime' })
     expect(await readFile(path, 'utf8')).toBe(broken)
     expect(await readdir(join(dir, 'hist'))).toEqual(['journal'])
   })

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { afterEach, describe, expect, it } from 'vitest'
 import { withConfigTables } from '../../../scripts/config-tables.js'
-import { CONFIG_KEY_NAMES, createConfigSchema, loadConfig, rekeyContractDir } from '../../../src/config/index.js'
+import { CONFIG_KEY_NAMES, createConfigSchema, loadConfig, replaceKey } from '../../../src/config/index.js'
 
 const CFG = fileURLToPath(new URL('../../../cfg', import.meta.url))
 const DOCS = fileURLToPath(new URL('../../../docs', import.meta.url))
@@ -35,7 +35,7 @@ describe('documents in step with the code', () => {
       dirs.push(dir)
       await mkdir(join(dir, 'cfg'))
       await copyFile(join(CFG, sample), join(dir, 'cfg', 'hp.cfg'))
-      const { publicKey } = await rekeyContractDir(dir)
+      const { publicKey } = await replaceKey(dir)
       const config = await loadConfig(dir, { checkFiles: false })
       expect(config.consensus.unl, sample).toEqual([publicKey])
     }
