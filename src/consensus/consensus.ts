@@ -140,6 +140,10 @@ export class Consensus {
   get silence(): SilenceReason | null {
     return this.isValidator ? this.#silence.reasonAt(this.seq, this.#unl.length, this.#quorum) : null
   }
+  /** What would silence this node in some UNL, even if it speaks or observes now. */
+  get silenceCauses(): SilenceReason['cause'][] {
+    return this.#silence.causesAt(this.seq)
+  }
   /** The ledger that ended the silence after a lost journal. It is 0 without a loss, and null while the silence lasts. */
   get silenceEndedBy(): number | null {
     return this.#silence.endedBy

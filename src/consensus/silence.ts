@@ -32,6 +32,22 @@ const RULES: Record<SilenceReason['cause'], { silentWhen: Position[]; words: str
   }
 }
 
+export type SilenceCause = SilenceReason['cause']
+
+export function isSilenceCause(name: string): name is SilenceCause {
+  return Object.hasOwn(RULES, name)
+}
+
+/** True if the cause silences a validator of a UNL with this size and quorum. */
+export function silences(cause: SilenceCause, validators: number, quorum: number): boolean {
+  const position = validators === 1 ? 'alone' : quorum === validators ? 'needed' : 'spare'
+  return RULES[cause].silentWhen.includes(position)
+}
+
+export function explainSilence(cause: SilenceCause): string {
+  return RULES[cause].words
+}
+
 const ALONE_ADVICE =
   'by its ledgers this is the only validator, and others may have later ones, in which more were added: it waits for these; if there are none, stop it, run `hp-p2p forget-votes`, and start it again'
 
@@ -75,12 +91,15 @@ export class Silence {
 
   /** Why the validator must not speak on ledger `seq`; null when it may. */
   reasonAt(seq: number, validators: number, quorum: number): SilenceReason | null {
-    const position = validators === 1 ? 'alone' : quorum === validators ? 'needed' : 'spare'
     for (const reason of this.#reasons) {
-      const holds = reason.cause === 'journal-lost' ? this.#endedBy === null : seq < reason.speaksFrom
-      if (holds && RULES[reason.cause].silentWhen.includes(position)) return reason
+      if (this.#holds(reason, seq) && silences(reason.cause, validators, quorum)) return reason
     }
     return null
+  }
+
+  /** The causes that hold on ledger `seq`. Whether they silence the node depends on the UNL. */
+  causesAt(seq: number): SilenceCause[] {
+    return this.#reasons.filter((reason) => this.#holds(reason, seq)).map(({ cause }) => cause)
   }
 
   /** The ledger that made the loss of the journal harmless: 0 without a loss, null until that ledger closes. */
@@ -108,6 +127,10 @@ export class Silence {
     if (this.#endedBy !== null) return
     const before = [...this.#votedUntil].filter(([validator, voted]) => members.has(validator) && voted < seq)
     if (this.#isLater(timeMs) || before.length >= quorum) this.#endedBy = seq
+  }
+
+  #holds(reason: SilenceReason, seq: number): boolean {
+    return reason.cause === 'journal-lost' ? this.#endedBy === null : seq < reason.speaksFrom
   }
 
   #isLater(timeMs: number): boolean {

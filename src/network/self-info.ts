@@ -64,7 +64,7 @@ export class SelfInfo {
 
   status(): PeerStatus {
     const { options, nat, liveness } = this.#parts
-    const { seq, lcl, role } = options.node.describe()
+    const { seq, lcl, role, handicaps } = options.node.describe()
     return {
       seq,
       lcl,
@@ -72,7 +72,8 @@ export class SelfInfo {
       agent: options.agentVersion,
       addresses: this.addresses(),
       relay: nat.offersRelay,
-      unreached: liveness.unreached
+      unreached: liveness.unreached,
+      ...(handicaps && { handicaps })
     }
   }
 

@@ -3,6 +3,7 @@ import type { Hash, PublicKey } from '../consensus/types.js'
 import { WIRE } from '../consensus/wire.js'
 import type { KeyPair } from '../crypto/index.js'
 import type { NetworkLimits } from './limits.js'
+import type { Handicap } from './peers/handicaps.js'
 
 export type Role = 'validator' | 'observer'
 
@@ -26,6 +27,8 @@ export interface SelfDescription {
   role: Role
   seq: number
   lcl: Hash
+  /** What keeps the node from voting, or would if it were a validator. Releases before wire version 6 do not tell. */
+  handicaps?: Handicap[]
 }
 
 /** What two nodes tell each other when they meet. */
@@ -61,6 +64,7 @@ export interface PeerStatus {
   relay: boolean
   /** Members of the UNL to which the node has no working connection. */
   unreached: PublicKey[]
+  handicaps?: Handicap[]
 }
 
 export type TransportName = 'tcp' | 'ws' | 'wss' | 'webrtc'
@@ -71,6 +75,8 @@ export interface PeerInfo {
   /** In the current UNL of this node. */
   inUnl: boolean
   connected: boolean
+  /** True if it is connected and has sent something in the last seconds. */
+  isResponsive: boolean
   /** The open connections. There is more than one only after simultaneous dials, or while a relayed link is replaced. */
   connections: number
   /** The role that the peer claims. */
@@ -92,6 +98,10 @@ export interface PeerInfo {
   agent: string | null
   /** The newest wire version that the peer speaks; null while not connected. */
   wireVersion: number | null
+  /** The same in its last hello, even a refused one; null if there was none. */
+  lastWireVersion: number | null
+  /** What it says keeps it from voting; null while not connected, and if its release does not tell. */
+  handicaps: Handicap[] | null
   seq: number | null
   lcl: Hash | null
   /** True if the peer offers to relay for other nodes. */

@@ -25,9 +25,10 @@ export interface Hello {
   relay: boolean
   observed: string
   newestVersion: number
+  handicaps: number
 }
 
-export const Hello = new MessageType<Hello>(() => ({ protocolVersion: 0, agent: '', networkId: NO_BYTES, contractId: '', unlHash: NO_BYTES, configHash: NO_BYTES, genesisStateRoot: NO_BYTES, threshold: 0, roundtimeMs: 0, minRoundtimeMs: 0, limitsHash: NO_BYTES, role: 0, publicKey: NO_BYTES, addresses: [], seq: 0, lcl: NO_BYTES, timeMs: 0, instance: NO_BYTES, alone: false, relay: false, observed: '', newestVersion: 0 }), [
+export const Hello = new MessageType<Hello>(() => ({ protocolVersion: 0, agent: '', networkId: NO_BYTES, contractId: '', unlHash: NO_BYTES, configHash: NO_BYTES, genesisStateRoot: NO_BYTES, threshold: 0, roundtimeMs: 0, minRoundtimeMs: 0, limitsHash: NO_BYTES, role: 0, publicKey: NO_BYTES, addresses: [], seq: 0, lcl: NO_BYTES, timeMs: 0, instance: NO_BYTES, alone: false, relay: false, observed: '', newestVersion: 0, handicaps: 0 }), [
   [1, 'protocolVersion', 'uint32'],
   [2, 'agent', 'string'],
   [3, 'networkId', 'bytes'],
@@ -49,7 +50,8 @@ export const Hello = new MessageType<Hello>(() => ({ protocolVersion: 0, agent: 
   [19, 'alone', 'bool'],
   [20, 'relay', 'bool'],
   [21, 'observed', 'string'],
-  [22, 'newestVersion', 'uint32']
+  [22, 'newestVersion', 'uint32'],
+  [23, 'handicaps', 'uint32']
 ])
 
 export interface Verdict {
@@ -110,16 +112,18 @@ export interface Status {
   addresses: string[]
   relay: boolean
   unreached: Uint8Array[]
+  handicaps: number
 }
 
-export const Status = new MessageType<Status>(() => ({ seq: 0, lcl: NO_BYTES, role: 0, agent: '', addresses: [], relay: false, unreached: [] }), [
+export const Status = new MessageType<Status>(() => ({ seq: 0, lcl: NO_BYTES, role: 0, agent: '', addresses: [], relay: false, unreached: [], handicaps: 0 }), [
   [1, 'seq', 'uint64'],
   [2, 'lcl', 'bytes'],
   [3, 'role', 'uint32'],
   [4, 'agent', 'string'],
   [5, 'addresses', 'string', 'repeated'],
   [6, 'relay', 'bool'],
-  [7, 'unreached', 'bytes', 'repeated']
+  [7, 'unreached', 'bytes', 'repeated'],
+  [8, 'handicaps', 'uint32']
 ])
 
 export interface DialBack {

@@ -8,6 +8,7 @@ import { FRAME_MESSAGE, FrameReader, writeFrame } from '../repairs/frames.js'
 import type { Deadline } from '../streams/deadline.js'
 import { decodeLenient, fromHex, wellFormed } from '../streams/decode.js'
 import type { HelloInfo, SelfDescription } from '../types.js'
+import { decodeHandicaps, encodeHandicaps } from './handicaps.js'
 import { findVersionGap } from './versions.js'
 
 export const HELLO_PROTOCOL = '/hp/hello/1'
@@ -59,7 +60,8 @@ export function encodeHello(info: HelloInfo): Uint8Array {
     instance: fromHex(info.instance),
     alone: info.alone,
     relay: info.relay,
-    observed: info.observed
+    observed: info.observed,
+    handicaps: encodeHandicaps(info.handicaps)
   })
 }
 
@@ -90,7 +92,8 @@ export function decodeHello(body: Uint8Array, from: PublicKey): HelloInfo {
     instance: bytesToHex(hello.instance, 16, 'instance'),
     alone: hello.alone,
     relay: hello.relay,
-    observed: text('observed', hello.observed)
+    observed: text('observed', hello.observed),
+    ...decodeHandicaps(hello.handicaps)
   }
 }
 

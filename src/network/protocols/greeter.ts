@@ -177,6 +177,7 @@ export class Greeter {
   }
 
   #decide(ours: HelloInfo, theirs: HelloInfo, remote: string): HelloVerdict {
+    this.#parts.peers.notes.rememberWireVersion(theirs.publicKey, newestOf(theirs))
     const judged = judgeHello(ours, theirs)
     if (judged !== null) return judged
     const { scores } = this.#parts

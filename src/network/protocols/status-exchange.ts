@@ -1,4 +1,4 @@
-/** The `status` protocol: peers tell each other their last ledger, their addresses, and whom they cannot reach. */
+/** The `status` protocol: peers tell each other their last ledger, their addresses, whom they cannot reach, and their handicaps. */
 import { setTimeout as delay } from 'node:timers/promises'
 import { bytesToHex, checkInteger } from '../../codec/canonical.js'
 import { Status } from '../../codec/pb/network.js'
@@ -9,6 +9,7 @@ import type { Liveness } from '../dialing/liveness.js'
 import type { Upgrades } from '../dialing/upgrades.js'
 import type { Gossip } from '../gossip/gossip.js'
 import type { Contacts } from '../peers/contacts.js'
+import { decodeHandicaps, encodeHandicaps } from '../peers/handicaps.js'
 import type { Link } from '../peers/link.js'
 import type { Peers } from '../peers/peers.js'
 import { remoteOf } from '../repairs/socket.js'
@@ -40,7 +41,7 @@ const MAX_TIP_BYTES = 64
 const TIP_RATE = { perSecond: 10, burst: 10 }
 const TIMEOUTS = { dialMs: 5000, firstByteMs: 5000, totalMs: 10_000 }
 
-function encodeStatus({ seq, lcl, role, agent, addresses, relay, unreached }: PeerStatus): Uint8Array {
+function encodeStatus({ seq, lcl, role, agent, addresses, relay, unreached, handicaps }: PeerStatus): Uint8Array {
   return Status.encode({
     seq,
     lcl: fromHex(lcl),
@@ -48,14 +49,20 @@ function encodeStatus({ seq, lcl, role, agent, addresses, relay, unreached }: Pe
     agent: agent.slice(0, 256),
     addresses: addresses.slice(0, MAX_STATUS_ADDRESSES),
     relay,
-    unreached: unreached.slice(0, MAX_UNREACHED).map(fromHex)
+    unreached: unreached.slice(0, MAX_UNREACHED).map(fromHex),
+    handicaps: encodeHandicaps(handicaps)
   })
 }
 
 /** @throws CodecError */
 export function decodeStatus(body: Uint8Array): PeerStatus {
   const limits = { addresses: MAX_STATUS_ADDRESSES, unreached: MAX_UNREACHED }
-  const { seq, lcl, role, agent, addresses, relay, unreached } = decodeLenient(Status, body, 'status', limits)
+  const { seq, lcl, role, agent, addresses, relay, unreached, handicaps } = decodeLenient(
+    Status,
+    body,
+    'status',
+    limits
+  )
   return {
     seq: checkInteger(seq, 0, Number.MAX_SAFE_INTEGER, 'seq'),
     lcl: bytesToHex(lcl, 32, 'lcl'),
@@ -63,7 +70,8 @@ export function decodeStatus(body: Uint8Array): PeerStatus {
     agent: printable(agent, 256),
     addresses: addresses.map(wellFormed),
     relay,
-    unreached: unreached.map((key) => bytesToHex(key, 32, 'unreached'))
+    unreached: unreached.map((key) => bytesToHex(key, 32, 'unreached')),
+    ...decodeHandicaps(handicaps)
   }
 }
 

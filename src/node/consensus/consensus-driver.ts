@@ -143,6 +143,9 @@ export class ConsensusDriver {
   get silence(): SilenceReason | null {
     return this.#core.silence
   }
+  get silenceCauses(): SilenceReason['cause'][] {
+    return this.#core.silenceCauses
+  }
   /** The ledger that made the loss of the journal harmless: 0 without a loss, null until that ledger closes. */
   get silenceEndedBy(): number | null {
     return this.#core.silenceEndedBy

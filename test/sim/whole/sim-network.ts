@@ -223,6 +223,12 @@ export class SimNetwork {
       latencyMs: known === undefined ? null : 1,
       clockOffsetMs: null,
       wireVersion: known === undefined ? null : WIRE.newest,
+      isResponsive: known !== undefined,
+      lastWireVersion: WIRE.newest,
+      handicaps: known === undefined ? null : [],
+      connectedSince: null,
+      bannedUntil: null,
+      lastError: null,
       seq: known?.seq ?? null,
       lcl: known?.lcl ?? null,
       unreached: []
