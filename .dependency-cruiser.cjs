@@ -9,7 +9,7 @@ const only = (name, from, allowed, comment) => ({
     pathNot: [
       `^src/${from}/`,
       '^src/consensus/types',
-      '^src/(collections/|durable-file|files|format|internals|shell-word|thrown)',
+      '^src/(collections/|durable-file|files|format|internals|set-aside|shell-word|storage-format|thrown)',
       ...allowed.map((name) => `^src/${name}(/|\\.ts$)`)
     ]
   }

@@ -1,6 +1,13 @@
 export { type AdminAnswers, type AdminPosts, adminPost, adminRequest } from './client.js'
 export { AdminError, type AdminErrorCode } from './errors.js'
-export { acquireNodeLock, findNodeProcess, type NodeLock, readNodePid, withCommandLock } from './lock.js'
+export {
+  acquireNodeLock,
+  findNodeProcess,
+  type NodeLock,
+  readNodePid,
+  refuseNewerFormat,
+  withCommandLock
+} from './lock.js'
 export * from './membership.js'
 export * from './operations.js'
 export { closedError, hasLedgers, refuseAsRoot } from './owner.js'

@@ -4,6 +4,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { getSystemErrorName } from 'node:util'
 import koffi from 'koffi'
 import { statOrNull } from '../files.js'
+import { findFormatProblem, readFormatFile } from '../storage-format.js'
 import { errorCodeOf } from '../thrown.js'
 import { AdminError } from './errors.js'
 import { checkHistory, refuseAsRoot } from './owner.js'
@@ -75,6 +76,13 @@ export async function findNodeProcess(dir: string): Promise<number | null> {
   return null
 }
 
+/** @throws AdminError 'refused' if a newer release has used the directory */
+export async function refuseNewerFormat(dir: string): Promise<void> {
+  const hist = resolve(dir, 'hist')
+  const problem = findFormatProblem(hist, await readFormatFile(hist))
+  if (problem !== null) throw new AdminError('refused', problem)
+}
+
 async function lockFile(dir: string, file: FileHandle, kind: LockHolder): Promise<NodeLock> {
   const endMs = performance.now() + COMMAND_WAIT_MS
   while (!tryLock(file.fd)) {
@@ -105,7 +113,8 @@ async function lockFile(dir: string, file: FileHandle, kind: LockHolder): Promis
  * Locks a contract directory until the lock is released or this process ends.
  *
  * Throws `AdminError` 'already-running' if a node holds the lock, and 'refused' if a command does. A node first waits
- * for the command to end. Root gets 'not-reachable' on another user's directory.
+ * for the command to end. Root gets 'not-reachable' on another user's directory. A directory of a newer release
+ * is 'refused' too.
  */
 export async function acquireNodeLock(dir: string, kind: LockHolder = 'node'): Promise<NodeLock> {
   await refuseAsRoot(dir)
@@ -113,6 +122,7 @@ export async function acquireNodeLock(dir: string, kind: LockHolder = 'node'): P
   try {
     await mkdir(join(resolve(dir), 'hist'), { recursive: true, mode: 0o700 })
     await checkHistory(dir)
+    await refuseNewerFormat(dir)
     file = await open(pidPath(dir), 'a+', 0o600)
   } catch (error) {
     if (error instanceof AdminError) throw error

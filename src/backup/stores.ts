@@ -1,13 +1,13 @@
 /** Opens the stores of a contract directory for a command, without a node. */
-import { pino } from 'pino'
 import { withCommandLock } from '../admin/index.js'
+import { commandLog } from '../command-log.js'
 import { contractPaths } from '../config/index.js'
 import { withOpen } from '../files.js'
 import { LedgerStore } from '../ledger/index.js'
 import { StateStore } from '../state/index.js'
 
 export function withLedgerStore<T>(dir: string, use: (store: LedgerStore) => Promise<T>): Promise<T> {
-  return withOpen(LedgerStore.open(contractPaths(dir).ledgers, { log: pino({ level: 'silent' }) }), use)
+  return withOpen(LedgerStore.open(contractPaths(dir).ledgers, { log: commandLog() }), use)
 }
 
 /** Like `withLedgerStore`, but also locks the directory. @throws AdminError if its node runs */
@@ -17,5 +17,5 @@ export function withStoppedLedgers<T>(dir: string, use: (store: LedgerStore) => 
 
 export function withStateStore<T>(dir: string, use: (store: StateStore) => Promise<T>): Promise<T> {
   const { state, snapshot } = contractPaths(dir)
-  return withOpen(StateStore.open({ stateDir: state, metaDir: snapshot, log: pino({ level: 'silent' }) }), use)
+  return withOpen(StateStore.open({ stateDir: state, metaDir: snapshot, log: commandLog() }), use)
 }

@@ -3,11 +3,15 @@ import { join } from 'node:path'
 import { ClassicLevel } from 'classic-level'
 import { LevelDatastore } from 'datastore-level'
 import type { Key } from 'interface-datastore'
+import type { Logger } from 'pino'
+import { exists } from '../files.js'
+import { SetAside } from '../set-aside.js'
 import { messageOf } from '../thrown.js'
 import { checkAfterEarlyEnds, forgetEarlyEnds } from './early-ends.js'
 import { LedgerStoreError, REMEDY_DAMAGED } from './errors.js'
 import { seqDigits } from './keys.js'
-import { emptyDamagedBlocks } from './table-files.js'
+import { keepDamagedLogs } from './log-files.js'
+import { emptyDamagedBlocks, LOST } from './table-files.js'
 
 /** This file records that LevelDB failed to compact a damaged table, and refuses writes. LevelDB ignores the file. */
 const UNMERGED = 'unmerged'
@@ -37,22 +41,26 @@ export class LedgerDb {
   readonly path: string
   /** True if files were damaged, and the database was opened without their unreadable parts. */
   readonly wasMended: boolean
+  readonly aside: SetAside
   readonly #level: ClassicLevel<string, Uint8Array>
   readonly #datastore: LevelDatastore
   #failed: LedgerStoreError | null = null
+  #withNextWrite: WriteOp | null = null
 
-  private constructor(path: string, level: ClassicLevel<string, Uint8Array>, wasMended: boolean) {
+  private constructor(path: string, level: ClassicLevel<string, Uint8Array>, wasMended: boolean, aside: SetAside) {
     this.path = path
+    this.aside = aside
     this.wasMended = wasMended
     this.#level = level
     this.#datastore = new LevelDatastore(level as unknown as ConstructorParameters<typeof LevelDatastore>[0])
   }
 
-  /** Opens the database, and drops any damaged parts. @throws LedgerStoreError 'locked', 'damaged' or 'io' */
-  static async open(path: string): Promise<LedgerDb> {
+  /** Opens the database, and sets damaged files aside. @throws LedgerStoreError 'locked', 'damaged' or 'io' */
+  static async open(path: string, log: Logger): Promise<LedgerDb> {
     let isDamaged = await checkFiles(path)
     try {
       isDamaged = (await checkAfterEarlyEnds(path)) || isDamaged
+      await keepDamagedLogs(path)
     } catch (error) {
       throw storeError(error, path)
     }
@@ -69,7 +77,19 @@ export class LedgerDb {
       if (!isDamaged) await fail(error)
     }
     if (isDamaged) await leaveOutDamage(level).catch(fail)
-    return new LedgerDb(path, level, isDamaged)
+    const aside = new SetAside(path, log)
+    // The folder may also be left from a repair that was interrupted.
+    if (await exists(join(path, LOST))) {
+      const why =
+        'Files of the ledger store were damaged: look after the disk. The store goes on with what could be read'
+      await aside.move('ledger-files', join(path, LOST), why).catch(fail)
+    }
+    return new LedgerDb(path, level, isDamaged, aside)
+  }
+
+  /** Adds `op` to the next batch, and makes that batch durable. Neither can then be on disk without the other. */
+  addToNextWrite(op: WriteOp): void {
+    this.#withNextWrite = op
   }
 
   async get(key: Key): Promise<Uint8Array | null> {
@@ -96,6 +116,9 @@ export class LedgerDb {
   async write(ops: WriteOp[], options: WriteOptions): Promise<void> {
     if (this.#failed !== null) throw this.#failed
     if (ops.length === 0) return
+    const added = this.#withNextWrite
+    this.#withNextWrite = null
+    if (added !== null) return await this.write([added, ...ops], { sync: true })
     const batch = ops.map((op) => ({ ...op, key: op.key.toString() }))
     try {
       await this.#level.batch(batch, { sync: options.sync })

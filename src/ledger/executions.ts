@@ -11,6 +11,7 @@ import {
 } from './execution-record.js'
 import { KEYS } from './keys.js'
 import type { LedgerReader } from './reader.js'
+import { setAsideValues } from './set-aside-values.js'
 import type { LedgerTable } from './table.js'
 
 /** An execution during which its node died this often has failed. Otherwise one input could keep all nodes down for ever. */
@@ -61,6 +62,16 @@ export class Executions {
     this.#tipOutputs = outputs === null ? 'damaged' : outputsRootOf(outputs)
   }
 
+  /** True while the stored outputs of the tip cannot be read. */
+  get hasDamagedOutputs(): boolean {
+    return this.#tipOutputs === 'damaged'
+  }
+
+  /** Sets aside the stored outputs of ledger `seq` if `ops` change them. By default they are about to be deleted. */
+  async setAsideOutputs(seq: number, ops: WriteOp[] = [{ type: 'del', key: KEYS.outputs(seq) }]): Promise<void> {
+    await setAsideValues(this.#db, ops, `The stored outputs of ledger ${seq} are damaged`)
+  }
+
   /** A missing or damaged record reads as that of a ledger to which nothing has happened. */
   async get(seq: number, ledgerHash: Hash): Promise<ExecutionRecord> {
     const record = await this.#read(seq)
@@ -106,6 +117,7 @@ export class Executions {
         if (next === null || agreesOn(next.result, result.outputsRoot)) {
           ops.push({ type: 'put', key: KEYS.outputs(seq), value: encodeOutputList(outputs) })
         }
+        if (next !== null || this.hasDamagedOutputs) await this.setAsideOutputs(seq, ops)
         if (seq === this.#ledgers.tip().seq) this.#tipOutputs = result.outputsRoot
       }
       await this.#write(seq, { ...record, attempts: 0, result }, result.status === 'ok', ops)
@@ -166,6 +178,9 @@ export class Executions {
 
   async #write(seq: number, record: ExecutionRecord, sync: boolean, ops: WriteOp[] = []): Promise<void> {
     if (seq < this.#ledgers.first()) return
+    if (seq !== this.#cached?.seq && seq <= this.#highestSeq && (await this.#read(seq)) === null) {
+      await setAsideValues(this.#db, [putOp(seq, record)], `The execution record of ledger ${seq} is damaged`)
+    }
     await this.#db.write([...this.#takeUnwritten(), ...ops, putOp(seq, record)], { sync })
     this.#remember(seq, record)
   }

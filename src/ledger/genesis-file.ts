@@ -2,7 +2,8 @@ import { open, readFile } from 'node:fs/promises'
 import { CodecError, decodeGenesis, encodeGenesis, LIMITS } from '../codec/index.js'
 import type { Genesis } from '../consensus/types.js'
 import { replaceFile } from '../durable-file.js'
-import { readRange, withOpen } from '../files.js'
+import { exists, readRange, withOpen } from '../files.js'
+import type { SetAside } from '../set-aside.js'
 import { errorCodeOf, messageOf } from '../thrown.js'
 import { LedgerStoreError } from './errors.js'
 
@@ -32,12 +33,13 @@ export async function readGenesisFile(storePath: string): Promise<Genesis | null
 }
 
 /** Writes the file atomically and durably. @throws LedgerStoreError 'io' */
-export async function writeGenesisFile(storePath: string, genesis: Genesis): Promise<void> {
+export async function writeGenesisFile(storePath: string, genesis: Genesis, aside: SetAside): Promise<void> {
   const path = genesisFileOf(storePath)
   const bytes = encodeGenesis(genesis)
   const known = await readFile(path).catch(() => null)
   if (known?.equals(bytes)) return
   try {
+    if (await exists(path)) await aside.move('genesis', path, `${path} is not this network's genesis, and is replaced`)
     await replaceFile(path, bytes)
   } catch (error) {
     throw ioError(path, error)

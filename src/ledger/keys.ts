@@ -2,9 +2,9 @@ import { Key } from 'interface-datastore'
 import type { Hash } from '../consensus/types.js'
 
 /**
- * Layout of the database, version 1:
+ * Layout of the database:
  *
- *     /layout            version of this layout, decimal
+ *     /layout            the storage format, decimal (storage-format.ts)
  *     /genesis           Genesis
  *     /tip               seq (8 bytes, big-endian), hash
  *     /first             seq (8 bytes) of the oldest ledger kept; absent while that is 1
@@ -21,8 +21,6 @@ import type { Hash } from '../consensus/types.js'
  *
  * The genesis lies once more beside the database (genesis-file.ts). <seq> has 16 decimal digits, so that keys sort by seq.
  */
-export const LAYOUT_VERSION = 1
-
 const key = (path: string) => new Key(path, false)
 /** Pads a ledger number, so that keys sort by it. */
 export const seqDigits = (seq: number) => String(seq).padStart(16, '0')

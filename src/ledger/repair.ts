@@ -5,6 +5,7 @@ import { findClosingProblem, findLedgerProblem, findLinkProblem, type LedgerLink
 import type { LedgerDb, WriteOp } from './db.js'
 import { isDamage, orNull } from './errors.js'
 import { decodeSeq, encodeSeq, KEYS } from './keys.js'
+import { setAsideValues } from './set-aside-values.js'
 import type { LedgerTable } from './table.js'
 
 /** The store counts as lost unless a valid ledger lies within this distance below the recorded tip. */
@@ -30,7 +31,7 @@ interface StartOptions {
 
 /**
  * Verifies the tip's header, body and certificate, and the links just below it. Batches are atomic, so only damaged
- * files can break the tip. The newest valid ledger then becomes the tip, and the ledgers above it are dropped.
+ * files can break the tip. The newest valid ledger then becomes the tip, and the ledgers above it are set aside.
  *
  * The recorded tip stays if a lone validator closed it, or if only bodies are damaged and no valid ledger is near.
  *
@@ -54,7 +55,7 @@ export async function findTip(options: StartOptions): Promise<StartState> {
   if (isContentAlone || (seq < recorded.seq && (await isClosedByOne(options, recorded.seq)))) {
     const last = (await linkAt(options, recorded.seq)) as LedgerLink
     await checkMilestones(options, last)
-    await cutAbove(db, last)
+    await setAsideAbove(db, last)
     return { tip: last, repaired: null }
   }
   const tip = seq < lowest ? null : await linkAt(options, seq)
@@ -66,7 +67,7 @@ export async function findTip(options: StartOptions): Promise<StartState> {
     if (await isStartCut(db, tip)) await cutAbove(db, tip)
     return { tip, repaired: null }
   }
-  await cutAbove(db, tip)
+  await setAsideAbove(db, tip)
   return { tip, repaired: { from: seq + 1, to: recorded.seq, why } }
 }
 
@@ -172,6 +173,13 @@ async function highestSeq(db: LedgerDb, otherwise: number): Promise<number> {
   let highest = otherwise
   for await (const key of db.keys(KEYS.allLedgers)) highest = Math.max(highest, Number(key.name()))
   return highest
+}
+
+/** What looks like damage may be sound data that this release cannot read, so nothing goes before it is copied. */
+async function setAsideAbove(db: LedgerDb, tip: LedgerLink): Promise<void> {
+  const why = `The ledger store is damaged, and goes on from ledger ${tip.header.seq}`
+  await setAsideValues(db, opsToCut(db, tip), why, 'dropped-ledgers')
+  await cutAbove(db, tip)
 }
 
 /** Drops everything above `tip`. The tip's record is written last, so that an interrupted repair is repeated. */

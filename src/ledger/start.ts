@@ -3,9 +3,8 @@ import type { Genesis, Ledger } from '../consensus/types.js'
 import { messageOf } from '../thrown.js'
 import type { LedgerLink } from './check.js'
 import type { LedgerDb } from './db.js'
-import { LedgerStoreError } from './errors.js'
 import { readGenesisFile } from './genesis-file.js'
-import { decodeSeq, KEYS, LAYOUT_VERSION } from './keys.js'
+import { decodeSeq, KEYS } from './keys.js'
 import { findTip, type StartState } from './repair.js'
 import type { LedgerTable } from './table.js'
 
@@ -17,28 +16,6 @@ export interface Chain {
   /** The oldest ledger kept. */
   first: number
   repaired: StartState['repaired']
-}
-
-/**
- * Checks the layout version, writing it into an empty database.
- *
- * @throws LedgerStoreError 'newer-layout' or 'damaged'
- */
-export async function checkLayout(db: LedgerDb, table: LedgerTable): Promise<void> {
-  const bytes = await db.get(KEYS.layout)
-  if (bytes === null) {
-    // A repair may have lost the version. The ledgers are then checked individually.
-    if (!db.wasMended)
-      for await (const _ of db.keys(KEYS.root)) throw table.damaged('the layout version', 'it is missing')
-    const value = Buffer.from(String(LAYOUT_VERSION))
-    await db.write([{ type: 'put', key: KEYS.layout, value }], { sync: true })
-    return
-  }
-  const text = Buffer.from(bytes).toString()
-  if (!/^[1-9][0-9]{0,8}$/.test(text)) throw table.damaged('the layout version', 'it is not a number')
-  if (Number(text) === LAYOUT_VERSION) return
-  const message = `The ledger store ${db.path} has layout ${text}, this program reads ${LAYOUT_VERSION}. Run the newer hp-p2p that wrote it.`
-  throw new LedgerStoreError('newer-layout', message)
 }
 
 /**

@@ -11,14 +11,17 @@ import {
   networkIdOf
 } from '../codec/index.js'
 import type { Certificate, ConsensusConfig, Genesis, Hash, Ledger, UserOutput } from '../consensus/types.js'
-import { LedgerDb, type WriteOptions } from './db.js'
+import { STORAGE_FORMAT } from '../storage-format.js'
+import { LedgerDb, type WriteOp, type WriteOptions } from './db.js'
 import { LedgerStoreError } from './errors.js'
 import { Executions } from './executions.js'
+import { checkFormatFile, FORMAT_MARK, readFormatMark, writeFormatMarks } from './format-mark.js'
 import { readGenesisFile, writeGenesisFile } from './genesis-file.js'
 import { encodeSeq, KEYS } from './keys.js'
 import { decodeLinkRecord } from './link-record.js'
 import { LedgerReader } from './reader.js'
-import { checkLayout, loadChain } from './start.js'
+import { setAsideValues } from './set-aside-values.js'
+import { loadChain } from './start.js'
 import { checkStart, type Start, writeStart } from './start-from.js'
 import { LedgerTable } from './table.js'
 import { appendOps, assertNext, dropUsersOps, pruneOps, replaceOps, usersBefore } from './writing.js'
@@ -68,20 +71,17 @@ export class LedgerStore extends LedgerReader {
   }
 
   /**
-   * Opens or creates the store in the directory `path` and verifies its tip.
+   * Opens or creates the store in the directory `path` and verifies its tip. A store of an older release keeps its mark
+   * until the caller writes to it, so that release can still open it after a command that only reads.
    *
    * @throws LedgerStoreError 'locked', 'damaged', 'newer-layout' or 'io', each saying what to do
    */
   static async open(path: string, options: LedgerStoreOptions): Promise<LedgerStore> {
-    const db = await LedgerDb.open(path)
-    if (db.wasMended) {
-      options.log.warn(
-        `Files of the ledger store were damaged: look after the disk. What could be read is kept, and they lie in ${path}/lost as they were`
-      )
-    }
+    await checkFormatFile(path)
+    const db = await LedgerDb.open(path, options.log)
     try {
       const store = new LedgerStore(db, options)
-      await checkLayout(db, store.table)
+      const format = await readFormatMark(db, store.table)
       store.chain = await loadChain(db, store.table)
       await store.#openGenesis()
       await store.executions.load(store.chain?.tip.header.seq ?? 0)
@@ -89,6 +89,7 @@ export class LedgerStore extends LedgerReader {
       if (repaired !== null) {
         options.log.warn(repaired, 'The ledger files were damaged: ledgers were dropped and must be fetched again')
       }
+      if (format < STORAGE_FORMAT) db.addToNextWrite(FORMAT_MARK)
       return store
     } catch (error) {
       await db.close()
@@ -96,10 +97,15 @@ export class LedgerStore extends LedgerReader {
     }
   }
 
+  /** Durably shuts out older releases. Call this before anything else in the node's directory is written. */
+  async markFormat(): Promise<void> {
+    await this.#exclusive(() => writeFormatMarks(this.db, this.table))
+  }
+
   /** Keeps a copy of the genesis beside the database. An empty database takes its genesis from that copy. */
   async #openGenesis(): Promise<void> {
     const { path } = this.db
-    if (this.chain !== null) return await writeGenesisFile(path, this.chain.genesis)
+    if (this.chain !== null) return await writeGenesisFile(path, this.chain.genesis, this.db.aside)
     const known = await readGenesisFile(path)
     if (known === null) return
     this.#log.warn(`The ledger store ${path} is empty: the ledgers of its network must be fetched from peers`)
@@ -129,7 +135,7 @@ export class LedgerStore extends LedgerReader {
         const message = `The ledger store ${this.db.path} belongs to network ${stored}, the configuration makes ${networkId}. Restore the configuration or move the store away.`
         throw new LedgerStoreError('other-network', message)
       }
-      await writeGenesisFile(this.db.path, genesis)
+      await writeGenesisFile(this.db.path, genesis, this.db.aside)
       const ledger = genesisLedger(genesis)
       const { configHash } = ledger.header.result
       const config = encodeConsensusConfig(genesis.config)
@@ -211,6 +217,7 @@ export class LedgerStore extends LedgerReader {
       const config = await this.configOf(chain.tip.header.result.configHash)
       const to = { previous: chain.tip, config, first: chain.first, isPreviousWhole: chain.tip.hash === this.#appended }
       const ops = await appendOps(this.db, ledger, certificate, to)
+      if (this.executions.hasDamagedOutputs) await this.executions.setAsideOutputs(chain.tip.header.seq)
       await this.db.write([...ops, ...this.executions.appendOps(ledger)], options)
       chain.tip = { header: ledger.header, hash: ledger.hash }
       this.#appended = ledger.hash
@@ -244,7 +251,9 @@ export class LedgerStore extends LedgerReader {
       const { seq } = ledger.header
       assert.ok(seq <= tip.header.seq, `replace: ledger ${seq} is not closed, the tip is ${tip.header.seq}`)
       if (seq < first - 1 && ledger.config === null) return
-      await this.db.write(replaceOps(ledger, certificate, { config, first }), { sync: true })
+      const ops = replaceOps(ledger, certificate, { config, first })
+      await setAsideValues(this.db, ops, `Ledger ${seq} was damaged, and is replaced`)
+      await this.db.write(ops, { sync: true })
     })
   }
 
@@ -262,7 +271,9 @@ export class LedgerStore extends LedgerReader {
       const { first, tip } = this.started()
       if (seq < first) return
       assert.ok(seq <= tip.header.seq, `putOutputs: ledger ${seq} is not closed, the tip is ${tip.header.seq}`)
-      await this.db.write([{ type: 'put', key: KEYS.outputs(seq), value: encodeOutputList(outputs) }], options)
+      const ops: WriteOp[] = [{ type: 'put', key: KEYS.outputs(seq), value: encodeOutputList(outputs) }]
+      await this.executions.setAsideOutputs(seq, ops)
+      await this.db.write(ops, options)
     })
   }
 
@@ -271,6 +282,15 @@ export class LedgerStore extends LedgerReader {
     assert.match(name, META_NAME, `putMeta: name ${name}`)
     assert.ok(value.length <= META_BYTES, `putMeta: ${value.length} bytes for ${name}, at most ${META_BYTES}`)
     await this.#exclusive(() => this.db.write([{ type: 'put', key: KEYS.meta(name), value }], options))
+  }
+
+  /** Takes a small value that its owner cannot read out of the store. */
+  async setAsideMeta(name: string): Promise<void> {
+    const ops: WriteOp[] = [{ type: 'del', key: KEYS.meta(name) }]
+    await this.#exclusive(async () => {
+      await setAsideValues(this.db, ops, `The stored value "${name}" cannot be read, and is forgotten`)
+      await this.db.write(ops, { sync: true })
+    })
   }
 
   /** Protects the ledgers from `seq` on against pruning, because they await execution. Infinity releases them. */

@@ -1,8 +1,12 @@
 import { copyFile, mkdir, open, readdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { uncompress } from 'snappyjs'
+import { syncDir } from '../durable-file.js'
 import { withOpen } from '../files.js'
 import { LedgerStoreError, REMEDY_DAMAGED } from './errors.js'
+
+/** LevelDB's repair moves the files that it has given up into this folder. */
+export const LOST = 'lost'
 
 const FOOTER_BYTES = 48
 const MAGIC = 0xdb4775248b80fb57n
@@ -39,14 +43,22 @@ export async function emptyDamagedBlocks(
     // LevelDB may have just deleted the table.
     if (table === null || !emptyBlocks(table)) continue
     isDamaged = true
-    await mkdir(join(path, 'lost'), { recursive: true })
-    await copyFile(join(path, name), join(path, 'lost', name))
+    await copyToLost(path, name)
     await withOpen(open(join(path, name), 'r+'), async (file) => {
       await file.write(table, 0, table.length, 0)
       await file.sync()
     })
   }
   return isDamaged
+}
+
+/** Makes a durable copy. It has a name of its own, because LevelDB's repair may move the changed file there too. */
+export async function copyToLost(path: string, name: string): Promise<void> {
+  const copy = join(path, LOST, `${name}.original`)
+  await mkdir(join(path, LOST), { recursive: true })
+  await copyFile(join(path, name), copy)
+  await withOpen(open(copy, 'r'), (file) => file.sync())
+  await syncDir(join(path, LOST))
 }
 
 function refuse(file: string, error: NodeJS.ErrnoException): null {
@@ -143,9 +155,12 @@ const CRC_TABLE = Uint32Array.from({ length: 256 }, (_, byte) => {
 })
 
 /** Computes a CRC-32C with LevelDB's mask, which rotates it by 15 bits and adds a constant. */
-function checksumOf(bytes: Uint8Array): number {
-  let crc = 0xffffffff
-  for (const byte of bytes) crc = (CRC_TABLE[(crc ^ byte) & 255] as number) ^ (crc >>> 8)
+export function checksumOf(bytes: Uint8Array): number {
+  let crc = ~0
+  // Every start checks some megabytes, and an iterator would take several times as long.
+  for (let at = 0; at < bytes.length; at++) {
+    crc = (CRC_TABLE[(crc ^ (bytes[at] as number)) & 255] as number) ^ (crc >>> 8)
+  }
   crc = ~crc
   return (((crc >>> 15) | (crc << 17)) + 0xa282ead8) >>> 0
 }

@@ -8,6 +8,7 @@ import type { ConsensusConfig, Genesis, Hash } from '../consensus/types.js'
 import { lowerLimits } from '../contract/hotpocket/patch.js'
 import { type ContractLimits, ContractRunner, DEFAULT_LIMITS, type RunnerOptions } from '../contract/index.js'
 import { LedgerStore } from '../ledger/index.js'
+import { SetAside } from '../set-aside.js'
 import { StateStore } from '../state/index.js'
 import { Chain } from './consensus/chain.js'
 import { Journal, type JournalRecord, openJournalFile } from './consensus/journal.js'
@@ -21,6 +22,7 @@ import { migrateLastRun } from './migrate-last-run.js'
 /** The open stores of a node, and what they held at the start. */
 export interface Disk {
   lock: NodeLock
+  aside: SetAside
   ledgers: LedgerStore
   state: StateStore
   runner: ContractRunner
@@ -43,6 +45,8 @@ export async function openDisk(config: NodeConfig, log: Logger, lifecycle: Lifec
   lifecycle.onStop('lock', () => lock.release())
   const ledgers = await LedgerStore.open(paths.ledgers, { log: log.child({ part: 'ledger' }), history: config.history })
   lifecycle.onStop('ledger store', () => ledgers.close())
+  await ledgers.markFormat()
+  const aside = new SetAside(paths.ledgers, log)
   // Every node must tell the contract the same id, whatever its hp.cfg says now.
   const { contractId } = ledgers.getGenesis() ?? config
   const runner = createRunner({ ...config, contractId }, log)
@@ -58,7 +62,7 @@ export async function openDisk(config: NodeConfig, log: Logger, lifecycle: Lifec
   const genesis = await findGenesis(config, ledgers, state, log)
   const networkId = networkIdOf(genesis)
   const file = await openJournalFile(paths.journal)
-  const { journal, records } = await Journal.open(file, networkId, config.keys.publicKey)
+  const { journal, records } = await Journal.open(file, networkId, config.keys.publicKey, aside)
   lifecycle.onStop('journal', () => journal.close())
   const silenceReasons = silenceAfterLoss(await noteJournal(ledgers, journal, isFirstStart))
   // The genesis is stored last. A node that is killed earlier starts as new, and does not take its journal for lost.
@@ -67,10 +71,10 @@ export async function openDisk(config: NodeConfig, log: Logger, lifecycle: Lifec
   if (agreed === null) throw new NodeError('the config in force is not in the ledger store')
   if (agreed.interface === 'hotpocket') logKeyAccess(config, log)
   const chain = new Chain(ledgers, agreed, config.keys.publicKey, log)
-  await migrateLastRun(paths.lastRun, ledgers)
+  await migrateLastRun(paths.lastRun, ledgers, aside)
   const { tip, knownFrom } = await readTip(ledgers, log)
   if (knownFrom > tip.seq + 1) silenceReasons.push({ cause: 'history-incomplete', speaksFrom: knownFrom })
-  const opened = { lock, ledgers, chain, state, runner, genesis, networkId }
+  const opened = { lock, aside, ledgers, chain, state, runner, genesis, networkId }
   return { ...opened, journal, journalRecords: records, tip, knownFrom, silenceReasons }
 }
 

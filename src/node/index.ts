@@ -3,6 +3,7 @@
 import { type Logger, pino } from 'pino'
 import type { AdminSource, LedgerRef, StateRootView, SyncState } from '../admin/index.js'
 import { acquireNodeLock } from '../admin/index.js'
+import { commandLog } from '../command-log.js'
 import { contractPaths, type NodeConfig } from '../config/index.js'
 import type { ConsensusConfig } from '../consensus/types.js'
 import { LedgerStore, type LedgerSummary, type LedgerView, type VerifyReport, verifyChain } from '../ledger/index.js'
@@ -68,7 +69,7 @@ export async function openOfflineLedgers(dir: string): Promise<{
   const lock = await acquireNodeLock(dir, 'command')
   let store: LedgerStore
   try {
-    store = await LedgerStore.open(contractPaths(dir).ledgers, { log: pino({ level: 'silent' }) })
+    store = await LedgerStore.open(contractPaths(dir).ledgers, { log: commandLog() })
   } catch (error) {
     await lock.release()
     throw error

@@ -2,13 +2,14 @@ import { readFile, rm } from 'node:fs/promises'
 import { decodeOutputList, outputsRootOf } from '../codec/index.js'
 import { blake3Hex } from '../crypto/index.js'
 import { type LedgerStore, orNull } from '../ledger/index.js'
+import type { SetAside } from '../set-aside.js'
 
 /** Ledger hash, state root, checksum of both and the outputs, and the length of the outputs that follow. */
 const HEAD = /^([0-9a-f]{64}) ([0-9a-f]{64}) ([0-9a-f]{64}) (\d{10})\n$/
 const HEAD_BYTES = 3 * 65 + 11
 
 /** Format 1 keeps the last execution in the file `hist/last-run`. This moves it into its execution record. */
-export async function migrateLastRun(path: string, ledgers: LedgerStore): Promise<void> {
+export async function migrateLastRun(path: string, ledgers: LedgerStore, aside: SetAside): Promise<void> {
   let bytes = Buffer.alloc(0)
   try {
     bytes = await readFile(path)
@@ -21,7 +22,8 @@ export async function migrateLastRun(path: string, ledgers: LedgerStore): Promis
   const [, ledgerHash = '', stateRoot = '', checksum, size] = HEAD.exec(bytes.toString('latin1', 0, HEAD_BYTES)) ?? []
   const list = bytes.subarray(HEAD_BYTES, HEAD_BYTES + Number(size))
   const isWhole = blake3Hex(Buffer.concat([Buffer.from(`${ledgerHash} ${stateRoot} `), list])) === checksum
-  const seq = isWhole ? await orNull(ledgers.seqOf(ledgerHash)) : null
+  if (!isWhole) return await aside.move('last-run', path, 'hist/last-run cannot be read: its execution is repeated')
+  const seq = await orNull(ledgers.seqOf(ledgerHash))
   const link = seq === null ? null : await orNull(ledgers.link(seq))
   // A power cut can bring the removed file back. A record that exists by then is newer.
   if (link !== null && (await ledgers.executions.get(link.header.seq, ledgerHash)).result === null) {

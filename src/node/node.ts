@@ -76,7 +76,7 @@ async function assemble(config: NodeConfig, log: Logger, lifecycle: Lifecycle): 
   const disk = await openDisk(config, log, lifecycle)
   const { networkId, genesis, ledgers, chain, state, runner, knownFrom } = disk
   const wishes = await Wishes.load(ledgers, chain.agreed, log)
-  const delivered = await DeliveredMark.open(contractPaths(config.dir).delivered, networkId)
+  const delivered = await DeliveredMark.open(contractPaths(config.dir).delivered, networkId, disk.aside)
   lifecycle.onStop('mark of the answers', () => delivered.close())
 
   // Users and peers, neither of which can connect yet

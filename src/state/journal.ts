@@ -46,6 +46,8 @@ export class Journal {
   #at: number
   #pending: Buffer[] = []
   #pendingBytes = 0
+  /** The end of the last readable frame when the file was opened. Frames of an unfinished group count too. */
+  #readUntil = HEADER_BYTES
   /** True while the descriptor may refer to a file that has been replaced. */
   #isReplaced = false
 
@@ -88,6 +90,7 @@ export class Journal {
     const root = header.toString('hex', MAGIC.length + SALT_BYTES, MAGIC.length + SALT_BYTES + 32)
     const journal = new Journal(file, fd, salt, root, HEADER_BYTES)
     for await (const { operation, end } of journal.#frames(HEADER_BYTES)) {
+      journal.#readUntil = end
       if (operation.kind !== 'commit') continue
       journal.root = operation.root
       journal.#end = end
@@ -102,6 +105,21 @@ export class Journal {
     const body = Buffer.concat([MAGIC, salt, Buffer.from(root, 'hex')])
     await replaceFile(file, Buffer.concat([body, blake3(body).subarray(0, SUM_BYTES)]))
     return new Journal(file, fs.openSync(file, 'r+'), salt, root, HEADER_BYTES)
+  }
+
+  /** True if the file, as it was opened, goes on with bytes that are no frame. */
+  get hasUnreadableRest(): boolean {
+    return fs.fstatSync(this.#fd).size > this.#readUntil
+  }
+
+  /** The bytes after the last complete group. */
+  *readRest(): Generator<Buffer> {
+    for (let at = this.#end; ; at += WRITE_BYTES) {
+      const part = Buffer.alloc(WRITE_BYTES)
+      const length = readAtSync(this.#fd, part, at)
+      if (length === 0) return
+      yield part.subarray(0, length)
+    }
   }
 
   /** Bytes of the groups. */

@@ -53,6 +53,8 @@ export interface ScanOptions {
    * file is kept until it is replaced, because a later read may succeed.
    */
   unsupported: 'throw' | 'remove'
+  /** Hears of each file that counts as missing because it cannot be read. */
+  onUnreadable?: (file: string) => void
   /** The tree that is about to be restored. Entries that cannot help to restore it are removed without being read. */
   wanted?: DirNode
   /** 'modes' restores the owner's permission bits. 'all' also splits hard links into separate files. */
@@ -214,6 +216,7 @@ export class Scanner {
       stat = await this.#normaliseFile(file, rel, stat)
       return this.#scanFile(file, rel, stat, last).catch((error: unknown) => {
         if (this.#options.unsupported === 'throw' || !isUnreadable(error)) throw error
+        this.#options.onUnreadable?.(rel)
         return undefined
       })
     }

@@ -2,6 +2,7 @@ import fs from 'node:fs'
 import path from 'node:path'
 import type { Logger } from 'pino'
 import type { Hash } from '../consensus/types.js'
+import { SetAside } from '../set-aside.js'
 import { adoptTree } from './adopt.js'
 import { type BlockReader, type Change, operationsOf, planChanges } from './changes.js'
 import { crowdsDisk } from './disk-space.js'
@@ -15,6 +16,7 @@ import { BlockSource } from './source.js'
 import { stagingDir } from './staging.js'
 import { changedPaths, distrust, NOTHING_TRACKED, type TrackedDir } from './tracked.js'
 import { type DirNode, EMPTY_ROOT, rootOf, sameNode } from './tree.js'
+import { replacesEntry, UnreadableFiles } from './unreadable-files.js'
 import { TreeWriter } from './writer.js'
 
 /** A larger journal is checkpointed and emptied. */
@@ -61,12 +63,14 @@ export class Snapshot {
   #damaged = false
   /** Files to be read at the next check. */
   readonly #suspects = new Set<string>()
+  readonly #unreadable: UnreadableFiles
   #written: Promise<void> = Promise.resolve()
 
   private constructor(options: SnapshotOptions, journal: Journal, tracked: TrackedDir) {
     this.#options = options
     this.dir = path.join(options.metaDir, 'snapshot')
     this.scratchDir = path.join(options.metaDir, 'scratch')
+    this.#unreadable = new UnreadableFiles(this.dir, new SetAside(options.metaDir, options.log))
     this.#journal = journal
     this.#tracked = tracked
   }
@@ -77,9 +81,16 @@ export class Snapshot {
     fs.mkdirSync(path.join(options.metaDir, 'snapshot'), { recursive: true })
     fs.mkdirSync(path.join(options.metaDir, 'scratch'), { recursive: true })
     const found = await Journal.open(file)
+    const aside = new SetAside(options.metaDir, options.log)
+    if (found === undefined && fs.lstatSync(file, { throwIfNoEntry: false }) !== undefined) {
+      await aside.move('state-journal', file, 'the journal of the state cannot be read')
+    }
     const journal = found ?? (await Journal.create(file, EMPTY_ROOT))
     const snapshot = new Snapshot(options, journal, options.known ?? NOTHING_TRACKED)
     try {
+      if (journal.hasUnreadableRest) {
+        await aside.copy('state-journal', journal.readRest(), 'the end of the journal of the state cannot be read')
+      }
       await snapshot.#settle(options.known, found === undefined)
     } catch (error) {
       journal.close()
@@ -327,6 +338,7 @@ export class Snapshot {
       limits: NO_LIMITS,
       last,
       unsupported: 'remove',
+      onUnreadable: this.#unreadable.beginScan(),
       normalise: 'modes'
     }).run()
   }
@@ -340,7 +352,10 @@ export class Snapshot {
     const fetchedDir = stagingDir(this.#options.metaDir)
     const writer = new TreeWriter({ dir: this.dir, scratchDir: this.scratchDir, fetchedDir, repeat })
     try {
-      for await (const operation of this.#journal.operations(start)) await writer.apply(operation)
+      for await (const operation of this.#journal.operations(start)) {
+        if (!this.#unreadable.isEmpty && replacesEntry(operation)) await this.#unreadable.setAside(operation.path)
+        await writer.apply(operation)
+      }
     } catch (error) {
       throw toStateError(error, 'writing the snapshot of the state')
     } finally {

@@ -2,6 +2,7 @@ import fs from 'node:fs'
 import path from 'node:path'
 import type { Logger } from 'pino'
 import type { Hash } from '../consensus/types.js'
+import { SetAside } from '../set-aside.js'
 import { adoptTree } from './adopt.js'
 import { planChanges } from './changes.js'
 import { findClockRewind, type Moment, readClocks } from './clocks.js'
@@ -20,6 +21,7 @@ import { type InstallPlan, Snapshot } from './snapshot.js'
 import { duplicatesDir } from './staging.js'
 import { changedPaths, type TrackedDir } from './tracked.js'
 import { type DirNode, rootOf } from './tree.js'
+import { UnreadableFiles } from './unreadable-files.js'
 import { Watcher } from './watcher.js'
 import { type WriteRequest, WriteTracker } from './write-tracker.js'
 
@@ -278,7 +280,9 @@ export class StateStore {
   }
 
   /** Brings `#tracked` up to date with the state directory. */
-  async #track(options: Pick<ScanOptions, 'unsupported' | 'limits' | 'wanted'>): Promise<[TrackedDir, ScanStats]> {
+  async #track(
+    options: Pick<ScanOptions, 'unsupported' | 'limits' | 'wanted' | 'onUnreadable'>
+  ): Promise<[TrackedDir, ScanStats]> {
     this.#scannedRoot = undefined
     const putBackToMs = findClockRewind(this.#scannedAt)
     const scannedAt = readClocks()
@@ -361,9 +365,12 @@ export class StateStore {
    */
   async #restore(duplicates: ReadonlyMap<string, string> = new Map()): Promise<void> {
     const { tree } = this.#snapshot
-    const [found] = await this.#track({ unsupported: 'remove', wanted: tree, limits: NO_LIMITS })
+    const unreadable = new UnreadableFiles(this.stateDir, new SetAside(this.metaDir, this.#log))
+    const onUnreadable = unreadable.beginScan()
+    const [found] = await this.#track({ unsupported: 'remove', wanted: tree, limits: NO_LIMITS, onUnreadable })
     const nowMs = Date.now()
     const changes = await planChanges(found.node, tree)
+    if (!unreadable.isEmpty) for (const change of changes) await unreadable.setAside(change.path)
     await restoreChanges(this.#snapshot, this.stateDir, changes, {
       dir: duplicatesDir(this.metaDir),
       files: duplicates

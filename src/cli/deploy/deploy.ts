@@ -8,7 +8,8 @@ import {
   adminRequest,
   type Deployment,
   type ProgramView,
-  refuseAsRoot
+  refuseAsRoot,
+  refuseNewerFormat
 } from '../../admin/index.js'
 import type { Hash } from '../../consensus/types.js'
 import { ORIGINAL_PROGRAM } from '../../consensus/wishes.js'
@@ -107,6 +108,7 @@ async function stage(dirs: string[], path: string, current: ProgramView, options
       const { bin, manifest } = await createBundle(path, current, options, workDir, signal)
       for (const dir of options.dryRun ? [] : dirs) {
         await refuseAsRoot(dir)
+        await refuseNewerFormat(dir)
         await new ProgramStore(dir).add(manifest, (root) => copyFolder(bin, join(root, 'bin')))
         signal.throwIfAborted()
       }

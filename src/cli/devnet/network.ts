@@ -2,7 +2,7 @@ import { mkdir, readdir, readFile, rename, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import * as v from 'valibot'
-import { acquireNodeLock, refuseAsRoot } from '../../admin/index.js'
+import { acquireNodeLock, refuseAsRoot, refuseNewerFormat } from '../../admin/index.js'
 import {
   createContractDir,
   isDeployed,
@@ -227,7 +227,10 @@ async function redeploy(dir: string, plan: PortPlan, named: string): Promise<Net
 
 async function reopenNetwork(options: NetworkOptions, record: NetworkRecord): Promise<Network> {
   const { dir, contract: named, signal } = options
-  for (const path of listNodeDirs(dir, record.nodes)) await refuseAsRoot(path)
+  for (const path of listNodeDirs(dir, record.nodes)) {
+    await refuseAsRoot(path)
+    await refuseNewerFormat(path)
+  }
   if (options.nodes !== undefined && options.nodes !== record.nodes) {
     throw new CliError(
       `${dir} holds a network of ${formatCount(record.nodes, 'node')}, not ${options.nodes}: choose another --dir`

@@ -1,6 +1,6 @@
 import { readdir } from 'node:fs/promises'
 import { join } from 'node:path'
-import { acquireNodeLock, refuseAsRoot } from '../../admin/index.js'
+import { acquireNodeLock, refuseAsRoot, refuseNewerFormat } from '../../admin/index.js'
 import { CONFIG_KEYS, isContractDir } from '../../config/index.js'
 import { removeAll } from '../../files.js'
 import { formatCount } from '../../format.js'
@@ -23,6 +23,7 @@ export interface DevNetworkOptions {
 async function requireStopped(dir: string): Promise<void> {
   if (!(await isContractDir(dir))) return
   await refuseAsRoot(dir)
+  await refuseNewerFormat(dir)
   const lock = await acquireNodeLock(dir, 'command').catch((error: unknown) => {
     throw new CliError(`does \`hp-p2p dev\` run here already? ${messageOf(error)}`)
   })

@@ -3,6 +3,7 @@ import { join } from 'node:path'
 import { ClassicLevel } from 'classic-level'
 import type { LevelDatastore } from 'datastore-level'
 import type { Logger } from 'pino'
+import { SetAside } from '../../set-aside.js'
 
 type Level = ClassicLevel<string, Uint8Array>
 
@@ -10,7 +11,7 @@ type Level = ClassicLevel<string, Uint8Array>
 const OPENING = 'opening'
 const ENDS_MAX = 2
 
-/** The node can do without the store's contents, so a damaged store is replaced by an empty one. */
+/** The node can do without the store's contents, so a damaged store is set aside, and an empty one begun. */
 export async function openPeerStore(store: LevelDatastore, log: Logger): Promise<void> {
   const level = store.db as unknown as Level
   const path = level.location
@@ -26,15 +27,24 @@ export async function openPeerStore(store: LevelDatastore, log: Logger): Promise
     const damage = ends < ENDS_MAX ? await openWhole(level) : `${ends} processes in a row ended while they opened it`
     if (damage === null) return
     await level.close()
-    // This fails while another process has the store open.
-    await ClassicLevel.destroy(path)
+    await requireUnused(path)
+    const why = `the peer store was damaged and is begun anew: known addresses and bans are lost (${damage})`
+    await new SetAside(path, log).move('peers', path, why)
     await level.open()
-    log.warn({ path, damage }, 'the peer store was damaged and is begun anew: known addresses and bans are lost')
   } catch (error) {
     throw causeOf(error)
   } finally {
     await rm(mark, { force: true }).catch(() => {})
   }
+}
+
+/** Throws while another process has the store open. With these options, LevelDB takes the lock and reads nothing. */
+async function requireUnused(path: string): Promise<void> {
+  const probe = new ClassicLevel(path, { createIfMissing: false, errorIfExists: true })
+  await probe.open().catch((error: unknown) => {
+    if (causeOf(error).code === 'LEVEL_LOCKED') throw error
+  })
+  await probe.close()
 }
 
 /**

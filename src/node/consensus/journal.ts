@@ -2,6 +2,7 @@ import { randomBytes } from 'node:crypto'
 import { readFile } from 'node:fs/promises'
 import * as pb from '../../codec/pb/journal.js'
 import type { Hash, PublicKey } from '../../consensus/types.js'
+import type { SetAside } from '../../set-aside.js'
 import type { JournalFile } from './journal-file.js'
 import {
   checkOwner,
@@ -61,21 +62,25 @@ export class Journal {
   }
 
   /**
-   * Reads the journal back. A torn last record is dropped. `isNew`: nothing was readable, as in an empty file. The file
-   * is closed when this rejects.
+   * Reads the journal back. A torn last record is dropped, after the file was copied to `aside`. `isNew`: nothing was
+   * readable, as in an empty file. The file is closed when this rejects.
    *
    * @throws JournalError when it belongs to another key or network, or is damaged before its end
    */
   static async open(
     file: JournalFile,
     networkId: Hash,
-    key: PublicKey
+    key: PublicKey,
+    aside?: SetAside
   ): Promise<{ journal: Journal; records: JournalRecord[]; isNew: boolean }> {
     try {
       const bytes = await file.read()
       const { records, ownerLength, length } = parseJournal(bytes)
       const first = records[0]
       if (first !== undefined) checkOwner(first, networkId, key)
+      if (length < bytes.length) {
+        await aside?.copy('journal', [bytes], `the journal cannot be read from byte ${length} on, as after a power cut`)
+      }
       const salt = first?.owner?.salt ?? randomBytes(SALT_BYTES)
       const journal = new Journal(file, encodeOwner(networkId, key, salt), salt, length)
       if (first === undefined) await journal.#begin()

@@ -22,7 +22,7 @@ export interface DeployParts {
 /** Opens the node's programs, and serves them to peers. */
 export async function openPrograms(parts: DeployParts): Promise<Programs> {
   const { config, ledgers, network, peers, wishes, signal, log } = parts
-  const store = new ProgramStore(config.dir)
+  const store = new ProgramStore(config.dir, log)
   await servePrograms(network, store)
   // Validators come first, in random order, so that a slow validator does not hold up every node.
   const sources = () => [...new Set([...peers.validators().sort(() => Math.random() - 0.5), ...network.connected()])]

@@ -1,11 +1,14 @@
 import { mkdir, readdir, readFile, rename, utimes, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
+import type { Logger } from 'pino'
 import { CodecError } from '../../codec/index.js'
+import { commandLog } from '../../command-log.js'
 import { contractPaths, findOriginalRoot, isDeployed, type NodeConfig } from '../../config/index.js'
 import type { Hash } from '../../consensus/types.js'
 import { replaceFile, syncDir } from '../../durable-file.js'
 import { removeAll, statOrNull, withTempDir } from '../../files.js'
+import { SetAside } from '../../set-aside.js'
 import { errorCodeOf } from '../../thrown.js'
 import { NodeError } from '../errors.js'
 import {
@@ -29,8 +32,10 @@ const SPARE_MAX = 4
 export class ProgramStore {
   readonly #dir: string
   readonly #folder: string
+  readonly #aside: SetAside
 
-  constructor(dir: string) {
+  constructor(dir: string, log: Logger = commandLog()) {
+    this.#aside = new SetAside(contractPaths(dir).programs, log)
     this.#dir = contractPaths(dir).dir
     this.#folder = contractPaths(dir).programs
   }
@@ -74,7 +79,7 @@ export class ProgramStore {
       await writeFile(join(draft, 'manifest'), encodeManifest(manifest))
       await syncFolder(draft)
       if ((await this.verified(hash)) !== null) return
-      await removeAll(root)
+      if ((await statOrNull(root)) !== null) await this.#aside.move('program', root, `program ${hash} was damaged`)
       await rename(draft, root)
       await syncDir(this.#folder)
       await syncDir(contractPaths(this.#dir).hist)

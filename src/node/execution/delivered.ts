@@ -1,7 +1,9 @@
 import { writeSync } from 'node:fs'
-import { type FileHandle, open, rm } from 'node:fs/promises'
+import { type FileHandle, open } from 'node:fs/promises'
 import type { Hash } from '../../consensus/types.js'
 import { blake3Hex } from '../../crypto/index.js'
+import { readRange, withOpen } from '../../files.js'
+import type { SetAside } from '../../set-aside.js'
 import { errorCodeOf } from '../../thrown.js'
 
 /** A time of 16 digits, a space, a checksum over it and the network id. */
@@ -26,14 +28,13 @@ export class DeliveredMark {
   }
 
   /** A file that is missing, damaged or of another network marks nothing. */
-  static async open(path: string, networkId: Hash): Promise<DeliveredMark> {
-    const file = await openOrReplace(path)
-    const buffer = Buffer.alloc(BYTES)
-    await file.read(buffer, 0, BYTES, 0)
-    const timeMs = Number(buffer.toString('latin1', 0, 16))
-    // Without the checksum one flipped digit could mark all future ledgers.
-    const isWhole = Number.isSafeInteger(timeMs) && buffer.toString('latin1') === encode(timeMs, networkId)
-    return new DeliveredMark(file, networkId, isWhole ? timeMs : 0)
+  static async open(path: string, networkId: Hash, aside: SetAside): Promise<DeliveredMark> {
+    await (await open(path, 'a', 0o600)).close()
+    const timeMs = await readTime(path, networkId)
+    if (timeMs !== null) return new DeliveredMark(await open(path, 'r+'), networkId, timeMs)
+    // A file with a bad sector could not be written either, so a new file takes its place.
+    await aside.move('delivered', path, 'hist/delivered cannot be read: an answer may be sent again')
+    return new DeliveredMark(await open(path, 'w', 0o600), networkId, 0)
   }
 
   /** ms since the epoch. */
@@ -59,17 +60,17 @@ function encode(timeMs: number, networkId: Hash): string {
   return `${digits} ${blake3Hex(Buffer.from(`${digits} ${networkId}`, 'latin1'))}`
 }
 
-/** A file with a bad sector could not be written either, and would prevent every start. */
-async function openOrReplace(path: string): Promise<FileHandle> {
-  await (await open(path, 'a', 0o600)).close()
-  const file = await open(path, 'r+')
+/** Returns 0 for an empty file, and null for one that cannot be read. */
+async function readTime(path: string, networkId: Hash): Promise<number | null> {
+  let text: string
   try {
-    await file.readFile()
-    return file
+    text = (await withOpen(open(path, 'r'), (file) => readRange(file, 0, BYTES))).toString('latin1')
   } catch (error) {
-    await file.close()
-    if (errorCodeOf(error) !== 'EIO') throw error
-    await rm(path)
-    return await open(path, 'wx+', 0o600)
+    if (errorCodeOf(error) === 'EIO') return null
+    throw error
   }
+  if (text === '') return 0
+  const timeMs = Number(text.slice(0, 16))
+  // Without the checksum one flipped digit could mark all future ledgers.
+  return Number.isSafeInteger(timeMs) && text === encode(timeMs, networkId) ? timeMs : null
 }

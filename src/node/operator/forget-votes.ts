@@ -1,6 +1,8 @@
-import { rm } from 'node:fs/promises'
 import { withStoppedLedgers } from '../../backup/stores.js'
+import { commandLog } from '../../command-log.js'
 import { contractPaths } from '../../config/index.js'
+import { exists } from '../../files.js'
+import { SetAside } from '../../set-aside.js'
 import { forgetJournal } from '../consensus/journal-note.js'
 
 /**
@@ -13,6 +15,8 @@ export async function forgetVotes(dir: string): Promise<void> {
   await withStoppedLedgers(dir, async (ledgers) => {
     // After a kill between these two steps, the journal still binds the validator.
     await forgetJournal(ledgers)
-    await rm(contractPaths(dir).journal, { force: true })
+    const { journal } = contractPaths(dir)
+    if (await exists(journal))
+      await new SetAside(journal, commandLog()).move('journal', journal, 'the votes are forgotten')
   })
 }

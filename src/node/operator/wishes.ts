@@ -49,6 +49,7 @@ export class Wishes {
         { err: error },
         'the changes that were asked of this node are damaged and forgotten: ask for them again'
       )
+      await store.setAsideMeta?.(META)
     }
     const open = own.filter((wish) => !isFulfilled(wish, config))
     return new Wishes(store, open, config)

@@ -3,10 +3,11 @@ import { join } from 'node:path'
 import { Key } from 'interface-datastore'
 import { CodecError } from '../../../src/codec/index.js'
 import { LedgerDb } from '../../../src/ledger/db.js'
+import { readFormatMark } from '../../../src/ledger/format-mark.js'
 import { LedgerStore, LedgerStoreError, verifyChain, view } from '../../../src/ledger/index.js'
 import { decodeSeq, encodeSeq, KEYS } from '../../../src/ledger/keys.js'
 import { LedgerReader } from '../../../src/ledger/reader.js'
-import { checkLayout, loadChain } from '../../../src/ledger/start.js'
+import { loadChain } from '../../../src/ledger/start.js'
 import { LedgerTable } from '../../../src/ledger/table.js'
 import { emptyDamagedBlocks } from '../../../src/ledger/table-files.js'
 import type { Random } from '../../sim/random.js'
@@ -31,7 +32,7 @@ async function readTemplate(): Promise<Entries> {
     }
     await store.putMeta('note', Buffer.from('a small value'))
     await store.close()
-    const db = await LedgerDb.open(dir.path)
+    const db = await LedgerDb.open(dir.path, silent)
     const entries: Entries = new Map()
     for await (const key of db.keys(KEYS.root)) entries.set(key.toString(), (await db.get(key)) as Uint8Array)
     await db.close()
@@ -59,6 +60,11 @@ async function readTableFile(): Promise<Uint8Array> {
 /** The database in memory: LevelDB itself is not what is tested here, and a hundred times as slow. */
 class MemoryDb {
   readonly path = 'memory'
+  readonly aside = {
+    async copy(_: string, lines: AsyncIterable<Uint8Array>): Promise<void> {
+      for await (const line of lines) JSON.parse(Buffer.from(line).toString())
+    }
+  }
 
   constructor(readonly entries: Entries) {}
 
@@ -101,7 +107,7 @@ class Reader extends LedgerReader {
   static async open(entries: Entries): Promise<Reader> {
     const db = new MemoryDb(entries) as unknown as LedgerDb
     const reader = new Reader(db, new LedgerTable(db))
-    await checkLayout(db, reader.table)
+    await readFormatMark(db, reader.table)
     reader.chain = await loadChain(db, reader.table)
     return reader
   }

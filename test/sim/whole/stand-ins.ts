@@ -45,6 +45,7 @@ const createAdminServer = async (): Promise<object> => ({ stop: async () => {} }
 export const STAND_INS: ReadonlyMap<string, object> = new Map(
   Object.entries({
     'admin/index': { acquireNodeLock, createAdminServer },
+    'command-log': {},
     'config/index': { contractPaths, isDeployed: async () => false },
     'contract/index': { ContractRunner: SimRunner, ContractError, DEFAULT_LIMITS: CONTRACT_LIMITS },
     'crypto/keys': SIM_KEYS,

@@ -4,6 +4,7 @@ import type { ConsensusConfig } from '../../../src/consensus/types.js'
 import { Answers, type Settlement } from '../../../src/node/execution/answers.js'
 import { DeliveredMark } from '../../../src/node/execution/delivered.js'
 import type { UserNotice } from '../../../src/users/index.js'
+import { asideIn } from '../../helpers/set-aside.js'
 import { openStore, outputsOf, USER } from './execution-rig.js'
 
 const STATE_ROOT = '05'.repeat(32)
@@ -37,7 +38,7 @@ async function start(): Promise<void> {
     notify: (_: string, notice: UserNotice) =>
       notice.notice === 'inputs_settled' ? settled.push({ ...notice, after: told.at(-1) }) : told.push(notice.notice)
   }
-  const mark = await DeliveredMark.open(join(rig.dir, 'delivered'), '01'.repeat(32))
+  const mark = await DeliveredMark.open(join(rig.dir, 'delivered'), '01'.repeat(32), asideIn(rig.dir))
   onTestFinished(() => mark.close())
   const proofs = { settled: () => {}, deliver: () => [] }
   answers = new Answers(

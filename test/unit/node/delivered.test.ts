@@ -3,12 +3,13 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { DeliveredMark } from '../../../src/node/execution/delivered.js'
+import { asideIn, listSetAside } from '../../helpers/set-aside.js'
 
 const NETWORK = '01'.repeat(32)
 
 describe('the mark of what was delivered', () => {
   let dir: string
-  const open = (networkId = NETWORK) => DeliveredMark.open(join(dir, 'delivered'), networkId)
+  const open = (networkId = NETWORK) => DeliveredMark.open(join(dir, 'delivered'), networkId, asideIn(dir))
   beforeEach(async () => {
     dir = await mkdtemp(join(tmpdir(), 'hp-delivered-'))
   })
@@ -58,5 +59,7 @@ describe('the mark of what was delivered', () => {
     const changed = await open()
     expect(changed.take(1_700_000_000_001)).toBe(true)
     await changed.close()
+    expect(listSetAside(dir)).toEqual(['delivered-1'])
+    expect(await readFile(join(dir, 'set-aside', 'delivered-1'), 'latin1')).toMatch(/^0081700/)
   })
 })

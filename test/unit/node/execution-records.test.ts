@@ -11,6 +11,7 @@ import { ATTEMPTS_MAX, LedgerStoreError, verifyChain } from '../../../src/ledger
 import { KEYS } from '../../../src/ledger/keys.js'
 import { findUncommittedRun } from '../../../src/node/execution/resume.js'
 import { migrateLastRun } from '../../../src/node/migrate-last-run.js'
+import { asideIn, listSetAside } from '../../helpers/set-aside.js'
 import { GENESIS } from '../ledger/chain.js'
 import { AFTER, openStore, outputsOf, resultOf, textsOf, USER } from './execution-rig.js'
 
@@ -178,7 +179,7 @@ it('hist/last-run of format 1 becomes a record unless it is torn or unreadable, 
   const head = `${blake3Hex(Buffer.concat([roots, list]))} ${String(list.length).padStart(10, '0')}\n`
   const whole = Buffer.concat([roots, Buffer.from(head), list])
   const migrate = async () => {
-    await migrateLastRun(path, rig.ledgers)
+    await migrateLastRun(path, rig.ledgers, asideIn(rig.dir))
     expect(existsSync(path)).toBe(false)
     return await findUncommittedRun(rig.ledgers, stateAfter(ledger))
   }
@@ -189,6 +190,7 @@ it('hist/last-run of format 1 becomes a record unless it is torn or unreadable, 
   // Reading the first byte of this file gives EIO.
   await symlink('/proc/self/mem', path)
   expect(await migrate()).toBeNull()
+  expect(listSetAside(rig.dir)).toEqual(['last-run-1', 'last-run-2', 'last-run-3', 'last-run-4'])
   await writeFile(path, Buffer.concat([whole, Buffer.from('the end of a longer note')]))
   expect(textsOf((await migrate())?.outputs)).toEqual(['mine'])
   expect(await migrate()).not.toBeNull()

@@ -1,9 +1,11 @@
 import { readlink, stat } from 'node:fs/promises'
-import { relative } from 'node:path'
+import { join, relative } from 'node:path'
 import type { DoctorCheck } from '../../../admin/index.js'
 import { contractPaths, type NodeConfig } from '../../../config/index.js'
 import type { Hash, PublicKey } from '../../../consensus/types.js'
+import { listIfThere } from '../../../files.js'
 import { formatBytes, formatCount } from '../../../format.js'
+import { SET_ASIDE_FOLDER } from '../../../set-aside.js'
 import { shellWord } from '../../../shell-word.js'
 import { FILE_SYSTEM_ADVICE } from '../../../state/index.js'
 import { inspectJournalFile, JournalError } from '../../consensus/journal.js'
@@ -35,6 +37,16 @@ export function examineWarnings({ warnings }: Pick<NodeConfig, 'warnings'>): Doc
 /** @param shortcomings describes the features of a state that this file system lacks, or is null */
 export function examineFileSystem(shortcomings: string | null): DoctorCheck[] {
   return shortcomings === null ? [] : [check('file system', 'warning', shortcomings, FILE_SYSTEM_ADVICE)]
+}
+
+/** Reports the data that repairs have kept. */
+export async function examineSetAside(dir: string): Promise<DoctorCheck[]> {
+  const folder = join(contractPaths(dir).hist, SET_ASIDE_FOLDER)
+  // Another check reports a directory that cannot be read.
+  const names = await listIfThere(folder).catch(() => [])
+  if (names.length === 0) return []
+  const found = `${folder} holds what ${formatCount(names.length, 'repair')} could not read`
+  return [check('repairs', 'note', found, 'look after the disk; delete the folder once `hp-p2p ledger verify` passes')]
 }
 
 /** Others must not read the secret key. */

@@ -8,7 +8,14 @@ import { describeTimeAhead } from '../agreed-time.js'
 import type { NodeView } from '../node-view.js'
 import { describeDiverged, setupWarnings } from '../setup-warnings.js'
 import { check } from './check.js'
-import { examineFileSystem, examineJournal, examineLinks, examineSecret, examineWarnings } from './files.js'
+import {
+  examineFileSystem,
+  examineJournal,
+  examineLinks,
+  examineSecret,
+  examineSetAside,
+  examineWarnings
+} from './files.js'
 import { examineLedgers } from './ledgers.js'
 import { examineMachine } from './machine.js'
 import { examineNetwork } from './network.js'
@@ -33,6 +40,7 @@ export async function examineNode(node: NodeView, status: NodeStatus, { quick = 
       ...examineWarnings(node.config),
       await examineSecret(dir),
       ...(await examineLinks(dir)),
+      ...(await examineSetAside(dir)),
       ...examineFileSystem(node.state.shortcomings),
       ...(await examineMachine(contractPaths(dir).hist, { quick }))
     ]

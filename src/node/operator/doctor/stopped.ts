@@ -11,7 +11,14 @@ import { type LedgerStore, LedgerStoreError } from '../../../ledger/index.js'
 import { describeLacks, findLacks } from '../../../state/index.js'
 import { createRunner } from '../../disk.js'
 import { check } from './check.js'
-import { examineFileSystem, examineJournal, examineLinks, examineSecret, examineWarnings } from './files.js'
+import {
+  examineFileSystem,
+  examineJournal,
+  examineLinks,
+  examineSecret,
+  examineSetAside,
+  examineWarnings
+} from './files.js'
 import { examineLedgers } from './ledgers.js'
 import { examineMachine } from './machine.js'
 import { examineSurroundings } from './sandbox.js'
@@ -23,7 +30,7 @@ export async function examineDirectory(dir: string): Promise<DoctorReport> {
   const checks: DoctorCheck[] = []
   const config = await examineConfig(dir, checks)
   const running = await examineLocked(dir, config, checks)
-  checks.push(await examineSecret(dir), ...(await examineLinks(dir)))
+  checks.push(await examineSecret(dir), ...(await examineLinks(dir)), ...(await examineSetAside(dir)))
   const { hist } = contractPaths(dir)
   const dataDir = (await exists(hist)) ? hist : dir
   checks.push(...(await tryFileSystem(dataDir)), ...(await examineMachine(dataDir)))

@@ -1,0 +1,99 @@
+import fs from 'node:fs'
+import { mkdir, open, rename } from 'node:fs/promises'
+import { dirname, join } from 'node:path'
+import type { Logger } from 'pino'
+import { syncDir } from './durable-file.js'
+import { listIfThere, removeAll, withOpen } from './files.js'
+
+export const SET_ASIDE_FOLDER = 'set-aside'
+/** The bounds hold for each kind, so that many small repairs never displace dropped ledgers. */
+export const ENTRIES_MAX = 32
+export const BYTES_MAX = 256 * 1024 * 1024
+
+export type SetAsideKind =
+  | 'dropped-ledgers'
+  | 'replaced-values'
+  | 'ledger-files'
+  | 'genesis'
+  | 'journal'
+  | 'state-journal'
+  | 'state-file'
+  | 'program'
+  | 'peers'
+  | 'delivered'
+  | 'last-run'
+
+type Pieces = Iterable<Uint8Array> | AsyncIterable<Uint8Array>
+
+/**
+ * Keeps what a repair cannot read, in the folder hist/set-aside. The data may be sound and merely unknown to this
+ * release, or the last copy. A repair calls this first, and must not go on if the call fails.
+ */
+export class SetAside {
+  readonly #folder: string
+  readonly #log: Pick<Logger, 'warn'>
+
+  /** @param part the path of any part of hist/, such as the ledger store */
+  constructor(part: string, log: Pick<Logger, 'warn'>) {
+    this.#folder = join(dirname(part), SET_ASIDE_FOLDER)
+    this.#log = log
+  }
+
+  /** Moves a file or a folder. This needs no room, and works for data that the disk cannot read. */
+  async move(kind: SetAsideKind, path: string, why: string): Promise<void> {
+    await this.#add(kind, why, (entry) => rename(path, entry))
+  }
+
+  /** Writes a copy, which is durable when this returns. */
+  async copy(kind: SetAsideKind, pieces: Pieces, why: string): Promise<void> {
+    await this.#add(kind, why, async (entry) => {
+      try {
+        await withOpen(open(entry, 'w', 0o600), async (file) => {
+          for await (const piece of pieces) await file.writeFile(piece)
+          await file.sync()
+        })
+      } catch (error) {
+        await removeAll(entry)
+        throw error
+      }
+    })
+  }
+
+  async #add(kind: SetAsideKind, why: string, fill: (entry: string) => Promise<void>): Promise<void> {
+    await mkdir(this.#folder, { recursive: true, mode: 0o700 })
+    const numbers = await this.#listNumbers(kind)
+    const entry = this.#pathOf(kind, (numbers.at(-1) ?? 0) + 1)
+    await fill(entry)
+    await syncDir(this.#folder)
+    await syncDir(dirname(this.#folder))
+    this.#log.warn({ setAside: entry }, `${why}; the old data is kept in ${entry}`)
+    // The first entry always stays. After a repair that fails again and again, it alone holds the original.
+    await prune(numbers.slice(1).map((number) => this.#pathOf(kind, number)))
+  }
+
+  /** Entries are numbered, because the clock of a damaged machine cannot be trusted to order them. */
+  async #listNumbers(kind: SetAsideKind): Promise<number[]> {
+    const pattern = new RegExp(`^${kind}-([1-9][0-9]{0,14})$`)
+    const names = await listIfThere(this.#folder)
+    return names.flatMap((name) => pattern.exec(name)?.slice(1).map(Number) ?? []).sort((a, b) => a - b)
+  }
+
+  #pathOf(kind: SetAsideKind, number: number): string {
+    return join(this.#folder, `${kind}-${number}`)
+  }
+}
+
+/** @param between the entries between the first and the newest of a kind, oldest first */
+async function prune(between: string[]): Promise<void> {
+  let bytes = 0
+  for (const [index, entry] of between.reverse().entries()) {
+    bytes += measure(entry)
+    if (index >= ENTRIES_MAX - 2 || bytes > BYTES_MAX) await removeAll(entry)
+  }
+}
+
+function measure(path: string): number {
+  const stat = fs.lstatSync(path, { throwIfNoEntry: false })
+  if (stat?.isDirectory() !== true) return stat?.size ?? 0
+  return fs.readdirSync(path).reduce((sum, name) => sum + measure(join(path, name)), 0)
+}

@@ -1,0 +1,43 @@
+/**
+ * The storage format of a node's directory. It is marked in two places. Releases 0.1 and 0.2 look only at the key
+ * /layout of the ledger store. Later releases first read hist/format, because opening a database already changes it.
+ */
+import { readFile } from 'node:fs/promises'
+import { dirname, join } from 'node:path'
+import { replaceFile } from './durable-file.js'
+import { errorCodeOf } from './thrown.js'
+
+/** Release 0.1 wrote format 1, and release 0.2 format 2. Both marked theirs as 1. */
+export const STORAGE_FORMAT = 3
+
+/** A later release may write more after the number. */
+const NUMBER = /^[1-9][0-9]{0,8}(?=\s|$)/
+
+const fileIn = (hist: string): string => join(hist, 'format')
+
+/** Returns null if the mark is no number. */
+export function parseFormat(mark: string): number | null {
+  const found = NUMBER.exec(mark)
+  return found === null ? null : Number(found[0])
+}
+
+/** Returns the words with which a format is refused, or null if this release reads it. */
+export function findFormatProblem(hist: string, format: number | null): string | null {
+  if (format === null || format <= STORAGE_FORMAT) return null
+  const remedy = 'install the newer hp-p2p again, or restore a backup from before the update into a new directory'
+  return `${dirname(hist)} has storage format ${format}, and this release reads formats up to ${STORAGE_FORMAT}. Its data is left as it is: ${remedy}`
+}
+
+/** Returns null if the file is missing or damaged. The mark in the ledger store decides then. */
+export async function readFormatFile(hist: string): Promise<number | null> {
+  try {
+    return parseFormat(await readFile(fileIn(hist), 'latin1'))
+  } catch (error) {
+    if (['ENOENT', 'ENOTDIR', 'EIO'].includes(errorCodeOf(error) ?? '')) return null
+    throw error
+  }
+}
+
+export async function writeFormatFile(hist: string): Promise<void> {
+  if ((await readFormatFile(hist)) !== STORAGE_FORMAT) await replaceFile(fileIn(hist), `${STORAGE_FORMAT}\n`)
+}

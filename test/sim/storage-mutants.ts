@@ -1,0 +1,70 @@
+import type { UnitMutant } from './unit-mutants.js'
+
+const mutantIn =
+  (test: string) =>
+  (name: string, file: string, from: string, to = ''): UnitMutant => ({
+    name,
+    replacements: [{ file, from, to }],
+    test
+  })
+
+const format = mutantIn('test/unit/storage-format.test.ts')
+const aside = mutantIn('test/unit/set-aside.test.ts')
+
+/** Faults in marking the storage format, and in keeping what a repair cannot read. */
+export const STORAGE_MUTANTS: UnitMutant[] = [
+  format('format: a write leaves the old mark', 'ledger/store.ts', 'db.addToNextWrite(FORMAT_MARK)', '{}'),
+  format(
+    'format: a reader sets the mark',
+    'ledger/store.ts',
+    'db.addToNextWrite(FORMAT_MARK)',
+    'await store.markFormat()'
+  ),
+  format(
+    'format: the mark is not synced',
+    'ledger/db.ts',
+    '[added, ...ops], { sync: true }',
+    '[added, ...ops], options'
+  ),
+  format(
+    'format: the file is marked before the database',
+    'ledger/format-mark.ts',
+    '  if ((await readFormatMark(db, table)) <',
+    '  await writeFormatFile(dirname(db.path))\n  if ((await readFormatMark(db, table)) <'
+  ),
+  format('format: a newer database is opened to read its mark', 'ledger/store.ts', 'await checkFormatFile(path)'),
+  format('format: a newer mark in the database passes', 'ledger/format-mark.ts', 'refuseNewer(db.path, format)'),
+  format('format: a newer directory is locked', 'admin/lock.ts', '    await refuseNewerFormat(dir)\n'),
+  format('format: devnet rewrites a newer network', 'cli/devnet/network.ts', 'await refuseNewerFormat(path)'),
+  aside('aside: entries without a bound', 'set-aside.ts', 'index >= ENTRIES_MAX - 2 || '),
+  aside('aside: bytes without a bound', 'set-aside.ts', ' || bytes > BYTES_MAX'),
+  aside('aside: the first entry is displaced', 'set-aside.ts', 'numbers.slice(1)', 'numbers'),
+  aside('aside: dropped ledgers are deleted', 'ledger/repair.ts', 'opsToCut(db, tip), why', '[], why'),
+  aside(
+    'aside: a repair goes on without its copy',
+    'ledger/set-aside-values.ts',
+    "throw new LedgerStoreError('io', message, { cause: error })"
+  ),
+  aside(
+    'aside: a replaced ledger is overwritten',
+    'ledger/store.ts',
+    'this.db, ops, `Ledger ',
+    'this.db, [], `Ledger '
+  ),
+  aside('aside: damaged outputs are overwritten', 'ledger/executions.ts', 'this.#db, ops, `', 'this.#db, [], `'),
+  aside('aside: an execution record is overwritten', 'ledger/executions.ts', '[putOp(seq, record)], `', '[], `'),
+  aside('aside: unreadable wishes are overwritten', 'node/operator/wishes.ts', 'await store.setAsideMeta?.(META)'),
+  aside('aside: the genesis file is overwritten', 'ledger/genesis-file.ts', 'await exists(path)', 'false'),
+  aside('aside: LevelDB deletes a damaged log', 'ledger/db.ts', 'await keepDamagedLogs(path)'),
+  aside('aside: a damaged table is emptied in place', 'ledger/table-files.ts', 'await copyToLost(path, name)'),
+  aside('aside: the end of the journal is dropped', 'node/consensus/journal.ts', 'length < bytes.length', 'false'),
+  aside(
+    'aside: a damaged peer store is destroyed',
+    'network/peers/database.ts',
+    "new SetAside(path, log).move('peers', path, why)",
+    'ClassicLevel.destroy(path)'
+  ),
+  aside('aside: the state’s journal is overwritten', 'state/snapshot.ts', 'found === undefined && ', 'false && '),
+  aside('aside: the state’s journal is cut', 'state/snapshot.ts', 'journal.hasUnreadableRest', 'false'),
+  aside('aside: an unreadable file of the state is deleted', 'state/scanner.ts', 'this.#options.onUnreadable?.(rel)')
+]
