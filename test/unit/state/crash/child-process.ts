@@ -1,18 +1,30 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
+import type { SyncProgress } from '../../../../src/state/index.js'
+
+/** When the child dies. It lives if nothing is named. */
+export interface Kill {
+  /** By a thread of its own, wherever it is then, also within a system call. On a busy machine this may come too late. */
+  afterMs?: number
+  /** Before this call of the file system, counted from 1. */
+  atCall?: number
+  /** When a copy enters this phase. */
+  atPhase?: SyncProgress['phase']
+}
 
 export interface Outcome {
   /** What the child said, a word a line. */
   words: string[]
   /** It was killed in the middle of the operation. */
   isCut: boolean
-  /** Time that the operation took, for a child that was to live. */
+  /** The time and the calls of the file system that the operation took, unless it was cut. */
   spanMs: number
+  calls: number
 }
 
-/** Runs one operation in a process; it ends by SIGKILL after `delayMs`, or by itself when that is negative. */
-export async function runChild(script: string, args: [string, string, number, number]): Promise<Outcome> {
-  const child = spawn(process.execPath, [script, ...args.map(String)], {
+/** Runs one operation in a process. */
+export async function runChild(script: string, args: [string, string, number], kill: Kill): Promise<Outcome> {
+  const child = spawn(process.execPath, [script, ...args.map(String), JSON.stringify(kill)], {
     stdio: ['ignore', 'pipe', 'pipe']
   })
   let output = ''
@@ -24,13 +36,14 @@ export async function runChild(script: string, args: [string, string, number, nu
     errors += data
   })
   const [exitCode, signal] = await once(child, 'close')
-  const mustLive = args[3] < 0
+  const mustLive = Object.keys(kill).length === 0
   if (mustLive ? exitCode !== 0 : signal !== 'SIGKILL') throw new Error(`the child ended by itself: ${errors}`)
   const words = output.trim().split('\n')
   const end = words.find((word) => word.startsWith('end'))
   return {
     words,
     isCut: words.includes('begin') && end === undefined,
-    spanMs: Number(end?.split(' ')[1] ?? Number.NaN)
+    spanMs: Number(end?.split(' ')[1]),
+    calls: Number(end?.split(' ')[2])
   }
 }

@@ -1,6 +1,6 @@
 /**
- * Does one operation on a state and is killed by SIGKILL from a thread of its own after a delay, wherever it is then.
- * Arguments: mode, directory, seed, delay in ms (negative: it lives and prints how long the operation took).
+ * Does one operation on a state and is killed by SIGKILL in the middle of it.
+ * Arguments: mode, directory, seed, and a `Kill` in JSON. If it gets to the end, it prints the time and calls that it took.
  */
 import fs from 'node:fs'
 import path from 'node:path'
@@ -8,14 +8,18 @@ import { Worker } from 'node:worker_threads'
 import { pino } from 'pino'
 import { hashState, StateStore, syncState } from '../../../../src/state/index.js'
 import { changeFiles } from './change-files.js'
+import type { Kill } from './child-process.js'
 import { serveTree } from './serve-tree.js'
 
-const [mode, dir, seedText, delayText] = process.argv.slice(2) as [string, string, string, string]
+const [mode, dir, seedText, killText] = process.argv.slice(2) as [string, string, string, string]
 const seed = Number(seedText)
-const delayMs = Number(delayText)
+const kill = JSON.parse(killText) as Kill
 const stateDir = path.join(dir, 'state')
 const log = pino({ level: 'silent' })
-const say = (word: string) => fs.writeSync(1, `${word}\n`)
+// Taken before the calls are counted.
+const { writeSync } = fs
+const say = (word: string) => writeSync(1, `${word}\n`)
+const die = () => process.kill(process.pid, 'SIGKILL')
 
 const KILLER = `
   const { parentPort, workerData } = require('node:worker_threads')
@@ -28,9 +32,9 @@ const KILLER = `
 
 /** Returns what starts the delay. */
 async function armKiller(): Promise<() => void> {
-  if (delayMs < 0) return () => undefined
+  if (kill.afterMs === undefined) return () => undefined
   const shared = new SharedArrayBuffer(8)
-  const worker = new Worker(KILLER, { eval: true, workerData: { shared, delayMs } })
+  const worker = new Worker(KILLER, { eval: true, workerData: { shared, delayMs: kill.afterMs } })
   await new Promise((resolve) => worker.once('message', resolve))
   const flags = new Int32Array(shared)
   return () => {
@@ -39,10 +43,29 @@ async function armKiller(): Promise<() => void> {
   }
 }
 
+let calls = 0
+
+/** Counts the calls of the file system from now on, and dies before the one that `kill` names. */
+function countCalls(): void {
+  for (const [name, original] of Object.entries(fs)) {
+    if (
+      typeof original !== 'function' ||
+      !/^(open|read|write|rename|mkdir|rm|unlink|f?sync|fdatasync|l?stat)/.test(name)
+    )
+      continue
+    const counted = (...args: unknown[]): unknown => {
+      if (++calls === kill.atCall) die()
+      return Reflect.apply(original, fs, args)
+    }
+    // `promisify` reads a symbol of the original.
+    Object.assign(fs, { [name]: Object.defineProperties(counted, Object.getOwnPropertyDescriptors(original)) })
+  }
+}
+
 const openStore = () => StateStore.open({ stateDir, metaDir: path.join(dir, 'hist'), log })
 
 /** What comes before the operation; returns the operation. */
-async function prepare(startKiller: () => void): Promise<() => Promise<unknown> | undefined> {
+async function prepare(begin: () => void): Promise<() => Promise<unknown> | undefined> {
   if (mode === 'execution') return () => changeFiles(stateDir, seed)
   const store = await openStore()
   if (mode === 'copy' || mode === 'install') {
@@ -57,9 +80,8 @@ async function prepare(startKiller: () => void): Promise<() => Promise<unknown> 
         onBadSource: () => undefined,
         onProgress: ({ phase }) => {
           say(phase)
-          if (mode !== 'install' || phase !== 'applying') return
-          startMs = performance.now()
-          startKiller()
+          if (phase === kill.atPhase) die()
+          if (mode === 'install' && phase === 'applying') begin()
         }
       })
   }
@@ -75,11 +97,16 @@ async function prepare(startKiller: () => void): Promise<() => Promise<unknown> 
 
 let startMs = 0
 const startKiller = await armKiller()
-const operation = await prepare(startKiller)
+const begin = (): void => {
+  if (startMs > 0) return
+  countCalls()
+  startMs = performance.now()
+  startKiller()
+}
+const operation = await prepare(begin)
 say('begin')
-startMs = performance.now()
-if (mode !== 'install') startKiller()
+if (mode !== 'install') begin()
 await operation()
-say(`end ${performance.now() - startMs}`)
-if (delayMs >= 0) await new Promise(() => setInterval(() => undefined, 1000))
+say(`end ${performance.now() - startMs} ${calls}`)
+if (Object.keys(kill).length > 0) die()
 process.exit(0)

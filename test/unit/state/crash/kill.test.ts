@@ -1,3 +1,4 @@
+// Slow: starts a process for each kill.
 import fs from 'node:fs'
 import path from 'node:path'
 import { expect, it } from 'vitest'
@@ -6,12 +7,10 @@ import { useBundledScript } from '../../../helpers/bundled-script.js'
 import { IS_LONG } from '../../../helpers/long.js'
 import { Sandbox } from '../helpers.js'
 import { changeFiles } from './change-files.js'
-import { type Outcome, runChild } from './child-process.js'
+import { type Kill, type Outcome, runChild } from './child-process.js'
 
 /** Kills in the middle of each operation; HP_CRASH_RUNS asks for more. */
 const RUNS = Number(process.env.HP_CRASH_RUNS ?? (IS_LONG ? 50 : 12))
-/** Where the machine is so busy that the kill often comes too late, more are tried. */
-const TRIES = RUNS * 6
 const TIMEOUT_MS = 60_000 + RUNS * 15_000
 
 const script = useBundledScript(new URL('./child.ts', import.meta.url))
@@ -63,23 +62,38 @@ async function withBox(work: (box: CrashBox) => Promise<void>): Promise<void> {
   }
 }
 
-/** Kills children at instants that are spread over the whole operation, and lets `check` look at what each leaves. */
+/**
+ * Kills children at instants that are spread over the whole operation, and lets `check` look at what each leaves.
+ * A timed kill that comes too late is made up for by one at a call, so the count does not depend on the machine's pace.
+ *
+ * @param further kills that come before these
+ */
 async function killMany(
   runs: number,
-  run: (seed: number, delayMs: number) => Promise<Outcome>,
-  check: (seed: number, outcome: Outcome) => Promise<void>
+  run: (seed: number, kill: Kill) => Promise<Outcome>,
+  check: (seed: number) => Promise<void>,
+  further: Kill[] = []
 ): Promise<void> {
+  let seed = 1
+  const attempt = async (kill: Kill): Promise<Outcome> => {
+    const outcome = await run(++seed, kill)
+    await check(seed)
+    return outcome
+  }
   const spans: number[] = []
-  let cuts = 0
-  for (let seed = 2; cuts < runs; seed++) {
-    if (seed > TRIES) throw new Error(`only ${cuts} of ${TRIES} kills came in the middle of the operation`)
-    const mustMeasure = spans.length < 3
-    const spanMs = [...spans].sort((a, b) => a - b)[1] ?? 0
+  while (spans.length < 3) spans.push((await attempt({})).spanMs)
+  const spanMs = spans.sort((a, b) => a - b)[1]!
+  for (const kill of further) expect((await attempt(kill)).isCut).toBe(true)
+  for (let step = 0; step < runs; step++) {
     // By turns from the beginning to the end, and anywhere in the step.
-    const outcome = await run(seed, mustMeasure ? -1 : (spanMs * ((seed % runs) + Math.random())) / runs)
-    if (mustMeasure) spans.push(outcome.spanMs)
-    if (outcome.isCut) cuts++
-    await check(seed, outcome)
+    let share = (step + Math.random()) / runs
+    let outcome = await attempt({ afterMs: spanMs * share })
+    // The next operation may need fewer calls than the last, but none does without a first.
+    for (; !outcome.isCut; share /= 2) {
+      const atCall = 1 + Math.floor(outcome.calls * share)
+      outcome = await attempt({ atCall })
+      if (atCall === 1) expect(outcome.isCut).toBe(true)
+    }
   }
 }
 
@@ -89,7 +103,7 @@ it.concurrent.each(['scan', 'commit', 'rollback', 'execution'])(
     withBox((box) =>
       killMany(
         RUNS,
-        (seed, delayMs) => runChild(script(), [mode, box.dir, seed, delayMs]),
+        (seed, kill) => runChild(script(), [mode, box.dir, seed], kill),
         async (seed) => {
           await box.check([box.agreed])
           // Without the index everything is read again: what it said was true.
@@ -118,14 +132,16 @@ it.concurrent.each([
       let resumed = 0
       await killMany(
         runs,
-        (seed, delayMs) => runChild(script(), [mode, box.dir, seed, delayMs]),
+        (seed, kill) => runChild(script(), [mode, box.dir, seed], kill),
         async (seed) => {
           last = await box.check([targets[seed % 2]!, last])
           const fetched = path.join(box.metaDir, 'fetched/files')
           // Now and then the copy begins anew, else it would soon have nothing left to fetch.
           if (fs.existsSync(fetched)) resumed++
           if (seed % 3 === 0) fs.rmSync(path.join(box.metaDir, 'fetched'), { recursive: true, force: true })
-        }
+        },
+        // At least this one leaves fetched files to the next copy.
+        [{ atPhase: 'applying' }]
       )
       expect(resumed).toBeGreaterThan(0)
     }),
