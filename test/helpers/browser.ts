@@ -5,9 +5,8 @@ import { PATIENCE_MS } from './wait.js'
 
 const CHROMIUM = (await findInPath('chromium')) ?? (await findInPath('chromium-browser'))
 
-/** Tests that need a browser are skipped without one: `it.skipIf(!HAS_BROWSER)`. */
+/** Tests that need a browser are skipped without one: `needs('Chromium', HAS_BROWSER)`. */
 export const HAS_BROWSER = CHROMIUM !== null
-if (!HAS_BROWSER) console.warn('Chromium is not installed: the tests in a browser are skipped')
 
 /** Chromium renders its own address bar as web pages, which takes two thirds of its start. */
 const OWN_PAGES = 'WebUIOmniboxPopup,WebUIOmniboxAimPopup,InitialWebUI,WebUIReloadButton,PreloadTopChromeWebUI'

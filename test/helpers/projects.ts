@@ -5,14 +5,17 @@ import { TEMPLATES, type TemplateName } from '../../src/cli/project/templates.js
 import { findInPath } from '../../src/config/index.js'
 import { encodeFdList, type FdPair } from '../../src/contract/fdlist/stdin.js'
 import { makeTempDir } from './cluster.js'
+import { needs } from './needs.js'
 
 /** The templates whose tools are not installed. */
 export const MISSING_LANGUAGES = new Set<TemplateName>()
 for (const [language, { tools }] of Object.entries(TEMPLATES)) {
   if (!(await Promise.all(tools.map((tool) => findInPath(tool)))).includes(null)) continue
   MISSING_LANGUAGES.add(language as TemplateName)
-  console.warn(`${tools.join(' or ')} is not installed: the tests of ${language} contracts are skipped`)
 }
+
+export const needsLanguage = (language: TemplateName) =>
+  needs(TEMPLATES[language].tools.join(' and '), !MISSING_LANGUAGES.has(language))
 
 /**
  * Runs a contract once on an empty state, and returns each user's output. A network could not be made to put the

@@ -5,13 +5,13 @@ import { describe, onTestFinished } from 'vitest'
 import { Internet } from '../../scripts/nat-lab/internet.js'
 import { LabNetwork, type NetworkPlan } from '../../scripts/nat-lab/network.js'
 import { findObstacle } from '../../scripts/nat-lab/system.js'
+import { skipFor } from '../helpers/needs.js'
 
 const obstacle = findObstacle()
-if (obstacle !== null) console.warn(`skipped: ${obstacle}`)
 
 /** A group of tests that is skipped, with the reason said, where the lab cannot be made. */
 export function describeLab(name: string, tests: () => void): void {
-  describe.skipIf(obstacle !== null)(name, tests)
+  describe(name, skipFor(obstacle), tests)
 }
 
 /** Runs after the test, the last one first. */

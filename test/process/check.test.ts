@@ -9,6 +9,7 @@ import { runCli } from '../helpers/cli.js'
 import { makeTempDir } from '../helpers/cluster.js'
 import { installScriptContract } from '../helpers/hotpocket-script.js'
 import { IS_LONG } from '../helpers/long.js'
+import { skipFor } from '../helpers/needs.js'
 import { writeFiles } from '../unit/audit/helpers.js'
 
 const LEAKY = 'test/fixtures/contracts/leaky.py'
@@ -25,9 +26,8 @@ async function check(...args: string[]): Promise<CheckReport> {
 const leaksOf = ({ leaks }: CheckReport) => leaks.map(({ cause, differences }) => `${cause} in ${differences[0]?.what}`)
 
 const lacks = (await check('counter')).notes
-if (lacks.length > 0) console.warn(`The tests that name causes are skipped: ${lacks.join('; ')}`)
 
-describe.skipIf(lacks.length > 0)('check names the cause', { timeout: 600_000 }, () => {
+describe('check names the cause', { ...skipFor(lacks.join('; ') || null), timeout: 600_000 }, () => {
   it('of each of ten planted leaks', async () => {
     const report = await check(LEAKY, '--input', PLANTED.join(' '))
     expect(leaksOf(report).sort()).toEqual(PLANTED.map((cause) => `${cause} in state/${cause}`).sort())

@@ -6,6 +6,7 @@ import { describe, expect, it, vi } from 'vitest'
 import { contractPaths } from '../../src/config/index.js'
 import { checkOneChain } from '../helpers/chain.js'
 import { Cluster } from '../helpers/cluster.js'
+import { needs } from '../helpers/needs.js'
 import { giveDisk } from '../helpers/node-disk.js'
 import type { NodeProcess } from '../helpers/node-process.js'
 import { canMountDisks, fillDisk } from '../helpers/small-disk.js'
@@ -21,7 +22,6 @@ const CATCH_UP_MS = 180_000
 vi.setConfig({ testTimeout: 600_000 })
 
 const isPossible = canMountDisks()
-if (!isPossible) console.log('Skipped: a small disk to be filled can only be mounted by root.')
 
 async function expectStopped(cluster: Cluster, node: NodeProcess): Promise<void> {
   await cluster.waitUntil('the node to stop', () => !node.isRunning)
@@ -36,7 +36,7 @@ async function expectGoOn(cluster: Cluster, talkers: Talker[]): Promise<void> {
   )
 }
 
-describe.skipIf(!isPossible)('a node whose disk is full', () => {
+describe('a node whose disk is full', needs('root, to mount a file system', isPossible), () => {
   it('stops with a clear line during ledgers and during a copy, and takes part again when there is room', async () => {
     const cluster = await Cluster.create({ contract: 'obedient.sh', config })
     const data = randomBytes(DATA_BYTES)

@@ -10,6 +10,7 @@ import { findInPath } from '../../src/config/index.js'
 import { HAS_BROWSER, openPage } from '../helpers/browser.js'
 import { callCli, callJson } from '../helpers/call-cli.js'
 import { Cluster, onCleanup } from '../helpers/cluster.js'
+import { needs } from '../helpers/needs.js'
 import { findFreePort, HOST } from '../helpers/ports.js'
 
 const MARKUP = '<img src=x onerror=alert(1)>'
@@ -176,7 +177,7 @@ describe('the port', () => {
   })
 })
 
-it.skipIf(!HAS_BROWSER)('operators watch and steer their network in a browser', async () => {
+it('operators watch and steer their network in a browser', needs('Chromium', HAS_BROWSER), async () => {
   const { page, errors } = await openPage()
   page.on('dialog', (dialog) => void (dialog.type() === 'confirm' ? dialog.accept() : errors.push(dialog.message())))
   const open = (name: string) => page.getByRole('link', { name }).click()

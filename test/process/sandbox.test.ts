@@ -13,7 +13,7 @@ import {
 } from 'node:fs'
 import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { type Logger, pino } from 'pino'
 import { describe, expect, it } from 'vitest'
@@ -28,6 +28,7 @@ import type { BoundLibc } from '../../src/contract/libc.js'
 import { useBundledScript } from '../helpers/bundled-script.js'
 import { Cluster, onCleanup } from '../helpers/cluster.js'
 import { MINIMAL_LIBC } from '../helpers/minimal-libc.js'
+import { skipFor } from '../helpers/needs.js'
 import { findSandboxLack } from '../helpers/sandbox-lack.js'
 
 const MIB = 1024 * 1024
@@ -104,9 +105,8 @@ const answersOf = ({ outputs }: ExecutionOutcome): unknown[] =>
 const error = (...codes: string[]) => ({ error: expect.stringMatching(new RegExp(`^(${codes.join('|')})$`)) })
 
 const reason = await findSandboxLack()
-const title = reason === null ? 'the sandbox' : `the sandbox (left out, because ${reason})`
 
-describe.skipIf(reason !== null)(title, { timeout: 120_000 }, () => {
+describe('the sandbox', { ...skipFor(reason), timeout: 120_000 }, () => {
   it('tells what it is', async () => {
     const { runner } = makePrison()
     expect(runner.sandbox).toEqual({ mode: 'on', active: false, reason: null, version: null })
@@ -138,7 +138,7 @@ describe.skipIf(reason !== null)(title, { timeout: 120_000 }, () => {
       ['read', `/proc/${process.pid}/environ`],
       ['read', '/etc/shadow'],
       ['read', '/root/.bashrc'],
-      ['list', tmpdir()],
+      ['list', dirname(dir)],
       ['list', join(dir, 'cfg')],
       ['list', join(dir, 'hist')],
       ['list', join(dir, 'log')],
@@ -150,8 +150,17 @@ describe.skipIf(reason !== null)(title, { timeout: 120_000 }, () => {
     expect(JSON.stringify(answers)).not.toContain(SECRET)
     expect(answers[10]).toEqual([dir.split('/').at(-1)])
     expect(answers.slice(11, 14)).toEqual([[], [], []])
-    for (const name of ['root', 'home', 'run', 'sys', 'mnt', 'boot', 'srv', 'opt'])
-      expect(answers[14]).not.toContain(name)
+    // Of a folder that holds the contract's directory or Node.js, only the way there is seen.
+    const shown = [dir, process.execPath]
+    const namesIn = (folder: string) =>
+      shown.filter((path) => path.startsWith(folder)).map((path) => path.slice(folder.length).split('/')[0])
+    for (const name of ['root', 'home', 'run', 'sys', 'mnt', 'boot', 'srv', 'opt']) {
+      if (!namesIn('/').includes(name)) expect(answers[14]).not.toContain(name)
+    }
+    for (let folder = dirname(dir); folder !== '/'; folder = dirname(folder)) {
+      const [names] = (await attack(['list', folder])) as [string[]]
+      expect(new Set(names), folder).toEqual(new Set(namesIn(`${folder}/`)))
+    }
     expect((answers[15] as string[]).sort()).toEqual(
       ['fd', 'full', 'null', 'random', 'shm', 'stderr', 'stdin', 'stdout', 'urandom', 'zero'].sort()
     )
@@ -506,16 +515,18 @@ else:
       code: 'sandbox-missing',
       message: expect.stringContaining('/nowhere, which does not exist')
     })
-    const runner = missing('auto', ['/tmp'])
+    const above = realpathSync(tmpdir())
+    const runner = missing('auto', [above])
     await runner.start()
     await runner.start()
-    expect(warnings).toEqual([expect.stringMatching(/runs without a sandbox.*\/tmp, which holds or lies in/)])
-    expect(runner.sandbox).toMatchObject({ mode: 'auto', active: false, reason: expect.stringContaining('/tmp') })
+    expect(warnings).toEqual([expect.stringContaining('runs without a sandbox')])
+    expect(warnings[0]).toContain(`${above}, which holds or lies in`)
+    expect(runner.sandbox).toMatchObject({ mode: 'auto', active: false, reason: expect.stringContaining(above) })
     expect(() => missing('auto', ['relative'])).toThrow(/not an absolute path/)
   })
 })
 
-describe.skipIf(reason !== null)('a node', () => {
+describe('a node', skipFor(reason), () => {
   it('goes on with a contract that tries all of it, and with others', { timeout: 180_000 }, async () => {
     const cluster = await Cluster.start({
       nodes: 1,

@@ -10,7 +10,7 @@ import { createKeyPair } from '../../src/crypto/index.js'
 import { PACKAGE_DIR } from '../../src/package.js'
 import { runCli } from '../helpers/cli.js'
 import { Cluster, makeTempDir } from '../helpers/cluster.js'
-import { executeOnce, MISSING_LANGUAGES } from '../helpers/projects.js'
+import { executeOnce, MISSING_LANGUAGES, needsLanguage } from '../helpers/projects.js'
 import { PATIENCE_MS, waitUntil } from '../helpers/wait.js'
 
 const LIBRARIES = [
@@ -60,7 +60,7 @@ const ask = (...requests: (string | object)[]) =>
 const ODD_KEY = '../é 100%/\n'
 
 for (const { language, interpreter, program } of LIBRARIES) {
-  describe.skipIf(MISSING_LANGUAGES.has(language))(`the contract library for ${language}`, () => {
+  describe(`the contract library for ${language}`, needsLanguage(language), () => {
     const argv = [...interpreter, join(programs, program)]
     const own = (key: string) => `${language}/${key}`
 

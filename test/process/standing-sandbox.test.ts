@@ -24,6 +24,7 @@ import { type Libc, loadLibc } from '../../src/contract/libc.js'
 import { listDescendants, readUsage } from '../../src/contract/process/process-tree.js'
 import { Cluster, onCleanup } from '../helpers/cluster.js'
 import { MINIMAL_LIBC } from '../helpers/minimal-libc.js'
+import { skipFor } from '../helpers/needs.js'
 import { waitUntil } from '../helpers/wait.js'
 
 const SEEN = new URL('../fixtures/contracts/seen.py', import.meta.url).pathname
@@ -129,9 +130,8 @@ const works = await (async () => {
   await runner.stop()
   return runner.sandbox.reason ?? (canNestNamespaces() ? null : 'a sandbox gets no capabilities here')
 })()
-const title = works === null ? 'a standing sandbox' : `a standing sandbox (left out, because ${works})`
 
-describe.skipIf(works !== null)(title, { timeout: 120_000 }, () => {
+describe('a standing sandbox', { ...skipFor(works), timeout: 120_000 }, () => {
   it('serves one execution after another, and the contract sees the same by every method', async () => {
     const places = [libc, NO_CAPABILITIES, NO_LAUNCHER].map((libc) => makePlace({ libc }))
     for (const texts of [

@@ -11,7 +11,7 @@ import { HAS_BROWSER, openPage } from '../helpers/browser.js'
 import { makeTempDir, onCleanup } from '../helpers/cluster.js'
 import { IS_LONG } from '../helpers/long.js'
 import { findFreeRow } from '../helpers/ports.js'
-import { executeOnce, MISSING_LANGUAGES } from '../helpers/projects.js'
+import { executeOnce, needsLanguage } from '../helpers/projects.js'
 import { readSample } from '../helpers/samples.js'
 import { PATIENCE_MS, waitUntil } from '../helpers/wait.js'
 
@@ -88,7 +88,7 @@ async function save(path: string, text: string): Promise<void> {
 
 describe('a project from the packed package', { timeout: 600_000 }, () => {
   for (const language of Object.keys(TEMPLATES) as TemplateName[]) {
-    it.skipIf(MISSING_LANGUAGES.has(language))(`in ${language} passes its own commands, and frames alike`, async () => {
+    it(`in ${language} passes its own commands, and frames alike`, needsLanguage(language), async () => {
       const project = join(root, `My ${language}`)
       await shell(`hp-p2p init 'My ${language}' --template ${language}`)
       const read = (name: string) => readFile(join(project, name), 'utf8')
@@ -168,27 +168,24 @@ describe('dev', { timeout: 600_000 }, () => {
     expect(errors).toEqual([])
   })
 
-  it.skipIf(MISSING_LANGUAGES.has('c'))(
-    'rebuilds, outlasts a failed build, and keeps the state until a reset',
-    async () => {
-      await shell('hp-p2p init built --template c')
-      const project = join(root, 'built')
-      const source = join(project, 'contract.c')
-      const code = await readFile(source, 'utf8')
-      const first = await startDev(project, '--nodes', '1')
-      await save(source, 'mistake')
-      await first.expectLine('stderr', /contract\.c:1.*the old program goes on/s)
-      await first.say('add 2', '2')
-      await save(source, code.replace('hp_answer("', 'hp_answer("total '))
-      await first.expectLine('stderr', /the new program runs/)
-      await first.say('get', 'total 2')
-      await expect(shell('hp-p2p dev --reset', project)).rejects.toThrow('run here already')
-      await first.stop()
+  it('rebuilds, outlasts a failed build, and keeps the state until a reset', needsLanguage('c'), async () => {
+    await shell('hp-p2p init built --template c')
+    const project = join(root, 'built')
+    const source = join(project, 'contract.c')
+    const code = await readFile(source, 'utf8')
+    const first = await startDev(project, '--nodes', '1')
+    await save(source, 'mistake')
+    await first.expectLine('stderr', /contract\.c:1.*the old program goes on/s)
+    await first.say('add 2', '2')
+    await save(source, code.replace('hp_answer("', 'hp_answer("total '))
+    await first.expectLine('stderr', /the new program runs/)
+    await first.say('get', 'total 2')
+    await expect(shell('hp-p2p dev --reset', project)).rejects.toThrow('run here already')
+    await first.stop()
 
-      await save(source, code.replace('hp_answer("', 'hp_answer("sum '))
-      const second = await startDev(project)
-      await second.say('get', 'sum 2')
-      await second.say('/reset\n/read get', 'sum 0')
-    }
-  )
+    await save(source, code.replace('hp_answer("', 'hp_answer("sum '))
+    const second = await startDev(project)
+    await second.say('get', 'sum 2')
+    await second.say('/reset\n/read get', 'sum 0')
+  })
 })

@@ -1,3 +1,4 @@
+// Slow: writes and restores many backups.
 import { existsSync } from 'node:fs'
 import {
   chmod,
@@ -38,6 +39,7 @@ import type { Genesis, Hash } from '../../../src/consensus/types.js'
 import { blake3, createKeyPair } from '../../../src/crypto/index.js'
 import { type LedgerLink, LedgerStore, verifyChain } from '../../../src/ledger/index.js'
 import { StateStore } from '../../../src/state/index.js'
+import { needs } from '../../helpers/needs.js'
 import { waitUntil } from '../../helpers/wait.js'
 import { finishCli, startCli } from '../cli/run-cli.js'
 import { certify, input, log, makeConfig, makeLedger, USERS } from '../ledger/chain.js'
@@ -315,8 +317,9 @@ describe('a backup', () => {
     await expect(restoreBackup(fileOf('backup'), fileOf('dangling'))).rejects.toThrow(/is a link to what is not there/)
   })
 
-  it.skipIf(!isMounted)(
+  it(
     'is not restored into the place of a mount point, which is said before anything is done',
+    needs('root, to mount a file system', isMounted),
     async () => {
       await expect(restoreBackup(fileOf('none'), MOUNT_POINT)).rejects.toMatchObject({
         code: 'exists',

@@ -3,6 +3,7 @@ import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 import { setTimeout as delay } from 'node:timers/promises'
 import { afterEach, describe, expect, it } from 'vitest'
 import { LinkProxy } from '../../chaos/link-proxy.js'
+import { needs } from '../../helpers/needs.js'
 import { findFreePort, HOST } from '../../helpers/ports.js'
 import { waitUntil } from '../../helpers/wait.js'
 
@@ -45,7 +46,7 @@ async function start(): Promise<{
   return { proxy, dial, taken, heard: () => text }
 }
 
-describe.skipIf(process.platform !== 'linux')('a link between two nodes', () => {
+describe('a link between two nodes', needs('Linux', process.platform === 'linux'), () => {
   it('passes all in both directions, and its ends', async () => {
     const { dial, taken, heard } = await start()
     const socket = await dial()

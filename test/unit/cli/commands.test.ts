@@ -8,6 +8,7 @@ import { pino } from 'pino'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { type AdminServer, createAdminServer } from '../../../src/admin/index.js'
 import { loadConfig } from '../../../src/config/index.js'
+import { needs } from '../../helpers/needs.js'
 import { findFreePort } from '../../helpers/ports.js'
 import { ABSENT_PEER, createFakeSource, HASH, STATUS, TIP, viewOf } from '../admin/fake-source.js'
 import { BIN, callCli, finishCli, runCli, startCli } from './run-cli.js'
@@ -270,7 +271,7 @@ describe('a mistake in hp.cfg', () => {
 })
 
 describe('an output that cannot be written', () => {
-  it.skipIf(!existsSync('/dev/full'))('is a failure: the disk may be full', async () => {
+  it('is a failure: the disk may be full', needs('/dev/full', existsSync('/dev/full')), async () => {
     const full = openSync('/dev/full', 'w')
     try {
       const child = spawn(process.execPath, [BIN, 'help'], { stdio: ['ignore', full, 'ignore'] })

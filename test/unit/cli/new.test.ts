@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { createProgram } from '../../../src/cli/program.js'
 import { loadConfig } from '../../../src/config/index.js'
+import { needs } from '../../helpers/needs.js'
 import { BIN, type CliResult, finishCli } from './run-cli.js'
 
 vi.setConfig({ testTimeout: 60_000 })
@@ -42,14 +43,18 @@ function readExamples(): string[][] {
 }
 
 describe('new', () => {
-  it.skipIf(!existsSync(PYTHON))('makes nodes whose contract starts by the examples of its help', async () => {
-    const examples = readExamples()
-    expect(examples.length).toBeGreaterThan(1)
-    for (const [dir = '', ...options] of examples) {
-      expect(await runNew(dir, ...options)).toMatchObject({ code: 0, err: '' })
-      expect(await startContract(join(base, dir))).toBe('works\n')
+  it(
+    'makes nodes whose contract starts by the examples of its help',
+    needs('python3', existsSync(PYTHON)),
+    async () => {
+      const examples = readExamples()
+      expect(examples.length).toBeGreaterThan(1)
+      for (const [dir = '', ...options] of examples) {
+        expect(await runNew(dir, ...options)).toMatchObject({ code: 0, err: '' })
+        expect(await startContract(join(base, dir))).toBe('works\n')
+      }
     }
-  })
+  )
 
   it('copies a program of the user, by whatever path it is named', async () => {
     for (const [index, path] of ['contract.sh', './contract.sh', join(base, 'contract.sh')].entries()) {

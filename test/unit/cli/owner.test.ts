@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { acquireNodeLock } from '../../../src/admin/index.js'
+import { needs } from '../../helpers/needs.js'
 import { BIN, type CliResult, callCli, finishCli, runCli } from './run-cli.js'
 
 vi.setConfig({ testTimeout: 60_000, hookTimeout: 60_000 })
@@ -12,8 +13,6 @@ const SERVICE = 65_534
 const OPERATOR = 65_533
 const isRoot = process.getuid?.() === 0
 const canOthersRun = isRoot && spawnSync(process.execPath, [BIN, '--version'], { uid: OPERATOR }).status === 0
-if (!canOthersRun)
-  console.warn('skipped: commands of other users (only root can start them, where they may read dist/)')
 
 let base: string
 let dir: string
@@ -37,7 +36,7 @@ afterEach(async () => {
   await rm(base, { recursive: true, force: true })
 })
 
-describe.skipIf(!isRoot)('root, on the stopped node of another user', () => {
+describe('root, on the stopped node of another user', needs('root, to become another user', isRoot), () => {
   it.each(['run', 'doctor', 'ledger ls', 'ledger verify', 'id', 'rekey', 'forget-votes'])(
     '%s leaves nothing that this user could not open, and names him',
     async (command) => {
@@ -71,39 +70,43 @@ describe.skipIf(!isRoot)('root, on the stopped node of another user', () => {
   })
 })
 
-describe.skipIf(!canOthersRun)('an operator who is not the user of the node', () => {
-  const commands = ['status', 'ledger ls', 'ledger verify', 'forget-votes']
+describe(
+  'an operator who is not the user of the node',
+  needs('root, and a dist/ that other users may read', canOthersRun),
+  () => {
+    const commands = ['status', 'ledger ls', 'ledger verify', 'forget-votes']
 
-  it.each(commands)('%s: says whose the directory is', async (command) => {
-    const expected = { code: 3, out: '', err: expect.stringContaining(`${dir} belongs to user ${SERVICE}: `) }
-    expect(await runAs(OPERATOR, [...command.split(' '), dir])).toEqual(expected)
-    // As umask 027 makes it.
-    await chmod(join(dir, 'cfg'), 0o750)
-    expect(await runAs(OPERATOR, [...command.split(' '), dir])).toEqual(expected)
-  })
-
-  it.each([
-    ['cfg/hp.cfg', `sudo chown ${SERVICE} `],
-    ['hist/journal', `sudo chown -R ${SERVICE} `]
-  ])('the user himself is told how to get %s back from root', async (name, remedy) => {
-    const path = join(dir, name)
-    await writeFile(path, '', { flag: 'a', mode: 0o600 })
-    await chown(path, 0, 0)
-    const { code, err } = await runAs(SERVICE, ['run', dir])
-    expect([code, err]).toEqual([1, expect.stringContaining(remedy)])
-    expect(err).toContain(path)
-  })
-
-  it('run: says whose the directory is', async () => {
-    const { code, err } = await runAs(OPERATOR, ['run', dir])
-    expect([code, err]).toEqual([1, expect.stringContaining(`belongs to user ${SERVICE}: \`sudo -u '#${SERVICE}' `)])
-  })
-
-  it('the user himself may do it all', async () => {
-    expect(await runAs(SERVICE, ['rekey', dir])).toMatchObject({ code: 0, err: '' })
-    expect(await runAs(SERVICE, ['ledger', 'ls', dir])).toMatchObject({
-      code: 1,
-      err: expect.stringMatching(/no ledgers yet/)
+    it.each(commands)('%s: says whose the directory is', async (command) => {
+      const expected = { code: 3, out: '', err: expect.stringContaining(`${dir} belongs to user ${SERVICE}: `) }
+      expect(await runAs(OPERATOR, [...command.split(' '), dir])).toEqual(expected)
+      // As umask 027 makes it.
+      await chmod(join(dir, 'cfg'), 0o750)
+      expect(await runAs(OPERATOR, [...command.split(' '), dir])).toEqual(expected)
     })
-  })
-})
+
+    it.each([
+      ['cfg/hp.cfg', `sudo chown ${SERVICE} `],
+      ['hist/journal', `sudo chown -R ${SERVICE} `]
+    ])('the user himself is told how to get %s back from root', async (name, remedy) => {
+      const path = join(dir, name)
+      await writeFile(path, '', { flag: 'a', mode: 0o600 })
+      await chown(path, 0, 0)
+      const { code, err } = await runAs(SERVICE, ['run', dir])
+      expect([code, err]).toEqual([1, expect.stringContaining(remedy)])
+      expect(err).toContain(path)
+    })
+
+    it('run: says whose the directory is', async () => {
+      const { code, err } = await runAs(OPERATOR, ['run', dir])
+      expect([code, err]).toEqual([1, expect.stringContaining(`belongs to user ${SERVICE}: \`sudo -u '#${SERVICE}' `)])
+    })
+
+    it('the user himself may do it all', async () => {
+      expect(await runAs(SERVICE, ['rekey', dir])).toMatchObject({ code: 0, err: '' })
+      expect(await runAs(SERVICE, ['ledger', 'ls', dir])).toMatchObject({
+        code: 1,
+        err: expect.stringMatching(/no ledgers yet/)
+      })
+    })
+  }
+)

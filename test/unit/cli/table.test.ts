@@ -9,6 +9,7 @@ import { type AdminServer, type AdminSource, createAdminServer, type PeerRow } f
 import { formatFields } from '../../../src/cli/output.js'
 import { type Column, formatTable } from '../../../src/cli/table.js'
 import { createContractDir } from '../../../src/config/index.js'
+import { needs } from '../../helpers/needs.js'
 import { ABSENT_PEER, createFakeSource, HASH, KEY, STATUS } from '../admin/fake-source.js'
 import { BIN, runCli } from './run-cli.js'
 
@@ -64,7 +65,7 @@ describe('a table', () => {
   })
 })
 
-describe.skipIf(!hasScript)('in a terminal of 80 columns', () => {
+describe('in a terminal of 80 columns', needs('the program script', hasScript), () => {
   let base: string
   let dir: string
   let server: AdminServer

@@ -7,12 +7,12 @@ import { listDescendants } from '../../../src/contract/process/process-tree.js'
 import { AheadPolicy } from '../../../src/contract/start/ahead-policy.js'
 import { findInterpreterStart } from '../../../src/contract/start/interpreter.js'
 import type { StartSpec } from '../../../src/contract/start/types.js'
+import { skipFor } from '../../helpers/needs.js'
 import { findTracingLack } from '../../helpers/tracing-lack.js'
 import { fixture, makeDir, makeExecution, makeRunner, textOf, until } from './helpers.js'
 import { makeNode } from './hotpocket-helpers.js'
 
-const lack = existsSync('/usr/bin/python3') ? findTracingLack() : 'it needs python3'
-if (lack !== null) console.warn(`skipped: interpreters that start ahead (${lack})`)
+const lack = existsSync('/usr/bin/python3') ? findTracingLack() : 'needs python3'
 
 /** An expression for all that a Node.js contract can see of its start. */
 const NODE_VIEW = `((fs) => ({
@@ -23,19 +23,28 @@ const NODE_VIEW = `((fs) => ({
     .map((fd) => [fd, fs.fstatSync(+fd).mode, fs.readFileSync('/proc/self/fdinfo/' + fd, 'utf8').match(/flags.*/)[0]])
 }))(process.mainModule.require('fs'))`
 
-/** Waits until the init process has stopped following the interpreter's calls, and returns the interpreter's pid. */
+const statusOf = (pid: number): string => readFileSync(`/proc/${pid}/status`, 'utf8')
+
+/**
+ * Waits until the init process has stopped following the interpreter's calls, and returns the interpreter's pid.
+ * Only root may see in which call the init process waits. But while it follows, it sleeps only when the interpreter runs.
+ */
 async function whenHeld(dir: string): Promise<number> {
   const bwrap = Number.parseInt(readFileSync(join(dir, 'log/contract.pid'), 'utf8'), 10)
   let held = 0
+  let lastSeen: string | null = null
   await until(() => {
-    const [, , init, pid = 0] = listDescendants(bwrap, 9)
+    const [, , init = 0, pid = 0] = listDescendants(bwrap, 9)
+    const before = lastSeen
     held = pid
+    lastSeen = null
     try {
-      // The init process waits for the next order in poll(2), on two descriptors.
-      return (
-        /node|python/.test(readlinkSync(`/proc/${pid}/exe`)) &&
-        /^7 \S+ 0x2 /.test(readFileSync(`/proc/${init}/syscall`, 'utf8'))
-      )
+      if (!/node|python/.test(readlinkSync(`/proc/${pid}/exe`))) return false
+      const both = statusOf(pid) + statusOf(init)
+      if (!/^State:\tt.*^State:\tS/ms.test(both)) return false
+      // The two are not read at one instant. Equal counts of context switches show that neither has run since the last look.
+      lastSeen = String(both.match(/^(Pid|\w+_ctxt_switches):.*/gm))
+      return lastSeen === before
     } catch {
       return false
     }
@@ -57,7 +66,7 @@ function open(text: string) {
   return { dir, runner, install, run }
 }
 
-describe.skipIf(lack !== null)('an interpreter that starts ahead', () => {
+describe('an interpreter that starts ahead', skipFor(lack), () => {
   it('shows Python the same as a fresh start, and runs none of its code early', async () => {
     const { dir, runner, run } = open(readFileSync(fixture('seen.py'), 'utf8'))
     const users = [['/proc/1/mem\n/proc/self/cmdline'], [], ['x']]
@@ -74,7 +83,7 @@ describe.skipIf(lack !== null)('an interpreter that starts ahead', () => {
     const users = Array.from({ length: 130 }, (_, index) => (index % 2 ? [] : ['x']))
     const fresh = JSON.parse(await run(users))
     // Its threads show that Node.js got beyond the dynamic linker.
-    expect(readFileSync(`/proc/${await whenHeld(dir)}/status`, 'utf8')).not.toMatch(/Threads:\t1\n/)
+    expect(statusOf(await whenHeld(dir))).not.toMatch(/Threads:\t1\n/)
     expect(JSON.parse(await run(users))).toEqual(fresh)
     expect(runner.startsAhead).toBe(1)
   })

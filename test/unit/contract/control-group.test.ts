@@ -5,6 +5,7 @@ import { fileURLToPath } from 'node:url'
 import { describe, expect, it } from 'vitest'
 import type { BoundLibc } from '../../../src/contract/libc.js'
 import { findPlaces, type Place } from '../../../src/contract/process/control-group-places.js'
+import { needs } from '../../helpers/needs.js'
 import { makeDir } from './helpers.js'
 
 const UNIT_FILE = fileURLToPath(new URL('../../../cfg/hp-p2p@.service', import.meta.url))
@@ -44,7 +45,7 @@ function find(own: string, given: string | null): Found {
   return { places: findPlaces(libc, { ownPath, mountsPath }), read, mount }
 }
 
-describe.skipIf(process.platform !== 'linux')('the control group of a contract', () => {
+describe('the control group of a contract', needs('Linux', process.platform === 'linux'), () => {
   const unit = '/system.slice/hp-p2p.service'
 
   it('lies in the unit of its node, which moves aside', () => {
@@ -59,9 +60,12 @@ describe.skipIf(process.platform !== 'linux')('the control group of a contract',
     expect(places).toEqual([{ version: 2, parents: [join(mount, unit)] }])
   })
 
-  it('is never made beside the unit, nor in what is not given to the node', () => {
-    // Tests that are run by another user than root own all that they make.
-    if (process.getuid?.() === 0) expect(find(unit, null).places).toEqual([])
+  // Tests that are run by another user than root own all that they make.
+  it('is never made in what is not given to the node', needs('root', process.getuid?.() === 0), () => {
+    expect(find(unit, null).places).toEqual([])
+  })
+
+  it('is never made beside the unit', () => {
     const manager = '/user.slice/user-1000.slice/user@1000.service'
     for (const own of [`${manager}/app.service`, `${manager}/app.slice/app.service`]) {
       const { places, read } = find(own, manager)

@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { FreeSpaceGuard } from '../../../src/contract/process/free-space.js'
+import { needs } from '../../helpers/needs.js'
 import { canMountDisks, mountSmallDisk, releaseDisk } from '../../helpers/small-disk.js'
 
 const MB = 1024 * 1024
@@ -19,7 +20,7 @@ afterEach(() => {
   rmSync(dir, { recursive: true, force: true })
 })
 
-describe.skipIf(!canMountDisks())('what a contract adds to a disk', () => {
+describe('what a contract adds to a disk', needs('root, to mount a file system', canMountDisks()), () => {
   it('has to fit once more', () => {
     mountSmallDisk(dir, 32)
     writeFileSync(join(dir, 'before'), Buffer.alloc(10 * MB, 1))

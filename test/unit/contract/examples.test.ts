@@ -3,6 +3,7 @@ import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, statSync } fr
 import { join } from 'node:path'
 import { beforeEach, describe, expect, it } from 'vitest'
 import type { ContractRunner } from '../../../src/contract/index.js'
+import { NEEDS_CC } from '../../helpers/needs.js'
 import { build, example, keyOf, makeDir, makeExecution, makeRunner, setSandbox, textOf } from './helpers.js'
 
 /** A contract directory with the example's bin/, as the devnet makes it. */
@@ -42,7 +43,7 @@ describe.each(['off', 'auto'] as const)('examples with the sandbox %s', { timeou
     }
   })
 
-  it('echo and echo-node answer the same', async () => {
+  it('echo and echo-node answer the same', NEEDS_CC, async () => {
     const every = Buffer.from(Array.from({ length: 256 }, (_, byte) => byte)).toString('latin1')
     const inputs = [['hello'], [], ['Zürich äöü'], [every, 'x'.repeat(100_000)]]
     const compiled = build('cc', ['-O2', '-Wall', '-Werror', '-o', '%o', example('echo/echo.c')])

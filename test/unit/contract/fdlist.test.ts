@@ -1,24 +1,30 @@
+// Slow: compiles contracts, and serves a thousand users in each language.
 import { randomBytes } from 'node:crypto'
 import { existsSync, readdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, type TestOptions } from 'vitest'
+import { NEEDS_CC, NEEDS_PYTHON, needs } from '../../helpers/needs.js'
 import { build, example, fixture, keyOf, makeDir, makeExecution, makeRunner, NODE, textOf } from './helpers.js'
 
 const MIB = 1024 * 1024
 const hasGo = existsSync('/usr/local/go/bin/go') || existsSync('/usr/bin/go')
 const goCommand = existsSync('/usr/local/go/bin/go') ? '/usr/local/go/bin/go' : '/usr/bin/go'
 
-const echoes: [name: string, make: () => string][] = [
+// Go compiles its standard library at the first build, which is quicker without optimisation and debug data.
+const GO_BUILD = ['build', '-gcflags=all=-N -l -dwarf=false', '-ldflags=-w', '-o', '%o', fixture('echo.go')]
+
+type Echo = [name: string, make: () => string, needed?: TestOptions]
+
+const scripts: Echo[] = [
   ['bash', () => fixture('echo.sh')],
-  ['Python', () => fixture('echo.py')],
-  ['Node', () => example('echo-node/bin/echo.mjs')],
-  ['C', () => build('cc', ['-O2', '-o', '%o', example('echo/echo.c')])]
+  ['Python', () => fixture('echo.py'), NEEDS_PYTHON],
+  ['Node', () => example('echo-node/bin/echo.mjs')]
 ]
-if (hasGo) {
-  // Go compiles its standard library at the first build, which is quicker without optimisation and debug data.
-  const args = ['build', '-gcflags=all=-N -l -dwarf=false', '-ldflags=-w', '-o', '%o', fixture('echo.go')]
-  echoes.push(['Go', () => build(goCommand, args, { GO111MODULE: 'off', GOGC: '400' })])
-}
+const echoes: Echo[] = [
+  ...scripts,
+  ['C', () => build('cc', ['-O2', '-o', '%o', example('echo/echo.c')]), NEEDS_CC],
+  ['Go', () => build(goCommand, GO_BUILD, { GO111MODULE: 'off', GOGC: '400' }), needs('go', hasGo)]
+]
 
 describe('the fdlist interface', () => {
   it('gives the contract the list on standard input byte for byte', async () => {
@@ -54,20 +60,21 @@ describe('the fdlist interface', () => {
 }`)
   })
 
-  it.each(echoes)('passes 0 bytes to 8 MiB for each user, both ways: %s', { timeout: 120_000 }, async (name, make) => {
-    const runner = makeRunner(make(), { limits: { ledgerOutputBytes: 64 * MIB } })
-    // Upper-case letters, which every echo leaves alone.
-    const big = Buffer.alloc(8 * MIB, 'HOT POCKET ')
-    const outcome = await runner.execute(
-      makeExecution([['A'], [], [big], ['TWO ', 'PARTS'], [big], ['B'.repeat(65_537)]])
-    )
-    expect(outcome.reason, name).toBeNull()
-    expect(outcome.outputs.map(({ user }) => user)).toEqual([0, 2, 3, 4, 5].map((index) => keyOf(0x100 + index)))
-    expect(textOf(outcome, 0)).toBe('A')
-    expect(textOf(outcome, 3)).toBe('TWO PARTS')
-    expect(textOf(outcome, 5)).toBe('B'.repeat(65_537))
-    for (const user of [2, 4]) expect(Buffer.from(textOf(outcome, user)).equals(big)).toBe(true)
-  })
+  for (const [name, make, needed] of echoes)
+    it(`passes 0 bytes to 8 MiB for each user, both ways: ${name}`, { ...needed, timeout: 120_000 }, async () => {
+      const runner = makeRunner(make(), { limits: { ledgerOutputBytes: 64 * MIB } })
+      // Upper-case letters, which every echo leaves alone.
+      const big = Buffer.alloc(8 * MIB, 'HOT POCKET ')
+      const outcome = await runner.execute(
+        makeExecution([['A'], [], [big], ['TWO ', 'PARTS'], [big], ['B'.repeat(65_537)]])
+      )
+      expect(outcome.reason, name).toBeNull()
+      expect(outcome.outputs.map(({ user }) => user)).toEqual([0, 2, 3, 4, 5].map((index) => keyOf(0x100 + index)))
+      expect(textOf(outcome, 0)).toBe('A')
+      expect(textOf(outcome, 3)).toBe('TWO PARTS')
+      expect(textOf(outcome, 5)).toBe('B'.repeat(65_537))
+      for (const user of [2, 4]) expect(Buffer.from(textOf(outcome, user)).equals(big)).toBe(true)
+    })
 
   it('joins more inputs of a user than one system call takes', async () => {
     const inputs = Array.from({ length: 3000 }, (_, index) => (index % 7 === 0 ? '' : `${index} `))
@@ -75,28 +82,25 @@ describe('the fdlist interface', () => {
     expect(textOf(outcome)).toBe(inputs.join(''))
   })
 
-  it('passes any byte', async () => {
+  it('passes any byte', NEEDS_PYTHON, async () => {
     const bytes = randomBytes(100_000)
     const outcome = await makeRunner(fixture('echo.py')).execute(makeExecution([[bytes]]))
     expect(Buffer.from(outcome.outputs[0]?.content ?? []).equals(bytes)).toBe(true)
   })
 
-  it.each([
-    ['bash', fixture('echo.sh')],
-    ['Python', fixture('echo.py')],
-    ['Node', example('echo-node/bin/echo.mjs')]
-  ])('serves 1,000 users at once: %s', { timeout: 120_000 }, async (_name, binary) => {
-    const runner = makeRunner(binary)
-    const users = Array.from({ length: 1000 }, (_, index) => (index % 3 === 0 ? [] : [`USER ${index}`]))
-    for (const seq of [1, 2]) {
-      const outcome = await runner.execute(makeExecution(users, seq))
-      expect(outcome.reason).toBeNull()
-      expect(outcome.outputs).toHaveLength(666)
-      for (const [index, inputs] of users.entries()) expect(textOf(outcome, index)).toBe(inputs.join(''))
-    }
-  })
+  for (const [name, make, needed] of scripts)
+    it(`serves 1,000 users at once: ${name}`, { ...needed, timeout: 120_000 }, async () => {
+      const runner = makeRunner(make())
+      const users = Array.from({ length: 1000 }, (_, index) => (index % 3 === 0 ? [] : [`USER ${index}`]))
+      for (const seq of [1, 2]) {
+        const outcome = await runner.execute(makeExecution(users, seq))
+        expect(outcome.reason).toBeNull()
+        expect(outcome.outputs).toHaveLength(666)
+        for (const [index, inputs] of users.entries()) expect(textOf(outcome, index)).toBe(inputs.join(''))
+      }
+    })
 
-  it('lets nothing of the node in', async () => {
+  it('lets nothing of the node in', NEEDS_PYTHON, async () => {
     process.env.HP_TEST_SECRET = 'secret'
     const runner = makeRunner(fixture('probe.py'))
     const outcome = await runner.execute(makeExecution([['x'], []]))
@@ -115,7 +119,7 @@ describe('the fdlist interface', () => {
     expect(seen.openFiles).toBeGreaterThanOrEqual(1024)
   })
 
-  it('leaves no descriptor open in the node', async () => {
+  it('leaves no descriptor open in the node', NEEDS_PYTHON, async () => {
     const runner = makeRunner(fixture('echo.py'))
     const count = () => readdirSync('/proc/self/fd').length
     await runner.execute(makeExecution([['x'], []], 1))

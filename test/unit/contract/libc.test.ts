@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import type { CLibrary } from '../../../src/contract/libc/binding.js'
 import { type BoundLibc, bindLibc, describeLacks, hasCalls, openLibrary, REQUIRED } from '../../../src/contract/libc.js'
+import { needs } from '../../helpers/needs.js'
 import { makeExecution, makeRunner, NODE, textOf } from './helpers.js'
 
 const library = openLibrary()
@@ -30,7 +31,7 @@ async function runWith(libc: BoundLibc): Promise<{ text: string; dir: string }> 
 
 const messages = `Length: 3\nPubkey: ${NODE}\n\none` + `Length: 3\nPubkey: ${NODE}\n\ntwo`
 
-describe.skipIf(library === null)('a C library', () => {
+describe('a C library', needs('a C library that can be called', library !== null), () => {
   it('that lacks nothing needs no word', () => {
     expect(describeLacks(bindWithout().libc)).toEqual([])
   })

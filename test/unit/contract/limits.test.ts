@@ -1,3 +1,4 @@
+// Slow: contracts use up their CPU time and memory.
 import fs, { existsSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { syncBuiltinESMExports } from 'node:module'
 import { join } from 'node:path'
@@ -5,6 +6,7 @@ import { describe, expect, it, vi } from 'vitest'
 import { loadLibc } from '../../../src/contract/libc.js'
 import { readUsage } from '../../../src/contract/process/process-tree.js'
 import { RunMarker } from '../../../src/contract/process/run-marker.js'
+import { NEEDS_PYTHON } from '../../helpers/needs.js'
 import { fixture, isAlive, makeDir, makeExecution, makeRunner, onCleanup, textOf, until } from './helpers.js'
 
 const MIB = 1024 * 1024
@@ -142,7 +144,7 @@ describe('limits of an execution', () => {
 
   it.each(['auto', 'off'] as const)(
     'counts processes behind dead children, sandbox %s',
-    { timeout: 30_000 },
+    { ...NEEDS_PYTHON, timeout: 30_000 },
     async (mode) => {
       const code =
         'import os, time\nfor i in range(60):\n  if os.fork() == 0:\n    time.sleep(i > 30 and 20)\n    os._exit(0)\ntime.sleep(2)'
@@ -155,7 +157,7 @@ describe('limits of an execution', () => {
 
   it.each(['auto', 'off'] as const)(
     'sees a process whose first thread has ended, sandbox %s',
-    { timeout: 30_000 },
+    { ...NEEDS_PYTHON, timeout: 30_000 },
     async (mode) => {
       const exit = process.arch === 'x64' ? 60 : 93
       const code = `
@@ -178,7 +180,7 @@ ctypes.CDLL(None).syscall(${exit}, 0)`
 
   it.each(['auto', 'off'] as const)(
     'counts once what forked processes share, sandbox %s',
-    { timeout: 30_000 },
+    { ...NEEDS_PYTHON, timeout: 30_000 },
     async (mode) => {
       const run = async (use: string) => {
         const code = `
@@ -203,7 +205,7 @@ for _ in range(8): os.wait()`
 
   it.each(['auto', 'off'] as const)(
     'counts the CPU time of dead children, sandbox %s',
-    { timeout: 30_000 },
+    { ...NEEDS_PYTHON, timeout: 30_000 },
     async (mode) => {
       const code = `
 import os, time

@@ -3,6 +3,7 @@ import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { listDescendants, readUsage } from '../../../src/contract/process/process-tree.js'
 import { MINIMAL_LIBC } from '../../helpers/minimal-libc.js'
+import { needs } from '../../helpers/needs.js'
 import { makeDir, makeExecution, makeRunner, textOf, until } from './helpers.js'
 
 const scoreOf = (pid: number | string) => readFileSync(`/proc/${pid}/oom_score_adj`, 'utf8').trim()
@@ -16,7 +17,7 @@ child=$(cat /proc/self/oom_score_adj)
 while [ ! -e state/stray ]; do sleep 0.01; done
 echo "$mine $child $(cat state/stray)" >&6`
 
-describe.skipIf(!existsSync('/proc/self/oom_score_adj'))('where memory runs out', () => {
+describe('where memory runs out', needs('oom_score_adj in /proc', existsSync('/proc/self/oom_score_adj')), () => {
   for (const mode of ['auto', 'off'] as const) {
     for (const libc of [undefined, MINIMAL_LIBC]) {
       const way = `sandbox ${mode}, ${libc !== undefined ? 'without' : 'with'} optional calls of the C library`

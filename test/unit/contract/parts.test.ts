@@ -40,6 +40,7 @@ import { Watchdog } from '../../../src/contract/process/watchdog.js'
 import { findPrograms, programPaths } from '../../../src/contract/sandbox/programs.js'
 import { findShebangFault } from '../../../src/contract/shebang.js'
 import { chooseTempDir, closeQuietly, readWhole, TempFiles } from '../../../src/contract/temp-files.js'
+import { needs } from '../../helpers/needs.js'
 import { withoutDescriptors } from '../../helpers/no-descriptors.js'
 import { canMountDisks, mountSmallDisk, releaseDisk } from '../../helpers/small-disk.js'
 import { keyOf, makeDir, makeExecution, NODE, onCleanup } from './helpers.js'
@@ -470,25 +471,29 @@ describe('DiskUsage', () => {
     expect(reason).toBe('disk limit of 524288 bytes')
   })
 
-  it.skipIf(!canMountDisks())('takes what has come for what a process holds that hides its descriptors', () => {
-    const dir = makeDir()
-    mountSmallDisk(dir, 8)
-    onCleanup(() => releaseDisk(dir))
-    becomeOtherUser()
-    const usage = new DiskUsage(dir)
-    const limit = 1024 * 1024
-    // With the clock stopped, one look completes a count however busy the machine is.
-    const clock = vi.spyOn(performance, 'now').mockReturnValue(0)
-    onCleanup(() => clock.mockRestore())
-    // Root's, which shows nothing to others.
-    const look = () => usage.look(limit, [1])
-    expect(look()).toBeNull()
-    const file = openSync(join(dir, 'file'), 'w+')
-    onCleanup(() => closeQuietly(file))
-    unlinkSync(join(dir, 'file'))
-    writeSync(file, Buffer.alloc(2 * limit))
-    expect(look()).toBe(`disk limit of ${limit} bytes`)
-  })
+  it(
+    'takes what has come for what a process holds that hides its descriptors',
+    needs('root, to mount a file system', canMountDisks()),
+    () => {
+      const dir = makeDir()
+      mountSmallDisk(dir, 8)
+      onCleanup(() => releaseDisk(dir))
+      becomeOtherUser()
+      const usage = new DiskUsage(dir)
+      const limit = 1024 * 1024
+      // With the clock stopped, one look completes a count however busy the machine is.
+      const clock = vi.spyOn(performance, 'now').mockReturnValue(0)
+      onCleanup(() => clock.mockRestore())
+      // Root's, which shows nothing to others.
+      const look = () => usage.look(limit, [1])
+      expect(look()).toBeNull()
+      const file = openSync(join(dir, 'file'), 'w+')
+      onCleanup(() => closeQuietly(file))
+      unlinkSync(join(dir, 'file'))
+      writeSync(file, Buffer.alloc(2 * limit))
+      expect(look()).toBe(`disk limit of ${limit} bytes`)
+    }
+  )
 })
 
 describe('LogFile', () => {

@@ -3,6 +3,7 @@ import { describe, expect, it } from 'vitest'
 import { createKeyPair } from '../../../src/crypto/index.js'
 import { NetworkError } from '../../../src/network/index.js'
 import { createWebRtc } from '../../../src/network/optional-services.js'
+import { needs } from '../../helpers/needs.js'
 import { startNode, waitReady } from './helpers.js'
 
 const hasIpv6 = Object.values(networkInterfaces()).some((each) => each?.some(({ address }) => address === '::1'))
@@ -22,7 +23,7 @@ describe('addresses of each kind', { timeout: 60_000 }, () => {
     })
   })
 
-  it.skipIf(!hasIpv6)('IPv6 is listened on and dialled', async () => {
+  it('IPv6 is listened on and dialled', needs('IPv6', hasIpv6), async () => {
     const node = await startNode(createKeyPair(), { listen: { host: '::1' } })
     expect(node.address).toMatch(/^\/ip6\/::1\/tcp\/\d+\/ws\/p2p\//)
     const other = await startNode(createKeyPair(), { peers: [node.address], listen: { host: '::1' } })

@@ -5,24 +5,28 @@ import { isMainThread } from 'node:worker_threads'
 import { expect, it } from 'vitest'
 import type { NodeView } from '../../../src/node/operator/node-view.js'
 import { createOperations } from '../../../src/node/operator/operations.js'
+import { needs } from '../../helpers/needs.js'
 
 const NOBODY = 65_534
 const canChange = process.getuid?.() === 0 && isMainThread
-if (!canChange) console.warn('skipped: a file where the node may not write (only root can become another user)')
 
-it.skipIf(!canChange)('a file where the user of the node may not write: says who writes it', async () => {
-  const dir = await mkdtemp(join(tmpdir(), 'hp-operations-'))
-  const ledgers = { pin: () => () => {}, tip: () => ({ seq: 1 }), first: () => 1 }
-  const { signal } = new AbortController()
-  const { exportLedgers } = createOperations({ ledgers, signal } as unknown as NodeView)
-  process.seteuid?.(NOBODY)
-  try {
-    await expect(exportLedgers({ path: join(dir, 'file') }, signal)).rejects.toMatchObject({
-      code: 'refused',
-      message: expect.stringMatching(/EACCES.*; the node writes it, as user 65534: name a place where that user may/)
-    })
-  } finally {
-    process.seteuid?.(0)
-    await rm(dir, { recursive: true })
+it(
+  'a file where the user of the node may not write: says who writes it',
+  needs('root, to become another user', canChange),
+  async () => {
+    const dir = await mkdtemp(join(tmpdir(), 'hp-operations-'))
+    const ledgers = { pin: () => () => {}, tip: () => ({ seq: 1 }), first: () => 1 }
+    const { signal } = new AbortController()
+    const { exportLedgers } = createOperations({ ledgers, signal } as unknown as NodeView)
+    process.seteuid?.(NOBODY)
+    try {
+      await expect(exportLedgers({ path: join(dir, 'file') }, signal)).rejects.toMatchObject({
+        code: 'refused',
+        message: expect.stringMatching(/EACCES.*; the node writes it, as user 65534: name a place where that user may/)
+      })
+    } finally {
+      process.seteuid?.(0)
+      await rm(dir, { recursive: true })
+    }
   }
-})
+)

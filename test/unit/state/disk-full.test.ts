@@ -10,6 +10,7 @@ import {
   StateStore as Store,
   syncState
 } from '../../../src/state/index.js'
+import { needs } from '../../helpers/needs.js'
 import { serveTree } from './crash/serve-tree.js'
 import { log, makeBytes, Sandbox } from './helpers.js'
 
@@ -32,9 +33,8 @@ function canMount(): boolean {
 }
 
 const isAllowed = canMount()
-if (!isAllowed) console.warn('skipped: a full disk (only root may mount a file system for it)')
 
-describe.skipIf(!isAllowed)('a full disk', { timeout: 240_000 }, () => {
+describe('a full disk', { ...needs('root, to mount a file system', isAllowed), timeout: 240_000 }, () => {
   let box: Sandbox
   let disk: string
   let store: StateStore

@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import { pino } from 'pino'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { StateStore } from '../../../src/state/index.js'
+import { needs } from '../../helpers/needs.js'
 import { canMountDisks, fillDisk, mountSmallDisk, releaseDisk } from '../../helpers/small-disk.js'
 
 const MB = 1024 * 1024
@@ -11,7 +12,7 @@ const DISK_MB = 64
 
 const isPossible = canMountDisks()
 
-describe.skipIf(!isPossible)('room for the commit of a state', () => {
+describe('room for the commit of a state', needs('root, to mount a file system', isPossible), () => {
   let dir: string
   let store: StateStore
 

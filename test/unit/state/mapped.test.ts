@@ -1,5 +1,6 @@
 import { execFileSync, spawnSync } from 'node:child_process'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
+import { needs } from '../../helpers/needs.js'
 import { MEMORY_DIR, Sandbox } from './helpers.js'
 
 /** Reads a page through a shared mapping, then writes it: what databases do that write their files as memory. */
@@ -9,9 +10,8 @@ with open(sys.argv[1], 'r+b') as file, mmap.mmap(file.fileno(), 0) as memory:
     memory[0] = memory[0] ^ 1
 `
 const isPossible = MEMORY_DIR !== undefined && spawnSync('python3', ['-c', 'import mmap']).status === 0
-if (!isPossible) console.warn('skipped: a state in memory (needs a tmpfs at /dev/shm, and python3)')
 
-describe.skipIf(!isPossible)('a state in memory', { timeout: 60_000 }, () => {
+describe('a state in memory', { ...needs('python3, and a tmpfs at /dev/shm', isPossible), timeout: 60_000 }, () => {
   let box: Sandbox
   beforeEach(() => {
     box = new Sandbox(MEMORY_DIR)

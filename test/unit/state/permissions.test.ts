@@ -3,15 +3,18 @@ import path from 'node:path'
 import { isMainThread } from 'node:worker_threads'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import type { StateStore } from '../../../src/state/index.js'
+import { needs } from '../../helpers/needs.js'
 import { listTree, makeBytes, Sandbox } from './helpers.js'
 
 /** Any user but root, for whom permissions mean nothing. */
 const NOBODY = 65_534
 const isRoot = process.getuid?.() === 0
 const canChange = !isRoot || isMainThread
-if (!canChange) console.warn('skipped: permissions (root cannot become another user in a thread)')
 
-describe.skipIf(!canChange)('permissions that a program took away from its own files', { timeout: 60_000 }, () => {
+describe('permissions that a program took away from its own files', {
+  ...needs('the main thread, where root can become another user', canChange),
+  timeout: 60_000
+}, () => {
   let box: Sandbox
   let store: StateStore
   let root: string

@@ -8,10 +8,10 @@ import { RETRY_SCANS } from '../../../src/state/dir-watch.js'
 import { hashState, type StateStore } from '../../../src/state/index.js'
 import { Inotify, isNotifying } from '../../../src/state/inotify.js'
 import { WATCHED_ENTRIES_MIN } from '../../../src/state/watcher.js'
+import { needs } from '../../helpers/needs.js'
 import { DISK_DIR, listTree, Sandbox } from './helpers.js'
 
 const isPossible = isNotifying(DISK_DIR)
-if (!isPossible) console.warn('skipped: watching a state (needs ext4, XFS or Btrfs)')
 
 const libc = koffi.load(null)
 const mmap = libc.func('intptr_t mmap(intptr_t at, size_t length, int protection, int flags, int fd, long offset)')
@@ -145,7 +145,7 @@ function act(action: keyof typeof ACTIONS, first: number, second: number): void 
   ACTIONS[action]({ ...existing, fresh: `${pick(dirs, second)}/${name}`, outside: `${box.dir}/${name}` }, second)
 }
 
-describe.skipIf(!isPossible)('a watched state', () => {
+describe('a watched state', needs('ext4, XFS or Btrfs', isPossible), () => {
   beforeEach(async () => {
     // Both clocks stand still a day ahead. Every file then looks old, and no pause looks like a rewind.
     vi.useFakeTimers({ now: Date.now() + 86_400_000, toFake: ['Date', 'performance'] })
@@ -220,7 +220,7 @@ describe.skipIf(!isPossible)('a watched state', () => {
 
   it('finds a change whose event was lost in an overflow', async ({ skip }) => {
     const queueLength = Number(fs.readFileSync('/proc/sys/fs/inotify/max_queued_events', 'utf8'))
-    if (queueLength > 100_000) skip()
+    if (queueLength > 100_000) skip('the queue of inotify is too long to overflow')
     // The kernel merges equal events in a row, so two files take turns.
     for (let i = 0; i <= queueLength; i++) fs.chmodSync(box.path(i % 2 === 0 ? 'f0' : 'f4'), 0o644)
     box.write('c/f3', 'changed')
@@ -268,7 +268,8 @@ describe.skipIf(!isPossible)('a watched state', () => {
   })
 
   it('finds a file system that is mounted inside it', async ({ skip }) => {
-    if (spawnSync('mount', ['-t', 'tmpfs', 'tmpfs', box.path('a/b')]).status !== 0) skip()
+    if (spawnSync('mount', ['-t', 'tmpfs', 'tmpfs', box.path('a/b')]).status !== 0)
+      skip('needs root, to mount a file system')
     try {
       expect(await expectTrueScan()).toBe(true)
     } finally {

@@ -7,6 +7,7 @@ import { WriterCounter } from '../../../src/state/fanotify.js'
 import { BLOCK_BYTES, hashState } from '../../../src/state/index.js'
 import { isNotifying } from '../../../src/state/inotify.js'
 import { PAUSE_EXECUTIONS, WriteTracker } from '../../../src/state/write-tracker.js'
+import { skipFor } from '../../helpers/needs.js'
 import { findTracingLack } from '../../helpers/tracing-lack.js'
 import { fixture, makeExecution, makeRunner, type TestOptions, textOf } from '../contract/helpers.js'
 import { DISK_DIR, makeBytes, Sandbox } from './helpers.js'
@@ -21,8 +22,7 @@ const UNLOGGED = 'map aio splice sendfile copy punch truncate reopen pwritev2 fa
 )
 
 async function findLack(): Promise<string | null> {
-  if (spawnSync('cc', ['--version']).status !== 0 || !fs.existsSync('/usr/bin/python3'))
-    return 'it needs cc and python3'
+  if (spawnSync('cc', ['--version']).status !== 0 || !fs.existsSync('/usr/bin/python3')) return 'needs cc and python3'
   const fd = fs.openSync(DISK_DIR, 'r')
   const counter = isNotifying(DISK_DIR) ? WriterCounter.open(fd) : undefined
   fs.closeSync(fd)
@@ -31,9 +31,8 @@ async function findLack(): Promise<string | null> {
 }
 
 const lack = await findLack()
-if (lack !== null) console.warn(`skipped: the log of writes (${lack})`)
 
-describe.skipIf(lack !== null)('the log of writes', () => {
+describe('the log of writes', skipFor(lack), () => {
   let scribe: string
   beforeAll(() => {
     scribe = path.join(fs.mkdtempSync(path.join(DISK_DIR, 'hp-scribe-')), 'scribe')

@@ -4,9 +4,10 @@ import { join } from 'node:path'
 import { pino } from 'pino'
 import { expect, it, vi } from 'vitest'
 import { followCertificate } from '../../../src/users/index.js'
+import { needs } from '../../helpers/needs.js'
 import { createCertificate, hasOpenssl, RawUser, startServer } from './helpers.js'
 
-it.skipIf(!hasOpenssl)('a renewed certificate is served without a new start, half a one never', async () => {
+it('a renewed certificate is served without a new start, half a one never', needs('openssl', hasOpenssl), async () => {
   const dir = await mkdtemp(join(tmpdir(), 'hp-tls-'))
   const paths = { certPath: join(dir, 'cert.pem'), keyPath: join(dir, 'key.pem') }
   const [old, renewed] = [createCertificate(), createCertificate()]

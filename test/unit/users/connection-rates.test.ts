@@ -4,6 +4,7 @@ import { pino } from 'pino'
 import { afterEach, describe, expect, it } from 'vitest'
 import { ConnectionRates } from '../../../src/users/connection-rates.js'
 import { CloseCode, DEFAULT_USER_LIMITS, type UserLimits } from '../../../src/users/index.js'
+import { needs } from '../../helpers/needs.js'
 import { createCertificate, hasOpenssl, RawUser, startServer, type TestServer, until } from './helpers.js'
 
 const running: TestServer[] = []
@@ -114,7 +115,7 @@ describe('a user port', () => {
     expect((await user.closed).code).toBe(CloseCode.tooManyNew)
   })
 
-  it.skipIf(!hasOpenssl)('says so over TLS as well (needs the program openssl)', async () => {
+  it('says so over TLS as well', needs('openssl', hasOpenssl), async () => {
     const tls = createCertificate()
     const { url } = await start({ limits: few, now: () => 0, tls })
     const options = { ca: tls.cert }

@@ -1,6 +1,7 @@
 import { afterEach, describe, expect, it } from 'vitest'
 import { createKeyPair } from '../../../src/crypto/index.js'
 import { ListenError } from '../../../src/users/index.js'
+import { needs } from '../../helpers/needs.js'
 import { createCertificate, hasOpenssl, RawUser, startServer, type TestServer, until } from './helpers.js'
 
 const running: TestServer[] = []
@@ -221,7 +222,7 @@ describe('start and stop', () => {
 })
 
 describe('wss', () => {
-  it.skipIf(!hasOpenssl)('serves users with a certificate (needs the program openssl)', async () => {
+  it('serves users with a certificate', needs('openssl', hasOpenssl), async () => {
     const tls = createCertificate()
     const { url, server, taken } = await start({ tls })
     expect(server.status().address).toBe(url)

@@ -1,0 +1,23 @@
+import { spawnSync } from 'node:child_process'
+import { existsSync } from 'node:fs'
+import type { TestOptions } from 'vitest'
+
+declare module 'vitest' {
+  interface TaskMeta {
+    /** Why this machine cannot run the test. */
+    lack?: string
+  }
+}
+
+/** Options that skip a test or a group if `lack` is not null. Unlike `skipIf`, they give the run's summary the reason. */
+export function skipFor(lack: string | null): Pick<TestOptions, 'skip' | 'meta'> {
+  return lack === null ? {} : { skip: true, meta: { lack } }
+}
+
+/** Options that skip a test or a group unless the machine has `what`. */
+export function needs(what: string, isThere: boolean): Pick<TestOptions, 'skip' | 'meta'> {
+  return skipFor(isThere ? null : `needs ${what}`)
+}
+
+export const NEEDS_PYTHON = needs('python3', existsSync('/usr/bin/python3'))
+export const NEEDS_CC = needs('cc', spawnSync('cc', ['--version']).status === 0)
