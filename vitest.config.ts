@@ -2,6 +2,8 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { defineConfig } from 'vitest/config'
 import { builtSources } from './test/helpers/built-sources.js'
 import { countIdleCores } from './test/helpers/idle-cores.js'
+import { setOf } from './test/helpers/sets.js'
+import { patternOf, readSkipped, SkipReporter } from './test/helpers/skip-report.js'
 import { SlowestFirst } from './test/helpers/slowest-first.js'
 
 // Node.js parses these certificates at every start, which takes longer than the start itself. No test needs them.
@@ -14,7 +16,7 @@ const LONG = [
 ]
 
 /** These files use up the machine on purpose, or need it undisturbed, and would fail beside others. */
-const EXCLUSIVE = ['test/process/{fork-bomb,floods}.test.ts']
+const EXCLUSIVE = ['test/process/fork-bomb.test.ts', 'test/process/floods.test.ts']
 
 /** Vitest can replace only the modules that it has transformed itself. */
 const REPLACES_MODULES = /vi\.(mock|doMock)\(/
@@ -22,12 +24,28 @@ const REPLACES_MODULES = /vi\.(mock|doMock)\(/
 /** A test file that measures or changes its whole process cannot share that process. */
 const NEEDS_OWN_PROCESS = /syncBuiltinESMExports|setFlagsFromString|memoryUsage|\/proc\/self\/fd|seteuid|no-descriptors/
 
-const unitFiles = readdirSync(new URL('test', import.meta.url), { recursive: true, encoding: 'utf8' })
-  .filter((file) => /^(unit|sim|fuzz)\/.*\.test\.ts$/.test(file))
-  .map((file) => `test/${file}`)
 const textOf = (file: string): string => readFileSync(new URL(file, import.meta.url), 'utf8')
+const allFiles = readdirSync(new URL('test', import.meta.url), { recursive: true, encoding: 'utf8' })
+  .filter((file) => file.endsWith('.test.ts'))
+  .map((file) => `test/${file}`)
+
+// HP_SET chooses the tests. `skipped` are those that the last `npm test` skipped, for a run with more rights.
+const set = process.env.HP_SET
+if (set !== undefined && !['quick', 'rest', 'all', 'skipped'].includes(set)) {
+  throw new Error(`HP_SET is ${set}: use quick, rest, all or skipped`)
+}
+const skipped = set === 'skipped' ? readSkipped() : undefined
+const files = allFiles.filter((file) => {
+  if (skipped !== undefined) return skipped.some((test) => test.file === file)
+  return set === undefined || set === 'all' || set === setOf(file, textOf(file))
+})
+
+const labFiles = files.filter((file) => file.startsWith('test/netns/'))
+const processFiles = files.filter((file) => /^test\/(process\/|smoke\/network)/.test(file))
+// A file in any other folder runs too.
+const unitFiles = files.filter((file) => !labFiles.includes(file) && !processFiles.includes(file))
 // The simulators compile the sources themselves, and leave large heaps behind.
-const onSources = unitFiles.filter((file) => file.startsWith('test/sim/') || REPLACES_MODULES.test(textOf(file)))
+const onSources = unitFiles.filter((file) => !/^test\/(unit|fuzz)\//.test(file) || REPLACES_MODULES.test(textOf(file)))
 // The fuzzer measures CPU time and turns on V8's coverage.
 const isolated = unitFiles.filter((file) => file.startsWith('test/fuzz/') || NEEDS_OWN_PROCESS.test(textOf(file)))
 
@@ -69,15 +87,19 @@ const units = {
 export default defineConfig({
   test: {
     sequence: { sequencer: SlowestFirst },
+    ...(set === 'quick' || set === 'all'
+      ? { reporters: ['default', new SkipReporter(allFiles.length - files.length)] }
+      : {}),
+    ...(skipped === undefined ? {} : { testNamePattern: patternOf(skipped), passWithNoTests: true }),
     projects: [
       // Real nodes in network namespaces; skipped with a word where they cannot be made.
-      { plugins, test: { ...realNodes, name: 'netns', include: ['test/netns/**/*.test.ts'], exclude } },
+      { plugins, test: { ...realNodes, name: 'netns', include: labFiles, exclude } },
       {
         plugins,
         test: {
           ...realNodes,
           name: 'process',
-          include: ['test/process/**/*.test.ts'],
+          include: processFiles,
           exclude: [...exclude, ...EXCLUSIVE]
         }
       },
@@ -86,7 +108,7 @@ export default defineConfig({
         test: {
           ...realNodes,
           name: 'process-exclusive',
-          include: EXCLUSIVE,
+          include: processFiles.filter((file) => EXCLUSIVE.includes(file)),
           maxWorkers: 1,
           sequence: { groupOrder: 2 }
         }
@@ -96,7 +118,7 @@ export default defineConfig({
         test: {
           ...units,
           name: 'unit',
-          include: ['test/{unit,sim,fuzz}/**/*.test.ts'],
+          include: unitFiles,
           exclude: [...isolated, ...onSources],
           // Loading libp2p anew for each file would take longer than most files' tests.
           isolate: false,

@@ -1,3 +1,4 @@
+// Slow: the fuzzer searches for planted faults.
 import { describe, expect, it } from 'vitest'
 import { Random } from '../sim/random.js'
 import { Coverage } from './engine/coverage.js'

@@ -5,10 +5,10 @@ const SLOW = [
   /process\/(crashes|recovery|chaos|malicious-peer|examples|agreement|join|moving-user|disk-room)\.test/,
   /process\/(rolling-update|rollout|templates|sdk|check|replay|monitoring|hotpocket-clients)\.test/,
   /process\/(lost-journal|scripted-user|contracts|alone)\.test/,
-  /test\/(sim|fuzz)\//,
+  /test\/(sim|fuzz|smoke)\//,
   /unit\/(ledger\/crash|state\/(sizes|crash\/kill|disk-full|cut-sync\.property|network-copy))\.test/,
   // These files mostly wait for timeouts, which costs nothing while the files above keep the cores busy.
-  /unit\/(samples|network\/(hello|duplicate-keys|backoff|silence))\.test/
+  /unit\/(samples|network\/(hello|admission|duplicate-keys|backoff|silence))\.test/
 ]
 
 const isSlow = ({ moduleId }: TestSpecification): boolean => SLOW.some((pattern) => pattern.test(moduleId))

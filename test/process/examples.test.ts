@@ -1,43 +1,9 @@
-import { createPublicKey, verify } from 'node:crypto'
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { checkOneChain } from '../helpers/chain.js'
 import { Cluster } from '../helpers/cluster.js'
-import type { User } from '../helpers/user.js'
-
-const SPKI_PREFIX = Buffer.from('302a300506032b6570032100', 'hex')
-
-interface Document {
-  text: string
-  signatures: { node: string; key: string; signature: string }[]
-}
-
-function expectSigned(document: Document, nodes: string[]): void {
-  expect(document.signatures.map(({ node }) => node)).toEqual([...nodes].sort())
-  for (const { key, signature } of document.signatures) {
-    const der = Buffer.concat([SPKI_PREFIX, Buffer.from(key, 'hex')])
-    const publicKey = createPublicKey({ key: der, format: 'der', type: 'spki' })
-    expect(verify(null, Buffer.from(document.text), publicKey, Buffer.from(signature, 'hex'))).toBe(true)
-  }
-  expect(new Set(document.signatures.map(({ key }) => key)).size).toBe(nodes.length)
-}
-
-/**
- * Asks until a quorum has signed. The contract waits a second for signatures, so starved nodes rightly leave some out or
- * disagree on the document.
- */
-function askForSignatures(cluster: Cluster, user: User, text: string): Promise<Document> {
-  return cluster.waitUntil(`a quorum to sign "${text}"`, async () => {
-    const [outputs, notices] = [user.outputs.length, user.notices.length]
-    user.send(`${text}\n`)
-    await cluster.waitUntil('an answer', () => user.outputs.length > outputs || user.notices.length > notices)
-    const output = user.outputs[outputs]
-    if (output === undefined) return null
-    const document = JSON.parse(Buffer.from(output).toString()) as Partial<Document>
-    return (document.signatures ?? []).length >= 3 ? (document as Document) : null
-  })
-}
+import { askForSignatures, expectSigned } from '../helpers/multisig.js'
 
 describe('the examples on a network of four', () => {
   it('echo-node answers', async () => {

@@ -8,31 +8,13 @@ import { callCli, callJson } from '../helpers/call-cli.js'
 import { checkOneChain } from '../helpers/chain.js'
 import { runCli } from '../helpers/cli.js'
 import { Cluster, onCleanup } from '../helpers/cluster.js'
-import { MAIN, NodeProcess } from '../helpers/node-process.js'
+import { addressOf, joinBy } from '../helpers/join.js'
+import { MAIN, type NodeProcess } from '../helpers/node-process.js'
 import { findFreePort, HOST } from '../helpers/ports.js'
 import { waitUntil } from '../helpers/wait.js'
 
-async function addressOf(node: NodeProcess): Promise<string> {
-  const { multiaddrs } = await callJson<{ multiaddrs: string[] }>(['id', node.dir])
-  return multiaddrs.find((address) => address.includes(HOST)) ?? (multiaddrs[0] as string)
-}
-
 async function networkOf(node: NodeProcess): Promise<string> {
   return (await callJson<{ networkId: string }>(['id', node.dir])).networkId
-}
-
-/** Makes the directory of a new node of the cluster by `hp-p2p join`. */
-async function joinBy(cluster: Cluster, name: string, extra: string[] = []): Promise<NodeProcess> {
-  const dir = join(cluster.dir, name)
-  const ports = { pubport: await findFreePort(), peerport: await findFreePort(), tcpport: await findFreePort() }
-  const flags = Object.entries(ports).flatMap(([key, port]) => [`--${key}`, String(port)])
-  const address = await addressOf(cluster.node(0))
-  const result = await runCli(['join', dir, address, '--no-start', ...flags, ...extra])
-  if (result.code !== 0) throw new Error(result.stderr)
-  const { publicKey } = await callJson<{ publicKey: string }>(['id', dir])
-  const node = new NodeProcess(dir, publicKey, `ws://${HOST}:${ports.pubport}`, ports)
-  cluster.nodes.push(node)
-  return node
 }
 
 describe('hp-p2p join', () => {

@@ -1,3 +1,4 @@
+// Slow: waits for real timeouts.
 import { once } from 'node:events'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { createServer } from 'node:net'

@@ -1,3 +1,4 @@
+// Slow: interrupts many copies.
 import fs from 'node:fs'
 import path from 'node:path'
 import fc from 'fast-check'

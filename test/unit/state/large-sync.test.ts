@@ -1,3 +1,4 @@
+// Slow: copies large states.
 import fs from 'node:fs'
 import { afterEach, beforeEach, expect, it } from 'vitest'
 import { BLOCK_BYTES, type FetchChunks, type StateStore, syncState } from '../../../src/state/index.js'

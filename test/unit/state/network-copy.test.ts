@@ -1,3 +1,4 @@
+// Slow: copies states between real peers.
 import fs from 'node:fs'
 import path from 'node:path'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'

@@ -1,3 +1,4 @@
+// Slow: works on large states.
 import fs from 'node:fs'
 import path from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'

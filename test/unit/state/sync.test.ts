@@ -1,3 +1,4 @@
+// Slow: copies many states.
 import fs from 'node:fs'
 import path from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'

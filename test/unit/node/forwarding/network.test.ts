@@ -1,3 +1,4 @@
+// Slow: runs networks of several nodes.
 import { afterEach, describe, expect, it, vi } from 'vitest'
 import type { ConfigWish } from '../../../../src/consensus/types.js'
 import type { TestUser } from './helpers.js'

@@ -1,0 +1,30 @@
+import { expect, it } from 'vitest'
+import { setOf } from '../helpers/sets.js'
+import { patternOf, summarise } from '../helpers/skip-report.js'
+
+it.each([
+  ['test/unit/new/a.test.ts', '', 'quick'],
+  ['test/smoke/a.test.ts', '', 'quick'],
+  ['test/unit/a.test.ts', '// Slow: copies a gigabyte.\n', 'rest'],
+  ['test/process/a.test.ts', '', 'rest'],
+  ['test/unheard-of/a.test.ts', '', 'rest']
+])('%s with the text %j is in the set %s', (file, text, set) => {
+  expect(setOf(file, text)).toBe(set)
+})
+
+const skipped = (file: string, reason: string, name = 'a test') => ({ file: `test/unit/${file}.test.ts`, name, reason })
+
+it('the summary has a line for each reason, however many tests it skips', () => {
+  const tests = [...['a', 'a', 'b', 'c', 'd'].map((file) => skipped(file, 'needs root')), skipped('e', 'needs cc')]
+  expect(summarise(tests, 0).split('\n')).toEqual([
+    'Skipped on this machine:',
+    '    1  needs cc (unit/e)',
+    '    5  needs root (unit/a, unit/b, unit/c and 1 more)'
+  ])
+  expect(summarise([], 7)).toMatch(/: nothing\n.*test:all.* 7 files/)
+})
+
+it('skipped tests are found again by their whole names', () => {
+  const pattern = patternOf(['a (b)', 'c.*'].map((name) => skipped('a', 'needs root', name)))
+  expect(['a (b)', 'c.*', 'a b', 'cc', 'a (b) c'].filter((name) => pattern.test(name))).toEqual(['a (b)', 'c.*'])
+})
