@@ -1,5 +1,5 @@
-import { CodecError } from '../codec/index.js'
-import type { LedgerLink } from './check.js'
+import { CodecError, decodeLedgerRecord } from '../codec/index.js'
+import { findLedgerProblem, type LedgerLink } from './check.js'
 import type { LedgerDb, WriteOp } from './db.js'
 import { LedgerStoreError } from './errors.js'
 import { encodeSeq, KEYS } from './keys.js'
@@ -15,6 +15,11 @@ export interface Start {
   milestones: Iterable<Uint8Array> | AsyncIterable<Uint8Array>
   /** The ledger after which the chain continues. It may change the config itself. */
   base: Uint8Array
+  /**
+   * The whole record of the ledger after the base, which proves that the base was closed. It is checked and not stored.
+   * Only a caller that checks the following ledgers itself may leave it out.
+   */
+  next?: Uint8Array
 }
 
 /** Milestones that one batch writes. */
@@ -23,7 +28,7 @@ const BATCH = 100
 /** Verifies a start as `writeStart` does, and writes nothing. @throws LedgerStoreError 'not-proven' */
 export async function checkStart(
   chain: Chain,
-  { milestones, base: baseBytes }: Start,
+  { milestones, base: baseBytes, next }: Start,
   linkAt: (seq: number) => Promise<LedgerLink | null>
 ): Promise<void> {
   const trust = new TrustChain(chain.genesis)
@@ -39,12 +44,23 @@ export async function checkStart(
     const { seq } = entry.header
     if (seq > tip.seq && trust.seq <= tip.seq) checkInForce(seq)
     check(`ledger ${seq}`, () => trust.advance(entry))
-    if (seq <= tip.seq && (await linkAt(seq))?.hash !== entry.hash) {
+    // The milestones below the kept ledgers may come from a liar. They must not keep a true start out.
+    if (seq >= chain.first - 1 && seq <= tip.seq && (await linkAt(seq))?.hash !== entry.hash) {
       throw notProven(`ledger ${seq}`, 'it is not the one that is here')
     }
   }
   if (trust.seq <= tip.seq) checkInForce(base.header.seq)
-  check(`ledger ${base.header.seq}`, () => trust.acceptBase(base))
+  checkBase(trust, base, next)
+}
+
+function checkBase(trust: TrustChain, base: LedgerEntry, next: Start['next']): void {
+  const { seq } = base.header
+  check(`ledger ${seq}`, () => trust.acceptBase(base))
+  if (next === undefined) return
+  check(`ledger ${seq + 1}, which must show that ledger ${seq} was closed`, () => {
+    const { ledger, certificate } = decodeLedgerRecord(next, trust.config.unl)
+    return findLedgerProblem(ledger, certificate, base, trust.config)
+  })
 }
 
 /**
@@ -77,7 +93,7 @@ export async function writeStart(
       await db.write(ops, { sync: false })
       ops = []
     }
-    check(`ledger ${base.header.seq}`, () => trust.acceptBase(base))
+    checkBase(trust, base, start.next)
     await db.write([...ops, ...finalOps, ...linkOps(base, start.base), ...boundsOps(base)], { sync: true })
     return base
   } catch (error) {

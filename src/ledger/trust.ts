@@ -5,7 +5,11 @@ import type { LedgerEntry } from './link-record.js'
 
 /**
  * Follows a chain's configs from its genesis, without the ledgers between them. Each ledger that changes the config (a
- * milestone) is certified under the previous config. protocols/ledger.md says what this proves.
+ * milestone) is certified under the previous config.
+ *
+ * A header names the config after its ledger, and not the config that closed it. If milestones are left out, a few
+ * precommits can therefore pass for a quorum. A ledger that passes here is known to be closed only once the next ledger
+ * passes too. protocols/ledger.md has the argument.
  */
 export class TrustChain {
   #last: LedgerLink
@@ -78,6 +82,10 @@ export class TrustChain {
     if (header.networkId !== before.networkId) return `networkId ${header.networkId} is of another network`
     if (header.seq <= before.seq) return `seq ${header.seq} is not after ${before.seq}`
     if (header.timeMs - before.timeMs < header.seq - before.seq) return `time ${header.timeMs} is too early for its seq`
-    return findClosingProblem(entry, entry.certificate(this.#config.unl), this.#config)
+    const { unl } = this.#config
+    const problem = findClosingProblem(entry, entry.certificate(unl), this.#config)
+    // A ledger takes one proposal from each validator at most.
+    if (problem !== null || header.seq === before.seq + 1 || header.proposals.length <= unl.length) return problem
+    return `it is built from ${header.proposals.length} proposals, and the UNL before it has ${unl.length}: changes of the config are left out`
   }
 }

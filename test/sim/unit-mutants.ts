@@ -1,4 +1,5 @@
 import type { Replacement } from './replacements.js'
+import { TRUST_MUTANTS } from './trust-mutants.js'
 
 /** A fault outside of the core: the tests named must fail with it. */
 export interface UnitMutant {
@@ -10,6 +11,7 @@ export interface UnitMutant {
 }
 
 export const UNIT_MUTANTS: UnitMutant[] = [
+  ...TRUST_MUTANTS,
   {
     name: 'a lagging validator keeps the inputs of its users',
     replacements: [{ file: 'node/forwarding/forwarding.ts', from: ' || this.#isLagging', to: '' }],

@@ -5,7 +5,7 @@ import { formatCount } from '../../format.js'
 import { LONG_TASK_TIMEOUT_MS, runLongTask } from '../long-task.js'
 import { loadBackup, orOffline } from '../node-api.js'
 import { type JsonOption, requireContractDir, wholeNumber } from '../options.js'
-import { formatRange, printFields, printLine, printValue } from '../output.js'
+import { formatRange, printFields, printLine, printNote, printValue } from '../output.js'
 
 interface ExportCommandOptions {
   from?: number
@@ -31,10 +31,17 @@ async function runExport(dir: string, file: string, options: ExportCommandOption
   ])
 }
 
+/** Warns of a chain that has nothing but its base, which may be a ledger that never closed. */
+export function noteUnconfirmed(first: number, last: number): void {
+  if (last === 0 || first <= last) return
+  printNote(`note: ledger ${last} is unconfirmed: only the ledger after it can prove that it was closed`)
+}
+
 async function runImport(dir: string, file: string, options: JsonOption): Promise<void> {
   await requireContractDir(dir)
   const { importDirectory } = await loadBackup()
   const result = await runLongTask(options, (task) => importDirectory(dir, file, task))
+  noteUnconfirmed(result.first, result.last)
   if (options.json) return printValue(result)
   printFields([
     ['network id', result.networkId],
@@ -48,6 +55,7 @@ async function runImport(dir: string, file: string, options: JsonOption): Promis
 export async function verifyFile(file: string, options: JsonOption): Promise<void> {
   const { verifyExport } = await loadBackup()
   const report = await runLongTask(options, (task) => verifyExport(file, task))
+  noteUnconfirmed(report.first, report.last)
   if (options.json) return printValue({ ok: true, ...report })
   const count = report.last - report.first + 1
   printLine(

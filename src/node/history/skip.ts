@@ -3,7 +3,7 @@ import type { PublicKey } from '../../consensus/types.js'
 import { decodeLinkRecord, KEPT_MIN, type LedgerStore, LedgerStoreError } from '../../ledger/index.js'
 import type { Network } from '../../network/index.js'
 import type { Chain } from '../consensus/chain.js'
-import { fetchStartRecords } from '../join/start-records.js'
+import { fetchStart } from '../join/start-records.js'
 
 /** This count asks for all ledgers that the peer has. */
 const ALL_LEDGERS = 2 ** 32 - 1
@@ -46,12 +46,11 @@ export async function skipLostLedgers(peers: readonly PublicKey[], options: Skip
 async function skipTo(peer: PublicKey, seq: number, options: SkipOptions): Promise<boolean> {
   const { network, ledgers, history, log, signal } = options
   try {
-    const records = await fetchStartRecords(network, peer, history === 'full' ? ALL_LEDGERS : history, signal)
-    const base = records.pop()
-    if (base === undefined || signal.aborted || ledgers.tip().seq !== seq) return false
+    const start = await fetchStart(network, peer, history === 'full' ? ALL_LEDGERS : history, signal)
+    if (start === null || signal.aborted || ledgers.tip().seq !== seq) return false
     // A gap this short can still be fetched, and skipping it would silence a validator for a while.
-    if (decodeLinkRecord(base).header.seq < seq + KEPT_MIN) return false
-    await ledgers.skipTo({ milestones: records, base })
+    if (decodeLinkRecord(start.base).header.seq < seq + KEPT_MIN) return false
+    await ledgers.skipTo(start)
     return true
   } catch (error) {
     if (signal.aborted) return false

@@ -1,15 +1,53 @@
+import { CodecError, LIMITS } from '../../codec/index.js'
 import * as pb from '../../codec/pb/join.js'
+import { LedgersRequest } from '../../codec/pb/sync.js'
 import type { PublicKey } from '../../consensus/types.js'
-import { LINK_RECORD_BYTES } from '../../ledger/index.js'
+import { decodeLinkRecord, LINK_RECORD_BYTES } from '../../ledger/index.js'
 import { type Network, RequestError } from '../../network/index.js'
 import { NodeError } from '../errors.js'
+import { SERVICES } from '../requests/services.js'
 import { JOIN_SERVICES } from './join-services.js'
 
 /** The limit is far above the number of config changes in any real network. */
 const START_RECORDS_MAX = 100_000
 /** The records stay in memory until all have arrived and can be checked. */
 const START_BYTES_MAX = 256 * 1024 * 1024
-const START_TIMEOUT_MS = 120_000
+const TIMEOUTS = { firstByteMs: 10_000, totalMs: 120_000 }
+
+/** What a peer offers as a start, unchecked. */
+export interface FetchedStart {
+  milestones: Uint8Array[]
+  base: Uint8Array
+  next: Uint8Array
+}
+
+/**
+ * Fetches a start with the ledger after its base. Returns null if the node should start from the genesis.
+ *
+ * @throws NodeError
+ */
+export async function fetchStart(
+  network: Network,
+  peer: PublicKey,
+  ledgers: number,
+  signal: AbortSignal
+): Promise<FetchedStart | null> {
+  const milestones = await fetchStartRecords(network, peer, ledgers, signal)
+  const base = milestones.pop()
+  if (base === undefined) return null
+  try {
+    const from = decodeLinkRecord(base).header.seq + 1
+    const request = LedgersRequest.encode({ from, count: 1 })
+    const options = { maxResponseBytes: LIMITS.recordBytes, timeouts: TIMEOUTS, signal }
+    for await (const next of network.requestStream(peer, SERVICES.ledgers, request, options)) {
+      return { milestones, base, next }
+    }
+    throw new NodeError(`the node lacks ledger ${from}, which must show that its start was closed: ask another node`)
+  } catch (error) {
+    if (!(error instanceof RequestError || error instanceof CodecError)) throw error
+    throw new NodeError(`the node did not hand over its ledgers: ${error.message}`)
+  }
+}
 
 /**
  * Fetches unchecked link records: the ledgers that changed the config, ascending, and then the base. The base lies at
@@ -27,11 +65,7 @@ export async function fetchStartRecords(
   const request = pb.StartRequest.encode({ ledgers })
   const records: Uint8Array[] = []
   let bytes = 0
-  const options = {
-    maxResponseBytes: LINK_RECORD_BYTES,
-    timeouts: { firstByteMs: 10_000, totalMs: START_TIMEOUT_MS },
-    signal
-  }
+  const options = { maxResponseBytes: LINK_RECORD_BYTES, timeouts: TIMEOUTS, signal }
   try {
     for await (const record of network.requestStream(peer, JOIN_SERVICES.start, request, options)) {
       bytes += record.length
