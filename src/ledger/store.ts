@@ -176,7 +176,7 @@ export class LedgerStore extends LedgerReader {
    *
    * @throws LedgerStoreError 'not-proven', also if the base is not above the tip
    */
-  async skipTo(start: { milestones: Uint8Array[]; base: Uint8Array }): Promise<void> {
+  async skipTo(start: Start & { milestones: Uint8Array[] }): Promise<void> {
     await this.#pruning
     await this.#exclusive(async () => {
       const chain = this.started()
