@@ -1,0 +1,276 @@
+import type { Timer } from '../../../src/consensus/events.js'
+import { quorumOf } from '../../../src/consensus/quorum.js'
+import type { Hash, PublicKey } from '../../../src/consensus/types.js'
+import { makeConfig, TIP } from '../../unit/consensus/helpers.js'
+import { Clock } from '../clock.js'
+import type { ClosedLedger } from '../messages.js'
+import { type Rules, rulesFor } from '../model/rules.js'
+import type { Core } from '../world.js'
+import { Attacker, type Cast } from './attacker.js'
+import type { Kind, Moment, Move, Tactic } from './moves.js'
+import { isAllowed } from './referee.js'
+import { Story } from './story.js'
+import { idOfProposal, type Message, placeOf, type Surroundings, Validator } from './validator.js'
+
+export interface Setting {
+  n: number
+  wire: number
+  /** The places of the Byzantine validators in the UNL. */
+  byzantine: number[]
+  /** The longest delay of an honest message in a timely network. The shortest is 1 ms. */
+  delayMs: number
+  /** The network is timely from this attempt of the first ledger on. */
+  timelyFrom: number
+  /** The game ends when this many ledgers have closed. */
+  ledgers: number
+  /** The attacker has won when a ledger takes more than this many attempts in a timely network. */
+  attemptsMax: number
+}
+
+/** What the attacker sees when the first honest validator enters an attempt. */
+export interface View {
+  /** The number of ledgers before this one. */
+  ledger: number
+  attempt: number
+  isTimely: boolean
+  /** The locks, pledges and provable quorums, without the names of ledgers and the numbers of attempts. */
+  state: string
+  /** Equal for honest validators that are bound to the same ledger. */
+  alike: number[]
+  /** Grows with the ledgers that compete, and with the validators that are locked against the newest lock. */
+  discord: number
+}
+
+export type Strategy = (view: View) => Move
+
+export interface Result {
+  end: 'closed' | 'endless attempts' | 'standstill' | 'fork' | 'forbidden vote'
+  /** The most attempts that one ledger has begun in a timely network. */
+  attempts: number
+  /** When each ledger first closed, and the honest validators whose proposals it lacks. */
+  closes: { atMs: number; hash: Hash; lacks: number[] }[]
+}
+
+interface Round {
+  seq: number
+  attempt: number
+  move: Move
+  attacker: Attacker
+}
+
+/** The network becomes timely by then, even if the attacker has kept the validators in an early attempt. */
+const TIMELY_BY_MS = 15_000
+/** No timeout is half as long. */
+const STANDSTILL_MS = 45_000
+/** A node that is behind waits this long before it fetches ledgers. */
+const PATIENCE_MS = 300
+
+/** One run of real cores, in which a strategy moves the Byzantine validators and the network. */
+export class Game implements Surroundings {
+  readonly clock = new Clock()
+  readonly #setting: Setting
+  readonly #strategy: Strategy
+  readonly #cast: Cast
+  readonly #rules: Rules
+  readonly #honest: Validator[]
+  readonly #story: Story | null
+  readonly #seqs = new Map<number, { attacker: Attacker; rounds: Round[] }>()
+  /** The rounds that each honest validator is in, and was in before. */
+  readonly #visited = new Map<Validator, { now: Round; before: Round | undefined }>()
+  readonly #restarted = new Set<string>()
+  readonly #catchingUp = new Set<Validator>()
+  readonly #closes: Result['closes'] = []
+  /** Delivers the messages that are held back. */
+  readonly #held: (() => void)[] = []
+  #timelyFrom: number | null = null
+  #attempts = 0
+  #progressMs = 0
+  #end: Result['end'] | null = null
+
+  /** @param tell gets the run line by line */
+  constructor(code: Core, setting: Setting, strategy: Strategy, tell?: (line: string) => void) {
+    const config = makeConfig(setting.n)
+    const byzantine = setting.byzantine.map((place) => config.unl[place]!)
+    this.#setting = setting
+    this.#strategy = strategy
+    this.#rules = rulesFor(setting.n)
+    this.#cast = { code, config, quorum: quorumOf(setting.n, config.threshold), byzantine }
+    this.#honest = config.unl
+      .filter((key) => !byzantine.includes(key))
+      .map((self) => new Validator(code, { self, config, tip: TIP, wireOf: () => setting.wire }, this))
+    this.#story = tell === undefined ? null : new Story(this.#cast, this.clock, tell)
+  }
+
+  play(): Result {
+    this.clock.schedule(TIMELY_BY_MS, () =>
+      this.#becomeTimely(Math.max(...this.#honest.map(({ core }) => core.attempt)))
+    )
+    for (const validator of this.#honest) validator.start()
+    while (this.#end === null) if (!this.clock.step(this.#progressMs + STANDSTILL_MS)) this.#end = 'standstill'
+    return { end: this.#end, attempts: this.#attempts, closes: this.#closes }
+  }
+
+  entered(who: Validator): void {
+    const last = this.#visited.get(who)
+    const now = this.#roundOf(who)
+    const before = last?.now === now ? last.before : last?.now
+    this.#visited.set(who, { now, before })
+    if (before !== undefined) this.#act(before, who, 'left')
+    this.#act(now, who, 'entered')
+  }
+
+  timerSet(who: Validator, { kind, seq, attempt }: Timer, delayMs: number): void {
+    const round = this.#seqs.get(seq)?.rounds[attempt]
+    if (round !== undefined && kind !== 'resend' && kind !== 'idle-pace') this.#act(round, who, 'timeout', delayMs - 1)
+  }
+
+  broadcast(from: Validator, message: Message, isRepeat: boolean): void {
+    const { seq, attempt } = placeOf(message)
+    const { now, before } = this.#visited.get(from)!
+    const round = (isRepeat ? undefined : this.#seqs.get(seq)?.rounds[attempt]) ?? now
+    const kind = message.type === 'vote' ? message.vote.kind : message.type
+    for (const to of this.#honest) {
+      if (to !== from && !to.hasHeard(message)) this.#carry(round, kind, from, to, () => to.receive(message))
+    }
+    if (isRepeat) return
+    this.#story?.said(message)
+    const { attacker } = this.#seqs.get(seq)!
+    const lock = from.journal?.lock ?? null
+    if (message.type === 'vote' && !isAllowed(this.#rules, message.vote, lock, attacker)) this.#end = 'forbidden vote'
+    attacker.see(message)
+    if (kind === 'precommit') this.#act(round, from, 'precommitted')
+    if (kind !== 'prevote') return
+    this.#act(round, from, 'prevoted')
+    if (before !== undefined) this.#act(before, from, 'prevoted again')
+    if (round.attacker.prevotesIn(attempt).length < this.#honest.length) return
+    for (const to of this.#honest) this.#act(round, to, 'all prevoted')
+  }
+
+  fetch(by: Validator, hashes: Hash[], from: PublicKey[]): void {
+    const { now } = this.#visited.get(by)!
+    const isServed = this.#tacticFor(now, by).serves && from.some((key) => this.#cast.byzantine.includes(key))
+    for (const hash of hashes) {
+      const proposal = now.attacker.proposals.get(hash)
+      if (proposal === undefined) continue
+      const answer = (): void => by.step({ type: 'proposal', proposal })
+      const source = this.#honest.find(({ key, proposals }) => from.includes(key) && proposals.has(hash))
+      if (isServed) this.clock.schedule(1, answer)
+      else if (source) this.#carry(now, 'proposal', by, source, () => this.#carry(now, 'proposal', source, by, answer))
+    }
+  }
+
+  behind(who: Validator, from: PublicKey): void {
+    const source = this.#honest.find(({ key }) => key === from)
+    if (source === undefined || this.#catchingUp.has(who)) return
+    this.#catchingUp.add(who)
+    const { seq } = who.core
+    this.clock.schedule(PATIENCE_MS + 2 * this.#setting.delayMs, () => {
+      this.#catchingUp.delete(who)
+      if (who.core.seq > seq) return
+      for (const closed of source.ledgers.slice(who.ledgers.length)) who.step({ ...closed, type: 'certified' })
+    })
+  }
+
+  closed(who: Validator, { ledger }: ClosedLedger): void {
+    this.#story?.closed(who.key, ledger.hash)
+    const known = this.#closes[who.ledgers.length - 1]
+    if (known !== undefined) {
+      if (known.hash !== ledger.hash) this.#end = 'fork'
+      return
+    }
+    const { seq, proposals } = ledger.header
+    const lacks = this.#honest.flatMap(({ key }, index) => (proposals.includes(idOfProposal(key, seq)) ? [] : [index]))
+    if (this.#closes.push({ atMs: this.clock.nowMs, hash: ledger.hash, lacks }) >= this.#setting.ledgers) {
+      this.#end ??= 'closed'
+    }
+  }
+
+  /** Asks the strategy for a move when the first honest validator enters an attempt. */
+  #roundOf({ core: { seq, attempt, tip } }: Validator): Round {
+    if (!this.#seqs.has(seq)) this.#seqs.set(seq, { attacker: new Attacker(this.#cast, tip), rounds: [] })
+    const { attacker, rounds } = this.#seqs.get(seq)!
+    const known = rounds[attempt]
+    if (known !== undefined) return known
+    const ledger = seq - TIP.seq - 1
+    if (ledger > 0 || attempt >= this.#setting.timelyFrom) this.#becomeTimely(attempt)
+    if (this.#timelyFrom !== null) {
+      this.#attempts = Math.max(this.#attempts, attempt + 1 - (ledger === 0 ? this.#timelyFrom : 0))
+    }
+    if (this.#attempts > this.#setting.attemptsMax) this.#end ??= 'endless attempts'
+    this.#progressMs = this.clock.nowMs
+    this.#story?.began(seq, attempt, this.#honest)
+    const view = { ledger, attempt, isTimely: this.#timelyFrom !== null, ...this.#describe(attacker, attempt) }
+    rounds[attempt] = { seq, attempt, attacker, move: this.#strategy(view) }
+    return rounds[attempt]
+  }
+
+  #describe(attacker: Attacker, attempt: number): Pick<View, 'state' | 'alike' | 'discord'> {
+    const locks = this.#honest.map(({ lock }) => lock)
+    const provable = attacker.provable(attempt)
+    const hashes = [...new Set([...locks.map((lock) => lock?.ledger.hash), ...provable.map(({ hash }) => hash)])]
+    const attempts = [...new Set([...locks, ...provable].map((each) => each?.attempt ?? -1))].sort((a, b) => b - a)
+    const name = (hash: Hash, at: number): string => `${hashes.indexOf(hash)}@${attempts.indexOf(at)}`
+    const bound = locks.map((lock) => (lock ? name(lock.ledger.hash, lock.prevotes?.attempt ?? -2) : '-'))
+    const locked = locks.flatMap((lock) => (lock?.prevotes ? [lock] : [])).sort((a, b) => b.attempt - a.attempt)
+    const outdated = locked.filter(({ ledger }) => ledger.hash !== locked[0]!.ledger.hash).length
+    const spare = this.#setting.n - this.#cast.quorum
+    return {
+      discord:
+        Math.min(2, hashes.filter(Boolean).length) + Math.min(spare, locked.length) + 2 * Math.min(spare, outdated),
+      state: `${bound.join()} ${provable.map((set) => name(set.hash, set.attempt)).join()}`,
+      alike: locks.map((lock) => hashes.indexOf(lock?.ledger.hash))
+    }
+  }
+
+  #becomeTimely(attempt: number): void {
+    if (this.#timelyFrom !== null) return
+    this.#timelyFrom = attempt
+    this.#progressMs = this.clock.nowMs
+    this.#story?.note('the network is timely from now on')
+    for (const deliver of this.#held) this.clock.schedule(this.#setting.delayMs, deliver)
+  }
+
+  #tacticFor({ move }: Round, who: Validator): Tactic {
+    return move.tactics[move.groups[this.#honest.indexOf(who)]!]!
+  }
+
+  #carry(round: Round, kind: Kind, from: Validator, to: Validator, deliver: () => void): void {
+    const { slow, held, heldMs } = this.#tacticFor(round, to)
+    const sender = 1 << round.move.groups[this.#honest.indexOf(from)]!
+    if (this.#timelyFrom !== null || (held[kind] & sender) === 0) {
+      this.clock.schedule(slow[kind] & sender ? this.#setting.delayMs : 1, deliver)
+      return
+    }
+    this.#story?.held(kind, from.key, to.key, heldMs)
+    if (heldMs === Number.POSITIVE_INFINITY) return
+    let isDelivered = false
+    const deliverOnce = (): void => {
+      if (!isDelivered) deliver()
+      isDelivered = true
+    }
+    this.#held.push(deliverOnce)
+    this.clock.schedule(heldMs, deliverOnce)
+  }
+
+  /** Carries out what the round's move has for `who` at `moment`, which comes in `inMs`. */
+  #act(round: Round, who: Validator, moment: Moment, inMs = 0): void {
+    const { acts, restartAt } = this.#tacticFor(round, who)
+    for (const act of acts) {
+      if (act.moment !== moment) continue
+      this.clock.schedule(moment === 'timeout' ? inMs - act.afterMs : act.afterMs, () => {
+        for (const message of round.attacker.messagesFor(act, round.attempt, who.key)) {
+          this.#story?.said(message, who.key)
+          who.receive(message)
+        }
+      })
+    }
+    const name = `${round.attempt} ${who.key}`
+    if (restartAt !== moment || this.#restarted.has(name)) return
+    this.#restarted.add(name)
+    this.clock.schedule(inMs, () => {
+      if (this.#timelyFrom !== null) return
+      this.#story?.restarted(who.key)
+      who.restart()
+    })
+  }
+}

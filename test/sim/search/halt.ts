@@ -1,0 +1,123 @@
+import type { Random } from '../random.js'
+import type { Core } from '../world.js'
+import { Game, type Result, type Setting, type Strategy, type View } from './game.js'
+import { deadMove, type Move, Moves } from './moves.js'
+
+/** The best that a search has found. Playing `strategy` in `setting` repeats it. */
+export interface Finding {
+  setting: Setting
+  strategy: () => Strategy
+  result: Result
+  games: number
+}
+
+/** A state that some game has reached at the start of an attempt, and the moves that lead there. */
+interface Position {
+  moves: Move[]
+  tries: number
+  discord: number
+  /** The most attempts that a game through this position has lasted. */
+  reach: number
+}
+
+export function isWon({ end }: Result): boolean {
+  return end !== 'closed'
+}
+
+function replay(moves: readonly Move[], then: Strategy): Strategy {
+  let played = 0
+  return (view) => moves[played++] ?? then(view)
+}
+
+/**
+ * Searches for moves that keep one ledger from closing. Each game returns to a position from the archive, and goes on
+ * from there by rollout (the idea of Ecoffet et al., "First return, then explore"). Cores cannot be copied, so it
+ * returns by playing the same moves again.
+ */
+export function searchHalt(code: Core, setting: Setting, random: Random, games: number): Finding {
+  const honest = setting.n - setting.byzantine.length
+  const source = new Moves(random, honest, setting.delayMs)
+  /** The positions by their depth and state. */
+  const archive: { byState: Map<string, Position>; all: Position[] }[] = [
+    { byState: new Map(), all: [{ moves: [], tries: 0, discord: 0, reach: 0 }] }
+  ]
+  /** For each situation, the move after which a game has lasted longest. It lets a rollout go round a cycle. */
+  const learned = new Map<string, { move: Move; lasted: number }>()
+  const situationOf = ({ state, attempt, isTimely }: View): string =>
+    `${state} ${attempt === 0 ? 'first' : attempt % setting.n} ${isTimely}`
+  let best: { moves: Move[]; result: Result } | null = null
+  let played = 0
+
+  const choose = (): Position => {
+    let depth = archive.length - 1
+    if (random.chance(0.5)) depth = random.between(0, depth)
+    else while (depth > 0 && random.chance(0.6)) depth--
+    const { all } = archive[depth]!
+    const promise = ({ reach, tries, discord }: Position): number => ((1 + reach - depth) * 2 ** discord) / (1 + tries)
+    return all.reduce((a, b) => (promise(b) > promise(a) ? b : a))
+  }
+
+  const rollout = (view: View, isFirst: boolean): Move => {
+    const known = learned.get(situationOf(view))?.move
+    if (known === undefined || random.chance(isFirst ? 0.6 : 0.1)) return source.draw(view.alike)
+    return isFirst || random.chance(0.1) ? source.vary(known) : known
+  }
+
+  while (played < games && (best === null || !isWon(best.result))) {
+    const start = choose()
+    const moves: Move[] = []
+    const views: View[] = []
+    const result = new Game(code, setting, (view) => {
+      views.push(view)
+      moves.push(start.moves[moves.length] ?? rollout(view, moves.length === start.moves.length))
+      return moves.at(-1)!
+    }).play()
+    played++
+    start.tries++
+    for (const [depth, view] of views.entries()) {
+      const situation = situationOf(view)
+      const lasted = views.length - depth
+      if (lasted >= (learned.get(situation)?.lasted ?? 2)) learned.set(situation, { move: moves[depth]!, lasted })
+      if (depth === 0) continue
+      const level: (typeof archive)[number] = archive[depth] ?? { byState: new Map(), all: [] }
+      archive[depth] = level
+      const position = level.byState.get(situation) ?? { moves: [], tries: 0, discord: view.discord, reach: 0 }
+      if (position.reach === 0) level.all.push(position)
+      level.byState.set(situation, position)
+      // The state hides valid values and timers, so a position keeps the way that has led furthest.
+      if (views.length >= position.reach) Object.assign(position, { moves: moves.slice(0, depth), reach: views.length })
+    }
+    if (best === null || isWon(result) || result.attempts > best.result.attempts) best = { moves, result }
+  }
+  const { moves, result } = best!
+  return { setting, strategy: () => replay(moves, () => deadMove(honest)), result, games: played }
+}
+
+/** Drops every message, delay and restart that the finding does not need. */
+export function simplify(code: Core, finding: Finding, isAsGood: (result: Result) => boolean): Finding {
+  const { setting } = finding
+  const strategy = finding.strategy()
+  let moves: Move[] = []
+  let result = new Game(code, setting, (view) => moves[moves.push(strategy(view)) - 1]!).play()
+  const dead = deadMove(setting.n - setting.byzantine.length)
+  const { held, slow } = dead.tactics[0]!
+  for (let index = moves.length - 1; index >= 0; index--) {
+    for (const group of new Set(moves[index]!.groups)) {
+      const tacticNow = () => moves[index]!.tactics[group]!
+      const tryWith = (change: Partial<Move['tactics'][number]>): void => {
+        const { groups, tactics } = moves[index]!
+        const simpler = moves.with(index, { groups, tactics: tactics.with(group, { ...tacticNow(), ...change }) })
+        const outcome = new Game(
+          code,
+          setting,
+          replay(simpler, () => dead)
+        ).play()
+        if (isAsGood(outcome)) [moves, result] = [simpler, outcome]
+      }
+      for (const act of tacticNow().acts) tryWith({ acts: tacticNow().acts.filter((other) => other !== act) })
+      if (index <= setting.timelyFrom) for (const change of [{ held }, { restartAt: null }]) tryWith(change)
+      tryWith({ slow })
+    }
+  }
+  return { ...finding, strategy: () => replay(moves, () => dead), result }
+}

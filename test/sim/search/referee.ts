@@ -1,0 +1,30 @@
+import type { Lock } from '../../../src/consensus/events.js'
+import type { Hash, Vote } from '../../../src/consensus/types.js'
+import type { Rules } from '../model/rules.js'
+import type { Attacker } from './attacker.js'
+
+/** In the model's terms, the ledger of the bond and the other ledger. */
+const [BOUND, OTHER] = [0, 1]
+
+/**
+ * Whether the model of the voting rules allows a real core's new vote. What the model proves holds only for such cores.
+ *
+ * @param lock the lock or pledge in the validator's journal, written with this vote or before it
+ * @param seen all earlier honest votes
+ */
+export function isAllowed(rules: Rules, { kind, hash, attempt }: Vote, lock: Lock | null, seen: Attacker): boolean {
+  if (hash === null) return true
+  if (kind === 'precommit') {
+    return seen.quorumFor(hash, attempt) !== null && lock?.prevotes?.attempt === attempt && lock.ledger.hash === hash
+  }
+  if (lock === null) return true
+  const numberOf = (of: Hash | null): number | null => (of === null ? null : of === lock.ledger.hash ? BOUND : OTHER)
+  const since = Array.from({ length: attempt - lock.attempt }, (_, index) => lock.attempt + index)
+  const newer = since.some((earlier) => seen.quorumFor(hash, earlier) !== null) ? 1 << OTHER : 0
+  const bond = { ledger: BOUND, isPledge: lock.prevotes === null, newer }
+  if (rules.mayPrevote(bond, numberOf(hash)!)) return true
+  const dissent = since
+    .flatMap((earlier) => seen.prevotesIn(earlier))
+    .filter((vote) => rules.dissents(numberOf(vote.hash), BOUND))
+  return rules.isReleased(bond.isPledge, new Set(dissent.map(({ validator }) => validator)).size)
+}

@@ -1,0 +1,76 @@
+import type { Hash, PublicKey } from '../../../src/consensus/types.js'
+import type { Clock } from '../clock.js'
+import type { Cast } from './attacker.js'
+import { VARIANTS } from './moves.js'
+import { idOfProposal, type Message, placeOf, type Validator } from './validator.js'
+
+/** Tells a game in words. Honest validators are H0, H1 ..., Byzantine ones Z0, Z1 ..., and ledgers L1, L2 ... */
+export class Story {
+  readonly #cast: Cast
+  readonly #clock: Clock
+  readonly #tell: (line: string) => void
+  readonly #ledgers: Hash[] = []
+
+  constructor(cast: Cast, clock: Clock, tell: (line: string) => void) {
+    this.#cast = cast
+    this.#clock = clock
+    this.#tell = tell
+  }
+
+  note(text: string): void {
+    this.#tell(`${String(this.#clock.nowMs).padStart(8)} ms  ${text}`)
+  }
+
+  began(seq: number, attempt: number, honest: readonly Validator[]): void {
+    const { unl } = this.#cast.config
+    const led = attempt === 0 ? '' : `, coordinator ${this.#who(unl[(seq + attempt) % unl.length]!)}`
+    const bound = honest.flatMap(({ key, lock }) => {
+      if (lock === null) return []
+      const how = lock.prevotes === null ? 'pledged to' : `locked in ${lock.attempt} on`
+      return [`; ${this.#who(key)} ${how} ${this.#what(lock.ledger.hash)}`]
+    })
+    this.#tell(`seq ${seq}, attempt ${attempt}${led}${bound.join('')}`)
+  }
+
+  /** @param to the only recipient of a Byzantine message */
+  said(message: Message, to?: PublicKey): void {
+    const from = this.#who(placeOf(message).validator)
+    this.note(`${to === undefined ? from : `  ${from} to ${this.#who(to)}`}: ${this.#describe(message)}`)
+  }
+
+  held(kind: string, from: PublicKey, to: PublicKey, ms: number): void {
+    const fate = Number.isFinite(ms) ? `held for up to ${ms} ms` : 'lost'
+    this.note(`  a ${kind} of ${this.#who(from)} for ${this.#who(to)} is ${fate}`)
+  }
+
+  restarted(key: PublicKey): void {
+    this.note(`${this.#who(key)} restarts`)
+  }
+
+  closed(key: PublicKey, hash: Hash): void {
+    this.note(`${this.#who(key)} closes ${this.#what(hash)}`)
+  }
+
+  #describe(message: Message): string {
+    if (message.type === 'proposal') {
+      const { validator, seq, hash } = message.proposal
+      const variant = [...Array(VARIANTS).keys()].find((each) => idOfProposal(validator, seq, each) === hash)
+      return `proposal${"'".repeat(variant ?? 0)} for seq ${seq}`
+    }
+    if (message.type === 'vote') {
+      const { kind, hash, attempt } = message.vote
+      return `${kind} ${this.#what(hash)} in ${attempt}`
+    }
+    const { hash, attempt, prevotes } = message.candidate
+    return `candidate ${this.#what(hash)} in ${attempt}${prevotes ? `, with the prevotes of ${prevotes.attempt}` : ''}`
+  }
+
+  #who(key: PublicKey): string {
+    return `${this.#cast.byzantine.includes(key) ? 'Z' : 'H'}${this.#cast.config.unl.indexOf(key)}`
+  }
+
+  #what(hash: Hash | null): string {
+    if (hash === null) return 'nil'
+    return `L${this.#ledgers.indexOf(hash) + 1 || this.#ledgers.push(hash)}`
+  }
+}
