@@ -1,5 +1,8 @@
 import type { ConfigWish, ConsensusConfig, Hash, PublicKey } from '../consensus/types.js'
 
+/** Ends the refusal of a new validator whose obstacle may pass by itself. */
+export const NOT_READY_YET = 'wait until it is ready'
+
 /** A change of the config that is wished for and not in force. */
 export interface PendingChangeView {
   wish: ConfigWish
@@ -11,6 +14,8 @@ export interface PendingChangeView {
   needed: number
   /** This node's operator wishes for it. */
   own: boolean
+  /** Why this node does not propose its operator's wish now. It is absent while nothing speaks against the wish. */
+  heldBack?: string
 }
 
 export interface UnlRow {

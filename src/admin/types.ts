@@ -34,6 +34,16 @@ export interface QuorumStatus {
   missing: PublicKey[]
 }
 
+/** A validator that does not vote, as far as this node can tell. */
+export interface Absentee {
+  publicKey: PublicKey
+  /** Other validators reach an `unreachable` validator, and none reaches one that is `down`. A `frozen` one is connected. */
+  cause: 'down' | 'unreachable' | 'banned' | 'too-old' | 'frozen' | 'lagging' | 'silent'
+  /** Completes a sentence that begins with the validator's name. */
+  found: string
+  remedy: string
+}
+
 export interface PaceStatus {
   roundtimeMs: number
   minRoundtimeMs: number
@@ -77,6 +87,8 @@ export interface NodeStatus {
   quorum: QuorumStatus
   /** The last connection error of each missing validator, by key. Older nodes do not send this field. */
   whyMissing?: Record<PublicKey, string>
+  /** The validators that do not vote, which may include this node. Older nodes do not send this field. */
+  notVoting?: Absentee[]
   peers: number
   /** Connections of users to this node. */
   users: number

@@ -34,7 +34,7 @@ export function adviseOnKey(
   const { unl, threshold } = agreed
   const lines = [
     'This directory has ledgers: the UNL that they agree on holds, and does not name the new key. The node follows as an observer.',
-    `To make it a validator once it runs, on the nodes of a quorum: hp-p2p unl add <dir> ${newKey}`
+    `To make it a validator once it runs, on the nodes of a quorum: hp-p2p unl add <dir> ${newKey} --wait`
   ]
   if (oldKey === null || !unl.includes(oldKey)) return lines
   lines.push(`If no node uses the old key any more, also: hp-p2p unl remove <dir> ${oldKey}`)

@@ -5,6 +5,7 @@ import {
   adminPost,
   adminRequest,
   type ConfigView,
+  NOT_READY_YET,
   type PendingChangeView,
   type WishResult
 } from '../admin/index.js'
@@ -50,8 +51,9 @@ export function describeWish(wish: ConfigWish): string {
 }
 
 /** Compares the number of supporters with the number needed. */
-function countSupport({ supporters, needed }: PendingChangeView): string {
-  return `${supporters.length} of ${needed} needed approvals`
+function countSupport({ supporters, needed, heldBack }: PendingChangeView): string {
+  const waiting = heldBack === undefined ? '' : `; this node holds its approval back, because ${heldBack}`
+  return `${supporters.length} of ${needed} needed approvals${waiting}`
 }
 
 /** Also names the validators that do not support the change yet. */
@@ -100,6 +102,16 @@ async function ask(dir: string, wish: ConfigWish, force: boolean): Promise<NodeA
     const exitCode = error.code === 'not-reachable' ? EXIT.notReachable : EXIT.failed
     const advice = error.code === 'refused' ? ' (--force does it all the same)' : ''
     return { ...none, outcome: 'failed', error: `${error.message}${isFinal(error) ? '' : advice}`, exitCode }
+  }
+}
+
+/** With `--wait`, a new validator gets until `endMs` to become ready. */
+async function askPatiently(dir: string, wish: ConfigWish, force: boolean, endMs: number): Promise<NodeAnswer> {
+  for (let isFirst = true; ; isFirst = false) {
+    const answer = await ask(dir, wish, force)
+    if (!answer.error?.includes(NOT_READY_YET) || Date.now() >= endMs) return answer
+    if (isFirst) printNote(`waiting: ${printable(answer.error)}`)
+    await delay(POLL_MS)
   }
 }
 
@@ -163,8 +175,9 @@ function describeLate(wish: ConfigWish, view: ConfigView, timeoutMs: number): st
 export async function wishOn(dirs: string[], wish: ConfigWish, options: WishOptions): Promise<void> {
   for (const dir of dirs) await requireContractDir(dir)
   const answers: NodeAnswer[] = []
+  const endMs = Date.now() + waitMsOf(options)
   for (const dir of dirs) {
-    const answer = await ask(dir, wish, options.force ?? false)
+    const answer = await askPatiently(dir, wish, options.force ?? false, endMs)
     answers.push(answer)
     if (!options.json) printAnswer(wish, answer, dirs.length > 1)
   }

@@ -6,14 +6,14 @@ import type { Disk } from './disk.js'
 import { describeNetwork } from './genesis.js'
 import type { UserInputs } from './inputs/user-inputs.js'
 import { invitationOf } from './join/join-services.js'
+import type { OwnHandicaps } from './operator/own-handicaps.js'
 import type { WireUpgrade } from './operator/wire-upgrade.js'
 
 /** Where the node listens, and what it tells peers about itself. */
 export function networkOptions(
   config: NodeConfig,
   disk: Disk,
-  users: UserInputs,
-  wire: WireUpgrade,
+  { users, wire, handicaps }: { users: UserInputs; wire: WireUpgrade; handicaps: OwnHandicaps },
   log: Logger
 ): NetworkOptions {
   const { networkId, genesis, ledgers, chain } = disk
@@ -29,7 +29,8 @@ export function networkOptions(
         ...description,
         role: chain.isValidator(config.keys.publicKey) ? 'validator' : 'observer',
         seq: ledgers.tip().seq,
-        lcl: ledgers.tip().hash
+        lcl: ledgers.tip().hash,
+        handicaps: handicaps.current
       }),
       oldestWire: (peer) => wire.oldestFor(peer),
       isBusy: () => users.isBusy,

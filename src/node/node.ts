@@ -40,6 +40,8 @@ import { networkOptions } from './network-options.js'
 import { serveOperator } from './operator/index.js'
 import { Invitations } from './operator/invitations.js'
 import type { NodeView } from './operator/node-view.js'
+import { OwnHandicaps } from './operator/own-handicaps.js'
+import { findReasonToWait } from './operator/quorum-guard.js'
 import { WireUpgrade } from './operator/wire-upgrade.js'
 import { Wishes } from './operator/wishes.js'
 import { ContractReads } from './reads/contract-reads.js'
@@ -83,7 +85,8 @@ async function assemble(config: NodeConfig, log: Logger, lifecycle: Lifecycle): 
   const { signal } = lifecycle
   const users = new UserInputs({ config, networkId, chain, tip: { ...disk.tip, knownFrom }, log })
   const wire = new WireUpgrade(chain, signer.publicKey, log)
-  const network = await openNetwork(networkOptions(config, disk, users, wire, log))
+  const handicaps = new OwnHandicaps()
+  const network = await openNetwork(networkOptions(config, disk, { users, wire, handicaps }, log))
   wire.connect(network)
   lifecycle.onStop('network', () => network.stop())
   const peers = new Peers(network, chain, log, signal)
@@ -124,8 +127,12 @@ async function assemble(config: NodeConfig, log: Logger, lifecycle: Lifecycle): 
 
   // New programs and new validators
   const programs = await openPrograms({ ...baseFor('deploy'), wishes })
-  const invitations = await Invitations.open({ ...base, closes })
+  const invitations = await Invitations.open(base)
   wishes.addSources(invitations, wire)
+  const { publicKey } = signer
+  wishes.guardWith((wish, carried) =>
+    findReasonToWait({ ...base, publicKey, closes, driver, handicaps }, wish, carried)
+  )
 
   // Inputs
   const forwarding = new Forwarding({ ...baseFor('forwarding'), batches: pool.batches, driver, closes, knownFrom })
@@ -157,6 +164,8 @@ async function assemble(config: NodeConfig, log: Logger, lifecycle: Lifecycle): 
   lifecycle.onStop('party line', () => partyLine.stop())
 
   const hpPort = await prepareHpPort({ ...baseFor('users'), genesis, driver, executor, catchUp, closes, proofs, reads })
+
+  handicaps.connect({ network, driver, executor, programs, backlog })
 
   // These two lines close the circle: what consensus draws on, and what follows from each closed ledger, in order.
   driver.connect({ source, executor, catchUp })
@@ -194,7 +203,6 @@ async function assemble(config: NodeConfig, log: Logger, lifecycle: Lifecycle): 
   new VotedUntilPoll({ ...consensus, driver }).start()
   scrub.start()
 
-  const { publicKey } = signer
   const view = {
     ...base,
     ...execution,
@@ -203,6 +211,7 @@ async function assemble(config: NodeConfig, log: Logger, lifecycle: Lifecycle): 
     startedAtMs,
     wishes,
     wire,
+    handicaps,
     invitations,
     pool,
     reads,

@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import { adminRequest, type NodeStatus } from '../../admin/index.js'
+import { type Absentee, adminRequest, type NodeStatus } from '../../admin/index.js'
 import { loadConfig } from '../../config/index.js'
 import { formatCount } from '../../format.js'
 import { identify } from '../identity.js'
@@ -38,6 +38,10 @@ function formatReason(reason: string | undefined): string {
   return reason === undefined ? '' : ` (${reason})`
 }
 
+function formatFinding(status: NodeStatus, { publicKey, found, remedy }: Omit<Absentee, 'cause'>): string[] {
+  return [`${publicKey}${publicKey === status.publicKey ? ' (this node)' : ''} ${found}`, `-> ${remedy}`]
+}
+
 function formatStatus(status: NodeStatus): string {
   const { quorum, pace } = status
   return formatFields([
@@ -52,6 +56,7 @@ function formatStatus(status: NodeStatus): string {
         ...(quorum.missing ?? []).map((key) => `missing: ${key}${formatReason(status.whyMissing?.[key])}`)
       ]
     ],
+    ['not voting', (status.notVoting ?? []).flatMap((absentee) => formatFinding(status, absentee))],
     ['peers', String(status.peers)],
     ['users', `${status.users} connected, ${formatCount(status.pendingInputs, 'input')} waiting`],
     ['pace', `${pace.ledgersPerMinute.toFixed(1)} ledgers a minute, the last in ${formatMs(pace.lastLedgerMs)}`],

@@ -6,10 +6,11 @@ import { errorCodeOf } from '../../thrown.js'
 import { CliError } from '../errors.js'
 import { orOffline } from '../node-api.js'
 import { requireContractDir, seconds } from '../options.js'
-import { printLine } from '../output.js'
+import { printLine, printNote } from '../output.js'
 
 const POLL_MS = 50
 const KILL_WAIT_S = 30
+const STATUS_TIMEOUT_MS = 2000
 
 /** Sends the signal, and returns true once the node has released its directory. */
 async function end(dir: string, pid: number, signal: NodeJS.Signals, timeoutS: number): Promise<boolean> {
@@ -26,6 +27,16 @@ async function end(dir: string, pid: number, signal: NodeJS.Signals, timeoutS: n
   return true
 }
 
+/** A node that hangs must be stopped too, so the question has little time and may fail. */
+async function warnOfStandstill(dir: string): Promise<void> {
+  const status = await adminRequest(dir, '/v1/status', { timeoutMs: STATUS_TIMEOUT_MS }).catch(() => null)
+  if (status?.role !== 'validator' || status.notVoting === undefined) return
+  const { notVoting, publicKey, quorum } = status
+  const isVoting = notVoting.every((absentee) => absentee.publicKey !== publicKey)
+  if (isVoting && quorum.validators > 1 && quorum.validators - notVoting.length === quorum.needed)
+    printNote('note: the quorum needs this validator: no ledger closes until it runs again')
+}
+
 async function runStop(dir: string, { timeout, force }: { timeout: number; force?: boolean }): Promise<void> {
   await requireContractDir(dir)
   const where = resolve(dir)
@@ -37,6 +48,7 @@ async function runStop(dir: string, { timeout, force }: { timeout: number; force
     if (answers) throw new CliError(`the node on ${where} runs in another container, or as another user: stop it there`)
     return printLine(`No node runs on ${where}.`)
   }
+  await warnOfStandstill(dir)
   if (await end(dir, pid, 'SIGTERM', timeout)) return printLine(`The node on ${where} has stopped.`)
   if (force && (await end(dir, pid, 'SIGKILL', KILL_WAIT_S))) return printLine(`The node on ${where} was killed.`)
   const remedy = force ? 'it may be waiting for its disk' : '--force kills it'

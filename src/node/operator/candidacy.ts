@@ -30,7 +30,7 @@ export async function seekAdmission(node: NodeView, isSynced: () => boolean): Pr
 }
 
 /** A node whose contract fails, perhaps for lack of an interpreter, would void the executions of a small network. */
-function couldVote({ driver, executor, backlog, programs, stateRepair }: NodeView): boolean {
+function couldVote({ executor, backlog, programs, stateRepair }: NodeView): boolean {
   const isBusy = backlog.size > USUAL_BACKLOG || programs.problem !== null || stateRepair.copy?.running === true
-  return !isBusy && driver.silence === null && executor.isInAgreement
+  return !isBusy && executor.isInAgreement
 }

@@ -14,7 +14,7 @@ const WATCH_MS = 1000
 export async function serveOperator(node: NodeView, lock: NodeLock, lifecycle: Lifecycle): Promise<AdminSource> {
   const { config, log, signal } = node
   lifecycle.directory.watch((problem) => lifecycle.fail(problem))
-  const watches = [new StandstillWatch(node, log), new TimeWatch(node, log)]
+  const watches = [new StandstillWatch(node, log), new TimeWatch(node, log), node.handicaps]
   const timer = setInterval(() => {
     for (const watch of watches) watch.look()
   }, WATCH_MS)

@@ -1,10 +1,7 @@
 import * as v from 'valibot'
 import { AdminError, type InvitationRequest } from '../../admin/index.js'
-import { quorumOf } from '../../consensus/quorum.js'
 import type { ConfigWish, Hash, Ledger, PublicKey } from '../../consensus/types.js'
-import { applyWishes } from '../../consensus/wishes.js'
 import { type Network, RequestError } from '../../network/index.js'
-import type { CloseTimes } from '../close-times.js'
 import type { Chain, LedgerFollower } from '../consensus/chain.js'
 import { CLAIM_BYTES, openClaim } from '../join/claims.js'
 import { JOIN_SERVICES } from '../join/join-services.js'
@@ -28,11 +25,9 @@ type Entry = v.InferOutput<typeof ENTRY>
 
 export interface InvitationsOptions {
   networkId: Hash
-  signer: { publicKey: PublicKey }
-  ledgers: MetaStore & { tip(): { seq: number } }
-  chain: Pick<Chain, 'agreed' | 'isValidator'>
-  network: Pick<Network, 'handle' | 'peer'>
-  closes: Pick<CloseTimes, 'oldestSynced'>
+  ledgers: MetaStore
+  chain: Pick<Chain, 'isValidator'>
+  network: Pick<Network, 'handle'>
 }
 
 /** The invitations that this operator has approved. Each is this validator's wish for one node, while that node is ready. */
@@ -82,12 +77,11 @@ export class Invitations implements LedgerFollower, WishSource {
     if (config !== null) await this.#closeSpent()
   }
 
-  wishes(others: readonly ConfigWish[]): ConfigWish[] {
+  wishes(): ConfigWish[] {
     return this.#current().flatMap((entry) => {
       const { holder, isClosed } = entry
       if (isClosed || holder === null || performance.now() > (this.#readyUntil.get(entry) ?? -1)) return []
-      const wish = { kind: 'add-validator', key: holder } as const
-      return this.#isSynced(holder) && this.#keepsQuorum([...others, wish]) ? [wish] : []
+      return [{ kind: 'add-validator', key: holder }]
     })
   }
 
@@ -104,19 +98,6 @@ export class Invitations implements LedgerFollower, WishSource {
     }
     if (stage === 'ready') this.#readyUntil.set(entry, performance.now() + READY_MS)
     return new Uint8Array()
-  }
-
-  #isSynced(key: PublicKey): boolean {
-    const { network, closes, ledgers } = this.#options
-    const { seq } = network.peer(key)
-    return seq !== null && seq >= closes.oldestSynced(ledgers.tip().seq)
-  }
-
-  #keepsQuorum(wishes: ConfigWish[]): boolean {
-    const { chain, network, signer } = this.#options
-    const { unl, threshold } = applyWishes(chain.agreed, wishes)
-    const present = unl.filter((key) => key === signer.publicKey || network.peer(key).connected)
-    return present.length >= quorumOf(unl.length, threshold)
   }
 
   #isSpent({ holder }: Entry): boolean {

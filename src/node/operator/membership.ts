@@ -11,13 +11,12 @@ import {
   type WishResult
 } from '../../admin/index.js'
 import { CodecError, configHashOf, LIMITS } from '../../codec/index.js'
-import { quorumOf } from '../../consensus/quorum.js'
-import type { ConfigWish, ConsensusConfig, PublicKey } from '../../consensus/types.js'
+import type { ConfigWish, PublicKey } from '../../consensus/types.js'
 import { isFulfilled, targetOfWish } from '../../consensus/wishes.js'
 import { findKeyFault } from '../../crypto/index.js'
-import { abbreviate } from '../../format.js'
 import { prepareApproval } from './deploys.js'
 import { type NodeView, quorumStatus } from './node-view.js'
+import { findDanger } from './quorum-guard.js'
 import type { PendingChange } from './wishes.js'
 
 function roleOf(node: NodeView): 'validator' | 'observer' {
@@ -91,13 +90,14 @@ export async function wish(node: NodeView, { wish: wanted, force = false }: Wish
     if (!node.driver.isValidator) return { outcome: 'not-counted', change: null, notes }
     checkPossible(node, wanted)
     if (wanted.kind === 'program') await prepareApproval(node, wanted.hash)
-    const danger = wanted.kind === 'program' ? null : findDanger(node, wanted)
+    const next = node.wishes.preview(wanted, node.chain.agreed)
+    const danger = wanted.kind === 'program' ? null : findDanger(node, wanted, next)
     if (danger !== null && !force) throw new AdminError('refused', danger)
     if (danger !== null) notes.push(danger)
   }
   try {
     const revoked = wanted.kind === 'remove-validator' ? await node.invitations.revoke(wanted.key) : 0
-    const added = await node.wishes.add(wanted, node.chain.agreed)
+    const added = await node.wishes.add(wanted, node.chain.agreed, force)
     const outcome = added === 'in-force' && revoked > 0 ? 'taken-back' : added
     if (wanted.kind === 'program') {
       await node.programs.prune()
@@ -147,32 +147,4 @@ function checkPossible(node: NodeView, wanted: ConfigWish): void {
     throw new AdminError('refused', `the shortest time between two ledgers would be above the longest (${inForce})`)
   }
   throw new AdminError('bad-request', `${wanted.name} cannot be ${wanted.value}`)
-}
-
-/** Why the change would harm the network as far as this node can see, or null. */
-function findDanger(node: NodeView, wanted: ConfigWish): string | null {
-  const unready = wanted.kind === 'add-validator' ? findUnready(node, wanted.key) : null
-  return unready ?? findLostQuorum(node, node.wishes.preview(wanted, node.chain.agreed))
-}
-
-/** Why a node should not become a validator now, or null. */
-function findUnready(node: NodeView, key: PublicKey): string | null {
-  const peer = node.network.peer(key)
-  if (!peer.connected) {
-    const why = peer.lastError === null ? '' : ` (${peer.lastError})`
-    return `${abbreviate(key)} is not connected to this node${why}: start it as an observer first`
-  }
-  if (isSynced(node, key) === true) return null
-  const reached = peer.seq === null ? '' : `: it is at ledger ${peer.seq} of ${node.driver.tip.seq}`
-  return `${abbreviate(key)} is not in sync yet${reached}; wait until it is`
-}
-
-/** Returns an objection if the connected validators are no quorum under `next`, and otherwise null. */
-function findLostQuorum(node: NodeView, next: ConsensusConfig): string | null {
-  const connected = new Set([...node.network.connected(), node.publicKey])
-  const present = next.unl.filter((key) => connected.has(key))
-  const needed = quorumOf(next.unl.length, next.threshold)
-  if (present.length >= needed) return null
-  const absent = next.unl.filter((key) => !connected.has(key)).map(abbreviate)
-  return `the network would stand still: of ${next.unl.length} validators then, ${needed} are needed to close a ledger and ${present.length} are in touch (not ${absent.join(', ')})`
 }

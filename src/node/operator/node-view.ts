@@ -22,6 +22,7 @@ import type { UserInputs } from '../inputs/user-inputs.js'
 import type { ContractReads } from '../reads/contract-reads.js'
 import type { Peers } from '../requests/peers.js'
 import type { Invitations } from './invitations.js'
+import type { OwnHandicaps } from './own-handicaps.js'
 import type { WireUpgrade } from './wire-upgrade.js'
 import type { Wishes } from './wishes.js'
 
@@ -35,6 +36,7 @@ export interface NodeView {
   readonly wishes: Wishes
   readonly programs: Programs
   readonly invitations: Invitations
+  readonly handicaps: OwnHandicaps
   readonly wire: WireUpgrade
   readonly state: StateStore
   readonly log: Logger

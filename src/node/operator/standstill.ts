@@ -2,11 +2,10 @@ import type { Logger } from 'pino'
 import type { PublicKey } from '../../consensus/types.js'
 import type { UserNotice } from '../../users/index.js'
 import { missingValidators, type NodeView } from './node-view.js'
+import { HEARD_MS } from './voters.js'
 
 /** A network stands still when no ledger closes for this long, beyond the round time and a running execution. */
 const SILENCE_MS = 10_000
-/** Validators resend their messages until the ledger closes: every second, or every four in a large network. */
-const HEARD_MS = 5000
 
 /** Why no ledger closes, as far as this node sees. */
 export interface Standstill {

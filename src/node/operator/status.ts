@@ -1,11 +1,12 @@
 import type { AdminSource, NodeStatus, PeerRow, StateView, SyncState } from '../../admin/index.js'
 import { contractPaths } from '../../config/index.js'
-import { CLOCK_MARGIN_MS, describeSilence } from '../../consensus/silence.js'
+import { describeSilence } from '../../consensus/silence.js'
 import { verifyChain } from '../../ledger/index.js'
 import { DUPLICATE_KEY_ADVICE } from '../../network/index.js'
 import { VERSION } from '../../package.js'
 import { measureTree, type SyncProgress } from '../../state/index.js'
 import { describeFailures } from '../execution/failures.js'
+import { findAbsentees } from './absentees.js'
 import { describeTimeAhead, timeAheadMs } from './agreed-time.js'
 import { examineNode } from './doctor/running.js'
 import { listLedgers, showLedger } from './ledger-reads.js'
@@ -20,11 +21,6 @@ import { findStateRoot } from './state-diff.js'
 const STALL_MS = 3000
 /** A node whose executions lag by at most this long still counts as synced. */
 const LAG_MS = 500
-/** The silence of a validator without its journal should end by then. */
-const FORGET_MS = CLOCK_MARGIN_MS + 10_000
-
-const FORGET_ADVICE =
-  'no ledger closes without this validator: where several were restored or lost their journals together, stop them all and run `hp-p2p forget-votes` on each'
 
 /** What the admin API shows of a running node. */
 export function createAdminSource(node: NodeView): AdminSource {
@@ -77,6 +73,7 @@ function statusOf(node: NodeView): NodeStatus {
           inUnl && !connected && lastError !== null ? [[publicKey, lastError]] : []
         )
     ),
+    notVoting: findAbsentees(node, standstill !== null),
     peers: network.peers().filter((peer) => peer.connected).length,
     users: served?.connections ?? 0,
     pendingInputs: node.users.pending.size,
@@ -117,11 +114,7 @@ function warningsOf(node: NodeView, standstill: Standstill | null): string[] {
     warnings.push(`${who}: ${DUPLICATE_KEY_ADVICE}`)
   }
   const { silence } = node.driver
-  if (silence !== null) {
-    const validators = node.chain.agreed.unl.length
-    warnings.push(describeSilence(silence, validators, timeAheadMs(node) > 0))
-    if (validators > 1 && node.closes.silenceMs > FORGET_MS) warnings.push(FORGET_ADVICE)
-  }
+  if (silence !== null) warnings.push(describeSilence(silence, node.chain.agreed.unl.length, timeAheadMs(node) > 0))
   const { sandbox, processBound, lacks } = node.runner.capabilities
   warnings.push(...lacks)
   if (sandbox === 'none') warnings.push('the contract runs without a sandbox')

@@ -12,6 +12,8 @@ export interface PendingChange {
   supporters: PublicKey[]
   /** This node's operator wishes for it. */
   own: boolean
+  /** Why this node does not propose it now. */
+  heldBack?: string
 }
 
 /** A part whose wishes hold only as long as some condition does. They are never stored. */
@@ -20,39 +22,61 @@ export interface WishSource {
   wishes(others: readonly ConfigWish[]): ConfigWish[]
 }
 
+/** Returns why a proposal that has the `carried` wishes should not carry this one now, or null. */
+export type WishGuard = (wish: ConfigWish, carried: readonly ConfigWish[]) => string | null
+
 const META = 'wishes'
+/** The wishes that no guard holds back. A backup leaves them out, so that a restored node is careful again. */
+const META_FORCED = 'forced-wishes'
+
+function includes(wishes: readonly ConfigWish[], wish: ConfigWish): boolean {
+  return wishes.some((known) => compareWishes(known, wish) === 0)
+}
+
+/** Wishes are stored as a proposal with this field alone. */
+function writeWishes(store: MetaStore, name: string, wishes: ConfigWish[]): Promise<void> {
+  return store.putMeta(name, pb.Proposal.encode({ wishes: encodeWishes(wishes) }))
+}
+
+async function readWishes(store: MetaStore, name: string, log?: Logger): Promise<ConfigWish[]> {
+  const bytes = await store.getMeta(name)
+  try {
+    return bytes === null ? [] : decodeWishes(pb.Proposal.decode(bytes).wishes)
+  } catch (error) {
+    log?.warn({ err: error }, 'the changes that were asked of this node are damaged and forgotten: ask for them again')
+    await store.setAsideMeta?.(name)
+    return []
+  }
+}
 
 /** Tracks the config changes that this node's operator and the other validators wish for. */
 export class Wishes {
   readonly #store: MetaStore
   readonly #heard = new Map<PublicKey, { seq: number; wishes: ConfigWish[] }>()
   readonly #sources: WishSource[] = []
+  #guard: WishGuard = () => null
   #own: ConfigWish[]
+  #forced: ConfigWish[]
   #program: ConsensusConfig['program']
   /** Changes of the own wishes are serialised, so that none overwrites another. */
   #changing: Promise<unknown> = Promise.resolve()
 
-  private constructor(store: MetaStore, own: ConfigWish[], { program }: ConsensusConfig) {
+  private constructor(store: MetaStore, own: ConfigWish[], forced: ConfigWish[], { program }: ConsensusConfig) {
     this.#program = program
     this.#store = store
     this.#own = own
+    this.#forced = forced
   }
 
   /** @param config the config in force; wishes that it fulfils are dropped */
   static async load(store: MetaStore, config: ConsensusConfig, log?: Logger): Promise<Wishes> {
-    const bytes = await store.getMeta(META)
-    let own: ConfigWish[] = []
-    try {
-      if (bytes !== null) own = decodeWishes(pb.Proposal.decode(bytes).wishes)
-    } catch (error) {
-      log?.warn(
-        { err: error },
-        'the changes that were asked of this node are damaged and forgotten: ask for them again'
-      )
-      await store.setAsideMeta?.(META)
-    }
-    const open = own.filter((wish) => !isFulfilled(wish, config))
-    return new Wishes(store, open, config)
+    const open = (await readWishes(store, META, log)).filter((wish) => !isFulfilled(wish, config))
+    return new Wishes(store, open, await readWishes(store, META_FORCED, log), config)
+  }
+
+  /** The guard is asked anew for each proposal, because the network changes while a wish waits for other operators. */
+  guardWith(guard: WishGuard): void {
+    this.#guard = guard
   }
 
   addSources(...sources: WishSource[]): void {
@@ -61,34 +85,48 @@ export class Wishes {
 
   /** The wishes for this node's next proposal, in the order of `compareWishes`. The operator's wishes take priority. */
   get own(): ConfigWish[] {
-    const all = [...this.#own]
-    for (const source of this.#sources) {
-      for (const wish of source.wishes(all)) {
-        if (all.length < WISHES_MAX && !all.some((known) => targetOfWish(known) === targetOfWish(wish))) all.push(wish)
-      }
+    return this.#choose().carried.sort(compareWishes)
+  }
+
+  #choose(): { carried: ConfigWish[]; held: { wish: ConfigWish; reason: string }[] } {
+    const carried = this.#own.filter((wish) => includes(this.#forced, wish))
+    const held: { wish: ConfigWish; reason: string }[] = []
+    const targets = new Set(carried.map(targetOfWish))
+    const consider = (wish: ConfigWish): void => {
+      if (carried.length >= WISHES_MAX || targets.has(targetOfWish(wish))) return
+      targets.add(targetOfWish(wish))
+      const reason = this.#guard(wish, carried)
+      if (reason === null) carried.push(wish)
+      else held.push({ wish, reason })
     }
-    return all.sort(compareWishes)
+    for (const wish of this.#own) consider(wish)
+    for (const source of this.#sources) for (const wish of source.wishes(carried)) consider(wish)
+    return { carried, held }
   }
 
   /**
    * Records a wish, which replaces any contrary wish. Wishing for the value in force withdraws a pending wish.
    *
+   * @param isForced the guard never holds this wish back
    * @returns 'in-force' if the config has this value, 'taken-back' if that withdrew a wish, and otherwise 'pending'
    * @throws CodecError if the wish is out of range, or there are too many wishes
    */
-  add(wish: ConfigWish, config: ConsensusConfig): Promise<'pending' | 'in-force' | 'taken-back'> {
+  add(wish: ConfigWish, config: ConsensusConfig, isForced = false): Promise<'pending' | 'in-force' | 'taken-back'> {
     return this.#change(async () => {
       const others = this.#without(wish)
       const inForce = isFulfilled(wish, config)
       const isKnown = others.length < this.#own.length
-      if (!inForce || isKnown) await this.#set(inForce ? others : [...others, wish])
+      const forced = this.#forced.filter((known) => includes(others, known))
+      if (!inForce) await this.#set([...others, wish], isForced ? [...forced, wish] : forced)
+      else if (isKnown) await this.#set(others, forced)
       return inForce ? (isKnown ? 'taken-back' : 'in-force') : 'pending'
     })
   }
 
-  /** Returns the config that would result from this wish and the operator's other feasible wishes. */
+  /** Returns the config that would result from this wish and the operator's other wishes that are not held back. */
   preview(wish: ConfigWish, config: ConsensusConfig): ConsensusConfig {
-    return applyWishes(config, [...this.#without(wish), wish])
+    const { own } = this
+    return applyWishes(config, [...this.#without(wish).filter((other) => includes(own, other)), wish])
   }
 
   /** True when the config would be valid with this wish and the others of the operator. */
@@ -105,7 +143,11 @@ export class Wishes {
     this.#program = config.program
     await this.#change(async () => {
       const left = this.#own.filter((wish) => !isFulfilled(wish, config) && !(isReplaced && wish.kind === 'program'))
-      if (left.length < this.#own.length) await this.#set(left)
+      if (left.length < this.#own.length)
+        await this.#set(
+          left,
+          this.#forced.filter((wish) => includes(left, wish))
+        )
     })
   }
 
@@ -129,7 +171,10 @@ export class Wishes {
       change.supporters.sort()
       changes.set(name, change)
     }
-    for (const wish of this.own) note(wish, self)
+    const { carried, held } = this.#choose()
+    for (const wish of carried) note(wish, self)
+    for (const { wish, reason } of held)
+      changes.set(JSON.stringify(wish), { wish, supporters: [], own: true, heldBack: reason })
     for (const [validator, { wishes }] of this.#heard) {
       if (validator !== self) for (const wish of wishes) note(wish, validator)
     }
@@ -147,10 +192,12 @@ export class Wishes {
     return next
   }
 
-  async #set(wishes: ConfigWish[]): Promise<void> {
+  async #set(wishes: ConfigWish[], forced: ConfigWish[]): Promise<void> {
     const own = [...wishes].sort(compareWishes)
-    // The wishes are stored as a proposal with this field alone.
-    await this.#store.putMeta(META, pb.Proposal.encode({ wishes: encodeWishes(own) }))
+    // A wish counts as forced only while it is in both lists, so a crash between the writes forces nothing by mistake.
+    if (forced.length + this.#forced.length > 0) await writeWishes(this.#store, META_FORCED, forced.sort(compareWishes))
+    this.#forced = forced
+    await writeWishes(this.#store, META, own)
     this.#own = own
   }
 }

@@ -57,8 +57,8 @@ export class Operators {
       .map((wish) => inForce(wish, agreed))
       .filter((wish) => wanted === null || targetOfWish(wish) !== targetOfWish(wanted))
     for (const wish of wanted === null ? told : [...told, wanted]) {
-      // A full disk ends the node by other ways.
-      wishes.add(wish, agreed).catch(() => {})
+      // These operators force every change. A full disk ends the node by other ways.
+      wishes.add(wish, agreed, true).catch(() => {})
     }
   }
 }

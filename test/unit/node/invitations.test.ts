@@ -14,21 +14,17 @@ const ADD_ANN = [{ kind: 'add-validator', key: ann }]
 beforeEach(() => void vi.useFakeTimers({ now: 0, toFake: ['Date', 'performance'] }))
 afterEach(() => void vi.useRealTimers())
 
-/** A validator at ledger 100 that has approved the invitation. */
+/** A validator that has approved the invitation. */
 async function createRig() {
   const metas = new Map<string, Uint8Array>()
   const agreed = { ...GENESIS.config, unl: [self] }
-  const seqs = new Map([[ann, 100]])
   let handler: (request: Uint8Array, from: string) => Promise<unknown>
   const options = {
     networkId,
-    signer: { publicKey: self },
-    ledgers: { getMeta: metas.get.bind(metas), putMeta: metas.set.bind(metas), tip: () => ({ seq: 100 }) },
+    ledgers: { getMeta: metas.get.bind(metas), putMeta: metas.set.bind(metas) },
     chain: { agreed, isValidator: (key: string) => agreed.unl.includes(key) },
-    closes: { oldestSynced: (seq: number) => seq - 5 },
     network: {
-      handle: (_name: string, _version: number, _limits: object, given: typeof handler) => (handler = given),
-      peer: (key: string) => ({ connected: seqs.has(key), seq: seqs.get(key) ?? null })
+      handle: (_name: string, _version: number, _limits: object, given: typeof handler) => (handler = given)
     }
   } as unknown as InvitationsOptions
   const restart = () => Invitations.open(options)
@@ -36,24 +32,17 @@ async function createRig() {
   await invitations.approve(request)
   const claim = (from: string, stage: ClaimStage, madeFor = from) =>
     handler(encodeClaim(createClaim(secret, networkId, madeFor), stage), from)
-  return { invitations, agreed, seqs, claim, restart }
+  return { invitations, agreed, claim, restart }
 }
 
-it('wishes for the holder only while it is ready, in sync, and the new quorum is present', async () => {
-  const { invitations, agreed, seqs, claim } = await createRig()
+it('wishes for the holder only while it says that it is ready', async () => {
+  const { invitations, claim } = await createRig()
   await claim(ann, 'take')
-  expect(invitations.wishes([])).toEqual([])
+  expect(invitations.wishes()).toEqual([])
   await claim(ann, 'ready')
-  expect(invitations.wishes([])).toEqual(ADD_ANN)
-  seqs.set(ann, 50)
-  expect(invitations.wishes([])).toEqual([])
-  seqs.set(ann, 100)
-  agreed.unl = [self, bob].sort()
-  expect(invitations.wishes([])).toEqual([])
-  seqs.set(bob, 100)
-  expect(invitations.wishes([])).toEqual(ADD_ANN)
+  expect(invitations.wishes()).toEqual(ADD_ANN)
   vi.advanceTimersByTime(3001)
-  expect(invitations.wishes([])).toEqual([])
+  expect(invitations.wishes()).toEqual([])
 })
 
 it('serves one node, across restarts, and not again after its removal', async () => {
@@ -75,7 +64,7 @@ it.each(['expired', 'revoked'])('ends when it is %s', async (how) => {
   await claim(ann, 'ready')
   if (how === 'expired') vi.setSystemTime(secret.expiresMs)
   else expect([await invitations.revoke(bob), await invitations.revoke(ann)]).toEqual([0, 1])
-  expect(invitations.wishes([])).toEqual([])
+  expect(invitations.wishes()).toEqual([])
   await expect(claim(ann, 'ready')).rejects.toThrow(how)
 })
 

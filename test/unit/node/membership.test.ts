@@ -1,61 +1,9 @@
-import { pino } from 'pino'
 import { describe, expect, it } from 'vitest'
-import { quorumOf } from '../../../src/consensus/quorum.js'
-import type { ConfigWish, ConsensusConfig, PublicKey } from '../../../src/consensus/types.js'
-import { CloseTimes } from '../../../src/node/close-times.js'
+import type { ConfigWish } from '../../../src/consensus/types.js'
 import { viewConfig, viewUnl, wish } from '../../../src/node/operator/membership.js'
-import type { NodeView } from '../../../src/node/operator/node-view.js'
-import { Wishes } from '../../../src/node/operator/wishes.js'
+import { add, createRig, key, remove, SELF, type Setting, synced, TIP, unlOf } from './operator-rig.js'
 
-const keys = Array.from({ length: 10 }, (_, index) => index.toString(16).repeat(64)) as [string, ...string[]]
-const [SELF] = keys
-const TIP = 100
-
-interface Setting {
-  unl: PublicKey[]
-  /** Connected, with the ledger that each has told. */
-  peers?: Record<PublicKey, number | null>
-  threshold?: number
-}
-
-/** A node as far as changes of the config look at it. */
-async function createView({ unl, peers = {}, threshold = 67 }: Setting): Promise<NodeView> {
-  const agreed: ConsensusConfig = {
-    unl,
-    threshold,
-    roundtimeMs: 1000,
-    minRoundtimeMs: 0,
-    ledgerInputBytes: 1000,
-    userOutputBytes: 1000,
-    ledgerOutputBytes: 1000,
-    nplBytes: 1000,
-    execTimeoutMs: 1000,
-    listeners: 4096
-  }
-  const store = { getMeta: async () => null, putMeta: async () => {} }
-  const peer = (key: PublicKey) => ({ connected: key in peers, seq: peers[key] ?? null, lastError: null })
-  const view = {
-    chain: { agreed },
-    publicKey: SELF,
-    wishes: await Wishes.load(store, agreed),
-    driver: { isValidator: unl.includes(SELF), quorum: quorumOf(unl.length, threshold), tip: { seq: TIP } },
-    network: { connected: () => Object.keys(peers), peer },
-    peers: { validators: () => Object.keys(peers).filter((key) => unl.includes(key)) },
-    ledgers: { tip: () => ({ seq: TIP }) },
-    invitations: { revoke: async () => 0 },
-    catchUp: { active: false },
-    executor: { diverged: null },
-    closes: new CloseTimes(),
-    log: pino({ level: 'silent' })
-  }
-  return view as unknown as NodeView
-}
-
-const key = (index: number): PublicKey => keys[index] as string
-const unlOf = (size: number): PublicKey[] => keys.slice(0, size)
-const synced = (...indexes: number[]) => Object.fromEntries(indexes.map((index) => [key(index), TIP]))
-const add = (index: number): ConfigWish => ({ kind: 'add-validator', key: key(index) })
-const remove = (index: number): ConfigWish => ({ kind: 'remove-validator', key: key(index) })
+const createView = async (setting: Setting) => (await createRig(setting)).node
 
 async function expectRefused(setting: Setting, wanted: ConfigWish, words: RegExp, isFinal = false): Promise<void> {
   const node = await createView(setting)
@@ -112,7 +60,7 @@ describe('a wish for a change', () => {
     await expectRefused(
       { unl: unlOf(4), peers: synced(1, 2) },
       { kind: 'set', name: 'threshold', value: 100 },
-      /4 are needed to close a ledger and 3 are in touch \(not 3333333333333333…\)/
+      /4 are needed to close a ledger and 3 would vote \(3333333333333333… is not connected/
     )
   })
 

@@ -19,6 +19,7 @@ import {
 import { examineLedgers } from './ledgers.js'
 import { examineMachine } from './machine.js'
 import { examineNetwork } from './network.js'
+import { examineQuorum } from './quorum.js'
 import { examineSurroundings } from './sandbox.js'
 
 /** Examines a running node and its machine, and suggests remedies. `quick` omits the checks that load the disk. */
@@ -28,7 +29,7 @@ export async function examineNode(node: NodeView, status: NodeStatus, { quick = 
     running: true,
     checks: [
       examineSync(status),
-      examineQuorum(status),
+      ...examineQuorum(status),
       examineTime(status),
       ...setupWarnings(node).map((words) => check('role', 'warning', words)),
       examineKey(node),
@@ -52,8 +53,8 @@ const SYNC_ADVICE: Record<NodeStatus['sync'], string | null> = {
   starting: null,
   stopping: null,
   'catching-up': 'wait: `hp-p2p status` shows how far it is',
-  'waiting-for-quorum': 'start the missing validators, or make this node reach them (see "validators" and "reachable")',
-  stalled: 'look at the logs of the other validators: some are connected and do not answer',
+  'waiting-for-quorum': 'bring back the validators under "not voting", or make this node reach them (see "reachable")',
+  stalled: 'see "not voting"; if no validator is named there, read the logs of all',
   diverged: 'see "state"; where it happens again and again, the contract is not deterministic'
 }
 
@@ -62,16 +63,6 @@ function examineSync({ sync, role, seq, version }: NodeStatus): DoctorCheck {
   const found = `hp-p2p ${version} runs as ${role}, ${sync}, ledger ${seq}`
   const isBad = sync === 'waiting-for-quorum' || sync === 'stalled' || sync === 'diverged'
   return check('node', advice === null ? 'ok' : isBad ? 'problem' : 'note', found, advice)
-}
-
-function examineQuorum({ quorum }: NodeStatus): DoctorCheck {
-  const { needed, present, validators, missing } = quorum
-  const advice = `start the missing validators: ${missing.join(', ')}`
-  const found = `${present} of ${validators} in touch, ${needed} close a ledger`
-  if (present < needed) return check('quorum', 'problem', found, advice)
-  const spare = present - needed
-  if (validators === present || spare > 0) return check('quorum', 'ok', found)
-  return check('quorum', 'warning', `${found}: without one more, nothing closes`, advice)
 }
 
 function examineTime({ timeAheadMs }: NodeStatus): DoctorCheck {

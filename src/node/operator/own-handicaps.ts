@@ -1,0 +1,35 @@
+import type { Handicap } from '../../network/index.js'
+import type { NodeView } from './node-view.js'
+
+/** A shorter backlog is executed before anybody would call the wait a standstill. */
+const BACKLOG_MS = 5000
+
+type Parts = Pick<NodeView, 'driver' | 'executor' | 'programs' | 'backlog' | 'network'>
+
+/** Finds what keeps this node from voting, or would if it were a validator, and keeps its peers informed. */
+export class OwnHandicaps {
+  #parts: Parts | null = null
+  #told = ''
+
+  /** These parts are built after the network, which asks this one what to say. No peer connects before. */
+  connect(parts: Parts): void {
+    this.#parts = parts
+  }
+
+  get current(): Handicap[] {
+    if (this.#parts === null) return []
+    const { driver, executor, programs, backlog } = this.#parts
+    const handicaps: Handicap[] = [...driver.silenceCauses]
+    if (executor.diverged !== null) handicaps.push('no-state')
+    if (programs.problem !== null) handicaps.push('no-program')
+    if (backlog.lagMs > BACKLOG_MS) handicaps.push('backlog')
+    return handicaps
+  }
+
+  /** Each ledger sends a status anyway, but a handicap may be the reason why no ledger closes. */
+  look(): void {
+    const current = this.current.join()
+    if (current !== this.#told) this.#parts?.network.updateSelf()
+    this.#told = current
+  }
+}

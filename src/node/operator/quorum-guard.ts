@@ -1,0 +1,92 @@
+/** Keeps changes of the validators and of the threshold from leaving the network without a quorum that votes. */
+import { NOT_READY_YET } from '../../admin/index.js'
+import { quorumOf } from '../../consensus/quorum.js'
+import type { ConfigWish, ConsensusConfig, PublicKey } from '../../consensus/types.js'
+import { applyWishes, isFulfilled } from '../../consensus/wishes.js'
+import { abbreviate } from '../../format.js'
+import { describeObstacle } from './absentees.js'
+import { type UnlSize, Voters, type VotersView } from './voters.js'
+
+type Unl = Pick<ConsensusConfig, 'unl' | 'threshold'>
+
+const NAMED_MAX = 5
+
+function sizeOf(validators: number, threshold: number): UnlSize {
+  return { validators, quorum: quorumOf(validators, threshold) }
+}
+
+function changesQuorum(wish: ConfigWish): boolean {
+  return 'key' in wish || (wish.kind === 'set' && wish.name === 'threshold')
+}
+
+/** Returns why the operator should not wish for this, or null. `next` is the config that would result. */
+export function findDanger(node: VotersView, wish: ConfigWish, next: Unl): string | null {
+  const voters = new Voters(node)
+  const unready = findUnready(voters, wish, next)
+  if (unready === null || wish.kind !== 'add-validator') return findLostQuorum(voters, next)
+  // This may quote the peer, so the reason of a held wish, which the console shows to anybody, leaves it out.
+  const { lastError } = node.network.peer(wish.key)
+  return lastError === null ? unready : `${unready} (last error: ${lastError})`
+}
+
+/**
+ * Returns why a proposal should not carry the wish now, or null. Other validators may wish differently, so a ledger can
+ * fulfil it together with any part of the `carried` wishes. A quorum must vote after each of these outcomes.
+ */
+export function findReasonToWait(node: VotersView, wish: ConfigWish, carried: readonly ConfigWish[]): string | null {
+  const { agreed } = node.chain
+  if (!changesQuorum(wish) || isFulfilled(wish, agreed)) return null
+  const voters = new Voters(node)
+  const next = applyWishes(agreed, [wish])
+  const unready = findUnready(voters, wish, next)
+  if (unready !== null) return unready
+  const open = carried.filter((other) => changesQuorum(other) && !isFulfilled(other, next))
+  for (const outcome of listWorstOutcomes(voters, next, open)) {
+    const lost = findLostQuorum(voters, outcome)
+    if (lost !== null) return lost
+  }
+  return null
+}
+
+/** For each number of additions and removals, the worst outcome adds those that do not vote and removes those that do. */
+function* listWorstOutcomes(voters: Voters, { unl, threshold }: Unl, wishes: ConfigWish[]): Generator<Unl> {
+  const keysOf = (kind: ConfigWish['kind']): PublicKey[] =>
+    wishes.flatMap((wish) => (wish.kind === kind && 'key' in wish ? [wish.key] : []))
+  const [coming, leaving] = [keysOf('add-validator'), keysOf('remove-validator')]
+  for (const percent of [threshold, ...wishes.flatMap((wish) => (wish.kind === 'set' ? [wish.value] : []))]) {
+    for (let added = 0; added <= coming.length; added++) {
+      // No ledger removes the last validator.
+      for (let removed = 0; removed <= leaving.length && removed < unl.length + added; removed++) {
+        const size = sizeOf(unl.length + added - removed, percent)
+        const votes = (key: PublicKey): number => Number(voters.findDoubt(key, size) === null)
+        const gone = [...leaving].sort((a, b) => votes(b) - votes(a)).slice(0, removed)
+        const come = [...coming].sort((a, b) => votes(a) - votes(b)).slice(0, added)
+        yield { unl: [...unl.filter((key) => !gone.includes(key)), ...come], threshold: percent }
+      }
+    }
+  }
+}
+
+function findUnready(voters: Voters, wish: ConfigWish, { unl, threshold }: Unl): string | null {
+  if (wish.kind !== 'add-validator') return null
+  const obstacle = voters.findObstacle(wish.key, sizeOf(unl.length, threshold))
+  if (obstacle === null) return null
+  const found = `${abbreviate(wish.key)} ${describeObstacle(obstacle)}`
+  if (obstacle.cause === 'too-old' || obstacle.cause === 'banned') return found
+  return obstacle.cause === 'down'
+    ? `${found}: start it as an observer, and ${NOT_READY_YET}`
+    : `${found}; ${NOT_READY_YET}`
+}
+
+function findLostQuorum(voters: Voters, { unl, threshold }: Unl): string | null {
+  const size = sizeOf(unl.length, threshold)
+  const absent = unl.flatMap((key) => {
+    const obstacle = voters.findDoubt(key, size)
+    return obstacle === null ? [] : [`${abbreviate(key)} ${describeObstacle(obstacle)}`]
+  })
+  const voting = unl.length - absent.length
+  if (voting >= size.quorum) return null
+  const more = absent.length > NAMED_MAX ? [`and ${absent.length - NAMED_MAX} more`] : []
+  const names = [...absent.slice(0, NAMED_MAX), ...more].join('; ')
+  return `the network would stand still: of ${unl.length} validators then, ${size.quorum} are needed to close a ledger and ${voting} would vote (${names})`
+}
