@@ -11,8 +11,8 @@ export interface ChunkAnswer {
 }
 
 /**
- * Asks one peer of the caller's choice. `attempt` counts how often these wants went unanswered so far, so that another
- * peer can be chosen. Rejects when no peer answers; must end when `signal` is aborted.
+ * Asks peers of the caller's choice. `attempt` counts how often these wants went unanswered so far. Rejects when no
+ * peer answers; must end when `signal` is aborted.
  */
 export type FetchChunks = (wants: ChunkWant[], attempt: number, signal: AbortSignal) => Promise<ChunkAnswer>
 

@@ -1,3 +1,4 @@
+import { FETCH_MUTANTS } from './fetch-mutants.js'
 import type { Replacement } from './replacements.js'
 import { TRUST_MUTANTS } from './trust-mutants.js'
 
@@ -12,6 +13,7 @@ export interface UnitMutant {
 
 export const UNIT_MUTANTS: UnitMutant[] = [
   ...TRUST_MUTANTS,
+  ...FETCH_MUTANTS,
   {
     name: 'a lagging validator keeps the inputs of its users',
     replacements: [{ file: 'node/forwarding/forwarding.ts', from: ' || this.#isLagging', to: '' }],
@@ -59,7 +61,7 @@ export const UNIT_MUTANTS: UnitMutant[] = [
   },
   {
     name: 'a silent peer is asked first for the next ledger again',
-    replacements: [{ file: 'node/history/catch-up.ts', from: ' + Number(wasSilent(peer))', to: '' }],
+    replacements: [{ file: 'node/history/catch-up.ts', from: ', demotions: this.#demotions', to: '' }],
     test: 'test/unit/node/catch-up.test.ts'
   },
   {

@@ -24,7 +24,7 @@ export interface RequestOptions {
   maxResponseBytes?: number
   signal?: AbortSignal
   /** Called whenever a part of the answer has come: a large message may take long. */
-  onBytes?: () => void
+  onBytes?: (count: number) => void
 }
 
 export class RequestClient {
@@ -93,7 +93,7 @@ export class RequestClient {
       // Bytes count as they arrive. On a slow link a large message delays pings, and the peer would seem silent.
       const reader = new FrameReader(stream, (bytes) => {
         this.#parts.peers.count(peer, 'in', bytes)
-        options.onBytes?.()
+        options.onBytes?.(bytes)
       })
       const writing = this.#sendRequest(stream, peer, body, whole.signal)
       writing.catch(() => {})

@@ -24,9 +24,9 @@ export async function openPrograms(parts: DeployParts): Promise<Programs> {
   const { config, ledgers, network, peers, wishes, signal, log } = parts
   const store = new ProgramStore(config.dir, log)
   await servePrograms(network, store)
-  // Validators come first, in random order, so that a slow validator does not hold up every node.
+  // Validators come first, in random order, so that not all nodes fetch from the same one.
   const sources = () => [...new Set([...peers.validators().sort(() => Math.random() - 0.5), ...network.connected()])]
-  const fetcher = new ProgramFetcher({ network, store, sources })
+  const fetcher = new ProgramFetcher({ network, store, sources, log })
   const findNeeded = async () => [
     // The wishes are read first, because a ledger may turn a wish into a deployment meanwhile.
     ...wishes.own.flatMap((wish) => (wish.kind === 'program' ? [wish.hash] : [])),

@@ -1,12 +1,12 @@
 /** Both sides of the protocol `program`, which protocols/deploy.md specifies. */
-import { CodecError, hashOf } from '../../codec/index.js'
+import type { Logger } from 'pino'
+import { hashOf } from '../../codec/index.js'
 import { BoundedMap } from '../../collections/index.js'
 import type { Hash, PublicKey } from '../../consensus/types.js'
-import { abbreviate } from '../../format.js'
 import type { Network } from '../../network/index.js'
 import { NodeError } from '../errors.js'
-import { type ContractManifest, encodeManifest, manifestHash, readPieceBelow } from '../join/contract-files.js'
-import { type FileSource, fetchFiles, fetchManifest } from '../join/fetch-files.js'
+import { type ContractManifest, encodeManifest, readPieceBelow } from '../join/contract-files.js'
+import { FileFetch } from '../join/fetch-files.js'
 import { JOIN_SERVICES, serveFiles } from '../join/join-services.js'
 import type { ProgramStore } from './store.js'
 
@@ -32,9 +32,10 @@ export interface ProgramFetcherOptions {
   /** The peers to ask, the most trusted first. */
   sources: () => PublicKey[]
   store: ProgramStore
+  log?: Logger
 }
 
-/** Fetches a program from the first peer that has it. Only its hash is trusted. Both methods throw NodeError. */
+/** Fetches a program from the peers that have it. Only its hash is trusted. Both methods throw NodeError. */
 export class ProgramFetcher {
   readonly #options: ProgramFetcherOptions
 
@@ -49,31 +50,24 @@ export class ProgramFetcher {
   /** Resolves once the store has the whole program. */
   async program(hash: Hash, signal: AbortSignal): Promise<ContractManifest> {
     const { store } = this.#options
-    const save = (source: FileSource, manifest: ContractManifest) =>
-      store.add(manifest, (dir) => fetchFiles({ ...source, dir }, manifest.files, signal))
+    const save = (fetch: FileFetch, manifest: ContractManifest) =>
+      store.add(manifest, (dir) => fetch.files(manifest.files, dir))
     return (await store.verified(hash)) ?? (await this.#fetch(hash, signal, save))
   }
 
   async #fetch(
     hash: Hash,
     signal: AbortSignal,
-    use: (source: FileSource, manifest: ContractManifest) => Promise<void>
+    use: (fetch: FileFetch, manifest: ContractManifest) => Promise<void>
   ): Promise<ContractManifest> {
-    const { network, sources } = this.#options
-    let reason: string | null = null
-    for (const peer of sources()) {
-      signal.throwIfAborted()
-      const source = { network, peer, program: hash }
-      try {
-        const manifest = await fetchManifest(source, signal)
-        if (manifestHash(manifest) !== hash) throw new NodeError('it sent another program')
-        await use(source, manifest)
-        return manifest
-      } catch (error) {
-        if (!(error instanceof NodeError || error instanceof CodecError)) throw error
-        reason ??= `${abbreviate(peer)}: ${error.message}`
-      }
+    const fetch = new FileFetch({ ...this.#options, program: hash, signal })
+    try {
+      const manifest = await fetch.manifest()
+      await use(fetch, manifest)
+      return manifest
+    } catch (error) {
+      if (error instanceof NodeError) throw new NodeError(`no peer hands over program ${hash} (${error.message})`)
+      throw error
     }
-    throw new NodeError(`no peer hands over program ${hash} (${reason ?? 'none is connected'})`)
   }
 }

@@ -4,19 +4,20 @@ import { describeAgainstAgreed, listChanges } from '../../audit/compare/agreed.j
 import { USUAL_CAUSES } from '../../audit/compare/causes.js'
 import { compareResults, describeComparison } from '../../audit/compare/compare.js'
 import { LocalResult, type Result, type ResultParts } from '../../audit/compare/result.js'
-import { CodecError, EMPTY_OUTPUTS_ROOT } from '../../codec/index.js'
+import { EMPTY_OUTPUTS_ROOT } from '../../codec/index.js'
 import { BoundedMap } from '../../collections/index.js'
 import type { NodeConfig } from '../../config/index.js'
-import type { AgreedResult, PublicKey } from '../../consensus/types.js'
+import type { AgreedResult } from '../../consensus/types.js'
 import type { LedgerStore } from '../../ledger/index.js'
 import { type Network, RequestError } from '../../network/index.js'
 import { TokenBucket } from '../../rates/token-bucket.js'
 import type { StateStore } from '../../state/index.js'
-import { messageOf } from '../../thrown.js'
 import type { Chain } from '../consensus/chain.js'
 import { isConfirmed, isSame, type Run } from '../execution/run.js'
 import { pause } from '../pause.js'
+import { Fetch, optionsOf } from '../requests/fetch.js'
 import type { Peers } from '../requests/peers.js'
+import type { Turn } from '../requests/race.js'
 import { ANSWER_BYTES, answerRequest, REQUEST_BYTES, remoteResult } from './wire.js'
 
 const SERVICE = 'result'
@@ -157,28 +158,24 @@ export class Differences {
   }
 
   /** Returns null if no validator shows another result. */
-  async #compareWithPeers(seq: number, own: LocalResult): Promise<string[] | null> {
-    const { network, peers, log } = this.#options
+  #compareWithPeers(seq: number, own: LocalResult): Promise<string[] | null> {
+    const { network, peers, log, signal } = this.#options
     const validators = peers.validators()
-    // The first peer rotates, so that a validator that lies or stalls cannot spoil every report.
+    // The first peer rotates, so that a validator that lies cannot spoil every report.
     validators.push(...validators.splice(0, seq % validators.length))
-    for (const peer of validators.slice(0, PEERS_ASKED_MAX)) {
-      try {
-        const comparison = await compareResults(own, this.#resultOf(peer, seq))
-        if (comparison.differences.length > 0)
-          return describeComparison(comparison, [OWN_SIDE, `node ${peer.slice(0, 8)}`])
-      } catch (error) {
-        if (error instanceof CodecError) network.report(peer, 'wrong-answer', error.message)
-        log.debug(`${peer} does not show its result of ledger ${seq}: ${messageOf(error)}`)
-      }
+    const fetch = new Fetch({
+      sources: () => validators.slice(0, PEERS_ASKED_MAX),
+      log,
+      onWrongAnswer: (peer, { message }) => network.report(peer, 'wrong-answer', message)
+    })
+    const compare = async (turn: Turn): Promise<string[] | null> => {
+      const options = optionsOf(turn, ANSWER_BYTES, TIMEOUTS)
+      const other = remoteResult(seq, (request) => network.request(turn.source, SERVICE, request, options))
+      const comparison = await compareResults(own, other)
+      if (comparison.differences.length === 0) return null
+      return describeComparison(comparison, [OWN_SIDE, `node ${turn.source.slice(0, 8)}`])
     }
-    return null
-  }
-
-  #resultOf(peer: PublicKey, seq: number): Result {
-    const { network, signal } = this.#options
-    const options = { maxResponseBytes: ANSWER_BYTES, timeouts: TIMEOUTS, signal }
-    return remoteResult(seq, (request) => network.request(peer, SERVICE, request, options))
+    return fetch.get(`another result of ledger ${seq}`, compare, signal)
   }
 
   async #describeOutvoted(seq: number, own: LocalResult, agreed: AgreedResult): Promise<string[]> {

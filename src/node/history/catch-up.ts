@@ -1,12 +1,13 @@
 import { pipe } from 'it-pipe'
 import type { Logger } from 'pino'
-import { CodecError, parseLedgerRecord } from '../../codec/index.js'
+import { CodecError, LIMITS, parseLedgerRecord } from '../../codec/index.js'
 import * as pb from '../../codec/pb/sync.js'
-import { BoundedMap } from '../../collections/index.js'
 import type { Certificate, ConsensusConfig, Ledger, PublicKey } from '../../consensus/types.js'
 import { findLedgerProblem, type LedgerLink } from '../../ledger/index.js'
 import { RequestError, type RequestOptions } from '../../network/index.js'
 import { pause } from '../pause.js'
+import { Demotions, Fetch, optionsOf } from '../requests/fetch.js'
+import type { Turn } from '../requests/race.js'
 import { LEDGERS_PER_REQUEST } from '../requests/services.js'
 
 /** Messages of the next ledger often come before the last votes of this one: wait this long before asking for it. */
@@ -18,12 +19,12 @@ const RETRY_MS = 1000
 const LATE_RECORDS = 3
 /** This interval keeps the requests far below a peer's rate limit. */
 const ROUND_MIN_MS = 50
-/** A slow or hostile peer must not keep the node from asking others. */
-const ANSWER_TIMEOUT_MS = 60_000
-/** A peer that sends nothing for this long may be down, and other peers have the same ledgers. */
-const SILENCE_MS = 5000
-/** Such a peer is asked last for this long. A Byzantine validator could otherwise delay every single ledger. */
-const DEMOTION_MS = 60_000
+/**
+ * After this long, any progress ends a round. A peer that claims ledgers which nobody has, and never finishes its
+ * answer, could otherwise keep the round open.
+ */
+const ROUND_LONG_MS = 5000
+const TIMEOUTS = { firstByteMs: 5000, silenceMs: 5000 }
 /** This bound exceeds the number of connections and validators. */
 const CLAIMS_MAX = 1024
 /** The next ledger counts as lost only after this many rounds, because a peer that has it may fail to answer. */
@@ -38,12 +39,7 @@ export interface CatchUpOptions {
   /** Peers that may have the ledger `seq`, best first. */
   peersAt: (seq: number) => PublicKey[]
   /** Encoded ledger records from a peer, ascending from `from`. */
-  fetch: (
-    peer: PublicKey,
-    request: Uint8Array,
-    timeouts: NonNullable<RequestOptions['timeouts']>,
-    signal: AbortSignal
-  ) => AsyncIterable<Uint8Array>
+  fetch: (peer: PublicKey, request: Uint8Array, options: RequestOptions) => AsyncIterable<Uint8Array>
   /** Hands a checked ledger to consensus; resolves once it is in place. */
   adopt: (ledger: Ledger, certificate: Certificate) => Promise<void>
   /** The peer sent what no honest node sends. */
@@ -54,15 +50,23 @@ export interface CatchUpOptions {
   gapPatienceMs: number
 }
 
-interface Fetched {
-  /** The number of ledgers stored. */
-  adopted: number
-  /** The peer sent everything that was asked for. */
-  whole: boolean
-  /** The peer answered that it has none of the ledgers. */
-  isGap: boolean
-  /** The peer did not answer, or broke off. */
-  isSilent: boolean
+/** One attempt to get a request's worth of ledgers, from as many peers as it takes. */
+interface Round {
+  /** The first ledger that was missing. */
+  next: number
+  startMs: number
+  /** Some peer has sent a good record. */
+  hasRecords: boolean
+  /** The peers that claim later ledgers, and answered that they lack the next one. */
+  further: Set<PublicKey>
+  /** No peer has left its request unanswered, or broken off. */
+  isSure: boolean
+}
+
+/** How far one answer has come. */
+interface Taken {
+  from: number
+  count: number
 }
 
 /** Fetches the ledgers that this node has missed, each checked against the UNL that was agreed before it. */
@@ -71,10 +75,11 @@ export class CatchUp {
   readonly #stopping = new AbortController()
   /** The newest ledger that each peer claims. */
   readonly #claims = new Map<PublicKey, number>()
-  /** How often each peer has failed to deliver. Peers with fewer failures are asked first. */
-  readonly #failures = new Map<PublicKey, number>()
-  /** When peers last left a request unanswered, by performance.now(). This outlasts a run. */
-  readonly #silentAtMs = new BoundedMap<PublicKey, number>(CLAIMS_MAX)
+  readonly #demotions = new Demotions()
+  /** Two peers may send the same ledgers at once, so records are taken one after another. */
+  #taking: Promise<unknown> = Promise.resolve()
+  /** The newest ledger that came from a peer rather than from votes. */
+  #adoptedSeq = 0
   /** Rounds in a row in which peers were further and nobody had the ledger `next`. */
   #gaps = { next: 0, rounds: 0, sinceMs: 0 }
   #running: Promise<void> | null = null
@@ -116,12 +121,14 @@ export class CatchUp {
   }
 
   async #run(isMissed: boolean): Promise<void> {
-    const { log, tip } = this.#options
+    const { log, tip, peersAt } = this.#options
+    const sources = (): PublicKey[] => [...peersAt(tip() + 1), ...this.#claims.keys()]
+    const fetch = new Fetch({ sources, log, demotions: this.#demotions })
     if (!isMissed && this.target <= tip() + FEW_LEDGERS) await pause(PATIENCE_MS, this.#stopping.signal)
     while (!this.#stopping.signal.aborted && this.#isBehindAny()) {
       const startMs = performance.now()
       const before = tip()
-      const adopted = await this.#fetchFromSomebody()
+      const adopted = await this.#fetchRound(fetch)
       if (adopted > 0) log.debug(`caught up from ledger ${before} to ${tip()}`)
       await pause(
         adopted > 0 ? Math.max(0, startMs + ROUND_MIN_MS - performance.now()) : RETRY_MS,
@@ -129,7 +136,6 @@ export class CatchUp {
       )
     }
     this.#claims.clear()
-    this.#failures.clear()
     // No await lies between the last check and this line, so the next claim starts a new run.
     this.#running = null
   }
@@ -141,34 +147,14 @@ export class CatchUp {
   }
 
   /** @returns the number of ledgers stored */
-  async #fetchFromSomebody(): Promise<number> {
-    const { tip, peersAt } = this.#options
+  async #fetchRound(fetch: Fetch): Promise<number> {
+    const { tip, onGap } = this.#options
     const next = tip() + 1
-    const failures = (peer: PublicKey): number => this.#failures.get(peer) ?? 0
-    const peers = [...new Set([...peersAt(next), ...this.#claims.keys()])]
-    const sinceMs = performance.now() - DEMOTION_MS
-    const wasSilent = (peer: PublicKey): boolean => (this.#silentAtMs.get(peer) ?? sinceMs) > sinceMs
-    const rank = (peer: PublicKey): number => failures(peer) + Number(wasSilent(peer))
-    peers.sort((a, b) => rank(a) - rank(b))
-    const further: PublicKey[] = []
-    let isSure = true
-    for (const peer of peers) {
-      if (this.#stopping.signal.aborted) return 0
-      const { adopted, whole, isGap, isSilent } = await this.#fetchFrom(peer, next)
-      if (isSilent) {
-        isSure = false
-        this.#silentAtMs.set(peer, performance.now())
-      }
-      if (isGap && (this.#claims.get(peer) ?? 0) > next) further.push(peer)
-      if (!whole) this.#failures.set(peer, failures(peer) + 1)
-      if (adopted > 0) {
-        return adopted
-      }
-      // An unproven claim is forgotten until the peer repeats it.
-      this.#claims.delete(peer)
-      if (tip() >= next) return 0
-    }
-    if (this.#isGap(next, further.length > 0, isSure)) await this.#options.onGap(further)
+    const round: Round = { next, startMs: performance.now(), hasRecords: false, further: new Set(), isSure: true }
+    await fetch.get(`ledgers from ${next} on`, (turn) => this.#fetchFrom(turn, round), this.#stopping.signal)
+    if (tip() >= next) return round.hasRecords ? tip() + 1 - next : 0
+    if (this.#stopping.signal.aborted) return 0
+    if (this.#isGap(next, round.further.size > 0, round.isSure)) await onGap([...round.further])
     return 0
   }
 
@@ -182,41 +168,50 @@ export class CatchUp {
     return true
   }
 
-  async #fetchFrom(peer: PublicKey, from: number): Promise<Fetched> {
+  /** Returns true if the round is complete. What a shorter answer has brought is kept, and another peer goes on. */
+  async #fetchFrom(turn: Turn, round: Round): Promise<true | null> {
     const { fetch, log, onBadLedger, tip } = this.#options
+    const { source } = turn
+    const from = tip() + 1
     const request = pb.LedgersRequest.encode({ from, count: LEDGERS_PER_REQUEST })
-    const before = tip()
-    const taken = { count: 0 }
-    const adopted = (): number => (taken.count === 0 ? 0 : tip() - before)
+    const taken: Taken = { from, count: 0 }
+    let [problem, isGap]: [string | null, boolean] = [null, false]
     try {
-      const timeouts = { firstByteMs: SILENCE_MS, silenceMs: SILENCE_MS, totalMs: ANSWER_TIMEOUT_MS }
-      const records = fetch(peer, request, timeouts, this.#stopping.signal)
-      const problem = await pipe(records, (source) => this.#takeAll(source, taken))
-      if (problem === null) {
-        // A short answer counts as a failure. Otherwise a peer that trickles single ledgers would stay the first choice.
-        const isAll = taken.count >= LEDGERS_PER_REQUEST || tip() >= this.target
-        return { adopted: adopted(), whole: taken.count > 0 && isAll, isGap: taken.count === 0, isSilent: false }
-      }
-      onBadLedger(peer, problem)
-      return { adopted: 0, whole: false, isGap: false, isSilent: false }
+      const records = fetch(source, request, optionsOf(turn, LIMITS.recordBytes, TIMEOUTS))
+      problem = await pipe(records, (all) => this.#takeAll(all, taken, turn))
+      isGap = problem === null && taken.count === 0
     } catch (error) {
-      log.debug(`ledgers from ${from} on could not be fetched from ${peer}: ${(error as Error).message}`)
+      if (turn.signal.aborted) return null
+      log.debug(`ledgers from ${from} on could not be fetched from ${source}: ${(error as Error).message}`)
       // A refusal means that the peer has pruned these ledgers.
-      const isGap = error instanceof RequestError && error.code === 'refused'
-      return { adopted: adopted(), whole: false, isGap, isSilent: !isGap }
+      isGap = error instanceof RequestError && error.code === 'refused'
+      round.isSure &&= isGap
+    } finally {
+      round.hasRecords ||= taken.count > 0
     }
+    if (problem !== null) onBadLedger(source, problem)
+    if (isGap && (this.#claims.get(source) ?? 0) > from) round.further.add(source)
+    // An unproven claim is forgotten until the peer repeats it.
+    if (problem !== null || taken.count === 0 || tip() < from) this.#claims.delete(source)
+    const count = tip() + 1 - round.next
+    const isLong = performance.now() - round.startMs > ROUND_LONG_MS
+    return count > 0 && (count >= LEDGERS_PER_REQUEST || tip() >= this.target || isLong) ? true : null
   }
 
   /** @returns why a record is not the next ledger, or null when all are in place */
-  async #takeAll(records: AsyncIterable<Uint8Array>, taken: { count: number }): Promise<string | null> {
+  async #takeAll(records: AsyncIterable<Uint8Array>, taken: Taken, turn: Turn): Promise<string | null> {
     let late = 0
     for await (const record of records) {
-      const before = this.#options.tip()
-      const problem = await this.#take(record)
+      const taking = this.#taking.then(() => this.#take(record))
+      this.#taking = taking.catch(() => {})
+      // A ledger that cannot be stored ends only this request. The next round tries again.
+      await turn.locally(this.#taking)
+      const problem = await taking
       if (problem !== null) return problem
+      // A ledger that another peer has brought first does not show that this node closes ledgers again.
+      late = taken.from + taken.count > this.#adoptedSeq ? late + 1 : 0
       taken.count += 1
-      late = this.#options.tip() === before ? late + 1 : 0
-      if (taken.count >= LEDGERS_PER_REQUEST || late >= LATE_RECORDS) break
+      if (taken.count >= LEDGERS_PER_REQUEST || late >= LATE_RECORDS || turn.signal.aborted) break
     }
     return null
   }
@@ -241,6 +236,7 @@ export class CatchUp {
     await this.#options.adopt(ledger, certificate)
     // A node that is stopping or whose disk is full takes no more: the peer is not to blame for what follows.
     if (this.#options.tip() < ledger.header.seq) throw new Error(`ledger ${ledger.header.seq} was not taken`)
+    this.#adoptedSeq = ledger.header.seq
     return null
   }
 }

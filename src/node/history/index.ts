@@ -1,6 +1,5 @@
 /** Builds the two parts that keep the chain complete: the catch-up for missed ledgers, and the scrub for damaged ones. */
 import type { Logger } from 'pino'
-import { LIMITS } from '../../codec/index.js'
 import type { NodeConfig } from '../../config/index.js'
 import type { LedgerStore } from '../../ledger/index.js'
 import type { Network } from '../../network/index.js'
@@ -37,12 +36,7 @@ export function createCatchUp(parts: Parts & { config: NodeConfig; chain: Chain 
       return { link, config: await readConfig(ledgers, link.header.result.configHash) }
     },
     peersAt: (seq) => peers.at(seq),
-    fetch: (peer, request, timeouts, signal) =>
-      network.requestStream(peer, SERVICES.ledgers, request, {
-        signal,
-        timeouts,
-        maxResponseBytes: LIMITS.recordBytes
-      }),
+    fetch: (peer, request, options) => network.requestStream(peer, SERVICES.ledgers, request, options),
     adopt: (ledger, certificate) => driver.certified(ledger, certificate),
     onBadLedger: (peer, detail) => network.report(peer, 'wrong-answer', detail),
     onGap: async (ahead) => {

@@ -13,10 +13,12 @@ import {
 } from '../../ledger/index.js'
 import type { Network } from '../../network/index.js'
 import { fetchStartRecords } from '../join/start-records.js'
+import { Demotions, Fetch, optionsOf } from '../requests/fetch.js'
 import { fetchOutputs } from '../requests/outputs.js'
+import type { Turn } from '../requests/race.js'
 import { SERVICES } from '../requests/services.js'
 
-const TIMEOUTS = { firstByteMs: 5000, totalMs: 30_000 }
+const TIMEOUTS = { firstByteMs: 5000 }
 
 export interface LedgerRepairOptions {
   ledgers: LedgerStore
@@ -41,6 +43,7 @@ interface Proven {
  */
 export class LedgerRepair {
   readonly #options: LedgerRepairOptions
+  readonly #demotions = { ledgers: new Demotions(), outputs: new Demotions() }
 
   constructor(options: LedgerRepairOptions) {
     this.#options = options
@@ -60,7 +63,8 @@ export class LedgerRepair {
     const root = (await ledgers.header(seq + 1))?.result.outputsRoot
     if (root === undefined) return false
     const isNone = root === EMPTY_OUTPUTS_ROOT
-    const outputs = isNone ? [] : await fetchOutputs(network, seq, root, peersAt(seq + 1), { log, signal })
+    const options = { log, signal, demotions: this.#demotions.outputs }
+    const outputs = isNone ? [] : await fetchOutputs(network, seq, root, peersAt(seq + 1), options)
     if (outputs === null) return false
     await ledgers.putOutputs(seq, outputs, { sync: true })
     return true
@@ -70,26 +74,32 @@ export class LedgerRepair {
     const { ledgers, signal } = this.#options
     let last = seq
     while (last < ledgers.tip().seq && (await this.#readLink(last + 1)) === null) last++
+    const fetch = this.#createFetch(seq)
     for (let at = last; at >= ledgers.first() && !signal.aborted; at--) {
       // The ledger below may be intact, and still not be the parent of this ledger.
       if (at < seq && (await this.#readLink(at))?.hash === (await this.#hashAt(at))) return true
-      if (!(await this.#mendLedger(at, trust))) return false
+      if (!(await this.#mendLedger(at, trust, fetch))) return false
     }
     return !signal.aborted
   }
 
-  async #mendLedger(seq: number, trust: TrustChain): Promise<boolean> {
-    const { ledgers, peersAt, signal } = this.#options
+  #createFetch(seq: number): Fetch {
+    const { network, peersAt, log } = this.#options
+    return new Fetch({
+      sources: () => peersAt(seq),
+      log,
+      demotions: this.#demotions.ledgers,
+      onWrongAnswer: (peer, { message }) => network.report(peer, 'wrong-answer', message)
+    })
+  }
+
+  async #mendLedger(seq: number, trust: TrustChain, fetch = this.#createFetch(seq)): Promise<boolean> {
+    const { ledgers, signal } = this.#options
     const hash = await this.#hashAt(seq)
     if (hash === null) return false
-    for (const peer of peersAt(seq)) {
-      if (signal.aborted) return false
-      const found = await this.#fetch(peer, seq, hash, trust)
-      if (found === null) continue
-      await ledgers.replace(found.ledger, found.certificate, found.config)
-      return true
-    }
-    return false
+    const found = await fetch.get(`ledger ${seq}`, (turn) => this.#ask(turn, seq, hash, trust), signal)
+    if (found !== null) await ledgers.replace(found.ledger, found.certificate, found.config)
+    return found !== null
   }
 
   /** The hash that ledger `seq` must have; null when the one after it is damaged too. */
@@ -99,33 +109,29 @@ export class LedgerRepair {
   }
 
   /** Fetches ledger `seq` with its parent, whose config names the signers. Null when the peer lacks them. */
-  async #fetch(peer: PublicKey, seq: number, hash: Hash, trust: TrustChain): Promise<Proven | null> {
-    const { ledgers, network, log, signal } = this.#options
+  async #ask(turn: Turn, seq: number, hash: Hash, trust: TrustChain): Promise<Proven | null> {
+    const { ledgers, network } = this.#options
     const from = Math.max(1, seq - 1)
     const request = pb.LedgersRequest.encode({ from, count: seq - from + 1 })
-    const options = { maxResponseBytes: LIMITS.recordBytes, timeouts: TIMEOUTS, signal }
-    let previous: LedgerLink & { config: ConsensusConfig | null } = (await ledgers.get(0))?.ledger as Ledger
-    try {
-      for await (const record of network.requestStream(peer, SERVICES.ledgers, request, options)) {
-        const { ledger, certificate } = parseLedgerRecord(record)
-        if (ledger.header.seq < seq) {
-          previous = ledger
-          continue
-        }
-        if (ledger.hash !== hash) throw new CodecError('malformed', `ledger ${seq} is not ${hash}, which is closed`)
-        if (ledger.header.prevHash !== previous.hash) {
-          throw new CodecError('malformed', `ledger ${seq} came without the one before it`)
-        }
-        const config = await this.#findConfig(previous.header.result.configHash, [trust.config, previous.config])
-        if (config === null) return null
-        const proven = { ledger, certificate: certificate(config.unl), config }
-        const problem = findLedgerProblem(ledger, proven.certificate, previous, config)
-        if (problem !== null) throw new CodecError('malformed', `ledger ${seq}: ${problem}`)
-        return proven
+    const options = optionsOf(turn, LIMITS.recordBytes, TIMEOUTS)
+    let previous: LedgerLink & { config: ConsensusConfig | null } = (await turn.locally(ledgers.get(0)))
+      ?.ledger as Ledger
+    for await (const record of network.requestStream(turn.source, SERVICES.ledgers, request, options)) {
+      const { ledger, certificate } = parseLedgerRecord(record)
+      if (ledger.header.seq < seq) {
+        previous = ledger
+        continue
       }
-    } catch (error) {
-      if (error instanceof CodecError) network.report(peer, 'wrong-answer', error.message)
-      log.debug(`ledger ${seq} could not be fetched from ${peer}: ${(error as Error).message}`)
+      if (ledger.hash !== hash) throw new CodecError('malformed', `ledger ${seq} is not ${hash}, which is closed`)
+      if (ledger.header.prevHash !== previous.hash) {
+        throw new CodecError('malformed', `ledger ${seq} came without the one before it`)
+      }
+      const config = await this.#findConfig(previous.header.result.configHash, [trust.config, previous.config])
+      if (config === null) return null
+      const proven = { ledger, certificate: certificate(config.unl), config }
+      const problem = findLedgerProblem(ledger, proven.certificate, previous, config)
+      if (problem !== null) throw new CodecError('malformed', `ledger ${seq}: ${problem}`)
+      return proven
     }
     return null
   }
@@ -146,12 +152,11 @@ export class LedgerRepair {
    * so they are proven from the genesis, as in a join.
    */
   async #mendStart(seq: number, trust: TrustChain): Promise<boolean> {
-    const { ledgers, network, peersAt, log, signal } = this.#options
+    const { ledgers, network, log, signal } = this.#options
     if (seq === ledgers.first() - 1 && (await this.#mendLedger(seq, trust))) return true
-    for (const peer of peersAt(seq)) {
-      if (signal.aborted) return false
+    const restore = async (records: Uint8Array[], peer: PublicKey): Promise<boolean> => {
       try {
-        for (const record of await fetchStartRecords(network, peer, 1, signal)) {
+        for (const record of records) {
           const entry = decodeLinkRecord(record)
           if (entry.header.seq <= trust.seq || entry.header.seq > seq) continue
           // Keys of validators that were removed since could sign another change.
@@ -166,8 +171,9 @@ export class LedgerRepair {
       } catch (error) {
         log.debug(`ledger ${seq} could not be fetched from ${peer}: ${(error as Error).message}`)
       }
-      if (trust.seq === seq) return true
+      return trust.seq === seq
     }
-    return false
+    const ask = (turn: Turn): Promise<Uint8Array[]> => fetchStartRecords(network, turn, 1)
+    return await this.#createFetch(seq).getAndUse(`ledger ${seq}`, ask, restore, signal)
   }
 }

@@ -1,110 +1,168 @@
-import { mkdir, open } from 'node:fs/promises'
+import { type FileHandle, mkdir, open, rename } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
-import { setTimeout as delay } from 'node:timers/promises'
+import type { Logger } from 'pino'
 import { CodecError, decodeCanonical, hashToBytes } from '../../codec/index.js'
 import * as pb from '../../codec/pb/join.js'
 import type { Hash, PublicKey } from '../../consensus/types.js'
-import { createHasher } from '../../crypto/index.js'
-import { withOpen } from '../../files.js'
+import { blake3Hex, createHasher } from '../../crypto/index.js'
+import { removeAll, withOpen } from '../../files.js'
+import { abbreviate } from '../../format.js'
 import { type Network, RequestError, type RequestOptions } from '../../network/index.js'
+import { messageOf } from '../../thrown.js'
 import { NodeError } from '../errors.js'
+import { pause } from '../pause.js'
+import { Fetch, optionsOf } from '../requests/fetch.js'
+import type { Ask, Turn } from '../requests/race.js'
 import {
   type ContractFile,
   type ContractManifest,
   decodeManifest,
   MANIFEST_BYTES_MAX,
+  manifestHash,
   PIECE_BYTES
 } from './contract-files.js'
 import { JOIN_SERVICES } from './join-services.js'
 
-const PIECE_TIMEOUTS = { firstByteMs: 10_000, totalMs: 30_000 }
+/** The peer reads all of its bin/ before it answers. */
+const MANIFEST_TIMEOUTS = { firstByteMs: 60_000 }
+const PIECE_ANSWER_BYTES = PIECE_BYTES + 64
+const RATE_LIMITED_TRIES = 20
+const RATE_LIMITED_PAUSE_MS = 250
 
-export interface FileSource {
+export interface FileFetchOptions {
   network: Pick<Network, 'request'>
-  peer: PublicKey
-  /** A deployed program. Without it, the peer's original program is meant. */
+  /** The peers to ask, the most trusted first. */
+  sources: () => PublicKey[]
+  /** A deployed program. Without it, the peers' original program is meant. */
   program?: Hash
-}
-
-function send(
-  { network, peer, program }: FileSource,
-  request: { path: string; offset: number },
-  options: RequestOptions
-): Promise<Uint8Array> {
-  const body = pb.ContractRequest.encode(
-    program === undefined ? request : { ...request, program: hashToBytes(program) }
-  )
-  return network.request(peer, program === undefined ? JOIN_SERVICES.contract : JOIN_SERVICES.program, body, options)
-}
-
-export async function fetchManifest(source: FileSource, signal: AbortSignal): Promise<ContractManifest> {
-  const request = { path: '', offset: 0 }
-  const answer = await withRetries('its contract', () =>
-    send(source, request, {
-      maxResponseBytes: MANIFEST_BYTES_MAX,
-      timeouts: { firstByteMs: 60_000, totalMs: 90_000 },
-      signal
-    })
-  )
-  try {
-    return decodeManifest(answer)
-  } catch (error) {
-    if (error instanceof CodecError) throw new NodeError(`the node tells nonsense of its contract: ${error.message}`)
-    throw error
-  }
-}
-
-export async function fetchFiles(
-  parts: FileSource & { dir: string },
-  files: ContractFile[],
   signal: AbortSignal
-): Promise<void> {
-  for (const file of files) {
-    const path = join(parts.dir, ...file.path.split('/'))
-    await mkdir(dirname(path), { recursive: true })
-    await withOpen(open(path, 'wx', file.executable ? 0o755 : 0o644), async (out) => {
-      const hasher = createHasher()
-      for (let offset = 0; offset < file.bytes; ) {
-        const content = await fetchPiece(parts, file, offset, signal)
-        hasher.update(content)
-        await out.appendFile(content)
-        offset += content.length
-      }
-      if (hasher.digest().toString('hex') !== file.hash) {
-        throw new NodeError(`${file.path} of the contract changed while it was fetched: try again`)
-      }
-      await out.sync()
+  log?: Logger | undefined
+}
+
+/** Fetches the manifest and the files of one program. Throws NodeError if no source hands them over. */
+export class FileFetch {
+  readonly #options: FileFetchOptions
+  readonly #fetch: Fetch
+  /**
+   * Only whole files have hashes, so a wrong file that came from several sources does not show which of them lied.
+   * After that has happened, each file must come from one source.
+   */
+  #mayMixSources = true
+
+  constructor(options: FileFetchOptions) {
+    this.#options = options
+    this.#fetch = new Fetch(options)
+  }
+
+  manifest(): Promise<ContractManifest> {
+    const { program } = this.#options
+    return this.#get('the list of files', async (turn) => {
+      const options = optionsOf(turn, MANIFEST_BYTES_MAX, MANIFEST_TIMEOUTS)
+      const manifest = decodeManifest(await this.#send(turn, { path: '', offset: 0 }, options))
+      if (program === undefined || manifestHash(manifest) === program) return manifest
+      throw new CodecError('malformed', 'it sent another program')
     })
   }
-}
 
-async function fetchPiece(
-  source: FileSource,
-  { path, bytes }: ContractFile,
-  offset: number,
-  signal: AbortSignal
-): Promise<Uint8Array> {
-  const request = { path, offset }
-  const options = { maxResponseBytes: PIECE_BYTES + 64, timeouts: PIECE_TIMEOUTS, signal }
-  const answer = await withRetries(path, () => send(source, request, options))
-  const { content } = decodeCanonical(pb.ContractPiece, answer, { maxBytes: PIECE_BYTES + 64, name: path })
-  const expected = Math.min(PIECE_BYTES, bytes - offset)
-  if (content.length !== expected) {
-    throw new NodeError(`${path} of the contract changed while it was fetched: try again`)
-  }
-  return content
-}
-
-async function withRetries<T>(what: string, ask: () => Promise<T>): Promise<T> {
-  for (let attempt = 1; ; attempt++) {
-    try {
-      return await ask()
-    } catch (error) {
-      if (!(error instanceof RequestError)) throw error
-      if (error.code !== 'rate-limited' || attempt >= 20) {
-        throw new NodeError(`the node did not hand over ${what}: ${error.message}`)
+  /** Writes the files below `dir`. */
+  async files(files: ContractFile[], dir: string): Promise<void> {
+    for (const file of files) {
+      const path = join(dir, ...file.path.split('/'))
+      await mkdir(dirname(path), { recursive: true })
+      if (file.bytes <= PIECE_BYTES || this.#mayMixSources) {
+        if (await writePieces(path, file, (offset) => this.#getPiece(file, offset))) continue
+        await removeAll(path)
+        this.#mayMixSources = false
       }
-      await delay(250)
+      await this.#getWhole(file, path, dir)
     }
   }
+
+  #getPiece(file: ContractFile, offset: number): Promise<Uint8Array> {
+    return this.#get(file.path, (turn) => this.#askForPiece(turn, file, offset))
+  }
+
+  /** Each source writes its own draft, and the first draft with the right hash becomes the file. */
+  async #getWhole(file: ContractFile, path: string, dir: string): Promise<void> {
+    const drafts: string[] = []
+    try {
+      const draft = await this.#get(file.path, async (turn) => {
+        const own = join(dir, `draft-${drafts.length}`)
+        drafts.push(own)
+        let isRight = false
+        try {
+          isRight = await writePieces(own, file, (offset) => this.#askForPiece(turn, file, offset), turn.locally)
+        } finally {
+          if (!isRight) await turn.locally(removeAll(own))
+        }
+        if (isRight) return own
+        throw wrongContent(file)
+      })
+      await rename(draft, path)
+    } finally {
+      for (const draft of drafts) await removeAll(draft)
+    }
+  }
+
+  async #askForPiece(turn: Turn, file: ContractFile, offset: number): Promise<Uint8Array> {
+    const { path, bytes, hash } = file
+    const answer = await this.#send(turn, { path, offset }, optionsOf(turn, PIECE_ANSWER_BYTES))
+    const { content } = decodeCanonical(pb.ContractPiece, answer, { maxBytes: PIECE_ANSWER_BYTES, name: path })
+    if (content.length !== Math.min(PIECE_BYTES, bytes - offset)) throw wrongContent(file)
+    if (content.length === bytes && blake3Hex(content) !== hash) throw wrongContent(file)
+    return content
+  }
+
+  async #get<T>(what: string, ask: Ask<T>): Promise<T> {
+    const { signal } = this.#options
+    const value = await this.#fetch.get(what, ask, signal)
+    if (value !== null) return value
+    signal.throwIfAborted()
+    const { failure } = this.#fetch
+    if (failure === null) throw new NodeError(`no peer that could have ${what} is connected`)
+    throw new NodeError(`node ${abbreviate(failure.source)} did not hand over ${what}: ${messageOf(failure.error)}`)
+  }
+
+  async #send(turn: Turn, request: { path: string; offset: number }, options: RequestOptions): Promise<Uint8Array> {
+    const { network, program } = this.#options
+    const service = program === undefined ? JOIN_SERVICES.contract : JOIN_SERVICES.program
+    const body = pb.ContractRequest.encode(
+      program === undefined ? request : { ...request, program: hashToBytes(program) }
+    )
+    for (let tries = 1; ; tries++) {
+      turn.signal.throwIfAborted()
+      try {
+        return await network.request(turn.source, service, body, options)
+      } catch (error) {
+        if (!(error instanceof RequestError) || error.code !== 'rate-limited' || tries >= RATE_LIMITED_TRIES)
+          throw error
+        await pause(RATE_LIMITED_PAUSE_MS, turn.signal)
+      }
+    }
+  }
+}
+
+function wrongContent({ path }: ContractFile): CodecError {
+  return new CodecError('malformed', `its ${path} is not the listed one; if the file was just changed, try again`)
+}
+
+/** @returns whether the file has its hash */
+async function writePieces(
+  path: string,
+  file: ContractFile,
+  getPiece: (offset: number) => Promise<Uint8Array>,
+  locally: Turn['locally'] = (work) => work
+): Promise<boolean> {
+  const write = async (out: FileHandle): Promise<boolean> => {
+    const hasher = createHasher()
+    for (let offset = 0; offset < file.bytes; offset += PIECE_BYTES) {
+      const content = await getPiece(offset)
+      hasher.update(content)
+      await locally(out.appendFile(content))
+    }
+    if (hasher.digest().toString('hex') !== file.hash) return false
+    await locally(out.sync())
+    return true
+  }
+  return await withOpen(locally(open(path, 'wx', file.executable ? 0o755 : 0o644)), write)
 }

@@ -40,8 +40,8 @@ import { describeNetwork } from '../genesis.js'
 import { pause } from '../pause.js'
 import { type Claim, type ClaimStage, createClaim, type InvitationSecret, saveClaim, sendClaim } from './claims.js'
 import { type ContractManifest, chooseCommand, manifestHash } from './contract-files.js'
-import { fetchFiles, fetchManifest } from './fetch-files.js'
-import { fetchStartRecords } from './start-records.js'
+import { FileFetch } from './fetch-files.js'
+import { takeStart } from './take-start.js'
 
 const INVITATION_TIMEOUT_MS = 15_000
 const HELLO_TIMEOUT_MS = 20_000
@@ -143,9 +143,10 @@ async function fetchAll(
   parts: Parts,
   options: JoinOptions
 ): Promise<Pick<Joined, 'contract' | 'contractHash' | 'base' | 'warnings'>> {
-  const { dir, genesis, keyPair } = parts
+  const { network, peer, dir, genesis, keyPair } = parts
   await presentClaim(parts, 'check', options.signal)
-  const contract = await fetchManifest(parts, options.signal)
+  // Nothing proves the manifest, so it must come from the peer that the operator named. Its hashes prove the files.
+  const contract = await new FileFetch({ ...options, network, sources: () => [peer] }).manifest()
   const contractHash = manifestHash(contract)
   // The agreed keys name the program of a `hotpocket` network, and replace this command.
   const { command, warnings } =
@@ -165,7 +166,7 @@ async function fetchAll(
     }
   })
   if (options.willStart) await requireFreePorts(dir)
-  await fetchFiles(parts, contract.files, options.signal)
+  await new FileFetch({ ...options, network, sources: () => [peer, ...network.connected()] }).files(contract.files, dir)
   options.onStep(`contract ${contractHash}: ${describeContract(contract)}`)
   const base = await fetchStart(parts, options)
   // The invitation is taken last, so that a failed attempt does not use it up.
@@ -210,7 +211,7 @@ export function readInvitation(bytes: Uint8Array, address: string): Genesis {
   }
 }
 
-/** Starts a network that dials only the given address, and does not listen. */
+/** Starts a network that begins with the given address, and does not listen. */
 function connect(dataDir: string, keyPair: KeyPair, genesis: Genesis, { address, log }: JoinOptions): Promise<Network> {
   const zero = genesisLedger(genesis)
   return createNetwork({
@@ -257,12 +258,10 @@ async function fetchStart(parts: Parts, { ledgers, log, signal, onStep }: JoinOp
     await store.putGenesis(genesis)
     if (parts.claim !== undefined) await saveClaim(store, parts.claim)
     await beginJournal(store, contractPaths(dir).journal, parts.keyPair.publicKey)
-    const records = await fetchStartRecords(parts.network, parts.peer, ledgers, signal)
-    const base = records.pop()
-    if (base === undefined) return 0
-    await store.startFrom({ milestones: records, base })
+    const start = await takeStart(store, { ...parts, ledgers, log, signal })
+    if (start === null) return 0
     const { seq } = store.tip()
-    onStep(`ledger ${seq} is proven, with ${formatCount(records.length, 'change')} of the config before it`)
+    onStep(`ledger ${seq} is proven, with ${formatCount(start.milestones.length, 'change')} of the config before it`)
     return seq
   })
 }

@@ -1,10 +1,11 @@
 import { CodecError, LIMITS } from '../../codec/index.js'
 import * as pb from '../../codec/pb/join.js'
 import { LedgersRequest } from '../../codec/pb/sync.js'
-import type { PublicKey } from '../../consensus/types.js'
 import { decodeLinkRecord, LINK_RECORD_BYTES } from '../../ledger/index.js'
 import { type Network, RequestError } from '../../network/index.js'
 import { NodeError } from '../errors.js'
+import { optionsOf } from '../requests/fetch.js'
+import type { Turn } from '../requests/race.js'
 import { SERVICES } from '../requests/services.js'
 import { JOIN_SERVICES } from './join-services.js'
 
@@ -12,7 +13,6 @@ import { JOIN_SERVICES } from './join-services.js'
 const START_RECORDS_MAX = 100_000
 /** The records stay in memory until all have arrived and can be checked. */
 const START_BYTES_MAX = 256 * 1024 * 1024
-const TIMEOUTS = { firstByteMs: 10_000, totalMs: 120_000 }
 
 /** What a peer offers as a start, unchecked. */
 export interface FetchedStart {
@@ -28,18 +28,17 @@ export interface FetchedStart {
  */
 export async function fetchStart(
   network: Network,
-  peer: PublicKey,
-  ledgers: number,
-  signal: AbortSignal
+  turn: Turn,
+  ledgers: number
 ): Promise<FetchedStart | null> {
-  const milestones = await fetchStartRecords(network, peer, ledgers, signal)
+  const milestones = await fetchStartRecords(network, turn, ledgers)
   const base = milestones.pop()
   if (base === undefined) return null
   try {
     const from = decodeLinkRecord(base).header.seq + 1
     const request = LedgersRequest.encode({ from, count: 1 })
-    const options = { maxResponseBytes: LIMITS.recordBytes, timeouts: TIMEOUTS, signal }
-    for await (const next of network.requestStream(peer, SERVICES.ledgers, request, options)) {
+    const options = optionsOf(turn, LIMITS.recordBytes)
+    for await (const next of network.requestStream(turn.source, SERVICES.ledgers, request, options)) {
       return { milestones, base, next }
     }
     throw new NodeError(`the node lacks ledger ${from}, which must show that its start was closed: ask another node`)
@@ -57,17 +56,16 @@ export async function fetchStart(
  */
 export async function fetchStartRecords(
   network: Network,
-  peer: PublicKey,
-  ledgers: number,
-  signal: AbortSignal
+  turn: Turn,
+  ledgers: number
 ): Promise<Uint8Array[]> {
   if (ledgers === Number.POSITIVE_INFINITY) return []
   const request = pb.StartRequest.encode({ ledgers })
   const records: Uint8Array[] = []
   let bytes = 0
-  const options = { maxResponseBytes: LINK_RECORD_BYTES, timeouts: TIMEOUTS, signal }
+  const options = optionsOf(turn, LINK_RECORD_BYTES)
   try {
-    for await (const record of network.requestStream(peer, JOIN_SERVICES.start, request, options)) {
+    for await (const record of network.requestStream(turn.source, JOIN_SERVICES.start, request, options)) {
       bytes += record.length
       if (records.length >= START_RECORDS_MAX || bytes > START_BYTES_MAX)
         throw new NodeError('the node does not end with its changes of the config')

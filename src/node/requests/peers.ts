@@ -2,6 +2,7 @@ import type { Logger } from 'pino'
 import type { Hash, Ledger, PublicKey, UserOutput } from '../../consensus/types.js'
 import type { Network } from '../../network/index.js'
 import type { Chain, LedgerFollower } from '../consensus/chain.js'
+import { Demotions } from './fetch.js'
 import { fetchOutputs } from './outputs.js'
 
 /** Chooses the connected peers to ask, and publishes to all of them. */
@@ -10,6 +11,7 @@ export class Peers implements LedgerFollower {
   readonly #chain: Chain
   readonly #log: Logger
   readonly #signal: AbortSignal
+  readonly #demotions = new Demotions()
 
   constructor(network: Network, chain: Chain, log: Logger, signal: AbortSignal) {
     this.#network = network
@@ -47,7 +49,7 @@ export class Peers implements LedgerFollower {
 
   /** Asks every peer, because what a peer has claimed may be seconds old. */
   fetchOutputs(seq: number, root: Hash, signal: AbortSignal): Promise<UserOutput[] | null> {
-    return fetchOutputs(this.#network, seq, root, this.at(0), { log: this.#log, signal })
+    return fetchOutputs(this.#network, seq, root, this.at(0), { log: this.#log, signal, demotions: this.#demotions })
   }
 
   ledgerClosed({ config }: Ledger): void {

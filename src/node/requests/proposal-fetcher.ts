@@ -14,17 +14,9 @@ import type { Hash, PublicKey } from '../../consensus/types.js'
 import type { Network } from '../../network/index.js'
 import { openProposal, partNamesOf } from '../consensus/proposal-parts.js'
 import type { IsWanted } from '../consensus/proposal-pool.js'
+import { Demotions, Fetch, optionsOf } from './fetch.js'
+import type { Turn } from './race.js'
 import { SERVICES } from './services.js'
-
-/** The timeout allows for a large proposal on a slow link. */
-const FETCH_TIMEOUT_MS = 30_000
-/** After this long without a byte, the next peer is asked too. */
-const SILENCE_MS = 500
-/**
- * After a transfer has run this long, the next peer is asked too. The time doubles with each peer, so that a slow link
- * is not filled with duplicates.
- */
-const SLOW_MS = 4000
 
 interface Fetched {
   message: ProposalMessage
@@ -36,28 +28,6 @@ interface Search {
   missing: Set<Hash>
   found: ProposalMessage[]
   isWanted: IsWanted
-  /** Aborted once nothing more is needed. */
-  over: AbortController
-  /** Set whenever bytes arrive. */
-  isHeard: boolean
-}
-
-/** Returns true if the requests still make progress after `ms`. Returns false once one ends or all fall silent. */
-async function areSlow(search: Search, asking: ReadonlySet<Promise<void>>, ms: number): Promise<boolean> {
-  const endMs = performance.now() + ms
-  while (performance.now() < endMs) {
-    search.isHeard = false
-    if ((await endsWithin(Promise.race(asking), SILENCE_MS)) || !search.isHeard) return false
-  }
-  return true
-}
-
-async function endsWithin(work: Promise<void>, ms: number): Promise<boolean> {
-  let timer: NodeJS.Timeout | undefined
-  const late = new Promise<boolean>((resolve) => {
-    timer = setTimeout(resolve, ms, false)
-  })
-  return await Promise.race([work.then(() => true), late]).finally(() => clearTimeout(timer))
 }
 
 /** Fetches whole proposals from peers. */
@@ -67,6 +37,7 @@ export class ProposalFetcher {
   readonly #log: Logger
   /** Open requests by peer and hash. They are not repeated, which matters for large proposals on a slow link. */
   readonly #asked = new Set<string>()
+  readonly #demotions = new Demotions()
 
   constructor(network: Network, networkId: Hash, log: Logger) {
     this.#network = network
@@ -75,8 +46,7 @@ export class ProposalFetcher {
   }
 
   /**
-   * Returns the proposals that any peer in `from` has. The next peer is asked for the rest when a request ends, stalls
-   * or is slow.
+   * Returns the proposals that any peer in `from` has.
    *
    * @param isWanted fetching stops at the first proposal that fails this test
    */
@@ -86,56 +56,47 @@ export class ProposalFetcher {
     signal: AbortSignal,
     isWanted: IsWanted = () => true
   ): Promise<ProposalMessage[]> {
-    const over = new AbortController()
-    const search: Search = { missing: new Set(hashes), found: [], isWanted, over, isHeard: false }
-    const ending = AbortSignal.any([signal, over.signal])
-    const asking = new Set<Promise<void>>()
-    let slowMs = SLOW_MS
-    for (const peer of new Set(from)) {
-      if (ending.aborted) break
-      const wanted = [...search.missing].filter((hash) => !this.#asked.has(`${peer} ${hash}`))
-      if (wanted.length === 0 || peer === this.#network.publicKey) continue
-      const ask = this.#askFor(wanted, peer, search, ending).finally(() => asking.delete(ask))
-      asking.add(ask)
-      if (await areSlow(search, asking, slowMs)) slowMs *= 2
-    }
-    await Promise.all(asking)
+    const search: Search = { missing: new Set(hashes), found: [], isWanted }
+    const others = from.filter((peer) => peer !== this.#network.publicKey)
+    const fetch = new Fetch({
+      sources: () => others.filter((peer) => this.#unasked(search, peer).length > 0),
+      log: this.#log,
+      demotions: this.#demotions,
+      onWrongAnswer: (peer, { message }) => this.#network.report(peer, 'wrong-answer', message)
+    })
+    await fetch.get('proposals', (turn) => this.#askForMissing(search, turn), signal)
     return search.found
   }
 
-  async #askFor(wanted: Hash[], peer: PublicKey, search: Search, signal: AbortSignal): Promise<void> {
-    const { missing, found, isWanted, over } = search
-    const onBytes = (): void => {
-      search.isHeard = true
-    }
-    for (const hash of wanted) this.#asked.add(`${peer} ${hash}`)
+  #unasked({ missing }: Search, peer: PublicKey): Hash[] {
+    return [...missing].filter((hash) => !this.#asked.has(`${peer} ${hash}`))
+  }
+
+  /** Returns true once nothing more is needed. */
+  async #askForMissing(search: Search, turn: Turn): Promise<true | null> {
+    const { missing, found, isWanted } = search
+    const wanted = this.#unasked(search, turn.source)
+    for (const hash of wanted) this.#asked.add(`${turn.source} ${hash}`)
     try {
-      for await (const { message, seq } of this.#ask(peer, wanted, signal, onBytes)) {
+      for await (const { message, seq } of this.#ask(wanted, turn)) {
         // Another peer was quicker.
         if (!missing.delete(proposalHashOf(message.signed))) continue
-        if (!isWanted(message.signed.key, seq)) return over.abort()
-        found.push(message)
-        if (missing.size === 0) return over.abort()
+        if (isWanted(message.signed.key, seq)) found.push(message)
+        else missing.clear()
+        if (missing.size === 0) return true
       }
-    } catch (error) {
-      if (error instanceof CodecError) this.#network.report(peer, 'wrong-answer', error.message)
-      this.#log.debug(`proposals could not be fetched from ${peer}: ${(error as Error).message}`)
+      return null
     } finally {
-      for (const hash of wanted) this.#asked.delete(`${peer} ${hash}`)
+      for (const hash of wanted) this.#asked.delete(`${turn.source} ${hash}`)
     }
   }
 
   /** Yields proposals that are wanted, signed and complete. Throws CodecError for any other answer. */
-  async *#ask(peer: PublicKey, wanted: Hash[], signal: AbortSignal, onBytes: () => void): AsyncGenerator<Fetched> {
+  async *#ask(wanted: Hash[], turn: Turn): AsyncGenerator<Fetched> {
     const missing = new Set(wanted)
     const request = pb.ProposalsRequest.encode({ hashes: wanted.map((hash) => hexToBytes(hash, HASH_BYTES)) })
-    const answers = this.#network.requestStream(peer, SERVICES.proposals, request, {
-      maxResponseBytes: PROPOSAL_LIMITS.messageBytes,
-      timeouts: { totalMs: FETCH_TIMEOUT_MS },
-      signal,
-      onBytes
-    })
-    for await (const answer of answers) {
+    const options = optionsOf(turn, PROPOSAL_LIMITS.messageBytes)
+    for await (const answer of this.#network.requestStream(turn.source, SERVICES.proposals, request, options)) {
       const message = decodeProposalMessage(answer)
       const payload = openProposal(message, this.#networkId)
       if (!missing.delete(proposalHashOf(message.signed))) {

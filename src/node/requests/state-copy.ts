@@ -15,6 +15,7 @@ import {
   type SyncProgress,
   syncState
 } from '../../state/index.js'
+import { ANSWER_MS_MAX } from './fetch.js'
 import { ANSWER_BYTES, askStateRoot, STATE_SERVICE, StateSources } from './state-sources.js'
 
 /** A path in a state, its hash and numbers, for each chunk wanted. */
@@ -101,7 +102,8 @@ export async function copyState(root: Hash, options: StateCopyOptions): Promise<
         sources.bad.add(source)
         network.report(source, 'wrong-answer', `state: ${error.message}`)
       },
-      fetchChunks: (wants, attempt, requestSignal) => sources.fetch(wants, attempt, requestSignal)
+      timeoutMs: ANSWER_MS_MAX,
+      fetchChunks: (wants, _, requestSignal) => sources.fetch(wants, requestSignal)
     })
   } finally {
     copying.abort()
@@ -122,6 +124,6 @@ export async function diffWithPeer(
     local,
     remote,
     onBadSource: (source, error) => network.report(source, 'wrong-answer', `state: ${error.message}`),
-    fetchChunks: (wants, attempt, signal) => sources.fetch(wants, attempt, signal)
+    fetchChunks: (wants, _, signal) => sources.fetch(wants, signal)
   })
 }

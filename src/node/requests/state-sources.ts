@@ -3,7 +3,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { HASH_BYTES, hexToBytes } from '../../codec/index.js'
 import * as pb from '../../codec/pb/sync.js'
 import type { Hash, PublicKey } from '../../consensus/types.js'
-import { type Network, RequestError } from '../../network/index.js'
+import { type Network, RequestError, type RequestOptions } from '../../network/index.js'
 import {
   BLOCK_BYTES,
   type ChunkAnswer,
@@ -14,13 +14,17 @@ import {
   rootWant
 } from '../../state/index.js'
 import { messageOf } from '../../thrown.js'
+import { pause } from '../pause.js'
+import { Demotions, Fetch, optionsOf } from './fetch.js'
+import type { Ask, Turn } from './race.js'
 
 export const STATE_SERVICE = 'state'
 export const ANSWER_BYTES = REQUEST_CHUNKS_MAX * (BLOCK_BYTES + 64)
 /** The interval stays within a source's rate limit. Exceeding that limit would lower this node's score. */
 const ASK_INTERVAL_MS = 8
-/** After a timeout, the source is asked last, and all requests shrink, down to a single chunk. */
-const ANSWER_TIMEOUTS = { firstByteMs: 5000, totalMs: 15_000 }
+const CHUNK_TIMEOUTS = { firstByteMs: 5000 }
+/** A root has only 40 bytes. */
+const ROOT_TIMEOUTS = { ...CHUNK_TIMEOUTS, totalMs: 15_000 }
 /** Sources that keep a root for this node. */
 const KEEPERS_MAX = 8
 /** Sources drop a root after a minute without requests. */
@@ -56,7 +60,7 @@ export async function findRoots(network: Network, signal: AbortSignal): Promise<
 /** The root that the committed state of a peer has now. Throws RequestError. */
 export async function askStateRoot(network: Network, peer: PublicKey, signal?: AbortSignal): Promise<Hash> {
   const request = pb.StateRequest.encode({ root: new Uint8Array(0), wants: [] })
-  const chunks = await ask(network, peer, request, 1, signal)
+  const chunks = await ask(network, peer, request, 1, rootOptions(signal))
   const root = chunks[0] === undefined ? undefined : rootOfChunk(chunks[0])
   if (root === undefined) throw new RequestError('failed', 'the peer has no state that it could name')
   return root
@@ -65,8 +69,12 @@ export async function askStateRoot(network: Network, peer: PublicKey, signal?: A
 /** True when the peer has the state `root` and keeps it for this node for a while. */
 async function keepsRoot(network: Network, peer: PublicKey, root: Hash, signal: AbortSignal): Promise<boolean> {
   const want = rootWant(root)
-  const [chunk] = await ask(network, peer, encodeRequest(root, [want]), 1, signal)
+  const [chunk] = await ask(network, peer, encodeRequest(root, [want]), 1, rootOptions(signal))
   return chunk !== undefined && isChunk(want, chunk)
+}
+
+function rootOptions(signal: AbortSignal | undefined): RequestOptions {
+  return { maxResponseBytes: ANSWER_BYTES, timeouts: ROOT_TIMEOUTS, ...(signal === undefined ? {} : { signal }) }
 }
 
 /** Validators come before observers, which may be strangers. */
@@ -76,19 +84,20 @@ function chooseKeepers(network: Network): PublicKey[] {
   return ranked.slice(0, KEEPERS_MAX).map(({ publicKey }) => publicKey)
 }
 
-/** Requests the chunks of one root from the most suitable peers. */
+/** Requests the chunks of one root. Each of the parallel requests belongs to a fetch that begins with another peer. */
 export class StateSources {
   /** Peers that sent wrong chunks. */
   readonly bad = new Set<PublicKey>()
   readonly #network: Network
   readonly #root: Hash
   readonly #only: PublicKey | undefined
-  /** Peers that timed out or lacked a chunk. */
-  readonly #poor = new Set<PublicKey>()
-  readonly #open = new Map<PublicKey, number>()
+  /** Peers that have shown that they keep the root. */
+  readonly #keepers = new Set<PublicKey>()
+  readonly #demotions = new Demotions()
+  readonly #idle: Fetch[] = []
   /** The time at which each peer may be asked again, by performance.now(). */
   readonly #nextMs = new Map<PublicKey, number>()
-  #turn = 0
+  #fetches = 0
 
   /** @param only the one peer to ask; else all that are connected */
   constructor(network: Network, root: Hash, only?: PublicKey) {
@@ -104,64 +113,73 @@ export class StateSources {
    */
   async keep(signal: AbortSignal): Promise<boolean> {
     const keepers = chooseKeepers(this.#network)
-    for (const { publicKey } of this.#network.peers()) this.#poor.add(publicKey)
     const ask = async (peer: PublicKey): Promise<void> => {
       if (!(await keepsRoot(this.#network, peer, this.#root, signal))) throw new Error('it has another state')
-      this.#poor.delete(peer)
+      this.#keepers.add(peer)
     }
     const first = Promise.any(keepers.map(ask)).then(
       () => true,
       () => false
     )
     const timer = setInterval(() => {
-      for (const peer of keepers) if (!this.#poor.has(peer)) ask(peer).catch(() => this.#poor.add(peer))
+      for (const peer of this.#keepers) ask(peer).catch(() => this.#keepers.delete(peer))
     }, KEEP_INTERVAL_MS)
     timer.unref()
     signal.addEventListener('abort', () => clearInterval(timer), { once: true })
     return await first
   }
 
-  async fetch(wants: ChunkWant[], attempt: number, signal: AbortSignal): Promise<ChunkAnswer> {
-    const source = this.#choose(attempt)
-    if (source === undefined) throw new RequestError('not-connected', 'no peer is connected that could have the state')
-    this.#open.set(source, (this.#open.get(source) ?? 0) + 1)
+  /** Returns the first answer with all chunks, or else the fullest one. */
+  async fetch(wants: ChunkWant[], signal: AbortSignal): Promise<ChunkAnswer> {
+    const fetch = this.#idle.shift() ?? this.#createFetch()
+    const request = encodeRequest(this.#root, wants)
+    let fullest: ChunkAnswer | undefined
+    const askForAll: Ask<ChunkAnswer> = async (turn) => {
+      const { source } = turn
+      await this.#keepInterval(turn)
+      const options = optionsOf(turn, ANSWER_BYTES, CHUNK_TIMEOUTS)
+      const answer = { source, chunks: await ask(this.#network, source, request, wants.length, options) }
+      if (countOf(answer) === wants.length) return answer
+      if (fullest === undefined || countOf(answer) > countOf(fullest)) fullest = answer
+      return null
+    }
     try {
-      await this.#waitForTurn(source)
-      const chunks = await ask(this.#network, source, encodeRequest(this.#root, wants), wants.length, signal)
-      if (chunks.every((chunk) => chunk !== undefined)) this.#poor.delete(source)
-      else this.#poor.add(source)
-      return { source, chunks }
-    } catch (error) {
-      this.#poor.add(source)
-      throw error
+      const answer = (await fetch.get('chunks of the state', askForAll, signal)) ?? fullest
+      if (answer !== undefined) return answer
+      throw fetch.failure?.error ?? new RequestError('not-connected', 'no peer is connected that could have the state')
     } finally {
-      this.#open.set(source, (this.#open.get(source) ?? 1) - 1)
+      this.#idle.push(fetch)
     }
   }
 
-  /** Prefers responsive peers, then validators, then the peer with the fewest open requests. */
-  #choose(attempt: number): PublicKey | undefined {
+  #createFetch(): Fetch {
+    const place = this.#fetches++
+    return new Fetch({ sources: () => this.#rank(place), demotions: this.#demotions })
+  }
+
+  /** Keepers come first, and validators first among equals. The best peers are rotated by `place`. */
+  #rank(place: number): PublicKey[] {
     const peers = this.#network
       .peers()
       .filter(
         ({ connected, publicKey }) => connected && !this.bad.has(publicKey) && publicKey === (this.#only ?? publicKey)
       )
-    const quick = peers.filter(({ publicKey }) => !this.#poor.has(publicKey))
-    const validators = quick.filter(({ inUnl }) => inUnl)
-    // Every second attempt considers all peers, because the quick peers may lack this state.
-    const choice = attempt % 2 === 1 || quick.length === 0 ? peers : validators.length > 0 ? validators : quick
-    const open = choice.map(({ publicKey }) => this.#open.get(publicKey) ?? 0)
-    const least = choice.filter((_, index) => open[index] === Math.min(...open))
-    this.#turn += 1
-    return least[this.#turn % Math.max(1, least.length)]?.publicKey
+      .map(({ publicKey, inUnl }) => ({ publicKey, rank: (this.#keepers.has(publicKey) ? 0 : 2) + (inUnl ? 0 : 1) }))
+      .sort((a, b) => a.rank - b.rank)
+    const best = peers.filter(({ rank }) => rank === peers[0]?.rank).length
+    return [...peers.slice(place % Math.max(1, best), best), ...peers].map(({ publicKey }) => publicKey)
   }
 
-  async #waitForTurn(source: PublicKey): Promise<void> {
+  async #keepInterval({ source, signal }: Turn): Promise<void> {
     const nowMs = performance.now()
     const atMs = Math.max(nowMs, this.#nextMs.get(source) ?? 0)
     this.#nextMs.set(source, atMs + ASK_INTERVAL_MS)
-    if (atMs > nowMs) await delay(atMs - nowMs)
+    if (atMs > nowMs) await pause(atMs - nowMs, signal)
   }
+}
+
+function countOf({ chunks }: ChunkAnswer): number {
+  return chunks.filter((chunk) => chunk !== undefined).length
 }
 
 function encodeRequest(root: Hash, wants: readonly ChunkWant[]): Uint8Array {
@@ -177,13 +195,9 @@ async function ask(
   source: PublicKey,
   request: Uint8Array,
   count: number,
-  signal?: AbortSignal
+  options: RequestOptions
 ): Promise<(Uint8Array | undefined)[]> {
-  const answer = await network.request(source, STATE_SERVICE, request, {
-    maxResponseBytes: ANSWER_BYTES,
-    timeouts: ANSWER_TIMEOUTS,
-    ...(signal === undefined ? {} : { signal })
-  })
+  const answer = await network.request(source, STATE_SERVICE, request, options)
   try {
     // Any encoding will do, because each chunk is verified by its hash.
     const { chunks } = pb.StateChunks.decode(answer, { limits: { chunks: REQUEST_CHUNKS_MAX } })

@@ -101,6 +101,8 @@ export class Exchange {
     }
     const item = this.#sent.shift() as Buffer | Error | null
     const isTooLarge = Buffer.isBuffer(item) && item.length > (this.#options.maxResponseBytes ?? item.length)
+    const { onBytes } = this.#options
+    if (onBytes !== undefined && Buffer.isBuffer(item)) runIn(this.#from.process, () => onBytes(item.length))
     this.#put(isTooLarge ? this.#makeError('too-large', 'the answer is too large') : item)
     if (this.#sent.length > 0) this.#hub.clock.schedule(0.05, () => this.#carryBack())
   }

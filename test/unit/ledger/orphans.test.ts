@@ -11,6 +11,7 @@ import { encodeLinkRecord, LedgerStore, verifyChain } from '../../../src/ledger/
 import type { Network } from '../../../src/network/index.js'
 import { JOIN_SERVICES } from '../../../src/node/join/join-services.js'
 import { fetchStart } from '../../../src/node/join/start-records.js'
+import { turnOf } from '../../helpers/slow-sources.js'
 import { certify, GENESIS, log, makeConfig, makeDir, makeLedger, SIGNERS } from './chain.js'
 
 /** Ledger 1 replaces the founders by the members. Beside the true ledger 3, an orphan got some votes and never closed. */
@@ -64,7 +65,7 @@ function fetchFrom(start: Uint8Array[], ledgers: Record<number, Uint8Array>) {
       if (record !== undefined) yield record
     }
   } as unknown as Network
-  return fetchStart(network, '11'.repeat(32), 1, new AbortController().signal)
+  return fetchStart(network, turnOf('11'.repeat(32)), 1)
 }
 
 describe('a ledger that never closed, with the one precommit of the lone founder', () => {

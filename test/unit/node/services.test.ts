@@ -118,25 +118,16 @@ describe('proposals from peers', () => {
     return pool.create({ seq, lcl: hash, timeMs, result, selection: { users: [], inputs: [] }, wishes: [] })
   }
 
-  /** Peers by name with what each sends, one of them in a second; null: it is silent until the request is given up. */
+  /** Peers by name with what each sends; null: it is silent until the request is given up. */
   function makePeers(answers: Record<string, OwnProposal[] | null>) {
     const sent: OwnProposal[] = []
     const network = {
       publicKey: 'own',
       report: (peer: string) => expect.fail(`${peer} is reported`),
-      requestStream: async function* (
-        peer: string,
-        _name: string,
-        _body: unknown,
-        { signal, onBytes }: RequestOptions
-      ) {
+      requestStream: async function* (peer: string, _name: string, _body: unknown, { signal }: RequestOptions) {
         const proposals = answers[peer]
         if (proposals === null) {
           await new Promise((_, reject) => signal?.addEventListener('abort', () => reject(new Error('given up'))))
-        }
-        for (let part = 0; peer === 'slow' && part < 10; part++) {
-          await new Promise((resolve) => setTimeout(resolve, 100))
-          onBytes?.()
         }
         for (const proposal of proposals ?? []) {
           sent.push(proposal)
@@ -155,15 +146,6 @@ describe('proposals from peers', () => {
     const from = ['own', 'silent', 'mute', 'poor', 'rich']
     const found = await fetcher.fetch(hashesOf(all), from, new AbortController().signal)
     expect(found.map(({ signed }) => proposalHashOf(signed))).toEqual(hashesOf(all))
-  })
-
-  it('are not asked for again while a large one is coming', async () => {
-    const large = propose()
-    const { fetcher, sent } = makePeers({ slow: [large], other: [large] })
-    const startMs = performance.now()
-    expect(await fetcher.fetch(hashesOf([large]), ['slow', 'other'], new AbortController().signal)).toHaveLength(1)
-    expect(performance.now() - startMs).toBeGreaterThan(900)
-    expect(sent).toHaveLength(1)
   })
 
   it('are no more than a ledger has, whatever a coordinator names', async () => {

@@ -6,7 +6,7 @@ import { encodeGenesis } from '../../../../src/codec/index.js'
 import * as pb from '../../../../src/codec/pb/join.js'
 import { blake3Hex } from '../../../../src/crypto/index.js'
 import type { Network } from '../../../../src/network/index.js'
-import { fetchFiles } from '../../../../src/node/join/fetch-files.js'
+import { FileFetch } from '../../../../src/node/join/fetch-files.js'
 import { readInvitation } from '../../../../src/node/join/prepare.js'
 import { GENESIS } from '../../ledger/chain.js'
 
@@ -35,7 +35,7 @@ it('writes files of the contract whole, although the disk takes less of them at 
   const content = Uint8Array.from(Buffer.from('a program'))
   const network = { request: async () => pb.ContractPiece.encode({ content }) } as unknown as Network
   const file = { path: 'bin/run', bytes: content.length, executable: true, hash: blake3Hex(content) }
-  const parts = { network, peer: '11'.repeat(32), dir } as Parameters<typeof fetchFiles>[0]
-  await fetchFiles(parts, [file], new AbortController().signal)
+  const { signal } = new AbortController()
+  await new FileFetch({ network, sources: () => ['11'.repeat(32)], signal }).files([file], dir)
   expect(await readFile(join(dir, 'bin/run'), 'utf8')).toBe('a program')
 })

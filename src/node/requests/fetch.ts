@@ -1,0 +1,226 @@
+/** The one rule of all fetches: a source that is slower than another can be is replaced. See protocols/sync.md. */
+import type { Logger } from 'pino'
+import { CodecError } from '../../codec/index.js'
+import { BoundedMap } from '../../collections/index.js'
+import type { PublicKey } from '../../consensus/types.js'
+import type { RequestOptions } from '../../network/index.js'
+import { messageOf } from '../../thrown.js'
+import { type Ask, LAP_MS, Race, type Turn } from './race.js'
+
+/** A peer aborts its answer after this long. A shorter limit would only keep a slow link from ever finishing. */
+export const ANSWER_MS_MAX = 180_000
+/** Fewer bytes between two trials strain no link, so the trials need not become rarer. */
+const FEW_BYTES = 4096
+const PAUSE_MS_MAX = 30_000
+/** After a rival's bytes were wasted, this many laps pass without a trial. */
+const QUIET_LAPS = 3
+/** A piece that takes this many times as long as any before shows that its source has slowed down. */
+const OVERDUE = 4
+const DEMOTION_MS = 60_000
+/** This bound exceeds the number of connections. */
+const DEMOTED_MAX = 1024
+
+/** The options of a request that is made in a turn. The timeouts say when a source counts as gone. */
+export function optionsOf(
+  { signal, onBytes }: Turn,
+  maxResponseBytes: number,
+  timeouts: RequestOptions['timeouts'] = {}
+): RequestOptions {
+  return { signal, onBytes, maxResponseBytes, timeouts: { totalMs: ANSWER_MS_MAX, ...timeouts } }
+}
+
+/** Remembers replaced sources from one fetch to the next. One validator could otherwise delay each of them. */
+export class Demotions {
+  readonly #untilMs = new BoundedMap<PublicKey, number>(DEMOTED_MAX)
+
+  /** Demotes the sources that were asked before the winner. */
+  note(asked: Iterable<PublicKey>, winner: PublicKey): void {
+    this.#untilMs.delete(winner)
+    for (const source of asked) {
+      if (source === winner) return
+      this.#untilMs.set(source, performance.now() + DEMOTION_MS)
+    }
+  }
+
+  has(source: PublicKey): boolean {
+    return (this.#untilMs.get(source) ?? 0) > performance.now()
+  }
+}
+
+export interface FetchOptions {
+  /** The peers that may be asked now, best first. */
+  sources: () => readonly PublicKey[]
+  log?: Logger | undefined
+  demotions?: Demotions | undefined
+  /** A source's answer threw a CodecError. This fetch does not ask it again. */
+  onWrongAnswer?: (source: PublicKey, error: CodecError) => void
+}
+
+/** Fetches the pieces of one thing, one after another, each from the quickest source that it has found. */
+export class Fetch {
+  /** The first error since the last piece was asked for. */
+  failure: { source: PublicKey; error: unknown } | null = null
+  readonly #options: FetchOptions
+  readonly #demotions: Demotions
+  readonly #barred = new Set<PublicKey>()
+  /** The number of the latest request to each source. */
+  readonly #lastAsked = new Map<PublicKey, number>()
+  #requests = 0
+  /** The source that has replaced another. */
+  #leader: PublicKey | undefined
+  /** A rival whose trial was cut short by the end of a piece. It starts level at the next piece. */
+  #latecomer: PublicKey | undefined
+  /** The time that earlier pieces waited for sources. */
+  #waitedMs = 0
+  #longestMs = Number.POSITIVE_INFINITY
+  #trialAtMs = LAP_MS
+  #pauseMs = LAP_MS
+  #bytesSinceTrial = 0
+
+  constructor(options: FetchOptions) {
+    this.#options = options
+    this.#demotions = options.demotions ?? new Demotions()
+  }
+
+  /**
+   * Gets the next piece. `ask` may run for several sources at once, and none of them runs on after the return.
+   *
+   * @param what names the piece in the log
+   * @returns null when every source has failed, or the signal is aborted
+   */
+  async get<T>(what: string, ask: Ask<T>, signal: AbortSignal): Promise<T | null> {
+    if (signal.aborted) return null
+    this.failure = null
+    const race = new Race(ask, {
+      onBytes: (count) => {
+        this.#bytesSinceTrial += count
+      },
+      onError: (source, error) => this.#noteError(what, source, error)
+    })
+    signal.addEventListener('abort', race.stop)
+    try {
+      await this.#steer(race, signal)
+      this.#noteEnd(what, race)
+    } finally {
+      signal.removeEventListener('abort', race.stop)
+      race.stop()
+      await race.settle()
+    }
+    return race.winner?.value ?? null
+  }
+
+  /**
+   * Like `get`, for an answer that is checked only as it is used. If `use` returns false, its source is not asked again.
+   *
+   * @returns whether an answer was used
+   */
+  async getAndUse<T>(
+    what: string,
+    ask: Ask<T>,
+    use: (value: T, source: PublicKey) => Promise<boolean>,
+    signal: AbortSignal
+  ): Promise<boolean> {
+    const askAndName = async (turn: Turn) => {
+      const value = await ask(turn)
+      return value === null ? null : { value, source: turn.source }
+    }
+    for (;;) {
+      const answer = await this.get(what, askAndName, signal)
+      if (answer === null || signal.aborted) return false
+      if (await use(answer.value, answer.source)) return true
+      this.#barred.add(answer.source)
+    }
+  }
+
+  async #steer<T>(race: Race<T>, signal: AbortSignal): Promise<void> {
+    if (!this.#refill(race)) return
+    if (this.#latecomer !== undefined && this.#rivals(race).includes(this.#latecomer))
+      this.#enter(race, this.#latecomer)
+    else this.#tryRival(race)
+    let [failures, isOverdue] = [0, false]
+    while (!race.isOver && !signal.aborted) {
+      if (race.isEmpty) {
+        if (!this.#refill(race)) return
+      } else if (race.failed.size > failures) {
+        // A rival that lacks the piece has used up no trial.
+        const untried = this.#rivals(race).find((source) => !this.#lastAsked.has(source))
+        if (untried !== undefined) this.#enter(race, untried)
+      }
+      failures = race.failed.size
+      if (race.isLapOver) {
+        if (!isOverdue && race.ageMs > OVERDUE * this.#longestMs) {
+          isOverdue = true
+          this.#pauseMs = LAP_MS
+          this.#trialAtMs = 0
+        }
+        this.#endLap(race)
+      }
+      await race.next()
+    }
+  }
+
+  /** Asks the best source that has not failed at this piece. Returns false if there is none. */
+  #refill<T>(race: Race<T>): boolean {
+    const source = this.#ranked().find((peer) => !race.failed.has(peer))
+    if (source !== undefined) this.#enter(race, source)
+    return source !== undefined
+  }
+
+  #endLap<T>(race: Race<T>): void {
+    const quietUntilMs = this.#waitedMs + race.ageMs + QUIET_LAPS * race.lapMs
+    if (race.endLap() >= FEW_BYTES) this.#trialAtMs = Math.max(this.#trialAtMs, quietUntilMs)
+    this.#tryRival(race)
+  }
+
+  /** Begins a trial if one is due. While data flows, trials become rarer, because this node's link may be the limit. */
+  #tryRival<T>(race: Race<T>): void {
+    const nowMs = this.#waitedMs + race.ageMs
+    const [rival] = nowMs < this.#trialAtMs ? [] : this.#rivals(race)
+    if (rival === undefined) return
+    if (this.#bytesSinceTrial >= FEW_BYTES) {
+      const growthMs = this.#lastAsked.has(rival) ? this.#pauseMs : LAP_MS
+      this.#pauseMs = Math.min(PAUSE_MS_MAX, this.#pauseMs + growthMs)
+    }
+    this.#bytesSinceTrial = 0
+    this.#trialAtMs = nowMs + this.#pauseMs
+    this.#enter(race, rival)
+  }
+
+  #enter<T>(race: Race<T>, source: PublicKey): void {
+    this.#lastAsked.set(source, ++this.#requests)
+    race.enter(source)
+  }
+
+  #ranked(): PublicKey[] {
+    const rank = (source: PublicKey): number => (source === this.#leader ? -1 : Number(this.#demotions.has(source)))
+    const sources = [...new Set(this.#options.sources())].filter((source) => !this.#barred.has(source))
+    return sources.sort((a, b) => rank(a) - rank(b))
+  }
+
+  /** The source that has waited longest comes first, so that slow ones cannot keep a good one from its trial. */
+  #rivals<T>(race: Race<T>): PublicKey[] {
+    const rivals = this.#ranked().filter((source) => race.mayEnter(source))
+    return rivals.sort((a, b) => (this.#lastAsked.get(a) ?? 0) - (this.#lastAsked.get(b) ?? 0))
+  }
+
+  #noteError(what: string, source: PublicKey, error: unknown): void {
+    this.failure ??= { source, error }
+    this.#options.log?.debug(`${what} could not be fetched from ${source}: ${messageOf(error)}`)
+    if (!(error instanceof CodecError)) return
+    this.#barred.add(source)
+    this.#options.onWrongAnswer?.(source, error)
+  }
+
+  #noteEnd<T>(what: string, race: Race<T>): void {
+    const { winner, asked } = race
+    this.#waitedMs += race.ageMs
+    this.#latecomer = race.latecomer
+    if (winner === null) return
+    this.#longestMs = Number.isFinite(this.#longestMs) ? Math.max(this.#longestMs, winner.tookMs) : winner.tookMs
+    this.#demotions.note(asked, winner.source)
+    const [first] = asked
+    if (first === winner.source) return
+    this.#leader = winner.source
+    this.#options.log?.debug(`${winner.source} replaces ${first} as the source of ${what}`)
+  }
+}
