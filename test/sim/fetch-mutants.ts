@@ -5,41 +5,125 @@ const SCENES = 'test/unit/node/slow-sources.test.ts'
 
 /** Faults in the replacement of slow sources. */
 export const FETCH_MUTANTS: UnitMutant[] = [
-{
-name: "fetch: no rival is ever tried", replacements: [{ file: 'node/requests/fetch.ts', from: "if (rival === undefined) return", to: "return" }], test: SCENES },
-{
-name: "fetch: a rival that started late gets no level start", replacements: [{ file: 'node/requests/fetch.ts', from: "this.#latecomer = race.latecomer", to: "" }], test: RULE },
-{
-name: "fetch: a source that slows down waits for the next regular trial", replacements: [{ file: 'node/requests/fetch.ts', from: "race.ageMs > OVERDUE * this.#longestMs", to: "false" }], test: RULE },
-{
-name: "fetch: trials do not become rarer", replacements: [{ file: 'node/requests/fetch.ts', from: "this.#pauseMs + growthMs", to: "this.#pauseMs" }], test: RULE },
-{
-name: "fetch: wasted bytes bring no quiet laps", replacements: [{ file: 'node/requests/fetch.ts', from: "race.endLap() >= FEW_BYTES", to: "race.endLap() < 0" }], test: RULE },
-{
-name: "fetch: the same rivals are tried again and again", replacements: [{ file: 'node/requests/fetch.ts', from: "(this.#lastAsked.get(a) ?? 0) - (this.#lastAsked.get(b) ?? 0)", to: "0" }], test: RULE },
-{
-name: "fetch: a replaced source is first in the next fetch", replacements: [{ file: 'node/requests/fetch.ts', from: "Number(this.#demotions.has(source))", to: "0" }], test: RULE },
-{
-name: "fetch: a liar is asked for the next piece", replacements: [{ file: 'node/requests/fetch.ts', from: "this.#barred.add(source)", to: "" }], test: RULE },
-{
-name: "fetch: a rival that gains nothing goes on", replacements: [{ file: 'node/requests/race.ts', from: "else if (runner.startMs <= this.#lapStartMs)", to: "else if (false)" }], test: RULE },
-{
-name: "fetch: a quick rival is dropped because it is behind", replacements: [{ file: 'node/requests/race.ts', from: "pace > FASTER * paceAhead", to: "paceAhead < 0" }], test: RULE },
-{
-name: "fetch: laps do not grow", replacements: [{ file: 'node/requests/race.ts', from: "this.#lapStartMs * LAP_SHARE", to: "0" }], test: RULE },
-{
-name: "fetch: a failed source is asked again without a rest", replacements: [{ file: 'node/requests/race.ts', from: "const REST_MS = 2000", to: "const REST_MS = 0" }], test: RULE },
-{
-name: "fetch: the own disk counts against the source", replacements: [{ file: 'node/requests/race.ts', from: "if (this.#ownWork === 0) ", to: "" }], test: RULE },
-{
-name: "fetch: a short answer ends a round of catching up", replacements: [{ file: 'node/history/catch-up.ts', from: "count >= LEDGERS_PER_REQUEST || tip() >= this.target || isLong", to: "true" }], test: SCENES },
-{
-name: "fetch: an endless answer keeps a round of catching up open", replacements: [{ file: 'node/history/catch-up.ts', from: " || isLong", to: "" }], test: SCENES },
-{
-name: "fetch: ledgers of a rival count as closed by votes", replacements: [{ file: 'node/history/catch-up.ts', from: "this.#adoptedSeq ? late + 1 : 0", to: "0 && taken.from + taken.count < this.#options.tip() ? late + 1 : 0" }], test: SCENES },
-{
-name: "fetch: a file of mixed pieces is taken unchecked", replacements: [{ file: 'node/join/fetch-files.ts', from: "if (hasher.digest().toString('hex') !== file.hash) return false", to: "" }], test: SCENES },
-{
-name: "fetch: a few chunks win against a whole answer", replacements: [{ file: 'node/requests/state-sources.ts', from: "countOf(answer) === wants.length", to: "countOf(answer) > 0" }], test: SCENES },
-{
-name: "fetch: a quick peer shortens the history of a new node", replacements: [{ file: 'node/join/take-start.ts', from: "decodeLinkRecord(start.base).header.seq <= latest", to: "true" }], test: SCENES }]
+  {
+    name: 'fetch: no rival is ever tried',
+    replacements: [{ file: 'node/requests/fetch.ts', from: 'if (rival === undefined) return', to: 'return' }],
+    test: SCENES
+  },
+  {
+    name: 'fetch: a rival that started late gets no level start',
+    replacements: [{ file: 'node/requests/fetch.ts', from: 'this.#latecomer = race.latecomer', to: '' }],
+    test: RULE
+  },
+  {
+    name: 'fetch: a source that slows down waits for the next regular trial',
+    replacements: [{ file: 'node/requests/fetch.ts', from: 'race.ageMs > OVERDUE * this.#longestMs', to: 'false' }],
+    test: RULE
+  },
+  {
+    name: 'fetch: trials do not become rarer',
+    replacements: [{ file: 'node/requests/fetch.ts', from: 'this.#pauseMs + growthMs', to: 'this.#pauseMs' }],
+    test: RULE
+  },
+  {
+    name: 'fetch: wasted bytes bring no quiet laps',
+    replacements: [{ file: 'node/requests/fetch.ts', from: 'race.endLap() >= FEW_BYTES', to: 'race.endLap() < 0' }],
+    test: RULE
+  },
+  {
+    name: 'fetch: the same rivals are tried again and again',
+    replacements: [
+      { file: 'node/requests/fetch.ts', from: '(this.#lastAsked.get(a) ?? 0) - (this.#lastAsked.get(b) ?? 0)', to: '0' }
+    ],
+    test: RULE
+  },
+  {
+    name: 'fetch: a replaced source is first in the next fetch',
+    replacements: [{ file: 'node/requests/fetch.ts', from: 'Number(this.#demotions.has(source))', to: '0' }],
+    test: RULE
+  },
+  {
+    name: 'fetch: a liar is asked for the next piece',
+    replacements: [{ file: 'node/requests/fetch.ts', from: 'this.#barred.add(source)', to: '' }],
+    test: RULE
+  },
+  {
+    name: 'fetch: a rival that gains nothing goes on',
+    replacements: [
+      { file: 'node/requests/race.ts', from: 'else if (runner.startMs <= this.#lapStartMs)', to: 'else if (false)' }
+    ],
+    test: RULE
+  },
+  {
+    name: 'fetch: a quick rival is dropped because it is behind',
+    replacements: [{ file: 'node/requests/race.ts', from: 'pace > FASTER * paceAhead', to: 'paceAhead < 0' }],
+    test: RULE
+  },
+  {
+    name: 'fetch: laps do not grow',
+    replacements: [{ file: 'node/requests/race.ts', from: 'this.#lapStartMs * LAP_SHARE', to: '0' }],
+    test: RULE
+  },
+  {
+    name: 'fetch: a failed source is asked again without a rest',
+    replacements: [{ file: 'node/requests/race.ts', from: 'const REST_MS = 2000', to: 'const REST_MS = 0' }],
+    test: RULE
+  },
+  {
+    name: 'fetch: the own disk counts against the source',
+    replacements: [{ file: 'node/requests/race.ts', from: 'if (this.#ownWork === 0) ', to: '' }],
+    test: RULE
+  },
+  {
+    name: 'fetch: a short answer ends a round of catching up',
+    replacements: [
+      {
+        file: 'node/history/catch-up.ts',
+        from: 'count >= LEDGERS_PER_REQUEST || tip() >= this.target || isLong',
+        to: 'true'
+      }
+    ],
+    test: SCENES
+  },
+  {
+    name: 'fetch: an endless answer keeps a round of catching up open',
+    replacements: [{ file: 'node/history/catch-up.ts', from: ' || isLong', to: '' }],
+    test: SCENES
+  },
+  {
+    name: 'fetch: ledgers of a rival count as closed by votes',
+    replacements: [
+      {
+        file: 'node/history/catch-up.ts',
+        from: 'this.#adoptedSeq ? late + 1 : 0',
+        to: '0 && taken.from + taken.count < this.#options.tip() ? late + 1 : 0'
+      }
+    ],
+    test: SCENES
+  },
+  {
+    name: 'fetch: a file of mixed pieces is taken unchecked',
+    replacements: [
+      {
+        file: 'node/join/fetch-files.ts',
+        from: "if (hasher.digest().toString('hex') !== file.hash) return false",
+        to: ''
+      }
+    ],
+    test: SCENES
+  },
+  {
+    name: 'fetch: a few chunks win against a whole answer',
+    replacements: [
+      { file: 'node/requests/state-sources.ts', from: 'countOf(answer) === wants.length', to: 'countOf(answer) > 0' }
+    ],
+    test: SCENES
+  },
+  {
+    name: 'fetch: a quick peer shortens the history of a new node',
+    replacements: [
+      { file: 'node/join/take-start.ts', from: 'decodeLinkRecord(start.base).header.seq <= latest', to: 'true' }
+    ],
+    test: SCENES
+  }
+]

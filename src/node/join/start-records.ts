@@ -26,11 +26,7 @@ export interface FetchedStart {
  *
  * @throws NodeError
  */
-export async function fetchStart(
-  network: Network,
-  turn: Turn,
-  ledgers: number
-): Promise<FetchedStart | null> {
+export async function fetchStart(network: Network, turn: Turn, ledgers: number): Promise<FetchedStart | null> {
   const milestones = await fetchStartRecords(network, turn, ledgers)
   const base = milestones.pop()
   if (base === undefined) return null
@@ -54,11 +50,7 @@ export async function fetchStart(
  *
  * @throws NodeError
  */
-export async function fetchStartRecords(
-  network: Network,
-  turn: Turn,
-  ledgers: number
-): Promise<Uint8Array[]> {
+export async function fetchStartRecords(network: Network, turn: Turn, ledgers: number): Promise<Uint8Array[]> {
   if (ledgers === Number.POSITIVE_INFINITY) return []
   const request = pb.StartRequest.encode({ ledgers })
   const records: Uint8Array[] = []

@@ -20,10 +20,10 @@ import type { ProgramStore } from '../../../src/node/deploy/store.js'
 import { ProgramFetcher } from '../../../src/node/deploy/transfer.js'
 import { CatchUp } from '../../../src/node/history/catch-up.js'
 import { LedgerRepair } from '../../../src/node/history/ledger-repair.js'
-import { skipLostLedgers, type SkipOptions } from '../../../src/node/history/skip.js'
-import { takeStart } from '../../../src/node/join/take-start.js'
+import { type SkipOptions, skipLostLedgers } from '../../../src/node/history/skip.js'
 import { encodeManifest, manifestHash, PIECE_BYTES } from '../../../src/node/join/contract-files.js'
 import { FileFetch } from '../../../src/node/join/fetch-files.js'
+import { takeStart } from '../../../src/node/join/take-start.js'
 import { ANSWER_MS_MAX } from '../../../src/node/requests/fetch.js'
 import { fetchOutputs } from '../../../src/node/requests/outputs.js'
 import { ProposalFetcher } from '../../../src/node/requests/proposal-fetcher.js'
@@ -267,7 +267,10 @@ describe('catching up', () => {
     const closed = (): number => Math.floor((performance.now() - startMs) / 2000) + 1
     const growing: Answers = (service, request) =>
       ledgerAnswers(service, request).slice(0, Math.max(0, closed() + 1 - LedgersRequest.decode(request).from))
-    const peers = new SlowSources({ liar: { bytesPerSecond: 1, answers: () => [new Uint8Array(999)] }, good: {} }, growing)
+    const peers = new SlowSources(
+      { liar: { bytesPerSecond: 1, answers: () => [new Uint8Array(999)] }, good: {} },
+      growing
+    )
     const startMs = performance.now()
     const ms = await catchUpFrom(peers, 0, (catchUp) => catchUp.hear(2 ** 40, 'liar', true))
     expect(ms).toBeLessThan(62_000)
@@ -281,7 +284,10 @@ describe('catching up', () => {
 })
 
 it('joins with the history that was asked for, although a quicker peer offers less', async () => {
-  expect(await joinFrom({ slow: { delayMs: 2000 }, pruned: { answers: startAt(900) } })).toEqual({ base: 500, ms: 4000 })
+  expect(await joinFrom({ slow: { delayMs: 2000 }, pruned: { answers: startAt(900) } })).toEqual({
+    base: 500,
+    ms: 4000
+  })
 })
 
 it('copies a state past a source that answers quickly with one chunk at a time', async () => {
