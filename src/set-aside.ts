@@ -12,6 +12,7 @@ export const BYTES_MAX = 256 * 1024 * 1024
 
 export type SetAsideKind =
   | 'dropped-ledgers'
+  | 'abandoned-ledgers'
   | 'replaced-values'
   | 'ledger-files'
   | 'genesis'

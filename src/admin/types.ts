@@ -212,6 +212,8 @@ export interface VerifyResult {
   firstSeq: number
   /** Verified ledgers that changed the config, including pruned ledgers. */
   milestones: number
+  /** The recoveries among them; absent if there are none. */
+  recoveries?: { seq: number; hash: string }[]
   /** The first ledger at fault and what is wrong with it. */
   problem: { seq: number; what: string } | null
 }

@@ -1,6 +1,6 @@
 import { genesisLedger, networkIdOf } from '../codec/index.js'
 import type { Genesis, Hash } from '../consensus/types.js'
-import type { LedgerStore } from '../ledger/index.js'
+import type { AcceptedRecoveries, LedgerStore, Recovery } from '../ledger/index.js'
 import { ArchiveReader, type ArchiveWriter, type Written, writeArchive } from './archive.js'
 import { ArchiveError } from './errors.js'
 import {
@@ -55,6 +55,13 @@ export interface ExportReport extends LedgerRange {
   outputs: number
   /** Ledgers that changed the config, also those before the first. */
   milestones: number
+  /** The recoveries among them; absent if there are none. */
+  recoveries?: Recovery[]
+}
+
+export interface ReadOptions extends LedgerProgress {
+  /** The recoveries that the operator has named. Default: none. */
+  recoveries?: AcceptedRecoveries
 }
 
 /**
@@ -62,8 +69,8 @@ export interface ExportReport extends LedgerRange {
  *
  * @throws ArchiveError 'io', 'no-archive', 'newer-version', 'damaged' or 'not-proven'
  */
-export async function verifyExport(path: string, options: LedgerProgress = {}): Promise<ExportReport> {
-  return await readExport(path, options.signal, async (frames, archive) => {
+export async function verifyExport(path: string, options: ReadOptions = {}): Promise<ExportReport> {
+  return await readExport(path, options, async (frames, archive) => {
     let outputs = 0
     for await (const _ of frames.start());
     for await (const { ledger, outputsBefore } of frames.ledgers()) {
@@ -71,21 +78,22 @@ export async function verifyExport(path: string, options: LedgerProgress = {}): 
       options.onProgress?.(ledger.header.seq, null)
     }
     const { header, hash } = frames.link
-    const { milestones, first } = frames
+    const { milestones, first, recoveries } = frames
     const networkId = networkIdOf(frames.genesis)
-    return { networkId, bytes: archive.bytes, first, last: header.seq, lastHash: hash, outputs, milestones }
+    const report = { networkId, bytes: archive.bytes, first, last: header.seq, lastHash: hash, outputs, milestones }
+    return recoveries.length === 0 ? report : { ...report, recoveries }
   })
 }
 
 async function readExport<T>(
   path: string,
-  signal: AbortSignal | undefined,
+  { signal, recoveries }: ReadOptions,
   read: (frames: LedgerFrames, archive: ArchiveReader) => Promise<T>
 ): Promise<T> {
   const archive = await ArchiveReader.open(path, 'ledgers', signal)
   const queue = new FrameQueue(archive.frames(ledgerFrameBytes))
   try {
-    const result = await read(await LedgerFrames.open(archive, queue), archive)
+    const result = await read(await LedgerFrames.open(archive, queue, recoveries), archive)
     const left = await queue.peek()
     if (left !== null) throw archive.damaged(`a part of type ${left.type} is out of its place`)
     return result
@@ -114,8 +122,9 @@ export async function importLedgers(
   path: string,
   options: LedgerProgress = {}
 ): Promise<ImportReport> {
-  await verifyExport(path, { signal: options.signal })
-  return await readExport(path, options.signal, (frames) => importFrames(store, frames, path, options))
+  const reading = { signal: options.signal, recoveries: store.recoveries }
+  await verifyExport(path, reading)
+  return await readExport(path, reading, (frames) => importFrames(store, frames, path, options))
 }
 
 /** Like `importLedgers`, but for the frames within a backup. */

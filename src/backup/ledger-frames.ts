@@ -12,12 +12,14 @@ import {
 } from '../codec/index.js'
 import type { Certificate, ConsensusConfig, Genesis, Ledger, UserOutput } from '../consensus/types.js'
 import {
+  type AcceptedRecoveries,
   decodeLinkRecord,
   findLedgerProblem,
   type LedgerEntry,
   type LedgerLink,
   type LedgerStore,
   LINK_RECORD_BYTES,
+  type Recovery,
   TrustChain
 } from '../ledger/index.js'
 import type { ArchiveReader, ArchiveWriter, Frame } from './archive.js'
@@ -129,14 +131,22 @@ export class LedgerFrames {
   readonly #archive: ArchiveReader
   readonly #frames: FrameQueue
   readonly #trust: TrustChain
+  readonly #accepted: AcceptedRecoveries | undefined
   #previous: LedgerLink
 
-  private constructor(archive: ArchiveReader, frames: FrameQueue, genesis: Genesis, base: Uint8Array | null) {
+  private constructor(
+    archive: ArchiveReader,
+    frames: FrameQueue,
+    genesis: Genesis,
+    base: Uint8Array | null,
+    accepted?: AcceptedRecoveries
+  ) {
+    this.#accepted = accepted
     this.#archive = archive
     this.#frames = frames
     this.genesis = genesis
     this.base = base
-    this.#trust = new TrustChain(genesis)
+    this.#trust = new TrustChain(genesis, accepted)
     this.#previous = genesisLedger(genesis)
     this.#baseEntry =
       base === null ? null : this.#decode('the ledger before the first one', () => decodeLinkRecord(base))
@@ -144,7 +154,7 @@ export class LedgerFrames {
   }
 
   /** Reads up to the milestones. Like all methods here, it throws ArchiveError 'damaged' or 'not-proven'. */
-  static async open(archive: ArchiveReader, frames: FrameQueue): Promise<LedgerFrames> {
+  static async open(archive: ArchiveReader, frames: FrameQueue, accepted?: AcceptedRecoveries): Promise<LedgerFrames> {
     const first = await frames.take(LEDGER_FRAMES.genesis)
     if (first === null) throw archive.damaged('it does not say of which network it is')
     let genesis: Genesis
@@ -155,7 +165,7 @@ export class LedgerFrames {
       throw error
     }
     const base = await frames.take(LEDGER_FRAMES.base)
-    return new LedgerFrames(archive, frames, genesis, base?.payload ?? null)
+    return new LedgerFrames(archive, frames, genesis, base?.payload ?? null, accepted)
   }
 
   /** The last ledger read, at first the genesis or the base. */
@@ -176,6 +186,11 @@ export class LedgerFrames {
   /** The number of config changes that were read so far. */
   get milestones(): number {
     return this.#trust.milestones
+  }
+
+  /** The recoveries that were read so far. */
+  get recoveries(): Recovery[] {
+    return this.#trust.recoveries
   }
 
   /** Reads the link records of the config changes before the base, and then verifies the base. */
@@ -201,7 +216,9 @@ export class LedgerFrames {
       const name = `ledger ${this.#previous.header.seq + 1}`
       const { unl } = this.config
       const { ledger, certificate } = this.#decode(name, () => decodeLedgerRecord(payload, unl))
-      this.#check(ledger.header.seq, () => findLedgerProblem(ledger, certificate, this.#previous, this.config))
+      this.#check(ledger.header.seq, () =>
+        findLedgerProblem(ledger, certificate, this.#previous, this.config, this.#accepted)
+      )
       const outputsBefore = await this.#outputsBefore(ledger)
       if (ledger.config !== null) this.#advance(ledger, certificate)
       this.#previous = { header: ledger.header, hash: ledger.hash }

@@ -194,7 +194,7 @@ class Restore {
   }
 
   async #restoreLedgers(store: LedgerStore, { networkId }: Manifest): Promise<{ first: number; tip: number }> {
-    const ledgers = await LedgerFrames.open(this.#archive, this.#frames)
+    const ledgers = await LedgerFrames.open(this.#archive, this.#frames, store.recoveries)
     if (networkIdOf(ledgers.genesis) !== networkId) throw this.#archive.damaged('its ledgers are of another network')
     const { tip } = await importFrames(store, ledgers, this.#archive.path, this.#options)
     const { ok, problem } = await verifyChain(store, { from: Math.max(1, tip), signal: this.#options.signal })

@@ -1,13 +1,15 @@
 /** Opens the stores of a contract directory for a command, without a node. */
 import { withCommandLock } from '../admin/index.js'
 import { commandLog } from '../command-log.js'
-import { contractPaths } from '../config/index.js'
+import { contractPaths, readRecoveries } from '../config/index.js'
 import { withOpen } from '../files.js'
 import { LedgerStore } from '../ledger/index.js'
 import { StateStore } from '../state/index.js'
 
-export function withLedgerStore<T>(dir: string, use: (store: LedgerStore) => Promise<T>): Promise<T> {
-  return withOpen(LedgerStore.open(contractPaths(dir).ledgers, { log: commandLog() }), use)
+/** The store accepts the recoveries that the directory's hp.cfg names. */
+export async function withLedgerStore<T>(dir: string, use: (store: LedgerStore) => Promise<T>): Promise<T> {
+  const options = { log: commandLog(), recoveries: await readRecoveries(dir) }
+  return await withOpen(LedgerStore.open(contractPaths(dir).ledgers, options), use)
 }
 
 /** Like `withLedgerStore`, but also locks the directory. @throws AdminError if its node runs */

@@ -1,4 +1,5 @@
 import { AdminError, adminRequest, hasLedgers, type LedgerRef } from '../admin/index.js'
+import type { Hash } from '../consensus/types.js'
 import { withOpen } from '../files.js'
 import type { LedgerView } from '../ledger/index.js'
 import type { openOfflineLedgers } from '../node/index.js'
@@ -21,9 +22,13 @@ export async function orOffline<T>(answer: Promise<T>, offline: () => Promise<T>
   }
 }
 
-/** Holds the ledger store of a stopped node open while `read` runs. */
-export async function withLedgers<T>(dir: string, read: (ledgers: OfflineLedgers) => Promise<T>): Promise<T> {
-  return await withOpen((await loadNode()).openOfflineLedgers(dir), read)
+/** Holds the ledger store of a stopped node open while `read` runs. It accepts `recoveries` beside those of hp.cfg. */
+export async function withLedgers<T>(
+  dir: string,
+  read: (ledgers: OfflineLedgers) => Promise<T>,
+  recoveries?: Hash[]
+): Promise<T> {
+  return await withOpen((await loadNode()).openOfflineLedgers(dir, recoveries), read)
 }
 
 /** Like `withLedgers`, but returns null for a node that has never run, and creates no store for it. */
@@ -38,12 +43,13 @@ export async function withLedgersIfAny<T>(
 export async function readLedgers<T>(
   dir: string,
   online: () => Promise<T>,
-  offline: (ledgers: OfflineLedgers) => Promise<T>
+  offline: (ledgers: OfflineLedgers) => Promise<T>,
+  recoveries?: Hash[]
 ): Promise<T> {
   await requireContractDir(dir)
   return await orOffline(online(), async () => {
     if (!(await hasLedgers(dir))) throw new CliError(`${dir} has no ledgers yet: they come with \`hp-p2p run\``)
-    return await withLedgers(dir, offline)
+    return await withLedgers(dir, offline, recoveries)
   })
 }
 

@@ -55,9 +55,9 @@ export class SigningBridge {
 
   /** Passes on the node's first message. The client refuses the empty challenge that stands for any other server. */
   challenge(data: Buffer): void {
-    const challenge = jsonCodec.decode(data)?.challenge
+    const { challenge, recoveries } = jsonCodec.decode(data) ?? {}
     if (typeof challenge === 'string' && /^[0-9a-f]{64}$/.test(challenge)) this.#challenge = challenge
-    this.#toClient(encodeChallenge(this.#challenge).toString())
+    this.#toClient(encodeChallenge(this.#challenge, Array.isArray(recoveries) ? recoveries : undefined).toString())
   }
 
   fromClient(data: Buffer): void {

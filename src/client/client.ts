@@ -226,12 +226,13 @@ export class HotPocketClient {
   async #open(): Promise<OpenConnection> {
     const url = this.#urls[this.#urlIndex % this.#urls.length] as string
     this.#urlIndex += 1
-    const { keyTools, openWebSocket, connectTimeoutMs, notices } = this.#options
+    const { keyTools, openWebSocket, connectTimeoutMs, notices, recoveries } = this.#options
     const connection = await openConnection(url, {
       keyPair: this.#keyPair,
       keyTools,
       openWebSocket,
       notices: [...new Set([...notices, ...OWN_NOTICES])],
+      recoveries,
       timeoutMs: connectTimeoutMs,
       signal: this.#abort.signal
     })

@@ -11,6 +11,7 @@ export interface HandshakeOptions {
   keyTools: KeyTools
   openWebSocket: OpenWebSocket
   notices: readonly string[]
+  recoveries?: readonly string[] | undefined
   timeoutMs: number
   signal: AbortSignal
 }
@@ -33,12 +34,12 @@ export function closedError(url: string, closeCode: number, closeReason: string)
 
 /** Connects to `url` and answers the challenge. Rejects with a HotPocketClientError and leaves nothing open. */
 export async function openConnection(url: string, options: HandshakeOptions): Promise<OpenConnection> {
-  const { keyPair, keyTools, openWebSocket, timeoutMs, signal } = options
+  const { keyPair, keyTools, openWebSocket, signal } = options
   if (signal.aborted) throw new HotPocketClientError('aborted', 'connecting was aborted', { url })
   const socket = await openSocket(url, openWebSocket)
   socket.binaryType = 'arraybuffer'
   try {
-    const challenge = await receiveChallenge(socket, url, timeoutMs, signal)
+    const challenge = await receiveChallenge(socket, url, options)
     const signature = await keyTools.sign(new TextEncoder().encode(challenge), keyPair)
     if (signal.aborted) throw new HotPocketClientError('aborted', 'connecting was aborted', { url })
     if (socket.readyState !== OPEN) throw closedError(url, 1006, 'before the challenge was answered')
@@ -67,7 +68,8 @@ async function openSocket(url: string, openWebSocket: OpenWebSocket): Promise<We
   }
 }
 
-function receiveChallenge(socket: WebSocketLike, url: string, timeoutMs: number, signal: AbortSignal): Promise<string> {
+function receiveChallenge(socket: WebSocketLike, url: string, options: HandshakeOptions): Promise<string> {
+  const { timeoutMs, signal, recoveries } = options
   return new Promise<string>((resolve, reject) => {
     let problem: unknown
     const finish = (settle: () => void): void => {
@@ -91,7 +93,7 @@ function receiveChallenge(socket: WebSocketLike, url: string, timeoutMs: number,
     socket.onmessage = (event: { data: unknown }) =>
       finish(() => {
         try {
-          resolve(readChallenge(event.data, url))
+          resolve(readChallenge(event.data, url, recoveries))
         } catch (error) {
           reject(error)
         }

@@ -16,13 +16,14 @@ export interface Notice {
 }
 
 const CHALLENGE = /^[0-9a-f]{16,128}$/i
+const HASH = /^[0-9a-f]{64}$/
 const JSON_START = '{"hotpocket":'
 
 /**
  * Returns the challenge in a node's first message. Only hex digits are accepted, so that a hostile node cannot obtain a
  * signature that is valid elsewhere.
  */
-export function readChallenge(data: unknown, url: string): string {
+export function readChallenge(data: unknown, url: string, accepted: readonly string[] = []): string {
   let message: unknown
   try {
     message = typeof data === 'string' ? JSON.parse(data) : null
@@ -31,9 +32,29 @@ export function readChallenge(data: unknown, url: string): string {
   }
   if (typeof message === 'object' && message !== null && 'type' in message && 'challenge' in message) {
     const { type, challenge } = message
-    if (type === 'public_challenge' && typeof challenge === 'string' && CHALLENGE.test(challenge)) return challenge
+    const recoveries = 'recoveries' in message ? message.recoveries : []
+    if (
+      type === 'public_challenge' &&
+      typeof challenge === 'string' &&
+      CHALLENGE.test(challenge) &&
+      isHashes(recoveries)
+    ) {
+      checkRecoveries(recoveries, accepted, url)
+      return challenge
+    }
   }
   throw new HotPocketClientError('bad_challenge', `${url} did not send a challenge: is it a user port?`, { url })
+}
+
+function isHashes(value: unknown): value is string[] {
+  return Array.isArray(value) && value.every((hash) => typeof hash === 'string' && HASH.test(hash))
+}
+
+function checkRecoveries(named: string[], accepted: readonly string[], url: string): void {
+  const hash = named.find((each) => !accepted.some((own) => own.toLowerCase() === each))
+  if (hash === undefined) return
+  const message = `the network of ${url} was recovered: its validators were replaced without a quorum. If its operators confirm the hash, accept it with --recovery ${hash}, or with the library's option \`recoveries\``
+  throw new HotPocketClientError('unaccepted_recovery', message, { url })
 }
 
 export function encodeHelo(

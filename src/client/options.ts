@@ -21,6 +21,8 @@ export interface ClientOptions {
   maxUnsentBytes?: number
   /** The optional notices to request: `inputs_settled`, `input_rate`, `standstill`. None is requested by default. */
   notices?: readonly string[]
+  /** The hashes of the recoveries to accept. A node that names another recovery is refused. Default: none. */
+  recoveries?: readonly string[] | undefined
   openWebSocket?: OpenWebSocket
   keyTools?: KeyTools
 }
@@ -32,6 +34,7 @@ const CLIENT_DEFAULTS: Required<Omit<ClientOptions, 'keyPair' | 'signal'>> = {
   connectTimeoutMs: 10_000,
   maxUnsentBytes: 64 * 1024 * 1024,
   notices: [],
+  recoveries: [],
   openWebSocket: openGlobalWebSocket,
   keyTools: webKeyTools
 }

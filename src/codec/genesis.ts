@@ -33,6 +33,7 @@ export function checkConsensusConfig(config: ConsensusConfig): void {
   }
   checkText(config.patch ?? '', LIMITS.patchBytes, 'config', 'patch')
   checkInteger(config.wireVersion ?? 0, 0, UINT32_MAX, 'config: wireVersion')
+  checkInteger(config.recoveredAt ?? 0, 0, Number.MAX_SAFE_INTEGER, 'config: recoveredAt')
   if (config.minRoundtimeMs > config.roundtimeMs) {
     throw new CodecError('out-of-range', 'config: minRoundtimeMs is larger than roundtimeMs')
   }
@@ -60,12 +61,13 @@ function configToPb(config: ConsensusConfig): pb.ConsensusConfig {
     patch: config.patch ?? '',
     program:
       config.program === undefined ? new Uint8Array(0) : hexToBytes(config.program, HASH_BYTES, 'config: program'),
-    wireVersion: config.wireVersion ?? 0
+    wireVersion: config.wireVersion ?? 0,
+    recoveredAt: config.recoveredAt ?? 0
   }
 }
 
 function configFromPb(message: pb.ConsensusConfig): ConsensusConfig {
-  const { unl, contractInterface, signedOnly, patch, program, wireVersion, ...numbers } = message
+  const { unl, contractInterface, signedOnly, patch, program, wireVersion, recoveredAt, ...numbers } = message
   const config: ConsensusConfig = {
     unl: unl.map((key) => bytesToHex(key, KEY_BYTES, 'config: key in unl')),
     ...numbers
@@ -75,6 +77,7 @@ function configFromPb(message: pb.ConsensusConfig): ConsensusConfig {
   if (patch !== '') config.patch = patch
   if (program.length > 0) config.program = bytesToHex(program, HASH_BYTES, 'config: program')
   if (wireVersion > 0) config.wireVersion = wireVersion
+  if (recoveredAt > 0) config.recoveredAt = recoveredAt
   checkConsensusConfig(config)
   return config
 }
@@ -121,6 +124,7 @@ export function decodeGenesis(bytes: Uint8Array): Genesis {
   })
   checkVersion(message.version, GENESIS_VERSION, 'genesis')
   if (message.config === undefined) throw new CodecError('malformed', 'genesis: it has no config')
+  if (message.config.recoveredAt > 0) throw new CodecError('out-of-range', 'genesis: its config names a recovery')
   checkContractId(message.contractId)
   return {
     contractId: message.contractId,

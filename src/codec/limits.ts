@@ -5,6 +5,8 @@ const MIB = 1024 * KIB
 
 /** The limits of encoded messages. A decoder checks them before it builds any value. */
 export const LIMITS = {
+  /** Recoveries that one node accepts. */
+  recoveries: 64,
   /** The size of a UNL. This limit keeps each certificate within a few kilobytes. */
   validators: 128,
   /** Connected users of one ledger: the contract gets two descriptors for each. */

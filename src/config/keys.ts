@@ -8,6 +8,7 @@ import { readKeys } from './read-keys.js'
 import {
   addressKey,
   argumentsKey,
+  hashesKey,
   hexKey,
   historyKey,
   integerKey,
@@ -236,6 +237,10 @@ const nodeKeys = {
   stun: stunKey({ max: 16, doc: 'STUN servers for WebRTC, as `host:port`.' }),
   history: historyKey({
     doc: 'Ledgers to keep: `full`, or a number from 16. The newest 192 are always kept, for returning peers.'
+  }),
+  recoveries: hashesKey({
+    max: LIMITS.recoveries,
+    doc: 'Hashes of the recoveries that this node accepts. `hp-p2p recover` writes them.'
   }),
   historystate: integerKey({
     min: 0,

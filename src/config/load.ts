@@ -239,6 +239,7 @@ function normalise(raw: RawConfig, dir: string, warnings: string[]): NodeConfig 
     },
     reads: { mode: raw.reads, concurrency: raw.concurrentreads, timeoutMs: raw.readtimeout },
     history: raw.history,
+    ...(raw.recoveries.length > 0 && { recoveries: raw.recoveries }),
     historyStateBytes: raw.historystate,
     sharesResults: raw.shareresults,
     ...(raw.adminport === null ? {} : { admin: { host: raw.adminip, port: raw.adminport } }),

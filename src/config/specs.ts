@@ -154,6 +154,11 @@ export function publicKeysKey(options: ListOptions): KeySpec<string[]> {
   return { ...list, read: (value) => list.read(value).sort() }
 }
 
+/** Hashes, in the order given. */
+export function hashesKey(options: ListOptions): KeySpec<string[]> {
+  return listKey(options, 'hashes', { pattern: '^[0-9a-fA-F]{64}$' }, (item) => readHex(item, 64, false))
+}
+
 /** STUN servers: `host:port`, with or without the `stun:` before it. */
 export function stunKey(options: ListOptions): KeySpec<string[]> {
   return listKey(options, 'STUN servers', { minLength: 3, maxLength: 260 }, (item) => {

@@ -90,6 +90,8 @@ export interface NodeConfig {
   reads?: ReadLimits
   /** Ledgers to keep. */
   history: 'full' | number
+  /** The hashes of the recoveries that the operator accepts; absent if there are none. */
+  recoveries?: string[]
   /** Disk space for the checkpoints from which `replay` starts; none are kept if this is absent. */
   historyStateBytes?: number
   /** False hides this node's recent results from other validators. */

@@ -40,12 +40,14 @@ export interface ConsensusConfig {
   program?: Hash
   /** The version of the wire that all validators speak. It only rises. */
   wireVersion?: number
+  /** The number of the last recovery: a ledger that replaced the UNL without a quorum. */
+  recoveredAt?: number
 }
 
 /** The name of a number of the config. */
 export type ConfigNumber = Exclude<
   keyof ConsensusConfig,
-  'unl' | 'interface' | 'signedOnly' | 'patch' | 'program' | 'wireVersion'
+  'unl' | 'interface' | 'signedOnly' | 'patch' | 'program' | 'wireVersion' | 'recoveredAt'
 >
 
 /** A change of the config that the operator of a validator wishes for. It is made once a quorum wishes for the same. */

@@ -5,6 +5,7 @@ import type { Certificate, ConsensusConfig, Hash, Ledger, LedgerHeader } from '.
 import { mayCloseUnanimously } from '../consensus/unanimity.js'
 import { wireOf } from '../consensus/wire.js'
 import { findCertificateProblem } from './certificate.js'
+import { type AcceptedRecoveries, findRecoveryProblem, NO_RECOVERIES } from './recovery.js'
 
 /** Header and hash of a ledger. */
 export interface LedgerLink {
@@ -46,11 +47,21 @@ function findResultProblem({ result }: LedgerHeader, config: ConsensusConfig): s
   return result.outputsRoot === EMPTY_OUTPUTS_ROOT ? null : 'it drops the outputs, and names some'
 }
 
-/** Checks that `certificate` closes the ledger under the previous ledger's `config`. Returns the problem, or null. */
-export function findClosingProblem(link: LedgerLink, certificate: Certificate, config: ConsensusConfig): string | null {
+/**
+ * Checks that `certificate` closes the ledger under the previous ledger's `config`, or that the ledger is an accepted
+ * recovery. Returns the problem, or null.
+ */
+export function findClosingProblem(
+  link: LedgerLink & Partial<Pick<Ledger, 'config'>>,
+  certificate: Certificate,
+  config: ConsensusConfig,
+  recoveries: AcceptedRecoveries = NO_RECOVERIES
+): string | null {
   const { header, hash } = link
   if (certificate.seq !== header.seq) return `certificate is for seq ${certificate.seq}`
   if (certificate.hash !== hash) return `certificate is for ledger ${certificate.hash}`
+  const next = link.config ?? config
+  if (next.recoveredAt !== config.recoveredAt) return findRecoveryProblem(link, next, certificate, recoveries)
   if (certificate.isUnanimous && !mayCloseUnanimously(header, config, wireOf(config)))
     return 'certificate consists of prevotes, which cannot close this ledger'
   const q = quorumOf(config.unl.length, config.threshold)
@@ -66,13 +77,14 @@ export function findLedgerProblem(
   ledger: Ledger,
   certificate: Certificate,
   previous: LedgerLink,
-  config: ConsensusConfig
+  config: ConsensusConfig,
+  recoveries: AcceptedRecoveries = NO_RECOVERIES
 ): string | null {
   return (
     findBodyProblem(ledger) ??
     findLinkProblem(ledger.header, previous) ??
     findConfigProblem(ledger, previous) ??
     findResultProblem(ledger.header, config) ??
-    findClosingProblem(ledger, certificate, config)
+    findClosingProblem(ledger, certificate, config, recoveries)
   )
 }

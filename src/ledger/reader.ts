@@ -30,12 +30,15 @@ const PREFETCHED = 8
 
 /** The reading half of the store. Missing data reads as null, and inconsistent data throws LedgerStoreError 'damaged'. */
 export abstract class LedgerReader {
+  /** The hashes of the recoveries that the operator has named. */
+  readonly recoveries: ReadonlySet<Hash>
   protected readonly db: LedgerDb
   protected readonly table: LedgerTable
   /** null before there is a genesis. */
   protected chain: Chain | null = null
 
-  protected constructor(db: LedgerDb, table: LedgerTable) {
+  protected constructor(db: LedgerDb, table: LedgerTable, recoveries: readonly Hash[] = []) {
+    this.recoveries = new Set(recoveries)
     this.db = db
     this.table = table
   }
@@ -100,6 +103,12 @@ export abstract class LedgerReader {
     if (entry !== null && entry.hash !== hash)
       throw this.table.damaged(`ledger ${seq}`, 'the hash index contradicts it')
     return entry === null ? null : seq
+  }
+
+  /** Returns the named recovery that the index has at `seq`. This works even if its record is damaged. */
+  async findRecovery(seq: number): Promise<Hash | null> {
+    for (const hash of this.recoveries) if ((await this.table.seqOf(hash)) === seq) return hash
+    return null
   }
 
   /** Headers are also kept for the genesis, the milestones and the base, which is the ledger before `first()`. */

@@ -5,6 +5,7 @@ import { findClosingProblem, findLedgerProblem, findLinkProblem, type LedgerLink
 import type { LedgerDb, WriteOp } from './db.js'
 import { isDamage, orNull } from './errors.js'
 import { decodeSeq, encodeSeq, KEYS } from './keys.js'
+import { ALL_RECOVERIES } from './recovery.js'
 import { setAsideValues } from './set-aside-values.js'
 import type { LedgerTable } from './table.js'
 
@@ -80,7 +81,7 @@ async function isClosedByOne(options: StartOptions, seq: number): Promise<boolea
   if (entry === null) return false
   const config = await configBefore(options, seq)
   if (config?.unl.length !== 1) return false
-  return findClosingProblem(entry, entry.certificate(config.unl), config) === null
+  return findClosingProblem(entry, entry.certificate(config.unl), config, ALL_RECOVERIES) === null
 }
 
 /** The last milestone must be stored, and must have set the tip's config. */
@@ -137,7 +138,7 @@ async function findTipProblem(options: StartOptions, seq: number, withBody: bool
   if (seq < first) {
     const config = await configBefore(options, seq)
     if (config === null) return 'the config in force for it is missing'
-    return findClosingProblem(entry, entry.certificate(config.unl), config)
+    return findClosingProblem(entry, entry.certificate(config.unl), config, ALL_RECOVERIES)
   }
   const previous = await linkAt(options, seq - 1)
   if (previous === null) return `ledger ${seq - 1} before it is missing`
@@ -145,8 +146,8 @@ async function findTipProblem(options: StartOptions, seq: number, withBody: bool
   const config = await configOf(options, configHash)
   if (config === null) return `the config ${configHash} is missing`
   const certificate = entry.certificate(config.unl)
-  if (withBody) return findLedgerProblem(await table.body(entry), certificate, previous, config)
-  return findLinkProblem(entry.header, previous) ?? findClosingProblem(entry, certificate, config)
+  if (withBody) return findLedgerProblem(await table.body(entry), certificate, previous, config, ALL_RECOVERIES)
+  return findLinkProblem(entry.header, previous) ?? findClosingProblem(entry, certificate, config, ALL_RECOVERIES)
 }
 
 /** Returns the config in force for ledger `seq`, according to the list of milestones. */

@@ -4,6 +4,7 @@ import type { LedgerDb, WriteOp } from './db.js'
 import { LedgerStoreError } from './errors.js'
 import { encodeSeq, KEYS } from './keys.js'
 import { decodeLinkRecord, type LedgerEntry } from './link-record.js'
+import type { AcceptedRecoveries } from './recovery.js'
 import { cutAbove } from './repair.js'
 import type { Chain } from './start.js'
 import { TrustChain } from './trust.js'
@@ -29,9 +30,10 @@ const BATCH = 100
 export async function checkStart(
   chain: Chain,
   { milestones, base: baseBytes, next }: Start,
+  recoveries: AcceptedRecoveries,
   linkAt: (seq: number) => Promise<LedgerLink | null>
 ): Promise<void> {
-  const trust = new TrustChain(chain.genesis)
+  const trust = new TrustChain(chain.genesis, recoveries)
   const { header: tip } = chain.tip
   const base = readLink(baseBytes, 'the base')
   /** An attacker who omits known config changes could continue the chain with the keys of removed validators. */
@@ -50,16 +52,16 @@ export async function checkStart(
     }
   }
   if (trust.seq <= tip.seq) checkInForce(base.header.seq)
-  checkBase(trust, base, next)
+  checkBase(trust, base, next, recoveries)
 }
 
-function checkBase(trust: TrustChain, base: LedgerEntry, next: Start['next']): void {
+function checkBase(trust: TrustChain, base: LedgerEntry, next: Start['next'], recoveries: AcceptedRecoveries): void {
   const { seq } = base.header
   check(`ledger ${seq}`, () => trust.acceptBase(base))
   if (next === undefined) return
   check(`ledger ${seq + 1}, which must show that ledger ${seq} was closed`, () => {
     const { ledger, certificate } = decodeLedgerRecord(next, trust.config.unl)
-    return findLedgerProblem(ledger, certificate, base, trust.config)
+    return findLedgerProblem(ledger, certificate, base, trust.config, recoveries)
   })
 }
 
@@ -74,10 +76,11 @@ export async function writeStart(
   db: LedgerDb,
   chain: Chain,
   start: Start,
+  recoveries: AcceptedRecoveries,
   finalOps: WriteOp[] = []
 ): Promise<LedgerEntry> {
   const tipSeq = chain.tip.header.seq
-  const trust = new TrustChain(chain.genesis)
+  const trust = new TrustChain(chain.genesis, recoveries)
   const base = readLink(start.base, 'the base')
   try {
     let ops: WriteOp[] = []
@@ -93,7 +96,7 @@ export async function writeStart(
       await db.write(ops, { sync: false })
       ops = []
     }
-    checkBase(trust, base, start.next)
+    checkBase(trust, base, start.next, recoveries)
     await db.write([...ops, ...finalOps, ...linkOps(base, start.base), ...boundsOps(base)], { sync: true })
     return base
   } catch (error) {

@@ -30,6 +30,8 @@ export interface LedgerStoreOptions {
   log: Logger
   /** Ledgers to keep: all of them, or the newest N (at least 1; never fewer than `KEPT_FOR_OTHERS`). Default 'full'. */
   history?: 'full' | number
+  /** The recoveries that a start or a verification accepts. Default: none. */
+  recoveries?: readonly Hash[] | undefined
 }
 
 /** The store always keeps this many ledgers, because a validator needs them to vote. */
@@ -63,7 +65,7 @@ export class LedgerStore extends LedgerReader {
   readonly #awaiting = new Set<() => void>()
 
   private constructor(db: LedgerDb, options: LedgerStoreOptions) {
-    super(db, new LedgerTable(db))
+    super(db, new LedgerTable(db), options.recoveries)
     const { history = 'full' } = options
     assert.ok(history === 'full' || (Number.isSafeInteger(history) && history >= 1), 'history: "full" or at least 1')
     this.#log = options.log
@@ -164,7 +166,7 @@ export class LedgerStore extends LedgerReader {
         const message = `The ledger store ${this.db.path} has ledgers already: move the directory away to start without history.`
         throw new LedgerStoreError('not-empty', message)
       }
-      const { header, hash } = await writeStart(this.db, chain, start)
+      const { header, hash } = await writeStart(this.db, chain, start, this.recoveries)
       chain.tip = { header, hash }
       chain.first = header.seq + 1
     })
@@ -182,7 +184,7 @@ export class LedgerStore extends LedgerReader {
       const chain = this.started()
       const { header: last, hash: lastHash } = chain.tip
       const { seq } = last
-      await checkStart(chain, start, (at) => this.link(at))
+      await checkStart(chain, start, this.recoveries, (at) => this.link(at))
       if (decodeLinkRecord(start.base).header.seq <= seq) {
         throw new LedgerStoreError(
           'not-proven',
@@ -199,7 +201,7 @@ export class LedgerStore extends LedgerReader {
         { type: 'del' as const, key: KEYS.ledger(seq) },
         { type: 'del' as const, key: KEYS.hash(lastHash) }
       ]
-      const { header, hash } = await writeStart(this.db, chain, start, isMilestone ? [] : drop)
+      const { header, hash } = await writeStart(this.db, chain, start, this.recoveries, isMilestone ? [] : drop)
       chain.tip = { header, hash }
       chain.first = header.seq + 1
     })

@@ -2,6 +2,7 @@ import { configHashOf, genesisLedger } from '../codec/index.js'
 import type { ConsensusConfig, Genesis, Hash } from '../consensus/types.js'
 import { findClosingProblem, findLinkProblem, type LedgerLink } from './check.js'
 import type { LedgerEntry } from './link-record.js'
+import { type AcceptedRecoveries, NO_RECOVERIES, type Recovery } from './recovery.js'
 
 /**
  * Follows a chain's configs from its genesis, without the ledgers between them. Each ledger that changes the config (a
@@ -12,11 +13,15 @@ import type { LedgerEntry } from './link-record.js'
  * passes too. protocols/ledger.md has the argument.
  */
 export class TrustChain {
+  /** The recoveries among the milestones that were taken. */
+  readonly recoveries: Recovery[] = []
+  readonly #accepted: AcceptedRecoveries
   #last: LedgerLink
   #config: ConsensusConfig
   #milestones = 0
 
-  constructor(genesis: Genesis) {
+  constructor(genesis: Genesis, accepted: AcceptedRecoveries = NO_RECOVERIES) {
+    this.#accepted = accepted
     this.#last = genesisLedger(genesis)
     this.#config = genesis.config
   }
@@ -51,6 +56,7 @@ export class TrustChain {
     this.#last = { header, hash }
     this.#config = config
     this.#milestones += 1
+    if (config.recoveredAt === header.seq) this.recoveries.push({ seq: header.seq, hash })
     return null
   }
 
@@ -83,7 +89,7 @@ export class TrustChain {
     if (header.seq <= before.seq) return `seq ${header.seq} is not after ${before.seq}`
     if (header.timeMs - before.timeMs < header.seq - before.seq) return `time ${header.timeMs} is too early for its seq`
     const { unl } = this.#config
-    const problem = findClosingProblem(entry, entry.certificate(unl), this.#config)
+    const problem = findClosingProblem(entry, entry.certificate(unl), this.#config, this.#accepted)
     // A ledger takes one proposal from each validator at most.
     if (problem !== null || header.seq === before.seq + 1 || header.proposals.length <= unl.length) return problem
     return `it is built from ${header.proposals.length} proposals, and the UNL before it has ${unl.length}: changes of the config are left out`

@@ -6,6 +6,7 @@ import { findLedgerProblem, type LedgerLink } from './check.js'
 import { isDamage } from './errors.js'
 import { InputAudit } from './input-audit.js'
 import { decodeLinkRecord, type LedgerEntry } from './link-record.js'
+import type { Recovery } from './recovery.js'
 import type { LedgerStore } from './store.js'
 import { TrustChain } from './trust.js'
 
@@ -42,6 +43,8 @@ export interface VerifyReport {
   outputsMissing: number
   /** The number of valid milestones, including pruned ledgers. */
   milestones: number
+  /** The recoveries among them; absent if there are none. */
+  recoveries?: Recovery[]
   problem: LedgerProblem | null
 }
 
@@ -90,7 +93,7 @@ class Verification {
     const firstSeq = Math.max(options.from ?? 1, store.first())
     const lastSeq = Math.min(options.to ?? tip, tip)
     this.#report = { ok: true, checked: 0, firstSeq, lastSeq, outputsMissing: 0, milestones: 0, problem: null }
-    this.#trust = options.trust ?? new TrustChain(store.getGenesis() as Genesis)
+    this.#trust = options.trust ?? new TrustChain(store.getGenesis() as Genesis, store.recoveries)
     this.#milestones = store.milestoneSeqs(this.#trust.seq + 1)
   }
 
@@ -99,7 +102,8 @@ class Verification {
     try {
       const base = await this.#checkBase()
       await this.#checkLedgers(base)
-      return report
+      const { recoveries } = this.#trust
+      return recoveries.length === 0 ? report : { ...report, recoveries }
     } catch (error) {
       const isFault = error instanceof Fault || error instanceof CodecError
       if (!isFault && !isDamage(error)) throw error
@@ -158,7 +162,7 @@ class Verification {
   ): Promise<{ ledger: Ledger; certificate: Certificate }> {
     const { ledger, certificate } = (await this.#store.get(seq)) ?? {}
     if (ledger === undefined || !certificate) throw new Fault(seq, 'it is missing')
-    this.#refuse(findLedgerProblem(ledger, certificate, previous, config))
+    this.#refuse(findLedgerProblem(ledger, certificate, previous, config, this.#store.recoveries))
     if (this.#options.trustsInputs !== true) this.#refuse(await this.#inputs.findProblem(ledger, config))
     return { ledger, certificate }
   }

@@ -27,6 +27,8 @@ export interface SelfDescription {
   role: Role
   seq: number
   lcl: Hash
+  /** The recoveries that the operator has named. One that is not in the ledgers yet has the number 0. */
+  recoveries?: { hash: Hash; seq: number }[]
   /** What keeps the node from voting, or would if it were a validator. Releases before wire version 6 do not tell. */
   handicaps?: Handicap[]
 }
@@ -208,6 +210,8 @@ export interface LocalNode {
   describe(): SelfDescription
   /** The oldest wire version with which a peer is accepted. By default every version that this node speaks will do. */
   oldestWire?(peer: PublicKey): number
+  /** Says why a peer with this network id is on another branch of the chain, or returns null. */
+  judgeBranch?(theirs: HelloInfo): string | null
   /** Whether users wait for this node. Untrusted peers then get only a small share of its time. */
   isBusy?(): boolean
   /** The answer to strangers who want to join. Without it they get none. */

@@ -18,6 +18,7 @@ import { NodeError } from './errors.js'
 import { createGenesis, findGenesisDifference } from './genesis.js'
 import type { Lifecycle } from './lifecycle.js'
 import { migrateLastRun } from './migrate-last-run.js'
+import { Recoveries } from './recovery/recoveries.js'
 
 /** The open stores of a node, and what they held at the start. */
 export interface Disk {
@@ -28,6 +29,7 @@ export interface Disk {
   runner: ContractRunner
   genesis: Genesis
   chain: Chain
+  recoveries: Recoveries
   networkId: Hash
   journal: Journal
   journalRecords: JournalRecord[]
@@ -43,7 +45,11 @@ export async function openDisk(config: NodeConfig, log: Logger, lifecycle: Lifec
   const paths = contractPaths(config.dir)
   const lock = await acquireNodeLock(config.dir)
   lifecycle.onStop('lock', () => lock.release())
-  const ledgers = await LedgerStore.open(paths.ledgers, { log: log.child({ part: 'ledger' }), history: config.history })
+  const ledgers = await LedgerStore.open(paths.ledgers, {
+    log: log.child({ part: 'ledger' }),
+    history: config.history,
+    recoveries: config.recoveries
+  })
   lifecycle.onStop('ledger store', () => ledgers.close())
   await ledgers.markFormat()
   const aside = new SetAside(paths.ledgers, log)
@@ -71,10 +77,11 @@ export async function openDisk(config: NodeConfig, log: Logger, lifecycle: Lifec
   if (agreed === null) throw new NodeError('the config in force is not in the ledger store')
   if (agreed.interface === 'hotpocket') logKeyAccess(config, log)
   const chain = new Chain(ledgers, agreed, config.keys.publicKey, log)
+  const recoveries = await Recoveries.open(ledgers, chain, log)
   await migrateLastRun(paths.lastRun, ledgers, aside)
   const { tip, knownFrom } = await readTip(ledgers, log)
   if (knownFrom > tip.seq + 1) silenceReasons.push({ cause: 'history-incomplete', speaksFrom: knownFrom })
-  const opened = { lock, aside, ledgers, chain, state, runner, genesis, networkId }
+  const opened = { lock, aside, ledgers, chain, recoveries, state, runner, genesis, networkId }
   return { ...opened, journal, journalRecords: records, tip, knownFrom, silenceReasons }
 }
 

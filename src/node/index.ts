@@ -4,8 +4,8 @@ import { type Logger, pino } from 'pino'
 import type { AdminSource, LedgerRef, StateRootView, SyncState } from '../admin/index.js'
 import { acquireNodeLock } from '../admin/index.js'
 import { commandLog } from '../command-log.js'
-import { contractPaths, type NodeConfig } from '../config/index.js'
-import type { ConsensusConfig } from '../consensus/types.js'
+import { contractPaths, type NodeConfig, readRecoveries } from '../config/index.js'
+import type { ConsensusConfig, Hash } from '../consensus/types.js'
 import { LedgerStore, type LedgerSummary, type LedgerView, type VerifyReport, verifyChain } from '../ledger/index.js'
 import type { SyncProgress } from '../state/index.js'
 import { openNode } from './node.js'
@@ -15,6 +15,7 @@ import { findStateRoot } from './operator/state-diff.js'
 export { NodeError } from './errors.js'
 export { type Joined, type JoinOptions, prepareJoin } from './join/prepare.js'
 export { forgetVotes } from './operator/forget-votes.js'
+export { acceptRecoveries, type RecoveryReport, recover } from './recovery/recover.js'
 
 export interface StartOptions {
   dir: string
@@ -56,8 +57,11 @@ export async function startNode({ config, log }: StartOptions): Promise<RunningN
   return { admin, progress, stop: (failure) => lifecycle.stop(failure), stopped: lifecycle.stopped }
 }
 
-/** The ledgers of a contract directory whose node does not run. */
-export async function openOfflineLedgers(dir: string): Promise<{
+/** The ledgers of a contract directory whose node does not run. @param accepted recoveries beside those of hp.cfg */
+export async function openOfflineLedgers(
+  dir: string,
+  accepted: readonly Hash[] = []
+): Promise<{
   ledger(ref: LedgerRef): Promise<LedgerView | null>
   ledgers(from: number, count: number): Promise<LedgerSummary[]>
   verify(onProgress: (seq: number) => void): Promise<VerifyReport>
@@ -69,7 +73,8 @@ export async function openOfflineLedgers(dir: string): Promise<{
   const lock = await acquireNodeLock(dir, 'command')
   let store: LedgerStore
   try {
-    store = await LedgerStore.open(contractPaths(dir).ledgers, { log: commandLog() })
+    const recoveries = [...(await readRecoveries(dir)), ...accepted]
+    store = await LedgerStore.open(contractPaths(dir).ledgers, { log: commandLog(), recoveries })
   } catch (error) {
     await lock.release()
     throw error

@@ -28,11 +28,13 @@ export function networkOptions(
       describe: () => ({
         ...description,
         role: chain.isValidator(config.keys.publicKey) ? 'validator' : 'observer',
+        recoveries: disk.recoveries.listed,
         seq: ledgers.tip().seq,
         lcl: ledgers.tip().hash,
         handicaps: handicaps.current
       }),
       oldestWire: (peer) => wire.oldestFor(peer),
+      judgeBranch: (theirs) => disk.recoveries.judge(theirs),
       isBusy: () => users.isBusy,
       invitation: () => invitationOf(genesis, ledgers.tip().seq)
     },

@@ -170,6 +170,7 @@ async function assemble(config: NodeConfig, log: Logger, lifecycle: Lifecycle): 
   // These two lines close the circle: what consensus draws on, and what follows from each closed ledger, in order.
   driver.connect({ source, executor, catchUp })
   chain.addFollowers(
+    disk.recoveries,
     wire,
     closes,
     source,
@@ -209,6 +210,7 @@ async function assemble(config: NodeConfig, log: Logger, lifecycle: Lifecycle): 
     publicKey,
     genesis,
     startedAtMs,
+    recoveries: disk.recoveries,
     wishes,
     wire,
     handicaps,

@@ -20,9 +20,9 @@ const BURST_MS = 2
 /** The next connection gets its turn after this many inputs. */
 const BURST_INPUTS = 16
 
-/** The first message of a connection, byte for byte. */
-export function encodeChallenge(challenge: string): Buffer {
-  return Buffer.from(JSON.stringify({ hotpocket: HOTPOCKET_VERSION, type: 'public_challenge', challenge }))
+/** The first message of a connection, byte for byte. Only a recovered network adds a field to the prototype's. */
+export function encodeChallenge(challenge: string, recoveries?: readonly string[]): Buffer {
+  return Buffer.from(JSON.stringify({ hotpocket: HOTPOCKET_VERSION, type: 'public_challenge', challenge, recoveries }))
 }
 
 export function encodeNotice(notice: UserNotice): Buffer {
@@ -83,7 +83,7 @@ class PrototypeSession implements ProtocolSession {
   }
 
   start(): void {
-    this.#link.send(encodeChallenge(this.#link.challenge), false)
+    this.#link.send(encodeChallenge(this.#link.challenge, this.#link.recoveries), false)
   }
 
   receiveHandshake(data: Buffer, binary: boolean): void {

@@ -22,6 +22,8 @@ export interface UserServerOptions {
   hotPocket?: HotPocketPort
   networkId: Hash
   nodeKey: PublicKey
+  /** The recoveries that the node accepts. Each challenge names them. */
+  recoveries?: readonly Hash[] | undefined
   limits: UserLimits
   log: Logger
   onInput: InputHandler

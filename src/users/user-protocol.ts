@@ -26,6 +26,8 @@ export interface UserNotice {
 export interface ProtocolLink {
   /** The challenge to sign, 64 hex digits. */
   readonly challenge: string
+  /** The hashes of the recoveries that the node accepts; absent if there are none. */
+  readonly recoveries?: readonly string[] | undefined
   /** Aborted when the connection begins to close. */
   readonly signal: AbortSignal
   /** Checks the answer to the challenge; false when the connection was closed with the reason. */

@@ -213,6 +213,7 @@ export class UserServer {
       handshakeBytes: protocol.handshakeBytes,
       protocol: protocol.open({
         challenge,
+        recoveries: this.#options.recoveries,
         get signal() {
           return connection.signal
         },

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { ArchiveReader } from '../../backup/archive.js'
 import { FrameQueue, LedgerFrames, ledgerFrameBytes } from '../../backup/ledger-frames.js'
 import { EMPTY_OUTPUTS_ROOT } from '../../codec/index.js'
-import { contractPaths } from '../../config/index.js'
+import { contractPaths, readRecoveries } from '../../config/index.js'
 import type { AgreedResult, ConsensusConfig, Hash, Ledger, UserOutput } from '../../consensus/types.js'
 import { isSkipped } from '../../node/execution/run.js'
 
@@ -43,7 +43,8 @@ export async function* readAgreed(
     .then(() => ArchiveReader.open(path, 'ledgers', signal))
     .finally(() => rm(path, { force: true }))
   try {
-    const frames = await LedgerFrames.open(archive, new FrameQueue(archive.frames(ledgerFrameBytes)))
+    const queue = new FrameQueue(archive.frames(ledgerFrameBytes))
+    const frames = await LedgerFrames.open(archive, queue, new Set(await readRecoveries(dir)))
     for await (const _ of frames.start());
     const base = frames.link.header
     const { contractId } = frames.genesis

@@ -7,9 +7,10 @@ import { CliError, EXIT, usageError } from '../errors.js'
 import { openInteractiveSession, sendLines, sendOneByOne, showPlain } from '../lines.js'
 import { collect, seconds } from '../options.js'
 import { printable, printLine, printNote } from '../output.js'
+import { type RecoveryOption, recoveryOption } from '../recovery-option.js'
 import { type Answer, answerOf, SESSION_NOTICES, UserSession } from '../session.js'
 
-interface ClientOptions {
+interface ClientOptions extends RecoveryOption {
   key?: string
   send?: string[]
   request?: string[]
@@ -19,11 +20,15 @@ interface ClientOptions {
   json?: boolean
 }
 
-async function connect(url: string, keyFile: string | undefined, reconnect: boolean): Promise<HotPocketClient> {
+async function connect(
+  url: string,
+  { key: keyFile, recovery }: ClientOptions,
+  reconnect: boolean
+): Promise<HotPocketClient> {
   if (!/^wss?:\/\/./.test(url) || !URL.canParse(url)) throw usageError(`"${url}" is not a ws:// or wss:// URL`)
   const keyPair = keyFile === undefined ? undefined : await loadOrCreateKeyFile(keyFile)
   try {
-    return await connectUser(url, { reconnect, notices: SESSION_NOTICES, keyPair })
+    return await connectUser(url, { reconnect, notices: SESSION_NOTICES, keyPair, recoveries: recovery })
   } catch (error) {
     if (!(error instanceof HotPocketClientError)) throw error
     const isAway = error.code === 'connect_failed' || error.code === 'timeout'
@@ -41,7 +46,7 @@ function showJson(answer: Answer): void {
 }
 
 async function runScripted(url: string, options: ClientOptions): Promise<void> {
-  const client = await connect(url, options.key, false)
+  const client = await connect(url, options, false)
   const session = new UserSession(client, options.json ? showJson : showPlain)
   try {
     const timeoutMs = options.timeout * 1000
@@ -63,7 +68,7 @@ async function runCalls(
   messages: string[],
   options: ClientOptions
 ): Promise<void> {
-  const client = await connect(url, options.key, false)
+  const client = await connect(url, options, false)
   const show = options.json ? showJson : showPlain
   try {
     for (const message of messages) {
@@ -75,7 +80,7 @@ async function runCalls(
 }
 
 async function runInteractive(url: string, options: ClientOptions): Promise<void> {
-  const client = await connect(url, options.key, true)
+  const client = await connect(url, options, true)
   printNote(`connected to ${url} as ${client.publicKey}; type a line to send it, Ctrl-D ends`)
   const { prompt, session } = openInteractiveSession(client)
   client.on('close', ({ reason, willReconnect }) => {
@@ -115,6 +120,7 @@ export function addClientCommand(program: Command): void {
     .option('--read <text>', 'ask this node alone, without a ledger; the state cannot change', collect)
     .option('--lines', 'send each line of stdin, print each output, end when all are executed')
     .option('--timeout <seconds>', 'how long to wait while nothing is executed', seconds, 10)
+    .addOption(recoveryOption())
     .option('--json', 'print each output and notice as a JSON line')
     .addHelpText('after', '\nExample:\n  hp-p2p client ws://localhost:8080 --key user.key --send hello')
     .action(runClient)

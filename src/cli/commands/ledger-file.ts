@@ -2,10 +2,13 @@ import { resolve } from 'node:path'
 import type { Command } from 'commander'
 import { adminPost, MAX_SEQ } from '../../admin/index.js'
 import { formatCount } from '../../format.js'
+import type { Recovery } from '../../ledger/index.js'
+import { CliError } from '../errors.js'
 import { LONG_TASK_TIMEOUT_MS, runLongTask } from '../long-task.js'
 import { loadBackup, orOffline } from '../node-api.js'
 import { type JsonOption, requireContractDir, wholeNumber } from '../options.js'
 import { formatRange, printFields, printLine, printNote, printValue } from '../output.js'
+import type { RecoveryOption } from '../recovery-option.js'
 
 interface ExportCommandOptions {
   from?: number
@@ -51,10 +54,25 @@ async function runImport(dir: string, file: string, options: JsonOption): Promis
   ])
 }
 
+/** A branch that a recovery has abandoned is sound in itself. It must not pass for the recovered chain. */
+export function requireRecoveries({ recovery = [] }: RecoveryOption, found: Recovery[] = []): void {
+  const missing = recovery.find((named) => !found.some(({ hash }) => hash === named))
+  if (missing === undefined) return
+  throw new CliError(
+    `these ledgers do not hold the recovery ${missing}: they end before it, or belong to a branch that it has abandoned`
+  )
+}
+
+export function printRecoveries(found: Recovery[] = []): void {
+  for (const { seq, hash } of found) printLine(`ledger ${seq} is the recovery ${hash}: no quorum has signed it`)
+}
+
 /** Verifies a file of exported ledgers. */
-export async function verifyFile(file: string, options: JsonOption): Promise<void> {
+export async function verifyFile(file: string, options: JsonOption & RecoveryOption): Promise<void> {
   const { verifyExport } = await loadBackup()
-  const report = await runLongTask(options, (task) => verifyExport(file, task))
+  const recoveries = new Set(options.recovery)
+  const report = await runLongTask(options, (task) => verifyExport(file, { ...task, recoveries }))
+  requireRecoveries(options, report.recoveries)
   noteUnconfirmed(report.first, report.last)
   if (options.json) return printValue({ ok: true, ...report })
   const count = report.last - report.first + 1
@@ -66,6 +84,7 @@ export async function verifyFile(file: string, options: JsonOption): Promise<voi
     ['ledgers', formatRange(report.first, report.last)],
     ['last hash', report.lastHash]
   ])
+  printRecoveries(report.recoveries)
 }
 
 export function addLedgerFileCommands(ledger: Command): void {

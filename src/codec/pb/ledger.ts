@@ -18,9 +18,10 @@ export interface ConsensusConfig {
   patch: string
   program: Uint8Array
   wireVersion: number
+  recoveredAt: number
 }
 
-export const ConsensusConfig = new MessageType<ConsensusConfig>(() => ({ unl: [], threshold: 0, roundtimeMs: 0, minRoundtimeMs: 0, ledgerInputBytes: 0, userOutputBytes: 0, ledgerOutputBytes: 0, nplBytes: 0, execTimeoutMs: 0, listeners: 0, contractInterface: 0, signedOnly: false, patch: '', program: NO_BYTES, wireVersion: 0 }), [
+export const ConsensusConfig = new MessageType<ConsensusConfig>(() => ({ unl: [], threshold: 0, roundtimeMs: 0, minRoundtimeMs: 0, ledgerInputBytes: 0, userOutputBytes: 0, ledgerOutputBytes: 0, nplBytes: 0, execTimeoutMs: 0, listeners: 0, contractInterface: 0, signedOnly: false, patch: '', program: NO_BYTES, wireVersion: 0, recoveredAt: 0 }), [
   [1, 'unl', 'bytes', 'repeated'],
   [2, 'threshold', 'uint32'],
   [3, 'roundtimeMs', 'uint32'],
@@ -35,7 +36,8 @@ export const ConsensusConfig = new MessageType<ConsensusConfig>(() => ({ unl: []
   [12, 'signedOnly', 'bool'],
   [13, 'patch', 'string'],
   [14, 'program', 'bytes'],
-  [15, 'wireVersion', 'uint32']
+  [15, 'wireVersion', 'uint32'],
+  [16, 'recoveredAt', 'uint64']
 ])
 
 export interface Genesis {

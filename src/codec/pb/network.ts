@@ -2,6 +2,16 @@
 import { MessageType } from '../protobuf/message-type.js'
 import { NO_BYTES } from '../protobuf/schema.js'
 
+export interface AcceptedRecovery {
+  hash: Uint8Array
+  seq: number
+}
+
+export const AcceptedRecovery = new MessageType<AcceptedRecovery>(() => ({ hash: NO_BYTES, seq: 0 }), [
+  [1, 'hash', 'bytes'],
+  [2, 'seq', 'uint64']
+])
+
 export interface Hello {
   protocolVersion: number
   agent: string
@@ -26,9 +36,10 @@ export interface Hello {
   observed: string
   newestVersion: number
   handicaps: number
+  recoveries: AcceptedRecovery[]
 }
 
-export const Hello = new MessageType<Hello>(() => ({ protocolVersion: 0, agent: '', networkId: NO_BYTES, contractId: '', unlHash: NO_BYTES, configHash: NO_BYTES, genesisStateRoot: NO_BYTES, threshold: 0, roundtimeMs: 0, minRoundtimeMs: 0, limitsHash: NO_BYTES, role: 0, publicKey: NO_BYTES, addresses: [], seq: 0, lcl: NO_BYTES, timeMs: 0, instance: NO_BYTES, alone: false, relay: false, observed: '', newestVersion: 0, handicaps: 0 }), [
+export const Hello = new MessageType<Hello>(() => ({ protocolVersion: 0, agent: '', networkId: NO_BYTES, contractId: '', unlHash: NO_BYTES, configHash: NO_BYTES, genesisStateRoot: NO_BYTES, threshold: 0, roundtimeMs: 0, minRoundtimeMs: 0, limitsHash: NO_BYTES, role: 0, publicKey: NO_BYTES, addresses: [], seq: 0, lcl: NO_BYTES, timeMs: 0, instance: NO_BYTES, alone: false, relay: false, observed: '', newestVersion: 0, handicaps: 0, recoveries: [] }), [
   [1, 'protocolVersion', 'uint32'],
   [2, 'agent', 'string'],
   [3, 'networkId', 'bytes'],
@@ -51,7 +62,8 @@ export const Hello = new MessageType<Hello>(() => ({ protocolVersion: 0, agent: 
   [20, 'relay', 'bool'],
   [21, 'observed', 'string'],
   [22, 'newestVersion', 'uint32'],
-  [23, 'handicaps', 'uint32']
+  [23, 'handicaps', 'uint32'],
+  [24, 'recoveries', AcceptedRecovery, 'repeated']
 ])
 
 export interface Verdict {

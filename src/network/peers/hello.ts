@@ -1,6 +1,7 @@
 /** Hello is the first exchange on a connection. It identifies both nodes, and checks that they share a network. */
 import type { Stream } from '@libp2p/interface'
 import { bytesToHex, CodecError, checkInteger } from '../../codec/canonical.js'
+import { LIMITS } from '../../codec/limits.js'
 import { Hello, Verdict } from '../../codec/pb/network.js'
 import type { Hash, PublicKey } from '../../consensus/types.js'
 import { messageOf } from '../../thrown.js'
@@ -37,6 +38,11 @@ function text(field: string, value: string): string {
   return wellFormed(value).replace(/[\x00-\x1f\x7f-\x9f]/g, '?')
 }
 
+function readRecovery(recovery: Hello['recoveries'][number]): { hash: Hash; seq: number } {
+  const seq = checkInteger(recovery.seq, 0, Number.MAX_SAFE_INTEGER, 'seq of a recovery')
+  return { hash: hash('recovery', recovery.hash), seq }
+}
+
 export function encodeHello(info: HelloInfo): Uint8Array {
   return Hello.encode({
     protocolVersion: info.protocolVersion,
@@ -60,6 +66,7 @@ export function encodeHello(info: HelloInfo): Uint8Array {
     instance: fromHex(info.instance),
     alone: info.alone,
     relay: info.relay,
+    recoveries: (info.recoveries ?? []).map(({ hash, seq }) => ({ hash: fromHex(hash), seq })),
     observed: info.observed,
     handicaps: encodeHandicaps(info.handicaps)
   })
@@ -67,7 +74,7 @@ export function encodeHello(info: HelloInfo): Uint8Array {
 
 /** @throws CodecError with what is wrong. `from` is the key that the connection was authenticated with. */
 export function decodeHello(body: Uint8Array, from: PublicKey): HelloInfo {
-  const hello = decodeLenient(Hello, body, 'hello', { addresses: MAX_TOLD_ADDRESSES })
+  const hello = decodeLenient(Hello, body, 'hello', { recoveries: LIMITS.recoveries, addresses: MAX_TOLD_ADDRESSES })
   const publicKey = hash('publicKey', hello.publicKey)
   if (publicKey !== from) throw new CodecError('out-of-range', 'publicKey is not the key of the connection')
   return {
@@ -92,6 +99,7 @@ export function decodeHello(body: Uint8Array, from: PublicKey): HelloInfo {
     instance: bytesToHex(hello.instance, 16, 'instance'),
     alone: hello.alone,
     relay: hello.relay,
+    ...(hello.recoveries.length > 0 && { recoveries: hello.recoveries.map(readRecovery) }),
     observed: text('observed', hello.observed),
     ...decodeHandicaps(hello.handicaps)
   }

@@ -178,6 +178,9 @@ export class Greeter {
 
   #decide(ours: HelloInfo, theirs: HelloInfo, remote: string): HelloVerdict {
     this.#parts.peers.notes.rememberWireVersion(theirs.publicKey, newestOf(theirs))
+    // This comes before the versions, so that an older release hears of the recovery too.
+    const branch = ours.networkId === theirs.networkId ? this.#parts.options.node.judgeBranch?.(theirs) : null
+    if (typeof branch === 'string') return { accepted: false, code: 'recovery', reason: branch }
     const judged = judgeHello(ours, theirs)
     if (judged !== null) return judged
     const { scores } = this.#parts

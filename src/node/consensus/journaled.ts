@@ -197,7 +197,7 @@ function saidOn(lcl: Hash, records: readonly JournalRecord[]): JournalRecord[] {
   })
 }
 
-function seqOfRecord(record: JournalRecord): number {
+export function seqOfRecord(record: JournalRecord): number {
   if (record.lock !== undefined) return record.lock.seq
   if (record.vote !== undefined) return decodeVotePayload(record.vote.payload).seq
   return positionOf(record)?.seq ?? 0

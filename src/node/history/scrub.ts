@@ -123,7 +123,7 @@ export class Scrub {
   async #check({ from, to, tries }: Range, left: Range[]): Promise<void> {
     const { ledgers } = this.#options
     const { signal } = this.#stopping
-    const trust = new TrustChain(ledgers.getGenesis() as Genesis)
+    const trust = new TrustChain(ledgers.getGenesis() as Genesis, ledgers.recoveries)
     /** The repairs since the last good ledger. Damage that shows up again has not been repaired. */
     const tried = new Set<string>()
     let next = from

@@ -83,6 +83,7 @@ export class UserInputs {
       ...(tls === null ? {} : { tls: await readCertificate(tls) }),
       networkId,
       nodeKey: config.keys.publicKey,
+      recoveries: config.recoveries,
       limits: { ...DEFAULT_USER_LIMITS, ...limits },
       log: log.child({ part: 'users' }),
       protocol: createPrototypeProtocol(reads),

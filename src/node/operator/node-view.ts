@@ -20,6 +20,7 @@ import type { CatchUp } from '../history/catch-up.js'
 import type { Scrub } from '../history/scrub.js'
 import type { UserInputs } from '../inputs/user-inputs.js'
 import type { ContractReads } from '../reads/contract-reads.js'
+import type { Recoveries } from '../recovery/recoveries.js'
 import type { Peers } from '../requests/peers.js'
 import type { Invitations } from './invitations.js'
 import type { OwnHandicaps } from './own-handicaps.js'
@@ -33,6 +34,7 @@ export interface NodeView {
   readonly networkId: Hash
   readonly genesis: Genesis
   readonly chain: Chain
+  readonly recoveries: Recoveries
   readonly wishes: Wishes
   readonly programs: Programs
   readonly invitations: Invitations
@@ -64,6 +66,11 @@ export interface NodeView {
 /** Counts the connected validators, including this node if it is a validator. */
 export function validatorsPresent(node: NodeView): number {
   return node.peers.validators().length + (node.driver.isValidator ? 1 : 0)
+}
+
+/** What the operator must do about a recovery. */
+export function recoveryWarnings(node: NodeView): string[] {
+  return node.recoveries.warnings(validatorsPresent(node) >= node.driver.quorum)
 }
 
 /** Validators that this node is not in touch with. */

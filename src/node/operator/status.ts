@@ -11,7 +11,7 @@ import { describeTimeAhead, timeAheadMs } from './agreed-time.js'
 import { examineNode } from './doctor/running.js'
 import { listLedgers, showLedger } from './ledger-reads.js'
 import { pendingChanges, viewConfig, viewUnl } from './membership.js'
-import { type NodeView, quorumStatus, validatorsPresent } from './node-view.js'
+import { type NodeView, quorumStatus, recoveryWarnings, validatorsPresent } from './node-view.js'
 import { createOperations } from './operations.js'
 import { describeDiverged, setupWarnings } from './setup-warnings.js'
 import { describeStandstill, findStandstill, type Standstill } from './standstill.js'
@@ -90,7 +90,7 @@ function statusOf(node: NodeView): NodeStatus {
     uptimeS: Math.floor((Date.now() - node.startedAtMs) / 1000),
     userUrls: [served?.address ?? [], served?.hotPocketAddress ?? []].flat(),
     addresses: network.addresses(),
-    warnings: [...config.warnings, ...setupWarnings(node), ...warningsOf(node, standstill)]
+    warnings: [...recoveryWarnings(node), ...config.warnings, ...setupWarnings(node), ...warningsOf(node, standstill)]
   }
 }
 

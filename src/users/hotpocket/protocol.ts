@@ -66,13 +66,14 @@ class HotPocketSession implements ProtocolSession, Recipient {
 
   start(): void {
     const { id, version } = this.#announced
-    const { challenge } = this.link
+    const { challenge, recoveries } = this.link
     this.#send({
       hp_version: HP_VERSION,
       type: 'user_challenge',
       contract_id: id,
       contract_version: version,
-      challenge
+      challenge,
+      ...(recoveries !== undefined && { recoveries: [...recoveries] })
     })
   }
 

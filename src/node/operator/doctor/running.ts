@@ -5,7 +5,7 @@ import { DUPLICATE_KEY_ADVICE } from '../../../network/index.js'
 import { FILE_SYSTEM_ADVICE, StateError } from '../../../state/index.js'
 import { describeFailures } from '../../execution/failures.js'
 import { describeTimeAhead } from '../agreed-time.js'
-import type { NodeView } from '../node-view.js'
+import { type NodeView, recoveryWarnings } from '../node-view.js'
 import { describeDiverged, setupWarnings } from '../setup-warnings.js'
 import { check } from './check.js'
 import {
@@ -30,6 +30,7 @@ export async function examineNode(node: NodeView, status: NodeStatus, { quick = 
     checks: [
       examineSync(status),
       ...examineQuorum(status),
+      ...recoveryWarnings(node).map((words) => check('recovery', 'problem', words)),
       examineTime(status),
       ...setupWarnings(node).map((words) => check('role', 'warning', words)),
       examineKey(node),

@@ -1,0 +1,23 @@
+/** Reads and writes the key `recoveries` of hp.cfg, for commands that must work while other keys are wrong. */
+import type { Hash } from '../consensus/types.js'
+import { writeConfig } from './create.js'
+import { ConfigError } from './errors.js'
+import { CONFIG_KEYS } from './keys.js'
+import { parseConfigText, readConfigText } from './read.js'
+import { WrongValue } from './specs.js'
+
+/** An hp.cfg that cannot be read names no recovery. */
+export async function readRecoveries(dir: string): Promise<Hash[]> {
+  try {
+    return CONFIG_KEYS.recoveries.read(parseConfigText((await readConfigText(dir)).text).recoveries ?? [])
+  } catch (error) {
+    if (error instanceof ConfigError || error instanceof WrongValue) return []
+    throw error
+  }
+}
+
+/** Replaces the list atomically. @throws ConfigError */
+export async function writeRecoveries(dir: string, recoveries: readonly Hash[]): Promise<void> {
+  const value = parseConfigText((await readConfigText(dir)).text)
+  await writeConfig(dir, { ...value, recoveries: [...new Set(recoveries)] })
+}

@@ -1,0 +1,92 @@
+import type { Logger } from 'pino'
+import type { Hash, Ledger, PublicKey } from '../../consensus/types.js'
+import { WIRE } from '../../consensus/wire.js'
+import { abbreviate } from '../../format.js'
+import { type LedgerStore, orNull, type Recovery } from '../../ledger/index.js'
+import type { HelloInfo } from '../../network/index.js'
+import type { Chain, LedgerFollower } from '../consensus/chain.js'
+import { NodeError } from '../errors.js'
+import { describeGap, findGap } from './gap.js'
+
+type Greeting = Pick<HelloInfo, 'publicKey' | 'seq' | 'recoveries' | 'newestVersion'>
+
+/** Lists the recoveries in a store, oldest first. Each config names the last recovery before it. */
+export async function listRecoveries(ledgers: LedgerStore): Promise<Recovery[]> {
+  const found: Recovery[] = []
+  let seq = (await ledgers.configAt(ledgers.tip().seq + 1))?.recoveredAt
+  while (seq !== undefined) {
+    // A node with a damaged recovery must still reach the peers that can repair it.
+    const hash = (await orNull(ledgers.link(seq)))?.hash ?? (await ledgers.findRecovery(seq))
+    if (hash !== null) found.unshift({ seq, hash })
+    seq = (await orNull(ledgers.configAt(seq)))?.recoveredAt
+  }
+  return found
+}
+
+/** The recoveries of a running node. It keeps peers of another branch out, and notes what they say of this node. */
+export class Recoveries implements LedgerFollower {
+  readonly #ledgers: Pick<LedgerStore, 'tip' | 'recoveries'>
+  readonly #chain: Pick<Chain, 'isValidator'>
+  readonly #log: Logger
+  /** The number of each recovery that is in the ledgers. */
+  readonly #held: Map<Hash, number>
+  /** Validators have a place of their own, so that a stranger cannot displace their words. */
+  readonly #told = new Map<'validator' | 'peer', { peer: PublicKey; words: string }>()
+
+  private constructor(ledgers: LedgerStore, chain: Pick<Chain, 'isValidator'>, held: Recovery[], log: Logger) {
+    this.#ledgers = ledgers
+    this.#chain = chain
+    this.#held = new Map(held.map(({ hash, seq }) => [hash, seq]))
+    this.#log = log
+  }
+
+  /** @throws NodeError if the ledgers hold a recovery that the operator has not named */
+  static async open(ledgers: LedgerStore, chain: Pick<Chain, 'isValidator'>, log: Logger): Promise<Recoveries> {
+    const held = await listRecoveries(ledgers)
+    const unnamed = held.find(({ hash }) => !ledgers.recoveries.has(hash))
+    if (unnamed === undefined) return new Recoveries(ledgers, chain, held, log)
+    throw new NodeError(
+      `ledger ${unnamed.seq} is a recovery, which replaced the validators without a quorum, and \`recoveries\` in hp.cfg does not name it; if the operators confirm it, run: hp-p2p recover <dir> --accept ${unnamed.hash}`
+    )
+  }
+
+  /** All accepted recoveries, as hello tells them. One that is not in the ledgers yet has the number 0. */
+  get listed(): Recovery[] {
+    return [...this.#ledgers.recoveries].map((hash) => ({ hash, seq: this.#held.get(hash) ?? 0 }))
+  }
+
+  ledgerClosed({ header: { seq }, hash, config }: Ledger): void {
+    if (config?.recoveredAt !== seq) return
+    this.#held.set(hash, seq)
+    this.#log.info(`ledger ${seq} is the recovery ${hash}, which hp.cfg accepts`)
+  }
+
+  /** Returns why the peer is refused, or null. */
+  judge(theirs: Greeting): string | null {
+    const ours = { seq: this.#ledgers.tip().seq, recoveries: this.listed }
+    const { publicKey: peer } = theirs
+    const role = this.#chain.isValidator(peer) ? 'validator' : 'peer'
+    const own = findGap(theirs, ours)
+    if (own !== null) this.#told.set(role, { peer, words: describeGap(own) })
+    else if (this.#told.get(role)?.peer === peer) this.#told.delete(role)
+    const gap = findGap(ours, theirs)
+    return gap === null ? null : describeGap(gap, (theirs.newestVersion ?? 0) < WIRE.recovery)
+  }
+
+  /**
+   * What the operator must do about a recovery, for `status` and `doctor`.
+   *
+   * @param hasQuorum a node that is in touch with a quorum passes on no stranger's advice
+   */
+  warnings(hasQuorum: boolean): string[] {
+    const role = this.#told.has('validator') || hasQuorum ? 'validator' : 'peer'
+    const told = this.#told.get(role)
+    const awaited = this.listed
+      .filter(({ seq }) => seq === 0)
+      .map(
+        ({ hash }) =>
+          `the recovery ${hash} is accepted, and not in the ledgers yet: it comes from a peer that has it; if the hash is wrong, take it out of \`recoveries\` in hp.cfg`
+      )
+    return told === undefined ? awaited : [`${role} ${abbreviate(told.peer)} says: ${told.words}`, ...awaited]
+  }
+}

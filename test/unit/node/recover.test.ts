@@ -1,0 +1,209 @@
+import { mkdir, readdir } from 'node:fs/promises'
+import { dirname, join } from 'node:path'
+import { ClassicLevel } from 'classic-level'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import { withLedgerStore } from '../../../src/backup/stores.js'
+import { readChallenge } from '../../../src/client/messages.js'
+import { EMPTY_OUTPUTS_ROOT } from '../../../src/codec/index.js'
+import { contractPaths, createContractDir, readRecoveries, writeRecoveries } from '../../../src/config/index.js'
+import type { Hash } from '../../../src/consensus/types.js'
+import { LedgerStore } from '../../../src/ledger/index.js'
+import { KEYS } from '../../../src/ledger/keys.js'
+import { Journal, openJournalFile } from '../../../src/node/consensus/journal.js'
+import { describeGap, describeJoinGap, findGap } from '../../../src/node/recovery/gap.js'
+import { acceptRecoveries, recover } from '../../../src/node/recovery/recover.js'
+import { listRecoveries, Recoveries } from '../../../src/node/recovery/recoveries.js'
+import { SetAside } from '../../../src/set-aside.js'
+import { encodeChallenge } from '../../../src/users/prototype-protocol.js'
+import { certify, GENESIS, log, makeChain, makeDir, makeLedger, SIGNERS, ZERO } from '../ledger/chain.js'
+
+const UNL = SIGNERS.slice(0, 2).map(({ publicKey }) => publicKey)
+const [ONE, TWO] = ['11'.repeat(32), '22'.repeat(32)]
+const RESULT = { status: 'ok', stateRoot: 'ab'.repeat(32), outputsRoot: EMPTY_OUTPUTS_ROOT } as const
+/** Ledgers 1, 2 and 5 have inputs. */
+const chain = makeChain(5)
+
+/** A stopped node with so many ledgers. */
+async function makeSurvivor(length: number, { isExecuted = true } = {}): Promise<string> {
+  const { path, remove } = await makeDir()
+  onTestFinished(remove)
+  const dir = join(dirname(path), 'node')
+  await mkdir(dirname(dir), { recursive: true })
+  await createContractDir(dir)
+  await withLedgerStore(dir, async (store) => {
+    await store.putGenesis(GENESIS)
+    for (const { ledger, certificate } of chain.slice(0, length)) await store.append(ledger, certificate)
+    if (isExecuted) await store.executions.finish(store.tipLink(), RESULT, [])
+  })
+  return dir
+}
+
+async function writeLock(dir: string, seq: number): Promise<void> {
+  const path = contractPaths(dir).journal
+  const { journal } = await Journal.open(await openJournalFile(path), ZERO.hash, ONE, new SetAside(path, log))
+  journal.add({ lock: { seq, attempt: 0, hash: Buffer.alloc(32, 1), proposals: [], prevotes: new Uint8Array(0) } })
+  await journal.flush()
+  await journal.close()
+}
+
+const tipOf = (dir: string) => withLedgerStore(dir, async (store) => store.tip())
+
+async function make(dir: string, unl = UNL): Promise<Hash> {
+  const { recovery } = await recover(dir, unl, [])
+  await recover(dir, unl, [recovery])
+  return recovery
+}
+
+describe('recover', () => {
+  it('shows the same recovery on survivors with the same ledger, and writes it only under its hash', async () => {
+    const [dir, other] = [await makeSurvivor(5), await makeSurvivor(5)]
+    const shown = await recover(dir, UNL, [])
+    expect(shown).toMatchObject({ lastSeq: 5, stateRoot: RESULT.stateRoot, isWritten: false, isLocked: false })
+    expect(await recover(other, UNL.toReversed(), [])).toEqual(shown)
+    expect([(await tipOf(dir)).seq, await readRecoveries(dir)]).toEqual([5, []])
+    for (const accepted of [[shown.recovery], [shown.recovery], []]) {
+      expect(await recover(dir, UNL, accepted)).toEqual({ ...shown, isWritten: true })
+      expect([await tipOf(dir), await readRecoveries(dir)]).toEqual([
+        { seq: 6, hash: shown.recovery },
+        [shown.recovery]
+      ])
+    }
+  })
+
+  it('tells a survivor with another last ledger what to do, and changes nothing', async () => {
+    const { recovery } = await recover(await makeSurvivor(5), UNL, [])
+    const dir = await makeSurvivor(2)
+    await expect(recover(dir, UNL, [recovery])).rejects.toThrow(/last ledger is 2.*leave out --unl here/)
+    expect([(await tipOf(dir)).seq, await readRecoveries(dir)]).toEqual([2, []])
+  })
+
+  it('waits for the execution of the last ledger, unless that ledger starts no contract', async () => {
+    await expect(recover(await makeSurvivor(5, { isExecuted: false }), UNL, [])).rejects.toThrow('not been executed')
+    const skipped = await recover(await makeSurvivor(3, { isExecuted: false }), UNL, [])
+    expect(skipped).toMatchObject({ status: 'ok', stateRoot: GENESIS.stateRoot })
+  })
+
+  it('names a lock on the next ledger, and refuses ledgers that are older than the journal', async () => {
+    const dir = await makeSurvivor(5)
+    await writeLock(dir, 6)
+    expect(await recover(dir, UNL, [])).toMatchObject({ isLocked: true })
+    await writeLock(dir, 7)
+    await expect(recover(dir, UNL, [])).rejects.toThrow('this validator had ledger 6')
+  })
+
+  it('never leaves a recovery that hp.cfg lacks, and goes on after a crash', async () => {
+    const dir = await makeSurvivor(5)
+    const { recovery } = await recover(dir, UNL, [])
+    const append = vi.spyOn(LedgerStore.prototype, 'append').mockRejectedValueOnce(new Error('crash'))
+    onTestFinished(() => append.mockRestore())
+    await expect(recover(dir, UNL, [recovery])).rejects.toThrow('crash')
+    expect([(await tipOf(dir)).seq, await readRecoveries(dir)]).toEqual([5, [recovery]])
+    await recover(dir, UNL, [recovery])
+    expect(await tipOf(dir)).toEqual({ seq: 6, hash: recovery })
+  })
+
+  it('recovers a second time, and knows both recoveries after pruning and damage', async () => {
+    const dir = await makeSurvivor(5)
+    const first = await make(dir)
+    await withLedgerStore(dir, async (store) => {
+      for (let count = 0; count < 80; count++) {
+        const ledger = makeLedger(store.tipLink())
+        await store.append(ledger, certify(ledger, SIGNERS.slice(0, 2)), { sync: false })
+      }
+      await store.executions.finish(store.tipLink(), RESULT, [])
+      await store.prune(20)
+    })
+    const second = await make(dir, UNL.slice(0, 1))
+    const both = [
+      { seq: 6, hash: first },
+      { seq: 87, hash: second }
+    ]
+    expect(await withLedgerStore(dir, listRecoveries)).toEqual(both)
+    const level = new ClassicLevel(contractPaths(dir).ledgers)
+    await level.put(KEYS.ledger(6).toString(), 'damaged')
+    await level.close()
+    expect(await withLedgerStore(dir, listRecoveries)).toEqual(both)
+  })
+
+  it('discards only ledgers that lack the recovery, with the recoveries of their branch', async () => {
+    const dir = await makeSurvivor(5)
+    const own = await make(dir)
+    expect(await acceptRecoveries(dir, [own], true)).toEqual({ recoveries: [own], awaited: [], discardedSeq: null })
+    expect(await acceptRecoveries(dir, [ONE], false)).toMatchObject({ recoveries: [own, ONE], discardedSeq: null })
+    expect(await acceptRecoveries(dir, [ONE], true)).toEqual({ recoveries: [ONE], awaited: [ONE], discardedSeq: 6 })
+    expect(await tipOf(dir)).toEqual({ seq: 0, hash: ZERO.hash })
+    expect(await readdir(join(contractPaths(dir).hist, 'set-aside'))).toEqual(['abandoned-ledgers-1'])
+  })
+})
+
+describe('a node', () => {
+  const validators = { isValidator: (key: string) => key === ONE }
+  const openOn = (dir: string) => withLedgerStore(dir, (store) => Recoveries.open(store, validators, log))
+
+  it('does not start on a recovery that its hp.cfg does not name', async () => {
+    const dir = await makeSurvivor(5)
+    const hash = await make(dir)
+    expect((await openOn(dir)).listed).toEqual([{ hash, seq: 6 }])
+    await writeRecoveries(dir, [])
+    await expect(openOn(dir)).rejects.toThrow(`--accept ${hash}`)
+  })
+
+  it('passes on what a validator says of a recovery, and a stranger only while it has no quorum', async () => {
+    const node = await openOn(await makeSurvivor(5))
+    node.judge({ publicKey: TWO, seq: 9, recoveries: [{ hash: TWO, seq: 6 }] })
+    expect(node.warnings(true)).toEqual([])
+    expect(node.warnings(false)).toEqual([expect.stringMatching(`^peer .* --accept ${TWO}$`)])
+    node.judge({ publicKey: ONE, seq: 9, recoveries: [{ hash: ONE, seq: 5 }] })
+    expect(node.warnings(true)).toEqual([expect.stringMatching(`^validator .* --accept ${ONE} --discard$`)])
+    node.judge({ publicKey: ONE, seq: 9 })
+    expect(node.warnings(true)).toEqual([])
+  })
+})
+
+describe('two nodes', () => {
+  const first = { hash: ONE, seq: 10 }
+  const second = { hash: TWO, seq: 20 }
+  const awaited = [first, second].map(({ hash }) => ({ hash, seq: 0 }))
+  const host = { seq: 30, recoveries: [second, first] }
+
+  it.each([
+    ['names nothing', { seq: 9 }, { ...first, isAbandoned: false }],
+    ['awaits both', { seq: 9, recoveries: awaited }, null],
+    ['has a ledger in the place of the first', { seq: 10, recoveries: awaited }, { ...first, isAbandoned: true }],
+    ['lacks the second', { seq: 19, recoveries: [first] }, { ...second, isAbandoned: false }],
+    ['has a ledger in the place of the second', { seq: 20, recoveries: [first] }, { ...second, isAbandoned: true }],
+    ['started after the second', { seq: 25, recoveries: [{ hash: ONE, seq: 0 }, second] }, null]
+  ])('compare their recoveries, where the guest %s', (_name, guest, gap) => {
+    expect(findGap(host, guest)).toEqual(gap)
+  })
+
+  it('do not go on with the old branch while one awaits a recovery', () => {
+    expect(findGap({ seq: 9, recoveries: awaited }, { seq: 9 })).toEqual({ hash: ONE, seq: 0, isAbandoned: false })
+  })
+
+  it('tell each other in words that fit a verdict', () => {
+    for (const isAbandoned of [false, true]) {
+      expect(describeGap({ hash: ONE, seq: Number.MAX_SAFE_INTEGER, isAbandoned }, true).length).toBeLessThanOrEqual(
+        256
+      )
+    }
+  })
+
+  it('name all recoveries to a joining operator', () => {
+    expect(describeJoinGap(host, [])).toContain(`--recovery ${TWO} --recovery ${ONE}`)
+    expect(describeJoinGap(host, [ONE, TWO])).toBeNull()
+    expect(describeJoinGap({ seq: 30 }, [ONE])).toContain('does not know the recovery')
+  })
+})
+
+describe('a client', () => {
+  const read = (named: string[] | undefined, accepted: string[]) =>
+    readChallenge(encodeChallenge(ONE, named).toString(), 'ws://node', accepted)
+
+  it('answers no challenge that names a recovery which its user does not', () => {
+    expect(read(undefined, [])).toBe(ONE)
+    expect(read([ONE, TWO], [TWO, ONE])).toBe(ONE)
+    expect(() => read([ONE, TWO], [ONE])).toThrow(`--recovery ${TWO}`)
+    expect(() => read(['\x1b[2J'], [])).toThrow('did not send a challenge')
+  })
+})
