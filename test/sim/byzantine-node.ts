@@ -204,7 +204,8 @@ export class ByzantineNode implements Peer {
 
   /** Where a contract may change the config, the lie may also withhold its request or make this node the only validator. */
   #falsify({ seq, result }: Proposal): Proposal['result'] {
-    const { random } = this.#scene
+    const { random, forgesOutputs } = this.#scene
+    if (forgesOutputs && random.chance(0.5)) return { ...result, outputsRoot: blake3Hex(Buffer.from('false')) }
     if (this.#scene.configAt(1).interface !== 'hotpocket' || random.chance(0.3)) {
       return { ...result, stateRoot: blake3Hex(Buffer.from('false')) }
     }

@@ -1,4 +1,4 @@
-import { configHashOf } from '../../src/codec/ledger.js'
+import { configHashOf, EMPTY_OUTPUTS_ROOT } from '../../src/codec/ledger.js'
 import type { Lock } from '../../src/consensus/events.js'
 import type {
   AgreedResult,
@@ -13,6 +13,7 @@ import type {
   Vote
 } from '../../src/consensus/types.js'
 import type { ClosedLedger, Signatures } from './messages.js'
+import { mayDropOutputs } from './own-outputs.js'
 import { expectedQuorum, type Profile } from './profile.js'
 import { SignedHistory } from './signed-history.js'
 
@@ -59,6 +60,8 @@ export class Checks {
   readonly #executed = new Set<Hash>()
   readonly #signed = new SignedHistory()
   readonly #honestResults = new Set<string>()
+  /** The ledgers for which an honest node got other outputs than the true ones. */
+  readonly #ownOutputs = new Set<number>()
   readonly #results = new Map<number, ExecutionResult>()
   /** Of executions, by the seq of their ledger: an honest node has told its users. */
   readonly #certain = new Map<number, { node: number; result: ExecutionResult }>()
@@ -159,7 +162,10 @@ export class Checks {
 
   /** What an honest node got for a ledger: where the contract is not deterministic, each may get another result. */
   resultSeen(seq: number, result: ExecutionResult): void {
-    if (this.#profile.differingRate > 0) this.#honestResults.add(keyOf(seq, result))
+    if (this.#profile.differingRate === 0 && this.#profile.ownOutputsRate === 0) return
+    this.#honestResults.add(keyOf(seq, result))
+    if (result.status === 'ok') this.#honestResults.add(keyOf(seq, withoutOutputs(result)))
+    if (result.outputsRoot !== this.#results.get(seq)?.outputsRoot) this.#ownOutputs.add(seq)
   }
 
   /** An honest node says that the next ledger agrees on this result of `seq`, whatever that ledger is. */
@@ -233,7 +239,8 @@ export class Checks {
   #checkConfig({ header, config }: Ledger): void {
     const { seq, proposals, result } = header
     const inForce = this.configAt(seq)
-    const before = (result.status === 'ok' && this.#results.get(seq - 1)?.config) || inForce
+    const counts = result.status === 'ok' || result.status === 'state-only'
+    const before = (counts && this.#results.get(seq - 1)?.config) || inForce
     const after = config ?? inForce
     if (after.patch !== before.patch)
       throw new Violation('config', `ledger ${seq} has the settings ${after.patch}, not ${before.patch}`)
@@ -284,16 +291,22 @@ export class Checks {
     return this.#executed.has(id)
   }
 
-  /** True, or void where there may be too few true ones; never what no honest node got. */
+  /**
+   * True, or void where there may be too few true ones; never what no honest node got. Outputs that differ cost only
+   * the outputs.
+   */
   #checkResult(seq: number, result: AgreedResult, rootBefore: Hash | undefined): void {
     const { differingRate, byzantine, n, quorum, changeEveryMs } = this.#profile
     const expected = this.#results.get(seq - 1)
     if (expected === undefined) return
-    const isTrue = differingRate > 0 ? this.#honestResults.has(keyOf(seq - 1, result)) : isSame(result, expected)
+    const isStateOnly = result.status === 'state-only'
+    const truth = isStateOnly && expected.status === 'ok' ? withoutOutputs(expected) : expected
+    const isTrue = this.#honestResults.has(keyOf(seq - 1, result)) || (differingRate === 0 && isSame(result, truth))
     // With other validators there may be more false results than true ones.
     const mayBeVoid = differingRate > 0 || byzantine > n - quorum || (byzantine > 0 && changeEveryMs > 0)
     const isVoid = result.status === 'void' && result.stateRoot === (rootBefore ?? expected.stateRoot)
-    if (isTrue || (mayBeVoid && isVoid)) return
+    const mayDrop = mayDropOutputs(this.configAt(seq)) && (mayBeVoid || this.#ownOutputs.has(seq - 1))
+    if ((isTrue && (mayDrop || !isStateOnly)) || (mayBeVoid && isVoid)) return
     throw new Violation(
       'result',
       `ledger ${seq} agrees on ${result.status} ${short(result.stateRoot)}, not the true result`
@@ -303,6 +316,10 @@ export class Checks {
 
 function keyOf(seq: number, { status, stateRoot, outputsRoot }: Omit<AgreedResult, 'configHash'>): string {
   return `${seq} ${status} ${stateRoot} ${outputsRoot}`
+}
+
+function withoutOutputs({ stateRoot, configHash }: ExecutionResult): AgreedResult {
+  return { status: 'state-only', stateRoot, outputsRoot: EMPTY_OUTPUTS_ROOT, configHash }
 }
 
 function isSame(a: AgreedResult, b: AgreedResult): boolean {

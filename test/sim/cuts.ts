@@ -26,6 +26,7 @@ const CUTS: Partial<Profile>[] = [
   { duplicateRate: 0 },
   { delayMs: 2 },
   { differingRate: 0 },
+  { ownOutputsRate: 0 },
   { failingRate: 0 },
   { slowNodes: 0 },
   { executionMs: 0 },

@@ -1,6 +1,7 @@
 import { configHashOf, EMPTY_OUTPUTS_ROOT } from '../../src/codec/ledger.js'
 import type { ExecutionResult, Ledger } from '../../src/consensus/types.js'
 import { blake3Hex } from '../../src/crypto/index.js'
+import { answersOwnWay } from './own-outputs.js'
 import type { World } from './world.js'
 
 /** A contract: the state after a ledger is a hash of the state before and of the inputs; every input is answered. */
@@ -27,7 +28,11 @@ export function executeTruly(world: World, ledger: Ledger): ExecutionResult {
 
 /** `executeTruly`, except where the run's contract is not deterministic. */
 export function execute(world: World, node: number, ledger: Ledger): ExecutionResult {
-  const result = executeTruly(world, ledger)
+  let result = executeTruly(world, ledger)
+  const isOwn = answersOwnWay(Number.parseInt(ledger.hash.slice(8, 16), 16), node, world.profile.ownOutputsRate)
+  if (isOwn && result.status === 'ok') {
+    result = { ...result, outputsRoot: blake3Hex(Buffer.from(`${result.outputsRoot} on ${node}`)) }
+  }
   if (!world.random.chance(world.profile.differingRate)) return result
   return { ...result, stateRoot: blake3Hex(Buffer.from(`${result.stateRoot} on ${node}`)) }
 }

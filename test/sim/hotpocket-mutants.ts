@@ -1,5 +1,6 @@
 import type { ViolationKind } from './checks.js'
 import type { Mutant } from './mutants.js'
+import { mayDropOutputs } from './own-outputs.js'
 import type { Replacement } from './replacements.js'
 
 function mutant(name: string, expected: ViolationKind[], replacement: Replacement, firstSeed = 1): Mutant {
@@ -7,7 +8,14 @@ function mutant(name: string, expected: ViolationKind[], replacement: Replacemen
   return { name, replacements: [replacement], expected, firstSeed, seedsMax: 1000, needs }
 }
 
-/** Faults in the rules for signed inputs, and for the config that a contract asks for. */
+function outputsMutant(name: string, from: string, to: string, needs: Mutant['needs'] = () => true): Mutant {
+  return {
+    ...mutant(`separate outputs: ${name}`, ['result', 'config'], { file: 'close-ledger.ts', from, to }),
+    needs: (profile) => mayDropOutputs(profile.config) && needs(profile)
+  }
+}
+
+/** Faults in the rules for signed inputs, for the config that a contract asks for, and for outputs that differ. */
 export const HOTPOCKET_MUTANTS: Mutant[] = [
   mutant('signed input executed twice', ['input-twice'], {
     file: 'nonces.ts',
@@ -49,5 +57,22 @@ export const HOTPOCKET_MUTANTS: Mutant[] = [
       to: "agreed.status === 'ok' ? (config ?? candidate[0].result.config ?? null) : null"
     },
     5388
+  ),
+  outputsMutant('differing outputs void the state', ' && separatesOutputs(inForce)', ' && false'),
+  outputsMutant(
+    'one false output drops the true ones',
+    'whole.support < needed &&',
+    'whole.support < results.length &&'
+  ),
+  outputsMutant(
+    'a state needs only a majority',
+    'result === null || support < needed',
+    'result === null || (isStateOnly ? 2 * support <= results.length : support < needed)',
+    ({ colludes }) => colludes
+  ),
+  outputsMutant(
+    'the config is dropped with the outputs',
+    'const requested = inForce',
+    'const requested = !isStateOnly && inForce'
   )
 ]

@@ -15,6 +15,8 @@ export const MARKS = [
   'evidence',
   'void result',
   'failed result',
+  'state agreed without outputs',
+  'config agreed without outputs',
   'result certain before its ledger',
   'result certain by attestations',
   'restart with an attestation',

@@ -1,6 +1,7 @@
 import type { ConsensusConfig, PublicKey } from '../../src/consensus/types.js'
 import { WIRE } from '../../src/consensus/wire.js'
 import { idOf } from './ids.js'
+import { deriveRandom } from './own-outputs.js'
 import type { Random } from './random.js'
 
 const YEAR_MS = 365 * 86_400_000
@@ -64,6 +65,8 @@ export interface Profile {
   executionMs: number
   /** Probability that a node's execution differs from the others'. */
   differingRate: number
+  /** The share of the executions that leave one state on all nodes, and outputs that differ. */
+  ownOutputsRate: number
   failingRate: number
   inputEveryMs: number
   faultMs: number
@@ -101,8 +104,16 @@ export function resize(profile: Profile, n: number): Profile {
   return { ...profile, n, quorum, byzantine, config, slowNodes, lucky: profile.lucky % n, lone: profile.lone % n }
 }
 
+/** Half of the HotPocket networks on the newest wire agree on state and outputs separately. */
+function separateOutputs(profile: Profile): Profile {
+  const { config, wire, faultMs } = profile
+  const random = deriveRandom(faultMs, 0)
+  if (config.interface !== 'hotpocket' || wire < WIRE.separateOutputs || random.chance(0.5)) return profile
+  return { ...profile, config: { ...config, wireVersion: wire }, ownOutputsRate: random.pick([0, 0.3, 1]) }
+}
+
 export function drawProfile(random: Random): Profile {
-  if (random.chance(0.6)) return drawAny(random, drawSize(random))
+  if (random.chance(0.6)) return separateOutputs(drawAny(random, drawSize(random)))
   const profile = drawAny(random, random.pick([4, 4, 4, 4, 5, 7]))
   // The Byzantine validator, if there is one, coordinates; otherwise the lone node does, for the lock to be needed.
   const [lucky, lone] = random.shuffle(Array.from({ length: profile.n }, (_, index) => index)) as [number, number]
@@ -203,6 +214,7 @@ function drawAny(random: Random, n: number): Profile {
     slowExecutionMs: random.pick([300, 900, 3000]),
     executionMs: random.pick([0, 2, 20]),
     differingRate: random.chance(0.2) ? random.pick([0.02, 0.3]) : 0,
+    ownOutputsRate: 0,
     failingRate: random.chance(0.2) ? 0.1 : 0,
     inputEveryMs: random.pick([20, 200, 2000]),
     faultMs: random.between(5_000, 60_000),

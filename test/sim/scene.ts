@@ -21,6 +21,8 @@ export interface Scene {
   readonly quorum: number
   /** Faults are aimed at the lock: some have a plan. */
   readonly forkHunt: boolean
+  /** Liars also propose the true state with false outputs. */
+  readonly forgesOutputs?: boolean
   readonly peers: readonly { readonly index: number }[]
   /** Forwarded inputs that were seen, to be proposed again. */
   readonly forwarded: readonly ProposalInput[]

@@ -1,6 +1,7 @@
 import { blake3Hex } from '../../src/crypto/index.js'
 import { proposalHash } from './honest-node.js'
 import { SIGNATURE } from './messages.js'
+import { mayDropOutputs } from './own-outputs.js'
 import type { Scene } from './scene.js'
 import type { World } from './world.js'
 
@@ -15,6 +16,7 @@ export function createScene(world: World): Scene {
     n,
     quorum,
     forkHunt,
+    forgesOutputs: mayDropOutputs(world.profile.config),
     get peers() {
       return world.peers
     },

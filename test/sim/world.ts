@@ -198,6 +198,8 @@ export class World {
       ['closed unanimously', certificate.isUnanimous === true],
       ['void result', result.status === 'void'],
       ['failed result', result.status === 'failed'],
+      ['state agreed without outputs', result.status === 'state-only'],
+      ['config agreed without outputs', result.status === 'state-only' && after.patch !== before.patch],
       ['UNL grown', after.unl.length > before.unl.length],
       ['UNL shrunk', after.unl.length < before.unl.length],
       ['quorum changed', after.threshold !== before.threshold],

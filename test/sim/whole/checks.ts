@@ -10,6 +10,7 @@ import {
 import type { ConsensusConfig, Hash, Ledger, PublicKey, UserOutput } from '../../../src/consensus/types.js'
 import { decodeSeq, KEYS } from '../../../src/ledger/keys.js'
 import type { UserNotice } from '../../../src/users/index.js'
+import { mayDropOutputs } from '../own-outputs.js'
 import { expectedQuorum } from '../profile.js'
 import { SignedHistory } from '../signed-history.js'
 import { ModelFiles, runContract, seqOfAnswer } from './contract.js'
@@ -44,6 +45,12 @@ export interface WholeViolation {
 
 const GOSSIP_BYTES = 16 * 1024 * 1024
 
+const STATUS_OF_NOTICE: Record<string, string> = {
+  ledger_void: 'void',
+  execution_failed: 'failed',
+  outputs_dropped: 'state-only'
+}
+
 interface Executed {
   files: ReadonlyMap<string, Buffer>
   outputs: UserOutput[]
@@ -57,6 +64,8 @@ export class WholeChecks {
   readonly chain = new Map<number, Ledger>()
   /** The configs that the contract has asked for, by the ledger executed. */
   readonly requested = new Map<number, ConsensusConfig>()
+  /** Whether the nodes may answer a ledger in their own words. Its first execution decides. */
+  readonly ownOutputs = new Map<number, boolean>()
   readonly #signed = new SignedHistory()
   readonly #early = new Map<number, { node: WholeNode; ledger: Ledger }>()
   readonly #executed = new Map<number, Executed>()
@@ -164,7 +173,7 @@ export class WholeChecks {
     if (next !== undefined) this.ledgerStored(next.node, next.ledger)
   }
 
-  /** The result that `next` agrees on for the ledger before it is the true one, or void. */
+  /** The result that `next` agrees on for the ledger before it is the true one, void, or the true state alone. */
   #checkResult(seq: number, next: Ledger): void {
     const ledger = this.chain.get(seq) as Ledger
     const before = this.#executed.get(seq - 1)?.files ?? new Map<string, Buffer>()
@@ -177,15 +186,17 @@ export class WholeChecks {
     const result = step.value
     const agreed = next.header.result
     const failed = result.status === 'failed'
-    const outputs = failed ? [] : result.outputs
+    const isStateOnly = agreed.status === 'state-only'
+    const outputs = failed || isStateOnly ? [] : result.outputs
+    const mayDrop = !failed && mayDropOutputs(config) && this.ownOutputs.get(seq) === true
     if (agreed.status === 'void') this.voids++
     if (agreed.status === 'failed') this.fails++
     const isTrue =
       agreed.status === 'void' ||
       (agreed.status === 'failed' && this.#givenUp.has(seq)) ||
-      (agreed.status === result.status && agreed.outputsRoot === outputsRootOf(outputs))
+      ((isStateOnly ? mayDrop : agreed.status === result.status) && agreed.outputsRoot === outputsRootOf(outputs))
     if (!isTrue) this.fail('false-result', `ledger ${seq + 1} says that the execution of ${seq} was ${agreed.status}`)
-    const counts = agreed.status === 'ok'
+    const counts = agreed.status === 'ok' || isStateOnly
     const [due, made] = [(counts && this.requested.get(seq)) || config, next.config ?? config]
     if (config.interface === 'hotpocket' && (made.patch !== due.patch || made.unl.join() !== due.unl.join())) {
       this.fail('config', `ledger ${seq + 1} has another config than the contract has left`)
@@ -268,10 +279,11 @@ export class WholeChecks {
     this.fail('false-output', `${node.name} gives a user an output of ledger ${seq} that was not agreed: ${text}`)
   }
 
-  noticeGiven(node: WholeNode, { notice, seq }: UserNotice): void {
-    if (notice !== 'ledger_void' && notice !== 'execution_failed') return
+  noticeGiven(node: WholeNode, { notice, seq, status }: UserNotice): void {
     const agreed = this.chain.get(Number(seq) + 1)?.header.result.status
-    if (agreed === (notice === 'ledger_void' ? 'void' : 'failed')) return
+    if (notice === 'inputs_settled' && agreed === 'state-only' && status !== 'ok')
+      this.fail('false-notice', `${node.name} tells a user that the inputs of ledger ${seq} had no effect`)
+    if (!(notice in STATUS_OF_NOTICE) || agreed === STATUS_OF_NOTICE[notice]) return
     this.fail('false-notice', `${node.name} tells a user that ledger ${seq} is ${notice}, it is ${agreed}`)
   }
 

@@ -9,6 +9,7 @@ export const WHOLE_MARKS = [
   'result of an own execution not agreed',
   'void result',
   'failed result',
+  'state agreed without outputs',
   'killed',
   'power cut',
   'all nodes at once without power',

@@ -16,6 +16,8 @@ export interface WholeProfile extends LinkFaults {
   hasSmallLimits: boolean
   /** Users sign most inputs, and the contract changes the config. */
   isHotPocket?: boolean
+  /** The share of the executions that leave one state on all nodes, and outputs that differ. */
+  ownOutputsRate?: number
   roundtimeMs: number
   minRoundtimeMs: number
   /** Ledgers that a node keeps; 0 for all. */

@@ -1,4 +1,4 @@
-import type { ConsensusConfig } from '../../../src/consensus/types.js'
+import type { ConsensusConfig, UserOutput } from '../../../src/consensus/types.js'
 import { ContractError } from '../../../src/contract/errors.js'
 import type { Execution, ExecutionOutcome, RunnerOptions } from '../../../src/contract/index.js'
 import { type ContractFiles, type ContractResult, runContract } from './contract.js'
@@ -16,6 +16,8 @@ export interface Conduct {
   crashes: boolean
   /** It is not deterministic here. */
   differs: boolean
+  /** What it adds to each output on this node alone, or null. */
+  accent: string | null
   /** What the contracts of all nodes say to each other now; null when they say nothing. */
   word: string | null
   /** Ends the node that executes it; null for an execution that does not. */
@@ -55,7 +57,7 @@ export class SimRunner {
     if (this.#isStopped) throw new ContractError('stopped', 'the contract was stopped')
     const durationMs = machine.clock.nowMs - startMs
     const reason = result.status === 'failed' ? 'the contract failed' : null
-    const outputs = result.status === 'failed' ? [] : result.outputs
+    const outputs = result.status === 'failed' ? [] : result.outputs.map((output) => withAccent(output, conduct.accent))
     const rest = {
       exitCode: 0,
       signal: null,
@@ -101,6 +103,14 @@ export class SimRunner {
     this.#isStopped = true
     this.#stop?.()
   }
+}
+
+/** Lengthens the one message of an output, behind its length of four bytes. */
+function withAccent(output: UserOutput, accent: string | null): UserOutput {
+  if (accent === null) return output
+  const content = Buffer.concat([output.content, Buffer.from(accent)])
+  content.writeUInt32BE(content.length - 4)
+  return { ...output, content }
 }
 
 /** The state directory of a node. */

@@ -2,6 +2,7 @@ import { seedsToTry } from '../killers.js'
 import { Random } from '../random.js'
 import { DISK_MUTANTS } from './disk-mutants.js'
 import type { WholeMutant } from './mutant-profiles.js'
+import { OUTPUT_MUTANTS } from './output-mutants.js'
 import { PEER_MUTANTS } from './peer-mutants.js'
 import { drawWholeProfile } from './profile.js'
 import { loadProgram } from './program.js'
@@ -9,7 +10,11 @@ import { simulateWhole, type WholeOutcome } from './whole-world.js'
 
 export type { WholeMutant } from './mutant-profiles.js'
 
-export const WHOLE_MUTANTS: WholeMutant[] = [...DISK_MUTANTS, ...PEER_MUTANTS]
+/** Dropped outputs would hide many of the other faults, so only a mutant that asks for them gets them. */
+export const WHOLE_MUTANTS: WholeMutant[] = [...DISK_MUTANTS, ...PEER_MUTANTS, ...OUTPUT_MUTANTS].map((mutant) => ({
+  ...mutant,
+  override: { ownOutputsRate: 0, ...mutant.override }
+}))
 
 /** Seeds that are tried for one mutant. */
 export const WHOLE_SEEDS_MAX = 60

@@ -4,6 +4,7 @@ import type { KeyPair } from '../../../src/crypto/index.js'
 import { ByzantineNode } from '../byzantine-node.js'
 import { Clock } from '../clock.js'
 import { ColludingNode, Plot } from '../colluding-node.js'
+import { answersOwnWay, deriveRandom } from '../own-outputs.js'
 import { Random } from '../random.js'
 import { Trace } from '../trace.js'
 import { Audit } from './audit.js'
@@ -106,6 +107,7 @@ class WholeWorld implements Stage {
       ...(size === undefined ? profile : resizeWhole(profile, size)),
       hasSmallLimits,
       isHotPocket: seed % 5 === 0,
+      ownOutputsRate: deriveRandom(seed, 0).pick([0, 0, 0.3, 1]),
       ...others
     }
     this.random = this.profile.turn > 0 ? new Random(seed + this.profile.turn * 2 ** 32) : drawn
@@ -321,7 +323,25 @@ class WholeWorld implements Stage {
     const request = this.#operators.patches.requestOf(seq, this.checks.configAt(seq + 1), mayChange)
     if (request !== undefined) this.checks.requested.set(seq, request)
     if (this.checks.config.patch !== undefined) this.marks.add('config changed by the contract')
-    return { stepMs: ownStepMs, crashes, differs: isOdd && !crashes, word, kill, request }
+    return {
+      stepMs: ownStepMs,
+      crashes,
+      differs: isOdd && !crashes,
+      word,
+      kill,
+      request,
+      accent: this.#accentOf(node, seq)
+    }
+  }
+
+  /** The model knows only the true outputs, so no others may be agreed: neither by a lone validator, nor with a liar's help. */
+  #accentOf({ index, name }: WholeNode, seq: number): string | null {
+    const { isHotPocket, byzantine, ownOutputsRate = 0 } = this.profile
+    const { ownOutputs } = this.checks
+    if (!isHotPocket || byzantine > 0) return null
+    const mayDiffer = this.healed === null && this.checks.chain.has(seq) && this.checks.configAt(seq + 1).unl.length > 1
+    if (!ownOutputs.has(seq)) ownOutputs.set(seq, mayDiffer && ownOutputsRate > 0)
+    return ownOutputs.get(seq) && answersOwnWay(this.#seed * 4096 + seq, index, ownOutputsRate) ? ` says ${name}` : null
   }
 
   #isDeadly(seq: number): boolean {
@@ -370,6 +390,7 @@ class WholeWorld implements Stage {
     this.checks.ledgerStored(node, ledger)
     if (result.status === 'void') this.marks.add('void result')
     if (result.status === 'failed') this.marks.add('failed result')
+    if (result.status === 'state-only') this.marks.add('state agreed without outputs')
     if (ledger.config !== null) this.#onConfig(this.checks.configAt(seq), ledger.config)
     if ((node.node?.ledgers.first() ?? 1) > 1) this.marks.add('ledgers pruned')
   }

@@ -20,6 +20,7 @@ const MARKS: WholeMark[] = [
   'stopped in order',
   'disk full',
   'failed result',
+  'state agreed without outputs',
   'state restored at start',
   'input forwarded by an observer',
   'signed input accepted',

@@ -44,9 +44,10 @@ it('a frame carries any bytes, whatever precedes it', () => {
 
 describe('a request', () => {
   it.each([
-    ['ok', 'no_answer', /use `send`/],
-    ['failed', 'no_effect', /ledger 7: exit code 3/]
-  ] as const)('that a ledger settles as %s without an answer fails alone', async (status, code, words) => {
+    ['ok', 'no_answer', /use `send`/, 'execution_failed'],
+    ['ok', 'answer_dropped', /ledger 7 executed the request/, 'outputs_dropped'],
+    ['failed', 'no_effect', /ledger 7: exit code 3/, 'execution_failed']
+  ] as const)('that a ledger settles as %s without an answer fails alone: %s', async (status, code, words, notice) => {
     const taken: { request: Frame; content: Uint8Array }[] = []
     const { server, url } = await startNode((request, _, content) => void taken.push({ request, content }))
     const client = await connect(url)
@@ -55,7 +56,7 @@ describe('a request', () => {
     const [first, second] = [client.request('a'), client.request('b')]
     await waitUntil('both inputs', () => taken.length === 2)
     const { publicKey: user, challenge } = client
-    server.notify(user, { notice: 'execution_failed', seq: 7, reason: 'exit code 3' })
+    server.notify(user, { notice, seq: 7, reason: 'exit code 3' })
     server.notify(user, {
       notice: 'inputs_settled',
       seq: 7,
@@ -65,7 +66,7 @@ describe('a request', () => {
     await expect(second).rejects.toMatchObject({ code, message: expect.stringMatching(words) })
     server.deliver(user, answer(taken[0]!.request, 'late'))
     expect(await first).toBe('late')
-    expect(notices).toEqual(['execution_failed'])
+    expect(notices).toEqual([notice])
   })
 
   it('ends with a refusal, a timeout, an abort or a close', async () => {

@@ -2,7 +2,7 @@ import { tmpdir } from 'node:os'
 import { pino } from 'pino'
 import { describe, expect, it, vi } from 'vitest'
 import { EMPTY_OUTPUTS_ROOT, inputsHashOf, outputsRootOf } from '../../../src/codec/index.js'
-import type { Hash, Ledger, LedgerInput, UserOutput } from '../../../src/consensus/types.js'
+import type { AgreedResult, Hash, Ledger, LedgerInput, UserOutput } from '../../../src/consensus/types.js'
 import type { ExecutionOutcome } from '../../../src/contract/index.js'
 import { LedgerStoreError } from '../../../src/ledger/index.js'
 import type { Settlement } from '../../../src/node/execution/answers.js'
@@ -83,7 +83,7 @@ class Rig {
       tip: () => ({ seq: backlog.newest }),
       first: () => 1,
       holdFrom: () => {},
-      getGenesis: () => ({ config: {} }),
+      getGenesis: () => ({ config: fakes.genesisConfig }),
       get: async (seq: number) => ({ ledger: await fakes.readLedger(seq) }),
       link: async () => null,
       header: fakes.readHeader,
@@ -151,6 +151,7 @@ class Rig {
         return answerOf(seq)
       },
       isDeferring: false,
+      genesisConfig: {},
       findRoots: async (): Promise<Hash[]> => [],
       copyState: async (root: Hash) => {
         rig.copied.push(root)
@@ -176,9 +177,10 @@ class Rig {
     else this.settled.push(settlement)
   }
 
-  close(seq: number, { hasInput = false, executed = seq - 1 } = {}): void {
+  close(seq: number, { hasInput = false, executed = seq - 1, agreed = {} as Partial<AgreedResult> } = {}): void {
     const input = { user: USER, id: hashOf(seq), content: Buffer.from('input'), untilSeq: 0 }
     const ledger = ledgerOf(seq, hasInput ? [input] : [], executed)
+    Object.assign(ledger.header.result, agreed)
     this.ledgers.set(seq, ledger)
     this.executor.ledgerClosed(ledger)
   }
@@ -693,3 +695,39 @@ it.each([null, new Error('a fault')])(
     expect(rig.withdraw).toHaveBeenCalledTimes(fault === null ? 1 : 0)
   }
 )
+
+describe('a state that is agreed without the outputs of this node', () => {
+  const genesisConfig = { interface: 'hotpocket' }
+  const STATE_ONLY = { status: 'state-only', outputsRoot: EMPTY_OUTPUTS_ROOT } as const
+  const OTHER_OUTPUTS = { outputsRoot: hashOf(99) }
+
+  async function settle(agreed: Partial<AgreedResult>, fakes: Partial<Fakes> = { genesisConfig }): Promise<Rig> {
+    const rig = new Rig(fakes)
+    await rig.waitUntilIdle()
+    rig.close(2, { agreed })
+    await rig.waitUntilIdle()
+    await rig.lifecycle.stop()
+    return rig
+  }
+
+  it('is committed without a second run or a copy, and no outputs go out', async () => {
+    const rig = await settle(STATE_ONLY)
+    expect(rig).toMatchObject({ executed: [1, 2], copied: [], asked: [], committed: rootAfter(1) })
+    expect(rig.settled).toEqual([{ status: 'state-only', ledger: rig.ledgers.get(1), stateRoot: rootAfter(1) }])
+    expect(rig.executor.isInAgreement).toBe(true)
+  })
+
+  it('is copied by a node with another state, whose users are told too', async () => {
+    const rig = await settle({ ...STATE_ONLY, stateRoot: hashOf(98) })
+    expect(rig.copied).toEqual([hashOf(98)])
+    expect(rig.settled).toMatchObject([{ status: 'state-only', stateRoot: hashOf(98) }])
+  })
+
+  it('is kept when other outputs are agreed, which are fetched', async () => {
+    expect(await settle(OTHER_OUTPUTS)).toMatchObject({ executed: [1, 2], copied: [], asked: [1] })
+  })
+
+  it('is rolled back under fdlist, which agrees on whole results only', async () => {
+    expect((await settle(OTHER_OUTPUTS, {})).executed).toEqual([1, 1, 2])
+  })
+})

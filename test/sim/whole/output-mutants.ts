@@ -1,0 +1,54 @@
+import { QUIET, type WholeMutant } from './mutant-profiles.js'
+import type { WholeProfile } from './profile.js'
+
+const OWN_OUTPUTS: Partial<WholeProfile> = { ...QUIET, isHotPocket: true, ownOutputsRate: 1, inputEveryMs: 100 }
+const EXECUTOR = 'node/execution/executor.ts'
+
+/** Faults of a node whose state is agreed while its outputs are not. */
+export const OUTPUT_MUTANTS: WholeMutant[] = [
+  {
+    name: 'separate outputs: dropped outputs are sent',
+    replacements: [
+      {
+        file: EXECUTOR,
+        from: "{ status: 'state-only', ledger, stateRoot }",
+        to: "{ status: 'ok', ledger, outputs, stateRoot }"
+      }
+    ],
+    expected: ['false-output'],
+    override: OWN_OUTPUTS
+  },
+  {
+    name: 'separate outputs: outvoted outputs are sent',
+    replacements: [
+      { file: EXECUTOR, from: 'if (!isSame(result, agreed)) return passedOver', to: 'if (false) return passedOver' }
+    ],
+    expected: ['false-output', 'outputs'],
+    override: OWN_OUTPUTS
+  },
+  {
+    name: 'separate outputs: users are told that their inputs had no effect',
+    replacements: [
+      { file: 'node/execution/answers.ts', from: "? 'ok' : settlement.status", to: "? 'void' : settlement.status" }
+    ],
+    expected: ['false-notice'],
+    override: OWN_OUTPUTS
+  },
+  {
+    name: 'separate outputs: an unrepeatable state is lost with its outputs at a restart',
+    replacements: [
+      { file: 'node/execution/resume.ts', from: ' && !(await needsNoOutputs(ledgers, seq, run.result))', to: '' }
+    ],
+    expected: ['no-progress'],
+    override: {
+      ...OWN_OUTPUTS,
+      n: 2,
+      quorum: 2,
+      speaks: true,
+      crashEveryMs: 200,
+      powerShare: 1,
+      downMs: 10,
+      inputEveryMs: 20
+    }
+  }
+]
