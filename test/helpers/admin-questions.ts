@@ -31,7 +31,12 @@ export const QUESTIONS: Question[] = [
   { method: 'POST', path: '/v1/wishes', body: { wish: { kind: 'set', name: 'threshold', value: 67 } } },
   { method: 'POST', path: '/v1/peers/ban', body: { peer: '{peer}', reason: 'a test', seconds: 60 } },
   { method: 'POST', path: '/v1/peers/unban', body: { peer: '{peer}' } },
-  { method: 'POST', path: '/v1/peers/connect', body: { address: '{address}' } }
+  { method: 'POST', path: '/v1/peers/connect', body: { address: '{address}' } },
+  { method: 'GET', path: '/v1/programs' },
+  { method: 'POST', path: '/v1/programs/describe', body: { hash: '00'.repeat(32) } },
+  { method: 'POST', path: '/v1/invitations', body: { key: '{peer}', expiresMs: Number.MAX_SAFE_INTEGER } },
+  { method: 'POST', path: '/v1/invitations/revoke', body: {} },
+  { method: 'POST', path: '/v1/console', body: {} }
 ]
 
 /** The values of the placeholders in braces. */

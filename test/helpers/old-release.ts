@@ -6,11 +6,15 @@ import { buildSync } from 'esbuild'
 
 const ROOT = fileURLToPath(new URL('../../', import.meta.url))
 
-/** The last commit of each older wire version that this release must run beside. */
+/**
+ * A commit for each older wire version that this release speaks. Release 0.1 (dc49976) needs libraries that are gone, so
+ * the last commit of its wire version stands in for it.
+ */
 export const OLD_RELEASES = [
-  { wire: 2, isPublished: true, commit: 'e1ad5caa144ad207c66d5debda597e60ce2251b8' },
-  { wire: 3, isPublished: false, commit: 'ebc2566aa58cceec02be028d735b3ba598f8795c' },
-  { wire: 4, isPublished: true, commit: 'ad6660bf79c45b2df6e4a0ef3e0a15870bfca115' }
+  { name: 'release 0.1', wire: 2, isPublished: true, commit: 'e1ad5caa144ad207c66d5debda597e60ce2251b8' },
+  { name: 'wire version 3', wire: 3, isPublished: false, commit: 'ebc2566aa58cceec02be028d735b3ba598f8795c' },
+  { name: 'wire version 4', wire: 4, isPublished: false, commit: 'ad6660bf79c45b2df6e4a0ef3e0a15870bfca115' },
+  { name: 'release 0.2', wire: 5, isPublished: true, commit: 'b526a7df6444ee4557a9b9ca8b2feffd8e75f4b6' }
 ]
 
 export function hasCommit(commit: string): boolean {

@@ -6,7 +6,7 @@ import type { Surface } from './surface.js'
 
 const RELEASES = new URL('../fixtures/releases/', import.meta.url)
 
-/** The releases whose promises are tested, oldest first. */
+/** The releases whose promises are tested, oldest first. Each is named by its storage format: '2' is release 0.2. */
 export function listReleases(): string[] {
   const entries = readdirSync(RELEASES, { withFileTypes: true }).filter((entry) => entry.isDirectory())
   return entries.map(({ name }) => name).sort((one, other) => Number(one) - Number(other))
@@ -16,7 +16,7 @@ export function readReleaseSurface(name: string): Surface {
   return JSON.parse(readFileSync(new URL(`${name}/surface.json`, RELEASES), 'utf8')) as Surface
 }
 
-/** Puts what a release has written into `dir`: network/, ledgers.hpl and node2.hpb. */
+/** Puts what a release has written into `dir`: network/, ledgers.hpl, node2.hpb, and what its README lists. */
 export async function unpackRelease(name: string, dir: string): Promise<void> {
   await mkdir(dir, { recursive: true })
   const input = brotliDecompressSync(readFileSync(new URL(`${name}/files.tar.br`, RELEASES)))

@@ -4,6 +4,7 @@ import * as client from '../../src/client/index.js'
 import * as nodeClient from '../../src/client/node.js'
 import { createConfigSchema } from '../../src/config/index.js'
 import * as library from '../../src/index.js'
+import * as contract from '../../src/sdk/contract.js'
 
 /** The public interface, as test/fixtures/releases records it for each release. */
 export interface Surface {
@@ -70,7 +71,8 @@ export function readSurface(): Omit<Surface, 'answers'> {
     exports: {
       '.': Object.keys(library).sort(),
       './client': Object.keys(nodeClient).sort(),
-      './client in a browser': Object.keys(client).sort()
+      './client in a browser': Object.keys(client).sort(),
+      './contract': Object.keys(contract).sort()
     },
     config: JSON.parse(JSON.stringify(createConfigSchema())) as ConfigSchema
   }

@@ -1,23 +1,31 @@
-import { spawn } from 'node:child_process'
+import { execFile, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { cp, readFile, rm } from 'node:fs/promises'
 import { join } from 'node:path'
+import { promisify } from 'node:util'
 import { describe, expect, it } from 'vitest'
-import type { LedgerSummary, NodeStatus } from '../../src/admin/index.js'
+import { adminRequest, type LedgerSummary, type NodeStatus } from '../../src/admin/index.js'
+import { WIRE, wireOf } from '../../src/consensus/wire.js'
+import { STORAGE_FORMAT } from '../../src/storage-format.js'
 import { fillIn, readPlace, sendRequest } from '../helpers/admin-questions.js'
 import { callCli, callJson } from '../helpers/call-cli.js'
 import { runCli, runJson } from '../helpers/cli.js'
 import { makeTempDir, onCleanup } from '../helpers/cluster.js'
+import { HotPocketUser } from '../helpers/hotpocket-user.js'
 import { MAIN } from '../helpers/node-process.js'
 import { findFreeRow } from '../helpers/ports.js'
+import { MISSING_LANGUAGES } from '../helpers/projects.js'
 import { listReleases, readReleaseSurface, unpackRelease } from '../helpers/release.js'
+import { listSetAside } from '../helpers/set-aside.js'
 import { findMissing } from '../helpers/surface.js'
 import { User } from '../helpers/user.js'
 import { waitUntil } from '../helpers/wait.js'
 
 /** What the sample network of each release holds. */
-const LAST_LEDGER = 52
-const COUNTER = '36'
+const SAMPLES: Record<string, { lastLedger: number; exported: number; answers: Record<string, string> }> = {
+  1: { lastLedger: 52, exported: 45, answers: { get: '36' } },
+  2: { lastLedger: 25, exported: 24, answers: { get: '42', log: '10,11' } }
+}
 
 interface RunningNetwork {
   userUrls: string[]
@@ -45,27 +53,49 @@ async function startNetwork(dir: string): Promise<RunningNetwork> {
   return { userUrls: nodes.map(({ userUrl }) => userUrl), stop }
 }
 
-/** Asks the counter by way of each node. */
-async function readCounters({ userUrls }: RunningNetwork): Promise<string[]> {
-  const ask = async (url: string): Promise<string> => {
+/** Sends the inputs by way of each node, and compares the answers. */
+async function expectAnswers({ userUrls }: RunningNetwork, answers: Record<string, string>): Promise<void> {
+  const ask = async (url: string): Promise<void> => {
     const user = await User.connect([url])
-    return (await user.ask('get\n').finally(() => user.close())).trim()
+    try {
+      for (const [input, answer] of Object.entries(answers)) expect((await user.ask(`${input}\n`)).trim()).toBe(answer)
+    } finally {
+      await user.close()
+    }
   }
-  return await Promise.all(userUrls.map(ask))
+  expect(userUrls).toHaveLength(4)
+  await Promise.all(userUrls.map(ask))
 }
 
-describe.each(listReleases())('what release %s has stored', (name) => {
+const awaitNewestWire = (node: string) =>
+  waitUntil(
+    'the newest wire version',
+    async () => wireOf((await adminRequest(node, '/v1/config')).agreed) === WIRE.newest
+  )
+
+async function expectSound(dir: string, nodes: number): Promise<void> {
+  for (let number = 1; number <= nodes; number++) {
+    const node = join(dir, `node${number}`)
+    expect(await callCli(['ledger', 'verify', node])).toMatchObject({ code: 0, stderr: '' })
+    expect(listSetAside(join(node, 'hist'))).toEqual([])
+    expect(await readFile(join(node, 'hist', 'format'), 'utf8')).toBe(`${STORAGE_FORMAT}\n`)
+  }
+}
+
+describe.each(listReleases())('what release 0.%s has stored', (name) => {
+  const { lastLedger, exported, answers } = SAMPLES[name]!
+
   it('is a network that goes on, and answers its operators as before', async () => {
     const base = await makeTempDir()
     await unpackRelease(name, base)
     const dir = join(base, 'network')
     const node = join(dir, 'node1')
     const [last] = await callJson<LedgerSummary[]>(['ledger', 'ls', node, '--count', '1'])
-    expect(last?.seq).toBe(LAST_LEDGER)
+    expect(last?.seq).toBe(lastLedger)
     const network = await startNetwork(dir)
-    expect(await readCounters(network)).toEqual(Array(4).fill(COUNTER))
-    const [next] = await callJson<LedgerSummary[]>(['ledger', 'ls', node, '--from', String(LAST_LEDGER + 1)])
-    expect(next).toMatchObject({ seq: LAST_LEDGER + 1, prevHash: last?.hash })
+    await expectAnswers(network, answers)
+    const [next] = await callJson<LedgerSummary[]>(['ledger', 'ls', node, '--from', String(lastLedger + 1)])
+    expect(next).toMatchObject({ seq: lastLedger + 1, prevHash: last?.hash })
 
     // Some answers describe agreed outputs, which come with the ledger after the last input.
     const { seq } = await callJson<NodeStatus>(['status', node])
@@ -77,10 +107,10 @@ describe.each(listReleases())('what release %s has stored', (name) => {
       faults.push(...findMissing(shape, answer, `${question.method} ${question.path}`))
     }
     expect(faults).toEqual([])
+    await awaitNewestWire(node)
+    await expectAnswers(network, answers)
     await network.stop()
-    for (const each of ['node1', 'node2', 'node3', 'node4']) {
-      expect(await callCli(['ledger', 'verify', join(dir, each)])).toMatchObject({ code: 0, stderr: '' })
-    }
+    await expectSound(dir, 4)
   })
 
   it('is a backup of a node, which takes its place in the network again', async () => {
@@ -95,9 +125,9 @@ describe.each(listReleases())('what release %s has stored', (name) => {
     const network = await startNetwork(dir)
     await waitUntil('the restored node has every ledger', async () => {
       const { sync, seq } = await callJson<NodeStatus>(['status', node])
-      return sync === 'synced' && seq > LAST_LEDGER
+      return sync === 'synced' && seq > lastLedger
     })
-    expect(await readCounters(network)).toEqual(Array(4).fill(COUNTER))
+    await expectAnswers(network, answers)
     await network.stop()
   })
 
@@ -109,7 +139,44 @@ describe.each(listReleases())('what release %s has stored', (name) => {
     const node = join(base, 'empty')
     await cp(join(base, 'network', 'node3'), node, { recursive: true })
     await rm(join(node, 'hist'), { recursive: true })
-    expect(await runJson(['ledger', 'import', node, file])).toMatchObject({ first: 1, last: 45, added: 45, tip: 45 })
+    expect(await runJson(['ledger', 'import', node, file])).toMatchObject({
+      first: 1,
+      last: exported,
+      added: exported,
+      tip: exported
+    })
     expect(await callCli(['ledger', 'verify', node])).toMatchObject({ code: 0, stderr: '' })
   })
+})
+
+describe('what else release 0.2 has stored', () => {
+  it('is a hotpocket network that goes on', async () => {
+    const base = await makeTempDir()
+    await unpackRelease('2', base)
+    const dir = join(base, 'hotpocket-network')
+    const network = await startNetwork(dir)
+    const user = await HotPocketUser.connect(network.userUrls[0] as string)
+    expect((await user.ask('one more')).outputs).toEqual(['count 4'])
+    await awaitNewestWire(join(dir, 'node1'))
+    expect((await user.ask('and another')).outputs).toEqual(['count 5'])
+    await user.client.close()
+    await network.stop()
+    await expectSound(dir, 3)
+  })
+
+  it.for([
+    { project: 'project', language: 'node' },
+    { project: 'pyproject', language: 'python' }
+  ] as const)(
+    'is a $language project, which runs with its copy of the library',
+    async ({ project, language }, { skip }) => {
+      skip(MISSING_LANGUAGES.has(language), `${language} is not installed`)
+      const base = await makeTempDir()
+      await unpackRelease('2', base)
+      const args = [MAIN, 'dev', '--once', '--nodes', '1', '--base-port', String(await findFreeRow(10))]
+      const running = promisify(execFile)(process.execPath, args, { cwd: join(base, project) })
+      running.child.stdin?.end('add 2\nadd 3\nadd many\nget')
+      expect((await running).stdout).toBe('2\n5\nerror: send "add <1 to 1000>" or "get"\n5\n')
+    }
+  )
 })

@@ -13,10 +13,14 @@ import { buildRelease, hasCommit, OLD_RELEASES } from '../helpers/old-release.js
 import { HOST } from '../helpers/ports.js'
 import { Talker } from '../helpers/talker.js'
 
+const USERS = 3
+const PAUSE_MS = 100
+
+const runOld = (args: string[]) => promisify(execFile)(process.execPath, args)
 const wireAt = async ({ dir }: NodeProcess) => wireOf((await adminRequest(dir, '/v1/config')).agreed)
 
 it.for(OLD_RELEASES.filter(({ isPublished }) => isPublished || IS_LONG))(
-  'updates a network of wire $wire node by node, while users send',
+  'updates a network of $name node by node, while users send',
   { timeout: 600_000 },
   async ({ wire, commit }, { skip }) => {
     skip(!hasCommit(commit), `this clone lacks commit ${commit}: \`git fetch --unshallow\` brings it`)
@@ -30,19 +34,23 @@ it.for(OLD_RELEASES.filter(({ isPublished }) => isPublished || IS_LONG))(
     await cluster.startAll()
     const [first, last, observer] = [cluster.node(0), cluster.node(3), cluster.node(4)]
 
-    /** Returns once a user of another node has had answers during the node's absence and after its return. */
-    const update = async (index: number, userAt: number): Promise<void> => {
-      const talker = new Talker(await cluster.connect(userAt), `during-${index}`, 1000)
-      const awaitAnswers = () => talker.user.waitForText(`noted ${talker.name}-${talker.sent.length}\n`)
+    /** Returns once the users of another node have had answers during the node's absence, and after `isDone`. */
+    const update = async (index: number, userAt: number, isDone = async () => true): Promise<void> => {
+      const connect = async (_: unknown, user: number) =>
+        new Talker(await cluster.connect(userAt), `during-${index}-${user}`, PAUSE_MS)
+      const talkers = await Promise.all(Array.from({ length: USERS }, connect))
+      const awaitAnswers = () =>
+        Promise.all(talkers.map(({ user, name, sent }) => user.waitForText(`noted ${name}-${sent.length}\n`)))
       const node = cluster.node(index)
       await node.stop()
       await awaitAnswers()
       node.main = MAIN
       await node.start()
       await node.waitFor('its return', ({ sync, quorum }) => sync === 'synced' && quorum.present === 4, 180_000)
+      await cluster.waitUntil('the end of the update', isDone)
       await awaitAnswers()
-      await talker.stop()
-      expect(talker.user.text).toBe(talker.sent.map((note) => `noted ${note}\n`).join(''))
+      await Promise.all(talkers.map((talker) => talker.stop()))
+      for (const { user, sent } of talkers) expect(user.text).toBe(sent.map((note) => `noted ${note}\n`).join(''))
     }
     await update(0, 1)
     await update(1, 0)
@@ -57,17 +65,20 @@ it.for(OLD_RELEASES.filter(({ isPublished }) => isPublished || IS_LONG))(
     // A message that the peer cannot read costs 25 points. A busy peer may lose a few to rate limits.
     for (const node of cluster.nodes) expect((await node.peers()).filter(({ score }) => score < -10)).toEqual([])
 
-    await update(3, 2)
-    await cluster.waitUntil('the new wire', async () => (await wireAt(first)) === WIRE.newest)
+    await update(3, 2, async () => (await wireAt(first)) === WIRE.newest)
     const advice = `your protocol version ${wire} is too old for this network, which needs ${WIRE.newest}: update hp-p2p`
     await cluster.waitUntil('advice for the observer', () =>
       observer.warnings().some(({ msg }) => msg.includes(advice))
     )
     const joining = [old, 'join', join(cluster.dir, 'late'), `${HOST}:${first.ports.peerport}`, '--no-start']
-    await expect(promisify(execFile)(process.execPath, joining)).rejects.toThrow(advice)
+    await expect(runOld(joining)).rejects.toThrow(advice)
 
     if (IS_LONG) await update(4, 3)
     await cluster.stopAll()
+    // Going back is refused before a repair could take the new ledgers for damage.
+    for (const words of [['run'], ['ledger', 'verify'], ['forget-votes']]) {
+      await expect(runOld([old, ...words, first.dir])).rejects.toThrow(/has layout 3, .* Run the newer hp-p2p/)
+    }
     await checkOneChain(cluster.nodes.slice(0, IS_LONG ? 5 : 4), { isStateSettled: false })
   }
 )

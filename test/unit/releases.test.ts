@@ -15,7 +15,7 @@ function valuesOf(fragment: Record<string, unknown>): unknown[] {
   return [...parts, ...ends, ...one, ...(Array.isArray(words) ? words : []), ...fallback]
 }
 
-describe.each(listReleases())('what scripts of release %s use is still there', (name) => {
+describe.each(listReleases())('what scripts of release 0.%s use is still there', (name) => {
   const { commands, exports, config } = readReleaseSurface(name)
 
   it.each(Object.entries(commands))('hp-p2p %s', (command, { arguments: words, options }) => {

@@ -63,17 +63,26 @@ export class WireUpgrade implements LedgerFollower, WishSource {
   /** Names the validators that keep the network on an old version. Returns null if there are none. */
   describeDelay(wishes: readonly ConfigWish[]): string | null {
     if (this.#version >= WIRE.newest) return null
-    const [next, loss] =
-      this.#version < WIRE.upgrades
-        ? [WIRE.upgrades, 'without signed inputs and deploy']
-        : [WIRE.newest, 'with slower answers']
+    const next = Math.max(WIRE.upgrades, this.#version + 1)
     const lagging = this.#listValidators(wishes).filter((key) => this.#versionOf(key) < next)
     if (lagging.length === 0) return null
     const names = lagging.map((key) => {
       const version = this.#versionOf(key)
       return `${abbreviate(key)} (${version === 0 ? 'not connected' : `speaks ${version}`})`
     })
-    return `the network stays at wire version ${this.#version}, ${loss}, until all validators speak ${next}: update, start or remove ${names.join(', ')}`
+    // The voting rules that keep ledgers closing need no new version, but every validator must follow them.
+    const hasOldRules = lagging.some((key) => this.#versionOf(key) > 0)
+    const risk = hasOldRules ? '; one lying validator can halt a network in which older releases vote' : ''
+    return `the network stays at wire version ${this.#version}, ${this.#describeLoss()}, until all validators speak ${next}: update, start or remove ${names.join(', ')}${risk}`
+  }
+
+  /** Says what the network lacks until its next version. */
+  #describeLoss(): string {
+    if (this.#version < WIRE.upgrades) return 'without signed inputs and deploy'
+    if (this.#version < WIRE.unanimity) return 'with slower answers'
+    const slower = 'with slower answers beside a slow validator and among five, six or eight validators'
+    if (this.#chain.agreed.interface !== 'hotpocket') return slower
+    return `${slower}, and with a ledger's state lost whenever its outputs differ between nodes`
   }
 
   /** Wished-for validators count too, because one ledger could add them and shut them out. */

@@ -39,7 +39,18 @@ it('moves to the newest version that all validators speak, if they can read the 
   expect(wire.oldestFor('observer')).toBe(4)
   const atFour = createUpgrade({ ann: 4 }, { wireVersion: 4 }).wire
   expect(atFour.wishes([])).toEqual([])
-  expect(atFour.describeDelay([])).toMatch(/stays at wire version 4, with slower answers.*ann… \(speaks 4\)/)
+  expect(atFour.describeDelay([])).toMatch(
+    /stays at wire version 4, with slower answers, until all validators speak 5.*ann… \(speaks 4\)/
+  )
+})
+
+it('says what a network lacks while it stays at version 5', () => {
+  const describe = (versions: Record<string, number>, more = {}) =>
+    createUpgrade(versions, { wireVersion: 5, ...more }).wire.describeDelay([])
+  expect(describe({ ann: 5 })).toMatch(/version 5, .*five, six or eight validators, until all .* speak 6: .*can halt/)
+  expect(describe({})).toMatch(/ann… \(not connected\)$/)
+  expect(describe({ ann: 5 }, { interface: 'hotpocket' })).toMatch(/state lost whenever its outputs differ/)
+  expect(describe({ ann: 6 })).toBeNull()
 })
 
 it('starts at 4 with a new field in the genesis, and stops beyond its own version', () => {
