@@ -14,7 +14,7 @@ import { makeTempDir, onCleanup } from '../helpers/cluster.js'
 import { HotPocketUser } from '../helpers/hotpocket-user.js'
 import { MAIN } from '../helpers/node-process.js'
 import { findFreeRow } from '../helpers/ports.js'
-import { MISSING_LANGUAGES } from '../helpers/projects.js'
+import { needsLanguage } from '../helpers/projects.js'
 import { listReleases, readReleaseSurface, unpackRelease } from '../helpers/release.js'
 import { listSetAside } from '../helpers/set-aside.js'
 import { findMissing } from '../helpers/surface.js'
@@ -164,19 +164,17 @@ describe('what else release 0.2 has stored', () => {
     await expectSound(dir, 3)
   })
 
-  it.for([
-    { project: 'project', language: 'node' },
-    { project: 'pyproject', language: 'python' }
-  ] as const)(
-    'is a $language project, which runs with its copy of the library',
-    async ({ project, language }, { skip }) => {
-      skip(MISSING_LANGUAGES.has(language), `${language} is not installed`)
+  for (const [project, language] of [
+    ['project', 'node'],
+    ['pyproject', 'python']
+  ] as const) {
+    it(`is a ${language} project, which runs with its copy of the library`, needsLanguage(language), async () => {
       const base = await makeTempDir()
       await unpackRelease('2', base)
       const args = [MAIN, 'dev', '--once', '--nodes', '1', '--base-port', String(await findFreeRow(10))]
       const running = promisify(execFile)(process.execPath, args, { cwd: join(base, project) })
       running.child.stdin?.end('add 2\nadd 3\nadd many\nget')
       expect((await running).stdout).toBe('2\n5\nerror: send "add <1 to 1000>" or "get"\n5\n')
-    }
-  )
+    })
+  }
 })

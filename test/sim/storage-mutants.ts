@@ -53,10 +53,16 @@ export const STORAGE_MUTANTS: UnitMutant[] = [
   ),
   aside('aside: damaged outputs are overwritten', 'ledger/executions.ts', 'this.#db, ops, `', 'this.#db, [], `'),
   aside('aside: an execution record is overwritten', 'ledger/executions.ts', '[putOp(seq, record)], `', '[], `'),
-  aside('aside: unreadable wishes are overwritten', 'node/operator/wishes.ts', 'await store.setAsideMeta?.(META)'),
+  aside('aside: unreadable wishes are overwritten', 'node/operator/wishes.ts', 'await store.setAsideMeta?.(name)'),
   aside('aside: the genesis file is overwritten', 'ledger/genesis-file.ts', 'await exists(path)', 'false'),
   aside('aside: LevelDB deletes a damaged log', 'ledger/db.ts', 'await keepDamagedLogs(path)'),
   aside('aside: a damaged table is emptied in place', 'ledger/table-files.ts', 'await copyToLost(path, name)'),
+  mutantIn('test/unit/node/deploy/programs.test.ts')(
+    'aside: a damaged program is deleted',
+    'node/deploy/store.ts',
+    "this.#aside.move('program',",
+    'removeAll('
+  ),
   aside('aside: the end of the journal is dropped', 'node/consensus/journal.ts', 'length < bytes.length', 'false'),
   aside(
     'aside: a damaged peer store is destroyed',

@@ -120,6 +120,16 @@ describe('the program in bin/', () => {
     await programs.prepare(hash)
   })
 
+  it('is set aside when it is damaged and added again', async () => {
+    const dir = await makeTempDir()
+    const store = new ProgramStore(dir, pino({ level: 'silent' }))
+    const hash = await addTo(store, 'sound')
+    writeFileSync(join(store.rootOf(hash), 'bin', 'run'), 'damaged')
+    await addTo(store, 'sound')
+    expect(await store.verified(hash)).not.toBeNull()
+    expect(readFileSync(join(dir, 'hist', 'set-aside', 'program-1', 'bin', 'run'), 'utf8')).toBe('damaged')
+  })
+
   it('is kept for the kept ledgers and for going back, and few others are', async () => {
     const deployments = Array.from({ length: 20 }, (_, index) => ({ hash: String(index), seq: index * 10 }))
     expect([1, 39, 40, 500].map((first) => selectKept(deployments, first)[0])).toEqual(['0', '3', '4', '12'])
