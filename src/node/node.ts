@@ -131,7 +131,7 @@ async function assemble(config: NodeConfig, log: Logger, lifecycle: Lifecycle): 
   wishes.addSources(invitations, wire)
   const { publicKey } = signer
   wishes.guardWith((wish, carried) =>
-    findReasonToWait({ ...base, publicKey, closes, driver, handicaps }, wish, carried)
+    findReasonToWait({ ...base, publicKey, closes, driver, handicaps, wishes }, wish, carried)
   )
 
   // Inputs

@@ -25,14 +25,16 @@ export interface UnlSize {
   quorum: number
 }
 
-export type VotersView = Pick<NodeView, 'chain' | 'closes' | 'driver' | 'handicaps' | 'network' | 'publicKey'>
+export type VotersView = Pick<
+  NodeView,
+  'chain' | 'closes' | 'driver' | 'handicaps' | 'network' | 'publicKey' | 'wishes'
+>
 
 /** One look at the nodes. It keeps what it has seen, so each question needs a new one. */
 export class Voters {
   readonly #node: VotersView
   readonly #isStill: boolean
   readonly #peers = new Map<PublicKey, PeerInfo>()
-  readonly #heard = new Map<PublicKey, boolean>()
 
   /** @param isStill no ledger closes, so that every validator that takes part repeats its messages */
   constructor(node: VotersView, isStill = false) {
@@ -49,7 +51,7 @@ export class Voters {
     const handicap = findHandicap(peer.handicaps ?? [], size)
     if (handicap !== null) return handicap
     if (this.#isStill && this.#isCutOff(peer, size)) return { cause: 'cut-off' }
-    // A message about the current ledger is newer than any status.
+    // A message about a recent ledger is newer than any status.
     if (this.#isHeard(peer)) return null
     const tip = this.#node.driver.tip.seq
     if (peer.seq === null || peer.seq < this.#node.closes.oldestSynced(tip))
@@ -104,12 +106,11 @@ export class Voters {
 
   /** Messages from before the connection do not count, because the peer may have restarted without its journal. */
   #isHeard(peer: PeerInfo): boolean {
-    const isHeard =
-      this.#heard.get(peer.publicKey) ??
-      (peer.inUnl &&
-        this.#node.driver.heardWithin(Math.min(this.#windowMs, connectedMs(peer))).includes(peer.publicKey))
-    this.#heard.set(peer.publicKey, isHeard)
-    return isHeard
+    const { publicKey, inUnl } = peer
+    const { driver, wishes } = this.#node
+    const ms = Math.min(this.#windowMs, connectedMs(peer))
+    // The driver knows only of the current ledger, which may have just begun.
+    return inUnl && (wishes.hasHeard(publicKey, ms) || driver.heardWithin(ms).includes(publicKey))
   }
 
   /** A validator that tells of no handicap is believed until it has missed a ledger. */

@@ -53,6 +53,8 @@ async function readWishes(store: MetaStore, name: string, log?: Logger): Promise
 export class Wishes {
   readonly #store: MetaStore
   readonly #heard = new Map<PublicKey, { seq: number; wishes: ConfigWish[] }>()
+  /** When each validator's last proposal arrived, by performance.now(). */
+  readonly #heardAtMs = new Map<PublicKey, number>()
   readonly #sources: WishSource[] = []
   #guard: WishGuard = () => null
   #own: ConfigWish[]
@@ -137,7 +139,8 @@ export class Wishes {
   /** Forgets the wishes that a new config fulfils. */
   async ledgerClosed({ config }: Pick<Ledger, 'config'>): Promise<void> {
     if (config === null) return
-    for (const validator of this.#heard.keys()) if (!config.unl.includes(validator)) this.#heard.delete(validator)
+    for (const heard of [this.#heard, this.#heardAtMs])
+      for (const validator of heard.keys()) if (!config.unl.includes(validator)) heard.delete(validator)
     // An approval is meant to replace one program. It must not count against that program's successor.
     const isReplaced = config.program !== this.#program
     this.#program = config.program
@@ -153,10 +156,16 @@ export class Wishes {
 
   /** Records the wishes in a validator's proposal for `seq`. */
   hear(validator: PublicKey, seq: number, wishes: ConfigWish[]): void {
+    this.#heardAtMs.set(validator, performance.now())
     const known = this.#heard.get(validator)
     if (known !== undefined && known.seq > seq) return
     if (wishes.length === 0) this.#heard.delete(validator)
     else this.#heard.set(validator, { seq, wishes })
+  }
+
+  /** True if a proposal of the validator, with or without wishes, has arrived within the last `ms`. */
+  hasHeard(validator: PublicKey, ms: number): boolean {
+    return performance.now() - (this.#heardAtMs.get(validator) ?? Number.NEGATIVE_INFINITY) < ms
   }
 
   /** Lists the wished changes that are not in force yet. */

@@ -41,7 +41,7 @@ export async function createRig({ unl, peers = {}, threshold = 67 }: Setting) {
     getMeta: async (name: string) => metas.get(name) ?? null,
     putMeta: async (name: string, value: Uint8Array) => void metas.set(name, value)
   }
-  /** What sets a peer apart. `heardAgoMs` is the age of its last message. */
+  /** What sets a peer apart. `heardAgoMs` is the age of its last message about the current ledger. */
   const facts: Record<PublicKey, Partial<PeerInfo> & { heardAgoMs?: number }> = {}
   const peer = (publicKey: PublicKey) => {
     const connected = publicKey in peers

@@ -40,6 +40,13 @@ describe('a change counts only validators that will vote', () => {
     expect(await ask(node, threshold(100))).toMatchObject({ outcome: 'pending' })
   })
 
+  it('a validator that has yet to speak on this ledger counts by its last proposal', async () => {
+    const { node, facts } = await createRig({ unl: unlOf(4), peers: synced(1, 2, 3) })
+    facts[key(3)] = { heardAgoMs: NEVER }
+    node.wishes.hear(key(3), TIP, [])
+    expect(await ask(node, threshold(100))).toMatchObject({ outcome: 'pending' })
+  })
+
   it('validators that speak only because they are needed fall silent in a larger UNL, and so does this node', async () => {
     const { node, facts, handicaps } = await createRig({ unl: unlOf(3), peers: synced(1, 2, 3) })
     facts[key(1)] = { handicaps: ['journal-lost'] }
