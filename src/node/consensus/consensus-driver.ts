@@ -183,6 +183,8 @@ export class ConsensusDriver {
   start(): void {
     this.#isStarted = true
     void this.#run(this.#core.start())
+    // Gossip passes on no proposal that the pool holds, so the core must get all that the journal has put there.
+    for (const proposal of this.#options.pool.held()) this.#push({ type: 'proposal', proposal })
     for (const event of this.#own.events()) this.#push(event)
   }
 

@@ -60,10 +60,9 @@ export class OwnMessages {
     return this.#newest.seq
   }
 
-  /** The proposal and the votes, which the core has to count again after a restart. */
+  /** The votes, which the core has to count again after a restart. */
   events(): ConsensusEvent[] {
-    const votes = this.#votes.map(({ vote }) => ({ type: 'vote' as const, vote }))
-    return this.#proposal === null ? votes : [{ type: 'proposal', proposal: this.#proposal.proposal }, ...votes]
+    return this.#votes.map(({ vote }) => ({ type: 'vote', vote }))
   }
 
   attest({ seq, lcl, result }: Effect<'attest'>): OwnMessage {

@@ -202,6 +202,11 @@ export class ProposalPool {
     return [...known, ...proposals.filter((proposal) => proposal !== null)]
   }
 
+  /** All valid proposals here. */
+  held(): Proposal[] {
+    return [...this.#checked.values()].map(({ proposal }) => proposal)
+  }
+
   /** A whole proposal, for peers and for the journal. */
   whole(hash: Hash): ProposalMessage | undefined {
     return this.#checked.get(hash)?.whole
