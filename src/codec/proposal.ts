@@ -1,4 +1,4 @@
-import type { ConfigWish, ExecutionResult, Hash, ProposalUser } from '../consensus/types.js'
+import type { ConfigWish, ExecutionResult, Hash, ProposalUser, PublicKey } from '../consensus/types.js'
 import { taggedHash } from '../crypto/index.js'
 import { fromPbResult, toPbResult } from './attestation.js'
 import {
@@ -28,7 +28,7 @@ export const PROPOSAL_LIMITS = {
   usersBytes: 1024 * 1024,
   /** Encoded input list: content and framing. */
   inputsBytes: 72 * 1024 * 1024,
-  /** Encoded payload: hashes, a result with its config, numbers, wishes, hashes of forward batches. */
+  /** Encoded payload: hashes, a result with its config, numbers, wishes, hashes of forward batches, slow validators. */
   payloadBytes: 8192 + LIMITS.configBytes,
   /** Forward batches in one proposal. */
   forwards: 64,
@@ -62,6 +62,8 @@ export interface ProposalPayload {
   wishes: ConfigWish[]
   /** Hashes of the forward batches that it takes up, each once. */
   forwards: Hash[]
+  /** The validators that the proposer finds slow, ascending. Absent if there are none. */
+  slow?: PublicKey[]
 }
 
 export interface ProposalListInput {
@@ -91,7 +93,8 @@ export function encodeProposalPayload(payload: ProposalPayload): Uint8Array {
     inputsHash: hashToBytes(payload.inputsHash),
     result: toPbResult(payload.result),
     wishes: encodeWishes(payload.wishes),
-    forwards: payload.forwards.map(hashToBytes)
+    forwards: payload.forwards.map(hashToBytes),
+    slow: (payload.slow ?? []).map((key) => hexToBytes(key, KEY_BYTES, 'slow validator'))
   })
 }
 
@@ -107,6 +110,9 @@ export function decodeProposalPayload(payload: Uint8Array): ProposalPayload {
   if (new Set(forwards).size !== forwards.length) {
     throw new CodecError('out-of-range', 'proposal: a forward batch is named twice')
   }
+  checkInteger(message.slow.length, 0, LIMITS.validators, 'proposal: slow validators')
+  const slow = message.slow.map((key) => bytesToHex(key, KEY_BYTES, 'proposal: slow validator'))
+  checkAscending(slow, 'proposal: slow validators')
   return {
     networkId: hashOf(message.networkId, name),
     seq: message.seq,
@@ -116,7 +122,8 @@ export function decodeProposalPayload(payload: Uint8Array): ProposalPayload {
     inputsHash: hashOf(message.inputsHash, name),
     result: fromPbResult(message.result, name),
     wishes: decodeWishes(message.wishes),
-    forwards
+    forwards,
+    ...(slow.length === 0 ? {} : { slow })
   }
 }
 

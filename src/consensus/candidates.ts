@@ -3,13 +3,13 @@ import type { Candidate, PublicKey, VoteSet } from './types.js'
 /** Candidates for attempts further ahead than this are not kept. */
 const ATTEMPTS_AHEAD = 4
 
-/** Holds the coordinator's candidate for each attempt of one seq. */
+/** Holds the coordinator's candidate and the other validators' nominations for each attempt of one seq. */
 export class CandidateBook {
   readonly #seq: number
   readonly #unl: readonly PublicKey[]
   readonly #members: ReadonlySet<PublicKey>
   readonly #quorum: number
-  readonly #byAttempt = new Map<number, Candidate>()
+  readonly #byAttempt = new Map<number, Map<PublicKey, Candidate>>()
 
   /** @param unl sorted */
   constructor(seq: number, unl: readonly PublicKey[], quorum: number) {
@@ -24,22 +24,28 @@ export class CandidateBook {
   }
 
   at(attempt: number): Candidate | undefined {
-    return this.#byAttempt.get(attempt)
+    return this.#byAttempt.get(attempt)?.get(this.coordinator(attempt))
   }
 
-  /** True if the candidate comes from its attempt's coordinator, and any prevotes in it prove its validity. */
+  /** The quorums of prevotes that validators have shown for `attempt`, newest first. */
+  quorumsShown(attempt: number): VoteSet[] {
+    const shown = [...(this.#byAttempt.get(attempt)?.values() ?? [])].flatMap(({ prevotes }) => prevotes ?? [])
+    return shown.sort((a, b) => b.attempt - a.attempt)
+  }
+
+  /** True unless the candidate has prevotes that do not prove its validity. */
   isInOrder(candidate: Candidate): boolean {
-    const { validator, attempt, prevotes } = candidate
-    if (validator !== this.coordinator(attempt)) return false
+    const { prevotes } = candidate
     return prevotes === null || this.#makesValid(prevotes, candidate)
   }
 
-  /** @returns false if the candidate is stale, too far ahead, or not the first of its attempt */
+  /** @returns false if the candidate is stale, too far ahead, or not its validator's first for the attempt */
   add(candidate: Candidate, currentAttempt: number): boolean {
-    const { attempt } = candidate
+    const { attempt, validator } = candidate
     if (attempt < currentAttempt || attempt > currentAttempt + ATTEMPTS_AHEAD) return false
-    if (this.#byAttempt.has(attempt)) return false
-    this.#byAttempt.set(attempt, candidate)
+    const candidates = this.#byAttempt.get(attempt) ?? new Map<PublicKey, Candidate>()
+    if (candidates.has(validator)) return false
+    this.#byAttempt.set(attempt, candidates.set(validator, candidate))
     return true
   }
 

@@ -10,16 +10,18 @@ import {
   type Timer
 } from './events.js'
 import { Pace } from './pace.js'
+import { Punctuality } from './punctuality.js'
 import { quorumOf } from './quorum.js'
 import { ResultTally } from './result-tally.js'
 import { Silence, type SilenceReason } from './silence.js'
-import { Stragglers } from './stragglers.js'
+import { Tempo } from './tempo.js'
 import { Timers, timeoutsFor } from './timers.js'
 import type {
   Attestation,
   Candidate,
   Certificate,
   ConsensusConfig,
+  ExecutionResult,
   Ledger,
   Proposal,
   PublicKey,
@@ -75,14 +77,12 @@ export class Consensus {
   #timers: Timers
   #decision: Decision
   #results: ResultTally
-  /** The validators to wait for: the last ledger's proposers, and the stragglers. */
-  #expected: Set<PublicKey>
-  #heard = new Set<PublicKey>()
-  /** The validators whose proposals arrived for the previous ledger. */
-  #heardLast: ReadonlySet<PublicKey> = new Set()
-  /** Validators that have voted since the last ledger was closed, on it or the next. */
-  #voted = new Set<PublicKey>()
-  readonly #stragglers = new Stragglers()
+  readonly #punctuality: Punctuality
+  readonly #tempo = new Tempo()
+  #nowMs = 0
+  #hasHeardProposal = false
+  /** Whether this validator's proposal in the last ledger named users. The others' attestations may be deferred if not. */
+  #hadUsers = false
   #early = new EarlyMessages()
 
   constructor(options: ConsensusOptions) {
@@ -90,6 +90,7 @@ export class Consensus {
     this.#self = options.self
     this.#config = options.config
     this.#baseTimeouts = options.timeouts ?? DEFAULT_TIMEOUTS
+    this.#punctuality = new Punctuality(options.self, options.tip.seq + 1)
     this.#adoptConfig(options.config)
     this.#journaled = options.journaled ?? null
     const latestMs = options.latestMs ?? Number.POSITIVE_INFINITY
@@ -97,7 +98,6 @@ export class Consensus {
     const hidden: SilenceReason = { cause: 'lock-unreadable', speaksFrom: this.#journaled?.seq ?? 0 }
     this.#silence = new Silence([...(options.silenceReasons ?? []), hidden], latestMs, options.tip)
     this.#tip = options.tip
-    this.#expected = new Set(this.#unl)
     this.#pace = new Pace(this.#config, this.#tip.inputCount)
     this.#timers = new Timers(this.seq, this.#emit)
     this.#results = new ResultTally(this.#config)
@@ -152,6 +152,15 @@ export class Consensus {
     return this.#members.has(this.#self)
   }
 
+  /** True if the last ledger closed without this validator's proposal, so that the next may too. */
+  get isLeftOut(): boolean {
+    return this.#punctuality.isLeftOut
+  }
+  /** The validators that are up but keep coming late, this one included. */
+  get slowValidators(): PublicKey[] {
+    return this.#punctuality.reported
+  }
+
   /** Returns the core's first effects. Call this once. */
   start(): ConsensusEffect[] {
     this.#pace.setTimers(this.#timers)
@@ -159,8 +168,13 @@ export class Consensus {
     return this.#take()
   }
 
-  /** Returns the effects of `event`. Stale events, duplicates and events from outside the UNL are ignored. */
-  step(event: ConsensusEvent): ConsensusEffect[] {
+  /**
+   * Returns the effects of `event`. Stale events, duplicates and events from outside the UNL are ignored.
+   *
+   * @param nowMs a monotonic time, which only sets how long slow validators are awaited
+   */
+  step(event: ConsensusEvent, nowMs = this.#nowMs): ConsensusEffect[] {
+    this.#nowMs = nowMs
     this.#apply(event)
     this.#progress()
     return this.#take()
@@ -169,7 +183,7 @@ export class Consensus {
   #apply(event: ConsensusEvent): void {
     switch (event.type) {
       case 'executed':
-        if (event.seq === this.#tip.seq) this.#pace.noteResult(event.result)
+        if (event.seq === this.#tip.seq) this.#onResult(event.result)
         break
       case 'inputs-waiting':
         this.#pace.noteInputs()
@@ -184,7 +198,7 @@ export class Consensus {
         this.#onVote(event.vote)
         break
       case 'late-vote':
-        if (this.#members.has(event.validator)) this.#noteVoter(event.validator, event.seq)
+        this.#punctuality.noteVote(event.validator)
         break
       case 'candidate':
         this.#onCandidate(event.candidate)
@@ -200,7 +214,7 @@ export class Consensus {
         break
       case 'certified':
         if (event.ledger.header.seq !== this.seq || event.ledger.header.prevHash !== this.#tip.hash) break
-        this.#close(event.ledger, event.certificate)
+        this.#close(event.ledger, event.certificate, null)
     }
   }
 
@@ -211,9 +225,32 @@ export class Consensus {
       this.#decision.skipAttempts()
       this.#tryPropose()
       const closed = this.#decision.decide()
-      if (closed !== null) this.#close(closed.ledger, closed.certificate)
+      if (closed !== null) this.#close(closed.ledger, closed.certificate, this.#decision.rollCall.finish())
       else isSettled = !this.#decision.leaveLostAttempt()
     }
+    this.#tempo.notePrevotes(this.#decision.awaitsPrevotes, this.#nowMs, this.#timeouts)
+    if (!this.#timers.isSet('tick') && this.#findLate().length > 0) {
+      this.#timers.set('tick', this.#tempo.tickMs(this.#timeouts, this.#nowMs))
+    }
+  }
+
+  /** The validators whose proposals, votes or attestations are missing, although those of a quorum have come. */
+  #findLate(): PublicKey[] {
+    const { counted } = this.#results
+    const isAttested = this.#hadUsers && this.#pace.awaitsAttestations && counted.size >= this.#quorum
+    const late = isAttested ? this.#unl.filter((validator) => !counted.has(validator)) : this.#decision.late
+    return late.filter((validator) => this.#punctuality.isWatched(validator))
+  }
+
+  #onTick(): void {
+    this.#timers.release('tick')
+    for (const validator of this.#findLate()) this.#punctuality.noteWait(validator)
+  }
+
+  #onResult(result: ExecutionResult): void {
+    this.#tempo.noteExecution(this.#nowMs)
+    this.#punctuality.isExecutionBound = this.#tempo.isExecutionBound(this.#timeouts)
+    this.#pace.noteResult(result)
   }
 
   #take(): ConsensusEffect[] {
@@ -224,7 +261,6 @@ export class Consensus {
 
   #onProposal(proposal: Proposal): void {
     if (!this.#members.has(proposal.validator)) return
-    if (proposal.seq === this.#tip.seq) this.#expected.add(proposal.validator)
     if (this.#isEarly(proposal.seq, proposal.validator)) {
       if (proposal.seq === this.seq + 1) this.#early.keepProposal(proposal)
       return
@@ -234,7 +270,9 @@ export class Consensus {
     if (inputBytesOf(proposal) > this.#config.ledgerInputBytes) return
     // Validators of an older release could not read a ledger with such an input.
     if (this.wire < WIRE.signedInputs && proposal.inputs.some(({ signed }) => signed !== undefined)) return
-    this.#heard.add(proposal.validator)
+    if (this.wire < WIRE.slowValidators && proposal.slow !== undefined) return
+    this.#hasHeardProposal = true
+    this.#tempo.noteProposal(this.#nowMs)
     this.#decision.addProposal(proposal)
     this.#countResult(proposal)
   }
@@ -257,14 +295,8 @@ export class Consensus {
       if (vote.seq === this.seq + 1) this.#early.keepVote(vote)
       return
     }
-    if (vote.seq < this.#tip.seq) return
-    this.#noteVoter(vote.validator, vote.seq)
+    this.#punctuality.noteVote(vote.validator)
     if (vote.seq === this.seq) this.#decision.addVote(vote)
-  }
-
-  /** A late vote does not show that a validator is still up, if that validator proposed in time. */
-  #noteVoter(validator: PublicKey, seq: number): void {
-    if (seq === this.seq || !this.#heardLast.has(validator)) this.#voted.add(validator)
   }
 
   #onCandidate(candidate: Candidate): void {
@@ -285,7 +317,8 @@ export class Consensus {
 
   #onTimer({ kind, seq, attempt }: Timer): void {
     if (seq !== this.seq) return
-    if (kind === 'min-pace' || kind === 'idle-pace' || kind === 'attest' || kind === 'confirm')
+    if (kind === 'tick') this.#onTick()
+    else if (kind === 'min-pace' || kind === 'idle-pace' || kind === 'attest' || kind === 'confirm')
       this.#pace.noteTimer(kind)
     else this.#decision.endTimer(kind, attempt)
   }
@@ -293,14 +326,19 @@ export class Consensus {
   #tryPropose(): void {
     if (!this.#pace.hasTurn || !this.#speaks()) return
     // The answer to a signed input names the ledger that agrees on it, so an attestation would not do.
-    const isWanted = this.#heard.size > 0 || this.#tip.hasSignedInputs
-    const outlook = this.wire < WIRE.attestations ? 'hopeless' : this.#results.outlook(this.#expected)
+    const isWanted = this.#hasHeardProposal || this.#tip.hasSignedInputs
+    const expected = this.#unl.filter((validator) => !this.#punctuality.isSlow(validator))
+    const outlook = this.wire < WIRE.attestations ? 'hopeless' : this.#results.outlook(expected)
     const turn = this.#pace.takeTurn(isWanted, outlook)
     if (turn === null) return
     const { proposeMs, resendMs } = this.#timeouts
-    this.#emit({ ...turn, seq: this.seq, lcl: this.#tip.hash })
-    if (turn.type === 'propose') this.#timers.set('resend', resendMs)
-    else {
+    const stated = { seq: this.seq, lcl: this.#tip.hash, result: turn.result }
+    if (turn.type === 'propose') {
+      const namesMax = this.wire < WIRE.slowValidators ? 0 : this.#unl.length - this.#quorum
+      this.#emit({ type: 'propose', ...stated, slow: this.#punctuality.slowest(namesMax) })
+      this.#timers.set('resend', resendMs)
+    } else {
+      this.#emit({ type: 'attest', ...stated })
       this.#timers.set('attest', proposeMs / 2)
       // Attestations are not resent. An observer that missed one answers with the next ledger, however long a round is.
       this.#timers.set('confirm', this.#baseTimeouts.resendMs)
@@ -311,21 +349,18 @@ export class Consensus {
     return this.isValidator && this.silence === null
   }
 
-  #close(ledger: Ledger, certificate: Certificate): void {
+  /** @param proposers whose proposals came in time; null for a fetched ledger */
+  #close(ledger: Ledger, certificate: Certificate, proposers: ReadonlySet<PublicKey> | null): void {
     this.#emit({ type: 'close', ledger, certificate })
+    const own = this.#decision.rollCall.proposalOf(this.#self)
+    const isIncluded = own !== undefined && ledger.header.proposals.includes(own.hash)
+    this.#hadUsers = isIncluded && own.users.length > 0
+    this.#punctuality.ledgerClosed(proposers, this.#speaks() && !isIncluded)
+    this.#tempo.noteClose(this.#nowMs)
     this.#tip = nextTip(this.#tip, ledger)
     this.#silence.ledgerClosed(this.#tip, this.#members, this.#quorum)
-    const heard = this.#heard.size > 0 ? this.#heard : this.#expected
-    this.#expected = new Set([...heard, ...this.#stragglers.choose(this.seq, heard, this.#voted)])
-    if (ledger.config !== null) {
-      this.#adoptConfig(ledger.config)
-      this.#stragglers.keepOnly(this.#members)
-      // A removed validator is no longer awaited. A new validator is awaited once it has been heard.
-      this.#expected = new Set([...this.#expected].filter((validator) => this.#members.has(validator)))
-    }
-    this.#heardLast = this.#heard
-    this.#heard = new Set()
-    this.#voted = new Set()
+    if (ledger.config !== null) this.#adoptConfig(ledger.config)
+    this.#hasHeardProposal = false
     this.#timers = new Timers(this.seq, this.#emit)
     this.#pace.reset(this.#tip.inputCount, this.#config)
     this.#pace.setTimers(this.#timers)
@@ -343,6 +378,7 @@ export class Consensus {
     this.#config = config
     this.#unl = [...config.unl].sort()
     this.#members = new Set(this.#unl)
+    this.#punctuality.setValidators(this.#unl)
     this.#quorum = quorumOf(this.#unl.length, config.threshold)
     this.#timeouts = timeoutsFor(this.#unl.length, this.#baseTimeouts)
   }
@@ -359,7 +395,7 @@ export class Consensus {
       wire: this.wire,
       speaks: this.#speaks(),
       tip: this.#tip,
-      expected: this.#expected,
+      punctuality: this.#punctuality,
       journaled,
       timeouts: this.#timeouts,
       timers: this.#timers,

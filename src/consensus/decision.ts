@@ -1,10 +1,13 @@
 import { CandidateBook } from './candidates.js'
 import type { LedgerTip } from './close-ledger.js'
 import { ContentFinder } from './content-finder.js'
+import { Coordination } from './coordination.js'
+import { Dissent } from './dissent.js'
 import type { ConsensusEffect, Journaled, Lock, Timeouts, TimerKind } from './events.js'
 import { type Content, ProposalBook } from './proposal-book.js'
-import { safeFaults } from './quorum.js'
-import type { Timers } from './timers.js'
+import type { Punctuality } from './punctuality.js'
+import { RollCall } from './roll-call.js'
+import { delayOf, type Timers } from './timers.js'
 import type {
   Candidate,
   Certificate,
@@ -31,8 +34,7 @@ export interface DecisionOptions {
   speaks: boolean
   /** The last closed ledger. */
   tip: LedgerTip
-  /** Validators that are waited for; may grow. */
-  expected: ReadonlySet<PublicKey>
+  punctuality: Punctuality
   /** This validator's messages for this seq from before a restart. */
   journaled: Journaled | null
   timeouts: Timeouts
@@ -50,6 +52,7 @@ const UNANIMITY_WAIT = 0.1
 
 /** How one ledger is decided: the attempts, votes and lock of one seq. Line numbers are those of algorithm 1. */
 export class Decision {
+  readonly rollCall: RollCall
   readonly #options: DecisionOptions
   readonly #seq: number
   readonly #quorum: number
@@ -60,17 +63,15 @@ export class Decision {
   readonly #contents: ContentFinder
   readonly #candidates: CandidateBook
   readonly #votes = new VoteBook()
+  readonly #coordination: Coordination
   /** Own votes of this attempt, and after a restart those of earlier ones. */
   readonly #voted = new Map<string, Hash | null>()
-  /** The validators that have prevoted for other ledgers than the pledged one. */
-  readonly #dissenters = new Set<PublicKey>()
+  readonly #dissent: Dissent
   #attempt = 0
   #step: Step = 'propose'
   #lock: Lock | null = null
   #valid: Lock | null = null
   #candidateMade = false
-  #proposeTimerOver = false
-  #unanimityTimerOver = false
 
   constructor(options: DecisionOptions) {
     const { tip, config, unl, quorum, timeouts, timers, emit } = options
@@ -85,11 +86,25 @@ export class Decision {
     this.#proposals = proposals
     this.#contents = new ContentFinder({ seq: this.#seq, validators: unl.length, proposals, timers, resendMs, emit })
     this.#candidates = new CandidateBook(this.#seq, unl, quorum)
+    const books = { proposals, votes: this.#votes, candidates: this.#candidates, contents: this.#contents }
+    this.rollCall = new RollCall({ ...options, ...books, seq: this.#seq })
+    this.#coordination = new Coordination({ ...options, ...books })
+    this.#dissent = new Dissent(unl.length, quorum)
     if (options.journaled !== null) this.#restore(options.journaled)
   }
 
   get attempt(): number {
     return this.#attempt
+  }
+
+  /** The validators that a quorum is waiting for in attempt 0. */
+  get late(): PublicKey[] {
+    return this.#attempt === 0 ? this.rollCall.late(this.#step) : []
+  }
+
+  /** True from this node's prevote in attempt 0 until a quorum has prevoted. */
+  get awaitsPrevotes(): boolean {
+    return this.#attempt === 0 && this.#step === 'prevote' && this.#votes.tally(0, 'prevote').total < this.#quorum
   }
 
   /** True if this attempt's quorum of prevotes has been acted on, and further prevotes cannot close its ledger. */
@@ -101,7 +116,9 @@ export class Decision {
 
   addProposal(proposal: Proposal): void {
     const outcome = this.#proposals.add(proposal)
-    if (typeof outcome === 'object') this.#emit({ type: 'evidence', first: outcome.contradicts, second: proposal })
+    if (typeof outcome !== 'object') return
+    this.#options.punctuality.noteFault(proposal.validator)
+    this.#emit({ type: 'evidence', first: outcome.contradicts, second: proposal })
   }
 
   addVote(vote: Vote): void {
@@ -124,12 +141,12 @@ export class Decision {
   endTimer(kind: TimerKind, attempt: number): void {
     if (kind === 'resend') this.#resend()
     else if (attempt !== this.#attempt) return
-    else if (kind === 'propose') this.#proposeTimerOver = true
-    else if (kind === 'unanimity') this.#unanimityTimerOver = true
     else if (kind === 'prevote') {
       // Lines 61-64: no quorum for one value in time.
       if (this.#step === 'prevote') this.#vote('precommit', null)
-    } else if (kind === 'precommit') this.#enterAttempt(this.#attempt + 1) // Lines 65-67
+    } else if (kind === 'precommit')
+      this.#enterAttempt(this.#attempt + 1) // Lines 65-67
+    else this.#timers.noteExpired(kind)
   }
 
   // Rules
@@ -153,12 +170,12 @@ export class Decision {
   leaveLostAttempt(): boolean {
     const { leader, most, total, gone } = this.#votes.tally(this.#attempt, 'precommit')
     if (total + gone < this.#quorum) return false
-    if ((leader === null && most >= this.#quorum) || this.#isHopeless(most, total)) {
+    if ((leader === null && most >= this.#quorum) || this.#isHopeless('precommit', most)) {
       this.#enterAttempt(this.#attempt + 1)
       return true
     }
     if (leader === null || most < this.#quorum) {
-      this.#timers.set('precommit', this.#delayMs(this.#timeouts.precommitMs)) // Lines 47-48
+      this.#timers.set('precommit', delayOf(this.#timeouts, 'precommitMs', this.#attempt)) // Lines 47-48
     }
     return false
   }
@@ -180,26 +197,17 @@ export class Decision {
     this.#lock = { attempt: 0, ledger: content.ledger, proposals: content.proposals, prevotes: null }
   }
 
-  /** An honest dissenter shows that the pledged ledger cannot have closed unanimously. */
   #tryRelease(): void {
     const pledged = this.#pledged
     if (pledged === null) return
-    for (const attempt of this.#votes.attempts()) {
-      // Only earlier attempts count, so that the votes show who broke a pledge first.
-      if (attempt >= this.#attempt) break
-      for (const { validator, hash } of this.#votes.votes(attempt, 'prevote')) {
-        if (hash !== null && hash !== pledged) this.#dissenters.add(validator)
-      }
-    }
-    const liarsMax = safeFaults(this.#options.unl.length, this.#quorum)
-    if (this.#dissenters.size > liarsMax) this.#lock = null
+    if (this.#dissent.releases(pledged, this.#votes, this.#attempt, this.#proposals.equivocators)) this.#lock = null
   }
 
   /** True while a precommit may still prove needless. */
   #awaitsUnanimity({ most, total }: Tally): boolean {
-    if (this.#attempt > 0 || this.#pledged === null || most < total || this.#unanimityTimerOver) return false
-    this.#timers.set('unanimity', UNANIMITY_WAIT * this.#timeouts.prevoteMs)
-    return true
+    if (this.#attempt > 0 || this.#pledged === null || most < total) return false
+    if (total + this.rollCall.countAwaited('prevote') < this.#options.unl.length) return false
+    return !this.#timers.hasWaited('unanimity', UNANIMITY_WAIT * this.#timeouts.prevoteMs)
   }
 
   #findUnanimous(): Closed | null {
@@ -213,11 +221,17 @@ export class Decision {
 
   // Candidates and prevotes
 
-  /** The coordinator proposes its valid value, or its pledge, or else a ledger of the proposals that it holds (lines 14-19). */
+  /**
+   * The coordinator proposes its valid value, or its pledge, or else a ledger of the proposals that it holds (lines
+   * 14-19). Another validator nominates its valid value, because it may be the only one that has seen that quorum.
+   */
   #tryCandidate(): void {
     const { self, speaks } = this.#options
-    if (this.#attempt === 0 || this.#candidates.coordinator(this.#attempt) !== self) return
-    if (this.#candidateMade || !speaks) return
+    if (this.#attempt === 0 || this.#candidateMade || !speaks || this.#valid?.attempt === this.#attempt) return
+    if (this.#candidates.coordinator(this.#attempt) === self) {
+      this.#valid = this.#coordination.findNewest(this.#attempt, this.#valid)
+      if (this.#coordination.awaitsNominations(this.#attempt, this.#valid)) return
+    } else if (this.#valid === null) return
     const bound = this.#valid ?? this.#lock
     // A quorum of all also needs a validator that equivocated because it forgot its first proposal.
     const content = bound ?? this.#build(this.#proposals.held()) ?? this.#build(this.#proposals.firsts())
@@ -240,10 +254,11 @@ export class Decision {
 
   #tryPrevote(): void {
     if (this.#step !== 'propose') return
-    const { leader, most } = this.#votes.tally(this.#attempt, 'prevote')
+    const tally = this.#votes.tally(this.#attempt, 'prevote')
+    const { leader, most } = tally
     // A quorum has voted already, so waiting is pointless.
     if (leader !== null && most >= this.#quorum && this.#contents.find(leader)) this.#prevoteIfAllowed(leader, -1)
-    else if (this.#attempt === 0) this.#tryLeaderlessPrevote()
+    else if (this.#attempt === 0) this.#tryLeaderlessPrevote(tally)
     else this.#tryPrevoteCandidate()
   }
 
@@ -252,10 +267,7 @@ export class Decision {
     const candidate = this.#candidates.at(this.#attempt)
     if (candidate && this.#contents.find(candidate.hash)) {
       this.#prevoteIfAllowed(candidate.hash, candidate.prevotes?.attempt ?? -1)
-      return
-    }
-    this.#timers.set('propose', this.#delayMs(this.#timeouts.proposeMs))
-    if (this.#proposeTimerOver) this.#vote('prevote', null)
+    } else if (!this.#coordination.awaitsCandidate(this.#attempt)) this.#vote('prevote', null)
   }
 
   #prevoteIfAllowed(hash: Hash, validAttempt: number): void {
@@ -265,19 +277,22 @@ export class Decision {
     this.#vote('prevote', free || unlocked ? hash : null)
   }
 
-  /** Attempt 0 has no leader. Each validator prevotes for its own set of proposals once all expected proposals are in. */
-  #tryLeaderlessPrevote(): void {
-    const content = this.#buildHeldIfComplete()
+  /** Attempt 0 has no leader. Each validator prevotes for its selection of proposals once the awaited ones are in. */
+  #tryLeaderlessPrevote({ leader, most }: Tally): void {
+    const selection = this.rollCall.select()
+    if (selection === null) return
+    const isTime = this.#timers.hasWaited('propose', this.#timeouts.proposeMs)
+    const awaited = isTime ? [] : selection.awaited
+    const content = awaited.length === 0 ? this.#build(selection.proposals) : null
+    if (awaited.some((validator) => !this.#options.punctuality.isOverdue(validator))) return
+    // No other ledger than the leader can get a quorum any more, so it is worth fetching its proposals.
+    if (leader !== null && most > this.#options.unl.length - this.#quorum) {
+      if (this.#contents.find(leader)) this.#prevoteIfAllowed(leader, -1)
+      if (this.#step !== 'propose' || !isTime) return
+    }
     if (content !== null) this.#prevoteIfAllowed(content.ledger.hash, -1)
     // Too many validators have equivocated. A later coordinator can pick one proposal of each.
-    else if (this.#proposeTimerOver) this.#vote('prevote', null)
-  }
-
-  #buildHeldIfComplete(): Content | null {
-    if (this.#proposals.proposers().length < this.#quorum) return null
-    this.#timers.set('propose', this.#timeouts.proposeMs)
-    const missing = [...this.#options.expected].some((validator) => !this.#proposals.has(validator))
-    return missing && !this.#proposeTimerOver ? null : this.#build(this.#proposals.held())
+    else if (isTime) this.#vote('prevote', null)
   }
 
   // Precommits
@@ -296,15 +311,15 @@ export class Decision {
     // A validator in a later attempt may never resend this vote, so it counts too. The others would otherwise wait
     // forever.
     if (this.#step !== 'prevote' || total + gone < this.#quorum) return
-    if (this.#isHopeless(most, total)) this.#vote('precommit', null)
-    else this.#timers.set('prevote', this.#delayMs(this.#timeouts.prevoteMs)) // Lines 34-35
+    if (this.#isHopeless('prevote', most)) this.#vote('precommit', null)
+    else this.#timers.set('prevote', delayOf(this.#timeouts, 'prevoteMs', this.#attempt)) // Lines 34-35
   }
 
   #lockOn(hash: Hash): void {
     if (this.#valid?.attempt === this.#attempt) return
     const content = this.#contents.find(hash)
     if (content === undefined) {
-      this.#timers.set('prevote', this.#delayMs(this.#timeouts.prevoteMs))
+      this.#timers.set('prevote', delayOf(this.#timeouts, 'prevoteMs', this.#attempt))
       return
     }
     const prevotes = this.#votes.voteSet(this.#seq, this.#attempt, 'prevote', hash)
@@ -314,9 +329,11 @@ export class Decision {
     this.#vote('precommit', hash)
   }
 
-  /** True when the votes still out cannot make a quorum of the leading value. */
-  #isHopeless(most: number, total: number): boolean {
-    return most + this.#options.unl.length - total < this.#quorum
+  /** True when the votes that are worth a wait cannot make a quorum of the leading value. */
+  #isHopeless(kind: VoteKind, most: number): boolean {
+    const { total } = this.#votes.tally(this.#attempt, kind)
+    const awaited = this.#attempt === 0 ? this.rollCall.countAwaited(kind) : this.#options.unl.length - total
+    return most + awaited < this.#quorum
   }
 
   #findClosed(): Closed | null {
@@ -352,15 +369,13 @@ export class Decision {
     this.#contents.askAgain()
   }
 
-  #delayMs(baseMs: number): number {
-    return Math.min(baseMs + this.#attempt * this.#timeouts.stepMs, this.#timeouts.maxMs)
-  }
-
   #enterAttempt(attempt: number): void {
+    // This precommit tells the others that this validator has reached `attempt`. One that has locked nominates instead.
+    this.#attempt = attempt - 1
+    this.#vote('precommit', null)
     this.#attempt = attempt
     this.#step = 'propose'
     this.#candidateMade = false
-    this.#proposeTimerOver = false
     this.#votes.forget(attempt)
     this.#candidates.forget(attempt)
     this.#contents.forget(attempt)

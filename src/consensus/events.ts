@@ -14,7 +14,10 @@ import type {
 
 /** 'attest' ends the wait for the others' attestations. 'confirm' makes the ledger after an attestation due. */
 export type PaceTimerKind = 'min-pace' | 'idle-pace' | 'attest' | 'confirm'
-export type TimerKind = PaceTimerKind | 'propose' | 'unanimity' | 'prevote' | 'precommit' | 'resend'
+/** 'open' ends the wait for a quorum to reach an attempt, and 'nominations' the coordinator's wait after that. */
+export type AttemptTimerKind = 'open' | 'nominations' | 'propose' | 'unanimity' | 'prevote' | 'precommit'
+/** 'tick' measures how long a validator is waited for. */
+export type TimerKind = PaceTimerKind | AttemptTimerKind | 'resend' | 'tick'
 
 export interface Timer {
   kind: TimerKind
@@ -33,7 +36,7 @@ export type ConsensusEvent =
   | { type: 'attestation'; attestation: Attestation }
   | { type: 'vote'; vote: Vote }
   /** A vote came too late to count, but shows that its validator takes part. */
-  | { type: 'late-vote'; validator: PublicKey; seq: number }
+  | { type: 'late-vote'; validator: PublicKey }
   | { type: 'candidate'; candidate: Candidate }
   | { type: 'timer'; timer: Timer }
   /** An upper bound on the clocks of honest validators. It matters only during a Silence. */
@@ -55,7 +58,7 @@ export interface Lock {
 /** What the caller has to do, in this order. */
 export type ConsensusEffect =
   /** Make a proposal for `seq` from what is waiting, journal it, send it, and hand it back as an event. */
-  | { type: 'propose'; seq: number; lcl: Hash; result: ExecutionResult }
+  | { type: 'propose'; seq: number; lcl: Hash; result: ExecutionResult; slow: PublicKey[] }
   /** Journal an attestation, sign it, send it, and hand it back as an event. */
   | { type: 'attest'; seq: number; lcl: Hash; result: ExecutionResult }
   /** Journal the vote (with `lock` when given), sign it, send it, and hand it back as an event. */
@@ -85,8 +88,8 @@ export type ConsensusEffect =
   /** Fetch the proposals that votes name, from the validators that should have them. */
   | { type: 'fetch'; seq: number; proposals: Hash[]; from: PublicKey[] }
   /**
-   * Resend this validator's proposal, its votes and candidate of `attempt`, and the lock's precommit. Also hand them
-   * back as events, so that the core counts them after a restart. The core ignores duplicates.
+   * Resend this validator's proposal, its candidate of `attempt`, its votes of that attempt and the one before, and the
+   * lock's precommit. Also hand them back as events, so that the core counts them after a restart. It ignores duplicates.
    */
   | { type: 'resend'; seq: number; attempt: number }
   /** Whatever ledger comes after `seq`, it agrees on this result of executing `seq`: its outputs need not wait. */
@@ -108,7 +111,7 @@ export interface Journaled {
 }
 
 export interface Timeouts {
-  /** Wait for the proposals of stragglers once a quorum of them is in hand, or for a coordinator's candidate, ms. */
+  /** The longest wait for the last proposals once a quorum of them is in hand, or for a coordinator's candidate, ms. */
   proposeMs: number
   /** Wait for a quorum for one value once a quorum of mixed prevotes is in hand, ms. */
   prevoteMs: number

@@ -31,6 +31,11 @@ export class Pace {
     return !this.#hasProposed && this.#result !== null
   }
 
+  /** True while only the others' attestations keep this validator's users waiting. */
+  get awaitsAttestations(): boolean {
+    return this.hasTurn && this.#attested !== null && this.#expired.has('min-pace')
+  }
+
   /** A ledger is closed: the next seq begins. */
   reset(lastInputCount: number, config: ConsensusConfig): void {
     this.#config = config

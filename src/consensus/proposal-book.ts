@@ -45,6 +45,15 @@ export class ProposalBook {
     return { contradicts: first }
   }
 
+  /** The validators of which two proposals have come. */
+  get equivocators(): ReadonlySet<PublicKey> {
+    return this.#equivocators
+  }
+
+  firstOf(validator: PublicKey): Proposal | undefined {
+    return this.#first.get(validator)
+  }
+
   has(validator: PublicKey): boolean {
     return this.#first.has(validator)
   }

@@ -26,8 +26,13 @@ export class ResultTally {
     return count === this.#needed
   }
 
-  /** @param expected the validators that seem to be up */
-  outlook(expected: ReadonlySet<PublicKey>): Outlook {
+  /** The validators that have stated a result. */
+  get counted(): ReadonlySet<PublicKey> {
+    return this.#counted
+  }
+
+  /** @param expected the validators that are worth a wait */
+  outlook(expected: Iterable<PublicKey>): Outlook {
     if (this.#most >= this.#needed) return 'certain'
     let reachable = this.#most
     for (const validator of expected) if (!this.#counted.has(validator)) reachable++

@@ -185,6 +185,8 @@ export interface Proposal {
   inputs: ProposalInput[]
   /** The config changes that the proposer's operator wishes for, in the order of `compareWishes`. */
   wishes: ConfigWish[]
+  /** The validators that the proposer finds slow, ascending. Absent if there are none. */
+  slow?: PublicKey[]
 }
 
 /** A validator's promise that its proposal for `seq` will carry this result of the ledger `lcl`. */
@@ -204,14 +206,17 @@ export interface Vote {
   proposals: Hash[]
 }
 
-/** The ledger that the coordinator of an attempt >= 1 puts to the vote. */
+/**
+ * The ledger that the coordinator of an attempt >= 1 puts to the vote. Another validator's candidate is a nomination: it
+ * shows the coordinator that validator's valid value.
+ */
 export interface Candidate {
   validator: PublicKey
   seq: number
   attempt: number
   hash: Hash
   proposals: Hash[]
-  /** The quorum of earlier prevotes that made this ledger the coordinator's valid value, or null. */
+  /** The quorum of earlier prevotes that made this ledger the sender's valid value, or null. */
   prevotes: VoteSet | null
 }
 

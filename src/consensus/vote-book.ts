@@ -39,7 +39,8 @@ export class VoteBook {
 
   /** @returns false when the vote was known, out of the window, or contradicts one that is counted */
   add(vote: Vote, currentAttempt: number): boolean {
-    this.see(vote.validator, vote.attempt)
+    // A precommit for nil gives its attempt up, which is as good as having reached the next.
+    this.see(vote.validator, vote.kind === 'precommit' && vote.hash === null ? vote.attempt + 1 : vote.attempt)
     if (vote.attempt > currentAttempt + ATTEMPTS_AHEAD || vote.attempt < currentAttempt - ATTEMPTS_BACK) return false
     let votes = this.#attempts.get(vote.attempt)
     if (votes === undefined) {
@@ -55,6 +56,12 @@ export class VoteBook {
   /** Returns the hash in the counted vote of this validator, attempt and kind, or undefined without such a vote. */
   hashOf({ validator, attempt, kind }: Vote): Hash | null | undefined {
     return this.#attempts.get(attempt)?.[kind].get(validator)?.hash
+  }
+
+  /** Those of `validators` whose vote has not come. */
+  missing(attempt: number, kind: VoteKind, validators: readonly PublicKey[]): PublicKey[] {
+    const votes = this.#attempts.get(attempt)?.[kind]
+    return validators.filter((validator) => !votes?.has(validator))
   }
 
   /** Notes that a validator has reached an attempt. */

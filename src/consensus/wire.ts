@@ -10,7 +10,8 @@ export const WIRE = {
   programs: 4,
   upgrades: 4,
   unanimity: 5,
-  provenLocks: 6,
+  slowValidators: 6,
+  unanimityAtAllSizes: 6,
   separateOutputs: 6,
   recovery: 6
 } as const

@@ -44,11 +44,8 @@ export function isFulfilled(wish: ConfigWish, config: ConsensusConfig): boolean 
   return config.unl.includes(wish.key) === (wish.kind === 'add-validator')
 }
 
-/**
- * Applies the wishes that at least `quorum` proposals carry. Returns null if the config stays. A smaller number would
- * let faulty validators make a change. Contrary wishes never both pass, because two quorums share an honest validator.
- */
-export function changeConfig(config: ConsensusConfig, proposals: Proposal[], quorum: number): ConsensusConfig | null {
+/** Each wish in the proposals, with the number of proposals that carry it. */
+export function countWishes(proposals: Proposal[]): { wish: ConfigWish; count: number }[] {
   const carried = new Map<string, { wish: ConfigWish; count: number }>()
   for (const { wishes } of proposals) {
     for (const wish of wishes) {
@@ -58,7 +55,15 @@ export function changeConfig(config: ConsensusConfig, proposals: Proposal[], quo
       else entry.count += 1
     }
   }
-  const agreed = [...carried.values()].filter(({ count }) => count >= quorum).map(({ wish }) => wish)
+  return [...carried.values()]
+}
+
+/**
+ * Applies the wishes that at least `quorum` proposals carry. Returns null if the config stays. A smaller number would
+ * let faulty validators make a change. Contrary wishes never both pass, because two quorums share an honest validator.
+ */
+export function changeConfig(config: ConsensusConfig, proposals: Proposal[], quorum: number): ConsensusConfig | null {
+  const agreed = countWishes(proposals).flatMap(({ wish, count }) => (count >= quorum ? [wish] : []))
   const changed = applyWishes(config, agreed)
   return changed === config ? null : changed
 }

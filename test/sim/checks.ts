@@ -189,8 +189,10 @@ export class Checks {
     if (!certificate.isUnanimous) return this.#findVotesProblem(certificate, 'precommit')
     const { unl, threshold } = this.configAt(certificate.seq)
     const n = unl.length
-    if (this.#profile.wire < 5 || n === 1 || 3 * expectedQuorum(n, threshold) !== 2 * n + 1)
-      return 'prevotes close nothing in this network'
+    const q = expectedQuorum(n, threshold)
+    const { wire } = this.#profile
+    const isReleased = wire >= 6 ? Math.ceil(q / 2) >= 2 * q - n - 1 : 3 * q === 2 * n + 1
+    if (wire < 5 || q === n || !isReleased) return 'prevotes close nothing in this network'
     if (certificate.attempt > 0 || ledger.header.proposals.length < n) return 'its prevotes were no pledges'
     if (certificate.signatures.length < n) return `${certificate.signatures.length} of ${n} prevotes`
     return this.#findVotesProblem(certificate, 'prevote')

@@ -38,9 +38,9 @@ function coreAfterLeaving(early: PublicKey[]): Consensus {
 }
 
 test('a vote that came early counts only when its validator is still one', () => {
-  expect(coreAfterLeaving([b, c, leaver])).toMatchObject({ seq: 2, quorum: 3, attempt: 0 })
+  expect(coreAfterLeaving([leaver])).toMatchObject({ seq: 2, quorum: 3, attempt: 0 })
 })
 
-test('a quorum of early votes counts', () => {
-  expect(coreAfterLeaving([self, b, c])).toMatchObject({ seq: 2, quorum: 3, attempt: 1 })
+test('an early vote of a validator that stays counts', () => {
+  expect(coreAfterLeaving([b])).toMatchObject({ seq: 2, quorum: 3, attempt: 1 })
 })

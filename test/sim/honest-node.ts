@@ -281,7 +281,7 @@ export class HonestNode implements Peer {
       const { seq, attempt, silenceEndedBy } = memory.core
       const latestMs = this.#timeMs() + CLOCK_MARGIN_MS
       const effects = silenceEndedBy === null ? memory.core.step({ type: 'clock', latestMs }) : []
-      effects.push(...memory.core.step(next))
+      effects.push(...memory.core.step(next, this.#world.clock.nowMs * this.#clockRate))
       if (memory.core.seq === seq && memory.core.attempt > attempt + 1) this.#world.mark('attempts skipped')
       this.#run(memory, effects)
       if (this.#memory !== memory) return
@@ -362,7 +362,7 @@ export class HonestNode implements Peer {
     this.#sendAndFeed({ type: 'attestation', attestation })
   }
 
-  #propose({ seq, lcl, result }: Extract<ConsensusEffect, { type: 'propose' }>): void {
+  #propose({ seq, lcl, result, slow }: Extract<ConsensusEffect, { type: 'propose' }>): void {
     const world = this.#world
     const unsigned = {
       validator: this.key,
@@ -372,7 +372,8 @@ export class HonestNode implements Peer {
       result,
       users: this.users,
       inputs: this.#selectInputs(),
-      wishes: [...this.#disk.wishes]
+      wishes: [...this.#disk.wishes],
+      ...(slow.length === 0 ? {} : { slow })
     }
     if (this.#isDiskFull()) return
     const proposal = world.signatures.signProposal({ ...unsigned, hash: proposalHash(unsigned) })
@@ -425,7 +426,7 @@ export class HonestNode implements Peer {
     return this.#disk.journal
   }
 
-  /** Sent again: the proposal, the votes of the attempt and the precommit of the lock. */
+  /** Sent again: the proposal, the votes of this attempt and the one before, and the precommit of the lock. */
   #ownMessages(attempt: number): Message[] {
     const { journal } = this.#disk
     if (journal === null || journal.seq !== this.tip.seq + 1) return []
@@ -433,7 +434,7 @@ export class HonestNode implements Peer {
     if (journal.proposal !== null) messages.push({ type: 'proposal', proposal: journal.proposal })
     for (const vote of journal.ownVotes) {
       const ofLock = vote.kind === 'precommit' && vote.attempt === (journal.lock as Lock | null)?.attempt
-      if (vote.attempt === attempt || ofLock) messages.push({ type: 'vote', vote })
+      if (vote.attempt >= attempt - 1 || ofLock) messages.push({ type: 'vote', vote })
     }
     const candidate = this.#memory?.candidate
     if (candidate?.seq === journal.seq && candidate.attempt === attempt) messages.push({ type: 'candidate', candidate })
@@ -560,9 +561,9 @@ export class HonestNode implements Peer {
 }
 
 export function proposalHash(proposal: Omit<Proposal, 'hash'>): string {
-  const { validator, seq, lcl, timeMs, result, users, inputs, wishes } = proposal
+  const { validator, seq, lcl, timeMs, result, users, inputs, wishes, slow = [] } = proposal
   const parts = [validator, seq, lcl, timeMs, result.status, result.stateRoot, result.outputsRoot]
   if (result.config !== undefined) parts.push(result.configHash)
-  const lists = [...users.map(({ key }) => key), ...inputs.map(({ id }) => id), JSON.stringify(wishes)]
+  const lists = [...users.map(({ key }) => key), ...inputs.map(({ id }) => id), JSON.stringify(wishes), ...slow]
   return blake3Hex(Buffer.from([...parts, ...lists].join()))
 }

@@ -29,7 +29,7 @@ class PacedValidator {
   }
 
   hear(event: ConsensusEvent): void {
-    this.#perform(this.core.step(event))
+    this.#perform(this.core.step(event, this.net.clock.nowMs))
   }
 
   #execute(): void {
@@ -53,7 +53,7 @@ class PacedValidator {
         clock.schedule(effect.delayMs, () => this.hear({ type: 'timer', timer: effect.timer }))
       } else if (effect.type === 'propose') {
         const proposal = makeProposal(this.key, { tip: this.core.tip, result: ANSWER, timeMs: 2000 + clock.nowMs })
-        this.net.send(this, { type: 'proposal', proposal })
+        this.net.send(this, { type: 'proposal', proposal: { ...proposal, slow: effect.slow } })
       } else if (effect.type === 'attest') {
         this.net.send(this, { type: 'attestation', attestation: { ...effect, validator: this.key } })
       } else if (effect.type === 'result-certain') {

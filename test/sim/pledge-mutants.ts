@@ -24,13 +24,13 @@ export const PLEDGE_MUTANTS: Mutant[] = [
   },
   {
     name: 'pledge released by dissenters who may all lie',
-    replacements: [{ file: 'decision.ts', from: '> liarsMax', to: '>= liarsMax' }],
+    replacements: [{ file: 'dissent.ts', from: '> this.#liarsMax', to: '>= this.#liarsMax' }],
     expected: ['fork'],
     ...inPledgeHunt
   },
   {
     name: 'pledge released by prevotes for nil',
-    replacements: [{ file: 'decision.ts', from: 'hash !== null && hash !== pledged', to: 'hash !== pledged' }],
+    replacements: [{ file: 'dissent.ts', from: 'hash !== null && hash !== pledged', to: 'hash !== pledged' }],
     expected: ['fork'],
     ...inPledgeHunt
   },
@@ -45,14 +45,6 @@ export const PLEDGE_MUTANTS: Mutant[] = [
     replacements: [{ file: 'decision.ts', from: 'this.#valid ?? this.#lock', to: 'this.#valid' }],
     expected: ['no-progress'],
     ...inPledgeHunt
-  },
-  {
-    name: 'last prevote awaited for ever',
-    replacements: [{ file: 'decision.ts', from: ' || this.#unanimityTimerOver', to: '' }],
-    expected: ['no-progress'],
-    firstSeed: 1,
-    seedsMax: 1500,
-    needs: ({ n, quorum }) => 3 * quorum === 2 * n + 1
   },
   {
     name: 'closed by the prevotes of all but one',

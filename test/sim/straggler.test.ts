@@ -10,7 +10,8 @@ test.each([300, 1000, 2000])(
     const sizes = [...net.sizes.values()]
     const first = sizes.indexOf(4)
     expect(first).toBeGreaterThanOrEqual(0)
-    expect(first).toBeLessThan(10)
+    // It gains an eighth of an execution in each ledger, and then serves its probation.
+    expect(first).toBeLessThan(lateMs / (EXECUTION_MS / 8) + 10)
     expect(sizes.slice(first).every((size) => size === 4)).toBe(true)
     // The others do not wait for it all the time meanwhile: a ledger takes little more than an execution.
     expect(sizes.length).toBeGreaterThan(20_000 / (1.3 * EXECUTION_MS))

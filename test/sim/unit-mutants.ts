@@ -16,7 +16,7 @@ export const UNIT_MUTANTS: UnitMutant[] = [
   ...FETCH_MUTANTS,
   {
     name: 'a lagging validator keeps the inputs of its users',
-    replacements: [{ file: 'node/forwarding/forwarding.ts', from: ' || this.#isLagging', to: '' }],
+    replacements: [{ file: 'node/forwarding/forwarding.ts', from: ' || driver.isLeftOut', to: '' }],
     test: 'test/unit/node/forwarding/network.test.ts'
   },
   {
@@ -45,8 +45,8 @@ export const UNIT_MUTANTS: UnitMutant[] = [
     test: 'test/unit/ledger/certificate.test.ts'
   },
   {
-    name: 'pledges among other numbers than 3f + 1',
-    replacements: [{ file: 'consensus/unanimity.ts', from: ' && n === 3 * f + 1', to: '' }],
+    name: 'pledges where they could wait for each other',
+    replacements: [{ file: 'consensus/unanimity.ts', from: ' && isReleased', to: '' }],
     test: 'test/unit/consensus/unanimity.test.ts'
   },
   {
@@ -56,7 +56,7 @@ export const UNIT_MUTANTS: UnitMutant[] = [
   },
   {
     name: 'pledge released by dissent in the same attempt',
-    replacements: [{ file: 'consensus/decision.ts', from: 'if (attempt >= this.#attempt) break', to: '' }],
+    replacements: [{ file: 'consensus/dissent.ts', from: 'if (attempt >= currentAttempt) break', to: '' }],
     test: 'test/unit/consensus/unanimity.test.ts'
   },
   {
@@ -326,17 +326,6 @@ export const UNIT_MUTANTS: UnitMutant[] = [
       }
     ],
     test: 'test/sim/early.test.ts'
-  },
-  {
-    name: 'who is behind with its execution is never waited for',
-    replacements: [
-      {
-        file: 'consensus/consensus.ts',
-        from: 'this.#stragglers.choose(this.seq, heard, this.#voted)',
-        to: 'new Set<PublicKey>()'
-      }
-    ],
-    test: 'test/sim/straggler.test.ts'
   },
   {
     name: 'damaged ledgers are mended without their users and inputs',

@@ -54,9 +54,10 @@ export interface Proposal {
   result?: ExecutionResult
   wishes: ConfigWish[]
   forwards: Uint8Array[]
+  slow: Uint8Array[]
 }
 
-export const Proposal = new MessageType<Proposal>(() => ({ networkId: NO_BYTES, seq: 0, lcl: NO_BYTES, timeMs: 0, usersHash: NO_BYTES, inputsHash: NO_BYTES, wishes: [], forwards: [] }), [
+export const Proposal = new MessageType<Proposal>(() => ({ networkId: NO_BYTES, seq: 0, lcl: NO_BYTES, timeMs: 0, usersHash: NO_BYTES, inputsHash: NO_BYTES, wishes: [], forwards: [], slow: [] }), [
   [1, 'networkId', 'bytes'],
   [2, 'seq', 'uint64'],
   [3, 'lcl', 'bytes'],
@@ -65,7 +66,8 @@ export const Proposal = new MessageType<Proposal>(() => ({ networkId: NO_BYTES, 
   [6, 'inputsHash', 'bytes'],
   [7, 'result', ExecutionResult, 'optional'],
   [8, 'wishes', ConfigWish, 'repeated'],
-  [9, 'forwards', 'bytes', 'repeated']
+  [9, 'forwards', 'bytes', 'repeated'],
+  [10, 'slow', 'bytes', 'repeated']
 ])
 
 export interface Attestation {

@@ -165,6 +165,14 @@ export class ConsensusDriver {
   get isDeferring(): boolean {
     return this.#withoutUsers.includes(this.#options.signer.publicKey)
   }
+  /** True if the last ledger closed without this validator's proposal, so that the next may too. */
+  get isLeftOut(): boolean {
+    return this.#core.isLeftOut
+  }
+  /** The validators that are up but keep coming late, this one included. Ledgers do not wait for them. */
+  get slowValidators(): PublicKey[] {
+    return this.#core.slowValidators
+  }
   /** Validators that were caught signing two proposals for one seq. */
   get equivocators(): string[] {
     return this.#intake.equivocators
@@ -259,7 +267,8 @@ export class ConsensusDriver {
         const events = this.silenceEndedBy === null ? [this.#clock(), ...this.#queue] : this.#queue
         this.#queue = []
         const due: ConsensusEffect[] = []
-        for (const event of events) for (const effect of this.#core.step(event)) due.push(effect)
+        const nowMs = performance.now()
+        for (const event of events) for (const effect of this.#core.step(event, nowMs)) due.push(effect)
         if (due.length > 0) await this.#perform(due)
       }
     } catch (error) {
@@ -313,12 +322,13 @@ export class ConsensusDriver {
     }
   }
 
-  #propose({ seq, lcl, result }: Extract<ConsensusEffect, { type: 'propose' }>): OwnMessage {
+  #propose({ seq, lcl, result, slow }: Extract<ConsensusEffect, { type: 'propose' }>): OwnMessage {
     this.#beganMs ??= performance.now()
     this.observer?.proposed(this.#options.signer.publicKey, seq)
     this.#hasToldOfInputs = false
     const selection = this.#partners.source.compose(seq)
-    return this.#own.propose({ seq, lcl, result, timeMs: Date.now(), selection, wishes: this.#options.wishes.own })
+    const wishes = this.#options.wishes.own
+    return this.#own.propose({ seq, lcl, result, timeMs: Date.now(), selection, wishes, slow })
   }
 
   #performOther(effect: ConsensusEffect): void {

@@ -196,13 +196,13 @@ export class GossipIntake {
     if (payload.networkId !== networkId) return 'reject'
     const { core } = this.#options
     const { seq, attempt, kind, hash } = payload
-    if (!core.members.has(signed.key) || signed.key === self || seq < core.tip.seq) return 'ignore'
+    if (!core.members.has(signed.key) || signed.key === self) return 'ignore'
     this.#noteHeard(seq, signed.key, from)
     if (this.#isTooEarly(seq, signed.key)) return 'ignore'
     // This node has no use for the vote. A relaying node still takes surplus prevotes, since others may need them.
     if (seq < core.seq || (kind === 'prevote' && core.hasPrevoteQuorum(seq, attempt) && !this.#handsOn())) {
       // The signature is unchecked, so the vote counts only if it came directly from its validator.
-      if (from === signed.key) this.#noteLateVote(from, seq)
+      if (from === signed.key) this.#noteLateVote(from)
       return 'ignore'
     }
     // The hint is unsigned and a relay could alter it, so it counts only when it comes directly from the validator.
@@ -222,11 +222,11 @@ export class GossipIntake {
     return isNear ? 'accept' : 'ignore'
   }
 
-  #noteLateVote(validator: PublicKey, seq: number): void {
+  #noteLateVote(validator: PublicKey): void {
     const name = `late vote ${validator}`
     if (this.#heard.has(this.#options.core.seq, name) || this.#options.isFull()) return
     this.#heard.add(this.#options.core.seq, name, null)
-    this.#options.push({ type: 'late-vote', validator, seq })
+    this.#options.push({ type: 'late-vote', validator })
   }
 
   #onCandidate({ signed, prevotes: parsePrevotes }: ParsedCandidate): Verdict {
@@ -236,10 +236,10 @@ export class GossipIntake {
     if (!this.#options.core.members.has(signed.key) || signed.key === self || payload.seq < this.#options.core.seq)
       return 'ignore'
     const { seq, attempt, hash, proposals } = payload
-    // A candidate's prevotes may cost a hundred signature checks, so each coordinator gets one candidate per attempt.
+    // A candidate's prevotes may cost a hundred signature checks, so each validator gets one candidate per attempt.
     const name = `candidate ${attempt} ${signed.key}`
     const coordinator = core.unl[(seq + attempt) % core.unl.length]
-    if (attempt < 1 || signed.key !== coordinator) return 'ignore'
+    if (attempt < 1 || (signed.key !== coordinator && payload.validAttempt === null)) return 'ignore'
     if (this.#heard.has(seq, name)) {
       const isValid = (): boolean =>
         isSignatureValid(SIGNING_DOMAINS.candidate, signed) && this.#readPrevotes(payload, parsePrevotes) !== 'wrong'
@@ -255,14 +255,16 @@ export class GossipIntake {
     if (!this.#isNear(seq, attempt)) return 'ignore'
     // The next ledger may have another UNL, so these prevotes cannot be checked yet. The candidate will be resent.
     if (seq > core.seq && parsePrevotes !== null) return 'ignore'
-    const prevotes = this.#readPrevotes(payload, parsePrevotes)
+    // Only the coordinator needs the prevotes of a nomination. Unchecked ones are never passed on.
+    const isUnchecked = signed.key !== coordinator && self !== coordinator && !this.#handsOn()
+    const prevotes = isUnchecked ? null : this.#readPrevotes(payload, parsePrevotes)
     if (prevotes === 'wrong') return 'reject'
     this.#heard.add(seq, name, signed.signature)
     this.#options.push({
       type: 'candidate',
       candidate: { validator: signed.key, seq, attempt, hash, proposals, prevotes }
     })
-    return 'accept'
+    return isUnchecked ? 'ignore' : 'accept'
   }
 
   #readPrevotes({ seq, validAttempt }: CandidatePayload, parse: ParsedCandidate['prevotes']): VoteSet | null | 'wrong' {

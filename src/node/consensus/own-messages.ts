@@ -118,7 +118,8 @@ export class OwnMessages {
     }
     const votes = this.#votes.filter(({ vote }) => vote.seq === seq)
     const lastLock = votes.findLast(isForLock)
-    for (const own of votes) if (own.vote.attempt === attempt || own === lastLock) yield encodeVote(own)
+    // The precommit of the attempt before shows that this validator has left it.
+    for (const own of votes) if (own.vote.attempt >= attempt - 1 || own === lastLock) yield encodeVote(own)
     if (this.#candidate?.attempt === attempt) yield this.#candidate.bytes
   }
 

@@ -44,7 +44,7 @@ export function toProposal(
   inputs: ProposalInput[],
   forwards: readonly ForwardedBatch[]
 ): Proposal {
-  const { seq, lcl, timeMs, result, wishes } = payload
+  const { seq, lcl, timeMs, result, wishes, slow } = payload
   return {
     hash: proposalHashOf(signed),
     validator: signed.key,
@@ -54,7 +54,8 @@ export function toProposal(
     result,
     users: uniteUsers(users, forwards),
     inputs: forwards.length === 0 ? inputs : [...inputs, ...forwards.flatMap((batch) => batch.inputs)],
-    wishes
+    wishes,
+    ...(slow === undefined ? {} : { slow })
   }
 }
 

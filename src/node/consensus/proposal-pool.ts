@@ -65,6 +65,7 @@ export interface ProposalDraft {
   selection: ProposalContent
   /** What the operator wishes to be changed in the config. */
   wishes: ConfigWish[]
+  slow?: PublicKey[]
 }
 
 export interface OwnProposal {
@@ -120,7 +121,8 @@ export class ProposalPool {
       inputsHash: partHashOf(inputsPart),
       result: draft.result,
       wishes: draft.wishes,
-      forwards: forwards.map(({ hash }) => hash)
+      forwards: forwards.map(({ hash }) => hash),
+      ...(draft.slow?.length ? { slow: draft.slow } : {})
     }
     const signed = signPayload(SIGNING_DOMAINS.proposal, encodeProposalPayload(payload), signer)
     const whole = { signed, parts: [usersPart.part, inputsPart, ...forwards.map(({ part }) => part)] }

@@ -8,6 +8,8 @@ import type { ForwardInbox } from './inbox.js'
 /** What waits for a proposal, and how much of it fits. */
 export interface Supply {
   pending: PendingInputs
+  /** False while the pending inputs are forwarded instead. Defaults to true. */
+  takesOwn?: boolean
   inbox: ForwardInbox
   /** The connected users of this node. */
   users: ProposalUser[]
@@ -45,9 +47,9 @@ export class Composer {
     return { ...this.#selectOwn(supply, room.bytes - used.bytes, room.inputs - used.inputs), forwards }
   }
 
-  #selectOwn({ pending, inbox, users, listeners }: Supply, bytes: number, inputs: number): Selection {
+  #selectOwn({ pending, takesOwn = true, inbox, users, listeners }: Supply, bytes: number, inputs: number): Selection {
     // A ledger lists forwarded users last, so their places must be kept free.
     const own = listeners - Math.min(observerPlaces(listeners), inbox.users)
-    return pending.select(bytes, users, inputs, PROPOSAL_LIMITS.users, own)
+    return pending.select(bytes, users, takesOwn ? inputs : 0, PROPOSAL_LIMITS.users, own)
   }
 }

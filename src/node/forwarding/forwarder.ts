@@ -25,7 +25,7 @@ export interface ForwarderOptions {
   inputBytes: () => number
   /** The number of observers' idle users for which a validator reserves places in a ledger. */
   listeners: () => number
-  /** True while this validator makes no proposals. It then forwards inputs like an observer. */
+  /** True while this validator's proposals reach no ledger. It then forwards inputs like an observer. */
   isSilent: () => boolean
   /** Returns the reachable validators that follow the network, best first. This node is included while it votes. */
   validators: () => PublicKey[]
@@ -92,10 +92,6 @@ export class Forwarder {
   /** The number of batches whose inputs are in no ledger yet. */
   get size(): number {
     return this.#live.size
-  }
-
-  get proposedSeq(): number {
-    return this.#proposedSeq
   }
 
   /** Notes that the pending inputs go into this node's own proposal for ledger `seq`. */

@@ -28,8 +28,6 @@ const FETCH_MS = 50_000
 const LARGE_ANSWER_MS = 55_000
 /** Forwarding waits for the catch-up while most validators are this many ledgers ahead. */
 const BEHIND_LEDGERS = 16
-/** A validator that has made no proposal for this many ledgers forwards its users' inputs. */
-const LAG_LEDGERS = 4
 
 export interface ForwardingOptions {
   networkId: Hash
@@ -82,7 +80,7 @@ export class Forwarding {
       users: () => users.connected(),
       inputBytes,
       listeners: () => observerPlaces(listeners()),
-      isSilent: () => driver.silence !== null || this.#isLagging,
+      isSilent: () => driver.silence !== null || driver.isLeftOut,
       validators: () => this.#validators(),
       isBehind: () => this.#isBehind(),
       send: (validator, batch, signal) => this.#send(validator, batch, signal)
@@ -117,14 +115,10 @@ export class Forwarding {
     await this.forwarder.stop()
   }
 
+  /** Inputs would starve at a validator whose proposals come too late for the ledgers. */
   get #proposes(): boolean {
     const { chain, signer, driver } = this.#options
-    return chain.agreed.unl.includes(signer.publicKey) && driver.silence === null
-  }
-
-  /** A validator proposes only after executing the last ledger. While the others outrun it, its users would starve. */
-  get #isLagging(): boolean {
-    return this.#options.driver.tip.seq >= this.forwarder.proposedSeq + LAG_LEDGERS
+    return chain.agreed.unl.includes(signer.publicKey) && driver.silence === null && !driver.isLeftOut
   }
 
   #connectedValidators(): PeerInfo[] {
@@ -146,7 +140,7 @@ export class Forwarding {
     const validators = this.#connectedValidators().sort(
       (a, b) => rank(a) - rank(b) || (a.latencyMs ?? 1000) - (b.latencyMs ?? 1000)
     )
-    const own = this.#proposes && !this.#isLagging ? [this.#options.signer.publicKey] : []
+    const own = this.#proposes ? [this.#options.signer.publicKey] : []
     return [...own, ...validators.map(({ publicKey }) => publicKey)]
   }
 

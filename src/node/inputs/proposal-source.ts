@@ -17,7 +17,7 @@ export interface ProposalSourceOptions {
 
 /**
  * The one way of inputs into consensus. A validator proposes the inputs of its own users and those that observers have
- * forwarded. An observer or a silent validator forwards its users' inputs instead.
+ * forwarded. An observer forwards its users' inputs instead, and so does a validator that is silent or left out.
  */
 export class ProposalSource implements LedgerFollower {
   /** True from this validator's proposal until its ledger closes. No further input can be proposed meanwhile. */
@@ -43,7 +43,8 @@ export class ProposalSource implements LedgerFollower {
     if (signal.aborted) return
     const waitMs = users.pending.selectableInMs
     if (waitMs > 0) this.#offerTimer = setTimeout(() => this.offer(), waitMs)
-    else if (users.pending.hasSelectable) (driver.speaks ? driver : forwarding.forwarder).inputsWaiting()
+    else if (users.pending.hasSelectable)
+      (driver.speaks && !driver.isLeftOut ? driver : forwarding.forwarder).inputsWaiting()
   }
 
   usersChanged(): void {
@@ -52,11 +53,13 @@ export class ProposalSource implements LedgerFollower {
 
   /** Selects the content of this validator's proposal for ledger `seq`. */
   compose(seq: number): ProposalContent {
-    const { users, forwarding, chain } = this.#options
+    const { users, forwarding, chain, driver } = this.#options
     const { ledgerInputBytes, listeners, unl } = chain.agreed
-    this.hasProposed = true
-    forwarding.forwarder.proposing(seq)
+    // Own inputs in this proposal could not be forwarded until its ledger has closed, most likely without them.
+    this.hasProposed = !driver.isLeftOut
+    if (this.hasProposed) forwarding.forwarder.proposing(seq)
     return this.#composer.compose(seq, {
+      takesOwn: this.hasProposed,
       pending: users.pending,
       inbox: forwarding.inbox,
       users: users.connected(),

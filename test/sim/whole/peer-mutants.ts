@@ -150,7 +150,7 @@ export const PEER_MUTANTS: WholeMutant[] = [
     replacements: [
       {
         file: 'consensus/decision.ts',
-        from: "else if (this.#proposeTimerOver) this.#vote('prevote', null)",
+        from: "else if (isTime) this.#vote('prevote', null)",
         to: ''
       },
       { file: 'consensus/decision.ts', from: 'this.#proposals.proposers().length', to: 'this.#proposals.held().length' }

@@ -379,6 +379,7 @@ describe('traps', () => {
     validator.apply({ type: 'certified', ledger, certificate: voteSetOf(validator, [0, 1, 2], ledger, 0) })
     const small = [0, 1, 2].map((index) => makeProposal(validator.unl[index]!, { tip }))
     validator.apply(...small.map((proposal) => ({ type: 'proposal' as const, proposal })))
+    validator.timer('propose')
     expect(validator.votes().at(-1)).toBe(`0 prevote ${closeLedger(tip, small, config).hash}`)
   })
 

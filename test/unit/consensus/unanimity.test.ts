@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import type { ConsensusEffect } from '../../../src/consensus/events.js'
 import type { Ledger } from '../../../src/consensus/types.js'
-import { makeConfig, Validator, type ValidatorOptions } from './helpers.js'
+import { makeConfig, makeProposal, Validator, type ValidatorOptions } from './helpers.js'
 
 const closeOf = (effects: ConsensusEffect[]) => effects.find((effect) => effect.type === 'close')
 
@@ -14,14 +14,14 @@ function prevoteForAll(n = 4, options: ValidatorOptions = {}): { validator: Vali
 
 /** The coordinator of attempt 2, which is another validator, puts `ledger` to the vote. @returns the prevote */
 function prevoteOnCandidate(validator: Validator, { hash, header }: Ledger): string | undefined {
-  validator.vote([1, 2], 'precommit', null, 2)
-  const candidate = { validator: validator.unl[1]!, seq: 7, attempt: 2, hash, prevotes: null }
+  validator.vote([1, 2], 'precommit', null, 1)
+  const candidate = { validator: validator.unl[9 % validator.unl.length]!, seq: 7, attempt: 2, hash, prevotes: null }
   validator.apply({ type: 'candidate', candidate: { ...candidate, proposals: header.proposals } })
   return validator.votes().find((vote) => vote.startsWith('2 prevote'))
 }
 
 describe('the prevotes of all validators', () => {
-  test.each([4, 7, 10])('close a ledger among %i, without a precommit or a timer', (n) => {
+  test.each([4, 5, 6, 7, 8, 9, 10])('close a ledger among %i, without a precommit or a timer', (n) => {
     const { validator, ledger } = prevoteForAll(n)
     const close = closeOf(validator.vote([...validator.unl.keys()], 'prevote', ledger))
     expect(close).toMatchObject({ ledger, certificate: { attempt: 0, isUnanimous: true, signatures: { length: n } } })
@@ -31,7 +31,7 @@ describe('the prevotes of all validators', () => {
   test.each<[string, number, ValidatorOptions]>([
     ['of one validator', 1, {}],
     ['of three validators', 3, {}],
-    ['of five validators', 5, {}],
+    ['of five validators at wire version 5', 5, { wireOf: () => 5 }],
     ['with a higher threshold', 7, { config: makeConfig(7, 80) }],
     ['of older releases', 4, { wireOf: () => 4 }]
   ])('close nothing in a network %s, which precommits at once', (_name, n, options) => {
@@ -44,7 +44,7 @@ describe('the prevotes of all validators', () => {
   test('are awaited for a moment only, and still count after the precommit', () => {
     const { validator, ledger } = prevoteForAll()
     const timers = validator.vote([0, 1, 2], 'prevote', ledger)
-    expect(timers).toMatchObject([{ type: 'timer', timer: { kind: 'unanimity' }, delayMs: 50 }])
+    expect(timers[0]).toMatchObject({ type: 'timer', timer: { kind: 'unanimity' }, delayMs: 50 })
     validator.timer('unanimity')
     expect(validator.votes().at(-1)).toBe(`0 precommit ${ledger.hash}`)
     expect(validator.core.hasPrevoteQuorum(7, 0)).toBe(false)
@@ -71,11 +71,23 @@ describe('a pledge', () => {
     expect(prevoteOnCandidate(validator, other)).toBe(`2 prevote ${isReleased ? other.hash : null}`)
   })
 
+  test.each([
+    ['holds against two dissenters of five', false],
+    ['is released by two dissenters of five and an equivocator', true]
+  ])('%s', (_name, equivocates) => {
+    const { validator } = prevoteForAll(5)
+    const other = validator.ledgerOf(0, 1, 2, 3)
+    if (equivocates)
+      validator.apply({ type: 'proposal', proposal: makeProposal(validator.unl[4]!, { salt: 'second' }) })
+    validator.vote([2, 3], 'prevote', other)
+    expect(prevoteOnCandidate(validator, other)).toBe(`2 prevote ${equivocates ? other.hash : null}`)
+  })
+
   test('holds after a restart, and is not passed off as a valid value', () => {
     const { validator: before, ledger } = prevoteForAll()
     const lock = before.effects.find((effect) => effect.type === 'vote')?.lock ?? null
     const validator = new Validator(4, { journaled: { seq: 7, proposal: null, votes: [], lock } })
-    validator.vote([1, 2], 'precommit', null, 1)
+    validator.vote([0, 1, 2], 'precommit', null)
     const candidate = validator.effects.find((effect) => effect.type === 'candidate')
     expect(candidate).toMatchObject({ hash: ledger.hash, prevotes: null })
     expect(prevoteOnCandidate(validator, validator.ledgerOf(1, 2, 3))).toBe('2 prevote null')

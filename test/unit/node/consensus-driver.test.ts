@@ -73,7 +73,7 @@ it('keeps of a ledger that does not close what binds, however many attempts othe
   driver.connect(IDLE_PARTNERS)
   driver.start()
   for (const other of SIGNERS.slice(1, 3)) {
-    const { signed } = voteOf(other, ATTEMPTS)
+    const { signed } = voteOf(other, ATTEMPTS + 1)
     driver.onGossip(encodeConsensusMessage({ type: 'vote', vote: { signed, proposals: [] } }), other.publicKey)
   }
   await vi.waitFor(() => expect(file.bytes.length).not.toBe(length))
@@ -81,7 +81,7 @@ it('keeps of a ledger that does not close what binds, however many attempts othe
   expect(file.bytes.length).toBeLessThan(2000)
   const { records: kept } = await Journal.open(file, networkId, signer.publicKey)
   const restored = await restoreJournaled(kept, tip, pool, config, signer.publicKey)
-  expect(restored?.journaled.votes[0]).toEqual({ attempt: ATTEMPTS, kind: 'prevote', hash: null })
+  expect(restored?.journaled.votes[0]).toEqual({ attempt: ATTEMPTS, kind: 'precommit', hash: null })
 })
 
 it('proposes the result that it attested before a restart, whatever a second execution comes to', async () => {

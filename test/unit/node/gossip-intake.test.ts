@@ -139,19 +139,19 @@ describe('what other nodes say', () => {
   it('is left alone when it is of nobody who votes, of this node itself, old, or when too much waits', () => {
     expect(intake.receive(voteOf(makeSigner()), ann.publicKey)).toBe('ignore')
     expect(intake.receive(voteOf(own), ann.publicKey)).toBe('ignore')
-    expect(intake.receive(voteOf(ann, { seq: SEQ - 2 }), ann.publicKey)).toBe('ignore')
+    expect(intake.receive(voteOf(ann, { seq: SEQ - 2 }), bob.publicKey)).toBe('ignore')
     isFull = true
     expect(intake.receive(voteOf(ann), ann.publicKey)).toBe('ignore')
     expect(events).toEqual([])
   })
 
   it('shows that its validator votes, though late, when it comes from it', () => {
-    const late = voteOf(ann, { seq: SEQ - 1 })
+    const late = voteOf(ann, { seq: SEQ - 5 })
     expect(intake.receive(late, bob.publicKey)).toBe('ignore')
     expect(intake.receive(late, ann.publicKey)).toBe('ignore')
     // Once a ledger, however many there are.
     intake.receive(voteOf(ann, { seq: SEQ - 1, attempt: 1 }), ann.publicKey)
-    expect(events).toEqual([{ type: 'late-vote', validator: ann.publicKey, seq: SEQ - 1 }])
+    expect(events).toEqual([{ type: 'late-vote', validator: ann.publicKey }])
   })
 
   it('tells again that its validator waits at a later ledger, when nothing else is new in it', () => {

@@ -1,0 +1,27 @@
+import { safeFaults } from './quorum.js'
+import type { Hash, PublicKey } from './types.js'
+import type { VoteBook } from './vote-book.js'
+
+/** Collects the validators that prove that a pledged ledger has not closed unanimously, unless they all lie. */
+export class Dissent {
+  readonly #dissenters = new Set<PublicKey>()
+  readonly #liarsMax: number
+
+  constructor(validators: number, quorum: number) {
+    this.#liarsMax = safeFaults(validators, quorum)
+  }
+
+  /** True once an honest validator must be among the dissenters. */
+  releases(pledged: Hash, votes: VoteBook, currentAttempt: number, equivocators: ReadonlySet<PublicKey>): boolean {
+    for (const attempt of votes.attempts()) {
+      // Only earlier attempts count, so that the votes show who broke a pledge first.
+      if (attempt >= currentAttempt) break
+      for (const { validator, hash } of votes.votes(attempt, 'prevote')) {
+        if (hash !== null && hash !== pledged) this.#dissenters.add(validator)
+      }
+    }
+    // Pledges to different ledgers need an equivocator. It is one of the liars, whether or not it votes.
+    for (const validator of equivocators) this.#dissenters.add(validator)
+    return this.#dissenters.size > this.#liarsMax
+  }
+}

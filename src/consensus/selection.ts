@@ -1,0 +1,66 @@
+import type { Punctuality } from './punctuality.js'
+import type { Proposal, PublicKey } from './types.js'
+import { countWishes } from './wishes.js'
+
+/** A wish that needs a slow validator gets its chance in the ledgers whose seq is a multiple of this. */
+const HEARING_EVERY = 8
+
+export interface Selection {
+  proposals: Proposal[]
+  /** The validators whose proposals are still worth a wait. */
+  awaited: PublicKey[]
+}
+
+export interface SelectionOptions {
+  seq: number
+  unl: readonly PublicKey[]
+  quorum: number
+  punctuality: Pick<Punctuality, 'awaitsProposalOf' | 'isPresent' | 'pausesFor'>
+}
+
+/**
+ * Chooses the proposals of attempt 0. That attempt has no leader, so it succeeds only if the validators choose alike.
+ * A slow validator's proposal reaches some of them in time and not others, and therefore all of them leave it out.
+ *
+ * @param held at most one proposal of each validator
+ * @param missing the validators that have not proposed
+ */
+export function selectProposals(held: Proposal[], missing: PublicKey[], options: SelectionOptions): Selection {
+  const { unl, quorum, punctuality } = options
+  const leftOut = findLeftOut(held, unl, quorum)
+  const chosen = held.filter(({ validator }) => !leftOut.has(validator))
+  if (isHearing(chosen, options)) {
+    return { proposals: held, awaited: missing.filter((validator) => punctuality.isPresent(validator)) }
+  }
+  const isAwaited = (validator: PublicKey): boolean =>
+    punctuality.pausesFor(validator) || (!leftOut.has(validator) && punctuality.awaitsProposalOf(validator))
+  return { proposals: chosen.length >= quorum ? chosen : held, awaited: missing.filter(isAwaited) }
+}
+
+/**
+ * A validator is left out if more proposals call it slow than liars could write. What a left-out validator says of
+ * others does not count, because nobody waits to hear it.
+ */
+function findLeftOut(held: Proposal[], unl: readonly PublicKey[], quorum: number): Set<PublicKey> {
+  const spare = unl.length - quorum
+  const leftOut = new Set<PublicKey>()
+  while (leftOut.size < spare) {
+    const counts = new Map<PublicKey, number>()
+    for (const { validator, slow = [] } of held) {
+      if (!leftOut.has(validator)) for (const key of slow) counts.set(key, (counts.get(key) ?? 0) + 1)
+    }
+    const countOf = (key: PublicKey): number => counts.get(key) ?? 0
+    const named = unl.filter((key) => !leftOut.has(key) && countOf(key) > spare)
+    const [first] = named.sort((a, b) => countOf(b) - countOf(a))
+    if (first === undefined) break
+    leftOut.add(first)
+  }
+  return leftOut
+}
+
+/** True if the other validators' proposals could complete a quorum for a wish, and it is their turn to be heard. */
+function isHearing(chosen: Proposal[], { seq, unl, quorum }: SelectionOptions): boolean {
+  if (seq % HEARING_EVERY !== 0) return false
+  const others = Math.min(unl.length - chosen.length, unl.length - quorum)
+  return countWishes(chosen).some(({ count }) => count < quorum && count + others >= quorum)
+}
