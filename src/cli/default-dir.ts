@@ -8,7 +8,7 @@ export const DEFAULT_DIR_HELP = '<dir> may be left out: it is then $HP_P2P_DIR, 
 /** These commands create their directory, so they never default to an existing directory. */
 const CREATING = new Set(['new', 'join', 'restore'])
 /** These commands cannot be undone, or do not work on a node's directory. */
-const WITHOUT_DEFAULT = new Set(['rekey', 'forget-votes', 'init', 'dev'])
+const WITHOUT_DEFAULT = new Set(['rekey', 'forget-votes', 'recover', 'init', 'dev'])
 const NAMED_MAX = 5
 
 const hasConfig = (dir: string): boolean => existsSync(contractPaths(dir).config)

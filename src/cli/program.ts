@@ -16,6 +16,7 @@ import { addJoinCommand } from './commands/join.js'
 import { addLedgerCommands } from './commands/ledger.js'
 import { addLogsCommand } from './commands/logs.js'
 import { addPeersCommands } from './commands/peers.js'
+import { addRecoverCommand } from './commands/recover.js'
 import { addReplayCommand } from './commands/replay.js'
 import { addRunCommand } from './commands/run.js'
 import { addShowCommands } from './commands/show.js'
@@ -44,6 +45,7 @@ export function createProgram(): Command {
   addDeployCommand(program)
   addUnlCommands(program)
   addConfigCommands(program)
+  addRecoverCommand(program)
   program.commandsGroup('Inspect a node:')
   addShowCommands(program)
   addDoctorCommand(program)

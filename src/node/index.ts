@@ -15,7 +15,7 @@ import { findStateRoot } from './operator/state-diff.js'
 export { NodeError } from './errors.js'
 export { type Joined, type JoinOptions, prepareJoin } from './join/prepare.js'
 export { forgetVotes } from './operator/forget-votes.js'
-export { acceptRecoveries, type RecoveryReport, recover } from './recovery/recover.js'
+export { acceptRecoveries, type RecoveryReport, recover } from './operator/recover.js'
 
 export interface StartOptions {
   dir: string

@@ -1,6 +1,7 @@
 import { randomBytes } from 'node:crypto'
 import { type Command, InvalidArgumentError, Option } from 'commander'
 import { adminPost, adminRequest, type NodeStatus } from '../../admin/index.js'
+import { readRecoveries } from '../../config/index.js'
 import { formatCount } from '../../format.js'
 import { CliError, usageError } from '../errors.js'
 import { ADDRESSES_MAX, formatInvitation, SEED_BYTES } from '../invitation-line.js'
@@ -69,7 +70,9 @@ async function runInvite(dirs: string[], options: InviteOptions): Promise<void> 
   printLine(line)
   printNote(`\nThis line admits one validator, until ${formatTime(expiresMs)}. Keep it secret.`)
   printNote(`It leads to ${addresses.join(', ')}; --address names another way.`)
-  printNote('On the new machine: hp-p2p join <new dir> <line>')
+  // The line names no recovery, because the new operator must accept each one knowingly.
+  const flags = (await readRecoveries(dirs[0] as string)).map((hash) => ` --recovery ${hash}`).join('')
+  printNote(`On the new machine: hp-p2p join <new dir> <line>${flags}`)
   if (approvalsMissing > 0)
     printNote(
       `On ${formatCount(approvalsMissing, 'more validator')}, before or after: hp-p2p unl add <dir> <line> --wait`

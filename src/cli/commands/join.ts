@@ -11,10 +11,11 @@ import { createLogger } from '../log.js'
 import { loadNode } from '../node-api.js'
 import { addPortOptions, nodeAddress, type PortOptions } from '../options.js'
 import { printable, printFields, printLine, printNote } from '../output.js'
+import { type RecoveryOption, recoveryOption } from '../recovery-option.js'
 import { describeSupport } from '../wishes.js'
 import { runNode } from './run.js'
 
-interface JoinCommandOptions extends PortOptions {
+interface JoinCommandOptions extends PortOptions, RecoveryOption {
   network?: string
   history: 'full' | number
   start: boolean
@@ -123,6 +124,7 @@ async function runJoin(dir: string, given: string, options: JoinCommandOptions):
     dir,
     invitation,
     network,
+    recoveries: options.recovery,
     ledgers: options.history === 'full' ? Number.POSITIVE_INFINITY : options.history,
     config: { ...chosen, history: options.history },
     willStart: options.start,
@@ -175,6 +177,7 @@ export function addJoinCommand(program: Command): void {
       'Make a node of a running network from one peer: network, config, contract, ledgers, state; then run it.'
     )
     .option('--network <id>', 'the network that is expected; another one is refused', networkId)
+    .addOption(recoveryOption())
     .option(
       '--history <ledgers>',
       'ledgers to fetch and to keep: "full", or how many of the newest (192 are kept at least)',

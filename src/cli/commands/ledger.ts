@@ -21,8 +21,15 @@ import { withProgress } from '../long-task.js'
 import { type OfflineLedgers, readLedger, readLedgers } from '../node-api.js'
 import { type JsonOption, wholeNumber } from '../options.js'
 import { formatFields, printLine, printNote, printValue } from '../output.js'
+import { type RecoveryOption, recoveryOption } from '../recovery-option.js'
 import { formatTable } from '../table.js'
-import { addLedgerFileCommands, verifyFile } from './ledger-file.js'
+import {
+  addLedgerFileCommands,
+  noteUnconfirmed,
+  printRecoveries,
+  requireRecoveries,
+  verifyFile
+} from './ledger-file.js'
 
 /** Verifying a long chain can take up to an hour. */
 const VERIFY_TIMEOUT_MS = 3_600_000
@@ -161,16 +168,24 @@ function describeVerified(result: VerifyResult): string {
   return `${checked} ledgers are sound: hashes, links and certificates; ${formatCount(milestones, 'change')} of the config${older}`
 }
 
-async function runVerify(dir: string, options: JsonOption): Promise<void> {
+async function runVerify(dir: string, options: JsonOption & RecoveryOption): Promise<void> {
   const found = await statOrNull(dir)
   if (found?.isFile()) return await verifyFile(dir, options)
   const result = await readLedgers(
     dir,
     () => verifyOnline(dir),
-    (ledgers) => withProgress(options, ledgers.verify)
+    (ledgers) => withProgress(options, ledgers.verify),
+    options.recovery
   )
+  if (result.ok) {
+    requireRecoveries(options, result.recoveries)
+    noteUnconfirmed(result.firstSeq, result.firstSeq + result.checked - 1)
+  }
   if (options.json) printValue(result)
-  else if (result.ok) printLine(describeVerified(result))
+  else if (result.ok) {
+    printLine(describeVerified(result))
+    printRecoveries(result.recoveries)
+  }
   if (!result.ok)
     throw new CliError(
       `${result.checked} ledgers are sound, then ledger ${result.problem?.seq}: ${result.problem?.what}`
@@ -202,6 +217,7 @@ export function addLedgerCommands(program: Command): void {
     .command('verify')
     .argument('<dir>', 'the contract directory, or a file of `ledger export`')
     .description('Check the whole chain: hashes, links and certificates.')
+    .addOption(recoveryOption())
     .option('--json', 'print JSON')
     .addHelpText('after', '\nExample:\n  hp-p2p ledger verify ./node1')
     .action(runVerify)

@@ -3,7 +3,7 @@ import type { Logger } from 'pino'
 import { CodecError, LIMITS, parseLedgerRecord } from '../../codec/index.js'
 import * as pb from '../../codec/pb/sync.js'
 import type { Certificate, ConsensusConfig, Ledger, PublicKey } from '../../consensus/types.js'
-import { findLedgerProblem, type LedgerLink } from '../../ledger/index.js'
+import { type AcceptedRecoveries, findLedgerProblem, type LedgerLink } from '../../ledger/index.js'
 import { RequestError, type RequestOptions } from '../../network/index.js'
 import { pause } from '../pause.js'
 import { Demotions, Fetch, optionsOf } from '../requests/fetch.js'
@@ -36,6 +36,8 @@ export interface CatchUpOptions {
   tip: () => number
   /** The last durable ledger, and the config that it agreed on. */
   link: () => Promise<{ link: LedgerLink; config: ConsensusConfig }>
+  /** The recoveries that the operator has named. Default: none. */
+  recoveries?: AcceptedRecoveries
   /** Peers that may have the ledger `seq`, best first. */
   peersAt: (seq: number) => PublicKey[]
   /** Encoded ledger records from a peer, ascending from `from`. */
@@ -231,7 +233,7 @@ export class CatchUp {
       if (error instanceof CodecError) return error.message
       throw error
     }
-    const problem = findLedgerProblem(ledger, certificate, link, config)
+    const problem = findLedgerProblem(ledger, certificate, link, config, this.#options.recoveries)
     if (problem !== null) return problem
     await this.#options.adopt(ledger, certificate)
     // A node that is stopping or whose disk is full takes no more: the peer is not to blame for what follows.

@@ -37,6 +37,7 @@ export function createCatchUp(parts: Parts & { config: NodeConfig; chain: Chain 
     },
     peersAt: (seq) => peers.at(seq),
     fetch: (peer, request, options) => network.requestStream(peer, SERVICES.ledgers, request, options),
+    recoveries: ledgers.recoveries,
     adopt: (ledger, certificate) => driver.certified(ledger, certificate),
     onBadLedger: (peer, detail) => network.report(peer, 'wrong-answer', detail),
     onGap: async (ahead) => {

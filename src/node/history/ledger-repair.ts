@@ -129,7 +129,7 @@ export class LedgerRepair {
       const config = await this.#findConfig(previous.header.result.configHash, [trust.config, previous.config])
       if (config === null) return null
       const proven = { ledger, certificate: certificate(config.unl), config }
-      const problem = findLedgerProblem(ledger, proven.certificate, previous, config)
+      const problem = findLedgerProblem(ledger, proven.certificate, previous, config, ledgers.recoveries)
       if (problem !== null) throw new CodecError('malformed', `ledger ${seq}: ${problem}`)
       return proven
     }

@@ -38,6 +38,7 @@ import { beginJournal } from '../consensus/journal-note.js'
 import { NodeError } from '../errors.js'
 import { describeNetwork } from '../genesis.js'
 import { pause } from '../pause.js'
+import { describeJoinGap } from '../recovery/gap.js'
 import { type Claim, type ClaimStage, createClaim, type InvitationSecret, saveClaim, sendClaim } from './claims.js'
 import { type ContractManifest, chooseCommand, manifestHash } from './contract-files.js'
 import { FileFetch } from './fetch-files.js'
@@ -54,6 +55,8 @@ export interface JoinOptions {
   address: string
   /** The expected network id, or null to accept any network. */
   network: Hash | null
+  /** The hashes of the recoveries that the operator accepts. */
+  recoveries?: Hash[] | undefined
   /** With an invitation, the node asks to become a validator once it has caught up. */
   invitation?: InvitationSecret | undefined
   /** Ledgers before the last one that are fetched in full; Infinity for all. */
@@ -118,9 +121,12 @@ async function prepareIn(dir: string, options: JoinOptions): Promise<Joined> {
   onStep(`network ${networkId}, contract id ${JSON.stringify(genesis.contractId)}`)
   // This peer store is temporary, because the node discovers its peers again when it runs.
   return await withTempDir(join(tmpdir(), 'hp-p2p-join-'), async (peerStore) => {
-    const network = await connect(peerStore, keyPair, genesis, options)
+    const branch = new AbortController()
+    const network = await connect(peerStore, keyPair, genesis, options, (peer, words) => {
+      if (peer === invited.peer) branch.abort(new NodeError(words))
+    })
     try {
-      await waitForPeer(network, invited.peer, signal)
+      await waitForPeer(network, invited.peer, AbortSignal.any([signal, branch.signal]))
       const claim = options.invitation && createClaim(options.invitation, networkId, keyPair.publicKey)
       const fetched = await fetchAll({ network, peer: invited.peer, dir, genesis, keyPair, claim }, options)
       return { publicKey: keyPair.publicKey, networkId, contractId: genesis.contractId, ...fetched }
@@ -162,13 +168,14 @@ async function fetchAll(
       contractid: genesis.contractId,
       ...agreedKeysOf(genesis.config),
       ...options.config,
+      ...(options.recoveries !== undefined && { recoveries: options.recoveries }),
       peers: [options.address]
     }
   })
   if (options.willStart) await requireFreePorts(dir)
   await new FileFetch({ ...options, network, sources: () => [peer, ...network.connected()] }).files(contract.files, dir)
   options.onStep(`contract ${contractHash}: ${describeContract(contract)}`)
-  const base = await fetchStart(parts, options)
+  const base = await storeStart(parts, options)
   // The invitation is taken last, so that a failed attempt does not use it up.
   await presentClaim(parts, 'take', options.signal)
   return { contract, contractHash, base, warnings }
@@ -211,15 +218,31 @@ export function readInvitation(bytes: Uint8Array, address: string): Genesis {
   }
 }
 
-/** Starts a network that begins with the given address, and does not listen. */
-function connect(dataDir: string, keyPair: KeyPair, genesis: Genesis, { address, log }: JoinOptions): Promise<Network> {
+/**
+ * Starts a network that begins with the given address, and does not listen.
+ *
+ * @param onOtherBranch a peer accepts other recoveries than this operator
+ */
+function connect(
+  dataDir: string,
+  keyPair: KeyPair,
+  genesis: Genesis,
+  { address, log, recoveries: accepted = [] }: JoinOptions,
+  onOtherBranch: (peer: PublicKey, words: string) => void
+): Promise<Network> {
   const zero = genesisLedger(genesis)
+  const standing = { seq: 0, recoveries: accepted.map((hash) => ({ hash, seq: 0 })) }
   return createNetwork({
     keyPair,
     networkId: zero.header.networkId,
     node: {
       validators: () => genesis.config.unl,
-      describe: () => ({ ...describeNetwork(genesis), role: 'observer', seq: 0, lcl: zero.hash })
+      describe: () => ({ ...describeNetwork(genesis), role: 'observer', ...standing, lcl: zero.hash }),
+      judgeBranch: (theirs) => {
+        const words = describeJoinGap(theirs, accepted)
+        if (words !== null) onOtherBranch(theirs.publicKey, words)
+        return words === null ? null : 'this joining node accepts other recoveries than you'
+      }
     },
     listen: { host: '127.0.0.1', wsPort: null, tcpPort: null },
     peers: [address],
@@ -252,9 +275,9 @@ function describeContract({ binary, args, files }: ContractManifest): string {
 }
 
 /** Fetches the starting ledger, verifies it from the genesis on, and stores it. */
-async function fetchStart(parts: Parts, { ledgers, log, signal, onStep }: JoinOptions): Promise<number> {
+async function storeStart(parts: Parts, { ledgers, recoveries, log, signal, onStep }: JoinOptions): Promise<number> {
   const { dir, genesis } = parts
-  return await withOpen(LedgerStore.open(contractPaths(dir).ledgers, { log }), async (store) => {
+  return await withOpen(LedgerStore.open(contractPaths(dir).ledgers, { log, recoveries }), async (store) => {
     await store.putGenesis(genesis)
     if (parts.claim !== undefined) await saveClaim(store, parts.claim)
     await beginJournal(store, contractPaths(dir).journal, parts.keyPair.publicKey)

@@ -19,6 +19,7 @@ const COMMANDS = [
   'new',
   'rekey',
   'forget-votes',
+  'recover',
   'run',
   'stop',
   'logs',

@@ -52,7 +52,7 @@ it.each([
   expect(parse(line)).toBe(taken)
 })
 
-it.each(['new', 'rekey', 'forget-votes', 'backup one'])('%s takes no directory by itself', (line) => {
+it.each(['new', 'rekey', 'forget-votes', 'recover', 'backup one'])('%s takes no directory by itself', (line) => {
   expect(() => parse(line)).toThrow(/missing required argument/)
 })
 

@@ -8,8 +8,8 @@ import type { LedgerLink, LedgerStore } from '../../ledger/index.js'
 import { SetAside } from '../../set-aside.js'
 import { shellWord } from '../../shell-word.js'
 import { NodeError } from '../errors.js'
-import { planRecovery } from './plan.js'
-import { listRecoveries } from './recoveries.js'
+import { listRecoveries } from '../recovery/recoveries.js'
+import { planRecovery } from './recovery-plan.js'
 
 export interface RecoveryReport {
   /** The hash that names the recovery. */

@@ -1,0 +1,109 @@
+import { type Command, InvalidArgumentError, Option } from 'commander'
+import { LIMITS } from '../../codec/limits.js'
+import { loadConfig } from '../../config/index.js'
+import type { Hash, PublicKey } from '../../consensus/types.js'
+import { findKeyFault } from '../../crypto/index.js'
+import type { RecoveryReport } from '../../node/index.js'
+import { shellWord } from '../../shell-word.js'
+import { usageError } from '../errors.js'
+import { loadNode } from '../node-api.js'
+import { requireContractDir } from '../options.js'
+import { formatFields, printLine, printNote, printValue } from '../output.js'
+import { collectRecovery } from '../recovery-option.js'
+
+interface RecoverOptions {
+  unl?: PublicKey[]
+  accept?: Hash[]
+  discard?: boolean
+  json?: boolean
+}
+
+function collectKeys(text: string, previous: PublicKey[] = []): PublicKey[] {
+  const keys = [...new Set([...previous, ...text.split(',').map((key) => key.trim().toLowerCase())])]
+  for (const key of keys) {
+    if (!/^[0-9a-f]{64}$/.test(key)) {
+      throw new InvalidArgumentError('It must be public keys of 64 hex digits, as `hp-p2p id` shows, split by commas.')
+    }
+    const fault = findKeyFault(key)
+    if (fault !== null) throw new InvalidArgumentError(`The key ${key} ${fault}.`)
+  }
+  if (keys.length > LIMITS.validators) throw new InvalidArgumentError(`A UNL has at most ${LIMITS.validators} keys.`)
+  return keys
+}
+
+function printReport(dir: string, report: RecoveryReport): void {
+  const { recovery, lastSeq } = report
+  printLine(
+    formatFields([
+      ['network id', report.networkId],
+      ['last ledger', `${lastSeq}  ${report.lastHash}`],
+      ['its execution', `${report.status}, state root ${report.stateRoot}`],
+      ['validators', report.unl],
+      ['dropped', report.removed],
+      ['recovery', recovery]
+    ])
+  )
+  if (report.isWritten) {
+    printLine(`The recovery is ledger ${lastSeq + 1} here. Next: \`hp-p2p run ${shellWord(dir)}\`.`)
+    printLine(`On every other node, stopped: hp-p2p recover <dir> --accept ${recovery}`)
+    printLine(`For join, client and ledger verify: --recovery ${recovery}`)
+    return
+  }
+  printLine('Nothing is changed yet. Run this on every survivor. On the one with the highest last ledger, then run:')
+  printLine(`  hp-p2p recover ${shellWord(dir)} --unl ${report.unl.join(',')} --accept ${recovery}`)
+}
+
+async function runMake(dir: string, unl: PublicKey[], options: RecoverOptions): Promise<void> {
+  const { keys } = await loadConfig(dir, { checkFiles: false })
+  const report = await (await loadNode()).recover(dir, unl, options.accept ?? [])
+  if (report.isLocked) {
+    printNote(
+      `note: this validator has voted for a ledger ${report.lastSeq + 1}, which the lost validators may have closed: unless a survivor has it, the recovery abandons it with its inputs`
+    )
+  }
+  if (!unl.includes(keys.publicKey)) printNote(`note: --unl lacks this node's key, ${keys.publicKey}: it will not vote`)
+  if (options.json) printValue({ dir, ...report })
+  else printReport(dir, report)
+}
+
+async function runAccept(dir: string, accepted: Hash[], options: RecoverOptions): Promise<void> {
+  await loadConfig(dir, { checkFiles: false })
+  const report = await (await loadNode()).acceptRecoveries(dir, accepted, options.discard === true)
+  if (options.json) return printValue({ dir, ...report })
+  printLine(formatFields([['accepted', report.recoveries]]))
+  const { awaited, discardedSeq } = report
+  if (discardedSeq !== null) printLine(`The ledgers up to ${discardedSeq} are set aside, and are fetched anew.`)
+  const fetches = awaited.length === 0 ? '' : '; it fetches the recovery from its peers'
+  printLine(`Next: \`hp-p2p run ${shellWord(dir)}\`${fetches}.`)
+}
+
+async function runRecover(dir: string, options: RecoverOptions): Promise<void> {
+  await requireContractDir(dir)
+  if (options.unl !== undefined) return await runMake(dir, options.unl, options)
+  if (options.accept !== undefined) return await runAccept(dir, options.accept, options)
+  throw usageError('name the new validators with --unl, or a recovery that another survivor has made with --accept')
+}
+
+export function addRecoverCommand(program: Command): void {
+  const discard = new Option('--discard', 'with --accept: set aside ledgers that the recovery has abandoned')
+  program
+    .command('recover <dir>')
+    .description('Continue the chain with new validators when the quorum is lost for good; the node must not run.')
+    .option('--unl <keys>', 'the new validators, split by commas; alone, it only shows the recovery', collectKeys)
+    .option('--accept <hash>', 'accept this recovery; with --unl, also write it; repeatable', collectRecovery)
+    .addOption(discard.conflicts('unl'))
+    .option('--json', 'print JSON')
+    .addHelpText(
+      'after',
+      `
+No quorum signs a recovery. Every node, joiner and client refuses it until its operator names the hash.
+Stop all survivors and compare the first command's output. Run the second on the survivor with the highest
+last ledger, and the third on all other nodes.
+
+Example:
+  hp-p2p recover ./node1 --unl KEY1,KEY2
+  hp-p2p recover ./node1 --unl KEY1,KEY2 --accept HASH
+  hp-p2p recover ./node2 --accept HASH`
+    )
+    .action(runRecover)
+}
