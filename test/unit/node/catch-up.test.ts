@@ -1,5 +1,5 @@
 import { pino } from 'pino'
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { encodeLedgerRecord } from '../../../src/codec/index.js'
 import { closeLedger, tipOf } from '../../../src/consensus/close-ledger.js'
 import type { Ledger } from '../../../src/consensus/types.js'
@@ -52,9 +52,11 @@ it('asks a peer that left a request unanswered last for the next missed ledger t
       seq += 1
     }
   })
+  vi.useFakeTimers()
+  onTestFinished(() => void vi.useRealTimers())
   for (const missed of [6, 7]) {
     catchUp.hear(missed, 'honest', true)
-    while (catchUp.target > 0) await new Promise((resolve) => setTimeout(resolve, 10))
+    await vi.runAllTimersAsync()
   }
   expect(asked).toEqual(['mute', 'honest', 'honest'])
   await catchUp.stop()

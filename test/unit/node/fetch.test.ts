@@ -61,6 +61,13 @@ describe('a slow source is replaced', () => {
     expect(peers.traffic).toBeLessThan(22 * MB)
   })
 
+  it('by a rival that needs many laps to overtake it', async () => {
+    const sources = { ...several(4, { bytesPerSecond: 200 * KB }), good: { bytesPerSecond: 600 * KB } }
+    const { peers, fetchPieces } = setUp(sources, 20 * MB)
+    expect((await fetchPieces(1)).value).toEqual(['good'])
+    expect(peers.asked.filter((name) => name === 'good')).toHaveLength(1)
+  })
+
   it.each<[string, Source, number]>([
     ['silent', { delayMs: 9900 }, 3500],
     ['trickling', { bytesPerSecond: 100 }, 3500],

@@ -94,7 +94,7 @@ async function joinFrom(sources: Record<string, Source>): Promise<{ base: number
   return { base: value === null ? 0 : decodeLinkRecord(value.base).header.seq, ms }
 }
 
-async function catchUpFrom(peers: SlowSources, adoptMs = 0, prepare = (_: CatchUp): void => {}): Promise<number> {
+async function catchUpFrom(peers: SlowSources, onAdopt?: (seq: number) => unknown, liar?: string): Promise<number> {
   const adopted: number[] = []
   let end = (): void => {}
   const catchUp = new CatchUp({
@@ -104,7 +104,7 @@ async function catchUpFrom(peers: SlowSources, adoptMs = 0, prepare = (_: CatchU
     peersAt: () => peers.names,
     fetch: (peer, request, options) => peers.network.requestStream(peer, 'ledgers', request, options),
     adopt: async ({ header }) => {
-      if (adoptMs > 0) await new Promise((resolve) => setTimeout(resolve, adoptMs))
+      await onAdopt?.(header.seq)
       if (adopted.push(header.seq) === chain.length) end()
     },
     onBadLedger: (_, detail) => expect.fail(detail),
@@ -114,7 +114,7 @@ async function catchUpFrom(peers: SlowSources, adoptMs = 0, prepare = (_: CatchU
   const ended = new Promise<void>((resolve) => {
     end = resolve
   })
-  prepare(catchUp)
+  if (liar !== undefined) catchUp.hear(2 ** 40, liar, true)
   catchUp.hear(chain.length, 'good', true)
   const { ms } = await peers.time(ended)
   await catchUp.stop()
@@ -272,13 +272,14 @@ describe('catching up', () => {
       growing
     )
     const startMs = performance.now()
-    const ms = await catchUpFrom(peers, 0, (catchUp) => catchUp.hear(2 ** 40, 'liar', true))
-    expect(ms).toBeLessThan(62_000)
+    const lagsMs: number[] = []
+    await catchUpFrom(peers, (seq) => lagsMs.push(performance.now() - startMs - (seq - 1) * 2000), 'liar')
+    expect(Math.max(...lagsMs)).toBeLessThan(4000)
   })
 
   it('asks no second source while its own disk is the limit', async () => {
     const peers = new SlowSources({ good: {}, other: {} }, ledgerAnswers)
-    await catchUpFrom(peers, 200)
+    await catchUpFrom(peers, () => new Promise((resolve) => setTimeout(resolve, 200)))
     expect(peers.asked).toEqual(['good'])
   })
 })
@@ -292,7 +293,7 @@ it('joins with the history that was asked for, although a quicker peer offers le
 
 it('copies a state past a source that answers quickly with one chunk at a time', async () => {
   const answers = () => [StateChunks.encode({ chunks: [{ present: true, content: new Uint8Array(65_536) }] })]
-  expect((await copyChunks({ tiny: { delayMs: 1, answers }, good: { delayMs: 700 } }, 96)).overhead).toBeLessThan(1.07)
+  expect((await copyChunks({ tiny: { delayMs: 100, answers }, good: { delayMs: 300 } }, 96)).ms).toBeLessThan(600)
 })
 
 it('copies a state over a slow link of its own with little extra traffic', async () => {
