@@ -20,5 +20,6 @@ export async function findSandboxLack(): Promise<string | null> {
   await runner.start()
   await runner.stop()
   rmSync(dir, { recursive: true })
-  return runner.sandbox.reason
+  // The commands for each distribution are too long for the summary of skipped tests.
+  return runner.sandbox.reason?.replace(/: install it .*/, '') ?? null
 }

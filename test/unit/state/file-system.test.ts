@@ -117,7 +117,7 @@ describe('an error that says that no space is left', () => {
   }
 
   it('is explained by what there is too little of', ({ skip }) => {
-    if (!canMount) skip('needs to mount a file system, as root')
+    if (!canMount) skip('needs root, to mount a file system')
     const full = makeDir()
     mountSmallDisk(full, 1)
     expect(explainNoRoom(takeAll(full, 100_000), full)).toMatch(/^the disk is full: make room on the file system of/)
