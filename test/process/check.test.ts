@@ -8,7 +8,7 @@ import { callCli } from '../helpers/call-cli.js'
 import { runCli } from '../helpers/cli.js'
 import { makeTempDir } from '../helpers/cluster.js'
 import { installScriptContract } from '../helpers/hotpocket-script.js'
-import { IS_LONG } from '../helpers/long.js'
+import { ONLY_LONG } from '../helpers/long.js'
 import { skipFor } from '../helpers/needs.js'
 import { writeFiles } from '../unit/audit/helpers.js'
 
@@ -33,11 +33,11 @@ describe('check names the cause', { ...skipFor(lacks.join('; ') || null), timeou
     expect(leaksOf(report).sort()).toEqual(PLANTED.map((cause) => `${cause} in state/${cause}`).sort())
   })
 
-  it.runIf(IS_LONG).each(PLANTED)('%s, planted alone', async (cause) => {
+  it.each(PLANTED)('%s, planted alone', ONLY_LONG, async (cause) => {
     expect(leaksOf(await check(LEAKY, '--input', cause))).toEqual([`${cause} in state/${cause}`])
   })
 
-  it.runIf(IS_LONG)('of each of several leaks in a later ledger', async () => {
+  it('of each of several leaks in a later ledger', ONLY_LONG, async () => {
     const causes = ['random', 'map-order', 'file-metadata', 'time-zone', 'processors', 'private-files']
     const report = await check(LEAKY, '--input', 'private-files', '--input', causes.join(' '))
     expect(leaksOf(report).sort()).toEqual(causes.map((cause) => `${cause} in state/${cause}`).sort())

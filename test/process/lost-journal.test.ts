@@ -5,7 +5,7 @@ import { adminRequest } from '../../src/admin/index.js'
 import { checkOneChain } from '../helpers/chain.js'
 import { Cluster } from '../helpers/cluster.js'
 import { expectNoDoubleVotes } from '../helpers/double-votes.js'
-import { IS_LONG } from '../helpers/long.js'
+import { ONLY_LONG } from '../helpers/long.js'
 import type { User } from '../helpers/user.js'
 
 /** A validator that lost its journal is silent for about a minute, and never for less than this. */
@@ -49,7 +49,7 @@ describe('a validator without its journal', () => {
     await expectNotes(cluster, 'before\nmeanwhile\nhanded on\n')
   })
 
-  it.runIf(IS_LONG)('votes again a minute after its journal was lost', async () => {
+  it('votes again a minute after its journal was lost', ONLY_LONG, async () => {
     const { cluster, user, own } = await loseJournal()
     // What is still handed on when the one who has it is killed, nobody may have in full.
     await own.close()

@@ -28,7 +28,7 @@ import type { BoundLibc } from '../../src/contract/libc.js'
 import { useBundledScript } from '../helpers/bundled-script.js'
 import { Cluster, onCleanup } from '../helpers/cluster.js'
 import { MINIMAL_LIBC } from '../helpers/minimal-libc.js'
-import { skipFor } from '../helpers/needs.js'
+import { needs, skipFor } from '../helpers/needs.js'
 import { findSandboxLack } from '../helpers/sandbox-lack.js'
 
 const MIB = 1024 * 1024
@@ -327,7 +327,7 @@ describe('the sandbox', { ...skipFor(reason), timeout: 120_000 }, () => {
     ).toEqual([error('EBUSY'), error('EACCES'), true])
   })
 
-  it.runIf(process.arch === 'x64')('refuses the calls that lead out', async () => {
+  it('refuses the calls that lead out', needs('x86-64', process.arch === 'x64'), async () => {
     const { attack } = makePrison()
     const NEW_USER = 0x10000000
     const answers = await attack(
