@@ -1,4 +1,5 @@
 import { FETCH_MUTANTS } from './fetch-mutants.js'
+import { OUTPUT_UNIT_MUTANTS } from './output-mutants.js'
 import type { Replacement } from './replacements.js'
 import { TRUST_MUTANTS } from './trust-mutants.js'
 
@@ -14,6 +15,7 @@ export interface UnitMutant {
 export const UNIT_MUTANTS: UnitMutant[] = [
   ...TRUST_MUTANTS,
   ...FETCH_MUTANTS,
+  ...OUTPUT_UNIT_MUTANTS,
   {
     name: 'a lagging validator keeps the inputs of its users',
     replacements: [{ file: 'node/forwarding/forwarding.ts', from: ' || driver.isLeftOut', to: '' }],
