@@ -3,7 +3,7 @@ import type { ConsensusConfig, Hash, Proposal, PublicKey, Vote, VoteSet } from '
 import { SIGNATURE } from '../messages.js'
 import type { Core } from '../world.js'
 import { type Act, VARIANTS } from './moves.js'
-import { type Message, proposalOf } from './validator.js'
+import { type Message, naming, proposalOf } from './validator.js'
 
 export interface Cast {
   code: Core
@@ -30,10 +30,16 @@ export class Attacker {
   readonly #prevotes: Vote[][] = []
   readonly #candidates: Hash[] = []
   readonly #built = new Map<string, Hash>()
+  #accused: PublicKey[] = []
 
   constructor(cast: Cast, tip: LedgerTip) {
     this.#cast = cast
     this.#tip = tip
+  }
+
+  /** Byzantine proposals will call as many of these validators slow as a proposal may. */
+  accuse(validators: PublicKey[]): void {
+    this.#accused = validators.slice(0, this.#cast.config.unl.length - this.#cast.quorum)
   }
 
   /** Takes note of an honest validator's new message. */
@@ -42,8 +48,8 @@ export class Attacker {
       this.#honestProposals.push(message.proposal)
       this.proposals.set(message.proposal.hash, message.proposal)
     } else if (message.type === 'candidate') {
-      const { attempt, hash, proposals } = message.candidate
-      this.#candidates[attempt] = hash
+      const { validator, attempt, hash, proposals } = message.candidate
+      if (this.#coordinates(validator, attempt)) this.#candidates[attempt] = hash
       this.#contents.set(hash, proposals)
     } else if (message.vote.kind === 'prevote') {
       const { attempt, hash, proposals } = message.vote
@@ -74,7 +80,7 @@ export class Attacker {
     if (kind === 'proposal') {
       return senders.map((validator) => ({ type: 'proposal', proposal: this.#propose(validator, act.variant) }))
     }
-    if (kind === 'candidate') return this.#nominate(act, attempt, to)
+    if (kind === 'candidate') return senders.flatMap((validator) => this.#nominate(validator, act, attempt, to))
     const target = this.#targetOf(act, attempt, to)
     if (target === null) return []
     const { hash } = target
@@ -83,17 +89,21 @@ export class Attacker {
     return senders.map((validator) => ({ type: 'vote', vote: { ...vote, validator, signature: SIGNATURE } }))
   }
 
-  #nominate(act: Act, attempt: number, to: PublicKey): Message[] {
-    const { config, byzantine } = this.#cast
+  #nominate(validator: PublicKey, act: Act, during: number, to: PublicKey): Message[] {
     const seq = this.#tip.seq + 1
-    const validator = config.unl[(seq + attempt) % config.unl.length]!
-    if (attempt === 0 || !byzantine.includes(validator)) return []
+    const attempt = during + act.ahead
+    if (attempt === 0) return []
     const hash = this.#targetOf(act, attempt - 1, to)?.hash ?? this.#build(act.variant)
     if (hash === null) return []
     const prevotes = (act.isComplete && this.provable(attempt - 1).find((set) => set.hash === hash)) || null
     const proposals = this.#contents.get(hash) ?? []
-    this.#candidates[attempt] = hash
+    if (this.#coordinates(validator, attempt)) this.#candidates[attempt] = hash
     return [{ type: 'candidate', candidate: { validator, seq, attempt, hash, proposals, prevotes } }]
+  }
+
+  #coordinates(validator: PublicKey, attempt: number): boolean {
+    const { unl } = this.#cast.config
+    return validator === unl[(this.#tip.seq + 1 + attempt) % unl.length]
   }
 
   #targetOf({ value, variant }: Act, attempt: number, to: PublicKey): Target | null {
@@ -126,7 +136,7 @@ export class Attacker {
   }
 
   #propose(validator: PublicKey, variant: number): Proposal {
-    const proposal = proposalOf(validator, this.#tip, variant)
+    const proposal = { ...proposalOf(validator, this.#tip, variant), ...naming(this.#accused) }
     this.proposals.set(proposal.hash, proposal)
     return proposal
   }

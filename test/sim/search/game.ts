@@ -1,6 +1,7 @@
 import type { Timer } from '../../../src/consensus/events.js'
 import { quorumOf } from '../../../src/consensus/quorum.js'
 import type { Hash, PublicKey } from '../../../src/consensus/types.js'
+import { WIRE } from '../../../src/consensus/wire.js'
 import { makeConfig, TIP } from '../../unit/consensus/helpers.js'
 import { Clock } from '../clock.js'
 import type { ClosedLedger } from '../messages.js'
@@ -121,7 +122,8 @@ export class Game implements Surroundings {
 
   timerSet(who: Validator, { kind, seq, attempt }: Timer, delayMs: number): void {
     const round = this.#seqs.get(seq)?.rounds[attempt]
-    if (round !== undefined && kind !== 'resend' && kind !== 'idle-pace') this.#act(round, who, 'timeout', delayMs - 1)
+    if (round === undefined || kind === 'resend' || kind === 'idle-pace') return
+    this.#act(round, who, kind === 'tick' ? kind : 'timeout', delayMs - 1)
   }
 
   broadcast(from: Validator, message: Message, isRepeat: boolean): void {
@@ -200,7 +202,10 @@ export class Game implements Surroundings {
     this.#progressMs = this.clock.nowMs
     this.#story?.began(seq, attempt, this.#honest)
     const view = { ledger, attempt, isTimely: this.#timelyFrom !== null, ...this.#describe(attacker, attempt) }
-    rounds[attempt] = { seq, attempt, attacker, move: this.#strategy(view) }
+    const move = this.#strategy(view)
+    if (attempt === 0 && this.#setting.wire >= WIRE.slowValidators)
+      attacker.accuse(this.#honest.filter((_, index) => (move.accused >> index) & 1).map(({ key }) => key))
+    rounds[attempt] = { seq, attempt, attacker, move }
     return rounds[attempt]
   }
 
@@ -257,7 +262,7 @@ export class Game implements Surroundings {
     const { acts, restartAt } = this.#tacticFor(round, who)
     for (const act of acts) {
       if (act.moment !== moment) continue
-      this.clock.schedule(moment === 'timeout' ? inMs - act.afterMs : act.afterMs, () => {
+      this.clock.schedule(inMs > 0 ? inMs - act.afterMs : act.afterMs, () => {
         for (const message of round.attacker.messagesFor(act, round.attempt, who.key)) {
           this.#story?.said(message, who.key)
           who.receive(message)

@@ -1,15 +1,8 @@
 import type { Random } from '../random.js'
 import type { Core } from '../world.js'
+import { type Finding, isWon } from './finding.js'
 import { Game, type Result, type Setting, type Strategy, type View } from './game.js'
 import { deadMove, type Move, Moves } from './moves.js'
-
-/** The best that a search has found. Playing `strategy` in `setting` repeats it. */
-export interface Finding {
-  setting: Setting
-  strategy: () => Strategy
-  result: Result
-  games: number
-}
 
 /** A state that some game has reached at the start of an attempt, and the moves that lead there. */
 interface Position {
@@ -18,15 +11,6 @@ interface Position {
   discord: number
   /** The most attempts that a game through this position has lasted. */
   reach: number
-}
-
-export function isWon({ end }: Result): boolean {
-  return end !== 'closed'
-}
-
-function replay(moves: readonly Move[], then: Strategy): Strategy {
-  let played = 0
-  return (view) => moves[played++] ?? then(view)
 }
 
 /**
@@ -90,34 +74,9 @@ export function searchHalt(code: Core, setting: Setting, random: Random, games: 
     if (best === null || isWon(result) || result.attempts > best.result.attempts) best = { moves, result }
   }
   const { moves, result } = best!
-  return { setting, strategy: () => replay(moves, () => deadMove(honest)), result, games: played }
-}
-
-/** Drops every message, delay and restart that the finding does not need. */
-export function simplify(code: Core, finding: Finding, isAsGood: (result: Result) => boolean): Finding {
-  const { setting } = finding
-  const strategy = finding.strategy()
-  let moves: Move[] = []
-  let result = new Game(code, setting, (view) => moves[moves.push(strategy(view)) - 1]!).play()
-  const dead = deadMove(setting.n - setting.byzantine.length)
-  const { held, slow } = dead.tactics[0]!
-  for (let index = moves.length - 1; index >= 0; index--) {
-    for (const group of new Set(moves[index]!.groups)) {
-      const tacticNow = () => moves[index]!.tactics[group]!
-      const tryWith = (change: Partial<Move['tactics'][number]>): void => {
-        const { groups, tactics } = moves[index]!
-        const simpler = moves.with(index, { groups, tactics: tactics.with(group, { ...tacticNow(), ...change }) })
-        const outcome = new Game(
-          code,
-          setting,
-          replay(simpler, () => dead)
-        ).play()
-        if (isAsGood(outcome)) [moves, result] = [simpler, outcome]
-      }
-      for (const act of tacticNow().acts) tryWith({ acts: tacticNow().acts.filter((other) => other !== act) })
-      if (index <= setting.timelyFrom) for (const change of [{ held }, { restartAt: null }]) tryWith(change)
-      tryWith({ slow })
-    }
+  const strategyOf = (list: readonly Move[]): Strategy => {
+    let next = 0
+    return () => list[next++] ?? deadMove(honest)
   }
-  return { ...finding, strategy: () => replay(moves, () => dead), result }
+  return { setting, moves, strategyOf, result, games: played }
 }

@@ -1,6 +1,6 @@
 /** The searching attacker, as tests and scripts take it from a bundle. */
 export { CORE, loadMutant } from '../index.js'
-export { isWon } from './halt.js'
+export { isWon } from './finding.js'
 export { GOALS, search, summarize, tell } from './search.js'
 export { longestExclusion, msPerLedger, playDead } from './slow.js'
 export { tryStandoffs } from './standoffs.js'

@@ -5,13 +5,14 @@ export type Kind = (typeof KINDS)[number]
 
 /**
  * The moments in an honest validator's attempt at which the attacker can act. 'all prevoted' waits for every honest
- * validator. 'timeout' is just before each of its timers expires. The last two lie in its following attempt.
+ * validator. 'tick' and 'timeout' are just before each such timer expires. The last two lie in its following attempt.
  */
 export const MOMENTS = [
   'entered',
   'prevoted',
   'all prevoted',
   'precommitted',
+  'tick',
   'timeout',
   'left',
   'prevoted again'
@@ -34,7 +35,7 @@ export interface Act {
   afterMs: number
   /** Tells proposals apart, and new ledgers. */
   variant: number
-  /** A vote is for this many attempts later. */
+  /** A vote or candidate is for this many attempts later. */
   ahead: number
   /** The Byzantine validators that take part, one bit each. */
   senders: number
@@ -61,6 +62,8 @@ export interface Move {
   /** The group of each honest validator. */
   groups: number[]
   tactics: Tactic[]
+  /** The honest validators that Byzantine proposals call slow, one bit each. It counts in attempt 0. */
+  accused: number
 }
 
 const GROUPS = 3
@@ -77,7 +80,7 @@ function actOf(kind: Kind, value: Value, moment: Moment): Act {
 
 function uniformMove(honest: number, acts: Act[], slow: number): Move {
   const tactic = { acts, slow: byKind(() => slow), serves: true, held: byKind(() => 0), heldMs: 0, restartAt: null }
-  return { groups: Array(honest).fill(0), tactics: Array(GROUPS).fill(tactic) }
+  return { groups: Array(honest).fill(0), tactics: Array(GROUPS).fill(tactic), accused: 0 }
 }
 
 /** The Byzantine validators are dead, and the network is as slow as it may be. */
@@ -115,7 +118,11 @@ export class Moves {
     const first = this.#tactic()
     // Groups that are treated nearly alike show which difference matters.
     const next = (): Tactic => (random.chance(0.5) ? this.#varyTactic(first) : this.#tactic())
-    return { groups: this.#groups(alike), tactics: [first, next(), next()] }
+    return { groups: this.#groups(alike), tactics: [first, next(), next()], accused: this.#accused() }
+  }
+
+  #accused(): number {
+    return this.#random.chance(0.5) ? 0 : this.#random.between(1, 2 ** this.#honest - 1)
   }
 
   #groups(alike: readonly number[] | undefined): number[] {
@@ -127,12 +134,14 @@ export class Moves {
     return places.map((place) => (place < few ? 1 : 0))
   }
 
-  vary({ groups, tactics }: Move): Move {
+  vary(move: Move): Move {
+    const { groups, tactics } = move
     const random = this.#random
+    if (random.chance(0.05)) return { ...move, accused: this.#accused() }
     const group = random.pick(groups)
     const varied = random.chance(0.3)
-      ? { groups: groups.with(random.between(0, groups.length - 1), random.between(0, GROUPS - 1)), tactics }
-      : { groups, tactics: tactics.with(group, this.#varyTactic(tactics[group]!)) }
+      ? { ...move, groups: groups.with(random.between(0, groups.length - 1), random.between(0, GROUPS - 1)) }
+      : { ...move, tactics: tactics.with(group, this.#varyTactic(tactics[group]!)) }
     return random.chance(0.4) ? this.vary(varied) : varied
   }
 
@@ -179,7 +188,7 @@ export class Moves {
       value: random.pick(random.chance(0.4) ? (['leading', 'nil'] as const) : VALUES),
       moment: random.chance(0.5) ? early : random.pick(MOMENTS),
       afterMs: random.chance(0.2) ? afterMs : 0,
-      variant: random.between(0, VARIANTS - 1),
+      variant: random.chance(0.3) ? 0 : random.between(0, VARIANTS - 1),
       ahead: random.chance(0.1) ? random.pick([1, 1, 2, 20]) : 0,
       senders: random.chance(0.8) ? ALL : random.between(1, ALL),
       isComplete: random.chance(0.85)

@@ -1,8 +1,9 @@
 import { liveFaults, quorumOf } from '../../../src/consensus/quorum.js'
 import { Random } from '../random.js'
 import type { Core } from '../world.js'
+import { type Finding, isWon, simplify } from './finding.js'
 import { Game, type Result, type Setting } from './game.js'
-import { type Finding, isWon, searchHalt, simplify } from './halt.js'
+import { searchHalt } from './halt.js'
 import { longestExclusion, msPerLedger, playDead, searchHarm, WARM_UP } from './slow.js'
 
 export const GOALS = ['halt', 'slow', 'exclude'] as const
@@ -67,9 +68,11 @@ function verdictOf(code: Core, goal: Goal, setting: Setting, result: Result): st
 /** Plays the finding once more, without the moves that it does not need, and returns its story. */
 export function tell(code: Core, goal: Goal, finding: Finding): string[] {
   const { end, attempts } = finding.result
-  const isAsGood = (result: Result): boolean => result.end === end && result.attempts >= attempts
-  const { setting, strategy } = goal === 'halt' ? simplify(code, finding, isAsGood) : finding
+  const harm = goal === 'halt' || isWon(finding.result) ? null : HARM[goal]
+  const isAsGood = (result: Result): boolean =>
+    result.end === end && (harm === null ? result.attempts >= attempts : harm(result) >= 0.95 * harm(finding.result))
+  const { setting, moves, strategyOf } = simplify(code, finding, isAsGood)
   const lines: string[] = []
-  new Game(code, setting, strategy(), (line) => lines.push(line)).play()
+  new Game(code, setting, strategyOf(moves), (line) => lines.push(line)).play()
   return lines
 }

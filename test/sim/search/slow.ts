@@ -1,7 +1,7 @@
 import type { Random } from '../random.js'
 import type { Core } from '../world.js'
+import { type Finding, isWon } from './finding.js'
 import { Game, type Result, type Setting, type Strategy } from './game.js'
-import { type Finding, isWon } from './halt.js'
 import { deadMove, type Move, Moves } from './moves.js'
 
 /** The honest validators get this many ledgers to learn whom not to wait for. */
@@ -35,8 +35,9 @@ export function playDead(code: Core, setting: Setting): Result {
   return new Game(code, setting, () => dead).play()
 }
 
-function strategyOf(policy: Policy): Strategy {
-  return ({ ledger, attempt }) => policy[ledger % policy.length]![Math.min(attempt, ATTEMPTS - 1)]!
+/** @param moves a flattened policy */
+function strategyOf(moves: readonly Move[]): Strategy {
+  return ({ ledger, attempt }) => moves[(ledger * ATTEMPTS + Math.min(attempt, ATTEMPTS - 1)) % moves.length]!
 }
 
 /** Evolves the policy that does the most `harm` over many ledgers. */
@@ -68,7 +69,7 @@ export function searchHarm(
   while (played < games && population[0]?.score !== Number.POSITIVE_INFINITY) {
     const isNew = played++ < 2 * POPULATION || random.chance(0.1)
     const policy = isNew ? Array.from({ length: random.between(1, 2) }, drawLedger) : vary(parent())
-    const result = new Game(code, setting, strategyOf(policy)).play()
+    const result = new Game(code, setting, strategyOf(policy.flat())).play()
     const score = isWon(result) ? Number.POSITIVE_INFINITY : harm(result)
     // A policy replaces its equal, so that the population drifts across plateaus and stays varied.
     const rank = population.findIndex((member) => member.score <= score)
@@ -77,5 +78,5 @@ export function searchHarm(
     population.splice(POPULATION)
   }
   const { policy, result } = population[0]!
-  return { setting, strategy: () => strategyOf(policy), result, games: played }
+  return { setting, moves: policy.flat(), strategyOf, result, games: played }
 }

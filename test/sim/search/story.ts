@@ -10,6 +10,7 @@ export class Story {
   readonly #clock: Clock
   readonly #tell: (line: string) => void
   readonly #ledgers: Hash[] = []
+  #seq = 0
 
   constructor(cast: Cast, clock: Clock, tell: (line: string) => void) {
     this.#cast = cast
@@ -18,14 +19,15 @@ export class Story {
   }
 
   note(text: string): void {
-    this.#tell(`${String(this.#clock.nowMs).padStart(8)} ms  ${text}`)
+    this.#tell(`${this.#clock.nowMs.toFixed(0).padStart(8)} ms  ${text}`)
   }
 
   began(seq: number, attempt: number, honest: readonly Validator[]): void {
+    this.#seq = seq
     const { unl } = this.#cast.config
     const led = attempt === 0 ? '' : `, coordinator ${this.#who(unl[(seq + attempt) % unl.length]!)}`
     const bound = honest.flatMap(({ key, lock }) => {
-      if (lock === null) return []
+      if (lock?.ledger.header.seq !== seq) return []
       const how = lock.prevotes === null ? 'pledged to' : `locked in ${lock.attempt} on`
       return [`; ${this.#who(key)} ${how} ${this.#what(lock.ledger.hash)}`]
     })
@@ -34,8 +36,10 @@ export class Story {
 
   /** @param to the only recipient of a Byzantine message */
   said(message: Message, to?: PublicKey): void {
-    const from = this.#who(placeOf(message).validator)
-    this.note(`${to === undefined ? from : `  ${from} to ${this.#who(to)}`}: ${this.#describe(message)}`)
+    const { validator, seq } = placeOf(message)
+    const from = this.#who(validator)
+    const of = seq === this.#seq ? '' : ` (seq ${seq})`
+    this.note(`${to === undefined ? from : `  ${from} to ${this.#who(to)}`}: ${this.#describe(message)}${of}`)
   }
 
   held(kind: string, from: PublicKey, to: PublicKey, ms: number): void {
@@ -53,9 +57,9 @@ export class Story {
 
   #describe(message: Message): string {
     if (message.type === 'proposal') {
-      const { validator, seq, hash } = message.proposal
+      const { validator, seq, hash, slow = [] } = message.proposal
       const variant = [...Array(VARIANTS).keys()].find((each) => idOfProposal(validator, seq, each) === hash)
-      return `proposal${"'".repeat(variant ?? 0)} for seq ${seq}`
+      return `proposal${"'".repeat(variant ?? 0)}${slow.map((key) => `, ${this.#who(key)} is slow`).join('')}`
     }
     if (message.type === 'vote') {
       const { kind, hash, attempt } = message.vote

@@ -37,6 +37,11 @@ export function proposalOf(validator: PublicKey, tip: Setup['tip'], variant = 0)
   return { hash, validator, seq, lcl: tip.hash, timeMs: seq, result: RESULT, users: [], inputs: [], wishes: [] }
 }
 
+/** The field of a proposal that names slow validators is absent without any. */
+export function naming(slow: PublicKey[]): Pick<Proposal, 'slow'> {
+  return slow.length > 0 ? { slow } : {}
+}
+
 export function placeOf(message: Message): { validator: PublicKey; seq: number; attempt: number } {
   if (message.type === 'proposal')
     return { validator: message.proposal.validator, seq: message.proposal.seq, attempt: 0 }
@@ -125,7 +130,7 @@ export class Validator {
       const event = this.#queue.shift()
       if (event === undefined) break
       if (event.type === 'proposal') this.proposals.set(event.proposal.hash, event.proposal)
-      effects = this.core.step(event)
+      effects = this.core.step(event, this.#around.clock.nowMs)
     }
     this.#isRunning = false
   }
@@ -134,7 +139,12 @@ export class Validator {
     const { core, key: validator } = this
     switch (effect.type) {
       case 'propose': {
-        const proposal = { ...proposalOf(validator, core.tip), seq: effect.seq, lcl: effect.lcl }
+        const proposal = {
+          ...proposalOf(validator, core.tip),
+          seq: effect.seq,
+          lcl: effect.lcl,
+          ...naming(effect.slow)
+        }
         this.#journalFor(effect.seq).proposal = proposal
         this.#say({ type: 'proposal', proposal })
         break
@@ -188,12 +198,13 @@ export class Validator {
     this.#around.broadcast(this, message, false)
   }
 
-  /** The proposal, the messages of `attempt`, and the precommit of the lock. */
+  /** The proposal, the messages of `attempt`, the votes of the attempt before, and the precommit of the lock. */
   #stillCounting(attempt: number): Message[] {
     const ofLock = this.#said.findLast(
       (said) => said.type === 'vote' && said.vote.kind === 'precommit' && said.vote.hash !== null
     )
-    return this.#said.filter((said) => said.type === 'proposal' || said === ofLock || placeOf(said).attempt === attempt)
+    const isRecent = (said: Message): boolean => placeOf(said).attempt >= attempt - (said.type === 'vote' ? 1 : 0)
+    return this.#said.filter((said) => said.type === 'proposal' || said === ofLock || isRecent(said))
   }
 
   #journalFor(seq: number): Journal {
