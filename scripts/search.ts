@@ -3,7 +3,7 @@ import { importBundled } from '../test/sim/bundle.js'
 import { parseOptions, readCount, refuse } from './options.js'
 
 const USAGE = `usage: npm run search -- [--goal halt|slow|exclude] [--n 4,5,7] [--wire 5,6] [--seed 1] [--count 1]
-         [--games 2000] [--setting JSON] [--story]`
+         [--games 2000] [--setting JSON] [--mutant TEXT] [--story]`
 
 const { values } = parseOptions(USAGE, {
   options: {
@@ -14,10 +14,11 @@ const { values } = parseOptions(USAGE, {
     count: { type: 'string', default: '1' },
     games: { type: 'string' },
     setting: { type: 'string', default: '{}' },
+    mutant: { type: 'string' },
     story: { type: 'boolean', default: false }
   }
 })
-const { CORE, GOALS, isWon, search, summarize, tell } =
+const { CORE, GOALS, isWon, loadMutant, SEARCH_MUTANTS, search, summarize, tell } =
   await importBundled<typeof import('../test/sim/search/index.js')>('test/sim/search/index.ts')
 
 const goal = GOALS.find((each) => each === values.goal) ?? refuse(`--goal is one of ${GOALS.join(', ')}`)
@@ -27,7 +28,15 @@ const first = readCount(values.seed, 'seed')
 const count = readCount(values.count, 'count', 1)
 const games = readCount(values.games ?? (goal === 'halt' ? '2000' : '200'), 'games', 1)
 const override = JSON.parse(values.setting)
-const code = CORE
+const code = values.mutant === undefined ? CORE : await loadMutant(findMutant(values.mutant))
+
+function findMutant(text: string): (typeof SEARCH_MUTANTS)[number] {
+  const names = SEARCH_MUTANTS.map(({ name }) => name).join('\n')
+  return (
+    SEARCH_MUTANTS.find(({ name }) => name.includes(text)) ??
+    refuse(`--mutant is part of one of these names:\n${names}`)
+  )
+}
 
 for (let seed = first; seed < first + count; seed++) {
   for (const n of sizes) {

@@ -333,7 +333,7 @@ const ENTRY = "export { Consensus } from './consensus.js'; export { closeLedger,
  *
  * @throws Error when a text to replace is not there: the mutant must then be brought up to date
  */
-export async function loadMutant(mutant: Mutant): Promise<Core> {
+export async function loadMutant(mutant: Pick<Mutant, 'replacements'>): Promise<Core> {
   const mutated = applyReplacements('src/consensus', mutant.replacements)
   const mutate: Plugin = {
     name: 'mutate',

@@ -1,6 +1,9 @@
 import { CORE, hunt, loadMutant, MUTANTS, simulate } from './index.js'
 import { type Killer, readKillers } from './killers.js'
 import type { Mutant } from './mutants.js'
+import { isWon } from './search/finding.js'
+import { huntBySearch, SEARCH_MUTANTS, type SearchMutant } from './search/mutants.js'
+import { search } from './search/search.js'
 import { UNIT_MUTANTS, type UnitMutant } from './unit-mutants.js'
 import { findFailingTest, UNNAMED } from './unit-runner.js'
 import { huntWhole, loadProgram, simulateWhole, WHOLE_MUTANTS, WHOLE_SEEDS_MAX } from './whole/index.js'
@@ -30,6 +33,13 @@ async function judgeCore(mutant: Mutant): Promise<Verdict> {
   if (found === null) return { killer: null, by: `none of ${mutant.seedsMax} seeds` }
   const { seed, violation } = found
   return verdictOf(seed, `seed ${seed}: ${violation?.kind}`, simulate(CORE, seed).violation === null)
+}
+
+async function judgeSearch(mutant: SearchMutant): Promise<Verdict> {
+  const found = huntBySearch(await loadMutant(mutant), mutant)
+  if (found === null) return { killer: null, by: 'by no search' }
+  const { seed, games, end } = found
+  return verdictOf(seed, `search, seed ${seed}, game ${games}: ${end}`, !isWon(search(CORE, found).result))
 }
 
 async function judgeWhole(mutant: WholeMutant): Promise<Verdict> {
@@ -62,6 +72,7 @@ async function judgeUnit({ name, replacements, test }: UnitMutant): Promise<Verd
 
 const TRIALS = [
   ...MUTANTS.map((mutant) => ({ kind: 'core', name: mutant.name, judge: () => judgeCore(mutant) })),
+  ...SEARCH_MUTANTS.map((mutant) => ({ kind: 'search', name: mutant.name, judge: () => judgeSearch(mutant) })),
   ...WHOLE_MUTANTS.map((mutant) => ({ kind: 'whole', name: mutant.name, judge: () => judgeWhole(mutant) })),
   ...UNIT_MUTANTS.map((mutant) => ({ kind: 'unit', name: mutant.name, judge: () => judgeUnit(mutant) }))
 ]

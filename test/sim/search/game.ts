@@ -34,11 +34,11 @@ export interface View {
   ledger: number
   attempt: number
   isTimely: boolean
-  /** The locks, pledges and provable quorums, without the names of ledgers and the numbers of attempts. */
+  /** The locks, pledges, provable quorums and who runs ahead, without names of ledgers and numbers of attempts. */
   state: string
   /** Equal for honest validators that are bound to the same ledger. */
   alike: number[]
-  /** Grows with the ledgers that compete, and with the validators that are locked against the newest lock. */
+  /** Grows with the ledgers that compete, with locks against the newest lock, and when a few run ahead. */
   discord: number
 }
 
@@ -60,9 +60,9 @@ interface Round {
 }
 
 /** The network becomes timely by then, even if the attacker has kept the validators in an early attempt. */
-const TIMELY_BY_MS = 15_000
-/** No timeout is half as long. */
-const STANDSTILL_MS = 45_000
+const TIMELY_BY_MS = 30_000
+/** Longer than all timeouts of one attempt together. */
+const STANDSTILL_MS = 120_000
 /** A node that is behind waits this long before it fetches ledgers. */
 const PATIENCE_MS = 300
 
@@ -218,11 +218,19 @@ export class Game implements Surroundings {
     const bound = locks.map((lock) => (lock ? name(lock.ledger.hash, lock.prevotes?.attempt ?? -2) : '-'))
     const locked = locks.flatMap((lock) => (lock?.prevotes ? [lock] : [])).sort((a, b) => b.attempt - a.attempt)
     const outdated = locked.filter(({ ledger }) => ledger.hash !== locked[0]!.ledger.hash).length
+    const isInStep = this.#honest.map(({ journal }) => {
+      const last = journal?.votes.at(-1)
+      return last?.kind === 'precommit' && last.attempt === attempt - 1
+    })
     const spare = this.#setting.n - this.#cast.quorum
+    const isAhead = isInStep.filter(Boolean).length <= spare
     return {
       discord:
-        Math.min(2, hashes.filter(Boolean).length) + Math.min(spare, locked.length) + 2 * Math.min(spare, outdated),
-      state: `${bound.join()} ${provable.map((set) => name(set.hash, set.attempt)).join()}`,
+        Math.min(2, hashes.filter(Boolean).length) +
+        Math.min(spare, locked.length) +
+        2 * Math.min(spare, outdated) +
+        (isAhead ? 2 : 0),
+      state: `${bound.join()} ${isAhead ? isInStep.map(Number).join('') : ''} ${provable.map((set) => name(set.hash, set.attempt)).join()}`,
       alike: locks.map((lock) => hashes.indexOf(lock?.ledger.hash))
     }
   }

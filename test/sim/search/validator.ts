@@ -109,7 +109,7 @@ export class Validator {
     const { core } = this
     if (seq === core.seq && attempt <= core.attempt + NEAR_ATTEMPTS) this.#heard.add(message)
     const isSurplus = message.type === 'vote' && message.vote.kind === 'prevote' && core.hasPrevoteQuorum(seq, attempt)
-    if (message.type === 'vote' && (isSurplus || seq === core.tip.seq)) {
+    if (message.type === 'vote' && (isSurplus || seq < core.seq)) {
       this.step({ type: 'late-vote', validator: message.vote.validator })
     } else this.step(message)
   }

@@ -1,0 +1,53 @@
+import { seedsToTry } from '../killers.js'
+import type { Replacement } from '../replacements.js'
+import type { Core } from '../world.js'
+import { isWon } from './finding.js'
+import { type Search, search } from './search.js'
+
+/** A core that lacks a rule for progress. The searching attacker must halt it, without being told how. */
+export interface SearchMutant {
+  name: string
+  /** Files are relative to src/consensus. */
+  replacements: Replacement[]
+  where: Pick<Search, 'n' | 'wire' | 'override'>
+}
+
+const NO_NOMINATIONS = { file: 'decision.ts', from: '} else if (this.#valid === null) return', to: '} else return' }
+const NO_WAIT = {
+  file: 'coordination.ts',
+  from: 'if (valid?.attempt === attempt - 1) return false',
+  to: 'if (attempt > 0) return false'
+}
+const ALWAYS_OPEN = { file: 'coordination.ts', from: 'votes.attemptReachedBy(quorum) >= attempt ||', to: 'true ||' }
+const NIL_STAYS = {
+  file: 'vote-book.ts',
+  from: '? vote.attempt + 1 : vote.attempt',
+  to: '? vote.attempt : vote.attempt'
+}
+
+const FOUR = { n: 4, wire: 6 }
+
+export const SEARCH_MUTANTS: SearchMutant[] = [
+  {
+    name: 'attempts as in release 0.2',
+    replacements: [NO_NOMINATIONS, NO_WAIT, ALWAYS_OPEN, NIL_STAYS],
+    where: { n: 4, wire: 5 }
+  },
+  { name: 'valid values not nominated', replacements: [NO_NOMINATIONS], where: FOUR },
+  { name: 'coordinator does not wait for nominations', replacements: [NO_WAIT], where: FOUR },
+  { name: 'attempt opens without a quorum', replacements: [ALWAYS_OPEN], where: FOUR },
+  { name: 'precommit for nil does not give its attempt up', replacements: [NIL_STAYS], where: FOUR }
+]
+
+const GAMES = 2000
+const SEEDS_MAX = 10
+
+/** @returns the first search that wins against `code`, with as many games as it has needed, or null */
+export function huntBySearch(code: Core, { name, where }: SearchMutant): (Search & { end: string }) | null {
+  for (const seed of seedsToTry(name, 1, SEEDS_MAX, () => true)) {
+    const request: Search = { goal: 'halt', seed, games: GAMES, ...where }
+    const { result, games } = search(code, request)
+    if (isWon(result)) return { ...request, games, end: result.end }
+  }
+  return null
+}
