@@ -62,7 +62,9 @@ export const HOTPOCKET_MUTANTS: Mutant[] = [
   outputsMutant(
     'one false output drops the true ones',
     'whole.support < needed &&',
-    'whole.support < results.length &&'
+    'whole.support < results.length &&',
+    ({ n, quorum, byzantine, differingRate, ownOutputsRate, changeEveryMs }) =>
+      byzantine > 0 && byzantine <= n - quorum && differingRate + ownOutputsRate + changeEveryMs === 0
   ),
   outputsMutant(
     'a state needs only a majority',
