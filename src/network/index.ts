@@ -11,10 +11,10 @@ export {
   RequestError,
   type RequestErrorCode
 } from './errors.js'
+export type { Handicap } from './handicaps.js'
 export { DEFAULT_LIMITS, type NetworkLimits } from './limits.js'
 export { createNetwork, type Network, openNetwork } from './network.js'
 export { DUPLICATE_KEY_ADVICE } from './peers/duplicate-keys.js'
-export type { Handicap } from './peers/handicaps.js'
 export { askForInvitation, MAX_INVITATION_BYTES } from './protocols/invitation.js'
 export type { RequestOptions } from './requests/client.js'
 export type { HandlerOptions, RequestHandler } from './requests/server.js'

@@ -2,8 +2,8 @@ import type { Logger } from 'pino'
 import type { Hash, PublicKey } from '../consensus/types.js'
 import { WIRE } from '../consensus/wire.js'
 import type { KeyPair } from '../crypto/index.js'
+import type { Handicap } from './handicaps.js'
 import type { NetworkLimits } from './limits.js'
-import type { Handicap } from './peers/handicaps.js'
 
 export type Role = 'validator' | 'observer'
 

@@ -1,10 +1,19 @@
-import type { Handicap } from '../../network/index.js'
-import type { NodeView } from './node-view.js'
+import type { Handicap, Network } from '../../network/index.js'
+import type { ConsensusDriver } from '../consensus/consensus-driver.js'
+import type { Programs } from '../deploy/programs.js'
+import type { Backlog } from '../execution/backlog.js'
+import type { Executor } from '../execution/executor.js'
 
 /** A shorter backlog is executed before anybody would call the wait a standstill. */
 const BACKLOG_MS = 5000
 
-type Parts = Pick<NodeView, 'driver' | 'executor' | 'programs' | 'backlog' | 'network'>
+interface Parts {
+  driver: Pick<ConsensusDriver, 'silenceCauses'>
+  executor: Pick<Executor, 'diverged'>
+  programs: Pick<Programs, 'problem'>
+  backlog: Pick<Backlog, 'lagMs'>
+  network: Pick<Network, 'updateSelf'>
+}
 
 /** Finds what keeps this node from voting, or would if it were a validator, and keeps its peers informed. */
 export class OwnHandicaps {

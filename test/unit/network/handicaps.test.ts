@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
 import { Status } from '../../../src/codec/pb/network.js'
-import { encodeHandicaps } from '../../../src/network/peers/handicaps.js'
+import { encodeHandicaps } from '../../../src/network/handicaps.js'
 import { decodeStatus } from '../../../src/network/protocols/status-exchange.js'
 
 const told = (handicaps: number) => decodeStatus(Status.encode({ lcl: new Uint8Array(32), handicaps })).handicaps
