@@ -129,8 +129,9 @@ export interface RekeyResult {
 /**
  * Gives a copied contract directory its own key pair. The caller ensures that no node runs on it.
  *
- * The new key joins the UNL. The old key's peer store and journal are dropped, while ledgers and state stay. In a
- * single-node network that has never run, the new key replaces the old key, which would never vote.
+ * The new key joins the UNL. The old key's journal is dropped. The peer store stays with the ledgers and the state,
+ * because no peer dials the new key, and `peers` may name nobody who still runs. In a single-node network that has never
+ * run, the new key replaces the old key, which would never vote.
  */
 export async function replaceKey(dir: string): Promise<RekeyResult> {
   const { text } = await readConfigText(dir)
@@ -144,7 +145,7 @@ export async function replaceKey(dir: string): Promise<RekeyResult> {
   const next = { ...value, ...keyFieldsOf(keys), unl }
   checkConfig(next)
   // The journal is removed first, so that a crash never leaves the new key with the old key's journal.
-  const dropped = history.filter((name) => name === 'peers' || name.startsWith('journal'))
+  const dropped = history.filter((name) => name.startsWith('journal'))
   for (const name of dropped) await removeAll(join(contractPaths(dir).hist, name))
   await writeConfig(dir, next)
   return { oldPublicKey, publicKey: keys.publicKey, unl, dropped }

@@ -144,9 +144,12 @@ export function addDirectoryCommands(program: Command): void {
     .action(runNew)
   program
     .command('rekey <dir>')
-    .description("Give a copied contract directory its own keys, and drop the old key's peer store and journal.")
+    .description('Give a stopped node or a copied directory a new key, and drop the old key and its journal.')
     .option('--json', 'print JSON')
-    .addHelpText('after', '\nExample:\n  cp -r node1 node2 && hp-p2p rekey ./node2')
+    .addHelpText(
+      'after',
+      '\nThe old key cannot be brought back. If no other node has it, `unl remove` it first.\n\nExample:\n  cp -r node1 node2 && hp-p2p rekey ./node2'
+    )
     .action(runRekey)
   program
     .command('forget-votes <dir>')

@@ -6,7 +6,7 @@ import type { PublicKey } from '../../consensus/types.js'
 import { beginJournal } from '../consensus/journal-note.js'
 
 /**
- * Gives a contract directory a new key pair, and drops the old key's peer store and journal. The caller ensures that no
+ * Gives a contract directory a new key pair, and drops the old key's journal. The caller ensures that no
  * node runs on it.
  */
 export async function rekeyContractDir(dir: string): Promise<RekeyResult> {

@@ -68,8 +68,8 @@ describe('replaceKey', () => {
 
     expect(result.oldPublicKey).toBe(old.publicKey)
     expect(result.publicKey).not.toBe(old.publicKey)
-    expect(result.dropped.sort()).toEqual(['journal', 'journal.1', 'peers'])
-    expect(await readdir(join(dir, 'hist'))).toEqual(['ledgers'])
+    expect(result.dropped.sort()).toEqual(['journal', 'journal.1'])
+    expect(await readdir(join(dir, 'hist'))).toEqual(['ledgers', 'peers'])
     expect(await readdir(join(dir, 'state'))).toEqual(['data'])
     expect(await readdir(join(dir, 'cfg'))).toEqual(['hp.cfg'])
     expect(await modeOf(join(dir, 'cfg', 'hp.cfg'))).toBe(0o600)
