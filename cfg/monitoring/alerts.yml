@@ -16,7 +16,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.instance }} closes no ledgers"
-          description: "`hp-p2p status` names the missing and the silent validators."
+          description: "`hp-p2p status` names the validators that do not vote, and the remedies."
 
       - alert: HpDiverged
         expr: hp_p2p_sync_state{state="diverged"} == 1
@@ -56,6 +56,14 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has no link to validator {{ $labels.validator }}"
           description: "`hp-p2p peers` shows the last error."
+
+      - alert: HpValidatorSilent
+        expr: hp_p2p_validator_not_voting == 1 and hp_p2p_validator_connected == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} gets no votes of the connected validator {{ $labels.validator }}"
+          description: "`hp-p2p status` says why."
 
       - alert: HpValidatorLate
         expr: |

@@ -34,14 +34,18 @@ export interface QuorumStatus {
   missing: PublicKey[]
 }
 
-/** A validator that does not vote, as far as this node can tell. */
-export interface Absentee {
+/** What is wrong with a validator, as far as this node can tell. */
+export interface Finding {
   publicKey: PublicKey
-  /** Other validators reach an `unreachable` validator, and none reaches one that is `down`. A `frozen` one is connected. */
-  cause: 'down' | 'unreachable' | 'banned' | 'too-old' | 'frozen' | 'lagging' | 'silent'
   /** Completes a sentence that begins with the validator's name. */
   found: string
   remedy: string
+}
+
+/** A validator that does not vote. */
+export interface Absentee extends Finding {
+  /** Other validators reach an `unreachable` validator, and none reaches one that is `down`. A `frozen` one is connected. */
+  cause: 'down' | 'unreachable' | 'banned' | 'too-old' | 'frozen' | 'lagging' | 'silent'
 }
 
 export interface PaceStatus {
@@ -89,6 +93,8 @@ export interface NodeStatus {
   whyMissing?: Record<PublicKey, string>
   /** The validators that do not vote, which may include this node. Older nodes do not send this field. */
   notVoting?: Absentee[]
+  /** The validators that ledgers do not wait for, which may include this node. Older nodes do not send this field. */
+  slow?: Finding[]
   peers: number
   /** Connections of users to this node. */
   users: number

@@ -19,6 +19,7 @@ import { printable, printLine, printNote, printValue } from './output.js'
 
 const POLL_MS = 200
 const DEFAULT_WAIT_S = 60
+const FORCE_ADVICE = ' (--force does it all the same)'
 
 export interface WishOptions {
   force?: boolean
@@ -100,7 +101,7 @@ async function ask(dir: string, wish: ConfigWish, force: boolean): Promise<NodeA
   } catch (error) {
     if (!(error instanceof AdminError)) throw error
     const exitCode = error.code === 'not-reachable' ? EXIT.notReachable : EXIT.failed
-    const advice = error.code === 'refused' ? ' (--force does it all the same)' : ''
+    const advice = error.code === 'refused' ? FORCE_ADVICE : ''
     return { ...none, outcome: 'failed', error: `${error.message}${isFinal(error) ? '' : advice}`, exitCode }
   }
 }
@@ -110,7 +111,7 @@ async function askPatiently(dir: string, wish: ConfigWish, force: boolean, endMs
   for (let isFirst = true; ; isFirst = false) {
     const answer = await ask(dir, wish, force)
     if (!answer.error?.includes(NOT_READY_YET) || Date.now() >= endMs) return answer
-    if (isFirst) printNote(`waiting: ${printable(answer.error)}`)
+    if (isFirst) printNote(`waiting: ${printable(answer.error.replace(FORCE_ADVICE, ''))}`)
     await delay(POLL_MS)
   }
 }

@@ -1,4 +1,4 @@
-import type { AdminSource, DoctorCheck, NodeStatus, PeerRow, PendingChangeView } from '../admin/index.js'
+import type { Absentee, AdminSource, DoctorCheck, NodeStatus, PeerRow, PendingChangeView } from '../admin/index.js'
 import type { ConfigNumber, Hash, PublicKey } from '../consensus/types.js'
 import type { LogEntry, LogSource } from '../logs/index.js'
 
@@ -14,6 +14,10 @@ export interface Member
   publicKey: PublicKey
   isSelf: boolean
   isValidator: boolean
+  /** Ledgers do not wait for this validator. */
+  isSlow: boolean
+  /** Why this validator does not vote, or null. */
+  absence: Absentee['cause'] | null
   /** The recent ledgers, oldest first. */
   participation: Participation[]
 }

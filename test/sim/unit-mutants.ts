@@ -1,4 +1,5 @@
 import { FETCH_MUTANTS } from './fetch-mutants.js'
+import { OPERATOR_MUTANTS } from './operator-mutants.js'
 import { OUTPUT_UNIT_MUTANTS } from './output-mutants.js'
 import type { Replacement } from './replacements.js'
 import { TRUST_MUTANTS } from './trust-mutants.js'
@@ -13,6 +14,7 @@ export interface UnitMutant {
 }
 
 export const UNIT_MUTANTS: UnitMutant[] = [
+  ...OPERATOR_MUTANTS,
   ...TRUST_MUTANTS,
   ...FETCH_MUTANTS,
   ...OUTPUT_UNIT_MUTANTS,

@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import { type Absentee, adminRequest, type NodeStatus } from '../../admin/index.js'
+import { adminRequest, type Finding, type NodeStatus } from '../../admin/index.js'
 import { loadConfig } from '../../config/index.js'
 import { formatCount } from '../../format.js'
 import { identify } from '../identity.js'
@@ -38,7 +38,7 @@ function formatReason(reason: string | undefined): string {
   return reason === undefined ? '' : ` (${reason})`
 }
 
-function formatFinding(status: NodeStatus, { publicKey, found, remedy }: Omit<Absentee, 'cause'>): string[] {
+function formatFinding(status: NodeStatus, { publicKey, found, remedy }: Finding): string[] {
   return [`${publicKey}${publicKey === status.publicKey ? ' (this node)' : ''} ${found}`, `-> ${remedy}`]
 }
 
@@ -57,6 +57,7 @@ function formatStatus(status: NodeStatus): string {
       ]
     ],
     ['not voting', (status.notVoting ?? []).flatMap((absentee) => formatFinding(status, absentee))],
+    ['slow', (status.slow ?? []).flatMap((finding) => formatFinding(status, finding))],
     ['peers', String(status.peers)],
     ['users', `${status.users} connected, ${formatCount(status.pendingInputs, 'input')} waiting`],
     ['pace', `${pace.ledgersPerMinute.toFixed(1)} ledgers a minute, the last in ${formatMs(pace.lastLedgerMs)}`],

@@ -9,6 +9,8 @@ export function statusOf(member: Member, isHalted: boolean): { tone: Tone; word:
   const recent = member.participation.slice(-LATE_LEDGERS)
   // A validator's messages may arrive through other peers.
   if (!member.connected && (isHalted || recent.at(-1) !== 'included')) return { tone: 'bad', word: 'absent' }
+  if (member.absence === 'silent' || member.absence === 'frozen') return { tone: 'bad', word: member.absence }
+  if (member.isSlow && !isHalted) return { tone: 'warn', word: 'slow' }
   if (member.synced === false) return { tone: 'warn', word: 'behind' }
   if (!member.isValidator) return { tone: 'plain', word: 'following' }
   if (isHalted || recent.length === 0) return { tone: 'plain', word: 'waiting' }

@@ -13,6 +13,7 @@ export async function sendWish(wish: ConfigWish): Promise<string> {
   if (outcome === 'not-counted') throw new Error('This node is an observer. Only validators can ask for changes.')
   if (outcome === 'taken-back') return 'This node no longer asks for the change.'
   if (change === null) return 'This is in force.'
+  if (change.heldBack !== undefined) return `This node holds the change back, because ${change.heldBack}.`
   const lacking = change.needed - change.supporters.length
   return lacking > 0
     ? `This node asks for the change. It needs ${lacking} more of the validators.`
@@ -47,6 +48,8 @@ async function withdraw(wish: ConfigWish, opposite: ConfigWish): Promise<string>
 export function PendingChanges({ overview: { pending, settings, role }, details }: Snapshot) {
   const [outcome, run] = useAction()
   if (pending.length === 0) return null
+  const describe = ({ wish, heldBack }: PendingChangeView): string =>
+    explain(wish, settings).text + (heldBack === undefined ? '' : `. This node holds it back, because ${heldBack}.`)
   const action = ({ wish, own }: PendingChangeView) => {
     const { text, opposite } = explain(wish, settings)
     if (details === null || role !== 'validator' || opposite === undefined) return null
@@ -66,7 +69,7 @@ export function PendingChanges({ overview: { pending, settings, role }, details 
         rows={pending}
         keyOf={({ wish }) => JSON.stringify(wish)}
         columns={[
-          ['Change', ({ wish }) => <Prose text={explain(wish, settings).text} />, 'text'],
+          ['Change', (change) => <Prose text={describe(change)} />, 'text'],
           ['Support', ({ supporters, needed }) => `${supporters.length} of ${needed}`],
           ['', action, 'number']
         ]}

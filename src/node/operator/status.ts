@@ -14,6 +14,7 @@ import { pendingChanges, viewConfig, viewUnl } from './membership.js'
 import { type NodeView, quorumStatus, recoveryWarnings, validatorsPresent } from './node-view.js'
 import { createOperations } from './operations.js'
 import { describeDiverged, setupWarnings } from './setup-warnings.js'
+import { findSlow } from './slow-validators.js'
 import { describeStandstill, findStandstill, type Standstill } from './standstill.js'
 import { findStateRoot } from './state-diff.js'
 
@@ -53,6 +54,7 @@ function statusOf(node: NodeView): NodeStatus {
   const served = users.server?.status()
   // The standstill is computed once, so that the sync state and the warnings cannot disagree.
   const standstill = findStandstill(node)
+  const notVoting = findAbsentees(node, standstill !== null)
   return {
     version: VERSION,
     publicKey: node.publicKey,
@@ -73,7 +75,8 @@ function statusOf(node: NodeView): NodeStatus {
           inUnl && !connected && lastError !== null ? [[publicKey, lastError]] : []
         )
     ),
-    notVoting: findAbsentees(node, standstill !== null),
+    notVoting,
+    slow: findSlow(node, notVoting),
     peers: network.peers().filter((peer) => peer.connected).length,
     users: served?.connections ?? 0,
     pendingInputs: node.users.pending.size,

@@ -117,7 +117,10 @@ export class Voters {
   #shouldBeHeard(peer: PeerInfo): boolean {
     if (!peer.inUnl) return false
     if (peer.handicaps === null) return true
-    return connectedMs(peer) > this.#windowMs && (this.#isStill || this.#node.closes.lastTookMs !== null)
+    const { closes, driver } = this.#node
+    // The messages of a slow validator come too late to be heard, but a ledger that needs them waits.
+    const hasMissed = this.#isStill || (closes.lastTookMs !== null && !driver.slowValidators.includes(peer.publicKey))
+    return hasMissed && connectedMs(peer) > this.#windowMs
   }
 
   #peer(key: PublicKey): PeerInfo {

@@ -1,6 +1,7 @@
 import { expect, it, vi } from 'vitest'
 import { findAbsentees } from '../../../src/node/operator/absentees.js'
 import { OwnHandicaps } from '../../../src/node/operator/own-handicaps.js'
+import { findSlow } from '../../../src/node/operator/slow-validators.js'
 import { createRig, key, SELF, synced, TIP, unlOf } from './operator-rig.js'
 
 const NEVER = Number.POSITIVE_INFINITY
@@ -53,6 +54,20 @@ it('advises to forget votes only when ledgers stand and no return of a validator
   expect(remedy(true)).toMatch(/forget-votes/)
 })
 
+it('names slow validators, which still count as voting, but not one that has just gone', async () => {
+  const { node, driver, facts } = await createRig({ unl: unlOf(4), peers: synced(1, 2) })
+  driver.slowValidators = unlOf(4)
+  facts[key(1)] = { heardAgoMs: NEVER }
+  facts[key(2)] = { relayed: true, latencyMs: 310.2 }
+  const absentees = findAbsentees(node, false)
+  expect(absentees).toMatchObject([{ publicKey: key(3) }])
+  expect(findSlow(node, absentees)).toMatchObject([
+    { publicKey: SELF, found: expect.stringContaining('without its proposals') },
+    { publicKey: key(1), remedy: expect.stringContaining('more processor time') },
+    { found: expect.stringContaining('310 ms, through a relay'), remedy: expect.stringContaining('forward its port') }
+  ])
+})
+
 it('a node tells its peers when its handicaps change, though no ledger closes', () => {
   const parts = {
     driver: { silenceCauses: [] },
@@ -62,7 +77,7 @@ it('a node tells its peers when its handicaps change, though no ledger closes', 
     network: { updateSelf: vi.fn() }
   }
   const handicaps = new OwnHandicaps()
-  handicaps.connect(parts as unknown as Parameters<OwnHandicaps['connect']>[0])
+  handicaps.connect(parts)
   handicaps.look()
   expect(parts.network.updateSelf).not.toHaveBeenCalled()
   parts.executor.diverged = parts.programs.problem = 'words'

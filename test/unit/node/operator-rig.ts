@@ -48,7 +48,7 @@ export async function createRig({ unl, peers = {}, threshold = 67 }: Setting) {
     return {
       ...{ publicKey, connected, isResponsive: connected, inUnl: agreed.unl.includes(publicKey) },
       ...{ seq: peers[publicKey] ?? null, handicaps: connected ? [] : null, connectedSince: Date.now() - 600_000 },
-      ...{ lastError: null, lastWireVersion: null, bannedUntil: null },
+      ...{ lastError: null, lastWireVersion: null, bannedUntil: null, relayed: false, latencyMs: 2 },
       unreached: agreed.unl.filter((other) => other !== SELF && !(other in peers)),
       ...facts[publicKey]
     }
@@ -61,6 +61,7 @@ export async function createRig({ unl, peers = {}, threshold = 67 }: Setting) {
       isValidator: unl.includes(SELF),
       quorum: quorumOf(unl.length, threshold),
       tip: { seq: TIP },
+      slowValidators: [] as PublicKey[],
       heardWithin: (ms: number) => validators().filter((each) => (facts[each]?.heardAgoMs ?? 0) < ms)
     },
     network: { connected: () => Object.keys(peers), peer },

@@ -1,13 +1,13 @@
-import type { DoctorCheck, NodeStatus } from '../../../admin/index.js'
+import type { DoctorCheck, Finding, NodeStatus } from '../../../admin/index.js'
 import { check } from './check.js'
 
-/** Checks whether enough validators vote, and names each one that does not. */
+/** Checks whether enough validators vote, and names each one that does not, or is slow. */
 export function examineQuorum(status: NodeStatus): DoctorCheck[] {
-  const name = (key: string): string => (key === status.publicKey ? `${key} (this node)` : key)
-  const absent = (status.notVoting ?? []).map(({ publicKey, found, remedy }) =>
-    check('not voting', 'warning', `${name(publicKey)} ${found}`, remedy)
-  )
-  return [countVoters(status), ...absent]
+  const warn = (name: string, findings: Finding[] = []): DoctorCheck[] =>
+    findings.map(({ publicKey, found, remedy }) =>
+      check(name, 'warning', `${publicKey}${publicKey === status.publicKey ? ' (this node)' : ''} ${found}`, remedy)
+    )
+  return [countVoters(status), ...warn('not voting', status.notVoting), ...warn('slow', status.slow)]
 }
 
 function countVoters({ quorum, notVoting = [] }: NodeStatus): DoctorCheck {

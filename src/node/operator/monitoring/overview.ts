@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import type { AdminSource, DoctorCheck } from '../../../admin/index.js'
+import type { AdminSource, DoctorCheck, NodeStatus } from '../../../admin/index.js'
 import { AGREED_KEYS, AGREED_NUMBERS, CONFIG_KEYS, contractPaths } from '../../../config/index.js'
 import type { ConsoleSource, Details, Member, Overview } from '../../../console/index.js'
 import { LOG_FILES, readLastLines, toLogEntry } from '../../../logs/index.js'
@@ -45,7 +45,7 @@ function viewOverview(node: NodeView, admin: AdminSource, activity: Activity, ch
     ...{ version, publicKey, contractId, role, seq, sync, quorum, pace, users, pendingInputs, uptimeS },
     silenceMs: node.closes.silenceMs,
     state: { files, bytes },
-    members: listMembers(node, admin, activity),
+    members: listMembers(node, admin, activity, status),
     ledgers: activity.ledgers,
     eventful: activity.eventful,
     checks: checks.map(({ name, state }) => ({ name, state })),
@@ -59,7 +59,8 @@ function viewOverview(node: NodeView, admin: AdminSource, activity: Activity, ch
   }
 }
 
-function listMembers(node: NodeView, admin: AdminSource, activity: Activity): Member[] {
+function listMembers(node: NodeView, admin: AdminSource, activity: Activity, status: NodeStatus): Member[] {
+  const { slow = [], notVoting = [] } = status
   const { validators, observers } = admin.unl()
   return [...validators, ...observers].map(({ publicKey, role, self, connected, synced, seq }) => {
     const { relayed, relay, transport, latencyMs, unreached } = node.network.peer(publicKey)
@@ -67,6 +68,8 @@ function listMembers(node: NodeView, admin: AdminSource, activity: Activity): Me
       ...{ publicKey, connected, synced, seq, relayed, relay, transport, latencyMs, unreached },
       isSelf: self,
       isValidator: role === 'validator',
+      isSlow: slow.some((finding) => finding.publicKey === publicKey),
+      absence: notVoting.find((absentee) => absentee.publicKey === publicKey)?.cause ?? null,
       participation: activity.participation.get(publicKey) ?? []
     }
   })

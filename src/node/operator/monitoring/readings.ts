@@ -1,7 +1,7 @@
 /** The metrics that are read off the node at each scrape. */
 import { readdir, statfs } from 'node:fs/promises'
 import { join } from 'node:path'
-import type { AdminSource, NodeStatus, SyncState } from '../../../admin/index.js'
+import type { AdminSource, Finding, NodeStatus, SyncState } from '../../../admin/index.js'
 import { contractPaths } from '../../../config/index.js'
 import { statOrNull } from '../../../files.js'
 import type { NodeView } from '../node-view.js'
@@ -82,7 +82,9 @@ function readProgress(node: NodeView, status: NodeStatus): Reading[] {
 }
 
 /** Only validators get series of their own, because anybody can connect as an observer with ever new keys. */
-function readValidators(node: NodeView, { quorum }: NodeStatus): Reading[] {
+function readValidators(node: NodeView, { quorum, notVoting = [], slow = [] }: NodeStatus): Reading[] {
+  const named = (findings: Finding[]): Series[] =>
+    node.chain.agreed.unl.map((validator) => [{ validator }, findings.some(({ publicKey }) => publicKey === validator)])
   const others = node.chain.agreed.unl.filter((key) => key !== node.publicKey).map((key) => node.network.peer(key))
   const each = (read: (peer: (typeof others)[number]) => Value): Series[] =>
     others.map((peer) => [{ validator: peer.publicKey }, read(peer)])
@@ -94,6 +96,8 @@ function readValidators(node: NodeView, { quorum }: NodeStatus): Reading[] {
     ['validators_needed', 'Votes that close a ledger.', quorum.needed],
     ['validators_equivocating', 'Validators caught signing two proposals.', node.driver.equivocators.length],
     ['validator_connected', '1 if the validator is connected.', each(({ connected }) => connected)],
+    ['validator_not_voting', '1 if the validator does not vote; `status` says why.', named(notVoting)],
+    ['validator_slow', '1 if ledgers do not wait for the validator, which may be this node.', named(slow)],
     ['validator_round_trip_seconds', 'Round trip to the validator.', each(({ latencyMs }) => toSeconds(latencyMs))],
     [
       'validator_lag_ledgers',

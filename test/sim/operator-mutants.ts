@@ -1,0 +1,62 @@
+import type { UnitMutant } from './unit-mutants.js'
+
+const GUARD_TEST = 'test/unit/node/quorum-guard.test.ts'
+const NAMING_TEST = 'test/unit/node/absentees.test.ts'
+const REKEY_TEST = 'test/unit/node/rekey.test.ts'
+
+/** Each row has a name, a file of src/node, the text to replace, and its replacement. */
+function caughtBy(test: string, rows: [name: string, file: string, from: string, to: string][]): UnitMutant[] {
+  return rows.map(([name, file, from, to]) => ({
+    name: `operator: ${name}`,
+    replacements: [{ file: `node/${file}`, from, to }],
+    test
+  }))
+}
+
+const VOTERS = 'operator/voters.ts'
+const GUARD = 'operator/quorum-guard.ts'
+const WISHES = 'operator/wishes.ts'
+
+/** Faults in new keys, in the guards of changes, and in naming the validators that do not vote. */
+export const OPERATOR_MUTANTS: UnitMutant[] = [
+  ...caughtBy(REKEY_TEST, [
+    ['a new key has lost its journal', 'operator/rekey.ts', 'await adoptNewKey(dir, result.publicKey)', ''],
+    ['a used key passes for new', 'consensus/journal-note.ts', 'if (isNew) await', 'await']
+  ]),
+  ...caughtBy(GUARD_TEST, [
+    ['a silent peer counts', VOTERS, 'if (handicap !== null) return handicap', ''],
+    ['this node counts while silent', VOTERS, 'findHandicap(this.#node.handicaps.current, size)', 'null'],
+    ['a needed validator counts as silent', VOTERS, 'silences(name, validators, quorum)', 'true'],
+    ['a frozen peer counts', VOTERS, 'if (!peer.isResponsive)', 'if (false)'],
+    ['an unheard validator counts', VOTERS, 'return this.#shouldBeHeard(peer) ?', 'return false ?'],
+    ['each ledger begins with unheard validators', VOTERS, 'wishes.hasHeard(publicKey, ms) || ', ''],
+    ['messages from before a restart count', VOTERS, 'Math.min(this.#windowMs, connectedMs(peer))', 'this.#windowMs'],
+    ['an older release counts at once', VOTERS, '(this.#mayHideSilence(key, size) ?', '(false ?'],
+    [
+      'a needed validator proves its journal by speaking',
+      VOTERS,
+      " && silences('journal-lost', chain.agreed.unl.length, driver.quorum)",
+      ''
+    ],
+    ['a wish is checked only once', WISHES, 'this.#guard(wish, carried)', 'null'],
+    ['a wish is checked without the others', WISHES, 'this.#guard(wish, carried)', 'this.#guard(wish, [])'],
+    ['a held wish counts in the preview', WISHES, '(other) => includes(own, other)', '() => true'],
+    ['force is forgotten at a restart', WISHES, 'await readWishes(store, META_FORCED, log)', '[]'],
+    ['force outlasts its wish', WISHES, '(known) => includes(others, known)', '() => true'],
+    ['a validator that has gone is added', GUARD, 'if (unready !== null) return unready', ''],
+    ['the best removal is taken for the worst', GUARD, 'votes(b) - votes(a)', 'votes(a) - votes(b)']
+  ]),
+  ...caughtBy(NAMING_TEST, [
+    [
+      'forgetting votes is advised too soon',
+      'operator/absentees.ts',
+      'forgetful.length > spare',
+      'absent.length > spare'
+    ],
+    ['those who miss a dead validator are blamed', VOTERS, 'up.length + self >= quorum && ', ''],
+    ['a slow validator is called silent', VOTERS, ' && !driver.slowValidators.includes(peer.publicKey)', ''],
+    ['a dead validator is called slow', 'operator/slow-validators.ts', '!isExplained(key)', 'true'],
+    ['a long ledger makes validators silent', VOTERS, ' + (closes.lastTookMs ?? 0)', ''],
+    ['a new handicap waits for a ledger', 'operator/own-handicaps.ts', 'current !== this.#told', 'false']
+  ])
+]
