@@ -38,8 +38,8 @@ export interface View {
   state: string
   /** Equal for honest validators that are bound to the same ledger. */
   alike: number[]
-  /** Grows with the ledgers that compete, with locks against the newest lock, and when a few run ahead. */
-  discord: number
+  /** How far the honest validators are apart: in the ledgers that they are bound to, and in time. */
+  discord: { ledgers: number; time: number }
 }
 
 export type Strategy = (view: View) => Move
@@ -59,8 +59,6 @@ interface Round {
   attacker: Attacker
 }
 
-/** The network becomes timely by then, even if the attacker has kept the validators in an early attempt. */
-const TIMELY_BY_MS = 30_000
 /** Longer than all timeouts of one attempt together. */
 const STANDSTILL_MS = 120_000
 /** A node that is behind waits this long before it fetches ledgers. */
@@ -103,9 +101,6 @@ export class Game implements Surroundings {
   }
 
   play(): Result {
-    this.clock.schedule(TIMELY_BY_MS, () =>
-      this.#becomeTimely(Math.max(...this.#honest.map(({ core }) => core.attempt)))
-    )
     for (const validator of this.#honest) validator.start()
     while (this.#end === null) if (!this.clock.step(this.#progressMs + STANDSTILL_MS)) this.#end = 'standstill'
     return { end: this.#end, attempts: this.#attempts, closes: this.#closes }
@@ -132,7 +127,7 @@ export class Game implements Surroundings {
     const round = (isRepeat ? undefined : this.#seqs.get(seq)?.rounds[attempt]) ?? now
     const kind = message.type === 'vote' ? message.vote.kind : message.type
     for (const to of this.#honest) {
-      if (to !== from && !to.hasHeard(message)) this.#carry(round, kind, from, to, () => to.receive(message))
+      if (to !== from && !to.hasHeard(message)) this.#carry(round, kind, from, to, () => to.receive(message), !isRepeat)
     }
     if (isRepeat) return
     this.#story?.said(message)
@@ -218,18 +213,15 @@ export class Game implements Surroundings {
     const bound = locks.map((lock) => (lock ? name(lock.ledger.hash, lock.prevotes?.attempt ?? -2) : '-'))
     const locked = locks.flatMap((lock) => (lock?.prevotes ? [lock] : [])).sort((a, b) => b.attempt - a.attempt)
     const outdated = locked.filter(({ ledger }) => ledger.hash !== locked[0]!.ledger.hash).length
-    const isInStep = this.#honest.map(({ journal }) => {
+    const isInStep = this.#honest.map(({ journal, core }) => {
       const last = journal?.votes.at(-1)
-      return last?.kind === 'precommit' && last.attempt === attempt - 1
+      return core.attempt === attempt || (last?.kind === 'precommit' && last.attempt === attempt - 1)
     })
     const spare = this.#setting.n - this.#cast.quorum
-    const isAhead = isInStep.filter(Boolean).length <= spare
+    const rivals = Math.min(2, hashes.filter(Boolean).length)
+    const isAhead = attempt > 0 && isInStep.filter(Boolean).length <= spare
     return {
-      discord:
-        Math.min(2, hashes.filter(Boolean).length) +
-        Math.min(spare, locked.length) +
-        2 * Math.min(spare, outdated) +
-        (isAhead ? 2 : 0),
+      discord: { ledgers: rivals + Math.min(spare, locked.length) + 2 * Math.min(spare, outdated), time: isAhead ? 6 : 0 },
       state: `${bound.join()} ${isAhead ? isInStep.map(Number).join('') : ''} ${provable.map((set) => name(set.hash, set.attempt)).join()}`,
       alike: locks.map((lock) => hashes.indexOf(lock?.ledger.hash))
     }
@@ -247,15 +239,17 @@ export class Game implements Surroundings {
     return move.tactics[move.groups[this.#honest.indexOf(who)]!]!
   }
 
-  #carry(round: Round, kind: Kind, from: Validator, to: Validator, deliver: () => void): void {
+  /** @param mayLose only a message's first copy is lost, so that the validators reach the timely attempts */
+  #carry(round: Round, kind: Kind, from: Validator, to: Validator, deliver: () => void, mayLose = false): void {
     const { slow, held, heldMs } = this.#tacticFor(round, to)
     const sender = 1 << round.move.groups[this.#honest.indexOf(from)]!
-    if (this.#timelyFrom !== null || (held[kind] & sender) === 0) {
+    const isLost = heldMs === Number.POSITIVE_INFINITY
+    if (this.#timelyFrom !== null || (held[kind] & sender) === 0 || (isLost && !mayLose)) {
       this.clock.schedule(slow[kind] & sender ? this.#setting.delayMs : 1, deliver)
       return
     }
     this.#story?.held(kind, from.key, to.key, heldMs)
-    if (heldMs === Number.POSITIVE_INFINITY) return
+    if (isLost) return
     let isDelivered = false
     const deliverOnce = (): void => {
       if (!isDelivered) deliver()

@@ -8,7 +8,7 @@ import { deadMove, type Move, Moves } from './moves.js'
 interface Position {
   moves: Move[]
   tries: number
-  discord: number
+  discord: View['discord']
   /** The most attempts that a game through this position has lasted. */
   reach: number
 }
@@ -23,7 +23,7 @@ export function searchHalt(code: Core, setting: Setting, random: Random, games: 
   const source = new Moves(random, honest, setting.delayMs)
   /** The positions by their depth and state. */
   const archive: { byState: Map<string, Position>; all: Position[] }[] = [
-    { byState: new Map(), all: [{ moves: [], tries: 0, discord: 0, reach: 0 }] }
+    { byState: new Map(), all: [{ moves: [], tries: 0, discord: { ledgers: 0, time: 0 }, reach: 0 }] }
   ]
   /** For each situation, the move after which a game has lasted longest. It lets a rollout go round a cycle. */
   const learned = new Map<string, { move: Move; lasted: number }>()
@@ -34,10 +34,11 @@ export function searchHalt(code: Core, setting: Setting, random: Random, games: 
 
   const choose = (): Position => {
     let depth = archive.length - 1
-    if (random.chance(0.5)) depth = random.between(0, depth)
+    if (random.chance(0.5)) depth = random.between(random.chance(0.5) ? 0 : Math.min(depth, Math.max(0, setting.timelyFrom - 1)), depth)
     else while (depth > 0 && random.chance(0.6)) depth--
     const { all } = archive[depth]!
-    const promise = ({ reach, tries, discord }: Position): number => ((1 + reach - depth) * 2 ** discord) / (1 + tries)
+    const measure = random.pick(['ledgers', 'ledgers', 'time'] as const)
+    const promise = ({ reach, tries, discord }: Position): number => ((1 + reach - depth) * 2 ** discord[measure]) / (1 + tries)
     return all.reduce((a, b) => (promise(b) > promise(a) ? b : a))
   }
 

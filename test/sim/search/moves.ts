@@ -52,7 +52,7 @@ export interface Tactic {
   serves: boolean
   /** Honest messages that are held back. This and the following fields count only until the network is timely. */
   held: Record<Kind, number>
-  /** Infinity loses them. */
+  /** Infinity loses them, until they are resent. */
   heldMs: number
   restartAt: Moment | null
 }
@@ -117,7 +117,7 @@ export class Moves {
     if (random.chance(0.1)) return this.vary(helpfulMove(this.#honest))
     const first = this.#tactic()
     // Groups that are treated nearly alike show which difference matters.
-    const next = (): Tactic => (random.chance(0.5) ? this.#varyTactic(first) : this.#tactic())
+    const next = (): Tactic => (random.chance(0.3) ? this.#varyTactic(first) : this.#tactic())
     return { groups: this.#groups(alike), tactics: [first, next(), next()], accused: this.#accused() }
   }
 
@@ -147,8 +147,7 @@ export class Moves {
 
   #tactic(): Tactic {
     const random = this.#random
-    const acts = KINDS.filter(() => random.chance(0.75)).map((kind) => this.#act(kind))
-    while (random.chance(0.4)) acts.push(this.#act(random.pick(KINDS)))
+    const acts = this.#acts()
     return {
       acts,
       slow: byKind(() => random.pick([0, ALL, random.between(0, ALL)])),
@@ -157,6 +156,19 @@ export class Moves {
       heldMs: random.pick([300, 700, 1500, 4000, Number.POSITIVE_INFINITY]),
       restartAt: random.chance(0.15) ? random.pick(MOMENTS) : null
     }
+  }
+
+  /** Silence, or messages that all tell the same, or any. */
+  #acts(): Act[] {
+    const random = this.#random
+    if (random.chance(0.2)) return []
+    const acts = KINDS.filter(() => random.chance(0.75)).map((kind) => this.#act(kind))
+    if (random.chance(0.4)) {
+      const value = random.pick(['leading', 'nil', 'own'] as const)
+      return acts.map((act) => ({ ...act, value }))
+    }
+    while (random.chance(0.4)) acts.push(this.#act(random.pick(KINDS)))
+    return acts
   }
 
   #varyTactic(tactic: Tactic): Tactic {
