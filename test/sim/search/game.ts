@@ -221,7 +221,10 @@ export class Game implements Surroundings {
     const rivals = Math.min(2, hashes.filter(Boolean).length)
     const isAhead = attempt > 0 && isInStep.filter(Boolean).length <= spare
     return {
-      discord: { ledgers: rivals + Math.min(spare, locked.length) + 2 * Math.min(spare, outdated), time: isAhead ? 6 : 0 },
+      discord: {
+        ledgers: rivals + Math.min(spare, locked.length) + 2 * Math.min(spare, outdated),
+        time: isAhead ? 6 : 0
+      },
       state: `${bound.join()} ${isAhead ? isInStep.map(Number).join('') : ''} ${provable.map((set) => name(set.hash, set.attempt)).join()}`,
       alike: locks.map((lock) => hashes.indexOf(lock?.ledger.hash))
     }

@@ -34,11 +34,13 @@ export function searchHalt(code: Core, setting: Setting, random: Random, games: 
 
   const choose = (): Position => {
     let depth = archive.length - 1
-    if (random.chance(0.5)) depth = random.between(random.chance(0.5) ? 0 : Math.min(depth, Math.max(0, setting.timelyFrom - 1)), depth)
+    if (random.chance(0.5))
+      depth = random.between(random.chance(0.5) ? 0 : Math.min(depth, Math.max(0, setting.timelyFrom - 1)), depth)
     else while (depth > 0 && random.chance(0.6)) depth--
     const { all } = archive[depth]!
     const measure = random.pick(['ledgers', 'ledgers', 'time'] as const)
-    const promise = ({ reach, tries, discord }: Position): number => ((1 + reach - depth) * 2 ** discord[measure]) / (1 + tries)
+    const promise = ({ reach, tries, discord }: Position): number =>
+      ((1 + reach - depth) * 2 ** discord[measure]) / (1 + tries)
     return all.reduce((a, b) => (promise(b) > promise(a) ? b : a))
   }
 

@@ -9,7 +9,7 @@ export interface SearchMutant {
   name: string
   /** Files are relative to src/consensus. */
   replacements: Replacement[]
-  where: Pick<Search, 'n' | 'wire' | 'override'>
+  where: Pick<Search, 'n' | 'wire' | 'games' | 'override'>
 }
 
 const NO_NOMINATIONS = { file: 'decision.ts', from: '} else if (this.#valid === null) return', to: '} else return' }
@@ -24,28 +24,34 @@ const NIL_STAYS = {
   from: '? vote.attempt + 1 : vote.attempt',
   to: '? vote.attempt : vote.attempt'
 }
+const NO_EQUIVOCATORS = { file: 'decision.ts', from: 'this.#proposals.equivocators', to: 'new Set()' }
 
-const FOUR = { n: 4, wire: 6 }
+const FOUR = { n: 4, wire: 6, games: 2000 }
 
 export const SEARCH_MUTANTS: SearchMutant[] = [
   {
     name: 'attempts as in release 0.2',
     replacements: [NO_NOMINATIONS, NO_WAIT, ALWAYS_OPEN, NIL_STAYS],
-    where: { n: 4, wire: 5 }
+    where: { ...FOUR, wire: 5 }
   },
   { name: 'valid values not nominated', replacements: [NO_NOMINATIONS], where: FOUR },
   { name: 'coordinator does not wait for nominations', replacements: [NO_WAIT], where: FOUR },
-  { name: 'attempt opens without a quorum', replacements: [ALWAYS_OPEN], where: FOUR },
-  { name: 'precommit for nil does not give its attempt up', replacements: [NIL_STAYS], where: FOUR }
+  {
+    name: 'attempt opens without a quorum',
+    replacements: [ALWAYS_OPEN],
+    // A validator that runs ahead times out only where coordinators wait long.
+    where: { ...FOUR, games: 8000, override: { timelyFrom: 6 } }
+  },
+  { name: 'precommit for nil does not give its attempt up', replacements: [NIL_STAYS], where: FOUR },
+  { name: 'equivocator does not count against a pledge', replacements: [NO_EQUIVOCATORS], where: { ...FOUR, n: 5 } }
 ]
 
-const GAMES = 2000
 const SEEDS_MAX = 10
 
 /** @returns the first search that wins against `code`, with as many games as it has needed, or null */
 export function huntBySearch(code: Core, { name, where }: SearchMutant): (Search & { end: string }) | null {
   for (const seed of seedsToTry(name, 1, SEEDS_MAX, () => true)) {
-    const request: Search = { goal: 'halt', seed, games: GAMES, ...where }
+    const request: Search = { goal: 'halt', seed, ...where }
     const { result, games } = search(code, request)
     if (isWon(result)) return { ...request, games, end: result.end }
   }
