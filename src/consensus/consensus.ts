@@ -15,13 +15,12 @@ import { quorumOf } from './quorum.js'
 import { ResultTally } from './result-tally.js'
 import { Silence, type SilenceReason } from './silence.js'
 import { Tempo } from './tempo.js'
-import { Timers, timeoutsFor } from './timers.js'
+import { Timers } from './timers.js'
 import type {
   Attestation,
   Candidate,
   Certificate,
   ConsensusConfig,
-  ExecutionResult,
   Ledger,
   Proposal,
   PublicKey,
@@ -73,13 +72,11 @@ export class Consensus {
   #members: ReadonlySet<PublicKey> = new Set()
   readonly #wireOf: (config: ConsensusConfig) => number
   #quorum = 0
-  #timeouts = DEFAULT_TIMEOUTS
   #timers: Timers
   #decision: Decision
   #results: ResultTally
   readonly #punctuality: Punctuality
-  readonly #tempo = new Tempo()
-  #nowMs = 0
+  readonly #tempo: Tempo
   #hasHeardProposal = false
   /** Whether this validator's proposal in the last ledger named users. The others' attestations may be deferred if not. */
   #hadUsers = false
@@ -90,6 +87,7 @@ export class Consensus {
     this.#self = options.self
     this.#config = options.config
     this.#baseTimeouts = options.timeouts ?? DEFAULT_TIMEOUTS
+    this.#tempo = new Tempo(this.#baseTimeouts)
     this.#punctuality = new Punctuality(options.self, options.tip.seq + 1)
     this.#adoptConfig(options.config)
     this.#journaled = options.journaled ?? null
@@ -161,6 +159,14 @@ export class Consensus {
     return this.#punctuality.reported
   }
 
+  /** True once this node has voted on the ledger being decided. If a peer has closed it, the rest is due in `graceMs`. */
+  get hasVoted(): boolean {
+    return this.isValidator && this.#decision.hasVoted
+  }
+  get graceMs(): number {
+    return this.#tempo.graceMs
+  }
+
   /** Returns the core's first effects. Call this once. */
   start(): ConsensusEffect[] {
     this.#pace.setTimers(this.#timers)
@@ -168,13 +174,8 @@ export class Consensus {
     return this.#take()
   }
 
-  /**
-   * Returns the effects of `event`. Stale events, duplicates and events from outside the UNL are ignored.
-   *
-   * @param nowMs a monotonic time, which only sets how long slow validators are awaited
-   */
-  step(event: ConsensusEvent, nowMs = this.#nowMs): ConsensusEffect[] {
-    this.#nowMs = nowMs
+  /** Returns the effects of `event`. Stale events, duplicates and events from outside the UNL are ignored. */
+  step(event: ConsensusEvent): ConsensusEffect[] {
     this.#apply(event)
     this.#progress()
     return this.#take()
@@ -183,7 +184,8 @@ export class Consensus {
   #apply(event: ConsensusEvent): void {
     switch (event.type) {
       case 'executed':
-        if (event.seq === this.#tip.seq) this.#onResult(event.result)
+        if (event.measures !== undefined) this.#tempo.noteMeasures(event.measures)
+        if (event.seq === this.#tip.seq) this.#pace.noteResult(event.result)
         break
       case 'inputs-waiting':
         this.#pace.noteInputs()
@@ -228,10 +230,7 @@ export class Consensus {
       if (closed !== null) this.#close(closed.ledger, closed.certificate, this.#decision.rollCall.finish())
       else isSettled = !this.#decision.leaveLostAttempt()
     }
-    this.#tempo.notePrevotes(this.#decision.awaitsPrevotes, this.#nowMs, this.#timeouts)
-    if (!this.#timers.isSet('tick') && this.#findLate().length > 0) {
-      this.#timers.set('tick', this.#tempo.tickMs(this.#timeouts, this.#nowMs))
-    }
+    if (!this.#timers.isSet('tick') && this.#findLate().length > 0) this.#timers.set('tick', this.#tempo.tickMs)
   }
 
   /** The validators whose proposals, votes or attestations are missing, although those of a quorum have come. */
@@ -245,12 +244,6 @@ export class Consensus {
   #onTick(): void {
     this.#timers.release('tick')
     for (const validator of this.#findLate()) this.#punctuality.noteWait(validator)
-  }
-
-  #onResult(result: ExecutionResult): void {
-    this.#tempo.noteExecution(this.#nowMs)
-    this.#punctuality.isExecutionBound = this.#tempo.isExecutionBound(this.#timeouts)
-    this.#pace.noteResult(result)
   }
 
   #take(): ConsensusEffect[] {
@@ -272,7 +265,6 @@ export class Consensus {
     if (this.wire < WIRE.signedInputs && proposal.inputs.some(({ signed }) => signed !== undefined)) return
     if (this.wire < WIRE.slowValidators && proposal.slow !== undefined) return
     this.#hasHeardProposal = true
-    this.#tempo.noteProposal(this.#nowMs)
     this.#decision.addProposal(proposal)
     this.#countResult(proposal)
   }
@@ -331,7 +323,7 @@ export class Consensus {
     const outlook = this.wire < WIRE.attestations ? 'hopeless' : this.#results.outlook(expected)
     const turn = this.#pace.takeTurn(isWanted, outlook)
     if (turn === null) return
-    const { proposeMs, resendMs } = this.#timeouts
+    const { proposeMs, resendMs } = this.#tempo.timeouts
     const stated = { seq: this.seq, lcl: this.#tip.hash, result: turn.result }
     if (turn.type === 'propose') {
       const namesMax = this.wire < WIRE.slowValidators ? 0 : this.#unl.length - this.#quorum
@@ -356,7 +348,6 @@ export class Consensus {
     const isIncluded = own !== undefined && ledger.header.proposals.includes(own.hash)
     this.#hadUsers = isIncluded && own.users.length > 0
     this.#punctuality.ledgerClosed(proposers, this.#speaks() && !isIncluded)
-    this.#tempo.noteClose(this.#nowMs)
     this.#tip = nextTip(this.#tip, ledger)
     this.#silence.ledgerClosed(this.#tip, this.#members, this.#quorum)
     if (ledger.config !== null) this.#adoptConfig(ledger.config)
@@ -380,7 +371,7 @@ export class Consensus {
     this.#members = new Set(this.#unl)
     this.#punctuality.setValidators(this.#unl)
     this.#quorum = quorumOf(this.#unl.length, config.threshold)
-    this.#timeouts = timeoutsFor(this.#unl.length, this.#baseTimeouts)
+    this.#tempo.setValidators(this.#unl.length)
   }
 
   #beginDecision(): Decision {
@@ -397,7 +388,7 @@ export class Consensus {
       tip: this.#tip,
       punctuality: this.#punctuality,
       journaled,
-      timeouts: this.#timeouts,
+      tempo: this.#tempo,
       timers: this.#timers,
       emit: this.#emit
     })

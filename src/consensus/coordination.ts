@@ -1,18 +1,17 @@
 import type { CandidateBook } from './candidates.js'
 import type { ContentFinder } from './content-finder.js'
-import type { Lock, Timeouts } from './events.js'
+import type { Lock } from './events.js'
 import type { Punctuality } from './punctuality.js'
-import { delayOf, type Timers } from './timers.js'
+import type { Tempo } from './tempo.js'
+import type { Timers } from './timers.js'
 import type { VoteBook } from './vote-book.js'
 
 /** An attempt opens after this many timeouts at the latest. Three bring every validator through the attempt before. */
 const OPEN_WAIT = 4
-/** Coordinators wait for nominations only after this attempt, since most failures need none. */
-const HASTY_ATTEMPTS = 2
 
 export interface CoordinationOptions {
   quorum: number
-  timeouts: Timeouts
+  tempo: Tempo
   timers: Timers
   punctuality: Punctuality
   candidates: CandidateBook
@@ -45,28 +44,24 @@ export class Coordination {
   /** True while the coordinator may still hear of a newer valid value than `valid`. */
   awaitsNominations(attempt: number, valid: Lock | null): boolean {
     if (valid?.attempt === attempt - 1) return false
-    const { timers, timeouts } = this.#options
-    const waitMs = Math.min(Math.max(0, attempt - HASTY_ATTEMPTS) * timeouts.stepMs, timeouts.maxMs) / 2
-    return !this.#isOpen(attempt) || !timers.hasWaited('nominations', waitMs)
+    const { timers, tempo } = this.#options
+    return !this.#isOpen(attempt) || !timers.hasWaited('nominations', tempo.nominationsMs(attempt))
   }
 
   /** True while the coordinator's candidate is worth a wait. */
   awaitsCandidate(attempt: number): boolean {
-    const { candidates, punctuality, timers } = this.#options
+    const { candidates, punctuality, timers, tempo } = this.#options
     const coordinator = candidates.coordinator(attempt)
-    if (attempt === 1 && punctuality.isSlow(coordinator)) return false
-    if (!this.#isOpen(attempt) || !timers.hasWaited('propose', this.#timeoutMs(attempt))) return true
+    const timeoutMs = tempo.timeoutMs('proposeMs', attempt, punctuality.isSlow(coordinator))
+    if (!this.#isOpen(attempt) || !timers.hasWaited('propose', timeoutMs)) return true
     punctuality.noteFault(coordinator)
     return false
   }
 
   /** An attempt opens when a quorum has reached it, since all other validators then follow within a message delay. */
   #isOpen(attempt: number): boolean {
-    const { votes, quorum, timers } = this.#options
-    return votes.attemptReachedBy(quorum) >= attempt || timers.hasWaited('open', OPEN_WAIT * this.#timeoutMs(attempt))
-  }
-
-  #timeoutMs(attempt: number): number {
-    return delayOf(this.#options.timeouts, 'proposeMs', attempt)
+    const { votes, quorum, timers, tempo } = this.#options
+    const waitMs = OPEN_WAIT * tempo.fullMs('proposeMs', attempt)
+    return votes.attemptReachedBy(quorum) >= attempt || timers.hasWaited('open', waitMs)
   }
 }

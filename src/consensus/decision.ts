@@ -7,7 +7,8 @@ import type { ConsensusEffect, Journaled, Lock, Timeouts, TimerKind } from './ev
 import { type Content, ProposalBook } from './proposal-book.js'
 import type { Punctuality } from './punctuality.js'
 import { RollCall } from './roll-call.js'
-import { delayOf, type Timers } from './timers.js'
+import type { Tempo } from './tempo.js'
+import type { Timers } from './timers.js'
 import type {
   Candidate,
   Certificate,
@@ -37,7 +38,7 @@ export interface DecisionOptions {
   punctuality: Punctuality
   /** This validator's messages for this seq from before a restart. */
   journaled: Journaled | null
-  timeouts: Timeouts
+  tempo: Tempo
   timers: Timers
   emit: (effect: ConsensusEffect) => void
 }
@@ -74,7 +75,8 @@ export class Decision {
   #candidateMade = false
 
   constructor(options: DecisionOptions) {
-    const { tip, config, unl, quorum, timeouts, timers, emit } = options
+    const { tip, config, unl, quorum, timers, emit } = options
+    const { timeouts } = options.tempo
     this.#options = options
     this.#seq = tip.seq + 1
     this.#quorum = quorum
@@ -102,9 +104,9 @@ export class Decision {
     return this.#attempt === 0 ? this.rollCall.late(this.#step) : []
   }
 
-  /** True from this node's prevote in attempt 0 until a quorum has prevoted. */
-  get awaitsPrevotes(): boolean {
-    return this.#attempt === 0 && this.#step === 'prevote' && this.#votes.tally(0, 'prevote').total < this.#quorum
+  /** True once this node has cast a vote, or would have as a validator. */
+  get hasVoted(): boolean {
+    return this.#attempt > 0 || this.#step !== 'propose'
   }
 
   /** True if this attempt's quorum of prevotes has been acted on, and further prevotes cannot close its ledger. */
@@ -170,13 +172,11 @@ export class Decision {
   leaveLostAttempt(): boolean {
     const { leader, most, total, gone } = this.#votes.tally(this.#attempt, 'precommit')
     if (total + gone < this.#quorum) return false
-    if ((leader === null && most >= this.#quorum) || this.#isHopeless('precommit', most)) {
+    if ((leader === null && most >= this.#quorum) || this.#isHopeless(most, total)) {
       this.#enterAttempt(this.#attempt + 1)
       return true
     }
-    if (leader === null || most < this.#quorum) {
-      this.#timers.set('precommit', delayOf(this.#timeouts, 'precommitMs', this.#attempt)) // Lines 47-48
-    }
+    if (leader === null || most < this.#quorum) this.#awaitVotes('precommit') // Lines 47-48
     return false
   }
 
@@ -206,7 +206,7 @@ export class Decision {
   /** True while a precommit may still prove needless. */
   #awaitsUnanimity({ most, total }: Tally): boolean {
     if (this.#attempt > 0 || this.#pledged === null || most < total) return false
-    if (total + this.rollCall.countAwaited('prevote') < this.#options.unl.length) return false
+    if (this.rollCall.lacksSlow(0, 'prevote', 'some')) return false
     return !this.#timers.hasWaited('unanimity', UNANIMITY_WAIT * this.#timeouts.prevoteMs)
   }
 
@@ -259,6 +259,8 @@ export class Decision {
     // A quorum has voted already, so waiting is pointless.
     if (leader !== null && most >= this.#quorum && this.#contents.find(leader)) this.#prevoteIfAllowed(leader, -1)
     else if (this.#attempt === 0) this.#tryLeaderlessPrevote(tally)
+    // No candidate can get a quorum any more.
+    else if (leader === null && most > this.#options.unl.length - this.#quorum) this.#vote('prevote', null)
     else this.#tryPrevoteCandidate()
   }
 
@@ -311,15 +313,15 @@ export class Decision {
     // A validator in a later attempt may never resend this vote, so it counts too. The others would otherwise wait
     // forever.
     if (this.#step !== 'prevote' || total + gone < this.#quorum) return
-    if (this.#isHopeless('prevote', most)) this.#vote('precommit', null)
-    else this.#timers.set('prevote', delayOf(this.#timeouts, 'prevoteMs', this.#attempt)) // Lines 34-35
+    if (this.#isHopeless(most, total)) this.#vote('precommit', null)
+    else this.#awaitVotes('prevote') // Lines 34-35
   }
 
   #lockOn(hash: Hash): void {
     if (this.#valid?.attempt === this.#attempt) return
     const content = this.#contents.find(hash)
     if (content === undefined) {
-      this.#timers.set('prevote', delayOf(this.#timeouts, 'prevoteMs', this.#attempt))
+      this.#timers.set('prevote', this.#options.tempo.fullMs('prevoteMs', this.#attempt))
       return
     }
     const prevotes = this.#votes.voteSet(this.#seq, this.#attempt, 'prevote', hash)
@@ -329,11 +331,14 @@ export class Decision {
     this.#vote('precommit', hash)
   }
 
-  /** True when the votes that are worth a wait cannot make a quorum of the leading value. */
-  #isHopeless(kind: VoteKind, most: number): boolean {
-    const { total } = this.#votes.tally(this.#attempt, kind)
-    const awaited = this.#attempt === 0 ? this.rollCall.countAwaited(kind) : this.#options.unl.length - total
-    return most + awaited < this.#quorum
+  /** True when the votes still out cannot make a quorum of the leading value. */
+  #isHopeless(most: number, total: number): boolean {
+    return most + this.#options.unl.length - total < this.#quorum
+  }
+
+  #awaitVotes(kind: VoteKind): void {
+    const isForSlow = this.rollCall.lacksSlow(this.#attempt, kind, 'every')
+    this.#timers.set(kind, this.#options.tempo.timeoutMs(`${kind}Ms`, this.#attempt, isForSlow))
   }
 
   #findClosed(): Closed | null {

@@ -25,12 +25,20 @@ export interface Timer {
   attempt: number
 }
 
+/** What the caller has measured. It only sets how long the core waits before it does without a validator. */
+export interface Measures {
+  /** From the close of a ledger to its result. */
+  executionMs: number
+  /** The time in which a message reaches a quorum. */
+  delayMs: number
+}
+
 /**
  * The inputs of the core. The caller checks signatures first, and `validator` is the signer. This validator's proposals
  * and votes also come back as events, once they are in the journal.
  */
 export type ConsensusEvent =
-  | { type: 'executed'; seq: number; result: ExecutionResult }
+  | { type: 'executed'; seq: number; result: ExecutionResult; measures?: Measures }
   | { type: 'inputs-waiting' }
   | { type: 'proposal'; proposal: Proposal }
   | { type: 'attestation'; attestation: Attestation }
@@ -111,7 +119,7 @@ export interface Journaled {
 }
 
 export interface Timeouts {
-  /** The longest wait for the last proposals once a quorum of them is in hand, or for a coordinator's candidate, ms. */
+  /** The longest wait for the last proposals, once a quorum of them is in hand, or for a coordinator's candidate, ms. */
   proposeMs: number
   /** Wait for a quorum for one value once a quorum of mixed prevotes is in hand, ms. */
   prevoteMs: number

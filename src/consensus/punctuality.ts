@@ -18,8 +18,9 @@ const REPORTED_AFTER = 4
 
 class Standing {
   debt = 0
-  /** The ticks that it was waited for in the current ledger. */
+  /** The ticks that it has cost in the current ledger, and in the one before. */
   ticks = 0
+  lastTicks = 0
   /** The punctual ledgers that it still owes. It is slow while there are any. */
   probation = 0
   term = TERM_MIN / 2
@@ -35,11 +36,9 @@ class Standing {
  * This node's opinion of which validators are slow. A dead validator is just a very slow one.
  *
  * Waiting is counted in ticks of a timer and not by a clock, so a pause of this node is not blamed on the others.
- * The opinion only shortens waits in the first two attempts. Neither safety nor progress depends on it.
+ * The opinion only shortens waits in the first attempts. Neither safety nor progress depends on it.
  */
 export class Punctuality {
-  /** True while executions take most of the time, so that a validator which lags in them cannot catch up by itself. */
-  isExecutionBound = false
   readonly #self: PublicKey
   #standings = new Map<PublicKey, Standing>()
   #seq: number
@@ -83,9 +82,9 @@ export class Punctuality {
     return standing.hasProposedLast && !this.isOverdue(validator)
   }
 
-  /** A validator that is up gains one tick in each ledger, until its executions have caught up. */
-  pausesFor(validator: PublicKey): boolean {
-    return this.isExecutionBound && this.isPresent(validator) && this.#standings.get(validator)?.ticks === 0
+  /** True if the validator is up, and has not been waited for in this ledger. */
+  deservesTick(validator: PublicKey): boolean {
+    return this.isPresent(validator) && this.#standings.get(validator)?.ticks === 0
   }
 
   /** False where further ticks would change nothing. */
@@ -93,10 +92,10 @@ export class Punctuality {
     return this.#standings.has(validator) && !(this.isSlow(validator) && this.isOverdue(validator))
   }
 
-  /** Returns at most `count` slow validators, sorted by key. Those that were late last are chosen first. */
+  /** Returns at most `count` slow validators, sorted by key. Those that were late last and most are chosen first. */
   slowest(count: number): PublicKey[] {
     const slow = [...this.#standings].filter(([, { probation }]) => probation > 0)
-    slow.sort(([, a], [, b]) => b.lateSeq - a.lateSeq || Number(a.hasProposedLast) - Number(b.hasProposedLast))
+    slow.sort(([, a], [, b]) => b.lateSeq - a.lateSeq || b.lastTicks - a.lastTicks)
     return slow
       .slice(0, count)
       .map(([key]) => key)
@@ -141,6 +140,7 @@ export class Punctuality {
         if (standing.probation > 0) this.#review(standing)
         else this.#forgive(standing)
       }
+      standing.lastTicks = standing.ticks
       standing.ticks = 0
     }
     this.#seq++

@@ -1,6 +1,7 @@
 import type { ProposalBook } from './proposal-book.js'
 import type { Punctuality } from './punctuality.js'
 import { type Selection, selectProposals } from './selection.js'
+import type { Tempo } from './tempo.js'
 import type { Proposal, PublicKey, VoteKind } from './types.js'
 import type { VoteBook } from './vote-book.js'
 
@@ -10,11 +11,12 @@ export interface RollCallOptions {
   unl: readonly PublicKey[]
   quorum: number
   punctuality: Punctuality
+  tempo: Tempo
   proposals: ProposalBook
   votes: VoteBook
 }
 
-/** Knows who is missing in attempt 0 of one ledger, and who of them is worth a wait. */
+/** Knows who is missing for one ledger, and who of them is worth a wait. */
 export class RollCall {
   readonly #options: RollCallOptions
 
@@ -32,13 +34,13 @@ export class RollCall {
     return this.#isQuorumIn(missing) ? selectProposals(this.#options.proposals.held(), missing, this.#options) : null
   }
 
-  /** The number of missing votes that are worth a wait. */
-  countAwaited(kind: VoteKind): number {
+  /** True if some of the votes that are missing are those of slow validators, or all. */
+  lacksSlow(attempt: number, kind: VoteKind, which: 'some' | 'every'): boolean {
     const { unl, votes, punctuality } = this.#options
-    return votes.missing(0, kind, unl).filter((validator) => !punctuality.isSlow(validator)).length
+    return votes.missing(attempt, kind, unl)[which]((validator) => punctuality.isSlow(validator))
   }
 
-  /** The validators whose proposal is missing, or whose vote of this step, although those of a quorum have come. */
+  /** The validators whose proposal is missing, or whose vote of this step in attempt 0, although a quorum's have come. */
   late(step: 'propose' | VoteKind): PublicKey[] {
     const { unl, votes } = this.#options
     const missing = [this.#withoutProposal(), step === 'propose' ? [] : votes.missing(0, step, unl)]

@@ -1,4 +1,5 @@
 import type { Punctuality } from './punctuality.js'
+import type { Tempo } from './tempo.js'
 import type { Proposal, PublicKey } from './types.js'
 import { countWishes } from './wishes.js'
 
@@ -15,7 +16,8 @@ export interface SelectionOptions {
   seq: number
   unl: readonly PublicKey[]
   quorum: number
-  punctuality: Pick<Punctuality, 'awaitsProposalOf' | 'isPresent' | 'pausesFor'>
+  punctuality: Pick<Punctuality, 'awaitsProposalOf' | 'isPresent' | 'deservesTick'>
+  tempo: Pick<Tempo, 'isExecutionBound'>
 }
 
 /**
@@ -26,14 +28,16 @@ export interface SelectionOptions {
  * @param missing the validators that have not proposed
  */
 export function selectProposals(held: Proposal[], missing: PublicKey[], options: SelectionOptions): Selection {
-  const { unl, quorum, punctuality } = options
+  const { unl, quorum, punctuality, tempo } = options
   const leftOut = findLeftOut(held, unl, quorum)
   const chosen = held.filter(({ validator }) => !leftOut.has(validator))
   if (isHearing(chosen, options)) {
     return { proposals: held, awaited: missing.filter((validator) => punctuality.isPresent(validator)) }
   }
+  // Where executions take most of the time, a validator that lags in them catches up only if it gains a tick each ledger.
   const isAwaited = (validator: PublicKey): boolean =>
-    punctuality.pausesFor(validator) || (!leftOut.has(validator) && punctuality.awaitsProposalOf(validator))
+    (tempo.isExecutionBound && punctuality.deservesTick(validator)) ||
+    (!leftOut.has(validator) && punctuality.awaitsProposalOf(validator))
   return { proposals: chosen.length >= quorum ? chosen : held, awaited: missing.filter(isAwaited) }
 }
 

@@ -1,55 +1,96 @@
-import type { Timeouts } from './events.js'
+import { DEFAULT_TIMEOUTS, type Measures, type Timeouts } from './events.js'
 
-/** The shortest tick, as a share of `proposeMs`. */
+/** The shortest tick, as a share of `proposeMs`. With more than a few validators, it grows with their messages. */
 const TICK_MIN = 1 / 50
+const TICK_MIN_OF_MANY = 1 / 10
+const FEW_VALIDATORS = 7
 /** Machines differ, so a tick grows by this share of the last execution. */
 const EXECUTION_SHARE = 1 / 8
-/** The weight of the newest sample in the average message delay. */
-const SMOOTHING = 1 / 4
+/** Up to this attempt, timeouts are counted in ticks. Progress rests on the later attempts, which assume nothing. */
+const HASTY_ATTEMPTS = 4
+/** The wait of a hasty attempt for slow validators, and for others in each attempt so far. */
+const SLOW_TICKS = 3
+const PUNCTUAL_TICKS = 8
+const NOMINATION_TICKS = 2
+
+/** Beyond this many validators, timeouts grow with the number of messages, up to a factor of `STRETCH_MAX`. */
+const SMALL_UNL = 10
+const STRETCH_MAX = 4
+
+/** A timeout that expires while messages are still being processed causes more messages, and so does a resend. */
+export function timeoutsFor(validators: number, base: Timeouts): Timeouts {
+  const stretch = Math.min(STRETCH_MAX, Math.max(1, validators / SMALL_UNL) ** 2)
+  return {
+    proposeMs: stretch * base.proposeMs,
+    prevoteMs: stretch * base.prevoteMs,
+    precommitMs: stretch * base.precommitMs,
+    stepMs: stretch * base.stepMs,
+    maxMs: base.maxMs,
+    resendMs: stretch * base.resendMs
+  }
+}
+
+export type StepTimeout = 'proposeMs' | 'prevoteMs' | 'precommitMs'
 
 /**
- * Sets the length of the tick in which waits for a validator are counted. A tick is about one message delay, so that a
- * validator counts as slow when waiting for it costs more than doing without it, in a rack as well as around the world.
+ * Says how long each wait lasts. A tick is about one message delay, so that a validator counts as slow when waiting for
+ * it costs more than doing without it, in a rack as well as around the world.
  */
 export class Tempo {
-  #delayMs: number | null = null
-  /** Stands in for the delay until that is measured: how long the first quorum of proposals took to come. */
-  #guessMs: number | null = null
-  #firstProposalMs: number | null = null
-  #executionMs = 0
-  #closedMs: number | null = null
-  #prevotedMs: number | null = null
+  /** The timeouts for the present number of validators. */
+  timeouts: Timeouts
+  readonly #base: Timeouts
+  #tickMinMs = 0
+  #measures: Measures = { executionMs: 0, delayMs: 0 }
 
-  /** Call this only once a quorum has proposed. */
-  tickMs({ proposeMs }: Timeouts, nowMs: number): number {
-    this.#guessMs ??= Math.min(nowMs - (this.#firstProposalMs ?? nowMs), proposeMs)
-    const measuredMs = (this.#delayMs ?? this.#guessMs) + EXECUTION_SHARE * this.#executionMs
-    return Math.max(TICK_MIN * proposeMs, Math.round(measuredMs))
+  constructor(base = DEFAULT_TIMEOUTS) {
+    this.#base = base
+    this.timeouts = base
+  }
+
+  get tickMs(): number {
+    const { delayMs, executionMs } = this.#measures
+    return Math.ceil(Math.max(this.#tickMinMs, delayMs + EXECUTION_SHARE * executionMs))
+  }
+
+  /** How long a message may be missing before this node does without it, if it has little hope. */
+  get graceMs(): number {
+    return SLOW_TICKS * this.tickMs
   }
 
   /** True if the last execution took so long that one more tick hardly slows a ledger. */
-  isExecutionBound({ proposeMs }: Timeouts): boolean {
-    return EXECUTION_SHARE * this.#executionMs > Math.max(TICK_MIN * proposeMs, this.#delayMs ?? 0)
+  get isExecutionBound(): boolean {
+    const { delayMs, executionMs } = this.#measures
+    return EXECUTION_SHARE * executionMs > Math.max(this.#tickMinMs, delayMs)
   }
 
-  noteProposal(nowMs: number): void {
-    this.#firstProposalMs ??= nowMs
+  setValidators(count: number): void {
+    this.timeouts = timeoutsFor(count, this.#base)
+    const share = Math.min(TICK_MIN_OF_MANY, TICK_MIN * Math.max(1, count / FEW_VALIDATORS) ** 2)
+    this.#tickMinMs = share * this.timeouts.proposeMs
   }
 
-  noteClose(nowMs: number): void {
-    this.#closedMs = nowMs
+  noteMeasures(measures: Measures): void {
+    this.#measures = measures
   }
 
-  noteExecution(nowMs: number): void {
-    this.#executionMs = nowMs - (this.#closedMs ?? nowMs)
+  /** These timeouts grow with each attempt, until they fit the network's real delays. */
+  fullMs(step: StepTimeout, attempt: number): number {
+    const { stepMs, maxMs } = this.timeouts
+    return Math.min(this.timeouts[step] + attempt * stepMs, maxMs)
   }
 
-  /** @param isWaiting this node has prevoted, and a quorum has not. No minority can lengthen that wait. */
-  notePrevotes(isWaiting: boolean, nowMs: number, { proposeMs }: Timeouts): void {
-    if (isWaiting) this.#prevotedMs ??= nowMs
-    if (isWaiting || this.#prevotedMs === null) return
-    const sampleMs = Math.min(nowMs - this.#prevotedMs, proposeMs)
-    this.#prevotedMs = null
-    this.#delayMs = this.#delayMs === null ? sampleMs : this.#delayMs + SMOOTHING * (sampleMs - this.#delayMs)
+  /** @param isForSlow all whom this node waits for are slow */
+  timeoutMs(step: StepTimeout, attempt: number, isForSlow: boolean): number {
+    const fullMs = this.fullMs(step, attempt)
+    if (attempt > HASTY_ATTEMPTS) return fullMs
+    const ticks = isForSlow ? SLOW_TICKS : PUNCTUAL_TICKS * (attempt + 1)
+    return Math.min(fullMs, this.tickMs * (step === 'proposeMs' ? NOMINATION_TICKS + ticks : ticks))
+  }
+
+  /** How long the coordinator waits for nominations: at most half of the others' wait for its candidate. */
+  nominationsMs(attempt: number): number {
+    const halfMs = this.fullMs('proposeMs', attempt) / 2
+    return attempt > HASTY_ATTEMPTS ? halfMs : Math.min(halfMs, NOMINATION_TICKS * this.tickMs)
   }
 }

@@ -1,26 +1,4 @@
-import type { AttemptTimerKind, ConsensusEffect, Timeouts, TimerKind } from './events.js'
-
-/** Beyond this many validators, timeouts grow with the number of messages, up to a factor of `STRETCH_MAX`. */
-const SMALL_UNL = 10
-const STRETCH_MAX = 4
-
-/** A timeout that expires while messages are still being processed causes more messages, and so does a resend. */
-export function timeoutsFor(validators: number, base: Timeouts): Timeouts {
-  const stretch = Math.min(STRETCH_MAX, Math.max(1, validators / SMALL_UNL) ** 2)
-  return {
-    proposeMs: stretch * base.proposeMs,
-    prevoteMs: stretch * base.prevoteMs,
-    precommitMs: stretch * base.precommitMs,
-    stepMs: stretch * base.stepMs,
-    maxMs: base.maxMs,
-    resendMs: stretch * base.resendMs
-  }
-}
-
-/** Timeouts grow with each attempt, until they fit the network's real delays. */
-export function delayOf(timeouts: Timeouts, step: 'proposeMs' | 'prevoteMs' | 'precommitMs', attempt: number): number {
-  return Math.min(timeouts[step] + attempt * timeouts.stepMs, timeouts.maxMs)
-}
+import type { AttemptTimerKind, ConsensusEffect, TimerKind } from './events.js'
 
 /** These timers last for a whole seq. The other timers belong to one attempt. */
 const LASTING = new Set<TimerKind>(['resend', 'min-pace', 'idle-pace', 'tick'])
@@ -46,8 +24,8 @@ export class Timers {
 
   /** Sets the timer unless it is set. @returns true once it has expired */
   hasWaited(kind: AttemptTimerKind, delayMs: number): boolean {
-    if (delayMs > 0) this.set(kind, delayMs)
-    return delayMs === 0 || this.#expired.has(kind)
+    this.set(kind, delayMs)
+    return this.#expired.has(kind)
   }
 
   noteExpired(kind: TimerKind): void {

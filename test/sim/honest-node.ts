@@ -281,7 +281,7 @@ export class HonestNode implements Peer {
       const { seq, attempt, silenceEndedBy } = memory.core
       const latestMs = this.#timeMs() + CLOCK_MARGIN_MS
       const effects = silenceEndedBy === null ? memory.core.step({ type: 'clock', latestMs }) : []
-      effects.push(...memory.core.step(next, this.#world.clock.nowMs * this.#clockRate))
+      effects.push(...memory.core.step(next))
       if (memory.core.seq === seq && memory.core.attempt > attempt + 1) this.#world.mark('attempts skipped')
       this.#run(memory, effects)
       if (this.#memory !== memory) return
@@ -551,7 +551,12 @@ export class HonestNode implements Peer {
       if (this.#memory !== memory) return
       const result = execute(world, this.index, ledger)
       world.checks.resultSeen(ledger.header.seq, result)
-      this.#apply({ type: 'executed', seq: ledger.header.seq, result })
+      this.#apply({
+        type: 'executed',
+        seq: ledger.header.seq,
+        result,
+        measures: { executionMs: durationMs, delayMs: 0 }
+      })
     })
   }
 

@@ -29,7 +29,7 @@ class PacedValidator {
   }
 
   hear(event: ConsensusEvent): void {
-    this.#perform(this.core.step(event, this.net.clock.nowMs))
+    this.#perform(this.core.step(event))
   }
 
   #execute(): void {
@@ -41,7 +41,7 @@ class PacedValidator {
       this.#isExecuting = false
       const seq = this.#executed++
       if (this.net.load === 'busy') this.hear({ type: 'inputs-waiting' })
-      this.hear({ type: 'executed', seq, result: ANSWER })
+      this.hear({ type: 'executed', seq, result: ANSWER, measures: { executionMs: takesMs, delayMs: 0 } })
       this.#execute()
     })
   }

@@ -71,8 +71,8 @@ export const RULE_MUTANTS: Mutant[] = [
     replacements: [
       {
         file: 'consensus.ts',
-        from: 'if (event.seq === this.#tip.seq) this.#onResult',
-        to: 'this.#onResult'
+        from: 'if (event.seq === this.#tip.seq) this.#pace',
+        to: 'this.#pace'
       }
     ],
     firstSeed: 37,

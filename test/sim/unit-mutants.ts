@@ -2,6 +2,7 @@ import { FETCH_MUTANTS } from './fetch-mutants.js'
 import { OPERATOR_MUTANTS } from './operator-mutants.js'
 import { OUTPUT_UNIT_MUTANTS } from './output-mutants.js'
 import type { Replacement } from './replacements.js'
+import { PROGRESS_MUTANTS } from './scenes/mutants.js'
 import { TRUST_MUTANTS } from './trust-mutants.js'
 
 /** A fault outside of the core: the tests named must fail with it. */
@@ -16,6 +17,7 @@ export interface UnitMutant {
 export const UNIT_MUTANTS: UnitMutant[] = [
   ...OPERATOR_MUTANTS,
   ...TRUST_MUTANTS,
+  ...PROGRESS_MUTANTS,
   ...FETCH_MUTANTS,
   ...OUTPUT_UNIT_MUTANTS,
   {
@@ -153,7 +155,7 @@ export const UNIT_MUTANTS: UnitMutant[] = [
   },
   {
     name: 'many attestations awaited no longer than a few',
-    replacements: [{ file: 'consensus/timers.ts', from: 'SMALL_UNL = 10', to: 'SMALL_UNL = 128' }],
+    replacements: [{ file: 'consensus/tempo.ts', from: 'SMALL_UNL = 10', to: 'SMALL_UNL = 128' }],
     test: 'test/sim/straggler.test.ts'
   },
   {
@@ -657,7 +659,7 @@ export const UNIT_MUTANTS: UnitMutant[] = [
   },
   {
     name: 'a large network has the timeouts of a small one',
-    replacements: [{ file: 'consensus/timers.ts', from: 'const STRETCH_MAX = 4', to: 'const STRETCH_MAX = 1' }],
+    replacements: [{ file: 'consensus/tempo.ts', from: 'const STRETCH_MAX = 4', to: 'const STRETCH_MAX = 1' }],
     test: 'test/sim/large.test.ts'
   },
   {

@@ -18,6 +18,7 @@ import type { Signer } from '../../crypto/index.js'
 import type { Verdict } from '../../network/index.js'
 import type { Lifecycle } from '../lifecycle.js'
 import type { Chain } from './chain.js'
+import { QuorumDelay } from './delay.js'
 import { GossipIntake } from './gossip-intake.js'
 import type { Journal, JournalRecord } from './journal.js'
 import { type Restored, restoreJournaled } from './journaled.js'
@@ -38,6 +39,8 @@ export interface ConsensusDriverOptions {
     readonly relaysGossip: boolean
     publish(topic: 'consensus', bytes: Uint8Array, resend: boolean, deferred?: readonly PublicKey[]): void
     repeatTo(peer: PublicKey, bytes: Uint8Array): void
+    /** Gives null for a peer that is not connected, or not measured yet. */
+    roundTripMs?(peer: PublicKey): number | null
   }
   wishes: { readonly own: ConfigWish[]; hear(validator: PublicKey, seq: number, wishes: ConfigWish[]): void }
   lifecycle: Pick<Lifecycle, 'fail'>
@@ -81,6 +84,8 @@ export class ConsensusDriver {
   readonly #own: OwnMessages
   /** When the first proposal for the ledger being decided arrived, by performance.now(). */
   #beganMs: number | null = null
+  #closedMs = performance.now()
+  readonly #delay = new QuorumDelay((key) => this.#options.peers.roundTripMs?.(key) ?? null)
   /** The validators that named no user for the last ledger. They defer their attestations to each other. */
   #withoutUsers: PublicKey[] = []
   readonly #intake: GossipIntake
@@ -173,6 +178,14 @@ export class ConsensusDriver {
   get slowValidators(): PublicKey[] {
     return this.#core.slowValidators
   }
+  /** True if this validator has voted on ledger `seq` and waits for nothing but the others' votes. */
+  awaitsVotes(seq: number): boolean {
+    return seq === this.seq && this.#core.hasVoted && !this.#working
+  }
+  /** How long votes may take that a peer has already had. */
+  get graceMs(): number {
+    return this.#core.graceMs
+  }
   /** Validators that were caught signing two proposals for one seq. */
   get equivocators(): string[] {
     return this.#intake.equivocators
@@ -207,7 +220,9 @@ export class ConsensusDriver {
   }
 
   executed(seq: number, result: ExecutionResult): void {
-    this.#push({ type: 'executed', seq, result })
+    const nowMs = performance.now()
+    const measures = { executionMs: nowMs - this.#closedMs, delayMs: this.#delay.read(this.#core, nowMs) }
+    this.#push({ type: 'executed', seq, result, measures })
   }
 
   inputsWaiting(): void {
@@ -267,8 +282,7 @@ export class ConsensusDriver {
         const events = this.silenceEndedBy === null ? [this.#clock(), ...this.#queue] : this.#queue
         this.#queue = []
         const due: ConsensusEffect[] = []
-        const nowMs = performance.now()
-        for (const event of events) for (const effect of this.#core.step(event, nowMs)) due.push(effect)
+        for (const event of events) for (const effect of this.#core.step(event)) due.push(effect)
         if (due.length > 0) await this.#perform(due)
       }
     } catch (error) {
@@ -383,6 +397,7 @@ export class ConsensusDriver {
     this.#timers.clear()
     const beganMs = this.#beganMs ?? performance.now()
     this.#beganMs = null
+    this.#closedMs = performance.now()
     this.#withoutUsers = this.#options.pool.proposersWithoutUsers(ledger.header.proposals)
     await this.#options.chain.append(ledger, certificate, beganMs)
     await this.#own.ledgerClosed(ledger.header.seq)

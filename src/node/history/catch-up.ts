@@ -38,6 +38,8 @@ export interface CatchUpOptions {
   link: () => Promise<{ link: LedgerLink; config: ConsensusConfig }>
   /** The recoveries that the operator has named. Default: none. */
   recoveries?: AcceptedRecoveries
+  /** A liar may send its deciding vote to some validators only. The others need not be patient, and should not be. */
+  votes?: { readonly graceMs: number; awaitsVotes(seq: number): boolean }
   /** Peers that may have the ledger `seq`, best first. */
   peersAt: (seq: number) => PublicKey[]
   /** Encoded ledger records from a peer, ascending from `from`. */
@@ -126,20 +128,29 @@ export class CatchUp {
     const { log, tip, peersAt } = this.#options
     const sources = (): PublicKey[] => [...peersAt(tip() + 1), ...this.#claims.keys()]
     const fetch = new Fetch({ sources, log, demotions: this.#demotions })
-    if (!isMissed && this.target <= tip() + FEW_LEDGERS) await pause(PATIENCE_MS, this.#stopping.signal)
+    if (!isMissed && this.target <= tip() + FEW_LEDGERS) await this.#awaitVotes(PATIENCE_MS, 0)
     while (!this.#stopping.signal.aborted && this.#isBehindAny()) {
       const startMs = performance.now()
       const before = tip()
       const adopted = await this.#fetchRound(fetch)
       if (adopted > 0) log.debug(`caught up from ledger ${before} to ${tip()}`)
-      await pause(
-        adopted > 0 ? Math.max(0, startMs + ROUND_MIN_MS - performance.now()) : RETRY_MS,
-        this.#stopping.signal
-      )
+      if (adopted === 0) await this.#awaitVotes(RETRY_MS, before + 1)
+      else await pause(Math.max(0, startMs + ROUND_MIN_MS - performance.now()), this.#stopping.signal)
     }
     this.#claims.clear()
     // No await lies between the last check and this line, so the next claim starts a new run.
     this.#running = null
+  }
+
+  /** Waits for `ms`, or less if votes are overdue. @param askedSeq a ledger that peers were just asked for in vain */
+  async #awaitVotes(ms: number, askedSeq: number): Promise<void> {
+    const { votes, tip } = this.#options
+    const endMs = performance.now() + ms
+    for (let leftMs = ms; leftMs > 0 && !this.#stopping.signal.aborted; leftMs = endMs - performance.now()) {
+      const seq = tip() + 1
+      await pause(Math.min(leftMs, votes?.graceMs ?? leftMs), this.#stopping.signal)
+      if (votes === undefined || !this.#isBehindAny() || (seq > askedSeq && votes.awaitsVotes(seq))) return
+    }
   }
 
   #isBehindAny(): boolean {

@@ -29,6 +29,10 @@ export class Peers implements LedgerFollower {
     return this.#network.connected().filter((key) => this.#chain.isValidator(key))
   }
 
+  roundTripMs(peer: PublicKey): number | null {
+    return this.#network.peer(peer).latencyMs
+  }
+
   /** The peers that claim ledger `seq`. Validators come first, because anybody can connect as an observer and lie. */
   at(seq: number): PublicKey[] {
     const peers = this.#network.peers().filter((peer) => peer.connected && (peer.seq ?? 0) >= seq)

@@ -161,7 +161,8 @@ export class Game implements Surroundings {
     if (source === undefined || this.#catchingUp.has(who)) return
     this.#catchingUp.add(who)
     const { seq } = who.core
-    this.clock.schedule(PATIENCE_MS + 2 * this.#setting.delayMs, () => {
+    const patienceMs = who.core.hasVoted ? Math.min(who.core.graceMs, PATIENCE_MS) : PATIENCE_MS
+    this.clock.schedule(patienceMs + 2 * this.#setting.delayMs, () => {
       this.#catchingUp.delete(who)
       if (who.core.seq > seq) return
       for (const closed of source.ledgers.slice(who.ledgers.length)) who.step({ ...closed, type: 'certified' })

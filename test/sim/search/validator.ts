@@ -130,7 +130,7 @@ export class Validator {
       const event = this.#queue.shift()
       if (event === undefined) break
       if (event.type === 'proposal') this.proposals.set(event.proposal.hash, event.proposal)
-      effects = this.core.step(event, this.#around.clock.nowMs)
+      effects = this.core.step(event)
     }
     this.#isRunning = false
   }

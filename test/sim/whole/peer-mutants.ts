@@ -153,7 +153,11 @@ export const PEER_MUTANTS: WholeMutant[] = [
         from: "else if (isTime) this.#vote('prevote', null)",
         to: ''
       },
-      { file: 'consensus/decision.ts', from: 'this.#proposals.proposers().length', to: 'this.#proposals.held().length' }
+      {
+        file: 'consensus/roll-call.ts',
+        from: '!proposals.has(validator)',
+        to: '!proposals.has(validator) || proposals.equivocators.has(validator)'
+      }
     ],
     expected: ['no-progress'],
     needs: ({ amnesiaRate }) => amnesiaRate > 0

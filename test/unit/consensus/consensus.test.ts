@@ -271,6 +271,7 @@ describe('traps', () => {
         validator.vote([...validator.unl.keys()], 'prevote', null, attempt)
         validator.vote([...validator.unl.keys()], 'precommit', null, attempt)
       }
+      validator.timer('nominations', validator.core.attempt)
       const candidate = validator.effects.find((effect) => effect.type === 'candidate')
       const named = new Set(candidate?.proposals)
       return validator.proposals.filter(({ hash }) => named.has(hash)).map((proposal) => proposal.validator)

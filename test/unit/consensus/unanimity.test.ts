@@ -88,6 +88,7 @@ describe('a pledge', () => {
     const lock = before.effects.find((effect) => effect.type === 'vote')?.lock ?? null
     const validator = new Validator(4, { journaled: { seq: 7, proposal: null, votes: [], lock } })
     validator.vote([0, 1, 2], 'precommit', null)
+    validator.timer('nominations', 1)
     const candidate = validator.effects.find((effect) => effect.type === 'candidate')
     expect(candidate).toMatchObject({ hash: ledger.hash, prevotes: null })
     expect(prevoteOnCandidate(validator, validator.ledgerOf(1, 2, 3))).toBe('2 prevote null')

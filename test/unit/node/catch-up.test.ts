@@ -39,6 +39,29 @@ it.each([true, false])('asks for the next ledger at once only if its votes were 
   expect(isAsked).toBe(isMissed)
 })
 
+it.each([
+  [true, 30],
+  [false, 300]
+])('asks for a ledger whose votes are overdue (%s) after %i ms', async (isOverdue, waitMs) => {
+  vi.useFakeTimers()
+  onTestFinished(() => void vi.useRealTimers())
+  const startMs = performance.now()
+  let seq = 5
+  let askedMs = 0
+  const catchUp = makeCatchUp({
+    tip: () => seq,
+    votes: { graceMs: 30, awaitsVotes: (of) => isOverdue && of === 6 },
+    // biome-ignore lint/correctness/useYield: the ledger closes by votes meanwhile
+    fetch: async function* () {
+      askedMs = performance.now() - startMs
+      seq += 1
+    }
+  })
+  catchUp.hear(6, 'peer')
+  await vi.runAllTimersAsync()
+  expect(askedMs).toBe(waitMs)
+})
+
 it('asks a peer that left a request unanswered last for the next missed ledger too', async () => {
   let seq = 5
   const asked: string[] = []

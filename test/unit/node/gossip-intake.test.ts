@@ -246,6 +246,22 @@ describe('what other nodes say', () => {
     expect(events).toMatchObject([{ type: 'candidate', candidate: { hash: VOTE.hash, prevotes: { attempt: 0 } } }])
   })
 
+  it('is checked as a nomination by the coordinator alone, and passed on only if checked', () => {
+    const { coordinator, other, prevotes, receiver } = makeValidCandidate(SEQ)
+    const content = { networkId, seq: SEQ, attempt: 1, hash: VOTE.hash, proposals: [], validAttempt: 0 }
+    const signed = signPayload(SIGNING_DOMAINS.candidate, encodeCandidatePayload(content), other)
+    const encode = (votes: VoteSet) =>
+      encodeConsensusMessage({ type: 'candidate', candidate: { signed, prevotes: votes } }, unl)
+    const forged = encode({ ...prevotes, hash: '02'.repeat(32) })
+    expect(receiver.receive(forged, other.publicKey)).toBe('ignore')
+    const checker = makeIntake(coordinator)
+    expect([forged, encode(prevotes)].map((bytes) => checker.receive(bytes, other.publicKey))).toEqual([
+      'reject',
+      'accept'
+    ])
+    expect(events).toMatchObject([{ candidate: { prevotes: null } }, { candidate: { prevotes: { attempt: 0 } } }])
+  })
+
   it('is not handed on with prevotes that others judge by another UNL', () => {
     const { coordinator, prevotes, encode, receiver } = makeValidCandidate(SEQ + 1)
     expect(receiver.receive(encode(prevotes), coordinator.publicKey)).toBe('ignore')

@@ -1,0 +1,154 @@
+import type { UnitMutant } from '../unit-mutants.js'
+
+const SLOW = 'test/sim/scenes/slow-validator.test.ts'
+const RULES = 'test/unit/consensus/attempts.test.ts'
+const PLEDGES = 'test/unit/consensus/unanimity.test.ts'
+const PUNCTUALITY = 'consensus/punctuality.ts'
+const SELECTION = 'consensus/selection.ts'
+const DECISION = 'consensus/decision.ts'
+const CORE = 'consensus/consensus.ts'
+
+const mutant = (name: string, test: string, file: string, from: string, to: string): UnitMutant => ({
+  name,
+  replacements: [{ file, from, to }],
+  test
+})
+
+/** Faults in the rules that keep ledgers closing, and quickly, beside a validator that is slow or lies. */
+export const PROGRESS_MUTANTS: UnitMutant[] = [
+  mutant(
+    'proposals of a torn write stay in the pool',
+    'test/sim/scenes/torn-writes.test.ts',
+    'node/consensus/consensus-driver.ts',
+    'of this.#options.pool.held())',
+    'of this.#options.pool.held().filter(({ validator }) => validator === this.#options.signer.publicKey))'
+  ),
+  mutant(
+    'nominations are dropped at the intake',
+    'test/sim/scenes/hidden-lock.test.ts',
+    'node/consensus/gossip-intake.ts',
+    'signed.key !== coordinator && payload.validAttempt === null',
+    'signed.key !== coordinator'
+  ),
+  mutant(
+    'the coordinator takes nominations unchecked',
+    'test/unit/node/gossip-intake.test.ts',
+    'node/consensus/gossip-intake.ts',
+    "if (prevotes === 'wrong') return 'reject'",
+    "if (prevotes === 'wrong') return 'ignore'"
+  ),
+  mutant(
+    'an attempt is left without a precommit',
+    RULES,
+    DECISION,
+    "attempt - 1\n    this.#vote('precommit', null)",
+    'attempt'
+  ),
+  mutant(
+    'an attempt that a quorum is not seen in never opens',
+    RULES,
+    'consensus/coordination.ts',
+    " || timers.hasWaited('open', waitMs)",
+    ''
+  ),
+  mutant(
+    'a nomination without content is put to the vote',
+    RULES,
+    'consensus/coordination.ts',
+    'if (content !== undefined) return { ...content, attempt: prevotes.attempt, prevotes }',
+    'return content === undefined ? own : { ...content, attempt: prevotes.attempt, prevotes }'
+  ),
+  mutant(
+    'a candidate is awaited although it cannot win',
+    RULES,
+    DECISION,
+    'else if (leader === null && most > this.#options.unl.length - this.#quorum)',
+    'else if (false)'
+  ),
+  mutant('every attempt is hasty', RULES, 'consensus/tempo.ts', 'HASTY_ATTEMPTS = 4', 'HASTY_ATTEMPTS = Infinity'),
+  mutant('no attempt is hasty', SLOW, 'consensus/tempo.ts', 'HASTY_ATTEMPTS = 4', 'HASTY_ATTEMPTS = -1'),
+  mutant('an equivocator is no dissenter', PLEDGES, 'consensus/dissent.ts', 'of equivocators)', 'of [])'),
+  mutant(
+    'five validators pledge among older releases',
+    PLEDGES,
+    'consensus/unanimity.ts',
+    'wire >= WIRE.unanimityAtAllSizes',
+    'true'
+  ),
+  mutant(
+    'last prevote awaited for ever',
+    PLEDGES,
+    DECISION,
+    "return !this.#timers.hasWaited('unanimity', UNANIMITY_WAIT * this.#timeouts.prevoteMs)",
+    "return this.#timers.hasWaited('unanimity', UNANIMITY_WAIT * this.#timeouts.prevoteMs) || true"
+  ),
+  mutant('waits are not counted', SLOW, CORE, 'this.#punctuality.noteWait(validator)', 'void validator'),
+  mutant(
+    'a late attestation is not counted',
+    SLOW,
+    CORE,
+    'const isAttested = this.#hadUsers',
+    'const isAttested = false'
+  ),
+  mutant('a slow validator is left in', SLOW, SELECTION, 'while (leftOut.size < spare)', 'while (false)'),
+  mutant('a liar can have a validator left out', SLOW, SELECTION, 'countOf(key) > spare', 'countOf(key) > 0'),
+  mutant('a wish never waits for a slow validator', SLOW, SELECTION, 'if (isHearing(chosen, options))', 'if (false)'),
+  mutant(
+    'who lags in its executions is never waited for',
+    'test/sim/straggler.test.ts',
+    SELECTION,
+    'tempo.isExecutionBound &&',
+    'false &&'
+  ),
+  mutant(
+    'a slow validator is never taken back',
+    SLOW,
+    PUNCTUALITY,
+    '--standing.probation === 0',
+    'standing.probation === 0'
+  ),
+  mutant(
+    'a relapse costs no longer a probation',
+    SLOW,
+    PUNCTUALITY,
+    'Math.min(2 * standing.term, TERM_MAX)',
+    'TERM_MIN'
+  ),
+  mutant('dissent costs nothing', SLOW, PUNCTUALITY, 'DISSENT_TICKS = 3', 'DISSENT_TICKS = 0'),
+  mutant(
+    'a dead validator is called slow',
+    SLOW,
+    PUNCTUALITY,
+    'if (standing.votedSeq >= this.#seq - 1) standing',
+    'standing'
+  ),
+  mutant('a tick ignores the distance', SLOW, 'consensus/tempo.ts', 'delayMs + EXECUTION_SHARE', 'EXECUTION_SHARE'),
+  mutant(
+    'a validator prevotes for a ledger that cannot win',
+    RULES,
+    DECISION,
+    'if (leader !== null && most > this.#options.unl.length - this.#quorum)',
+    'if (false)'
+  ),
+  mutant(
+    'slow validators are named among older releases',
+    SLOW,
+    CORE,
+    'this.wire < WIRE.slowValidators ? 0 :',
+    'false ? 0 :'
+  ),
+  mutant(
+    'a proposal counts that older releases cannot read',
+    RULES,
+    CORE,
+    'this.wire < WIRE.slowValidators && proposal.slow !== undefined',
+    'false'
+  ),
+  mutant(
+    'a ledger is awaited whose votes are overdue',
+    'test/unit/node/catch-up.test.ts',
+    'node/history/catch-up.ts',
+    'votes.awaitsVotes(seq)',
+    'false'
+  )
+]

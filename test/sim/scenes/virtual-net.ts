@@ -1,0 +1,292 @@
+import { onTestFinished, vi } from 'vitest'
+import {
+  type ConsensusMessage,
+  decodeAttestationPayload,
+  decodeCandidatePayload,
+  decodeConsensusMessage,
+  decodeProposalPayload,
+  decodeVotePayload,
+  EMPTY_OUTPUTS_ROOT,
+  encodeConsensusMessage,
+  genesisLedger,
+  SIGNING_DOMAINS,
+  signPayload,
+  type VotePayload,
+  voteBytes
+} from '../../../src/codec/index.js'
+import { type LedgerTip, nextTip, tipOf } from '../../../src/consensus/close-ledger.js'
+import type { ConfigWish, ConsensusConfig, Ledger, PublicKey } from '../../../src/consensus/types.js'
+import { WIRE, wireOf } from '../../../src/consensus/wire.js'
+import { createKeyPair, Signer } from '../../../src/crypto/index.js'
+import { identifyInputs } from '../../../src/node/consensus/batches.js'
+import { ConsensusDriver } from '../../../src/node/consensus/consensus-driver.js'
+import { Journal } from '../../../src/node/consensus/journal.js'
+import type { ProposalContent } from '../../../src/node/consensus/proposal-content.js'
+import { ProposalPool } from '../../../src/node/consensus/proposal-pool.js'
+import { MemoryFile } from '../../helpers/memory-file.js'
+import { log, makeConfig } from '../../unit/ledger/chain.js'
+import { TestUser } from '../../unit/node/forwarding/helpers.js'
+import type { ClosedLedger } from '../messages.js'
+
+export const DELAY_MS = 10
+const GOSSIP_BYTES = 2 ** 20
+/** A node that hears of a later ledger waits this long for the votes before it fetches the ledger. */
+const PATIENCE_MS = 300
+const PAUSE_MS = 100
+
+const never = new Promise<never>(() => {})
+const sleep = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms))
+
+/** The signed fields of a message, as far as it has them. */
+export function describeMessage(bytes: Uint8Array) {
+  const message = decodeConsensusMessage(bytes, GOSSIP_BYTES)
+  switch (message.type) {
+    case 'proposal':
+      return { type: message.type, ...decodeProposalPayload(message.proposal.signed.payload) }
+    case 'vote':
+      return { type: message.type, ...decodeVotePayload(message.vote.signed.payload) }
+    case 'candidate':
+      return { type: message.type, ...decodeCandidatePayload(message.candidate.signed.payload) }
+    case 'attestation':
+      return { type: message.type, ...decodeAttestationPayload(message.signed.payload) }
+    case 'evidence':
+      return { type: message.type }
+  }
+}
+export type Described = ReturnType<typeof describeMessage>
+
+/** A validator with the real driver, intake, pool, journal and signatures. Its disk and contract are stand-ins. */
+export class Member {
+  readonly key: PublicKey
+  readonly ledgers: ClosedLedger[] = []
+  readonly file = new MemoryFile()
+  driver: ConsensusDriver | null = null
+  pool: ProposalPool
+  executionMs = 0
+  wishes: ConfigWish[] = []
+  /** Gives the number of bytes of a journal write that reach the disk before the power fails; null if it does not. */
+  tear: (bytes: Uint8Array) => number | null = () => null
+  /** Takes the messages instead of a driver. */
+  script: ((message: Described, from: Member) => void) | null = null
+  readonly #user: TestUser
+  #waiting: { inputs: ProposalContent['inputs']; seq: number | null; answer: () => void } | null = null
+
+  constructor(
+    readonly net: VirtualNet,
+    readonly signer: Signer
+  ) {
+    this.key = signer.publicKey
+    this.#user = new TestUser(this.key, net.networkId)
+    this.pool = this.#createPool()
+  }
+
+  get config(): ConsensusConfig {
+    return this.ledgers.findLast(({ ledger }) => ledger.config !== null)?.ledger.config ?? this.net.config
+  }
+
+  async start(): Promise<void> {
+    const { net, signer } = this
+    const pool = this.#createPool()
+    this.pool = pool
+    const isAlive = (): boolean => this.pool === pool
+    const { journal, records } = await Journal.open(this.#tearableFile(), net.networkId, this.key)
+    const tip = this.ledgers.reduce((last, { ledger }) => nextTip(last, ledger), tipOf(net.genesis))
+    const member = this
+    const driver: ConsensusDriver = await ConsensusDriver.create(
+      {
+        ...{ networkId: net.networkId, signer, tip, journal, pool, log, wireOf },
+        silenceReasons: [],
+        maxGossipBytes: GOSSIP_BYTES,
+        peers: {
+          relaysGossip: false,
+          roundTripMs: (key) => (key === this.key ? null : net.roundTripMs),
+          publish: (_topic, bytes) => isAlive() && net.send(this, bytes),
+          repeatTo: (key, bytes) => isAlive() && net.send(this, bytes, [net.memberOf(key)])
+        },
+        wishes: {
+          get own() {
+            return member.wishes
+          },
+          hear: () => {}
+        },
+        chain: {
+          get agreed() {
+            return member.config
+          },
+          append: async (ledger, certificate) => (isAlive() ? this.#store(driver, { ledger, certificate }) : never)
+        },
+        lifecycle: { fail: (error) => net.errors.push(error) }
+      },
+      records
+    )
+    driver.connect({
+      source: { compose: (seq) => this.#compose(seq) },
+      executor: { resultCertain: (seq) => this.#answer(seq) },
+      catchUp: { hear: (_seq, key) => void this.#catchUp(driver, net.memberOf(key)), isBehind: () => false }
+    })
+    this.driver = driver
+    driver.start()
+    this.#execute(driver, tip)
+    for (const peer of net.members) {
+      void peer.driver?.greet(this.key)
+      void driver.greet(peer.key)
+    }
+  }
+
+  kill(): void {
+    void this.driver?.stop()
+    this.driver = null
+    this.pool = this.#createPool()
+  }
+
+  receive(bytes: Uint8Array, from: Member): void {
+    if (this.script !== null) this.script(describeMessage(bytes), from)
+    else if (this.driver?.onGossip(bytes, from.key) === 'reject') this.net.errors.push('a message was rejected')
+  }
+
+  /** Sends inputs one by one, with pauses. @returns how long each answer took, ms */
+  async measure(count: number): Promise<number[]> {
+    const times: number[] = []
+    while (times.length < count) {
+      await this.net.run(PAUSE_MS)
+      const startMs = performance.now()
+      const before = times.length
+      const input = { user: 0, ordinal: this.#user.next().ordinal, content: Buffer.from('input') }
+      const batch = { users: [this.#user.entry], inputs: [input], untilSeq: 0 }
+      const inputs = identifyInputs(this.net.networkId, this.key, batch).map((each) => ({ ...input, ...each }))
+      this.#waiting = { inputs, seq: null, answer: () => times.push(performance.now() - startMs) }
+      this.driver?.inputsWaiting()
+      if (!(await this.net.run(60_000, () => times.length > before))) throw new Error('an input got no answer')
+    }
+    return times
+  }
+
+  sendVote(vote: Omit<VotePayload, 'networkId'>, to: Member[]): void {
+    const signed = signPayload(SIGNING_DOMAINS.vote, voteBytes(this.net.networkId, vote), this.signer)
+    this.send({ type: 'vote', vote: { signed, proposals: [] } }, to)
+  }
+
+  send(message: ConsensusMessage, to: Member[]): void {
+    this.net.send(this, encodeConsensusMessage(message), to)
+  }
+
+  #createPool(): ProposalPool {
+    const { net, signer } = this
+    return new ProposalPool({
+      ...{ networkId: net.networkId, signer, log },
+      inputBytes: () => GOSSIP_BYTES,
+      fetch: async (hashes, from) => {
+        await sleep(2 * DELAY_MS)
+        return hashes.flatMap((hash) => from.map((key) => net.memberOf(key).pool.whole(hash)).find(Boolean) ?? [])
+      }
+    })
+  }
+
+  #tearableFile(): MemoryFile {
+    const append = async (bytes: Uint8Array): Promise<void> => {
+      const kept = this.tear(bytes)
+      await this.file.append(bytes.subarray(0, kept ?? bytes.length))
+      if (kept === null) return
+      this.kill()
+      return never
+    }
+    const replace = (bytes: Uint8Array): Promise<void> => this.file.replace(bytes)
+    return Object.assign(new MemoryFile(this.file.bytes), { append, replace })
+  }
+
+  #compose(seq: number): ProposalContent {
+    const users = this.#waiting === null ? [] : [this.#user.entry]
+    if (this.#waiting === null || this.#waiting.seq !== null) return { users, inputs: [] }
+    this.#waiting.seq = seq
+    return { users, inputs: this.#waiting.inputs }
+  }
+
+  #store(driver: ConsensusDriver, closed: ClosedLedger): void {
+    const { hash, header, inputs } = closed.ledger
+    const others = this.net.members.flatMap(({ ledgers }) => ledgers[header.seq - 1]?.ledger.hash ?? [])
+    if (others.some((other) => other !== hash)) this.net.errors.push(`ledger ${header.seq} has forked`)
+    this.ledgers.push(closed)
+    this.#answer(header.seq - 1)
+    if (this.#waiting?.seq === header.seq && inputs.length === 0) {
+      this.#waiting.seq = null
+      driver.inputsWaiting()
+    }
+    this.#execute(driver, tipOf(closed.ledger))
+  }
+
+  /** Only a ledger with inputs takes time. */
+  #execute(driver: ConsensusDriver, { seq, stateRoot, configHash, inputCount }: LedgerTip): void {
+    const result = { status: 'ok', stateRoot, configHash, outputsRoot: EMPTY_OUTPUTS_ROOT } as const
+    if (inputCount === 0 || this.executionMs === 0) driver.executed(seq, result)
+    else setTimeout(() => driver.executed(seq, result), this.executionMs)
+  }
+
+  #answer(seq: number): void {
+    if (this.#waiting?.seq !== seq) return
+    this.#waiting.answer()
+    this.#waiting = null
+  }
+
+  async #catchUp(driver: ConsensusDriver, source: Member): Promise<void> {
+    const seq = driver.seq
+    await sleep(driver.graceMs)
+    if (!driver.awaitsVotes(seq)) await sleep(PATIENCE_MS - driver.graceMs)
+    await sleep(2 * DELAY_MS)
+    for (const { ledger, certificate } of source.ledgers.slice(driver.tip.seq))
+      await driver.certified(ledger, certificate)
+  }
+}
+
+/** Validators in virtual time, between which every message takes `DELAY_MS`. Members are in the order of the UNL. */
+export class VirtualNet {
+  readonly members: Member[]
+  readonly config: ConsensusConfig
+  readonly genesis: Ledger
+  readonly networkId: string
+  readonly errors: unknown[] = []
+  /** What pings measure. */
+  roundTripMs = 2 * DELAY_MS
+  /** Gives a message's further delay in ms, or null to lose it. */
+  link: (from: Member, to: Member, message: Described) => number | null = () => 0
+
+  constructor(validators: number, settings: Partial<ConsensusConfig> = {}) {
+    vi.useRealTimers()
+    vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'setImmediate', 'Date', 'performance'], now: 1e12 })
+    onTestFinished(() => void vi.useRealTimers())
+    const signers = Array.from({ length: validators }, (_, at) => new Signer(createKeyPair(Buffer.alloc(32, at + 1))))
+    this.config = makeConfig(signers, { wireVersion: WIRE.newest, roundtimeMs: 3_600_000, ...settings })
+    this.genesis = genesisLedger({ contractId: 'scene', config: this.config, stateRoot: '01'.repeat(32) })
+    this.networkId = this.genesis.header.networkId
+    this.members = this.config.unl.map((key) => new Member(this, signers.find(({ publicKey }) => publicKey === key)!))
+  }
+
+  memberOf(key: PublicKey): Member {
+    return this.members.find((member) => member.key === key)!
+  }
+
+  async start(members = this.members): Promise<void> {
+    for (const member of members) await member.start()
+  }
+
+  send(from: Member, bytes: Uint8Array, to = this.members): void {
+    const message = describeMessage(bytes)
+    for (const member of to) {
+      const extraMs = member === from ? null : this.link(from, member, message)
+      if (extraMs !== null) setTimeout(() => member.receive(bytes, from), DELAY_MS + extraMs)
+    }
+  }
+
+  /** Lets time pass until `isDone`, but for `ms` at most. @returns whether it is done */
+  async run(ms: number, isDone = (): boolean => false): Promise<boolean> {
+    let isOver = false
+    const timer = setTimeout(() => {
+      isOver = true
+    }, ms)
+    while (!isOver && !isDone()) {
+      await vi.advanceTimersToNextTimerAsync()
+      if (this.errors.length > 0) throw new Error(String(this.errors[0]))
+    }
+    clearTimeout(timer)
+    return isDone()
+  }
+}

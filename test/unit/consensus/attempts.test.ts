@@ -1,0 +1,98 @@
+import { expect, test } from 'vitest'
+import type { ConsensusEffect } from '../../../src/consensus/events.js'
+import type { Ledger } from '../../../src/consensus/types.js'
+import { hashOf, Validator } from './helpers.js'
+
+/** Validator 0 coordinates these attempts of ledger 7 among four. */
+const OWN_ATTEMPT = 5
+
+const timersOf = (effects: ConsensusEffect[]) =>
+  Object.fromEntries(
+    effects.flatMap((effect) => (effect.type === 'timer' ? [[effect.timer.kind, effect.delayMs]] : []))
+  )
+const candidatesOf = ({ effects }: Validator) => effects.filter((effect) => effect.type === 'candidate')
+
+function nominate(to: Validator, from: number, { hash, header }: Ledger, validAttempt: number): void {
+  const signatures = to.unl.slice(1).map((validator) => ({ validator, signature: new Uint8Array(64) }))
+  const prevotes = { seq: 7, attempt: validAttempt, hash, signatures }
+  const candidate = {
+    validator: to.unl[from]!,
+    seq: 7,
+    attempt: OWN_ATTEMPT,
+    hash,
+    proposals: header.proposals,
+    prevotes
+  }
+  to.apply({ type: 'candidate', candidate })
+}
+
+test('a validator follows two that give an attempt up, and says so', () => {
+  const validator = new Validator()
+  validator.vote([1, 2], 'precommit', null, 5)
+  expect([validator.core.attempt, validator.votes()]).toEqual([6, ['5 precommit null']])
+})
+
+test('the wait for a candidate begins when a quorum has reached the attempt', () => {
+  const validator = new Validator()
+  expect(timersOf(validator.vote([1, 2], 'precommit', null, 5))).not.toHaveProperty('propose')
+  expect(timersOf(validator.vote([0], 'precommit', null, 5))).toEqual({ propose: 500 + 6 * 250 })
+})
+
+test('it begins later without that, because older releases do not say that they have reached an attempt', () => {
+  const validator = new Validator()
+  expect(timersOf(validator.vote([1, 2], 'precommit', null, 5))).toMatchObject({ open: 4 * (500 + 6 * 250) })
+  expect(timersOf(validator.timer('open', 6))).toHaveProperty('propose')
+})
+
+test('a validator that has locked nominates its ledger in each later attempt', () => {
+  const validator = new Validator()
+  validator.propose(0, 1, 2)
+  validator.timer('propose')
+  const ledger = validator.ledgerOf(0, 1, 2)
+  validator.vote([0, 1, 2], 'prevote', ledger)
+  for (const attempt of [1, 2]) validator.vote([1, 2], 'precommit', null, attempt)
+  expect(candidatesOf(validator)).toMatchObject(
+    [2, 3].map((attempt) => ({ attempt, hash: ledger.hash, prevotes: { attempt: 0 } }))
+  )
+})
+
+test('the coordinator waits, and takes the newest nomination whose content it has', () => {
+  const validator = new Validator()
+  validator.propose(0, 1, 2, 3)
+  validator.vote([0, 1, 2], 'precommit', null, OWN_ATTEMPT - 1)
+  const [older, newer] = [validator.ledgerOf(0, 1, 2), validator.ledgerOf(1, 2, 3)]
+  const lost = { ...older, hash: hashOf('lost'), header: { ...older.header, proposals: ['a', 'b', 'c'].map(hashOf) } }
+  nominate(validator, 3, lost, 3)
+  nominate(validator, 1, older, 1)
+  nominate(validator, 2, newer, 2)
+  expect(candidatesOf(validator)).toEqual([])
+  validator.timer('nominations', OWN_ATTEMPT)
+  expect(candidatesOf(validator)).toMatchObject([{ hash: newer.hash, prevotes: { attempt: 2 } }])
+})
+
+test('nobody waits for a candidate that two have refused', () => {
+  const validator = new Validator()
+  validator.vote([1, 2], 'prevote', null, 6)
+  expect(validator.votes().at(-1)).toBe('6 prevote null')
+})
+
+test('a validator that lacks a proposal fetches the ledger that two others have prevoted for', () => {
+  const validator = new Validator()
+  validator.propose(0, 1, 2)
+  const ledger = validator.ledgerOf(0, 1, 2, 3)
+  validator.vote([1, 2], 'prevote', ledger)
+  const effects = [...validator.timer('tick'), ...validator.timer('tick')]
+  expect(effects).toContainEqual(expect.objectContaining({ type: 'fetch', proposals: [validator.proposals[3]!.hash] }))
+  validator.propose(3)
+  expect(validator.votes()).toEqual([`0 prevote ${ledger.hash}`])
+})
+
+test('a proposal that names slow validators counts only from wire version 6 on', () => {
+  const votesAt = (wire: number): string[] => {
+    const validator = new Validator(4, { wireOf: () => wire })
+    validator.proposals[3]!.slow = [validator.unl[1]!]
+    validator.propose(0, 1, 2, 3)
+    return validator.votes()
+  }
+  expect([votesAt(5).length, votesAt(6).length]).toEqual([0, 1])
+})
