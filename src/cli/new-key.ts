@@ -45,7 +45,7 @@ export function adviseOnKey(
       ? 'The old key is the only validator'
       : `The network needs ${needed} of ${unl.length} validators, the old key among them`
   lines.push(
-    `${others}: only while a node with the old key runs can this one be voted in. If there is none, no ledger can be closed any more; to begin a new network with this state, put the new key alone into \`unl\` in cfg/hp.cfg and move hist/ away.`
+    `${others}: only while a node with the old key runs can this one be voted in. If there is none, no ledger can be closed any more, until \`hp-p2p recover\` continues the chain with the new key.`
   )
   return lines
 }

@@ -88,6 +88,7 @@ async function assemble(config: NodeConfig, log: Logger, lifecycle: Lifecycle): 
   const handicaps = new OwnHandicaps()
   const network = await openNetwork(networkOptions(config, disk, { users, wire, handicaps }, log))
   wire.connect(network)
+  disk.recoveries.connect(network)
   lifecycle.onStop('network', () => network.stop())
   const peers = new Peers(network, chain, log, signal)
   const base = {
@@ -122,7 +123,7 @@ async function assemble(config: NodeConfig, log: Logger, lifecycle: Lifecycle): 
     { ...consensus, tip, journal, silenceReasons, pool, wishes, maxGossipBytes, wireOf },
     disk.journalRecords.splice(0)
   )
-  const catchUp = createCatchUp({ ...base, driver })
+  const catchUp = createCatchUp({ ...base, driver, recoveries: disk.recoveries })
   const closes = new CloseTimes()
 
   // New programs and new validators

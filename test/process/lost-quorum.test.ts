@@ -61,17 +61,20 @@ it('the survivors of a lost quorum continue the chain, for those who name the re
   expect(await callJson(['recover', newest.dir, ...unl, ...accept])).toMatchObject({ recovery, isWritten: true })
   for (const node of [newest, behind]) await node.start()
   await expectTold(behind, `--accept ${recovery}`)
-  await behind.stop()
-  await callJson(['recover', behind.dir, ...accept])
-  await behind.start()
-  await cluster.waitUntilReady()
+  await cluster.stopAll()
+
+  // The other survivor first meets a node that accepts the recovery too, but has the abandoned ledgers.
+  for (const node of [behind, lost]) {
+    await callJson(['recover', node.dir, ...accept])
+    await node.start()
+  }
+  await behind.waitFor('that node', ({ quorum }) => quorum.present === 2)
+  await newest.start()
+  await expectTold(lost, `--accept ${recovery} --discard`)
+  for (const node of [newest, behind]) await node.waitFor('ledgers', (now) => now.seq > lastSeq + 1)
   expect(await ask(behind, 'note refused', [])).toContain(`--recovery ${recovery}`)
   expect(await ask(behind, 'note after', [recovery])).toBe('noted after\n')
 
-  // A validator of the abandoned branch returns.
-  await lost.start()
-  await expectTold(lost, `--accept ${recovery} --discard`)
-  expect(await ask(newest, 'count', [recovery])).toBe('4 notes\n')
   await lost.stop()
   expect(await callCli(['ledger', 'verify', lost.dir, '--recovery', recovery])).toMatchObject(failsWith('abandoned'))
   await callJson(['recover', lost.dir, ...accept, '--discard'])

@@ -110,5 +110,10 @@ export const TRUST_MUTANTS: UnitMutant[] = [
     name: 'trust: a client needs no name for a recovery',
     replacements: [{ file: 'client/messages.ts', from: 'checkRecoveries(recoveries, accepted, url)', to: '' }],
     test: RECOVER
+  },
+  {
+    name: 'trust: a waiting node fetches the abandoned branch',
+    replacements: [{ file: 'node/recovery/recoveries.ts', from: '?? 0) > greeting.seq', to: '?? 0) >= greeting.seq' }],
+    test: RECOVER
   }
 ]

@@ -120,7 +120,7 @@ function formatLedger(ledger: LedgerView): string {
     ['outputs', formatOutputs(ledger.outputs)],
     ['proposals', ledger.proposals],
     ['attempt', certificate === null ? '-' : String(certificate.attempt)],
-    ['closed by', certificate?.votes ?? '-'],
+    ['closed by', certificate?.signers.length === 0 ? 'a recovery, without votes' : (certificate?.votes ?? '-')],
     ['signed by', certificate === null ? [] : certificate.signers]
   ])
 }

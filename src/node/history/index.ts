@@ -9,6 +9,7 @@ import { readConfig, readTip } from '../consensus/read-chain.js'
 import type { Backlog } from '../execution/backlog.js'
 import type { PassedOver } from '../execution/passed-over.js'
 import type { Lifecycle } from '../lifecycle.js'
+import type { Recoveries } from '../recovery/recoveries.js'
 import type { Peers } from '../requests/peers.js'
 import { SERVICES } from '../requests/services.js'
 import { CatchUp } from './catch-up.js'
@@ -24,7 +25,7 @@ interface Parts {
   log: Logger
 }
 
-export function createCatchUp(parts: Parts & { config: NodeConfig; chain: Chain }): CatchUp {
+export function createCatchUp(parts: Parts & { config: NodeConfig; chain: Chain; recoveries: Recoveries }): CatchUp {
   const { config, ledgers, chain, network, peers, driver, lifecycle, log } = parts
   const { history } = config
   const catchUp = new CatchUp({
@@ -36,7 +37,10 @@ export function createCatchUp(parts: Parts & { config: NodeConfig; chain: Chain 
       return { link, config: await readConfig(ledgers, link.header.result.configHash) }
     },
     peersAt: (seq) => peers.at(seq),
-    fetch: (peer, request, options) => network.requestStream(peer, SERVICES.ledgers, request, options),
+    fetch: (peer, request, options) => {
+      if (!parts.recoveries.mayFetchFrom(peer)) throw new Error('its ledgers may be of an abandoned branch')
+      return network.requestStream(peer, SERVICES.ledgers, request, options)
+    },
     recoveries: ledgers.recoveries,
     adopt: (ledger, certificate) => driver.certified(ledger, certificate),
     onBadLedger: (peer, detail) => network.report(peer, 'wrong-answer', detail),

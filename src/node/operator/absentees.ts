@@ -84,7 +84,10 @@ function describeHandicap(handicap: Handicap): string {
 function adviseOn(obstacle: Obstacle, outlook: Outlook): string {
   switch (obstacle.cause) {
     case 'down': {
-      const ifGone = outlook === 'closes' ? '`hp-p2p unl remove` it' : '`hp-p2p restore` its backup'
+      const ifGone =
+        outlook === 'closes'
+          ? '`hp-p2p unl remove` it'
+          : '`hp-p2p restore` its backup, or as a last resort `hp-p2p recover` the network'
       return `start it with \`hp-p2p run\`; if it runs, check its address and firewall; if it is gone for good, ${ifGone}`
     }
     case 'unreachable':

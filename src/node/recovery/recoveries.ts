@@ -1,14 +1,19 @@
 import type { Logger } from 'pino'
+import { BoundedMap } from '../../collections/index.js'
 import type { Hash, Ledger, PublicKey } from '../../consensus/types.js'
 import { WIRE } from '../../consensus/wire.js'
 import { abbreviate } from '../../format.js'
 import { type LedgerStore, orNull, type Recovery } from '../../ledger/index.js'
-import type { HelloInfo } from '../../network/index.js'
+import type { HelloInfo, Network } from '../../network/index.js'
 import type { Chain, LedgerFollower } from '../consensus/chain.js'
 import { NodeError } from '../errors.js'
 import { describeGap, findGap } from './gap.js'
 
+type RecoveryNetwork = Pick<Network, 'peer' | 'disconnect'>
 type Greeting = Pick<HelloInfo, 'publicKey' | 'seq' | 'recoveries' | 'newestVersion'>
+
+/** This bound exceeds the number of connections. */
+const PEERS_MAX = 4096
 
 /** Lists the recoveries in a store, oldest first. Each config names the last recovery before it. */
 export async function listRecoveries(ledgers: LedgerStore): Promise<Recovery[]> {
@@ -32,6 +37,9 @@ export class Recoveries implements LedgerFollower {
   readonly #held: Map<Hash, number>
   /** Validators have a place of their own, so that a stranger cannot displace their words. */
   readonly #told = new Map<'validator' | 'peer', { peer: PublicKey; words: string }>()
+  /** The hellos of the peers that await a recovery together with this node. They may be on the abandoned branch. */
+  readonly #waiting = new BoundedMap<PublicKey, Greeting>(PEERS_MAX)
+  #network: RecoveryNetwork | null = null
 
   private constructor(ledgers: LedgerStore, chain: Pick<Chain, 'isValidator'>, held: Recovery[], log: Logger) {
     this.#ledgers = ledgers
@@ -50,6 +58,11 @@ export class Recoveries implements LedgerFollower {
     )
   }
 
+  /** The network is built later, because it asks this part which peers to accept. */
+  connect(network: RecoveryNetwork): void {
+    this.#network = network
+  }
+
   /** All accepted recoveries, as hello tells them. One that is not in the ledgers yet has the number 0. */
   get listed(): Recovery[] {
     return [...this.#ledgers.recoveries].map((hash) => ({ hash, seq: this.#held.get(hash) ?? 0 }))
@@ -59,6 +72,24 @@ export class Recoveries implements LedgerFollower {
     if (config?.recoveredAt !== seq) return
     this.#held.set(hash, seq)
     this.#log.info(`ledger ${seq} is the recovery ${hash}, which hp.cfg accepts`)
+    for (const [peer, greeting] of [...this.#waiting]) {
+      const gap = findGap({ seq, recoveries: this.listed }, greeting)
+      if (gap !== null) this.#network?.disconnect(peer, describeGap(gap))
+      if (gap !== null || !this.#awaitsToo(greeting)) this.#waiting.delete(peer)
+    }
+  }
+
+  /**
+   * The ledgers of an abandoned branch have valid certificates, and a node that took one could not take the recovery.
+   * A waiting peer is asked only once it has got further, because an abandoned branch does not grow.
+   */
+  mayFetchFrom(peer: PublicKey): boolean {
+    const greeting = this.#waiting.get(peer)
+    return greeting === undefined || (this.#network?.peer(peer).seq ?? 0) > greeting.seq
+  }
+
+  #awaitsToo({ recoveries = [] }: Greeting): boolean {
+    return recoveries.some(({ hash, seq }) => seq === 0 && !this.#held.has(hash))
   }
 
   /** Returns why the peer is refused, or null. */
@@ -70,6 +101,8 @@ export class Recoveries implements LedgerFollower {
     if (own !== null) this.#told.set(role, { peer, words: describeGap(own) })
     else if (this.#told.get(role)?.peer === peer) this.#told.delete(role)
     const gap = findGap(ours, theirs)
+    if (gap === null && own === null && this.#awaitsToo(theirs)) this.#waiting.set(peer, theirs)
+    else this.#waiting.delete(peer)
     return gap === null ? null : describeGap(gap, (theirs.newestVersion ?? 0) < WIRE.recovery)
   }
 

@@ -7,8 +7,9 @@ import { readChallenge } from '../../../src/client/messages.js'
 import { EMPTY_OUTPUTS_ROOT } from '../../../src/codec/index.js'
 import { contractPaths, createContractDir, readRecoveries, writeRecoveries } from '../../../src/config/index.js'
 import type { Hash } from '../../../src/consensus/types.js'
-import { LedgerStore } from '../../../src/ledger/index.js'
+import { buildRecovery, LedgerStore } from '../../../src/ledger/index.js'
 import { KEYS } from '../../../src/ledger/keys.js'
+import type { PeerInfo } from '../../../src/network/index.js'
 import { Journal, openJournalFile } from '../../../src/node/consensus/journal.js'
 import { acceptRecoveries, recover } from '../../../src/node/operator/recover.js'
 import { describeGap, describeJoinGap, findGap } from '../../../src/node/recovery/gap.js'
@@ -157,6 +158,26 @@ describe('a node', () => {
     expect(node.warnings(true)).toEqual([expect.stringMatching(`^validator .* --accept ${ONE} --discard$`)])
     node.judge({ publicKey: ONE, seq: 9 })
     expect(node.warnings(true)).toEqual([])
+  })
+
+  it('takes no ledgers from a peer that awaits the recovery too, and drops it if it proves abandoned', async () => {
+    const { ledger } = buildRecovery(chain[4]?.ledger ?? ZERO, GENESIS.config, RESULT, UNL)
+    const dir = await makeSurvivor(2)
+    await acceptRecoveries(dir, [ledger.hash], false)
+    const node = await openOn(dir)
+    const seqs: Record<string, number> = { abandoned: 6, behind: 3, holder: 9 }
+    const disconnect = vi.fn()
+    node.connect({ peer: (key) => ({ seq: seqs[key] }) as PeerInfo, disconnect })
+    for (const [publicKey, seq] of Object.entries(seqs)) {
+      const recoveries = [{ hash: ledger.hash, seq: publicKey === 'holder' ? 6 : 0 }]
+      expect(node.judge({ publicKey, seq, recoveries })).toBeNull()
+    }
+    const listSources = () => Object.keys(seqs).filter((key) => node.mayFetchFrom(key))
+    expect(listSources()).toEqual(['holder'])
+    seqs.behind = 7
+    expect(listSources()).toEqual(['behind', 'holder'])
+    node.ledgerClosed(ledger)
+    expect(disconnect.mock.calls).toEqual([['abandoned', expect.stringContaining('--discard')]])
   })
 })
 
