@@ -256,8 +256,9 @@ export class Decision {
     if (this.#step !== 'propose') return
     const tally = this.#votes.tally(this.#attempt, 'prevote')
     const { leader, most } = tally
-    // A quorum has voted already, so waiting is pointless.
-    if (leader !== null && most >= this.#quorum && this.#contents.find(leader)) this.#prevoteIfAllowed(leader, -1)
+    // A quorum has voted already, so waiting is pointless, unless the candidate has yet to release this node's lock.
+    const isDecided = leader !== null && most >= this.#quorum && (this.#lock?.ledger.hash ?? leader) === leader
+    if (isDecided && this.#contents.find(leader)) this.#prevoteIfAllowed(leader, -1)
     else if (this.#attempt === 0) this.#tryLeaderlessPrevote(tally)
     // No candidate can get a quorum any more.
     else if (leader === null && most > this.#options.unl.length - this.#quorum) this.#vote('prevote', null)

@@ -42,6 +42,7 @@ export function createCatchUp(parts: Parts & { config: NodeConfig; chain: Chain;
       return network.requestStream(peer, SERVICES.ledgers, request, options)
     },
     recoveries: ledgers.recoveries,
+    votes: driver,
     adopt: (ledger, certificate) => driver.certified(ledger, certificate),
     onBadLedger: (peer, detail) => network.report(peer, 'wrong-answer', detail),
     onGap: async (ahead) => {

@@ -65,6 +65,13 @@ export const PROGRESS_MUTANTS: UnitMutant[] = [
     'else if (leader === null && most > this.#options.unl.length - this.#quorum)',
     'else if (false)'
   ),
+  mutant(
+    'a lock refuses a quorum whose candidate is on its way',
+    RULES,
+    DECISION,
+    ' && (this.#lock?.ledger.hash ?? leader) === leader',
+    ''
+  ),
   mutant('every attempt is hasty', RULES, 'consensus/tempo.ts', 'HASTY_ATTEMPTS = 4', 'HASTY_ATTEMPTS = Infinity'),
   mutant('no attempt is hasty', SLOW, 'consensus/tempo.ts', 'HASTY_ATTEMPTS = 4', 'HASTY_ATTEMPTS = -1'),
   mutant('an equivocator is no dissenter', PLEDGES, 'consensus/dissent.ts', 'of equivocators)', 'of [])'),

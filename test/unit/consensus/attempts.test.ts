@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest'
 import type { ConsensusEffect } from '../../../src/consensus/events.js'
 import type { Ledger } from '../../../src/consensus/types.js'
-import { hashOf, Validator } from './helpers.js'
+import { hashOf, makeUnl, Validator } from './helpers.js'
 
-/** Validator 0 coordinates these attempts of ledger 7 among four. */
+/** Validator 0 coordinates this attempt of ledger 7 among four. */
 const OWN_ATTEMPT = 5
 
 const timersOf = (effects: ConsensusEffect[]) =>
@@ -68,6 +68,17 @@ test('the coordinator waits, and takes the newest nomination whose content it ha
   expect(candidatesOf(validator)).toEqual([])
   validator.timer('nominations', OWN_ATTEMPT)
   expect(candidatesOf(validator)).toMatchObject([{ hash: newer.hash, prevotes: { attempt: 2 } }])
+})
+
+test('a quorum of prevotes that overtakes its candidate gets no nil from a validator with an older lock', () => {
+  const validator = new Validator(4, { self: makeUnl(4)[1]! })
+  validator.propose(0, 1, 2, 3)
+  validator.vote([0, 1, 2], 'prevote', validator.ledgerOf(0, 1, 2, 3))
+  validator.timer('unanimity')
+  const newer = validator.ledgerOf(1, 2, 3)
+  validator.vote([0, 2, 3], 'prevote', newer, OWN_ATTEMPT)
+  nominate(validator, 0, newer, 2)
+  expect(validator.votes().slice(-2)).toEqual([`5 prevote ${newer.hash}`, `5 precommit ${newer.hash}`])
 })
 
 test('nobody waits for a candidate that two have refused', () => {
