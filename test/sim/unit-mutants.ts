@@ -343,7 +343,7 @@ export const UNIT_MUTANTS: UnitMutant[] = [
     replacements: [
       {
         file: 'node/history/ledger-repair.ts',
-        from: 'const problem = findLedgerProblem(ledger, proven.certificate, previous, config)',
+        from: 'const problem = findLedgerProblem(ledger, proven.certificate, previous, config, ledgers.recoveries)',
         to: 'const problem = null'
       }
     ],
