@@ -2,6 +2,7 @@
  * `npm run bench` measures networks of real processes; `npm run bench state` the state store alone, `npm run bench absence` a return after many ledgers, `npm run bench restart` one after a kill,
  * `npm run bench attack` what hostile users cost the others, `npm run bench sandbox` what the sandbox costs an execution,
  * `npm run bench reads` read-only runs, `npm run bench scale` the messages of large networks.
+ * `npm run bench slow` measures what a slow or dead validator costs the others.
  * `npm run bench signed` compares the two user protocols, and `npm run bench rival` hp-p2p with CometBFT.
  */
 const BENCHES: Record<string, () => Promise<unknown>> = {
@@ -13,6 +14,7 @@ const BENCHES: Record<string, () => Promise<unknown>> = {
   sandbox: () => import('./sandbox.js'),
   scale: () => import('./scale.js'),
   signed: () => import('./signed.js'),
+  slow: () => import('./slow.js'),
   state: () => import('./state.js')
 }
 
