@@ -114,7 +114,8 @@ async function assemble(config: NodeConfig, log: Logger, lifecycle: Lifecycle): 
   const pool = new ProposalPool({
     ...consensus,
     inputBytes: () => chain.agreed.ledgerInputBytes,
-    fetch: fetcher.fetch.bind(fetcher)
+    fetch: fetcher.fetch.bind(fetcher),
+    onChecked: (proposal) => wire.hear(proposal)
   })
   const { tip, journal, silenceReasons } = disk
   const { maxGossipBytes } = NETWORK_LIMITS

@@ -55,6 +55,8 @@ export interface ProposalPoolOptions {
    * that fails `isWanted`.
    */
   fetch: (hashes: Hash[], from: PublicKey[], signal: AbortSignal, isWanted: IsWanted) => Promise<ProposalMessage[]>
+  /** Hears of each received or restored proposal before this node can hand it on. */
+  onChecked?: (proposal: Proposal) => void
 }
 
 export interface ProposalDraft {
@@ -364,6 +366,7 @@ export class ProposalPool {
     // Proposals share one copy of each batch.
     const whole = { signed: message.signed, parts: [usersPart, inputsPart, ...forwards.map(({ part }) => part)] }
     const proposal = toProposal(payload, whole, users, inputs, forwards)
+    this.#options.onChecked?.(proposal)
     this.#checked.set(proposal.hash, { proposal, whole })
     return proposal
   }

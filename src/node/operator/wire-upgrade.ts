@@ -1,5 +1,5 @@
 import type { Logger } from 'pino'
-import type { ConfigWish, Ledger, PublicKey } from '../../consensus/types.js'
+import type { ConfigWish, Ledger, Proposal, PublicKey } from '../../consensus/types.js'
 import { WIRE, wireOf } from '../../consensus/wire.js'
 import { abbreviate } from '../../format.js'
 import type { Network } from '../../network/index.js'
@@ -18,6 +18,8 @@ export class WireUpgrade implements LedgerFollower, WishSource {
   #version: number
   /** The version that this validator wishes for, or 0. */
   #wished = 0
+  /** The seq of the newest proposal here that wishes for a version, while this node may hand that proposal on. */
+  #heardSeq: number | null = null
 
   constructor(chain: Pick<Chain, 'agreed' | 'isValidator'>, self: PublicKey, log: Logger) {
     this.#chain = chain
@@ -33,7 +35,15 @@ export class WireUpgrade implements LedgerFollower, WishSource {
 
   /** The oldest wire version with which a peer is accepted. */
   oldestFor(peer: PublicKey): number {
-    return this.#chain.isValidator(peer) ? this.#version : Math.max(this.#wished, this.#version)
+    if (this.#chain.isValidator(peer)) return this.#version
+    return Math.max(this.#version, this.#wished, this.#heardSeq === null ? 0 : WIRE.upgrades)
+  }
+
+  /** A node that does not wish itself still hands on the wishes of others, so it too must part with old observers. */
+  hear({ seq, wishes }: Pick<Proposal, 'seq' | 'wishes'>): void {
+    if (this.#version >= WIRE.upgrades || !wishes.some(({ kind }) => kind === 'wire')) return
+    this.#heardSeq = Math.max(seq, this.#heardSeq ?? 0)
+    this.#network?.dropOutdated()
   }
 
   wishes(others: readonly ConfigWish[]): ConfigWish[] {
@@ -54,6 +64,7 @@ export class WireUpgrade implements LedgerFollower, WishSource {
   }
 
   ledgerClosed({ config, header }: Ledger): void {
+    if (this.#heardSeq !== null && header.seq > this.#heardSeq + 1) this.#heardSeq = null
     if (config === null || wireOf(config) === this.#version) return
     this.#version = this.#readVersion()
     this.#log.info(`ledger ${header.seq} moves the network to wire version ${this.#version}`)

@@ -5,7 +5,7 @@ import { WIRE } from '../../../src/consensus/wire.js'
 import type { PeerInfo } from '../../../src/network/index.js'
 import { findVersionGap, VersionOffers } from '../../../src/network/peers/versions.js'
 import { WireUpgrade } from '../../../src/node/operator/wire-upgrade.js'
-import { GENESIS } from '../ledger/chain.js'
+import { GENESIS, ZERO } from '../ledger/chain.js'
 
 function createUpgrade(versions: Record<string, number>, more: Partial<ConsensusConfig> = {}) {
   const agreed = { ...GENESIS.config, unl: ['self', 'ann'], ...more }
@@ -42,6 +42,19 @@ it('moves to the newest version that all validators speak, if they can read the 
   expect(atFour.describeDelay([])).toMatch(
     /stays at wire version 4, with slower answers, until all validators speak 5.*ann… \(speaks 4\)/
   )
+})
+
+it('parts with observers that cannot read a wish, for as long as it may hand on that of another validator', () => {
+  const { wire, dropOutdated } = createUpgrade({})
+  const close = (seq: number) => wire.ledgerClosed({ ...ZERO, config: null, header: { ...ZERO.header, seq } })
+  wire.hear({ seq: 7, wishes: [{ kind: 'remove-validator', key: 'ann' }] })
+  expect(wire.oldestFor('observer')).toBe(WIRE.oldest)
+  wire.hear({ seq: 7, wishes: [{ kind: 'wire', version: WIRE.newest }] })
+  expect(dropOutdated).toHaveBeenCalledOnce()
+  close(8)
+  expect(['ann', 'observer'].map((key) => wire.oldestFor(key))).toEqual([WIRE.oldest, WIRE.upgrades])
+  close(9)
+  expect(wire.oldestFor('observer')).toBe(WIRE.oldest)
 })
 
 it('says what a network lacks while it stays at version 5', () => {
