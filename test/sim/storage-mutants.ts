@@ -11,8 +11,14 @@ const mutantIn =
 const format = mutantIn('test/unit/storage-format.test.ts')
 const aside = mutantIn('test/unit/set-aside.test.ts')
 
-/** Faults in marking the storage format, and in keeping what a repair cannot read. */
+/** Faults in meeting other releases, and in keeping what a repair cannot read. */
 export const STORAGE_MUTANTS: UnitMutant[] = [
+  mutantIn('test/unit/node/wire-upgrade.test.ts')(
+    'update: the wish of another validator is handed to an old observer',
+    'node/operator/wire-upgrade.ts',
+    'this.#heardSeq === null ? 0 : WIRE.upgrades',
+    '0'
+  ),
   format('format: a write leaves the old mark', 'ledger/store.ts', 'db.addToNextWrite(FORMAT_MARK)', '{}'),
   format(
     'format: a reader sets the mark',

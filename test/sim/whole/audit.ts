@@ -118,7 +118,7 @@ export class Audit {
 }
 
 /** All files below a directory of a node, by their path in it. */
-function filesBelow(of: WholeNode, dir: string): Map<string, Buffer> {
+export function filesBelow(of: WholeNode, dir: string): Map<string, Buffer> {
   const found = new Map<string, Buffer>()
   const left = ['']
   for (let at = left.pop(); at !== undefined; at = left.pop()) {

@@ -26,6 +26,8 @@ export type WholeViolationKind =
   | 'input-foreign'
   | 'signed-input'
   | 'config'
+  | 'program'
+  | 'wire'
   | 'false-result'
   | 'false-output'
   | 'output-twice'

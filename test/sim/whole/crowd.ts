@@ -1,3 +1,4 @@
+import { WIRE } from '../../../src/consensus/wire.js'
 import type { UserNotice } from '../../../src/users/index.js'
 import { signInput } from '../../helpers/signed-input.js'
 import { COMMANDS, seqOfAnswer } from './contract.js'
@@ -74,6 +75,13 @@ export class Crowd {
     })
   }
 
+  /** Beside older releases some inputs are signed too, which must wait for the version that brought them. */
+  get #signedShare(): number {
+    const { isHotPocket, firstWire } = this.#stage.profile
+    if (isHotPocket) return 0.8
+    return firstWire < WIRE.signedInputs ? 0.3 : 0
+  }
+
   #sendInput(): void {
     if (this.isProbing) return
     const random = this.#stage.random
@@ -85,7 +93,7 @@ export class Crowd {
         ? 'big'
         : random.pick(COMMANDS.slice(0, 5))
     const content = Buffer.from(`${command} ${user.name} ${user.sent++} `)
-    if (this.#stage.profile.isHotPocket && random.chance(0.8)) this.#sendSigned(user, content.toString())
+    if (random.chance(this.#signedShare)) this.#sendSigned(user, content.toString())
     else if ((this.#stage.nodes[user.home] as WholeNode).users?.send(user, content) !== true)
       this.#stage.marks.add('input refused or lost')
   }

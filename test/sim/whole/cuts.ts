@@ -1,10 +1,13 @@
 import { type Shrunk, shrinkRun } from '../shrink.js'
 import type { WholeProfile } from './profile.js'
 import type { Program } from './program.js'
+import { NO_ROLLOUT } from './rollout-profile.js'
 import { simulateWhole, type WholeOutcome } from './whole-world.js'
 
 /** What can be left out of a run of whole nodes, one after another, and how. */
 const CUTS: Partial<WholeProfile>[] = [
+  { deployEveryMs: 0 },
+  { firstWire: NO_ROLLOUT.firstWire },
   { changeEveryMs: 0, observers: 0 },
   { changeEveryMs: 0 },
   { observers: 0 },

@@ -73,11 +73,15 @@ export class Exchange {
       const service = to.service(name)
       if (service === null) throw this.#makeError(to.isOpen ? 'unsupported' : 'closed', `no ${name} there`)
       const answer = service.handler(body, this.#from.publicKey, this.#stop.signal)
-      if (answer instanceof Promise) this.#answer(Buffer.from(await answer))
+      const send = (message: Uint8Array): void => {
+        if (to.isConnected(this.#from)) this.#hub.events.onSent(to, this.#from, 'answer', name, message)
+        this.#answer(Buffer.from(message))
+      }
+      if (answer instanceof Promise) send(await answer)
       else {
         for await (const message of answer) {
           if (this.#isOver) break
-          this.#answer(Buffer.from(message))
+          send(message)
         }
       }
       this.#answer(null)

@@ -1,3 +1,4 @@
+import { WIRE } from '../../../src/consensus/wire.js'
 import { KEYS } from '../../../src/ledger/keys.js'
 import { Losses } from './losses.js'
 import type { Stage } from './stage.js'
@@ -221,6 +222,11 @@ export class Faults {
       this.#stage.marks.add('journal gone or damaged')
       node.machine.files.rename(JOURNAL_PATH, `${JOURNAL_PATH}.damaged.${node.lives}`)
       node.machine.files.syncAll()
+      this.#startLater(node)
+    } else if (
+      /this release speaks \d+: update hp-p2p/.test(error.message) &&
+      this.#stage.profile.firstWire < WIRE.newest
+    ) {
       this.#startLater(node)
     } else if ((error as { restart?: boolean }).restart === true) {
       const isMended = error.message.includes('mended')

@@ -1,4 +1,5 @@
 import { EMPTY_OUTPUTS_ROOT } from '../../../src/codec/index.js'
+import { WIRE } from '../../../src/consensus/wire.js'
 import { KEYS } from '../../../src/ledger/keys.js'
 import { expectedQuorum } from '../profile.js'
 import type { Crowd } from './crowd.js'
@@ -40,7 +41,8 @@ export class Healing {
     const validators = nodes.filter((node) => unl.includes(node.publicKey) && !stage.isLiar(node))
     // Who has lost its journal is silent for a while: the others must be a quorum. A change of the UNL may still be on its way.
     const mayBeSilent = faults.lost.size > 0
-    if (random.chance(0.6) || mayBeSilent || profile.changeEveryMs > 0) {
+    // The wire version rises only while all validators are there.
+    if (random.chance(0.6) || mayBeSilent || profile.changeEveryMs > 0 || profile.firstWire < WIRE.newest) {
       return { healed: [...nodes], isQuorumAlone: false }
     }
     const chosen = random.shuffle(validators).slice(0, quorum)
@@ -67,6 +69,7 @@ export class Healing {
   /** All ledgers are here, sound and executed, their outputs kept, and the users who are connected then are answered. */
   isDone(): boolean {
     this.#letGoOn()
+    if (!this.#crowd.isProbing && this.#stage.openRollout !== null) return false
     if (this.#crowd.isProbing && this.#crowd.unanswered > 0) return false
     // Who is still fetching ledgers has not caught up, whatever it has executed.
     const goal = Math.max(this.#goal, this.#stage.checks.newest - UNSETTLED)
@@ -133,6 +136,7 @@ export class Healing {
     )
     const isOutputs = lag && this.#honest.some((of) => this.#missingOutputs(of) !== null)
     const words = `not all reached ledger ${this.#goal} with ${this.#crowd.unanswered} users left unanswered: ${rows.join('; ')}`
-    return { isOutputs, words }
+    const rollout = this.#stage.openRollout
+    return { isOutputs, words: rollout === null ? words : `${rollout}; ${words}` }
   }
 }

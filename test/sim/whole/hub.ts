@@ -3,9 +3,12 @@ import type { RequestHandler, Topic } from '../../../src/network/index.js'
 import type { Clock } from '../clock.js'
 import type { Random } from '../random.js'
 import type { SimNetwork } from './sim-network.js'
+import type { MessageKind } from './wire-needs.js'
 
 /** A peer that has gone is noticed after at most this. */
 const GONE_MS = 1000
+/** A peer that was refused for its version dials again after this. */
+const REDIAL_MS = 700
 
 export interface LinkFaults {
   lossRate: number
@@ -23,6 +26,9 @@ export interface HubEvents {
   /** A node says that another one broke a rule. */
   onBlamed: (by: PublicKey, who: PublicKey, what: string) => void
   onRequest: (from: PublicKey, to: PublicKey, name: string) => void
+  /** A message sets out for one peer. `name` is its topic or service. */
+  onSent: (from: SimNetwork, to: SimNetwork, kind: MessageKind, name: string, bytes: Uint8Array) => void
+  onOutdated: () => void
 }
 
 /** What a Byzantine node makes of what its software sends and answers. */
@@ -68,6 +74,14 @@ export class Hub {
       const noticeMs = isClean ? this.random.between(1, 20) : this.random.between(5, GONE_MS)
       other.process.after(noticeMs, () => other.lose(node))
     }
+  }
+
+  /** Ends a connection with a peer whose release is too old. */
+  part(node: SimNetwork, outdated: SimNetwork): void {
+    this.events.onOutdated()
+    node.lose(outdated)
+    outdated.process.after(0, () => outdated.lose(node))
+    this.clock.schedule(REDIAL_MS, () => connect(this, node, outdated))
   }
 
   /** Calls `arrive` for each copy of a message that arrives. */
@@ -133,6 +147,11 @@ function connect(hub: Hub, a: SimNetwork, b: SimNetwork): void {
   if (!a.isOpen || !b.isOpen || a.isConnected(b) || b.isConnected(a)) return
   if (hub.isCut(a.publicKey, b.publicKey) || hub.isCut(b.publicKey, a.publicKey)) {
     hub.clock.schedule(hub.random.between(250, 2000), () => connect(hub, a, b))
+    return
+  }
+  if (!a.accepts(b) || !b.accepts(a)) {
+    hub.events.onOutdated()
+    hub.clock.schedule(REDIAL_MS, () => connect(hub, a, b))
     return
   }
   a.meet(b)

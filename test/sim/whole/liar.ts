@@ -96,6 +96,7 @@ export class Liar implements Manners {
     if (random.chance(this.#habits.silence)) return never
     if (!random.chance(this.#habits.falseAnswer)) return honest
     this.#stage.marks.add('false answer')
+    if (name === 'program') this.#stage.marks.add('false answer about a program')
     if (name === 'ledgers') return (...request) => this.#ledgers(honest, ...request)
     if (name === 'outputs') return async (...request) => this.#outputs(await first(honest(...request)))
     if (name === 'forward') {

@@ -53,7 +53,8 @@ export class Operators {
     const { agreed } = node.chain
     const keeps = (wish: ConfigWish): boolean => wanted !== null && compareWishes(wish, wanted) === 0
     const told: ConfigWish[] = wishes.own
-      .filter((wish) => !keeps(wish))
+      // Programs are approved in deploys.ts, and the node itself wishes for a wire version.
+      .filter((wish) => wish.kind !== 'program' && wish.kind !== 'wire' && !keeps(wish))
       .map((wish) => inForce(wish, agreed))
       .filter((wish) => wanted === null || targetOfWish(wish) !== targetOfWish(wanted))
     for (const wish of wanted === null ? told : [...told, wanted]) {

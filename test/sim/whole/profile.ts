@@ -1,9 +1,10 @@
 import { expectedQuorum } from '../profile.js'
 import type { Random } from '../random.js'
 import type { LinkFaults } from './hub.js'
+import { NO_ROLLOUT, type RolloutProfile } from './rollout-profile.js'
 
 /** What one seed draws. */
-export interface WholeProfile extends LinkFaults {
+export interface WholeProfile extends LinkFaults, RolloutProfile {
   /** Another course of the same faults; 0 is the one of the seed. */
   turn: number
   n: number
@@ -285,6 +286,7 @@ function drawAny(random: Random): WholeProfile {
   // them the agreed one by saying the same.
   const isOdd = random.chance(0.05) && n > 1 && byzantine === 0
   return {
+    ...NO_ROLLOUT,
     turn: 0,
     n,
     threshold,

@@ -4,15 +4,18 @@ import { createRequire } from 'node:module'
 import { basename, join, relative } from 'node:path'
 import { compileFunction } from 'node:vm'
 import { build, type Plugin } from 'esbuild'
+import { WIRE } from '../../../src/consensus/wire.js'
 import type { findLedgerProblem } from '../../../src/ledger/check.js'
 import type { ProposalPool } from '../../../src/node/consensus/proposal-pool.js'
 import type { Executor } from '../../../src/node/execution/executor.js'
 import type { openNode } from '../../../src/node/node.js'
+import type { wish } from '../../../src/node/operator/membership.js'
 import { ROOT } from '../bundle.js'
 import { applyReplacements, type Replacement } from '../replacements.js'
 import { makeDebuggable } from './debuggable.js'
 import { TrackedAbortSignal } from './joined-signals.js'
 import { PACKAGES } from './packages.js'
+import { runningProcess, runningWire } from './running.js'
 import { STAND_INS, watchExecutor, watchPool } from './stand-ins.js'
 import { GLOBALS, SYSTEM_MODULES } from './surroundings.js'
 
@@ -21,6 +24,7 @@ interface Exports {
   findLedgerProblem: typeof findLedgerProblem
   Executor: typeof Executor
   ProposalPool: typeof ProposalPool
+  wish: typeof wish
 }
 
 /** The sources of the node, which see only the clock, timers, disk, network and randomness of the running process. */
@@ -34,6 +38,7 @@ const SOURCE = join(ROOT, 'src')
 const ENTRY = `
   export { openNode } from './node/node.js'
   export { findLedgerProblem } from './ledger/check.js'
+  export { wish } from './node/operator/membership.js'
   export { Executor } from './node/execution/executor.js'
   export { ProposalPool } from './node/consensus/proposal-pool.js'`
 
@@ -49,6 +54,15 @@ const SMALL_LIMITS = [
   lowerable('state/changes.ts', 'INLINE_BYTES_MAX', '8 * 1024 * 1024', 100)
 ]
 
+/** An older release is simulated by these sources with a lower newest version. */
+const OLDER_RELEASES: Replacement = {
+  file: 'consensus/wire.ts',
+  from: `newest: ${WIRE.newest},`,
+  to: `get newest() { return runningWire() ?? ${WIRE.newest} },`
+}
+
+const drawFraction = (): number => runningProcess().machine.random.fraction()
+
 let unchanged: Promise<Program> | undefined
 
 /** @param faults their files are relative to src */
@@ -59,10 +73,11 @@ export function loadProgram(faults: readonly Replacement[] = []): Promise<Progra
 }
 
 async function createProgram(faults: readonly Replacement[]): Promise<Program> {
-  const code = await compile(applyReplacements('src', [...faults, ...SMALL_LIMITS]))
+  const code = await compile(applyReplacements('src', [...faults, ...SMALL_LIMITS, OLDER_RELEASES]))
   const limitSetters: ((isSmall: boolean) => void)[] = []
   const module = { exports: {} as Exports }
-  const scope = { ...GLOBALS, AbortSignal: TrackedAbortSignal, module, require: requireModule, limitSetters }
+  const hooks = { limitSetters, runningWire, drawFraction }
+  const scope = { ...GLOBALS, ...hooks, AbortSignal: TrackedAbortSignal, module, require: requireModule }
   compileFunction(`'use strict';${code}`, Object.keys(scope), { filename: 'simulated-node' })(...Object.values(scope))
   watchExecutor(module.exports.Executor)
   watchPool(module.exports.ProposalPool)
@@ -97,6 +112,7 @@ async function compile(changed: ReadonlyMap<string, string>): Promise<string> {
     platform: 'node',
     packages: 'external',
     supported: { 'dynamic-import': false },
+    define: { 'Math.random': 'drawFraction' },
     plugins: [simulated],
     write: false,
     logLevel: 'error'

@@ -15,6 +15,11 @@ export function runningProcess(): SimProcess {
   return current
 }
 
+/** Outside a process, as while the modules load, there is none. */
+export function runningWire(): number | undefined {
+  return current?.wire
+}
+
 /** Every call from the simulator into a node goes through this. Whatever the call awaits continues in the same process. */
 export function runIn<T>(process: SimProcess | undefined, call: () => T): T {
   const outer = current

@@ -15,6 +15,7 @@ const FLAGS: Record<string, number> = {
   'r+': constants.O_RDWR,
   w: constants.O_WRONLY | constants.O_CREAT | constants.O_TRUNC,
   'w+': constants.O_RDWR | constants.O_CREAT | constants.O_TRUNC,
+  wx: constants.O_WRONLY | constants.O_CREAT | constants.O_EXCL,
   a: constants.O_WRONLY | constants.O_CREAT | constants.O_APPEND,
   'a+': constants.O_RDWR | constants.O_CREAT | constants.O_APPEND
 }
@@ -61,6 +62,7 @@ function createPromises(sync: SyncCalls, io: Io): object {
       fd,
       readFile: (encoding?: BufferEncoding) => io('read', () => sync.readFileSync(fd, encoding)),
       writeFile: (bytes: Uint8Array) => io('write', () => void sync.writeSync(fd, bytes)),
+      appendFile: (bytes: Uint8Array) => io('write', () => void sync.writeSync(fd, bytes)),
       read: async (buffer: Buffer, offset?: number, length?: number, at?: number) => {
         return { bytesRead: await io('read', () => sync.readSync(fd, buffer, offset, length, at)), buffer }
       },
@@ -84,7 +86,16 @@ function createPromises(sync: SyncCalls, io: Io): object {
     rm: (path: Path, options?: RemoveOptions) => io('write', () => sync.rmSync(path, options)),
     unlink: (path: Path) => io('write', () => sync.unlinkSync(path)),
     mkdir: (path: Path, options?: { recursive?: boolean }) => io('write', () => sync.mkdirSync(path, options)),
-    readdir: (path: Path) => io('read', () => sync.readdirSync(path)),
+    mkdtemp: (prefix: string) => io('write', () => sync.mkdtempSync(prefix)),
+    utimes: (path: Path) => io('write', () => sync.utimesSync(path)),
+    readdir: (path: Path, options: { withFileTypes?: boolean } = {}) =>
+      io('read', () => {
+        const withType = (name: string | Buffer) => Object.assign(sync.statSync(`${path}/${name}`) as object, { name })
+        return options.withFileTypes === true ? sync.readdirSync(path).map(withType) : sync.readdirSync(path)
+      }),
+    access: (path: Path) => io('read', () => sync.accessSync(path)),
+    realpath: (path: Path) => io('read', () => sync.accessSync(path)).then(() => textOf(path)),
+    lstat: (path: Path) => io('read', () => sync.lstatSync(path)),
     stat: (path: Path, options?: { bigint?: boolean }) => io('read', () => sync.statSync(path, options))
   }
 }
@@ -167,6 +178,9 @@ class SyncCalls {
   rmdirSync = (path: Path): void => this.#files.remove(textOf(path))
   renameSync = (from: Path, to: Path): void => this.#files.rename(textOf(from), textOf(to))
   symlinkSync = (target: string, path: Path): void => void this.#files.add(textOf(path), 'link', 0o777, target)
+  accessSync = (path: Path): void => void this.#files.get(textOf(path), 'access')
+  /** Sets the times to the present, which is all that the node asks for. */
+  utimesSync = (path: Path): void => this.chmodSync(path, this.#files.get(textOf(path), 'utime').mode)
   realpathSync = (path: Path): string => textOf(path)
 
   fstatSync = (fd: number, options?: { bigint?: boolean }) =>
@@ -200,6 +214,13 @@ class SyncCalls {
       if (there?.kind === 'dir' && options.recursive === true) continue
       this.#files.add(dir, 'dir', options.mode ?? 0o755)
     }
+  }
+
+  mkdtempSync = (prefix: string): string => {
+    let number = 0
+    while (this.#files.find(`${prefix}${number}`) !== undefined) number++
+    this.mkdirSync(`${prefix}${number}`)
+    return `${prefix}${number}`
   }
 
   rmSync = (path: Path, options: RemoveOptions = {}): void => {

@@ -1,5 +1,4 @@
 import type { Hash, PublicKey } from '../../../src/consensus/types.js'
-import { WIRE } from '../../../src/consensus/wire.js'
 import type { RequestError } from '../../../src/network/errors.js'
 import type {
   GossipHandler,
@@ -49,6 +48,7 @@ export class SimNetwork {
   readonly #gossip = new Map<Topic, GossipHandler>()
   readonly #services = new Map<string, Service>()
   readonly #peers = new Map<PublicKey, Known>()
+  readonly #lastWires = new Map<PublicKey, number>()
   readonly #seen = new Map<string, number>()
   readonly #exchanges = new Map<SimNetwork, Set<Exchange>>()
   /** Peers that a status waits for: the way there is cut. */
@@ -69,6 +69,11 @@ export class SimNetwork {
     this.#makeError = makeError
     this.publicKey = options.keyPair.publicKey
     this.peerId = `peer ${this.publicKey.slice(0, 8)}`
+  }
+
+  /** The newest wire version that it speaks. */
+  get wire(): number {
+    return this.process.wire
   }
 
   /** From now on it meets the others. */
@@ -136,6 +141,7 @@ export class SimNetwork {
   #send(peer: PublicKey, topic: Topic, bytes: Buffer, resend: boolean, id: string): void {
     const node = this.#peers.get(peer)?.node
     if (node === undefined || this.#hub.manners.get(this.publicKey)?.sends(peer, topic) === false) return
+    this.#hub.events.onSent(this, node, 'gossip', topic, bytes)
     this.#hub.send(this.publicKey, peer, () => node.receive(topic, bytes, this.publicKey, resend, id))
   }
 
@@ -175,6 +181,7 @@ export class SimNetwork {
     const node = this.#peers.get(peer)?.node
     if (node === undefined) throw this.#makeError('not-connected', `${peer} is not connected`)
     this.#hub.events.onRequest(this.publicKey, peer, name)
+    this.#hub.events.onSent(this, node, 'request', name, body)
     const exchange = new Exchange(this.#hub, this, node, options, this.#makeError)
     const exchanges = this.#exchanges.get(node) ?? new Set()
     this.#exchanges.set(node, exchanges.add(exchange))
@@ -222,9 +229,9 @@ export class SimNetwork {
       address: known === undefined ? null : `/sim/${publicKey.slice(0, 8)}`,
       latencyMs: known === undefined ? null : 1,
       clockOffsetMs: null,
-      wireVersion: known === undefined ? null : WIRE.newest,
+      wireVersion: known?.node.wire ?? null,
       isResponsive: known !== undefined,
-      lastWireVersion: WIRE.newest,
+      lastWireVersion: this.#lastWires.get(publicKey) ?? null,
       handicaps: known === undefined ? null : [],
       connectedSince: null,
       bannedUntil: null,
@@ -237,7 +244,15 @@ export class SimNetwork {
   }
 
   setMembers(): void {}
-  dropOutdated(): void {}
+
+  /** The check of versions in a hello. */
+  accepts(other: SimNetwork): boolean {
+    return other.wire >= (runIn(this.process, () => this.#options.node.oldestWire?.(other.publicKey)) ?? 0)
+  }
+
+  dropOutdated(): void {
+    for (const { node } of [...this.#peers.values()]) if (!this.accepts(node)) this.#hub.part(this, node)
+  }
 
   addresses(): string[] {
     return []
@@ -296,6 +311,7 @@ export class SimNetwork {
   meet(other: SimNetwork): void {
     const { seq, lcl } = other.#place
     this.#peers.set(other.publicKey, { node: other, seq, lcl })
+    this.#lastWires.set(other.publicKey, other.wire)
     this.#emit('peer:connect', { publicKey: other.publicKey, role: 'validator', address: '/sim' })
     this.#emit('peer:status', { publicKey: other.publicKey, status: { seq, lcl } } as NetworkEvents['peer:status'])
     this.#emit('peer:ready', { publicKey: other.publicKey })

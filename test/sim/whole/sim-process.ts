@@ -100,6 +100,8 @@ export interface Handle {
 export class SimProcess {
   readonly host: WholeNode
   readonly machine: Machine
+  /** The newest wire version of the release that it runs. */
+  readonly wire: number
   isAlive = true
   /** By file descriptor. */
   readonly handles = new Map<number, Handle>()
@@ -112,6 +114,7 @@ export class SimProcess {
   constructor(host: WholeNode) {
     this.host = host
     this.machine = host.machine
+    this.wire = host.wire
   }
 
   /** Does `call` at the disk, after the time that such a thing takes. */

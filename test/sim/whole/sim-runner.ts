@@ -52,6 +52,7 @@ export class SimRunner {
     if (this.#isStopped) throw new ContractError('stopped', 'the contract runner is stopped')
     const { machine, host } = this.#process
     const startMs = machine.clock.nowMs
+    host.events.onExecution(host, execution)
     const conduct = host.events.conductOf(host, execution.seq)
     const result = await this.#run(execution, conduct)
     if (this.#isStopped) throw new ContractError('stopped', 'the contract was stopped')

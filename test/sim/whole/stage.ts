@@ -17,6 +17,8 @@ export interface Stage {
   readonly nodes: readonly WholeNode[]
   /** Nodes that take part after the faults; null while there are faults. */
   readonly healed: readonly WholeNode[] | null
+  /** What is left of the updates and deploys that must end after the faults, or null. */
+  readonly openRollout: string | null
   /** It is Byzantine. */
   isLiar(node: WholeNode): boolean
   /** Adds a line to the trace. */

@@ -1,3 +1,4 @@
+import { AdminError } from '../../../src/admin/errors.js'
 import { contractPaths } from '../../../src/config/paths.js'
 import { ContractError } from '../../../src/contract/errors.js'
 import { DEFAULT_LIMITS as CONTRACT_LIMITS } from '../../../src/contract/limits.js'
@@ -39,14 +40,18 @@ class UserServer extends SimUserServer {
 }
 
 const acquireNodeLock = async (): Promise<object> => ({ release: async () => {} })
+const isDeployed = async (dir: string): Promise<boolean> =>
+  runningProcess().machine.files.find(contractPaths(dir).deployedMark) !== undefined
+const findOriginalRoot = async (dir: string): Promise<string> =>
+  (await isDeployed(dir)) ? contractPaths(dir).originalProgram : dir
 const createAdminServer = async (): Promise<object> => ({ stop: async () => {} })
 
 /** What a simulated node has in place of libp2p, sockets, child processes and the admin API, by path below src. */
 export const STAND_INS: ReadonlyMap<string, object> = new Map(
   Object.entries({
-    'admin/index': { acquireNodeLock, createAdminServer },
+    'admin/index': { acquireNodeLock, createAdminServer, AdminError },
     'command-log': {},
-    'config/index': { contractPaths, isDeployed: async () => false },
+    'config/index': { contractPaths, isDeployed, findOriginalRoot },
     'contract/index': { ContractRunner: SimRunner, ContractError, DEFAULT_LIMITS: CONTRACT_LIMITS },
     'crypto/keys': SIM_KEYS,
     'network/index': {

@@ -2,6 +2,8 @@ import type { Logger } from 'pino'
 import type { ProposalMessage } from '../../../src/codec/index.js'
 import type { NodeConfig } from '../../../src/config/index.js'
 import type { ConsensusConfig, Ledger, Proposal, PublicKey } from '../../../src/consensus/types.js'
+import { WIRE } from '../../../src/consensus/wire.js'
+import type { Execution } from '../../../src/contract/index.js'
 import type { KeyPair } from '../../../src/crypto/index.js'
 import type { NodeError } from '../../../src/node/errors.js'
 import type { HotPocketNode } from '../../../src/node/node.js'
@@ -21,6 +23,7 @@ export interface NodeEvents {
   onLedger: (node: WholeNode, ledger: Ledger) => void
   onUp: (node: WholeNode) => void
   onLog: (node: WholeNode, level: string, message: string) => void
+  onExecution: (node: WholeNode, execution: Execution) => void
   conductOf: (node: WholeNode, seq: number) => Conduct
   users: (node: WholeNode) => UserEvents
   /** A Byzantine node's software has checked a proposal of another node. */
@@ -48,6 +51,8 @@ export class WholeNode {
   isUp = false
   isStopping = false
   lives = 0
+  /** The newest wire version of the installed release, which the next process runs. */
+  wire: number = WIRE.newest
   /** It is Byzantine: who speaks beside it with its key wants to know what it hears. */
   isWatched = false
   readonly #program: Program

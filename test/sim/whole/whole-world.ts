@@ -1,15 +1,17 @@
 import type { ConsensusConfig, Ledger } from '../../../src/consensus/types.js'
-import { WIRE } from '../../../src/consensus/wire.js'
+import { WIRE, wireOf } from '../../../src/consensus/wire.js'
 import type { KeyPair } from '../../../src/crypto/index.js'
 import { ByzantineNode } from '../byzantine-node.js'
 import { Clock } from '../clock.js'
 import { ColludingNode, Plot } from '../colluding-node.js'
-import { answersOwnWay, deriveRandom } from '../own-outputs.js'
+import { deriveRandom } from '../own-outputs.js'
 import { Random } from '../random.js'
 import { Trace } from '../trace.js'
 import { Audit } from './audit.js'
 import { WholeChecks, type WholeViolation } from './checks.js'
+import { Conducts } from './conducts.js'
 import { Crowd } from './crowd.js'
+import { Deploys } from './deploys.js'
 import { Faults, STOP_MAX_MS } from './faults.js'
 import { Healing } from './healing.js'
 import { Hub } from './hub.js'
@@ -21,12 +23,13 @@ import { Operators } from './operators.js'
 import { drawWholeProfile, resizeWhole, type WholeProfile } from './profile.js'
 import { loadProgram, type Program } from './program.js'
 import { keyPairOf, SimSigner, useRealSignatures } from './quick-keys.js'
+import { drawRollout, rolloutRandom } from './rollout-profile.js'
 import { followPromises } from './running.js'
 import { Machine } from './sim-process.js'
-import type { Conduct } from './sim-runner.js'
 import type { SimUser } from './sim-users.js'
 import type { Stage } from './stage.js'
 import { takeTurns } from './turns.js'
+import { Updates } from './updates.js'
 import { WholeNode } from './whole-node.js'
 import { WholeScene } from './whole-scene.js'
 
@@ -84,8 +87,6 @@ class WholeWorld implements Stage {
   readonly checks: WholeChecks
   readonly hub: Hub
   readonly #consensus: ConsensusConfig
-  /** Ledgers, and whether their execution ends the node. */
-  readonly #deadly = new Map<number, boolean>()
   readonly nodes: WholeNode[]
   readonly #byKey: ReadonlyMap<string, WholeNode>
   readonly #liars = new Map<WholeNode, Liar>()
@@ -93,9 +94,12 @@ class WholeWorld implements Stage {
   healed: WholeNode[] | null = null
   #events = 0
   readonly #faults: Faults
+  readonly #conducts: Conducts
   readonly #crowd: Crowd
   readonly #audit: Audit
   readonly #operators: Operators
+  readonly #updates: Updates
+  readonly #deploys: Deploys
 
   constructor(program: Program, clean: Program, seed: number, { keepLines = false, override = {} }: WholeOptions) {
     this.#seed = seed
@@ -108,6 +112,7 @@ class WholeWorld implements Stage {
       hasSmallLimits,
       isHotPocket: seed % 5 === 0,
       ownOutputsRate: deriveRandom(seed, 0).pick([0, 0, 0.3, 1]),
+      ...drawRollout(seed),
       ...others
     }
     this.random = this.profile.turn > 0 ? new Random(seed + this.profile.turn * 2 ** 32) : drawn
@@ -130,7 +135,7 @@ class WholeWorld implements Stage {
       ledgerOutputBytes: 100_000,
       nplBytes: 1000,
       execTimeoutMs: 10_000,
-      wireVersion: WIRE.newest,
+      ...(this.profile.firstWire >= WIRE.upgrades && { wireVersion: this.profile.firstWire }),
       ...(this.profile.isHotPocket && { interface: 'hotpocket' }),
       // Drawn from what is drawn already: users without input find places, or not.
       listeners: n % 3 === 0 ? 1 : 4096
@@ -151,11 +156,14 @@ class WholeWorld implements Stage {
         this.#liars.get(node)?.hearVote(bytes, sender)
       },
       onBlamed: (by, who, what) => this.#onBlamed(this.#nodeOf(by), this.#nodeOf(who), what),
+      onSent: (...sent) => this.#updates.checkSent(...sent),
+      onOutdated: () => this.marks.add('outdated peer refused'),
       onRequest: (from, to, name) => {
         this.note(`${this.#nodeOf(from).name} asks ${this.#nodeOf(to).name} for ${name}`)
         if (name === 'ledgers') this.marks.add('ledgers fetched')
         if (name === 'proposals') this.marks.add('proposals fetched')
         if (name === 'outputs') this.marks.add('outputs fetched')
+        if (name === 'program') this.marks.add('program fetched')
         if (name === 'forward') this.marks.add('input forwarded by an observer')
       }
     })
@@ -169,7 +177,10 @@ class WholeWorld implements Stage {
       return { name: `u${index}`, signer, home: index === 0 && observers > 0 ? n : random.pick(homes), sent: 0 }
     })
     this.#operators = new Operators(this, honest)
+    this.#updates = new Updates(this, rolloutRandom(seed, 'updates'))
+    this.#deploys = new Deploys(this, rolloutRandom(seed, 'deploys'), program)
     this.#faults = new Faults(this)
+    this.#conducts = new Conducts(this, seed, this.#faults, this.#operators.patches)
     this.#crowd = new Crowd(this, users)
     this.#audit = new Audit(this, clean)
     if (n === 1) this.marks.add('one validator')
@@ -195,6 +206,10 @@ class WholeWorld implements Stage {
     }
   }
 
+  get openRollout(): string | null {
+    return this.#updates.open ?? this.#deploys.open
+  }
+
   isLiar(node: WholeNode): boolean {
     return this.#liars.has(node)
   }
@@ -218,7 +233,8 @@ class WholeWorld implements Stage {
         onLedger: (of, ledger) => this.#onLedger(of, ledger),
         onUp: (of) => this.#onUp(of),
         onLog: (of, level, message) => this.#onLog(of, level, message),
-        conductOf: (of, seq) => this.#conductOf(of, seq),
+        onExecution: (of, execution) => this.#deploys.checkExecution(of, execution),
+        conductOf: (of, seq) => this.#conducts.of(of, seq),
         users: (of) => ({
           onSent: (user, id) => this.checks.inputSent(id, user.signer.publicKey),
           onOutput: (user, content) => this.#crowd.onOutput(of, user, content),
@@ -247,6 +263,8 @@ class WholeWorld implements Stage {
     this.#faults.plan()
     this.#crowd.begin()
     this.#operators.begin()
+    this.#updates.begin()
+    this.#deploys.begin()
     this.every(COUNT_EVERY_MS, () => this.#countAll())
     await this.#runUntil(faultMs, () => this.checks.newest >= faultLedgers)
     const healingMs = this.#mustGoOn ? await this.#heal() : null
@@ -308,50 +326,6 @@ class WholeWorld implements Stage {
     again()
   }
 
-  #conductOf(node: WholeNode, seq: number): Conduct {
-    const { stepMs, flaky, flakyRate, slowNodes, n, quorum, byzantine } = this.profile
-    const random = this.random
-    const isFlaky = node.index < n && node.index >= n - flaky && this.healed === null
-    const isSlow = node.index < slowNodes && this.healed === null
-    const isOdd = isFlaky && random.chance(flakyRate)
-    // Where more nodes fail than the others bear, that would be the agreed result.
-    const crashes = isOdd && flaky <= n - quorum - byzantine && random.chance(0.5)
-    const word = this.profile.speaks ? `${seq} ${this.#faults.blackouts}` : null
-    const kill = this.#isDeadly(seq) ? () => this.#faults.crash(node, 'kill') : null
-    const ownStepMs = stepMs * (isSlow ? 20 : 1) * (0.5 + random.fraction())
-    const mayChange = this.healed === null && this.checks.chain.has(seq)
-    const request = this.#operators.patches.requestOf(seq, this.checks.configAt(seq + 1), mayChange)
-    if (request !== undefined) this.checks.requested.set(seq, request)
-    if (this.checks.config.patch !== undefined) this.marks.add('config changed by the contract')
-    return {
-      stepMs: ownStepMs,
-      crashes,
-      differs: isOdd && !crashes,
-      word,
-      kill,
-      request,
-      accent: this.#accentOf(node, seq)
-    }
-  }
-
-  /** The model knows only the true outputs, so no others may be agreed: neither by a lone validator, nor with a liar's help. */
-  #accentOf({ index, name }: WholeNode, seq: number): string | null {
-    const { isHotPocket, byzantine, ownOutputsRate = 0 } = this.profile
-    const { ownOutputs } = this.checks
-    if (!isHotPocket || byzantine > 0) return null
-    const mayDiffer = this.healed === null && this.checks.chain.has(seq) && this.checks.configAt(seq + 1).unl.length > 1
-    if (!ownOutputs.has(seq)) ownOutputs.set(seq, mayDiffer && ownOutputsRate > 0)
-    return ownOutputs.get(seq) && answersOwnWay(this.#seed * 4096 + seq, index, ownOutputsRate) ? ` says ${name}` : null
-  }
-
-  #isDeadly(seq: number): boolean {
-    const { deadlyRate } = this.profile
-    if (deadlyRate === 0) return false
-    const isDeadly = this.#deadly.get(seq) ?? (this.healed === null && this.random.chance(deadlyRate))
-    this.#deadly.set(seq, isDeadly)
-    return isDeadly
-  }
-
   // What nodes do
 
   #onBlamed(by: WholeNode, who: WholeNode, what: string): void {
@@ -396,6 +370,7 @@ class WholeWorld implements Stage {
   }
 
   #onConfig(before: ConsensusConfig, after: ConsensusConfig): void {
+    if (wireOf(after) > wireOf(before)) this.#updates.checkRise(wireOf(after), before.unl)
     if (after.unl.length > before.unl.length) this.marks.add('UNL grown')
     else if (after.unl.length < before.unl.length) this.marks.add('UNL shrunk')
     else this.marks.add('config changed')

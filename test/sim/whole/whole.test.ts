@@ -26,6 +26,11 @@ const MARKS: WholeMark[] = [
   'signed input accepted',
   'config changed by the contract',
   'closed unanimously',
+  'program fetched',
+  'program switched',
+  'message for an older release',
+  'node updated',
+  'wire version risen',
   'output delivered',
   'output before its ledger',
   'healed with a quorum alone'

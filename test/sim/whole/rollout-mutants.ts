@@ -1,0 +1,82 @@
+import { WIRE } from '../../../src/consensus/wire.js'
+import { QUIET, type WholeMutant } from './mutant-profiles.js'
+import type { WholeProfile } from './profile.js'
+
+type Override = Partial<WholeProfile>
+
+const SHORT: Override = { ...QUIET, isHotPocket: false, inputEveryMs: 100, faultMs: 3000 }
+const DEPLOYING: Override = { ...SHORT, deployEveryMs: 300, requestLossRate: 0 }
+const CRASHING: Override = { ...DEPLOYING, crashEveryMs: 300, crashOnIoRate: 0.01, downMs: 10, powerShare: 1 }
+const FROM_LAST: Override = { ...SHORT, firstWire: WIRE.newest - 1, updateEveryMs: 300 }
+const FROM_OLDEST: Override = { ...FROM_LAST, firstWire: WIRE.oldest }
+
+const STORE = 'node/deploy/store.ts'
+const UPGRADE = 'node/operator/wire-upgrade.ts'
+
+/** Faults in deploys, and in running beside older releases. */
+export const ROLLOUT_MUTANTS: WholeMutant[] = [
+  {
+    name: 'deploy: the first program stays in bin/',
+    replacements: [{ file: 'node/deploy/programs.ts', from: ' || this.#installed.program?.hash !== hash', to: '' }],
+    expected: ['program'],
+    override: DEPLOYING
+  },
+  {
+    name: 'deploy: files of the last program stay in bin/',
+    replacements: [{ file: STORE, from: 'await emptyFolder(bin)', to: '' }],
+    expected: ['program'],
+    override: DEPLOYING
+  },
+  {
+    name: 'deploy: after a crash, bin/ is trusted by its command',
+    replacements: [
+      {
+        file: STORE,
+        from: '!(await holds(this.#dir, manifest))',
+        to: '!(await describeFiles(this.#dir)).some((file) => isDeepStrictEqual(file, manifest.files[0]))'
+      }
+    ],
+    expected: ['program'],
+    override: CRASHING
+  },
+  {
+    name: 'deploy: the original program is not synced before it counts again',
+    replacements: [{ file: STORE, from: 'await syncFolder(bin)', to: '' }],
+    expected: ['program'],
+    override: { ...CRASHING, n: 1, quorum: 1, deployEveryMs: 150, faultMs: 6000, faultLedgers: 200 }
+  },
+  {
+    name: 'deploy: files from a liar are believed',
+    replacements: [
+      { file: 'node/join/fetch-files.ts', from: 'blake3Hex(content) !== hash', to: 'false' },
+      { file: 'node/join/fetch-files.ts', from: "hasher.digest().toString('hex') !== file.hash", to: 'false' },
+      { file: STORE, from: '!(await holds(draft, manifest))', to: 'false' }
+    ],
+    expected: ['program'],
+    override: { ...DEPLOYING, byzantine: 1 }
+  },
+  {
+    name: 'update: the version rises without an old validator',
+    replacements: [{ file: UPGRADE, from: '.map((key) => this.#versionOf(key))', to: '.map(() => WIRE.newest)' }],
+    expected: ['wire'],
+    override: FROM_LAST
+  },
+  {
+    name: 'update: the version never rises',
+    replacements: [{ file: UPGRADE, from: "[{ kind: 'wire', version: common }]", to: '[]' }],
+    expected: ['no-progress'],
+    override: { ...FROM_LAST, n: 1, quorum: 1, roundtimeMs: 1000, inputEveryMs: 5000 }
+  },
+  {
+    name: 'update: slow validators are named to an older release',
+    replacements: [{ file: 'consensus/consensus.ts', from: 'this.wire < WIRE.slowValidators ? 0', to: 'false ? 0' }],
+    expected: ['wire'],
+    override: { ...FROM_LAST, slowNodes: 1, stepMs: 5, updateEveryMs: 2000, faultMs: 6000 }
+  },
+  {
+    name: 'update: attestations go to an older release',
+    replacements: [{ file: 'consensus/consensus.ts', from: 'this.wire < WIRE.attestations', to: 'false' }],
+    expected: ['wire'],
+    override: FROM_OLDEST
+  }
+]

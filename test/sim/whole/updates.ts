@@ -1,0 +1,93 @@
+import { WIRE, wireOf } from '../../../src/consensus/wire.js'
+import type { Random } from '../random.js'
+import type { SimNetwork } from './sim-network.js'
+import type { Stage } from './stage.js'
+import type { WholeNode } from './whole-node.js'
+import { type MessageKind, wireNeededFor } from './wire-needs.js'
+
+/** After the faults, so many ledgers must close with each mix of releases before the next update. */
+const LEDGERS_BETWEEN = 2
+const DOWN_MAX_MS = 300
+
+/** The nodes begin with older releases, and their operators update them one by one. */
+export class Updates {
+  readonly #stage: Stage
+  readonly #random: Random
+  /** The newest ledger at the last update. */
+  #updatedAt = 0
+
+  constructor(stage: Stage, random: Random) {
+    this.#stage = stage
+    this.#random = random
+    if (!this.isMixed) return
+    // Wire version 3 was never agreed in a config, so such a network is at version 2.
+    const first = Math.max(stage.profile.firstWire, wireOf(stage.checks.config))
+    for (const node of stage.nodes) node.wire = random.chance(0.8) ? first : random.between(first, WIRE.newest)
+  }
+
+  get isMixed(): boolean {
+    return this.#stage.profile.firstWire < WIRE.newest
+  }
+
+  begin(): void {
+    if (this.isMixed) this.#stage.every(this.#stage.profile.updateEveryMs, () => this.#goOn())
+  }
+
+  /** Says what is left to do, or returns null once the newest version is in force and every node speaks it. */
+  get open(): string | null {
+    if (!this.isMixed) return null
+    const { nodes, checks } = this.#stage
+    const old = nodes.find((node) => (node.network?.wire ?? node.wire) < WIRE.newest)
+    if (old !== undefined) return `${old.name} runs an old release`
+    const wire = wireOf(checks.config)
+    return wire < WIRE.newest ? `the network stays at wire version ${wire}` : null
+  }
+
+  /** No honest node sends a peer what that peer's release cannot read. */
+  checkSent(sender: SimNetwork, receiver: SimNetwork, kind: MessageKind, name: string, bytes: Uint8Array): void {
+    const [from, to, reads] = [sender.process.host, receiver.process.host, receiver.wire]
+    if (reads === WIRE.newest || this.#stage.isLiar(from)) return
+    if (sender.wire > reads) this.#stage.marks.add('message for an older release')
+    const needed = wireNeededFor(kind, name, bytes)
+    if (needed <= reads) return
+    const words = `${from.name} sends ${to.name}, which speaks wire version ${reads}, a message of version ${needed}`
+    this.#stage.checks.fail('wire', `${words}: ${kind} of ${name}`)
+  }
+
+  /** A ledger raises the version only to one that every validator speaks. */
+  checkRise(wire: number, unl: readonly string[]): void {
+    this.#stage.marks.add(wire === WIRE.newest ? 'wire version risen' : 'wire version risen in steps')
+    const old = this.#stage.nodes.find((node) => node.wire < wire && unl.includes(node.publicKey))
+    if (old === undefined) return
+    this.#stage.checks.fail(
+      'wire',
+      `wire version ${wire} shuts out the validator ${old.name}, which speaks ${old.wire}`
+    )
+  }
+
+  #goOn(): void {
+    const { nodes, checks, healed } = this.#stage
+    const waiting = nodes.filter((node) => node.network !== null && node.network.wire < node.wire)
+    for (const node of waiting) this.#restart(node)
+    if (waiting.length > 0) return
+    const old = nodes.filter((node) => node.wire < WIRE.newest)
+    // A node that the network refuses tells its operator, who need not wait for anything.
+    const shutOut = old.find((node) => node.wire < wireOf(checks.config))
+    const mustWait = healed !== null && checks.newest < this.#updatedAt + LEDGERS_BETWEEN
+    if (old.length === 0 || (mustWait && shutOut === undefined)) return
+    const node = shutOut ?? this.#random.pick(old)
+    const isLast = healed !== null || shutOut !== undefined || this.#random.chance(0.7)
+    node.wire = isLast ? WIRE.newest : node.wire + 1
+    this.#updatedAt = checks.newest
+    this.#stage.note(`${node.name} gets a release of wire version ${node.wire}`)
+    this.#restart(node)
+  }
+
+  #restart(node: WholeNode): void {
+    if (!node.isUp || node.isStopping) return
+    node.stop(() => {
+      this.#stage.marks.add('node updated')
+      this.#stage.clock.schedule(this.#random.between(1, DOWN_MAX_MS), () => node.start())
+    })
+  }
+}
