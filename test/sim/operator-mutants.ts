@@ -23,6 +23,11 @@ export const OPERATOR_MUTANTS: UnitMutant[] = [
     ['a new key has lost its journal', 'operator/rekey.ts', 'await adoptNewKey(dir, result.publicKey)', ''],
     ['a used key passes for new', 'consensus/journal-note.ts', 'if (isNew) await', 'await']
   ]),
+  {
+    name: 'operator: validators that dialled this node are forgotten',
+    replacements: [{ file: 'network/addresses/address-book.ts', from: ' || this.#kept.has(peer))', to: ')' }],
+    test: 'test/unit/network/known-validators.test.ts'
+  },
   ...caughtBy(GUARD_TEST, [
     ['a silent peer counts', VOTERS, 'if (handicap !== null) return handicap', ''],
     ['this node counts while silent', VOTERS, 'findHandicap(this.#node.handicaps.current, size)', 'null'],

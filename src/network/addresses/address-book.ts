@@ -16,13 +16,14 @@ const PREFIX = '/hp/addresses/'
 const Stored = v.array(v.object({ transport: v.pipe(v.string(), v.maxLength(256)), workedMs: v.number() }))
 
 /**
- * The addresses at which each node can be dialled. Addresses that worked survive a restart.
+ * The addresses at which each node can be dialled. Addresses that worked survive a restart, and so do those of kept peers.
  * libp2p's peer store cannot serve here, because each peer overwrites its own entry.
  */
 export class AddressBook {
   readonly #records: PeerRecords
   readonly #limits: NetworkLimits
   readonly #peers = new Map<PublicKey, KnownAddress[]>()
+  readonly #kept = new Set<PublicKey>()
 
   constructor(store: Datastore, limits: NetworkLimits, log: Logger) {
     this.#records = new PeerRecords(store, PREFIX, log)
@@ -77,6 +78,13 @@ export class AddressBook {
     }
   }
 
+  /** Stores the peer's addresses even if none was ever dialled. Without `isChanged`, only the first call writes. */
+  keep(peer: PublicKey, isChanged: boolean): void {
+    if (!this.#peers.has(peer) || (this.#kept.has(peer) && !isChanged)) return
+    this.#kept.add(peer)
+    this.#save(peer)
+  }
+
   worked(peer: PublicKey, transport: string): void {
     this.add(peer, [transport])
     const address = this.#peers.get(peer)?.find((each) => each.transport === transport)
@@ -103,6 +111,7 @@ export class AddressBook {
   }
 
   forget(peer: PublicKey): void {
+    this.#kept.delete(peer)
     if (this.#peers.delete(peer)) this.#records.delete(peer)
   }
 
@@ -112,8 +121,8 @@ export class AddressBook {
   }
 
   #save(peer: PublicKey): void {
-    const worked = (this.#peers.get(peer) ?? []).filter((address) => address.workedMs > 0)
-    const record = worked.map(({ transport, workedMs }) => ({ transport, workedMs }))
+    const lasting = (this.#peers.get(peer) ?? []).filter(({ workedMs }) => workedMs > 0 || this.#kept.has(peer))
+    const record = lasting.map(({ transport, workedMs }) => ({ transport, workedMs }))
     if (record.length === 0) this.#records.delete(peer)
     else this.#records.put(peer, record)
   }

@@ -27,6 +27,13 @@ export class Contacts {
     this.#parts = parts
     this.#told = new BoundedMap(parts.limits.maxKnownPeers)
     parts.peers.events.on('connect', (peer) => this.#onConnect(peer))
+    // An observer may have become a validator.
+    parts.peers.events.on('status', ({ publicKey }) => this.#keepValidator(publicKey, false))
+  }
+
+  /** A node that others have always dialled must find them by itself once it has moved, or has a new key. */
+  #keepValidator(peer: PublicKey, isChanged: boolean): void {
+    if (this.#parts.members.isValidator(peer)) this.#parts.book.keep(peer, isChanged)
   }
 
   #onConnect({ publicKey, hello, primary: { connection } }: Peer): void {
@@ -71,7 +78,9 @@ export class Contacts {
       if (match === null || ip === null) return []
       return [`/ip${ip.includes(':') ? 6 : 4}/${ip}/tcp/${match[1]}${match[2] ?? ''}`]
     })
-    return this.#add(peer, [...good, ...checkToldAddresses(seen, peer, remote, 2, maxAddressLength)])
+    const isNews = this.#add(peer, [...good, ...checkToldAddresses(seen, peer, remote, 2, maxAddressLength)])
+    this.#keepValidator(peer, isNews)
+    return isNews
   }
 
   /** Stores the addresses reported for another node. Returns whether any is new, or null if none is usable. */
