@@ -3,6 +3,7 @@ import { OPERATOR_MUTANTS } from './operator-mutants.js'
 import { OUTPUT_UNIT_MUTANTS } from './output-mutants.js'
 import type { Replacement } from './replacements.js'
 import { PROGRESS_MUTANTS } from './scenes/mutants.js'
+import { STORAGE_MUTANTS } from './storage-mutants.js'
 import { TRUST_MUTANTS } from './trust-mutants.js'
 
 /** A fault outside of the core: the tests named must fail with it. */
@@ -17,6 +18,7 @@ export interface UnitMutant {
 export const UNIT_MUTANTS: UnitMutant[] = [
   ...OPERATOR_MUTANTS,
   ...TRUST_MUTANTS,
+  ...STORAGE_MUTANTS,
   ...PROGRESS_MUTANTS,
   ...FETCH_MUTANTS,
   ...OUTPUT_UNIT_MUTANTS,

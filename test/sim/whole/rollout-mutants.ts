@@ -78,5 +78,16 @@ export const ROLLOUT_MUTANTS: WholeMutant[] = [
     replacements: [{ file: 'consensus/consensus.ts', from: 'this.wire < WIRE.attestations', to: 'false' }],
     expected: ['wire'],
     override: FROM_OLDEST
+  },
+  {
+    name: 'update: a node does not notice the wishes that it hands on',
+    replacements: [{ file: 'node/node.ts', from: 'wire.hear(proposal)', to: '{}' }],
+    expected: ['wire'],
+    // Slow ledgers leave an old observer the time to ask for a proposal.
+    override: {
+      ...FROM_OLDEST,
+      ...{ observers: 3, updateEveryMs: 1000, roundtimeMs: 1000, inputEveryMs: 500, faultMs: 9000 },
+      ...{ delayMs: 300, lossRate: 0.05, requestLossRate: 0 }
+    }
   }
 ]
