@@ -85,7 +85,13 @@ export class Attacker {
     if (target === null) return []
     const { hash } = target
     const proposals = (act.isComplete && kind === 'prevote' && hash !== null && this.#contents.get(hash)) || []
-    const vote = { seq: this.#tip.seq + 1, attempt: target.attempt + act.ahead, kind, hash, proposals }
+    const vote = {
+      seq: this.#tip.seq + (act.isEarly ? 2 : 1),
+      attempt: target.attempt + act.ahead,
+      kind,
+      hash,
+      proposals
+    }
     return senders.map((validator) => ({ type: 'vote', vote: { ...vote, validator, signature: SIGNATURE } }))
   }
 

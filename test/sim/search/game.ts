@@ -8,6 +8,7 @@ import type { ClosedLedger } from '../messages.js'
 import { type Rules, rulesFor } from '../model/rules.js'
 import type { Core } from '../world.js'
 import { Attacker, type Cast } from './attacker.js'
+import { CatchUp } from './catch-up.js'
 import type { Kind, Moment, Move, Tactic } from './moves.js'
 import { isAllowed } from './referee.js'
 import { Story } from './story.js'
@@ -61,12 +62,11 @@ interface Round {
 
 /** Longer than all timeouts of one attempt together. */
 const STANDSTILL_MS = 120_000
-/** A node that is behind waits this long before it fetches ledgers. */
-const PATIENCE_MS = 300
 
 /** One run of real cores, in which a strategy moves the Byzantine validators and the network. */
 export class Game implements Surroundings {
   readonly clock = new Clock()
+  readonly delayMs: number
   readonly #setting: Setting
   readonly #strategy: Strategy
   readonly #cast: Cast
@@ -77,7 +77,7 @@ export class Game implements Surroundings {
   /** The rounds that each honest validator is in, and was in before. */
   readonly #visited = new Map<Validator, { now: Round; before: Round | undefined }>()
   readonly #restarted = new Set<string>()
-  readonly #catchingUp = new Set<Validator>()
+  readonly #catchUps = new Map<Validator, CatchUp>()
   readonly #closes: Result['closes'] = []
   /** Delivers the messages that are held back. */
   readonly #held: (() => void)[] = []
@@ -91,12 +91,15 @@ export class Game implements Surroundings {
     const config = makeConfig(setting.n)
     const byzantine = setting.byzantine.map((place) => config.unl[place]!)
     this.#setting = setting
+    this.delayMs = setting.delayMs
     this.#strategy = strategy
     this.#rules = rulesFor(setting.n)
     this.#cast = { code, config, quorum: quorumOf(setting.n, config.threshold), byzantine }
     this.#honest = config.unl
       .filter((key) => !byzantine.includes(key))
       .map((self) => new Validator(code, { self, config, tip: TIP, wireOf: () => setting.wire }, this))
+    for (const who of this.#honest)
+      this.#catchUps.set(who, new CatchUp(who, this.#honest, this.clock, 2 * setting.delayMs))
     this.#story = tell === undefined ? null : new Story(this.#cast, this.clock, tell)
   }
 
@@ -156,17 +159,8 @@ export class Game implements Surroundings {
     }
   }
 
-  behind(who: Validator, from: PublicKey): void {
-    const source = this.#honest.find(({ key }) => key === from)
-    if (source === undefined || this.#catchingUp.has(who)) return
-    this.#catchingUp.add(who)
-    const { seq } = who.core
-    const patienceMs = who.core.hasVoted ? Math.min(who.core.graceMs, PATIENCE_MS) : PATIENCE_MS
-    this.clock.schedule(patienceMs + 2 * this.#setting.delayMs, () => {
-      this.#catchingUp.delete(who)
-      if (who.core.seq > seq) return
-      for (const closed of source.ledgers.slice(who.ledgers.length)) who.step({ ...closed, type: 'certified' })
-    })
+  behind(who: Validator, seq: number): void {
+    this.#catchUps.get(who)!.hear(seq - 1)
   }
 
   closed(who: Validator, { ledger }: ClosedLedger): void {

@@ -37,6 +37,8 @@ export interface Act {
   variant: number
   /** A vote or candidate is for this many attempts later. */
   ahead: number
+  /** A vote is for the next seq, which claims that this one has closed. */
+  isEarly: boolean
   /** The Byzantine validators that take part, one bit each. */
   senders: number
   /** Whether the message brings the hint or the prevotes that belong to it. */
@@ -75,7 +77,7 @@ function byKind(draw: () => number): Record<Kind, number> {
 }
 
 function actOf(kind: Kind, value: Value, moment: Moment): Act {
-  return { kind, value, moment, afterMs: 0, variant: 0, ahead: 0, senders: ALL, isComplete: true }
+  return { kind, value, moment, afterMs: 0, variant: 0, ahead: 0, isEarly: false, senders: ALL, isComplete: true }
 }
 
 function uniformMove(honest: number, acts: Act[], slow: number): Move {
@@ -202,6 +204,7 @@ export class Moves {
       afterMs: random.chance(0.2) ? afterMs : 0,
       variant: random.chance(0.3) ? 0 : random.between(0, VARIANTS - 1),
       ahead: random.chance(0.1) ? random.pick([1, 1, 2, 20]) : 0,
+      isEarly: random.chance(0.05),
       senders: random.chance(0.8) ? ALL : random.between(1, ALL),
       isComplete: random.chance(0.85)
     }

@@ -34,8 +34,8 @@ function drawSetting({ goal, n, wire, override }: Search, random: Random): Setti
     delayMs: goal === 'halt' ? random.pick([10, 50, 50]) : 10,
     timelyFrom: goal === 'halt' ? random.pick([0, 1, 2, 3, 6]) : 0,
     ledgers: goal === 'halt' ? 1 : WARM_UP + MEASURED,
-    // Every validator has then coordinated three times.
-    attemptsMax: 3 * n + 1,
+    // The first five attempts are hasty. After them, every validator coordinates three times.
+    attemptsMax: 5 + 3 * n,
     ...override
   }
 }

@@ -92,7 +92,7 @@ function describe(bond: Bond): string {
 
 /** Asks a core whether validators pledge in this network. */
 function pledges(code: Core, config: ConsensusConfig, wire: number): boolean {
-  const alone = { clock: new Clock(), broadcast() {}, fetch() {}, closed() {} }
+  const alone = { clock: new Clock(), delayMs: DELAY_MS, broadcast() {}, fetch() {}, closed() {} }
   const validator = new Validator(code, { self: config.unl[0]!, config, tip: TIP, wireOf: () => wire }, alone)
   validator.start()
   for (const key of config.unl) validator.receive({ type: 'proposal', proposal: proposalOf(key, TIP) })
@@ -105,6 +105,7 @@ function resume(code: Core, config: ConsensusConfig, wire: number, locks: Map<Pu
   let needed: number | null = null
   const around: Surroundings = {
     clock,
+    delayMs: DELAY_MS,
     broadcast(from, message) {
       for (const to of validators) {
         if (to !== from && !to.hasHeard(message)) clock.schedule(DELAY_MS, () => to.receive(message))

@@ -12,9 +12,11 @@ export type Message = Extract<ConsensusEvent, { type: 'proposal' | 'vote' | 'can
 /** What a validator needs of the network, and what it shows to whoever watches it. */
 export interface Surroundings {
   clock: Clock
+  /** What pings tell a validator of the network's delay. */
+  delayMs: number
   broadcast(from: Validator, message: Message, isRepeat: boolean): void
   fetch(by: Validator, proposals: Hash[], from: PublicKey[]): void
-  behind?(who: Validator, from: PublicKey): void
+  behind?(who: Validator, seq: number): void
   entered?(who: Validator): void
   timerSet?(who: Validator, timer: Timer, delayMs: number): void
   closed(who: Validator, closed: ClosedLedger): void
@@ -177,7 +179,7 @@ export class Validator {
         this.#around.fetch(this, effect.proposals, effect.from)
         break
       case 'behind':
-        this.#around.behind?.(this, effect.from)
+        this.#around.behind?.(this, effect.seq)
         break
       case 'close':
         this.ledgers.push(effect)
@@ -189,7 +191,8 @@ export class Validator {
   }
 
   #execute(): void {
-    this.#queue.push({ type: 'inputs-waiting' }, { type: 'executed', seq: this.core.tip.seq, result: RESULT })
+    const measures = { executionMs: 0, delayMs: this.#around.delayMs }
+    this.#queue.push({ type: 'inputs-waiting' }, { type: 'executed', seq: this.core.tip.seq, result: RESULT, measures })
   }
 
   #say(message: Message): void {
