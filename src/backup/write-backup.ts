@@ -87,6 +87,8 @@ interface AgreedState {
 
 /** The last agreed state, and the newest ledger that agreed on it. */
 async function findState(ledgers: LedgerStore, { reader, isIntact }: StateStore): Promise<AgreedState> {
+  // This holds the root. Otherwise a busy node would have replaced it before its first file is read.
+  await reader.readRootChunk()
   const { root, tree } = reader
   const tip = ledgers.tip().seq
   if (isIntact) {

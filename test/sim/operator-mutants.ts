@@ -28,6 +28,11 @@ export const OPERATOR_MUTANTS: UnitMutant[] = [
     replacements: [{ file: 'network/addresses/address-book.ts', from: ' || this.#kept.has(peer))', to: ')' }],
     test: 'test/unit/network/known-validators.test.ts'
   },
+  {
+    name: 'operator: a backup holds its state only from the first file on',
+    replacements: [{ file: 'backup/write-backup.ts', from: 'await reader.readRootChunk()', to: '' }],
+    test: 'test/unit/backup/backup.test.ts'
+  },
   ...caughtBy(GUARD_TEST, [
     ['a silent peer counts', VOTERS, 'if (handicap !== null) return handicap', ''],
     ['this node counts while silent', VOTERS, 'findHandicap(this.#node.handicaps.current, size)', 'null'],

@@ -230,6 +230,19 @@ describe('a backup', () => {
     expect(await restoreBackup(fileOf('backup'), fileOf('restored'))).toMatchObject({ stateRoot: before, tip: 19 })
   })
 
+  it('holds its state from the start, so that commits before the first file is read do no harm', async () => {
+    await changeState('a')
+    await close(10, await commit(node.state))
+    const before = node.state.committedRoot
+    const configAt = node.ledgers.configAt.bind(node.ledgers)
+    vi.spyOn(node.ledgers, 'configAt').mockImplementationOnce(async (seq) => {
+      await changeState('b')
+      await close(3, await commit(node.state))
+      return await configAt(seq)
+    })
+    expect(await writeBackup(node, fileOf('backup'))).toMatchObject({ stateRoot: before, seq: 10, tip: 13 })
+  })
+
   it('of a stopped node works, without its keys gives new ones', async () => {
     await close(5)
     await closeNode()
