@@ -10,7 +10,7 @@ import { printLine, printNote } from '../output.js'
 
 const POLL_MS = 50
 const KILL_WAIT_S = 30
-const STATUS_TIMEOUT_MS = 2000
+const STATUS_WAIT_S = 5
 
 /** Sends the signal, and returns true once the node has released its directory. */
 async function end(dir: string, pid: number, signal: NodeJS.Signals, timeoutS: number): Promise<boolean> {
@@ -28,8 +28,9 @@ async function end(dir: string, pid: number, signal: NodeJS.Signals, timeoutS: n
 }
 
 /** A node that hangs must be stopped too, so the question has little time and may fail. */
-async function warnOfStandstill(dir: string): Promise<void> {
-  const status = await adminRequest(dir, '/v1/status', { timeoutMs: STATUS_TIMEOUT_MS }).catch(() => null)
+async function warnOfStandstill(dir: string, timeoutS: number): Promise<void> {
+  const timeoutMs = Math.ceil(1000 * Math.min(timeoutS, STATUS_WAIT_S)) || 1
+  const status = await adminRequest(dir, '/v1/status', { timeoutMs }).catch(() => null)
   if (status?.role !== 'validator' || status.notVoting === undefined) return
   const { notVoting, publicKey, quorum } = status
   const isVoting = notVoting.every((absentee) => absentee.publicKey !== publicKey)
@@ -48,7 +49,7 @@ async function runStop(dir: string, { timeout, force }: { timeout: number; force
     if (answers) throw new CliError(`the node on ${where} runs in another container, or as another user: stop it there`)
     return printLine(`No node runs on ${where}.`)
   }
-  await warnOfStandstill(dir)
+  await warnOfStandstill(dir, timeout)
   if (await end(dir, pid, 'SIGTERM', timeout)) return printLine(`The node on ${where} has stopped.`)
   if (force && (await end(dir, pid, 'SIGKILL', KILL_WAIT_S))) return printLine(`The node on ${where} was killed.`)
   const remedy = force ? 'it may be waiting for its disk' : '--force kills it'
