@@ -323,15 +323,14 @@ export class Consensus {
     const outlook = this.wire < WIRE.attestations ? 'hopeless' : this.#results.outlook(expected)
     const turn = this.#pace.takeTurn(isWanted, outlook)
     if (turn === null) return
-    const { proposeMs, resendMs } = this.#tempo.timeouts
     const stated = { seq: this.seq, lcl: this.#tip.hash, result: turn.result }
     if (turn.type === 'propose') {
       const namesMax = this.wire < WIRE.slowValidators ? 0 : this.#unl.length - this.#quorum
       this.#emit({ type: 'propose', ...stated, slow: this.#punctuality.slowest(namesMax) })
-      this.#timers.set('resend', resendMs)
+      this.#timers.set('resend', this.#tempo.firstResendMs(this.#punctuality.hasLaggard))
     } else {
       this.#emit({ type: 'attest', ...stated })
-      this.#timers.set('attest', proposeMs / 2)
+      this.#timers.set('attest', this.#tempo.timeouts.proposeMs / 2)
       // Attestations are not resent. An observer that missed one answers with the next ledger, however long a round is.
       this.#timers.set('confirm', this.#baseTimeouts.resendMs)
     }

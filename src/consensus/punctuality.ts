@@ -55,6 +55,11 @@ export class Punctuality {
     return this.#leftOutLedgers > 0
   }
 
+  /** True if a validator that is up has missed the last ledger. */
+  get hasLaggard(): boolean {
+    return [...this.#standings].some(([key, { hasProposedLast }]) => !hasProposedLast && this.isPresent(key))
+  }
+
   setValidators(unl: readonly PublicKey[]): void {
     const others = unl.filter((key) => key !== this.#self)
     // A new config may remove all validators whose proposals were taken, and somebody has to take inputs.

@@ -12,6 +12,7 @@ const HASTY_ATTEMPTS = 4
 const SLOW_TICKS = 3
 const PUNCTUAL_TICKS = 8
 const NOMINATION_TICKS = 2
+const REMINDER_TICKS = 16
 
 /** Beyond this many validators, timeouts grow with the number of messages, up to a factor of `STRETCH_MAX`. */
 const SMALL_UNL = 10
@@ -56,6 +57,11 @@ export class Tempo {
   /** How long a message may be missing before this node does without it, if it has little hope. */
   get graceMs(): number {
     return SLOW_TICKS * this.tickMs
+  }
+
+  /** A validator that has just caught up has dropped the messages of this ledger, and may now be needed for it. */
+  firstResendMs(mayBeCatchingUp: boolean): number {
+    return Math.min(this.timeouts.resendMs, mayBeCatchingUp ? REMINDER_TICKS * this.tickMs : Number.POSITIVE_INFINITY)
   }
 
   /** True if the last execution took so long that one more tick hardly slows a ledger. */

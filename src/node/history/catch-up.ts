@@ -86,6 +86,8 @@ export class CatchUp {
   #adoptedSeq = 0
   /** Rounds in a row in which peers were further and nobody had the ledger `next`. */
   #gaps = { next: 0, rounds: 0, sinceMs: 0 }
+  /** The last ledger that those who claim it were asked for in vain. */
+  #askedSeq = 0
   #running: Promise<void> | null = null
 
   constructor(options: CatchUpOptions) {
@@ -115,6 +117,7 @@ export class CatchUp {
   hear(seq: number, peer: PublicKey, isMissed = false): void {
     if (this.#stopping.signal.aborted || seq <= this.#options.tip()) return
     if (!this.#claims.has(peer) && this.#claims.size >= CLAIMS_MAX) return
+    if (!this.#claims.has(peer)) this.#askedSeq = 0
     this.#claims.set(peer, Math.max(seq, this.#claims.get(peer) ?? 0))
     this.#running ??= this.#run(isMissed)
   }
@@ -128,13 +131,14 @@ export class CatchUp {
     const { log, tip, peersAt } = this.#options
     const sources = (): PublicKey[] => [...peersAt(tip() + 1), ...this.#claims.keys()]
     const fetch = new Fetch({ sources, log, demotions: this.#demotions })
-    if (!isMissed && this.target <= tip() + FEW_LEDGERS) await this.#awaitVotes(PATIENCE_MS, 0)
+    if (!isMissed && this.target <= tip() + FEW_LEDGERS) await this.#awaitVotes(PATIENCE_MS)
     while (!this.#stopping.signal.aborted && this.#isBehindAny()) {
       const startMs = performance.now()
       const before = tip()
+      this.#askedSeq = before + 1
       const adopted = await this.#fetchRound(fetch)
       if (adopted > 0) log.debug(`caught up from ledger ${before} to ${tip()}`)
-      if (adopted === 0) await this.#awaitVotes(RETRY_MS, before + 1)
+      if (adopted === 0) await this.#awaitVotes(RETRY_MS)
       else await pause(Math.max(0, startMs + ROUND_MIN_MS - performance.now()), this.#stopping.signal)
     }
     this.#claims.clear()
@@ -142,14 +146,14 @@ export class CatchUp {
     this.#running = null
   }
 
-  /** Waits for `ms`, or less if votes are overdue. @param askedSeq a ledger that peers were just asked for in vain */
-  async #awaitVotes(ms: number, askedSeq: number): Promise<void> {
+  /** Waits for `ms`, or less if votes are overdue. */
+  async #awaitVotes(ms: number): Promise<void> {
     const { votes, tip } = this.#options
     const endMs = performance.now() + ms
     for (let leftMs = ms; leftMs > 0 && !this.#stopping.signal.aborted; leftMs = endMs - performance.now()) {
       const seq = tip() + 1
       await pause(Math.min(leftMs, votes?.graceMs ?? leftMs), this.#stopping.signal)
-      if (votes === undefined || !this.#isBehindAny() || (seq > askedSeq && votes.awaitsVotes(seq))) return
+      if (votes === undefined || !this.#isBehindAny() || (seq > this.#askedSeq && votes.awaitsVotes(seq))) return
     }
   }
 

@@ -72,6 +72,14 @@ export const PROGRESS_MUTANTS: UnitMutant[] = [
     ' && (this.#lock?.ledger.hash ?? leader) === leader',
     ''
   ),
+  mutant('a laggard waits a second for the resend', RULES, CORE, 'this.#punctuality.hasLaggard', 'false'),
+  mutant(
+    'a false claim delays a true one',
+    'test/unit/node/catch-up.test.ts',
+    'node/history/catch-up.ts',
+    'if (!this.#claims.has(peer)) this.#askedSeq = 0',
+    ''
+  ),
   mutant('every attempt is hasty', RULES, 'consensus/tempo.ts', 'HASTY_ATTEMPTS = 4', 'HASTY_ATTEMPTS = Infinity'),
   mutant('no attempt is hasty', SLOW, 'consensus/tempo.ts', 'HASTY_ATTEMPTS = 4', 'HASTY_ATTEMPTS = -1'),
   mutant('an equivocator is no dissenter', PLEDGES, 'consensus/dissent.ts', 'of equivocators)', 'of [])'),
@@ -123,7 +131,7 @@ export const PROGRESS_MUTANTS: UnitMutant[] = [
   ),
   mutant('dissent costs nothing', SLOW, PUNCTUALITY, 'DISSENT_TICKS = 3', 'DISSENT_TICKS = 0'),
   mutant(
-    'a dead validator is called slow',
+    'a dead validator is reported as slow by the core',
     SLOW,
     PUNCTUALITY,
     'if (standing.votedSeq >= this.#seq - 1) standing',

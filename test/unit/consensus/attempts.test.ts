@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import type { ConsensusEffect } from '../../../src/consensus/events.js'
 import type { Ledger } from '../../../src/consensus/types.js'
-import { hashOf, makeUnl, Validator } from './helpers.js'
+import { hashOf, makeUnl, RESULT, Validator } from './helpers.js'
 
 /** Validator 0 coordinates this attempt of ledger 7 among four. */
 const OWN_ATTEMPT = 5
@@ -96,6 +96,19 @@ test('a validator that lacks a proposal fetches the ledger that two others have 
   expect(effects).toContainEqual(expect.objectContaining({ type: 'fetch', proposals: [validator.proposals[3]!.hash] }))
   validator.propose(3)
   expect(validator.votes()).toEqual([`0 prevote ${ledger.hash}`])
+})
+
+test.each([
+  ['votes', true, 160],
+  ['is down', false, 1000]
+])('a proposal is resent sooner while a validator lags that %s: %s', (_name, votes, delayMs) => {
+  const validator = new Validator()
+  validator.propose(0, 1, 2)
+  validator.timer('propose')
+  if (votes) validator.apply({ type: 'late-vote', validator: validator.unl[3]! })
+  for (const kind of ['prevote', 'precommit'] as const) validator.vote([0, 1, 2], kind, validator.ledgerOf(0, 1, 2))
+  const effects = validator.apply({ type: 'inputs-waiting' }, { type: 'executed', seq: 7, result: RESULT })
+  expect(timersOf(effects)).toEqual({ resend: delayMs })
 })
 
 test('a proposal that names slow validators counts only from wire version 6 on', () => {

@@ -62,6 +62,25 @@ it.each([
   expect(askedMs).toBe(waitMs)
 })
 
+it('does not let a false claim delay the request for a ledger that another peer really has', async () => {
+  vi.useFakeTimers()
+  onTestFinished(() => void vi.useRealTimers())
+  let seq = 5
+  const catchUp = makeCatchUp({
+    tip: () => seq,
+    votes: { graceMs: 30, awaitsVotes: () => true },
+    // biome-ignore lint/correctness/useYield: the ledger closes by votes meanwhile
+    fetch: async function* (peer) {
+      if (peer === 'honest') seq += 1
+    }
+  })
+  catchUp.hear(6, 'liar')
+  await vi.advanceTimersByTimeAsync(100)
+  catchUp.hear(6, 'honest')
+  await vi.advanceTimersByTimeAsync(100)
+  expect(seq).toBe(6)
+})
+
 it('asks a peer that left a request unanswered last for the next missed ledger too', async () => {
   let seq = 5
   const asked: string[] = []
