@@ -1,0 +1,154 @@
+import { execFileSync } from 'node:child_process'
+import { readFile, rm } from 'node:fs/promises'
+import { join } from 'node:path'
+import { expect } from 'vitest'
+import { loadConfig, parseConfigText, readConfigText, writeConfig } from '../../src/config/index.js'
+import type { Cluster } from './cluster.js'
+import { expectNoDoubleVotes } from './double-votes.js'
+import { Section, type Words } from './manual.js'
+import { NodeProcess } from './node-process.js'
+import { findFreePort, HOST } from './ports.js'
+import { Talker } from './talker.js'
+
+const PAUSE_MS = 250
+/** A validator that lost its journal is silent for a minute, and a starved node may need longer to catch up. */
+const RETURN_MS = 180_000
+
+/** Carries out operators' procedures on a network of obedient.sh, while a user of each node keeps sending. */
+export class Rehearsal {
+  /** Set this once a validator votes without its journal, as a needed one does. It may contradict itself then. */
+  hasForgottenVotes = false
+  /** The users of restored nodes, who may get answers again. */
+  readonly #mayHearTwice = new Set<Talker | undefined>()
+  readonly #talkers = new Map<NodeProcess, Talker>()
+  #count = 0
+
+  constructor(readonly cluster: Cluster) {}
+
+  get running(): NodeProcess[] {
+    return this.cluster.nodes.filter((node) => node.isRunning)
+  }
+
+  /** The directories of the running validators. */
+  async operators(): Promise<string[]> {
+    const statuses = await this.cluster.statuses()
+    return this.running.filter((_, index) => statuses[index]?.role === 'validator').map(({ dir }) => dir)
+  }
+
+  /** Afterwards every input must have been answered and executed once, unless its own node was stopped under it. */
+  async underLoad(procedure: () => Promise<void>): Promise<void> {
+    const talkers: Talker[] = []
+    const talkToAll = async (): Promise<void> => {
+      for (const node of this.running.filter((each) => !this.#talkers.has(each))) {
+        const user = await this.cluster.connect(this.cluster.nodes.indexOf(node), { reconnect: true })
+        const talker = new Talker(user, `user${this.#count++}`, PAUSE_MS)
+        this.#talkers.set(node, talker)
+        talkers.push(talker)
+      }
+      await this.expectProgress()
+    }
+    try {
+      await talkToAll()
+      await procedure()
+      await talkToAll()
+    } finally {
+      this.#talkers.clear()
+      for (const talker of talkers) void talker.stop()
+    }
+    await Promise.all(talkers.map((talker) => talker.stop()))
+    await this.#check(talkers)
+    await Promise.all(talkers.map(({ user }) => user.close()))
+  }
+
+  /** Waits until the user of each running node gets the answer to an input that is not sent yet. */
+  async expectProgress(): Promise<void> {
+    const talkers = this.running.flatMap((node) => this.#talkers.get(node) ?? [])
+    const goals = talkers.map(({ answered }) => answered.size + 2)
+    const areAnswered = () => talkers.every(({ answered }, index) => answered.size >= (goals[index] as number))
+    await this.cluster.waitUntil('answers on every node', areAnswered, RETURN_MS)
+  }
+
+  /** Waits until every running node is synced, and sees so many validators, all of which vote. */
+  async expectAllVote(validators: number): Promise<void> {
+    for (const node of this.running) {
+      await node.waitFor(
+        `${validators} validators that vote`,
+        ({ sync, quorum, notVoting }) =>
+          sync === 'synced' && quorum.validators === validators && notVoting?.length === 0,
+        RETURN_MS
+      )
+    }
+  }
+
+  async stop(manual: Section, node: NodeProcess): Promise<void> {
+    await manual.run('hp-p2p stop mynode', { mynode: node.dir })
+    await node.exited
+  }
+
+  /** Runs the node in `dir`, with the key and the ports that its hp.cfg names now. */
+  async run(dir: string): Promise<NodeProcess> {
+    const { keys, network, users } = await loadConfig(dir)
+    const ports = { pubport: users.port ?? 0, peerport: network.wsPort ?? 0, tcpport: network.tcpPort ?? 0 }
+    const known = this.cluster.nodes.find((each) => each.dir === dir && each.publicKey === keys.publicKey)
+    const node = known ?? new NodeProcess(dir, keys.publicKey, `ws://${HOST}:${ports.pubport}`, ports)
+    if (known === undefined) {
+      this.forget(dir)
+      this.cluster.nodes.push(node)
+    }
+    await node.start()
+    await node.waitFor('an answer', () => true)
+    return node
+  }
+
+  expectRepeatedAnswers(node: NodeProcess): void {
+    this.#mayHearTwice.add(this.#talkers.get(node))
+  }
+
+  /** Takes a stopped node out of the cluster, because its directory is gone or has another key. */
+  forget(dir: string): void {
+    const index = this.cluster.nodes.findIndex((node) => node.dir === dir)
+    if (index >= 0) this.cluster.nodes.splice(index, 1)
+  }
+
+  /** Moves a node to another directory and other ports, as to another machine. */
+  async move(node: NodeProcess): Promise<NodeProcess> {
+    const manual = new Section('Restart or move a node')
+    const dir = `${node.dir}-moved`
+    await this.stop(manual, node)
+    manual.says('copy its whole directory with `cp -a`')
+    execFileSync('cp', ['-a', node.dir, dir])
+    await rm(node.dir, { recursive: true })
+    this.forget(node.dir)
+    await editConfig(dir, { peerport: await findFreePort(), tcpport: 0, pubport: await findFreePort() })
+    return await this.run(dir)
+  }
+
+  /** Runs a printed `join`. The node is started apart from it, because `join` would stay in the foreground. */
+  async join(manual: Section, command: string, words: Words): Promise<NodeProcess> {
+    const dir = join(this.cluster.dir, `joined${this.#count++}`)
+    const ports = ['--peerport', String(await findFreePort()), '--pubport', String(await findFreePort())]
+    await manual.run(command, { ...words, newnode: dir }, '--no-start', ...ports)
+    await editConfig(dir, { ip: HOST, pubmaxcpm: 0, upnp: 'off' })
+    return await this.run(dir)
+  }
+
+  async #check(talkers: Talker[]): Promise<void> {
+    await this.cluster.waitUntilSettled()
+    const states = await Promise.all(this.running.map(({ dir }) => readFile(join(dir, 'state', 'notes'), 'utf8')))
+    expect(new Set(states).size).toBe(1)
+    const notes = (states[0] as string).split('\n')
+    expect(new Set(notes).size).toBe(notes.length)
+    for (const talker of talkers) {
+      const { user, sent, answered, name } = talker
+      const answers = user.text.split('\n').filter((line) => line !== '')
+      if (!this.#mayHearTwice.has(talker)) expect(answers, name).toEqual([...new Set(answers)])
+      expect(notes, name).toEqual(expect.arrayContaining([...answered]))
+      expect(sent.length - answered.size, `unanswered inputs of ${name}`).toBeLessThanOrEqual(user.closes.length)
+    }
+    if (!this.hasForgottenVotes) await expectNoDoubleVotes(this.cluster)
+  }
+}
+
+export async function editConfig(dir: string, keys: Record<string, unknown>): Promise<void> {
+  await writeConfig(dir, { ...parseConfigText((await readConfigText(dir)).text), ...keys })
+}
