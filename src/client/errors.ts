@@ -7,7 +7,7 @@ export type ClientErrorCode =
   | 'bad_challenge'
   /** The node rejected this client, and a retry would fail too. */
   | 'refused'
-  /** The network was recovered, and the option `recoveries` does not name that recovery. */
+  /** The node and the option `recoveries` name different recoveries. */
   | 'unaccepted_recovery'
   /** The node or the network closed the connection. */
   | 'closed'

@@ -51,9 +51,16 @@ function isHashes(value: unknown): value is string[] {
 }
 
 function checkRecoveries(named: string[], accepted: readonly string[], url: string): void {
-  const hash = named.find((each) => !accepted.some((own) => own.toLowerCase() === each))
-  if (hash === undefined) return
-  const message = `the network of ${url} was recovered: its validators were replaced without a quorum. If its operators confirm the hash, accept it with --recovery ${hash}, or with the library's option \`recoveries\``
+  const own = accepted.map((hash) => hash.toLowerCase())
+  const hash = named.find((each) => !own.includes(each))
+  if (hash !== undefined) {
+    const message = `the network of ${url} was recovered: its validators were replaced without a quorum. If its operators confirm the hash, accept it with --recovery ${hash}, or with the library's option \`recoveries\``
+    throw new HotPocketClientError('unaccepted_recovery', message, { url })
+  }
+  // Such a node would answer reads from the abandoned state, and take inputs that the recovered chain never sees.
+  const missing = own.find((each) => !named.includes(each))
+  if (missing === undefined) return
+  const message = `${url} has not accepted the recovery ${missing}, and may be on the abandoned branch: use another node, or check the hash`
   throw new HotPocketClientError('unaccepted_recovery', message, { url })
 }
 

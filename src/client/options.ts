@@ -21,7 +21,7 @@ export interface ClientOptions {
   maxUnsentBytes?: number
   /** The optional notices to request: `inputs_settled`, `input_rate`, `standstill`. None is requested by default. */
   notices?: readonly string[]
-  /** The hashes of the recoveries to accept. A node that names another recovery is refused. Default: none. */
+  /** The hashes of the recoveries to accept. A node that does not name exactly these is refused. Default: none. */
   recoveries?: readonly string[] | undefined
   openWebSocket?: OpenWebSocket
   keyTools?: KeyTools

@@ -107,6 +107,11 @@ export const TRUST_MUTANTS: UnitMutant[] = [
     test: RECOVER
   },
   {
+    name: 'trust: a client stays on the abandoned branch',
+    replacements: [{ file: 'client/messages.ts', from: 'if (missing === undefined) return', to: 'return' }],
+    test: RECOVER
+  },
+  {
     name: 'trust: a client needs no name for a recovery',
     replacements: [{ file: 'client/messages.ts', from: 'checkRecoveries(recoveries, accepted, url)', to: '' }],
     test: RECOVER

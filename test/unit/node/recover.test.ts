@@ -227,4 +227,10 @@ describe('a client', () => {
     expect(() => read([ONE, TWO], [ONE])).toThrow(`--recovery ${TWO}`)
     expect(() => read(['\x1b[2J'], [])).toThrow('did not send a challenge')
   })
+
+  it('answers no node that lacks a recovery which its user has named', () => {
+    expect(() => read(undefined, [ONE])).toThrow(`has not accepted the recovery ${ONE}`)
+    expect(() => read([ONE], [ONE, TWO])).toThrow(`has not accepted the recovery ${TWO}`)
+    expect(() => read(['ab'.repeat(32)], ['AB'.repeat(32)])).not.toThrow()
+  })
 })
