@@ -2,6 +2,7 @@ import type { UnitMutant } from './unit-mutants.js'
 
 const RULE = 'test/unit/node/fetch.test.ts'
 const SCENES = 'test/unit/node/slow-sources.test.ts'
+const HELD = 'test/unit/node/held-catch-up.test.ts'
 
 /** Faults in the replacement of slow sources. */
 export const FETCH_MUTANTS: UnitMutant[] = [
@@ -89,6 +90,16 @@ export const FETCH_MUTANTS: UnitMutant[] = [
     name: 'fetch: an endless answer keeps a round of catching up open',
     replacements: [{ file: 'node/history/catch-up.ts', from: ' || isLong', to: '' }],
     test: SCENES
+  },
+  {
+    name: 'fetch: endless answers keep a peer with news waiting',
+    replacements: [{ file: 'node/history/catch-up.ts', from: 'this.#fetch?.invite(peer)', to: 'void peer' }],
+    test: HELD
+  },
+  {
+    name: 'fetch: endless answers hide a gap',
+    replacements: [{ file: 'node/history/catch-up.ts', from: '> 0 && end()', to: '> 0' }],
+    test: HELD
   },
   {
     name: 'fetch: ledgers of a rival count as closed by votes',

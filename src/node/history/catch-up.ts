@@ -6,7 +6,7 @@ import type { Certificate, ConsensusConfig, Ledger, PublicKey } from '../../cons
 import { type AcceptedRecoveries, findLedgerProblem, type LedgerLink } from '../../ledger/index.js'
 import { RequestError, type RequestOptions } from '../../network/index.js'
 import { pause } from '../pause.js'
-import { Demotions, Fetch, optionsOf } from '../requests/fetch.js'
+import { ANSWER_MS_MAX, Demotions, Fetch, optionsOf } from '../requests/fetch.js'
 import type { Turn } from '../requests/race.js'
 import { LEDGERS_PER_REQUEST } from '../requests/services.js'
 
@@ -89,6 +89,7 @@ export class CatchUp {
   /** The last ledger that those who claim it were asked for in vain. */
   #askedSeq = 0
   #running: Promise<void> | null = null
+  #fetch: Fetch | null = null
 
   constructor(options: CatchUpOptions) {
     this.#options = options
@@ -118,6 +119,8 @@ export class CatchUp {
     if (this.#stopping.signal.aborted || seq <= this.#options.tip()) return
     if (!this.#claims.has(peer) && this.#claims.size >= CLAIMS_MAX) return
     if (!this.#claims.has(peer)) this.#askedSeq = 0
+    // A node that is far behind hears new claims all the time, and needs no further source for them.
+    if (!this.isBehind(peer) && seq <= this.#options.tip() + FEW_LEDGERS) this.#fetch?.invite(peer)
     this.#claims.set(peer, Math.max(seq, this.#claims.get(peer) ?? 0))
     this.#running ??= this.#run(isMissed)
   }
@@ -131,6 +134,7 @@ export class CatchUp {
     const { log, tip, peersAt } = this.#options
     const sources = (): PublicKey[] => [...peersAt(tip() + 1), ...this.#claims.keys()]
     const fetch = new Fetch({ sources, log, demotions: this.#demotions })
+    this.#fetch = fetch
     if (!isMissed && this.target <= tip() + FEW_LEDGERS) await this.#awaitVotes(PATIENCE_MS)
     while (!this.#stopping.signal.aborted && this.#isBehindAny()) {
       const startMs = performance.now()
@@ -142,6 +146,7 @@ export class CatchUp {
       else await pause(Math.max(0, startMs + ROUND_MIN_MS - performance.now()), this.#stopping.signal)
     }
     this.#claims.clear()
+    this.#fetch = null
     // No await lies between the last check and this line, so the next claim starts a new run.
     this.#running = null
   }
@@ -168,18 +173,39 @@ export class CatchUp {
     const { tip, onGap } = this.#options
     const next = tip() + 1
     const round: Round = { next, startMs: performance.now(), hasRecords: false, further: new Set(), isSure: true }
-    await fetch.get(`ledgers from ${next} on`, (turn) => this.#fetchFrom(turn, round), this.#stopping.signal)
+    const isHeld = await this.#runRound(fetch, round)
     if (tip() >= next) return round.hasRecords ? tip() + 1 - next : 0
     if (this.#stopping.signal.aborted) return 0
-    if (this.#isGap(next, round.further.size > 0, round.isSure)) await onGap([...round.further])
+    if (this.#isGap(round, isHeld)) await onGap([...round.further])
     return 0
   }
 
+  /**
+   * Liars who take turns with endless answers could keep a round open for ever, and so hide a gap.
+   *
+   * @returns true if the round was ended for that reason
+   */
+  async #runRound(fetch: Fetch, round: Round): Promise<boolean> {
+    const ending = new AbortController()
+    const end = (): void => ending.abort()
+    const timer = setInterval(() => round.further.size > 0 && end(), ANSWER_MS_MAX)
+    this.#stopping.signal.addEventListener('abort', end)
+    try {
+      await fetch.get(`ledgers from ${round.next} on`, (turn) => this.#fetchFrom(turn, round), ending.signal)
+      return ending.signal.aborted
+    } finally {
+      clearInterval(timer)
+      this.#stopping.signal.removeEventListener('abort', end)
+    }
+  }
+
   /** Whether by now nobody keeps the ledger `next` any more. */
-  #isGap(next: number, wasGap: boolean, isSure: boolean): boolean {
+  #isGap({ next, further, isSure }: Round, isHeld: boolean): boolean {
+    const wasGap = further.size > 0
     if (this.#gaps.next !== next || !wasGap) this.#gaps = { next, rounds: 0, sinceMs: performance.now() }
-    if (wasGap) this.#gaps.rounds += 1
-    const patienceMs = this.#options.gapPatienceMs * (isSure ? 1 : 10)
+    // In a round that was held open, the peers have had several turns already.
+    if (wasGap) this.#gaps.rounds += isHeld ? GAP_ROUNDS : 1
+    const patienceMs = this.#options.gapPatienceMs * (isSure && !isHeld ? 1 : 10)
     if (this.#gaps.rounds < GAP_ROUNDS || performance.now() - this.#gaps.sinceMs < patienceMs) return false
     this.#gaps.rounds = 0
     return true

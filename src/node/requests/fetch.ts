@@ -63,6 +63,7 @@ export class Fetch {
   readonly #options: FetchOptions
   readonly #demotions: Demotions
   readonly #barred = new Set<PublicKey>()
+  readonly #invited = new Set<PublicKey>()
   /** The number of the latest request to each source. */
   readonly #lastAsked = new Map<PublicKey, number>()
   #requests = 0
@@ -109,6 +110,11 @@ export class Fetch {
     return race.winner?.value ?? null
   }
 
+  /** Lets a source that has news skip the wait for a trial. A liar can make that wait long with an endless answer. */
+  invite(source: PublicKey): void {
+    this.#invited.add(source)
+  }
+
   /**
    * Like `get`, for an answer that is checked only as it is used. If `use` returns false, its source is not asked again.
    *
@@ -147,6 +153,7 @@ export class Fetch {
         if (untried !== undefined) this.#enter(race, untried)
       }
       failures = race.failed.size
+      if (race.ageMs >= LAP_MS) this.#enterInvited(race)
       if (race.isLapOver) {
         if (!isOverdue && race.ageMs > OVERDUE * this.#longestMs) {
           isOverdue = true
@@ -164,6 +171,15 @@ export class Fetch {
     const source = this.#ranked().find((peer) => !race.failed.has(peer))
     if (source !== undefined) this.#enter(race, source)
     return source !== undefined
+  }
+
+  #enterInvited<T>(race: Race<T>): void {
+    if (this.#invited.size === 0) return
+    const sources = new Set(this.#ranked())
+    for (const source of this.#invited) {
+      if (!sources.has(source)) this.#invited.delete(source)
+      else if (race.mayEnter(source)) this.#enter(race, source)
+    }
   }
 
   #endLap<T>(race: Race<T>): void {
@@ -187,6 +203,7 @@ export class Fetch {
   }
 
   #enter<T>(race: Race<T>, source: PublicKey): void {
+    this.#invited.delete(source)
     this.#lastAsked.set(source, ++this.#requests)
     race.enter(source)
   }
