@@ -27,6 +27,7 @@ import type {
   Vote
 } from './types.js'
 import { WIRE } from './wire.js'
+import { wireNeededBy } from './wire-needs.js'
 
 export interface ConsensusOptions {
   /** The wire version that a config puts in force. By default all nodes speak the newest. */
@@ -199,6 +200,9 @@ export class Consensus {
       case 'vote':
         this.#onVote(event.vote)
         break
+      case 'announcement':
+        this.#punctuality.noteAnnouncement(event.validator, event.seq)
+        break
       case 'late-vote':
         this.#punctuality.noteVote(event.validator)
         break
@@ -259,11 +263,10 @@ export class Consensus {
       return
     }
     if (proposal.seq !== this.seq || proposal.lcl !== this.#tip.hash) return
+    const bytes = proposal.inputs.reduce((sum, { content }) => sum + content.length, 0)
     // An early proposal was checked under the previous config. Validators that get it later would refuse it.
-    if (inputBytesOf(proposal) > this.#config.ledgerInputBytes) return
-    // Validators of an older release could not read a ledger with such an input.
-    if (this.wire < WIRE.signedInputs && proposal.inputs.some(({ signed }) => signed !== undefined)) return
-    if (this.wire < WIRE.slowValidators && proposal.slow !== undefined) return
+    if (bytes > this.#config.ledgerInputBytes || wireNeededBy(proposal) > this.wire) return
+    this.#punctuality.noteProposal(proposal.validator, bytes)
     this.#hasHeardProposal = true
     this.#decision.addProposal(proposal)
     this.#countResult(proposal)
@@ -392,8 +395,4 @@ export class Consensus {
       emit: this.#emit
     })
   }
-}
-
-function inputBytesOf({ inputs }: Proposal): number {
-  return inputs.reduce((sum, { content }) => sum + content.length, 0)
 }

@@ -41,6 +41,8 @@ export type ConsensusEvent =
   | { type: 'executed'; seq: number; result: ExecutionResult; measures?: Measures }
   | { type: 'inputs-waiting' }
   | { type: 'proposal'; proposal: Proposal }
+  /** A signed proposal has come, and its parts are being fetched or checked. */
+  | { type: 'announcement'; validator: PublicKey; seq: number }
   | { type: 'attestation'; attestation: Attestation }
   | { type: 'vote'; vote: Vote }
   /** A vote came too late to count, but shows that its validator takes part. */

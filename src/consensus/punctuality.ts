@@ -6,6 +6,10 @@ const DEBT_MAX = 8
 const GRACE_TICKS = 2
 /** The debt for a prevote against the others, which costs them a precommit or an attempt. */
 const DISSENT_TICKS = 3
+/** A proposal may take one more tick for each so many bytes of its inputs. */
+const BYTES_PER_TICK = 16_384
+/** The ticks that are not charged until it is known how large an announced proposal is. */
+const DEFERRED_MAX = 50
 /** The punctual ledgers that end a probation. Their number doubles with each relapse. */
 const TERM_MIN = 4
 const TERM_MAX = 64
@@ -21,6 +25,9 @@ class Standing {
   /** The ticks that it has cost in the current ledger, and in the one before. */
   ticks = 0
   lastTicks = 0
+  /** The ledger whose proposal is on its way in parts, and the ticks that these have taken. */
+  announcedSeq = 0
+  deferredTicks = 0
   /** The punctual ledgers that it still owes. It is slow while there are any. */
   probation = 0
   term = TERM_MIN / 2
@@ -119,8 +126,27 @@ export class Punctuality {
     if (standing !== undefined) standing.votedSeq = this.#seq
   }
 
+  noteAnnouncement(validator: PublicKey, seq: number): void {
+    const standing = this.#standings.get(validator)
+    if (standing !== undefined) standing.announcedSeq = seq
+  }
+
+  /** Users decide how large a proposal is, so its validator is not blamed for the time that their inputs take. */
+  noteProposal(validator: PublicKey, inputBytes: number): void {
+    const standing = this.#standings.get(validator)
+    if (standing === undefined) return
+    const owed = standing.deferredTicks - Math.floor(inputBytes / BYTES_PER_TICK)
+    standing.deferredTicks = 0
+    if (standing.announcedSeq === this.#seq) standing.announcedSeq = 0
+    if (owed > 0) this.#charge(validator, owed)
+    else standing.debt = Math.max(0, standing.debt - Math.min(standing.ticks, -owed))
+  }
+
   noteWait(validator: PublicKey): void {
-    this.#charge(validator, 1)
+    const standing = this.#standings.get(validator)
+    const isArriving = standing?.announcedSeq === this.#seq && standing.probation === 0
+    if (isArriving && standing.deferredTicks < DEFERRED_MAX) standing.deferredTicks++
+    else this.#charge(validator, 1)
   }
 
   noteDissent(validator: PublicKey): void {
@@ -141,12 +167,13 @@ export class Punctuality {
     for (const [validator, standing] of this.#standings) {
       if (proposers !== null) {
         standing.hasProposedLast = proposers.has(validator)
-        if (!standing.hasProposedLast) this.#charge(validator, DEBT_MAX)
+        this.#charge(validator, standing.hasProposedLast ? standing.deferredTicks : DEBT_MAX)
         if (standing.probation > 0) this.#review(standing)
         else this.#forgive(standing)
       }
       standing.lastTicks = standing.ticks
       standing.ticks = 0
+      standing.deferredTicks = 0
     }
     this.#seq++
   }

@@ -29,7 +29,7 @@ export const UNIT_MUTANTS: UnitMutant[] = [
   },
   {
     name: 'signed input taken before all validators can read it',
-    replacements: [{ file: 'consensus/consensus.ts', from: 'this.wire < WIRE.signedInputs', to: 'false' }],
+    replacements: [{ file: 'consensus/wire-needs.ts', from: '? WIRE.signedInputs :', to: '? WIRE.oldest :' }],
     test: 'test/unit/node/signed-inputs.test.ts'
   },
   {

@@ -2,7 +2,6 @@ import type { Logger } from 'pino'
 import {
   type CandidatePayload,
   CodecError,
-  type ConsensusMessage,
   decodeAttestationPayload,
   decodeCandidatePayload,
   decodeConsensusMessage,
@@ -10,19 +9,22 @@ import {
   decodeVotePayload,
   isSignatureValid,
   type ParsedCandidate,
+  type ProposalMessage,
+  type ProposalPayload,
   proposalHashOf,
   SIGNING_DOMAINS,
   type Signed,
   signingBytes,
   voteBytes
 } from '../../codec/index.js'
-import { BoundedMap } from '../../collections/index.js'
 import type { Consensus } from '../../consensus/consensus.js'
 import type { ConsensusEvent } from '../../consensus/events.js'
 import type { Hash, PublicKey, Vote, VoteSet } from '../../consensus/types.js'
+import { wireNeededBy } from '../../consensus/wire-needs.js'
 import { verifySignature } from '../../crypto/index.js'
 import type { Verdict } from '../../network/index.js'
-import { openProposal } from './proposal-parts.js'
+import { HeardMessages } from './heard-messages.js'
+import { openProposal, partNamesOf } from './proposal-parts.js'
 import type { ProposalPool } from './proposal-pool.js'
 
 export interface GossipIntakeOptions {
@@ -32,7 +34,7 @@ export interface GossipIntakeOptions {
   pool: ProposalPool
   log: Logger
   /** A read-only view of the core. Events reach the core only through `push`. */
-  core: Pick<Consensus, 'tip' | 'seq' | 'attempt' | 'unl' | 'members' | 'quorum' | 'hasPrevoteQuorum'>
+  core: Pick<Consensus, 'tip' | 'seq' | 'attempt' | 'unl' | 'members' | 'quorum' | 'wire' | 'hasPrevoteQuorum'>
   push: (event: ConsensusEvent) => void
   /** True while the core's event queue is full. */
   isFull: () => boolean
@@ -50,6 +52,9 @@ export interface GossipIntakeOptions {
 
 /** Attempts around the current one in which every vote and candidate is kept by the core. */
 const NEAR_ATTEMPTS = 4
+
+/** The signatures in a part beyond this size may take a while to check. */
+const isLargePart = (part: Uint8Array): boolean => part.length > 16_384
 
 /** Validates consensus gossip, cheap checks first, and turns it into events for the core. */
 export class GossipIntake {
@@ -100,8 +105,15 @@ export class GossipIntake {
     try {
       const message = decodeConsensusMessage(bytes, this.#options.maxGossipBytes)
       switch (message.type) {
-        case 'proposal':
-          return chargeAuthorOnly(message.proposal.signed, from, this.#onProposal(message.proposal, from))
+        case 'proposal': {
+          const { signed } = message.proposal
+          const payload = decodeProposalPayload(signed.payload)
+          return chargeAuthorOnly(
+            signed,
+            from,
+            this.#ifReadable(payload, this.#onProposal(message.proposal, payload, from))
+          )
+        }
         case 'vote':
           return chargeAuthorOnly(
             message.vote.signed,
@@ -122,8 +134,12 @@ export class GossipIntake {
     }
   }
 
-  #onProposal(message: Extract<ConsensusMessage, { type: 'proposal' }>['proposal'], from: PublicKey): Verdict {
-    const payload = decodeProposalPayload(message.signed.payload)
+  /** Passes on nothing that older peers could not read, although it may be right for the next ledger. */
+  #ifReadable(payload: Parameters<typeof wireNeededBy>[0], verdict: Verdict): Verdict {
+    return verdict !== 'reject' && wireNeededBy(payload) > this.#options.core.wire ? 'ignore' : verdict
+  }
+
+  #onProposal(message: ProposalMessage, payload: ProposalPayload, from: PublicKey): Verdict {
     const { seq } = payload
     const { key } = message.signed
     if (!this.#options.core.members.has(key) || key === this.#options.self || seq < this.#options.core.tip.seq)
@@ -141,6 +157,8 @@ export class GossipIntake {
       this.#options.onBehind(seq, key)
       return 'ignore'
     }
+    const isLarge = message.parts.length < partNamesOf(payload).length || message.parts.some(isLargePart)
+    if (isLarge && !this.#heard.has(seq, name)) this.#options.push({ type: 'announcement', validator: key, seq })
     void pool.take(message, payload, [from]).then((proposal) => {
       if (proposal !== null) this.#options.push({ type: 'proposal', proposal })
     })
@@ -187,7 +205,7 @@ export class GossipIntake {
     if (!isUnchecked && !isSignatureValid(SIGNING_DOMAINS.attestation, signed)) return 'reject'
     this.#heard.add(seq, name, null)
     push({ type: 'attestation', attestation: { validator, seq, lcl, result } })
-    return isUnchecked || this.#options.hasOldPeers?.() ? 'ignore' : 'accept'
+    return isUnchecked || this.#options.hasOldPeers?.() ? 'ignore' : this.#ifReadable({ result }, 'accept')
   }
 
   #onVote(signed: Signed, hint: Hash[], from: PublicKey): Verdict {
@@ -309,57 +327,11 @@ export class GossipIntake {
     const domain = SIGNING_DOMAINS.proposal
     if (!isSignatureValid(domain, first) || !isSignatureValid(domain, second)) return 'reject'
     this.noteEvidence(first.key, a.seq)
-    return 'accept'
+    return this.#ifReadable(a, this.#ifReadable(b, 'accept'))
   }
 }
 
 /** A peer is not charged for valid messages that it only relays. */
 function chargeAuthorOnly({ key }: Signed, from: PublicKey, verdict: Verdict): Verdict {
   return verdict === 'accept' && key !== from ? 'uncharged' : verdict
-}
-
-/** Limits the messages remembered per seq. The nearby attempts of all validators together need fewer. */
-const HEARD_MAX = 8192
-/** The shortest interval at which the same message is relayed. */
-const HAND_ON_EVERY_MS = 500
-
-interface Heard {
-  /** Null if the name alone identifies the message. */
-  signature: Uint8Array | null
-  handedOnMs: number
-}
-
-/** Messages that were taken, by seq and name. */
-export class HeardMessages {
-  readonly #messages = new Map<number, Map<string, Heard>>()
-
-  has(seq: number, name: string): boolean {
-    return this.#messages.get(seq)?.has(name) === true
-  }
-
-  isSame(seq: number, name: string, signature: Uint8Array): boolean {
-    const known = this.#messages.get(seq)?.get(name)?.signature
-    return known != null && Buffer.compare(known, signature) === 0
-  }
-
-  add(seq: number, name: string, signature: Uint8Array | null): void {
-    const messages = this.#messages.get(seq) ?? new BoundedMap<string, Heard>(HEARD_MAX)
-    this.#messages.set(seq, messages.set(name, { signature, handedOnMs: performance.now() }))
-  }
-
-  /** Whether the message may be relayed again. */
-  isDue(seq: number, name: string): boolean {
-    const heard = this.#messages.get(seq)?.get(name)
-    return heard === undefined || performance.now() - heard.handedOnMs >= HAND_ON_EVERY_MS
-  }
-
-  noteHandedOn(seq: number, name: string): void {
-    const heard = this.#messages.get(seq)?.get(name)
-    if (heard === undefined) this.add(seq, name, null)
-    else heard.handedOnMs = performance.now()
-  }
-
-  forgetUntil(seq: number): void {
-    for (const of of this.#messages.keys()) if (of <= seq) this.#messages.delete(of)
-  }
 }

@@ -15,6 +15,9 @@ export interface ProposalSourceOptions {
   signal: AbortSignal
 }
 
+/** A validator starts a ledger when its batches have waited this long. */
+const NUDGE_MS = 250
+
 /**
  * The one way of inputs into consensus. A validator proposes the inputs of its own users and those that observers have
  * forwarded. An observer forwards its users' inputs instead, and so does a validator that is silent or left out.
@@ -25,10 +28,14 @@ export class ProposalSource implements LedgerFollower {
   readonly #options: ProposalSourceOptions
   readonly #composer = new Composer()
   #offerTimer: NodeJS.Timeout | undefined
+  #nudgeTimer: NodeJS.Timeout | undefined
 
   constructor(options: ProposalSourceOptions) {
     this.#options = options
-    options.signal.addEventListener('abort', () => clearTimeout(this.#offerTimer))
+    options.signal.addEventListener('abort', () => {
+      clearTimeout(this.#offerTimer)
+      clearTimeout(this.#nudgeTimer)
+    })
   }
 
   get hasInputs(): boolean {
@@ -45,6 +52,15 @@ export class ProposalSource implements LedgerFollower {
     if (waitMs > 0) this.#offerTimer = setTimeout(() => this.offer(), waitMs)
     else if (users.pending.hasSelectable)
       (driver.speaks && !driver.isLeftOut ? driver : forwarding.forwarder).inputsWaiting()
+    const isForwarding = forwarding.forwarder.size > 0 || (driver.isLeftOut && users.pending.hasSelectable)
+    if (driver.speaks && isForwarding) this.#nudgeTimer ??= setTimeout(() => this.#nudge(), NUDGE_MS)
+  }
+
+  /** Only ledgers show that a validator has dropped a batch, and an idle network closes few. */
+  #nudge(): void {
+    const { users, forwarding, driver } = this.#options
+    this.#nudgeTimer = undefined
+    if (users.pending.hasSelectable || forwarding.forwarder.size > 0) driver.inputsWaiting()
   }
 
   usersChanged(): void {

@@ -174,6 +174,7 @@ function makeIntake(push: (event: ConsensusEvent) => void): GossipIntake {
       unl: [...UNL],
       members: new Set(UNL),
       quorum: 3,
+      wire: 5,
       hasPrevoteQuorum: () => false
     },
     push,

@@ -80,6 +80,48 @@ export const PROGRESS_MUTANTS: UnitMutant[] = [
     'if (!this.#claims.has(peer)) this.#askedSeq = 0',
     ''
   ),
+  mutant(
+    'a message is relayed that older releases cannot read',
+    'test/unit/node/gossip-intake.test.ts',
+    'node/consensus/gossip-intake.ts',
+    'wireNeededBy(payload) > this.#options.core.wire',
+    'false'
+  ),
+  mutant(
+    'a result may name a recovery among older releases',
+    RULES,
+    'consensus/wire-needs.ts',
+    'return WIRE.recovery',
+    'return WIRE.oldest'
+  ),
+  mutant(
+    'a large proposal is dropped while its parts arrive',
+    SLOW,
+    PUNCTUALITY,
+    'DEFERRED_MAX = 50',
+    'DEFERRED_MAX = 0'
+  ),
+  mutant(
+    'a large proposal is blamed on its validator',
+    SLOW,
+    PUNCTUALITY,
+    'BYTES_PER_TICK = 16_384',
+    'BYTES_PER_TICK = Infinity'
+  ),
+  mutant(
+    'withheld parts cost nothing',
+    SLOW,
+    PUNCTUALITY,
+    'if (owed > 0) this.#charge(validator, owed)',
+    'if (owed > 0) return'
+  ),
+  mutant(
+    'a dropped batch of a validator waits for idle ledgers',
+    'test/unit/node/proposal-source.test.ts',
+    'node/inputs/proposal-source.ts',
+    'driver.speaks && isForwarding',
+    'false'
+  ),
   mutant('every attempt is hasty', RULES, 'consensus/tempo.ts', 'HASTY_ATTEMPTS = 4', 'HASTY_ATTEMPTS = Infinity'),
   mutant('no attempt is hasty', SLOW, 'consensus/tempo.ts', 'HASTY_ATTEMPTS = 4', 'HASTY_ATTEMPTS = -1'),
   mutant('an equivocator is no dissenter', PLEDGES, 'consensus/dissent.ts', 'of equivocators)', 'of [])'),
@@ -156,7 +198,7 @@ export const PROGRESS_MUTANTS: UnitMutant[] = [
     'a proposal counts that older releases cannot read',
     RULES,
     CORE,
-    'this.wire < WIRE.slowValidators && proposal.slow !== undefined',
+    'wireNeededBy(proposal) > this.wire',
     'false'
   ),
   mutant(

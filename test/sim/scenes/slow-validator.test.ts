@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest'
+import { TestUser } from '../../unit/node/forwarding/helpers.js'
 import { DELAY_MS, type Member, VirtualNet } from './virtual-net.js'
 
 /** An answer takes four message delays with everybody, and seven with a validator down. */
@@ -150,6 +151,27 @@ test('validators that are all far apart, one a little more, wait for each other'
   })
   await asked.measure(20)
   expect(asked.ledgers.map(({ ledger }) => ledger.header.proposals.length)).toEqual(Array(asked.ledgers.length).fill(4))
+})
+
+test('a validator is not slow because its users send much', async () => {
+  const { net, asked } = await startWith(() => {})
+  net.fetchMs = 300
+  const times = await asked.measure(4, 600_000)
+  expect(Math.max(...times)).toBeLessThanOrEqual(net.fetchMs + ALL_UP_MS + DELAY_MS)
+  expect(asked.ledgers.map(({ ledger }) => ledger.header.proposals.length)).toEqual([4, 4, 4, 4])
+})
+
+test('a validator is slow if the parts of its small proposals are', async () => {
+  const { net, asked, slow } = await startWith(() => {})
+  net.fetchMs = 400
+  const { entry } = new TestUser(slow.key, net.networkId)
+  const create = slow.pool.create.bind(slow.pool)
+  slow.pool.create = (draft) => {
+    const own = create({ ...draft, selection: { users: [entry], inputs: [] } })
+    return { ...own, gossip: { ...own.gossip, parts: [] } }
+  }
+  await asked.measure(5)
+  expect(await asked.measure(5)).toEqual(Array(5).fill(ONE_DOWN_MS))
 })
 
 test('a wish passes that needs the slow validator', async () => {

@@ -145,13 +145,13 @@ export class Member {
   }
 
   /** Sends inputs one by one, with pauses. @returns how long each answer took, ms */
-  async measure(count: number): Promise<number[]> {
+  async measure(count: number, bytes = 5): Promise<number[]> {
     const times: number[] = []
     while (times.length < count) {
       await this.net.run(PAUSE_MS)
       const startMs = performance.now()
       const before = times.length
-      const input = { user: 0, ordinal: this.#user.next().ordinal, content: Buffer.from('input') }
+      const input = { user: 0, ordinal: this.#user.next().ordinal, content: Buffer.alloc(bytes) }
       const batch = { users: [this.#user.entry], inputs: [input], untilSeq: 0 }
       const inputs = identifyInputs(this.net.networkId, this.key, batch).map((each) => ({ ...input, ...each }))
       this.#waiting = { inputs, seq: null, answer: () => times.push(performance.now() - startMs) }
@@ -176,7 +176,7 @@ export class Member {
       ...{ networkId: net.networkId, signer, log },
       inputBytes: () => GOSSIP_BYTES,
       fetch: async (hashes, from) => {
-        await sleep(2 * DELAY_MS)
+        await sleep(net.fetchMs)
         return hashes.flatMap((hash) => from.map((key) => net.memberOf(key).pool.whole(hash)).find(Boolean) ?? [])
       }
     })
@@ -244,6 +244,8 @@ export class VirtualNet {
   readonly genesis: Ledger
   readonly networkId: string
   readonly errors: unknown[] = []
+  /** How long a request for proposals takes. */
+  fetchMs = 2 * DELAY_MS
   /** What pings measure. */
   roundTripMs = 2 * DELAY_MS
   /** Gives a message's further delay in ms, or null to lose it. */

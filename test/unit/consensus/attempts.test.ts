@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import type { ConsensusEffect } from '../../../src/consensus/events.js'
-import type { Ledger } from '../../../src/consensus/types.js'
-import { hashOf, makeUnl, RESULT, Validator } from './helpers.js'
+import type { Ledger, Proposal } from '../../../src/consensus/types.js'
+import { hashOf, makeConfig, makeUnl, RESULT, Validator } from './helpers.js'
 
 /** Validator 0 coordinates this attempt of ledger 7 among four. */
 const OWN_ATTEMPT = 5
@@ -111,10 +111,13 @@ test.each([
   expect(timersOf(effects)).toEqual({ resend: delayMs })
 })
 
-test('a proposal that names slow validators counts only from wire version 6 on', () => {
+test.each<[string, Partial<Proposal>]>([
+  ['slow validators', { slow: [makeUnl(4)[1]!] }],
+  ['a recovery', { result: { ...RESULT, config: { ...makeConfig(4), recoveredAt: 1 } } }]
+])('a proposal that names %s counts only from wire version 6 on', (_name, fields) => {
   const votesAt = (wire: number): string[] => {
     const validator = new Validator(4, { wireOf: () => wire })
-    validator.proposals[3]!.slow = [validator.unl[1]!]
+    Object.assign(validator.proposals[3]!, fields)
     validator.propose(0, 1, 2, 3)
     return validator.votes()
   }

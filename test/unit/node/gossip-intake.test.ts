@@ -13,7 +13,8 @@ import {
 import type { ConsensusEvent } from '../../../src/consensus/events.js'
 import type { Vote, VoteSet } from '../../../src/consensus/types.js'
 import type { Signer } from '../../../src/crypto/index.js'
-import { GossipIntake, type GossipIntakeOptions, HeardMessages } from '../../../src/node/consensus/gossip-intake.js'
+import { GossipIntake, type GossipIntakeOptions } from '../../../src/node/consensus/gossip-intake.js'
+import { HeardMessages } from '../../../src/node/consensus/heard-messages.js'
 import { type ProposalDraft, ProposalPool } from '../../../src/node/consensus/proposal-pool.js'
 import { makeSigner } from './forwarding/helpers.js'
 
@@ -287,6 +288,28 @@ describe('what other nodes say', () => {
     core.seq = SEQ + 1
     core.unl = [unl[3], unl[0], unl[1]]
     expect(hear(coordinators[1] as Signer)).toBe('accept')
+  })
+
+  it.each([
+    [5, ['ignore', 'ignore']],
+    [6, ['uncharged', 'accept']]
+  ])('is passed on only if all peers can read it: slow validators at wire version %i', (wire, verdicts) => {
+    core.wire = wire
+    const pool = new ProposalPool({ networkId, signer: ann, log, inputBytes: () => 1000, fetch: async () => [] })
+    const result = {
+      status: 'ok',
+      stateRoot: VOTE.hash,
+      outputsRoot: EMPTY_OUTPUTS_ROOT,
+      configHash: VOTE.hash
+    } as const
+    const draft = { seq: SEQ, lcl: VOTE.hash, result, selection: { users: [], inputs: [] }, wishes: [] }
+    const plain = pool.create({ ...draft, timeMs: 1 }).gossip
+    const proposal = pool.create({ ...draft, timeMs: 2, slow: [bob.publicKey] }).gossip
+    const messages = [
+      encodeConsensusMessage({ type: 'proposal', proposal }),
+      encodeConsensusMessage({ type: 'evidence', first: plain.signed, second: proposal.signed })
+    ]
+    expect(messages.map((bytes) => intake.receive(bytes, ann.publicKey))).toEqual(verdicts)
   })
 
   it('names a validator that has signed two proposals for one ledger', () => {
