@@ -1,3 +1,4 @@
+import type { PublicKey } from '../../../src/consensus/types.js'
 import type { Clock } from '../clock.js'
 import type { Validator } from './validator.js'
 
@@ -13,7 +14,9 @@ export class CatchUp {
   readonly #peers: readonly Validator[]
   readonly #clock: Clock
   readonly #roundTripMs: number
-  #claimed = 0
+  readonly #claims = new Map<PublicKey, number>()
+  /** The last ledger that those who claim it were asked for in vain. */
+  #askedSeq = 0
   #isRunning = false
 
   constructor(who: Validator, peers: readonly Validator[], clock: Clock, roundTripMs: number) {
@@ -23,40 +26,43 @@ export class CatchUp {
     this.#roundTripMs = roundTripMs
   }
 
-  /** Somebody has closed ledger `seq`, or says so. */
-  hear(seq: number): void {
-    this.#claimed = Math.max(this.#claimed, seq)
-    if (this.#isRunning || !this.#isBehind) return
+  /** `peer` has closed ledger `seq`, or says so. */
+  hear(seq: number, peer: PublicKey): void {
+    if (seq <= this.#who.core.tip.seq) return
+    if (!this.#claims.has(peer)) this.#askedSeq = 0
+    this.#claims.set(peer, Math.max(seq, this.#claims.get(peer) ?? 0))
+    if (this.#isRunning) return
     this.#isRunning = true
     if (seq > this.#who.core.tip.seq + FEW_LEDGERS) this.#fetch()
-    else this.#wait(PATIENCE_MS, 0)
+    else this.#wait(PATIENCE_MS)
   }
 
-  get #isBehind(): boolean {
-    return this.#claimed > this.#who.core.tip.seq
+  #isBehind(): boolean {
+    for (const [peer, seq] of this.#claims) if (seq <= this.#who.core.tip.seq) this.#claims.delete(peer)
+    return this.#claims.size > 0
   }
 
   /** The wait ends early once votes are overdue, except for the ledger that was just asked for in vain. */
-  #wait(leftMs: number, askedSeq: number): void {
+  #wait(leftMs: number): void {
     const { seq, graceMs } = this.#who.core
     this.#clock.schedule(Math.min(leftMs, graceMs), () => {
       const { core } = this.#who
-      const isOverdue = seq > askedSeq && seq === core.seq && core.hasVoted
-      if (leftMs <= graceMs || isOverdue || !this.#isBehind) this.#fetch()
-      else this.#wait(leftMs - graceMs, askedSeq)
+      const isOverdue = seq > this.#askedSeq && seq === core.seq && core.hasVoted
+      if (leftMs <= graceMs || isOverdue || !this.#isBehind()) this.#fetch()
+      else this.#wait(leftMs - graceMs)
     })
   }
 
   #fetch(): void {
     const who = this.#who
-    this.#isRunning = this.#isBehind
+    this.#isRunning = this.#isBehind()
     if (!this.#isRunning) return
-    const { seq } = who.core
+    this.#askedSeq = who.core.seq
     const furthest = this.#peers.reduce((a, b) => (b.ledgers.length > a.ledgers.length ? b : a))
     const missed = furthest.ledgers.slice(who.ledgers.length)
     this.#clock.schedule(this.#roundTripMs, () => {
       for (const closed of missed) who.step({ ...closed, type: 'certified' })
-      if (missed.length === 0) this.#wait(RETRY_MS, seq)
+      if (missed.length === 0) this.#wait(RETRY_MS)
       else this.#clock.schedule(ROUND_MIN_MS - this.#roundTripMs, () => this.#fetch())
     })
   }

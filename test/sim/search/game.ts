@@ -159,8 +159,8 @@ export class Game implements Surroundings {
     }
   }
 
-  behind(who: Validator, seq: number): void {
-    this.#catchUps.get(who)!.hear(seq - 1)
+  behind(who: Validator, seq: number, from: PublicKey): void {
+    this.#catchUps.get(who)!.hear(seq - 1, from)
   }
 
   closed(who: Validator, { ledger }: ClosedLedger): void {

@@ -39,8 +39,8 @@ export const SEARCH_MUTANTS: SearchMutant[] = [
   {
     name: 'attempt opens without a quorum',
     replacements: [ALWAYS_OPEN],
-    // A validator that runs ahead times out only where coordinators wait long.
-    where: { ...FOUR, games: 8000, override: { timelyFrom: 6 } }
+    // A validator that runs ahead times out only in the full attempts, the first of which the liar coordinates.
+    where: { ...FOUR, games: 4000, override: { timelyFrom: 5, byzantine: [0] } }
   },
   { name: 'precommit for nil does not give its attempt up', replacements: [NIL_STAYS], where: FOUR },
   { name: 'equivocator does not count against a pledge', replacements: [NO_EQUIVOCATORS], where: { ...FOUR, n: 5 } }

@@ -32,7 +32,7 @@ function drawSetting({ goal, n, wire, override }: Search, random: Random): Setti
     wire,
     byzantine: places.slice(0, random.chance(0.5) ? 1 : faults).sort(),
     delayMs: goal === 'halt' ? random.pick([10, 50, 50]) : 10,
-    timelyFrom: goal === 'halt' ? random.pick([0, 1, 2, 3, 6]) : 0,
+    timelyFrom: goal === 'halt' ? random.pick([0, 1, 2, 3, 5]) : 0,
     ledgers: goal === 'halt' ? 1 : WARM_UP + MEASURED,
     // The first five attempts are hasty. After them, every validator coordinates three times.
     attemptsMax: 5 + 3 * n,

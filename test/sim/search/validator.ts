@@ -16,7 +16,7 @@ export interface Surroundings {
   delayMs: number
   broadcast(from: Validator, message: Message, isRepeat: boolean): void
   fetch(by: Validator, proposals: Hash[], from: PublicKey[]): void
-  behind?(who: Validator, seq: number): void
+  behind?(who: Validator, seq: number, from: PublicKey): void
   entered?(who: Validator): void
   timerSet?(who: Validator, timer: Timer, delayMs: number): void
   closed(who: Validator, closed: ClosedLedger): void
@@ -179,7 +179,7 @@ export class Validator {
         this.#around.fetch(this, effect.proposals, effect.from)
         break
       case 'behind':
-        this.#around.behind?.(this, effect.seq)
+        this.#around.behind?.(this, effect.seq, effect.from)
         break
       case 'close':
         this.ledgers.push(effect)
