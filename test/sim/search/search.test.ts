@@ -37,7 +37,11 @@ describe('the searching attacker', { timeout: 300_000 }, () => {
     const code = await loadMutant({
       replacements: [{ file: 'decision.ts', from: 'free || unlocked ? hash : null', to: 'hash' }]
     })
-    expect(search(code, { goal: 'halt', n: 4, wire: 6, seed: 1, games: 2000 }).result.end).toBe('forbidden vote')
+    // An honest coordinator that hears in time names the locked ledger anyway.
+    const override = { byzantine: [0], timelyFrom: 3 }
+    expect(search(code, { goal: 'halt', n: 4, wire: 6, seed: 1, games: 2000, override }).result.end).toBe(
+      'forbidden vote'
+    )
   })
 
   test('tells the same story for the same seed', () => {
