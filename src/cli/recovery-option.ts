@@ -7,10 +7,11 @@ export interface RecoveryOption {
 
 /** Collects the hashes of a repeatable option. */
 export function collectRecovery(text: string, previous: Hash[] = []): Hash[] {
-  if (!/^[0-9a-fA-F]{64}$/.test(text)) {
+  const hash = text.trim().toLowerCase()
+  if (!/^[0-9a-f]{64}$/.test(hash)) {
     throw new InvalidArgumentError('It must be 64 hex digits, as `hp-p2p recover` prints them.')
   }
-  return [...new Set([...previous, text.toLowerCase()])]
+  return [...new Set([...previous, hash])]
 }
 
 export function recoveryOption(): Option {

@@ -120,7 +120,9 @@ export class UserSession {
       const open = `${partOf(this.#open.size, this.#sent)} not settled`
       if (this.#failure !== null) throw new CliError(`${this.#failure.message}: ${open}`)
       const endMs = Math.max(startMs, this.#settledMs) + timeoutMs
-      if (performance.now() >= endMs) throw new CliError(`${open}: none was for ${timeoutMs / 1000} s`)
+      if (performance.now() >= endMs) {
+        throw new CliError(`${open}: the node has reported no execution for ${timeoutMs / 1000} s`)
+      }
       await this.#changes.next(endMs)
     }
   }

@@ -137,7 +137,7 @@ async function findGenesis(config: NodeConfig, ledgers: LedgerStore, state: Stat
   const difference = findGenesisDifference(stored, contractId, consensus)
   if (difference !== null) {
     log.warn(
-      `${difference} in hp.cfg is not what this network began with: the network's own holds; to begin another network, move hist/ away`
+      `${difference} in hp.cfg is not what this network began with: the network's own holds. That is normal after \`rekey\`, and needs no action. Move hist/ away only to begin another network`
     )
   }
   return stored

@@ -61,6 +61,9 @@ async function runMake(dir: string, unl: PublicKey[], options: RecoverOptions): 
       `note: this validator has voted for a ledger ${report.lastSeq + 1}, which the lost validators may have closed: unless a survivor has it, the recovery abandons it with its inputs`
     )
   }
+  for (const key of report.added) {
+    printNote(`note: ${key} was no validator before: check it against \`hp-p2p id\` on its node`)
+  }
   if (!unl.includes(keys.publicKey)) printNote(`note: --unl lacks this node's key, ${keys.publicKey}: it will not vote`)
   if (options.json) printValue({ dir, ...report })
   else printReport(dir, report)

@@ -34,7 +34,7 @@ async function runList(dir: string, options: JsonOption): Promise<void> {
 
 /** The last argument is the key; nothing that comes before can be mistaken for it. */
 function splitKey(words: string[]): { dirs: string[]; key: string } {
-  const key = words.at(-1)?.toLowerCase() ?? ''
+  const key = words.at(-1)?.trim().toLowerCase() ?? ''
   const dirs = words.slice(0, -1)
   if (!/^[0-9a-f]{64}$/.test(key)) {
     throw usageError(

@@ -22,6 +22,8 @@ export interface RecoveryReport {
   status: AgreedResult['status']
   stateRoot: Hash
   unl: PublicKey[]
+  /** The keys of `unl` that were no validators before. */
+  added: PublicKey[]
   /** The validators that the recovery drops. */
   removed: PublicKey[]
   /** This validator was locked on a next ledger, which the recovery abandons. */
@@ -80,13 +82,14 @@ async function findWritten(
 function describe({ header, hash }: LedgerLink, unl: PublicKey[], before: readonly PublicKey[]) {
   const { networkId, seq, prevHash, result } = header
   const last = { lastSeq: seq - 1, lastHash: prevHash, status: result.status, stateRoot: result.stateRoot }
-  return { recovery: hash, networkId, ...last, unl, removed: before.filter((key) => !unl.includes(key)) }
+  const added = unl.filter((key) => !before.includes(key))
+  return { recovery: hash, networkId, ...last, unl, added, removed: before.filter((key) => !unl.includes(key)) }
 }
 
 function mismatch(dir: string, { recovery, lastSeq }: RecoveryReport, accepted: readonly Hash[]): NodeError {
   const flags = accepted.map((hash) => `--accept ${hash}`).join(' ')
   return new NodeError(
-    `this node's last ledger is ${lastSeq}, and with this --unl it would make another recovery, ${recovery}. Nothing is changed. Only the survivor with the highest last ledger makes the recovery. If that is another node, leave out --unl here: hp-p2p recover ${shellWord(dir)} ${flags}`
+    `this node's last ledger is ${lastSeq}, and with this --unl it would make another recovery, ${recovery}. Nothing is changed. Check the hash and the keys for typos. Only the survivor with the highest last ledger makes the recovery. If that is another node, leave out --unl here: hp-p2p recover ${shellWord(dir)} ${flags}`
   )
 }
 

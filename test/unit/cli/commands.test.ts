@@ -107,6 +107,8 @@ describe('wrong usage is one line and exit code 2', () => {
     [['unl', 'add'], /missing required argument 'dir'/],
     [['unl', 'add', 'a', 'b'], /"b" is no public key \(64 hex digits\)/],
     [['unl', 'remove', 'ab'.repeat(32)], /the contract directory is missing/],
+    [['unl', 'remove', ` ${'ab'.repeat(32)} `], /the contract directory is missing/],
+    [['client', 'localhost', '--recovery', ` ${'ab'.repeat(32)} `], /"localhost" is not a ws/],
     [['unl', 'add', '--wait', 'a', 'ab'.repeat(32)], /--wait.*'a' is invalid.*Put --wait at the end/],
     [['config', 'set', 'a'], /directory, name and value are needed/],
     [['config', 'set', 'a', 'roundtime'], /directory is missing.*set <dir\.\.\.> <name> <value>/],

@@ -1,4 +1,4 @@
-import { mkdir, readdir } from 'node:fs/promises'
+import { mkdir, readdir, readFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { ClassicLevel } from 'classic-level'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
@@ -69,6 +69,13 @@ describe('recover', () => {
         [shown.recovery]
       ])
     }
+  })
+
+  it('names the keys that were no validators, which may be typos', async () => {
+    const dir = await makeSurvivor(5)
+    const { pubkey } = JSON.parse(await readFile(join(dir, 'cfg/hp.cfg'), 'utf8')) as { pubkey: string }
+    expect((await recover(dir, UNL, [])).added).toEqual([])
+    expect((await recover(dir, [...UNL, pubkey], [])).added).toEqual([pubkey])
   })
 
   it('tells a survivor with another last ledger what to do, and changes nothing', async () => {
