@@ -172,16 +172,6 @@ const FIRST_MUTANTS: Mutant[] = [
     expected: ['precommit']
   },
   {
-    name: 'votes awaited of validators that have gone on',
-    replacements: [
-      { file: DECISION, from: 'total + gone < this.#quorum) return\n', to: 'total < this.#quorum) return\n' },
-      { file: DECISION, from: 'total + gone < this.#quorum) return false', to: 'total < this.#quorum) return false' }
-    ],
-    firstSeed: 15,
-    seedsMax: 1500,
-    expected: ['no-progress']
-  },
-  {
     name: 'nothing said again after a restart',
     replacements: [{ file: DECISION, from: '\n    this.#resend()', to: '' }],
     firstSeed: 1,

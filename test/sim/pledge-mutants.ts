@@ -41,12 +41,6 @@ export const PLEDGE_MUTANTS: Mutant[] = [
     ...inPledgeHunt
   },
   {
-    name: 'coordinator ignores its pledge',
-    replacements: [{ file: 'decision.ts', from: 'this.#valid ?? this.#lock', to: 'this.#valid' }],
-    expected: ['no-progress'],
-    ...inPledgeHunt
-  },
-  {
     name: 'closed by the prevotes of all but one',
     replacements: [
       { file: 'decision.ts', from: 'most < this.#options.unl.length)', to: 'most < this.#options.unl.length - 1)' }

@@ -93,14 +93,6 @@ export const RULE_MUTANTS: Mutant[] = [
     expected: ['no-progress']
   },
   {
-    name: 'unlocked by prevotes older than the lock',
-    replacements: [{ file: 'decision.ts', from: 'validAttempt >= this.#lock.attempt', to: 'validAttempt >= 0' }],
-    firstSeed: 32827,
-    seedsMax: 4000,
-    expected: ['fork'],
-    needs: ({ forkHunt, byzantine }) => forkHunt && byzantine > 0
-  },
-  {
     name: 'result certain although a validator may yet contradict itself',
     replacements: [{ file: 'close-ledger.ts', from: ' + safeFaults(n, q) + n - q', to: ' + n - q' }],
     firstSeed: 119,

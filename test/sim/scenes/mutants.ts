@@ -122,6 +122,21 @@ export const PROGRESS_MUTANTS: UnitMutant[] = [
     'driver.speaks && isForwarding',
     'false'
   ),
+  mutant(
+    'votes awaited of validators that have gone on',
+    'test/unit/consensus/consensus.test.ts',
+    DECISION,
+    'total + gone < this.#quorum) return\n',
+    'total < this.#quorum) return\n'
+  ),
+  mutant(
+    'unlocked by prevotes older than the lock',
+    'test/unit/consensus/consensus.test.ts',
+    DECISION,
+    'validAttempt >= this.#lock.attempt',
+    'validAttempt >= 0'
+  ),
+  mutant('coordinator ignores its pledge', PLEDGES, DECISION, 'this.#valid ?? this.#lock', 'this.#valid'),
   mutant('every attempt is hasty', RULES, 'consensus/tempo.ts', 'HASTY_ATTEMPTS = 4', 'HASTY_ATTEMPTS = Infinity'),
   mutant('no attempt is hasty', SLOW, 'consensus/tempo.ts', 'HASTY_ATTEMPTS = 4', 'HASTY_ATTEMPTS = -1'),
   mutant('an equivocator is no dissenter', PLEDGES, 'consensus/dissent.ts', 'of equivocators)', 'of [])'),
