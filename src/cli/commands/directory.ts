@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs'
 import { copyFile } from 'node:fs/promises'
 import { basename, join, resolve } from 'node:path'
 import { type Command, Option } from 'commander'
-import { withCommandLock } from '../../admin/index.js'
+import { AdminError, withCommandLock } from '../../admin/index.js'
 import { CONFIG_KEY_NAMES, CONFIG_KEYS, createContractDir, loadConfig } from '../../config/index.js'
 import { removeAll } from '../../files.js'
 import { shellWord } from '../../shell-word.js'
@@ -104,6 +104,10 @@ async function runRekey(dir: string, options: JsonOption): Promise<void> {
       ['dropped', result.dropped.length === 0 ? '-' : result.dropped.map((name) => `hist/${name}`).join(', ')]
     ])
     for (const line of adviseOnKey(agreed, result)) printLine(line)
+  }).catch((error: unknown) => {
+    if (!(error instanceof AdminError) || error.code !== 'already-running') throw error
+    // Stopping it at once would lose a key that the network still counts on.
+    throw new CliError(`${error.message}; if it is a validator, \`hp-p2p unl remove\` its key before that`)
   })
 }
 
