@@ -131,12 +131,12 @@ export const PROGRESS_MUTANTS: UnitMutant[] = [
   ),
   mutant(
     'unlocked by prevotes older than the lock',
-    'test/unit/consensus/consensus.test.ts',
+    RULES,
     DECISION,
     'validAttempt >= this.#lock.attempt',
     'validAttempt >= 0'
   ),
-  mutant('coordinator ignores its pledge', PLEDGES, DECISION, 'this.#valid ?? this.#lock', 'this.#valid'),
+  mutant('coordinator ignores its pledge', RULES, DECISION, 'this.#valid ?? this.#lock', 'this.#valid'),
   mutant('every attempt is hasty', RULES, 'consensus/tempo.ts', 'HASTY_ATTEMPTS = 4', 'HASTY_ATTEMPTS = Infinity'),
   mutant('no attempt is hasty', SLOW, 'consensus/tempo.ts', 'HASTY_ATTEMPTS = 4', 'HASTY_ATTEMPTS = -1'),
   mutant('an equivocator is no dissenter', PLEDGES, 'consensus/dissent.ts', 'of equivocators)', 'of [])'),

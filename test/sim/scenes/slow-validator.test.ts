@@ -156,6 +156,11 @@ test('validators that are all far apart, one a little more, wait for each other'
 test('a validator is not slow because its users send much', async () => {
   const { net, asked } = await startWith(() => {})
   net.fetchMs = 300
+  // The others propose at the same time, and so have a quorum of proposals while the large one is on its way.
+  net.link = (from, to, { type }) => {
+    if (from === asked && type === 'proposal') to.driver?.inputsWaiting()
+    return 0
+  }
   const times = await asked.measure(4, 600_000)
   expect(Math.max(...times)).toBeLessThanOrEqual(net.fetchMs + ALL_UP_MS + DELAY_MS)
   expect(asked.ledgers.map(({ ledger }) => ledger.header.proposals.length)).toEqual([4, 4, 4, 4])

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import type { ConsensusEffect } from '../../../src/consensus/events.js'
 import type { Ledger, Proposal } from '../../../src/consensus/types.js'
-import { hashOf, makeConfig, makeUnl, RESULT, Validator } from './helpers.js'
+import { hashOf, makeConfig, makeProposal, makeUnl, RESULT, Validator } from './helpers.js'
 
 /** Validator 0 coordinates this attempt of ledger 7 among four. */
 const OWN_ATTEMPT = 5
@@ -79,6 +79,27 @@ test('a quorum of prevotes that overtakes its candidate gets no nil from a valid
   validator.vote([0, 2, 3], 'prevote', newer, OWN_ATTEMPT)
   nominate(validator, 0, newer, 2)
   expect(validator.votes().slice(-2)).toEqual([`5 prevote ${newer.hash}`, `5 precommit ${newer.hash}`])
+})
+
+test('prevotes that are older than a lock do not release it', () => {
+  const validator = new Validator(4, { self: makeUnl(4)[1]! })
+  validator.propose(0, 1, 2, 3)
+  validator.timer('propose')
+  const [older, locked] = [validator.ledgerOf(0, 1, 2), validator.ledgerOf(0, 1, 2, 3)]
+  validator.vote([0, 2, 3], 'prevote', locked, 3)
+  validator.vote([0, 2], 'precommit', null, OWN_ATTEMPT - 1)
+  nominate(validator, 0, older, 2)
+  expect(validator.votes()).toContain(`3 precommit ${locked.hash}`)
+  expect(validator.votes().at(-1)).toBe('5 prevote null')
+})
+
+test('a coordinator without a valid value names its pledge, not the proposals that it would choose now', () => {
+  const validator = new Validator()
+  validator.propose(0, 1, 2, 3)
+  validator.apply({ type: 'proposal', proposal: makeProposal(validator.unl[3]!, { salt: 'second' }) })
+  validator.vote([0, 1, 2], 'precommit', null)
+  validator.timer('nominations', 1)
+  expect(candidatesOf(validator)).toMatchObject([{ hash: validator.ledgerOf(0, 1, 2, 3).hash, prevotes: null }])
 })
 
 test('nobody waits for a candidate that two have refused', () => {
