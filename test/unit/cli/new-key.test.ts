@@ -24,6 +24,6 @@ it('the old key must leave a network that has not begun, which would wait for it
 })
 
 it('nobody can vote it in where the others are no quorum without the old key', () => {
-  expect(adviceFor(1)).toMatch(/the only validator: only while a node with the old key runs .*new network/)
-  expect(adviceFor(3)).toMatch(/needs 3 of 3 validators.*new network/)
+  expect(adviceFor(1)).toMatch(/the only validator: only while a node with the old key runs .*hp-p2p recover/)
+  expect(adviceFor(3)).toMatch(/needs 3 of 3 validators.*hp-p2p recover/)
 })
