@@ -17,21 +17,29 @@ const key = v.pipe(
 )
 const hash = v.pipe(v.string(), v.regex(/^[0-9a-f]{64}$/, 'must be a hash (64 lower-case hex digits)'))
 const peer = v.pipe(v.string(), v.minLength(1), v.maxLength(128))
+const address = v.pipe(v.string(), v.minLength(1), v.maxLength(1024))
 const numberName = v.picklist(Object.keys(CONFIG_NUMBERS) as ConfigNumber[])
 
+/** The console builds its own, narrower requests from these parts. */
+export const FIELDS = { peer, address }
+export const VALIDATOR_WISHES = [
+  v.strictObject({ kind: v.literal('add-validator'), key }),
+  v.strictObject({ kind: v.literal('remove-validator'), key })
+] as const
+export const SETTING_WISH = v.strictObject({
+  kind: v.literal('set'),
+  name: numberName,
+  value: v.pipe(v.number(), v.safeInteger())
+})
+
 const WISH = v.strictObject({
-  wish: v.variant('kind', [
-    v.strictObject({ kind: v.literal('add-validator'), key }),
-    v.strictObject({ kind: v.literal('remove-validator'), key }),
-    v.strictObject({ kind: v.literal('program'), hash }),
-    v.strictObject({ kind: v.literal('set'), name: numberName, value: v.pipe(v.number(), v.safeInteger()) })
-  ]),
+  wish: v.variant('kind', [...VALIDATOR_WISHES, v.strictObject({ kind: v.literal('program'), hash }), SETTING_WISH]),
   force: v.optional(v.boolean())
 })
 const CONSOLE = v.strictObject({ port: v.optional(v.pipe(v.number(), v.integer(), v.minValue(1), v.maxValue(65535))) })
 const PROGRAM = v.strictObject({ hash })
 const INVITATION = v.strictObject({ key, expiresMs: v.pipe(v.number(), v.safeInteger()) })
-const CONNECT = v.strictObject({ address: v.pipe(v.string(), v.minLength(1), v.maxLength(1024)) })
+const CONNECT = v.strictObject({ address })
 const BAN = v.strictObject({
   peer,
   reason: v.optional(v.pipe(v.string(), v.minLength(1), v.maxLength(200))),
@@ -48,6 +56,15 @@ const BACKUP = v.strictObject({ path, keys: v.optional(v.boolean()) })
 const EXPORT = v.strictObject({ path, from: v.optional(seq), to: v.optional(seq) })
 const STATE_DIFF = v.strictObject({ peer, files: v.optional(v.boolean()) })
 
+/** Throws `AdminError` 'bad-request', which names the first field that does not fit. */
+export function parseBody<S extends v.GenericSchema>(schema: S, body: unknown): v.InferOutput<S> {
+  const parsed = v.safeParse(schema, body)
+  if (parsed.success) return parsed.output
+  const [issue] = parsed.issues
+  const where = v.getDotPath(issue)
+  throw new AdminError('bad-request', `${where === null ? 'the request' : where}: ${issue.message}`)
+}
+
 /** @param signal aborted when nobody waits for the answer any more */
 type Operation = (source: AdminSource, body: unknown, signal: AbortSignal) => unknown
 
@@ -55,13 +72,7 @@ function operation<S extends v.GenericSchema>(
   schema: S,
   run: (source: AdminSource, body: v.InferOutput<S>, signal: AbortSignal) => unknown
 ): Operation {
-  return (source, body, signal) => {
-    const parsed = v.safeParse(schema, body)
-    if (parsed.success) return run(source, parsed.output, signal)
-    const [issue] = parsed.issues
-    const where = v.getDotPath(issue)
-    throw new AdminError('bad-request', `${where === null ? 'the request' : where}: ${issue.message}`)
-  }
+  return (source, body, signal) => run(source, parseBody(schema, body), signal)
 }
 
 function linkToConsole(source: AdminSource, { port }: v.InferOutput<typeof CONSOLE>): unknown {

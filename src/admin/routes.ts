@@ -25,7 +25,7 @@ async function getLedgers(source: AdminSource, query: URLSearchParams): Promise<
   return source.ledgers(readCount(query.get('from'), 'from', 0, MAX_SEQ, newestFirst), count)
 }
 
-async function getLedger(source: AdminSource, name: string): Promise<unknown> {
+export async function getLedger(source: Pick<AdminSource, 'ledger'>, name: string): Promise<unknown> {
   const ref = parseLedgerRef(name)
   const ledger = await source.ledger(ref)
   if (ledger === null)
@@ -33,17 +33,21 @@ async function getLedger(source: AdminSource, name: string): Promise<unknown> {
   return ledger
 }
 
-type Running = WeakMap<AdminSource, Promise<unknown>>
+type Running = WeakMap<object, Promise<unknown>>
 const verifying: Running = new WeakMap()
 const examining: Running = new WeakMap()
 
 /** Concurrent requests for a slow answer share one computation. */
-function share(running: Running, source: AdminSource, work: () => Promise<unknown>): Promise<unknown> {
+function share(running: Running, source: object, work: () => Promise<unknown>): Promise<unknown> {
   const found = running.get(source)
   if (found !== undefined) return found
   const next = work().finally(() => running.delete(source))
   running.set(source, next)
   return next
+}
+
+export function getDoctor(source: Pick<AdminSource, 'doctor'>): Promise<unknown> {
+  return share(examining, source, () => source.doctor())
 }
 
 function getVerify(source: AdminSource): Promise<unknown> {
@@ -64,7 +68,7 @@ export async function answerRequest(source: AdminSource, target: string): Promis
   if (pathname === '/v1/config') return source.config()
   if (pathname === '/v1/programs') return source.deployments()
   if (pathname === '/v1/state') return source.state()
-  if (pathname === '/v1/doctor') return share(examining, source, () => source.doctor())
+  if (pathname === '/v1/doctor') return getDoctor(source)
   const root = /^\/v1\/state\/roots\/([0-9a-f]{64})$/.exec(pathname)
   if (root !== null) return source.stateRoot(root[1] as string)
   const ledger = /^\/v1\/ledgers\/([^/]{1,80})$/.exec(pathname)

@@ -1,15 +1,10 @@
 import type { IncomingMessage } from 'node:http'
 import type { Logger } from 'pino'
-import { answerOperation } from '../admin/requests.js'
-import { answerRequest } from '../admin/routes.js'
 import { readBody } from '../admin/server.js'
-import { LOG_FILES, type LogSource } from '../logs/index.js'
+import { findChange, findRead } from './operations.js'
+import { isFromOtherOrigin } from './origin.js'
 import { LINK_MS, SESSION_MS, Tokens } from './sessions.js'
 import type { ConsoleSource, Snapshot } from './types.js'
-
-/** The admin routes that an operator may use. Routes that touch files or issue links stay on the admin socket. */
-const READS = /^\/v1\/(config|doctor|ledgers\/[^/]+)$/
-const OPERATIONS = new Set(['/v1/wishes', '/v1/peers/connect', '/v1/peers/ban', '/v1/peers/unban'])
 
 export class HttpError extends Error {
   constructor(
@@ -41,9 +36,8 @@ export class ConsoleApi {
 
   /** @param path the part after /api */
   async answer(request: IncomingMessage, path: string): Promise<unknown> {
-    // This repeats what the browser's same-origin policy enforces.
-    if (!['same-origin', 'none'].includes(String(request.headers['sec-fetch-site'] ?? 'none'))) {
-      throw new HttpError(403, 'other sites may not use the console')
+    if (isFromOtherOrigin(request.headers)) {
+      throw new HttpError(403, 'other sites may not use the console; its own proxy should set X-Forwarded-Host')
     }
     const token = /^Bearer (\S+)$/.exec(request.headers.authorization ?? '')?.[1] ?? ''
     const isOperator = this.sessions.has(token)
@@ -52,13 +46,10 @@ export class ConsoleApi {
     if (!isPost && path === '/snapshot' && (isOperator || this.#hasReaders)) return await this.#snapshot(isOperator)
     if (!isOperator) throw new HttpError(401, 'sign in with the link that `hp-p2p console` prints')
     if (isPost && path === '/sign-out') return this.sessions.revoke(token)
-    const { admin } = this.#source
-    if (isPost && OPERATIONS.has(path)) {
-      return await answerOperation(admin, path, await readBody(request), new AbortController().signal)
-    }
-    if (!isPost && READS.test(path)) return await answerRequest(admin, path)
-    const source = Object.keys(LOG_FILES).find((name) => path === `/logs/${name}`)
-    if (!isPost && source !== undefined) return await this.#source.log(source as LogSource)
+    const change = isPost ? findChange(path) : undefined
+    if (change !== undefined) return await change(this.#source, await readBody(request))
+    const read = isPost ? undefined : findRead(path)
+    if (read !== undefined) return await read(this.#source)
     throw new HttpError(404, 'there is no such path')
   }
 

@@ -87,7 +87,7 @@ export interface Snapshot {
 }
 
 export interface ConsoleSource {
-  admin: AdminSource
+  admin: Pick<AdminSource, 'config' | 'doctor' | 'ledger' | 'wish' | 'connectPeer' | 'banPeer' | 'unbanPeer'>
   overview(): Promise<Overview>
   details(): Promise<Details>
   log(source: LogSource): Promise<LogEntry[]>

@@ -25,7 +25,13 @@ export async function request<T>(
   const timeout = new AbortController()
   const timer = setTimeout(() => timeout.abort(), timeoutMs)
   try {
-    const response = await fetch(`api/${path}`, { headers, signal: timeout.signal, ...post })
+    // Under the page's policy of no referrer, some browsers would send `Origin: null`, which the node refuses.
+    const response = await fetch(`api/${path}`, {
+      headers,
+      referrerPolicy: 'same-origin',
+      signal: timeout.signal,
+      ...post
+    })
     const answer = await response.json()
     if (!response.ok) throw new RequestError(response.status, answer.error)
     return answer

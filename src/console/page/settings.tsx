@@ -40,7 +40,7 @@ function explain(wish: ConfigWish, settings: Setting[]): { text: string; opposit
 
 /** The change may have come into force while the operator was asked. Its opposite would then ask to undo it. */
 async function withdraw(wish: ConfigWish, opposite: ConfigWish): Promise<string> {
-  const { pending } = await request<ConfigView>('v1/config')
+  const { pending } = await request<Pick<ConfigView, 'pending'>>('v1/config')
   const isPending = pending.some((change) => JSON.stringify(change.wish) === JSON.stringify(wish))
   return isPending ? await sendWish(opposite) : 'The change is no longer pending.'
 }

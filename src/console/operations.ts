@@ -1,0 +1,52 @@
+/**
+ * Everything that a signed-in operator can do, as docs/operation.md promises it in "Who may see what". No path or body
+ * is passed on to the admin API, so a route or an option that is added there does not appear here.
+ */
+import * as v from 'valibot'
+import { FIELDS, parseBody, SETTING_WISH, VALIDATOR_WISHES } from '../admin/requests.js'
+import { getDoctor, getLedger } from '../admin/routes.js'
+import { LOG_FILES, type LogSource } from '../logs/index.js'
+import type { ConsoleSource } from './types.js'
+
+type Read = (source: ConsoleSource) => unknown
+type Change = (source: ConsoleSource, body: unknown) => unknown
+
+const WISH = v.strictObject({
+  wish: v.variant(
+    'kind',
+    [...VALIDATOR_WISHES, SETTING_WISH],
+    'the console changes only validators and settings; `hp-p2p deploy` changes the program'
+  ),
+  force: v.optional(v.never('the console forces nothing: use --force on the command line'))
+})
+const ADDRESS = v.strictObject({ address: FIELDS.address })
+const PEER = v.strictObject({ peer: FIELDS.peer })
+
+const LEDGER_PATH = /^\/v1\/ledgers\/(.+)$/
+
+const READS = new Map<string, Read>([
+  ['/v1/config', ({ admin }) => ({ pending: admin.config().pending })],
+  ['/v1/doctor', ({ admin }) => getDoctor(admin)],
+  ...(Object.keys(LOG_FILES) as LogSource[]).map((name): [string, Read] => [
+    `/logs/${name}`,
+    (source) => source.log(name)
+  ])
+])
+
+const CHANGES = new Map<string, Change>([
+  ['/v1/wishes', ({ admin }, body) => admin.wish({ wish: parseBody(WISH, body).wish })],
+  ['/v1/peers/connect', ({ admin }, body) => admin.connectPeer(parseBody(ADDRESS, body).address)],
+  ['/v1/peers/ban', ({ admin }, body) => admin.banPeer({ peer: parseBody(PEER, body).peer })],
+  ['/v1/peers/unban', ({ admin }, body) => admin.unbanPeer(parseBody(PEER, body).peer)]
+])
+
+/** Finds what a GET request asks for. */
+export function findRead(path: string): Read | undefined {
+  const name = LEDGER_PATH.exec(path)?.[1]
+  return name === undefined ? READS.get(path) : ({ admin }) => getLedger(admin, name)
+}
+
+/** Finds what a POST request asks for. */
+export function findChange(path: string): Change | undefined {
+  return CHANGES.get(path)
+}
