@@ -2,11 +2,15 @@ import { spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { appendFileSync, cpSync, readFileSync, writeFileSync } from 'node:fs'
 import { type IncomingMessage, request } from 'node:http'
+import { createServer as createTlsServer } from 'node:https'
+import { connect, createServer, type Server, type Socket } from 'node:net'
 import { join } from 'node:path'
+import { pipeline } from 'node:stream'
 import { text } from 'node:stream/consumers'
 import { describe, expect, it } from 'vitest'
 import { adminRequest, type ConsoleLink } from '../../src/admin/index.js'
 import { findInPath } from '../../src/config/index.js'
+import { createSelfSigned } from '../../src/users/hotpocket/self-signed.js'
 import { HAS_BROWSER, openPage } from '../helpers/browser.js'
 import { callCli, callJson } from '../helpers/call-cli.js'
 import { Cluster, onCleanup } from '../helpers/cluster.js'
@@ -80,6 +84,32 @@ async function startPrometheus() {
   }
 }
 
+/** Lets a server listen until the test ends, and returns its port. */
+async function serve(server: Server): Promise<number> {
+  const port = await findFreePort()
+  const sockets: Socket[] = []
+  server.on('connection', (socket) => sockets.push(socket))
+  await once(server.listen(port, HOST), 'listening')
+  onCleanup(async () => {
+    server.close()
+    for (const socket of sockets) socket.destroy()
+  })
+  return port
+}
+
+/** Forwards bytes from another port, as `ssh -L` does. */
+const createTunnel = () => createServer((socket) => pipeline(socket, connect(adminport, HOST), socket, () => {}))
+
+/** Ends TLS and rewrites Host, which is all that the manual demands of a proxy. */
+const createProxy = () =>
+  createTlsServer(createSelfSigned(), (incoming, outgoing) => {
+    const headers = { ...incoming.headers, host: `${HOST}:${adminport}` }
+    const call = request(new URL(incoming.url ?? '', base), { method: incoming.method, headers }, (answer) =>
+      pipeline(answer, outgoing.writeHead(answer.statusCode ?? 502, answer.headers), () => {})
+    )
+    incoming.pipe(call).on('error', () => outgoing.destroy())
+  })
+
 describe('the metrics', () => {
   it('count what happens', async () => {
     await user.ask('note hello\n')
@@ -151,6 +181,7 @@ describe('the port', () => {
       for (const host of ['localhost:1', '[::1]:1']) expect(await statusOf(path, { host })).toBe(200)
     }
     expect(await statusOf('api/snapshot', { 'sec-fetch-site': 'same-site' })).toBe(403)
+    expect(await statusOf('api/snapshot', { origin: 'https://other.example' })).toBe(403)
   })
 
   it('takes a link once, and gives a session no access to files or further links', async () => {
@@ -165,6 +196,8 @@ describe('the port', () => {
       expect(await statusOf(`api/v1/${path}`, session, '{}')).toBe(404)
     expect(await statusOf('api/logs/..%2fcfg%2fhp.cfg', session)).toBe(404)
     expect(await statusOf('api/v1/wishes', session, '{')).toBe(400)
+    const forced = JSON.stringify({ wish: { kind: 'add-validator', key: user.keyPair.publicKey }, force: true })
+    expect(await statusOf('api/v1/wishes', session, forced)).toBe(400)
     await ask('api/sign-out', session, '')
     expect(await statusOf('api/logs/node', session)).toBe(401)
   })
@@ -175,6 +208,25 @@ describe('the port', () => {
     expect([await statusOf(`${origin}/api/snapshot`), await statusOf(`${origin}/metrics`)]).toEqual([401, 404])
     expect((await callCli(['console', watched.dir, '--json', '--port', '1'])).stderr).toContain('leave out --port')
   })
+})
+
+it('the console works through a tunnel and a TLS proxy', needs('Chromium', HAS_BROWSER), async () => {
+  const { page, errors } = await openPage({ ignoreHTTPSErrors: true })
+  for (const url of [
+    `http://${HOST}:${await serve(createTunnel())}/`,
+    `https://${HOST}:${await serve(createProxy())}/`
+  ]) {
+    await page.goto(url + new URL(await linkTo(watched.dir)).hash)
+    await page.getByRole('button', { name: 'Sign out' }).click()
+    await page.getByText('read-only').filter({ visible: true }).first().waitFor()
+  }
+  expect(errors).toEqual([])
+})
+
+it('a client prints an answer as JSON without control characters', async () => {
+  const [url = ''] = (await adminRequest(watched.dir, '/v1/status')).userUrls
+  const { stdout } = await callCli(['client', url, '--send', 'note \u009b2J', '--json'])
+  expect(stdout).toContain('noted \\u009b2J')
 })
 
 it('operators watch and steer their network in a browser', needs('Chromium', HAS_BROWSER), async () => {

@@ -1,3 +1,4 @@
+import { CONSOLE_MUTANTS } from './console-mutants.js'
 import { FETCH_MUTANTS } from './fetch-mutants.js'
 import { OPERATOR_MUTANTS } from './operator-mutants.js'
 import { OUTPUT_UNIT_MUTANTS } from './output-mutants.js'
@@ -17,6 +18,7 @@ export interface UnitMutant {
 
 export const UNIT_MUTANTS: UnitMutant[] = [
   ...OPERATOR_MUTANTS,
+  ...CONSOLE_MUTANTS,
   ...TRUST_MUTANTS,
   ...STORAGE_MUTANTS,
   ...PROGRESS_MUTANTS,

@@ -6,7 +6,7 @@ import { connectUser } from '../connect.js'
 import { CliError, EXIT, usageError } from '../errors.js'
 import { openInteractiveSession, sendLines, sendOneByOne, showPlain } from '../lines.js'
 import { collect, seconds } from '../options.js'
-import { printable, printLine, printNote } from '../output.js'
+import { formatJson, printable, printLine, printNote } from '../output.js'
 import { type RecoveryOption, recoveryOption } from '../recovery-option.js'
 import { type Answer, answerOf, SESSION_NOTICES, UserSession } from '../session.js'
 
@@ -42,7 +42,7 @@ async function connect(
 }
 
 function showJson(answer: Answer): void {
-  printLine(JSON.stringify(answer))
+  printLine(formatJson(answer))
 }
 
 async function runScripted(url: string, options: ClientOptions): Promise<void> {

@@ -9,7 +9,7 @@ import { errorCodeOf } from '../../thrown.js'
 import { DEFAULT_READS } from '../../users/limits.js'
 import { formatLogEntry, hasColor } from '../log.js'
 import { requireContractDir, wholeNumber } from '../options.js'
-import { printNote } from '../output.js'
+import { formatJson, printNote } from '../output.js'
 
 interface LogsOptions {
   follow?: boolean
@@ -37,7 +37,7 @@ async function print(source: LogSource, entries: LogEntry[], options: LogsOption
   const style = { color: hasColor(process.stdout), date: true }
   const prefix = options.node && !options.contract && !options.reads ? '' : `${source.padEnd(6)} | `
   for (const entry of entries) {
-    const line = options.json ? JSON.stringify({ source, ...entry }) : prefix + formatLogEntry(entry, style)
+    const line = options.json ? formatJson({ source, ...entry }) : prefix + formatLogEntry(entry, style)
     if (!process.stdout.write(`${line}\n`)) await once(process.stdout, 'drain')
   }
 }

@@ -1,0 +1,59 @@
+import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { pino } from 'pino'
+import { afterAll, beforeAll, expect, it } from 'vitest'
+import { type AdminServer, createAdminServer } from '../../../src/admin/index.js'
+import { formatJson, printable } from '../../../src/cli/output.js'
+import { callCli } from '../../helpers/call-cli.js'
+import { ABSENT_PEER, createFakeSource, HASH, KEY, STATUS, viewOf } from '../admin/fake-source.js'
+
+/** It would clear the screen and set the window's title. One control follows a backslash. */
+const FOREIGN = 'é\u009b2J\\\u009d0;title\u009c\u007f\u0085\u2028\u2029\u001b[2J😀'
+
+let base: string
+let dir: string
+let server: AdminServer
+
+beforeAll(async () => {
+  base = await mkdtemp(join(tmpdir(), 'hp-json-'))
+  dir = join(base, 'node')
+  await callCli(['new', dir])
+  await mkdir(join(dir, 'log'), { recursive: true })
+  await writeFile(join(dir, 'log', 'contract.stdout.log'), `${FOREIGN}\n`)
+  const input = { id: HASH, bytes: 6, encoding: 'text' as const, preview: FOREIGN }
+  const source = createFakeSource({
+    status: () => ({ ...STATUS, contractId: FOREIGN }),
+    peers: () => [{ ...ABSENT_PEER, agent: FOREIGN }],
+    ledger: async () => ({ ...viewOf(1), userList: [{ key: KEY, inputs: 1, inputBytes: 6, firstInputs: [input] }] })
+  })
+  server = await createAdminServer({ dir, source, log: pino({ level: 'silent' }) })
+})
+
+afterAll(async () => {
+  await server.stop()
+  await rm(base, { recursive: true, force: true })
+})
+
+/** Expects that a JSON text has no control character but line breaks, and still holds the foreign text. */
+function expectHarmless(json: string): void {
+  for (const line of json.split('\n')) expect(line).toBe(printable(line))
+  expect(JSON.stringify(JSON.parse(json))).toContain(JSON.stringify(FOREIGN))
+}
+
+it('JSON escapes every character that plain output escapes, in names and values', () => {
+  const all = Array.from({ length: 0x10000 }, (_, code) => String.fromCharCode(code)).join('')
+  const json = formatJson({ [all]: [all] })
+  expect(json === printable(json)).toBe(true)
+  expect(JSON.parse(json)[all][0] === all).toBe(true)
+  expect(formatJson('é ß 漢 😀')).toBe('"é ß 漢 😀"')
+})
+
+it.each([
+  ["a contract's log", ['logs'], ['--contract']],
+  ["a user's input", ['ledger', 'show'], ['1']],
+  ["a peer's software", ['peers'], []],
+  ["a founder's contract id", ['status'], []]
+])('--json shows %s without control characters', async (_what, command, args) => {
+  expectHarmless((await callCli([...command, dir, ...args, '--json'])).stdout)
+})
