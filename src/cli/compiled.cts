@@ -9,7 +9,7 @@ import vm = require('node:vm')
 const DIGEST_BYTES = 32
 /** One process runs only a part of the program. This many processes in a row add their part to the cache. */
 const GENERATIONS = 6
-/** Each version of Node.js and each set of flags leaves its own caches. A folder keeps the newest. */
+/** Each build of Node.js and each set of flags leaves its own caches. A folder keeps the newest. */
 const CACHES_MAX = 8
 
 /** A script whose compiled form can be kept, so that later processes need not compile it: a third of a node's start. */
@@ -33,8 +33,28 @@ function isOwn(folder: string): boolean {
   return uid === process.getuid?.() && (mode & 0o022) === 0
 }
 
+/**
+ * Names the cache for this build of Node.js and its flags. V8's own tag is not enough: releases of Node.js that patch V8
+ * share a tag, accept each other's code, and crash on it. Builds of one release differ in their program file.
+ */
+function nameOf(kind: string): string {
+  const program = attempt(() => fs.statSync(process.execPath))
+  // Archives and container images keep only whole seconds.
+  const build = [process.execPath, program?.size, Math.floor((program?.mtimeMs ?? 0) / 1000)]
+  const runtime = [process.versions, process.platform, process.arch, build, v8.cachedDataVersionTag()]
+  return `main.compiled-${kind}-${sha256(JSON.stringify(runtime)).toString('hex', 0, 8)}`
+}
+
+/** Changes when a file is replaced. A comparison with the clock would spare a bad cache that is dated in the future. */
+function stampOf(file: string): string | undefined {
+  const stats = attempt(() => fs.lstatSync(file, { throwIfNoEntry: false }))
+  return stats && `${stats.ino} ${stats.mtimeMs}`
+}
+
 /** A cache file holds a digest, V8's data, and the generation in one byte. This returns the last two. */
 function read(file: string, key: Buffer): Buffer | undefined {
+  // Reading a named pipe would wait for ever.
+  if (!fs.statSync(file).isFile()) return undefined
   const bytes = fs.readFileSync(file)
   const data = bytes.subarray(DIGEST_BYTES)
   return sha256(key, data).equals(bytes.subarray(0, DIGEST_BYTES)) ? data : undefined
@@ -55,12 +75,13 @@ function write(target: string, bytes: Buffer): void {
   }
 }
 
-function evictOldest(folder: string): void {
+/** Spares the cache that was just written, whatever the dates of the others. */
+function evictOldest(folder: string, newest: string): void {
   const files = fs
     .readdirSync(folder)
-    .flatMap((name) => (name.startsWith('main.compiled') ? path.join(folder, name) : []))
+    .flatMap((name) => (name.startsWith('main.compiled') && name !== newest ? path.join(folder, name) : []))
   files.sort((a, b) => fs.lstatSync(b).mtimeMs - fs.lstatSync(a).mtimeMs)
-  for (const file of files.slice(CACHES_MAX)) fs.rmSync(file)
+  for (const file of files.slice(CACHES_MAX - 1)) fs.rmSync(file)
 }
 
 /** Returns undefined if `work` fails, as it does in a folder that is missing, protected or full. */
@@ -87,15 +108,14 @@ function findOwnFolder(): string | null {
  * @param ownFolder of the user, for a program that is installed where its user may not write
  */
 function load(file: string, kind: string, ownFolder = findOwnFolder()): Compiled {
-  const startMs = Date.now()
   const source = fs.readFileSync(file)
-  // The tag depends on V8's version and flags, and V8 rejects the data of another tag.
-  const name = `main.compiled-${kind}-${v8.cachedDataVersionTag()}`
+  const name = nameOf(kind)
   // V8 itself checks only the length of the source.
   const key = sha256(`${name} `, source)
   const beside = path.dirname(file)
   const folders = ownFolder === null ? [beside] : [beside, ownFolder]
   const isSafe = (folder: string): boolean => folder === beside || isOwn(folder)
+  const stamps = new Map(folders.map((folder) => [folder, stampOf(path.join(folder, name))]))
   // A protected folder beside the program may hold an earlier generation than the user's folder.
   const [kept] = folders
     .flatMap((folder) => attempt(() => (isSafe(folder) ? read(path.join(folder, name), key) : undefined)) ?? [])
@@ -119,8 +139,8 @@ function load(file: string, kind: string, ownFolder = findOwnFolder()): Compiled
         if (folder === ownFolder) fs.mkdirSync(folder, { recursive: true, mode: 0o700 })
         if (!isSafe(folder)) return false
         const target = path.join(folder, name)
-        const known = fs.lstatSync(target, { throwIfNoEntry: false })
-        if (known !== undefined && known.mtimeMs > startMs) return true
+        const stamp = stampOf(target)
+        if (stamp !== undefined && stamp !== stamps.get(folder)) return true
         // Serializing is slow, and is skipped where its result could not be stored.
         fs.accessSync(folder, fs.constants.W_OK)
         if (bytes === undefined) {
@@ -128,7 +148,7 @@ function load(file: string, kind: string, ownFolder = findOwnFolder()): Compiled
           bytes = Buffer.concat([sha256(key, ...parts), ...parts])
         }
         write(target, bytes)
-        attempt(() => evictOldest(folder))
+        attempt(() => evictOldest(folder, name))
         return true
       }
       folders.some((folder) => attempt(() => keepIn(folder)))
@@ -136,4 +156,4 @@ function load(file: string, kind: string, ownFolder = findOwnFolder()): Compiled
   }
 }
 
-export = { load }
+export = { load, nameOf }

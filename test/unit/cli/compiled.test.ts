@@ -13,7 +13,6 @@ import {
 import { createRequire } from 'node:module'
 import os, { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { cachedDataVersionTag } from 'node:v8'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 
 interface Compiled {
@@ -23,11 +22,12 @@ interface Compiled {
   keep(): void
 }
 /** As it was built: a CommonJS module, which comes before any other. */
-const { load } = createRequire(import.meta.url)('../../../dist/cli/compiled.cjs') as {
+const { load, nameOf } = createRequire(import.meta.url)('../../../dist/cli/compiled.cjs') as {
   load(file: string, kind: string, ownFolder?: string): Compiled
+  nameOf(kind: string): string
 }
 
-const NAME = `main.compiled-node-${cachedDataVersionTag()}`
+const NAME = nameOf('node')
 
 const scriptOf = (word: string): string =>
   `(function (exports, require, module, __filename, __dirname) { globalThis.said = ${JSON.stringify(word)} + typeof require })`
@@ -82,8 +82,6 @@ describe('the compiled form of the program', () => {
       const program = load(file, 'node', own)
       expect(program.isComplete).toBe(false)
       program.keep()
-      // The next process begins later than this write.
-      utimesSync(join(dir, 'program', NAME), 1, 1)
     }
     expect(load(file, 'node', own).isComplete).toBe(true)
     expect(load(file, 'command', own).isKept).toBe(false)
