@@ -120,8 +120,15 @@ export interface NodeLogOptions {
 export function createNodeLogger(config: NodeConfig, options: NodeLogOptions): Logger {
   const { loglevel = config.logLevel, logformat = 'auto', logfile = true } = options
   const { stdout } = process
-  const isRedirected = fileId(stdout) === fileId(join(contractPaths(config.dir).log, LOG_FILES.node))
-  if (!logfile || isRedirected) return createLogger(loglevel, stdout, logformat)
+  if (!logfile) return createLogger(loglevel, stdout, logformat)
+  const path = join(contractPaths(config.dir).log, LOG_FILES.node)
+  const stdoutId = fileId(stdout)
+  if (stdoutId !== null && stdoutId === fileId(path)) {
+    // stdout is redirected to the log, and stays with the old file when that is rotated.
+    const [out, file] = [toStream(stdout, logformat), openNodeLog(config.dir)]
+    const write = (line: string): void => (fileId(path) === stdoutId ? out : file).write(line)
+    return pino({ level: loglevel, base: undefined }, { write })
+  }
   const level = LOG_LEVELS.find((each) => each === loglevel || each === config.logLevel) as Level
   const streams = [
     { level: loglevel as Level, stream: toStream(stdout, logformat) },

@@ -1,8 +1,11 @@
 import {
+  type BigIntStats,
   closeSync,
   constants,
+  existsSync,
   fstatSync,
   ftruncateSync,
+  lstatSync,
   mkdirSync,
   openSync,
   renameSync,
@@ -31,13 +34,14 @@ export class LogFile {
     this.#files = files
   }
 
-  /** The descriptor to give to the next execution; rotates first when the file is full. */
+  /** The descriptor to give to the next execution; rotates first when the file is full, and follows logrotate. */
   open(): number {
     if (this.#fd !== null) {
-      const { size, nlink } = fstatSync(this.#fd)
-      if (nlink > 0 && size < this.#maxBytes) return this.#fd
+      const file = fstatSync(this.#fd, { bigint: true })
+      const isInPlace = file.nlink > 0 && !this.#isRenamed(file)
+      if (isInPlace && file.size < this.#maxBytes) return this.#fd
       this.close()
-      if (nlink > 0) this.#rotate()
+      if (isInPlace) this.#rotate()
     }
     this.#fd = this.#openFile()
     if (fstatSync(this.#fd).size >= this.#maxBytes) {
@@ -68,6 +72,18 @@ export class LogFile {
   close(): void {
     if (this.#fd !== null) closeSync(this.#fd)
     this.#fd = null
+  }
+
+  #isRenamed(file: BigIntStats): boolean {
+    try {
+      const named = lstatSync(this.#path, { bigint: true, throwIfNoEntry: false })
+      // When the node's whole directory has moved, a new log would bring the old directory back.
+      if (named === undefined) return existsSync(dirname(dirname(this.#path)))
+      return named.ino !== file.ino || named.dev !== file.dev
+    } catch {
+      // No new file could be opened in a folder that cannot be searched.
+      return false
+    }
   }
 
   #openFile(): number {
