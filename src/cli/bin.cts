@@ -1,4 +1,10 @@
 #!/usr/bin/env node
+import guard = require('./guard-signals.cjs')
+
+const isNode = ['run', 'join'].includes(process.argv[2] ?? '')
+guard.guardSignals(isNode)
+
+// These are loaded only now, so that the signals are guarded as early as possible.
 import path = require('node:path')
 import compiled = require('./compiled.cjs')
 
@@ -8,8 +14,6 @@ process.env.UV_THREADPOOL_SIZE ??= '16'
 
 /** By then a node has run nearly all that it needs to take part in its network. */
 const KEEP_AFTER_MS = 10_000
-
-const isNode = ['run', 'join'].includes(process.argv[2] ?? '')
 
 // scripts/bundle.mjs puts the program and its libraries into this one file.
 const program = compiled.load(path.join(__dirname, '../program/main.cjs'), isNode ? 'node' : 'command')

@@ -1,11 +1,11 @@
 import { CliError } from './errors.js'
 import type { JsonOption } from './options.js'
 import { printNote } from './output.js'
+import { onStopSignal } from './signals.js'
 
 /** A running node may need hours to write a large backup or export. */
 export const LONG_TASK_TIMEOUT_MS = 24 * 3_600_000
 const PROGRESS_INTERVAL_MS = 200
-const STOP_SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const
 
 type OnProgress = (seq: number) => void
 
@@ -31,11 +31,11 @@ export async function untilSignal<T>(work: (signal: AbortSignal) => Promise<T>):
     if (aborting.signal.aborted) printNote('stopping, as soon as nothing is left half done')
     aborting.abort(new CliError('stopped'))
   }
-  for (const name of STOP_SIGNALS) process.on(name, stop)
+  const release = onStopSignal(stop)
   try {
     return await work(aborting.signal)
   } finally {
-    for (const name of STOP_SIGNALS) process.off(name, stop)
+    release()
   }
 }
 

@@ -2,6 +2,7 @@ import { CONSOLE_MUTANTS } from './console-mutants.js'
 import { FETCH_MUTANTS } from './fetch-mutants.js'
 import { OPERATOR_MUTANTS } from './operator-mutants.js'
 import { OUTPUT_UNIT_MUTANTS } from './output-mutants.js'
+import { PROCESS_MUTANTS } from './process-mutants.js'
 import type { Replacement } from './replacements.js'
 import { PROGRESS_MUTANTS } from './scenes/mutants.js'
 import { STORAGE_MUTANTS } from './storage-mutants.js'
@@ -18,6 +19,7 @@ export interface UnitMutant {
 
 export const UNIT_MUTANTS: UnitMutant[] = [
   ...OPERATOR_MUTANTS,
+  ...PROCESS_MUTANTS,
   ...CONSOLE_MUTANTS,
   ...TRUST_MUTANTS,
   ...STORAGE_MUTANTS,

@@ -6,12 +6,14 @@ import type { Joined, JoinOptions, NodeProgress, RunningNode } from '../../node/
 import { shellWord } from '../../shell-word.js'
 import { errorCodeOf } from '../../thrown.js'
 import { CliError, EXIT } from '../errors.js'
+import { exitNow } from '../exit.js'
 import { type Invitation, isInvitation, parseInvitation } from '../invitation-line.js'
 import { createLogger } from '../log.js'
 import { loadNode } from '../node-api.js'
 import { addPortOptions, nodeAddress, type PortOptions } from '../options.js'
 import { printable, printFields, printLine, printNote } from '../output.js'
 import { type RecoveryOption, recoveryOption } from '../recovery-option.js'
+import { NODE_STOP_SIGNALS, onStopSignal, URGENT_SIGNALS } from '../signals.js'
 import { describeSupport } from '../wishes.js'
 import { runNode } from './run.js'
 
@@ -114,9 +116,10 @@ async function runJoin(dir: string, given: string, options: JoinCommandOptions):
   const addresses = invitation === undefined ? [nodeAddress(given)] : await addressesOf(invitation)
   const network = options.network ?? invitation?.networkId ?? null
   const aborting = new AbortController()
-  const onSignal = (): void => aborting.abort(new CliError('stopped: nothing was left behind'))
-  process.once('SIGINT', onSignal)
-  process.once('SIGTERM', onSignal)
+  const release = onStopSignal((name) => {
+    if (aborting.signal.aborted && URGENT_SIGNALS.includes(name)) exitNow(EXIT.failed)
+    aborting.abort(new CliError('stopped: nothing was left behind'))
+  }, NODE_STOP_SIGNALS)
   const { peerport, tcpport, pubport, hpport } = options
   const ports = { peerport, tcpport, pubport, hpport }
   const chosen = Object.fromEntries(Object.entries(ports).filter(([, port]) => port !== undefined))
@@ -135,10 +138,7 @@ async function runJoin(dir: string, given: string, options: JoinCommandOptions):
     .catch((error: Error & { code?: unknown }) => {
       throw error.code === 'unreachable' ? new CliError(error.message, EXIT.notReachable) : error
     })
-    .finally(() => {
-      process.off('SIGINT', onSignal)
-      process.off('SIGTERM', onSignal)
-    })
+    .finally(release)
   for (const warning of joined.warnings) printNote(`warning: ${printable(warning)}`)
   printFields([
     ['directory', dir],

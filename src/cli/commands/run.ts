@@ -1,4 +1,3 @@
-import { isatty } from 'node:tty'
 import { type Command, Option } from 'commander'
 import type { Logger } from 'pino'
 import { acquireNodeLock } from '../../admin/index.js'
@@ -10,25 +9,30 @@ import { exitNow } from '../exit.js'
 import { createNodeLogger, LOG_FORMATS, type NodeLogOptions } from '../log.js'
 import { loadNode } from '../node-api.js'
 import { listenAddress } from '../options.js'
+import { NODE_IGNORES, NODE_STOP_SIGNALS, onStopSignal, URGENT_SIGNALS } from '../signals.js'
 
 /** Resolves with the name of the first signal, or 'parent' when the process that started us is gone. */
 function waitForStop(log: Logger): Promise<string> {
   return new Promise((resolve) => {
-    let asked = false
-    const ask = (why: string) => {
-      if (asked && why !== 'parent') {
+    let isStopping = false
+    let isUrged = false
+    const stop = (why: string, remark = '') => {
+      if (!isStopping) log.info(`stopping (${why})${remark}`)
+      isStopping = true
+      resolve(why)
+    }
+    onStopSignal((name) => {
+      if (!URGENT_SIGNALS.includes(name)) return stop(name, name === 'SIGHUP' ? ': the terminal was closed' : '')
+      if (isUrged) {
         log.warn('stopped at once')
         exitNow(1)
       }
-      if (!asked) log.info(`stopping (${why}); the same again stops at once`)
-      asked = true
-      resolve(why)
-    }
-    process.on('SIGINT', () => ask('SIGINT'))
-    process.on('SIGTERM', () => ask('SIGTERM'))
-    // Node.js undoes `nohup`. A node without a terminal must still outlive the terminal that started it.
-    if (![0, 1, 2].some((fd) => isatty(fd))) process.on('SIGHUP', () => log.info('the terminal was closed: going on'))
-    if (process.channel !== undefined) process.on('disconnect', () => ask('parent'))
+      isUrged = true
+      stop(name, '; the same again stops at once')
+    }, NODE_STOP_SIGNALS)
+    // Writing this line also makes the node let go of a log that was renamed.
+    for (const name of NODE_IGNORES) process.on(name, () => log.info(`going on after ${name}`))
+    if (process.channel !== undefined) process.on('disconnect', () => stop('parent'))
   })
 }
 

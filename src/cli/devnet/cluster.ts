@@ -2,6 +2,7 @@ import { once } from 'node:events'
 import { formatCount } from '../../format.js'
 import { CliError } from '../errors.js'
 import { printLine, printNote } from '../output.js'
+import { onStopSignal, URGENT_SIGNALS } from '../signals.js'
 import { formatTable } from '../table.js'
 import { DifferenceReports } from './difference-reports.js'
 import type { Network } from './network.js'
@@ -77,16 +78,16 @@ export async function runCluster(
   serve: () => Promise<void>
 ): Promise<void> {
   const differences = new DifferenceReports(cluster.nodes, (text) => cluster.show(text))
-  const interrupt = () => cluster.interrupt()
   // A closed terminal or pipe (`devnet | head`) is no failure, and may be reported more than once.
   let isLeft = false
   const leave = () => {
     isLeft = true
     if (!cluster.signal.aborted) cluster.interrupt()
   }
-  process.on('SIGINT', interrupt)
-  process.on('SIGTERM', interrupt)
-  process.on('SIGHUP', leave)
+  const release = onStopSignal((name) => {
+    if (name === 'SIGHUP') leave()
+    else if (URGENT_SIGNALS.includes(name) || !cluster.signal.aborted) cluster.interrupt()
+  })
   const { stdout } = process
   const listeners = stdout.listeners('error') as (() => void)[]
   stdout.removeAllListeners('error').on('error', leave)
@@ -107,9 +108,7 @@ export async function runCluster(
   } finally {
     await differences.settled(cluster.signal)
     await cluster.stop()
-    process.off('SIGINT', interrupt)
-    process.off('SIGTERM', interrupt)
-    process.off('SIGHUP', leave)
+    release()
     stdout.off('error', leave)
     for (const listener of listeners) stdout.on('error', listener)
   }
