@@ -1,7 +1,7 @@
 import tty = require('node:tty')
 
 /** A signal that came while Node.js was starting has had its effect by then, also on a crowded machine. */
-const LOOK_AGAIN_MS = [0, 1000]
+const LOOK_AGAIN_MS = 1000
 
 function isDebuggerAskedFor(): boolean {
   const flags = [...process.execArgv, process.env.NODE_OPTIONS].join(' ')
@@ -31,7 +31,11 @@ function guardSignals(isNode: boolean): void {
   if (!process.features.inspector || isDebuggerAskedFor()) return
   // SIGUSR1 may have come before the first line of this program.
   closeDebugger()
-  for (const delayMs of LOOK_AGAIN_MS) setTimeout(closeDebugger, delayMs).unref()
+  // Node.js acts on that signal a second time when its event loop first polls, which is after the first timers.
+  setImmediate(() => {
+    closeDebugger()
+    setTimeout(closeDebugger, LOOK_AGAIN_MS).unref()
+  })
 }
 
 export = { guardSignals }

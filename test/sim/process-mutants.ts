@@ -11,6 +11,7 @@ export const PROCESS_MUTANTS: UnitMutant[] = [
   ...caughtBy(START_UP_TEST, 'cli/guard-signals.cts', [
     ['SIGUSR1 opens the debugger', ".on('SIGUSR1', ignore)", ''],
     ['an early debugger stays open', 'inspector.close()', 'return'],
+    ['an early debugger opens again', 'setImmediate(', 'process.nextTick('],
     ['SIGQUIT writes a core file', "['SIGQUIT', 'SIGXCPU']", "['SIGXCPU']"],
     ['SIGHUP ends a node under nohup', "process.on('SIGHUP', ignore)", 'ignore()']
   ]),

@@ -47,9 +47,10 @@ describe('from the first line of the program', () => {
     expect(start(code)).toEqual({ out: '1\nclosed', err: '', end: 0 })
   })
 
-  it('a debugger that an earlier SIGUSR1 has opened is closed', () => {
+  it('a debugger that an earlier SIGUSR1 has opened is closed, and stays closed', () => {
     const before = "process.kill(process.pid, 'SIGUSR1'); while (require('node:inspector').url() === undefined);"
-    expect(start(SAY_DEBUGGER, { before })).toMatchObject({ out: 'closed', end: 0 })
+    const code = `${SAY_DEBUGGER}; setTimeout(() => setImmediate(() => ${SAY_DEBUGGER}))`
+    expect(start(code, { before })).toMatchObject({ out: 'closed\nclosed', end: 0 })
   })
 
   it('a debugger that was asked for stays open', () => {
