@@ -4,7 +4,7 @@ import { type DestinationStream, type Level, type Logger, multistream, pino } fr
 import { contractPaths, LOG_LEVELS, type LogLevel, type NodeConfig } from '../config/index.js'
 import { LogFile } from '../contract/log-files.js'
 import { LOG_FILES, type LogEntry, parseLogLine } from '../logs/index.js'
-import { printable } from './output.js'
+import { printable, printableJson } from './output.js'
 
 export const LOG_FORMATS = ['auto', 'text', 'json'] as const
 export type LogFormat = (typeof LOG_FORMATS)[number]
@@ -100,13 +100,18 @@ export function openNodeLog(dir: string): NodeLogFile {
   return { write, close: () => file?.close() }
 }
 
+/** The lines quote peers and contracts. Those in a file are escaped too, because `tail` shows them on a terminal. */
+function logTo(level: LogLevel, stream: DestinationStream): Logger {
+  return pino({ level, base: undefined, hooks: { streamWrite: printableJson } }, stream)
+}
+
 /** Logs readable lines to a terminal or the journal, and JSON lines otherwise. */
 export function createLogger(
   level: LogLevel,
   out: NodeJS.WriteStream = process.stdout,
   format: LogFormat = 'auto'
 ): Logger {
-  return pino({ level, base: undefined }, toStream(out, format))
+  return logTo(level, toStream(out, format))
 }
 
 export interface NodeLogOptions {
@@ -127,12 +132,12 @@ export function createNodeLogger(config: NodeConfig, options: NodeLogOptions): L
     // stdout is redirected to the log, and stays with the old file when that is rotated.
     const [out, file] = [toStream(stdout, logformat), openNodeLog(config.dir)]
     const write = (line: string): void => (fileId(path) === stdoutId ? out : file).write(line)
-    return pino({ level: loglevel, base: undefined }, { write })
+    return logTo(loglevel, { write })
   }
   const level = LOG_LEVELS.find((each) => each === loglevel || each === config.logLevel) as Level
   const streams = [
     { level: loglevel as Level, stream: toStream(stdout, logformat) },
     { level, stream: openNodeLog(config.dir) }
   ]
-  return pino({ level, base: undefined }, multistream(streams))
+  return logTo(level, multistream(streams))
 }

@@ -4,7 +4,7 @@ import { adminPost, adminRequest, MAX_BAN_S, MAX_PINGS, type PeerRow } from '../
 import { formatBytes } from '../../format.js'
 import { CliError } from '../errors.js'
 import { type JsonOption, nodeAddress, requireContractDir, seconds, wholeNumber } from '../options.js'
-import { formatMs, formatTime, formatYesNo, printLine, printValue } from '../output.js'
+import { formatJson, formatMs, formatTime, formatYesNo, printLine, printValue } from '../output.js'
 import { type Column, formatTable } from '../table.js'
 
 /** Dialling an unresponsive address takes long. */
@@ -73,7 +73,7 @@ async function showPeers(dir: string, options: PeersOptions): Promise<void> {
   // In watch mode, each poll prints one line.
   if (options.json) {
     if (options.watch === undefined) return printValue(peers)
-    return printLine(JSON.stringify({ timeMs: Date.now(), peers }))
+    return printLine(formatJson({ timeMs: Date.now(), peers }))
   }
   if (options.watch !== undefined) {
     // A terminal is cleared for each table, while a pipe gets the tables in sequence.

@@ -1,16 +1,20 @@
-import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises'
+import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { PassThrough } from 'node:stream'
 import { pino } from 'pino'
-import { afterAll, beforeAll, expect, it } from 'vitest'
+import { afterAll, beforeAll, expect, it, vi } from 'vitest'
 import { type AdminServer, createAdminServer } from '../../../src/admin/index.js'
+import { createLogger, createNodeLogger } from '../../../src/cli/log.js'
 import { formatJson, printable } from '../../../src/cli/output.js'
+import { loadConfig } from '../../../src/config/index.js'
 import { callCli } from '../../helpers/call-cli.js'
 import { ABSENT_PEER, createFakeSource, HASH, KEY, STATUS, viewOf } from '../admin/fake-source.js'
 
 /** It would clear the screen and set the window's title. One control follows a backslash. */
 const FOREIGN = 'é\u009b2J\\\u009d0;title\u009c\u007f\u0085\u2028\u2029\u001b[2J😀'
 
+const onPeers = vi.fn()
 let base: string
 let dir: string
 let server: AdminServer
@@ -24,7 +28,10 @@ beforeAll(async () => {
   const input = { id: HASH, bytes: 6, encoding: 'text' as const, preview: FOREIGN }
   const source = createFakeSource({
     status: () => ({ ...STATUS, contractId: FOREIGN }),
-    peers: () => [{ ...ABSENT_PEER, agent: FOREIGN }],
+    peers: () => {
+      onPeers()
+      return [{ ...ABSENT_PEER, agent: FOREIGN }]
+    },
     ledger: async () => ({ ...viewOf(1), userList: [{ key: KEY, inputs: 1, inputBytes: 6, firstInputs: [input] }] })
   })
   server = await createAdminServer({ dir, source, log: pino({ level: 'silent' }) })
@@ -56,4 +63,28 @@ it.each([
   ["a founder's contract id", ['status'], []]
 ])('--json shows %s without control characters', async (_what, command, args) => {
   expectHarmless((await callCli([...command, dir, ...args, '--json'])).stdout)
+})
+
+it('peers --watch --json prints its lines without control characters', async () => {
+  const before = process.listeners('SIGINT')
+  // The watch is interrupted once it has asked for the peers, and still prints that answer.
+  onPeers.mockImplementationOnce(() => {
+    for (const listener of process.listeners('SIGINT')) if (!before.includes(listener)) listener('SIGINT')
+  })
+  expectHarmless((await callCli(['peers', dir, '--json', '--watch'])).stdout)
+})
+
+it("a node's JSON log has no control characters, on stdout and in its file", async () => {
+  const out = new PassThrough({ encoding: 'utf8' })
+  createLogger('info', out as unknown as NodeJS.WriteStream, 'json').info({ agent: FOREIGN }, FOREIGN)
+  expectHarmless(out.read())
+
+  const config = await loadConfig(dir, { checkFiles: false })
+  // The logger takes over the error listeners of its stdout, so it must not get the real one.
+  const stdout = vi.spyOn(process, 'stdout', 'get').mockReturnValue(out as unknown as typeof process.stdout)
+  const log = createNodeLogger(config, {})
+  stdout.mockRestore()
+  log.warn(FOREIGN)
+  expectHarmless(out.read())
+  expectHarmless(await readFile(join(dir, 'log', 'node.log'), 'utf8'))
 })
