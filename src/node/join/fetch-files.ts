@@ -23,8 +23,8 @@ import {
 } from './contract-files.js'
 import { JOIN_SERVICES } from './join-services.js'
 
-/** The peer reads all of its bin/ before it answers. */
-const MANIFEST_TIMEOUTS = { firstByteMs: 60_000 }
+/** The peer reads all of its bin/ before it answers. The manifest of a deployed program is stored, and needs no such time. */
+const ORIGINAL_TIMEOUTS = { firstByteMs: 60_000 }
 const PIECE_ANSWER_BYTES = PIECE_BYTES + 64
 const RATE_LIMITED_TRIES = 20
 const RATE_LIMITED_PAUSE_MS = 250
@@ -57,7 +57,7 @@ export class FileFetch {
   manifest(): Promise<ContractManifest> {
     const { program } = this.#options
     return this.#get('the list of files', async (turn) => {
-      const options = optionsOf(turn, MANIFEST_BYTES_MAX, MANIFEST_TIMEOUTS)
+      const options = optionsOf(turn, MANIFEST_BYTES_MAX, program === undefined ? ORIGINAL_TIMEOUTS : {})
       const manifest = decodeManifest(await this.#send(turn, { path: '', offset: 0 }, options))
       if (program === undefined || manifestHash(manifest) === program) return manifest
       throw new CodecError('malformed', 'it sent another program')
