@@ -526,7 +526,9 @@ export class HonestNode implements Peer {
     if (config !== null) this.#disk.wishes = this.#disk.wishes.filter((wish) => !isFulfilled(wish, config))
     for (const [hash, proposal] of memory.proposals) if (proposal.seq < seq) memory.proposals.delete(hash)
     this.#executeTip()
-    if (memory.inputs.length > 0) this.#apply({ type: 'inputs-waiting' })
+    // A restart may bring back a signed input that expires. Alone, the node would close ledgers for it while no time passes.
+    const isDue = ({ signed }: ProposalInput): boolean => memory.core.unl.length > 1 || (signed?.maxSeq ?? seq) >= seq
+    if (memory.inputs.some(isDue)) this.#apply({ type: 'inputs-waiting' })
   }
 
   /** Nothing that was said before its journal was lost matters any more. */
