@@ -6,12 +6,7 @@ const only = (name, from, allowed, comment) => ({
   from: { path: `^src/${from}/` },
   to: {
     path: '^src/',
-    pathNot: [
-      `^src/${from}/`,
-      '^src/consensus/types',
-      '^src/(collections/|durable-file|files|format|internals|set-aside|shell-word|storage-format|thrown)',
-      ...allowed.map((name) => `^src/${name}(/|\\.ts$)`)
-    ]
+    pathNot: [`^src/${from}/`, '^src/(base|model)/', ...allowed.map((name) => `^src/${name}(/|\\.ts$)`)]
   }
 })
 
@@ -42,8 +37,7 @@ module.exports = {
   forbidden: [
     ...rooms('network', [
       'errors limits members scores types',
-      ['addresses', 'streams'],
-      'repairs',
+      'addresses wire patches',
       'tasks context endpoint',
       'peers',
       ['gossip', 'fairness', 'dialing'],
@@ -55,16 +49,17 @@ module.exports = {
     ]),
     ...rooms('node', [
       'errors directory-watch lifecycle pause read-request stored-json genesis close-times',
-      'consensus',
-      'disk migrate-last-run',
+      'driver',
+      'disk migrate-last-run recovery',
       ['forwarding', 'requests'],
       ['inputs', 'execution', 'join'],
       'deploy',
       ['history', 'differences', 'reads'],
-      'hotpocket',
+      ['hotpocket', 'governance'],
       'operator',
       'node network-options index'
     ]),
+    ...rooms('state', ['disk', 'tree', 'scan', 'snapshot', 'serve', 'store', ['copy', 'replica'], 'index']),
     {
       name: 'no-circular',
       severity: 'error',
@@ -84,32 +79,46 @@ module.exports = {
       from: { orphan: true, pathNot: ['\\.d\\.ts$', 'shim', 'cli/bin'] },
       to: {}
     },
+    only('base', 'base', [], 'the helpers know nothing of the node'),
+    {
+      name: 'model-below-all',
+      comment: 'the model imports only itself',
+      severity: 'error',
+      from: { path: '^src/model/' },
+      to: { pathNot: '^src/model/' }
+    },
+    only('system', 'system', [], 'calls into the system know nothing of the node'),
     only('crypto-below-all', 'crypto', [], 'crypto knows only the types'),
-    only('codec', 'codec', ['crypto', 'consensus'], 'codec knows types, limits and crypto'),
+    only('codec', 'codec', ['crypto'], 'codec knows only the model and crypto'),
     {
       name: 'consensus-is-pure',
       comment: 'the core imports its own files and hashes, no clock, no disk, no network',
       severity: 'error',
       from: { path: '^src/consensus/' },
-      to: { pathNot: ['^src/consensus/', '^src/crypto/', '^src/codec/'] }
+      to: { pathNot: '^src/(consensus|model|crypto|codec)/' }
     },
     only('ledger', 'ledger', ['codec', 'crypto', 'consensus'], 'ledgers know no network and no node'),
-    only('state', 'state', ['codec', 'crypto', 'consensus'], 'state knows no network and no node'),
-    only('network', 'network', ['codec', 'crypto', 'consensus', 'rates'], 'only the node wires parts together'),
-    only('contract', 'contract', ['codec', 'crypto', 'consensus'], 'only the node wires parts together'),
-    only('users', 'users', ['codec', 'crypto', 'consensus', 'rates'], 'only the node wires parts together'),
-    only('admin', 'admin', ['codec', 'crypto', 'consensus', 'ledger/views'], 'only the node wires parts together'),
+    only('state', 'state', ['codec', 'crypto', 'system'], 'state knows no network and no node'),
+    only('network', 'network', ['codec', 'crypto'], 'only the node wires parts together'),
+    only('contract', 'contract', ['codec', 'crypto', 'system'], 'only the node wires parts together'),
+    only('users', 'users', ['codec', 'crypto'], 'only the node wires parts together'),
+    only('admin', 'admin', ['codec', 'crypto', 'system', 'ledger/views'], 'only the node wires parts together'),
     only(
       'config',
       'config',
-      ['codec', 'crypto', 'consensus', '(contract|network|users)/limits', 'contract/(sandbox/types|hotpocket/patch)'],
+      ['codec', 'crypto', '(contract|network|users)/limits', 'contract/(sandbox/types|hotpocket/patch)'],
       'the configuration is read before anything runs, and knows only the limits of the parts'
     ),
     only('logs', 'logs', [], 'logs are read without a node'),
-    only('console', 'console', ['admin', 'logs', 'package'], 'only the node wires parts together'),
-    only('audit/compare', 'audit/compare', ['codec', 'crypto', 'state'], 'the node compares results too'),
-    only('collections', 'collections', [], 'collections know nothing of what they hold'),
-    only('rates', 'rates', [], 'limits by rate know nothing of what they limit'),
+    only('console', 'console', ['admin', 'logs'], 'only the node wires parts together'),
+    only('compare', 'compare', ['codec', 'crypto', 'state'], 'the node compares results too'),
+    {
+      name: 'audit-above-node',
+      comment: 'the audit runs parts of the node, and the node knows nothing of it',
+      severity: 'error',
+      from: { path: '^src/node/' },
+      to: { path: '^src/(audit|cli)/' }
+    },
     {
       name: 'sdk-stands-alone',
       comment: 'a contract library is one file that projects copy',

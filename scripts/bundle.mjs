@@ -1,5 +1,5 @@
 // Bundles the program and its libraries into dist/program/main.cjs. Loading a thousand modules would take most of a
-// node's start, and V8's code for a single script can be cached (src/cli/compiled.cts).
+// node's start, and V8's code for a single script can be cached (src/cli/start/compiled.cts).
 // Packages with machine code, and packages that most nodes never load, stay outside.
 import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -22,7 +22,7 @@ const { metafile } = await build({
   external: OUTSIDE,
   plugins: PLUGINS,
   define: { 'import.meta.url': 'MODULE_URL' },
-  // A function, as Node makes of each module itself: src/cli/compiled.cts calls it.
+  // A function, as Node makes of each module itself: src/cli/start/compiled.cts calls it.
   banner: {
     js: "(function (exports, require, module, __filename, __dirname) { const MODULE_URL = require('node:url').pathToFileURL(__filename).href;"
   },

@@ -15,6 +15,7 @@ export {
   type NodeStatus,
   type PeerRow
 } from './admin/index.js'
+export { VERSION } from './base/package.js'
 export {
   ConfigError,
   type ConfigErrorCode,
@@ -31,5 +32,4 @@ export {
 } from './config/index.js'
 export type { LedgerSummary, LedgerView, VerifyReport } from './ledger/index.js'
 export { NodeError, openOfflineLedgers, type RunningNode, type StartOptions, startNode } from './node/index.js'
-export { rekeyContractDir } from './node/operator/rekey.js'
-export { VERSION } from './package.js'
+export { rekeyContractDir } from './node/operator/offline/rekey.js'

@@ -1,4 +1,4 @@
-import type { ConfigWish, ConsensusConfig, Hash, PublicKey } from '../consensus/types.js'
+import type { ConfigWish, ConsensusConfig, Hash, PublicKey } from '../model/index.js'
 
 /** Ends the refusal of a new validator whose obstacle may pass by itself. */
 export const NOT_READY_YET = 'wait until it is ready'

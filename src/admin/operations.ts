@@ -1,4 +1,4 @@
-import type { ConfigWish, Hash, PublicKey } from '../consensus/types.js'
+import type { ConfigWish, Hash, PublicKey } from '../model/index.js'
 import type { PendingChangeView } from './membership.js'
 import type { RolloutOperations } from './rollout.js'
 

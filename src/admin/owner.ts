@@ -1,9 +1,9 @@
 import { constants } from 'node:fs'
 import { access, readdir } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
-import { statOrNull } from '../files.js'
-import { shellWord } from '../shell-word.js'
-import { errorCodeOf } from '../thrown.js'
+import { statOrNull } from '../base/files.js'
+import { shellWord } from '../base/shell-word.js'
+import { errorCodeOf } from '../base/thrown.js'
 import { AdminError } from './errors.js'
 
 function belongsTo(dir: string, uid: number | null): AdminError {

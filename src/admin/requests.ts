@@ -1,6 +1,6 @@
 import * as v from 'valibot'
 import { CONFIG_NUMBERS } from '../codec/limits.js'
-import type { ConfigNumber } from '../consensus/types.js'
+import type { ConfigNumber } from '../model/index.js'
 import { AdminError } from './errors.js'
 import type { AdminSource } from './types.js'
 

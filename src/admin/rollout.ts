@@ -1,4 +1,4 @@
-import type { Hash, PublicKey } from '../consensus/types.js'
+import type { Hash, PublicKey } from '../model/index.js'
 
 export interface Deployment {
   /** All zeros for the original program. */

@@ -2,7 +2,7 @@ import { constants } from 'node:fs'
 import { mkdtemp, open, symlink } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { basename, dirname, join, resolve } from 'node:path'
-import { exists, removeAll } from '../files.js'
+import { exists, removeAll } from '../base/files.js'
 
 /** sun_path holds 108 bytes on Linux and 104 on macOS, the zero byte included. */
 const MAX_SOCKET_PATH_BYTES = 100

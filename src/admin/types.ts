@@ -1,5 +1,5 @@
-import type { Hash, PublicKey } from '../consensus/types.js'
 import type { ContentView, LedgerSummary, LedgerView } from '../ledger/views.js'
+import type { Hash, PublicKey } from '../model/index.js'
 import type { ConfigView, PendingChangeView, UnlView } from './membership.js'
 import type { AdminOperations, StateRootView } from './operations.js'
 

@@ -1,18 +1,18 @@
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { pino } from 'pino'
+import { removeAll } from '../base/files.js'
 import { outputsRootOf } from '../codec/index.js'
+import { LocalResult } from '../compare/result.js'
 import { contractPaths, type NodeConfig } from '../config/index.js'
-import type { Hash } from '../consensus/types.js'
 import type { ContractLimits, ContractRunner, Execution, ExecutionOutcome } from '../contract/index.js'
-import { removeAll } from '../files.js'
 import { LOG_FILES } from '../logs/index.js'
+import type { Hash } from '../model/index.js'
 import { contractLimits, createRunner, type RunnerPlace } from '../node/disk.js'
 import { isStateError } from '../node/execution/state-repair.js'
-import { OPEN_READ } from '../state/files.js'
+import { OPEN_READ } from '../state/disk/files.js'
 import { StateStore } from '../state/index.js'
-import { rootOf } from '../state/tree.js'
-import { LocalResult } from './compare/result.js'
+import { rootOf } from '../state/tree/tree.js'
 
 const LOGS = [LOG_FILES.stdout, LOG_FILES.stderr]
 const PRINTED_BYTES_MAX = 8192

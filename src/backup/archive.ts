@@ -1,11 +1,11 @@
 import { randomBytes } from 'node:crypto'
 import { type FileHandle, open, rename, stat, unlink } from 'node:fs/promises'
 import { dirname, resolve } from 'node:path'
-import type { Hash } from '../consensus/types.js'
+import { syncDir } from '../base/durable-file.js'
+import { exists, readPieces, readRange } from '../base/files.js'
+import { errorCodeOf } from '../base/thrown.js'
 import { createHasher } from '../crypto/index.js'
-import { syncDir } from '../durable-file.js'
-import { exists, readPieces, readRange } from '../files.js'
-import { errorCodeOf } from '../thrown.js'
+import type { Hash } from '../model/index.js'
 import { ArchiveError, toArchiveError } from './errors.js'
 
 /**

@@ -1,6 +1,6 @@
 import { genesisLedger, networkIdOf } from '../codec/index.js'
-import type { Genesis, Hash } from '../consensus/types.js'
 import type { AcceptedRecoveries, LedgerStore, Recovery } from '../ledger/index.js'
+import type { Genesis, Hash } from '../model/index.js'
 import { ArchiveReader, type ArchiveWriter, type Written, writeArchive } from './archive.js'
 import { ArchiveError } from './errors.js'
 import {

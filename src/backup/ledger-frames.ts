@@ -10,7 +10,6 @@ import {
   LIMITS,
   outputsRootOf
 } from '../codec/index.js'
-import type { Certificate, ConsensusConfig, Genesis, Ledger, UserOutput } from '../consensus/types.js'
 import {
   type AcceptedRecoveries,
   decodeLinkRecord,
@@ -22,6 +21,7 @@ import {
   type Recovery,
   TrustChain
 } from '../ledger/index.js'
+import type { Certificate, ConsensusConfig, Genesis, Ledger, UserOutput } from '../model/index.js'
 import type { ArchiveReader, ArchiveWriter, Frame } from './archive.js'
 import { ArchiveError } from './errors.js'
 

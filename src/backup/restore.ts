@@ -1,6 +1,9 @@
 import { randomBytes } from 'node:crypto'
 import { lstat, mkdir, readdir, realpath, rename, stat } from 'node:fs/promises'
 import { dirname, resolve } from 'node:path'
+import { syncDir } from '../base/durable-file.js'
+import { removeAll, statOrNull } from '../base/files.js'
+import { errorCodeOf } from '../base/thrown.js'
 import { networkIdOf } from '../codec/index.js'
 import {
   contractPaths,
@@ -12,13 +15,10 @@ import {
   readConfigText,
   writeConfig
 } from '../config/index.js'
-import type { Hash, PublicKey } from '../consensus/types.js'
 import { createKeyPair } from '../crypto/index.js'
-import { syncDir } from '../durable-file.js'
-import { removeAll, statOrNull } from '../files.js'
 import { type LedgerStore, verifyChain } from '../ledger/index.js'
+import type { Hash, PublicKey } from '../model/index.js'
 import { StateError } from '../state/index.js'
-import { errorCodeOf } from '../thrown.js'
 import { ArchiveReader } from './archive.js'
 import { BACKUP_FRAMES, EntryWriter, JSON_BYTES_MAX, PIECE_BYTES_MAX, readEntry, readJson } from './entries.js'
 import { ArchiveError, toArchiveError } from './errors.js'

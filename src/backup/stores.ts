@@ -1,8 +1,8 @@
 /** Opens the stores of a contract directory for a command, without a node. */
 import { withCommandLock } from '../admin/index.js'
-import { commandLog } from '../command-log.js'
+import { commandLog } from '../base/command-log.js'
+import { withOpen } from '../base/files.js'
 import { contractPaths, readRecoveries } from '../config/index.js'
-import { withOpen } from '../files.js'
 import { LedgerStore } from '../ledger/index.js'
 import { StateStore } from '../state/index.js'
 

@@ -1,12 +1,12 @@
 #!/usr/bin/env node
-import guard = require('./guard-signals.cjs')
+import guard = require('./start/guard-signals.cjs')
 
 const isNode = ['run', 'join'].includes(process.argv[2] ?? '')
 guard.guardSignals(isNode)
 
 // These are loaded only now, so that the signals are guarded as early as possible.
 import path = require('node:path')
-import compiled = require('./compiled.cjs')
+import compiled = require('./start/compiled.cjs')
 
 // The thread pool of libuv reads its size when it starts, which is when the first ES module is loaded: too late for
 // anything that an ES module sets. Writes to disk, each with a sync, would queue behind each other in four threads.

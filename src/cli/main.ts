@@ -1,6 +1,6 @@
 #!/usr/bin/env node
-import { exitNow } from './exit.js'
-import { runProgram } from './run-program.js'
+import { exitNow } from './start/exit.js'
+import { runProgram } from './start/run-program.js'
 
 /** Ends the process once what was written to a pipe has left it. */
 function exitWith(code: number): void {

@@ -1,7 +1,7 @@
 import { mkdtemp, realpath } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { removeTree } from '../state/files.js'
+import { removeTree } from '../state/disk/files.js'
 
 /** Runs `work` in a temporary folder, and removes whatever a contract has left there. */
 export async function inWorkFolder<T>(name: string, work: (folder: string) => Promise<T>): Promise<T> {

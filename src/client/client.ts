@@ -1,4 +1,4 @@
-import { Emitter } from '../collections/emitter.js'
+import { Emitter } from '../base/collections/emitter.js'
 import { HotPocketClientError } from './errors.js'
 import {
   answerOfRead,

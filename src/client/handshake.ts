@@ -1,5 +1,5 @@
 import { bytesToHex, randomBytes } from '@noble/hashes/utils.js'
-import { messageOf } from '../thrown.js'
+import { messageOf } from '../base/thrown.js'
 import { HotPocketClientError } from './errors.js'
 import type { KeyPair, KeyTools } from './keys.js'
 import { encodeHelo, readChallenge } from './messages.js'

@@ -1,8 +1,8 @@
 import { randomBytes } from 'node:crypto'
 import { link, open, readFile, unlink } from 'node:fs/promises'
+import { withOpen } from '../base/files.js'
+import { errorCodeOf } from '../base/thrown.js'
 import { createKeyPair, isKeyPair } from '../crypto/keys.js'
-import { withOpen } from '../files.js'
-import { errorCodeOf } from '../thrown.js'
 import { HotPocketClientError } from './errors.js'
 import type { KeyPair } from './keys.js'
 

@@ -1,4 +1,4 @@
-import type { Attestation, ExecutionResult, Hash } from '../consensus/types.js'
+import type { Attestation, ExecutionResult, Hash } from '../model/index.js'
 import { CodecError, decodeCanonical, hashOf, hashToBytes } from './canonical.js'
 import { decodeConsensusConfig, encodeConsensusConfig } from './genesis.js'
 import { configHashOf } from './hashes.js'

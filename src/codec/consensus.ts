@@ -1,4 +1,4 @@
-import type { Hash, PublicKey, VoteKind, VoteSet } from '../consensus/types.js'
+import type { Hash, PublicKey, VoteKind, VoteSet } from '../model/index.js'
 import { CodecError, checkLength, decodeCanonical, hashOf, hashToBytes, SIGNATURE_BYTES } from './canonical.js'
 import { LIMITS } from './limits.js'
 import * as pb from './pb/consensus.js'

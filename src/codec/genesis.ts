@@ -1,5 +1,5 @@
-import type { ConfigNumber, ConsensusConfig, Genesis, PublicKey } from '../consensus/types.js'
 import { findKeyFault } from '../crypto/index.js'
+import type { ConfigNumber, ConsensusConfig, Genesis, PublicKey } from '../model/index.js'
 import {
   bytesToHex,
   CodecError,

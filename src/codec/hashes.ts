@@ -1,3 +1,4 @@
+import { blake3Hex, taggedHash } from '../crypto/index.js'
 import type {
   ConsensusConfig,
   Genesis,
@@ -7,8 +8,7 @@ import type {
   LedgerInput,
   PublicKey,
   UserOutput
-} from '../consensus/types.js'
-import { blake3Hex, taggedHash } from '../crypto/index.js'
+} from '../model/index.js'
 import { checkHex, checkInteger, HASH_BYTES, hexToBytes, KEY_BYTES, writeHash } from './canonical.js'
 import { encodeConsensusConfig, encodeGenesis } from './genesis.js'
 import { encodeLedgerHeader } from './header.js'

@@ -1,4 +1,4 @@
-import type { AgreedResult, LedgerHeader } from '../consensus/types.js'
+import type { AgreedResult, LedgerHeader } from '../model/index.js'
 import {
   bytesToHex,
   CodecError,

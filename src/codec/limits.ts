@@ -1,4 +1,4 @@
-import type { ConfigNumber } from '../consensus/types.js'
+import type { ConfigNumber } from '../model/index.js'
 
 const KIB = 1024
 const MIB = 1024 * KIB

@@ -1,4 +1,4 @@
-import type { Hash } from '../consensus/types.js'
+import type { Hash } from '../model/index.js'
 import { bytesToHex, CodecError, decodeCanonical, HASH_BYTES, hexToBytes } from './canonical.js'
 import * as pbConsensus from './pb/consensus.js'
 import * as pb from './pb/npl.js'

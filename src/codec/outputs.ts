@@ -1,4 +1,4 @@
-import type { ConsensusConfig, UserOutput } from '../consensus/types.js'
+import type { ConsensusConfig, UserOutput } from '../model/index.js'
 import {
   bytesToHex,
   CodecError,

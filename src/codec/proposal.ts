@@ -1,5 +1,5 @@
-import type { ConfigWish, ExecutionResult, Hash, ProposalUser, PublicKey } from '../consensus/types.js'
 import { taggedHash } from '../crypto/index.js'
+import type { ConfigWish, ExecutionResult, Hash, ProposalUser, PublicKey } from '../model/index.js'
 import { fromPbResult, toPbResult } from './attestation.js'
 import {
   bytesToHex,

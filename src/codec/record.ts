@@ -6,7 +6,7 @@ import type {
   LedgerInput,
   PublicKey,
   VoteSignature
-} from '../consensus/types.js'
+} from '../model/index.js'
 import {
   bytesToHex,
   CodecError,

@@ -1,7 +1,7 @@
 /** Inputs that their users have signed, in HotPocket's containers. protocols/consensus.md has the rules. */
 import { isUtf8 } from 'node:buffer'
-import type { Hash, InputSignature, LedgerInput } from '../consensus/types.js'
 import { blake3Hex, verifySignature } from '../crypto/index.js'
+import type { Hash, InputSignature, LedgerInput } from '../model/index.js'
 import { readBsonFields } from './bson-fields.js'
 import { CodecError, checkLength, SIGNATURE_BYTES } from './canonical.js'
 import { isSimpleContainer, STRUCTURE_BYTES } from './structure.js'

@@ -1,5 +1,5 @@
-import type { PublicKey } from '../consensus/types.js'
 import { type Signer, verifySignature } from '../crypto/index.js'
+import type { PublicKey } from '../model/index.js'
 import { bytesToHex, CodecError, checkLength, hexToBytes, KEY_BYTES, SIGNATURE_BYTES } from './canonical.js'
 import type * as pb from './pb/consensus.js'
 import { type SigningDomain, signingBytes } from './signing.js'

@@ -1,4 +1,4 @@
-import type { Hash, VoteKind } from '../consensus/types.js'
+import type { Hash, VoteKind } from '../model/index.js'
 import { CodecError, checkInteger, HASH_BYTES, hexToBytes, UINT32_MAX } from './canonical.js'
 import * as pb from './pb/consensus.js'
 

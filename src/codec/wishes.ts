@@ -1,5 +1,5 @@
-import type { ConfigNumber, ConfigWish } from '../consensus/types.js'
-import { targetOfWish } from '../consensus/wishes.js'
+import type { ConfigNumber, ConfigWish } from '../model/index.js'
+import { targetOfWish } from '../model/wish-target.js'
 import {
   bytesToHex,
   CodecError,

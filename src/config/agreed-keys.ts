@@ -1,5 +1,5 @@
-import type { ConfigNumber, ConsensusConfig } from '../consensus/types.js'
 import { argumentsOf, settingsOf } from '../contract/hotpocket/patch.js'
+import type { ConfigNumber, ConsensusConfig } from '../model/index.js'
 import type { ConfigKey } from './keys.js'
 
 /** The agreed numbers by their names in hp.cfg, in the order of the documentation. */

@@ -1,5 +1,5 @@
 import { access } from 'node:fs/promises'
-import { errorCodeOf } from '../thrown.js'
+import { errorCodeOf } from '../base/thrown.js'
 import { contractPaths } from './paths.js'
 
 /** True while bin/ belongs to a deployed program, and not to the original program that hp.cfg names. */

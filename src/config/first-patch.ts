@@ -1,6 +1,7 @@
 /** On a network with the interface `hotpocket`, `binary`, `binargs` and `patch` of hp.cfg make the first patch.cfg. */
-import type { ConsensusConfig } from '../consensus/types.js'
+
 import { applyPatch, DEFAULT_SETTINGS, PatchError } from '../contract/hotpocket/patch.js'
+import type { ConsensusConfig } from '../model/index.js'
 import type { ConfigKey, RawConfig } from './keys.js'
 import { nearestWord } from './nearest.js'
 import { isJsonObject, showValue } from './specs.js'

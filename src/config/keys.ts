@@ -1,5 +1,5 @@
 import { CONFIG_RANGES, type ConfigRange, LIMITS } from '../codec/limits.js'
-import { WIRE } from '../consensus/wire.js'
+import { WIRE } from '../model/wire.js'
 import { DEFAULT_LIMITS as DEFAULT_PEER_LIMITS, DEFAULT_REACH } from '../network/limits.js'
 import { DEFAULT_USER_LIMITS } from '../users/limits.js'
 import { contractKeys } from './contract-keys.js'

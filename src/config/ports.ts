@@ -1,5 +1,5 @@
 import { createServer } from 'node:net'
-import { errorCodeOf } from '../thrown.js'
+import { errorCodeOf } from '../base/thrown.js'
 import type { Report } from './errors.js'
 import { ConfigProblems } from './errors.js'
 import type { NodeConfig } from './types.js'

@@ -1,5 +1,5 @@
 /** Reads and writes the key `recoveries` of hp.cfg, for commands that must work while other keys are wrong. */
-import type { Hash } from '../consensus/types.js'
+import type { Hash } from '../model/index.js'
 import { writeConfig } from './create.js'
 import { ConfigError } from './errors.js'
 import { CONFIG_KEYS } from './keys.js'

@@ -1,7 +1,7 @@
 import { isIP } from 'node:net'
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
+import { messageOf } from '../base/thrown.js'
 import { findKeyFault } from '../crypto/index.js'
-import { messageOf } from '../thrown.js'
 
 /** A JSON schema fragment. */
 export type JsonFragment = { [name: string]: unknown }

@@ -1,7 +1,7 @@
-import type { ConsensusConfig } from '../consensus/types.js'
 import type { ContractLimits } from '../contract/limits.js'
 import type { SandboxOptions } from '../contract/sandbox/types.js'
 import type { KeyPair } from '../crypto/index.js'
+import type { ConsensusConfig } from '../model/index.js'
 import type { ReadLimits, UserLimits } from '../users/limits.js'
 
 export type LogLevel = 'trace' | 'debug' | 'info' | 'warn' | 'error' | 'fatal' | 'silent'

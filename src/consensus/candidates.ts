@@ -1,4 +1,4 @@
-import type { Candidate, PublicKey, VoteSet } from './types.js'
+import type { Candidate, PublicKey, VoteSet } from '../model/index.js'
 
 /** Candidates for attempts further ahead than this are not kept. */
 const ATTEMPTS_AHEAD = 4

@@ -1,8 +1,6 @@
 import { configHashOf, EMPTY_OUTPUTS_ROOT, inputsHashOf, ledgerHashOf, usersHashOf } from '../codec/ledger.js'
 import { LIMITS } from '../codec/limits.js'
 import { blake3Hex } from '../crypto/index.js'
-import { advanceNonces, isPremature, isSigned, isStale, NO_NONCES, type Nonces, orderByNonce } from './nonces.js'
-import { quorumOf, safeFaults } from './quorum.js'
 import type {
   AgreedResult,
   ConsensusConfig,
@@ -13,8 +11,10 @@ import type {
   Proposal,
   ProposalInput,
   PublicKey
-} from './types.js'
-import { WIRE, wireOf } from './wire.js'
+} from '../model/index.js'
+import { WIRE, wireOf } from '../model/wire.js'
+import { advanceNonces, isPremature, isSigned, isStale, NO_NONCES, type Nonces, orderByNonce } from './nonces.js'
+import { quorumOf, safeFaults } from './quorum.js'
 import { changeConfig } from './wishes.js'
 
 /** The facts about the last ledger that the next ledger builds on. */

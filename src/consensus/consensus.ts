@@ -1,3 +1,15 @@
+import type {
+  Attestation,
+  Candidate,
+  Certificate,
+  ConsensusConfig,
+  Ledger,
+  Proposal,
+  PublicKey,
+  Vote
+} from '../model/index.js'
+import { WIRE } from '../model/wire.js'
+import { wireNeededBy } from '../model/wire-needs.js'
 import { type LedgerTip, nextTip } from './close-ledger.js'
 import { Decision } from './decision.js'
 import { EarlyMessages } from './early.js'
@@ -16,18 +28,6 @@ import { ResultTally } from './result-tally.js'
 import { Silence, type SilenceReason } from './silence.js'
 import { Tempo } from './tempo.js'
 import { Timers } from './timers.js'
-import type {
-  Attestation,
-  Candidate,
-  Certificate,
-  ConsensusConfig,
-  Ledger,
-  Proposal,
-  PublicKey,
-  Vote
-} from './types.js'
-import { WIRE } from './wire.js'
-import { wireNeededBy } from './wire-needs.js'
 
 export interface ConsensusOptions {
   /** The wire version that a config puts in force. By default all nodes speak the newest. */

@@ -1,7 +1,7 @@
+import type { Hash, PublicKey } from '../model/index.js'
 import type { ConsensusEffect } from './events.js'
 import type { Content, ProposalBook } from './proposal-book.js'
 import type { Timers } from './timers.js'
-import type { Hash, PublicKey } from './types.js'
 
 /** Each validator's claim about a ledger's proposals. A false claim only yields another hash, and is harmless. */
 interface Hints {

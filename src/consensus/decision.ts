@@ -1,3 +1,14 @@
+import type {
+  Candidate,
+  Certificate,
+  ConsensusConfig,
+  Hash,
+  Ledger,
+  Proposal,
+  PublicKey,
+  Vote,
+  VoteKind
+} from '../model/index.js'
 import { CandidateBook } from './candidates.js'
 import type { LedgerTip } from './close-ledger.js'
 import { ContentFinder } from './content-finder.js'
@@ -9,17 +20,6 @@ import type { Punctuality } from './punctuality.js'
 import { RollCall } from './roll-call.js'
 import type { Tempo } from './tempo.js'
 import type { Timers } from './timers.js'
-import type {
-  Candidate,
-  Certificate,
-  ConsensusConfig,
-  Hash,
-  Ledger,
-  Proposal,
-  PublicKey,
-  Vote,
-  VoteKind
-} from './types.js'
 import { mayCloseUnanimously } from './unanimity.js'
 import { type Tally, VoteBook } from './vote-book.js'
 

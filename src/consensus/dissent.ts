@@ -1,5 +1,5 @@
+import type { Hash, PublicKey } from '../model/index.js'
 import { safeFaults } from './quorum.js'
-import type { Hash, PublicKey } from './types.js'
 import type { VoteBook } from './vote-book.js'
 
 /** Collects the validators that prove that a pledged ledger has not closed unanimously, unless they all lie. */

@@ -1,4 +1,4 @@
-import type { Attestation, Candidate, Proposal, PublicKey, Vote } from './types.js'
+import type { Attestation, Candidate, Proposal, PublicKey, Vote } from '../model/index.js'
 
 /** Early votes are kept only for this many attempts. */
 const ATTEMPTS = 4

@@ -10,7 +10,7 @@ import type {
   Vote,
   VoteKind,
   VoteSet
-} from './types.js'
+} from '../model/index.js'
 
 /** 'attest' ends the wait for the others' attestations. 'confirm' makes the ledger after an attestation due. */
 export type PaceTimerKind = 'min-pace' | 'idle-pace' | 'attest' | 'confirm'

@@ -3,7 +3,7 @@
  * is remembered for as long. No signature is therefore taken twice, and no input after a later one of its user.
  */
 import { LIMITS } from '../codec/limits.js'
-import type { Hash, LedgerInput, PublicKey } from './types.js'
+import type { Hash, LedgerInput, PublicKey } from '../model/index.js'
 
 /** A user's last signed input, and the ledger that took it. */
 export interface LastNonce {

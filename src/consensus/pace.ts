@@ -1,7 +1,7 @@
+import type { ConsensusConfig, ExecutionResult } from '../model/index.js'
 import type { PaceTimerKind } from './events.js'
 import type { Outlook } from './result-tally.js'
 import type { Timers } from './timers.js'
-import type { ConsensusConfig, ExecutionResult } from './types.js'
 
 /** How a validator states its result of the last ledger. */
 export interface Turn {

@@ -1,4 +1,4 @@
-import type { PublicKey } from './types.js'
+import type { PublicKey } from '../model/index.js'
 
 /** A validator becomes slow when this node has waited this many ticks for it, less one tick for each ledger. */
 const DEBT_MAX = 8

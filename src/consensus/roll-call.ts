@@ -1,8 +1,8 @@
+import type { Proposal, PublicKey, VoteKind } from '../model/index.js'
 import type { ProposalBook } from './proposal-book.js'
 import type { Punctuality } from './punctuality.js'
 import { type Selection, selectProposals } from './selection.js'
 import type { Tempo } from './tempo.js'
-import type { Proposal, PublicKey, VoteKind } from './types.js'
 import type { VoteBook } from './vote-book.js'
 
 export interface RollCallOptions {

@@ -1,6 +1,6 @@
+import type { Proposal, PublicKey } from '../model/index.js'
 import type { Punctuality } from './punctuality.js'
 import type { Tempo } from './tempo.js'
-import type { Proposal, PublicKey } from './types.js'
 import { countWishes } from './wishes.js'
 
 /** A wish that needs a slow validator gets its chance in the ledgers whose seq is a multiple of this. */

@@ -1,5 +1,5 @@
 /** The one rule that says when a validator must not propose or vote. protocols/consensus.md has the proofs. */
-import type { PublicKey } from './types.js'
+import type { PublicKey } from '../model/index.js'
 
 /** The clocks of validators differ by less than this. */
 export const CLOCK_MARGIN_MS = 60_000

@@ -1,6 +1,6 @@
+import type { ConsensusConfig, LedgerHeader } from '../model/index.js'
+import { WIRE } from '../model/wire.js'
 import { quorumOf, safeFaults } from './quorum.js'
-import type { ConsensusConfig, LedgerHeader } from './types.js'
-import { WIRE } from './wire.js'
 
 /**
  * True if the prevotes of all validators in attempt 0 close this ledger, without precommits. Each such prevote is then

@@ -1,4 +1,4 @@
-import type { Hash, PublicKey, Vote, VoteKind, VoteSet } from './types.js'
+import type { Hash, PublicKey, Vote, VoteKind, VoteSet } from '../model/index.js'
 
 /** Votes for attempts further ahead than this are only noted as seen, so that memory stays bounded. */
 const ATTEMPTS_AHEAD = 8

@@ -2,7 +2,7 @@ import { CodecError } from '../codec/canonical.js'
 import { checkConsensusConfig } from '../codec/genesis.js'
 import { CONFIG_NUMBERS } from '../codec/limits.js'
 import { findKeyFault } from '../crypto/index.js'
-import type { ConfigWish, ConsensusConfig, Hash, Proposal } from './types.js'
+import type { ConfigWish, ConsensusConfig, Hash, Proposal } from '../model/index.js'
 
 /** A wish for this hash leads back to the original program, which each node's hp.cfg names. */
 export const ORIGINAL_PROGRAM: Hash = '0'.repeat(64)
@@ -13,12 +13,6 @@ const KINDS: Record<ConfigWish['kind'], number> = {
   set: 3,
   program: 4,
   wire: 5
-}
-
-/** Names the setting or key that a wish concerns. A validator has at most one wish for each target. */
-export function targetOfWish(wish: ConfigWish): string {
-  if (wish.kind === 'program' || wish.kind === 'wire') return wish.kind
-  return wish.kind === 'set' ? wish.name : wish.key
 }
 
 /** Equal wishes have equal names. */

@@ -1,5 +1,5 @@
 import { createHash, randomBytes } from 'node:crypto'
-import { BoundedMap } from '../collections/index.js'
+import { BoundedMap } from '../base/collections/index.js'
 
 export const LINK_MS = 10 * 60_000
 export const SESSION_MS = 12 * 3600_000

@@ -1,6 +1,6 @@
 import type { Absentee, AdminSource, DoctorCheck, NodeStatus, PeerRow, PendingChangeView } from '../admin/index.js'
-import type { ConfigNumber, Hash, PublicKey } from '../consensus/types.js'
 import type { LogEntry, LogSource } from '../logs/index.js'
+import type { ConfigNumber, Hash, PublicKey } from '../model/index.js'
 
 /** A validator's part in a ledger. Without its proposal in the ledger, it is `late` if connected and `absent` if not. */
 export type Participation = 'included' | 'late' | 'absent'

@@ -13,7 +13,7 @@ import {
   writeSync
 } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { errorCodeOf } from '../thrown.js'
+import { errorCodeOf } from '../base/thrown.js'
 
 /**
  * Rotating files for the contract's stdout or stderr. The contract writes to the file directly, so it never blocks.

@@ -14,8 +14,8 @@ import {
 } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { errorCodeOf } from '../thrown.js'
-import { type BoundLibc, hasCalls, type Libc } from './libc.js'
+import { errorCodeOf } from '../base/thrown.js'
+import { type BoundLibc, hasCalls, type Libc } from '../system/libc.js'
 
 /** O_TMPFILE of Linux (a file without a name), which node:fs does not list; it holds O_DIRECTORY. */
 const O_TMPFILE = 0o20200000

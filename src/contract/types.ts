@@ -1,6 +1,6 @@
 import type { Logger } from 'pino'
-import type { ConsensusConfig, Hash, PublicKey, UserOutput } from '../consensus/types.js'
-import type { BoundLibc } from './libc.js'
+import type { ConsensusConfig, Hash, PublicKey, UserOutput } from '../model/index.js'
+import type { BoundLibc } from '../system/libc.js'
 import type { ContractLimits } from './limits.js'
 import type { SandboxOptions } from './sandbox/types.js'
 import type { Intercept } from './start/types.js'

@@ -1,5 +1,5 @@
 import { Blake3Hasher, blake3 as nativeBlake3 } from '@napi-rs/blake-hash'
-import type { Hash } from '../consensus/types.js'
+import type { Hash } from '../model/index.js'
 
 /** The shared hasher returns strings, because a Buffer made by native code is costly to collect. */
 const shared = new Blake3Hasher()

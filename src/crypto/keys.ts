@@ -1,6 +1,6 @@
 import { createPrivateKey, createPublicKey, type KeyObject, randomBytes, sign, verify } from 'node:crypto'
-import { BoundedMap } from '../collections/index.js'
-import type { PublicKey } from '../consensus/types.js'
+import { BoundedMap } from '../base/collections/index.js'
+import type { PublicKey } from '../model/index.js'
 import { toHex } from './hex.js'
 import { loadSodium } from './sodium.js'
 import { isPublicKey, isSmallOrder } from './weak-keys.js'

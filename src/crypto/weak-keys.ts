@@ -1,4 +1,4 @@
-import type { PublicKey } from '../consensus/types.js'
+import type { PublicKey } from '../model/index.js'
 
 /**
  * The points of order 1, 2, 4 and 8 in every encoding, without the sign bit: the canonical ones, then those of y = 0 and

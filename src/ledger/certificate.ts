@@ -1,7 +1,7 @@
+import { messageOf } from '../base/thrown.js'
 import { SIGNING_DOMAINS, signingBytes, voteBytes } from '../codec/index.js'
-import type { Certificate, Hash, PublicKey } from '../consensus/types.js'
 import { verifySignature } from '../crypto/index.js'
-import { messageOf } from '../thrown.js'
+import type { Certificate, Hash, PublicKey } from '../model/index.js'
 
 /**
  * Returns what is wrong with a certificate's signatures, or null. At least `q` distinct members of

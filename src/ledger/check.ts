@@ -1,9 +1,9 @@
 import { configHashOf, EMPTY_OUTPUTS_ROOT, inputsHashOf, ledgerHashOf, usersHashOf } from '../codec/index.js'
 import { separatesOutputs } from '../consensus/close-ledger.js'
 import { quorumOf } from '../consensus/quorum.js'
-import type { Certificate, ConsensusConfig, Hash, Ledger, LedgerHeader } from '../consensus/types.js'
 import { mayCloseUnanimously } from '../consensus/unanimity.js'
-import { wireOf } from '../consensus/wire.js'
+import type { Certificate, ConsensusConfig, Hash, Ledger, LedgerHeader } from '../model/index.js'
+import { wireOf } from '../model/wire.js'
 import { findCertificateProblem } from './certificate.js'
 import { type AcceptedRecoveries, findRecoveryProblem, NO_RECOVERIES } from './recovery.js'
 

@@ -1,6 +1,6 @@
 import { decodeConsensusConfig, encodeConsensusConfig, HASH_BYTES, KEY_BYTES } from '../codec/index.js'
-import type { ExecutionResult, Hash, PublicKey } from '../consensus/types.js'
 import { CHECKSUM_BYTES, checksumOf } from '../crypto/index.js'
+import type { ExecutionResult, Hash, PublicKey } from '../model/index.js'
 
 export type RecordedResult = Omit<ExecutionResult, 'configHash'>
 

@@ -1,7 +1,6 @@
 import { EMPTY_INPUTS_HASH, EMPTY_OUTPUTS_ROOT, encodeOutputList, outputsRootOf } from '../codec/index.js'
-import type { AgreedResult, Hash, PublicKey, UserOutput } from '../consensus/types.js'
+import type { AgreedResult, Hash, PublicKey, UserOutput } from '../model/index.js'
 import type { LedgerLink } from './check.js'
-import type { LedgerDb, WriteOp } from './db.js'
 import { orNull } from './errors.js'
 import {
   decodeExecutionRecord,
@@ -10,9 +9,10 @@ import {
   type RecordedResult
 } from './execution-record.js'
 import { KEYS } from './keys.js'
+import type { LedgerDb, WriteOp } from './leveldb/db.js'
 import type { LedgerReader } from './reader.js'
+import type { LedgerTable } from './records.js'
 import { setAsideValues } from './set-aside-values.js'
-import type { LedgerTable } from './table.js'
 
 /** An execution during which its node died this often has failed. Otherwise one input could keep all nodes down for ever. */
 export const ATTEMPTS_MAX = 3

@@ -1,11 +1,17 @@
 /** The ledger store's part in marking the storage format. storage-format.ts says why there are two marks. */
 import { dirname } from 'node:path'
-import { findFormatProblem, parseFormat, readFormatFile, STORAGE_FORMAT, writeFormatFile } from '../storage-format.js'
-import { messageOf } from '../thrown.js'
-import type { LedgerDb, WriteOp } from './db.js'
+import {
+  findFormatProblem,
+  parseFormat,
+  readFormatFile,
+  STORAGE_FORMAT,
+  writeFormatFile
+} from '../base/storage-format.js'
+import { messageOf } from '../base/thrown.js'
 import { LedgerStoreError } from './errors.js'
 import { KEYS } from './keys.js'
-import type { LedgerTable } from './table.js'
+import type { LedgerDb, WriteOp } from './leveldb/db.js'
+import type { LedgerTable } from './records.js'
 
 export const FORMAT_MARK: WriteOp = { type: 'put', key: KEYS.layout, value: Buffer.from(String(STORAGE_FORMAT)) }
 

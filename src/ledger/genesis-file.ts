@@ -1,10 +1,10 @@
 import { open, readFile } from 'node:fs/promises'
+import { replaceFile } from '../base/durable-file.js'
+import { exists, readRange, withOpen } from '../base/files.js'
+import type { SetAside } from '../base/set-aside.js'
+import { errorCodeOf, messageOf } from '../base/thrown.js'
 import { CodecError, decodeGenesis, encodeGenesis, LIMITS } from '../codec/index.js'
-import type { Genesis } from '../consensus/types.js'
-import { replaceFile } from '../durable-file.js'
-import { exists, readRange, withOpen } from '../files.js'
-import type { SetAside } from '../set-aside.js'
-import { errorCodeOf, messageOf } from '../thrown.js'
+import type { Genesis } from '../model/index.js'
 import { LedgerStoreError } from './errors.js'
 
 /**

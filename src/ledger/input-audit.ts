@@ -1,7 +1,7 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { isForged } from '../codec/index.js'
 import { advanceNonces, isPremature, isStale, NO_NONCES } from '../consensus/nonces.js'
-import type { ConsensusConfig, Ledger, LedgerInput } from '../consensus/types.js'
+import type { ConsensusConfig, Ledger, LedgerInput } from '../model/index.js'
 
 /** A running node verifies its chain too, and must keep voting meanwhile. */
 const SIGNATURES_PER_TURN = 50

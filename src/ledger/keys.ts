@@ -1,5 +1,5 @@
 import { Key } from 'interface-datastore'
-import type { Hash } from '../consensus/types.js'
+import type { Hash } from '../model/index.js'
 
 /**
  * Layout of the database:

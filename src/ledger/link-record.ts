@@ -1,5 +1,5 @@
 import { CodecError, decodeRecordParts, encodeLedgerRecord, LIMITS, parseLedgerRecord } from '../codec/index.js'
-import type { Certificate, ConsensusConfig, Ledger, PublicKey } from '../consensus/types.js'
+import type { Certificate, ConsensusConfig, Ledger, PublicKey } from '../model/index.js'
 import type { LedgerLink } from './check.js'
 
 /** A ledger without its users and inputs. */

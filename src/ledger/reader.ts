@@ -8,14 +8,14 @@ import type {
   LedgerHeader,
   PublicKey,
   UserOutput
-} from '../consensus/types.js'
+} from '../model/index.js'
 import type { LedgerLink } from './check.js'
-import type { LedgerDb } from './db.js'
 import { LedgerStoreError } from './errors.js'
 import { KEYS } from './keys.js'
+import type { LedgerDb } from './leveldb/db.js'
 import type { LedgerEntry } from './link-record.js'
+import type { LedgerTable } from './records.js'
 import type { Chain } from './start.js'
-import type { LedgerTable } from './table.js'
 
 export interface StoredLedger {
   ledger: Ledger

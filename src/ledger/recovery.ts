@@ -11,8 +11,8 @@ import type {
   Ledger,
   LedgerHeader,
   PublicKey
-} from '../consensus/types.js'
-import { WIRE, wireOf } from '../consensus/wire.js'
+} from '../model/index.js'
+import { WIRE, wireOf } from '../model/wire.js'
 
 type Link = Pick<Ledger, 'header' | 'hash'>
 

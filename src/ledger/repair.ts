@@ -1,13 +1,13 @@
 import type { Key } from 'interface-datastore'
 import { CodecError, decodeLedgerBody, usersHashOf } from '../codec/index.js'
-import type { ConsensusConfig, Genesis, Hash, Ledger } from '../consensus/types.js'
+import type { ConsensusConfig, Genesis, Hash, Ledger } from '../model/index.js'
 import { findClosingProblem, findLedgerProblem, findLinkProblem, type LedgerLink } from './check.js'
-import type { LedgerDb, WriteOp } from './db.js'
 import { isDamage, orNull } from './errors.js'
 import { decodeSeq, encodeSeq, KEYS } from './keys.js'
+import type { LedgerDb, WriteOp } from './leveldb/db.js'
+import type { LedgerTable } from './records.js'
 import { ALL_RECOVERIES } from './recovery.js'
 import { setAsideValues } from './set-aside-values.js'
-import type { LedgerTable } from './table.js'
 
 /** The store counts as lost unless a valid ledger lies within this distance below the recorded tip. */
 const SEARCHED_LEDGERS = 1000

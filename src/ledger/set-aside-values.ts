@@ -1,7 +1,7 @@
-import type { SetAsideKind } from '../set-aside.js'
-import { messageOf } from '../thrown.js'
-import type { LedgerDb, WriteOp } from './db.js'
+import type { SetAsideKind } from '../base/set-aside.js'
+import { messageOf } from '../base/thrown.js'
 import { LedgerStoreError, orNull } from './errors.js'
+import type { LedgerDb, WriteOp } from './leveldb/db.js'
 
 type Ops = Iterable<WriteOp> | AsyncIterable<WriteOp>
 

@@ -1,12 +1,12 @@
+import { messageOf } from '../base/thrown.js'
 import { decodeGenesis, encodeGenesis, genesisLedger } from '../codec/index.js'
-import type { Genesis, Ledger } from '../consensus/types.js'
-import { messageOf } from '../thrown.js'
+import type { Genesis, Ledger } from '../model/index.js'
 import type { LedgerLink } from './check.js'
-import type { LedgerDb } from './db.js'
 import { readGenesisFile } from './genesis-file.js'
 import { decodeSeq, KEYS } from './keys.js'
+import type { LedgerDb } from './leveldb/db.js'
+import type { LedgerTable } from './records.js'
 import { findTip, type StartState } from './repair.js'
-import type { LedgerTable } from './table.js'
 
 /** The facts about a chain that the store keeps in memory. */
 export interface Chain {

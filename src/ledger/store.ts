@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import type { Logger } from 'pino'
+import { STORAGE_FORMAT } from '../base/storage-format.js'
 import {
   encodeConsensusConfig,
   encodeGenesis,
@@ -10,20 +11,19 @@ import {
   LIMITS,
   networkIdOf
 } from '../codec/index.js'
-import type { Certificate, ConsensusConfig, Genesis, Hash, Ledger, UserOutput } from '../consensus/types.js'
-import { STORAGE_FORMAT } from '../storage-format.js'
-import { LedgerDb, type WriteOp, type WriteOptions } from './db.js'
+import type { Certificate, ConsensusConfig, Genesis, Hash, Ledger, UserOutput } from '../model/index.js'
 import { LedgerStoreError } from './errors.js'
 import { Executions } from './executions.js'
 import { checkFormatFile, FORMAT_MARK, readFormatMark, writeFormatMarks } from './format-mark.js'
 import { readGenesisFile, writeGenesisFile } from './genesis-file.js'
 import { encodeSeq, KEYS } from './keys.js'
+import { LedgerDb, type WriteOp, type WriteOptions } from './leveldb/db.js'
 import { decodeLinkRecord } from './link-record.js'
 import { LedgerReader } from './reader.js'
+import { LedgerTable } from './records.js'
 import { setAsideValues } from './set-aside-values.js'
 import { loadChain } from './start.js'
 import { checkStart, type Start, writeStart } from './start-from.js'
-import { LedgerTable } from './table.js'
 import { appendOps, assertNext, dropUsersOps, pruneOps, replaceOps, usersBefore } from './writing.js'
 
 export interface LedgerStoreOptions {

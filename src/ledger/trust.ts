@@ -1,5 +1,5 @@
 import { configHashOf, genesisLedger } from '../codec/index.js'
-import type { ConsensusConfig, Genesis, Hash } from '../consensus/types.js'
+import type { ConsensusConfig, Genesis, Hash } from '../model/index.js'
 import { findClosingProblem, findLinkProblem, type LedgerLink } from './check.js'
 import type { LedgerEntry } from './link-record.js'
 import { type AcceptedRecoveries, NO_RECOVERIES, type Recovery } from './recovery.js'

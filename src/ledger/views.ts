@@ -1,5 +1,5 @@
 import { EMPTY_OUTPUTS_ROOT, inputMessageOf, splitOutput } from '../codec/index.js'
-import type { Hash, Ledger, PublicKey } from '../consensus/types.js'
+import type { Hash, Ledger, PublicKey } from '../model/index.js'
 import type { StoredLedger } from './reader.js'
 import type { LedgerStore } from './store.js'
 

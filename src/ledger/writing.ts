@@ -8,14 +8,14 @@ import {
   HASH_BYTES,
   hexToBytes
 } from '../codec/index.js'
-import type { Certificate, ConsensusConfig, Hash, Ledger } from '../consensus/types.js'
 import { blake3Hex } from '../crypto/index.js'
+import type { Certificate, ConsensusConfig, Hash, Ledger } from '../model/index.js'
 import { findBodyProblem, findConfigProblem, findLinkProblem, type LedgerLink } from './check.js'
-import type { LedgerDb, WriteOp } from './db.js'
 import { orNull } from './errors.js'
 import { decodeSeq, encodeSeq, KEYS } from './keys.js'
+import type { LedgerDb, WriteOp } from './leveldb/db.js'
 import { encodeLinkRecord, type LedgerEntry } from './link-record.js'
-import type { LedgerTable } from './table.js'
+import type { LedgerTable } from './records.js'
 
 /** Appending anything but the next ledger is a bug in the caller. @throws AssertionError */
 export function assertNext(ledger: Ledger, certificate: Certificate, previous: LedgerLink): void {

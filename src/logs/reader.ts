@@ -1,7 +1,7 @@
 import { constants } from 'node:fs'
 import { type FileHandle, lstat, open } from 'node:fs/promises'
-import { readRange } from '../files.js'
-import { errorCodeOf } from '../thrown.js'
+import { readRange } from '../base/files.js'
+import { errorCodeOf } from '../base/thrown.js'
 
 /** The files in log/. */
 export const LOG_FILES = { node: 'node.log', stdout: 'contract.stdout.log', stderr: 'contract.stderr.log' } as const

@@ -1,13 +1,13 @@
 import type { Connection } from '@libp2p/interface'
-import type { PublicKey } from '../consensus/types.js'
+import type { PublicKey } from '../model/index.js'
 import { isRelayed } from './addresses/addresses.js'
 import { chooseEvicted, groupOf } from './addresses/eviction.js'
 import type { Context } from './context.js'
 import type { Dialer } from './dialing/dialer.js'
+import { remoteOf } from './patches/socket.js'
 import type { HelloVerdict } from './peers/hello.js'
 import type { Peer } from './peers/link.js'
 import type { Peers } from './peers/peers.js'
-import { remoteOf } from './repairs/socket.js'
 import type { PeerScores } from './scores.js'
 
 export interface AdmissionParts extends Context {

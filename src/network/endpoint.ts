@@ -2,7 +2,7 @@ import type { Connection, Libp2p } from '@libp2p/interface'
 import type { Multiaddr } from '@multiformats/multiaddr'
 import { needsRelay } from './addresses/addresses.js'
 import type { Context } from './context.js'
-import { raceAbort, withDeadline } from './streams/deadline.js'
+import { raceAbort, withDeadline } from './wire/deadline.js'
 
 /** libp2p's default priority for a dial is 75. */
 const URGENT = 100

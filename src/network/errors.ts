@@ -1,4 +1,4 @@
-import { messageOf } from '../thrown.js'
+import { messageOf } from '../base/thrown.js'
 
 export type NetworkErrorCode =
   | 'port-in-use'

@@ -1,6 +1,6 @@
 import './shim.js'
 
-export { PeerTimes } from '../rates/peer-rates.js'
+export { PeerTimes } from '../base/rates/peer-rates.js'
 export { parseAddress } from './addresses/addresses.js'
 export { groupOf } from './addresses/eviction.js'
 export { toPeerId, toPublicKey } from './addresses/peer-id.js'
@@ -19,7 +19,6 @@ export { askForInvitation, MAX_INVITATION_BYTES } from './protocols/invitation.j
 export type { RequestOptions } from './requests/client.js'
 export type { HandlerOptions, RequestHandler } from './requests/server.js'
 export { PENALTIES, type ScoreRule } from './scores.js'
-export { withDeadline } from './streams/deadline.js'
 export {
   type Ban,
   type GossipHandler,
@@ -39,3 +38,4 @@ export {
   type TransportName,
   type Verdict
 } from './types.js'
+export { withDeadline } from './wire/deadline.js'

@@ -1,4 +1,4 @@
-import type { PublicKey } from '../consensus/types.js'
+import type { PublicKey } from '../model/index.js'
 import type { LocalNode } from './types.js'
 
 /** The trusted peers: the validators of the UNL and the peers that the operator configured. They always get a connection slot. */

@@ -1,7 +1,7 @@
 import './shim.js'
 import { multiaddr } from '@multiformats/multiaddr'
-import type { PublicKey } from '../consensus/types.js'
-import { messageOf } from '../thrown.js'
+import { messageOf } from '../base/thrown.js'
+import type { PublicKey } from '../model/index.js'
 import { parseAddress } from './addresses/addresses.js'
 import { toPeerId, toPublicKey } from './addresses/peer-id.js'
 import { assemble, type Parts } from './assemble.js'
@@ -9,12 +9,11 @@ import { checkPorts } from './create-node.js'
 import { NetworkError } from './errors.js'
 import type { NetworkLimits } from './limits.js'
 import { startMaintenance } from './maintenance.js'
+import { hardenListeners } from './patches/listeners.js'
 import { describePeer } from './peer-rows.js'
-import { hardenListeners } from './repairs/listeners.js'
 import type { RequestOptions } from './requests/client.js'
 import type { HandlerOptions, RequestHandler } from './requests/server.js'
 import type { ScoreRule } from './scores.js'
-import { startActiveClock } from './streams/active-clock.js'
 import type {
   Ban,
   GossipHandler,
@@ -26,6 +25,7 @@ import type {
   ReachabilityInfo,
   Topic
 } from './types.js'
+import { startActiveClock } from './wire/active-clock.js'
 
 const DEFAULT_BAN_MS = 24 * 3600 * 1000
 const MAX_REASON = 200

@@ -1,6 +1,6 @@
 /** What the operator sees of each peer. */
 import { peerIdFromString } from '@libp2p/peer-id'
-import type { PublicKey } from '../consensus/types.js'
+import type { PublicKey } from '../model/index.js'
 import { isRelayed, relayOf, transportName } from './addresses/addresses.js'
 import { toPeerId, toPublicKey } from './addresses/peer-id.js'
 import type { Dialer } from './dialing/dialer.js'

@@ -1,5 +1,5 @@
-import { BoundedMap } from '../collections/index.js'
-import type { PublicKey } from '../consensus/types.js'
+import { BoundedMap } from '../base/collections/index.js'
+import type { PublicKey } from '../model/index.js'
 import type { NetworkLimits } from './limits.js'
 
 /** The penalty for each offence. A peer at or below `limits.banBelowScore` (-100) is disconnected and banned for a while. */

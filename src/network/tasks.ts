@@ -1,6 +1,6 @@
 import type { Logger } from 'pino'
 import { NetworkError } from './errors.js'
-import { createStopper } from './streams/deadline.js'
+import { createStopper } from './wire/deadline.js'
 
 /** The background work of the network, which all ends with one signal. */
 export class Tasks {

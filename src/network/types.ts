@@ -1,7 +1,7 @@
 import type { Logger } from 'pino'
-import type { Hash, PublicKey } from '../consensus/types.js'
-import { WIRE } from '../consensus/wire.js'
 import type { KeyPair } from '../crypto/index.js'
+import type { Hash, PublicKey } from '../model/index.js'
+import { WIRE } from '../model/wire.js'
 import type { Handicap } from './handicaps.js'
 import type { NetworkLimits } from './limits.js'
 

@@ -1,5 +1,5 @@
+import { errorCodeOf } from '../base/thrown.js'
 import { explainNoRoom } from '../state/index.js'
-import { errorCodeOf } from '../thrown.js'
 
 /** The node cannot start or go on; the message is one line that says what to do. */
 export class NodeError extends Error {

@@ -1,6 +1,6 @@
 import { configHashOf } from '../codec/index.js'
-import type { ConsensusConfig, Genesis, Hash } from '../consensus/types.js'
 import { taggedHash } from '../crypto/index.js'
+import type { ConsensusConfig, Genesis, Hash } from '../model/index.js'
 import type { SelfDescription } from '../network/index.js'
 
 /** A node sends this description in its hello, so that a peer can explain how two networks differ. */

@@ -3,10 +3,10 @@
 import { type Logger, pino } from 'pino'
 import type { AdminSource, LedgerRef, StateRootView, SyncState } from '../admin/index.js'
 import { acquireNodeLock } from '../admin/index.js'
-import { commandLog } from '../command-log.js'
+import { commandLog } from '../base/command-log.js'
 import { contractPaths, type NodeConfig, readRecoveries } from '../config/index.js'
-import type { ConsensusConfig, Hash } from '../consensus/types.js'
 import { LedgerStore, type LedgerSummary, type LedgerView, type VerifyReport, verifyChain } from '../ledger/index.js'
+import type { ConsensusConfig, Hash } from '../model/index.js'
 import type { SyncProgress } from '../state/index.js'
 import { openNode } from './node.js'
 import { listLedgers, showLedger } from './operator/ledger-reads.js'
@@ -14,8 +14,8 @@ import { findStateRoot } from './operator/state-diff.js'
 
 export { NodeError } from './errors.js'
 export { type Joined, type JoinOptions, prepareJoin } from './join/prepare.js'
-export { forgetVotes } from './operator/forget-votes.js'
-export { acceptRecoveries, type RecoveryReport, recover } from './operator/recover.js'
+export { forgetVotes } from './operator/offline/forget-votes.js'
+export { acceptRecoveries, type RecoveryReport, recover } from './operator/offline/recover.js'
 
 export interface StartOptions {
   dir: string

@@ -1,7 +1,7 @@
 import { setMaxListeners } from 'node:events'
 import type { Logger } from 'pino'
+import { toError } from '../base/thrown.js'
 import { LedgerStoreError } from '../ledger/index.js'
-import { toError } from '../thrown.js'
 import { DirectoryWatch } from './directory-watch.js'
 import { diskFullError, isDiskFull, NodeError } from './errors.js'
 

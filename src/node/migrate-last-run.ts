@@ -1,8 +1,8 @@
 import { readFile, rm } from 'node:fs/promises'
+import type { SetAside } from '../base/set-aside.js'
 import { decodeOutputList, outputsRootOf } from '../codec/index.js'
 import { blake3Hex } from '../crypto/index.js'
 import { type LedgerStore, orNull } from '../ledger/index.js'
-import type { SetAside } from '../set-aside.js'
 
 /** Ledger hash, state root, checksum of both and the outputs, and the length of the outputs that follow. */
 const HEAD = /^([0-9a-f]{64}) ([0-9a-f]{64}) ([0-9a-f]{64}) (\d{10})\n$/

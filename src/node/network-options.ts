@@ -1,13 +1,13 @@
 import type { Logger } from 'pino'
+import { VERSION } from '../base/package.js'
 import { contractPaths, type NodeConfig } from '../config/index.js'
 import type { NetworkOptions } from '../network/index.js'
-import { VERSION } from '../package.js'
 import type { Disk } from './disk.js'
 import { describeNetwork } from './genesis.js'
+import type { WireUpgrade } from './governance/wire-upgrade.js'
 import type { UserInputs } from './inputs/user-inputs.js'
 import { invitationOf } from './join/join-services.js'
 import type { OwnHandicaps } from './operator/own-handicaps.js'
-import type { WireUpgrade } from './operator/wire-upgrade.js'
 
 /** Where the node listens, and what it tells peers about itself. */
 export function networkOptions(

@@ -2,7 +2,7 @@
  * The contract's state: named by one root, kept as the last agreed one, undone, recovered after a crash, copied from
  * peers. docs/development/storage.md tells how.
  */
-export { type ChunkWant, isChunk, ROOT_LEVEL, rootWant } from './chunks.js'
+
 export {
   type Difference,
   type DifferenceKind,
@@ -10,16 +10,17 @@ export {
   diffState,
   type EntrySummary,
   type StateDiff
-} from './diff.js'
-export { explainNoRoom } from './disk-space.js'
-export { StateError, type StateErrorCode } from './errors.js'
-export { type ChunkAnswer, type FetchChunks, REQUEST_BYTES_MAX, REQUEST_CHUNKS_MAX } from './fetcher.js'
-export { describeLacks, FILE_SYSTEM_ADVICE, findLacks } from './file-system.js'
-export { type HashedState, hashState } from './hash-state.js'
-export { BLOCK_BYTES, DEFAULT_LIMITS, type StateLimits } from './limits.js'
-export { measureTree } from './measure.js'
-export type { SnapshotReader } from './reader.js'
+} from './copy/diff.js'
+export { type ChunkAnswer, type FetchChunks, REQUEST_BYTES_MAX, REQUEST_CHUNKS_MAX } from './copy/fetcher.js'
+export { type SyncOptions, type SyncProgress, syncState } from './copy/sync.js'
+export { StateError, type StateErrorCode } from './disk/errors.js'
+export { describeLacks, FILE_SYSTEM_ADVICE, findLacks } from './disk/file-system.js'
+export { BLOCK_BYTES, DEFAULT_LIMITS, type StateLimits } from './disk/limits.js'
 export { Replica, removeReplicas, roomForReplicas } from './replica.js'
+export { type HashedState, hashState } from './scan/hash-state.js'
+export type { SnapshotReader } from './serve/reader.js'
+export { explainNoRoom } from './snapshot/disk-space.js'
 export { type ScanResult, StateStore, type StateStoreOptions } from './store.js'
-export { type SyncOptions, type SyncProgress, syncState } from './sync.js'
-export { type DirNode, EMPTY_ROOT, type FileNode, type LinkNode, rootOfChunk, type TreeNode } from './tree.js'
+export { type ChunkWant, isChunk, ROOT_LEVEL, rootWant } from './tree/chunks.js'
+export { measureTree } from './tree/measure.js'
+export { type DirNode, EMPTY_ROOT, type FileNode, type LinkNode, rootOfChunk, type TreeNode } from './tree/tree.js'

@@ -1,19 +1,29 @@
 import fs from 'node:fs'
 import path from 'node:path'
 import type { Logger } from 'pino'
-import { adoptTree } from './adopt.js'
-import { type Change, changedBlocks, changedBytes, planChanges } from './changes.js'
-import { StateError, toStateError } from './errors.js'
-import { hasTrueTimes, removeTree } from './files.js'
-import { NO_LIMITS } from './limits.js'
-import { Pacer } from './pacer.js'
-import { Scanner, type ScanOptions } from './scanner.js'
-import { BlockSource } from './source.js'
+import { hasTrueTimes } from '../system/file-system-kind.js'
+import { StateError, toStateError } from './disk/errors.js'
+import { removeTree } from './disk/files.js'
+import { NO_LIMITS } from './disk/limits.js'
+import { Pacer } from './disk/pacer.js'
+import { adoptTree } from './scan/adopt.js'
+import { Scanner, type ScanOptions } from './scan/scanner.js'
+import { NOTHING_TRACKED, type TrackedDir } from './scan/tracked.js'
+import { Watcher } from './scan/watcher.js'
+import { BlockSource } from './snapshot/source.js'
+import { TreeWriter } from './snapshot/writer.js'
 import type { StateStore } from './store.js'
-import { NOTHING_TRACKED, type TrackedDir } from './tracked.js'
-import { blockCount, blockHash, type DirNode, EMPTY_DIR, type FileNode, findNode, hasBlock, sameNode } from './tree.js'
-import { Watcher } from './watcher.js'
-import { TreeWriter } from './writer.js'
+import { type Change, changedBlocks, changedBytes, planChanges } from './tree/changes.js'
+import {
+  blockCount,
+  blockHash,
+  type DirNode,
+  EMPTY_DIR,
+  type FileNode,
+  findNode,
+  hasBlock,
+  sameNode
+} from './tree/tree.js'
 
 /** Replicas leave this much space to the ledgers, or `RESERVE_PART` of a small disk. */
 const RESERVE_BYTES = 512 * 1024 * 1024

@@ -1,5 +1,5 @@
-import { BoundedMap } from '../collections/index.js'
-import { TokenBucket } from '../rates/token-bucket.js'
+import { BoundedMap } from '../base/collections/index.js'
+import { TokenBucket } from '../base/rates/token-bucket.js'
 import type { UserLimits } from './limits.js'
 
 /** Only the most recent addresses are remembered. The total rate still limits the others. */

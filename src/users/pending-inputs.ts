@@ -1,4 +1,4 @@
-import type { Hash, ProposalUser, PublicKey, UserProof } from '../consensus/types.js'
+import type { Hash, ProposalUser, PublicKey, UserProof } from '../model/index.js'
 import { createShareFilter, FAIR_SHARE, type FairShare } from './fair-share.js'
 import { DEFAULT_PENDING_LIMITS, type PendingLimits } from './limits.js'
 import { PipeliningThrottle } from './pipelining-throttle.js'

@@ -1,5 +1,5 @@
-import type { PublicKey } from '../consensus/types.js'
-import { TimeShare } from '../rates/time-share.js'
+import { TimeShare } from '../base/rates/time-share.js'
+import type { PublicKey } from '../model/index.js'
 
 /** A user counts as a sender for this many ledgers after their last input. */
 const REMEMBERED_LEDGERS = 64

@@ -1,7 +1,7 @@
 import { createServer, type Server as HttpServer, type IncomingMessage, type RequestListener } from 'node:http'
 import { createServer as createTlsServer, type Server as TlsServer } from 'node:https'
 import { type AddressInfo, createServer as createTcpServer, type Server, type Socket } from 'node:net'
-import { messageOf } from '../thrown.js'
+import { messageOf } from '../base/thrown.js'
 
 export interface TlsFiles {
   /** PEM. */

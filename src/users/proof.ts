@@ -1,5 +1,5 @@
-import type { Hash, PublicKey, UserProof } from '../consensus/types.js'
 import { isPublicKey, PUBLIC_KEY_BYTES, SIGNATURE_BYTES, taggedHash, verifySignature } from '../crypto/index.js'
+import type { Hash, PublicKey, UserProof } from '../model/index.js'
 
 const CHALLENGE_DOMAIN = 'hp-p2p/user-challenge/1'
 const INPUT_DOMAIN = 'hp-p2p/input/1'

@@ -1,4 +1,4 @@
-import type { PublicKey } from '../consensus/types.js'
+import type { PublicKey } from '../model/index.js'
 
 /**
  * - `off`: this node serves no reads.

@@ -1,4 +1,4 @@
-import type { ProposalUser, PublicKey } from '../consensus/types.js'
+import type { ProposalUser, PublicKey } from '../model/index.js'
 import type { Connection } from './connection.js'
 
 /** Which connections belong to which user; gives the sorted user list of the next proposal. */

@@ -1,4 +1,4 @@
-import type { ProposalUser, PublicKey } from '../consensus/types.js'
+import type { ProposalUser, PublicKey } from '../model/index.js'
 
 /** Idle users who connect or leave change the list at most this often. */
 const REFRESH_MS = 1000

@@ -1,5 +1,5 @@
 import type { Logger } from 'pino'
-import type { Hash, InputSignature, ProposalUser, PublicKey } from '../consensus/types.js'
+import type { Hash, InputSignature, ProposalUser, PublicKey } from '../model/index.js'
 import type { UserLimits } from './limits.js'
 import type { TlsFiles } from './port.js'
 import type { InputHandler, UserProtocol } from './user-protocol.js'

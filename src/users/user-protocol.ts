@@ -1,4 +1,4 @@
-import type { PublicKey, UserProof } from '../consensus/types.js'
+import type { PublicKey, UserProof } from '../model/index.js'
 
 /** Where an input comes from. */
 export interface InputSource {

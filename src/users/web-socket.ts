@@ -1,5 +1,5 @@
 import { WebSocket } from 'ws'
-import { internalsOf } from '../internals.js'
+import { internalsOf } from '../base/internals.js'
 import { CloseCode } from './close-codes.js'
 import { fragmentsMax } from './limits.js'
 

@@ -1,6 +1,6 @@
 import { cpSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
-import { WIRE } from '../../src/consensus/wire.js'
+import { WIRE } from '../../src/model/wire.js'
 import { MAIN } from '../helpers/node-process.js'
 
 interface Change {

@@ -1,4 +1,4 @@
-import type { Ledger } from '../../src/consensus/types.js'
+import type { Ledger } from '../../src/model/index.js'
 import type { Manifest } from './manifest.js'
 import type { Heard, Sent } from './traffic.js'
 import { Violation } from './violation.js'

@@ -14,8 +14,8 @@ import {
   signPayload,
   voteBytes
 } from '../../src/codec/index.js'
-import type { Genesis, Hash, ProposalUser, VoteKind } from '../../src/consensus/types.js'
 import { type KeyPair, Signer } from '../../src/crypto/index.js'
+import type { Genesis, Hash, ProposalUser, VoteKind } from '../../src/model/index.js'
 
 /** Signs messages that an honest node would not send. */
 export class Forger {

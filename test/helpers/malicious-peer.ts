@@ -9,9 +9,9 @@ import {
   networkIdOf
 } from '../../src/codec/index.js'
 import { contractPaths, loadConfig } from '../../src/config/index.js'
-import type { Genesis } from '../../src/consensus/types.js'
 import { createKeyPair, type KeyPair } from '../../src/crypto/index.js'
 import { LedgerStore } from '../../src/ledger/index.js'
+import type { Genesis } from '../../src/model/index.js'
 import { createNetwork, type Network } from '../../src/network/index.js'
 import { describeNetwork } from '../../src/node/genesis.js'
 import { makeTempDir, onCleanup } from './cluster.js'

@@ -1,10 +1,10 @@
 import { randomBytes } from 'node:crypto'
 import type { Stream } from '@libp2p/interface'
-import type { PublicKey } from '../../src/consensus/types.js'
+import type { PublicKey } from '../../src/model/index.js'
 import { type NetworkOptions, PROTOCOL_VERSION } from '../../src/network/index.js'
 import { exchangeHello } from '../../src/network/peers/hello.js'
-import { Deadline } from '../../src/network/streams/deadline.js'
 import type { HelloInfo } from '../../src/network/types.js'
+import { Deadline } from '../../src/network/wire/deadline.js'
 
 const TIMEOUT_MS = 10_000
 

@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import { createProgram } from '../../src/cli/program.js'
+import { createProgram } from '../../src/cli/start/program.js'
 import * as client from '../../src/client/index.js'
 import * as nodeClient from '../../src/client/node.js'
 import { createConfigSchema } from '../../src/config/index.js'

@@ -24,7 +24,7 @@ import {
   type ExecutionOutcome,
   type SandboxOptions
 } from '../../src/contract/index.js'
-import type { BoundLibc } from '../../src/contract/libc.js'
+import type { BoundLibc } from '../../src/system/libc.js'
 import { useBundledScript } from '../helpers/bundled-script.js'
 import { Cluster, onCleanup } from '../helpers/cluster.js'
 import { MINIMAL_LIBC } from '../helpers/minimal-libc.js'

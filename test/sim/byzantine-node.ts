@@ -1,4 +1,5 @@
 import { configHashOf } from '../../src/codec/ledger.js'
+import { blake3Hex } from '../../src/crypto/index.js'
 import type {
   Attestation,
   Candidate,
@@ -9,8 +10,7 @@ import type {
   PublicKey,
   Vote,
   VoteSet
-} from '../../src/consensus/types.js'
-import { blake3Hex } from '../../src/crypto/index.js'
+} from '../../src/model/index.js'
 import type { ClosedLedger, Message, Peer } from './messages.js'
 import type { Random } from './random.js'
 import type { Scene } from './scene.js'

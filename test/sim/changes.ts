@@ -1,5 +1,5 @@
-import type { ConfigWish, ConsensusConfig, PublicKey } from '../../src/consensus/types.js'
 import { applyWishes, isFulfilled } from '../../src/consensus/wishes.js'
+import type { ConfigWish, ConsensusConfig, PublicKey } from '../../src/model/index.js'
 import { expectedQuorum } from './profile.js'
 import type { Random } from './random.js'
 

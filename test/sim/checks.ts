@@ -11,7 +11,7 @@ import type {
   Proposal,
   PublicKey,
   Vote
-} from '../../src/consensus/types.js'
+} from '../../src/model/index.js'
 import type { ClosedLedger, Signatures } from './messages.js'
 import { mayDropOutputs } from './own-outputs.js'
 import { expectedQuorum, type Profile } from './profile.js'

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { genesisLedger } from '../../src/codec/ledger.js'
 import { tipOf } from '../../src/consensus/close-ledger.js'
 import { Consensus } from '../../src/consensus/consensus.js'
-import type { Ledger, PublicKey, Vote } from '../../src/consensus/types.js'
+import type { Ledger, PublicKey, Vote } from '../../src/model/index.js'
 import { makeConfig, SIGNERS } from '../unit/ledger/chain.js'
 import { SIGNATURE } from './messages.js'
 

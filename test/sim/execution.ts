@@ -1,6 +1,6 @@
 import { configHashOf, EMPTY_OUTPUTS_ROOT } from '../../src/codec/ledger.js'
-import type { ExecutionResult, Ledger } from '../../src/consensus/types.js'
 import { blake3Hex } from '../../src/crypto/index.js'
+import type { ExecutionResult, Ledger } from '../../src/model/index.js'
 import { answersOwnWay } from './own-outputs.js'
 import type { World } from './world.js'
 

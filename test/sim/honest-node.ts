@@ -1,6 +1,8 @@
 import { LIMITS } from '../../src/codec/limits.js'
 import type { Consensus } from '../../src/consensus/consensus.js'
 import type { ConsensusEffect, ConsensusEvent, Journaled, Lock } from '../../src/consensus/events.js'
+import { isFulfilled } from '../../src/consensus/wishes.js'
+import { blake3Hex } from '../../src/crypto/index.js'
 import type {
   Candidate,
   ConfigWish,
@@ -10,9 +12,7 @@ import type {
   ProposalUser,
   PublicKey,
   Vote
-} from '../../src/consensus/types.js'
-import { isFulfilled } from '../../src/consensus/wishes.js'
-import { blake3Hex } from '../../src/crypto/index.js'
+} from '../../src/model/index.js'
 import { execute } from './execution.js'
 import { idOf } from './ids.js'
 import { type ClosedLedger, type Message, type Peer, SIGNATURE } from './messages.js'

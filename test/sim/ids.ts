@@ -1,6 +1,6 @@
-import { BoundedMap } from '../../src/collections/index.js'
-import type { Hash } from '../../src/consensus/types.js'
+import { BoundedMap } from '../../src/base/collections/index.js'
 import { blake3Hex } from '../../src/crypto/index.js'
+import type { Hash } from '../../src/model/index.js'
 
 const known = new BoundedMap<string, Hash>(20_000)
 

@@ -8,7 +8,7 @@ import type {
   PublicKey,
   Vote,
   VoteKind
-} from '../../src/consensus/types.js'
+} from '../../src/model/index.js'
 
 export type Message =
   | { type: 'proposal'; proposal: Proposal }

@@ -1,5 +1,5 @@
-import type { ConfigWish, ConsensusConfig } from '../../src/consensus/types.js'
 import { applyWishes } from '../../src/consensus/wishes.js'
+import type { ConfigWish, ConsensusConfig } from '../../src/model/index.js'
 import type { Changes } from './changes.js'
 import type { Random } from './random.js'
 

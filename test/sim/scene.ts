@@ -7,7 +7,7 @@ import type {
   ProposalInput,
   ProposalUser,
   Vote
-} from '../../src/consensus/types.js'
+} from '../../src/model/index.js'
 import type { Clock } from './clock.js'
 import type { ClosedLedger, Message } from './messages.js'
 import type { Random } from './random.js'

@@ -15,7 +15,7 @@ const aside = mutantIn('test/unit/set-aside.test.ts')
 export const STORAGE_MUTANTS: UnitMutant[] = [
   mutantIn('test/unit/node/wire-upgrade.test.ts')(
     'update: the wish of another validator is handed to an old observer',
-    'node/operator/wire-upgrade.ts',
+    'node/governance/wire-upgrade.ts',
     'this.#heardSeq === null ? 0 : WIRE.upgrades',
     '0'
   ),
@@ -28,7 +28,7 @@ export const STORAGE_MUTANTS: UnitMutant[] = [
   ),
   format(
     'format: the mark is not synced',
-    'ledger/db.ts',
+    'ledger/leveldb/db.ts',
     '[added, ...ops], { sync: true }',
     '[added, ...ops], options'
   ),
@@ -59,24 +59,37 @@ export const STORAGE_MUTANTS: UnitMutant[] = [
   ),
   aside('aside: damaged outputs are overwritten', 'ledger/executions.ts', 'this.#db, ops, `', 'this.#db, [], `'),
   aside('aside: an execution record is overwritten', 'ledger/executions.ts', '[putOp(seq, record)], `', '[], `'),
-  aside('aside: unreadable wishes are overwritten', 'node/operator/wishes.ts', 'await store.setAsideMeta?.(name)'),
+  aside('aside: unreadable wishes are overwritten', 'node/governance/wishes.ts', 'await store.setAsideMeta?.(name)'),
   aside('aside: the genesis file is overwritten', 'ledger/genesis-file.ts', 'await exists(path)', 'false'),
-  aside('aside: LevelDB deletes a damaged log', 'ledger/db.ts', 'await keepDamagedLogs(path)'),
-  aside('aside: a damaged table is emptied in place', 'ledger/table-files.ts', 'await copyToLost(path, name)'),
+  aside('aside: LevelDB deletes a damaged log', 'ledger/leveldb/db.ts', 'await keepDamagedLogs(path)'),
+  aside(
+    'aside: a damaged table is emptied in place',
+    'ledger/leveldb/sstable-repair.ts',
+    'await copyToLost(path, name)'
+  ),
   mutantIn('test/unit/node/deploy/programs.test.ts')(
     'aside: a damaged program is deleted',
     'node/deploy/store.ts',
     "this.#aside.move('program',",
     'removeAll('
   ),
-  aside('aside: the end of the journal is dropped', 'node/consensus/journal.ts', 'length < bytes.length', 'false'),
+  aside('aside: the end of the journal is dropped', 'node/driver/journal.ts', 'length < bytes.length', 'false'),
   aside(
     'aside: a damaged peer store is destroyed',
     'network/peers/database.ts',
     "new SetAside(path, log).move('peers', path, why)",
     'ClassicLevel.destroy(path)'
   ),
-  aside('aside: the state’s journal is overwritten', 'state/snapshot.ts', 'found === undefined && ', 'false && '),
-  aside('aside: the state’s journal is cut', 'state/snapshot.ts', 'journal.hasUnreadableRest', 'false'),
-  aside('aside: an unreadable file of the state is deleted', 'state/scanner.ts', 'this.#options.onUnreadable?.(rel)')
+  aside(
+    'aside: the state’s journal is overwritten',
+    'state/snapshot/snapshot.ts',
+    'found === undefined && ',
+    'false && '
+  ),
+  aside('aside: the state’s journal is cut', 'state/snapshot/snapshot.ts', 'journal.hasUnreadableRest', 'false'),
+  aside(
+    'aside: an unreadable file of the state is deleted',
+    'state/scan/scanner.ts',
+    'this.#options.onUnreadable?.(rel)'
+  )
 ]

@@ -59,14 +59,14 @@ export const TRUST_MUTANTS: UnitMutant[] = [
   },
   {
     name: 'trust: a recovery is written under another hash',
-    replacements: [{ file: 'node/operator/recover.ts', from: '!accepted.includes(ledger.hash)', to: 'false' }],
+    replacements: [{ file: 'node/operator/offline/recover.ts', from: '!accepted.includes(ledger.hash)', to: 'false' }],
     test: RECOVER
   },
   {
     name: 'trust: a repeated command recovers twice',
     replacements: [
       {
-        file: 'node/operator/recover.ts',
+        file: 'node/operator/offline/recover.ts',
         from: 'if (last === undefined) return null',
         to: 'if (last === undefined || last.seq > 0) return null'
       }
@@ -77,7 +77,7 @@ export const TRUST_MUTANTS: UnitMutant[] = [
     name: 'trust: a recovery drops the last execution',
     replacements: [
       {
-        file: 'node/operator/recovery-plan.ts',
+        file: 'node/operator/offline/recovery-plan.ts',
         from: 'return result ?? (',
         to: 'return skippedRun(ledger).result ?? ('
       }
@@ -86,13 +86,13 @@ export const TRUST_MUTANTS: UnitMutant[] = [
   },
   {
     name: 'trust: a recovery ignores a newer journal',
-    replacements: [{ file: 'node/operator/recovery-plan.ts', from: 'newestSeq > seq + 1', to: 'false' }],
+    replacements: [{ file: 'node/operator/offline/recovery-plan.ts', from: 'newestSeq > seq + 1', to: 'false' }],
     test: RECOVER
   },
   {
     name: 'trust: ledgers that hold the recovery are discarded',
     replacements: [
-      { file: 'node/operator/recover.ts', from: ' && accepted.some((hash) => !held.includes(hash))', to: '' }
+      { file: 'node/operator/offline/recover.ts', from: ' && accepted.some((hash) => !held.includes(hash))', to: '' }
     ],
     test: RECOVER
   },

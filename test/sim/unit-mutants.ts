@@ -33,7 +33,7 @@ export const UNIT_MUTANTS: UnitMutant[] = [
   },
   {
     name: 'signed input taken before all validators can read it',
-    replacements: [{ file: 'consensus/wire-needs.ts', from: '? WIRE.signedInputs :', to: '? WIRE.oldest :' }],
+    replacements: [{ file: 'model/wire-needs.ts', from: '? WIRE.signedInputs :', to: '? WIRE.oldest :' }],
     test: 'test/unit/node/signed-inputs.test.ts'
   },
   {
@@ -83,12 +83,12 @@ export const UNIT_MUTANTS: UnitMutant[] = [
   },
   {
     name: 'pledge not read back',
-    replacements: [{ file: 'node/consensus/journaled.ts', from: 'if (isPledge(record.lock)) lock = newLock', to: '' }],
+    replacements: [{ file: 'node/driver/journaled.ts', from: 'if (isPledge(record.lock)) lock = newLock', to: '' }],
     test: 'test/unit/node/journaled.test.ts'
   },
   {
     name: 'a hidden pledge is voted against',
-    replacements: [{ file: 'node/consensus/journaled.ts', from: '(hasPledged || ', to: '(' }],
+    replacements: [{ file: 'node/driver/journaled.ts', from: '(hasPledged || ', to: '(' }],
     test: 'test/unit/node/journaled.test.ts'
   },
   {
@@ -98,17 +98,17 @@ export const UNIT_MUTANTS: UnitMutant[] = [
   },
   {
     name: 'signature of a proposed input not checked',
-    replacements: [{ file: 'node/consensus/proposal-pool.ts', from: 'await this.#proofs.checkInputs(inputs)', to: '' }],
+    replacements: [{ file: 'node/driver/proposal-pool.ts', from: 'await this.#proofs.checkInputs(inputs)', to: '' }],
     test: 'test/unit/node/signed-inputs.test.ts'
   },
   {
     name: 'signature of a forwarded input not checked',
-    replacements: [{ file: 'node/consensus/batches.ts', from: 'await this.#proofs.checkInputs(inputs)', to: '' }],
+    replacements: [{ file: 'node/driver/batches.ts', from: 'await this.#proofs.checkInputs(inputs)', to: '' }],
     test: 'test/unit/node/signed-inputs.test.ts'
   },
   {
     name: 'a known signature passes for any content',
-    replacements: [{ file: 'node/consensus/user-proofs.ts', from: ' + blake3Hex(input.content)', to: '' }],
+    replacements: [{ file: 'node/driver/user-proofs.ts', from: ' + blake3Hex(input.content)', to: '' }],
     test: 'test/unit/node/signed-inputs.test.ts'
   },
   {
@@ -133,14 +133,14 @@ export const UNIT_MUTANTS: UnitMutant[] = [
   },
   {
     name: 'attestation not journaled',
-    replacements: [{ file: 'node/consensus/own-messages.ts', from: 'journal.add({ attestation: payload })', to: '' }],
+    replacements: [{ file: 'node/driver/own-messages.ts', from: 'journal.add({ attestation: payload })', to: '' }],
     test: 'test/unit/node/consensus-driver.test.ts'
   },
   {
     name: 'signature of an attestation not checked',
     replacements: [
       {
-        file: 'node/consensus/gossip-intake.ts',
+        file: 'node/driver/gossip-intake.ts',
         from: '!isSignatureValid(SIGNING_DOMAINS.attestation, signed)',
         to: 'false'
       }
@@ -150,13 +150,13 @@ export const UNIT_MUTANTS: UnitMutant[] = [
   {
     name: 'relayed attestation trusted like a direct one',
     replacements: [
-      { file: 'node/consensus/gossip-intake.ts', from: 'isUnchecked = from === validator &&', to: 'isUnchecked =' }
+      { file: 'node/driver/gossip-intake.ts', from: 'isUnchecked = from === validator &&', to: 'isUnchecked =' }
     ],
     test: 'test/unit/node/gossip-intake.test.ts'
   },
   {
     name: 'unchecked attestation passed on',
-    replacements: [{ file: 'node/consensus/gossip-intake.ts', from: 'return isUnchecked ||', to: 'return' }],
+    replacements: [{ file: 'node/driver/gossip-intake.ts', from: 'return isUnchecked ||', to: 'return' }],
     test: 'test/unit/node/gossip-intake.test.ts'
   },
   {
@@ -176,28 +176,30 @@ export const UNIT_MUTANTS: UnitMutant[] = [
   },
   {
     name: 'a change at the time of day of the one before it, which came twice, not seen',
-    replacements: [{ file: 'state/scanner.ts', from: 'putBackToMs !== undefined && ', to: 'putBackToMs === 0 && ' }],
+    replacements: [
+      { file: 'state/scan/scanner.ts', from: 'putBackToMs !== undefined && ', to: 'putBackToMs === 0 && ' }
+    ],
     test: 'test/unit/state/clock.test.ts'
   },
   {
     name: 'a file that is mapped for writing gets a watch',
-    replacements: [{ file: 'state/dir-watch.ts', from: 'hasNoWriter(fd) && ', to: '' }],
+    replacements: [{ file: 'state/scan/dir-watch.ts', from: 'hasNoWriter(fd) && ', to: '' }],
     test: 'test/unit/state/watcher.test.ts'
   },
   {
     name: 'a file keeps its watch when it is opened',
-    replacements: [{ file: 'state/dir-watch.ts', from: 'IN.OPEN | ', to: '' }],
+    replacements: [{ file: 'state/scan/dir-watch.ts', from: 'IN.OPEN | ', to: '' }],
     test: 'test/unit/state/watcher.test.ts'
   },
   {
     name: 'a file keeps its watch when it gets a hard link',
-    replacements: [{ file: 'state/dir-watch.ts', from: 'IN.ATTRIB | IN.ONESHOT', to: 'IN.ONESHOT' }],
+    replacements: [{ file: 'state/scan/dir-watch.ts', from: 'IN.ATTRIB | IN.ONESHOT', to: 'IN.ONESHOT' }],
     test: 'test/unit/state/watcher.test.ts'
   },
   {
     name: 'a write just before the watch of a file is missed',
     replacements: [
-      { file: 'state/dir-watch.ts', from: ' && hasSameStat(file, fs.fstatSync(fd, { bigint: true }))', to: '' }
+      { file: 'state/scan/dir-watch.ts', from: ' && hasSameStat(file, fs.fstatSync(fd, { bigint: true }))', to: '' }
     ],
     test: 'test/unit/state/watcher.test.ts'
   },
@@ -205,7 +207,7 @@ export const UNIT_MUTANTS: UnitMutant[] = [
     name: 'write log: a second writer is overlooked',
     replacements: [
       {
-        file: 'state/followed-file.ts',
+        file: 'state/scan/followed-file.ts',
         from: 'writers?.modified === Math.min(1, written.length)',
         to: 'writers !== undefined'
       }
@@ -215,28 +217,28 @@ export const UNIT_MUTANTS: UnitMutant[] = [
   {
     name: 'write log: a mapping of another process is overlooked',
     replacements: [
-      { file: 'state/followed-file.ts', from: ' && writers.closed <= Math.min(1, logged.length)', to: '' }
+      { file: 'state/scan/followed-file.ts', from: ' && writers.closed <= Math.min(1, logged.length)', to: '' }
     ],
     test: 'test/unit/state/write-log.test.ts'
   },
   {
     name: 'write log: a writer that is still there is overlooked',
-    replacements: [{ file: 'state/followed-file.ts', from: '= hasNoWriter(fd)', to: '= true' }],
+    replacements: [{ file: 'state/scan/followed-file.ts', from: '= hasNoWriter(fd)', to: '= true' }],
     test: 'test/unit/state/write-log.test.ts'
   },
   {
     name: 'write log: a writer during the scan is overlooked',
-    replacements: [{ file: 'state/followed-file.ts', from: ' || late.modified + late.closed > 0', to: '' }],
+    replacements: [{ file: 'state/scan/followed-file.ts', from: ' || late.modified + late.closed > 0', to: '' }],
     test: 'test/unit/state/write-log.test.ts'
   },
   {
     name: 'write log: a writer during a rollback is overlooked',
-    replacements: [{ file: 'state/followed-file.ts', from: 'isOnlyWriter && ', to: '' }],
+    replacements: [{ file: 'state/scan/followed-file.ts', from: 'isOnlyWriter && ', to: '' }],
     test: 'test/unit/state/write-log.test.ts'
   },
   {
     name: 'write log: a hole at the old end is not hashed',
-    replacements: [{ file: 'state/hash-file.ts', from: '[...written, ...resized]', to: 'written' }],
+    replacements: [{ file: 'state/scan/hash-file.ts', from: '[...written, ...resized]', to: 'written' }],
     test: 'test/unit/state/write-log.test.ts'
   },
   {
@@ -246,29 +248,35 @@ export const UNIT_MUTANTS: UnitMutant[] = [
   },
   {
     name: 'an overflow of the inotify queue is ignored',
-    replacements: [{ file: 'state/inotify.ts', from: 'if (mask & IN.Q_OVERFLOW) return false', to: '' }],
+    replacements: [{ file: 'system/inotify.ts', from: 'if (mask & IN.Q_OVERFLOW) return false', to: '' }],
     test: 'test/unit/state/watcher.test.ts'
   },
   {
     name: 'watches outlast the replacement of a parent of the state',
-    replacements: [{ file: 'state/watcher.ts', from: ' || identify(this.#dir) !== this.#identity', to: '' }],
+    replacements: [{ file: 'state/scan/watcher.ts', from: ' || identify(this.#dir) !== this.#identity', to: '' }],
     test: 'test/unit/state/watcher.test.ts'
   },
   {
     name: 'a damaged ledger store is not mended at the next opening',
-    replacements: [{ file: 'ledger/db.ts', from: 'return isLost || names.includes(UNMERGED)', to: 'return isLost' }],
+    replacements: [
+      { file: 'ledger/leveldb/db.ts', from: 'return isLost || names.includes(UNMERGED)', to: 'return isLost' }
+    ],
     test: 'test/unit/ledger/tamper.test.ts'
   },
   {
     name: 'garbage in a table of the ledger store ends the process at each start',
     replacements: [
-      { file: 'ledger/early-ends.ts', from: 'return ends >= EARLY_ENDS && (await', to: 'return false && (await' }
+      {
+        file: 'ledger/leveldb/early-ends.ts',
+        from: 'return ends >= EARLY_ENDS && (await',
+        to: 'return false && (await'
+      }
     ],
     test: 'test/unit/ledger/tamper.test.ts'
   },
   {
     name: 'votes on a ledger that all have lost bind on the one in its place',
-    replacements: [{ file: 'node/consensus/journaled.ts', from: 'return !isOther', to: 'return true' }],
+    replacements: [{ file: 'node/driver/journaled.ts', from: 'return !isOther', to: 'return true' }],
     test: 'test/unit/node/journaled.test.ts'
   },
   {
@@ -303,7 +311,7 @@ export const UNIT_MUTANTS: UnitMutant[] = [
     name: 'one validator alone closes ledgers again that it has lost',
     replacements: [
       {
-        file: 'node/consensus/journaled.ts',
+        file: 'node/driver/journaled.ts',
         from: "cause: 'ledgers-lost'",
         to: "cause: 'parent-replaced'"
       }
@@ -359,7 +367,7 @@ export const UNIT_MUTANTS: UnitMutant[] = [
     name: 'said before it is in the journal',
     replacements: [
       {
-        file: 'node/consensus/consensus-driver.ts',
+        file: 'node/driver/consensus-driver.ts',
         from: 'await this.#options.journal.flush()\n    for (',
         to: 'for ('
       }
@@ -369,25 +377,25 @@ export const UNIT_MUTANTS: UnitMutant[] = [
   {
     name: 'lock not written into the journal',
     replacements: [
-      { file: 'node/consensus/own-messages.ts', from: 'if (lock !== null) addLock', to: 'if (false) addLock' }
+      { file: 'node/driver/own-messages.ts', from: 'if (lock !== null) addLock', to: 'if (false) addLock' }
     ],
     test: 'test/sim/driver.test.ts'
   },
   {
     name: 'lock not read back from the journal',
-    replacements: [{ file: 'node/consensus/journaled.ts', from: 'newLock = readLock(', to: 'void readLock(' }],
+    replacements: [{ file: 'node/driver/journaled.ts', from: 'newLock = readLock(', to: 'void readLock(' }],
     test: 'test/sim/driver.test.ts'
   },
   {
     name: 'journal begun anew without the lists that its proposals name',
-    replacements: [{ file: 'node/consensus/journal.ts', from: 'this.#parts.clear()', to: '' }],
+    replacements: [{ file: 'node/driver/journal.ts', from: 'this.#parts.clear()', to: '' }],
     test: 'test/unit/node/journaled.test.ts'
   },
   {
     name: 'missing list of a proposal in the journal taken for an empty one',
     replacements: [
       {
-        file: 'node/consensus/journaled.ts',
+        file: 'node/driver/journaled.ts',
         from: 'const part = parts.get(name)',
         to: 'const part = parts.get(name) ?? new Uint8Array(0)'
       }
@@ -398,7 +406,7 @@ export const UNIT_MUTANTS: UnitMutant[] = [
     name: 'another list of the journal taken for the one that a proposal names',
     replacements: [
       {
-        file: 'node/consensus/journaled.ts',
+        file: 'node/driver/journaled.ts',
         from: 'const part = parts.get(name)',
         to: 'const part = [...parts.values()][0]'
       }
@@ -407,19 +415,19 @@ export const UNIT_MUTANTS: UnitMutant[] = [
   },
   {
     name: 'lists that have not changed written into the journal again',
-    replacements: [{ file: 'node/consensus/journal.ts', from: 'if (this.#parts.has(name)) return', to: '' }],
+    replacements: [{ file: 'node/driver/journal.ts', from: 'if (this.#parts.has(name)) return', to: '' }],
     test: 'test/unit/node/consensus-driver.test.ts'
   },
   {
     name: 'journal drops its last record',
-    replacements: [{ file: 'node/consensus/journal.ts', from: 'records.slice(1)', to: 'records.slice(1, -1)' }],
+    replacements: [{ file: 'node/driver/journal.ts', from: 'records.slice(1)', to: 'records.slice(1, -1)' }],
     test: 'test/unit/node/journal.test.ts'
   },
   {
     name: 'journal not synced',
     replacements: [
       {
-        file: 'node/consensus/journal.ts',
+        file: 'node/driver/journal.ts',
         from: 'await this.#file.sync()\n    this.#length += bytes',
         to: 'this.#length += bytes'
       }
@@ -428,35 +436,35 @@ export const UNIT_MUTANTS: UnitMutant[] = [
   },
   {
     name: 'damage in the middle of the journal passed over',
-    replacements: [
-      { file: 'node/consensus/journal-format.ts', from: 'if (!isTorn(', to: 'if (length < 0 && !isTorn(' }
-    ],
+    replacements: [{ file: 'node/driver/journal-format.ts', from: 'if (!isTorn(', to: 'if (length < 0 && !isTorn(' }],
     test: 'test/unit/node/journal.test.ts'
   },
   {
     name: 'torn write taken for damage',
     replacements: [
-      { file: 'node/consensus/journal-format.ts', from: 'next < 0 || hasHole(buffer, offset, next)', to: 'next < 0' }
+      { file: 'node/driver/journal-format.ts', from: 'next < 0 || hasHole(buffer, offset, next)', to: 'next < 0' }
     ],
     test: 'test/unit/node/journal.test.ts'
   },
   {
     name: 'damage in the last write taken for a torn one',
     replacements: [
-      { file: 'node/consensus/journal-format.ts', from: 'next < 0 || hasHole(buffer, offset, next)', to: 'true' }
+      { file: 'node/driver/journal-format.ts', from: 'next < 0 || hasHole(buffer, offset, next)', to: 'true' }
     ],
     test: 'test/unit/node/journal.test.ts'
   },
   {
     name: 'journal of the state not written anew when it is read back',
-    replacements: [{ file: 'state/journal.ts', from: 'if (journal.size > 0) await journal.#writeAgain()', to: '' }],
+    replacements: [
+      { file: 'state/snapshot/journal.ts', from: 'if (journal.size > 0) await journal.#writeAgain()', to: '' }
+    ],
     test: 'test/unit/state/journal.test.ts'
   },
   {
     name: 'journal of another key used',
     replacements: [
       {
-        file: 'node/consensus/journal-format.ts',
+        file: 'node/driver/journal-format.ts',
         from: "if (Buffer.from(owner.key).toString('hex') !== key)",
         to: 'if (key === null)'
       }
@@ -467,7 +475,7 @@ export const UNIT_MUTANTS: UnitMutant[] = [
     name: 'what is heard again from a later ledger says nothing',
     replacements: [
       {
-        file: 'node/consensus/gossip-intake.ts',
+        file: 'node/driver/gossip-intake.ts',
         from: 'if (seq > this.#options.core.seq) this.#options.onBehind(seq, validator)',
         to: 'void seq, validator'
       }
@@ -517,7 +525,7 @@ export const UNIT_MUTANTS: UnitMutant[] = [
     name: 'a journal of the state that cannot be synced passes for one that is lost',
     replacements: [
       {
-        file: 'state/journal.ts',
+        file: 'state/snapshot/journal.ts',
         from: "throw toStateError(error, 'opening the journal of the state')",
         to: 'if (isUnreadable(error)) return undefined\n      throw error'
       }
@@ -594,7 +602,7 @@ export const UNIT_MUTANTS: UnitMutant[] = [
   {
     name: 'users taken without their proof',
     replacements: [
-      { file: 'node/consensus/proposal-pool.ts', from: 'await this.#proofs.check(validator, users)\n', to: '' }
+      { file: 'node/driver/proposal-pool.ts', from: 'await this.#proofs.check(validator, users)\n', to: '' }
     ],
     test: 'test/unit/node/proposal-pool.test.ts'
   },
@@ -656,7 +664,7 @@ export const UNIT_MUTANTS: UnitMutant[] = [
     name: 'a direct write overtakes the bytes that wait',
     replacements: [
       {
-        file: 'network/repairs/socket-shortcuts.ts',
+        file: 'network/patches/socket-shortcuts.ts',
         from: ' || socket.writableLength > 0 || socket.writableCorked > 0',
         to: ''
       }
@@ -671,19 +679,19 @@ export const UNIT_MUTANTS: UnitMutant[] = [
   {
     name: 'a proposal is repeated to a new peer before it is in the journal',
     replacements: [
-      { file: 'node/consensus/consensus-driver.ts', from: 'while (this.#working) await this.#settled()', to: '' }
+      { file: 'node/driver/consensus-driver.ts', from: 'while (this.#working) await this.#settled()', to: '' }
     ],
     test: 'test/unit/node/consensus-driver.test.ts'
   },
   {
     name: 'an attestation is deferred for validators with users',
-    replacements: [{ file: 'node/consensus/proposal-pool.ts', from: 'proposal?.users.length === 0', to: 'proposal' }],
+    replacements: [{ file: 'node/driver/proposal-pool.ts', from: 'proposal?.users.length === 0', to: 'proposal' }],
     test: 'test/unit/node/consensus-driver.test.ts'
   },
   {
     name: 'a validator with users defers its attestation',
     replacements: [
-      { file: 'node/consensus/consensus-driver.ts', from: "'attestation' && this.isDeferring", to: "'attestation'" }
+      { file: 'node/driver/consensus-driver.ts', from: "'attestation' && this.isDeferring", to: "'attestation'" }
     ],
     test: 'test/unit/node/consensus-driver.test.ts'
   },

@@ -4,7 +4,7 @@ import { type closeLedger, type LedgerTip, tipOf } from '../../src/consensus/clo
 import type { Consensus } from '../../src/consensus/consensus.js'
 import { DEFAULT_TIMEOUTS } from '../../src/consensus/events.js'
 import { timeoutsFor } from '../../src/consensus/tempo.js'
-import type { ConfigWish, ConsensusConfig, Ledger, ProposalInput, PublicKey } from '../../src/consensus/types.js'
+import type { ConfigWish, ConsensusConfig, Ledger, ProposalInput, PublicKey } from '../../src/model/index.js'
 import { ByzantineNode } from './byzantine-node.js'
 import { Changes } from './changes.js'
 import { Checks, Violation, type ViolationKind } from './checks.js'

@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest'
-import { internalsOf } from '../../src/internals.js'
-import { withInternals } from '../../src/network/repairs/gossipsub.js'
-import { releaseReservations } from '../../src/network/repairs/relay.js'
-import { addBackpressure } from '../../src/network/repairs/relay-backpressure.js'
-import { repairedYamux } from '../../src/network/repairs/yamux.js'
+import { internalsOf } from '../../src/base/internals.js'
+import { withInternals } from '../../src/network/gossip/gossipsub.js'
+import { releaseReservations } from '../../src/network/patches/relay.js'
+import { addBackpressure } from '../../src/network/patches/relay-backpressure.js'
+import { repairedYamux } from '../../src/network/patches/yamux.js'
 import { MemoryStream } from '../helpers/memory-stream.js'
 
 describe('a library without what is mended in it', () => {

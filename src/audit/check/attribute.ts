@@ -1,6 +1,6 @@
 /** Finds the causes of a difference by experiment: each trial changes one thing about the first world. */
-import type { Cause } from '../compare/causes.js'
-import { type Comparison, compareResults, type Difference } from '../compare/compare.js'
+import type { Cause } from '../../compare/causes.js'
+import { type Comparison, compareResults, type Difference } from '../../compare/compare.js'
 import type { ScratchRun } from '../scratch-node.js'
 import type { Lab } from './lab.js'
 import type { Step } from './scenario.js'

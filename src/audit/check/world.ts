@@ -1,4 +1,4 @@
-import type { Cause } from '../compare/causes.js'
+import type { Cause } from '../../compare/causes.js'
 
 /** Everything around a contract that may differ between two nodes. */
 export interface World {

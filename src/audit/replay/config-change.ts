@@ -1,6 +1,6 @@
-import type { ConsensusConfig } from '../../consensus/types.js'
+import { escapeText } from '../../compare/compare.js'
 import { patchOf, settingsOf } from '../../contract/hotpocket/patch.js'
-import { escapeText } from '../compare/compare.js'
+import type { ConsensusConfig } from '../../model/index.js'
 
 const SHOWN_MAX = 8
 

@@ -1,14 +1,14 @@
 import { constants } from 'node:fs'
 import { cp, lstat, mkdir, realpath } from 'node:fs/promises'
 import { join } from 'node:path'
+import { errorCodeOf } from '../../base/thrown.js'
 import { contractPaths, type NodeConfig } from '../../config/index.js'
-import type { Hash } from '../../consensus/types.js'
 import { listOwnFiles } from '../../contract/run/own-files.js'
 import type { Intercept } from '../../contract/start/types.js'
+import type { Hash } from '../../model/index.js'
 import { findProgram } from '../../node/deploy/store.js'
-import { removeTree } from '../../state/files.js'
+import { removeTree } from '../../state/disk/files.js'
 import { hashState, StateError } from '../../state/index.js'
-import { errorCodeOf } from '../../thrown.js'
 import { ScratchNode } from '../scratch-node.js'
 
 /** A copy of a contract directory, whose state and program can be set back. It never writes to the original. */

@@ -1,10 +1,10 @@
 import { spawn } from 'node:child_process'
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
+import { shellWord } from '../../base/shell-word.js'
 import type { Exit } from '../../contract/process/start.js'
 import type { Intercept, RunningContract, StartSpec } from '../../contract/start/types.js'
 import { readWhole } from '../../contract/temp-files.js'
-import { shellWord } from '../../shell-word.js'
 
 const STANDARD_STREAMS = 3
 /** A debugger is not held to the contract's limits. */

@@ -5,7 +5,7 @@ import { ArchiveReader } from '../../backup/archive.js'
 import { FrameQueue, LedgerFrames, ledgerFrameBytes } from '../../backup/ledger-frames.js'
 import { EMPTY_OUTPUTS_ROOT } from '../../codec/index.js'
 import { contractPaths, readRecoveries } from '../../config/index.js'
-import type { AgreedResult, ConsensusConfig, Hash, Ledger, UserOutput } from '../../consensus/types.js'
+import type { AgreedResult, ConsensusConfig, Hash, Ledger, UserOutput } from '../../model/index.js'
 import { isSkipped } from '../../node/execution/run.js'
 
 /** The ledgers of a node, running or not. */

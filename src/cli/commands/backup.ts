@@ -2,12 +2,12 @@ import { resolve } from 'node:path'
 import type { Command } from 'commander'
 import { adminPost, withCommandLock } from '../../admin/index.js'
 import type { RestoreReport } from '../../backup/index.js'
-import { shellWord } from '../../shell-word.js'
-import { LONG_TASK_TIMEOUT_MS, runLongTask } from '../long-task.js'
-import { loadRekey } from '../new-key.js'
-import { loadBackup, orOffline } from '../node-api.js'
+import { shellWord } from '../../base/shell-word.js'
+import { LONG_TASK_TIMEOUT_MS, runLongTask } from '../operator/long-task.js'
+import { loadRekey } from '../operator/new-key.js'
+import { loadBackup, orOffline } from '../operator/node-api.js'
 import { type JsonOption, requireContractDir } from '../options.js'
-import { formatRange, printFields, printLine, printNote, printValue } from '../output.js'
+import { formatRange, printFields, printLine, printNote, printValue } from '../terminal/output.js'
 
 async function runBackup(dir: string, file: string, options: JsonOption & { keys: boolean }): Promise<void> {
   await requireContractDir(dir)

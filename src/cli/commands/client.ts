@@ -1,14 +1,14 @@
 import type { Command } from 'commander'
+import { errorCodeOf } from '../../base/thrown.js'
 import type { Message } from '../../client/frames.js'
 import { type HotPocketClient, HotPocketClientError, loadOrCreateKeyFile } from '../../client/node.js'
-import { errorCodeOf } from '../../thrown.js'
-import { connectUser } from '../connect.js'
 import { CliError, EXIT, usageError } from '../errors.js'
-import { openInteractiveSession, sendLines, sendOneByOne, showPlain } from '../lines.js'
+import { type RecoveryOption, recoveryOption } from '../operator/recovery-option.js'
 import { collect, seconds } from '../options.js'
-import { formatJson, printable, printLine, printNote } from '../output.js'
-import { type RecoveryOption, recoveryOption } from '../recovery-option.js'
-import { type Answer, answerOf, SESSION_NOTICES, UserSession } from '../session.js'
+import { openInteractiveSession, sendLines, sendOneByOne, showPlain } from '../terminal/lines.js'
+import { formatJson, printable, printLine, printNote } from '../terminal/output.js'
+import { connectUser } from '../user/connect.js'
+import { type Answer, answerOf, SESSION_NOTICES, UserSession } from '../user/session.js'
 
 interface ClientOptions extends RecoveryOption {
   key?: string

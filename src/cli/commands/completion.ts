@@ -1,5 +1,5 @@
 import { Argument, type Command, type Option } from 'commander'
-import { printLine } from '../output.js'
+import { printLine } from '../terminal/output.js'
 
 /** What may follow a command. Its path is its words, as in 'hp-p2p unl add'. */
 interface Level {

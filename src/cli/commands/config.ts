@@ -1,5 +1,6 @@
 import type { Command } from 'commander'
 import { adminRequest, type ConfigView } from '../../admin/index.js'
+import { formatCount } from '../../base/format.js'
 import {
   AGREED_KEYS,
   AGREED_NUMBERS,
@@ -9,15 +10,14 @@ import {
   parseConfigText,
   readConfigText
 } from '../../config/index.js'
-import type { ConfigNumber } from '../../consensus/types.js'
-import { wireOf } from '../../consensus/wire.js'
-import { formatCount } from '../../format.js'
-import { readSetWish } from '../config-names.js'
+import type { ConfigNumber } from '../../model/index.js'
+import { wireOf } from '../../model/wire.js'
 import { usageError } from '../errors.js'
+import { readSetWish } from '../operator/config-names.js'
+import { addWishOptions, describePending, type WishOptions, wishOn } from '../operator/wishes.js'
 import { type JsonOption, requireContractDir } from '../options.js'
-import { printLine, printValue } from '../output.js'
-import { formatTable } from '../table.js'
-import { addWishOptions, describePending, type WishOptions, wishOn } from '../wishes.js'
+import { printLine, printValue } from '../terminal/output.js'
+import { formatTable } from '../terminal/table.js'
 
 /** A setting that is local to this node. */
 interface LocalSetting {

@@ -9,7 +9,7 @@ import { AdminError, adminPost } from '../../admin/index.js'
 import { contractPaths } from '../../config/index.js'
 import { CliError } from '../errors.js'
 import { portNumber, requireContractDir } from '../options.js'
-import { printLine, printNote, printValue } from '../output.js'
+import { printLine, printNote, printValue } from '../terminal/output.js'
 
 /** Other users can read a command line, so the browser gets the link through a private file. */
 async function openBrowser(dir: string, url: URL): Promise<void> {

@@ -3,8 +3,8 @@ import { isContractDir } from '../../config/index.js'
 import { defaultDir } from '../default-dir.js'
 import type { DeployOptions } from '../deploy/deploy.js'
 import { usageError } from '../errors.js'
+import { addWaitOption } from '../operator/wishes.js'
 import { requireContractDir } from '../options.js'
-import { addWaitOption } from '../wishes.js'
 
 async function runDeploy(
   words: string[],

@@ -1,11 +1,11 @@
 import type { Command } from 'commander'
 import { adminRequest, type DoctorReport } from '../../admin/index.js'
-import { formatCount } from '../../format.js'
+import { formatCount } from '../../base/format.js'
 import { CliError } from '../errors.js'
-import { orOffline } from '../node-api.js'
+import { orOffline } from '../operator/node-api.js'
 import { type JsonOption, requireContractDir } from '../options.js'
-import { printable, printLine, printValue } from '../output.js'
-import { terminalWidth, wrapText } from '../terminal.js'
+import { printable, printLine, printValue } from '../terminal/output.js'
+import { terminalWidth, wrapText } from '../terminal/terminal.js'
 
 const TIMEOUT_MS = 60_000
 

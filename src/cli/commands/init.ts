@@ -1,14 +1,14 @@
 import { mkdir, readdir, writeFile } from 'node:fs/promises'
 import { basename, dirname, join, resolve } from 'node:path'
 import { type Command, Option } from 'commander'
+import { removeAll } from '../../base/files.js'
+import { PACKAGE_DIR } from '../../base/package.js'
+import { shellWord } from '../../base/shell-word.js'
+import { errorCodeOf } from '../../base/thrown.js'
 import { findInPath } from '../../config/index.js'
-import { removeAll } from '../../files.js'
-import { PACKAGE_DIR } from '../../package.js'
-import { shellWord } from '../../shell-word.js'
-import { errorCodeOf } from '../../thrown.js'
 import { CliError } from '../errors.js'
-import { printable, printLine, printNote, printValue } from '../output.js'
 import { renderProject, TEMPLATES, type TemplateName } from '../project/templates.js'
+import { printable, printLine, printNote, printValue } from '../terminal/output.js'
 
 interface InitOptions {
   template: TemplateName

@@ -1,13 +1,13 @@
 import { randomBytes } from 'node:crypto'
 import { type Command, InvalidArgumentError, Option } from 'commander'
 import { adminPost, adminRequest, type NodeStatus } from '../../admin/index.js'
+import { formatCount } from '../../base/format.js'
 import { readRecoveries } from '../../config/index.js'
-import { formatCount } from '../../format.js'
 import { CliError, usageError } from '../errors.js'
-import { ADDRESSES_MAX, formatInvitation, SEED_BYTES } from '../invitation-line.js'
-import { approveOn } from '../invitations.js'
+import { ADDRESSES_MAX, formatInvitation, SEED_BYTES } from '../operator/invitation-line.js'
+import { approveOn } from '../operator/invitations.js'
 import { collect, nodeAddress, requireContractDir } from '../options.js'
-import { formatTime, printLine, printNote, printValue } from '../output.js'
+import { formatTime, printLine, printNote, printValue } from '../terminal/output.js'
 
 interface InviteOptions {
   address?: string[]

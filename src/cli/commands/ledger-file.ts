@@ -1,14 +1,14 @@
 import { resolve } from 'node:path'
 import type { Command } from 'commander'
 import { adminPost, MAX_SEQ } from '../../admin/index.js'
-import { formatCount } from '../../format.js'
+import { formatCount } from '../../base/format.js'
 import type { Recovery } from '../../ledger/index.js'
 import { CliError } from '../errors.js'
-import { LONG_TASK_TIMEOUT_MS, runLongTask } from '../long-task.js'
-import { loadBackup, orOffline } from '../node-api.js'
+import { LONG_TASK_TIMEOUT_MS, runLongTask } from '../operator/long-task.js'
+import { loadBackup, orOffline } from '../operator/node-api.js'
+import type { RecoveryOption } from '../operator/recovery-option.js'
 import { type JsonOption, requireContractDir, wholeNumber } from '../options.js'
-import { formatRange, printFields, printLine, printNote, printValue } from '../output.js'
-import type { RecoveryOption } from '../recovery-option.js'
+import { formatRange, printFields, printLine, printNote, printValue } from '../terminal/output.js'
 
 interface ExportCommandOptions {
   from?: number

@@ -12,17 +12,17 @@ import {
   parseLedgerRef,
   type VerifyResult
 } from '../../admin/index.js'
+import { statOrNull } from '../../base/files.js'
+import { formatCount } from '../../base/format.js'
+import { shellWord } from '../../base/shell-word.js'
 import { isContractDir } from '../../config/index.js'
-import { statOrNull } from '../../files.js'
-import { formatCount } from '../../format.js'
-import { shellWord } from '../../shell-word.js'
 import { CliError, usageError } from '../errors.js'
-import { withProgress } from '../long-task.js'
-import { type OfflineLedgers, readLedger, readLedgers } from '../node-api.js'
+import { withProgress } from '../operator/long-task.js'
+import { type OfflineLedgers, readLedger, readLedgers } from '../operator/node-api.js'
+import { type RecoveryOption, recoveryOption } from '../operator/recovery-option.js'
 import { type JsonOption, wholeNumber } from '../options.js'
-import { formatFields, printLine, printNote, printValue } from '../output.js'
-import { type RecoveryOption, recoveryOption } from '../recovery-option.js'
-import { formatTable } from '../table.js'
+import { formatFields, printLine, printNote, printValue } from '../terminal/output.js'
+import { formatTable } from '../terminal/table.js'
 import {
   addLedgerFileCommands,
   noteUnconfirmed,

@@ -3,13 +3,13 @@ import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { type Command, Option } from 'commander'
 import { closedError } from '../../admin/index.js'
+import { errorCodeOf } from '../../base/thrown.js'
 import { contractPaths, LOG_LEVELS, type LogLevel, loadConfig } from '../../config/index.js'
 import { LOG_FILES, type LogEntry, LogReader, type LogSource, toLogEntry } from '../../logs/index.js'
-import { errorCodeOf } from '../../thrown.js'
 import { DEFAULT_READS } from '../../users/limits.js'
-import { formatLogEntry, hasColor } from '../log.js'
 import { requireContractDir, wholeNumber } from '../options.js'
-import { formatJson, printNote } from '../output.js'
+import { formatLogEntry, hasColor } from '../terminal/log.js'
+import { formatJson, printNote } from '../terminal/output.js'
 
 interface LogsOptions {
   follow?: boolean

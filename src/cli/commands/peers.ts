@@ -1,11 +1,11 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import type { Command } from 'commander'
 import { adminPost, adminRequest, MAX_BAN_S, MAX_PINGS, type PeerRow } from '../../admin/index.js'
-import { formatBytes } from '../../format.js'
+import { formatBytes } from '../../base/format.js'
 import { CliError } from '../errors.js'
 import { type JsonOption, nodeAddress, requireContractDir, seconds, wholeNumber } from '../options.js'
-import { formatJson, formatMs, formatTime, formatYesNo, printLine, printValue } from '../output.js'
-import { type Column, formatTable } from '../table.js'
+import { formatJson, formatMs, formatTime, formatYesNo, printLine, printValue } from '../terminal/output.js'
+import { type Column, formatTable } from '../terminal/table.js'
 
 /** Dialling an unresponsive address takes long. */
 const CONNECT_TIMEOUT_MS = 60_000

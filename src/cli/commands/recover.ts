@@ -1,15 +1,15 @@
 import { type Command, InvalidArgumentError, Option } from 'commander'
+import { shellWord } from '../../base/shell-word.js'
 import { LIMITS } from '../../codec/limits.js'
 import { loadConfig } from '../../config/index.js'
-import type { Hash, PublicKey } from '../../consensus/types.js'
 import { findKeyFault } from '../../crypto/index.js'
+import type { Hash, PublicKey } from '../../model/index.js'
 import type { RecoveryReport } from '../../node/index.js'
-import { shellWord } from '../../shell-word.js'
 import { usageError } from '../errors.js'
-import { loadNode } from '../node-api.js'
+import { loadNode } from '../operator/node-api.js'
+import { collectRecovery } from '../operator/recovery-option.js'
 import { requireContractDir } from '../options.js'
-import { formatFields, printLine, printNote, printValue } from '../output.js'
-import { collectRecovery } from '../recovery-option.js'
+import { formatFields, printLine, printNote, printValue } from '../terminal/output.js'
 
 interface RecoverOptions {
   unl?: PublicKey[]

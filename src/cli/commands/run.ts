@@ -1,15 +1,15 @@
 import { type Command, Option } from 'commander'
 import type { Logger } from 'pino'
 import { acquireNodeLock } from '../../admin/index.js'
+import { toError } from '../../base/thrown.js'
 import { checkPorts, ensureContractDirs, LOG_LEVELS, loadConfig, type NodeConfig } from '../../config/index.js'
 import type { RunningNode } from '../../node/index.js'
-import { toError } from '../../thrown.js'
 import { CliError } from '../errors.js'
-import { exitNow } from '../exit.js'
-import { createNodeLogger, LOG_FORMATS, type NodeLogOptions } from '../log.js'
-import { loadNode } from '../node-api.js'
+import { loadNode } from '../operator/node-api.js'
 import { listenAddress } from '../options.js'
 import { NODE_IGNORES, NODE_STOP_SIGNALS, onStopSignal, URGENT_SIGNALS } from '../signals.js'
+import { exitNow } from '../start/exit.js'
+import { createNodeLogger, LOG_FORMATS, type NodeLogOptions } from '../terminal/log.js'
 
 /** Resolves with the name of the first signal, or 'parent' when the process that started us is gone. */
 function waitForStop(log: Logger): Promise<string> {

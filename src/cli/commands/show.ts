@@ -1,13 +1,21 @@
 import type { Command } from 'commander'
 import { adminRequest, type Finding, type NodeStatus } from '../../admin/index.js'
+import { formatCount } from '../../base/format.js'
 import { loadConfig } from '../../config/index.js'
-import { formatCount } from '../../format.js'
-import { identify } from '../identity.js'
-import { findNetworkId } from '../network-id.js'
-import { orOffline } from '../node-api.js'
+import { identify } from '../operator/identity.js'
+import { findNetworkId } from '../operator/network-id.js'
+import { orOffline } from '../operator/node-api.js'
+import { describeSupport, describeWish } from '../operator/wishes.js'
 import { type JsonOption, requireContractDir } from '../options.js'
-import { formatFields, formatMs, formatSeconds, formatTime, printFields, printLine, printValue } from '../output.js'
-import { describeSupport, describeWish } from '../wishes.js'
+import {
+  formatFields,
+  formatMs,
+  formatSeconds,
+  formatTime,
+  printFields,
+  printLine,
+  printValue
+} from '../terminal/output.js'
 
 async function runId(dir: string, options: JsonOption): Promise<void> {
   await requireContractDir(dir)

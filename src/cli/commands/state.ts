@@ -8,13 +8,13 @@ import {
   type StateEntryView,
   type StateRootView
 } from '../../admin/index.js'
+import { exists } from '../../base/files.js'
 import { contractPaths, isContractDir } from '../../config/index.js'
-import { exists } from '../../files.js'
 import { CliError } from '../errors.js'
-import { orOffline, withLedgers } from '../node-api.js'
+import { orOffline, withLedgers } from '../operator/node-api.js'
 import { requireContractDir, wholeNumber } from '../options.js'
-import { printable, printFields, printLine, printNote, printValue } from '../output.js'
-import { formatTable } from '../table.js'
+import { printable, printFields, printLine, printNote, printValue } from '../terminal/output.js'
+import { formatTable } from '../terminal/table.js'
 
 /** The node reads a whole state for `--files`. */
 const DIFF_TIMEOUT_MS = 1_800_000

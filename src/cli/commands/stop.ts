@@ -2,11 +2,11 @@ import { resolve } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import type { Command } from 'commander'
 import { adminRequest, closedError, findNodeProcess, hasLedgers } from '../../admin/index.js'
-import { errorCodeOf } from '../../thrown.js'
+import { errorCodeOf } from '../../base/thrown.js'
 import { CliError } from '../errors.js'
-import { orOffline } from '../node-api.js'
+import { orOffline } from '../operator/node-api.js'
 import { requireContractDir, seconds } from '../options.js'
-import { printLine, printNote } from '../output.js'
+import { printLine, printNote } from '../terminal/output.js'
 
 const POLL_MS = 50
 const KILL_WAIT_S = 30

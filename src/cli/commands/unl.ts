@@ -1,14 +1,14 @@
 import type { Command } from 'commander'
 import { adminRequest, type UnlRow, type UnlView } from '../../admin/index.js'
+import { formatCount } from '../../base/format.js'
 import { isContractDir } from '../../config/index.js'
-import { formatCount } from '../../format.js'
 import { usageError } from '../errors.js'
-import { isInvitation, parseInvitation } from '../invitation-line.js'
-import { addInvited } from '../invitations.js'
+import { isInvitation, parseInvitation } from '../operator/invitation-line.js'
+import { addInvited } from '../operator/invitations.js'
+import { addWishOptions, describePending, type WishOptions, wishOn } from '../operator/wishes.js'
 import { type JsonOption, requireContractDir } from '../options.js'
-import { formatYesNo, printLine, printValue } from '../output.js'
-import { formatTable } from '../table.js'
-import { addWishOptions, describePending, type WishOptions, wishOn } from '../wishes.js'
+import { formatYesNo, printLine, printValue } from '../terminal/output.js'
+import { formatTable } from '../terminal/table.js'
 
 function formatUnl(unl: UnlView): string {
   const { needed, present, validators } = unl.quorum

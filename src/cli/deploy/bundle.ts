@@ -1,9 +1,9 @@
 /** Turns the file or folder that `deploy` names into a bin/ and a command. */
 import { chmod, copyFile, mkdir, readdir, realpath, rmdir, stat } from 'node:fs/promises'
 import { basename, isAbsolute, join, normalize, relative, resolve } from 'node:path'
+import { exists, isFile } from '../../base/files.js'
 import { isWithin } from '../../contract/sandbox/programs.js'
 import { findShebangFault } from '../../contract/shebang.js'
-import { exists, isFile } from '../../files.js'
 import {
   CONTRACT_BYTES_MAX,
   CONTRACT_FILES_MAX,

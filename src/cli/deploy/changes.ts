@@ -1,6 +1,6 @@
 import type { ProgramView } from '../../admin/index.js'
-import { formatBytes, formatCount } from '../../format.js'
-import { shellWord } from '../../shell-word.js'
+import { formatBytes, formatCount } from '../../base/format.js'
+import { shellWord } from '../../base/shell-word.js'
 
 const LISTED_MAX = 40
 

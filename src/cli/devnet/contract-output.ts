@@ -3,7 +3,7 @@ import { basename, join } from 'node:path'
 import { StringDecoder } from 'node:string_decoder'
 import { contractPaths } from '../../config/index.js'
 import { LOG_FILES } from '../../logs/index.js'
-import { printable } from '../output.js'
+import { printable } from '../terminal/output.js'
 
 const POLL_MS = 100
 /** A terminal could not keep up with more than this from one file in one poll. */

@@ -1,11 +1,11 @@
 import { spawn } from 'node:child_process'
 import { chmod, copyFile, cp, mkdir, readdir, readFile } from 'node:fs/promises'
 import { basename, join, resolve } from 'node:path'
-import { exists, statOrNull } from '../../files.js'
-import { PACKAGE_DIR } from '../../package.js'
+import { exists, statOrNull } from '../../base/files.js'
+import { PACKAGE_DIR } from '../../base/package.js'
 import { CliError } from '../errors.js'
-import { printable } from '../output.js'
-import { checkProgram } from '../own-program.js'
+import { checkProgram } from '../operator/own-program.js'
+import { printable } from '../terminal/output.js'
 import { type Manifest, parseManifest } from './manifest.js'
 
 const EXAMPLES = join(PACKAGE_DIR, 'examples')

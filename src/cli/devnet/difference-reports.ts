@@ -1,6 +1,6 @@
 import { basename } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
-import { printable } from '../output.js'
+import { printable } from '../terminal/output.js'
 import type { NodeProcess } from './node-process.js'
 
 /** A node asks its peers before it reports, and a network that stops gives it this long. */

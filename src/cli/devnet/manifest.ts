@@ -1,6 +1,6 @@
 import * as v from 'valibot'
+import { messageOf } from '../../base/thrown.js'
 import { parseConfigText } from '../../config/index.js'
-import { messageOf } from '../../thrown.js'
 import { CliError } from '../errors.js'
 
 const texts = (max: number) => v.pipe(v.array(v.pipe(v.string(), v.maxLength(65_536))), v.maxLength(max))

@@ -3,6 +3,8 @@ import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import * as v from 'valibot'
 import { acquireNodeLock, refuseAsRoot, refuseNewerFormat } from '../../admin/index.js'
+import { removeAll, withTempDir } from '../../base/files.js'
+import { formatCount } from '../../base/format.js'
 import {
   createContractDir,
   isDeployed,
@@ -11,12 +13,10 @@ import {
   readConfigText,
   writeConfig
 } from '../../config/index.js'
-import { WIRE } from '../../consensus/wire.js'
 import { createKeyPair } from '../../crypto/index.js'
-import { removeAll, withTempDir } from '../../files.js'
-import { formatCount } from '../../format.js'
+import { WIRE } from '../../model/wire.js'
 import { CliError, usageError } from '../errors.js'
-import { peerIdOf } from '../identity.js'
+import { peerIdOf } from '../operator/identity.js'
 import { type Contract, nameOfFile, namesOfContract, prepareContract } from './contract.js'
 import { devkitPorts, isDevkitFolder, readDevkitFolder, type Seed } from './devkit.js'
 import {

@@ -3,11 +3,11 @@ import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { setTimeout as delay } from 'node:timers/promises'
 import { AdminError, adminRequest, type NodeStatus } from '../../admin/index.js'
+import { PACKAGE_DIR } from '../../base/package.js'
 import { LOG_FILES, readLastLines } from '../../logs/index.js'
-import { PACKAGE_DIR } from '../../package.js'
 import { CliError } from '../errors.js'
-import { formatLogLine, type NodeLogFile, openNodeLog } from '../log.js'
-import { printable } from '../output.js'
+import { formatLogLine, type NodeLogFile, openNodeLog } from '../terminal/log.js'
+import { printable } from '../terminal/output.js'
 
 /** This entry point sets the size of the thread pool before it loads the program. */
 const PROGRAM = join(PACKAGE_DIR, 'dist/cli/bin.cjs')

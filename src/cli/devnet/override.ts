@@ -1,8 +1,8 @@
 /** Translates hp.cfg.override, a part of HotPocket's own hp.cfg, into keys of this node's hp.cfg. */
 import { CONFIG_RANGES } from '../../codec/limits.js'
 import { AGREED_NUMBERS, agreedKeysOf, isJsonObject } from '../../config/index.js'
-import type { ConfigNumber, ConsensusConfig } from '../../consensus/types.js'
 import { applyPatch, patchOf } from '../../contract/hotpocket/patch.js'
+import type { ConfigNumber, ConsensusConfig } from '../../model/index.js'
 
 type Keys = Record<string, unknown>
 

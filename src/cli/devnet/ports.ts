@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { createServer, type Server } from 'node:net'
+import { formatCount } from '../../base/format.js'
 import { tryPort } from '../../config/index.js'
-import { formatCount } from '../../format.js'
 import { CliError, usageError } from '../errors.js'
 
 export const HOST = '127.0.0.1'

@@ -2,7 +2,7 @@ import type { Message } from '../../client/frames.js'
 import { HotPocketClient, HotPocketClientError, type KeyPair } from '../../client/node.js'
 import type { Cluster } from '../devnet/cluster.js'
 import { userUrls } from '../devnet/ports.js'
-import { type Answer, answerOf, SESSION_NOTICES, UserSession } from '../session.js'
+import { type Answer, answerOf, SESSION_NOTICES, UserSession } from '../user/session.js'
 
 const TIMEOUT_MS = 60_000
 const READ = /^\/read(?: |$)/

@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { adminPost, adminRequest } from '../../admin/index.js'
-import { removeAll } from '../../files.js'
+import { removeAll } from '../../base/files.js'
 import { copyFolder } from '../../node/deploy/folders.js'
 import { ProgramStore } from '../../node/deploy/store.js'
 import { manifestHash } from '../../node/join/contract-files.js'

@@ -1,10 +1,10 @@
 import { existsSync } from 'node:fs'
 import { cp, mkdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { removeAll } from '../../files.js'
+import { removeAll } from '../../base/files.js'
 import { readManifest, runBuild } from '../devnet/contract.js'
 import { CliError } from '../errors.js'
-import { printableLines } from '../output.js'
+import { printableLines } from '../terminal/output.js'
 import { Fingerprint } from './fingerprint.js'
 
 const PROGRAM = ['bin', 'contract.json']

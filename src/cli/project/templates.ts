@@ -1,6 +1,6 @@
 import { readdir, readFile, stat } from 'node:fs/promises'
 import { join } from 'node:path'
-import { PACKAGE_DIR } from '../../package.js'
+import { PACKAGE_DIR } from '../../base/package.js'
 
 interface Template {
   /** The programs that build and run the contract. `needs` describes them to the user. */

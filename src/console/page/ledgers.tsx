@@ -1,6 +1,6 @@
 import { useEffect, useState } from 'preact/hooks'
 import type { ContentView, LedgerView } from '../../admin/index.js'
-import { formatBytes } from '../../format.js'
+import { formatBytes } from '../../base/format.js'
 import type { LedgerRow, Overview, Snapshot } from '../types.js'
 import {
   Badge,

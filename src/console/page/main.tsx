@@ -1,7 +1,7 @@
 import { render } from 'preact'
 import { useEffect } from 'preact/hooks'
 import type { SyncState } from '../../admin/index.js'
-import { formatBytes, formatCount } from '../../format.js'
+import { formatBytes, formatCount } from '../../base/format.js'
 import type { Overview, Snapshot } from '../types.js'
 import { Health, needsAttention } from './health.js'
 import { Ledgers } from './ledgers.js'

@@ -1,5 +1,5 @@
 import { useState } from 'preact/hooks'
-import { formatBytes } from '../../format.js'
+import { formatBytes } from '../../base/format.js'
 import type { Member, Snapshot } from '../types.js'
 import { Checks, needsAttention } from './health.js'
 import { LinkMap } from './link-map.js'

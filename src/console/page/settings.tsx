@@ -1,6 +1,6 @@
 import { useState } from 'preact/hooks'
 import type { ConfigView, PendingChangeView, WishResult } from '../../admin/index.js'
-import type { ConfigWish } from '../../consensus/types.js'
+import type { ConfigWish } from '../../model/index.js'
 import type { Overview, Snapshot } from '../types.js'
 import { Card, Dialog, formatNumber, Prompt, Prose, SignInHint, Table, useAction } from './parts.js'
 import { request } from './requests.js'

@@ -1,5 +1,5 @@
 import { constants, openSync } from 'node:fs'
-import type { PublicKey, UserOutput } from '../../consensus/types.js'
+import type { PublicKey, UserOutput } from '../../model/index.js'
 import type { ContractLimits } from '../limits.js'
 import { closeQuietly, readWhole, type TempFiles } from '../temp-files.js'
 import type { Execution, ExecutionUser } from '../types.js'

@@ -1,6 +1,6 @@
 import { Socket } from 'node:net'
 import type { Writable } from 'node:stream'
-import type { Libc } from '../libc.js'
+import type { Libc } from '../../system/libc.js'
 import { closeQuietly } from '../temp-files.js'
 
 /** The pipe from which the contract reads the party line. A socket would not do, because /dev/fd/N cannot open it. */

@@ -1,7 +1,7 @@
 import { dirname, join, relative, resolve } from 'node:path'
+import { assertRequiredCalls } from '../../system/libc.js'
 import { findShimFault, resolveBinary } from '../binary.js'
 import { startError } from '../errors.js'
-import { assertRequiredCalls } from '../libc.js'
 import { MessageChannel } from '../party-line/message-channel.js'
 import { describeExit, type Exit } from '../process/start.js'
 import { linkOwnFiles } from '../run/own-files.js'

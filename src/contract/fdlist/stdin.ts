@@ -1,4 +1,4 @@
-import type { PublicKey } from '../../consensus/types.js'
+import type { PublicKey } from '../../model/index.js'
 import type { Execution } from '../types.js'
 
 /** Both directions are named from the contract's side. */

@@ -1,4 +1,4 @@
-import { assertRequiredCalls, describeLacks, HOTPOCKET, hasCalls } from '../libc.js'
+import { assertRequiredCalls, describeLacks, HOTPOCKET, hasCalls } from '../../system/libc.js'
 import { NPL_MESSAGE_BYTES_MAX } from '../limits.js'
 import { MessageChannel } from '../party-line/message-channel.js'
 import type { Channels } from '../run/supervisor.js'

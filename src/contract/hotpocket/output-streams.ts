@@ -1,5 +1,5 @@
-import type { PublicKey, UserOutput } from '../../consensus/types.js'
-import type { Libc } from '../libc.js'
+import type { PublicKey, UserOutput } from '../../model/index.js'
+import type { Libc } from '../../system/libc.js'
 import type { ContractLimits } from '../limits.js'
 import { closeQuietly } from '../temp-files.js'
 

@@ -1,5 +1,5 @@
 import { Writable } from 'node:stream'
-import type { Libc } from '../libc.js'
+import type { Libc } from '../../system/libc.js'
 import type { MessageChannel } from '../party-line/message-channel.js'
 
 const RETRY_MS = 1

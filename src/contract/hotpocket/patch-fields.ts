@@ -1,6 +1,6 @@
 import { LIMITS } from '../../codec/limits.js'
-import type { PublicKey } from '../../consensus/types.js'
 import { findKeyFault } from '../../crypto/index.js'
+import type { PublicKey } from '../../model/index.js'
 
 export type Mode = 'public' | 'private'
 

@@ -1,6 +1,6 @@
 import { isAbsolute, join } from 'node:path'
 import type { Logger } from 'pino'
-import type { ConsensusConfig } from '../../consensus/types.js'
+import type { ConsensusConfig } from '../../model/index.js'
 import { isExecutable } from '../sandbox/bwrap.js'
 import { isWithin } from '../sandbox/programs.js'
 import { applyPatch, PatchError, patchOf } from './patch.js'

@@ -1,7 +1,7 @@
 /** Translates between the agreed config and patch.cfg. Every node must translate alike, so nothing here reads the machine. */
 import { isDeepStrictEqual } from 'node:util'
 import { CONFIG_RANGES, LIMITS } from '../../codec/limits.js'
-import type { ConsensusConfig } from '../../consensus/types.js'
+import type { ConsensusConfig } from '../../model/index.js'
 import { type ContractLimits, LIMIT_RANGES } from '../limits.js'
 import { type Mode, PatchError, PatchFields } from './patch-fields.js'
 

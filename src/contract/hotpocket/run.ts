@@ -1,6 +1,6 @@
 import { realpathSync } from 'node:fs'
 import { join } from 'node:path'
-import type { ConsensusConfig, PublicKey } from '../../consensus/types.js'
+import type { ConsensusConfig, PublicKey } from '../../model/index.js'
 import { startError } from '../errors.js'
 import type { PartyLineOptions } from '../party-line/party-line.js'
 import { CONTRACT_PATH } from '../process/command.js'

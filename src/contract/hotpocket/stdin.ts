@@ -1,4 +1,4 @@
-import type { PublicKey } from '../../consensus/types.js'
+import type { PublicKey } from '../../model/index.js'
 import type { Execution, RunnerOptions } from '../types.js'
 
 const INPUTS_FD = 3

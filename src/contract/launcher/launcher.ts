@@ -1,7 +1,7 @@
 import { constants } from 'node:os'
 import { getSystemErrorName, isDeepStrictEqual } from 'node:util'
+import { systemError } from '../../system/libc/binding.js'
 import { agreedExecError, execError } from '../errors.js'
-import { systemError } from '../libc/binding.js'
 import { enterGroups, openFilesLimit, resourceLimits } from '../process/command.js'
 import { GONE_WAIT_MS } from '../process/kill.js'
 import { type Processes, ProcessGroup } from '../process/process-group.js'

@@ -1,4 +1,4 @@
-import type { Libc } from '../libc.js'
+import type { Libc } from '../../system/libc.js'
 import { closeQuietly } from '../temp-files.js'
 
 /** Polling is fast while messages arrive and then slows down, so a silent contract costs almost nothing. */

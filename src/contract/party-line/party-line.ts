@@ -1,5 +1,5 @@
 import type { Writable } from 'node:stream'
-import type { Hash, PublicKey } from '../../consensus/types.js'
+import type { Hash, PublicKey } from '../../model/index.js'
 import type { ContractLimits } from '../limits.js'
 import type { NplMessage, ReceivedNplMessage } from '../types.js'
 import type { MessageEvents } from './message-channel.js'

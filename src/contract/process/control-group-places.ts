@@ -1,7 +1,7 @@
 import { mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
-import { errorCodeOf } from '../../thrown.js'
-import type { BoundLibc } from '../libc.js'
+import { errorCodeOf } from '../../base/thrown.js'
+import type { BoundLibc } from '../../system/libc.js'
 import { withSpareDescriptor } from './spare-descriptor.js'
 
 export interface ControlGroupRoots {

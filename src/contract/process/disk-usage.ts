@@ -16,7 +16,7 @@ import {
 } from 'node:fs'
 import { join } from 'node:path'
 import { setImmediate as immediate } from 'node:timers/promises'
-import { errorCodeOf } from '../../thrown.js'
+import { errorCodeOf } from '../../base/thrown.js'
 
 /** These folders hold the program and the node's own files. */
 const NOT_COUNTED = new Set(['bin', 'cfg', 'hist', 'log'])

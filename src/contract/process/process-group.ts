@@ -1,5 +1,5 @@
 import { setTimeout as delay } from 'node:timers/promises'
-import type { BoundLibc } from '../libc.js'
+import type { BoundLibc } from '../../system/libc.js'
 import { type ControlGroup, taskLimit } from './control-group.js'
 import { GONE_WAIT_MS, sendKill } from './kill.js'
 import {

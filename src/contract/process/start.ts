@@ -1,5 +1,5 @@
 import { constants } from 'node:os'
-import { assertRequiredCalls, type BoundLibc, type Libc } from '../libc.js'
+import { assertRequiredCalls, type BoundLibc, type Libc } from '../../system/libc.js'
 import type { Command } from './command.js'
 
 export interface Exit {

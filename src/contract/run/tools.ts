@@ -1,5 +1,5 @@
+import { loadLibc } from '../../system/libc.js'
 import { OutputFiles } from '../fdlist/output-files.js'
-import { loadLibc } from '../libc.js'
 import { LogFile } from '../log-files.js'
 import { CONTRACT_PATH } from '../process/command.js'
 import { ControlGroup } from '../process/control-group.js'

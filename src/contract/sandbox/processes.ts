@@ -1,6 +1,6 @@
 import { statfsSync } from 'node:fs'
 import { setTimeout as delay, setImmediate as immediate } from 'node:timers/promises'
-import type { BoundLibc } from '../libc.js'
+import type { BoundLibc } from '../../system/libc.js'
 import { type ControlGroup, taskLimit } from '../process/control-group.js'
 import { GONE_WAIT_MS, sendKill } from '../process/kill.js'
 import { type Processes, type ProcessTotals, sumWithin } from '../process/process-group.js'

@@ -1,4 +1,4 @@
-import type { BoundLibc } from '../libc.js'
+import type { BoundLibc } from '../../system/libc.js'
 import type { ContractLimits } from '../limits.js'
 import type { ControlGroup } from '../process/control-group.js'
 import type { Processes } from '../process/process-group.js'

@@ -1,7 +1,7 @@
 /** Chooses the connection to evict when all slots are taken, so that a single address cannot lock others out. */
 
-import { FairQueue } from '../../collections/index.js'
-import { addressGroupOf } from '../../rates/address.js'
+import { FairQueue } from '../../base/collections/index.js'
+import { addressGroupOf } from '../../base/rates/address.js'
 import { ipOf, isRelayed } from './addresses.js'
 
 /** The group that counts as one address. All peers behind the same relay form a separate group. */

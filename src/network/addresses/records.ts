@@ -1,7 +1,7 @@
 import { type Datastore, Key } from 'interface-datastore'
 import type { Logger } from 'pino'
 import * as v from 'valibot'
-import type { PublicKey } from '../../consensus/types.js'
+import type { PublicKey } from '../../model/index.js'
 
 /** One JSON record for each peer, under a prefix of the peer store. Writes run in order, and a failure is only logged. */
 export class PeerRecords {

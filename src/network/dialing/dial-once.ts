@@ -1,5 +1,5 @@
 import type { Multiaddr } from '@multiformats/multiaddr'
-import type { PublicKey } from '../../consensus/types.js'
+import type { PublicKey } from '../../model/index.js'
 import { toPublicKey } from '../addresses/peer-id.js'
 import type { Context } from '../context.js'
 import type { Endpoint } from '../endpoint.js'

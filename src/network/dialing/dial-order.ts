@@ -1,4 +1,4 @@
-import type { PublicKey } from '../../consensus/types.js'
+import type { PublicKey } from '../../model/index.js'
 import type { AddressBook } from '../addresses/address-book.js'
 import { relayOf } from '../addresses/addresses.js'
 import { toPeerId } from '../addresses/peer-id.js'

@@ -1,4 +1,4 @@
-import type { PublicKey } from '../../consensus/types.js'
+import type { PublicKey } from '../../model/index.js'
 
 /** A node to reach, by key, or by a configured address whose key we do not know yet. */
 export interface Target {

@@ -5,7 +5,7 @@
 import '../shim.js'
 import { peerIdFromString } from '@libp2p/peer-id'
 import { multiaddr } from '@multiformats/multiaddr'
-import type { PublicKey } from '../../consensus/types.js'
+import type { PublicKey } from '../../model/index.js'
 import { type DialAddress, relayOf, withPeerId } from '../addresses/addresses.js'
 import { toPeerId, toPublicKey } from '../addresses/peer-id.js'
 import type { Endpoint } from '../endpoint.js'

@@ -1,11 +1,11 @@
-import { BoundedMap } from '../../collections/index.js'
-import type { PublicKey } from '../../consensus/types.js'
+import { BoundedMap } from '../../base/collections/index.js'
+import type { PublicKey } from '../../model/index.js'
 import type { Context } from '../context.js'
+import { pingConnection } from '../patches/ping.js'
 import type { Peer } from '../peers/link.js'
 import type { Peers } from '../peers/peers.js'
-import { pingConnection } from '../repairs/ping.js'
-import { activeNow } from '../streams/active-clock.js'
-import { withDeadline } from '../streams/deadline.js'
+import { activeNow } from '../wire/active-clock.js'
+import { withDeadline } from '../wire/deadline.js'
 import type { Dialer } from './dialer.js'
 
 export interface LivenessParts extends Context {

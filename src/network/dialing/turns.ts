@@ -1,5 +1,5 @@
 /** Decides which of two nodes dials. A second connection would cost both a handshake, only to be closed. */
-import type { PublicKey } from '../../consensus/types.js'
+import type { PublicKey } from '../../model/index.js'
 import type { AddressBook } from '../addresses/address-book.js'
 import type { Context } from '../context.js'
 import type { Target } from './dial-target.js'

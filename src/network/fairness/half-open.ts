@@ -3,8 +3,8 @@
  * lock everybody out. Here a new socket evicts the oldest socket of the address that has the most.
  */
 import type { Socket } from 'node:net'
-import { FairQueue } from '../../collections/index.js'
-import { addressGroupOf } from '../../rates/address.js'
+import { FairQueue } from '../../base/collections/index.js'
+import { addressGroupOf } from '../../base/rates/address.js'
 import { ipOf } from '../addresses/addresses.js'
 
 export class HalfOpenSockets {

@@ -3,7 +3,7 @@
  * When the budget is spent they are paused, and backpressure keeps the data with the senders.
  */
 import type { Socket } from 'node:net'
-import { TimeShare } from '../../rates/time-share.js'
+import { TimeShare } from '../../base/rates/time-share.js'
 import type { Context } from '../context.js'
 
 /** The time that outsiders may take in one turn of the event loop. */

@@ -1,13 +1,13 @@
 import type { Connection } from '@libp2p/interface'
-import type { PublicKey } from '../../consensus/types.js'
-import { PeerTimes } from '../../rates/peer-rates.js'
-import type { TimeShare } from '../../rates/time-share.js'
+import { PeerTimes } from '../../base/rates/peer-rates.js'
+import type { TimeShare } from '../../base/rates/time-share.js'
+import type { PublicKey } from '../../model/index.js'
 import { relayOf } from '../addresses/addresses.js'
 import { toPublicKey } from '../addresses/peer-id.js'
 import type { Context } from '../context.js'
+import { socketOf } from '../patches/socket.js'
 import type { Link } from '../peers/link.js'
 import type { Peers } from '../peers/peers.js'
-import { socketOf } from '../repairs/socket.js'
 import { Outsiders } from './outsiders.js'
 
 export interface TimeSharingParts extends Context {

@@ -1,10 +1,10 @@
-import type { PublicKey } from '../../consensus/types.js'
-import { addressGroupOf } from '../../rates/address.js'
+import { addressGroupOf } from '../../base/rates/address.js'
+import type { PublicKey } from '../../model/index.js'
 import type { AddressBook } from '../addresses/address-book.js'
 import { ipOf, isRelayed, needsRelay } from '../addresses/addresses.js'
 import type { Context } from '../context.js'
+import { remoteOf } from '../patches/socket.js'
 import type { Peers } from '../peers/peers.js'
-import { remoteOf } from '../repairs/socket.js'
 
 export interface TrustedIpsParts extends Context {
   peers: Peers

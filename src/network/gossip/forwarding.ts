@@ -1,4 +1,4 @@
-import type { PublicKey } from '../../consensus/types.js'
+import type { PublicKey } from '../../model/index.js'
 
 /** Several nodes forward each message, because one of them may be silent or hostile. */
 const MAX_FORWARDERS = 3

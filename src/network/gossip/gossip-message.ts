@@ -1,8 +1,8 @@
 /** The layout of our messages inside gossipsub's data field. */
 import { randomInt } from 'node:crypto'
-import type { Rpc } from '../repairs/gossipsub.js'
 import type { ScoreRule } from '../scores.js'
 import type { Topic } from '../types.js'
+import type { Rpc } from './gossipsub.js'
 
 /** Tag and nonce before the content. */
 export const HEADER_BYTES = 5

@@ -1,14 +1,14 @@
 import { setTimeout as delay, setImmediate as turn } from 'node:timers/promises'
 import type { Stream } from '@libp2p/interface'
-import { messageOf, toError } from '../../thrown.js'
+import { messageOf, toError } from '../../base/thrown.js'
 import type { Context } from '../context.js'
 import { RequestError } from '../errors.js'
 import type { Peer } from '../peers/link.js'
 import type { Peers } from '../peers/peers.js'
-import { FrameReader } from '../repairs/frames.js'
-import { decodeRpc } from '../repairs/gossip-frame.js'
 import type { ScoreRule } from '../scores.js'
-import { Deadline } from '../streams/deadline.js'
+import { Deadline } from '../wire/deadline.js'
+import { FrameReader } from '../wire/frames.js'
+import { decodeRpc } from './gossip-frame.js'
 import type { Intake } from './intake.js'
 
 /** gossipsub answers IWANT with many messages in one frame, which its encoder bounds at 4 MiB. */

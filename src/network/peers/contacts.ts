@@ -1,12 +1,12 @@
 /** Checks the addresses that peers report, of themselves and of each other, and enters them in the address book. */
 
-import { BoundedMap } from '../../collections/index.js'
-import type { PublicKey } from '../../consensus/types.js'
+import { BoundedMap } from '../../base/collections/index.js'
+import type { PublicKey } from '../../model/index.js'
 import type { AddressBook } from '../addresses/address-book.js'
 import { checkToldAddresses, ipOf, isRelayed, needsRelay, parseAddress } from '../addresses/addresses.js'
 import { toPeerId } from '../addresses/peer-id.js'
 import type { Context } from '../context.js'
-import { remoteOf } from '../repairs/socket.js'
+import { remoteOf } from '../patches/socket.js'
 import type { Peer } from './link.js'
 import type { Peers } from './peers.js'
 

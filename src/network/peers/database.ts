@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { ClassicLevel } from 'classic-level'
 import type { LevelDatastore } from 'datastore-level'
 import type { Logger } from 'pino'
-import { SetAside } from '../../set-aside.js'
+import { SetAside } from '../../base/set-aside.js'
 
 type Level = ClassicLevel<string, Uint8Array>
 

@@ -3,8 +3,8 @@
  * An instance that returns after another was seen must be running beside it; a restart never looks like that.
  */
 
-import { BoundedMap } from '../../collections/index.js'
-import type { PublicKey } from '../../consensus/types.js'
+import { BoundedMap } from '../../base/collections/index.js'
+import type { PublicKey } from '../../model/index.js'
 
 /** The verdict code for a duplicate key. An accepting verdict can carry it too. */
 export const DUPLICATE_KEY = 'twin'

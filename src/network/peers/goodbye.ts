@@ -1,9 +1,9 @@
 /** Tells a peer why its connection is being closed. */
 import type { Connection, Stream } from '@libp2p/interface'
 import { Goodbye } from '../../codec/pb/network.js'
-import { FRAME_MESSAGE, FrameReader, finishStream, writeFrame } from '../repairs/frames.js'
-import { Deadline, raceAbort } from '../streams/deadline.js'
-import { decodeLenient, printable } from '../streams/decode.js'
+import { Deadline, raceAbort } from '../wire/deadline.js'
+import { decodeLenient, printable } from '../wire/decode.js'
+import { FRAME_MESSAGE, FrameReader, finishStream, writeFrame } from '../wire/frames.js'
 import { GOODBYE_PROTOCOL } from './hello.js'
 
 const TIMEOUT_MS = 1000

@@ -1,8 +1,8 @@
 import type { Connection } from '@libp2p/interface'
-import type { PublicKey } from '../../consensus/types.js'
+import type { PublicKey } from '../../model/index.js'
 import { isRelayed } from '../addresses/addresses.js'
-import { activeNow } from '../streams/active-clock.js'
 import type { HelloInfo, PeerStatus } from '../types.js'
+import { activeNow } from '../wire/active-clock.js'
 
 export interface Peer {
   publicKey: PublicKey

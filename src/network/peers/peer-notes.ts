@@ -1,5 +1,5 @@
-import { BoundedMap } from '../../collections/index.js'
-import type { PublicKey } from '../../consensus/types.js'
+import { BoundedMap } from '../../base/collections/index.js'
+import type { PublicKey } from '../../model/index.js'
 
 const MAX_TOLD_REASONS = 1000
 /** How the last error of a refused peer begins. */

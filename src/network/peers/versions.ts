@@ -1,6 +1,6 @@
-import { BoundedMap } from '../../collections/index.js'
-import type { PublicKey } from '../../consensus/types.js'
-import { WIRE } from '../../consensus/wire.js'
+import { BoundedMap } from '../../base/collections/index.js'
+import type { PublicKey } from '../../model/index.js'
+import { WIRE } from '../../model/wire.js'
 import type { HelloInfo, LocalNode } from '../types.js'
 
 type Versions = Pick<HelloInfo, 'protocolVersion' | 'newestVersion'>

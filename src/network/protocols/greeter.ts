@@ -1,12 +1,13 @@
 /** Runs hello on each new connection, enters accepted peers in the table, and records refusals and goodbyes. */
 import type { Connection, Stream } from '@libp2p/interface'
-import type { PublicKey } from '../../consensus/types.js'
-import { toError } from '../../thrown.js'
+import { toError } from '../../base/thrown.js'
+import type { PublicKey } from '../../model/index.js'
 import { toPublicKey } from '../addresses/peer-id.js'
 import type { Admission } from '../admission.js'
 import type { Context } from '../context.js'
 import type { Dialer } from '../dialing/dialer.js'
 import type { Endpoint } from '../endpoint.js'
+import { remoteOf } from '../patches/socket.js'
 import { DUPLICATE_KEY, DUPLICATE_KEY_ADVICE, DuplicateKeys } from '../peers/duplicate-keys.js'
 import { readGoodbye } from '../peers/goodbye.js'
 import {
@@ -20,13 +21,12 @@ import {
 import { type Link, statusOf } from '../peers/link.js'
 import type { Peers } from '../peers/peers.js'
 import { describeOutdated, newestOf, VersionOffers } from '../peers/versions.js'
-import { finishStream } from '../repairs/frames.js'
-import { remoteOf } from '../repairs/socket.js'
 import type { PeerScores } from '../scores.js'
 import type { SelfInfo } from '../self-info.js'
-import { activeNow } from '../streams/active-clock.js'
-import { Deadline } from '../streams/deadline.js'
 import type { HelloInfo } from '../types.js'
+import { activeNow } from '../wire/active-clock.js'
+import { Deadline } from '../wire/deadline.js'
+import { finishStream } from '../wire/frames.js'
 
 export interface GreeterParts extends Context {
   endpoint: Endpoint

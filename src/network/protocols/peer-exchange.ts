@@ -1,7 +1,8 @@
 /** The `peers` protocol: nodes tell each other the addresses of their peers. */
+
+import { TokenBucket } from '../../base/rates/token-bucket.js'
 import { PeerList } from '../../codec/pb/network.js'
-import type { PublicKey } from '../../consensus/types.js'
-import { TokenBucket } from '../../rates/token-bucket.js'
+import type { PublicKey } from '../../model/index.js'
 import type { Context } from '../context.js'
 import type { Dialer } from '../dialing/dialer.js'
 import type { Liveness } from '../dialing/liveness.js'
@@ -12,7 +13,7 @@ import type { Peers } from '../peers/peers.js'
 import type { RequestClient } from '../requests/client.js'
 import type { RequestServer } from '../requests/server.js'
 import type { PeerScores } from '../scores.js'
-import { fromHex } from '../streams/decode.js'
+import { fromHex } from '../wire/decode.js'
 
 export interface PeerExchangeParts extends Context {
   peers: Peers

@@ -1,24 +1,24 @@
 /** The `status` protocol: peers tell each other their last ledger, their addresses, whom they cannot reach, and their handicaps. */
 import { setTimeout as delay } from 'node:timers/promises'
+import { PeerRates } from '../../base/rates/peer-rates.js'
 import { bytesToHex, checkInteger } from '../../codec/canonical.js'
 import { Status } from '../../codec/pb/network.js'
-import type { PublicKey } from '../../consensus/types.js'
-import { PeerRates } from '../../rates/peer-rates.js'
+import type { PublicKey } from '../../model/index.js'
 import type { Context } from '../context.js'
 import type { Liveness } from '../dialing/liveness.js'
 import type { Upgrades } from '../dialing/upgrades.js'
 import type { Gossip } from '../gossip/gossip.js'
 import { decodeHandicaps, encodeHandicaps } from '../handicaps.js'
+import { remoteOf } from '../patches/socket.js'
 import type { Contacts } from '../peers/contacts.js'
 import type { Link } from '../peers/link.js'
 import type { Peers } from '../peers/peers.js'
-import { remoteOf } from '../repairs/socket.js'
 import type { RequestClient } from '../requests/client.js'
 import type { RequestServer } from '../requests/server.js'
 import type { ScoreRule } from '../scores.js'
 import type { SelfInfo } from '../self-info.js'
-import { decodeLenient, fromHex, printable, wellFormed } from '../streams/decode.js'
 import type { PeerStatus } from '../types.js'
+import { decodeLenient, fromHex, printable, wellFormed } from '../wire/decode.js'
 
 export interface StatusExchangeParts extends Context {
   peers: Peers

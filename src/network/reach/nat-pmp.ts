@@ -3,7 +3,7 @@
  * not used, because they accept datagrams from any sender and crash on short datagrams.
  */
 import { createSocket } from 'node:dgram'
-import { raceAbort } from '../streams/deadline.js'
+import { raceAbort } from '../wire/deadline.js'
 
 const NAT_PMP_PORT = 5351
 const OP_EXTERNAL_IP = 0

@@ -1,6 +1,6 @@
 import type { Context } from '../context.js'
-import { activeNow } from '../streams/active-clock.js'
 import type { ReachabilityInfo } from '../types.js'
+import { activeNow } from '../wire/active-clock.js'
 
 /** If no peer has answered a dial-back for this long, the node uses relays to be safe. */
 const PATIENCE_MS = 15_000

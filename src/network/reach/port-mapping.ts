@@ -1,11 +1,11 @@
 /** Asks the router to forward the ports for peers: by NAT-PMP of the default gateway, else by UPnP. */
 import { networkInterfaces } from 'node:os'
-import { messageOf } from '../../thrown.js'
+import { messageOf } from '../../base/thrown.js'
 import { isPublicIp } from '../addresses/ip.js'
 import type { Context } from '../context.js'
 import type { Endpoint } from '../endpoint.js'
-import { createStopper, withDeadline } from '../streams/deadline.js'
 import type { PortMappingInfo } from '../types.js'
+import { createStopper, withDeadline } from '../wire/deadline.js'
 import { localAddressTowards, readDefaultGateway } from './gateway.js'
 import { NatPmp } from './nat-pmp.js'
 import { findRouter } from './ssdp.js'

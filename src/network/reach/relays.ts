@@ -5,15 +5,15 @@
 import '../shim.js'
 import type { CircuitRelayTransportComponents } from '@libp2p/circuit-relay-v2'
 import type { Transport } from '@libp2p/interface'
-import { BoundedMap } from '../../collections/index.js'
-import type { PublicKey } from '../../consensus/types.js'
+import { BoundedMap } from '../../base/collections/index.js'
+import type { PublicKey } from '../../model/index.js'
 import { type DialAddress, parseConfigured, throughRelay, withoutCircuit } from '../addresses/addresses.js'
 import { toPeerId } from '../addresses/peer-id.js'
 import type { Context } from '../context.js'
+import { createRelayClient, type ReservationStore } from '../patches/relay.js'
 import type { Contacts } from '../peers/contacts.js'
 import type { Peer } from '../peers/link.js'
 import type { Peers } from '../peers/peers.js'
-import { createRelayClient, type ReservationStore } from '../repairs/relay.js'
 import type { NatStatus } from './nat-status.js'
 
 const ADDRESSES_PER_RELAY = 2

@@ -1,6 +1,6 @@
 /** SSDP, the search of UPnP: asks the local network for a router that forwards ports. */
 import { createSocket } from 'node:dgram'
-import { raceAbort } from '../streams/deadline.js'
+import { raceAbort } from '../wire/deadline.js'
 
 const GROUP = { address: '239.255.255.250', port: 1900 }
 const ROUTER = 'urn:schemas-upnp-org:device:InternetGatewayDevice:'

@@ -1,11 +1,11 @@
 /** Sends requests to peers, each on its own stream. protocols/network.md has the wire format. */
 import type { Stream } from '@libp2p/interface'
 import { Failure } from '../../codec/pb/network.js'
-import type { PublicKey } from '../../consensus/types.js'
+import type { PublicKey } from '../../model/index.js'
 import { isRequestErrorCode, RequestError } from '../errors.js'
-import { FRAME_END, FRAME_ERROR, FRAME_MESSAGE, type Frame, FrameReader, finishStream } from '../repairs/frames.js'
-import { Deadline } from '../streams/deadline.js'
-import { printable } from '../streams/decode.js'
+import { Deadline } from '../wire/deadline.js'
+import { printable } from '../wire/decode.js'
+import { FRAME_END, FRAME_ERROR, FRAME_MESSAGE, type Frame, FrameReader, finishStream } from '../wire/frames.js'
 import { MAX_STREAMS, MAX_WORDS, protocolId, type RequestParts, sendFrame } from './shared.js'
 
 export interface RequestOptions {

@@ -1,12 +1,12 @@
 /** What the request client and the request server share. */
 import type { Stream } from '@libp2p/interface'
-import type { PublicKey } from '../../consensus/types.js'
+import type { PublicKey } from '../../model/index.js'
 import type { Context } from '../context.js'
 import type { Endpoint } from '../endpoint.js'
 import type { TimeSharing } from '../fairness/time-sharing.js'
 import type { Peers } from '../peers/peers.js'
-import { writeFrame } from '../repairs/frames.js'
-import { Deadline } from '../streams/deadline.js'
+import { Deadline } from '../wire/deadline.js'
+import { writeFrame } from '../wire/frames.js'
 
 /** libp2p's limit for each protocol and connection. Our own limit is lower, and answers with a reason. */
 export const MAX_STREAMS = 256

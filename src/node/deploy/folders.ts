@@ -1,8 +1,8 @@
 import { constants } from 'node:fs'
 import { access, copyFile, lstat, mkdir, open, readdir, readlink, symlink } from 'node:fs/promises'
 import { join } from 'node:path'
-import { syncDir } from '../../durable-file.js'
-import { removeAll, withOpen } from '../../files.js'
+import { syncDir } from '../../base/durable-file.js'
+import { removeAll, withOpen } from '../../base/files.js'
 
 /** Copies files, folders and links. Links are not followed, and special files are left out. */
 export async function copyFolder(from: string, to: string): Promise<void> {

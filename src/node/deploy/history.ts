@@ -1,7 +1,7 @@
 import type { Deployment } from '../../admin/index.js'
-import type { Hash } from '../../consensus/types.js'
 import { ORIGINAL_PROGRAM } from '../../consensus/wishes.js'
 import type { LedgerStore } from '../../ledger/index.js'
+import type { Hash } from '../../model/index.js'
 
 /** This many of the latest programs outlive their ledgers, so that operators can go back to them. */
 const RECENT_KEPT = 8

@@ -1,7 +1,7 @@
 import type { Logger } from 'pino'
 import type { NodeConfig } from '../../config/index.js'
-import type { ConfigWish } from '../../consensus/types.js'
 import type { LedgerStore } from '../../ledger/index.js'
+import type { ConfigWish } from '../../model/index.js'
 import type { Network } from '../../network/index.js'
 import type { Peers } from '../requests/peers.js'
 import { readDeployments, selectKept } from './history.js'

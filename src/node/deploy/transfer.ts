@@ -1,8 +1,8 @@
 /** Both sides of the protocol `program`, which protocols/deploy.md specifies. */
 import type { Logger } from 'pino'
+import { BoundedMap } from '../../base/collections/index.js'
 import { hashOf } from '../../codec/index.js'
-import { BoundedMap } from '../../collections/index.js'
-import type { Hash, PublicKey } from '../../consensus/types.js'
+import type { Hash, PublicKey } from '../../model/index.js'
 import type { Network } from '../../network/index.js'
 import { NodeError } from '../errors.js'
 import { type ContractManifest, encodeManifest, readPieceBelow } from '../join/contract-files.js'

@@ -1,7 +1,8 @@
 /** Both sides of the `result` request; protocols/sync.md specifies it. */
-import { BLOCKS_MAX, CHANGES_MAX, ITEM_KINDS, type Result } from '../../audit/compare/result.js'
+
 import { bytesToHex, CodecError, decodeCanonical, HASH_BYTES, hexToBytes } from '../../codec/index.js'
 import * as pb from '../../codec/pb/result.js'
+import { BLOCKS_MAX, CHANGES_MAX, ITEM_KINDS, type Result } from '../../compare/result.js'
 import { BLOCK_BYTES } from '../../state/index.js'
 import { readRequest } from '../read-request.js'
 

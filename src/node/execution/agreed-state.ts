@@ -1,4 +1,4 @@
-import type { Hash, Ledger } from '../../consensus/types.js'
+import type { Hash, Ledger } from '../../model/index.js'
 import type { DirNode, StateStore } from '../../state/index.js'
 import type { Run } from './run.js'
 

@@ -1,8 +1,8 @@
 import { splitOutput } from '../../codec/index.js'
-import type { Hash, Ledger, PublicKey, UserOutput } from '../../consensus/types.js'
 import type { Executions } from '../../ledger/index.js'
+import type { Hash, Ledger, PublicKey, UserOutput } from '../../model/index.js'
 import type { UserNotice, UserServer } from '../../users/index.js'
-import type { Chain } from '../consensus/chain.js'
+import type { Chain } from '../driver/chain.js'
 import type { DeliveredMark } from './delivered.js'
 
 /** The agreed outcome of a ledger's execution. */

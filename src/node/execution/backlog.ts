@@ -1,4 +1,4 @@
-import type { Ledger } from '../../consensus/types.js'
+import type { Ledger } from '../../model/index.js'
 import { pause } from '../pause.js'
 
 /** Ledgers beyond this many are read back from the store when their turn comes. */

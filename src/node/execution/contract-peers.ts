@@ -1,11 +1,11 @@
 import type { Logger } from 'pino'
+import { TokenBucket } from '../../base/rates/token-bucket.js'
+import { messageOf } from '../../base/thrown.js'
 import { type NodeConfig, peerToMultiaddr } from '../../config/index.js'
-import type { PublicKey } from '../../consensus/types.js'
 import type { ContractRunner, PeerChanges } from '../../contract/index.js'
+import type { PublicKey } from '../../model/index.js'
 import type { Network } from '../../network/index.js'
-import { TokenBucket } from '../../rates/token-bucket.js'
-import { messageOf } from '../../thrown.js'
-import type { Chain } from '../consensus/chain.js'
+import type { Chain } from '../driver/chain.js'
 
 /** A contract can have this many peers dialled at once, and one more each second. */
 const PEERS_MAX = 128

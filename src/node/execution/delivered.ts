@@ -1,10 +1,10 @@
 import { writeSync } from 'node:fs'
 import { type FileHandle, open } from 'node:fs/promises'
-import type { Hash } from '../../consensus/types.js'
+import { readRange, withOpen } from '../../base/files.js'
+import type { SetAside } from '../../base/set-aside.js'
+import { errorCodeOf } from '../../base/thrown.js'
 import { blake3Hex } from '../../crypto/index.js'
-import { readRange, withOpen } from '../../files.js'
-import type { SetAside } from '../../set-aside.js'
-import { errorCodeOf } from '../../thrown.js'
+import type { Hash } from '../../model/index.js'
 
 /** A time of 16 digits, a space, a checksum over it and the network id. */
 const BYTES = 16 + 1 + 64

@@ -1,3 +1,5 @@
+import { ContractError } from '../../contract/index.js'
+import { ATTEMPTS_MAX, isDamage, orNull } from '../../ledger/index.js'
 import type {
   AgreedResult,
   ConsensusConfig,
@@ -6,12 +8,10 @@ import type {
   Ledger,
   LedgerHeader,
   PublicKey
-} from '../../consensus/types.js'
-import { ContractError } from '../../contract/index.js'
-import { ATTEMPTS_MAX, isDamage, orNull } from '../../ledger/index.js'
-import type { LedgerFollower } from '../consensus/chain.js'
-import { readConfig, readToExecute } from '../consensus/read-chain.js'
+} from '../../model/index.js'
 import { contractLimits } from '../disk.js'
+import type { LedgerFollower } from '../driver/chain.js'
+import { readConfig, readToExecute } from '../driver/read-chain.js'
 import { NodeError } from '../errors.js'
 import { pause } from '../pause.js'
 import { AgreedState } from './agreed-state.js'

@@ -1,4 +1,6 @@
 import type { Logger } from 'pino'
+import { BoundedMap } from '../../base/collections/index.js'
+import { TokenBucket } from '../../base/rates/token-bucket.js'
 import {
   CodecError,
   decodeNplPayload,
@@ -10,12 +12,10 @@ import {
   SIGNING_DOMAINS,
   signPayload
 } from '../../codec/index.js'
-import { BoundedMap } from '../../collections/index.js'
-import type { Hash, PublicKey } from '../../consensus/types.js'
 import type { NplMessage, ReceivedNplMessage } from '../../contract/index.js'
 import type { Signer } from '../../crypto/index.js'
+import type { Hash, PublicKey } from '../../model/index.js'
 import { PeerTimes, type Verdict } from '../../network/index.js'
-import { TokenBucket } from '../../rates/token-bucket.js'
 
 export interface NplBridgeOptions {
   networkId: Hash

@@ -1,10 +1,10 @@
 import type { Logger } from 'pino'
-import type { Hash } from '../../consensus/types.js'
 import type { ContractRunner } from '../../contract/index.js'
 import type { Signer } from '../../crypto/index.js'
 import type { LedgerStore } from '../../ledger/index.js'
+import type { Hash } from '../../model/index.js'
 import type { Network } from '../../network/index.js'
-import type { Chain } from '../consensus/chain.js'
+import type { Chain } from '../driver/chain.js'
 import type { Peers } from '../requests/peers.js'
 import { NplBridge } from './npl-bridge.js'
 

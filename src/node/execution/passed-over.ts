@@ -1,7 +1,7 @@
 import type { Logger } from 'pino'
 import { EMPTY_OUTPUTS_ROOT } from '../../codec/index.js'
 import { isDamage, type LedgerStore, orNull } from '../../ledger/index.js'
-import { readToExecute } from '../consensus/read-chain.js'
+import { readToExecute } from '../driver/read-chain.js'
 import type { Lifecycle } from '../lifecycle.js'
 import { pause } from '../pause.js'
 import type { Peers } from '../requests/peers.js'

@@ -1,9 +1,9 @@
 /** Finds where executions continue after a restart, from the execution records and the state on disk. */
 import { configHashOf, EMPTY_OUTPUTS_ROOT } from '../../codec/index.js'
-import type { ExecutionResult, Hash } from '../../consensus/types.js'
 import { type LedgerStore, orNull } from '../../ledger/index.js'
+import type { ExecutionResult, Hash } from '../../model/index.js'
 import type { StateStore } from '../../state/index.js'
-import { readToExecute } from '../consensus/read-chain.js'
+import { readToExecute } from '../driver/read-chain.js'
 import { isSame, mayCommit, type Run } from './run.js'
 import { isStateError } from './state-repair.js'
 

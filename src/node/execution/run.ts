@@ -5,6 +5,7 @@ import {
   inputMessageOf,
   outputsRootOf
 } from '../../codec/index.js'
+import type { Execution, ExecutionOutcome } from '../../contract/index.js'
 import type {
   AgreedResult,
   ConsensusConfig,
@@ -13,8 +14,7 @@ import type {
   Ledger,
   LedgerHeader,
   UserOutput
-} from '../../consensus/types.js'
-import type { Execution, ExecutionOutcome } from '../../contract/index.js'
+} from '../../model/index.js'
 
 /** A ledger's outcome on this node. The next ledger says whether the network agrees. */
 export interface Run {

@@ -1,6 +1,6 @@
 import { PROPOSAL_LIMITS } from '../../codec/index.js'
-import type { PublicKey } from '../../consensus/types.js'
-import { type ForwardedBatch, isInTime } from '../consensus/batches.js'
+import type { PublicKey } from '../../model/index.js'
+import { type ForwardedBatch, isInTime } from '../driver/batches.js'
 
 /** The capacity that a proposal has left for forwarded batches. */
 export interface ForwardRoom {

@@ -1,7 +1,7 @@
 import { PROPOSAL_LIMITS } from '../../codec/index.js'
-import type { ProposalUser } from '../../consensus/types.js'
+import type { ProposalUser } from '../../model/index.js'
 import type { PendingInputs, Selection } from '../../users/index.js'
-import type { ProposalContent } from '../consensus/proposal-content.js'
+import type { ProposalContent } from '../driver/proposal-content.js'
 import { sizeOf } from './batch-selection.js'
 import type { ForwardInbox } from './inbox.js'
 

@@ -1,6 +1,6 @@
 import type { Logger } from 'pino'
-import type { Hash, PublicKey } from '../../consensus/types.js'
-import { messageOf } from '../../thrown.js'
+import { messageOf } from '../../base/thrown.js'
+import type { Hash, PublicKey } from '../../model/index.js'
 import type { ForwardAnswer } from './wire.js'
 
 /** A signed batch that ledgers may still take. */

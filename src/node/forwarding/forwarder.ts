@@ -7,10 +7,10 @@ import {
   SIGNING_DOMAINS,
   signPayload
 } from '../../codec/index.js'
-import type { Hash, Ledger, ProposalUser, PublicKey } from '../../consensus/types.js'
 import type { Signer } from '../../crypto/index.js'
+import type { Hash, Ledger, ProposalUser, PublicKey } from '../../model/index.js'
 import type { PendingInput, PendingInputs } from '../../users/index.js'
-import { indexInputs } from '../consensus/batches.js'
+import { indexInputs } from '../driver/batches.js'
 import { Delivery, type DeliveryOptions, type OutgoingBatch } from './delivery.js'
 import { ValidatorChoice } from './validator-choice.js'
 

@@ -1,4 +1,4 @@
-import type { PublicKey } from '../../consensus/types.js'
+import type { PublicKey } from '../../model/index.js'
 
 /** A validator that timed out comes last for this long. */
 const SHUNNED_MS = 10_000

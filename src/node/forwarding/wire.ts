@@ -1,6 +1,6 @@
 import { bytesToHex, CodecError, decodeCanonical, HASH_BYTES, hexToBytes } from '../../codec/index.js'
 import * as pb from '../../codec/pb/forward.js'
-import type { Hash } from '../../consensus/types.js'
+import type { Hash } from '../../model/index.js'
 
 /** Batches up to this size travel in the request. The validator fetches larger batches when it has room. */
 export const INLINE_BATCH_BYTES = 48 * 1024

@@ -1,6 +1,6 @@
 import { readdir } from 'node:fs/promises'
 import { join } from 'node:path'
-import { errorCodeOf } from '../../thrown.js'
+import { errorCodeOf } from '../../base/thrown.js'
 
 /** A copy of the state on which ledger `seq` was executed, as an ordinary directory. That ledger's root proves it. */
 export interface Checkpoint {

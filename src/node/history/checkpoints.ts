@@ -1,13 +1,13 @@
 import { mkdir, rename, rm, statfs, symlink, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { Logger } from 'pino'
+import { formatBytes } from '../../base/format.js'
 import type { NodeConfig } from '../../config/index.js'
-import type { Hash, LedgerHeader } from '../../consensus/types.js'
-import { formatBytes } from '../../format.js'
 import { KEPT_FOR_OTHERS, type LedgerStore } from '../../ledger/index.js'
-import { EXECUTABLE_MODE, FILE_MODE, syncPaths } from '../../state/files.js'
+import type { Hash, LedgerHeader } from '../../model/index.js'
+import { EXECUTABLE_MODE, FILE_MODE, syncPaths } from '../../state/disk/files.js'
 import { type DirNode, EMPTY_ROOT, type FileNode, type StateStore } from '../../state/index.js'
-import { blockCount, blockHash, blockLength } from '../../state/tree.js'
+import { blockCount, blockHash, blockLength } from '../../state/tree/tree.js'
 import { type Checkpoint, checkpointAt, checkpointsDir, listCheckpoints } from './checkpoint-files.js'
 
 const INTERVAL_MAX = 1000

@@ -1,7 +1,6 @@
 import type { Logger } from 'pino'
 import { CodecError, configHashOf, EMPTY_OUTPUTS_ROOT, LIMITS, parseLedgerRecord } from '../../codec/index.js'
 import * as pb from '../../codec/pb/sync.js'
-import type { Certificate, ConsensusConfig, Hash, Ledger, PublicKey } from '../../consensus/types.js'
 import {
   decodeLinkRecord,
   findLedgerProblem,
@@ -11,6 +10,7 @@ import {
   orNull,
   type TrustChain
 } from '../../ledger/index.js'
+import type { Certificate, ConsensusConfig, Hash, Ledger, PublicKey } from '../../model/index.js'
 import type { Network } from '../../network/index.js'
 import { fetchStartRecords } from '../join/start-records.js'
 import { Demotions, Fetch, optionsOf } from '../requests/fetch.js'

@@ -1,7 +1,7 @@
 import type { Logger } from 'pino'
 import { LIMITS } from '../../codec/index.js'
-import type { Genesis, PublicKey } from '../../consensus/types.js'
 import { type LedgerProblem, type LedgerStore, TrustChain, verifyChain } from '../../ledger/index.js'
+import type { Genesis, PublicKey } from '../../model/index.js'
 import type { Network } from '../../network/index.js'
 import { pause } from '../pause.js'
 import { LedgerRepair } from './ledger-repair.js'

@@ -1,6 +1,6 @@
 import { EMPTY_OUTPUTS_ROOT } from '../../codec/index.js'
-import type { Hash, Ledger } from '../../consensus/types.js'
 import { blake3Hex } from '../../crypto/index.js'
+import type { Hash, Ledger } from '../../model/index.js'
 import { hashBytes, type Message } from '../../users/hotpocket/values.js'
 
 export const NO_HASH: Hash = '0'.repeat(64)

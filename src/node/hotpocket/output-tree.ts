@@ -1,6 +1,6 @@
 import { splitOutput } from '../../codec/index.js'
-import type { ConsensusConfig, Hash, PublicKey, UserOutput } from '../../consensus/types.js'
 import { blake3, createHasher } from '../../crypto/index.js'
+import type { ConsensusConfig, Hash, PublicKey, UserOutput } from '../../model/index.js'
 import { hashBytes, keyBytes } from '../../users/hotpocket/values.js'
 
 const FAN_OUT = 16

@@ -1,7 +1,7 @@
 import type { Logger } from 'pino'
-import type { PublicKey } from '../../consensus/types.js'
+import type { PublicKey } from '../../model/index.js'
 import { type Network, RequestError } from '../../network/index.js'
-import type { Chain } from '../consensus/chain.js'
+import type { Chain } from '../driver/chain.js'
 import { readRequest } from '../read-request.js'
 import { SignatureFeed } from './signature-feed.js'
 import {

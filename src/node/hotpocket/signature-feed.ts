@@ -1,9 +1,9 @@
 import type { Logger } from 'pino'
+import { BoundedMap, Changes } from '../../base/collections/index.js'
+import { messageOf } from '../../base/thrown.js'
 import { CodecError } from '../../codec/index.js'
-import { BoundedMap, Changes } from '../../collections/index.js'
-import type { PublicKey } from '../../consensus/types.js'
+import type { PublicKey } from '../../model/index.js'
 import { type Network, RequestError } from '../../network/index.js'
-import { messageOf } from '../../thrown.js'
 import {
   decodeOutputSignature,
   encodeSignaturesRequest,

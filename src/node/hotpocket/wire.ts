@@ -1,4 +1,6 @@
 /** The request protocol in which validators hand out their signatures of output roots. See protocols/sync.md. */
+
+import type { Changes } from '../../base/collections/index.js'
 import {
   bytesToHex,
   checkInteger,
@@ -9,8 +11,7 @@ import {
   SIGNATURE_BYTES
 } from '../../codec/canonical.js'
 import * as pb from '../../codec/pb/sync.js'
-import type { Changes } from '../../collections/index.js'
-import type { PublicKey } from '../../consensus/types.js'
+import type { PublicKey } from '../../model/index.js'
 
 export const SERVICE = 'output-signatures'
 export const MESSAGE_BYTES = 96

@@ -1,8 +1,8 @@
+import { BoundedMap } from '../../base/collections/index.js'
 import { CodecError, decodeInputContainer, isForged, LIMITS } from '../../codec/index.js'
-import { BoundedMap } from '../../collections/index.js'
 import { advanceNonces, isStale, type NonceWindow } from '../../consensus/nonces.js'
-import type { Hash, Ledger, LedgerInput, PublicKey } from '../../consensus/types.js'
 import { blake3Hex } from '../../crypto/index.js'
+import type { Hash, Ledger, LedgerInput, PublicKey } from '../../model/index.js'
 import type { InputSource, PendingInputs } from '../../users/index.js'
 
 const UNREPORTED_MAX = 4096

@@ -1,8 +1,8 @@
 import type { Logger } from 'pino'
 import { PROPOSAL_LIMITS } from '../../codec/index.js'
 import type { NodeConfig } from '../../config/index.js'
-import type { Hash, Ledger, ProposalUser } from '../../consensus/types.js'
-import { WIRE, wireOf } from '../../consensus/wire.js'
+import type { Hash, Ledger, ProposalUser } from '../../model/index.js'
+import { WIRE, wireOf } from '../../model/wire.js'
 import {
   createPrototypeProtocol,
   DEFAULT_USER_LIMITS,
@@ -13,7 +13,7 @@ import {
   readCertificate,
   UserServer
 } from '../../users/index.js'
-import type { Chain } from '../consensus/chain.js'
+import type { Chain } from '../driver/chain.js'
 import { type ChainAtStart, SignedInputs } from './signed-inputs.js'
 
 /** The node counts as busy for this long after a ledger with inputs. */

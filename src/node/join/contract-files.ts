@@ -1,5 +1,6 @@
 import { open, readdir, realpath, stat } from 'node:fs/promises'
 import { basename, isAbsolute, join, relative, sep } from 'node:path'
+import { exists, readPieces, readRange, withOpen } from '../../base/files.js'
 import {
   bytesToHex,
   CodecError,
@@ -11,9 +12,8 @@ import {
 } from '../../codec/index.js'
 import * as pb from '../../codec/pb/join.js'
 import { contractPaths, findOriginalRoot, type NodeConfig } from '../../config/index.js'
-import type { Hash } from '../../consensus/types.js'
 import { createHasher, taggedHash } from '../../crypto/index.js'
-import { exists, readPieces, readRange, withOpen } from '../../files.js'
+import type { Hash } from '../../model/index.js'
 import { NodeError } from '../errors.js'
 
 /** The limits on handing bin/ to a new node: file count, total bytes, and bytes per response. */

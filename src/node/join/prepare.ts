@@ -3,6 +3,9 @@ import { tmpdir } from 'node:os'
 import { basename, dirname, join, resolve } from 'node:path'
 import type { Logger } from 'pino'
 import { acquireNodeLock } from '../../admin/index.js'
+import { exists, removeAll, withOpen, withTempDir } from '../../base/files.js'
+import { formatCount } from '../../base/format.js'
+import { VERSION } from '../../base/package.js'
 import {
   CodecError,
   decodeCanonical,
@@ -21,11 +24,9 @@ import {
   describeTaken,
   loadConfig
 } from '../../config/index.js'
-import type { Genesis, Hash, PublicKey } from '../../consensus/types.js'
 import { createKeyPair, type KeyPair } from '../../crypto/index.js'
-import { exists, removeAll, withOpen, withTempDir } from '../../files.js'
-import { formatCount } from '../../format.js'
 import { LedgerStore } from '../../ledger/index.js'
+import type { Genesis, Hash, PublicKey } from '../../model/index.js'
 import {
   askForInvitation,
   createNetwork,
@@ -33,8 +34,7 @@ import {
   type Network,
   RequestError
 } from '../../network/index.js'
-import { VERSION } from '../../package.js'
-import { beginJournal } from '../consensus/journal-note.js'
+import { beginJournal } from '../driver/journal-note.js'
 import { NodeError } from '../errors.js'
 import { describeNetwork } from '../genesis.js'
 import { pause } from '../pause.js'

@@ -1,6 +1,6 @@
 import type { Logger } from 'pino'
-import type { PublicKey } from '../../consensus/types.js'
 import { decodeLinkRecord, KEPT_MIN, type LedgerStore, LedgerStoreError } from '../../ledger/index.js'
+import type { PublicKey } from '../../model/index.js'
 import type { Network } from '../../network/index.js'
 import { NodeError } from '../errors.js'
 import { Fetch } from '../requests/fetch.js'

@@ -1,5 +1,5 @@
 /** The invited node's side: it tells the validators that it is ready, until it is one of them. */
-import type { PublicKey } from '../../consensus/types.js'
+import type { PublicKey } from '../../model/index.js'
 import { USUAL_BACKLOG } from '../execution/backlog.js'
 import { loadClaim, saveClaim, sendClaim } from '../join/claims.js'
 import { pause } from '../pause.js'

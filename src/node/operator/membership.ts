@@ -11,13 +11,14 @@ import {
   type WishResult
 } from '../../admin/index.js'
 import { CodecError, configHashOf, LIMITS } from '../../codec/index.js'
-import type { ConfigWish, PublicKey } from '../../consensus/types.js'
-import { isFulfilled, targetOfWish } from '../../consensus/wishes.js'
+import { isFulfilled } from '../../consensus/wishes.js'
 import { findKeyFault } from '../../crypto/index.js'
+import type { ConfigWish, PublicKey } from '../../model/index.js'
+import { targetOfWish } from '../../model/wish-target.js'
+import type { PendingChange } from '../governance/wishes.js'
 import { prepareApproval } from './deploys.js'
 import { type NodeView, quorumStatus } from './node-view.js'
 import { findDanger } from './quorum-guard.js'
-import type { PendingChange } from './wishes.js'
 
 function roleOf(node: NodeView): 'validator' | 'observer' {
   return node.driver.isValidator ? 'validator' : 'observer'

@@ -12,10 +12,10 @@ import {
   type PingResult
 } from '../../admin/index.js'
 import { ArchiveError, exportLedgers as exportChain, writeBackup } from '../../backup/index.js'
+import { errorCodeOf } from '../../base/thrown.js'
 import { peerToMultiaddr } from '../../config/index.js'
-import type { PublicKey } from '../../consensus/types.js'
+import type { PublicKey } from '../../model/index.js'
 import { NetworkError, toPublicKey } from '../../network/index.js'
-import { errorCodeOf } from '../../thrown.js'
 import { describeProgram, viewDeployments } from './deploys.js'
 import { approveInvitation, wish } from './membership.js'
 import type { NodeView } from './node-view.js'

@@ -1,6 +1,6 @@
 import type { Handicap, Network } from '../../network/index.js'
-import type { ConsensusDriver } from '../consensus/consensus-driver.js'
 import type { Programs } from '../deploy/programs.js'
+import type { ConsensusDriver } from '../driver/consensus-driver.js'
 import type { Backlog } from '../execution/backlog.js'
 import type { Executor } from '../execution/executor.js'
 

@@ -1,9 +1,9 @@
 /** Keeps changes of the validators and of the threshold from leaving the network without a quorum that votes. */
 import { NOT_READY_YET } from '../../admin/index.js'
+import { abbreviate } from '../../base/format.js'
 import { quorumOf } from '../../consensus/quorum.js'
-import type { ConfigWish, ConsensusConfig, PublicKey } from '../../consensus/types.js'
 import { applyWishes, isFulfilled } from '../../consensus/wishes.js'
-import { abbreviate } from '../../format.js'
+import type { ConfigWish, ConsensusConfig, PublicKey } from '../../model/index.js'
 import { describeObstacle } from './absentees.js'
 import { type UnlSize, Voters, type VotersView } from './voters.js'
 

@@ -1,6 +1,6 @@
 import { findWeakValidator } from '../../codec/index.js'
 import { describeSilence } from '../../consensus/silence.js'
-import type { ConsensusConfig } from '../../consensus/types.js'
+import type { ConsensusConfig } from '../../model/index.js'
 import { timeAheadMs } from './agreed-time.js'
 import type { NodeView } from './node-view.js'
 

@@ -1,5 +1,5 @@
 import type { Absentee, Finding } from '../../admin/index.js'
-import type { PublicKey } from '../../consensus/types.js'
+import type { PublicKey } from '../../model/index.js'
 import type { NodeView } from './node-view.js'
 
 type View = Pick<NodeView, 'driver' | 'network' | 'publicKey'>

@@ -1,5 +1,5 @@
 import type { Logger } from 'pino'
-import type { PublicKey } from '../../consensus/types.js'
+import type { PublicKey } from '../../model/index.js'
 import type { UserNotice } from '../../users/index.js'
 import { missingValidators, type NodeView } from './node-view.js'
 import { HEARD_MS } from './voters.js'

@@ -1,8 +1,8 @@
 /** Compares states, so that operators can find where two nodes differ. */
 import { AdminError, type StateDiffRequest, type StateDiffView, type StateRootView } from '../../admin/index.js'
 import { contractPaths } from '../../config/index.js'
-import type { Hash, PublicKey } from '../../consensus/types.js'
 import type { LedgerStore } from '../../ledger/index.js'
+import type { Hash, PublicKey } from '../../model/index.js'
 import { RequestError, withDeadline } from '../../network/index.js'
 import { type DirNode, hashState, StateError } from '../../state/index.js'
 import { diffWithPeer } from '../requests/state-copy.js'

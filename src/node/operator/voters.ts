@@ -1,7 +1,7 @@
 /** Judges whether a node votes, or would vote in another UNL. The guards of changes and all diagnoses rest on this. */
 import { CLOCK_MARGIN_MS, isSilenceCause, silences } from '../../consensus/silence.js'
-import type { PublicKey } from '../../consensus/types.js'
-import { wireOf } from '../../consensus/wire.js'
+import type { PublicKey } from '../../model/index.js'
+import { wireOf } from '../../model/wire.js'
 import type { Handicap, PeerInfo } from '../../network/index.js'
 import type { NodeView } from './node-view.js'
 

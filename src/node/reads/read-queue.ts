@@ -1,5 +1,5 @@
 import { setMaxListeners } from 'node:events'
-import type { PublicKey } from '../../consensus/types.js'
+import type { PublicKey } from '../../model/index.js'
 import { READS_PER_USER, ReadError } from '../../users/index.js'
 
 export const QUEUE_LIMITS = {

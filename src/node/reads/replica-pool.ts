@@ -1,6 +1,6 @@
 import type { Logger } from 'pino'
+import { messageOf } from '../../base/thrown.js'
 import { Replica, removeReplicas, roomForReplicas, type StateStore } from '../../state/index.js'
-import { messageOf } from '../../thrown.js'
 import { ReadError } from '../../users/index.js'
 import type { AgreedState, Position, StateVersion } from '../execution/agreed-state.js'
 import { isStateError } from '../execution/state-repair.js'

@@ -1,5 +1,5 @@
 /** Two nodes talk only if they accept the same recoveries, and neither holds ledgers that a recovery has abandoned. */
-import type { Hash } from '../../consensus/types.js'
+import type { Hash } from '../../model/index.js'
 import type { SelfDescription } from '../../network/index.js'
 
 export type Standing = Pick<SelfDescription, 'seq' | 'recoveries'>

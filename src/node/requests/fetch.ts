@@ -1,10 +1,10 @@
 /** The one rule of all fetches: a source that is slower than another can be is replaced. See protocols/sync.md. */
 import type { Logger } from 'pino'
+import { BoundedMap } from '../../base/collections/index.js'
+import { messageOf } from '../../base/thrown.js'
 import { CodecError } from '../../codec/index.js'
-import { BoundedMap } from '../../collections/index.js'
-import type { PublicKey } from '../../consensus/types.js'
+import type { PublicKey } from '../../model/index.js'
 import type { RequestOptions } from '../../network/index.js'
-import { messageOf } from '../../thrown.js'
 import { type Ask, LAP_MS, Race, type Turn } from './race.js'
 
 /** A peer aborts its answer after this long. A shorter limit would only keep a slow link from ever finishing. */

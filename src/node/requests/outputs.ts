@@ -1,7 +1,7 @@
 import type { Logger } from 'pino'
 import { CodecError, decodeOutputList, LIMITS, outputsRootOf } from '../../codec/index.js'
 import * as pb from '../../codec/pb/sync.js'
-import type { Hash, PublicKey, UserOutput } from '../../consensus/types.js'
+import type { Hash, PublicKey, UserOutput } from '../../model/index.js'
 import type { Network } from '../../network/index.js'
 import { type Demotions, Fetch, optionsOf } from './fetch.js'
 import type { Turn } from './race.js'

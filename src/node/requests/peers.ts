@@ -1,7 +1,7 @@
 import type { Logger } from 'pino'
-import type { Hash, Ledger, PublicKey, UserOutput } from '../../consensus/types.js'
+import type { Hash, Ledger, PublicKey, UserOutput } from '../../model/index.js'
 import type { Network } from '../../network/index.js'
-import type { Chain, LedgerFollower } from '../consensus/chain.js'
+import type { Chain, LedgerFollower } from '../driver/chain.js'
 import { Demotions } from './fetch.js'
 import { fetchOutputs } from './outputs.js'
 

@@ -10,10 +10,10 @@ import {
   proposalHashOf
 } from '../../codec/index.js'
 import * as pb from '../../codec/pb/sync.js'
-import type { Hash, PublicKey } from '../../consensus/types.js'
+import type { Hash, PublicKey } from '../../model/index.js'
 import type { Network } from '../../network/index.js'
-import { openProposal, partNamesOf } from '../consensus/proposal-parts.js'
-import type { IsWanted } from '../consensus/proposal-pool.js'
+import { openProposal, partNamesOf } from '../driver/proposal-parts.js'
+import type { IsWanted } from '../driver/proposal-pool.js'
 import { Demotions, Fetch, optionsOf } from './fetch.js'
 import type { Turn } from './race.js'
 import { SERVICES } from './services.js'

@@ -1,5 +1,5 @@
 /** The open requests for one piece of a fetch. protocols/sync.md states the rule, and fetch.ts decides whom to ask. */
-import type { PublicKey } from '../../consensus/types.js'
+import type { PublicKey } from '../../model/index.js'
 
 /** The shortest lap, and so the longest that a slow source goes without a rival at the start of a fetch. */
 export const LAP_MS = 500

@@ -10,7 +10,7 @@ import {
 import * as pb from '../../codec/pb/sync.js'
 import type { LedgerStore } from '../../ledger/index.js'
 import { type Network, RequestError } from '../../network/index.js'
-import type { ProposalPool } from '../consensus/proposal-pool.js'
+import type { ProposalPool } from '../driver/proposal-pool.js'
 import { readRequest } from '../read-request.js'
 
 /** Names of the request protocols; protocols/sync.md specifies them. */

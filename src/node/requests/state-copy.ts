@@ -1,7 +1,7 @@
 import type { Logger } from 'pino'
 import { bytesToHex, CodecError, decodeCanonical, HASH_BYTES } from '../../codec/index.js'
 import * as pb from '../../codec/pb/sync.js'
-import type { Hash, PublicKey } from '../../consensus/types.js'
+import type { Hash, PublicKey } from '../../model/index.js'
 import { type Network, RequestError } from '../../network/index.js'
 import {
   type ChunkWant,

@@ -1,8 +1,9 @@
 /** Finds the peers that have a state, spreads requests among them, and has them keep the state during the copy. */
 import { setTimeout as delay } from 'node:timers/promises'
+import { messageOf } from '../../base/thrown.js'
 import { HASH_BYTES, hexToBytes } from '../../codec/index.js'
 import * as pb from '../../codec/pb/sync.js'
-import type { Hash, PublicKey } from '../../consensus/types.js'
+import type { Hash, PublicKey } from '../../model/index.js'
 import { type Network, RequestError, type RequestOptions } from '../../network/index.js'
 import {
   BLOCK_BYTES,
@@ -13,7 +14,6 @@ import {
   rootOfChunk,
   rootWant
 } from '../../state/index.js'
-import { messageOf } from '../../thrown.js'
 import { pause } from '../pause.js'
 import { Demotions, Fetch, optionsOf } from './fetch.js'
 import type { Ask, Turn } from './race.js'

@@ -1,4 +1,4 @@
-import type { PublicKey } from '../../consensus/types.js'
+import type { PublicKey } from '../../model/index.js'
 import type { ProtocolLink } from '../user-protocol.js'
 import type { Channel } from './types.js'
 import type { Codec, Message } from './values.js'

@@ -1,6 +1,6 @@
 import { HASH_BYTES } from '../../codec/index.js'
-import type { PublicKey } from '../../consensus/types.js'
 import { SIGNATURE_BYTES } from '../../crypto/index.js'
+import type { PublicKey } from '../../model/index.js'
 import { jsonCodec } from './json-codec.js'
 
 const KEY = /^ed[0-9a-f]{64}$/i

@@ -2,8 +2,8 @@
 import { generateKeyPairSync, randomBytes, sign, X509Certificate } from 'node:crypto'
 import { createSecureContext } from 'node:tls'
 import type { Logger } from 'pino'
-import { replaceFile } from '../../durable-file.js'
-import { errorCodeOf, messageOf } from '../../thrown.js'
+import { replaceFile } from '../../base/durable-file.js'
+import { errorCodeOf, messageOf } from '../../base/thrown.js'
 import { readCertificate, type TlsPaths } from '../certificate.js'
 import { ListenError, type TlsFiles } from '../port.js'
 

@@ -1,5 +1,5 @@
-import type { Hash, PublicKey } from '../../consensus/types.js'
 import type { Signer } from '../../crypto/index.js'
+import type { Hash, PublicKey } from '../../model/index.js'
 import type { Reads } from '../reads.js'
 import type { InputSource } from '../user-protocol.js'
 import type { Message } from './values.js'

@@ -1,5 +1,5 @@
 /** What the messages of HotPocket 0.6 are made of, in either codec. protocols/hotpocket-users.md specifies them. */
-import type { Hash, PublicKey } from '../../consensus/types.js'
+import type { Hash, PublicKey } from '../../model/index.js'
 
 /** Clients refuse a node whose version does not begin with 0.6. */
 export const HP_VERSION = '0.6.4'

@@ -11,8 +11,8 @@ import {
 } from '../../../src/admin/index.js'
 import { answerRequest } from '../../../src/admin/routes.js'
 import { portNumber, portOrOff, seconds, wholeNumber } from '../../../src/cli/options.js'
-import { printable, printableLines } from '../../../src/cli/output.js'
-import { createProgram } from '../../../src/cli/program.js'
+import { createProgram } from '../../../src/cli/start/program.js'
+import { printable, printableLines } from '../../../src/cli/terminal/output.js'
 import { claim, target } from '../engine/target.js'
 import { hashHex, makeTempDir, textOf, utf8 } from './shared.js'
 

@@ -1,7 +1,7 @@
 import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { CliError } from '../../../src/cli/errors.js'
-import { formatInvitation, parseInvitation } from '../../../src/cli/invitation-line.js'
+import { formatInvitation, parseInvitation } from '../../../src/cli/operator/invitation-line.js'
 import { CodecError, decodeCanonical, decodeWishes, encodeWishes, hashToBytes } from '../../../src/codec/index.js'
 import { Proposal } from '../../../src/codec/pb/consensus.js'
 import * as pb from '../../../src/codec/pb/join.js'

@@ -4,15 +4,15 @@ import { StateRequest } from '../../../src/codec/pb/sync.js'
 import { blake3Hex, createHasher } from '../../../src/crypto/index.js'
 import { type Network, RequestError, type RequestHandler } from '../../../src/network/index.js'
 import { serveState } from '../../../src/node/requests/state-copy.js'
-import { type ChunkWant, isChunk, rootWant } from '../../../src/state/chunks.js'
-import { StateError, toStateError } from '../../../src/state/errors.js'
+import { TargetTree } from '../../../src/state/copy/target-tree.js'
+import { StateError, toStateError } from '../../../src/state/disk/errors.js'
+import { DEFAULT_LIMITS } from '../../../src/state/disk/limits.js'
 import { StateStore } from '../../../src/state/index.js'
-import { loadIndex } from '../../../src/state/index-file.js'
-import { Journal } from '../../../src/state/journal.js'
-import { DEFAULT_LIMITS } from '../../../src/state/limits.js'
-import { NameMap } from '../../../src/state/name-map.js'
-import { ChunkPack } from '../../../src/state/pack.js'
-import { TargetTree } from '../../../src/state/target-tree.js'
+import { loadIndex } from '../../../src/state/scan/index-file.js'
+import { Journal } from '../../../src/state/snapshot/journal.js'
+import { ChunkPack } from '../../../src/state/snapshot/pack.js'
+import { type ChunkWant, isChunk, rootWant } from '../../../src/state/tree/chunks.js'
+import { NameMap } from '../../../src/state/tree/name-map.js'
 import {
   decodeListing,
   encodeListing,
@@ -22,7 +22,7 @@ import {
   NO_BLOCKS,
   rootOf,
   type TreeNode
-} from '../../../src/state/tree.js'
+} from '../../../src/state/tree/tree.js'
 import { mutateBytes } from '../engine/mutate/bytes.js'
 import { claim, target } from '../engine/target.js'
 import { hashBytes, hashHex, makeTempDir, silent, textOf, utf8 } from './shared.js'

@@ -19,21 +19,21 @@ export const PROGRESS_MUTANTS: UnitMutant[] = [
   mutant(
     'proposals of a torn write stay in the pool',
     'test/sim/scenes/torn-writes.test.ts',
-    'node/consensus/consensus-driver.ts',
+    'node/driver/consensus-driver.ts',
     'of this.#options.pool.held())',
     'of this.#options.pool.held().filter(({ validator }) => validator === this.#options.signer.publicKey))'
   ),
   mutant(
     'nominations are dropped at the intake',
     'test/sim/scenes/hidden-lock.test.ts',
-    'node/consensus/gossip-intake.ts',
+    'node/driver/gossip-intake.ts',
     'signed.key !== coordinator && payload.validAttempt === null',
     'signed.key !== coordinator'
   ),
   mutant(
     'the coordinator takes nominations unchecked',
     'test/unit/node/gossip-intake.test.ts',
-    'node/consensus/gossip-intake.ts',
+    'node/driver/gossip-intake.ts',
     "if (prevotes === 'wrong') return 'reject'",
     "if (prevotes === 'wrong') return 'ignore'"
   ),
@@ -83,14 +83,14 @@ export const PROGRESS_MUTANTS: UnitMutant[] = [
   mutant(
     'a message is relayed that older releases cannot read',
     'test/unit/node/gossip-intake.test.ts',
-    'node/consensus/gossip-intake.ts',
+    'node/driver/gossip-intake.ts',
     'wireNeededBy(payload) > this.#options.core.wire',
     'false'
   ),
   mutant(
     'a result may name a recovery among older releases',
     RULES,
-    'consensus/wire-needs.ts',
+    'model/wire-needs.ts',
     'return WIRE.recovery',
     'return WIRE.oldest'
   ),

@@ -1,6 +1,6 @@
 import type { Consensus, ConsensusOptions } from '../../../src/consensus/consensus.js'
 import type { ConsensusEffect, ConsensusEvent, Journaled, Lock, Timer } from '../../../src/consensus/events.js'
-import type { Candidate, Hash, Proposal, PublicKey, Vote } from '../../../src/consensus/types.js'
+import type { Candidate, Hash, Proposal, PublicKey, Vote } from '../../../src/model/index.js'
 import { RESULT } from '../../unit/consensus/helpers.js'
 import type { Clock } from '../clock.js'
 import { idOf } from '../ids.js'

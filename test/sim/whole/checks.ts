@@ -7,8 +7,8 @@ import {
   outputsRootOf,
   splitOutput
 } from '../../../src/codec/index.js'
-import type { ConsensusConfig, Hash, Ledger, PublicKey, UserOutput } from '../../../src/consensus/types.js'
 import { decodeSeq, KEYS } from '../../../src/ledger/keys.js'
+import type { ConsensusConfig, Hash, Ledger, PublicKey, UserOutput } from '../../../src/model/index.js'
 import type { UserNotice } from '../../../src/users/index.js'
 import { mayDropOutputs } from '../own-outputs.js'
 import { expectedQuorum } from '../profile.js'

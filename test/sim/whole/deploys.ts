@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from 'node:util'
-import type { Hash } from '../../../src/consensus/types.js'
 import { ORIGINAL_PROGRAM } from '../../../src/consensus/wishes.js'
 import type { Execution } from '../../../src/contract/index.js'
+import type { Hash } from '../../../src/model/index.js'
 import type { Random } from '../random.js'
 import { filesBelow } from './audit.js'
 import type { Program } from './program.js'

@@ -58,7 +58,7 @@ export const DISK_MUTANTS: WholeMutant[] = [
     name: 'driver goes on before a closed ledger is on disk',
     replacements: [
       {
-        file: 'node/consensus/consensus-driver.ts',
+        file: 'node/driver/consensus-driver.ts',
         from: 'await this.#options.chain.append(',
         to: 'void this.#options.chain.append('
       }
@@ -69,19 +69,19 @@ export const DISK_MUTANTS: WholeMutant[] = [
   },
   {
     name: 'closed ledger written without a sync',
-    replacements: [{ file: 'node/consensus/chain.ts', from: '{ sync: true }', to: '{ sync: false }' }],
+    replacements: [{ file: 'node/driver/chain.ts', from: '{ sync: true }', to: '{ sync: false }' }],
     expected: ['not-durable']
   },
   {
     name: 'store does not ask LevelDB for a sync',
-    replacements: [{ file: 'ledger/db.ts', from: '{ sync: options.sync }', to: '{ sync: false }' }],
+    replacements: [{ file: 'ledger/leveldb/db.ts', from: '{ sync: options.sync }', to: '{ sync: false }' }],
     expected: ['not-durable']
   },
   {
     name: 'execution begins before its ledger is on disk',
     replacements: [
       {
-        file: 'node/consensus/chain.ts',
+        file: 'node/driver/chain.ts',
         from: 'await this.#ledgers.append(',
         to: 'for (const early of this.#followers) early.ledgerClosed(ledger, beganMs)\n    await this.#ledgers.append('
       }
@@ -92,7 +92,7 @@ export const DISK_MUTANTS: WholeMutant[] = [
     name: 'driver sends while its journal is still being written',
     replacements: [
       {
-        file: 'node/consensus/consensus-driver.ts',
+        file: 'node/driver/consensus-driver.ts',
         from: 'await this.#options.journal.flush()',
         to: 'void this.#options.journal.flush()'
       }
@@ -103,7 +103,7 @@ export const DISK_MUTANTS: WholeMutant[] = [
     name: 'journal that was read back not synced',
     replacements: [
       {
-        file: 'node/consensus/journal.ts',
+        file: 'node/driver/journal.ts',
         from: 'await file.replace(Buffer.concat([',
         to: 'if (length < bytes.length) await file.replace(Buffer.concat(['
       }
@@ -122,7 +122,7 @@ export const DISK_MUTANTS: WholeMutant[] = [
   },
   {
     name: 'own votes not read back',
-    replacements: [{ file: 'node/consensus/journaled.ts', from: 'votes.push(own)', to: '' }],
+    replacements: [{ file: 'node/driver/journaled.ts', from: 'votes.push(own)', to: '' }],
     firstSeed: 15,
     expected: ['said-twice'],
     needs: mayCrash
@@ -131,7 +131,7 @@ export const DISK_MUTANTS: WholeMutant[] = [
     name: 'lock without its precommit binds',
     replacements: [
       {
-        file: 'node/consensus/journaled.ts',
+        file: 'node/driver/journaled.ts',
         from: 'isLockHidden ||= newLock === null',
         to: 'isLockHidden ||= newLock === null\n      lock = newLock'
       }
@@ -151,7 +151,7 @@ export const DISK_MUTANTS: WholeMutant[] = [
   {
     name: 'own proposal not read back',
     replacements: [
-      { file: 'node/consensus/journaled.ts', from: 'if (record.proposal !== undefined) own = proposal', to: '' }
+      { file: 'node/driver/journaled.ts', from: 'if (record.proposal !== undefined) own = proposal', to: '' }
     ],
     expected: ['said-twice'],
     needs: mayCrash
@@ -160,7 +160,7 @@ export const DISK_MUTANTS: WholeMutant[] = [
     name: 'proposals that a lock needs not written into the journal',
     replacements: [
       {
-        file: 'node/consensus/journaled.ts',
+        file: 'node/driver/journaled.ts',
         from: 'if (inJournal.has(hash) || message === undefined) continue',
         to: 'if (message !== null) continue'
       }
@@ -172,7 +172,7 @@ export const DISK_MUTANTS: WholeMutant[] = [
     name: 'journal of another salt taken for the own one',
     replacements: [
       {
-        file: 'node/consensus/journal-note.ts',
+        file: 'node/driver/journal-note.ts',
         from: 'isKnown = salt === journal.salt',
         to: 'isKnown = salt !== undefined'
       }
@@ -253,7 +253,7 @@ export const DISK_MUTANTS: WholeMutant[] = [
     name: 'snapshot of the state changed before its journal is on disk',
     replacements: [
       {
-        file: 'state/journal.ts',
+        file: 'state/snapshot/journal.ts',
         from: 'await this.#flush()\n      await fdatasync(this.#fd)',
         to: 'await this.#flush()'
       }

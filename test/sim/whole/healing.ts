@@ -1,6 +1,6 @@
 import { EMPTY_OUTPUTS_ROOT } from '../../../src/codec/index.js'
-import { WIRE } from '../../../src/consensus/wire.js'
 import { KEYS } from '../../../src/ledger/keys.js'
+import { WIRE } from '../../../src/model/wire.js'
 import { expectedQuorum } from '../profile.js'
 import type { Crowd } from './crowd.js'
 import type { Faults } from './faults.js'

@@ -12,7 +12,7 @@ import {
   parseLedgerRecord
 } from '../../../src/codec/index.js'
 import * as pb from '../../../src/codec/pb/sync.js'
-import type { Proposal, PublicKey } from '../../../src/consensus/types.js'
+import type { Proposal, PublicKey } from '../../../src/model/index.js'
 import type { RequestHandler, Topic } from '../../../src/network/index.js'
 import { encodeForwardAnswer } from '../../../src/node/forwarding/wire.js'
 import { forgeLedgers } from '../byzantine-node.js'

@@ -1,5 +1,6 @@
-import type { ConfigWish, ConsensusConfig } from '../../../src/consensus/types.js'
-import { compareWishes, isFulfilled, targetOfWish } from '../../../src/consensus/wishes.js'
+import { compareWishes, isFulfilled } from '../../../src/consensus/wishes.js'
+import type { ConfigWish, ConsensusConfig } from '../../../src/model/index.js'
+import { targetOfWish } from '../../../src/model/wish-target.js'
 import { Changes } from '../changes.js'
 import { isLeftToContract, Patches } from '../patches.js'
 import type { Stage } from './stage.js'

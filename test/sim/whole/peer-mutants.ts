@@ -28,7 +28,7 @@ export const PEER_MUTANTS: WholeMutant[] = [
   },
   {
     name: 'config that a ledger changes not taken over',
-    replacements: [{ file: 'node/consensus/chain.ts', from: 'this.#agreed = config', to: '' }],
+    replacements: [{ file: 'node/driver/chain.ts', from: 'this.#agreed = config', to: '' }],
     expected: ['no-progress', 'fatal', 'limit'],
     override: CHANGING
   },
@@ -48,7 +48,7 @@ export const PEER_MUTANTS: WholeMutant[] = [
     name: 'loss of the journal forgotten at the next start',
     replacements: [
       {
-        file: 'node/consensus/journal-note.ts',
+        file: 'node/driver/journal-note.ts',
         from: 'return Number(sinceMs) || null',
         to: 'return sinceMs === undefined ? 0 : null'
       }
@@ -60,12 +60,12 @@ export const PEER_MUTANTS: WholeMutant[] = [
     name: 'votes while the ledgers are older than the journal',
     replacements: [
       {
-        file: 'node/consensus/journaled.ts',
+        file: 'node/driver/journaled.ts',
         from: 'votes, silenceReasons, newest',
         to: 'votes, silenceReasons: [], newest'
       },
       {
-        file: 'node/consensus/journal-note.ts',
+        file: 'node/driver/journal-note.ts',
         from: 'const lostAtMs = isFresh && !isKnown ? 0 : nowMs',
         to: 'const lostAtMs = 0'
       }
@@ -88,14 +88,14 @@ export const PEER_MUTANTS: WholeMutant[] = [
   {
     name: 'proposals of closed ledgers kept',
     replacements: [
-      { file: 'node/consensus/consensus-driver.ts', from: 'this.#options.pool.forgetBefore(ledger.header.seq)', to: '' }
+      { file: 'node/driver/consensus-driver.ts', from: 'this.#options.pool.forgetBefore(ledger.header.seq)', to: '' }
     ],
     expected: ['limit']
   },
   {
     name: 'names of messages kept for ever',
     replacements: [
-      { file: 'node/consensus/consensus-driver.ts', from: 'this.#intake.forgetUntil(ledger.header.seq)', to: '' }
+      { file: 'node/driver/consensus-driver.ts', from: 'this.#intake.forgetUntil(ledger.header.seq)', to: '' }
     ],
     expected: ['limit'],
     override: QUIET

@@ -4,9 +4,9 @@ import { createRequire } from 'node:module'
 import { basename, join, relative } from 'node:path'
 import { compileFunction } from 'node:vm'
 import { build, type Plugin } from 'esbuild'
-import { WIRE } from '../../../src/consensus/wire.js'
 import type { findLedgerProblem } from '../../../src/ledger/check.js'
-import type { ProposalPool } from '../../../src/node/consensus/proposal-pool.js'
+import { WIRE } from '../../../src/model/wire.js'
+import type { ProposalPool } from '../../../src/node/driver/proposal-pool.js'
 import type { Executor } from '../../../src/node/execution/executor.js'
 import type { openNode } from '../../../src/node/node.js'
 import type { wish } from '../../../src/node/operator/membership.js'
@@ -49,14 +49,14 @@ function lowerable(file: string, name: string, usual: string, small: number): Re
 }
 
 const SMALL_LIMITS = [
-  lowerable('node/consensus/journal.ts', 'RESET_BYTES', '4 * 1024 * 1024', 300),
-  lowerable('state/snapshot.ts', 'JOURNAL_BYTES_MAX', '64 * 1024 * 1024', 1500),
-  lowerable('state/changes.ts', 'INLINE_BYTES_MAX', '8 * 1024 * 1024', 100)
+  lowerable('node/driver/journal.ts', 'RESET_BYTES', '4 * 1024 * 1024', 300),
+  lowerable('state/snapshot/snapshot.ts', 'JOURNAL_BYTES_MAX', '64 * 1024 * 1024', 1500),
+  lowerable('state/tree/changes.ts', 'INLINE_BYTES_MAX', '8 * 1024 * 1024', 100)
 ]
 
 /** An older release is simulated by these sources with a lower newest version. */
 const OLDER_RELEASES: Replacement = {
-  file: 'consensus/wire.ts',
+  file: 'model/wire.ts',
   from: `newest: ${WIRE.newest},`,
   to: `get newest() { return runningWire() ?? ${WIRE.newest} },`
 }

@@ -1,6 +1,6 @@
-import type { Hash } from '../../../src/consensus/types.js'
 import { ORIGINAL_PROGRAM } from '../../../src/consensus/wishes.js'
 import { blake3Hex } from '../../../src/crypto/index.js'
+import type { Hash } from '../../../src/model/index.js'
 import { type ContractManifest, manifestHash, PIECE_BYTES } from '../../../src/node/join/contract-files.js'
 import type { SimFiles } from './sim-files.js'
 

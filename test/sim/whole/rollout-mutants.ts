@@ -1,4 +1,4 @@
-import { WIRE } from '../../../src/consensus/wire.js'
+import { WIRE } from '../../../src/model/wire.js'
 import { QUIET, type WholeMutant } from './mutant-profiles.js'
 import type { WholeProfile } from './profile.js'
 
@@ -11,7 +11,7 @@ const FROM_LAST: Override = { ...SHORT, firstWire: WIRE.newest - 1, updateEveryM
 const FROM_OLDEST: Override = { ...FROM_LAST, firstWire: WIRE.oldest }
 
 const STORE = 'node/deploy/store.ts'
-const UPGRADE = 'node/operator/wire-upgrade.ts'
+const UPGRADE = 'node/governance/wire-upgrade.ts'
 
 /** Faults in deploys, and in running beside older releases. */
 export const ROLLOUT_MUTANTS: WholeMutant[] = [

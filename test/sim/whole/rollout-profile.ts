@@ -1,4 +1,4 @@
-import { WIRE } from '../../../src/consensus/wire.js'
+import { WIRE } from '../../../src/model/wire.js'
 import { Random } from '../random.js'
 
 /** How new releases and new programs come to the network of one seed. */

@@ -1,6 +1,6 @@
-import type { ConsensusConfig, UserOutput } from '../../../src/consensus/types.js'
 import { ContractError } from '../../../src/contract/errors.js'
 import type { Execution, ExecutionOutcome, RunnerOptions } from '../../../src/contract/index.js'
+import type { ConsensusConfig, UserOutput } from '../../../src/model/index.js'
 import { type ContractFiles, type ContractResult, runContract } from './contract.js'
 import { runningProcess } from './running.js'
 import type { SimFiles } from './sim-files.js'

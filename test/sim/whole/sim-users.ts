@@ -1,5 +1,5 @@
-import type { Hash, ProposalUser, PublicKey, UserProof } from '../../../src/consensus/types.js'
 import type { Signer } from '../../../src/crypto/index.js'
+import type { Hash, ProposalUser, PublicKey, UserProof } from '../../../src/model/index.js'
 import type {
   InputSource,
   UserNotice,

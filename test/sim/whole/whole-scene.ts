@@ -18,6 +18,7 @@ import {
   voteBytes
 } from '../../../src/codec/index.js'
 import { closeLedger, type LedgerTip, tipOf } from '../../../src/consensus/close-ledger.js'
+import type { Signer } from '../../../src/crypto/index.js'
 import type {
   Candidate,
   ConsensusConfig,
@@ -27,8 +28,7 @@ import type {
   ProposalUser,
   PublicKey,
   Vote
-} from '../../../src/consensus/types.js'
-import type { Signer } from '../../../src/crypto/index.js'
+} from '../../../src/model/index.js'
 import { challengeOf, inputIdOf } from '../../../src/users/proof.js'
 import type { Message } from '../messages.js'
 import type { Scene } from '../scene.js'

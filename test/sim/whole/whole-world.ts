@@ -1,6 +1,6 @@
-import type { ConsensusConfig, Ledger } from '../../../src/consensus/types.js'
-import { WIRE, wireOf } from '../../../src/consensus/wire.js'
 import type { KeyPair } from '../../../src/crypto/index.js'
+import type { ConsensusConfig, Ledger } from '../../../src/model/index.js'
+import { WIRE, wireOf } from '../../../src/model/wire.js'
 import { ByzantineNode } from '../byzantine-node.js'
 import { Clock } from '../clock.js'
 import { ColludingNode, Plot } from '../colluding-node.js'

@@ -1,7 +1,7 @@
 import { describe, expect, it, vi } from 'vitest'
 import { outputsRootOf } from '../../../src/codec/index.js'
-import type { AgreedResult } from '../../../src/consensus/types.js'
 import { createKeyPair } from '../../../src/crypto/index.js'
+import type { AgreedResult } from '../../../src/model/index.js'
 import type { RequestHandler } from '../../../src/network/index.js'
 import { Differences, type DifferencesOptions } from '../../../src/node/differences/differences.js'
 import { remoteResult } from '../../../src/node/differences/wire.js'

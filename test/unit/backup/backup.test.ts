@@ -35,9 +35,9 @@ import {
   readConfigText,
   writeConfig
 } from '../../../src/config/index.js'
-import type { Genesis, Hash } from '../../../src/consensus/types.js'
 import { blake3, createKeyPair } from '../../../src/crypto/index.js'
 import { type LedgerLink, LedgerStore, verifyChain } from '../../../src/ledger/index.js'
+import type { Genesis, Hash } from '../../../src/model/index.js'
 import { StateStore } from '../../../src/state/index.js'
 import { needs } from '../../helpers/needs.js'
 import { waitUntil } from '../../helpers/wait.js'

@@ -22,7 +22,7 @@ interface Compiled {
   keep(): void
 }
 /** As it was built: a CommonJS module, which comes before any other. */
-const { load, nameOf } = createRequire(import.meta.url)('../../../dist/cli/compiled.cjs') as {
+const { load, nameOf } = createRequire(import.meta.url)('../../../dist/cli/start/compiled.cjs') as {
   load(file: string, kind: string, ownFolder?: string): Compiled
   nameOf(kind: string): string
 }

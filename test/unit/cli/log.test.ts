@@ -1,6 +1,6 @@
 import { Writable } from 'node:stream'
 import { expect, it } from 'vitest'
-import { createLogger } from '../../../src/cli/log.js'
+import { createLogger } from '../../../src/cli/terminal/log.js'
 
 it('a log that nobody reads does not fill the memory, and says how much it lost', () => {
   const taken: string[] = []

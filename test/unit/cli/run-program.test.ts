@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
-import { createProgram } from '../../../src/cli/program.js'
-import { loadProgram, QUICK_COMMANDS } from '../../../src/cli/run-program.js'
+import { createProgram } from '../../../src/cli/start/program.js'
+import { loadProgram, QUICK_COMMANDS } from '../../../src/cli/start/run-program.js'
 
 it.each([...QUICK_COMMANDS.keys()])('loads %s without the others, as the whole program has it', async (name) => {
   const [quick, whole] = [await loadProgram(name), createProgram()].map(({ commands }) => ({

@@ -1,8 +1,8 @@
 import { EventEmitter } from 'node:events'
 import { Readable } from 'node:stream'
 import { describe, expect, it, vi } from 'vitest'
-import { sendLines, sendOneByOne } from '../../../src/cli/lines.js'
-import { type Answer, UserSession } from '../../../src/cli/session.js'
+import { sendLines, sendOneByOne } from '../../../src/cli/terminal/lines.js'
+import { type Answer, UserSession } from '../../../src/cli/user/session.js'
 import type { HotPocketClient } from '../../../src/client/node.js'
 import { inputIdOf } from '../../../src/users/index.js'
 

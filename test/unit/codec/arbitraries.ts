@@ -9,8 +9,8 @@ import type {
   LedgerHeader,
   LedgerInput,
   UserOutput
-} from '../../../src/consensus/types.js'
-import { targetOfWish } from '../../../src/consensus/wishes.js'
+} from '../../../src/model/index.js'
+import { targetOfWish } from '../../../src/model/wish-target.js'
 
 const hexOf = (bytes: number) =>
   fc.uint8Array({ minLength: bytes, maxLength: bytes }).map((value) => Buffer.from(value).toString('hex'))

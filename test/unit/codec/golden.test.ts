@@ -18,9 +18,9 @@ import {
   usersHashOf,
   voteBytes
 } from '../../../src/codec/index.js'
-import type { Genesis, LedgerInput } from '../../../src/consensus/types.js'
 import { createKeyPair, Signer } from '../../../src/crypto/index.js'
 import { verifyCertificate } from '../../../src/ledger/index.js'
+import type { Genesis, LedgerInput } from '../../../src/model/index.js'
 
 const hex = (bytes: Uint8Array) => Buffer.from(bytes).toString('hex')
 const signers = [1, 2, 3, 4].map((seed) => new Signer(createKeyPair(Buffer.alloc(32, seed))))

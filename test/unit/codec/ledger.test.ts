@@ -32,7 +32,7 @@ import {
   usersHashOf
 } from '../../../src/codec/index.js'
 import * as pb from '../../../src/codec/pb/ledger.js'
-import type { LedgerHeader } from '../../../src/consensus/types.js'
+import type { LedgerHeader } from '../../../src/model/index.js'
 import * as arbitrary from './arbitraries.js'
 
 vi.setConfig({ testTimeout: 60_000 })

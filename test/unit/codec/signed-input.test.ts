@@ -16,8 +16,8 @@ import {
   splitOutput,
   toPbResult
 } from '../../../src/codec/index.js'
-import type { ConfigWish, ConsensusConfig } from '../../../src/consensus/types.js'
 import { decodeExecutionRecord, encodeExecutionRecord } from '../../../src/ledger/execution-record.js'
+import type { ConfigWish, ConsensusConfig } from '../../../src/model/index.js'
 import { signInput } from '../../helpers/signed-input.js'
 import { hashOf, makeConfig, RESULT } from '../consensus/helpers.js'
 import { makeSigner } from '../node/forwarding/helpers.js'

@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { BoundedMap, collectionSizes, type Debuggable, FairQueue } from '../../../src/collections/index.js'
+import { BoundedMap, collectionSizes, type Debuggable, FairQueue } from '../../../src/base/collections/index.js'
 
 describe('BoundedMap', () => {
   it('holds the newest entries that fit its bounds, after any operations', () => {

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import type { ConsensusEffect } from '../../../src/consensus/events.js'
-import type { Ledger, Proposal } from '../../../src/consensus/types.js'
+import type { Ledger, Proposal } from '../../../src/model/index.js'
 import { hashOf, makeConfig, makeProposal, makeUnl, RESULT, Validator } from './helpers.js'
 
 /** Validator 0 coordinates this attempt of ledger 7 among four. */

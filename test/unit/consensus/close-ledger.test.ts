@@ -5,7 +5,7 @@ import { LIMITS } from '../../../src/codec/limits.js'
 import { closeLedger, tipOf } from '../../../src/consensus/close-ledger.js'
 import { quorumOf, safeFaults } from '../../../src/consensus/quorum.js'
 import { ResultTally } from '../../../src/consensus/result-tally.js'
-import type { ConsensusConfig, Proposal } from '../../../src/consensus/types.js'
+import type { ConsensusConfig, Proposal } from '../../../src/model/index.js'
 import { hashOf, makeConfig, makeProposal, makeUnl, RESULT, TIP } from './helpers.js'
 
 const UNL = makeUnl(4)

@@ -2,7 +2,7 @@ import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { LIMITS } from '../../../src/codec/limits.js'
 import { closeLedger, type LedgerTip, nextTip, tipOf } from '../../../src/consensus/close-ledger.js'
-import type { ConsensusConfig, Ledger, Proposal } from '../../../src/consensus/types.js'
+import type { ConsensusConfig, Ledger, Proposal } from '../../../src/model/index.js'
 import { hashOf, makeConfig, makeProposal, makeUnl, TIP } from './helpers.js'
 
 const UNL = makeUnl(4)

@@ -3,15 +3,8 @@ import { closeLedger, type LedgerTip } from '../../../src/consensus/close-ledger
 import { Consensus } from '../../../src/consensus/consensus.js'
 import type { ConsensusEffect, ConsensusEvent, Journaled, TimerKind } from '../../../src/consensus/events.js'
 import type { SilenceReason } from '../../../src/consensus/silence.js'
-import type {
-  ConsensusConfig,
-  ExecutionResult,
-  Ledger,
-  Proposal,
-  PublicKey,
-  Vote
-} from '../../../src/consensus/types.js'
 import { blake3Hex } from '../../../src/crypto/index.js'
+import type { ConsensusConfig, ExecutionResult, Ledger, Proposal, PublicKey, Vote } from '../../../src/model/index.js'
 
 export function hashOf(text: string): string {
   return blake3Hex(Buffer.from(text))

@@ -3,8 +3,8 @@ import { describe, expect, test } from 'vitest'
 import { configHashOf, EMPTY_OUTPUTS_ROOT } from '../../../src/codec/ledger.js'
 import { certaintyNeeded, closeLedger, nextTip } from '../../../src/consensus/close-ledger.js'
 import { quorumOf, safeFaults } from '../../../src/consensus/quorum.js'
-import type { ConfigWish, ConsensusConfig, ExecutionResult } from '../../../src/consensus/types.js'
-import { WIRE } from '../../../src/consensus/wire.js'
+import type { ConfigWish, ConsensusConfig, ExecutionResult } from '../../../src/model/index.js'
+import { WIRE } from '../../../src/model/wire.js'
 import { hashOf, makeConfig, makeProposal, RESULT, TIP } from './helpers.js'
 
 function hotPocket(n: number, threshold = 67, wireVersion: number = WIRE.separateOutputs): ConsensusConfig {

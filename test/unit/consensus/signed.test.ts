@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import { configHashOf, LIMITS } from '../../../src/codec/index.js'
 import { closeLedger, nextTip, tipOf } from '../../../src/consensus/close-ledger.js'
-import type { ConsensusConfig, Ledger, Proposal } from '../../../src/consensus/types.js'
+import type { ConsensusConfig, Ledger, Proposal } from '../../../src/model/index.js'
 import { signInput } from '../../helpers/signed-input.js'
 import { makeSigner } from '../node/forwarding/helpers.js'
 import { hashOf, makeConfig, makeProposal, RESULT, TIP } from './helpers.js'

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import type { ConsensusEffect } from '../../../src/consensus/events.js'
-import type { Ledger } from '../../../src/consensus/types.js'
+import type { Ledger } from '../../../src/model/index.js'
 import { makeConfig, makeProposal, Validator, type ValidatorOptions } from './helpers.js'
 
 const closeOf = (effects: ConsensusEffect[]) => effects.find((effect) => effect.type === 'close')

@@ -6,10 +6,10 @@ import koffi from 'koffi'
 import { describe, expect, it } from 'vitest'
 import { Launcher } from '../../../src/contract/launcher/launcher.js'
 import { PROGRAMS, SOURCE_DIGEST } from '../../../src/contract/launcher/programs.js'
-import { type Libc, loadLibc } from '../../../src/contract/libc.js'
 import { DEFAULT_LIMITS } from '../../../src/contract/limits.js'
 import { listChildren, readUsage } from '../../../src/contract/process/process-tree.js'
 import { TempFiles } from '../../../src/contract/temp-files.js'
+import { type Libc, loadLibc } from '../../../src/system/libc.js'
 import { isAlive, makeDir, makeExecution, makeRunner, onCleanup, textOf, until } from './helpers.js'
 
 const libc = loadLibc() as Libc

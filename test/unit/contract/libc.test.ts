@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
-import type { CLibrary } from '../../../src/contract/libc/binding.js'
-import { type BoundLibc, bindLibc, describeLacks, hasCalls, openLibrary, REQUIRED } from '../../../src/contract/libc.js'
+import type { CLibrary } from '../../../src/system/libc/binding.js'
+import { type BoundLibc, bindLibc, describeLacks, hasCalls, openLibrary, REQUIRED } from '../../../src/system/libc.js'
 import { needs } from '../../helpers/needs.js'
 import { makeExecution, makeRunner, NODE, textOf } from './helpers.js'
 

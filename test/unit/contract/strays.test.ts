@@ -2,10 +2,10 @@ import { execFile, execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { promisify } from 'node:util'
 import { describe, expect, it, vi } from 'vitest'
-import { loadLibc } from '../../../src/contract/libc.js'
 import { OrphanReaper } from '../../../src/contract/process/orphan-reaper.js'
 import { readUsage } from '../../../src/contract/process/process-tree.js'
 import { startProcess } from '../../../src/contract/process/start.js'
+import { loadLibc } from '../../../src/system/libc.js'
 import { fixture, makeDir, makeExecution, makeRunner, onCleanup, until } from './helpers.js'
 
 const NAMESPACE = ['--pid', '--fork', '--kill-child', '--mount-proc']

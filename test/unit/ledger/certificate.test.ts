@@ -1,13 +1,13 @@
 import { describe, expect, it } from 'vitest'
 import { decodeCertificate, encodeCertificate } from '../../../src/codec/index.js'
 import { quorumOf } from '../../../src/consensus/quorum.js'
-import type { Certificate } from '../../../src/consensus/types.js'
 import {
   findCertificateProblem,
   findClosingProblem,
   findLedgerProblem,
   verifyCertificate
 } from '../../../src/ledger/index.js'
+import type { Certificate } from '../../../src/model/index.js'
 import { certify, GENESIS, makeLedger, SIGNERS, USERS, ZERO } from './chain.js'
 
 const { unl, threshold } = GENESIS.config

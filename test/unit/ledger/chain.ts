@@ -13,6 +13,8 @@ import {
   usersHashOf,
   voteBytes
 } from '../../../src/codec/index.js'
+import { blake3Hex, createKeyPair, Signer } from '../../../src/crypto/index.js'
+import type { LedgerLink, LedgerStore } from '../../../src/ledger/index.js'
 import type {
   AgreedResult,
   Certificate,
@@ -22,9 +24,7 @@ import type {
   LedgerInput,
   UserOutput,
   VoteKind
-} from '../../../src/consensus/types.js'
-import { blake3Hex, createKeyPair, Signer } from '../../../src/crypto/index.js'
-import type { LedgerLink, LedgerStore } from '../../../src/ledger/index.js'
+} from '../../../src/model/index.js'
 import { quickDir } from '../../helpers/quick-dir.js'
 
 export const log = pino({ level: 'silent' })

@@ -1,7 +1,7 @@
 import { outputsRootOf } from '../../../src/codec/index.js'
-import type { ConsensusConfig } from '../../../src/consensus/types.js'
 import type { Signer } from '../../../src/crypto/index.js'
 import { encodeLinkRecord, type LedgerLink, LedgerStore } from '../../../src/ledger/index.js'
+import type { ConsensusConfig } from '../../../src/model/index.js'
 import { type Closed, certify, GENESIS, log, makeChain, makeConfig, makeLedger, SIGNERS, ZERO } from './chain.js'
 
 /** A closed ledger with the config and the signers that were in force for it. */

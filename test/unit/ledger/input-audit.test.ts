@@ -1,7 +1,7 @@
 import { expect, it, onTestFinished } from 'vitest'
 import { genesisLedger } from '../../../src/codec/index.js'
-import type { LedgerInput } from '../../../src/consensus/types.js'
 import { LedgerStore, verifyChain } from '../../../src/ledger/index.js'
+import type { LedgerInput } from '../../../src/model/index.js'
 import { signInput } from '../../helpers/signed-input.js'
 import { certify, GENESIS, input, log, makeDir, makeLedger, SIGNERS } from './chain.js'
 

@@ -2,8 +2,6 @@ import { dirname, join } from 'node:path'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { exportLedgers, importLedgers, verifyExport } from '../../../src/backup/ledger-file.js'
 import { decodeGenesis, EMPTY_OUTPUTS_ROOT, encodeGenesis, ledgerHashOf } from '../../../src/codec/index.js'
-import type { Hash, Ledger, LedgerHeader } from '../../../src/consensus/types.js'
-import { WIRE } from '../../../src/consensus/wire.js'
 import type { Signer } from '../../../src/crypto/index.js'
 import {
   buildRecovery,
@@ -12,6 +10,8 @@ import {
   LedgerStore,
   verifyChain
 } from '../../../src/ledger/index.js'
+import type { Hash, Ledger, LedgerHeader } from '../../../src/model/index.js'
+import { WIRE } from '../../../src/model/wire.js'
 import { type Closed, certify, GENESIS, log, makeChain, makeDir, makeLedger, SIGNERS, USERS } from './chain.js'
 
 const SURVIVORS = SIGNERS.slice(0, 2)

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest'
 import { EMPTY_OUTPUTS_ROOT, genesisLedger } from '../../../src/codec/index.js'
-import type { ConsensusConfig } from '../../../src/consensus/types.js'
-import { WIRE } from '../../../src/consensus/wire.js'
 import { findLedgerProblem } from '../../../src/ledger/check.js'
+import type { ConsensusConfig } from '../../../src/model/index.js'
+import { WIRE } from '../../../src/model/wire.js'
 import { certify, GENESIS, makeLedger } from './chain.js'
 
 const SEPARATE = { interface: 'hotpocket', wireVersion: WIRE.separateOutputs } as const

@@ -4,7 +4,6 @@ import { join } from 'node:path'
 import { ClassicLevel } from 'classic-level'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { configHashOf, encodeGenesis, encodeLedgerRecord } from '../../../src/codec/index.js'
-import { LedgerDb } from '../../../src/ledger/db.js'
 import {
   KEPT_FOR_OTHERS,
   KEPT_MIN,
@@ -12,6 +11,7 @@ import {
   type LedgerStoreOptions,
   verifyChain
 } from '../../../src/ledger/index.js'
+import { LedgerDb } from '../../../src/ledger/leveldb/db.js'
 import {
   certify,
   GENESIS,

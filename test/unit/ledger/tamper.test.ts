@@ -8,11 +8,11 @@ import {
   encodeUsersPart,
   ledgerHashOf
 } from '../../../src/codec/index.js'
-import type { Certificate, Ledger, LedgerHeader } from '../../../src/consensus/types.js'
 import { blake3Hex } from '../../../src/crypto/index.js'
-import { checkAfterEarlyEnds } from '../../../src/ledger/early-ends.js'
 import { encodeLinkRecord, LedgerStore, summary, verifyChain, view } from '../../../src/ledger/index.js'
 import { encodeSeq, KEYS } from '../../../src/ledger/keys.js'
+import { checkAfterEarlyEnds } from '../../../src/ledger/leveldb/early-ends.js'
+import type { Certificate, Ledger, LedgerHeader } from '../../../src/model/index.js'
 import { useCachedVerification } from '../../helpers/cached-verification.js'
 import { useInlineReads } from '../../helpers/inline-reads.js'
 import {

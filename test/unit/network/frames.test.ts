@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
-import { FrameReader } from '../../../src/network/repairs/frames.js'
-import { encodeVarint } from '../../../src/network/streams/chunks.js'
-import { Deadline } from '../../../src/network/streams/deadline.js'
+import { encodeVarint } from '../../../src/network/wire/chunks.js'
+import { Deadline } from '../../../src/network/wire/deadline.js'
+import { FrameReader } from '../../../src/network/wire/frames.js'
 import { MemoryStream } from '../../helpers/memory-stream.js'
 
 const never = new Deadline(Number.POSITIVE_INFINITY)

@@ -2,7 +2,7 @@ import { encode } from 'it-length-prefixed'
 import '../../../src/network/shim.js'
 import { RPC } from '@libp2p/gossipsub/message'
 import { describe, expect, it } from 'vitest'
-import { decodeRpc, encodeMessageFrame } from '../../../src/network/repairs/gossip-frame.js'
+import { decodeRpc, encodeMessageFrame } from '../../../src/network/gossip/gossip-frame.js'
 import { varint } from '../../helpers/varint.js'
 
 const SUBSCRIPTION = 1

@@ -5,7 +5,7 @@ import { RELAY_V2_HOP_CODEC, RELAY_V2_STOP_CODEC } from '@libp2p/circuit-relay-v
 import { describe, expect, it, onTestFinished } from 'vitest'
 import type { KeyPair } from '../../../src/crypto/index.js'
 import { HalfOpenSockets } from '../../../src/network/fairness/half-open.js'
-import { pingByStream } from '../../../src/network/repairs/ping.js'
+import { pingByStream } from '../../../src/network/patches/ping.js'
 import { startAttacker } from './attacker.js'
 import { createKeyPairs, startCluster, startNode, until } from './helpers.js'
 

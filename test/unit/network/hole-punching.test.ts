@@ -7,7 +7,7 @@ import { multiaddr } from '@multiformats/multiaddr'
 import { expect, it } from 'vitest'
 import { createKeyPair } from '../../../src/crypto/index.js'
 import { toPeerId } from '../../../src/network/addresses/peer-id.js'
-import { createHolePunching } from '../../../src/network/repairs/hole-punching.js'
+import { createHolePunching } from '../../../src/network/patches/hole-punching.js'
 
 const { publicKey } = createKeyPair()
 

@@ -7,7 +7,7 @@ import type { Uint8ArrayList } from 'uint8arraylist'
 import { expect, it } from 'vitest'
 import { createKeyPair } from '../../../src/crypto/index.js'
 import { toPrivateKey } from '../../../src/network/addresses/peer-id.js'
-import { repairedNoise } from '../../../src/network/repairs/noise.js'
+import { repairedNoise } from '../../../src/network/patches/noise.js'
 import { MemoryStream } from '../../helpers/memory-stream.js'
 
 /** Delivers to `other` if there is one, and otherwise keeps each write. */

@@ -2,7 +2,7 @@ import type { Connection } from '@libp2p/interface'
 import { streamPair } from '@libp2p/utils'
 import { expect, it } from 'vitest'
 import type { KeyPair } from '../../../src/crypto/index.js'
-import { pingByStream } from '../../../src/network/repairs/ping.js'
+import { pingByStream } from '../../../src/network/patches/ping.js'
 import { startAttacker } from './attacker.js'
 import { createKeyPairs, startNode, until } from './helpers.js'
 

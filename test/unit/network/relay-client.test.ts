@@ -8,9 +8,9 @@ import { yamux } from '@libp2p/yamux'
 import { createLibp2p } from 'libp2p'
 import { expect, it, onTestFinished } from 'vitest'
 import { DEFAULT_LIMITS } from '../../../src/network/limits.js'
-import { FrameReader } from '../../../src/network/repairs/frames.js'
-import { createRelayClient, type ReservationStore } from '../../../src/network/repairs/relay.js'
-import { Deadline } from '../../../src/network/streams/deadline.js'
+import { createRelayClient, type ReservationStore } from '../../../src/network/patches/relay.js'
+import { Deadline } from '../../../src/network/wire/deadline.js'
+import { FrameReader } from '../../../src/network/wire/frames.js'
 
 /** A node with our relay client, connected to a plain libp2p relay on loopback. */
 async function connectToRelay() {

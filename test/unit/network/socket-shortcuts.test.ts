@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 import { expect, it, onTestFinished } from 'vitest'
-import { addShortcuts } from '../../../src/network/repairs/socket-shortcuts.js'
+import { addShortcuts } from '../../../src/network/patches/socket-shortcuts.js'
 import { until } from './helpers.js'
 
 async function openPair() {

@@ -2,13 +2,13 @@ import { expect, it, onTestFinished, vi } from 'vitest'
 import { Status } from '../../../src/codec/pb/network.js'
 import { createKeyPair } from '../../../src/crypto/index.js'
 import { RequestError } from '../../../src/network/errors.js'
+import { decodeRpc, encodeTipFrame } from '../../../src/network/gossip/gossip-frame.js'
 import type { Peer } from '../../../src/network/peers/link.js'
 import {
   decodeStatus,
   StatusExchange,
   type StatusExchangeParts
 } from '../../../src/network/protocols/status-exchange.js'
-import { decodeRpc, encodeTipFrame } from '../../../src/network/repairs/gossip-frame.js'
 import type { PeerStatus } from '../../../src/network/types.js'
 import { fakeParts } from './helpers.js'
 

@@ -1,6 +1,6 @@
 import type { Stream } from '@libp2p/interface'
 import { afterEach, expect, it, vi } from 'vitest'
-import { repairedYamux } from '../../../src/network/repairs/yamux.js'
+import { repairedYamux } from '../../../src/network/patches/yamux.js'
 import { MemoryStream } from '../../helpers/memory-stream.js'
 
 const KIB = 1024

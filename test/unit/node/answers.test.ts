@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import { beforeEach, expect, onTestFinished, test } from 'vitest'
-import type { ConsensusConfig } from '../../../src/consensus/types.js'
+import type { ConsensusConfig } from '../../../src/model/index.js'
 import { Answers, type Settlement } from '../../../src/node/execution/answers.js'
 import { DeliveredMark } from '../../../src/node/execution/delivered.js'
 import type { UserNotice } from '../../../src/users/index.js'

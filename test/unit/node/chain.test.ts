@@ -2,7 +2,7 @@ import { ClassicLevel } from 'classic-level'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { LedgerStore, LedgerStoreError } from '../../../src/ledger/index.js'
 import { KEYS } from '../../../src/ledger/keys.js'
-import { readTip } from '../../../src/node/consensus/read-chain.js'
+import { readTip } from '../../../src/node/driver/read-chain.js'
 import { GENESIS, log, makeChain, makeDir } from '../ledger/chain.js'
 
 it('a node starts with a damaged ledger below its last one, and votes once that does not matter any more', async () => {

@@ -4,8 +4,8 @@ import { join } from 'node:path'
 import { ClassicLevel } from 'classic-level'
 import { onTestFinished } from 'vitest'
 import { outputsRootOf } from '../../../src/codec/index.js'
-import type { AgreedResult, Ledger, UserOutput } from '../../../src/consensus/types.js'
 import { LedgerStore } from '../../../src/ledger/index.js'
+import type { AgreedResult, Ledger, UserOutput } from '../../../src/model/index.js'
 import { certify, GENESIS, input, log, makeLedger, ZERO } from '../ledger/chain.js'
 
 export const USER = 'ab'.repeat(32)

@@ -11,11 +11,11 @@ import {
   voteBytes
 } from '../../../src/codec/index.js'
 import type { ConsensusEvent } from '../../../src/consensus/events.js'
-import type { Vote, VoteSet } from '../../../src/consensus/types.js'
 import type { Signer } from '../../../src/crypto/index.js'
-import { GossipIntake, type GossipIntakeOptions } from '../../../src/node/consensus/gossip-intake.js'
-import { HeardMessages } from '../../../src/node/consensus/heard-messages.js'
-import { type ProposalDraft, ProposalPool } from '../../../src/node/consensus/proposal-pool.js'
+import type { Vote, VoteSet } from '../../../src/model/index.js'
+import { GossipIntake, type GossipIntakeOptions } from '../../../src/node/driver/gossip-intake.js'
+import { HeardMessages } from '../../../src/node/driver/heard-messages.js'
+import { type ProposalDraft, ProposalPool } from '../../../src/node/driver/proposal-pool.js'
 import { makeSigner } from './forwarding/helpers.js'
 
 const networkId = 'ab'.repeat(32)

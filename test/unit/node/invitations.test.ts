@@ -1,8 +1,8 @@
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
-import { formatInvitation, parseInvitation } from '../../../src/cli/invitation-line.js'
+import { formatInvitation, parseInvitation } from '../../../src/cli/operator/invitation-line.js'
 import { createKeyPair } from '../../../src/crypto/index.js'
+import { Invitations, type InvitationsOptions } from '../../../src/node/governance/invitations.js'
 import { type ClaimStage, createClaim, encodeClaim } from '../../../src/node/join/claims.js'
-import { Invitations, type InvitationsOptions } from '../../../src/node/operator/invitations.js'
 import { GENESIS } from '../ledger/chain.js'
 
 const newKey = () => createKeyPair().publicKey

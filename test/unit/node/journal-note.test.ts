@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
 import { LedgerStore } from '../../../src/ledger/index.js'
-import type { Journal } from '../../../src/node/consensus/journal.js'
-import { forgetJournal, noteJournal } from '../../../src/node/consensus/journal-note.js'
+import type { Journal } from '../../../src/node/driver/journal.js'
+import { forgetJournal, noteJournal } from '../../../src/node/driver/journal-note.js'
 import { certify, GENESIS, log, makeDir, makeLedger, ZERO } from '../ledger/chain.js'
 
 const journalOf = (digit: string): Journal => ({ salt: digit.repeat(32) }) as Journal

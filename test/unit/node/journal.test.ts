@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { type JournalOwner, JournalRecord } from '../../../src/codec/pb/journal.js'
 import { blake3 } from '../../../src/crypto/index.js'
-import { Journal, type JournalFile, openJournalFile } from '../../../src/node/consensus/journal.js'
+import { Journal, type JournalFile, openJournalFile } from '../../../src/node/driver/journal.js'
 
 const networkId = 'aa'.repeat(32)
 const key = 'bb'.repeat(32)

@@ -1,9 +1,9 @@
 import { pino } from 'pino'
 import { expect, it } from 'vitest'
 import { CONFIG_RANGES } from '../../../src/codec/limits.js'
-import type { ConsensusConfig } from '../../../src/consensus/types.js'
 import { applyPatch } from '../../../src/contract/hotpocket/patch.js'
 import { createKeyPair } from '../../../src/crypto/index.js'
+import type { ConsensusConfig } from '../../../src/model/index.js'
 import { LedgerQueries, type LedgerQueriesOptions, QUERY_LIMITS } from '../../../src/node/hotpocket/ledger-queries.js'
 
 const HASH = '01'.repeat(32)

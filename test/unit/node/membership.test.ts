@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import type { ConfigWish } from '../../../src/consensus/types.js'
+import type { ConfigWish } from '../../../src/model/index.js'
 import { viewConfig, viewUnl, wish } from '../../../src/node/operator/membership.js'
 import { add, createRig, key, remove, SELF, type Setting, synced, TIP, unlOf } from './operator-rig.js'
 

@@ -1,10 +1,10 @@
 import { pino } from 'pino'
 import { quorumOf } from '../../../src/consensus/quorum.js'
-import type { ConfigWish, ConsensusConfig, PublicKey } from '../../../src/consensus/types.js'
+import type { ConfigWish, ConsensusConfig, PublicKey } from '../../../src/model/index.js'
 import type { Handicap, PeerInfo } from '../../../src/network/index.js'
+import { Wishes } from '../../../src/node/governance/wishes.js'
 import type { NodeView } from '../../../src/node/operator/node-view.js'
 import { findReasonToWait } from '../../../src/node/operator/quorum-guard.js'
-import { Wishes } from '../../../src/node/operator/wishes.js'
 
 export const TIP = 100
 export const key = (index: number): PublicKey => index.toString(16).repeat(64)

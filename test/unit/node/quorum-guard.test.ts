@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import type { ConfigWish } from '../../../src/consensus/types.js'
+import type { ConfigWish } from '../../../src/model/index.js'
 import { pendingChanges, wish } from '../../../src/node/operator/membership.js'
 import type { NodeView } from '../../../src/node/operator/node-view.js'
 import { add, createRig, key, remove, SELF, synced, TIP, unlOf } from './operator-rig.js'

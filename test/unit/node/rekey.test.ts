@@ -4,9 +4,9 @@ import { afterEach, beforeEach, expect, it } from 'vitest'
 import { withLedgerStore } from '../../../src/backup/stores.js'
 import { networkIdOf } from '../../../src/codec/index.js'
 import { contractPaths, createContractDir, loadConfig } from '../../../src/config/index.js'
-import { Journal, openJournalFile } from '../../../src/node/consensus/journal.js'
-import { noteJournal } from '../../../src/node/consensus/journal-note.js'
-import { adoptNewKey, rekeyContractDir } from '../../../src/node/operator/rekey.js'
+import { Journal, openJournalFile } from '../../../src/node/driver/journal.js'
+import { noteJournal } from '../../../src/node/driver/journal-note.js'
+import { adoptNewKey, rekeyContractDir } from '../../../src/node/operator/offline/rekey.js'
 import { GENESIS, makeDir } from '../ledger/chain.js'
 
 let top: Awaited<ReturnType<typeof makeDir>>

@@ -4,7 +4,7 @@ import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import type { StateVersion } from '../../../src/node/execution/agreed-state.js'
 import { ReplicaPool } from '../../../src/node/reads/replica-pool.js'
 import { BLOCK_BYTES, type DirNode, Replica } from '../../../src/state/index.js'
-import { BlockSource } from '../../../src/state/source.js'
+import { BlockSource } from '../../../src/state/snapshot/source.js'
 import { listTree, log, makeBytes, Sandbox } from '../state/helpers.js'
 
 const { signal } = new AbortController()

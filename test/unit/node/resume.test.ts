@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import { EMPTY_OUTPUTS_ROOT } from '../../../src/codec/index.js'
-import type { LedgerHeader } from '../../../src/consensus/types.js'
 import { LedgerStoreError } from '../../../src/ledger/index.js'
+import type { LedgerHeader } from '../../../src/model/index.js'
 import { findFirstToExecute } from '../../../src/node/execution/resume.js'
 
 const ROOT = 'aa'.repeat(32)

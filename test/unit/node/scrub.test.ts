@@ -6,7 +6,7 @@ import { encodeLedgerRecord, encodeOutputList, parseLedgerRecord } from '../../.
 import { LedgerStore, verifyChain } from '../../../src/ledger/index.js'
 import { KEYS } from '../../../src/ledger/keys.js'
 import type { Network, RequestHandler } from '../../../src/network/index.js'
-import type { ProposalPool } from '../../../src/node/consensus/proposal-pool.js'
+import type { ProposalPool } from '../../../src/node/driver/proposal-pool.js'
 import { Scrub } from '../../../src/node/history/scrub.js'
 import { serveJoining } from '../../../src/node/join/join-services.js'
 import { serve } from '../../../src/node/requests/services.js'

@@ -10,7 +10,7 @@ import {
 import { LedgersRequest } from '../../../src/codec/pb/sync.js'
 import type { LedgerStore } from '../../../src/ledger/index.js'
 import type { Network, RequestHandler, RequestOptions } from '../../../src/network/index.js'
-import { type OwnProposal, ProposalPool } from '../../../src/node/consensus/proposal-pool.js'
+import { type OwnProposal, ProposalPool } from '../../../src/node/driver/proposal-pool.js'
 import { fetchOutputs } from '../../../src/node/requests/outputs.js'
 import { ProposalFetcher } from '../../../src/node/requests/proposal-fetcher.js'
 import { serve } from '../../../src/node/requests/services.js'

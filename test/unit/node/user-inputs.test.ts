@@ -1,7 +1,7 @@
 import { pino } from 'pino'
 import { expect, it } from 'vitest'
 import type { NodeConfig } from '../../../src/config/index.js'
-import type { ConsensusConfig, Ledger } from '../../../src/consensus/types.js'
+import type { ConsensusConfig, Ledger } from '../../../src/model/index.js'
 import { UserInputs } from '../../../src/node/inputs/user-inputs.js'
 import type { UserNotice, UserServer } from '../../../src/users/index.js'
 

@@ -1,10 +1,10 @@
 import { pino } from 'pino'
 import { expect, it, vi } from 'vitest'
-import type { ConsensusConfig } from '../../../src/consensus/types.js'
-import { WIRE } from '../../../src/consensus/wire.js'
+import type { ConsensusConfig } from '../../../src/model/index.js'
+import { WIRE } from '../../../src/model/wire.js'
 import type { PeerInfo } from '../../../src/network/index.js'
 import { findVersionGap, VersionOffers } from '../../../src/network/peers/versions.js'
-import { WireUpgrade } from '../../../src/node/operator/wire-upgrade.js'
+import { WireUpgrade } from '../../../src/node/governance/wire-upgrade.js'
 import { GENESIS, ZERO } from '../ledger/chain.js'
 
 function createUpgrade(versions: Record<string, number>, more: Partial<ConsensusConfig> = {}) {

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
-import type { ConfigWish, ConsensusConfig } from '../../../src/consensus/types.js'
-import { Wishes } from '../../../src/node/operator/wishes.js'
+import type { ConfigWish, ConsensusConfig } from '../../../src/model/index.js'
+import { Wishes } from '../../../src/node/governance/wishes.js'
 
 const [A, B, C, D] = ['a', 'b', 'c', 'd'].map((digit) => digit.repeat(64)) as [string, string, string, string]
 const CONFIG: ConsensusConfig = {

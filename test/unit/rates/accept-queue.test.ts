@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
-import { AcceptQueue, type Visitor } from '../../../src/rates/accept-queue.js'
+import { AcceptQueue, type Visitor } from '../../../src/base/rates/accept-queue.js'
 
 let isBusy: boolean
 let seen: string[]

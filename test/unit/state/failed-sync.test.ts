@@ -6,8 +6,8 @@ import { expect, it, vi } from 'vitest'
 let onSync: ((dir: string, paths: ReadonlySet<string>) => void) | undefined
 /** Called after a small file was replaced. */
 let onReplaced: ((file: string) => void) | undefined
-vi.mock('../../../src/state/files.js', async (original) => {
-  const real = (await original()) as typeof import('../../../src/state/files.js')
+vi.mock('../../../src/state/disk/files.js', async (original) => {
+  const real = (await original()) as typeof import('../../../src/state/disk/files.js')
   return {
     ...real,
     syncPaths: async (dir: string, paths: ReadonlySet<string>, max?: number) => {
@@ -16,8 +16,8 @@ vi.mock('../../../src/state/files.js', async (original) => {
     }
   }
 })
-vi.mock('../../../src/durable-file.js', async (original) => {
-  const real = (await original()) as typeof import('../../../src/durable-file.js')
+vi.mock('../../../src/base/durable-file.js', async (original) => {
+  const real = (await original()) as typeof import('../../../src/base/durable-file.js')
   return {
     ...real,
     replaceFile: async (...[file, ...rest]: Parameters<typeof real.replaceFile>) => {
@@ -28,11 +28,11 @@ vi.mock('../../../src/durable-file.js', async (original) => {
 })
 // The journal takes hold of this function when it is loaded.
 const fdatasync = vi.spyOn(fs, 'fdatasync')
-const { StagingArea } = await import('../../../src/state/staging.js')
-const { ChunkPack } = await import('../../../src/state/pack.js')
-const { hashFile } = await import('../../../src/state/hash-file.js')
-const { Journal } = await import('../../../src/state/journal.js')
-const { Pacer } = await import('../../../src/state/pacer.js')
+const { StagingArea } = await import('../../../src/state/snapshot/staging.js')
+const { ChunkPack } = await import('../../../src/state/snapshot/pack.js')
+const { hashFile } = await import('../../../src/state/scan/hash-file.js')
+const { Journal } = await import('../../../src/state/snapshot/journal.js')
+const { Pacer } = await import('../../../src/state/disk/pacer.js')
 const { makeBytes, Sandbox } = await import('./helpers.js')
 
 /** The system drops what it could not write, says so once, and then takes the files for written. */

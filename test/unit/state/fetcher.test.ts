@@ -1,8 +1,8 @@
 import { setImmediate } from 'node:timers/promises'
 import { expect, it } from 'vitest'
 import { blake3Hex } from '../../../src/crypto/index.js'
-import type { ChunkWant } from '../../../src/state/chunks.js'
-import { type FetchChunks, fetchAll } from '../../../src/state/fetcher.js'
+import { type FetchChunks, fetchAll } from '../../../src/state/copy/fetcher.js'
+import type { ChunkWant } from '../../../src/state/tree/chunks.js'
 
 const bytes = Buffer.from('content')
 const want = (path: string): ChunkWant => ({ path, level: 0, index: 0, hash: blake3Hex(bytes), bytes: bytes.length })

@@ -1,13 +1,13 @@
 import fs from 'node:fs'
 import path from 'node:path'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
-import type { HeldBlocks } from '../../../src/state/held-blocks.js'
 import type { ChunkWant, DirNode, StateStore } from '../../../src/state/index.js'
+import type { HeldBlocks } from '../../../src/state/serve/held-blocks.js'
 
 const MIB = 1024 * 1024
 const hooks = vi.hoisted(() => ({ onAdd: (): unknown => undefined }))
-vi.mock('../../../src/state/held-blocks.js', async (original) => {
-  const { HeldBlocks } = (await original()) as typeof import('../../../src/state/held-blocks.js')
+vi.mock('../../../src/state/serve/held-blocks.js', async (original) => {
+  const { HeldBlocks } = (await original()) as typeof import('../../../src/state/serve/held-blocks.js')
   return {
     HeldBlocks: class extends HeldBlocks {
       constructor(file: string) {
@@ -22,7 +22,7 @@ vi.mock('../../../src/state/held-blocks.js', async (original) => {
   }
 })
 const { rootOfChunk, rootWant } = await import('../../../src/state/index.js')
-const { blockCount, blockHash, blockLength } = await import('../../../src/state/tree.js')
+const { blockCount, blockHash, blockLength } = await import('../../../src/state/tree/tree.js')
 const { makeBytes, quickDir, Sandbox } = await import('./helpers.js')
 
 let box: InstanceType<typeof Sandbox>

@@ -2,8 +2,8 @@ import fs from 'node:fs'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
 import { type Logger, pino } from 'pino'
-import { hasTrueTimes } from '../../../src/state/files.js'
 import { StateStore, type StateStoreOptions } from '../../../src/state/index.js'
+import { hasTrueTimes } from '../../../src/system/file-system-kind.js'
 
 export const log: Logger = pino({ level: 'silent' })
 

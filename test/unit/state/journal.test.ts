@@ -3,7 +3,7 @@ import path from 'node:path'
 import fc from 'fast-check'
 import { expect, it, vi } from 'vitest'
 import { StateStore } from '../../../src/state/index.js'
-import { Journal } from '../../../src/state/journal.js'
+import { Journal } from '../../../src/state/snapshot/journal.js'
 import { listTree, log, makeBytes, quickDir, Sandbox } from './helpers.js'
 import { mutate, mutation } from './model.js'
 

@@ -1,11 +1,11 @@
 import { beforeAll, expect, it, vi } from 'vitest'
 import { blake3, blake3Hex } from '../../../src/crypto/index.js'
-import type { DirNode, TreeNode } from '../../../src/state/tree.js'
+import type { DirNode, TreeNode } from '../../../src/state/tree/tree.js'
 
 /** Entries that were encoded. */
 let encoded = 0
-vi.mock('../../../src/state/tree.js', async (original) => {
-  const real = (await original()) as typeof import('../../../src/state/tree.js')
+vi.mock('../../../src/state/tree/tree.js', async (original) => {
+  const real = (await original()) as typeof import('../../../src/state/tree/tree.js')
   return {
     ...real,
     encodeListing: (children: Iterable<readonly [string, TreeNode]>) => {
@@ -15,11 +15,11 @@ vi.mock('../../../src/state/tree.js', async (original) => {
     }
   }
 })
-const { chunkOfNode } = await import('../../../src/state/chunks.js')
-const { makeDir, updateDir } = await import('../../../src/state/directory.js')
-const { Pacer } = await import('../../../src/state/pacer.js')
-const { BLOCK_BYTES, LIST_FANOUT } = await import('../../../src/state/limits.js')
-const { blockCount, encodeListing, hashContent, hashLevel, makeFile } = await import('../../../src/state/tree.js')
+const { chunkOfNode } = await import('../../../src/state/tree/chunks.js')
+const { makeDir, updateDir } = await import('../../../src/state/tree/directory.js')
+const { Pacer } = await import('../../../src/state/disk/pacer.js')
+const { BLOCK_BYTES, LIST_FANOUT } = await import('../../../src/state/disk/limits.js')
+const { blockCount, encodeListing, hashContent, hashLevel, makeFile } = await import('../../../src/state/tree/tree.js')
 
 const ENTRIES = 20_000
 let dir: DirNode

@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest'
-import { measureTree } from '../../../src/state/measure.js'
-import { NameMap } from '../../../src/state/name-map.js'
-import { Pacer } from '../../../src/state/pacer.js'
-import type { DirNode, TreeNode } from '../../../src/state/tree.js'
+import { Pacer } from '../../../src/state/disk/pacer.js'
+import { measureTree } from '../../../src/state/tree/measure.js'
+import { NameMap } from '../../../src/state/tree/name-map.js'
+import type { DirNode, TreeNode } from '../../../src/state/tree/tree.js'
 
 it('measuring a changed state looks only at the files around the change', async () => {
   let looks = 0

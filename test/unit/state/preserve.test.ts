@@ -4,8 +4,8 @@ import type { StateStore } from '../../../src/state/index.js'
 
 const synced: { dir: string; paths: string[]; isAll: boolean }[] = []
 let isOnLocalDisk = false
-vi.mock('../../../src/state/files.js', async (original) => {
-  const real = (await original()) as typeof import('../../../src/state/files.js')
+vi.mock('../../../src/state/disk/files.js', async (original) => {
+  const real = (await original()) as typeof import('../../../src/state/disk/files.js')
   return {
     ...real,
     isOnLocalDisk: () => isOnLocalDisk,

@@ -4,8 +4,8 @@ import path from 'node:path'
 import { expect, test, vi } from 'vitest'
 
 const synced: string[] = []
-vi.mock('../../../src/state/files.js', async (original) => {
-  const real = (await original()) as typeof import('../../../src/state/files.js')
+vi.mock('../../../src/state/disk/files.js', async (original) => {
+  const real = (await original()) as typeof import('../../../src/state/disk/files.js')
   return {
     ...real,
     syncPaths: async (dir: string, paths: ReadonlySet<string>, max?: number) => {
@@ -14,9 +14,9 @@ vi.mock('../../../src/state/files.js', async (original) => {
     }
   }
 })
-const { StagingArea } = await import('../../../src/state/staging.js')
-const { hashFile } = await import('../../../src/state/hash-file.js')
-const { Pacer } = await import('../../../src/state/pacer.js')
+const { StagingArea } = await import('../../../src/state/snapshot/staging.js')
+const { hashFile } = await import('../../../src/state/scan/hash-file.js')
+const { Pacer } = await import('../../../src/state/disk/pacer.js')
 
 test('a staged file that lacks a block is never committed', async () => {
   const dir = fs.mkdtempSync(path.join(os.tmpdir(), 'holes-'))

@@ -4,8 +4,8 @@ import { expect, it, vi } from 'vitest'
 
 /** Called while a large file is copied beside the snapshot. */
 let onCopy: (() => Promise<unknown>) | undefined
-vi.mock('../../../src/state/copy-file.js', async (original) => {
-  const real = (await original()) as typeof import('../../../src/state/copy-file.js')
+vi.mock('../../../src/state/disk/copy-file.js', async (original) => {
+  const real = (await original()) as typeof import('../../../src/state/disk/copy-file.js')
   return {
     copyFile: async (source: string, copy: string) => {
       await real.copyFile(source, copy)

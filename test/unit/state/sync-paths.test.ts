@@ -1,7 +1,7 @@
 import fs from 'node:fs'
 import path from 'node:path'
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
-import { syncPaths } from '../../../src/state/files.js'
+import { syncPaths } from '../../../src/state/disk/files.js'
 import { Sandbox } from './helpers.js'
 
 let box: Sandbox

@@ -3,10 +3,10 @@ import fs from 'node:fs'
 import path from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { blake3Hex } from '../../../src/crypto/index.js'
-import { rootWant } from '../../../src/state/chunks.js'
 import type { ChunkWant, FetchChunks, StateStore, SyncOptions } from '../../../src/state/index.js'
 import { ROOT_LEVEL, syncState } from '../../../src/state/index.js'
-import { contentHash, encodeRootChunk, rootOf } from '../../../src/state/tree.js'
+import { rootWant } from '../../../src/state/tree/chunks.js'
+import { contentHash, encodeRootChunk, rootOf } from '../../../src/state/tree/tree.js'
 import { listTree, log, makeBytes, quickDir, Sandbox } from './helpers.js'
 
 describe('copying a state', { timeout: 60_000 }, () => {

@@ -1,8 +1,8 @@
 import { once } from 'node:events'
 import { connect } from 'node:net'
 import { afterEach, describe, expect, it } from 'vitest'
-import { addressGroupOf } from '../../../src/rates/address.js'
-import { TokenBucket } from '../../../src/rates/token-bucket.js'
+import { addressGroupOf } from '../../../src/base/rates/address.js'
+import { TokenBucket } from '../../../src/base/rates/token-bucket.js'
 import { CloseCode, checkUserLimits, DEFAULT_USER_LIMITS } from '../../../src/users/index.js'
 import { opened, RawUser, startServer, type TestServer, until } from './helpers.js'
 

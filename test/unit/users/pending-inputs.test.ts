@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import type { ProposalUser } from '../../../src/consensus/types.js'
+import type { ProposalUser } from '../../../src/model/index.js'
 import { type InputSource, inputIdOf, type PendingInput, PendingInputs } from '../../../src/users/index.js'
 
 /** Six users with two sessions each; keys and challenges in no special order. */

@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
-import type { UserProof } from '../../../src/consensus/types.js'
+import type { UserProof } from '../../../src/model/index.js'
 import type { Connection } from '../../../src/users/connection.js'
 import { SessionTable } from '../../../src/users/session-table.js'
 

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import type { ProposalUser, PublicKey } from '../../../src/consensus/types.js'
+import type { ProposalUser, PublicKey } from '../../../src/model/index.js'
 import { PendingInputs } from '../../../src/users/index.js'
 import { StableUserList } from '../../../src/users/stable-user-list.js'
 

@@ -1,6 +1,6 @@
 import type { CheckState, DoctorCheck } from '../../../admin/index.js'
+import { errorCodeOf } from '../../../base/thrown.js'
 import { explainNoRoom } from '../../../state/index.js'
-import { errorCodeOf } from '../../../thrown.js'
 import { isDiskFull } from '../../errors.js'
 
 export function check(name: string, state: CheckState, found: string, advice: string | null = null): DoctorCheck {

@@ -1,5 +1,5 @@
 import type { DoctorCheck } from '../../../admin/index.js'
-import { abbreviate, formatCount } from '../../../format.js'
+import { abbreviate, formatCount } from '../../../base/format.js'
 import type { PeerInfo, ReachabilityInfo } from '../../../network/index.js'
 import type { NodeView } from '../node-view.js'
 import { check } from './check.js'

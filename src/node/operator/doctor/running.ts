@@ -1,6 +1,6 @@
 import type { DoctorCheck, DoctorReport, NodeStatus } from '../../../admin/index.js'
+import { abbreviate } from '../../../base/format.js'
 import { contractPaths } from '../../../config/index.js'
-import { abbreviate } from '../../../format.js'
 import { DUPLICATE_KEY_ADVICE } from '../../../network/index.js'
 import { FILE_SYSTEM_ADVICE, StateError } from '../../../state/index.js'
 import { describeFailures } from '../../execution/failures.js'

@@ -1,9 +1,9 @@
 import { EventEmitter } from 'node:events'
-import { BoundedMap } from '../../../collections/index.js'
-import type { Certificate, Ledger, PublicKey } from '../../../consensus/types.js'
+import { BoundedMap } from '../../../base/collections/index.js'
 import type { LedgerRow, Participation } from '../../../console/index.js'
 import { orNull } from '../../../ledger/index.js'
-import type { LedgerFollower } from '../../consensus/chain.js'
+import type { Certificate, Ledger, PublicKey } from '../../../model/index.js'
+import type { LedgerFollower } from '../../driver/chain.js'
 import type { ExecutionObserver, LastExecution } from '../../execution/executor.js'
 import { missingValidators, type NodeView } from '../node-view.js'
 

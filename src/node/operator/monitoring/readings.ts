@@ -2,8 +2,8 @@
 import { readdir, statfs } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { AdminSource, Finding, NodeStatus, SyncState } from '../../../admin/index.js'
+import { statOrNull } from '../../../base/files.js'
 import { contractPaths } from '../../../config/index.js'
-import { statOrNull } from '../../../files.js'
 import type { NodeView } from '../node-view.js'
 import { cached } from './cached.js'
 

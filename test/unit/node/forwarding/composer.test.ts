@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
-import { BatchBook } from '../../../../src/node/consensus/batches.js'
-import { UserProofs } from '../../../../src/node/consensus/user-proofs.js'
+import { BatchBook } from '../../../../src/node/driver/batches.js'
+import { UserProofs } from '../../../../src/node/driver/user-proofs.js'
 import { Composer } from '../../../../src/node/forwarding/composer.js'
 import { ForwardInbox } from '../../../../src/node/forwarding/inbox.js'
 import { PendingInputs } from '../../../../src/users/index.js'

@@ -8,9 +8,9 @@ import {
   signPayload
 } from '../../../../src/codec/index.js'
 import type { LedgerTip } from '../../../../src/consensus/close-ledger.js'
-import type { Ledger, ProposalUser } from '../../../../src/consensus/types.js'
 import { blake3Hex, createKeyPair, Signer } from '../../../../src/crypto/index.js'
-import type { ForwardedBatch } from '../../../../src/node/consensus/batches.js'
+import type { Ledger, ProposalUser } from '../../../../src/model/index.js'
+import type { ForwardedBatch } from '../../../../src/node/driver/batches.js'
 import { challengeOf, type InputSource, type PendingInputs } from '../../../../src/users/index.js'
 
 export const NETWORK = 'ab'.repeat(32)

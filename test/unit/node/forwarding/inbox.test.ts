@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest'
 import { LIMITS, PROPOSAL_LIMITS } from '../../../../src/codec/index.js'
 import type { LedgerTip } from '../../../../src/consensus/close-ledger.js'
-import { BatchBook } from '../../../../src/node/consensus/batches.js'
-import { UserProofs } from '../../../../src/node/consensus/user-proofs.js'
+import { BatchBook } from '../../../../src/node/driver/batches.js'
+import { UserProofs } from '../../../../src/node/driver/user-proofs.js'
 import { ForwardInbox, type InboxLimits } from '../../../../src/node/forwarding/inbox.js'
 import {
   hashOf,

@@ -1,6 +1,6 @@
 // Slow: runs networks of several nodes.
 import { afterEach, describe, expect, it, vi } from 'vitest'
-import type { ConfigWish } from '../../../../src/consensus/types.js'
+import type { ConfigWish } from '../../../../src/model/index.js'
 import type { TestUser } from './helpers.js'
 import { SmallNetwork, type SmallNode } from './small-network.js'
 

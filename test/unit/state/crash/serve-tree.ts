@@ -1,7 +1,7 @@
-import { chunkOfNode, ROOT_LEVEL } from '../../../../src/state/chunks.js'
 import type { DirNode, FetchChunks } from '../../../../src/state/index.js'
-import { BlockSource } from '../../../../src/state/source.js'
-import { encodeRootChunk, findNode } from '../../../../src/state/tree.js'
+import { BlockSource } from '../../../../src/state/snapshot/source.js'
+import { chunkOfNode, ROOT_LEVEL } from '../../../../src/state/tree/chunks.js'
+import { encodeRootChunk, findNode } from '../../../../src/state/tree/tree.js'
 
 /** A source that reads its chunks out of a directory which stays as it is. */
 export function serveTree(dir: string, tree: DirNode, root: string): FetchChunks {

@@ -1,0 +1,34 @@
+import { messageOf } from '../../base/thrown.js'
+import { AGREED_KEYS, AGREED_NUMBERS, CONFIG_KEY_NAMES, CONFIG_KEYS, nearestWord } from '../../config/index.js'
+import type { ConfigWish } from '../../model/index.js'
+import { CliError, usageError } from '../errors.js'
+
+/** Explains how to change a key of hp.cfg that `config set` does not handle. */
+function otherWay(name: string): string | null {
+  if (name === 'unl') return 'unl is changed by `hp-p2p unl add` and `hp-p2p unl remove`'
+  if (name === 'contractid') return 'contractid names the network for good: another one is another network'
+  if (name === 'wireversion')
+    return 'wireversion rises by itself once all validators run a release that speaks a newer one'
+  const isKnown = CONFIG_KEY_NAMES.some((key) => key === name)
+  return isKnown ? `${name} is of this node alone: set it in cfg/hp.cfg and start the node again` : null
+}
+
+/** Parses the arguments of `config set`. Throws a CliError that names the valid choices. */
+export function readSetWish(name: string, text: string): ConfigWish {
+  const number = AGREED_NUMBERS.find((candidate) => AGREED_KEYS[candidate] === name.toLowerCase())
+  if (number === undefined) {
+    const other = otherWay(name.toLowerCase())
+    if (other !== null) throw new CliError(other)
+    const names = Object.values(AGREED_KEYS)
+    const near = nearestWord(name, names)
+    throw usageError(
+      `unknown name "${name}": ${near === null ? `one of ${names.join(', ')}` : `did you mean "${near}"?`}`
+    )
+  }
+  const key = AGREED_KEYS[number]
+  try {
+    return { kind: 'set', name: number, value: CONFIG_KEYS[key].read(text) as number }
+  } catch (error) {
+    throw usageError(`${key} ${messageOf(error)}`)
+  }
+}

@@ -1,0 +1,56 @@
+import { setTimeout as delay } from 'node:timers/promises'
+import { adminPost, adminRequest } from '../../admin/index.js'
+import { createKeyPair } from '../../crypto/index.js'
+import type { PublicKey } from '../../model/index.js'
+import { CliError } from '../errors.js'
+import { requireContractDir } from '../options.js'
+import { formatTime, printLine, printValue } from '../terminal/output.js'
+import type { Invitation } from './invitation-line.js'
+import { describeSupport, type WishOptions, waitMsOf } from './wishes.js'
+
+const POLL_MS = 500
+
+/** Gives the consent of the validators in `dirs` to an invitation. Returns the node that has used it, or null. */
+export async function approveOn(dirs: string[], { networkId, seed, expiresMs }: Invitation): Promise<PublicKey | null> {
+  let holder: PublicKey | null = null
+  for (const dir of dirs) {
+    await requireContractDir(dir)
+    if ((await adminRequest(dir, '/v1/id')).networkId !== networkId)
+      throw new CliError(`the invitation is for network ${networkId}, and ${dir} belongs to another`)
+    const answer = await adminPost(dir, '/v1/invitations', { key: createKeyPair(seed).publicKey, expiresMs })
+    holder ??= answer.holder
+  }
+  return holder
+}
+
+/** This is `unl add` for an invitation. */
+export async function addInvited(dirs: string[], invitation: Invitation, options: WishOptions): Promise<void> {
+  const endMs = Date.now() + waitMsOf(options)
+  let holder = await approveOn(dirs, invitation)
+  if (!options.json)
+    printLine(
+      `approved until ${formatTime(invitation.expiresMs)}: the invited node gets this vote once it has caught up`
+    )
+  let obstacle = await findObstacle(dirs, holder)
+  while (obstacle !== null && Date.now() < endMs) {
+    await delay(POLL_MS)
+    holder ??= await approveOn(dirs, invitation)
+    obstacle = await findObstacle(dirs, holder)
+  }
+  if (options.json) printValue({ holder, inForce: obstacle === null, expiresMs: invitation.expiresMs })
+  else if (obstacle === null) printLine(`add validator ${holder}: in force`)
+  if (obstacle !== null && options.wait !== undefined)
+    throw new CliError(`not in force after ${waitMsOf(options) / 1000} s: ${obstacle}; the approval stays`)
+}
+
+/** Returns null once the holder is a validator on all these nodes. */
+async function findObstacle(dirs: string[], holder: PublicKey | null): Promise<string | null> {
+  if (holder === null) return 'no node has joined with the invitation and caught up'
+  for (const dir of dirs) {
+    const { agreed, pending } = await adminRequest(dir, '/v1/config')
+    if (agreed.unl.includes(holder)) continue
+    const change = pending.find(({ wish }) => wish.kind === 'add-validator' && wish.key === holder)
+    return change === undefined ? `the invited node ${holder} is not running, or not in sync` : describeSupport(change)
+  }
+  return null
+}

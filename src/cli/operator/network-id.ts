@@ -1,0 +1,20 @@
+import { exists } from '../../base/files.js'
+import { networkIdOf } from '../../codec/index.js'
+import { contractPaths, type NodeConfig } from '../../config/index.js'
+import type { Hash } from '../../model/index.js'
+import { createGenesis } from '../../node/genesis.js'
+import { withLedgersIfAny } from './node-api.js'
+
+async function scanState(stateDir: string): Promise<Hash> {
+  const { EMPTY_ROOT, hashState } = await import('../../state/index.js')
+  if (!(await exists(stateDir))) return EMPTY_ROOT
+  return (await hashState(stateDir)).root
+}
+
+/** Returns the network id in a stopped node's ledgers. Without ledgers, returns the id that its next start creates. */
+export async function findNetworkId(config: NodeConfig): Promise<Hash> {
+  const stored = await withLedgersIfAny(config.dir, (ledgers) => ledgers.ledger(0))
+  if (stored !== null) return stored.networkId
+  const stateRoot = await scanState(contractPaths(config.dir).state)
+  return networkIdOf(createGenesis(config.contractId, config.consensus, stateRoot))
+}

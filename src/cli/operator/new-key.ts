@@ -1,0 +1,51 @@
+import type { RekeyResult } from '../../config/index.js'
+import { quorumOf } from '../../consensus/quorum.js'
+import type { ConsensusConfig } from '../../model/index.js'
+import { withLedgersIfAny } from './node-api.js'
+
+export const loadRekey = () => import('../../node/operator/offline/rekey.js')
+
+/** Reads the agreed config from a stopped node's ledgers. Returns null if the node has no ledgers. */
+export async function readAgreed(dir: string): Promise<ConsensusConfig | null> {
+  return await withLedgersIfAny(dir, (ledgers) => ledgers.config())
+}
+
+/** Before the first start, `unl` in hp.cfg still decides which validators the network waits for. */
+function adviseBeforeStart(oldKey: string | null, listed: unknown[]): string[] {
+  if (listed.length === 1) {
+    return [
+      'The new key is alone in `unl`: this node begins a network of its own. For one of several nodes, name all their keys in `unl` of each.'
+    ]
+  }
+  const lines = ['The new key is in `unl` of this directory; add it to `unl` of every other node.']
+  if (oldKey === null || !listed.includes(oldKey)) return lines
+  return [
+    ...lines,
+    `The old key is still there. If no node uses it any more, take it out of \`unl\` on every node before the first start, or they wait for it: ${oldKey}`
+  ]
+}
+
+/** Tells the operator how a node with a new key becomes a validator. */
+export function adviseOnKey(
+  agreed: Pick<ConsensusConfig, 'unl' | 'threshold'> | null,
+  { oldPublicKey: oldKey, publicKey: newKey, unl: listed }: Omit<RekeyResult, 'dropped'>
+): string[] {
+  if (agreed === null) return adviseBeforeStart(oldKey, listed)
+  const { unl, threshold } = agreed
+  const lines = [
+    'This directory has ledgers: the UNL that they agree on holds, and does not name the new key. The node follows as an observer.',
+    `To make it a validator once it runs, on the nodes of a quorum: hp-p2p unl add <dir> ${newKey} --wait`
+  ]
+  if (oldKey === null || !unl.includes(oldKey)) return lines
+  lines.push(`If no node uses the old key any more, also: hp-p2p unl remove <dir> ${oldKey}`)
+  const needed = quorumOf(unl.length, threshold)
+  if (unl.length - 1 >= needed) return lines
+  const others =
+    unl.length === 1
+      ? 'The old key is the only validator'
+      : `The network needs ${needed} of ${unl.length} validators, the old key among them`
+  lines.push(
+    `${others}: only while a node with the old key runs can this one be voted in. If there is none, no ledger can be closed any more, until \`hp-p2p recover\` continues the chain with the new key.`
+  )
+  return lines
+}

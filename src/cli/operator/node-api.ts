@@ -1,0 +1,59 @@
+import { AdminError, adminRequest, hasLedgers, type LedgerRef } from '../../admin/index.js'
+import { withOpen } from '../../base/files.js'
+import type { LedgerView } from '../../ledger/index.js'
+import type { Hash } from '../../model/index.js'
+import type { openOfflineLedgers } from '../../node/index.js'
+import { CliError } from '../errors.js'
+import { requireContractDir } from '../options.js'
+
+export type OfflineLedgers = Awaited<ReturnType<typeof openOfflineLedgers>>
+
+// These modules are loaded on demand, so that short commands start quickly.
+export const loadNode = () => import('../../node/index.js')
+export const loadBackup = () => import('../../backup/index.js')
+
+/** Returns the answer of the running node, or the result of `offline` if no node is reachable. */
+export async function orOffline<T>(answer: Promise<T>, offline: () => Promise<T>): Promise<T> {
+  try {
+    return await answer
+  } catch (error) {
+    if (!(error instanceof AdminError) || error.code !== 'not-reachable') throw error
+    return await offline()
+  }
+}
+
+/** Holds the ledger store of a stopped node open while `read` runs. It accepts `recoveries` beside those of hp.cfg. */
+export async function withLedgers<T>(
+  dir: string,
+  read: (ledgers: OfflineLedgers) => Promise<T>,
+  recoveries?: Hash[]
+): Promise<T> {
+  return await withOpen((await loadNode()).openOfflineLedgers(dir, recoveries), read)
+}
+
+/** Like `withLedgers`, but returns null for a node that has never run, and creates no store for it. */
+export async function withLedgersIfAny<T>(
+  dir: string,
+  read: (ledgers: OfflineLedgers) => Promise<T>
+): Promise<T | null> {
+  return (await hasLedgers(dir)) ? await withLedgers(dir, read) : null
+}
+
+/** Asks the running node, or opens the ledger store of a stopped node. */
+export async function readLedgers<T>(
+  dir: string,
+  online: () => Promise<T>,
+  offline: (ledgers: OfflineLedgers) => Promise<T>,
+  recoveries?: Hash[]
+): Promise<T> {
+  await requireContractDir(dir)
+  return await orOffline(online(), async () => {
+    if (!(await hasLedgers(dir))) throw new CliError(`${dir} has no ledgers yet: they come with \`hp-p2p run\``)
+    return await withLedgers(dir, offline, recoveries)
+  })
+}
+
+export function readLedger(dir: string, ref: LedgerRef): Promise<LedgerView | null> {
+  const online = () => adminRequest(dir, `/v1/ledgers/${ref}`)
+  return readLedgers(dir, online, (ledgers) => ledgers.ledger(ref))
+}

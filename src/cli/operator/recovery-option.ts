@@ -1,0 +1,20 @@
+import { InvalidArgumentError, Option } from 'commander'
+import type { Hash } from '../../model/index.js'
+
+export interface RecoveryOption {
+  recovery?: Hash[]
+}
+
+/** Collects the hashes of a repeatable option. */
+export function collectRecovery(text: string, previous: Hash[] = []): Hash[] {
+  const hash = text.trim().toLowerCase()
+  if (!/^[0-9a-f]{64}$/.test(hash)) {
+    throw new InvalidArgumentError('It must be 64 hex digits, as `hp-p2p recover` prints them.')
+  }
+  return [...new Set([...previous, hash])]
+}
+
+export function recoveryOption(): Option {
+  const description = 'accept this recovery, which replaced the validators without a quorum; repeatable'
+  return new Option('--recovery <hash>', description).argParser(collectRecovery)
+}

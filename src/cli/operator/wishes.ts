@@ -1,0 +1,221 @@
+import { setTimeout as delay } from 'node:timers/promises'
+import { type Command, InvalidArgumentError } from 'commander'
+import {
+  AdminError,
+  adminPost,
+  adminRequest,
+  type ConfigView,
+  NOT_READY_YET,
+  type PendingChangeView,
+  type WishResult
+} from '../../admin/index.js'
+import { AGREED_KEYS } from '../../config/index.js'
+import { isFulfilled, ORIGINAL_PROGRAM } from '../../consensus/wishes.js'
+import type { ConfigWish } from '../../model/index.js'
+import { CliError, EXIT } from '../errors.js'
+import { requireContractDir, seconds } from '../options.js'
+import { printable, printLine, printNote, printValue } from '../terminal/output.js'
+import { LONG_TASK_TIMEOUT_MS } from './long-task.js'
+
+const POLL_MS = 200
+const DEFAULT_WAIT_S = 60
+const FORCE_ADVICE = ' (--force does it all the same)'
+
+export interface WishOptions {
+  force?: boolean
+  /** Seconds, or true for the default. */
+  wait?: number | true
+  json?: boolean
+}
+
+/** What a node answered to a wish. */
+interface NodeAnswer {
+  dir: string
+  outcome: WishResult['outcome'] | 'failed'
+  change: PendingChangeView | null
+  notes: string[]
+  error: string | null
+  /** Exit code when it failed. */
+  exitCode: number
+}
+
+/** Names a program as `deploy` takes it. */
+export function nameProgram(hash: string): string {
+  return hash === ORIGINAL_PROGRAM ? 'original' : hash
+}
+
+export function describeWish(wish: ConfigWish): string {
+  if (wish.kind === 'set') return `${AGREED_KEYS[wish.name]} ${wish.value}`
+  if (wish.kind === 'program') return `program ${nameProgram(wish.hash)}`
+  if (wish.kind === 'wire') return `wire version ${wish.version}`
+  return `${wish.kind === 'add-validator' ? 'add' : 'remove'} validator ${wish.key}`
+}
+
+/** Compares the number of supporters with the number needed. */
+function countSupport({ supporters, needed, heldBack }: PendingChangeView): string {
+  const waiting = heldBack === undefined ? '' : `; this node holds its approval back, because ${heldBack}`
+  return `${supporters.length} of ${needed} needed approvals${waiting}`
+}
+
+/** Also names the validators that do not support the change yet. */
+export function describeSupport(change: PendingChangeView): string {
+  const { supporters, missing, needed } = change
+  const count = countSupport(change)
+  return supporters.length >= needed || missing.length === 0 ? count : `${count}; not yet ${missing.join(', ')}`
+}
+
+export function describePending(change: PendingChangeView): string {
+  return `pending: ${describeWish(change.wish)}: ${describeSupport(change)}`
+}
+
+/** Returns 0 without `--wait`. */
+export function waitMsOf({ wait = 0 }: WishOptions): number {
+  return (wait === true ? DEFAULT_WAIT_S : wait) * 1000
+}
+
+export function addWaitOption(command: Command): Command {
+  return command.option('--wait [seconds]', `wait until it is in force, ${DEFAULT_WAIT_S} s unless given`, readWait)
+}
+
+export function addWishOptions(command: Command): Command {
+  return addWaitOption(command)
+    .option('--force', 'although it may leave the network without a quorum')
+    .option('--json', 'print JSON')
+}
+
+function readWait(text: string): number {
+  try {
+    return seconds(text)
+  } catch (error) {
+    if (!(error instanceof InvalidArgumentError)) throw error
+    throw new InvalidArgumentError(`${error.message} Put --wait at the end.`)
+  }
+}
+
+async function ask(dir: string, wish: ConfigWish, force: boolean): Promise<NodeAnswer> {
+  const none = { dir, change: null, notes: [], exitCode: EXIT.ok, error: null }
+  try {
+    // A node fetches a program before it approves it.
+    const patience = wish.kind === 'program' ? { timeoutMs: LONG_TASK_TIMEOUT_MS } : {}
+    return { ...none, ...(await adminPost(dir, '/v1/wishes', { wish, force }, patience)) }
+  } catch (error) {
+    if (!(error instanceof AdminError)) throw error
+    const exitCode = error.code === 'not-reachable' ? EXIT.notReachable : EXIT.failed
+    const advice = error.code === 'refused' ? FORCE_ADVICE : ''
+    return { ...none, outcome: 'failed', error: `${error.message}${isFinal(error) ? '' : advice}`, exitCode }
+  }
+}
+
+/** With `--wait`, a new validator gets until `endMs` to become ready. */
+async function askPatiently(dir: string, wish: ConfigWish, force: boolean, endMs: number): Promise<NodeAnswer> {
+  for (let isFirst = true; ; isFirst = false) {
+    const answer = await ask(dir, wish, force)
+    if (!answer.error?.includes(NOT_READY_YET) || Date.now() >= endMs) return answer
+    if (isFirst) printNote(`waiting: ${printable(answer.error.replace(FORCE_ADVICE, ''))}`)
+    await delay(POLL_MS)
+  }
+}
+
+/** `--force` cannot make an invalid config valid. */
+function isFinal({ message }: AdminError): boolean {
+  return /^(no validator would be left|there are \d+ validators|the shortest time)/.test(message)
+}
+
+const NOT_COUNTED = 'this node is an observer: only the wishes of validators count, give this command on their nodes'
+
+function describeAnswer(wish: ConfigWish, answer: NodeAnswer, isOneOfMany: boolean): string {
+  const what = describeWish(wish)
+  switch (answer.outcome) {
+    case 'in-force':
+      return `${what}: in force already, nothing to change`
+    case 'taken-back':
+      return `${what}: in force, and this node no longer asks to change it`
+    case 'pending': {
+      const { change } = answer
+      if (change === null) return `${what}: in force`
+      const soon = change.supporters.length >= change.needed ? ', in force with one of the next ledgers' : ''
+      return `${what}: pending, ${isOneOfMany ? countSupport(change) : describeSupport(change)}${soon}`
+    }
+    case 'not-counted':
+      return `${what}: ${NOT_COUNTED}`
+    default:
+      return `${what}: ${answer.error}`
+  }
+}
+
+/** Waits until the change is in force on the nodes. After a timeout, the last node's answer is reported. */
+async function waitInForce(dirs: string[], wish: ConfigWish, timeoutMs: number): Promise<ConfigView | null> {
+  const endMs = Date.now() + timeoutMs
+  let last: ConfigView | null = null
+  for (const dir of dirs) {
+    for (;;) {
+      try {
+        const view = await adminRequest(dir, '/v1/config')
+        last = view
+        if (isFulfilled(wish, view.agreed)) break
+      } catch (error) {
+        if (!(error instanceof AdminError)) throw error
+        if (Date.now() > endMs) throw error
+      }
+      if (Date.now() > endMs) return last
+      await delay(POLL_MS)
+    }
+  }
+  return null
+}
+
+function describeLate(wish: ConfigWish, view: ConfigView, timeoutMs: number): string {
+  const change = view.pending.find((pending) => JSON.stringify(pending.wish) === JSON.stringify(wish))
+  const who = change === undefined ? 'nobody wishes for it' : describeSupport(change)
+  const { needed, present } = view.quorum
+  const stuck = present < needed ? `; no ledger closes: ${present} of ${needed} needed validators are in touch` : ''
+  return `${describeWish(wish)}: not in force after ${timeoutMs / 1000} s, ${who}${stuck}`
+}
+
+/** Submits a wish to the nodes in `dirs`, and optionally waits until it is in force. */
+export async function wishOn(dirs: string[], wish: ConfigWish, options: WishOptions): Promise<void> {
+  for (const dir of dirs) await requireContractDir(dir)
+  const answers: NodeAnswer[] = []
+  const endMs = Date.now() + waitMsOf(options)
+  for (const dir of dirs) {
+    const answer = await askPatiently(dir, wish, options.force ?? false, endMs)
+    answers.push(answer)
+    if (!options.json) printAnswer(wish, answer, dirs.length > 1)
+  }
+  const taken = answers.filter(({ outcome }) => outcome !== 'failed' && outcome !== 'not-counted')
+  const change = taken.at(-1)?.change
+  const needsOthers = change && Math.max(change.supporters.length, taken.length) < change.needed
+  if (wish.kind === 'program' && !options.json && needsOthers)
+    printLine(`Other operators approve it with: hp-p2p deploy <dir> ${nameProgram(wish.hash)}`)
+  let late: string | null = null
+  const isWaited = options.wait !== undefined && taken.length > 0
+  if (isWaited) {
+    const timeoutMs = waitMsOf(options)
+    const takenDirs = taken.map(({ dir }) => dir)
+    const view = await waitInForce(takenDirs, wish, timeoutMs)
+    if (view !== null) late = describeLate(wish, view, timeoutMs)
+    else if (!options.json) printLine(`${describeWish(wish)}: in force`)
+  }
+  const inForce = isWaited ? late === null : taken.some(({ outcome }) => outcome !== 'pending')
+  if (options.json) printValue({ wish, inForce, nodes: answers.map(({ exitCode: _, ...answer }) => answer) })
+  finish(answers, late)
+}
+
+function printAnswer(wish: ConfigWish, answer: NodeAnswer, isOneOfMany: boolean): void {
+  const prefix = isOneOfMany ? `${answer.dir}: ` : ''
+  // The failure of a single node is reported at the end.
+  const isTold = answer.outcome === 'failed' || answer.outcome === 'not-counted'
+  if (!isTold || isOneOfMany) printLine(`${prefix}${printable(describeAnswer(wish, answer, isOneOfMany))}`)
+  for (const note of answer.notes) printNote(`${prefix}forced, although ${printable(note)}`)
+}
+
+function finish(answers: NodeAnswer[], late: string | null): void {
+  const failed = answers.filter(({ outcome }) => outcome === 'failed')
+  const [first] = failed
+  if (first !== undefined) {
+    const more = failed.length > 1 ? ` (and ${failed.length - 1} more)` : ''
+    throw new CliError(`${first.error}${more}`, first.exitCode)
+  }
+  if (answers.every(({ outcome }) => outcome === 'not-counted')) throw new CliError(NOT_COUNTED)
+  if (late !== null) throw new CliError(late)
+}

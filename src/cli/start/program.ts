@@ -1,0 +1,60 @@
+import type { Command } from 'commander'
+import { addBackupCommands } from '../commands/backup.js'
+import { addCheckCommand } from '../commands/check.js'
+import { addClientCommand } from '../commands/client.js'
+import { addCompletionCommand } from '../commands/completion.js'
+import { addConfigCommands } from '../commands/config.js'
+import { addConsoleCommand } from '../commands/console.js'
+import { addDeployCommand } from '../commands/deploy.js'
+import { addDevCommand } from '../commands/dev.js'
+import { addDevnetCommand } from '../commands/devnet.js'
+import { addDirectoryCommands } from '../commands/directory.js'
+import { addDoctorCommand } from '../commands/doctor.js'
+import { addInitCommand } from '../commands/init.js'
+import { addInviteCommand } from '../commands/invite.js'
+import { addJoinCommand } from '../commands/join.js'
+import { addLedgerCommands } from '../commands/ledger.js'
+import { addLogsCommand } from '../commands/logs.js'
+import { addPeersCommands } from '../commands/peers.js'
+import { addRecoverCommand } from '../commands/recover.js'
+import { addReplayCommand } from '../commands/replay.js'
+import { addRunCommand } from '../commands/run.js'
+import { addShowCommands } from '../commands/show.js'
+import { addStateCommands } from '../commands/state.js'
+import { addStopCommand } from '../commands/stop.js'
+import { addUnlCommands } from '../commands/unl.js'
+import { createRootCommand } from './root-command.js'
+
+export function createProgram(): Command {
+  const program = createRootCommand()
+  program.commandsGroup('Write a contract:')
+  addInitCommand(program)
+  addDevCommand(program)
+  addDevnetCommand(program)
+  addClientCommand(program)
+  addCheckCommand(program)
+  addReplayCommand(program)
+  program.commandsGroup('Run a node:')
+  addDirectoryCommands(program)
+  addRunCommand(program)
+  addStopCommand(program)
+  addBackupCommands(program)
+  program.commandsGroup('Change the network:')
+  addInviteCommand(program)
+  addJoinCommand(program)
+  addDeployCommand(program)
+  addUnlCommands(program)
+  addConfigCommands(program)
+  addRecoverCommand(program)
+  program.commandsGroup('Inspect a node:')
+  addShowCommands(program)
+  addDoctorCommand(program)
+  addLogsCommand(program)
+  addConsoleCommand(program)
+  addPeersCommands(program)
+  addLedgerCommands(program)
+  addStateCommands(program)
+  program.commandsGroup('Help:')
+  addCompletionCommand(program)
+  return program.helpCommand('help [command]', 'print the help of a command')
+}

@@ -1,0 +1,34 @@
+import type { Command } from 'commander'
+import { VERSION } from '../../base/package.js'
+import { DEFAULT_DIR_HELP, DefaultDirCommand } from '../default-dir.js'
+import { printable } from '../terminal/output.js'
+
+/** `hp-p2p` without its commands, which inherit these settings. */
+export function createRootCommand(): Command {
+  return (
+    new DefaultDirCommand('hp-p2p')
+      .description('A Hot Pocket node on libp2p: any program as a replicated smart contract.')
+      .version(VERSION, '-V, --version', 'print the version')
+      .helpOption('-h, --help', 'print this help')
+      .exitOverride()
+      // An option belongs to the command that it stands behind: `peers` has commands and options of its own.
+      .enablePositionalOptions()
+      .configureOutput({ outputError: (text, write) => write(`hp-p2p: ${oneLine(withRemedy(text))}\n`) })
+      .addHelpText(
+        'after',
+        `\n${DEFAULT_DIR_HELP}\nExit codes: 0 done, 1 failed, 2 wrong usage, 3 node not reachable.\n\nExample:\n  hp-p2p devnet --contract echo`
+      )
+  )
+}
+
+/** Adds a pointer to the help if commander's message has none. */
+function withRemedy(text: string): string {
+  const said = text.replace(/^error: /, '').trim()
+  return /^(unknown|missing|too many)/.test(said) && !said.endsWith('?)')
+    ? `${said.replace(/\.$/, '')}: see --help`
+    : said
+}
+
+export function oneLine(text: string): string {
+  return printable(text.trim().replace(/\s*\n\s*/g, ' '))
+}

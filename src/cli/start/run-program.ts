@@ -1,0 +1,70 @@
+import { type Command, CommanderError } from 'commander'
+import { AdminError } from '../../admin/index.js'
+import { errorCodeOf } from '../../base/thrown.js'
+import { ConfigError } from '../../config/index.js'
+import { explainNoRoom } from '../../state/snapshot/disk-space.js'
+import { CliError, EXIT } from '../errors.js'
+import { createRootCommand, oneLine } from './root-command.js'
+
+/** These frequent commands start sooner without the modules of all the others. */
+export const QUICK_COMMANDS = new Map<string, () => Promise<(program: Command) => void>>([
+  ['client', async () => (await import('../commands/client.js')).addClientCommand],
+  ['config', async () => (await import('../commands/config.js')).addConfigCommands],
+  ['deploy', async () => (await import('../commands/deploy.js')).addDeployCommand],
+  ['devnet', async () => (await import('../commands/devnet.js')).addDevnetCommand],
+  ['ledger', async () => (await import('../commands/ledger.js')).addLedgerCommands],
+  ['logs', async () => (await import('../commands/logs.js')).addLogsCommand],
+  ['new', async () => (await import('../commands/directory.js')).addDirectoryCommands],
+  ['peers', async () => (await import('../commands/peers.js')).addPeersCommands],
+  ['run', async () => (await import('../commands/run.js')).addRunCommand],
+  ['state', async () => (await import('../commands/state.js')).addStateCommands],
+  ['status', async () => (await import('../commands/show.js')).addShowCommands],
+  ['stop', async () => (await import('../commands/stop.js')).addStopCommand],
+  ['unl', async () => (await import('../commands/unl.js')).addUnlCommands]
+])
+
+/** Returns a program that has at least the named command, if there is such a command. */
+export async function loadProgram(name = ''): Promise<Command> {
+  const add = await QUICK_COMMANDS.get(name)?.()
+  if (add === undefined) return (await import('./program.js')).createProgram()
+  const program = createRootCommand()
+  add(program)
+  return program
+}
+
+/** Prints a failure on stderr, one line for each mistake, and returns the exit code. */
+function report(error: unknown): number {
+  if (error instanceof CommanderError) {
+    const shown = error.code === 'commander.helpDisplayed' || error.code === 'commander.version'
+    return shown || (error.code === 'commander.help' && error.exitCode === 0) ? EXIT.ok : EXIT.usage
+  }
+  const lines = error instanceof ConfigError ? error.problems.map((problem) => problem.message) : [explain(error)]
+  for (const line of lines) process.stderr.write(`hp-p2p: ${oneLine(line)}\n`)
+  if (process.env.HP_DEBUG !== undefined && error instanceof Error) process.stderr.write(`${error.stack}\n`)
+  if (error instanceof CliError) return error.exitCode
+  return error instanceof AdminError && error.code === 'not-reachable' ? EXIT.notReachable : EXIT.failed
+}
+
+/** Errors that no module of ours throws on purpose. */
+const UNPLANNED = new Set(['Error', 'TypeError', 'RangeError', 'ReferenceError', 'SyntaxError', 'AssertionError'])
+
+function explain(error: unknown): string {
+  if (!(error instanceof Error)) return `unexpected: ${String(error)}`
+  const code = errorCodeOf(error)
+  if (code === 'ENOSPC' || code === 'EDQUOT' || code === 'disk-full') {
+    return `${explainNoRoom(error)}, and start again (${error.message})`
+  }
+  const isPlanned = !UNPLANNED.has(error.name) || 'code' in error
+  return isPlanned ? error.message : `unexpected: ${error.message} (HP_DEBUG=1 shows where)`
+}
+
+/** Runs one command line and gives its exit code; never throws. */
+export async function runProgram(argv: string[]): Promise<number> {
+  try {
+    const program = await loadProgram(argv[0])
+    await program.parseAsync(argv, { from: 'user' })
+    return typeof process.exitCode === 'number' ? process.exitCode : EXIT.ok
+  } catch (error) {
+    return report(error)
+  }
+}

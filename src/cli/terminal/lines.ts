@@ -1,0 +1,116 @@
+import { createInterface } from 'node:readline'
+import { messageOf } from '../../base/thrown.js'
+import type { HotPocketClient } from '../../client/node.js'
+import { type Answer, UserSession } from '../user/session.js'
+import { printable, printableLines } from './output.js'
+
+/** The longest line that is read from a pipe. No node accepts a longer input. */
+const MAX_LINE_BYTES = 64 * 1024 * 1024
+/** With this many unsettled inputs, further lines wait in the pipe. */
+const MAX_OPEN = 256
+
+/** An answer for scripts: outputs on stdout, notices on stderr. */
+export function showPlain(answer: Answer): void {
+  const text = process.stdout.isTTY === true ? printableLines(answer.text) : answer.text
+  if (answer.kind === 'output') process.stdout.write(`${text}\n`)
+  else process.stderr.write(`hp-p2p: ${printable(answer.text)}\n`)
+}
+
+/** An answer for a prompt, with notices in parentheses. */
+export function formatAnswer({ kind, text }: Answer): string {
+  return kind === 'output' ? printableLines(text) : `(${printable(text)})`
+}
+
+/** Reads a stream line by line, with backpressure. */
+export async function* readLines(input: NodeJS.ReadableStream): AsyncGenerator<string> {
+  const decoder = new TextDecoder()
+  let rest = ''
+  for await (const chunk of input) {
+    rest += decoder.decode(chunk as Uint8Array, { stream: true })
+    let start = 0
+    for (let end = rest.indexOf('\n'); end >= 0; end = rest.indexOf('\n', start)) {
+      yield rest.slice(start, end).replace(/\r$/, '')
+      start = end + 1
+    }
+    rest = rest.slice(start)
+    if (rest.length > MAX_LINE_BYTES) throw new Error(`a line is longer than ${MAX_LINE_BYTES} characters`)
+  }
+  if (rest !== '') yield rest
+}
+
+/** Sends every line of the stream and waits for the outputs. Throws unless all lines were executed. */
+export async function sendLines(session: UserSession, input: NodeJS.ReadableStream, timeoutMs: number): Promise<void> {
+  for await (const line of readLines(input)) {
+    if (line === '') continue
+    await session.waitUntilSettled(timeoutMs, MAX_OPEN - 1)
+    await session.waitForTurn()
+    session.sendLine(line)
+  }
+  await session.waitUntilSettled(timeoutMs)
+  session.checkExecuted()
+}
+
+/** Like `sendLines`, but each input is settled before the next is sent. */
+export async function sendOneByOne(session: UserSession, lines: string[], timeoutMs: number): Promise<void> {
+  for (const line of lines) {
+    session.sendLine(line)
+    await session.waitUntilSettled(timeoutMs)
+  }
+  session.checkExecuted()
+}
+
+export interface Prompt {
+  /** Writes above the line that is being typed. */
+  show(text: string): void
+  /** Resolves when the user leaves (Ctrl-C, Ctrl-D). */
+  ended: Promise<void>
+  close(): void
+}
+
+/** A prompt in the terminal; each line typed is handed to `onLine`. */
+export function openPrompt(onLine: (line: string) => void): Prompt {
+  const terminal = createInterface({ input: process.stdin, output: process.stdout, prompt: '> ' })
+  let isOpen = true
+  const ended = new Promise<void>((resolve) => {
+    terminal.once('close', () => {
+      isOpen = false
+      resolve()
+    })
+  })
+  // A message may arrive after the user has left. A closed prompt would then throw, or take the terminal again.
+  const ask = (keepsCursor: boolean): void => {
+    if (isOpen) terminal.prompt(keepsCursor)
+  }
+  terminal.on('line', (line) => {
+    if (line !== '') onLine(line)
+    ask(false)
+  })
+  terminal.on('SIGINT', () => terminal.close())
+  // A closed terminal cannot be reset. The 'close' event still follows.
+  terminal.on('error', () => {})
+  ask(false)
+  return {
+    show: (text) => {
+      process.stdout.write(`\r\x1b[K${text}\n`)
+      ask(true)
+    },
+    ended,
+    close: () => terminal.close()
+  }
+}
+
+/** Sends each typed line to the contract, and shows the answers above the prompt. */
+export function openInteractiveSession(
+  client: HotPocketClient,
+  lineEnd?: string
+): { prompt: Prompt; session: UserSession } {
+  const prompt = openPrompt((line) => {
+    try {
+      session.sendLine(line)
+    } catch (error) {
+      prompt.show(messageOf(error))
+    }
+  })
+  const session = new UserSession(client, (answer) => prompt.show(formatAnswer(answer)), lineEnd)
+  return { prompt, session }
+}

@@ -1,0 +1,55 @@
+import { type ClientOptions, HotPocketClient, type WebSocketLike, wsOpener } from '../../client/node.js'
+import { createKeyPair, type KeyPair } from '../../crypto/index.js'
+import type { SigningBridge } from './signing-bridge.js'
+
+/** Connects to a `pubport` or to an `hpport`. On an `hpport`, the client's inputs are signed. */
+export function connectUser(urls: string | string[], options: ClientOptions = {}): Promise<HotPocketClient> {
+  const { keyPair = createKeyPair(), openWebSocket: open = wsOpener() } = options
+  const openWebSocket = async (url: string) => new EitherSocket(await open(url), keyPair)
+  return HotPocketClient.connect(urls, { ...options, keyPair, openWebSocket })
+}
+
+/** Detects the protocol from the node's first message, and inserts a SigningBridge for HotPocket 0.6. */
+class EitherSocket implements WebSocketLike {
+  binaryType = 'arraybuffer'
+  onopen = null
+  onmessage: ((event: unknown) => void) | null = null
+  onerror: ((event: unknown) => void) | null = null
+  onclose: ((event: unknown) => void) | null = null
+  readonly #socket: WebSocketLike
+  #bridge: SigningBridge | null = null
+
+  constructor(socket: WebSocketLike, keyPair: KeyPair) {
+    this.#socket = socket
+    socket.binaryType = this.binaryType
+    socket.onerror = (event) => this.onerror?.(event)
+    socket.onclose = (event) => this.onclose?.(event)
+    socket.onmessage = async (first: { data: string | ArrayBuffer }) => {
+      socket.onmessage = (event) => this.onmessage?.(event)
+      // The prototype's challenge is a text message, and HotPocket's is binary.
+      if (typeof first.data === 'string') return this.onmessage?.(first)
+      const { SigningBridge } = await import('./signing-bridge.js')
+      const bridge = new SigningBridge(socket, keyPair, (data) => this.onmessage?.({ data }))
+      this.#bridge = bridge
+      socket.onmessage = ({ data }: { data: ArrayBuffer }) => bridge.fromNode(Buffer.from(data))
+      bridge.challenge(Buffer.from(first.data))
+    }
+  }
+
+  get readyState(): number {
+    return this.#socket.readyState
+  }
+
+  get bufferedAmount(): number {
+    return this.#socket.bufferedAmount + (this.#bridge?.queuedBytes ?? 0)
+  }
+
+  send(data: string | Uint8Array<ArrayBuffer>): void {
+    if (this.#bridge === null) this.#socket.send(data)
+    else this.#bridge.fromClient(Buffer.from(data))
+  }
+
+  close(code?: number, reason?: string): void {
+    this.#socket.close(code, reason)
+  }
+}

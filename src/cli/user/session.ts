@@ -1,0 +1,168 @@
+import { Changes } from '../../base/collections/index.js'
+import { formatCount } from '../../base/format.js'
+import { TokenBucket } from '../../base/rates/token-bucket.js'
+import { encodeMessage, type Frame, isFrame, splitFrames, tryDecodeText } from '../../client/frames.js'
+import type { Message } from '../../client/index.js'
+import type { HotPocketClient, Notice, Output } from '../../client/node.js'
+import { inputIdOf } from '../../users/proof.js'
+import { CliError } from '../errors.js'
+
+/** The notices that a session's client must request. */
+export const SESSION_NOTICES = ['inputs_settled', 'input_rate', 'standstill']
+
+/** A node announces its input rate at once, but older versions never do. */
+const RATE_WAIT_MS = 1000
+/** The session uses only this share of the node's rate, because the node's clock may be slower. */
+const RATE_SHARE = 0.99
+/** This share of the rate is kept in reserve, because delayed inputs may arrive together with later inputs. */
+const LATE_SHARE = 0.1
+/** The interval at which a throttled session checks its rate limit. */
+const TURN_MS = 50
+
+export interface Answer {
+  kind: 'output' | 'notice'
+  /** What to show, without the last line end. */
+  text: string
+  bytes: number
+}
+
+/** Formats text without its last line end, and other content as hex digits. */
+export function formatContent(bytes: Uint8Array): string {
+  return tryDecodeText(bytes)?.replace(/\r?\n$/, '') ?? `0x${Buffer.from(bytes).toString('hex')}`
+}
+
+/** Converts the answer to a request or a read. */
+export function answerOf(message: Message): Answer {
+  const bytes = encodeMessage(message)
+  return { kind: 'output', text: formatContent(bytes), bytes: bytes.length }
+}
+
+/** A contract library's frames are shown without their framing, each on its own line. */
+function textOf(output: Output): string {
+  return splitFrames(output.bytes)
+    .map((part) => (isFrame(part) ? formatFrame(part) : formatContent(part)))
+    .join('\n')
+}
+
+function formatFrame({ kind, payload }: Frame): string {
+  return `${kind === 'error' ? 'error: ' : ''}${formatContent(payload)}`
+}
+
+function describeNotice(notice: Notice): string {
+  const { notice: what, reason, seq } = notice
+  const where = seq === undefined ? '' : ` in ledger ${seq}`
+  return `${what.replaceAll('_', ' ')}${where}${reason === undefined ? '' : `: ${reason}`}`
+}
+
+function partOf(count: number, total: number): string {
+  return `${count} of ${formatCount(total, 'input')}`
+}
+
+/**
+ * Sends lines as inputs and tracks whether each was executed or failed. Outputs cannot show that, because an output may
+ * answer several inputs or none.
+ */
+export class UserSession {
+  /** The ids of unsettled inputs, each with its position on its connection. */
+  readonly #open = new Map<string, string>()
+  #sent = 0
+  #lost = 0
+  /** When an input was last settled. */
+  #settledMs = 0
+  #failure: Error | null = null
+  /** The node's rate limit, or null until the node has announced it. */
+  #rate: TokenBucket | null = null
+  readonly #changes = new Changes()
+
+  constructor(
+    readonly client: HotPocketClient,
+    readonly show: (answer: Answer) => void,
+    private readonly lineEnd = '\n'
+  ) {
+    client.on('output', (output) => show({ kind: 'output', text: textOf(output), bytes: output.bytes.length }))
+    client.on('notice', (notice) => this.#notice(notice))
+    // The 'error' event is not final: it fires for each failed reconnect, and the next attempt may succeed.
+    client.on('close', ({ reason, code, willReconnect }) => {
+      const error = new CliError(`the node closed the connection (${code}${reason === '' ? '' : `: ${reason}`})`)
+      if (!willReconnect) this.#fail(error)
+    })
+  }
+
+  get failure(): Error | null {
+    return this.#failure
+  }
+
+  /** Sends one line as an input; its line end lets an `fdlist` contract tell inputs apart. */
+  sendLine(line: string): void {
+    if (this.#failure !== null) throw this.#failure
+    const content = Buffer.from(line + this.lineEnd)
+    const { challenge, publicKey } = this.client
+    const ordinal = this.client.send(content.toString())
+    this.#sent++
+    if (challenge !== null) this.#open.set(inputIdOf(publicKey, challenge, ordinal, content), `${challenge} ${ordinal}`)
+  }
+
+  /** Waits until the node has said how many inputs it takes a minute. */
+  async learnRate(): Promise<void> {
+    const endMs = performance.now() + RATE_WAIT_MS
+    while (this.#rate === null && this.#failure === null && performance.now() < endMs) await this.#changes.next(endMs)
+  }
+
+  /** Waits until the rate limit allows another input. The node disconnects users who exceed the limit. */
+  async waitForTurn(): Promise<void> {
+    while (this.#failure === null && this.#rate?.take() === false) await this.#changes.next(performance.now() + TURN_MS)
+  }
+
+  /** Waits until at most `left` inputs are unsettled. Throws if the connection ends, or no input settles for `timeoutMs`. */
+  async waitUntilSettled(timeoutMs: number, left = 0): Promise<void> {
+    const startMs = performance.now()
+    while (this.#open.size > left) {
+      const open = `${partOf(this.#open.size, this.#sent)} not settled`
+      if (this.#failure !== null) throw new CliError(`${this.#failure.message}: ${open}`)
+      const endMs = Math.max(startMs, this.#settledMs) + timeoutMs
+      if (performance.now() >= endMs) {
+        throw new CliError(`${open}: the node has reported no execution for ${timeoutMs / 1000} s`)
+      }
+      await this.#changes.next(endMs)
+    }
+  }
+
+  /** Throws if an input has failed. The notice with the reason has been shown already. */
+  checkExecuted(): void {
+    if (this.#lost > 0) throw new CliError(`${partOf(this.#lost, this.#sent)} had no effect`)
+  }
+
+  #notice(notice: Notice): void {
+    if (notice.notice === 'inputs_settled') {
+      for (const id of notice.ids ?? []) this.#settle(id, notice.status === 'ok')
+    } else if (notice.notice === 'input_rate') {
+      const [perMinute, left] = [Number(notice.perMinute), Number(notice.left)]
+      // A rate of zero would block the session forever. The lines are sent instead, and the node refuses them.
+      if (perMinute >= 1 && left >= 0) {
+        this.#rate = new TokenBucket((perMinute * RATE_SHARE) / 60, Math.max(1, left - perMinute * LATE_SHARE))
+      }
+    } else {
+      if (notice.notice === 'input_refused') this.#settle(this.#idOf(notice.input), false)
+      else if (notice.notice === 'input_dropped') this.#settle(notice.id, false)
+      this.show({ kind: 'notice', text: describeNotice(notice), bytes: 0 })
+    }
+    this.#changes.notify()
+  }
+
+  #settle(id: string | undefined, isExecuted: boolean): void {
+    if (id === undefined || !this.#open.delete(id)) return
+    if (!isExecuted) this.#lost++
+    this.#settledMs = performance.now()
+  }
+
+  #idOf(ordinal: number | undefined): string | undefined {
+    const place = `${this.client.challenge} ${ordinal}`
+    for (const [id, other] of this.#open) if (other === place) return id
+    return undefined
+  }
+
+  #fail(error: Error): void {
+    this.#failure ??= error
+    this.#changes.notify()
+  }
+}

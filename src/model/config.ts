@@ -1,0 +1,59 @@
+import type { Hash, PublicKey } from './ids.js'
+
+/** An optional field is absent until it is used, so a config without any keeps its hash in all versions. */
+export interface ConsensusConfig {
+  /** Public keys of the validators, sorted, distinct, 1..128 of them. */
+  unl: PublicKey[]
+  /** Percent of the UNL that closes a ledger, 67..100. */
+  threshold: number
+  /** Longest time between two ledgers of an idle network, ms. */
+  roundtimeMs: number
+  /** Shortest time between two ledgers, ms. */
+  minRoundtimeMs: number
+  /** Input bytes in one ledger. */
+  ledgerInputBytes: number
+  /** Output bytes of one user in one execution. */
+  userOutputBytes: number
+  /** Output bytes of all users in one execution. */
+  ledgerOutputBytes: number
+  /** Party line bytes that one node may send in one execution. */
+  nplBytes: number
+  /** Wall time of one execution, ms. */
+  execTimeoutMs: number
+  /** How many users without input a ledger may list. The contract can write to them too. */
+  listeners: number
+  /** How the contract is run. Absent for `fdlist`. */
+  interface?: 'hotpocket'
+  /** Ledgers take only inputs that their users have signed. */
+  signedOnly?: true
+  /** The fields of patch.cfg that have no place above, as JSON. Consensus does not read them. */
+  patch?: string
+  /** The deployed program. */
+  program?: Hash
+  /** The version of the wire that all validators speak. It only rises. */
+  wireVersion?: number
+  /** The number of the last recovery: a ledger that replaced the UNL without a quorum. */
+  recoveredAt?: number
+}
+
+/** The name of a number of the config. */
+export type ConfigNumber = Exclude<
+  keyof ConsensusConfig,
+  'unl' | 'interface' | 'signedOnly' | 'patch' | 'program' | 'wireVersion' | 'recoveredAt'
+>
+
+/** A change of the config that the operator of a validator wishes for. It is made once a quorum wishes for the same. */
+export type ConfigWish =
+  | { kind: 'add-validator'; key: PublicKey }
+  | { kind: 'remove-validator'; key: PublicKey }
+  | { kind: 'set'; name: ConfigNumber; value: number }
+  | { kind: 'program'; hash: Hash }
+  | { kind: 'wire'; version: number }
+
+/** The definition of a network, from which every member computes the same `networkId`. */
+export interface Genesis {
+  contractId: string
+  config: ConsensusConfig
+  /** Root of the state that every member starts with. */
+  stateRoot: Hash
+}

@@ -1,0 +1,31 @@
+import type { ConsensusConfig } from './config.js'
+import type { Hash, PublicKey } from './ids.js'
+
+/** Result of one execution as its node sees it. A failed execution keeps the state root before it and has no output. */
+export interface ExecutionResult {
+  status: 'ok' | 'failed'
+  stateRoot: Hash
+  outputsRoot: Hash
+  /** The hash of `config`, or else of the config that the executed ledger has put in force. */
+  configHash: Hash
+  /** The config that the contract asks for. The ledger that agrees on the result puts it in force. */
+  config?: ConsensusConfig
+}
+
+/**
+ * Result of seq - 1 as a ledger agrees on it. It is `state-only` when the state and the config had enough support and
+ * the outputs had not, and void when nothing had.
+ */
+export interface AgreedResult {
+  status: 'ok' | 'failed' | 'void' | 'state-only'
+  stateRoot: Hash
+  outputsRoot: Hash
+  /** The hash of the config in force from seq + 1 on. */
+  configHash: Hash
+}
+
+/** One user's output of one execution. */
+export interface UserOutput {
+  user: PublicKey
+  content: Uint8Array
+}

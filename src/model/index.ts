@@ -1,0 +1,7 @@
+/** The domain types that the whole node shares. */
+export type * from './config.js'
+export type * from './execution.js'
+export type * from './ids.js'
+export type * from './ledger.js'
+export type * from './proposal.js'
+export type * from './votes.js'

@@ -1,0 +1,48 @@
+import type { ConsensusConfig } from './config.js'
+import type { AgreedResult } from './execution.js'
+import type { Hash, PublicKey } from './ids.js'
+
+export interface LedgerHeader {
+  networkId: Hash
+  seq: number
+  prevHash: Hash
+  /** Agreed time, ms since the epoch; larger than the previous ledger's. */
+  timeMs: number
+  usersHash: Hash
+  inputsHash: Hash
+  /** The result of executing seq - 1. */
+  result: AgreedResult
+  /** How many proposals of the candidate carried the result. */
+  support: number
+  /** Hashes of the candidate's proposals, ascending. */
+  proposals: Hash[]
+}
+
+/** A user's signature over an input container, and what the container says. */
+export interface InputSignature {
+  signature: Uint8Array
+  nonce: bigint
+  /** The last ledger that may take the input. */
+  maxSeq: number
+}
+
+export interface LedgerInput {
+  user: PublicKey
+  id: Hash
+  content: Uint8Array
+  /** The last ledger that may take a forwarded input. It is 0 for the inputs of a validator's own users. */
+  untilSeq: number
+  /** The content of a signed input is its exact container, and its id is the hash of the signature. */
+  signed?: InputSignature
+}
+
+export interface Ledger {
+  header: LedgerHeader
+  hash: Hash
+  /** Every connected user, ascending by key: idle ledgers then share one list. */
+  users: PublicKey[]
+  /** Grouped by user in the order of hash(lcl, user key), which nobody can choose; each user's in its own order. */
+  inputs: LedgerInput[]
+  /** The config that this ledger puts in force from seq + 1 on, or null if the config stays. */
+  config: ConsensusConfig | null
+}

@@ -1,0 +1,42 @@
+import type { ConfigWish } from './config.js'
+import type { ExecutionResult } from './execution.js'
+import type { Hash, PublicKey } from './ids.js'
+import type { LedgerInput } from './ledger.js'
+
+export interface UserProof {
+  /** When the challenge ran out, ms since the epoch. */
+  expiryMs: number
+  /** 16 bytes. */
+  nonce: Uint8Array
+  /** ed25519 of the user over the UTF-8 challenge string, 64 bytes. */
+  signature: Uint8Array
+}
+
+export interface ProposalUser {
+  key: PublicKey
+  proof: UserProof
+}
+
+export type ProposalInput = LedgerInput
+
+/** A verified proposal with all its parts in hand. */
+export interface Proposal {
+  /** Hash of the signed payload. */
+  hash: Hash
+  validator: PublicKey
+  seq: number
+  lcl: Hash
+  timeMs: number
+  result: ExecutionResult
+  /** The proposer's users, and the users in its forwarded batches. */
+  users: ProposalUser[]
+  /** Each user's inputs in their own order. */
+  inputs: ProposalInput[]
+  /** The config changes that the proposer's operator wishes for, in the order of `compareWishes`. */
+  wishes: ConfigWish[]
+  /** The validators that the proposer finds slow, ascending. Absent if there are none. */
+  slow?: PublicKey[]
+}
+
+/** A validator's promise that its proposal for `seq` will carry this result of the ledger `lcl`. */
+export type Attestation = Pick<Proposal, 'validator' | 'seq' | 'lcl' | 'result'>

@@ -1,0 +1,24 @@
+import type { ConsensusConfig } from './index.js'
+
+/** The range of wire versions that this release speaks, and the version that brought each feature. */
+export const WIRE = {
+  oldest: 2,
+  newest: 6,
+  attestations: 3,
+  tips: 3,
+  signedInputs: 4,
+  programs: 4,
+  upgrades: 4,
+  unanimity: 5,
+  slowValidators: 6,
+  unanimityAtAllSizes: 6,
+  separateOutputs: 6,
+  recovery: 6
+} as const
+
+/** Returns the wire version in force: every node understands it, and no node broadcasts anything newer. */
+export function wireOf(config: ConsensusConfig): number {
+  // Older releases cannot decode these fields, so none of them is in such a network.
+  const hasNewFields = config.interface !== undefined || config.signedOnly === true
+  return Math.max(config.wireVersion ?? 0, hasNewFields ? WIRE.signedInputs : WIRE.oldest)
+}

@@ -1,0 +1,115 @@
+import type { Server, Socket } from 'node:net'
+import type { Libp2p, Listener } from '@libp2p/interface'
+import type { WebSocketServer } from 'ws'
+import { internalsOf } from '../../base/internals.js'
+import type { NetworkLimits } from '../limits.js'
+import { WEBSOCKET_LIMITS } from './globals.js'
+
+/** The members of the @libp2p/tcp and @libp2p/websockets listeners that this repair uses. */
+interface TcpListener {
+  server: Server
+}
+
+interface WebSocketListener extends TcpListener {
+  http: Server
+  wsServer: WebSocketServer
+}
+
+interface Components {
+  transportManager: { getListeners(): Listener[] }
+}
+
+/** Decides when an inbound socket reaches libp2p. */
+export interface SocketGate {
+  accept(socket: Socket, isWebSocket: boolean): void
+  /** The other side has spoken. `begin` hands the socket to libp2p. */
+  queueHandshake(socket: Socket, isWebSocket: boolean, begin: () => void): void
+}
+
+/**
+ * Fault: silent sockets use up libp2p's handshake slots and keep a listener from closing. WebSocket messages may be huge.
+ * Repair: every socket passes `gate`, silent sockets time out, and WebSocket messages are bounded.
+ * Test: half-open.test.ts, hostile.test.ts, fragments.test.ts.
+ */
+export function hardenListeners(node: Libp2p, limits: NetworkLimits, gate: SocketGate): void {
+  const { components } = internalsOf<{ components: Components }>('libp2p', node, ['components'])
+  for (const listener of components.transportManager.getListeners()) {
+    const webSockets = webSocketListenerOf(listener)
+    const { server } = webSockets ?? internalsOf<TcpListener>('@libp2p/tcp', listener, ['server'])
+    if (webSockets === null) deferUntilData(server, limits.upgradeTimeoutMs, gate)
+    else deferUpgrades(webSockets.http, gate)
+    server.on('connection', (socket: Socket) => {
+      socket.on('error', () => socket.destroy())
+      gate.accept(socket, webSockets !== null)
+    })
+    server.maxConnections = limits.maxConnections + 2 * (limits.maxPendingConnections + limits.maxSilentSockets)
+    if (webSockets !== null) hardenWebSockets(webSockets, limits)
+  }
+}
+
+/** Returns null for a TCP listener. */
+function webSocketListenerOf(listener: Listener): WebSocketListener | null {
+  const isWebSocket = 'wsServer' in listener || listener.getAddrs().some((address) => /\/ws$/.test(address.toString()))
+  if (!isWebSocket) return null
+  return internalsOf<WebSocketListener>('@libp2p/websockets', listener, ['server', 'http', 'wsServer'])
+}
+
+function hardenWebSockets({ server, http, wsServer }: WebSocketListener, limits: NetworkLimits): void {
+  const waiting = new Map<Socket, NodeJS.Timeout>()
+  const release = (socket: Socket): void => {
+    clearTimeout(waiting.get(socket))
+    waiting.delete(socket)
+  }
+  Object.assign(wsServer.options, WEBSOCKET_LIMITS)
+  // The server must survive a failed accept, for example when memory or descriptors run out.
+  server.on('error', () => {})
+  server.on('connection', (socket: Socket) => {
+    waiting.set(
+      socket,
+      setTimeout(() => socket.destroy(), limits.upgradeTimeoutMs)
+    )
+    socket.once('close', () => release(socket))
+  })
+  http.on('upgrade', (request: { socket: Socket }) => release(request.socket))
+}
+
+/** Hides a socket from libp2p until the dialer sends its first bytes. A silent socket then costs a tenth as much. */
+function deferUntilData(server: Server, timeoutMs: number, gate: SocketGate): void {
+  const takers = server.listeners('connection') as ((socket: Socket) => void)[]
+  server.removeAllListeners('connection')
+  server.on('connection', (socket: Socket) => {
+    const timer = setTimeout(() => socket.destroy(), timeoutMs)
+    socket.once('close', () => clearTimeout(timer))
+    let isHeard = false
+    // This listener stays until libp2p reads. Without it the first bytes would flow to other listeners and be lost.
+    const onReadable = (): void => {
+      if (isHeard) return
+      isHeard = true
+      clearTimeout(timer)
+      if (socket.readableLength === 0) {
+        // The socket ended without data.
+        socket.destroy()
+        return
+      }
+      gate.queueHandshake(socket, false, () => {
+        socket.off('readable', onReadable)
+        if (!server.listening) socket.destroy()
+        else for (const take of takers) take.call(server, socket)
+      })
+    }
+    socket.on('readable', onReadable)
+  })
+}
+
+type OnUpgrade = (request: { socket: Socket }, socket: Socket, head: Buffer) => void
+
+/** The same for sockets that have asked for a WebSocket. */
+function deferUpgrades(http: Server, gate: SocketGate): void {
+  const takers = http.listeners('upgrade') as OnUpgrade[]
+  http.removeAllListeners('upgrade')
+  http.on('upgrade', (...request: Parameters<OnUpgrade>) => {
+    gate.queueHandshake(request[1], true, () => {
+      for (const take of takers) take.apply(http, request)
+    })
+  })
+}

@@ -1,0 +1,98 @@
+import { randomBytes } from 'node:crypto'
+import type { Connection, StreamMessageEvent } from '@libp2p/interface'
+import { type PingComponents, ping } from '@libp2p/ping'
+import { internalsOf } from '../../base/internals.js'
+import { toError } from '../../base/thrown.js'
+import { raceAbort } from '../wire/deadline.js'
+import { finishStream } from '../wire/frames.js'
+import { interceptStreams } from './registrar.js'
+
+const PROTOCOL = '/ipfs/ping/1.0.0'
+const YAMUX = '/yamux/1.0.0'
+const BYTES = 32
+/** Most clients send a single ping on a stream. */
+const STREAM_BYTES_MAX = 64 * 1024
+
+/**
+ * Fault: libp2p's ping service buffers without bound for a peer that does not read the echoes.
+ * Repair: a stream is reset after `STREAM_BYTES_MAX`.
+ * Test: ping.test.ts.
+ */
+export function createPingService(components: PingComponents): ReturnType<ReturnType<typeof ping>> {
+  const bounded = interceptStreams(components, (handler, stream, connection) => {
+    let left = STREAM_BYTES_MAX
+    stream.addEventListener('message', ({ data }: StreamMessageEvent) => {
+      left -= data.byteLength
+      if (left < 0) stream.abort(new Error('these are too many pings'))
+    })
+    return handler(stream, connection)
+  })
+  return ping()(bounded)
+}
+
+/** The members of the @libp2p/yamux muxer that this repair uses. */
+interface Pinger {
+  activePing?: unknown
+  ping(): Promise<number>
+}
+
+/**
+ * Returns the round trip in ms on this connection.
+ *
+ * Fault: libp2p's ping client picks any connection of the peer, and negotiates a new stream for each ping.
+ * Repair: the connection's yamux pings, with one frame each way.
+ */
+export async function pingConnection(connection: Connection, signal: AbortSignal): Promise<number> {
+  const { muxer } = internalsOf<{ muxer: object }>('libp2p', connection, ['muxer'])
+  // WebRTC multiplexes by itself.
+  if (connection.multiplexer !== YAMUX) return await pingByStream(connection, signal)
+  const pinger = internalsOf<Pinger>('@libp2p/yamux', muxer, ['ping'])
+  let onClose = (): void => {}
+  const answered = new Promise<number>((resolve, reject) => {
+    onClose = () => reject(new Error('the connection was closed'))
+    timePing(pinger).then(resolve, reject)
+  })
+  connection.addEventListener('close', onClose)
+  return await raceAbort(answered, signal).finally(() => connection.removeEventListener('close', onClose))
+}
+
+/** yamux gets no signal, because it aborts the connection when the answer to an abandoned ping arrives. */
+async function timePing(pinger: Pinger): Promise<number> {
+  // yamux shares a running ping, whose answer would come too early.
+  if (pinger.activePing !== undefined) await pinger.ping()
+  const startMs = performance.now()
+  await pinger.ping()
+  return performance.now() - startMs
+}
+
+/** Pings by libp2p's protocol. */
+export async function pingByStream(connection: Connection, signal: AbortSignal): Promise<number> {
+  const stream = await connection.newStream(PROTOCOL, { signal })
+  try {
+    const sent = randomBytes(BYTES)
+    const echoed = new Promise<Buffer>((resolve, reject) => {
+      const parts: Uint8Array[] = []
+      const onMessage = ({ data }: StreamMessageEvent): void => {
+        parts.push(data.subarray())
+        const all = Buffer.concat(parts)
+        if (all.byteLength < BYTES) return
+        // Further bytes would otherwise pile up in `parts`.
+        stream.removeEventListener('message', onMessage)
+        resolve(all)
+      }
+      stream.addEventListener('message', onMessage)
+      stream.addEventListener('close', () => reject(new Error('the peer ended the ping')), { once: true })
+    })
+    echoed.catch(() => {})
+    const startMs = performance.now()
+    stream.send(sent)
+    const back = await raceAbort(echoed, signal)
+    if (!back.equals(sent)) throw new Error('the peer echoed other bytes')
+    const latencyMs = performance.now() - startMs
+    void finishStream(stream)
+    return latencyMs
+  } catch (error) {
+    stream.abort(toError(error))
+    throw error
+  }
+}

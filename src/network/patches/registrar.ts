@@ -1,0 +1,51 @@
+import type { Connection, Stream, StreamHandler } from '@libp2p/interface'
+import type { Registrar } from '@libp2p/interface-internal'
+import { toError } from '../../base/thrown.js'
+import type { PublicKey } from '../../model/index.js'
+
+export interface HelloGate {
+  /** Waits for hello and returns the peer's key, or null if the connection was refused or closed. */
+  admit(connection: Connection): Promise<PublicKey | null>
+}
+
+type Interceptor = (handler: StreamHandler, stream: Stream, connection: Connection) => void | Promise<void>
+
+/** A view of `target` with some members replaced. libp2p's objects are classes and proxies, which cannot be spread. */
+export function withOverrides<T extends object>(target: T, overrides: Partial<T>): T {
+  return new Proxy(target, {
+    get(_, name) {
+      const value: unknown = Reflect.get(Object.hasOwn(overrides, name) ? overrides : target, name)
+      return typeof value === 'function' ? value.bind(target) : value
+    }
+  })
+}
+
+/** Components for a libp2p service whose inbound streams all pass through `intercept`. */
+export function interceptStreams<T extends { registrar: Registrar }>(
+  components: T,
+  intercept: Interceptor,
+  overrides: Partial<Registrar> = {}
+): T {
+  const { registrar } = components
+  const handle: Registrar['handle'] = (protocol, handler, options) =>
+    registrar.handle(protocol, (stream, connection) => intercept(handler, stream, connection), options)
+  return withOverrides(components, { registrar: withOverrides(registrar, { ...overrides, handle }) } as Partial<T>)
+}
+
+/**
+ * Fault: libp2p's services read and serve the streams of anybody who connects.
+ * Repair: a stream is paused until its peer has passed hello. `next` resumes it.
+ * Test: half-open.test.ts, "streams before hello".
+ */
+export function afterHello(gate: HelloGate, next: Interceptor): Interceptor {
+  return (handler, stream, connection) => {
+    stream.pause()
+    gate
+      .admit(connection)
+      .then((peer) => {
+        if (peer === null) throw new Error('the peer has not passed hello')
+        return next(handler, stream, connection)
+      })
+      .catch((error: unknown) => stream.abort(toError(error)))
+  }
+}

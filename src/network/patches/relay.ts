@@ -1,0 +1,114 @@
+/** Both sides of libp2p's circuit relay v2, restricted to peers that have passed hello. */
+import '../shim.js'
+import {
+  type CircuitRelayTransportComponents,
+  circuitRelayServer,
+  circuitRelayTransport
+} from '@libp2p/circuit-relay-v2'
+import type { Libp2pEvents, PeerId, Transport, TypedEventTarget } from '@libp2p/interface'
+import { internalsOf } from '../../base/internals.js'
+import type { NetworkLimits } from '../limits.js'
+import { resumeReading } from '../wire/frames.js'
+import { afterHello, type HelloGate, interceptStreams } from './registrar.js'
+import { addBackpressure } from './relay-backpressure.js'
+
+/** A week; with two hours, the timer that renews a reservation fails after the second time. */
+const RESERVATION_TTL_MS = 7 * 24 * 3600 * 1000
+/** Connections through one relay that one node may have. */
+const MAX_RELAYED = 256
+
+const LIBRARY = '@libp2p/circuit-relay-v2'
+const STORE_NAMES = ['get', 'reserve', 'removeReservation'] as const
+
+/** The members of the relay server that this repair uses. */
+interface RelayServer {
+  reservationStore: {
+    get(peer: PeerId): { signal: { clear(): void } } | undefined
+    reserve(peer: PeerId, ...more: unknown[]): unknown
+    removeReservation(peer: PeerId): void
+  }
+}
+
+type ServerComponents = Parameters<ReturnType<typeof circuitRelayServer>>[0] & {
+  events: TypedEventTarget<Libp2pEvents>
+}
+
+/** The service for libp2p; `denyInboundRelayReservation` of the connection gater says whether it is on. */
+export function createRelayServer(
+  gate: HelloGate,
+  limits: NetworkLimits
+): (components: ServerComponents) => ReturnType<ReturnType<typeof circuitRelayServer>> {
+  const create = circuitRelayServer({
+    maxInboundHopStreams: MAX_RELAYED,
+    maxOutboundHopStreams: MAX_RELAYED,
+    maxOutboundStopStreams: MAX_RELAYED,
+    reservations: {
+      applyDefaultLimit: false,
+      maxReservations: limits.maxRelayed,
+      reservationTtl: RESERVATION_TTL_MS
+    }
+  })
+  const intercept = afterHello(gate, (handler, stream, connection) => {
+    resumeReading(stream)
+    return handler(stream, connection)
+  })
+  return (components) =>
+    releaseReservations(addBackpressure(create(interceptStreams(components, intercept))), components.events)
+}
+
+/**
+ * Fault: a reservation outlives its peer's connections, so a peer with many keys can take them all.
+ * Repair: a reservation ends with its peer's last connection.
+ * Test: relays.test.ts.
+ */
+export function releaseReservations<T extends object>(relay: T, events: TypedEventTarget<Libp2pEvents>): T {
+  const { reservationStore } = internalsOf<RelayServer>(LIBRARY, relay, ['reservationStore'])
+  const store = internalsOf<RelayServer['reservationStore']>(LIBRARY, reservationStore, STORE_NAMES)
+  const free = (peer: PeerId): void => {
+    store.get(peer)?.signal.clear()
+    store.removeReservation(peer)
+  }
+  events.addEventListener('peer:disconnect', ({ detail }) => free(detail))
+  const reserve = store.reserve.bind(store)
+  store.reserve = (peer, ...more) => {
+    // libp2p would not extend the expiry at the second renewal.
+    free(peer)
+    return reserve(peer, ...more)
+  }
+  return relay
+}
+
+/** The members of the @libp2p/circuit-relay-v2 client that this repair uses. */
+export interface ReservationStore {
+  addRelay(peer: PeerId, type: 'configured'): Promise<unknown>
+  hasReservation(peer: PeerId): boolean
+  relayFilter: { add(item: Uint8Array): unknown; has(item: Uint8Array): boolean }
+}
+
+/**
+ * The transport that dials through relays, and its reservations at them.
+ *
+ * Fault: libp2p shuns a relay for ever after one failed attempt, and accepts relayed connections from any peer.
+ * Repair: its filter is off, and a relay needs a reservation of ours to bring a connection.
+ * Test: relay-client.test.ts.
+ */
+export function createRelayClient(
+  components: CircuitRelayTransportComponents,
+  gate: HelloGate,
+  limits: NetworkLimits
+): { transport: Transport; store: ReservationStore } {
+  const intercept = afterHello(gate, (handler, stream, connection) => {
+    if (!store.hasReservation(connection.remotePeer)) throw new Error('no place was asked for')
+    resumeReading(stream)
+    return handler(stream, connection)
+  })
+  const transport = circuitRelayTransport({
+    maxInboundStopStreams: MAX_RELAYED,
+    maxOutboundStopStreams: MAX_RELAYED,
+    reservationCompletionTimeout: limits.dialTimeoutMs
+  })(interceptStreams(components, intercept))
+  const { reservationStore } = internalsOf<{ reservationStore: object }>(LIBRARY, transport, ['reservationStore'])
+  const store: ReservationStore = internalsOf(LIBRARY, reservationStore, ['addRelay', 'hasReservation', 'relayFilter'])
+  store.relayFilter = { add: () => false, has: () => false }
+  return { transport, store }
+}

@@ -1,0 +1,48 @@
+import type { Socket } from 'node:net'
+import type { Connection } from '@libp2p/interface'
+import { internalsOf } from '../../base/internals.js'
+import { needsRelay } from '../addresses/addresses.js'
+import { plainIp } from '../addresses/ip.js'
+
+/**
+ * Fault: libp2p hides a connection's socket, and with it the local address and the IP address behind a dialled name.
+ * Repair: this function reads the socket. Relayed and WebRTC connections have none.
+ * Test: names.test.ts.
+ */
+export function socketOf(connection: Connection): Socket | null {
+  const { maConn } = internalsOf<{ maConn: { socket?: Socket; websocket?: { _socket?: Socket } } }>(
+    'libp2p',
+    connection,
+    ['maConn']
+  )
+  return maConn.socket ?? maConn.websocket?._socket ?? null
+}
+
+/** A closed socket no longer knows its remote address, so the address is cached. */
+const found = new WeakMap<Connection, string>()
+
+/**
+ * The multiaddr of the other end, with a dialled DNS name replaced by the IP address.
+ * Use it to tell where a peer comes from. A redial should use the name, which may resolve differently by then.
+ */
+export function remoteOf(connection: Connection): string {
+  const dialled = connection.remoteAddr.toString()
+  if (!dialled.startsWith('/dns') || needsRelay(dialled)) return dialled
+  const known = found.get(connection)
+  if (known !== undefined) return known
+  const address = socketOf(connection)?.remoteAddress
+  if (address === undefined) return dialled
+  const ip = plainIp(address)
+  const remote = dialled.replace(/^\/dns[46]?\/[^/]+/, `/ip${ip.includes(':') ? 6 : 4}/${ip}`)
+  found.set(connection, remote)
+  return remote
+}
+
+export function localPortOf(connection: Connection): number | null {
+  return socketOf(connection)?.localPort ?? null
+}
+
+export function localAddressOf(connection: Connection): string | null {
+  const address = socketOf(connection)?.localAddress
+  return address === undefined ? null : plainIp(address)
+}

@@ -1,0 +1,77 @@
+import type { StreamMuxer, StreamMuxerFactory } from '@libp2p/interface'
+import { type YamuxMuxerInit, yamux } from '@libp2p/yamux'
+import { internalsOf } from '../../base/internals.js'
+import { readFramesDirectly, sendFramesDirectly } from './yamux-frames.js'
+
+/** The members of a @libp2p/yamux 8 stream that this repair uses. */
+interface YamuxStream {
+  state: number
+  recvWindow: number
+  recvWindowCapacity: number
+  sendWindowUpdate(): void
+  getRTT(): number
+}
+
+interface YamuxMuxer {
+  send(frame: Uint8Array): boolean
+  _newStream(...args: unknown[]): YamuxStream
+}
+
+const LIBRARY = '@libp2p/yamux'
+const STREAM_NAMES = ['state', 'recvWindow', 'recvWindowCapacity', 'sendWindowUpdate', 'getRTT'] as const
+
+/** StreamState.Established of @libp2p/yamux: the opening flags have been sent. */
+const ESTABLISHED = 3
+/** @libp2p/yamux doubles a window that is used up within this many round trips. */
+const GROWTH_ROUND_TRIPS = 4
+/** An allowance for processing, on top of the round trip. */
+const READING_MS = 4
+
+/**
+ * Fault: @libp2p/yamux answers every data frame with a window update, which doubles the packets for small messages.
+ * Repair: the update is sent when half of the window is used, as in Go's yamux.
+ *
+ * Fault: on a slow link windows grow with the queueing delay, and votes wait behind them.
+ * Repair: a window grows only if half of it arrived within the shortest round trip seen.
+ *
+ * Test: yamux.test.ts.
+ */
+export function repairedYamux(init?: YamuxMuxerInit): () => StreamMuxerFactory {
+  const create = yamux(init)
+  return () => {
+    const factory = create()
+    const createMuxer = factory.createStreamMuxer.bind(factory)
+    const repaired: StreamMuxerFactory = factory
+    repaired.createStreamMuxer = (connection) => {
+      const muxer = createMuxer(connection)
+      readFramesDirectly(muxer, connection)
+      return repairStreams(muxer)
+    }
+    return repaired
+  }
+}
+
+function repairStreams(muxer: StreamMuxer): StreamMuxer {
+  const internals = internalsOf<YamuxMuxer>(LIBRARY, muxer, ['_newStream', 'send'])
+  const newStream = internals._newStream.bind(muxer)
+  let shortestMs = Number.POSITIVE_INFINITY
+  internals._newStream = (...args) => {
+    const stream = internalsOf<YamuxStream>(LIBRARY, newStream(...args), STREAM_NAMES)
+    sendFramesDirectly(stream, internals)
+    const getRoundTrip = stream.getRTT
+    stream.getRTT = () => {
+      const lastMs = getRoundTrip()
+      // None was measured yet.
+      if (lastMs < 0) return lastMs
+      shortestMs = Math.min(shortestMs, lastMs)
+      return (shortestMs + READING_MS) / GROWTH_ROUND_TRIPS
+    }
+    const send = stream.sendWindowUpdate.bind(stream)
+    stream.sendWindowUpdate = () => {
+      if (stream.state === ESTABLISHED && stream.recvWindowCapacity * 2 > stream.recvWindow) return
+      send()
+    }
+    return stream
+  }
+  return muxer
+}

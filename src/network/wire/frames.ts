@@ -1,0 +1,278 @@
+/**
+ * Fault: the stream helpers of @libp2p/utils buffer without backpressure, and a stream's `onDrain()` resolves only once.
+ * Repair: this module reads and writes frames itself. A frame is its length as a varint, a byte for its kind, and a body.
+ * Test: frames.test.ts, requests.test.ts.
+ */
+import type { Stream, StreamCloseEvent, StreamMessageEvent } from '@libp2p/interface'
+import { Uint8ArrayList } from 'uint8arraylist'
+import { RequestError } from '../errors.js'
+import { readDirectly } from '../patches/direct-read.js'
+import { type Chunk, encodeVarint } from './chunks.js'
+import { type Deadline, raceAbort, withDeadline } from './deadline.js'
+
+export const FRAME_MESSAGE = 0
+export const FRAME_END = 1
+export const FRAME_ERROR = 2
+
+export interface Frame {
+  kind: number
+  body: Uint8Array
+}
+
+/** More unread bytes than this, beyond the frame being read, and the sender is told to wait. */
+const PAUSE_ABOVE_BYTES = 256 * 1024
+/** After a pause, one yamux window of up to 16 MiB may still arrive. */
+export const STREAM_BUFFER_BYTES = 20 * 1024 * 1024
+const SEND_SLICE_BYTES = 256 * 1024
+const MAX_LENGTH_BYTES = 5
+/** The approximate memory overhead of each chunk. */
+const PIECE_BYTES = 256
+const MANY_PIECES = 1024
+
+/** Reads frames with backpressure. */
+export class FrameReader {
+  readonly #stream: Stream
+  readonly #onBytes: ((count: number) => void) | undefined
+  readonly #undoShortcut: () => void
+  #buffer = new Uint8ArrayList()
+  #pieces = 0
+  /** The next frame, if it came alone in one chunk. It then skips the buffer. */
+  #whole: Uint8Array | null = null
+  /** The limit of the read under way, or 0. */
+  #maxBytes = 0
+  /** The length of the frame being read, once its prefix is consumed. */
+  #length: number | null = null
+  /** The signal that wakes this reader. A long-lived stream subscribes once, not for each frame. */
+  #signal: AbortSignal | null = null
+  #deadline: Deadline | null = null
+  #takeAtOnce: ((frame: Uint8Array) => boolean) | undefined
+  #failure: Error | null = null
+  #wake: (() => void) | null = null
+
+  constructor(stream: Stream, onBytes?: (count: number) => void) {
+    this.#onBytes = onBytes
+    this.#stream = stream
+    stream.maxReadBufferLength = STREAM_BUFFER_BYTES
+    stream.addEventListener('message', this.#onMessage)
+    this.#undoShortcut = readDirectly(stream, (chunk) => this.#append(chunk))
+    stream.addEventListener('close', this.#onClose)
+    stream.addEventListener('remoteCloseWrite', this.#onRemoteEnd)
+  }
+
+  /** Bytes received and not yet read, here and in the stream. */
+  get bufferedBytes(): number {
+    return (this.#whole?.length ?? 0) + this.#buffer.byteLength + this.#stream.readBufferLength
+  }
+
+  /**
+   * The next frame; null when the peer ended its side between two frames. Throws RequestError 'too-large' as soon as a
+   * length above `maxBytes` is read, 'closed' when the stream ends inside a frame or is reset, 'bad-response' for a
+   * broken length, and the reason of the deadline as it is. Every byte that arrives starts the deadline anew.
+   */
+  async read(maxBytes: number, deadline: Deadline): Promise<Frame | null> {
+    // The frame's kind takes one more byte.
+    const bytes = await this.readBytes(maxBytes + 1, deadline)
+    if (bytes === null) return null
+    if (bytes.byteLength === 0) throw new RequestError('bad-response', 'the peer sent an empty frame')
+    return { kind: bytes[0] as number, body: bytes.subarray(1) }
+  }
+
+  /**
+   * Like `read`, for frames without a kind byte.
+   *
+   * @param takeAtOnce is offered each next frame that arrives alone. If it takes the frame, the read goes on waiting.
+   */
+  async readBytes(
+    maxBytes: number,
+    deadline: Deadline,
+    takeAtOnce?: (frame: Uint8Array) => boolean
+  ): Promise<Uint8Array | null> {
+    const { signal } = deadline
+    this.#takeAtOnce = takeAtOnce
+    this.#deadline = deadline
+    this.#maxBytes = maxBytes
+    try {
+      for (;;) {
+        signal.throwIfAborted()
+        const frame = this.#takeFrame(maxBytes)
+        if (frame !== null) return frame
+        if (this.#failure !== null) throw this.#failure
+        if (this.#stream.readStatus === 'paused') resumeReading(this.#stream)
+        else if (!this.#ended()) await this.#nextEvent(signal)
+        else if (this.#length === null && this.#buffer.byteLength === 0) return null
+        else
+          throw new RequestError('closed', `the stream ended inside a ${this.#length === null ? 'length' : 'message'}`)
+      }
+    } finally {
+      this.#deadline = null
+      this.#maxBytes = 0
+    }
+  }
+
+  detach(): void {
+    this.#undoShortcut()
+    this.#stream.removeEventListener('message', this.#onMessage)
+    this.#stream.removeEventListener('close', this.#onClose)
+    this.#stream.removeEventListener('remoteCloseWrite', this.#onRemoteEnd)
+  }
+
+  /** Returns null while the frame is incomplete. */
+  #takeFrame(maxBytes: number): Uint8Array | null {
+    const whole = this.#whole
+    this.#whole = null
+    if (whole !== null) return whole
+    this.#length ??= this.#takeLength(maxBytes)
+    if (this.#length === null || this.#buffer.byteLength < this.#length) return null
+    // A copy lets the chunks go, which may be much larger than the frame.
+    const frame = this.#buffer.slice(0, this.#length)
+    this.#buffer.consume(this.#length)
+    this.#length = null
+    return frame
+  }
+
+  #takeLength(maxBytes: number): number | null {
+    let length = 0
+    for (let index = 0; index < MAX_LENGTH_BYTES; index++) {
+      if (index === this.#buffer.byteLength) return null
+      const byte = this.#buffer.get(index)
+      length += (byte & 0x7f) * 2 ** (7 * index)
+      if (byte >= 0x80) continue
+      if (length > maxBytes) {
+        throw new RequestError('too-large', `the peer sent a frame of ${length} bytes; ${maxBytes} are allowed`)
+      }
+      this.#buffer.consume(index + 1)
+      return length
+    }
+    throw new RequestError('bad-response', 'the peer sent a length that is no varint')
+  }
+
+  #nextEvent(signal: AbortSignal): Promise<void> {
+    if (this.#signal !== signal) signal.addEventListener('abort', () => this.#wake?.(), { once: true })
+    this.#signal = signal
+    return new Promise((resolve) => {
+      this.#wake = resolve
+    })
+  }
+
+  #ended(): boolean {
+    const { remoteWriteStatus, readBufferLength, status } = this.#stream
+    return (remoteWriteStatus === 'closed' || status !== 'open') && readBufferLength === 0
+  }
+
+  readonly #onMessage = (event: StreamMessageEvent): void => this.#append(event.data)
+
+  #append(chunk: Chunk): void {
+    const isNext = this.#whole === null && this.#length === null && this.#buffer.byteLength === 0
+    const whole = isNext ? findLoneFrame(chunk, this.#maxBytes) : null
+    if (whole !== null && this.#takeAtOnce?.(whole) === true) {
+      this.#onBytes?.(chunk.byteLength)
+      return
+    }
+    if (whole === null) this.#buffer.append(chunk)
+    else this.#whole = whole
+    // A peer may send one byte at a time.
+    if (++this.#pieces > MANY_PIECES && this.#pieces * PIECE_BYTES > this.#buffer.byteLength) {
+      this.#buffer = new Uint8ArrayList(this.#buffer.slice())
+      this.#pieces = 0
+    }
+    this.#deadline?.refresh()
+    this.#onBytes?.(chunk.byteLength)
+    // The pause is deferred, because a running `resume` would undo it.
+    if (this.#hasMuch()) queueMicrotask(() => this.#hasMuch() && this.#stream.pause())
+    this.#wake?.()
+  }
+
+  #hasMuch(): boolean {
+    return this.#buffer.byteLength > (this.#length ?? 0) + PAUSE_ABOVE_BYTES && this.#stream.readStatus === 'readable'
+  }
+
+  readonly #onClose = (event: StreamCloseEvent): void => {
+    if (event.error !== undefined) this.#failure = new RequestError('closed', 'the peer reset the stream', event.error)
+    this.#wake?.()
+  }
+
+  // Data may follow in the same frame as the end, hence one turn later.
+  readonly #onRemoteEnd = (): void => queueMicrotask(() => this.#wake?.())
+}
+
+/** Returns the content of a chunk that is exactly one frame with a length of one or two bytes, as every vote is. */
+function findLoneFrame(chunk: Chunk, maxBytes: number): Uint8Array | null {
+  const start = chunk.length <= 0x80 ? 1 : 2
+  const length = chunk.length - start
+  if (!(chunk instanceof Uint8Array) || length < 1 || length >= 0x4000 || length > maxBytes) return null
+  const isWhole = start === 1 ? chunk[0] === length : chunk[0] === ((length & 0x7f) | 0x80) && chunk[1] === length >> 7
+  return isWhole ? new Uint8Array(chunk.buffer, chunk.byteOffset + start, length) : null
+}
+
+/** Buffered data stays readable after the connection has ended. Only the window update fails then, which is ignored. */
+export function resumeReading(stream: Stream): void {
+  try {
+    stream.resume()
+  } catch (error) {
+    if (stream.status === 'open') throw error
+  }
+}
+
+async function waitWritable(stream: Stream, signal: AbortSignal): Promise<void> {
+  while (stream.writableNeedsDrain) {
+    let onEvent: (() => void) | undefined
+    const drained = new Promise<void>((resolve) => {
+      onEvent = resolve
+      stream.addEventListener('drain', onEvent, { once: true })
+      stream.addEventListener('close', onEvent, { once: true })
+    })
+    try {
+      await raceAbort(drained, signal)
+    } finally {
+      stream.removeEventListener('drain', onEvent as () => void)
+      stream.removeEventListener('close', onEvent as () => void)
+    }
+    if (stream.status !== 'open') throw new RequestError('closed', 'the stream was closed by the peer')
+  }
+}
+
+/**
+ * Sends one frame and waits for the peer to take it, save one window. Throws RequestError 'closed', or the reason of the
+ * deadline, which starts anew with every piece that the peer takes.
+ */
+export async function writeFrame(stream: Stream, kind: number, body: Uint8Array, deadline: Deadline): Promise<void> {
+  const { signal } = deadline
+  signal.throwIfAborted()
+  try {
+    const header = Uint8Array.of(...encodeVarint(body.byteLength + 1), kind)
+    const first = body.subarray(0, SEND_SLICE_BYTES)
+    stream.send(new Uint8ArrayList(header, first))
+    await waitWritable(stream, signal)
+    for (let offset = first.byteLength; offset < body.byteLength; offset += SEND_SLICE_BYTES) {
+      stream.send(body.subarray(offset, offset + SEND_SLICE_BYTES))
+      await waitWritable(stream, signal)
+      deadline.refresh()
+    }
+  } catch (error) {
+    if (error instanceof RequestError || signal.aborted) throw error
+    throw new RequestError('closed', 'the stream is closed', error)
+  }
+}
+
+const CLOSE_WAIT_MS = 2000
+
+/**
+ * Ends our side and waits shortly for the other one; then aborts. A stream of which one side stays open counts
+ * towards the 64 that libp2p allows for each protocol.
+ */
+export async function finishStream(stream: Stream): Promise<void> {
+  try {
+    await withDeadline(CLOSE_WAIT_MS, undefined, async (signal) => {
+      await stream.close({ signal })
+      if (stream.status !== 'open' || stream.remoteWriteStatus === 'closed') return
+      await raceAbort(
+        new Promise<void>((resolve) => {
+          stream.addEventListener('close', () => resolve(), { once: true })
+        }),
+        signal
+      )
+    })
+  } catch {
+    stream.abort(new Error('the peer did not end the stream'))
+  }
+}

@@ -1,0 +1,146 @@
+import { BoundedMap } from '../../base/collections/index.js'
+import {
+  CodecError,
+  decodeForwardBatch,
+  decodeSignedForward,
+  type ForwardBatch,
+  isSignatureValid,
+  LIMITS,
+  openSignedInput,
+  PROPOSAL_LIMITS,
+  partHashOf,
+  SIGNING_DOMAINS,
+  type Signed
+} from '../../codec/index.js'
+import type { Hash, ProposalInput, ProposalUser, PublicKey } from '../../model/index.js'
+import { challengeOf, inputIdOf, type Selection } from '../../users/index.js'
+import type { UserProofs } from './user-proofs.js'
+
+/** A forward batch with a valid signature and valid proofs. */
+export interface ForwardedBatch {
+  hash: Hash
+  /** The encoded batch. */
+  part: Uint8Array
+  observer: PublicKey
+  /** The last ledger that may take it. */
+  untilSeq: number
+  users: ProposalUser[]
+  inputs: ProposalInput[]
+  /** The size of the inputs' content. */
+  bytes: number
+}
+
+/** A forward batch of the right form and for this network; nothing in it is proven yet. */
+export interface OpenedBatch {
+  hash: Hash
+  part: Uint8Array
+  signed: Signed
+  batch: ForwardBatch
+}
+
+/** Valid batches are cached, so that a waiting batch is not checked again with each proposal. */
+const BATCHES_KEPT = 2048
+const BYTES_KEPT = 160 * 1024 * 1024
+
+/** Decodes and checks forward batches, and caches the valid ones until they expire. */
+export class BatchBook {
+  readonly #networkId: Hash
+  readonly #proofs: UserProofs
+  readonly #known = new BoundedMap<Hash, ForwardedBatch>(BATCHES_KEPT, {
+    max: BYTES_KEPT,
+    of: ({ part }) => part.length
+  })
+  readonly #checking = new Map<Hash, Promise<ForwardedBatch>>()
+
+  constructor(networkId: Hash, proofs: UserProofs) {
+    this.#networkId = networkId
+    this.#proofs = proofs
+  }
+
+  get(hash: Hash): ForwardedBatch | undefined {
+    return this.#known.get(hash)
+  }
+
+  /** @throws CodecError when it is malformed or of another network */
+  open(part: Uint8Array): OpenedBatch {
+    const signed = decodeSignedForward(part)
+    const batch = decodeForwardBatch(signed.payload)
+    if (batch.networkId !== this.#networkId) throw new CodecError('out-of-range', 'forward batch: of another network')
+    return { hash: partHashOf(part), part, signed, batch }
+  }
+
+  /**
+   * Checks the observer's signature and that every user met the observer.
+   *
+   * @throws CodecError
+   */
+  check(opened: OpenedBatch): Promise<ForwardedBatch> {
+    const known = this.#known.get(opened.hash)
+    if (known !== undefined) return Promise.resolve(known)
+    const checking = this.#checking.get(opened.hash)
+    if (checking !== undefined) return checking
+    const work = this.#check(opened).finally(() => this.#checking.delete(opened.hash))
+    this.#checking.set(opened.hash, work)
+    return work
+  }
+
+  /** Drops what no ledger from `seq` on may take. */
+  forgetBefore(seq: number): void {
+    for (const batch of this.#known.values()) if (batch.untilSeq < seq) this.#known.delete(batch.hash)
+  }
+
+  async #check({ hash, part, signed, batch }: OpenedBatch): Promise<ForwardedBatch> {
+    if (!isSignatureValid(SIGNING_DOMAINS.forward, signed)) {
+      throw new CodecError('malformed', 'forward batch: the signature is not its observer’s')
+    }
+    await this.#proofs.check(signed.key, batch.users)
+    const inputs = identifyInputs(this.#networkId, signed.key, batch)
+    if (new Set(inputs.map(({ id }) => id)).size < inputs.length) {
+      throw new CodecError('out-of-range', 'forward batch: an input is in it twice')
+    }
+    const bytes = contentBytesOf(inputs)
+    if (bytes > PROPOSAL_LIMITS.forwardContentBytes) {
+      throw new CodecError('too-large', `forward batch: ${bytes} bytes of inputs`)
+    }
+    await this.#proofs.checkInputs(inputs)
+    const checked = { hash, part, observer: signed.key, untilSeq: batch.untilSeq, users: batch.users, inputs, bytes }
+    this.#known.set(hash, checked)
+    return checked
+  }
+}
+
+/** True when a ledger `seq` may take what the batch holds (see `closeLedger`). */
+export function isInTime({ untilSeq }: { untilSeq: number }, seq: number): boolean {
+  return untilSeq >= seq && untilSeq < seq + LIMITS.forwardLedgers
+}
+
+/** Gives each input its id. `node` is the node that the users connected to. @throws CodecError */
+export function identifyInputs(
+  networkId: Hash,
+  node: PublicKey,
+  { users, inputs, untilSeq }: Pick<ForwardBatch, 'users' | 'inputs' | 'untilSeq'>
+): ProposalInput[] {
+  const challenges = new Array<string | undefined>(users.length)
+  return inputs.map(({ user: index, ordinal, content, signature }) => {
+    const { key, proof } = users[index] as ProposalUser
+    if (signature !== undefined) return { user: key, content, untilSeq, ...openSignedInput(content, signature) }
+    const challenge = challenges[index] ?? challengeOf(networkId, node, proof.expiryMs, proof.nonce)
+    challenges[index] = challenge
+    return { user: key, id: inputIdOf(key, challenge, ordinal, content), content, untilSeq }
+  })
+}
+
+/** Puts inputs into their wire form, which names each user by their index in `users`. */
+export function indexInputs({ users, inputs }: Selection): ForwardBatch['inputs'] {
+  const index = new Map(users.map(({ key }, position) => [key, position]))
+  return inputs.map(({ user, ordinal, content, signed }) => ({
+    user: index.get(user) as number,
+    ordinal,
+    content,
+    signature: signed?.signature
+  }))
+}
+
+export function contentBytesOf(inputs: readonly { content: Uint8Array }[]): number {
+  return inputs.reduce((sum, { content }) => sum + content.length, 0)
+}

@@ -1,0 +1,67 @@
+import type { Logger } from 'pino'
+import { formatCount } from '../../base/format.js'
+import type { LedgerStore } from '../../ledger/index.js'
+import type { Certificate, ConsensusConfig, Ledger, PublicKey } from '../../model/index.js'
+
+/** Names the fields that differ, with the new value of each number. */
+function listChanges(before: ConsensusConfig, after: ConsensusConfig): string[] {
+  const names = Object.keys({ ...before, ...after }) as (keyof ConsensusConfig)[]
+  return names
+    .filter((name) => String(before[name]) !== String(after[name]))
+    .map((name) => {
+      if (name === 'unl') return formatCount(after.unl.length, 'validator')
+      return typeof after[name] === 'number' ? `${name} ${after[name]}` : name
+    })
+}
+
+/** A part that acts on each closed ledger, once the ledger is on disk and its config is in force. */
+export interface LedgerFollower {
+  /** @param beganMs when the ledger was first proposed, by performance.now() */
+  ledgerClosed(ledger: Ledger, beganMs: number, certificate: Certificate): void | Promise<void>
+}
+
+/** The growing end of the chain: stores each closed ledger, then hands it to the followers in their order. */
+export class Chain {
+  readonly #ledgers: LedgerStore
+  readonly #self: PublicKey
+  readonly #log: Logger
+  readonly #followers: LedgerFollower[] = []
+  #agreed: ConsensusConfig
+
+  constructor(ledgers: LedgerStore, agreed: ConsensusConfig, self: PublicKey, log: Logger) {
+    this.#ledgers = ledgers
+    this.#agreed = agreed
+    this.#self = self
+    this.#log = log
+  }
+
+  /** The config in force for the next ledger. */
+  get agreed(): ConsensusConfig {
+    return this.#agreed
+  }
+
+  isValidator(key: PublicKey): boolean {
+    return this.#agreed.unl.includes(key)
+  }
+
+  addFollowers(...followers: LedgerFollower[]): void {
+    this.#followers.push(...followers)
+  }
+
+  async append(ledger: Ledger, certificate: Certificate, beganMs: number): Promise<void> {
+    const { seq } = ledger.header
+    await this.#ledgers.append(ledger, certificate, { sync: true })
+    if (ledger.config !== null) this.#adoptConfig(ledger.config, seq)
+    for (const follower of this.#followers) await follower.ledgerClosed(ledger, beganMs, certificate)
+    this.#log.debug({ seq, inputs: ledger.inputs.length, users: ledger.users.length }, `ledger ${seq} closed`)
+  }
+
+  #adoptConfig(config: ConsensusConfig, seq: number): void {
+    const wasValidator = this.isValidator(this.#self)
+    const changed = listChanges(this.#agreed, config).join(', ')
+    this.#agreed = config
+    const role = wasValidator ? 'an observer' : 'a validator'
+    const change = this.isValidator(this.#self) === wasValidator ? '' : `; this node is ${role} from now on`
+    this.#log.info(`ledger ${seq} changes the config: ${changed}${change}`)
+  }
+}

@@ -1,0 +1,337 @@
+import type { Logger } from 'pino'
+import {
+  type CandidatePayload,
+  CodecError,
+  decodeAttestationPayload,
+  decodeCandidatePayload,
+  decodeConsensusMessage,
+  decodeProposalPayload,
+  decodeVotePayload,
+  isSignatureValid,
+  type ParsedCandidate,
+  type ProposalMessage,
+  type ProposalPayload,
+  proposalHashOf,
+  SIGNING_DOMAINS,
+  type Signed,
+  signingBytes,
+  voteBytes
+} from '../../codec/index.js'
+import type { Consensus } from '../../consensus/consensus.js'
+import type { ConsensusEvent } from '../../consensus/events.js'
+import { verifySignature } from '../../crypto/index.js'
+import type { Hash, PublicKey, Vote, VoteSet } from '../../model/index.js'
+import { wireNeededBy } from '../../model/wire-needs.js'
+import type { Verdict } from '../../network/index.js'
+import { HeardMessages } from './heard-messages.js'
+import { openProposal, partNamesOf } from './proposal-parts.js'
+import type { ProposalPool } from './proposal-pool.js'
+
+export interface GossipIntakeOptions {
+  networkId: Hash
+  self: PublicKey
+  maxGossipBytes: number
+  pool: ProposalPool
+  log: Logger
+  /** A read-only view of the core. Events reach the core only through `push`. */
+  core: Pick<Consensus, 'tip' | 'seq' | 'attempt' | 'unl' | 'members' | 'quorum' | 'wire' | 'hasPrevoteQuorum'>
+  push: (event: ConsensusEvent) => void
+  /** True while the core's event queue is full. */
+  isFull: () => boolean
+  /** Whether this node relays messages between validators that cannot reach each other. Defaults to false. */
+  handsOn?: () => boolean
+  /** Whether some peers may know no attestations. They would blame this node for relaying one. */
+  hasOldPeers?: () => boolean
+  /** A validator is at a later ledger. */
+  onBehind: (seq: number, from: PublicKey) => void
+  /**
+   * True while ledgers are being fetched from this validator. Its messages about later ledgers are ignored meanwhile.
+   */
+  isCatchingUpWith?: (validator: PublicKey) => boolean
+}
+
+/** Attempts around the current one in which every vote and candidate is kept by the core. */
+const NEAR_ATTEMPTS = 4
+
+/** The signatures in a part beyond this size may take a while to check. */
+const isLargePart = (part: Uint8Array): boolean => part.length > 16_384
+
+/** Validates consensus gossip, cheap checks first, and turns it into events for the core. */
+export class GossipIntake {
+  readonly #options: GossipIntakeOptions
+  readonly #equivocators = new Set<PublicKey>()
+  /** Messages that the core has received. A duplicate, or a second vote in the same step, is not checked again. */
+  readonly #heard = new HeardMessages()
+
+  /** When each validator last spoke to this node of the ledger being decided, performance.now(). */
+  readonly #lastHeard = new Map<PublicKey, number>()
+
+  constructor(options: GossipIntakeOptions) {
+    this.#options = options
+  }
+
+  /** Validators that were caught signing two proposals for one seq. */
+  get equivocators(): PublicKey[] {
+    return [...this.#equivocators]
+  }
+
+  /** Forgets the messages about the closed ledger `seq` and earlier ledgers. */
+  forgetUntil(seq: number): void {
+    this.#heard.forgetUntil(seq)
+    this.#lastHeard.clear()
+  }
+
+  /** The validators that sent a message about the current ledger or a later ledger within the last `ms`. */
+  heardWithin(ms: number): PublicKey[] {
+    const sinceMs = performance.now() - ms
+    return [...this.#lastHeard].filter(([, atMs]) => atMs > sinceMs).map(([validator]) => validator)
+  }
+
+  /** Records an equivocation. Returns false if the validator was caught before. */
+  noteEvidence(validator: PublicKey, seq: number): boolean {
+    if (this.#equivocators.has(validator)) return false
+    this.#equivocators.add(validator)
+    const { log, self } = this.#options
+    const whose = validator === self ? 'another node uses the key of this one' : 'it is faulty or its key was copied'
+    log.error(`validator ${validator} signed two proposals for ledger ${seq}: ${whose}`)
+    return true
+  }
+
+  /**
+   * Checks a gossip message and queues it for the core. Messages about ledgers too far ahead are not relayed, because
+   * their duplicates are not tracked.
+   */
+  receive(bytes: Uint8Array, from: PublicKey): Verdict {
+    try {
+      const message = decodeConsensusMessage(bytes, this.#options.maxGossipBytes)
+      switch (message.type) {
+        case 'proposal': {
+          const { signed } = message.proposal
+          const payload = decodeProposalPayload(signed.payload)
+          return chargeAuthorOnly(
+            signed,
+            from,
+            this.#ifReadable(payload, this.#onProposal(message.proposal, payload, from))
+          )
+        }
+        case 'vote':
+          return chargeAuthorOnly(
+            message.vote.signed,
+            from,
+            this.#onVote(message.vote.signed, message.vote.proposals, from)
+          )
+        case 'candidate':
+          return chargeAuthorOnly(message.candidate.signed, from, this.#onCandidate(message.candidate))
+        case 'attestation':
+          return chargeAuthorOnly(message.signed, from, this.#onAttestation(message.signed, from))
+        case 'evidence':
+          return this.#onEvidence(message.first, message.second)
+      }
+    } catch (error) {
+      if (!(error instanceof CodecError)) throw error
+      this.#options.log.debug(`message from ${from} refused: ${error.message}`)
+      return 'reject'
+    }
+  }
+
+  /** Passes on nothing that older peers could not read, although it may be right for the next ledger. */
+  #ifReadable(payload: Parameters<typeof wireNeededBy>[0], verdict: Verdict): Verdict {
+    return verdict !== 'reject' && wireNeededBy(payload) > this.#options.core.wire ? 'ignore' : verdict
+  }
+
+  #onProposal(message: ProposalMessage, payload: ProposalPayload, from: PublicKey): Verdict {
+    const { seq } = payload
+    const { key } = message.signed
+    if (!this.#options.core.members.has(key) || key === this.#options.self || seq < this.#options.core.tip.seq)
+      return 'ignore'
+    this.#noteHeard(seq, key, from)
+    if (this.#isTooEarly(seq, key)) return 'ignore'
+    const hash = proposalHashOf(message.signed)
+    const { pool } = this.#options
+    const name = `proposal ${hash}`
+    const isValid = (): boolean => isSignatureValid(SIGNING_DOMAINS.proposal, message.signed)
+    if (pool.whole(hash) !== undefined) return this.#heardAgain(seq, key, name, isValid)
+    if (pool.isFull(seq, key, hash)) return 'ignore'
+    openProposal(message, this.#options.networkId, payload)
+    if (seq > this.#options.core.seq + 1) {
+      this.#options.onBehind(seq, key)
+      return 'ignore'
+    }
+    const isLarge = message.parts.length < partNamesOf(payload).length || message.parts.some(isLargePart)
+    if (isLarge && !this.#heard.has(seq, name)) this.#options.push({ type: 'announcement', validator: key, seq })
+    void pool.take(message, payload, [from]).then((proposal) => {
+      if (proposal !== null) this.#options.push({ type: 'proposal', proposal })
+    })
+    // A first copy is not charged to its sender, because users decide its size. A repeat may bring missing parts.
+    if (this.#heard.has(seq, name)) return this.#heardAgain(seq, key, name, isValid)
+    this.#heard.add(seq, name, null)
+    return 'uncharged'
+  }
+
+  /**
+   * Handles a repeated message, which shows that its validator is still waiting. If the validator is ahead, catching up
+   * is retried. The message is also relayed at intervals, in case another validator missed it.
+   *
+   * @param isValid checks the whole message, because peers would blame this node for relaying a tampered copy
+   */
+  #heardAgain(seq: number, validator: PublicKey, name: string, isValid: () => boolean): Verdict {
+    if (seq > this.#options.core.seq) this.#options.onBehind(seq, validator)
+    if (!this.#handsOn() || !this.#heard.isDue(seq, name)) return 'ignore'
+    if (!isValid()) return 'reject'
+    this.#heard.noteHandedOn(seq, name)
+    return 'accept'
+  }
+
+  /** Only direct messages show that a validator is alive. A relayed message may be stale. */
+  #noteHeard(seq: number, validator: PublicKey, from: PublicKey): void {
+    if (from === validator && seq >= this.#options.core.seq) this.#lastHeard.set(validator, performance.now())
+  }
+
+  #handsOn(): boolean {
+    return this.#options.handsOn?.() ?? false
+  }
+
+  #onAttestation(signed: Signed, from: PublicKey): Verdict {
+    const { core, self, isFull, push } = this.#options
+    const { networkId, seq, lcl, result } = decodeAttestationPayload(signed.payload)
+    const validator = signed.key
+    if (networkId !== this.#options.networkId) return 'reject'
+    if (!core.members.has(validator) || validator === self || seq < core.seq || seq > core.seq + 1) return 'ignore'
+    this.#noteHeard(seq, validator, from)
+    const name = `attestation ${validator}`
+    if (this.#heard.has(seq, name) || isFull()) return 'ignore'
+    // The connection proves its author, and an attestation enters no certificate. An unchecked one is never passed on.
+    const isUnchecked = from === validator && !this.#handsOn()
+    if (!isUnchecked && !isSignatureValid(SIGNING_DOMAINS.attestation, signed)) return 'reject'
+    this.#heard.add(seq, name, null)
+    push({ type: 'attestation', attestation: { validator, seq, lcl, result } })
+    return isUnchecked || this.#options.hasOldPeers?.() ? 'ignore' : this.#ifReadable({ result }, 'accept')
+  }
+
+  #onVote(signed: Signed, hint: Hash[], from: PublicKey): Verdict {
+    const { networkId, self } = this.#options
+    const payload = decodeVotePayload(signed.payload)
+    if (payload.networkId !== networkId) return 'reject'
+    const { core } = this.#options
+    const { seq, attempt, kind, hash } = payload
+    if (!core.members.has(signed.key) || signed.key === self) return 'ignore'
+    this.#noteHeard(seq, signed.key, from)
+    if (this.#isTooEarly(seq, signed.key)) return 'ignore'
+    // This node has no use for the vote. A relaying node still takes surplus prevotes, since others may need them.
+    if (seq < core.seq || (kind === 'prevote' && core.hasPrevoteQuorum(seq, attempt) && !this.#handsOn())) {
+      // The signature is unchecked, so the vote counts only if it came directly from its validator.
+      if (from === signed.key) this.#noteLateVote(from)
+      return 'ignore'
+    }
+    // The hint is unsigned and a relay could alter it, so it counts only when it comes directly from the validator.
+    const proposals = from === signed.key ? hint : []
+    const name = `${kind} ${attempt} ${signed.key} ${proposals.length > 0}`
+    const isValid = (): boolean => isSignatureValid(SIGNING_DOMAINS.vote, signed)
+    if (this.#heard.has(seq, name)) {
+      const isSame = this.#heard.isSame(seq, name, signed.signature)
+      return isSame ? this.#heardAgain(seq, signed.key, name, isValid) : 'ignore'
+    }
+    if (this.#options.isFull()) return 'ignore'
+    if (!isValid()) return 'reject'
+    const isNear = this.#isNear(seq, attempt)
+    if (isNear) this.#heard.add(seq, name, signed.signature)
+    const vote: Vote = { validator: signed.key, seq, attempt, kind, hash, signature: signed.signature, proposals }
+    this.#options.push({ type: 'vote', vote })
+    return isNear ? 'accept' : 'ignore'
+  }
+
+  #noteLateVote(validator: PublicKey): void {
+    const name = `late vote ${validator}`
+    if (this.#heard.has(this.#options.core.seq, name) || this.#options.isFull()) return
+    this.#heard.add(this.#options.core.seq, name, null)
+    this.#options.push({ type: 'late-vote', validator })
+  }
+
+  #onCandidate({ signed, prevotes: parsePrevotes }: ParsedCandidate): Verdict {
+    const { networkId, self, core } = this.#options
+    const payload = decodeCandidatePayload(signed.payload)
+    if (payload.networkId !== networkId) return 'reject'
+    if (!this.#options.core.members.has(signed.key) || signed.key === self || payload.seq < this.#options.core.seq)
+      return 'ignore'
+    const { seq, attempt, hash, proposals } = payload
+    // A candidate's prevotes may cost a hundred signature checks, so each validator gets one candidate per attempt.
+    const name = `candidate ${attempt} ${signed.key}`
+    const coordinator = core.unl[(seq + attempt) % core.unl.length]
+    if (attempt < 1 || (signed.key !== coordinator && payload.validAttempt === null)) return 'ignore'
+    if (this.#heard.has(seq, name)) {
+      const isValid = (): boolean =>
+        isSignatureValid(SIGNING_DOMAINS.candidate, signed) && this.#readPrevotes(payload, parsePrevotes) !== 'wrong'
+      const isSame = this.#heard.isSame(seq, name, signed.signature)
+      return isSame ? this.#heardAgain(seq, signed.key, name, isValid) : 'ignore'
+    }
+    if (this.#options.isFull()) return 'ignore'
+    if (!isSignatureValid(SIGNING_DOMAINS.candidate, signed)) return 'reject'
+    if (seq > this.#options.core.seq + 1) {
+      this.#options.onBehind(seq, signed.key)
+      return 'ignore'
+    }
+    if (!this.#isNear(seq, attempt)) return 'ignore'
+    // The next ledger may have another UNL, so these prevotes cannot be checked yet. The candidate will be resent.
+    if (seq > core.seq && parsePrevotes !== null) return 'ignore'
+    // Only the coordinator needs the prevotes of a nomination. Unchecked ones are never passed on.
+    const isUnchecked = signed.key !== coordinator && self !== coordinator && !this.#handsOn()
+    const prevotes = isUnchecked ? null : this.#readPrevotes(payload, parsePrevotes)
+    if (prevotes === 'wrong') return 'reject'
+    this.#heard.add(seq, name, signed.signature)
+    this.#options.push({
+      type: 'candidate',
+      candidate: { validator: signed.key, seq, attempt, hash, proposals, prevotes }
+    })
+    return isUnchecked ? 'ignore' : 'accept'
+  }
+
+  #readPrevotes({ seq, validAttempt }: CandidatePayload, parse: ParsedCandidate['prevotes']): VoteSet | null | 'wrong' {
+    const prevotes = parse === null ? null : parse(this.#options.core.unl)
+    // A relay could strip the prevotes, which would make locked validators vote against the candidate.
+    if ((prevotes?.attempt ?? null) !== validAttempt) return 'wrong'
+    return prevotes === null || this.#arePrevotesValid(prevotes, seq) ? prevotes : 'wrong'
+  }
+
+  /** While catching up, further proof that the validator is ahead is not worth a signature check. */
+  #isTooEarly(seq: number, validator: PublicKey): boolean {
+    return seq > this.#options.core.seq + 1 && this.#options.isCatchingUpWith?.(validator) === true
+  }
+
+  /** True for the attempts that the core keeps. Messages further ahead have to be resent. */
+  #isNear(seq: number, attempt: number): boolean {
+    if (seq === this.#options.core.seq) return Math.abs(attempt - this.#options.core.attempt) <= NEAR_ATTEMPTS
+    return seq === this.#options.core.seq + 1 && attempt < NEAR_ATTEMPTS
+  }
+
+  #arePrevotesValid({ seq, attempt, hash, signatures }: VoteSet, expectedSeq: number): boolean {
+    const signers = new Set(signatures.map(({ validator }) => validator))
+    if (seq !== expectedSeq || signers.size !== signatures.length || signers.size < this.#options.core.quorum)
+      return false
+    const payload = voteBytes(this.#options.networkId, { seq, attempt, kind: 'prevote', hash })
+    const bytes = signingBytes(SIGNING_DOMAINS.vote, payload)
+    return signatures.every(
+      ({ validator, signature }) =>
+        this.#options.core.members.has(validator) && verifySignature(validator, bytes, signature)
+    )
+  }
+
+  #onEvidence(first: Signed, second: Signed): Verdict {
+    const a = decodeProposalPayload(first.payload)
+    const b = decodeProposalPayload(second.payload)
+    const { networkId } = this.#options
+    if (first.key !== second.key || a.seq !== b.seq || a.networkId !== networkId || b.networkId !== networkId) {
+      return 'reject'
+    }
+    if (proposalHashOf(first) === proposalHashOf(second)) return 'reject'
+    if (!this.#options.core.members.has(first.key) || this.#equivocators.has(first.key)) return 'ignore'
+    const domain = SIGNING_DOMAINS.proposal
+    if (!isSignatureValid(domain, first) || !isSignatureValid(domain, second)) return 'reject'
+    this.noteEvidence(first.key, a.seq)
+    return this.#ifReadable(a, this.#ifReadable(b, 'accept'))
+  }
+}
+
+/** A peer is not charged for valid messages that it only relays. */
+function chargeAuthorOnly({ key }: Signed, from: PublicKey, verdict: Verdict): Verdict {
+  return verdict === 'accept' && key !== from ? 'uncharged' : verdict
+}

@@ -1,0 +1,47 @@
+import { BoundedMap } from '../../base/collections/index.js'
+
+/** Limits the messages remembered per seq. The nearby attempts of all validators together need fewer. */
+const HEARD_MAX = 8192
+/** The shortest interval at which the same message is relayed. */
+const HAND_ON_EVERY_MS = 500
+
+interface Heard {
+  /** Null if the name alone identifies the message. */
+  signature: Uint8Array | null
+  handedOnMs: number
+}
+
+/** Messages that were taken, by seq and name. */
+export class HeardMessages {
+  readonly #messages = new Map<number, Map<string, Heard>>()
+
+  has(seq: number, name: string): boolean {
+    return this.#messages.get(seq)?.has(name) === true
+  }
+
+  isSame(seq: number, name: string, signature: Uint8Array): boolean {
+    const known = this.#messages.get(seq)?.get(name)?.signature
+    return known != null && Buffer.compare(known, signature) === 0
+  }
+
+  add(seq: number, name: string, signature: Uint8Array | null): void {
+    const messages = this.#messages.get(seq) ?? new BoundedMap<string, Heard>(HEARD_MAX)
+    this.#messages.set(seq, messages.set(name, { signature, handedOnMs: performance.now() }))
+  }
+
+  /** Whether the message may be relayed again. */
+  isDue(seq: number, name: string): boolean {
+    const heard = this.#messages.get(seq)?.get(name)
+    return heard === undefined || performance.now() - heard.handedOnMs >= HAND_ON_EVERY_MS
+  }
+
+  noteHandedOn(seq: number, name: string): void {
+    const heard = this.#messages.get(seq)?.get(name)
+    if (heard === undefined) this.add(seq, name, null)
+    else heard.handedOnMs = performance.now()
+  }
+
+  forgetUntil(seq: number): void {
+    for (const of of this.#messages.keys()) if (of <= seq) this.#messages.delete(of)
+  }
+}

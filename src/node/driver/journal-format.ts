@@ -1,0 +1,156 @@
+import { CodecError, decodeCanonical, HASH_BYTES, hexToBytes, KEY_BYTES, PROPOSAL_LIMITS } from '../../codec/index.js'
+import * as pb from '../../codec/pb/journal.js'
+import { CHECKSUM_BYTES, checksumOf } from '../../crypto/index.js'
+import type { Hash, PublicKey } from '../../model/index.js'
+
+const VERSION = 4
+/** Later versions have only added kinds of records. */
+const VERSION_OLDEST = 2
+/** Before each record: a mark, its length (u32, big-endian), and the first bytes of BLAKE3 over salt, length and payload. */
+const OWNER_MARK = Buffer.from('hpj1')
+const MARK_BYTES = OWNER_MARK.length
+const LENGTH_BYTES = 4
+export const SALT_BYTES = 16
+const NO_SALT = new Uint8Array(0)
+const FRAME_BYTES = MARK_BYTES + LENGTH_BYTES + CHECKSUM_BYTES
+const SECTOR_BYTES = 512
+
+export type JournalRecord = pb.JournalRecord
+
+export class JournalError extends Error {
+  override readonly name = 'JournalError'
+}
+
+export function encodeOwner(networkId: Hash, key: PublicKey, salt: Uint8Array): Uint8Array {
+  const owner = {
+    version: VERSION,
+    networkId: hexToBytes(networkId, HASH_BYTES),
+    key: hexToBytes(key, KEY_BYTES),
+    salt
+  }
+  return frame(pb.JournalRecord.encode({ owner }), NO_SALT, OWNER_MARK)
+}
+
+/**
+ * The first record of a write has another mark than the records after it, which may reach the disk without it.
+ * Both marks are secret, so that users cannot fill their inputs with them.
+ */
+export function marksOf(salt: Uint8Array): { first: Uint8Array; next: Uint8Array } {
+  if (salt.length === 0) return { first: OWNER_MARK, next: OWNER_MARK }
+  return { first: salt.subarray(0, MARK_BYTES), next: salt.subarray(MARK_BYTES, 2 * MARK_BYTES) }
+}
+
+export function frame(payload: Uint8Array, salt: Uint8Array, mark: Uint8Array): Uint8Array {
+  const length = Buffer.alloc(LENGTH_BYTES)
+  length.writeUInt32BE(payload.length)
+  return Buffer.concat([mark, length, checksumOf(salt, length, payload), payload])
+}
+
+/** The records after an owner record of an unknown version cannot be read. */
+function isOurs({ version, salt }: pb.JournalOwner): boolean {
+  return version >= VERSION_OLDEST && version <= VERSION && salt.length === SALT_BYTES
+}
+
+export function checkOwner(record: JournalRecord, networkId: Hash, key: PublicKey): void {
+  const { owner } = record
+  if (owner === undefined || !isOurs(owner)) {
+    throw new JournalError(
+      'the journal (hist/journal) is of another version of hp-p2p: move it away, on one validator after the other, since each gives no vote then before the network is a minute further'
+    )
+  }
+  // The key may have any length: a valid checksum does not prove that this program wrote it.
+  if (Buffer.from(owner.key).toString('hex') !== key) {
+    throw new JournalError(
+      'the journal (hist/journal) belongs to another key: a copied contract directory needs `hp-p2p rekey` first'
+    )
+  }
+  if (Buffer.from(owner.networkId).toString('hex') !== networkId) {
+    throw new JournalError(
+      'the journal (hist/journal) belongs to another network: restore the UNL and parameters of hp.cfg, or move hist/ away to begin anew'
+    )
+  }
+}
+
+interface ParsedJournal {
+  records: JournalRecord[]
+  /** Bytes of the first record. */
+  ownerLength: number
+  /** Bytes up to the end of the last whole record. */
+  length: number
+}
+
+export function parseJournal(bytes: Uint8Array): ParsedJournal {
+  const buffer = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)
+  const records: JournalRecord[] = []
+  let offset = 0
+  let ownerLength = 0
+  let salt: Uint8Array = NO_SALT
+  while (offset < buffer.length) {
+    const record = readRecord(buffer, offset, salt)
+    if (record === null) {
+      if (!isTorn(buffer, offset, salt)) {
+        throw new JournalError(
+          `the journal (hist/journal) is damaged at byte ${offset}: what this validator has said is not known; move hist/journal away: it gives no vote then before the network is a minute further`
+        )
+      }
+      break
+    }
+    records.push(record.record)
+    offset = record.end
+    if (records.length === 1) ownerLength = offset
+    const { owner } = record.record
+    if (owner !== undefined && !isOurs(owner)) break
+    if (owner !== undefined) salt = owner.salt
+  }
+  return { records, ownerLength, length: offset }
+}
+
+function readRecord(buffer: Buffer, offset: number, salt: Uint8Array): { record: JournalRecord; end: number } | null {
+  if (offset + FRAME_BYTES > buffer.length) return null
+  const mark = buffer.subarray(offset, offset + MARK_BYTES)
+  const { first, next } = marksOf(salt)
+  if (!mark.equals(first) && !mark.equals(next)) return null
+  const lengthBytes = buffer.subarray(offset + MARK_BYTES, offset + MARK_BYTES + LENGTH_BYTES)
+  const length = lengthBytes.readUInt32BE()
+  const start = offset + FRAME_BYTES
+  if (length === 0 || length > PROPOSAL_LIMITS.messageBytes || start + length > buffer.length) return null
+  const payload = buffer.subarray(start, start + length)
+  if (!checksumOf(salt, lengthBytes, payload).equals(buffer.subarray(start - CHECKSUM_BYTES, start))) return null
+  try {
+    const options = { maxBytes: PROPOSAL_LIMITS.messageBytes, name: 'journal record' }
+    return { record: decodeCanonical(pb.JournalRecord, payload, options), end: start + length }
+  } catch (error) {
+    if (error instanceof CodecError) return null
+    throw error
+  }
+}
+
+/**
+ * True when a power cut explains a broken record. Sectors reach the disk in any order, so records of the same write
+ * may follow a hole.
+ */
+function isTorn(buffer: Buffer, offset: number, salt: Uint8Array): boolean {
+  // Without the owner record nothing that follows can be told from content.
+  if (salt.length === 0) return true
+  const marks = marksOf(salt)
+  if (findRecord(buffer, offset + 1, salt, marks.first) >= 0) return false
+  const next = findRecord(buffer, offset + 1, salt, marks.next)
+  return next < 0 || hasHole(buffer, offset, next)
+}
+
+/** Where the next whole record with this mark begins, or -1. */
+function findRecord(buffer: Buffer, from: number, salt: Uint8Array, mark: Uint8Array): number {
+  let offset = buffer.indexOf(mark, from)
+  while (offset >= 0 && readRecord(buffer, offset, salt) === null) offset = buffer.indexOf(mark, offset + 1)
+  return offset
+}
+
+/** Looks for a sector of zeros. The first sector counts only after `from`, where the write may have begun. */
+function hasHole(buffer: Buffer, from: number, to: number): boolean {
+  let at = from
+  for (let end = (Math.floor(from / SECTOR_BYTES) + 1) * SECTOR_BYTES; end <= to; end += SECTOR_BYTES) {
+    if (buffer.subarray(at, end).every((byte) => byte === 0)) return true
+    at = end
+  }
+  return false
+}

@@ -1,0 +1,87 @@
+/** The ledger store notes the salt of its journal. Another salt at the next start shows that one of the two was lost. */
+import type { Logger } from 'pino'
+import { networkIdOf } from '../../codec/index.js'
+import { CLOCK_MARGIN_MS, type SilenceReason } from '../../consensus/silence.js'
+import type { LedgerStore } from '../../ledger/index.js'
+import type { PublicKey } from '../../model/index.js'
+import type { LedgerFollower } from './chain.js'
+import type { ConsensusDriver } from './consensus-driver.js'
+import { Journal, openJournalFile } from './journal.js'
+
+const JOURNAL = 'journal'
+/** A loss that is dated further ahead was noted by a wrong clock, and could silence the node for years. */
+const CLOCK_AHEAD_MS = 3_600_000
+const JOURNAL_NOTE = /^([0-9a-f]{32}) (\d{1,15})$/
+/** `forget-votes` writes this in place of the note. */
+const FORGOTTEN = 'forgotten'
+
+/**
+ * Compares the journal with the note, and updates the note. A loss stays noted over restarts, until `trustJournal`.
+ *
+ * @param isFresh the key cannot have signed anything yet
+ * @returns when the journal was lost, ms since the epoch; null when it is complete
+ */
+export async function noteJournal(ledgers: LedgerStore, journal: Journal, isFresh: boolean): Promise<number | null> {
+  const note = Buffer.from((await ledgers.getMeta(JOURNAL)) ?? []).toString()
+  if (note === FORGOTTEN) {
+    await trustJournal(ledgers, journal)
+    return null
+  }
+  const [, salt, sinceMs] = JOURNAL_NOTE.exec(note) ?? []
+  const isKnown = salt === journal.salt
+  // A clock without a battery starts in the past, which would end the silence before it began.
+  const last = ledgers.getGenesis() === null ? null : await ledgers.header(ledgers.tip().seq)
+  const nowMs = Math.max(Date.now(), last?.timeMs ?? 0)
+  if (isKnown && Number(sinceMs) < nowMs + CLOCK_AHEAD_MS) return Number(sinceMs) || null
+  const lostAtMs = isFresh && !isKnown ? 0 : nowMs
+  await ledgers.putMeta(JOURNAL, Buffer.from(`${journal.salt} ${lostAtMs}`))
+  return lostAtMs || null
+}
+
+/**
+ * Gives a key that was made a moment ago its empty journal, which is complete because the key has never voted.
+ *
+ * The journal names the key, and the note names the journal. No other key can therefore use this trust, and it is gone
+ * with the journal. A store without a genesis needs nothing, because its first start begins the journal.
+ *
+ * @throws JournalError if the journal of another key is still there
+ */
+export async function beginJournal(ledgers: LedgerStore, path: string, newKey: PublicKey): Promise<void> {
+  const genesis = ledgers.getGenesis()
+  if (genesis === null) return
+  const { journal, isNew } = await Journal.open(await openJournalFile(path), networkIdOf(genesis), newKey)
+  await journal.close()
+  // A journal that exists already shows that a node has run with the key, and its note holds.
+  if (isNew) await trustJournal(ledgers, journal)
+}
+
+export function silenceAfterLoss(lostAtMs: number | null): SilenceReason[] {
+  return lostAtMs === null ? [] : [{ cause: 'journal-lost', untilMs: lostAtMs + CLOCK_MARGIN_MS }]
+}
+
+/** Makes the next start trust whatever journal it finds. */
+export async function forgetJournal(ledgers: LedgerStore): Promise<void> {
+  await ledgers.putMeta(JOURNAL, Buffer.from(FORGOTTEN))
+}
+
+/** Notes that the journal holds everything that binds this validator. */
+export async function trustJournal(ledgers: LedgerStore, journal: Journal): Promise<void> {
+  await ledgers.putMeta(JOURNAL, Buffer.from(`${journal.salt} 0`))
+}
+
+/** Clears the note of a loss once the ledger that ends the silence is on disk. The core may be one ledger further. */
+export function createJournalTrust(
+  disk: { ledgers: LedgerStore; journal: Journal; silenceReasons: readonly SilenceReason[] },
+  driver: ConsensusDriver,
+  log: Logger
+): LedgerFollower {
+  let isLost = disk.silenceReasons.some(({ cause }) => cause === 'journal-lost')
+  return {
+    async ledgerClosed({ header }) {
+      if (!isLost || !driver.speaks || driver.silenceEndedBy === null || header.seq < driver.silenceEndedBy) return
+      isLost = false
+      await trustJournal(disk.ledgers, disk.journal)
+      log.info('this validator votes again')
+    }
+  }
+}

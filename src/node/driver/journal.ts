@@ -1,0 +1,159 @@
+import { randomBytes } from 'node:crypto'
+import { readFile } from 'node:fs/promises'
+import type { SetAside } from '../../base/set-aside.js'
+import * as pb from '../../codec/pb/journal.js'
+import type { Hash, PublicKey } from '../../model/index.js'
+import type { JournalFile } from './journal-file.js'
+import {
+  checkOwner,
+  encodeOwner,
+  frame,
+  type JournalRecord,
+  marksOf,
+  parseJournal,
+  SALT_BYTES
+} from './journal-format.js'
+
+export { type JournalFile, openJournalFile } from './journal-file.js'
+export { JournalError, type JournalRecord } from './journal-format.js'
+
+/** A journal longer than this is compacted after the next ledger closes. */
+const RESET_BYTES = 4 * 1024 * 1024
+
+/**
+ * Inspects a journal file without changing it, while a node may be writing to it. Throws JournalError if the journal is
+ * damaged or belongs to another node. File errors pass through.
+ */
+export async function inspectJournalFile(
+  path: string,
+  networkId: Hash,
+  key: PublicKey
+): Promise<{ records: number; bytes: number }> {
+  const bytes = await readFile(path)
+  const { records } = parseJournal(bytes)
+  if (records[0] !== undefined) checkOwner(records[0], networkId, key)
+  return { records: records.length, bytes: bytes.length }
+}
+
+/**
+ * The write-ahead log of this validator's proposals and votes, which keeps it from equivocating after a crash.
+ * A torn record was never sent, because sending waits for the sync.
+ */
+export class Journal {
+  readonly #file: JournalFile
+  /** Encoded first record. */
+  #owner: Uint8Array
+  #salt: Uint8Array
+  #length: number
+  /** The length after the last compaction. */
+  #lengthKept = 0
+  /** True when the next write replaces the file. Truncating earlier would lose the last vote. */
+  #isOld = false
+  /** Encoded records not yet written. */
+  #pending: Uint8Array[] = []
+  /** The hashes of the parts that were added since the start or the last compaction. Later records can name them. */
+  readonly #parts = new Set<Hash>()
+
+  private constructor(file: JournalFile, owner: Uint8Array, salt: Uint8Array, length: number) {
+    this.#file = file
+    this.#owner = owner
+    this.#salt = salt
+    this.#length = length
+  }
+
+  /**
+   * Reads the journal back. A torn last record is dropped, after the file was copied to `aside`. `isNew`: nothing was
+   * readable, as in an empty file. The file is closed when this rejects.
+   *
+   * @throws JournalError when it belongs to another key or network, or is damaged before its end
+   */
+  static async open(
+    file: JournalFile,
+    networkId: Hash,
+    key: PublicKey,
+    aside?: SetAside
+  ): Promise<{ journal: Journal; records: JournalRecord[]; isNew: boolean }> {
+    try {
+      const bytes = await file.read()
+      const { records, ownerLength, length } = parseJournal(bytes)
+      const first = records[0]
+      if (first !== undefined) checkOwner(first, networkId, key)
+      if (length < bytes.length) {
+        await aside?.copy('journal', [bytes], `the journal cannot be read from byte ${length} on, as after a power cut`)
+      }
+      const salt = first?.owner?.salt ?? randomBytes(SALT_BYTES)
+      const journal = new Journal(file, encodeOwner(networkId, key, salt), salt, length)
+      if (first === undefined) await journal.#begin()
+      else {
+        // The records are resent, so they must be durable. A sync would not do: after a failed sync, the kernel takes
+        // unwritten pages for written.
+        await file.replace(Buffer.concat([journal.#owner, bytes.subarray(ownerLength, length)]))
+      }
+      return { journal, records: records.slice(1), isNew: first === undefined }
+    } catch (error) {
+      await file.close()
+      throw error
+    }
+  }
+
+  /** Random, 32 hex digits: tells this journal from any other. */
+  get salt(): string {
+    return Buffer.from(this.#salt).toString('hex')
+  }
+
+  /** Adds a record; `flush` makes it durable. */
+  add(record: Partial<JournalRecord>): void {
+    const { first, next } = marksOf(this.#salt)
+    const mark = this.#pending.length === 0 ? first : next
+    this.#pending.push(frame(pb.JournalRecord.encode(record), this.#salt, mark))
+  }
+
+  /** Adds a part of a proposal under its hash, once. A user list stays the same for many ledgers. */
+  addPart(name: Hash, part: Uint8Array): void {
+    if (this.#parts.has(name)) return
+    this.#parts.add(name)
+    this.add({ part })
+  }
+
+  /** Returns once all added records are durable. */
+  async flush(): Promise<void> {
+    if (this.#pending.length === 0) return
+    const bytes = Buffer.concat(this.#pending)
+    this.#pending = []
+    if (this.#isOld) {
+      await this.#file.replace(Buffer.concat([this.#owner, bytes]))
+      this.#length = this.#owner.length + bytes.length
+      this.#lengthKept = this.#length
+      this.#isOld = false
+      return
+    }
+    await this.#file.append(bytes)
+    await this.#file.sync()
+    this.#length += bytes.length
+  }
+
+  /** True when everything is flushed, and the journal has grown enough for a compaction to pay. */
+  get isLong(): boolean {
+    return this.#pending.length === 0 && !this.#isOld && this.#length > 2 * this.#lengthKept + RESET_BYTES
+  }
+
+  /** Makes the next write replace the file. The caller must add again the records that still bind. */
+  beginAnew(): void {
+    this.#isOld = true
+    this.#parts.clear()
+  }
+
+  /** The records of a ledger stop binding once that ledger is durable. */
+  async ledgerClosed(): Promise<void> {
+    if (this.#pending.length === 0 && this.#length > RESET_BYTES) this.beginAnew()
+  }
+
+  async close(): Promise<void> {
+    await this.#file.close()
+  }
+
+  async #begin(): Promise<void> {
+    await this.#file.replace(this.#owner)
+    this.#length = this.#owner.length
+  }
+}

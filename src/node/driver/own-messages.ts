@@ -1,0 +1,172 @@
+import {
+  encodeAttestationPayload,
+  encodeCandidatePayload,
+  encodeConsensusMessage,
+  SIGNING_DOMAINS,
+  signPayload,
+  voteBytes
+} from '../../codec/index.js'
+import type { ConsensusEffect, ConsensusEvent, Lock } from '../../consensus/events.js'
+import type { Signer } from '../../crypto/index.js'
+import type { Hash, PublicKey } from '../../model/index.js'
+import type { Journal } from './journal.js'
+import { addLock, addProposal, addVote, type OwnVote, type Restored } from './journaled.js'
+import type { OwnProposal, ProposalDraft, ProposalPool } from './proposal-pool.js'
+
+type Effect<Type> = Extract<ConsensusEffect, { type: Type }>
+
+export interface OwnMessagesOptions {
+  networkId: Hash
+  signer: Signer
+  journal: Journal
+  pool: ProposalPool
+}
+
+/** A signed message, as peers get it and as this node's core does. Neither may get it before the journal is flushed. */
+export interface OwnMessage {
+  bytes: Uint8Array
+  event: ConsensusEvent
+}
+
+/** Signs and journals what this validator says about the ledger being decided, and keeps it for resends. */
+export class OwnMessages {
+  readonly #options: OwnMessagesOptions
+  /** The records of the newest ledger that the journal held at the start. */
+  readonly #newest: Restored['newest']
+  #attestation: Uint8Array | null
+  #proposal: OwnProposal | null = null
+  /** The votes that still bind this validator. */
+  #votes: OwnVote[]
+  /** The lock of the last precommit for a ledger, or else the pledge. */
+  #lock: Lock | null
+  #candidate: { attempt: number; bytes: Uint8Array } | null = null
+  #inJournal = new Set<Hash>()
+
+  /** @param attempt the attempt in which the core has resumed */
+  constructor(options: OwnMessagesOptions, restored: Restored | null, attempt: number) {
+    this.#options = options
+    this.#newest = restored?.newest ?? { seq: 0, records: [] }
+    this.#attestation = restored?.attestation ?? null
+    this.#lock = restored?.journaled.lock ?? null
+    this.#votes = restored?.votes ?? []
+    this.#forgetVotes(attempt)
+    const proposal = restored?.journaled.proposal
+    const whole = proposal && options.pool.whole(proposal.hash)
+    if (proposal && whole) this.#proposal = { proposal, whole, gossip: options.pool.forGossip(whole) }
+  }
+
+  /** The newest ledger that the journal spoke of at the start, or 0. */
+  get restoredSeq(): number {
+    return this.#newest.seq
+  }
+
+  /** The votes, which the core has to count again after a restart. */
+  events(): ConsensusEvent[] {
+    return this.#votes.map(({ vote }) => ({ type: 'vote', vote }))
+  }
+
+  attest({ seq, lcl, result }: Effect<'attest'>): OwnMessage {
+    const { networkId, signer, journal } = this.#options
+    const payload = encodeAttestationPayload({ networkId, seq, lcl, result })
+    journal.add({ attestation: payload })
+    this.#attestation = payload
+    const signed = signPayload(SIGNING_DOMAINS.attestation, payload, signer)
+    return {
+      bytes: encodeConsensusMessage({ type: 'attestation', signed }),
+      event: { type: 'attestation', attestation: { validator: signed.key, seq, lcl, result } }
+    }
+  }
+
+  propose(draft: ProposalDraft): OwnMessage {
+    const own = this.#options.pool.create(draft)
+    this.#journalProposal(own)
+    this.#proposal = own
+    return { bytes: encodeProposal(own), event: { type: 'proposal', proposal: own.proposal } }
+  }
+
+  vote({ seq, attempt, kind, hash, proposals, lock, unl }: Effect<'vote'>): OwnMessage {
+    const { networkId, signer, journal, pool } = this.#options
+    this.#forgetVotes(attempt)
+    if (journal.isLong) this.#compactJournal(seq, unl)
+    if (lock !== null) addLock(journal, lock, pool, this.#inJournal, unl)
+    this.#lock = lock ?? this.#lock
+    const signed = signPayload(SIGNING_DOMAINS.vote, voteBytes(networkId, { seq, attempt, kind, hash }), signer)
+    const vote = { validator: signed.key, seq, attempt, kind, hash, signature: signed.signature, proposals }
+    const own = { vote, signed }
+    addVote(journal, own)
+    this.#votes.push(own)
+    return { bytes: encodeVote(own), event: { type: 'vote', vote } }
+  }
+
+  /** A candidate is not journaled, because two candidates of one coordinator cannot harm safety. */
+  nominate({ seq, attempt, hash, proposals, prevotes, unl }: Effect<'candidate'>): OwnMessage {
+    const { networkId, signer } = this.#options
+    const validAttempt = prevotes?.attempt ?? null
+    const payload = encodeCandidatePayload({ networkId, seq, attempt, hash, proposals, validAttempt })
+    const signed = signPayload(SIGNING_DOMAINS.candidate, payload, signer)
+    const bytes = encodeConsensusMessage({ type: 'candidate', candidate: { signed, prevotes } }, unl)
+    this.#candidate = { attempt, bytes }
+    const candidate = { validator: signed.key, seq, attempt, hash, proposals, prevotes }
+    return { bytes, event: { type: 'candidate', candidate } }
+  }
+
+  /** Every message that still counts, because gossip may have lost it. */
+  *toResend(seq: number, attempt: number): Generator<Uint8Array> {
+    if (this.#proposal?.proposal.seq === seq) {
+      this.#options.pool.sendPartsAgain()
+      yield encodeProposal(this.#proposal)
+    }
+    const votes = this.#votes.filter(({ vote }) => vote.seq === seq)
+    const lastLock = votes.findLast(isForLock)
+    // The precommit of the attempt before shows that this validator has left it.
+    for (const own of votes) if (own.vote.attempt >= attempt - 1 || own === lastLock) yield encodeVote(own)
+    if (this.#candidate?.attempt === attempt) yield this.#candidate.bytes
+  }
+
+  /** Ledger `seq` is on disk. */
+  async ledgerClosed(seq: number): Promise<void> {
+    // The journal's records for later ledgers still bind this validator.
+    if (seq >= this.#newest.seq) await this.#options.journal.ledgerClosed()
+    this.#attestation = null
+    this.#proposal = null
+    this.#votes = []
+    this.#lock = null
+    this.#candidate = null
+    this.#inJournal = new Set()
+  }
+
+  #journalProposal({ proposal, whole }: OwnProposal): void {
+    addProposal(this.#options.journal, 'proposal', whole)
+    this.#inJournal.add(proposal.hash)
+  }
+
+  /** Forgets the votes of earlier attempts, except the precommit that carries the lock. */
+  #forgetVotes(attempt: number): void {
+    const lastLock = this.#votes.findLast(isForLock)
+    this.#votes = this.#votes.filter((own) => own.vote.attempt >= attempt || own === lastLock)
+  }
+
+  /** More than n - q Byzantine validators can rush the others through any number of attempts. */
+  #compactJournal(seq: number, unl: readonly PublicKey[]): void {
+    const { journal, pool } = this.#options
+    journal.beginAnew()
+    this.#inJournal = new Set()
+    if (this.#attestation !== null) journal.add({ attestation: this.#attestation })
+    if (this.#proposal !== null) this.#journalProposal(this.#proposal)
+    if (this.#lock !== null) addLock(journal, this.#lock, pool, this.#inJournal, unl)
+    for (const own of this.#votes) addVote(journal, own)
+    if (this.#newest.seq > seq) for (const record of this.#newest.records) journal.add(record)
+  }
+}
+
+function encodeProposal({ gossip }: OwnProposal): Uint8Array {
+  return encodeConsensusMessage({ type: 'proposal', proposal: gossip })
+}
+
+function encodeVote({ signed, vote }: OwnVote): Uint8Array {
+  return encodeConsensusMessage({ type: 'vote', vote: { signed, proposals: vote.proposals } })
+}
+
+function isForLock({ vote }: OwnVote): boolean {
+  return vote.kind === 'precommit' && vote.hash !== null
+}

@@ -1,0 +1,124 @@
+/** The rules for the parts of a proposal, and how checked parts become a proposal for the core. */
+
+import {
+  CodecError,
+  decodeProposalPayload,
+  isSignatureValid,
+  PROPOSAL_LIMITS,
+  type ProposalMessage,
+  type ProposalPayload,
+  proposalHashOf,
+  SIGNING_DOMAINS
+} from '../../codec/index.js'
+import type { Hash, Proposal, ProposalInput, ProposalUser, PublicKey } from '../../model/index.js'
+import type { Selection } from '../../users/index.js'
+import { type BatchBook, contentBytesOf, type ForwardedBatch, isInTime } from './batches.js'
+
+/** The allowance for users and encoding overhead in all forward batches of a proposal. */
+const FORWARD_FRAMING_BYTES = 4 * 1024 * 1024
+
+/** Returns the hashes of a proposal's parts, in their order on the wire. */
+export function partNamesOf({ usersHash, inputsHash, forwards }: ProposalPayload): Hash[] {
+  return [usersHash, inputsHash, ...forwards]
+}
+
+export function hasAllParts(payload: ProposalPayload, parts: ReadonlyMap<Hash, Uint8Array>): boolean {
+  return partNamesOf(payload).every((name) => parts.has(name))
+}
+
+/** Caps the user list, preferring users with inputs. The rest waits for the next proposal. */
+export function capUsers(selection: Selection): Selection {
+  const { users, inputs } = selection
+  if (users.length <= PROPOSAL_LIMITS.users) return selection
+  const withInputs = new Set(inputs.map((input) => input.user))
+  const first = users.filter(({ key }) => withInputs.has(key))
+  const others = users.filter(({ key }) => !withInputs.has(key))
+  const kept = new Set([...first, ...others].slice(0, PROPOSAL_LIMITS.users).map(({ key }) => key))
+  return { users: users.filter(({ key }) => kept.has(key)), inputs: inputs.filter(({ user }) => kept.has(user)) }
+}
+
+export function toProposal(
+  payload: ProposalPayload,
+  { signed }: ProposalMessage,
+  users: ProposalUser[],
+  inputs: ProposalInput[],
+  forwards: readonly ForwardedBatch[]
+): Proposal {
+  const { seq, lcl, timeMs, result, wishes, slow } = payload
+  return {
+    hash: proposalHashOf(signed),
+    validator: signed.key,
+    seq,
+    lcl,
+    timeMs,
+    result,
+    users: uniteUsers(users, forwards),
+    inputs: forwards.length === 0 ? inputs : [...inputs, ...forwards.flatMap((batch) => batch.inputs)],
+    wishes,
+    ...(slow === undefined ? {} : { slow })
+  }
+}
+
+function uniteUsers(users: ProposalUser[], forwards: readonly ForwardedBatch[]): ProposalUser[] {
+  if (forwards.length === 0) return users
+  const all = new Map(users.map((user) => [user.key, user]))
+  for (const { users: forwarded } of forwards) {
+    for (const user of forwarded) if (!all.has(user.key)) all.set(user.key, user)
+  }
+  return [...all.values()]
+}
+
+/**
+ * The signed content of a proposal that came from outside.
+ *
+ * @throws CodecError when it is malformed, of another network, or not signed by its key
+ */
+export function openProposal(
+  message: ProposalMessage,
+  networkId: Hash,
+  payload = decodeProposalPayload(message.signed.payload)
+): ProposalPayload {
+  if (payload.networkId !== networkId) throw new CodecError('out-of-range', 'proposal: of another network')
+  if (!isSignatureValid(SIGNING_DOMAINS.proposal, message.signed)) {
+    throw new CodecError('malformed', 'proposal: the signature is not its validator’s')
+  }
+  return payload
+}
+
+/**
+ * Checks that the batches are valid for this ledger and keep the proposal within its limits. Cheap checks come first.
+ */
+export async function checkForwards(
+  book: BatchBook,
+  { seq }: ProposalPayload,
+  own: readonly ProposalInput[],
+  parts: readonly Uint8Array[],
+  inputBytes: number
+): Promise<ForwardedBatch[]> {
+  if (parts.length === 0) return []
+  const room = inputBytes - contentBytesOf(own)
+  if (parts.reduce((sum, part) => sum + part.length, 0) > room + FORWARD_FRAMING_BYTES) {
+    throw new CodecError('too-large', 'its forward batches are larger than a ledger')
+  }
+  const opened = parts.map((part) => book.open(part))
+  const named = new Set<PublicKey>()
+  let [bytes, entries, inputs] = [0, 0, own.length]
+  for (const { batch } of opened) {
+    if (!isInTime(batch, seq)) {
+      throw new CodecError('out-of-range', `a forward batch for ledgers until ${batch.untilSeq}`)
+    }
+    for (const { key } of batch.users) named.add(key)
+    bytes += contentBytesOf(batch.inputs)
+    entries += batch.users.length
+    inputs += batch.inputs.length
+  }
+  const { users, forwardUserEntries, inputs: inputsMax } = PROPOSAL_LIMITS
+  if (bytes > room) throw new CodecError('too-large', `more than ${inputBytes} bytes of inputs`)
+  if (inputs > inputsMax) throw new CodecError('too-large', `${inputs} inputs, at most ${inputsMax}`)
+  if (named.size > users || entries > forwardUserEntries) {
+    throw new CodecError('too-large', `its forward batches name ${named.size} users, ${entries} times`)
+  }
+  const checked: ForwardedBatch[] = []
+  for (const batch of opened) checked.push(await book.check(batch))
+  return checked
+}

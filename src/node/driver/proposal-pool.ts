@@ -1,0 +1,373 @@
+import type { Logger } from 'pino'
+import { messageOf } from '../../base/thrown.js'
+import {
+  CodecError,
+  decodeInputList,
+  decodeProposalPayload,
+  decodeUserList,
+  encodeInputList,
+  encodeProposalPayload,
+  encodeUserList,
+  LIMITS,
+  type ProposalMessage,
+  type ProposalPayload,
+  partHashOf,
+  proposalHashOf,
+  SIGNING_DOMAINS,
+  signPayload
+} from '../../codec/index.js'
+import type { Signer } from '../../crypto/index.js'
+import type { ConfigWish, ExecutionResult, Hash, Proposal, ProposalUser, PublicKey } from '../../model/index.js'
+import { BatchBook, contentBytesOf, identifyInputs, indexInputs } from './batches.js'
+import type { ProposalContent } from './proposal-content.js'
+import { capUsers, checkForwards, hasAllParts, openProposal, partNamesOf, toProposal } from './proposal-parts.js'
+import { UserProofs } from './user-proofs.js'
+
+/** Parts up to this size travel with a proposal; larger ones are fetched, so that gossip stays quick. */
+const INLINE_BYTES = 256 * 1024
+/** A user list above this size travels only when it has changed. */
+const USERS_ALWAYS_BYTES = 2048
+/** This many bytes of batches travel again, because a restarted peer lacks them and may ask for them too late. */
+const BATCHES_REPEATED_BYTES = 2048
+/** Limits the proposals examined per validator and seq. Two are enough to prove equivocation. */
+const PROPOSALS_PER_VALIDATOR = 3
+
+/** This error does not mark a proposal as invalid, because the missing parts may still arrive. */
+const INCOMPLETE = new CodecError('malformed', 'nobody has all its parts')
+
+interface KnownUsers {
+  hash: Hash
+  part: Uint8Array
+  users: ProposalUser[]
+}
+
+/** Whether a ledger can hold a proposal of this validator for this seq, beside those that came before it. */
+export type IsWanted = (validator: PublicKey, seq: number) => boolean
+
+export interface ProposalPoolOptions {
+  networkId: Hash
+  signer: Signer
+  log: Logger
+  /** Input bytes of a ledger: no honest proposal has more. */
+  inputBytes: () => number
+  /**
+   * Fetches whole proposals from the first peer in `from` that has them, and may reject. Stops at the first proposal
+   * that fails `isWanted`.
+   */
+  fetch: (hashes: Hash[], from: PublicKey[], signal: AbortSignal, isWanted: IsWanted) => Promise<ProposalMessage[]>
+  /** Hears of each received or restored proposal before this node can hand it on. */
+  onChecked?: (proposal: Proposal) => void
+}
+
+export interface ProposalDraft {
+  seq: number
+  lcl: Hash
+  timeMs: number
+  result: ExecutionResult
+  selection: ProposalContent
+  /** What the operator wishes to be changed in the config. */
+  wishes: ConfigWish[]
+  slow?: PublicKey[]
+}
+
+export interface OwnProposal {
+  proposal: Proposal
+  /** The message with all parts, for the journal and for peers that fetch it. */
+  whole: ProposalMessage
+  /** The message with only the parts that are gossiped. */
+  gossip: ProposalMessage
+}
+
+/** Holds the proposals around the current seq. Creates this node's proposals, and completes and checks the others. */
+export class ProposalPool {
+  readonly #options: ProposalPoolOptions
+  readonly #checked = new Map<Hash, { proposal: Proposal; whole: ProposalMessage }>()
+  readonly #working = new Map<Hash, { work: Promise<Proposal | null>; isWhole: boolean }>()
+  /** Hashes seen, by seq and validator. */
+  readonly #seen = new Map<string, Set<Hash>>()
+  /** The two newest user lists of each validator. */
+  readonly #userLists = new Map<PublicKey, KnownUsers[]>()
+  readonly #proofs: UserProofs
+  /** Running fetches, each with its seq. */
+  readonly #fetches = new Map<AbortController, number>()
+  /** Invalid proposals, each with its seq. Further copies from gossip are ignored. */
+  readonly #broken = new Map<Hash, number>()
+  /** Counts the proposals fetched for votes, by seq and by the validator that named them. */
+  readonly #wanted = new Map<string, number>()
+  #lastUsersSent: Hash | null = null
+  /** Ledgers before this are closed: their proposals are dropped. */
+  #oldest = 0
+  /** Batches that have travelled with an own proposal, with the last ledger that may take each. */
+  readonly #batchesSent = new Map<Hash, number>()
+  readonly batches: BatchBook
+
+  constructor(options: ProposalPoolOptions) {
+    this.#options = options
+    this.#proofs = new UserProofs(options.networkId)
+    this.batches = new BatchBook(options.networkId, this.#proofs)
+  }
+
+  /** Makes and signs a proposal. */
+  create(draft: ProposalDraft): OwnProposal {
+    const { networkId, signer } = this.#options
+    const { users, inputs } = capUsers(draft.selection)
+    const { forwards = [] } = draft.selection
+    const usersPart = this.#encodeUsers(signer.publicKey, users)
+    const inputsPart = encodeInputList(indexInputs({ users, inputs }))
+    const payload: ProposalPayload = {
+      networkId,
+      seq: draft.seq,
+      lcl: draft.lcl,
+      timeMs: draft.timeMs,
+      usersHash: usersPart.hash,
+      inputsHash: partHashOf(inputsPart),
+      result: draft.result,
+      wishes: draft.wishes,
+      forwards: forwards.map(({ hash }) => hash),
+      ...(draft.slow?.length ? { slow: draft.slow } : {})
+    }
+    const signed = signPayload(SIGNING_DOMAINS.proposal, encodeProposalPayload(payload), signer)
+    const whole = { signed, parts: [usersPart.part, inputsPart, ...forwards.map(({ part }) => part)] }
+    const own = inputs.map(({ user, id, content, signed }) =>
+      signed === undefined ? { user, id, content, untilSeq: 0 } : { user, id, content, untilSeq: 0, signed }
+    )
+    const proposal = toProposal(payload, whole, users, own, forwards)
+    this.#checked.set(proposal.hash, { proposal, whole })
+    return { proposal, whole, gossip: this.#forGossip(whole, payload) }
+  }
+
+  /** Returns the gossip form of this node's proposal from the journal. */
+  forGossip(whole: ProposalMessage): ProposalMessage {
+    return this.#forGossip(whole, decodeProposalPayload(whole.signed.payload))
+  }
+
+  /**
+   * Completes and checks a proposal from gossip, a peer or the journal.
+   *
+   * @param message a message whose signature has been checked
+   * @param wanted a vote needs the proposal, so the limit per validator does not apply
+   * @returns null if the proposal is invalid or cannot be completed
+   */
+  take(
+    message: ProposalMessage,
+    payload: ProposalPayload,
+    from: PublicKey[],
+    wanted = false
+  ): Promise<Proposal | null> {
+    const hash = proposalHashOf(message.signed)
+    const done = this.#checked.get(hash)?.proposal
+    if (done !== undefined) return Promise.resolve(done)
+    const working = this.#working.get(hash)
+    if (working?.isWhole === true) return working.work
+    if (!wanted && this.#broken.has(hash)) return Promise.resolve(null)
+    if (!wanted && !this.#admit(payload.seq, message.signed.key, hash)) return Promise.resolve(null)
+    const parts = this.#partsOf(message, payload)
+    const isWhole = hasAllParts(payload, parts)
+    // A complete copy must not wait for a peer that withholds the parts of an earlier copy.
+    if (working !== undefined && !isWhole) return working.work
+    const current = this.#oldest + 1
+    const work = this.#complete(message, payload, parts, from)
+      .catch((error: unknown) => {
+        // A later ledger's config may allow what the current config forbids.
+        const isCurrent = payload.seq <= current
+        if (isCurrent && error instanceof CodecError && error !== INCOMPLETE) this.#broken.set(hash, payload.seq)
+        this.#options.log.warn(
+          `proposal of ${message.signed.key} for ledger ${payload.seq} left out: ${messageOf(error)}`
+        )
+        return null
+      })
+      .finally(() => {
+        if (this.#working.get(hash)?.work === work) this.#working.delete(hash)
+      })
+    this.#working.set(hash, { work, isWhole })
+    return work
+  }
+
+  /**
+   * Fetches the proposals that votes name, and returns the valid ones.
+   *
+   * @param from the peers to ask, beginning with the validator that named the proposals
+   */
+  async fetch(hashes: Hash[], seq: number, unl: ReadonlySet<PublicKey>, from: PublicKey[]): Promise<Proposal[]> {
+    const known = hashes.flatMap((hash) => this.#checked.get(hash)?.proposal ?? [])
+    const missing = hashes.filter((hash) => !this.#checked.has(hash))
+    if (missing.length === 0) return known
+    // A ledger holds one proposal per validator. Without this limit, a voter could make the node fetch any number.
+    const open = new Set(unl)
+    const messages = await this.#fetch(missing, seq, from, (key, of) => of === seq && open.delete(key))
+    const taken = messages.map((message) => {
+      const payload = openProposal(message, this.#options.networkId)
+      if (payload.seq !== seq || !unl.has(message.signed.key)) return null
+      const isKnown = this.#checked.has(proposalHashOf(message.signed))
+      if (!isKnown && !this.#mayBeWanted(seq, from[0], unl.size)) return null
+      return this.take(message, payload, from, true)
+    })
+    const proposals = await Promise.all(taken)
+    return [...known, ...proposals.filter((proposal) => proposal !== null)]
+  }
+
+  /** All valid proposals here. */
+  held(): Proposal[] {
+    return [...this.#checked.values()].map(({ proposal }) => proposal)
+  }
+
+  /** A whole proposal, for peers and for the journal. */
+  whole(hash: Hash): ProposalMessage | undefined {
+    return this.#checked.get(hash)?.whole
+  }
+
+  /** The validators whose proposals among these are held here, and name no user. */
+  proposersWithoutUsers(hashes: readonly Hash[]): PublicKey[] {
+    return hashes.flatMap((hash) => {
+      const proposal = this.#checked.get(hash)?.proposal
+      return proposal?.users.length === 0 ? proposal.validator : []
+    })
+  }
+
+  /** Drops what belongs to ledgers before `seq`. */
+  forgetBefore(seq: number): void {
+    this.#oldest = Math.max(this.#oldest, seq)
+    for (const [hash, { proposal }] of this.#checked) if (proposal.seq < seq) this.#checked.delete(hash)
+    for (const [hash, of] of this.#broken) if (of < seq) this.#broken.delete(hash)
+    for (const key of this.#seen.keys()) if (Number.parseInt(key, 10) < seq) this.#seen.delete(key)
+    for (const key of this.#wanted.keys()) if (Number.parseInt(key, 10) < seq) this.#wanted.delete(key)
+    for (const [hash, until] of this.#batchesSent) if (until < seq) this.#batchesSent.delete(hash)
+    this.batches.forgetBefore(seq)
+    for (const [controller, of] of this.#fetches) if (of < seq) controller.abort(new Error('its ledger is closed'))
+  }
+
+  /** True if the validator has reached its limit of proposals. The caller can then skip the signature check. */
+  isFull(seq: number, validator: PublicKey, hash: Hash): boolean {
+    const seen = this.#seen.get(`${seq} ${validator}`)
+    return seen !== undefined && seen.size >= PROPOSALS_PER_VALIDATOR && !seen.has(hash)
+  }
+
+  /** Makes the next proposal carry the user list and batches again, in case peers have lost them. */
+  sendPartsAgain(): void {
+    this.#lastUsersSent = null
+    this.#batchesSent.clear()
+  }
+
+  async #fetch(
+    hashes: Hash[],
+    seq: number,
+    from: PublicKey[],
+    isWanted: IsWanted = () => true
+  ): Promise<ProposalMessage[]> {
+    const controller = new AbortController()
+    this.#fetches.set(controller, seq)
+    try {
+      return await this.#options.fetch(hashes, from, controller.signal, isWanted)
+    } finally {
+      this.#fetches.delete(controller)
+    }
+  }
+
+  /**
+   * The quota belongs to the validator that names proposals, not to their proposer. A faulty voter therefore cannot
+   * block a proposal on which others are locked.
+   */
+  #mayBeWanted(seq: number, namer: PublicKey | undefined, validators: number): boolean {
+    const key = `${seq} ${namer}`
+    const count = (this.#wanted.get(key) ?? 0) + 1
+    this.#wanted.set(key, count)
+    return count <= 2 * validators
+  }
+
+  #admit(seq: number, validator: PublicKey, hash: Hash): boolean {
+    const key = `${seq} ${validator}`
+    const seen = this.#seen.get(key) ?? new Set()
+    this.#seen.set(key, seen)
+    if (seen.size >= PROPOSALS_PER_VALIDATOR) return seen.has(hash)
+    seen.add(hash)
+    return true
+  }
+
+  #encodeUsers(validator: PublicKey, users: ProposalUser[]): KnownUsers {
+    const known = this.#userLists.get(validator)?.find((list) => list.users === users)
+    if (known !== undefined) return known
+    const part = encodeUserList(users)
+    return this.#rememberUsers(validator, { hash: partHashOf(part), part, users })
+  }
+
+  #rememberUsers(validator: PublicKey, list: KnownUsers): KnownUsers {
+    const lists = (this.#userLists.get(validator) ?? []).filter(({ hash }) => hash !== list.hash)
+    this.#userLists.set(validator, [list, ...lists].slice(0, 2))
+    return list
+  }
+
+  /** Keeps only the parts that are tiny, or small and new to the peers. */
+  #forGossip(whole: ProposalMessage, { usersHash, forwards, seq }: ProposalPayload): ProposalMessage {
+    const [usersPart, inputsPart, ...batches] = whole.parts as [Uint8Array, Uint8Array, ...Uint8Array[]]
+    const parts: Uint8Array[] = []
+    const changed = usersHash !== this.#lastUsersSent || usersPart.length <= USERS_ALWAYS_BYTES
+    if (changed && usersPart.length <= INLINE_BYTES) parts.push(usersPart)
+    if (inputsPart.length <= INLINE_BYTES) parts.push(inputsPart)
+    this.#lastUsersSent = usersHash
+    let room = INLINE_BYTES
+    let repeatRoom = BATCHES_REPEATED_BYTES
+    for (const [index, batch] of batches.entries()) {
+      const hash = forwards[index] as Hash
+      const repeatedBytes = this.#batchesSent.has(hash) ? batch.length : 0
+      if (repeatedBytes > repeatRoom || batch.length > room) continue
+      repeatRoom -= repeatedBytes
+      room -= batch.length
+      this.#batchesSent.set(hash, this.batches.get(hash)?.untilSeq ?? seq)
+      parts.push(batch)
+    }
+    return { signed: whole.signed, parts }
+  }
+
+  /** Returns the parts that came with the message or are cached, by hash. */
+  #partsOf({ signed, parts: brought }: ProposalMessage, payload: ProposalPayload): Map<Hash, Uint8Array> {
+    const parts = new Map(brought.map((part) => [partHashOf(part), part]))
+    const known = this.#knownUsers(signed.key, payload)
+    if (known !== undefined) parts.set(known.hash, known.part)
+    for (const hash of payload.forwards) {
+      const batch = this.batches.get(hash)
+      if (batch !== undefined) parts.set(hash, batch.part)
+    }
+    return parts
+  }
+
+  #knownUsers(validator: PublicKey, { usersHash }: ProposalPayload): KnownUsers | undefined {
+    return this.#userLists.get(validator)?.find((list) => list.hash === usersHash)
+  }
+
+  async #complete(
+    message: ProposalMessage,
+    payload: ProposalPayload,
+    parts: Map<Hash, Uint8Array>,
+    from: PublicKey[]
+  ): Promise<Proposal | null> {
+    const validator = message.signed.key
+    const known = this.#knownUsers(validator, payload)
+    if (!hasAllParts(payload, parts)) {
+      const sources = [validator, ...from.filter((peer) => peer !== validator)]
+      const [fetched] = await this.#fetch([proposalHashOf(message.signed)], payload.seq, sources)
+      for (const part of fetched?.parts ?? []) parts.set(partHashOf(part), part)
+    }
+    const names = partNamesOf(payload)
+    const all = names.map((name) => parts.get(name)).filter((part) => part !== undefined)
+    // The ledger has closed meanwhile, so peers may rightly have dropped the proposal.
+    if (all.length < names.length && payload.seq < this.#oldest) return null
+    if (all.length < names.length) throw INCOMPLETE
+    const [usersPart, inputsPart, ...batchParts] = all as [Uint8Array, Uint8Array, ...Uint8Array[]]
+    const users = known?.users ?? decodeUserList(usersPart)
+    if (known === undefined) await this.#proofs.check(validator, users)
+    this.#rememberUsers(validator, { hash: payload.usersHash, part: usersPart, users })
+    const inputBytes = Math.min(this.#options.inputBytes(), LIMITS.inputBytesPerLedger)
+    const listed = decodeInputList(inputsPart, users.length)
+    if (contentBytesOf(listed) > inputBytes)
+      throw new CodecError('too-large', `more than ${inputBytes} bytes of inputs`)
+    const inputs = identifyInputs(this.#options.networkId, validator, { users, inputs: listed, untilSeq: 0 })
+    await this.#proofs.checkInputs(inputs)
+    const forwards = await checkForwards(this.batches, payload, inputs, batchParts, inputBytes)
+    // Proposals share one copy of each batch.
+    const whole = { signed: message.signed, parts: [usersPart, inputsPart, ...forwards.map(({ part }) => part)] }
+    const proposal = toProposal(payload, whole, users, inputs, forwards)
+    this.#options.onChecked?.(proposal)
+    this.#checked.set(proposal.hash, { proposal, whole })
+    return proposal
+  }
+}

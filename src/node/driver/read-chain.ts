@@ -1,0 +1,80 @@
+import type { Logger } from 'pino'
+import { LIMITS } from '../../codec/index.js'
+import { type LedgerTip, tipOf } from '../../consensus/close-ledger.js'
+import { isDamage, type LedgerLink, type LedgerStore } from '../../ledger/index.js'
+import type { ConsensusConfig, Hash, Ledger } from '../../model/index.js'
+import { NodeError } from '../errors.js'
+
+/** Header and hash of the last ledger. */
+export async function readTipLink(ledgers: LedgerStore): Promise<LedgerLink> {
+  const { seq } = ledgers.tip()
+  const link = await ledgers.link(seq)
+  if (link === null) throw new NodeError(`ledger ${seq}, the last one, is not in the ledger store`)
+  return link
+}
+
+/**
+ * Reads the tip with the forwarded inputs that recent ledgers have taken. A missing or damaged ledger hides its inputs.
+ * `knownFrom` is the first ledger for which no hidden input matters any more.
+ */
+export async function readTip(ledgers: LedgerStore, log: Logger): Promise<{ tip: LedgerTip; knownFrom: number }> {
+  const { seq } = ledgers.tip()
+  // A store that begins with a base has only its header, which is enough to continue.
+  let last: Ledger = { ...(await readTipLink(ledgers)), users: [], inputs: [], config: null }
+  const before: Ledger[] = []
+  const first = ledgers.first()
+  let damaged = 0
+  const from = Math.max(first, seq - LIMITS.forwardLedgers)
+  // This read caches the user list, which the parallel reads would otherwise each decode.
+  if (from < seq) await tryRead(ledgers, seq)
+  const recent = await Promise.all(Array.from({ length: seq - from + 1 }, (_, index) => tryRead(ledgers, from + index)))
+  for (const [index, kept] of recent.entries()) {
+    const old = from + index
+    if (kept === 'damaged') damaged = old
+    else if (kept !== null && old < seq) before.push(kept)
+    else if (kept !== null) last = kept
+  }
+  if (damaged > 0) {
+    log.warn(
+      `ledger ${damaged} is damaged: no vote is given before ledger ${damaged + LIMITS.forwardLedgers} where the others can close a ledger`
+    )
+  }
+  const known = damaged > 0 ? damaged + 1 : first
+  return { tip: tipOf(last, before), knownFrom: known === 1 ? 1 : known + LIMITS.forwardLedgers - 1 }
+}
+
+/**
+ * Reads a ledger for its execution; null when it is not kept. A lone validator's ledger with a damaged body comes empty.
+ * No peer could repair that ledger, and it would block all later executions.
+ *
+ * @throws LedgerStoreError 'damaged'
+ */
+export async function readToExecute(
+  ledgers: Pick<LedgerStore, 'get' | 'link' | 'configAt'>,
+  seq: number
+): Promise<Ledger | null> {
+  try {
+    return (await ledgers.get(seq))?.ledger ?? null
+  } catch (error) {
+    if (!isDamage(error)) throw error
+    const link = await ledgers.link(seq)
+    if (link === null || (await ledgers.configAt(seq))?.unl.length !== 1) throw error
+    return { ...link, users: [], inputs: [], config: null }
+  }
+}
+
+async function tryRead(ledgers: LedgerStore, seq: number): Promise<Ledger | 'damaged' | null> {
+  try {
+    return await ledgers.ledger(seq)
+  } catch (error) {
+    if (isDamage(error)) return 'damaged'
+    throw error
+  }
+}
+
+/** A config that a kept ledger has agreed on. */
+export async function readConfig(ledgers: LedgerStore, hash: Hash): Promise<ConsensusConfig> {
+  const config = await ledgers.getConfig(hash)
+  if (config === null) throw new NodeError(`config ${hash}, which is in force, is not in the ledger store`)
+  return config
+}

@@ -1,0 +1,55 @@
+import { BoundedMap } from '../../base/collections/index.js'
+import { CodecError, isForged, PROPOSAL_LIMITS } from '../../codec/index.js'
+import { blake3Hex } from '../../crypto/index.js'
+import type { Hash, ProposalInput, ProposalUser, PublicKey } from '../../model/index.js'
+import { verifyUserProof } from '../../users/index.js'
+
+/** Valid proofs are cached, so that a user costs one signature check per connection instead of one per ledger. */
+const PROOFS_REMEMBERED = 65_536
+/** Proofs checked in one go before other work gets its turn. */
+const PROOFS_AT_ONCE = 50
+
+/** Checks that users met the node that speaks for them, and signed their inputs. Each signature is checked once. */
+export class UserProofs {
+  readonly #networkId: Hash
+  readonly #known = new BoundedMap<string, true>(PROOFS_REMEMBERED)
+  /** An input comes again when its user sent it to several nodes, or its proposal missed a ledger. */
+  readonly #inputs = new BoundedMap<string, true>(PROPOSAL_LIMITS.inputs)
+
+  constructor(networkId: Hash) {
+    this.#networkId = networkId
+  }
+
+  /**
+   * Checks that every user signed a challenge of `node`. A node cannot speak for users that it never met.
+   *
+   * @throws CodecError that names the first user without a valid proof
+   */
+  async check(node: PublicKey, users: readonly ProposalUser[]): Promise<void> {
+    let checked = 0
+    for (const { key, proof } of users) {
+      const nonce = Buffer.from(proof.nonce).toString('latin1')
+      const name = `${key}${node}${proof.expiryMs}${nonce}${Buffer.from(proof.signature).toString('latin1')}`
+      if (this.#known.has(name)) continue
+      if (!verifyUserProof(this.#networkId, node, key, proof)) {
+        throw new CodecError('malformed', `there is no proof that user ${key} connected to ${node}`)
+      }
+      this.#known.set(name, true)
+      checked++
+      if (checked % PROOFS_AT_ONCE === 0) await new Promise((resolve) => setImmediate(resolve))
+    }
+  }
+
+  /** @throws CodecError that names the first input with a false signature */
+  async checkInputs(inputs: readonly ProposalInput[]): Promise<void> {
+    let checked = 0
+    for (const input of inputs) {
+      if (input.signed === undefined) continue
+      const name = input.user + input.id + blake3Hex(input.content)
+      if (this.#inputs.has(name)) continue
+      if (isForged(input)) throw new CodecError('malformed', `input ${input.id} is not signed by user ${input.user}`)
+      this.#inputs.set(name, true)
+      if (++checked % PROOFS_AT_ONCE === 0) await new Promise((resolve) => setImmediate(resolve))
+    }
+  }
+}

@@ -1,0 +1,127 @@
+import * as v from 'valibot'
+import { AdminError, type InvitationRequest } from '../../admin/index.js'
+import type { ConfigWish, Hash, Ledger, PublicKey } from '../../model/index.js'
+import { type Network, RequestError } from '../../network/index.js'
+import type { Chain, LedgerFollower } from '../driver/chain.js'
+import { CLAIM_BYTES, openClaim } from '../join/claims.js'
+import { JOIN_SERVICES } from '../join/join-services.js'
+import { type MetaStore, readStored, writeStored } from '../stored-json.js'
+import type { WishSource } from './wishes.js'
+
+const META = 'invitations'
+const INVITATIONS_MAX = 256
+/** A holder counts as ready for this long after it has said so. */
+const READY_MS = 3000
+const CLAIM_RATE = { perSecond: 2, burst: 10 }
+
+/** A closed invitation is spent or revoked. It is kept until it expires, so that nothing opens it again. */
+const ENTRY = v.object({
+  key: v.string(),
+  expiresMs: v.number(),
+  holder: v.nullable(v.string()),
+  isClosed: v.boolean()
+})
+type Entry = v.InferOutput<typeof ENTRY>
+
+export interface InvitationsOptions {
+  networkId: Hash
+  ledgers: MetaStore
+  chain: Pick<Chain, 'isValidator'>
+  network: Pick<Network, 'handle'>
+}
+
+/** The invitations that this operator has approved. Each is this validator's wish for one node, while that node is ready. */
+export class Invitations implements LedgerFollower, WishSource {
+  readonly #options: InvitationsOptions
+  #entries: Entry[]
+  /** The times are by performance.now(). */
+  readonly #readyUntil = new WeakMap<Entry, number>()
+
+  private constructor(options: InvitationsOptions, entries: Entry[]) {
+    this.#options = options
+    this.#entries = entries
+  }
+
+  /** Loads the invitations, and serves their holders. */
+  static async open(options: InvitationsOptions): Promise<Invitations> {
+    const invitations = new Invitations(options, (await readStored(options.ledgers, META, v.array(ENTRY))) ?? [])
+    await invitations.#closeSpent()
+    const limits = { maxRequestBytes: CLAIM_BYTES, rateLimit: CLAIM_RATE }
+    await options.network.handle(JOIN_SERVICES.claim, 1, limits, (request, from) => invitations.#onClaim(request, from))
+    return invitations
+  }
+
+  /** Returns the node that has taken the invitation, or null. */
+  async approve({ key, expiresMs }: InvitationRequest): Promise<PublicKey | null> {
+    const known = this.#current().find((entry) => entry.key === key)
+    if (known?.isClosed && !this.#isSpent(known))
+      throw new AdminError('refused', 'this invitation is used up or revoked: `hp-p2p invite` makes a new one')
+    if (known !== undefined) return known.holder
+    if (this.#entries.length >= INVITATIONS_MAX) {
+      const closed = this.#entries.findIndex(({ isClosed }) => isClosed)
+      if (closed < 0)
+        throw new AdminError('refused', `${INVITATIONS_MAX} invitations are open: \`hp-p2p invite --revoke\` ends them`)
+      this.#entries.splice(closed, 1)
+    }
+    this.#entries.push({ key, expiresMs, holder: null, isClosed: false })
+    await this.#save()
+    return null
+  }
+
+  /** Closes all open invitations, or those of one holder, and returns their number. */
+  revoke(holder?: PublicKey): Promise<number> {
+    return this.#close((entry) => holder === undefined || entry.holder === holder)
+  }
+
+  async ledgerClosed({ config }: Pick<Ledger, 'config'>): Promise<void> {
+    if (config !== null) await this.#closeSpent()
+  }
+
+  wishes(): ConfigWish[] {
+    return this.#current().flatMap((entry) => {
+      const { holder, isClosed } = entry
+      if (isClosed || holder === null || performance.now() > (this.#readyUntil.get(entry) ?? -1)) return []
+      return [{ kind: 'add-validator', key: holder }]
+    })
+  }
+
+  async #onClaim(request: Uint8Array, from: PublicKey): Promise<Uint8Array> {
+    const { key, stage } = openClaim(request, this.#options.networkId, from)
+    const entry = this.#current().find((each) => each.key === key)
+    if (entry === undefined) throw new RequestError('refused', 'it has expired, or this validator has not approved it')
+    if (entry.holder !== null && entry.holder !== from) throw new RequestError('refused', 'another node has used it')
+    if (entry.isClosed) throw new RequestError('refused', 'it is used up or revoked')
+    if (stage !== 'check' && entry.holder === null) {
+      entry.holder = from
+      entry.isClosed = this.#isSpent(entry)
+      await this.#save()
+    }
+    if (stage === 'ready') this.#readyUntil.set(entry, performance.now() + READY_MS)
+    return new Uint8Array()
+  }
+
+  #isSpent({ holder }: Entry): boolean {
+    return holder !== null && this.#options.chain.isValidator(holder)
+  }
+
+  /** A validator that is removed later must not come back with its old invitation. */
+  #closeSpent(): Promise<number> {
+    return this.#close((entry) => this.#isSpent(entry))
+  }
+
+  async #close(isMeant: (entry: Entry) => boolean): Promise<number> {
+    const entries = this.#current().filter((entry) => !entry.isClosed && isMeant(entry))
+    for (const entry of entries) entry.isClosed = true
+    if (entries.length > 0) await this.#save()
+    return entries.length
+  }
+
+  #current(): Entry[] {
+    this.#entries = this.#entries.filter(({ expiresMs }) => expiresMs > Date.now())
+    return this.#entries
+  }
+
+  #save(): Promise<void> {
+    return writeStored(this.#options.ledgers, META, this.#entries)
+  }
+}

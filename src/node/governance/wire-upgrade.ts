@@ -1,0 +1,116 @@
+import type { Logger } from 'pino'
+import { abbreviate } from '../../base/format.js'
+import type { ConfigWish, Ledger, Proposal, PublicKey } from '../../model/index.js'
+import { WIRE, wireOf } from '../../model/wire.js'
+import type { Network } from '../../network/index.js'
+import type { Chain, LedgerFollower } from '../driver/chain.js'
+import { NodeError } from '../errors.js'
+import type { WishSource } from './wishes.js'
+
+type WireNetwork = Pick<Network, 'peer' | 'dropOutdated'>
+
+/** Moves the network to the newest wire version that every validator speaks. */
+export class WireUpgrade implements LedgerFollower, WishSource {
+  readonly #chain: Pick<Chain, 'agreed' | 'isValidator'>
+  readonly #self: PublicKey
+  readonly #log: Logger
+  #network: WireNetwork | null = null
+  #version: number
+  /** The version that this validator wishes for, or 0. */
+  #wished = 0
+  /** The seq of the newest proposal here that wishes for a version, while this node may hand that proposal on. */
+  #heardSeq: number | null = null
+
+  constructor(chain: Pick<Chain, 'agreed' | 'isValidator'>, self: PublicKey, log: Logger) {
+    this.#chain = chain
+    this.#self = self
+    this.#log = log
+    this.#version = this.#readVersion()
+  }
+
+  /** The network is built later, because it asks this part which peers to accept. */
+  connect(network: WireNetwork): void {
+    this.#network = network
+  }
+
+  /** The oldest wire version with which a peer is accepted. */
+  oldestFor(peer: PublicKey): number {
+    if (this.#chain.isValidator(peer)) return this.#version
+    return Math.max(this.#version, this.#wished, this.#heardSeq === null ? 0 : WIRE.upgrades)
+  }
+
+  /** A node that does not wish itself still hands on the wishes of others, so it too must part with old observers. */
+  hear({ seq, wishes }: Pick<Proposal, 'seq' | 'wishes'>): void {
+    if (this.#version >= WIRE.upgrades || !wishes.some(({ kind }) => kind === 'wire')) return
+    this.#heardSeq = Math.max(seq, this.#heardSeq ?? 0)
+    this.#network?.dropOutdated()
+  }
+
+  wishes(others: readonly ConfigWish[]): ConfigWish[] {
+    if (this.#version >= WIRE.newest) return []
+    const before = this.#wished
+    const common = Math.min(WIRE.newest, ...this.#listValidators(others).map((key) => this.#versionOf(key)))
+    // Releases before this version cannot decode the wish.
+    const isPossible = this.#chain.isValidator(this.#self) && common >= WIRE.upgrades && common > this.#version
+    this.#wished = isPossible ? common : 0
+    // An old observer cannot decode the wish. It would ban this node, and never learn the reason.
+    if (this.#wished > before) this.#network?.dropOutdated()
+    return isPossible ? [{ kind: 'wire', version: common }] : []
+  }
+
+  /** The only validator of a new network agrees on the wire version at its start, however long a round is. */
+  hasten(own: readonly ConfigWish[], driver: { inputsWaiting(): void }): void {
+    if (own.some(({ kind }) => kind === 'wire')) driver.inputsWaiting()
+  }
+
+  ledgerClosed({ config, header }: Ledger): void {
+    if (this.#heardSeq !== null && header.seq > this.#heardSeq + 1) this.#heardSeq = null
+    if (config === null || wireOf(config) === this.#version) return
+    this.#version = this.#readVersion()
+    this.#log.info(`ledger ${header.seq} moves the network to wire version ${this.#version}`)
+    this.#network?.dropOutdated()
+  }
+
+  /** Names the validators that keep the network on an old version. Returns null if there are none. */
+  describeDelay(wishes: readonly ConfigWish[]): string | null {
+    if (this.#version >= WIRE.newest) return null
+    const next = Math.max(WIRE.upgrades, this.#version + 1)
+    const lagging = this.#listValidators(wishes).filter((key) => this.#versionOf(key) < next)
+    if (lagging.length === 0) return null
+    const names = lagging.map((key) => {
+      const version = this.#versionOf(key)
+      return `${abbreviate(key)} (${version === 0 ? 'not connected' : `speaks ${version}`})`
+    })
+    // The voting rules that keep ledgers closing need no new version, but every validator must follow them.
+    const hasOldRules = lagging.some((key) => this.#versionOf(key) > 0)
+    const risk = hasOldRules ? '; one lying validator can halt a network in which older releases vote' : ''
+    return `the network stays at wire version ${this.#version}, ${this.#describeLoss()}, until all validators speak ${next}: update, start or remove ${names.join(', ')}${risk}`
+  }
+
+  /** Says what the network lacks until its next version. */
+  #describeLoss(): string {
+    if (this.#version < WIRE.upgrades) return 'without signed inputs and deploy'
+    if (this.#version < WIRE.unanimity) return 'with slower answers'
+    const slower = 'with slower answers beside a slow validator and among five, six or eight validators'
+    if (this.#chain.agreed.interface !== 'hotpocket') return slower
+    return `${slower}, and with a ledger's state lost whenever its outputs differ between nodes`
+  }
+
+  /** Wished-for validators count too, because one ledger could add them and shut them out. */
+  #listValidators(wishes: readonly ConfigWish[]): PublicKey[] {
+    const coming = wishes.flatMap((wish) => (wish.kind === 'add-validator' ? [wish.key] : []))
+    return [...this.#chain.agreed.unl, ...coming]
+  }
+
+  #versionOf(key: PublicKey): number {
+    return key === this.#self ? WIRE.newest : (this.#network?.peer(key).wireVersion ?? 0)
+  }
+
+  #readVersion(): number {
+    const version = wireOf(this.#chain.agreed)
+    if (version <= WIRE.newest) return version
+    throw new NodeError(
+      `the network is at wire version ${version}, and this release speaks ${WIRE.newest}: update hp-p2p`
+    )
+  }
+}

@@ -1,0 +1,37 @@
+import fs from 'node:fs'
+import { StateError } from '../disk/errors.js'
+import { Pacer } from '../disk/pacer.js'
+import type { Update } from '../tree/name-map.js'
+import { type DirNode, sameNode } from '../tree/tree.js'
+import { asDir, NOTHING_TRACKED, type Tracked, type TrackedDir, trackFile, updateTracked } from './tracked.js'
+
+/**
+ * Returns what a scan would find after the store has made `dir` equal to `node`. No file is read.
+ *
+ * @param nowMs the wall clock before the first write, or undefined if only the store writes to `dir`
+ */
+export async function adoptTree(
+  dir: string,
+  node: DirNode,
+  last: TrackedDir | undefined,
+  nowMs: number | undefined,
+  pacer = new Pacer()
+): Promise<TrackedDir> {
+  if (last !== undefined && sameNode(last.node, node)) return last
+  const updates: Update<Tracked>[] = []
+  for (const [name, old, child] of node.children.changesSince(last?.node.children)) {
+    if (pacer.due()) await pacer.pause()
+    if (sameNode(old, child)) continue
+    const file = `${dir}/${name}`
+    if (child === undefined) updates.push([name, undefined])
+    else if (child.kind === 'dir') {
+      updates.push([name, await adoptTree(file, child, asDir(last?.children.get(name)), nowMs, pacer)])
+    } else {
+      const stat = fs.lstatSync(file, { bigint: true, throwIfNoEntry: false })
+      if (stat === undefined) throw new StateError('changing', `${JSON.stringify(name)} vanished while it was written`)
+      const tracked = trackFile(child, stat, nowMs ?? 0)
+      updates.push([name, nowMs === undefined ? { ...tracked, trust: 'always' } : tracked])
+    }
+  }
+  return updateTracked(last ?? NOTHING_TRACKED, updates, pacer, node)
+}

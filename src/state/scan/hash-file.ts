@@ -1,0 +1,168 @@
+import fs, { type BigIntStats } from 'node:fs'
+import { open } from 'node:fs/promises'
+import { blake3 } from '../../crypto/index.js'
+import { StateError } from '../disk/errors.js'
+import { readAt, readAtSync } from '../disk/file-io.js'
+import { OPEN_READ } from '../disk/files.js'
+import { BLOCK_BYTES } from '../disk/limits.js'
+import type { Pacer } from '../disk/pacer.js'
+import { ZERO_BLOCK, ZERO_BLOCK_HASH } from '../tree/changes.js'
+import { blockCount, type FileNode, HASH_BYTES, makeFile } from '../tree/tree.js'
+import type { ByteRange } from './followed-file.js'
+import { hasSameStat, type TrackedFile, trustAt } from './tracked.js'
+import type { WriteTracker } from './write-tracker.js'
+
+/** The size of one read, which must be a whole number of blocks. */
+const CHUNK_BYTES = 16 * BLOCK_BYTES
+/** A file that changes while it is read gets this many attempts. */
+const ATTEMPTS = 3
+const ZERO_HASH = Buffer.from(ZERO_BLOCK_HASH, 'hex')
+const SMALL_BUFFER = Buffer.allocUnsafeSlow(CHUNK_BYTES)
+
+export interface HashedFile {
+  node: FileNode
+  /** The stat data, which were the same before and after reading. */
+  stat: BigIntStats
+  /** The wall clock before reading. */
+  nowMs: number
+  readBytes: number
+  /** See `TrackedFile`. */
+  racyBytes: number | undefined
+}
+
+/**
+ * Hashes a regular file. Throws StateError 'changing' if the file changes during every attempt.
+ *
+ * @param rel the path for messages
+ * @param last an earlier result, of which only the `racyBytes` are read again if the stat data are the same
+ * @param writes may know where the file differs from `last`
+ */
+export async function hashFile(
+  file: string,
+  rel: string,
+  pacer: Pacer,
+  last?: TrackedFile,
+  writes?: WriteTracker
+): Promise<HashedFile> {
+  for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
+    const nowMs = Date.now()
+    const fd = fs.openSync(file, OPEN_READ)
+    try {
+      const stat = fs.fstatSync(fd, { bigint: true })
+      if (!stat.isFile()) continue
+      const size = Number(stat.size)
+      const followed = writes?.follow(rel, fd, stat, last)
+      const written = followed?.takeWritten(fd, stat, last)
+      let hashed = written && last?.node.kind === 'file' ? await hashWritten(fd, size, last.node, written) : undefined
+      hashed ??= size <= CHUNK_BYTES ? hashSmall(fd, size) : await hashLarge(file, stat, last)
+      if (hashed === undefined) continue
+      const { blocks, readBytes = size, racyBytes } = hashed
+      const after = fs.fstatSync(fd, { bigint: true })
+      if (after.size !== stat.size || after.mtimeNs !== stat.mtimeNs || after.ctimeNs !== stat.ctimeNs) continue
+      pacer.due(size >> 12)
+      const node = makeFile((stat.mode & 0o100n) !== 0n, size, blocks)
+      followed?.hashed(node)
+      return { node, stat, nowMs, readBytes, racyBytes }
+    } finally {
+      fs.closeSync(fd)
+    }
+  }
+  throw new StateError('changing', `${JSON.stringify(rel)} changed while it was read; is something still writing it?`, {
+    path: rel
+  })
+}
+
+interface HashedBlocks {
+  blocks: Uint8Array
+  readBytes?: number
+  racyBytes?: number | undefined
+}
+
+function hashBlocks(bytes: Uint8Array, hashes: Uint8Array, firstIndex: number): void {
+  for (let at = 0, index = firstIndex; at < bytes.length; at += BLOCK_BYTES, index++) {
+    const block = bytes.subarray(at, at + BLOCK_BYTES)
+    // Sparse files are mostly zeros, and comparing is much faster than hashing.
+    hashes.set(Buffer.compare(block, ZERO_BLOCK) === 0 ? ZERO_HASH : blake3(block), index * HASH_BYTES)
+  }
+}
+
+/** Returns undefined if the file has become shorter than `size`. */
+function hashSmall(fd: number, size: number): HashedBlocks | undefined {
+  if (size === 0) return { blocks: new Uint8Array(0) }
+  if (readAtSync(fd, SMALL_BUFFER.subarray(0, size), 0) < size) return undefined
+  if (size <= BLOCK_BYTES) return { blocks: blake3(SMALL_BUFFER.subarray(0, size)) }
+  const hashes = new Uint8Array(blockCount(size) * HASH_BYTES)
+  hashBlocks(SMALL_BUFFER.subarray(0, size), hashes, 0)
+  return { blocks: hashes }
+}
+
+/** Reads only the blocks that may differ from `base`. Returns undefined if the file is better read whole. */
+async function hashWritten(
+  fd: number,
+  size: number,
+  base: FileNode,
+  written: ByteRange[]
+): Promise<HashedBlocks | undefined> {
+  if (written.some(({ start, end }) => start === 0 && end >= size)) return undefined
+  const isStale = new Uint8Array(blockCount(size))
+  const resized = size === base.size ? [] : [{ start: Math.min(size, base.size), end: size }]
+  for (const { start, end } of [...written, ...resized])
+    isStale.fill(1, Math.floor(start / BLOCK_BYTES), blockCount(end))
+  const hashes = new Uint8Array(isStale.length * HASH_BYTES)
+  hashes.set(base.blocks.subarray(0, hashes.length))
+  const buffer = Buffer.allocUnsafeSlow(CHUNK_BYTES)
+  let readBytes = 0
+  for (let first = isStale.indexOf(1); first >= 0; ) {
+    let next = first + 1
+    while (isStale[next] === 1 && (next - first) * BLOCK_BYTES < CHUNK_BYTES) next++
+    const bytes = buffer.subarray(0, Math.min(size, next * BLOCK_BYTES) - first * BLOCK_BYTES)
+    // The first blocks are read on the main thread, like a small file.
+    if ((await readAt(fd, bytes, first * BLOCK_BYTES, CHUNK_BYTES - readBytes)) < bytes.length) return undefined
+    hashBlocks(bytes, hashes, first)
+    readBytes += bytes.length
+    first = isStale.indexOf(1, next)
+  }
+  return { blocks: hashes, readBytes }
+}
+
+/** Reading the next chunk overlaps with hashing the current chunk. */
+async function hashLarge(
+  file: string,
+  stat: BigIntStats,
+  last: TrackedFile | undefined
+): Promise<HashedBlocks | undefined> {
+  const size = Number(stat.size)
+  const hashes = new Uint8Array(blockCount(size) * HASH_BYTES)
+  let readBytes = size
+  let racyBytes: number | undefined
+  if (last?.racyBytes !== undefined && last.node.kind === 'file' && hasSameStat(last, stat)) {
+    hashes.set(last.node.blocks)
+    readBytes = last.racyBytes
+  }
+  const buffers = [Buffer.allocUnsafeSlow(CHUNK_BYTES), Buffer.allocUnsafeSlow(CHUNK_BYTES)] as const
+  const handle = await open(file, OPEN_READ)
+  try {
+    if ((await handle.stat({ bigint: true })).ino !== stat.ino) return undefined
+    const readChunk = async (at: number, buffer: Buffer): Promise<Buffer | undefined> => {
+      const wanted = Math.min(CHUNK_BYTES, size - at)
+      if (trustAt(Date.now(), stat.ctimeNs) !== 'always') racyBytes = at + wanted
+      let length = 0
+      while (length < wanted) {
+        const { bytesRead } = await handle.read(buffer, length, wanted - length, at + length)
+        if (bytesRead === 0) return undefined
+        length += bytesRead
+      }
+      return buffer.subarray(0, wanted)
+    }
+    let next = readChunk(0, buffers[0])
+    for (let at = 0, turn = 1; at < readBytes; at += CHUNK_BYTES, turn ^= 1) {
+      const bytes = await next
+      if (bytes === undefined) return undefined
+      if (at + CHUNK_BYTES < readBytes) next = readChunk(at + CHUNK_BYTES, buffers[turn === 1 ? 1 : 0])
+      hashBlocks(bytes, hashes, at / BLOCK_BYTES)
+    }
+    return { blocks: hashes, readBytes, racyBytes }
+  } finally {
+    await handle.close()
+  }
+}

@@ -1,0 +1,160 @@
+/** What scans remember of a directory tree: its hash tree, and the stat data that prove a file unchanged. */
+import type { BigIntStats } from 'node:fs'
+import { Pacer } from '../disk/pacer.js'
+import { updateDir } from '../tree/directory.js'
+import { NameMap, type Update } from '../tree/name-map.js'
+import { type DirNode, EMPTY_DIR, type FileNode, type LinkNode, sameNode, type TreeNode } from '../tree/tree.js'
+
+/**
+ * Whether unchanged stat data prove unchanged content. With 'never', the file was scanned so soon after a write that
+ * another write could get the same timestamps. With 'before-ctime', the clock was set back, and the proof holds until
+ * the clock reaches the file's ctime again.
+ */
+export const TRUSTS = ['always', 'never', 'before-ctime'] as const
+type Trust = (typeof TRUSTS)[number]
+
+/** A file or a symlink. */
+export interface TrackedFile {
+  readonly node: FileNode | LinkNode
+  readonly ino: bigint
+  readonly mtimeNs: bigint
+  readonly ctimeNs: bigint
+  readonly trust: Trust
+  /** If set, only this many leading bytes were read too soon after a write. The stat data vouch for the rest. */
+  readonly racyBytes?: number | undefined
+}
+
+export interface TrackedDir {
+  readonly node: DirNode
+  readonly children: NameMap<Tracked>
+  /** The entries at any depth below this directory. */
+  readonly entries: number
+  /** The size of all files among those entries. */
+  readonly bytes: number
+  readonly stamp?: DirStamp | undefined
+}
+
+/** Two versions of a directory share this object only if no name was added, removed or replaced in between. */
+export interface DirStamp {
+  readonly ino: bigint
+  readonly ctimeNs: bigint
+}
+
+export type Tracked = TrackedFile | TrackedDir
+
+export const NOTHING_TRACKED: TrackedDir = { node: EMPTY_DIR, children: NameMap.EMPTY, entries: 0, bytes: 0 }
+
+/** Timestamps come from a clock that ticks every 1 to 10 ms. */
+const RACY_NS = 50_000_000n
+/** Some file systems round timestamps to one or two seconds. */
+const RACY_COARSE_NS = 2_500_000_000n
+const SECOND_NS = 1_000_000_000n
+
+export function isTrackedDir(tracked: Tracked): tracked is TrackedDir {
+  return tracked.node.kind === 'dir'
+}
+
+export function asDir(tracked: Tracked | undefined): TrackedDir | undefined {
+  return tracked !== undefined && isTrackedDir(tracked) ? tracked : undefined
+}
+
+export function asFile(tracked: Tracked | undefined): TrackedFile | undefined {
+  return tracked === undefined || isTrackedDir(tracked) ? undefined : tracked
+}
+
+/** Counts an entry and everything below it. */
+export function countEntries(tracked: Tracked | undefined): number {
+  return tracked === undefined ? 0 : 1 + (asDir(tracked)?.entries ?? 0)
+}
+
+export function countBytes(tracked: Tracked | undefined): number {
+  return tracked?.node.kind === 'file' ? tracked.node.size : (asDir(tracked)?.bytes ?? 0)
+}
+
+/** Returns how far the timestamps of a file scanned at `nowMs` can be trusted. */
+export function trustAt(nowMs: number, ctimeNs: bigint): Trust {
+  const margin = ctimeNs % SECOND_NS === 0n ? RACY_COARSE_NS : RACY_NS
+  const ageNs = BigInt(nowMs) * 1_000_000n - ctimeNs
+  if (ageNs >= margin) return 'always'
+  return ageNs < -margin ? 'before-ctime' : 'never'
+}
+
+/** @param nowMs the wall clock before the content was read or written */
+export function trackFile(node: FileNode | LinkNode, stat: BigIntStats, nowMs: number): TrackedFile {
+  return { node, ino: stat.ino, mtimeNs: stat.mtimeNs, ctimeNs: stat.ctimeNs, trust: trustAt(nowMs, stat.ctimeNs) }
+}
+
+export function hasSameStat(last: TrackedFile, stat: BigIntStats): boolean {
+  return (
+    stat.ctimeNs === last.ctimeNs &&
+    stat.mtimeNs === last.mtimeNs &&
+    stat.ino === last.ino &&
+    (last.node.kind === 'link' || Number(stat.size) === last.node.size)
+  )
+}
+
+/** True if unchanged stat data prove, at this time, that the content is unchanged. */
+export function isTrusted({ trust, ctimeNs }: TrackedFile): boolean {
+  return trust === 'always' || (trust === 'before-ctime' && trustAt(Date.now(), ctimeNs) === trust)
+}
+
+/** @param node the directory's node after the updates, if the caller has it already */
+export async function updateTracked(
+  last: TrackedDir,
+  updates: readonly Update<Tracked>[],
+  pacer: Pacer,
+  node?: DirNode
+): Promise<TrackedDir> {
+  let { entries, bytes } = last
+  const nodes: Update<TreeNode>[] = []
+  for (const [name, now] of updates) {
+    const old = last.children.get(name)
+    entries += countEntries(now) - countEntries(old)
+    bytes += countBytes(now) - countBytes(old)
+    if (node === undefined && !sameNode(old?.node, now?.node)) nodes.push([name, now?.node])
+    if (pacer.due()) await pacer.pause()
+  }
+  const children = await last.children.with(updates, pacer)
+  return { node: node ?? (await updateDir(last.node, nodes, pacer)), children, entries, bytes }
+}
+
+/** Visits the files and directories that were written since `before`, even if their content is the same again. */
+export async function visitWritten(
+  before: TrackedDir | undefined,
+  now: TrackedDir,
+  dir: string,
+  visit: (path: string, tracked: Tracked) => void,
+  pacer = new Pacer()
+): Promise<void> {
+  if (before === now) return
+  if (now.stamp === undefined || now.stamp !== before?.stamp) visit(dir, now)
+  for (const [name, old, child] of now.children.changesSince(before?.children)) {
+    if (pacer.due()) await pacer.pause()
+    if (child === undefined || child.node.kind === 'link') continue
+    if (isTrackedDir(child)) await visitWritten(asDir(old), child, `${dir}/${name}`, visit, pacer)
+    else visit(`${dir}/${name}`, child)
+  }
+}
+
+/** Returns the paths that must be synced to make `now` durable, given that `before` is durable. */
+export async function changedPaths(before: TrackedDir | undefined, now: TrackedDir, dir: string): Promise<Set<string>> {
+  const paths = new Set<string>()
+  await visitWritten(before, now, dir, (path) => paths.add(path))
+  return paths
+}
+
+/** Makes the next scan read the file at `parts` again. */
+export async function distrust(dir: TrackedDir, [name = '', ...rest]: string[]): Promise<TrackedDir> {
+  const child = dir.children.get(name)
+  if (child === undefined) return dir
+  const next: Tracked = isTrackedDir(child)
+    ? await distrust(child, rest)
+    : { ...child, trust: 'never', racyBytes: undefined }
+  return updateTracked(dir, [[name, next]], new Pacer())
+}
+
+export function findTracked(top: TrackedDir, relative: string): TrackedFile | undefined {
+  let tracked: Tracked | undefined = top
+  for (const part of relative.split('/')) tracked = asDir(tracked)?.children.get(part)
+  return asFile(tracked)
+}

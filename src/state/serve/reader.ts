@@ -1,0 +1,252 @@
+import fs from 'node:fs'
+import path from 'node:path'
+import type { Hash } from '../../model/index.js'
+import { isNotAFile } from '../disk/errors.js'
+import { readAt } from '../disk/file-io.js'
+import { OPEN_READ } from '../disk/files.js'
+import { BLOCK_BYTES } from '../disk/limits.js'
+import { Pacer } from '../disk/pacer.js'
+import type { Snapshot } from '../snapshot/snapshot.js'
+import { BlockSource } from '../snapshot/source.js'
+import type { Change } from '../tree/changes.js'
+import { type ChunkWant, chunkOfNode, isChunk, ROOT_LEVEL } from '../tree/chunks.js'
+import {
+  blockCount,
+  blockHash,
+  blockLength,
+  type DirNode,
+  encodeRootChunk,
+  type FileNode,
+  findNode,
+  hasBlock,
+  type TreeNode
+} from '../tree/tree.js'
+import { HeldBlocks } from './held-blocks.js'
+import { type Copier, HeldRoots } from './held-roots.js'
+
+/** The most blocks in a single read. */
+const RUN_BLOCKS_MAX = 64
+/** Weight of a chunk for the pacer: it looks at the clock after each. */
+const WANT_STEPS = 32
+/** Reads up to this size are faster without the thread pool. */
+const SMALL_BYTES = 16 * 1024
+
+/** Held roots are evicted when their old blocks exceed this size. */
+const HELD_BYTES_MAX = 256 * 1024 * 1024
+/** This node itself, as for a backup. */
+const SELF: Copier = { name: '', isMember: true }
+
+/**
+ * Serves the last agreed state to peers. A root stays readable while a peer keeps requesting it, because commits first
+ * set aside the blocks that they overwrite.
+ */
+export class SnapshotReader {
+  readonly #snapshot: Snapshot
+  readonly #held: HeldRoots
+  readonly #heldBlocks: HeldBlocks
+  readonly #reading = new Set<Promise<unknown>>()
+
+  constructor(snapshot: Snapshot, metaDir: string) {
+    this.#snapshot = snapshot
+    this.#heldBlocks = new HeldBlocks(path.join(metaDir, 'held'), HELD_BYTES_MAX)
+    this.#held = new HeldRoots((root) => this.#heldBlocks.drop(root))
+    snapshot.onBeforeChange = (changes) => this.#preserve(changes)
+  }
+
+  /** Root of the last agreed state. */
+  get root(): Hash {
+    return this.#snapshot.root
+  }
+
+  /** Tree of the last agreed state. */
+  get tree(): DirNode {
+    return this.#snapshot.tree
+  }
+
+  /** The last agreed state as an ordinary directory; the next commit changes it. */
+  get dir(): string {
+    return this.#snapshot.dir
+  }
+
+  /** The chunk, checked against its hash, or undefined when this node does not have (or no longer has) it. */
+  async readChunk(root: Hash, want: ChunkWant): Promise<Uint8Array | undefined> {
+    return (await this.readChunks(root, [want]))[0]
+  }
+
+  /** Several chunks of one root, in their order; as `readChunk`. Blocks that follow each other are read at once. */
+  readChunks(root: Hash, wants: readonly ChunkWant[], copier = SELF): Promise<(Uint8Array | undefined)[]> {
+    const work = this.#readChunks(root, wants, copier).finally(() => this.#reading.delete(work))
+    this.#reading.add(work)
+    return work
+  }
+
+  /** Returns the chunk of the current root, and holds that root for the copier. */
+  async readRootChunk(copier = SELF): Promise<Uint8Array | undefined> {
+    await this.#snapshot.written
+    const { root } = this.#snapshot
+    const tree = await this.#findTree(root, copier)
+    return tree === undefined ? undefined : encodeRootChunk(tree)
+  }
+
+  /** Block `index` of the file at `path` of the last agreed state. */
+  async readBlock(file: string, index: number): Promise<Uint8Array | undefined> {
+    const node = findNode(this.#snapshot.tree, file)
+    if (node?.kind !== 'file' || !(index >= 0 && index < blockCount(node.size))) return undefined
+    return this.readChunk(this.root, {
+      path: file,
+      level: 0,
+      index,
+      hash: blockHash(node, index),
+      bytes: blockLength(node.size, index)
+    })
+  }
+
+  /** Reports a file of the last agreed state whose content is wrong. */
+  suspect(file: string): void {
+    this.#snapshot.suspect(file)
+  }
+
+  async close(): Promise<void> {
+    await Promise.allSettled(this.#reading)
+    this.#release()
+  }
+
+  async #readChunks(root: Hash, wants: readonly ChunkWant[], copier: Copier): Promise<(Uint8Array | undefined)[]> {
+    const tree = await this.#findTree(root, copier)
+    const chunks: (Uint8Array | undefined)[] = []
+    const pacer = new Pacer()
+    while (chunks.length < wants.length) {
+      const want = wants[chunks.length]!
+      const node = tree === undefined || !isReadable(want) ? undefined : findNode(tree, want.path)
+      if (tree === undefined || node === undefined) chunks.push(undefined)
+      else if (want.level === ROOT_LEVEL) chunks.push(want.hash === root ? encodeRootChunk(tree) : undefined)
+      else if (node.kind === 'file' && want.level === 0) {
+        const run = takeRun(wants, chunks.length, node)
+        for (const chunk of await this.#readRun(want.path, node, run)) chunks.push(chunk)
+      } else {
+        const bytes = await chunkOfNode(node, want)
+        chunks.push(bytes !== undefined && isChunk(want, bytes) ? bytes : undefined)
+      }
+      if (pacer.due(WANT_STEPS)) await pacer.pause()
+    }
+    return chunks
+  }
+
+  async #findTree(root: Hash, copier: Copier): Promise<DirNode | undefined> {
+    const held = this.#held.find(root, copier)
+    if (held !== undefined) return held
+    // The root that is being written is asked for just then, as it is the newest.
+    await this.#snapshot.written
+    const { isReadable, tree } = this.#snapshot
+    if (root !== this.#snapshot.root || !isReadable) return undefined
+    return this.#held.find(root, copier) ?? (this.#held.hold(root, tree, copier) ? tree : undefined)
+  }
+
+  /** Blocks of one file that follow each other. */
+  async #readRun(file: string, node: FileNode, run: readonly ChunkWant[]): Promise<(Uint8Array | undefined)[]> {
+    const start = run[0]!.index * BLOCK_BYTES
+    const length = Math.min(run.length * BLOCK_BYTES, node.size - start)
+    const bytes = length > 0 ? await readPart(`${this.#snapshot.dir}/${file}`, start, length) : undefined
+    return run.map((want, i) => {
+      const block = bytes?.subarray(i * BLOCK_BYTES, Math.min((i + 1) * BLOCK_BYTES, length))
+      if (block !== undefined && isChunk(want, block)) return block
+      const kept = this.#readHeld(want)
+      // A block of an earlier root may be gone, but a missing block of the current root means damage.
+      if (kept === undefined && want.index < blockCount(node.size) && blockHash(node, want.index) === want.hash) {
+        if (findNode(this.#snapshot.tree, file) === node) this.#snapshot.suspect(file)
+      }
+      return kept
+    })
+  }
+
+  #readHeld(want: ChunkWant): Uint8Array | undefined {
+    const bytes = this.#heldBlocks.read(want.hash)
+    return bytes !== undefined && isChunk(want, bytes) ? bytes : undefined
+  }
+
+  /** Before the snapshot changes: puts aside the blocks that held roots still need. */
+  async #preserve(changes: readonly Change[]): Promise<void> {
+    this.#held.dropOld()
+    const source = new BlockSource(this.#snapshot.dir)
+    try {
+      for (const change of changes) {
+        if (this.#held.size === 0) return
+        const old = findNode(this.#snapshot.tree, change.path)
+        if (old !== undefined) await this.#preserveNode(source, change.path, old, change)
+      }
+    } catch {
+      // The disk is full or damaged. Copiers must start again with the next root.
+      this.#release()
+    } finally {
+      source.close()
+    }
+  }
+
+  async #preserveNode(source: BlockSource, file: string, old: TreeNode, change: Change | undefined): Promise<void> {
+    if (old.kind === 'dir') {
+      for (const [name, child] of old.children) await this.#preserveNode(source, `${file}/${name}`, child, undefined)
+    }
+    if (old.kind !== 'file') return
+    const next = change?.kind === 'file' ? change.node : undefined
+    const pacer = new Pacer()
+    for (let index = 0; index < blockCount(old.size); index++) {
+      if (pacer.due()) await pacer.pause()
+      const hash = blockHash(old, index)
+      if (next !== undefined && hasBlock(next, index, hash)) continue
+      const needing = this.#rootsWith(file, index, hash)
+      if (needing.length === 0 || this.#heldBlocks.claim(hash, needing)) continue
+      const bytes = await source.read(file, old, index)
+      if (bytes === undefined) continue
+      for (;;) {
+        const roots = this.#rootsWith(file, index, hash)
+        if (roots.length === 0 || this.#heldBlocks.add(hash, bytes, roots)) break
+        this.#held.dropLast()
+      }
+    }
+  }
+
+  /** The held roots that have this block in this place. */
+  #rootsWith(file: string, index: number, hash: Hash): Hash[] {
+    return this.#held.filter((tree) => {
+      const node = findNode(tree, file)
+      return node?.kind === 'file' && hasBlock(node, index, hash)
+    })
+  }
+
+  #release(): void {
+    this.#held.dropAll()
+    this.#heldBlocks.clear()
+  }
+}
+
+/** Validates the numbers in a peer's request. */
+function isReadable(want: ChunkWant): boolean {
+  return [want.level, want.index, want.bytes].every((value) => Number.isSafeInteger(value) && value >= 0)
+}
+
+/** The wants from `first` on that ask for blocks of one file in their order. */
+function takeRun(wants: readonly ChunkWant[], first: number, node: FileNode): ChunkWant[] {
+  const { path: file, index } = wants[first]!
+  const run = [wants[first]!]
+  for (let next = wants[first + 1]; next !== undefined; next = wants[first + run.length]) {
+    if (next.path !== file || next.level !== 0 || next.index !== index + run.length) break
+    if (run.length >= RUN_BLOCKS_MAX || next.index >= blockCount(node.size)) break
+    run.push(next)
+  }
+  return run
+}
+
+/** Returns fewer bytes at the end of the file, and undefined if the file is missing. */
+async function readPart(file: string, start: number, length: number): Promise<Uint8Array | undefined> {
+  let fd = -1
+  try {
+    fd = fs.openSync(file, OPEN_READ)
+    const bytes = Buffer.allocUnsafeSlow(length)
+    return bytes.subarray(0, await readAt(fd, bytes, start, SMALL_BYTES))
+  } catch (error) {
+    if (isNotAFile(error)) return undefined
+    throw error
+  } finally {
+    if (fd >= 0) fs.closeSync(fd)
+  }
+}

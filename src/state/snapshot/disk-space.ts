@@ -1,0 +1,124 @@
+import fs from 'node:fs'
+import path from 'node:path'
+import { errorCodeOf } from '../../base/thrown.js'
+import { changedBytes, largeChanges, planChanges } from '../tree/changes.js'
+import { type DirNode, findNode, sameNode, type TreeNode } from '../tree/tree.js'
+
+const MIB = 1024 * 1024
+/** A commit leaves this much space free for the node, or `RESERVE_PART` of a small disk. */
+const RESERVE_BYTES = 64 * MIB
+const RESERVE_PART = 1 / 20
+/** The unit of `blocks` in stat data. */
+const SECTOR_BYTES = 512
+/** Small changes lie in the journal and in the snapshot. */
+const SMALL_COPIES = 2
+/** The journal takes at most this fraction of the space that is free beyond the reserve. */
+const JOURNAL_SHARE = 1 / 4
+/** Emptying a smaller journal frees too little for the syncs that it takes. */
+const JOURNAL_BYTES_MIN = 256 * 1024
+
+/** True if a journal of this size should be emptied, because the ledgers and the state may need its room. */
+export function crowdsDisk(journalBytes: number, dir: string): boolean {
+  if (journalBytes <= JOURNAL_BYTES_MIN) return false
+  const { free, reserve } = measureRoom(dir)
+  return journalBytes > (free - reserve) * JOURNAL_SHARE
+}
+
+function measureRoom(dir: string): { free: number; reserve: number } {
+  const { bavail, blocks, bsize } = fs.statfsSync(dir)
+  return { free: bavail * bsize, reserve: Math.min(RESERVE_BYTES, blocks * bsize * RESERVE_PART) }
+}
+
+/**
+ * Returns why a commit would leave too little disk space, or null. A small commit that does not grow the state may use
+ * the reserve. The contract then keeps running when ledgers have filled the disk.
+ *
+ * @param from the snapshot's tree
+ * @param to the tree in `stateDir`
+ * @param readBytes the bytes that the scan read, an upper bound of what changed
+ */
+export async function findLackOfRoom(
+  from: DirNode,
+  to: DirNode,
+  stateDir: string,
+  readBytes: number
+): Promise<string | null> {
+  if (sameNode(from, to)) return null
+  const { free, reserve } = measureRoom(stateDir)
+  if (free - SMALL_COPIES * readBytes >= reserve) return null
+  const changes = await planChanges(from, to)
+  const large = new Set<unknown>(largeChanges(changes))
+  let needed = 0
+  let growth = 0
+  for (const change of changes) {
+    const old = findNode(from, change.path)
+    if (old !== undefined) growth -= sizeOf(old)
+    if (change.kind !== 'file') continue
+    growth += change.node.size
+    // A large file is copied whole, except for its holes.
+    if (large.has(change)) needed += fs.lstatSync(path.join(stateDir, change.path)).blocks * SECTOR_BYTES
+    else needed += SMALL_COPIES * changedBytes(change.node, change.base)
+  }
+  const isSmall = growth <= 0 && needed < reserve / 2
+  if (free - needed >= (isSmall ? 0 : reserve)) return null
+  return `lack of disk space: the state is kept twice, which takes ${needed} bytes more, and ${free} are free`
+}
+
+function sizeOf(node: TreeNode): number {
+  if (node.kind !== 'dir') return node.kind === 'file' ? node.size : 0
+  let bytes = 0
+  for (const child of node.children.values()) bytes += sizeOf(child)
+  return bytes
+}
+
+/** A smaller fraction of free inodes counts as none, because cleaning up after the failure frees a few. */
+const NO_INODES = 0.05
+/** With this much free space, the cause is not a full disk. */
+const PLENTY_BYTES = 1024 ** 3
+const CAUSES_MAX = 8
+
+/**
+ * Tells the operator what has run out and what helps. The system reports a full disk, a lack of inodes and other limits
+ * alike, so the file system is examined.
+ *
+ * @param place a path on that file system, which need not exist
+ */
+export function explainNoRoom(error: unknown, place = pathOf(error)): string {
+  const where = place === undefined ? 'there' : `on the file system of ${place}`
+  if (isQuota(error)) return `the disk quota is used up: raise it, or make room ${where}`
+  const found = measure(place)
+  // Some file systems allocate inodes on demand, and report a total of zero.
+  if (found !== null && found.files > 0) {
+    const isFewer = found.ffree / found.files < found.bavail / found.blocks
+    if (isFewer && found.ffree < found.files * NO_INODES) {
+      return `no inodes are left, so that there can be no more files: remove some ${where}, or move to one with more inodes`
+    }
+  }
+  if (found !== null && !(found.bavail * found.bsize > PLENTY_BYTES)) return `the disk is full: make room ${where}`
+  return `the system finds no room: make some ${where}, and look at \`df\`, \`df -i\` and what else may limit it`
+}
+
+function isQuota(error: unknown): boolean {
+  return causesOf(error).some((cause) => errorCodeOf(cause) === 'EDQUOT' || /disk quota exceeded/i.test(cause.message))
+}
+
+function pathOf(error: unknown): string | undefined {
+  return causesOf(error).find((cause): cause is NodeJS.ErrnoException => 'path' in cause && 'syscall' in cause)?.path
+}
+
+function causesOf(error: unknown): Error[] {
+  const causes: Error[] = []
+  for (let next = error; next instanceof Error && causes.length < CAUSES_MAX; next = next.cause) causes.push(next)
+  return causes
+}
+
+function measure(place: string | undefined): fs.StatsFs | null {
+  for (const at of place === undefined ? [] : [place, path.dirname(place)]) {
+    try {
+      return fs.statfsSync(at)
+    } catch {
+      // The path may never have been created, so its parent is tried next.
+    }
+  }
+  return null
+}

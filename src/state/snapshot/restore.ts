@@ -1,0 +1,57 @@
+import { StateError } from '../disk/errors.js'
+import { type BlockReader, type Change, operationsOf, stagedFile } from '../tree/changes.js'
+import type { Snapshot } from './snapshot.js'
+import { BlockSource } from './source.js'
+import { TreeWriter } from './writer.js'
+
+/** Files that are restored at the same time. */
+const RESTORE_PARALLEL = 3
+
+/**
+ * Applies `changes` to the state directory. Content comes from the snapshot, and every block is verified.
+ *
+ * @param prepared verified files that are moved into place instead, by the path that each is for
+ */
+export async function restoreChanges(
+  snapshot: Snapshot,
+  stateDir: string,
+  changes: readonly Change[],
+  prepared: { dir: string; files: ReadonlyMap<string, string> }
+): Promise<void> {
+  const writer = new TreeWriter({ dir: stateDir, scratchDir: snapshot.scratchDir, fetchedDir: prepared.dir })
+  const toWrite: Change[] = []
+  for (const change of changes) {
+    const file = change.kind === 'file' && change.base === undefined ? prepared.files.get(change.path) : undefined
+    if (change.kind !== 'file') await writer.apply(change)
+    else if (file === undefined) toWrite.push(change)
+    else await writer.apply(stagedFile(change, file))
+  }
+  // Files are restored in parallel, because each mostly waits for the disk.
+  const files = toWrite.values()
+  const results = await Promise.allSettled(
+    Array.from({ length: RESTORE_PARALLEL }, () => restoreFiles(snapshot, stateDir, files))
+  )
+  const failed = results.find((result) => result.status === 'rejected')
+  if (failed !== undefined) throw failed.reason
+}
+
+async function restoreFiles(snapshot: Snapshot, stateDir: string, changes: Iterator<Change>): Promise<void> {
+  const { dir, scratchDir } = snapshot
+  const source = new BlockSource(dir)
+  const writer = new TreeWriter({ dir: stateDir, scratchDir })
+  const readBlock: BlockReader = async (file, node, index) => {
+    const block = await source.read(file, node, index)
+    if (block !== undefined) return block
+    snapshot.suspect(file)
+    const message = `the last agreed state is damaged at ${JSON.stringify(file)}`
+    throw new StateError('snapshot-damaged', message, { path: file })
+  }
+  try {
+    for (let next = changes.next(); next.done !== true; next = changes.next()) {
+      for await (const operation of operationsOf(next.value, readBlock, undefined)) await writer.apply(operation)
+    }
+  } finally {
+    writer.close()
+    source.close()
+  }
+}

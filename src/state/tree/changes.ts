@@ -1,0 +1,162 @@
+import { blake3Hex } from '../../crypto/index.js'
+import { BLOCK_BYTES } from '../disk/limits.js'
+import { Pacer } from '../disk/pacer.js'
+import {
+  blockCount,
+  blockHash,
+  blockLength,
+  type DirNode,
+  EMPTY_DIR,
+  type FileNode,
+  HASH_BYTES,
+  sameNode
+} from './tree.js'
+
+/** One step from one tree to another. Steps are idempotent, so a journal can replay them. */
+export type Change =
+  | { kind: 'remove'; path: string }
+  | { kind: 'dir'; path: string }
+  | { kind: 'link'; path: string; target: string }
+  | {
+      kind: 'file'
+      path: string
+      node: FileNode
+      /** The file that is there now; undefined when there is none. */
+      base: FileNode | undefined
+    }
+
+/** A change cut into pieces of bounded size; `block` belongs to the last `file`. */
+export type Operation =
+  | { kind: 'remove'; path: string }
+  | { kind: 'dir'; path: string }
+  | { kind: 'link'; path: string; target: string }
+  | {
+      kind: 'file'
+      path: string
+      executable: boolean
+      size: number
+      /** fresh: a new file of zeros; patch: what is there, cut or extended with zeros; staged: the prepared file. */
+      base: 'fresh' | 'patch' | 'staged'
+      /** Name of the prepared file. */
+      staged?: string
+    }
+  | { kind: 'block'; index: number; data: Uint8Array }
+
+/** Steps that make a tree `from` equal to `to`, parents before children. */
+export async function planChanges(from: DirNode, to: DirNode): Promise<Change[]> {
+  const changes: Change[] = []
+  await planDir(from, to, '', changes, new Pacer())
+  return changes
+}
+
+async function planDir(from: DirNode, to: DirNode, path: string, changes: Change[], pacer: Pacer): Promise<void> {
+  if (sameNode(from, to)) return
+  const prefix = path === '' ? '' : `${path}/`
+  // Removals come first, because they free disk space for the rest.
+  for (const [name, , node] of to.children.changesSince(from.children)) {
+    if (pacer.due()) await pacer.pause()
+    if (node === undefined) changes.push({ kind: 'remove', path: prefix + name })
+  }
+  for (const [name, old, node] of to.children.changesSince(from.children)) {
+    if (pacer.due()) await pacer.pause()
+    if (node === undefined || sameNode(old, node)) continue
+    const at = prefix + name
+    if (node.kind === 'link') changes.push({ kind: 'link', path: at, target: node.target })
+    else if (node.kind === 'file') {
+      changes.push({ kind: 'file', path: at, node, base: old?.kind === 'file' ? old : undefined })
+    } else {
+      if (old?.kind !== 'dir') changes.push({ kind: 'dir', path: at })
+      await planDir(old?.kind === 'dir' ? old : EMPTY_DIR, node, at, changes, pacer)
+    }
+  }
+}
+
+export const ZERO_BLOCK: Uint8Array = new Uint8Array(BLOCK_BYTES)
+export const ZERO_BLOCK_HASH = blake3Hex(ZERO_BLOCK)
+
+/** Indices of the blocks that have to be written to make `node` out of `base` (or out of a file of zeros). */
+export function* changedBlocks(node: FileNode, base: FileNode | undefined): Generator<number> {
+  const baseBlocks = base === undefined ? 0 : blockCount(base.size)
+  const count = blockCount(node.size)
+  for (let index = 0; index < count; index++) {
+    if (
+      index % RUN_BLOCKS === 0 &&
+      index + RUN_BLOCKS <= Math.min(count, baseBlocks) &&
+      isSameRun(node, base!, index)
+    ) {
+      index += RUN_BLOCKS - 1
+      continue
+    }
+    const isPresent = index < baseBlocks ? isSameBlock(node, base!, index) : blockHash(node, index) === ZERO_BLOCK_HASH
+    if (!isPresent) yield index
+  }
+}
+
+/** The hashes of this many blocks are compared in one call, because most of a large file is unchanged. */
+const RUN_BLOCKS = 128
+
+function isSameRun(a: FileNode, b: FileNode, first: number): boolean {
+  const hashesOf = ({ blocks }: FileNode) => blocks.subarray(first * HASH_BYTES, (first + RUN_BLOCKS) * HASH_BYTES)
+  return Buffer.compare(hashesOf(a), hashesOf(b)) === 0
+}
+
+function isSameBlock(a: FileNode, b: FileNode, index: number): boolean {
+  if (a.blocks.length === 0 || b.blocks.length === 0) return blockHash(a, index) === blockHash(b, index)
+  // Comparing in place spares two strings for each block of a large file.
+  for (let at = index * HASH_BYTES; at < (index + 1) * HASH_BYTES; at++) if (a.blocks[at] !== b.blocks[at]) return false
+  return true
+}
+
+/** Bytes of the blocks that `changedBlocks` names. */
+export function changedBytes(node: FileNode, base: FileNode | undefined): number {
+  let bytes = 0
+  for (const index of changedBlocks(node, base)) bytes += blockLength(node.size, index)
+  return bytes
+}
+
+/** Content that goes through the journal in one commit. */
+const INLINE_BYTES_MAX = 8 * 1024 * 1024
+
+export type FileChange = Extract<Change, { kind: 'file' }>
+
+/** Returns the changes that are too large for the journal. Their files are prepared whole and moved into place. */
+export function largeChanges(changes: readonly Change[]): FileChange[] {
+  let inlineBytes = 0
+  return changes.filter((change): change is FileChange => {
+    if (change.kind !== 'file') return false
+    const bytes = changedBytes(change.node, change.base)
+    if (inlineBytes + bytes > INLINE_BYTES_MAX) return true
+    inlineBytes += bytes
+    return false
+  })
+}
+
+/** Reads a block of a changed file. The returned bytes need to stay valid only until the next call. */
+export type BlockReader = (path: string, node: FileNode, index: number) => Promise<Uint8Array> | Uint8Array
+
+/** Moves the prepared file `staged` into the place of a file. */
+export function stagedFile({ path, node }: FileChange, staged: string): Operation {
+  return { kind: 'file', path, executable: node.executable, size: node.size, base: 'staged', staged }
+}
+
+/** The operations of one change. `staged`: the name of the prepared file, when there is one. */
+export async function* operationsOf(
+  change: Change,
+  readBlock: BlockReader,
+  staged: string | undefined
+): AsyncGenerator<Operation> {
+  if (change.kind !== 'file') {
+    yield change
+    return
+  }
+  if (staged !== undefined) {
+    yield stagedFile(change, staged)
+    return
+  }
+  const { path, node, base } = change
+  const head = { kind: 'file' as const, path, executable: node.executable, size: node.size }
+  yield { ...head, base: base === undefined ? 'fresh' : 'patch' }
+  for (const index of changedBlocks(node, base)) {
+    yield { kind: 'block', index, data: await readBlock(path, node, index) }
+  }
+}

@@ -1,0 +1,84 @@
+import { blake3Hex } from '../../crypto/index.js'
+import type { Hash } from '../../model/index.js'
+import { LIST_FANOUT } from '../disk/limits.js'
+import { listingBlock } from './directory.js'
+import {
+  blockCount,
+  blockLength,
+  type DirNode,
+  decodeRootChunk,
+  type FileNode,
+  hashLevel,
+  hashList,
+  listDepth,
+  ROOT_CHUNK_BYTES,
+  type TreeNode
+} from './tree.js'
+
+/** Level of the chunk that a root is the hash of: size and content hash of the top listing. */
+export const ROOT_LEVEL = 255
+
+/**
+ * A request for at most 64 KiB of a state, whose length and hash are known beforehand. The path spares the serving node
+ * an index by hash.
+ */
+export interface ChunkWant {
+  /** The path of the file or directory. The top directory is ''. */
+  path: string
+  /** 0: a block of content; 1 and up: a list of the hashes one level below; ROOT_LEVEL: the root's own chunk. */
+  level: number
+  /** Which block or list of its level. */
+  index: number
+  hash: Hash
+  /** Exact length. */
+  bytes: number
+}
+
+export function rootWant(root: Hash): ChunkWant {
+  return { path: '', level: ROOT_LEVEL, index: 0, hash: root, bytes: ROOT_CHUNK_BYTES }
+}
+
+/** True when `bytes` are exactly what was asked for. */
+export function isChunk(want: ChunkWant, bytes: Uint8Array): boolean {
+  if (bytes.length !== want.bytes) return false
+  if (want.level === ROOT_LEVEL) return decodeRootChunk(want.hash, bytes) !== undefined
+  if (want.level === 0) return blake3Hex(bytes) === want.hash
+  return hashList(bytes).toString('hex') === want.hash
+}
+
+/** Chunks of a level of content of `size` bytes. */
+function chunkCount(size: number, level: number): number {
+  let count = blockCount(size)
+  for (let i = 0; i < level; i++) count = Math.ceil(count / LIST_FANOUT)
+  return count
+}
+
+/** Bytes of one chunk of content of `size` bytes. */
+export function chunkBytes(size: number, level: number, index: number): number {
+  if (level === 0) return blockLength(size, index)
+  return Math.min(LIST_FANOUT, chunkCount(size, level - 1) - index * LIST_FANOUT) * 32
+}
+
+/**
+ * Returns the wanted listing block or hash list. Returns undefined for a file's block and for a chunk that does not
+ * exist.
+ */
+export async function chunkOfNode(node: TreeNode, want: ChunkWant): Promise<Uint8Array | undefined> {
+  if (node.kind === 'link' || want.level > listDepth(node.size)) return undefined
+  if (want.index >= chunkCount(node.size, want.level)) return undefined
+  if (want.level > 0) {
+    return hashesOf(node, want.level - 1).subarray(want.index * LIST_FANOUT * 32, (want.index + 1) * LIST_FANOUT * 32)
+  }
+  return node.kind === 'dir' ? listingBlock(node, want.index) : undefined
+}
+
+/** Levels are cached, so that repeated requests from peers cost no more than their own chunks. */
+const levels = new WeakMap<TreeNode, Uint8Array[]>()
+
+/** The hashes of a level of content with more than one block. */
+function hashesOf(node: FileNode | DirNode, level: number): Uint8Array {
+  const known = levels.get(node) ?? [node.blocks]
+  levels.set(node, known)
+  while (known.length <= level) known.push(hashLevel(known[known.length - 1]!))
+  return known[level]!
+}

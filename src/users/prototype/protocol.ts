@@ -1,0 +1,134 @@
+import { TurnBudget } from '../../base/rates/turn-budget.js'
+import { CloseCode } from '../close-codes.js'
+import { READS_PER_USER, type Reads } from '../reads.js'
+import type { ProtocolLink, ProtocolSession, UserNotice, UserProtocol } from '../user-protocol.js'
+import { PrototypeReads } from './reads.js'
+
+/** The version in every JSON message of the node. */
+const HOTPOCKET_VERSION = 0.1
+const HEX_KEY = /^[0-9a-f]{64}$/i
+const HEX_SIGNATURE = /^[0-9a-f]{128}$/i
+const HEX_TAG = /^[0-9a-f]{32}$/i
+/** A connection is told to use only a part of its user's reads, since the user may have more connections. */
+const READS_PER_CONNECTION = READS_PER_USER / 4
+/** The prototype's clients do not know these notices, and would take them for outputs. */
+const NOTICES_ON_REQUEST = new Set(['inputs_settled', 'input_rate', 'standstill', 'requests_settled'])
+/** The first byte of a request; see protocols/messages.md. */
+const FRAME_START = 0x1e
+/** A turn of the event loop for each input costs more than the input. All connections share this time for bursts. */
+const BURST_MS = 2
+/** The next connection gets its turn after this many inputs. */
+const BURST_INPUTS = 16
+
+/** The first message of a connection, byte for byte. Only a recovered network adds a field to the prototype's. */
+export function encodeChallenge(challenge: string, recoveries?: readonly string[]): Buffer {
+  return Buffer.from(JSON.stringify({ hotpocket: HOTPOCKET_VERSION, type: 'public_challenge', challenge, recoveries }))
+}
+
+export function encodeNotice(notice: UserNotice): Buffer {
+  return Buffer.from(JSON.stringify({ hotpocket: HOTPOCKET_VERSION, type: 'notice', ...notice }))
+}
+
+interface Helo {
+  challenge: string
+  /** 64 lower-case hex digits. */
+  pubkey: string
+  /** 64 bytes. */
+  signature: Uint8Array
+  /** The notices of NOTICES_ON_REQUEST that the user asks for. */
+  notices: string[]
+  /** The 16 bytes with which this connection's reads begin. */
+  readTag?: Buffer
+}
+
+/** The user's answer to the challenge, or what is wrong with it in a few words. */
+export function parseHelo(data: Uint8Array): Helo | string {
+  let message: unknown
+  try {
+    message = JSON.parse(Buffer.from(data.buffer, data.byteOffset, data.byteLength).toString())
+  } catch {
+    return 'helo is not JSON'
+  }
+  if (typeof message !== 'object' || message === null || Array.isArray(message)) return 'helo is not a JSON object'
+  const { type, challenge, pubkey, timestamp, sig, notices, readTag } = message as Record<string, unknown>
+  if (type !== 'helo') return 'first message must have type "helo"'
+  if (typeof challenge !== 'string') return 'helo lacks the challenge'
+  if (typeof pubkey !== 'string' || !HEX_KEY.test(pubkey)) return 'helo pubkey must be 64 hex digits'
+  if (typeof timestamp !== 'number') return 'helo timestamp must be a number of seconds'
+  if (typeof sig !== 'string' || !HEX_SIGNATURE.test(sig)) return 'helo sig must be 128 hex digits'
+  return {
+    challenge,
+    pubkey: pubkey.toLowerCase(),
+    signature: Buffer.from(sig, 'hex'),
+    notices: Array.isArray(notices) ? notices.filter((name) => NOTICES_ON_REQUEST.has(name)) : [],
+    ...(typeof readTag === 'string' && HEX_TAG.test(readTag) ? { readTag: Buffer.from(readTag, 'hex') } : {})
+  }
+}
+
+class PrototypeSession implements ProtocolSession {
+  readonly #link: ProtocolLink
+  readonly #reads: Reads | undefined
+  readonly #bursts: TurnBudget
+  #inputs = 0
+  /** Null unless the helo has asked for reads. */
+  #ownReads: PrototypeReads | null = null
+  /** True if the user's last message was text, as the helo usually is. */
+  #speaksText = true
+  #notices: string[] = []
+
+  constructor(link: ProtocolLink, reads: Reads | undefined, bursts: TurnBudget) {
+    this.#bursts = bursts
+    this.#link = link
+    this.#reads = reads
+  }
+
+  start(): void {
+    this.#link.send(encodeChallenge(this.#link.challenge, this.#link.recoveries), false)
+  }
+
+  receiveHandshake(data: Buffer, binary: boolean): void {
+    const helo = parseHelo(data)
+    if (typeof helo === 'string') {
+      this.#link.close(CloseCode.malformedHelo, helo)
+    } else if (helo.challenge !== this.#link.challenge) {
+      this.#link.close(CloseCode.wrongChallenge, 'helo answers a challenge that was not sent on this connection')
+    } else {
+      this.#speaksText = !binary
+      this.#notices = helo.notices
+      if (helo.readTag !== undefined && this.#reads !== undefined) {
+        this.#ownReads = new PrototypeReads(this.#link, this.#reads, helo.pubkey, helo.readTag)
+        // This notice comes first, so that any other message tells a client that the node knows no reads.
+        this.sendNotice({ notice: 'reads', concurrent: READS_PER_CONNECTION })
+      }
+      this.#link.authenticate(helo.pubkey, helo.signature)
+    }
+  }
+
+  receive(data: Buffer, binary: boolean): void {
+    if (this.#ownReads?.take(data) === true) return
+    this.#speaksText = !binary
+    // A client cannot know at its helo whether it will send requests, and plain inputs need no notice in every ledger.
+    if (data[0] === FRAME_START)
+      this.#notices = this.#notices.map((name) => (name === 'requests_settled' ? 'inputs_settled' : name))
+    this.#link.takeInput(data)
+    if (++this.#inputs % BURST_INPUTS !== 0 && this.#bursts.hasTime()) this.#link.hurry()
+  }
+
+  sendOutput(output: Uint8Array, isText: boolean): boolean {
+    return this.#link.send(output, !(isText && this.#speaksText))
+  }
+
+  sendNotice(notice: UserNotice): boolean {
+    if (NOTICES_ON_REQUEST.has(notice.notice) && !this.#notices.includes(notice.notice)) return false
+    return this.#link.send(encodeNotice(notice), false)
+  }
+}
+
+/** The protocol of the Hot Pocket prototype: a challenge, its answer, then every message is an input or an output. */
+export function createPrototypeProtocol(reads?: Reads): UserProtocol {
+  const bursts = new TurnBudget(BURST_MS)
+  return { name: 'hotpocket-0.1', handshakeBytes: 4_096, open: (link) => new PrototypeSession(link, reads, bursts) }
+}
+
+/** The protocol without reads. */
+export const prototypeProtocol = createPrototypeProtocol()
