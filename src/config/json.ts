@@ -38,7 +38,7 @@ const COMMON_MISTAKES: [pattern: RegExp, reason: string][] = [
  * Scans JSON (RFC 8259) to locate an error. JSON.parse accepts repeated keys, and its messages vary by version and
  * often lack a position.
  */
-class Scanner {
+class JsonScanner {
   #at = 0
 
   constructor(readonly text: string) {}
@@ -137,7 +137,7 @@ class Scanner {
 /** The first fault of a JSON text, or null when it is sound and no object repeats a key. */
 export function findJsonProblem(text: string): JsonProblem | null {
   try {
-    new Scanner(text).scan()
+    new JsonScanner(text).scan()
     return null
   } catch (error) {
     if (!(error instanceof ScanError)) throw error

@@ -5,7 +5,7 @@ import { ContractError } from './errors.js'
 import { runFdList } from './fdlist/run.js'
 import { HotPocketInterface } from './hotpocket/run.js'
 import { type ContractLimits, checkLimits } from './limits.js'
-import { EarlyMessages } from './party-line/early-messages.js'
+import { EarlyPartyMessages } from './party-line/early-messages.js'
 import { PartyLine } from './party-line/party-line.js'
 import { buildEnvironment } from './process/command.js'
 import { DiskUsage } from './process/disk-usage.js'
@@ -60,7 +60,7 @@ export class ContractRunner {
   readonly #reaper: OrphanReaper
   readonly #devices: DeviceGuard
   readonly #env: Record<string, string>
-  readonly #earlyMessages: EarlyMessages
+  readonly #earlyMessages: EarlyPartyMessages
   readonly #finished = new BoundedMap<string, Finished>(FINISHED_MAX)
   #limits: ContractLimits
   #connected: () => PublicKey[] = () => []
@@ -84,7 +84,7 @@ export class ContractRunner {
     })
     this.#disk = options.readOnly === undefined ? new DiskUsage(options.dir) : null
     this.#env = buildEnvironment(options.dir, options.env)
-    this.#earlyMessages = new EarlyMessages({
+    this.#earlyMessages = new EarlyPartyMessages({
       senderMessages: limits.nplMessages + 1,
       senderBytes: limits.nplBytes,
       totalBytes: EARLY_BYTES_MAX

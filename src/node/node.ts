@@ -45,7 +45,7 @@ import type { NodeView } from './operator/node-view.js'
 import { OwnHandicaps } from './operator/own-handicaps.js'
 import { findReasonToWait } from './operator/quorum-guard.js'
 import { ContractReads } from './reads/contract-reads.js'
-import { Peers } from './requests/peers.js'
+import { PeerChoice } from './requests/peer-choice.js'
 import { ProposalFetcher } from './requests/proposal-fetcher.js'
 import { serve } from './requests/services.js'
 import { serveState } from './requests/state-copy.js'
@@ -90,7 +90,7 @@ async function assemble(config: NodeConfig, log: Logger, lifecycle: Lifecycle): 
   wire.connect(network)
   disk.recoveries.connect(network)
   lifecycle.onStop('network', () => network.stop())
-  const peers = new Peers(network, chain, log, signal)
+  const peers = new PeerChoice(network, chain, log, signal)
   const base = {
     config,
     networkId,

@@ -11,7 +11,7 @@ export interface Refusal {
 }
 
 /** Counts connections by stage and by address, and checks them against the limits. */
-export class Admission {
+export class UserAdmission {
   readonly #limits: UserLimits
   /** Every connection that is not closing. */
   readonly #active = new Set<Connection>()

@@ -53,7 +53,7 @@ export class Connection {
   #silentSweeps = 0
   #isClosing = false
   #isHeld = false
-  #isGathering = false
+  #isHeldForBatch = false
   #restTimer: NodeJS.Timeout | undefined
   #closing: AbortController | null = null
   /** Resumes parsing the bytes that were read before the hold. */
@@ -195,8 +195,8 @@ export class Connection {
   }
 
   /** Pauses or resumes the socket alone. Messages that were read already still arrive. */
-  gather(isOn: boolean): void {
-    this.#isGathering = isOn
+  holdForBatch(isOn: boolean): void {
+    this.#isHeldForBatch = isOn
     this.#updateSocket()
   }
 
@@ -239,7 +239,7 @@ export class Connection {
 
   /** Returns true if it has paused or resumed the socket. */
   #updateSocket(): boolean {
-    const isPaused = !this.#isRead || (this.#isGathering && !this.isClosing)
+    const isPaused = !this.#isRead || (this.#isHeldForBatch && !this.isClosing)
     if (this.#ws.isPaused === isPaused) return false
     if (isPaused) this.#ws.pause()
     else this.#ws.resume()

@@ -1,7 +1,7 @@
 import type { Connection } from './connection.js'
 
 /** Reading resumes after this time even if no ledger closes, so that pings and reads are still answered. */
-const GATHER_MAX_MS = 100
+const HOLD_MAX_MS = 100
 /** A larger input is worth a read of its own, and should arrive while the validators vote. */
 const SMALL_BYTES = 1024
 
@@ -9,7 +9,7 @@ const SMALL_BYTES = 1024
  * The connections whose inputs cannot be proposed before the next ledger closes. They are paused until then, because one
  * read of many small inputs costs little more than a read of one.
  */
-export class Gathering {
+export class ReadBatching {
   readonly #connections = new Set<Connection>()
   /** Set from the first pause until the ledger closes. */
   #timer: NodeJS.Timeout | undefined
@@ -20,9 +20,9 @@ export class Gathering {
     this.#timer ??= setTimeout(() => {
       this.#isOverdue = true
       this.#resume()
-    }, GATHER_MAX_MS).unref()
+    }, HOLD_MAX_MS).unref()
     this.#connections.add(connection)
-    connection.gather(true)
+    connection.holdForBatch(true)
   }
 
   ledgerClosed(): void {
@@ -33,7 +33,7 @@ export class Gathering {
   }
 
   #resume(): void {
-    for (const connection of this.#connections) connection.gather(false)
+    for (const connection of this.#connections) connection.holdForBatch(false)
     this.#connections.clear()
   }
 }

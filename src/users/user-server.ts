@@ -5,7 +5,7 @@ import type { Logger } from 'pino'
 import { openFilesMax } from '../base/rates/open-files.js'
 import type { PeerRates } from '../base/rates/peer-rates.js'
 import type { ProposalUser, PublicKey, UserProof } from '../model/index.js'
-import { Admission } from './admission.js'
+import { UserAdmission } from './admission.js'
 import { CloseCode } from './close-codes.js'
 import { Connection, limitHandshakeBytes } from './connection.js'
 import { checkUserLimits, fitToOpenFiles, type UserLimits } from './limits.js'
@@ -13,7 +13,7 @@ import { Listener } from './listener.js'
 import { Port, type TlsFiles } from './port.js'
 import { challengeOf, NONCE_BYTES, verifyUserProof } from './proof.js'
 import { prototypeProtocol } from './prototype/protocol.js'
-import { Gathering } from './read-batching.js'
+import { ReadBatching } from './read-batching.js'
 import { SessionTable } from './session-table.js'
 import type { InputVerdict, UserServerOptions, UserServerStatus } from './types.js'
 import type { InputHandler, ProtocolSession, UserNotice, UserProtocol } from './user-protocol.js'
@@ -40,11 +40,11 @@ export class UserServer {
   readonly #ports: Port[]
   readonly #listener: Listener
   readonly #table = new SessionTable<Session>()
-  readonly #admission: Admission
+  readonly #admission: UserAdmission
   readonly #rates: PeerRates
   /** Users whose connections are paused by backpressure. */
   readonly #held = new Set<PublicKey>()
-  readonly #gathering = new Gathering()
+  readonly #readBatching = new ReadBatching()
   readonly #closedByCode: Record<string, number> = {}
   /** The notice that each new connection receives. */
   #lasting: UserNotice | null = null
@@ -60,7 +60,7 @@ export class UserServer {
     this.#protocol = options.protocol ?? prototypeProtocol
     this.#log = options.log
     this.#now = options.now ?? Date.now
-    this.#admission = new Admission(this.#limits)
+    this.#admission = new UserAdmission(this.#limits)
     this.#rates = createUserRates(this.#limits.messagesPerMinute, this.#now)
     const { host, port, tls, hotPocket } = options
     const { handshakeMs } = this.#limits
@@ -146,7 +146,7 @@ export class UserServer {
 
   /** Resumes reading after a ledger, except from the users whose queues are still too long. */
   readOn(isRelieved: (user: PublicKey) => boolean): void {
-    this.#gathering.ledgerClosed()
+    this.#readBatching.ledgerClosed()
     for (const user of this.#held) {
       if (!isRelieved(user)) continue
       this.#held.delete(user)
@@ -325,7 +325,7 @@ export class UserServer {
       return
     }
     if (this.#options.isCrowded?.(connection.user) === true) this.#hold(connection.user)
-    else if (this.#options.isEarly?.(connection.user) === true) this.#gathering.add(connection, content.length)
+    else if (this.#options.isEarly?.(connection.user) === true) this.#readBatching.add(connection, content.length)
     if (verdict.taken) {
       this.#counts.inputsTaken += 1
       return

@@ -15,13 +15,13 @@ function caughtBy(test: string, rows: [name: string, file: string, from: string,
 
 const VOTERS = 'operator/voters.ts'
 const GUARD = 'operator/quorum-guard.ts'
-const WISHES = 'operator/wishes.ts'
+const WISHES = 'governance/wishes.ts'
 
 /** Faults in new keys, in the guards of changes, and in naming the validators that do not vote. */
 export const OPERATOR_MUTANTS: UnitMutant[] = [
   ...caughtBy(REKEY_TEST, [
-    ['a new key has lost its journal', 'operator/rekey.ts', 'await adoptNewKey(dir, result.publicKey)', ''],
-    ['a used key passes for new', 'consensus/journal-note.ts', 'if (isNew) await', 'await']
+    ['a new key has lost its journal', 'operator/offline/rekey.ts', 'await adoptNewKey(dir, result.publicKey)', ''],
+    ['a used key passes for new', 'driver/journal-note.ts', 'if (isNew) await', 'await']
   ]),
   {
     name: 'operator: validators that dialled this node are forgotten',
@@ -67,6 +67,6 @@ export const OPERATOR_MUTANTS: UnitMutant[] = [
     ['a slow validator is called silent', VOTERS, ' && !driver.slowValidators.includes(peer.publicKey)', ''],
     ['a dead validator is called slow', 'operator/slow-validators.ts', '!isExplained(key)', 'true'],
     ['a long ledger makes validators silent', VOTERS, ' + (closes.lastTookMs ?? 0)', ''],
-    ['a new handicap waits for a ledger', 'operator/own-handicaps.ts', 'current !== this.#told', 'false']
+    ['a new handicap waits for a ledger', 'operator/own-handicaps.ts', 'current !== this.#lastAnnounced', 'false']
   ])
 ]

@@ -42,9 +42,9 @@ export const STORAGE_MUTANTS: UnitMutant[] = [
   format('format: a newer mark in the database passes', 'ledger/format-mark.ts', 'refuseNewer(db.path, format)'),
   format('format: a newer directory is locked', 'admin/lock.ts', '    await refuseNewerFormat(dir)\n'),
   format('format: devnet rewrites a newer network', 'cli/devnet/network.ts', 'await refuseNewerFormat(path)'),
-  aside('aside: entries without a bound', 'set-aside.ts', 'index >= ENTRIES_MAX - 2 || '),
-  aside('aside: bytes without a bound', 'set-aside.ts', ' || bytes > BYTES_MAX'),
-  aside('aside: the first entry is displaced', 'set-aside.ts', 'numbers.slice(1)', 'numbers'),
+  aside('aside: entries without a bound', 'base/set-aside.ts', 'index >= ENTRIES_MAX - 2 || '),
+  aside('aside: bytes without a bound', 'base/set-aside.ts', ' || bytes > BYTES_MAX'),
+  aside('aside: the first entry is displaced', 'base/set-aside.ts', 'numbers.slice(1)', 'numbers'),
   aside('aside: dropped ledgers are deleted', 'ledger/repair.ts', 'opsToCut(db, tip), why', '[], why'),
   aside(
     'aside: a repair goes on without its copy',

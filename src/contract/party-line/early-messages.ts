@@ -24,7 +24,7 @@ export interface EarlyMessageLimits {
 }
 
 /** Party line messages for ledgers that our contract has not started yet. */
-export class EarlyMessages {
+export class EarlyPartyMessages {
   readonly #limits: EarlyMessageLimits
   readonly #senders = new Map<PublicKey, Waiting[]>()
   #bytes = 0

@@ -77,7 +77,7 @@ function emptyBlocks(table: Buffer): boolean {
   const footer = table.length - FOOTER_BYTES
   if (footer < 0 || table.readBigUInt64LE(table.length - 8) !== MAGIC) return false
   const isInside = ({ offset, bytes }: Block): boolean => offset + bytes + TRAILER_BYTES <= footer
-  const ends = new Reader(table.subarray(footer))
+  const ends = new BlockReader(table.subarray(footer))
   const indexes = [readBlock(ends), readBlock(ends)].filter(isInside)
   const damaged = indexes.filter((block) => !isWhole(table, block))
   for (const index of indexes) {
@@ -88,7 +88,7 @@ function emptyBlocks(table: Buffer): boolean {
   return damaged.length > 0
 }
 
-function readBlock(reader: Reader, isFilter = false): Block {
+function readBlock(reader: BlockReader, isFilter = false): Block {
   return { offset: reader.number(), bytes: reader.number(), isFilter }
 }
 
@@ -112,17 +112,17 @@ function contentOf(table: Buffer, { offset, bytes }: Block): Buffer {
 function blocksIn(index: Buffer): Block[] {
   const blocks: Block[] = []
   const restarts = index.readUInt32LE(index.length - 4)
-  const reader = new Reader(index.subarray(0, index.length - 4 * (restarts + 1)))
+  const reader = new BlockReader(index.subarray(0, index.length - 4 * (restarts + 1)))
   while (!reader.isAtEnd) {
     reader.number()
     const [keyBytes, valueBytes] = [reader.number(), reader.number()]
     const isFilter = reader.take(keyBytes).toString('latin1').startsWith(FILTER_NAME)
-    blocks.push(readBlock(new Reader(reader.take(valueBytes)), isFilter))
+    blocks.push(readBlock(new BlockReader(reader.take(valueBytes)), isFilter))
   }
   return blocks
 }
 
-class Reader {
+class BlockReader {
   readonly #bytes: Buffer
   #at = 0
 

@@ -21,11 +21,11 @@ const MAX_UNMET = 64
 export class Contacts {
   readonly #parts: ContactsParts
   /** The nodes outside the UNL, by the peer that first reported them. */
-  readonly #told: BoundedMap<PublicKey, Set<PublicKey>>
+  readonly #reportedBy: BoundedMap<PublicKey, Set<PublicKey>>
 
   constructor(parts: ContactsParts) {
     this.#parts = parts
-    this.#told = new BoundedMap(parts.limits.maxKnownPeers)
+    this.#reportedBy = new BoundedMap(parts.limits.maxKnownPeers)
     parts.peers.events.on('connect', (peer) => this.#onConnect(peer))
     // An observer may have become a validator.
     parts.peers.events.on('status', ({ publicKey }) => this.#keepValidator(publicKey, false))
@@ -104,12 +104,12 @@ export class Contacts {
 
   #mayTell(teller: PublicKey, about: PublicKey): boolean {
     if (this.#isPinned(about) || this.#parts.book.has(about)) return true
-    const told = this.#told.get(teller) ?? new Set()
+    const told = this.#reportedBy.get(teller) ?? new Set()
     if (told.size >= MAX_UNMET) {
       for (const each of told) if (!this.#isUnmet(each)) told.delete(each)
       if (told.size >= MAX_UNMET) return false
     }
-    this.#told.set(teller, told.add(about))
+    this.#reportedBy.set(teller, told.add(about))
     return true
   }
 

@@ -13,7 +13,7 @@ export class PeerNotes {
   readonly #bytes: BoundedMap<PublicKey, { in: number; out: number }>
   readonly #lastErrors: BoundedMap<PublicKey, { text: string; atMs: number }>
   readonly #wireVersions: BoundedMap<PublicKey, number>
-  readonly #told = new BoundedMap<string, true>(MAX_TOLD_REASONS)
+  readonly #loggedReasons = new BoundedMap<string, true>(MAX_TOLD_REASONS)
 
   constructor(max: number) {
     this.#bytes = new BoundedMap(max)
@@ -67,8 +67,8 @@ export class PeerNotes {
 
   /** Returns true only the first time, so that a warning is logged once. */
   isNews(mark: string): boolean {
-    if (this.#told.has(mark)) return false
-    this.#told.set(mark, true)
+    if (this.#loggedReasons.has(mark)) return false
+    this.#loggedReasons.set(mark, true)
     return true
   }
 }

@@ -3,7 +3,7 @@ import type { NodeConfig } from '../../config/index.js'
 import type { LedgerStore } from '../../ledger/index.js'
 import type { ConfigWish } from '../../model/index.js'
 import type { Network } from '../../network/index.js'
-import type { Peers } from '../requests/peers.js'
+import type { PeerChoice } from '../requests/peer-choice.js'
 import { readDeployments, selectKept } from './history.js'
 import { Programs } from './programs.js'
 import { ProgramStore } from './store.js'
@@ -13,7 +13,7 @@ export interface DeployParts {
   config: NodeConfig
   ledgers: LedgerStore
   network: Network
-  peers: Peers
+  peers: PeerChoice
   wishes: { readonly own: ConfigWish[] }
   signal: AbortSignal
   log: Logger

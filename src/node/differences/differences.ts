@@ -16,7 +16,7 @@ import type { Chain } from '../driver/chain.js'
 import { isConfirmed, isSame, type Run } from '../execution/run.js'
 import { pause } from '../pause.js'
 import { Fetch, optionsOf } from '../requests/fetch.js'
-import type { Peers } from '../requests/peers.js'
+import type { PeerChoice } from '../requests/peer-choice.js'
 import type { Turn } from '../requests/race.js'
 import { ANSWER_BYTES, answerRequest, REQUEST_BYTES, remoteResult } from './wire.js'
 
@@ -40,7 +40,7 @@ export interface DifferencesOptions {
   chain: Chain
   state: StateStore
   network: Network
-  peers: Peers
+  peers: PeerChoice
   log: Logger
   signal: AbortSignal
 }

@@ -4,12 +4,12 @@ import { isDamage, type LedgerStore, orNull } from '../../ledger/index.js'
 import { readToExecute } from '../driver/read-chain.js'
 import type { Lifecycle } from '../lifecycle.js'
 import { pause } from '../pause.js'
-import type { Peers } from '../requests/peers.js'
+import type { PeerChoice } from '../requests/peer-choice.js'
 import type { Answers, Settlement } from './answers.js'
 
 export interface PassedOverOptions {
   ledgers: LedgerStore
-  peers: Pick<Peers, 'fetchOutputs'>
+  peers: Pick<PeerChoice, 'fetchOutputs'>
   answers: Pick<Answers, 'give' | 'hasUsers'>
   lifecycle: Pick<Lifecycle, 'signal' | 'fail'>
   log: Logger

@@ -10,7 +10,7 @@ import type { Backlog } from '../execution/backlog.js'
 import type { PassedOver } from '../execution/passed-over.js'
 import type { Lifecycle } from '../lifecycle.js'
 import type { Recoveries } from '../recovery/recoveries.js'
-import type { Peers } from '../requests/peers.js'
+import type { PeerChoice } from '../requests/peer-choice.js'
 import { SERVICES } from '../requests/services.js'
 import { CatchUp } from './catch-up.js'
 import { Scrub } from './scrub.js'
@@ -19,7 +19,7 @@ import { ARCHIVE_PATIENCE_MS, skipLostLedgers } from './skip.js'
 interface Parts {
   ledgers: LedgerStore
   network: Network
-  peers: Peers
+  peers: PeerChoice
   driver: ConsensusDriver
   lifecycle: Lifecycle
   log: Logger

@@ -10,7 +10,7 @@ import type { Chain, LedgerFollower } from '../driver/chain.js'
 import type { ConsensusDriver } from '../driver/consensus-driver.js'
 import type { Executor } from '../execution/executor.js'
 import type { CatchUp } from '../history/catch-up.js'
-import type { Peers } from '../requests/peers.js'
+import type { PeerChoice } from '../requests/peer-choice.js'
 import { ledgerFields, shownHash } from './ledger-fields.js'
 
 const WATCH_MS = 1000
@@ -22,7 +22,7 @@ export interface NodeReportOptions {
   ledgers: LedgerStore
   chain: Chain
   network: Network
-  peers: Peers
+  peers: PeerChoice
   driver: ConsensusDriver
   executor: Executor
   catchUp: CatchUp
@@ -36,14 +36,14 @@ export class NodeReport implements LedgerFollower {
   readonly #node: NodeReportOptions
   readonly #audience: Audience
   /** What subscribers were told last. */
-  readonly #told: { unl: string; vote: string; connectivity: string }
+  readonly #lastAnnounced: { unl: string; vote: string; connectivity: string }
   /** Kept until the next watch, because listing the peers costs far more than asking for them. */
   #addresses: string[] | null = null
 
   constructor(node: NodeReportOptions, audience: Audience) {
     this.#node = node
     this.#audience = audience
-    this.#told = { unl: node.chain.agreed.unl.join(), vote: 'unknown', connectivity: '' }
+    this.#lastAnnounced = { unl: node.chain.agreed.unl.join(), vote: 'unknown', connectivity: '' }
     const timer = setInterval(() => this.#watch(), WATCH_MS)
     node.signal.addEventListener('abort', () => clearInterval(timer))
   }
@@ -92,8 +92,8 @@ export class NodeReport implements LedgerFollower {
   }
 
   #isNews(subject: 'unl' | 'vote' | 'connectivity', value: string): boolean {
-    const before = this.#told[subject]
-    this.#told[subject] = value
+    const before = this.#lastAnnounced[subject]
+    this.#lastAnnounced[subject] = value
     return before !== value
   }
 

@@ -24,7 +24,7 @@ import type { Scrub } from '../history/scrub.js'
 import type { UserInputs } from '../inputs/user-inputs.js'
 import type { ContractReads } from '../reads/contract-reads.js'
 import type { Recoveries } from '../recovery/recoveries.js'
-import type { Peers } from '../requests/peers.js'
+import type { PeerChoice } from '../requests/peer-choice.js'
 import type { OwnHandicaps } from './own-handicaps.js'
 
 /** The parts of a running node that operators see. */
@@ -60,7 +60,7 @@ export interface NodeView {
   readonly reads: ContractReads
   readonly runner: ContractRunner
   readonly closes: CloseTimes
-  readonly peers: Peers
+  readonly peers: PeerChoice
 }
 
 /** Counts the connected validators, including this node if it is a validator. */

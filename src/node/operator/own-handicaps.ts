@@ -18,7 +18,7 @@ interface Parts {
 /** Finds what keeps this node from voting, or would if it were a validator, and keeps its peers informed. */
 export class OwnHandicaps {
   #parts: Parts | null = null
-  #told = ''
+  #lastAnnounced = ''
 
   /** These parts are built after the network, which asks this one what to say. No peer connects before. */
   connect(parts: Parts): void {
@@ -38,7 +38,7 @@ export class OwnHandicaps {
   /** Each ledger sends a status anyway, but a handicap may be the reason why no ledger closes. */
   look(): void {
     const current = this.current.join()
-    if (current !== this.#told) this.#parts?.network.updateSelf()
-    this.#told = current
+    if (current !== this.#lastAnnounced) this.#parts?.network.updateSelf()
+    this.#lastAnnounced = current
   }
 }

@@ -62,7 +62,7 @@ export class StandstillWatch {
   readonly #node: View & Pick<NodeView, 'users'>
   readonly #log: Logger
   /** The last report of the current standstill. Its times are by performance.now(). */
-  #told: { cause: string; sinceMs: number; atMs: number } | null = null
+  #lastWarning: { cause: string; sinceMs: number; atMs: number } | null = null
 
   constructor(node: View & Pick<NodeView, 'users'>, log: Logger) {
     this.#node = node
@@ -73,23 +73,27 @@ export class StandstillWatch {
     const { closes } = this.#node
     const nowMs = performance.now()
     const closedMs = nowMs - closes.silenceMs
-    if (this.#told !== null && closedMs > this.#told.atMs) this.#tellEnd(closedMs)
+    if (this.#lastWarning !== null && closedMs > this.#lastWarning.atMs) this.#tellEnd(closedMs)
     const standstill = findStandstill(this.#node)
     if (standstill === null) return
     const cause = describeCause(standstill)
     // Validators may come and go every second.
-    if (this.#told !== null && (this.#told.cause === cause || nowMs - this.#told.atMs < SILENCE_MS)) return
-    const sinceMs = this.#told?.sinceMs ?? nowMs - standstill.silenceMs
-    this.#told = { cause, sinceMs, atMs: nowMs }
+    if (
+      this.#lastWarning !== null &&
+      (this.#lastWarning.cause === cause || nowMs - this.#lastWarning.atMs < SILENCE_MS)
+    )
+      return
+    const sinceMs = this.#lastWarning?.sinceMs ?? nowMs - standstill.silenceMs
+    this.#lastWarning = { cause, sinceMs, atMs: nowMs }
     this.#log.warn(describeStandstill(standstill))
     this.#node.users.server?.announce(noticeOf(standstill), true)
   }
 
   /** @param closedMs when the last ledger closed, by performance.now() */
   #tellEnd(closedMs: number): void {
-    if (this.#told === null) return
-    const seconds = Math.round((closedMs - this.#told.sinceMs) / 1000)
-    this.#told = null
+    if (this.#lastWarning === null) return
+    const seconds = Math.round((closedMs - this.#lastWarning.sinceMs) / 1000)
+    this.#lastWarning = null
     const { seq } = this.#node.driver.tip
     const reason = `ledgers close again, after ${seconds} s`
     this.#log.info(`${reason}: the network stands on ledger ${seq}`)

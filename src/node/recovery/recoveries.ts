@@ -36,7 +36,7 @@ export class Recoveries implements LedgerFollower {
   /** The number of each recovery that is in the ledgers. */
   readonly #held: Map<Hash, number>
   /** Validators have a place of their own, so that a stranger cannot displace their words. */
-  readonly #told = new Map<'validator' | 'peer', { peer: PublicKey; words: string }>()
+  readonly #reportedGaps = new Map<'validator' | 'peer', { peer: PublicKey; words: string }>()
   /** The hellos of the peers that await a recovery together with this node. They may be on the abandoned branch. */
   readonly #waiting = new BoundedMap<PublicKey, Greeting>(PEERS_MAX)
   #network: RecoveryNetwork | null = null
@@ -98,8 +98,8 @@ export class Recoveries implements LedgerFollower {
     const { publicKey: peer } = theirs
     const role = this.#chain.isValidator(peer) ? 'validator' : 'peer'
     const own = findGap(theirs, ours)
-    if (own !== null) this.#told.set(role, { peer, words: describeGap(own) })
-    else if (this.#told.get(role)?.peer === peer) this.#told.delete(role)
+    if (own !== null) this.#reportedGaps.set(role, { peer, words: describeGap(own) })
+    else if (this.#reportedGaps.get(role)?.peer === peer) this.#reportedGaps.delete(role)
     const gap = findGap(ours, theirs)
     if (gap === null && own === null && this.#awaitsToo(theirs)) this.#waiting.set(peer, theirs)
     else this.#waiting.delete(peer)
@@ -112,8 +112,8 @@ export class Recoveries implements LedgerFollower {
    * @param hasQuorum a node that is in touch with a quorum passes on no stranger's advice
    */
   warnings(hasQuorum: boolean): string[] {
-    const role = this.#told.has('validator') || hasQuorum ? 'validator' : 'peer'
-    const told = this.#told.get(role)
+    const role = this.#reportedGaps.has('validator') || hasQuorum ? 'validator' : 'peer'
+    const told = this.#reportedGaps.get(role)
     const awaited = this.listed
       .filter(({ seq }) => seq === 0)
       .map(

@@ -5,7 +5,7 @@ import { CLOCK_MARGIN_MS } from '../../consensus/silence.js'
 import type { PublicKey } from '../../model/index.js'
 import { type Network, RequestError } from '../../network/index.js'
 import type { ConsensusDriver } from '../driver/consensus-driver.js'
-import type { Peers } from './peers.js'
+import type { PeerChoice } from './peer-choice.js'
 
 const SERVICE = 'voted-until'
 const ANSWER_BYTES = 16
@@ -24,7 +24,7 @@ export async function serveVotedUntil(network: Network, driver: ConsensusDriver)
 export interface VotedUntilPollOptions {
   driver: Pick<ConsensusDriver, 'hearVotedUntil' | 'silenceEndedBy' | 'tip'>
   network: Pick<Network, 'report' | 'request'>
-  peers: Peers
+  peers: PeerChoice
   log: Logger
   signal: AbortSignal
 }

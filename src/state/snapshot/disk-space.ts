@@ -18,7 +18,7 @@ const JOURNAL_SHARE = 1 / 4
 const JOURNAL_BYTES_MIN = 256 * 1024
 
 /** True if a journal of this size should be emptied, because the ledgers and the state may need its room. */
-export function crowdsDisk(journalBytes: number, dir: string): boolean {
+export function isJournalTooLarge(journalBytes: number, dir: string): boolean {
   if (journalBytes <= JOURNAL_BYTES_MIN) return false
   const { free, reserve } = measureRoom(dir)
   return journalBytes > (free - reserve) * JOURNAL_SHARE

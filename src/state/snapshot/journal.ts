@@ -34,7 +34,7 @@ interface CommitMark {
  * counts once its closing frame is on the disk. Frames are chained by a checksum over the file's salt and their
  * position, so a torn write or old bytes are never taken for a group.
  */
-export class Journal {
+export class SnapshotJournal {
   readonly #file: string
   #fd: number
   #salt: Buffer
@@ -64,11 +64,11 @@ export class Journal {
    * Returns undefined if the journal is missing or unreadable, or has a damaged header. Bytes after the last complete
    * group stay in the file, so call `abort` before appending.
    */
-  static async open(file: string): Promise<Journal | undefined> {
+  static async open(file: string): Promise<SnapshotJournal | undefined> {
     const fd = openIfThere(file)
     if (fd === undefined) return undefined
     try {
-      const journal = await Journal.#load(file, fd).catch((error: unknown) => {
+      const journal = await SnapshotJournal.#load(file, fd).catch((error: unknown) => {
         if (isUnreadable(error)) return undefined
         throw error
       })
@@ -83,12 +83,12 @@ export class Journal {
     }
   }
 
-  static async #load(file: string, fd: number): Promise<Journal | undefined> {
+  static async #load(file: string, fd: number): Promise<SnapshotJournal | undefined> {
     const header = Buffer.alloc(HEADER_BYTES)
     if (!readFully(fd, header, 0) || !hasValidHeader(header)) return undefined
     const salt = Buffer.from(header.subarray(MAGIC.length, MAGIC.length + SALT_BYTES))
     const root = header.toString('hex', MAGIC.length + SALT_BYTES, MAGIC.length + SALT_BYTES + 32)
-    const journal = new Journal(file, fd, salt, root, HEADER_BYTES)
+    const journal = new SnapshotJournal(file, fd, salt, root, HEADER_BYTES)
     for await (const { operation, end } of journal.#frames(HEADER_BYTES)) {
       journal.#readUntil = end
       if (operation.kind !== 'commit') continue
@@ -100,11 +100,11 @@ export class Journal {
   }
 
   /** Durably replaces any existing journal with an empty journal. */
-  static async create(file: string, root: Hash): Promise<Journal> {
+  static async create(file: string, root: Hash): Promise<SnapshotJournal> {
     const salt = randomBytes(SALT_BYTES)
     const body = Buffer.concat([MAGIC, salt, Buffer.from(root, 'hex')])
     await replaceFile(file, Buffer.concat([body, blake3(body).subarray(0, SUM_BYTES)]))
-    return new Journal(file, fs.openSync(file, 'r+'), salt, root, HEADER_BYTES)
+    return new SnapshotJournal(file, fs.openSync(file, 'r+'), salt, root, HEADER_BYTES)
   }
 
   /** True if the file, as it was opened, goes on with bytes that are no frame. */
@@ -210,7 +210,7 @@ export class Journal {
   /** Forgets all groups: the snapshot is on the disk as `root`. Durable when it returns. */
   async reset(): Promise<void> {
     this.#isReplaced = true
-    const next = await Journal.create(this.#file, this.root)
+    const next = await SnapshotJournal.create(this.#file, this.root)
     fs.closeSync(this.#fd)
     this.#fd = next.#fd
     this.#salt = next.#salt

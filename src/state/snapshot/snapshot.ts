@@ -11,8 +11,8 @@ import { Scanner } from '../scan/scanner.js'
 import { changedPaths, distrust, NOTHING_TRACKED, type TrackedDir } from '../scan/tracked.js'
 import { type BlockReader, type Change, operationsOf, planChanges } from '../tree/changes.js'
 import { type DirNode, EMPTY_ROOT, rootOf, sameNode } from '../tree/tree.js'
-import { crowdsDisk } from './disk-space.js'
-import { Journal } from './journal.js'
+import { isJournalTooLarge } from './disk-space.js'
+import { SnapshotJournal } from './journal.js'
 import { changedSinceScan, stageLargeFiles } from './large-files.js'
 import { BlockSource } from './source.js'
 import { stagingDir } from './staging.js'
@@ -54,7 +54,7 @@ export class Snapshot {
   /** Called before files of the snapshot change. */
   onBeforeChange: ((changes: readonly Change[]) => Promise<void>) | undefined
   readonly #options: SnapshotOptions
-  #journal: Journal
+  #journal: SnapshotJournal
   #tracked: TrackedDir
   /** Paths that were written since the journal was emptied. */
   #touched = new Set<string>()
@@ -66,7 +66,7 @@ export class Snapshot {
   readonly #unreadable: UnreadableFiles
   #written: Promise<void> = Promise.resolve()
 
-  private constructor(options: SnapshotOptions, journal: Journal, tracked: TrackedDir) {
+  private constructor(options: SnapshotOptions, journal: SnapshotJournal, tracked: TrackedDir) {
     this.#options = options
     this.dir = path.join(options.metaDir, 'snapshot')
     this.scratchDir = path.join(options.metaDir, 'scratch')
@@ -80,12 +80,12 @@ export class Snapshot {
     const file = path.join(options.metaDir, 'journal')
     fs.mkdirSync(path.join(options.metaDir, 'snapshot'), { recursive: true })
     fs.mkdirSync(path.join(options.metaDir, 'scratch'), { recursive: true })
-    const found = await Journal.open(file)
+    const found = await SnapshotJournal.open(file)
     const aside = new SetAside(options.metaDir, options.log)
     if (found === undefined && fs.lstatSync(file, { throwIfNoEntry: false }) !== undefined) {
       await aside.move('state-journal', file, 'the journal of the state cannot be read')
     }
-    const journal = found ?? (await Journal.create(file, EMPTY_ROOT))
+    const journal = found ?? (await SnapshotJournal.create(file, EMPTY_ROOT))
     const snapshot = new Snapshot(options, journal, options.known ?? NOTHING_TRACKED)
     try {
       if (journal.hasUnreadableRest) {
@@ -207,7 +207,7 @@ export class Snapshot {
 
   #isJournalLong(): boolean {
     const { size } = this.#journal
-    return size > JOURNAL_BYTES_MAX || crowdsDisk(size, this.#options.metaDir)
+    return size > JOURNAL_BYTES_MAX || isJournalTooLarge(size, this.#options.metaDir)
   }
 
   /** Carries out what an I/O error left undone. */

@@ -3,7 +3,7 @@ import { encodeConsensusConfig } from '../../../src/codec/index.js'
 import { parseControlMessage } from '../../../src/contract/hotpocket/control.js'
 import { applyPatch, PatchError, patchOf } from '../../../src/contract/hotpocket/patch.js'
 import { DEFAULT_LIMITS } from '../../../src/contract/limits.js'
-import { EarlyMessages } from '../../../src/contract/party-line/early-messages.js'
+import { EarlyPartyMessages } from '../../../src/contract/party-line/early-messages.js'
 import { PartyLine } from '../../../src/contract/party-line/party-line.js'
 import type { ReceivedNplMessage } from '../../../src/contract/types.js'
 import { claim, target } from '../engine/target.js'
@@ -153,7 +153,7 @@ export const contractTargets = [
     errors: [],
     seeds: [Uint8Array.of(0, 1, 8, 4, 0, 2, 8, 9, 1, 0, 8, 0), Uint8Array.of(0, 1, 9, 90, 0, 1, 10, 90, 0, 1, 8, 90)],
     run: (input) => {
-      const room = new EarlyMessages({ senderMessages: 100, senderBytes: 200, totalBytes: 500 })
+      const room = new EarlyPartyMessages({ senderMessages: 100, senderBytes: 200, totalBytes: 500 })
       let added = 0
       let taken = 0
       let current: number | null = null

@@ -9,7 +9,7 @@ import { StateError, toStateError } from '../../../src/state/disk/errors.js'
 import { DEFAULT_LIMITS } from '../../../src/state/disk/limits.js'
 import { StateStore } from '../../../src/state/index.js'
 import { loadIndex } from '../../../src/state/scan/index-file.js'
-import { Journal } from '../../../src/state/snapshot/journal.js'
+import { SnapshotJournal } from '../../../src/state/snapshot/journal.js'
 import { ChunkPack } from '../../../src/state/snapshot/pack.js'
 import { type ChunkWant, isChunk, rootWant } from '../../../src/state/tree/chunks.js'
 import { NameMap } from '../../../src/state/tree/name-map.js'
@@ -113,7 +113,7 @@ async function makeStore(dir: string): Promise<StateStore> {
 }
 
 async function readOperations(path: string): Promise<string[] | undefined> {
-  const journal = await Journal.open(path)
+  const journal = await SnapshotJournal.open(path)
   if (journal === undefined) return undefined
   const operations = [journal.root]
   try {
@@ -125,7 +125,7 @@ async function readOperations(path: string): Promise<string[] | undefined> {
 }
 
 async function makeStateJournal(path: string): Promise<void> {
-  const journal = await Journal.create(path, hashHex('root 0'))
+  const journal = await SnapshotJournal.create(path, hashHex('root 0'))
   for (let group = 1; group <= 3; group++) {
     await journal.append({ kind: 'dir', path: `dir${group}` })
     await journal.append({ kind: 'file', path: `dir${group}/f`, executable: false, size: 5, base: 'fresh' })

@@ -27,7 +27,7 @@ import { FdListChannels } from '../../../src/contract/fdlist/channels.js'
 import { OutputFiles } from '../../../src/contract/fdlist/output-files.js'
 import { DEFAULT_LIMITS, resolveBinary } from '../../../src/contract/index.js'
 import { LogFile } from '../../../src/contract/log-files.js'
-import { EarlyMessages } from '../../../src/contract/party-line/early-messages.js'
+import { EarlyPartyMessages } from '../../../src/contract/party-line/early-messages.js'
 import { MessageChannel } from '../../../src/contract/party-line/message-channel.js'
 import { PartyLine } from '../../../src/contract/party-line/party-line.js'
 import { SenderOrder } from '../../../src/contract/party-line/sender-order.js'
@@ -315,7 +315,7 @@ it('a party line wakes the contract once for all that comes together', async () 
   expect(written).toEqual([8])
 })
 
-describe('EarlyMessages', () => {
+describe('EarlyPartyMessages', () => {
   const message = (sender: number, seq: number, size = 10, lcl = keyOf(seq)) => ({
     sender: keyOf(sender),
     seq,
@@ -325,7 +325,7 @@ describe('EarlyMessages', () => {
   })
 
   it('keeps messages for the next ledgers, bounded for each sender and in all', () => {
-    const room = new EarlyMessages({ senderMessages: 10, senderBytes: 25, totalBytes: 60 })
+    const room = new EarlyPartyMessages({ senderMessages: 10, senderBytes: 25, totalBytes: 60 })
     expect(room.add(message(1, 5), 5)).toBe(false)
     expect(room.add(message(1, 10), 5)).toBe(false)
     expect(room.add(message(1, 6), 5)).toBe(true)
@@ -341,13 +341,13 @@ describe('EarlyMessages', () => {
   })
 
   it('has room for others however many messages one sender has', () => {
-    const room = new EarlyMessages({ senderMessages: 4096, senderBytes: 100_000, totalBytes: 1_000_000 })
+    const room = new EarlyPartyMessages({ senderMessages: 4096, senderBytes: 100_000, totalBytes: 1_000_000 })
     for (let count = 0; count < 100_000; count++) room.add(message(1, 6 + (count % 2), 1), 5)
     expect(room.add(message(2, 6), 5)).toBe(true)
   })
 
   it('lets a sender hold two ledgers at most, the newest', () => {
-    const room = new EarlyMessages({ senderMessages: 10, senderBytes: 100, totalBytes: 1000 })
+    const room = new EarlyPartyMessages({ senderMessages: 10, senderBytes: 100, totalBytes: 1000 })
     for (let seq = 1; seq <= 100; seq++) expect(room.add(message(1, seq), null)).toBe(true)
     expect(room.bytes).toBe(20)
     expect(room.take(100, keyOf(100))).toHaveLength(1)

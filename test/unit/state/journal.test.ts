@@ -3,7 +3,7 @@ import path from 'node:path'
 import fc from 'fast-check'
 import { expect, it, vi } from 'vitest'
 import { StateStore } from '../../../src/state/index.js'
-import { Journal } from '../../../src/state/snapshot/journal.js'
+import { SnapshotJournal } from '../../../src/state/snapshot/journal.js'
 import { listTree, log, makeBytes, quickDir, Sandbox } from './helpers.js'
 import { mutate, mutation } from './model.js'
 
@@ -147,13 +147,13 @@ it('is none when the disk cannot read it, and leaves no file open', async () => 
   const file = path.join(box.dir, 'journal')
   const countOpen = () => fs.readdirSync('/proc/self/fd').length
   try {
-    const journal = await Journal.create(file, '00'.repeat(32))
+    const journal = await SnapshotJournal.create(file, '00'.repeat(32))
     journal.close()
     const before = countOpen()
     vi.spyOn(fs, 'readSync').mockImplementation(() => {
       throw Object.assign(new Error('EIO: i/o error, read'), { code: 'EIO' })
     })
-    expect(await Journal.open(file)).toBeUndefined()
+    expect(await SnapshotJournal.open(file)).toBeUndefined()
     expect(countOpen()).toBe(before)
   } finally {
     vi.restoreAllMocks()
@@ -172,13 +172,13 @@ it('writes the groups of a journal anew that it reads back: what a failed sync l
   const file = path.join(box.dir, 'journal')
   const past = new Date(1_000_000_000_000)
   try {
-    const journal = await Journal.create(file, '00'.repeat(32))
+    const journal = await SnapshotJournal.create(file, '00'.repeat(32))
     await journal.append({ kind: 'remove', path: 'a' })
     await journal.commit('11'.repeat(32))
     journal.close()
     const bytes = fs.readFileSync(file)
     fs.utimesSync(file, past, past)
-    const found = await Journal.open(file)
+    const found = await SnapshotJournal.open(file)
     expect(found?.root).toBe('11'.repeat(32))
     found?.close()
     expect(fs.statSync(file).mtimeMs).toBeGreaterThan(past.getTime())

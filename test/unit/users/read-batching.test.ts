@@ -4,7 +4,7 @@ import { waitUntil } from '../../helpers/wait.js'
 import { RawUser, startServer } from './helpers.js'
 
 /** A server whose user has sent one input that was early, and three more that wait unread. */
-async function startGathering() {
+async function startBatching() {
   const { server, url, taken } = await startServer({ isEarly: () => true })
   onTestFinished(async () => {
     vi.useRealTimers()
@@ -26,14 +26,14 @@ async function startGathering() {
 }
 
 it('reads the inputs that follow an early one when the ledger has closed', async () => {
-  const { server, texts } = await startGathering()
+  const { server, texts } = await startBatching()
   // A paused socket reads once more, so the inputs may come in two pieces.
   for (; texts().length < 4; await turn()) server.readOn(() => true)
   expect(texts()).toEqual(['1', '2', '3', '4'])
 })
 
 it('reads them after a tenth of a second if no ledger closes, and pauses no more', async () => {
-  const { user, texts, untilTaken } = await startGathering()
+  const { user, texts, untilTaken } = await startBatching()
   vi.advanceTimersByTime(100)
   await untilTaken(4)
   user.send('5')
@@ -41,8 +41,8 @@ it('reads them after a tenth of a second if no ledger closes, and pauses no more
   expect(texts()).toEqual(['1', '2', '3', '4', '5'])
 })
 
-it('closes a gathering connection in order', async () => {
-  const { server, user } = await startGathering()
+it('closes a paused connection in order', async () => {
+  const { server, user } = await startBatching()
   await server.stop()
   expect((await user.closed).code).toBe(1001)
 })

@@ -6,7 +6,7 @@ import { Demotions } from './fetch.js'
 import { fetchOutputs } from './outputs.js'
 
 /** Chooses the connected peers to ask, and publishes to all of them. */
-export class Peers implements LedgerFollower {
+export class PeerChoice implements LedgerFollower {
   readonly #network: Network
   readonly #chain: Chain
   readonly #log: Logger
