@@ -48,7 +48,8 @@ function withParts(type) {
 }
 
 for (const file of readdirSync('protocols').filter((name) => name.endsWith('.proto'))) {
-  const types = new Set(protobuf.loadSync(`protocols/${file}`).resolveAll().nestedArray.flatMap(withParts))
+  const messages = protobuf.loadSync(`protocols/${file}`).resolveAll().lookup('hp_p2p').nestedArray
+  const types = new Set(messages.flatMap(withParts))
   const head = `// \`npm run generate\` makes this file from protocols/${file}.
 import { MessageType } from '../protobuf/message-type.js'
 import { NO_BYTES } from '../protobuf/schema.js'

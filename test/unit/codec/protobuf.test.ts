@@ -47,7 +47,9 @@ describe.each(readdirSync('protocols').filter((name) => name.endsWith('.proto'))
       seed: 1,
       numRuns: 12
     })
-    for (const reference of protobuf.loadSync(`protocols/${file}`).resolveAll().nestedArray as protobuf.Type[]) {
+    const messages = protobuf.loadSync(`protocols/${file}`).resolveAll().lookup('hp_p2p') as protobuf.Namespace
+    expect(messages.options).toEqual({ go_package: 'hp-p2p/pb' })
+    for (const reference of messages.nestedArray as protobuf.Type[]) {
       const type = ours[reference.name]!
       for (const message of fc.sample(messagesOf(reference), { seed: 1, numRuns: 20 })) {
         const bytes = type.encode(message)
