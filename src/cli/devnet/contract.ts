@@ -5,8 +5,8 @@ import { exists, statOrNull } from '../../base/files.js'
 import { PACKAGE_DIR } from '../../base/package.js'
 import { CliError } from '../errors.js'
 import { checkProgram } from '../operator/own-program.js'
+import { type Manifest, parseManifest } from '../project/contract-json.js'
 import { printable } from '../terminal/output.js'
-import { type Manifest, parseManifest } from './manifest.js'
 
 const EXAMPLES = join(PACKAGE_DIR, 'examples')
 /** `dev` keeps its nodes, with their secret keys and sockets, in this folder of a project. */

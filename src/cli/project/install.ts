@@ -2,12 +2,12 @@ import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { adminPost, adminRequest } from '../../admin/index.js'
 import { removeAll } from '../../base/files.js'
-import { copyFolder } from '../../node/deploy/folders.js'
 import { ProgramStore } from '../../node/deploy/store.js'
-import { manifestHash } from '../../node/join/contract-files.js'
-import { createBundle } from '../deploy/bundle.js'
+import { copyFolder } from '../../node/program/folders.js'
+import { manifestHash } from '../../node/program/manifest.js'
 import type { Cluster } from '../devnet/cluster.js'
 import { CliError } from '../errors.js'
+import { createBundle } from './prepare.js'
 
 const AGREEMENT_TIMEOUT_MS = 90_000
 const POLL_MS = 50

@@ -3,7 +3,7 @@ import { messageOf } from '../../base/thrown.js'
 import type { DeployedProgram } from '../../contract/index.js'
 import type { Hash } from '../../model/index.js'
 import { NodeError } from '../errors.js'
-import { chooseCommand } from '../join/contract-files.js'
+import { chooseCommand } from '../program/manifest.js'
 import type { ProgramStore } from './store.js'
 import type { ProgramFetcher } from './transfer.js'
 

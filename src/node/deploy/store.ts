@@ -11,6 +11,7 @@ import { CodecError } from '../../codec/index.js'
 import { contractPaths, findOriginalRoot, isDeployed, type NodeConfig } from '../../config/index.js'
 import type { Hash } from '../../model/index.js'
 import { NodeError } from '../errors.js'
+import { copyFolder, emptyFolder, syncFolder } from '../program/folders.js'
 import {
   type ContractManifest,
   chooseCommand,
@@ -19,8 +20,7 @@ import {
   describeFiles,
   encodeManifest,
   manifestHash
-} from '../join/contract-files.js'
-import { copyFolder, emptyFolder, syncFolder } from './folders.js'
+} from '../program/manifest.js'
 
 const DRAFT = 'draft-'
 /** A draft of this age was left by a killed process. */

@@ -5,9 +5,9 @@ import { hashOf } from '../../codec/index.js'
 import type { Hash, PublicKey } from '../../model/index.js'
 import type { Network } from '../../network/index.js'
 import { NodeError } from '../errors.js'
-import { type ContractManifest, encodeManifest, readPieceBelow } from '../join/contract-files.js'
 import { FileFetch } from '../join/fetch-files.js'
 import { JOIN_SERVICES, serveFiles } from '../join/join-services.js'
+import { type ContractManifest, encodeManifest, readPieceBelow } from '../program/manifest.js'
 import type { ProgramStore } from './store.js'
 
 const MANIFESTS_CACHED = 4

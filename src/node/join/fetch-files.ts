@@ -11,8 +11,6 @@ import type { Hash, PublicKey } from '../../model/index.js'
 import { type Network, RequestError, type RequestOptions } from '../../network/index.js'
 import { NodeError } from '../errors.js'
 import { pause } from '../pause.js'
-import { Fetch, optionsOf } from '../requests/fetch.js'
-import type { Ask, Turn } from '../requests/race.js'
 import {
   type ContractFile,
   type ContractManifest,
@@ -20,7 +18,9 @@ import {
   MANIFEST_BYTES_MAX,
   manifestHash,
   PIECE_BYTES
-} from './contract-files.js'
+} from '../program/manifest.js'
+import { Fetch, optionsOf } from '../requests/fetch.js'
+import type { Ask, Turn } from '../requests/race.js'
 import { JOIN_SERVICES } from './join-services.js'
 
 /** The peer reads all of its bin/ before it answers. The manifest of a deployed program is stored, and needs no such time. */

@@ -7,8 +7,8 @@ import { type LedgerStore, LINK_RECORD_BYTES } from '../../ledger/index.js'
 import type { Genesis } from '../../model/index.js'
 import { type Network, RequestError } from '../../network/index.js'
 import { NodeError } from '../errors.js'
+import { encodeManifest, MANIFEST_BYTES_MAX, readManifest, readPiece } from '../program/manifest.js'
 import { readRequest } from '../read-request.js'
-import { encodeManifest, MANIFEST_BYTES_MAX, readManifest, readPiece } from './contract-files.js'
 
 /** Names of the request protocols; protocols/join.md and deploy.md specify them. */
 export const JOIN_SERVICES = { contract: 'contract', start: 'start', claim: 'claim', program: 'program' } as const

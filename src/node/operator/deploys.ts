@@ -9,10 +9,10 @@ import { resolveBinary } from '../../contract/binary.js'
 import { CONTRACT_PATH } from '../../contract/process/command.js'
 import type { Hash } from '../../model/index.js'
 import { WIRE, wireOf } from '../../model/wire.js'
-import { checkReplaceable } from '../deploy/folders.js'
 import { readDeployments } from '../deploy/history.js'
 import { NodeError } from '../errors.js'
-import { chooseCommand, readManifest } from '../join/contract-files.js'
+import { checkReplaceable } from '../program/folders.js'
+import { chooseCommand, readManifest } from '../program/manifest.js'
 import type { NodeView } from './node-view.js'
 
 const SELF_UPGRADING =

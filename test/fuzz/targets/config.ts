@@ -1,8 +1,8 @@
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
-import { parseManifest } from '../../../src/cli/devnet/manifest.js'
 import { CliError } from '../../../src/cli/errors.js'
+import { parseManifest } from '../../../src/cli/project/contract-json.js'
 import { HotPocketClientError, loadOrCreateKeyFile } from '../../../src/client/node.js'
 import {
   CONFIG_KEY_NAMES,

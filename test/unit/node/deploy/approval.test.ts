@@ -4,9 +4,9 @@ import { expect, it, vi } from 'vitest'
 import { contractPaths } from '../../../../src/config/index.js'
 import { ORIGINAL_PROGRAM } from '../../../../src/consensus/wishes.js'
 import { ProgramStore } from '../../../../src/node/deploy/store.js'
-import { manifestHash } from '../../../../src/node/join/contract-files.js'
 import { prepareApproval } from '../../../../src/node/operator/deploys.js'
 import type { NodeView } from '../../../../src/node/operator/node-view.js'
+import { manifestHash } from '../../../../src/node/program/manifest.js'
 import { makeTempDir } from '../../../helpers/cluster.js'
 
 // Root passes every check of permissions, so the owner's bits are applied here.

@@ -11,15 +11,15 @@ import {
 import { dirname, join } from 'node:path'
 import { pino } from 'pino'
 import { describe, expect, it, vi } from 'vitest'
-import { type BundleOptions, createBundle } from '../../../../src/cli/deploy/bundle.js'
+import { type BundleOptions, createBundle } from '../../../../src/cli/project/prepare.js'
 import * as pb from '../../../../src/codec/pb/join.js'
 import type { Network, RequestHandler } from '../../../../src/network/index.js'
-import { copyFolder } from '../../../../src/node/deploy/folders.js'
 import { selectKept } from '../../../../src/node/deploy/history.js'
 import { Programs } from '../../../../src/node/deploy/programs.js'
 import { ProgramStore } from '../../../../src/node/deploy/store.js'
 import { ProgramFetcher, servePrograms } from '../../../../src/node/deploy/transfer.js'
-import { manifestHash } from '../../../../src/node/join/contract-files.js'
+import { copyFolder } from '../../../../src/node/program/folders.js'
+import { manifestHash } from '../../../../src/node/program/manifest.js'
 import { makeTempDir } from '../../../helpers/cluster.js'
 
 const RUN = { binary: 'bin/run', args: [] as string[] }

@@ -15,7 +15,7 @@ import {
   PIECE_BYTES,
   readManifest,
   readPiece
-} from '../../../../src/node/join/contract-files.js'
+} from '../../../../src/node/program/manifest.js'
 
 const file = (path: string, bytes = 1) => ({ path, bytes, executable: false, hash: '01'.repeat(32) })
 const manifest = (...files: ReturnType<typeof file>[]): ContractManifest => ({ binary: 'bin/x', args: ['a b'], files })

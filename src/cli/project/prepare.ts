@@ -11,7 +11,7 @@ import {
   decodeManifest,
   describeFiles,
   encodeManifest
-} from '../../node/join/contract-files.js'
+} from '../../node/program/manifest.js'
 import { prepareContract } from '../devnet/contract.js'
 import { CliError } from '../errors.js'
 
