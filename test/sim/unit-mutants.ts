@@ -541,8 +541,8 @@ export const UNIT_MUTANTS: UnitMutant[] = [
     name: 'a peer is blamed when the own disk is full',
     replacements: [
       {
-        file: 'node/history/catch-up.ts',
-        from: 'if (this.#options.tip() < ledger.header.seq) throw',
+        file: 'node/history/ledger-stages.ts',
+        from: 'if (chain.tip() < ledger.header.seq) throw',
         to: 'if (false) throw'
       }
     ],

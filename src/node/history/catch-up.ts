@@ -1,14 +1,14 @@
 import { pipe } from 'it-pipe'
 import type { Logger } from 'pino'
-import { CodecError, LIMITS, parseLedgerRecord } from '../../codec/index.js'
+import { LIMITS } from '../../codec/index.js'
 import * as pb from '../../codec/pb/sync.js'
-import { type AcceptedRecoveries, findLedgerProblem, type LedgerLink } from '../../ledger/index.js'
-import type { Certificate, ConsensusConfig, Ledger, PublicKey } from '../../model/index.js'
+import type { PublicKey } from '../../model/index.js'
 import { RequestError, type RequestOptions } from '../../network/index.js'
 import { pause } from '../pause.js'
 import { ANSWER_MS_MAX, Demotions, Fetch, optionsOf } from '../requests/fetch.js'
 import type { Turn } from '../requests/race.js'
 import { LEDGERS_PER_REQUEST } from '../requests/services.js'
+import { BadLedger, type ChainEnd, decodeLedgers, type Stored, storeLedgers, verifyLedgers } from './ledger-stages.js'
 
 /** Messages of the next ledger often come before the last votes of this one: wait this long before asking for it. */
 const PATIENCE_MS = 300
@@ -30,22 +30,14 @@ const CLAIMS_MAX = 1024
 /** The next ledger counts as lost only after this many rounds, because a peer that has it may fail to answer. */
 const GAP_ROUNDS = 3
 
-export interface CatchUpOptions {
+export interface CatchUpOptions extends ChainEnd {
   log: Logger
-  /** seq of the last ledger that is durable here. */
-  tip: () => number
-  /** The last durable ledger, and the config that it agreed on. */
-  link: () => Promise<{ link: LedgerLink; config: ConsensusConfig }>
-  /** The recoveries that the operator has named. Default: none. */
-  recoveries?: AcceptedRecoveries
   /** A liar may send its deciding vote to some validators only. The others need not be patient, and should not be. */
   votes?: { readonly graceMs: number; awaitsVotes(seq: number): boolean }
   /** Peers that may have the ledger `seq`, best first. */
   peersAt: (seq: number) => PublicKey[]
   /** Encoded ledger records from a peer, ascending from `from`. */
   fetch: (peer: PublicKey, request: Uint8Array, options: RequestOptions) => AsyncIterable<Uint8Array>
-  /** Hands a checked ledger to consensus; resolves once it is in place. */
-  adopt: (ledger: Ledger, certificate: Certificate) => Promise<void>
   /** The peer sent what no honest node sends. */
   onBadLedger: (peer: PublicKey, detail: string) => void
   /** Called repeatedly while these peers are ahead, and all of them have pruned the next ledger. */
@@ -80,8 +72,6 @@ export class CatchUp {
   /** The newest ledger that each peer claims. */
   readonly #claims = new Map<PublicKey, number>()
   readonly #demotions = new Demotions()
-  /** Two peers may send the same ledgers at once, so records are taken one after another. */
-  #taking: Promise<unknown> = Promise.resolve()
   /** The newest ledger that came from a peer rather than from votes. */
   #adoptedSeq = 0
   /** Rounds in a row in which peers were further and nobody had the ledger `next`. */
@@ -220,15 +210,23 @@ export class CatchUp {
     const taken: Taken = { from, count: 0 }
     let [problem, isGap]: [string | null, boolean] = [null, false]
     try {
-      const records = fetch(source, request, optionsOf(turn, LIMITS.recordBytes, TIMEOUTS))
-      problem = await pipe(records, (all) => this.#takeAll(all, taken, turn))
-      isGap = problem === null && taken.count === 0
+      await pipe(
+        fetch(source, request, optionsOf(turn, LIMITS.recordBytes, TIMEOUTS)),
+        decodeLedgers,
+        verifyLedgers(this.#options, turn),
+        storeLedgers(this.#options, turn),
+        (stored) => this.#drain(stored, taken, turn)
+      )
+      isGap = taken.count === 0
     } catch (error) {
-      if (turn.signal.aborted) return null
-      log.debug(`ledgers from ${from} on could not be fetched from ${source}: ${(error as Error).message}`)
-      // A refusal means that the peer has pruned these ledgers.
-      isGap = error instanceof RequestError && error.code === 'refused'
-      round.isSure &&= isGap
+      if (error instanceof BadLedger) problem = error.message
+      else if (turn.signal.aborted) return null
+      else {
+        log.debug(`ledgers from ${from} on could not be fetched from ${source}: ${(error as Error).message}`)
+        // A refusal means that the peer has pruned these ledgers.
+        isGap = error instanceof RequestError && error.code === 'refused'
+        round.isSure &&= isGap
+      }
     } finally {
       round.hasRecords ||= taken.count > 0
     }
@@ -241,45 +239,15 @@ export class CatchUp {
     return count > 0 && (count >= LEDGERS_PER_REQUEST || tip() >= this.target || isLong) ? true : null
   }
 
-  /** @returns why a record is not the next ledger, or null when all are in place */
-  async #takeAll(records: AsyncIterable<Uint8Array>, taken: Taken, turn: Turn): Promise<string | null> {
+  /** Draws an answer through the stages, until it is complete or no longer needed. */
+  async #drain(ledgers: AsyncIterable<Stored>, taken: Taken, turn: Turn): Promise<void> {
     let late = 0
-    for await (const record of records) {
-      const taking = this.#taking.then(() => this.#take(record))
-      this.#taking = taking.catch(() => {})
-      // A ledger that cannot be stored ends only this request. The next round tries again.
-      await turn.locally(this.#taking)
-      const problem = await taking
-      if (problem !== null) return problem
+    for await (const { seq, isNew } of ledgers) {
+      if (isNew) this.#adoptedSeq = Math.max(this.#adoptedSeq, seq)
       // A ledger that another peer has brought first does not show that this node closes ledgers again.
       late = taken.from + taken.count > this.#adoptedSeq ? late + 1 : 0
       taken.count += 1
       if (taken.count >= LEDGERS_PER_REQUEST || late >= LATE_RECORDS || turn.signal.aborted) break
     }
-    return null
-  }
-
-  /** @returns why the record is not the next ledger, or null */
-  async #take(record: Uint8Array): Promise<string | null> {
-    const { link, config } = await this.#options.link()
-    let ledger: Ledger
-    let certificate: Certificate
-    try {
-      const parsed = parseLedgerRecord(record)
-      ledger = parsed.ledger
-      // Consensus may have closed this ledger meanwhile. The config in force may then not fit its certificate.
-      if (ledger.header.seq <= link.header.seq) return null
-      certificate = parsed.certificate([...config.unl].sort())
-    } catch (error) {
-      if (error instanceof CodecError) return error.message
-      throw error
-    }
-    const problem = findLedgerProblem(ledger, certificate, link, config, this.#options.recoveries)
-    if (problem !== null) return problem
-    await this.#options.adopt(ledger, certificate)
-    // A node that is stopping or whose disk is full takes no more: the peer is not to blame for what follows.
-    if (this.#options.tip() < ledger.header.seq) throw new Error(`ledger ${ledger.header.seq} was not taken`)
-    this.#adoptedSeq = ledger.header.seq
-    return null
   }
 }

@@ -1,4 +1,5 @@
 import { setMaxListeners } from 'node:events'
+import { pipe } from 'it-pipe'
 import { toError } from '../../base/thrown.js'
 import { StateError } from '../disk/errors.js'
 import { type ChunkWant, isChunk } from '../tree/chunks.js'
@@ -56,6 +57,11 @@ interface Job {
   attempt: number
 }
 
+interface Answered {
+  job: Job
+  answer: ChunkAnswer | Error
+}
+
 /** What the sources can take at the moment. */
 interface Pace {
   requestBytes: number
@@ -63,14 +69,33 @@ interface Pace {
 }
 
 /**
- * Fetches the chunks that `next` yields, with parallel requests. `accept` gets each answer's verified chunks in order,
- * and may cause further wants. Returns when `next` has nothing and no request is in flight.
+ * Fetches the chunks that `next` yields, and hands each answer's verified chunks to `accept`, which may cause further
+ * wants. The two never run at the same time. Returns when `next` has nothing and no request is in flight.
  */
 export async function fetchAll(
   options: FetcherOptions,
   next: () => Promise<ChunkWant | undefined>,
   accept: (fetched: Fetched[]) => Promise<void>
 ): Promise<void> {
+  const retries: Job[] = []
+  await pipe(
+    requestChunks(options, next, retries),
+    (answers) => verifyChunks(answers, options, retries),
+    async (verified) => {
+      for await (const fetched of verified) await accept(fetched)
+    }
+  )
+}
+
+/**
+ * Keeps several requests in flight, and yields their answers as they come. A request keeps its place until the later
+ * stages are done with its answer, so a slow disk slows the requests down and few answers wait in memory.
+ */
+async function* requestChunks(
+  options: FetcherOptions,
+  next: () => Promise<ChunkWant | undefined>,
+  retries: Job[]
+): AsyncGenerator<Answered> {
   const controller = new AbortController()
   const { signal } = controller
   // Each running request adds a listener.
@@ -78,37 +103,31 @@ export async function fetchAll(
   const abort = () => controller.abort(options.signal.reason)
   options.signal.addEventListener('abort', abort, { once: true })
   if (options.signal.aborted) abort()
-  const again: Job[] = []
   const pace: Pace = { requestBytes: REQUEST_BYTES_MAX, parallel: options.parallel }
-  const running = new Set<Promise<void>>()
-  let failure: unknown
+  const request = async (job: Job): Promise<Answered> => {
+    const startMs = performance.now()
+    const answer = await ask(options, job, signal)
+    adaptPace(pace, options, answer instanceof Error ? undefined : performance.now() - startMs)
+    return { job, answer }
+  }
+  const running = new Map<Job, Promise<Answered>>()
   try {
     for (;;) {
-      signal.throwIfAborted()
-      let isDone = false
       while (running.size < pace.parallel) {
-        // A request that ends during `next` may add wants. An empty result is final only if no request was running.
-        const isIdle = running.size === 0
-        const job = takeJob(again, pace) ?? (await collectJob(next, pace))
-        if (job === undefined) {
-          isDone = isIdle
-          break
-        }
-        const work: Promise<void> = runJob(options, job, signal, { again, pace, accept })
-          .catch((error: unknown) => {
-            failure ??= error
-          })
-          .finally(() => running.delete(work))
-        running.add(work)
+        const job = takeJob(retries, pace) ?? (await collectJob(next, pace))
+        signal.throwIfAborted()
+        if (job === undefined) break
+        running.set(job, request(job))
       }
-      if (isDone) return
-      if (running.size > 0) await Promise.race(running)
-      if (failure !== undefined) throw failure
+      if (running.size === 0) return
+      const answered = await Promise.race(running.values())
+      signal.throwIfAborted()
+      running.delete(answered.job)
+      yield answered
     }
   } finally {
     options.signal.removeEventListener('abort', abort)
     controller.abort()
-    await Promise.all(running)
   }
 }
 
@@ -125,32 +144,42 @@ async function collectJob(next: () => Promise<ChunkWant | undefined>, pace: Pace
 }
 
 /** Returns the next job to retry. The job shrinks with each failed attempt. */
-function takeJob(again: Job[], pace: Pace): Job | undefined {
-  const job = again[0]
+function takeJob(retries: Job[], pace: Pace): Job | undefined {
+  const job = retries[0]
   if (job === undefined) return undefined
   const maxBytes = Math.min(pace.requestBytes, Math.max(REQUEST_BYTES_MIN, REQUEST_BYTES_MAX / 4 ** job.attempt))
   let count = 0
   for (let bytes = 0; count < job.wants.length && bytes < maxBytes; count++) bytes += job.wants[count]!.bytes
-  if (count === job.wants.length) return again.shift()
+  if (count === job.wants.length) return retries.shift()
   return { wants: job.wants.splice(0, count), attempt: job.attempt }
 }
 
-interface Surroundings {
-  again: Job[]
-  pace: Pace
-  accept: (fetched: Fetched[]) => Promise<void>
+/** Yields the good chunks of each answer, and has the others asked for again. */
+async function* verifyChunks(
+  answers: AsyncIterable<Answered>,
+  options: FetcherOptions,
+  retries: Job[]
+): AsyncGenerator<Fetched[]> {
+  for await (const { job, answer } of answers) {
+    const { fetched, missing, error } = sortOut(job.wants, answer instanceof Error ? [] : answer.chunks)
+    if (!(answer instanceof Error)) {
+      if (error !== undefined) options.onBadSource(answer.source, error)
+      else if (fetched.length > 0) options.onGoodSource?.(answer.source)
+    }
+    if (fetched.length > 0) yield fetched
+    if (missing.length === 0) continue
+    const attempt = job.attempt + 1
+    if (attempt >= options.attempts) throw unavailable(missing[0]!, answer instanceof Error ? answer : error)
+    retries.push({ wants: missing, attempt })
+  }
 }
 
-async function runJob(options: FetcherOptions, job: Job, signal: AbortSignal, around: Surroundings): Promise<void> {
-  const startMs = performance.now()
-  const answer = await ask(options, job, signal)
-  signal.throwIfAborted()
-  adaptPace(around.pace, options, answer instanceof Error ? undefined : performance.now() - startMs)
+/** Nothing that follows a wrong chunk is taken. */
+function sortOut(wants: readonly ChunkWant[], chunks: ChunkAnswer['chunks']) {
   const missing: ChunkWant[] = []
   const fetched: Fetched[] = []
   let error: StateError | undefined
-  const chunks = answer instanceof Error ? [] : answer.chunks
-  for (const [i, want] of job.wants.entries()) {
+  for (const [i, want] of wants.entries()) {
     const bytes = chunks[i]
     if (error !== undefined || !(bytes instanceof Uint8Array)) missing.push(want)
     else if (isChunk(want, bytes)) fetched.push({ want, bytes })
@@ -160,21 +189,13 @@ async function runJob(options: FetcherOptions, job: Job, signal: AbortSignal, ar
       error = new StateError('bad-chunk', `a source sent ${what} of ${JSON.stringify(want.path)}`, { path: want.path })
     }
   }
-  if (!(answer instanceof Error)) {
-    if (chunks.length > job.wants.length) error ??= new StateError('bad-chunk', 'a source sent more than was asked for')
-    if (error !== undefined) options.onBadSource(answer.source, error)
-    else if (fetched.length > 0) options.onGoodSource?.(answer.source)
-  }
-  if (fetched.length > 0) await around.accept(fetched)
-  if (missing.length === 0) return
-  const attempt = job.attempt + 1
-  if (attempt >= options.attempts) {
-    const cause = answer instanceof Error ? answer : error
-    const why = cause === undefined ? '' : ` (${cause.message})`
-    const what = JSON.stringify(missing[0]!.path)
-    throw new StateError('unavailable', `no source has ${what} of the wanted state${why}`, { cause })
-  }
-  around.again.push({ wants: missing, attempt })
+  if (chunks.length > wants.length) error ??= new StateError('bad-chunk', 'a source sent more than was asked for')
+  return { fetched, missing, error }
+}
+
+function unavailable({ path }: ChunkWant, cause: Error | undefined): StateError {
+  const why = cause === undefined ? '' : ` (${cause.message})`
+  return new StateError('unavailable', `no source has ${JSON.stringify(path)} of the wanted state${why}`, { cause })
 }
 
 /** Asks for much less after a failure, for a little more after an answer that came soon. */

@@ -273,13 +273,13 @@ export const DISK_MUTANTS: WholeMutant[] = [
     name: 'ledgers fetched are not waited for',
     replacements: [
       {
-        file: 'node/history/catch-up.ts',
-        from: 'await this.#options.adopt(ledger, certificate)',
-        to: 'void this.#options.adopt(ledger, certificate)'
+        file: 'node/history/ledger-stages.ts',
+        from: 'await chain.adopt(ledger, certificate)',
+        to: 'void chain.adopt(ledger, certificate)'
       },
       {
-        file: 'node/history/catch-up.ts',
-        from: 'if (this.#options.tip() < ledger.header.seq) throw',
+        file: 'node/history/ledger-stages.ts',
+        from: 'if (chain.tip() < ledger.header.seq) throw',
         to: 'if (false) throw'
       }
     ],

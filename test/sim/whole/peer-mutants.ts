@@ -20,7 +20,7 @@ export const PEER_MUTANTS: WholeMutant[] = [
   {
     name: 'ledgers of peers taken unseen',
     replacements: [
-      { file: 'node/history/catch-up.ts', from: 'if (problem !== null) return problem\n    await', to: 'await' }
+      { file: 'node/history/ledger-stages.ts', from: 'if (problem !== null) throw new BadLedger(problem)', to: '' }
     ],
     expected: ['fork', 'chain', 'certificate', 'fatal'],
     override: { ...QUIET, byzantine: 1, crashEveryMs: 500, downMs: 1000 },

@@ -281,3 +281,28 @@ it('does not blame a peer for the ledger after one that this node could not stor
   await catchUp.stop()
   expect({ offered, blamed }).toEqual({ offered: 1, blamed: [] })
 })
+
+it('reads no further record from a peer while a ledger is being stored', async () => {
+  const chain = makeChain(3)
+  const steps: string[] = []
+  let tip = 0
+  const catchUp = makeCatchUp({
+    tip: () => tip,
+    link: async () => ({ link: chain[tip - 1]?.ledger ?? ZERO, config: GENESIS.config }),
+    fetch: async function* () {
+      for (const { ledger, certificate } of chain) {
+        steps.push(`read ${ledger.header.seq}`)
+        yield encodeLedgerRecord(ledger, certificate, GENESIS.config.unl)
+      }
+    },
+    adopt: async ({ header }) => {
+      await new Promise((resolve) => setImmediate(resolve))
+      tip = header.seq
+      steps.push(`stored ${tip}`)
+    }
+  })
+  catchUp.hear(3, 'honest')
+  await vi.waitUntil(() => tip === 3, { timeout: 30_000 })
+  await catchUp.stop()
+  expect(steps).toEqual(['read 1', 'stored 1', 'read 2', 'stored 2', 'read 3', 'stored 3'])
+})

@@ -1,7 +1,7 @@
 import { setImmediate } from 'node:timers/promises'
 import { expect, it } from 'vitest'
 import { blake3Hex } from '../../../src/crypto/index.js'
-import { type FetchChunks, fetchAll } from '../../../src/state/copy/fetcher.js'
+import { type FetchChunks, fetchAll, REQUEST_CHUNKS_MAX } from '../../../src/state/copy/fetcher.js'
 import type { ChunkWant } from '../../../src/state/tree/chunks.js'
 
 const bytes = Buffer.from('content')
@@ -58,4 +58,22 @@ it('asks again for what the last request did not bring while it looked for more'
 
 it('fails when the last request was the last attempt while it looked for more', async () => {
   await expect(fetchWhileLooking({ attempts: 1, answer: failFirst })).rejects.toMatchObject({ code: 'unavailable' })
+})
+
+it('asks for no more than its parallel requests bring while the disk is slow', async () => {
+  let [left, asked, stored, mostAhead] = [20 * REQUEST_CHUNKS_MAX, 0, 0, 0]
+  const fetchChunks: FetchChunks = async (wants) => {
+    mostAhead = Math.max(mostAhead, ++asked - stored)
+    return { source: 'peer', chunks: wants.map(() => bytes) }
+  }
+  const { signal } = new AbortController()
+  await fetchAll(
+    { fetchChunks, onBadSource: () => expect.unreachable(), parallel: 3, timeoutMs: 60_000, attempts: 1, signal },
+    async () => (left-- > 0 ? want(`file ${left}`) : undefined),
+    async () => {
+      await setImmediate()
+      stored += 1
+    }
+  )
+  expect({ stored, mostAhead }).toEqual({ stored: 20, mostAhead: 3 })
 })
