@@ -1,3 +1,4 @@
+import { errorCodeOf, isDiskFull, messageOf } from '../base/thrown.js'
 import { explainNoRoom } from '../state/index.js'
 
 /**
@@ -22,9 +23,8 @@ export class ArchiveError extends Error {
 /** Wraps a file system error in an ArchiveError 'io' that names the action. Other errors pass unchanged. */
 export function toArchiveError(error: unknown, doing: string): unknown {
   if (!(error instanceof Error) || error instanceof ArchiveError) return error
-  const { code, syscall } = error as NodeJS.ErrnoException
-  if (code === undefined || syscall === undefined) return error
-  const isFull = code === 'ENOSPC' || code === 'EDQUOT'
-  const why = isFull ? `${explainNoRoom(error)}, and try again (${code})` : error.message
+  const code = errorCodeOf(error)
+  if (code === undefined || !('syscall' in error)) return error
+  const why = isDiskFull(error) ? `${explainNoRoom(error)}, and try again (${code})` : messageOf(error)
   return new ArchiveError('io', `${doing}: ${why}`, { cause: error })
 }

@@ -78,9 +78,9 @@ export async function restoreBackup(path: string, dir: string, options: LedgerPr
 
 /** Resolves a link to its target, because a directory cannot be renamed onto a link. */
 async function findPlace(dir: string): Promise<string> {
-  return await realpath(dir).catch(async (error: NodeJS.ErrnoException) => {
+  return await realpath(dir).catch(async (error: unknown) => {
     const isLink = (await lstat(dir).catch(() => null)) !== null
-    if (error.code !== 'ENOENT' || !isLink) return dir
+    if (errorCodeOf(error) !== 'ENOENT' || !isLink) return dir
     throw new ArchiveError('exists', `${dir} is a link to what is not there: make that directory or remove the link`)
   })
 }
@@ -96,9 +96,9 @@ async function isMountPoint(place: string): Promise<boolean> {
 
 async function checkPlace(place: string): Promise<void> {
   if (await isMountPoint(place)) throw mountPointError(place)
-  const names = await readdir(place).catch((error: NodeJS.ErrnoException) => {
-    if (error.code === 'ENOENT') return []
-    if (error.code === 'ENOTDIR') throw new ArchiveError('exists', `${place} is a file: name a new directory`)
+  const names = await readdir(place).catch((error: unknown) => {
+    if (errorCodeOf(error) === 'ENOENT') return []
+    if (errorCodeOf(error) === 'ENOTDIR') throw new ArchiveError('exists', `${place} is a file: name a new directory`)
     throw toArchiveError(error, `${place} cannot be read`)
   })
   if (names.length > 0) {

@@ -3,6 +3,7 @@ import { join } from 'node:path'
 import type { BackupResult } from '../admin/index.js'
 import { listIfThere, readPieces, withOpen } from '../base/files.js'
 import { VERSION } from '../base/package.js'
+import { errorCodeOf } from '../base/thrown.js'
 import { contractPaths, findOriginalRoot, loadConfig, parseConfigText, readConfigText } from '../config/index.js'
 import type { LedgerStore } from '../ledger/index.js'
 import type { Hash } from '../model/index.js'
@@ -179,8 +180,8 @@ async function writeContract(
   notes: string[] = []
 ): Promise<string[]> {
   const place = join(contractPaths(dir).dir, path)
-  const entries = await readdir(place, { withFileTypes: true }).catch((error: NodeJS.ErrnoException) => {
-    if (error.code === 'ENOENT') return []
+  const entries = await readdir(place, { withFileTypes: true }).catch((error: unknown) => {
+    if (errorCodeOf(error) === 'ENOENT') return []
     throw toArchiveError(error, `${place} cannot be read`)
   })
   for (const entry of entries.sort((a, b) => (a.name < b.name ? -1 : 1))) {

@@ -1,4 +1,5 @@
 #!/usr/bin/env node
+import { errorCodeOf, messageOf } from '../base/thrown.js'
 import { exitNow } from './start/exit.js'
 import { runProgram } from './start/run-program.js'
 
@@ -15,7 +16,11 @@ function exitWith(code: number): void {
 
 // `hp-p2p ... | head` closes stdout early, which is no failure; what nobody reads of stderr is lost.
 process.stderr.on('error', () => {})
-process.stdout.on('error', (error: NodeJS.ErrnoException) => process.exit(error.code === 'EPIPE' ? 0 : 1))
+process.stdout.on('error', (error) => {
+  if (errorCodeOf(error) === 'EPIPE') process.exit(0)
+  process.stderr.write(`hp-p2p: the output cannot be written (${messageOf(error)})\n`)
+  process.exit(1)
+})
 
 // Not awaited: the program is also bundled as a script, which cannot wait at its top level.
 void runProgram(process.argv.slice(2)).then(exitWith)

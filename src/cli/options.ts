@@ -2,6 +2,7 @@ import { stat } from 'node:fs/promises'
 import { isIP } from 'node:net'
 import { type Command, InvalidArgumentError, Option } from 'commander'
 import { closedError } from '../admin/index.js'
+import { errorCodeOf } from '../base/thrown.js'
 import { contractPaths, isContractDir, peerToMultiaddr } from '../config/index.js'
 import { CliError, usageError } from './errors.js'
 
@@ -68,8 +69,8 @@ export function nodeAddress(given: string): string {
 
 export async function requireContractDir(dir: string): Promise<void> {
   if (await isContractDir(dir)) return
-  await stat(contractPaths(dir).config).catch(async (error: NodeJS.ErrnoException) => {
-    if (error.code === 'EACCES') throw await closedError(dir)
+  await stat(contractPaths(dir).config).catch(async (error: unknown) => {
+    if (errorCodeOf(error) === 'EACCES') throw await closedError(dir)
   })
   throw new CliError(`${dir} is not a contract directory (it has no cfg/hp.cfg): \`hp-p2p new\` makes one`)
 }

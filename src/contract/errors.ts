@@ -1,3 +1,4 @@
+import { errorCodeOf, messageOf } from '../base/thrown.js'
 import { findShebangFault } from './shebang.js'
 
 export type ContractErrorCode =
@@ -35,8 +36,8 @@ export function findRemedy(code: string | undefined): string | null {
 /** Words a system error that came before the contract's program was executed. */
 export function startError(error: unknown): ContractError {
   if (error instanceof ContractError) return error
-  const { code, message } = error as NodeJS.ErrnoException
-  const remedy = findRemedy(code)
+  const message = messageOf(error)
+  const remedy = findRemedy(errorCodeOf(error))
   const why = remedy === null ? message : `${message}: ${remedy}`
   return new ContractError('start-failed', `the contract could not be started: ${why}`)
 }

@@ -17,8 +17,8 @@ import { join } from 'node:path'
 import { errorCodeOf } from '../base/thrown.js'
 import { type BoundLibc, hasCalls, type Libc } from '../system/libc.js'
 
-/** O_TMPFILE of Linux (a file without a name), which node:fs does not list; it holds O_DIRECTORY. */
-const O_TMPFILE = 0o20200000
+/** O_TMPFILE of Linux (a file without a name), which node:fs does not list. O_DIRECTORY has another value on ARM64. */
+const O_TMPFILE = 0o20000000 | constants.O_DIRECTORY
 const MEMORY_DIR = '/dev/shm'
 
 export interface FilePair {
@@ -57,15 +57,14 @@ export class TempFiles {
     if (this.#nameless) {
       try {
         return openSync(this.dir, O_TMPFILE | flags, 0o600)
-      } catch (error) {
-        const code = errorCodeOf(error)
-        if (code !== 'EOPNOTSUPP' && code !== 'EISDIR' && code !== 'EINVAL' && code !== 'ENOENT') throw error
-        this.#nameless = false
+      } catch {
+        // Kernels, file systems and seccomp filters refuse it with many errors. Any other cause fails below too.
       }
     }
     const path = this.#newPath()
     const fd = openSync(path, flags | constants.O_CREAT | constants.O_EXCL, 0o600)
     unlinkSync(path)
+    this.#nameless = false
     return fd
   }
 

@@ -6,6 +6,7 @@ import { identify } from '@libp2p/identify'
 import type { ConnectionGater, Libp2p, Logger, PeerId, PrivateKey } from '@libp2p/interface'
 import { tcp } from '@libp2p/tcp'
 import { createLibp2p } from 'libp2p'
+import { errorCodeOf } from '../base/thrown.js'
 import { isRelayed, listenAddress } from './addresses/addresses.js'
 import { toPublicKey } from './addresses/peer-id.js'
 import type { Context } from './context.js'
@@ -142,7 +143,7 @@ async function checkPort(host: string, port: number): Promise<void> {
       server.listen({ host, port, exclusive: true }, resolve)
     })
   } catch (error) {
-    const { code } = error as { code?: string }
+    const code = errorCodeOf(error)
     if (code === 'EADDRINUSE') {
       throw new NetworkError('port-in-use', `port ${port} on ${host} is in use by another process`, { host, port })
     }

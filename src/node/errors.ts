@@ -1,4 +1,4 @@
-import { errorCodeOf } from '../base/thrown.js'
+import { messageOf } from '../base/thrown.js'
 import { explainNoRoom } from '../state/index.js'
 
 /** The node cannot start or go on; the message is one line that says what to do. */
@@ -13,23 +13,8 @@ export class NodeError extends Error {
   }
 }
 
-/** Some libraries report a full disk by these words, without a code. */
-const FULL_WORDS = /no space left on device|disk quota exceeded/i
-const CAUSES_MAX = 8
-
-/** True if the error or one of its causes reports a lack of space, inodes or quota. */
-export function isDiskFull(error: unknown): boolean {
-  let next = error
-  for (let depth = 0; depth < CAUSES_MAX && next instanceof Error; depth++) {
-    const code = errorCodeOf(next)
-    if (code === 'ENOSPC' || code === 'EDQUOT' || code === 'disk-full' || FULL_WORDS.test(next.message)) return true
-    next = next.cause
-  }
-  return false
-}
-
 export function diskFullError(dir: string, error: unknown): NodeError {
-  const reason = error instanceof Error ? error.message.split('\n')[0] : String(error)
+  const reason = messageOf(error).split('\n')[0]
   return new NodeError(
     `${explainNoRoom(error, dir)} and start the node again, nothing that was agreed is lost (${reason})`
   )

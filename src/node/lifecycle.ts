@@ -1,9 +1,9 @@
 import { setMaxListeners } from 'node:events'
 import type { Logger } from 'pino'
-import { toError } from '../base/thrown.js'
+import { isDiskFull, toError } from '../base/thrown.js'
 import { LedgerStoreError } from '../ledger/index.js'
 import { DirectoryWatch } from './directory-watch.js'
-import { diskFullError, isDiskFull, NodeError } from './errors.js'
+import { diskFullError, NodeError } from './errors.js'
 
 /** The life of one node: any part can end it, and the parts are closed in the reverse order of their start. */
 export class Lifecycle {

@@ -1,5 +1,6 @@
 import { readFile, rm } from 'node:fs/promises'
 import type { SetAside } from '../base/set-aside.js'
+import { errorCodeOf } from '../base/thrown.js'
 import { decodeOutputList, outputsRootOf } from '../codec/index.js'
 import { blake3Hex } from '../crypto/index.js'
 import { type LedgerStore, orNull } from '../ledger/index.js'
@@ -14,7 +15,7 @@ export async function migrateLastRun(path: string, ledgers: LedgerStore, aside: 
   try {
     bytes = await readFile(path)
   } catch (error) {
-    const { code } = error as NodeJS.ErrnoException
+    const code = errorCodeOf(error)
     if (code === 'ENOENT') return
     // An unreadable or torn file costs one repeated execution, and must not prevent the start.
     if (code !== 'EIO') throw error

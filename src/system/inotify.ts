@@ -4,8 +4,8 @@
  */
 import fs from 'node:fs'
 import os from 'node:os'
-import { getSystemErrorName } from 'node:util'
 import koffi from 'koffi'
+import { errnoName } from '../base/thrown.js'
 import { isOnLocalDisk } from './file-system-kind.js'
 
 export const IN = {
@@ -61,7 +61,7 @@ let libc: ReturnType<typeof bindLibc>
 
 function checked(call: string, result: number): number {
   if (result >= 0) return result
-  const code = getSystemErrorName(-koffi.errno())
+  const code = errnoName(koffi.errno())
   throw Object.assign(new Error(`${call}: ${code}`), { code })
 }
 

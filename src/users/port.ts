@@ -1,7 +1,7 @@
 import { createServer, type Server as HttpServer, type IncomingMessage, type RequestListener } from 'node:http'
 import { createServer as createTlsServer, type Server as TlsServer } from 'node:https'
 import { type AddressInfo, createServer as createTcpServer, type Server, type Socket } from 'node:net'
-import { messageOf } from '../base/thrown.js'
+import { errorCodeOf, messageOf } from '../base/thrown.js'
 
 export interface TlsFiles {
   /** PEM. */
@@ -87,7 +87,7 @@ export class Port {
     }
     this.#server = server
     await new Promise<void>((resolve, reject) => {
-      server.once('error', (error: NodeJS.ErrnoException) => reject(describeListenError(error, this.#options)))
+      server.once('error', (error) => reject(describeListenError(error, this.#options)))
       server.listen({ host, port }, () => {
         server.removeAllListeners('error')
         // Failing accepts (no file descriptors left) come here; the server goes on.
@@ -161,8 +161,8 @@ const refuseRequest: RequestListener = (_request, response) => {
   response.end('this port speaks WebSocket\n')
 }
 
-function describeListenError(error: NodeJS.ErrnoException, { key, host, port }: PortOptions): ListenError {
-  const code = error.code ?? 'LISTEN_FAILED'
+function describeListenError(error: Error, { key, host, port }: PortOptions): ListenError {
+  const code = errorCodeOf(error) ?? 'LISTEN_FAILED'
   const place = `${host}:${port}`
   if (code === 'EADDRINUSE') {
     return new ListenError(code, `user port ${place} is taken by another program: stop it or choose another ${key}`)

@@ -13,6 +13,7 @@ import {
 } from '../../admin/index.js'
 import { withTempDir } from '../../base/files.js'
 import { shellWord } from '../../base/shell-word.js'
+import { errorCodeOf } from '../../base/thrown.js'
 import { ORIGINAL_PROGRAM } from '../../consensus/wishes.js'
 import type { Hash } from '../../model/index.js'
 import { ProgramStore } from '../../node/deploy/store.js'
@@ -96,8 +97,8 @@ function findHash(named: string, deployments: Deployment[]): Hash | null {
 
 /** The command itself stores the files, because a node that runs as a service may not see the operator's folders. */
 async function stage(dirs: string[], path: string, current: ProgramView, options: DeployOptions): Promise<Target> {
-  const found = await stat(path).catch((error: NodeJS.ErrnoException) => {
-    if (error.code === 'EACCES')
+  const found = await stat(path).catch((error: unknown) => {
+    if (errorCodeOf(error) === 'EACCES')
       throw new CliError(`${path} is closed to this user: put it where the node's user may read`)
     return null
   })

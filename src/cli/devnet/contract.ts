@@ -3,6 +3,7 @@ import { chmod, copyFile, cp, mkdir, readdir, readFile } from 'node:fs/promises'
 import { basename, join, resolve } from 'node:path'
 import { exists, statOrNull } from '../../base/files.js'
 import { PACKAGE_DIR } from '../../base/package.js'
+import { errorCodeOf } from '../../base/thrown.js'
 import { CliError } from '../errors.js'
 import { checkProgram } from '../operator/own-program.js'
 import { type Manifest, parseManifest } from '../project/contract-json.js'
@@ -59,7 +60,7 @@ export function runBuild(argv: string[], folder: string, signal?: AbortSignal): 
     }
     child.stdout.on('data', take)
     child.stderr.on('data', take)
-    child.once('error', (error: NodeJS.ErrnoException) => done(error.code === 'ENOENT' ? 'missing' : error.message))
+    child.once('error', (error) => done(errorCodeOf(error) === 'ENOENT' ? 'missing' : error.message))
     // An aborted build is awaited too, because it may write into the folder until it exits.
     child.once('close', (code, killer) => {
       signal?.removeEventListener('abort', stop)

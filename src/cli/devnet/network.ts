@@ -5,6 +5,7 @@ import * as v from 'valibot'
 import { acquireNodeLock, refuseAsRoot, refuseNewerFormat } from '../../admin/index.js'
 import { removeAll, withTempDir } from '../../base/files.js'
 import { formatCount } from '../../base/format.js'
+import { errorCodeOf } from '../../base/thrown.js'
 import {
   createContractDir,
   isDeployed,
@@ -78,9 +79,9 @@ async function writeRecord(dir: string, record: NetworkRecord): Promise<void> {
 
 async function readRecord(dir: string): Promise<NetworkRecord | null> {
   const path = join(dir, 'devnet.json')
-  const text = await readFile(path, 'utf8').catch((error: NodeJS.ErrnoException) => {
-    if (error.code === 'ENOENT' || error.code === 'ENOTDIR') return null
-    throw new CliError(`${path} cannot be read (${error.code})`)
+  const text = await readFile(path, 'utf8').catch((error: unknown) => {
+    if (errorCodeOf(error) === 'ENOENT' || errorCodeOf(error) === 'ENOTDIR') return null
+    throw new CliError(`${path} cannot be read (${errorCodeOf(error)})`)
   })
   if (text === null) return null
   try {
@@ -136,8 +137,8 @@ async function createNodes(
 
 async function createNetwork(options: NetworkOptions): Promise<Network> {
   const { dir, contract: named, basePort } = options
-  await mkdir(dir, { recursive: true }).catch((error: NodeJS.ErrnoException) => {
-    const why = error.code === 'EEXIST' ? 'there is a file of that name' : error.code
+  await mkdir(dir, { recursive: true }).catch((error: unknown) => {
+    const why = errorCodeOf(error) === 'EEXIST' ? 'there is a file of that name' : errorCodeOf(error)
     throw new CliError(`--dir ${dir} cannot be made (${why}): choose another`)
   })
   if ((await readdir(dir)).length > 0)

@@ -1,6 +1,6 @@
 import { type Command, CommanderError } from 'commander'
 import { AdminError } from '../../admin/index.js'
-import { errorCodeOf } from '../../base/thrown.js'
+import { errorCodeOf, messageOf } from '../../base/thrown.js'
 import { ConfigError } from '../../config/index.js'
 import { explainNoRoom } from '../../state/snapshot/disk-space.js'
 import { CliError, EXIT } from '../errors.js'
@@ -52,10 +52,10 @@ function explain(error: unknown): string {
   if (!(error instanceof Error)) return `unexpected: ${String(error)}`
   const code = errorCodeOf(error)
   if (code === 'ENOSPC' || code === 'EDQUOT' || code === 'disk-full') {
-    return `${explainNoRoom(error)}, and start again (${error.message})`
+    return `${explainNoRoom(error)}, and start again (${messageOf(error)})`
   }
   const isPlanned = !UNPLANNED.has(error.name) || 'code' in error
-  return isPlanned ? error.message : `unexpected: ${error.message} (HP_DEBUG=1 shows where)`
+  return isPlanned ? messageOf(error) : `unexpected: ${error.message} (HP_DEBUG=1 shows where)`
 }
 
 /** Runs one command line and gives its exit code; never throws. */

@@ -1,5 +1,6 @@
 import { constants } from 'node:os'
-import { getSystemErrorName, isDeepStrictEqual } from 'node:util'
+import { isDeepStrictEqual } from 'node:util'
+import { errnoName } from '../../base/thrown.js'
 import { systemError } from '../../system/libc/binding.js'
 import { agreedExecError, execError } from '../errors.js'
 import { enterGroups, openFilesLimit, resourceLimits } from '../process/command.js'
@@ -229,7 +230,7 @@ export class Launcher {
     this.#endedMs = performance.now()
     if (report?.kind === 'failed') {
       const { binary, agreedEnv } = this.#options.spec
-      return (agreedEnv === undefined ? execError : agreedExecError)(getSystemErrorName(-report.value), binary)
+      return (agreedEnv === undefined ? execError : agreedExecError)(errnoName(report.value), binary)
     }
     if (report?.kind !== 'ended' && report?.kind !== 'ended-with-strays') return KILLED
     if (report.kind === 'ended' && this.#state === 'busy') this.#state = 'idle'

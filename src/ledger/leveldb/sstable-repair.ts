@@ -3,6 +3,7 @@ import { join } from 'node:path'
 import { uncompress } from 'snappyjs'
 import { syncDir } from '../../base/durable-file.js'
 import { withOpen } from '../../base/files.js'
+import { errorCodeOf, messageOf } from '../../base/thrown.js'
 import { LedgerStoreError, REMEDY_DAMAGED } from '../errors.js'
 
 /** LevelDB's repair moves the files that it has given up into this folder. */
@@ -61,10 +62,10 @@ export async function copyToLost(path: string, name: string): Promise<void> {
   await syncDir(join(path, LOST))
 }
 
-function refuse(file: string, error: NodeJS.ErrnoException): null {
-  if (error.code === 'ENOENT') return null
-  if (error.code !== 'EIO') throw error
-  const message = `The disk cannot read ${file} of the ledger store (${error.message}). ${REMEDY_DAMAGED}`
+function refuse(file: string, error: unknown): null {
+  if (errorCodeOf(error) === 'ENOENT') return null
+  if (errorCodeOf(error) !== 'EIO') throw error
+  const message = `The disk cannot read ${file} of the ledger store (${messageOf(error)}). ${REMEDY_DAMAGED}`
   throw new LedgerStoreError('damaged', message, { cause: error })
 }
 

@@ -7,6 +7,7 @@
 import dns from 'node:dns'
 import { readFile } from 'node:fs/promises'
 import { isIP, type LookupFunction } from 'node:net'
+import { errorCodeOf } from '../../base/thrown.js'
 
 type Address = dns.LookupAddress
 
@@ -73,7 +74,7 @@ export class NameResolver {
       try {
         return await this.#ask(name)
       } catch (error) {
-        if ((error as NodeJS.ErrnoException).code !== 'ENOTFOUND') throw error
+        if (errorCodeOf(error) !== 'ENOTFOUND') throw error
       }
     }
     const work = this.#askingSystem.then(() => this.#sources.system(name))
@@ -91,7 +92,7 @@ export class NameResolver {
       try {
         return (await query).map((address) => ({ address, family }))
       } catch (error) {
-        isSilent ||= SILENT.has((error as NodeJS.ErrnoException).code ?? '')
+        isSilent ||= SILENT.has(errorCodeOf(error) ?? '')
         return []
       }
     }

@@ -21,7 +21,7 @@ const PATH_SAFE_BYTES = 3500
 /** More files than this are made durable by one sync of the file system instead of one by one. */
 const FSYNC_FILES_MAX = 64
 /** The messages with which `sync` reports lost writes. */
-const LOST_WORDS = /(input\/output|I\/O) error|no space left on device|disk quota exceeded/i
+const LOST_WORDS = /(input\/output|I\/O) error|no space left on device|quota exceeded/i
 
 /** Syncs a file or directory. A missing entry or a symlink is skipped. */
 export async function syncPath(file: string): Promise<void> {

@@ -1,6 +1,6 @@
 import fs from 'node:fs'
 import path from 'node:path'
-import { errorCodeOf } from '../../base/thrown.js'
+import { causesOf, isOverQuota } from '../../base/thrown.js'
 import { changedBytes, largeChanges, planChanges } from '../tree/changes.js'
 import { type DirNode, findNode, sameNode, type TreeNode } from '../tree/tree.js'
 
@@ -75,7 +75,6 @@ function sizeOf(node: TreeNode): number {
 const NO_INODES = 0.05
 /** With this much free space, the cause is not a full disk. */
 const PLENTY_BYTES = 1024 ** 3
-const CAUSES_MAX = 8
 
 /**
  * Tells the operator what has run out and what helps. The system reports a full disk, a lack of inodes and other limits
@@ -85,7 +84,7 @@ const CAUSES_MAX = 8
  */
 export function explainNoRoom(error: unknown, place = pathOf(error)): string {
   const where = place === undefined ? 'there' : `on the file system of ${place}`
-  if (isQuota(error)) return `the disk quota is used up: raise it, or make room ${where}`
+  if (isOverQuota(error)) return `the disk quota is used up: raise it, or make room ${where}`
   const found = measure(place)
   // Some file systems allocate inodes on demand, and report a total of zero.
   if (found !== null && found.files > 0) {
@@ -98,18 +97,8 @@ export function explainNoRoom(error: unknown, place = pathOf(error)): string {
   return `the system finds no room: make some ${where}, and look at \`df\`, \`df -i\` and what else may limit it`
 }
 
-function isQuota(error: unknown): boolean {
-  return causesOf(error).some((cause) => errorCodeOf(cause) === 'EDQUOT' || /disk quota exceeded/i.test(cause.message))
-}
-
 function pathOf(error: unknown): string | undefined {
   return causesOf(error).find((cause): cause is NodeJS.ErrnoException => 'path' in cause && 'syscall' in cause)?.path
-}
-
-function causesOf(error: unknown): Error[] {
-  const causes: Error[] = []
-  for (let next = error; next instanceof Error && causes.length < CAUSES_MAX; next = next.cause) causes.push(next)
-  return causes
 }
 
 function measure(place: string | undefined): fs.StatsFs | null {

@@ -1,7 +1,6 @@
 import type { CheckState, DoctorCheck } from '../../../admin/index.js'
-import { errorCodeOf } from '../../../base/thrown.js'
+import { errorCodeOf, isDiskFull } from '../../../base/thrown.js'
 import { explainNoRoom } from '../../../state/index.js'
-import { isDiskFull } from '../../errors.js'
 
 export function check(name: string, state: CheckState, found: string, advice: string | null = null): DoctorCheck {
   return { name, state, found, advice }

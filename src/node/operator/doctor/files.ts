@@ -5,6 +5,7 @@ import { listIfThere } from '../../../base/files.js'
 import { formatBytes, formatCount } from '../../../base/format.js'
 import { SET_ASIDE_FOLDER } from '../../../base/set-aside.js'
 import { shellWord } from '../../../base/shell-word.js'
+import { errorCodeOf, messageOf } from '../../../base/thrown.js'
 import { contractPaths, type NodeConfig } from '../../../config/index.js'
 import type { Hash, PublicKey } from '../../../model/index.js'
 import { FILE_SYSTEM_ADVICE } from '../../../state/index.js'
@@ -20,8 +21,8 @@ export async function examineJournal(dir: string, networkId: Hash, key: PublicKe
   } catch (error) {
     // The error's message already names the remedy.
     if (error instanceof JournalError) return check(name, 'problem', error.message)
-    const { code, message } = error as NodeJS.ErrnoException
-    if (code !== 'ENOENT') return check(name, 'problem', message, adviseOnFiles(error, contractPaths(dir).hist))
+    if (errorCodeOf(error) !== 'ENOENT')
+      return check(name, 'problem', messageOf(error), adviseOnFiles(error, contractPaths(dir).hist))
     const advice = 'nothing: a validator without it leaves the next ledger to the others, once'
     return check(name, 'note', 'there is none yet', advice)
   }
