@@ -3,6 +3,7 @@ import { chmod, lstat, unlink } from 'node:fs/promises'
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
 import { resolve } from 'node:path'
 import type { Logger } from 'pino'
+import { parseJson } from '../base/json.js'
 import { errorCodeOf, messageOf } from '../base/thrown.js'
 import { AdminError } from './errors.js'
 import { acquireNodeLock, type NodeLock } from './lock.js'
@@ -64,7 +65,7 @@ export async function readBody(request: IncomingMessage): Promise<unknown> {
   }
   const text = await readText(request)
   try {
-    return JSON.parse(text)
+    return parseJson(text)
   } catch {
     throw new AdminError('bad-request', 'the body is no JSON')
   }

@@ -277,6 +277,8 @@ export class HotPocketClient {
   }
 
   #emitMessage(frame: Frame): void {
+    // A large value takes far more memory than its text, so it is built only for somebody who listens.
+    if (!this.#emitter.hasListeners('message') && !this.#emitter.hasListeners('error')) return
     try {
       this.#emitter.emit('message', decodeAnswer(frame))
     } catch (error) {

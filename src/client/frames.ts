@@ -1,4 +1,5 @@
 /** Whole messages within a user's stream of inputs and outputs, as protocols/messages.md specifies them. */
+import { type JsonBounds, JsonBoundsError, parseJson } from '../base/json.js'
 import { HotPocketClientError } from './errors.js'
 
 /** Text and bytes are sent as they are, and anything else as JSON. */
@@ -22,6 +23,9 @@ const ESCAPED_START = 0x73
 const ESCAPED_END = 0x6e
 const HEAD = /^([\w-]{1,64}) (request|confirm|text|json|bytes|error) /
 const HEAD_BYTES_MAX = 73
+/** Any answer within the default output limit fits, unless it nests too deeply to be printed or compared. */
+const ANSWER_BOUNDS: JsonBounds = { structure: 16 * 1024 * 1024, depth: 1000 }
+const ANSWER_TOO_COMPLEX = `the answer has more than ${ANSWER_BOUNDS.depth} levels, or 16 MiB outside its strings: let the contract send it as text or bytes`
 
 const encoder = new TextEncoder()
 const decoder = new TextDecoder('utf-8', { ignoreBOM: true })
@@ -111,9 +115,10 @@ export function decodeAnswer({ kind, payload }: Frame): unknown {
   const text = decodeText(payload)
   if (kind === 'error') throw new HotPocketClientError('contract_error', text)
   try {
-    return kind === 'json' ? JSON.parse(text) : text
+    return kind === 'json' ? parseJson(text, ANSWER_BOUNDS) : text
   } catch (cause) {
-    throw new HotPocketClientError('bad_answer', 'the answer is marked as JSON, but is not', { cause })
+    const fault = cause instanceof JsonBoundsError ? ANSWER_TOO_COMPLEX : 'the answer is marked as JSON, but is not'
+    throw new HotPocketClientError('bad_answer', fault, { cause })
   }
 }
 

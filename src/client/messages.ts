@@ -1,3 +1,4 @@
+import { type JsonBounds, parseJson, tryParseJson } from '../base/json.js'
 import { HotPocketClientError } from './errors.js'
 
 /** A message from the node that is not an output. `notice` names its kind. */
@@ -18,18 +19,15 @@ export interface Notice {
 const CHALLENGE = /^[0-9a-f]{16,128}$/i
 const HASH = /^[0-9a-f]{64}$/
 const JSON_START = '{"hotpocket":'
+/** A notice may list all inputs of a ledger. A contract's output can begin like a notice. */
+const NOTICE_BOUNDS: JsonBounds = { structure: 1024 * 1024, depth: 8 }
 
 /**
  * Returns the challenge in a node's first message. Only hex digits are accepted, so that a hostile node cannot obtain a
  * signature that is valid elsewhere.
  */
 export function readChallenge(data: unknown, url: string, accepted: readonly string[] = []): string {
-  let message: unknown
-  try {
-    message = typeof data === 'string' ? JSON.parse(data) : null
-  } catch {
-    message = null
-  }
+  const message = typeof data === 'string' ? tryParseJson(data) : null
   if (typeof message === 'object' && message !== null && 'type' in message && 'challenge' in message) {
     const { type, challenge } = message
     const recoveries = 'recoveries' in message ? message.recoveries : []
@@ -80,7 +78,7 @@ export function encodeHelo(
 export function readNotice(text: string): Notice | null {
   if (!text.startsWith(JSON_START)) return null
   try {
-    const { hotpocket, type, ...fields } = JSON.parse(text) as Record<string, unknown>
+    const { hotpocket, type, ...fields } = parseJson(text, NOTICE_BOUNDS) as Record<string, unknown>
     if (typeof hotpocket !== 'number' || type !== 'notice' || typeof fields.notice !== 'string') return null
     return fields as Notice
   } catch {

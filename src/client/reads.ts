@@ -1,4 +1,5 @@
 import { concatBytes } from '@noble/hashes/utils.js'
+import { parseJson } from '../base/json.js'
 import { HotPocketClientError } from './errors.js'
 import { decodeText, isSameBytes } from './frames.js'
 import type { Notice } from './messages.js'
@@ -91,7 +92,7 @@ function joinOutputs(list: Uint8Array): Uint8Array {
 }
 
 function decodeFailure(json: Uint8Array): HotPocketClientError {
-  const { code, reason } = JSON.parse(decodeText(json)) as Record<string, unknown>
+  const { code, reason } = parseJson(decodeText(json)) as Record<string, unknown>
   const own = code === 'busy' || code === 'unavailable' ? 'busy' : code === 'off' ? 'unsupported' : 'read_failed'
   return new HotPocketClientError(own, String(reason))
 }

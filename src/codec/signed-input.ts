@@ -1,10 +1,11 @@
 /** Inputs that their users have signed, in HotPocket's containers. protocols/consensus.md has the rules. */
 import { isUtf8 } from 'node:buffer'
+import { parseJson } from '../base/json.js'
 import { blake3Hex, verifySignature } from '../crypto/index.js'
 import type { Hash, InputSignature, LedgerInput } from '../model/index.js'
 import { readBsonFields } from './bson-fields.js'
 import { CodecError, checkLength, SIGNATURE_BYTES } from './canonical.js'
-import { isSimpleContainer, STRUCTURE_BYTES } from './structure.js'
+import { isSimpleContainer, STRUCTURE_BOUNDS, STRUCTURE_BYTES } from './structure.js'
 
 export interface InputContainer {
   input: Uint8Array
@@ -49,7 +50,7 @@ function readJsonFields(bytes: Buffer): (Uint8Array | bigint | undefined)[] {
   if (!isUtf8(bytes)) throw malformed('it is not UTF-8')
   let fields: Record<string, unknown> | null
   try {
-    fields = JSON.parse(bytes.toString())
+    fields = parseJson(bytes.toString(), STRUCTURE_BOUNDS) as Record<string, unknown> | null
   } catch {
     throw malformed('it is neither JSON nor BSON')
   }

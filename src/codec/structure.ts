@@ -1,11 +1,12 @@
 /** Bounds the cost of parsing a stranger's document. These checks judge signed inputs, so they are rules of consensus. */
+import { fitsJsonBounds, type JsonBounds } from '../base/json.js'
 import { bsonValueBytes } from './bson-fields.js'
 
 /** The limit for a message apart from its strings and binaries. Megabytes of tiny values would stall the parsers. */
 export const STRUCTURE_BYTES = 8192
+/** Every release accepts any depth that fits into these bytes. */
+export const STRUCTURE_BOUNDS: JsonBounds = { structure: STRUCTURE_BYTES, depth: STRUCTURE_BYTES }
 
-const QUOTE = 0x22
-const BACKSLASH = 0x5c
 const STRING = 2
 const BINARY = 5
 /** No message with a large payload has more fields than this. */
@@ -13,18 +14,9 @@ const LEADING_FIELDS = 16
 
 /** Only BSON ends with a zero byte. */
 export function isSimpleContainer(data: Buffer): boolean {
-  return data.at(-1) === 0 ? isSimpleBson(data) : isSimpleJson(data)
-}
-
-/** True if at most STRUCTURE_BYTES lie outside of strings. */
-export function isSimpleJson(data: Uint8Array): boolean {
-  if (data.length <= STRUCTURE_BYTES) return true
-  for (let at = 0, outside = 0; at < data.length; at++) {
-    if (++outside > STRUCTURE_BYTES) return false
-    if (data[at] !== QUOTE) continue
-    for (at++; at < data.length && data[at] !== QUOTE; at++) if (data[at] === BACKSLASH) at++
-  }
-  return true
+  if (data.at(-1) === 0) return isSimpleBson(data)
+  // Latin-1 makes one character of each byte.
+  return data.length <= STRUCTURE_BYTES || fitsJsonBounds(data.toString('latin1'), STRUCTURE_BOUNDS)
 }
 
 /** True if at most STRUCTURE_BYTES lie outside the strings and binaries among the leading fields. */

@@ -1,3 +1,4 @@
+import { tryParseJson } from '../base/json.js'
 import type { LogSource } from './reader.js'
 
 const LEVELS: Record<number, string> = { 10: 'trace', 20: 'debug', 30: 'info', 40: 'warn', 50: 'error', 60: 'fatal' }
@@ -19,11 +20,7 @@ function formatField(name: string, value: unknown): string {
 }
 
 function parseFields(line: string): Record<string, unknown> {
-  try {
-    return JSON.parse(line) ?? {}
-  } catch {
-    return {}
-  }
+  return (tryParseJson(line) ?? {}) as Record<string, unknown>
 }
 
 /** Parses a JSON line of the node's log. Any other line is kept as plain text. */

@@ -21,6 +21,10 @@ export class Emitter<Events extends object> {
     this.#listeners.get(name)?.delete(listener)
   }
 
+  hasListeners(name: keyof Events): boolean {
+    return (this.#listeners.get(name)?.size ?? 0) > 0
+  }
+
   emit<K extends keyof Events>(name: K, event: Events[K]): void {
     for (const listener of [...(this.#listeners.get(name) ?? [])]) {
       try {

@@ -1,5 +1,6 @@
 import { basename } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
+import { parseJson } from '../../base/json.js'
 import { printable } from '../terminal/output.js'
 import type { NodeProcess } from './node-process.js'
 
@@ -29,7 +30,7 @@ export class DifferenceReports {
     this.#isReportDue ||= / is void|outputs of ledger \d+ are dropped/.test(line)
     // A node that is killed may leave half a line.
     if (!/^\{"level":40,.*"part":"differences".*[^\\]"\}$/.test(line)) return
-    const { seq, msg } = JSON.parse(line) as { seq: number; msg: string }
+    const { seq, msg } = parseJson(line) as { seq: number; msg: string }
     if (seq > (this.#shown?.seq ?? 0)) this.#shown = { seq, node }
     if (this.#shown?.seq === seq && this.#shown.node === node) this.show(`${basename(node.dir)}: ${printable(msg)}`)
   }

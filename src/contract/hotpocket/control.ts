@@ -1,3 +1,4 @@
+import { tryParseJson } from '../../base/json.js'
 import type { PeerChanges } from '../types.js'
 import { NPL_END } from './preload.js'
 
@@ -9,12 +10,7 @@ export type ControlMessage = { type: typeof NPL_END } | ({ type: 'peer_changeset
 
 /** Returns null for anything unknown, such as the `contract_end` of older libraries. */
 export function parseControlMessage(data: Uint8Array): ControlMessage | null {
-  let message: Record<string, unknown> | null
-  try {
-    message = JSON.parse(new TextDecoder().decode(data))
-  } catch {
-    return null
-  }
+  const message = tryParseJson(new TextDecoder().decode(data)) as Record<string, unknown> | null | undefined
   if (message?.type === NPL_END) return { type: NPL_END }
   if (message?.type !== 'peer_changeset') return null
   const { type, add, remove } = message

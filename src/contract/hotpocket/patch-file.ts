@@ -1,9 +1,10 @@
 import { isAbsolute, join } from 'node:path'
 import type { Logger } from 'pino'
+import { parseJson } from '../../base/json.js'
 import type { ConsensusConfig } from '../../model/index.js'
 import { isExecutable } from '../sandbox/bwrap.js'
 import { isWithin } from '../sandbox/programs.js'
-import { applyPatch, PatchError, patchOf } from './patch.js'
+import { applyPatch, PATCH_BOUNDS, PatchError, patchOf } from './patch.js'
 import { ensureSmallFile, readSmallFile, SMALL_FILE_BYTES } from './small-files.js'
 
 export const PATCH_NAME = 'patch.cfg'
@@ -52,7 +53,7 @@ export class PatchFile {
 function parse(text: string | null): unknown {
   if (text === null) throw new PatchError(`it must be a readable, regular file of at most ${SMALL_FILE_BYTES} bytes`)
   try {
-    return JSON.parse(text)
+    return parseJson(text, PATCH_BOUNDS)
   } catch {
     throw new PatchError('it must be JSON')
   }

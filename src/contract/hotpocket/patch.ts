@@ -1,9 +1,11 @@
 /** Translates between the agreed config and patch.cfg. Every node must translate alike, so nothing here reads the machine. */
 import { isDeepStrictEqual } from 'node:util'
+import { type JsonBounds, parseJson } from '../../base/json.js'
 import { CONFIG_RANGES, LIMITS } from '../../codec/limits.js'
 import type { ConsensusConfig } from '../../model/index.js'
 import { type ContractLimits, LIMIT_RANGES } from '../limits.js'
 import { type Mode, PatchError, PatchFields } from './patch-fields.js'
+import { SMALL_FILE_BYTES } from './small-files.js'
 
 export { PatchError }
 
@@ -70,10 +72,13 @@ export function patchOf(agreed: ConsensusConfig): Patch {
   return patch
 }
 
+/** Only the file's size bounds a patch. Stricter bounds would refuse changes that other releases accept. */
+export const PATCH_BOUNDS: JsonBounds = { structure: SMALL_FILE_BYTES, depth: SMALL_FILE_BYTES }
+
 /** Consensus does not check `patch`, so a foreign genesis may hold anything there. The defaults then apply. */
 export function settingsOf({ patch = '{}' }: ConsensusConfig): PatchSettings {
   try {
-    return readSettings(new PatchFields(JSON.parse(patch)), DEFAULT_SETTINGS)
+    return readSettings(new PatchFields(parseJson(patch, PATCH_BOUNDS)), DEFAULT_SETTINGS)
   } catch {
     return DEFAULT_SETTINGS
   }

@@ -1,5 +1,6 @@
 import { isUtf8 } from 'node:buffer'
-import { isSimpleJson } from '../../codec/structure.js'
+import { isJson, tryParseJson } from '../../base/json.js'
+import { STRUCTURE_BOUNDS } from '../../codec/structure.js'
 import { asBuffer, type Codec, Content, isRecord, type Value } from './values.js'
 
 const ENCLOSERS = new Set(['""', '{}', '[]'])
@@ -8,7 +9,7 @@ const BARE_VALUE = /^(true|false|\d+(\.\d+)?)$/
 export const jsonCodec: Codec = {
   encode: (message) => Buffer.from(write(message)),
   decode(data) {
-    const message = isUtf8(data) && isSimpleJson(data) ? parse(data.toString()) : null
+    const message = isUtf8(data) ? tryParseJson(data.toString(), STRUCTURE_BOUNDS) : null
     return isRecord(message) ? message : null
   },
   readSignature(value) {
@@ -33,13 +34,5 @@ function write(value: Value): string {
 /** Clients expect a contract's JSON as a value. Text that only looks like JSON must not break the message around it. */
 function embed(text: string): string {
   const looksLikeJson = ENCLOSERS.has(text.slice(0, 1) + text.slice(-1)) || BARE_VALUE.test(text)
-  return looksLikeJson && parse(text) !== undefined ? text : JSON.stringify(text)
-}
-
-function parse(text: string): unknown {
-  try {
-    return JSON.parse(text)
-  } catch {
-    return undefined
-  }
+  return looksLikeJson && isJson(text) ? text : JSON.stringify(text)
 }

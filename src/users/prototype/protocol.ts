@@ -1,3 +1,4 @@
+import { parseJson } from '../../base/json.js'
 import { TurnBudget } from '../../base/rates/turn-budget.js'
 import { CloseCode } from '../close-codes.js'
 import { READS_PER_USER, type Reads } from '../reads.js'
@@ -45,7 +46,7 @@ interface Helo {
 export function parseHelo(data: Uint8Array): Helo | string {
   let message: unknown
   try {
-    message = JSON.parse(Buffer.from(data.buffer, data.byteOffset, data.byteLength).toString())
+    message = parseJson(Buffer.from(data.buffer, data.byteOffset, data.byteLength).toString())
   } catch {
     return 'helo is not JSON'
   }
