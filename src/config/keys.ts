@@ -86,7 +86,7 @@ const prototypeKeys = {
     max: INT32_MAX,
     fallback: DEFAULT_USER_LIMITS.messagesPerMinute,
     unit: 'a number of messages',
-    doc: 'Messages a minute, per connection and per user; 0 for no limit.'
+    doc: 'Messages of one user a minute; more are slowed. 0 for no limit.'
   })
 }
 

@@ -23,6 +23,7 @@ export const CloseCode = {
   tooManyConnections: 4005,
   tooManyFromAddress: 4006,
   tooManyOfUser: 4007,
+  /** Only older releases close with this code. */
   rateExceeded: 4008,
   slowReader: 4009,
   outOfMemory: 4010,

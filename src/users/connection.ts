@@ -22,8 +22,6 @@ export interface ConnectionEvents {
   /** Reports a change of `heldBytes`. */
   buffered(change: number): void
   closing(): void
-  /** False when the user has sent too many inputs, on whichever connections. */
-  admit(user: PublicKey): boolean
   closed(): void
 }
 
@@ -34,7 +32,6 @@ export class Connection {
   readonly #receiver: Receiver
   readonly #limits: UserLimits
   readonly #events: ConnectionEvents
-  readonly #inputs: TokenBucket
   readonly #pings: TokenBucket
   #bufferedBytes = 0
   /** The size of a buffered message that alone exceeds the limit. It does not count against later messages. */
@@ -55,6 +52,7 @@ export class Connection {
   #isHeld = false
   #isHeldForBatch = false
   #restTimer: NodeJS.Timeout | undefined
+  #restEndMs = 0
   #closing: AbortController | null = null
   /** Resumes parsing the bytes that were read before the hold. */
   #readRest: (() => void) | null = null
@@ -85,7 +83,6 @@ export class Connection {
     this.#socket = socket
     this.#limits = limits
     this.#events = events
-    this.#inputs = TokenBucket.perMinute(limits.messagesPerMinute, now)
     this.#pings = TokenBucket.perMinute(PINGS_PER_MINUTE, now)
     // Each connection has its own timer, because ten thousand simultaneous pings would stall the node.
     this.#pinger = setInterval(() => this.#checkAlive(), limits.pingMs)
@@ -136,14 +133,6 @@ export class Connection {
     return this.#bufferedBytes + this.#unfinishedBytes
   }
 
-  /** Counts one input; false when the connection was closed because it sends too many. */
-  admitInput(): boolean {
-    const isOwn = this.#inputs.take()
-    if (isOwn && (this.user === null || this.#events.admit(this.user))) return true
-    this.close(CloseCode.rateExceeded, `more than ${this.#limits.messagesPerMinute} messages a minute`)
-    return false
-  }
-
   /** Sends one message; false when it is closed or was closed now because its reader is too slow. */
   send(data: Uint8Array, binary: boolean): boolean {
     if (this.isClosing) return false
@@ -184,10 +173,13 @@ export class Connection {
     this.#updateReading()
   }
 
-  /** Pauses reading for a time, whatever `hold` and `release` do meanwhile. */
+  /** Pauses reading for a time, whatever `hold` and `release` do meanwhile. Of two pauses, the later end counts. */
   rest(ms: number): void {
-    if (this.isClosing) return
-    this.#restTimer ??= setTimeout(() => {
+    const endMs = performance.now() + ms
+    if (this.isClosing || (this.#restTimer !== undefined && endMs <= this.#restEndMs)) return
+    this.#restEndMs = endMs
+    clearTimeout(this.#restTimer)
+    this.#restTimer = setTimeout(() => {
       this.#restTimer = undefined
       this.#updateReading()
     }, ms)

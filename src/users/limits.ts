@@ -2,7 +2,7 @@
 export interface UserLimits {
   /** Bytes of one input (`pubmaxsize`). */
   messageBytes: number
-  /** Inputs of one connection in a minute (`pubmaxcpm`). They may come in one burst, and refill evenly. */
+  /** Inputs of one user in a minute (`pubmaxcpm`). They may come in one burst, and refill evenly. */
   messagesPerMinute: number
   /** Connections in all, those in their handshake included. */
   connections: number

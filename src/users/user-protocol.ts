@@ -34,8 +34,8 @@ export interface ProtocolLink {
   authenticate(user: PublicKey, signature: Uint8Array): boolean
   /** Hands an input to the node, or to `handler`; a refusal comes back as `sendNotice`. */
   takeInput(content: Uint8Array, handler?: InputHandler): void
-  /** Counts a message that is no input against the rate of inputs; false when the connection was closed for it. */
-  admit(): boolean
+  /** Counts a message that is no input against the rate of inputs. Beyond that rate, reading pauses. */
+  count(): void
   /** Reads nothing from the user for this long. */
   rest(ms: number): void
   /** Lets the user's next message follow at once. It would otherwise wait for the next turn of the event loop. */

@@ -3,11 +3,11 @@ import { randomBytes } from 'node:crypto'
 import type { AddressInfo, Socket } from 'node:net'
 import type { Logger } from 'pino'
 import { openFilesMax } from '../base/rates/open-files.js'
-import type { PeerRates } from '../base/rates/peer-rates.js'
 import type { ProposalUser, PublicKey, UserProof } from '../model/index.js'
 import { UserAdmission } from './admission.js'
 import { CloseCode } from './close-codes.js'
 import { Connection, limitHandshakeBytes } from './connection.js'
+import { InputPacer } from './input-pacer.js'
 import { checkUserLimits, fitToOpenFiles, type UserLimits } from './limits.js'
 import { Listener } from './listener.js'
 import { Port, type TlsFiles } from './port.js'
@@ -17,7 +17,6 @@ import { ReadBatching } from './read-batching.js'
 import { SessionTable } from './session-table.js'
 import type { InputVerdict, UserServerOptions, UserServerStatus } from './types.js'
 import type { InputHandler, ProtocolSession, UserNotice, UserProtocol } from './user-protocol.js'
-import { createUserRates } from './user-rates.js'
 import type { UserWebSocket } from './web-socket.js'
 
 const REFUSAL_LOG_MS = 60_000
@@ -41,7 +40,7 @@ export class UserServer {
   readonly #listener: Listener
   readonly #table = new SessionTable<Session>()
   readonly #admission: UserAdmission
-  readonly #rates: PeerRates
+  readonly #pacer: InputPacer
   /** Users whose connections are paused by backpressure. */
   readonly #held = new Set<PublicKey>()
   readonly #readBatching = new ReadBatching()
@@ -61,7 +60,7 @@ export class UserServer {
     this.#log = options.log
     this.#now = options.now ?? Date.now
     this.#admission = new UserAdmission(this.#limits)
-    this.#rates = createUserRates(this.#limits.messagesPerMinute, this.#now)
+    this.#pacer = new InputPacer(this.#limits, this.#log, this.#now)
     const { host, port, tls, hotPocket } = options
     const { handshakeMs } = this.#limits
     this.#port = port === null ? null : new Port({ key: 'pubport', host, port, tls }, handshakeMs)
@@ -205,8 +204,7 @@ export class UserServer {
         stopWaiting()
         this.#leave(session)
       },
-      closed: () => this.#forget(connection),
-      admit: (user) => this.#rates.take(user)
+      closed: () => this.#forget(connection)
     })
     const session: Session = {
       connection,
@@ -223,7 +221,7 @@ export class UserServer {
           return isKnown
         },
         takeInput: (content, handler = this.#options.onInput) => this.#takeInput(session, challenge, content, handler),
-        admit: () => connection.admitInput(),
+        count: () => this.#pacer.count(connection),
         rest: (ms) => connection.rest(ms),
         hurry: () => connection.hurry(),
         send: (data, binary) => connection.send(data, binary),
@@ -272,6 +270,7 @@ export class UserServer {
 
   #receive(session: Session, data: Buffer, binary: boolean): void {
     if (session.connection.user !== null) {
+      this.#pacer.raised.noteMessage(data.length)
       session.protocol.receive(data, binary)
     } else if (data.length > session.handshakeBytes) {
       const reason = `a handshake message may have at most ${session.handshakeBytes} bytes`
@@ -287,11 +286,6 @@ export class UserServer {
     if (this.#now() > proof.expiryMs) {
       return this.#close(connection, CloseCode.handshakeTimeout, 'the challenge has expired: connect again')
     }
-    const inputsLeft = this.#rates.leftOf(user)
-    if (inputsLeft < 1) {
-      const reason = `more than ${this.#limits.messagesPerMinute} messages a minute`
-      return this.#close(connection, CloseCode.rateExceeded, reason)
-    }
     if (!verifyUserProof(this.#options.networkId, this.#options.nodeKey, user, proof)) {
       return this.#close(connection, CloseCode.badSignature, 'sig is not the signature of pubkey over the challenge')
     }
@@ -304,15 +298,15 @@ export class UserServer {
     connection.proof = proof
     if (this.#held.has(user)) connection.hold()
     if (this.#table.add(user, session)) this.#options.onUsersChanged?.()
-    const { messagesPerMinute } = this.#limits
-    session.protocol.sendNotice({ notice: 'input_rate', perMinute: messagesPerMinute, left: inputsLeft })
+    session.protocol.sendNotice({ notice: 'input_rate', ...this.#pacer.enter(connection, user) })
     if (this.#lasting !== null) session.protocol.sendNotice(this.#lasting)
     return true
   }
 
   #takeInput(session: Session, sessionId: string, content: Uint8Array, handler: InputHandler): void {
     const { connection } = session
-    if (connection.user === null || connection.proof === null || !connection.admitInput()) return
+    if (connection.user === null || connection.proof === null) return
+    this.#pacer.count(connection)
     const ordinal = connection.inputs
     connection.inputs += 1
     let verdict: InputVerdict

@@ -2,6 +2,7 @@ import { CONSOLE_MUTANTS } from './console-mutants.js'
 import { FETCH_MUTANTS } from './fetch-mutants.js'
 import { OPERATOR_MUTANTS } from './operator-mutants.js'
 import { OUTPUT_UNIT_MUTANTS } from './output-mutants.js'
+import { OUTSIDER_MUTANTS } from './outsider-mutants.js'
 import { PROCESS_MUTANTS } from './process-mutants.js'
 import type { Replacement } from './replacements.js'
 import { PROGRESS_MUTANTS } from './scenes/mutants.js'
@@ -24,6 +25,7 @@ export const UNIT_MUTANTS: UnitMutant[] = [
   ...TRUST_MUTANTS,
   ...STORAGE_MUTANTS,
   ...PROGRESS_MUTANTS,
+  ...OUTSIDER_MUTANTS,
   ...FETCH_MUTANTS,
   ...OUTPUT_UNIT_MUTANTS,
   {

@@ -24,6 +24,17 @@ export class PeerRates implements Debuggable {
     return this.#buckets.touch(peer, this.#createBucket).take()
   }
 
+  /** Counts one event, also beyond the limit. Returns how long the peer must pause to be within the limit again. */
+  borrow(peer: PublicKey): number {
+    const bucket = this.#buckets.touch(peer, this.#createBucket)
+    bucket.borrow()
+    return bucket.debtMs
+  }
+
+  debtMsOf(peer: PublicKey): number {
+    return this.#buckets.get(peer)?.debtMs ?? 0
+  }
+
   debugCollections(): Record<string, unknown> {
     return { buckets: this.#buckets }
   }

@@ -21,7 +21,17 @@ export class TokenBucket {
 
   /** Whole tokens that are left. */
   get left(): number {
-    return Math.floor(this.#fill())
+    return Math.max(0, Math.floor(this.#fill()))
+  }
+
+  /** The time until all borrowed tokens are paid back. */
+  get debtMs(): number {
+    return Math.ceil((Math.max(0, -this.#fill()) / this.#perSecond) * 1000)
+  }
+
+  /** Takes a token, on credit if none is left. */
+  borrow(): void {
+    this.#tokens = this.#fill() - 1
   }
 
   /** Returns false and takes nothing if fewer than `count` tokens are left. */

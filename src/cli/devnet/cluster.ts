@@ -5,6 +5,7 @@ import { onStopSignal, URGENT_SIGNALS } from '../signals.js'
 import { printLine, printNote } from '../terminal/output.js'
 import { formatTable } from '../terminal/table.js'
 import { DifferenceReports } from './difference-reports.js'
+import { warnOfLimits } from './limit-warnings.js'
 import type { Network } from './network.js'
 import { NodeProcess } from './node-process.js'
 import { userUrls } from './ports.js'
@@ -78,6 +79,7 @@ export async function runCluster(
   serve: () => Promise<void>
 ): Promise<void> {
   const differences = new DifferenceReports(cluster.nodes, (text) => cluster.show(text))
+  warnOfLimits(cluster.nodes, (text) => cluster.show(text))
   // A closed terminal or pipe (`devnet | head`) is no failure, and may be reported more than once.
   let isLeft = false
   const leave = () => {

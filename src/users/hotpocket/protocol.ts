@@ -106,7 +106,7 @@ class HotPocketSession implements ProtocolSession, Recipient {
     if (request.type === 'input') return void this.#submit(request.container, request.signature)
     if (request.type === 'read') return void this.#read(request.id, request.content)
     const isAbuse = request.type === 'rejected' || request.type === 'ignored' || data.length > STRUCTURE_BYTES
-    if (isAbuse && !this.link.admit()) return
+    if (isAbuse) this.link.count()
     if (request.type === 'stat') this.#send({ type: 'stat_response', ...this.#backend.stat() })
     else if (request.type === 'lcl') this.#sendLcl()
     else if (request.type === 'query') this.#query(request.query)
@@ -189,8 +189,10 @@ class HotPocketSession implements ProtocolSession, Recipient {
         end({})
       },
       ({ code, message }: ReadError) => {
+        if (this.link.signal.aborted) return
         // A read that did not run counts against the rate, because nothing else would pace a flood of them.
-        if (!this.link.signal.aborted && (code === 'failed' || this.link.admit())) end({ code, reason: message })
+        if (code !== 'failed') this.link.count()
+        end({ code, reason: message })
       }
     )
   }

@@ -44,7 +44,7 @@ export class PrototypeReads {
   #refuse(head: Uint8Array, { code, message: reason }: ReadError): void {
     if (this.#link.signal.aborted) return
     // The pool paces only the reads that run. The others count as messages, which bounds a flood.
-    if (code !== 'failed' && !this.#link.admit()) return
+    if (code !== 'failed') this.#link.count()
     this.#link.send(encodeReadRefusal(head, code, reason), true)
   }
 }

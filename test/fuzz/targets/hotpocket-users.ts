@@ -57,7 +57,7 @@ function openSession(response: Uint8Array) {
     signal: new AbortController().signal,
     authenticate: () => true,
     takeInput: (content, handler) => handler?.({} as InputSource, content),
-    admit: () => true,
+    count: () => {},
     rest: () => {},
     hurry: () => {},
     send: (bytes) => sent.push(bytes) > 0,

@@ -109,7 +109,7 @@ export const userTargets = [
       const link: ProtocolLink = {
         challenge: CHALLENGE,
         signal: new AbortController().signal,
-        admit: () => true,
+        count: () => {},
         rest: () => {},
         hurry: () => {},
         authenticate: (key) => {

@@ -98,11 +98,14 @@ describe('the limits', () => {
   })
 
   it('count malformed messages like inputs', async () => {
+    const rest = vi.spyOn(Connection.prototype, 'rest')
+    onTestFinished(() => rest.mockRestore())
     const user = await logIn((await start({ messagesPerMinute: 3 })).hpUrl)
     user.send({ type: 'contract_input', sig: 'abcd' })
     user.send([])
     for (let count = 0; count < 20; count++) user.send({ type: 'dance' })
-    expect(await user.closed).toBe(CloseCode.rateExceeded)
+    await user.message(3)
+    expect(rest).toHaveBeenCalledOnce()
     expect(user.messages.slice(0, 3)).toMatchObject([
       { reason: 'bad_msg_format', input_hash: blake3Hex(Buffer.from('abcd', 'hex')) },
       { reason: 'bad_msg_format', input_hash: '' },

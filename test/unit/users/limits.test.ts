@@ -43,23 +43,6 @@ describe('limits on messages', () => {
     await user.leave()
   })
 
-  it('closes the connection that sends more than messagesPerMinute, and it alone', async () => {
-    let nowMs = 0
-    const { url, taken } = await start({ now: () => nowMs })
-    const calm = await RawUser.join(url)
-    const eager = await RawUser.join(url)
-    for (let i = 0; i < 100; i++) eager.send(`input ${i}`)
-    await until(() => taken.length === 100)
-    // A minute later the allowance is full again.
-    nowMs += 60_000
-    for (let i = 0; i < 101; i++) eager.send(`input ${i}`)
-    expect(await eager.closed).toEqual({ code: CloseCode.rateExceeded, reason: 'more than 100 messages a minute' })
-    expect(taken.length).toBe(200)
-    calm.send('still here')
-    await until(() => taken.length === 201)
-    await calm.leave()
-  })
-
   it('takes 2,000 inputs from 50 users without a pause when that is configured', async () => {
     const { url, taken } = await start({ limits: { messagesPerMinute: 2_400 } })
     const users = await Promise.all(Array.from({ length: 50 }, () => RawUser.join(url)))

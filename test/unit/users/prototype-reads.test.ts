@@ -11,7 +11,7 @@ function connect(readTag: unknown, read: Reads['read'] = async (_, content) => [
     challenge: HELO.challenge,
     signal: new AbortController().signal,
     authenticate: () => true,
-    admit: vi.fn(() => true),
+    count: vi.fn(),
     takeInput: vi.fn(),
     rest: vi.fn(),
     hurry: vi.fn(),
@@ -32,7 +32,7 @@ it('answers a tagged message, and takes every other for an input', async () => {
     [TAG, '00000007', '00', '00000002beef', '00000000'].join('')
   ])
   expect(link.takeInput).toHaveBeenCalledTimes(2)
-  expect(link.admit).not.toHaveBeenCalled()
+  expect(link.count).not.toHaveBeenCalled()
   await send(`${TAG}00`)
   expect(link.close).toHaveBeenCalledWith(4000, expect.stringContaining('id'))
 })
@@ -47,5 +47,5 @@ it('says why a read is refused, and counts it as a message', async () => {
   const { link, sent, send } = connect(TAG, () => Promise.reject(new ReadError('busy', 'why')))
   await send(`${TAG}00000007`)
   expect(String(sent[1]?.subarray(20))).toBe('\x01{"code":"busy","reason":"why"}')
-  expect(link.admit).toHaveBeenCalledOnce()
+  expect(link.count).toHaveBeenCalledOnce()
 })

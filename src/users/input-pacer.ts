@@ -1,0 +1,50 @@
+import type { Logger } from 'pino'
+import type { PeerRates } from '../base/rates/peer-rates.js'
+import type { PublicKey } from '../model/index.js'
+import type { Connection } from './connection.js'
+import type { UserLimits } from './limits.js'
+import { RaisedLimits } from './raised-limits.js'
+import { createUserRates } from './user-rates.js'
+
+const LOG_EVERY_MS = 60_000
+
+/**
+ * Holds each user to `pubmaxcpm` by reading more slowly. Closing the connection instead would hide from the user which
+ * inputs were taken, and lose their outputs. A message beyond the rate is taken on credit, and its connection rests until
+ * the user's debt is paid. A user gets ahead of the rate only by the one or two messages that each connection has parsed.
+ */
+export class InputPacer {
+  readonly raised: RaisedLimits
+  readonly #perMinute: number
+  readonly #rates: PeerRates
+  readonly #log: Logger
+  readonly #now: () => number
+  #loggedMs = Number.NEGATIVE_INFINITY
+
+  constructor(limits: UserLimits, log: Logger, now: () => number) {
+    this.raised = new RaisedLimits(limits, log, now)
+    this.#perMinute = limits.messagesPerMinute
+    this.#rates = createUserRates(limits.messagesPerMinute, now)
+    this.#log = log
+    this.#now = now
+  }
+
+  /** A new connection waits for its user's debt, or reconnecting would evade the limit. Returns the user's allowance. */
+  enter(connection: Connection, user: PublicKey): { perMinute: number; left: number } {
+    const debtMs = this.#rates.debtMsOf(user)
+    if (debtMs > 0) connection.rest(debtMs)
+    return { perMinute: this.#perMinute, left: this.#rates.leftOf(user) }
+  }
+
+  count(connection: Connection): void {
+    const { user } = connection
+    if (user === null) return
+    this.raised.noteCounted(user)
+    const pauseMs = this.#rates.borrow(user)
+    if (pauseMs === 0) return
+    connection.rest(pauseMs)
+    if (this.#now() - this.#loggedMs < LOG_EVERY_MS) return
+    this.#loggedMs = this.#now()
+    this.#log.info({ user }, `A user sends more than ${this.#perMinute} messages a minute (pubmaxcpm), and is slowed.`)
+  }
+}

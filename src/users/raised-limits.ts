@@ -1,0 +1,41 @@
+import type { Logger } from 'pino'
+import type { PeerRates } from '../base/rates/peer-rates.js'
+import type { PublicKey } from '../model/index.js'
+import { DEFAULT_USER_LIMITS, type UserLimits } from './limits.js'
+import { createUserRates } from './user-rates.js'
+
+const { messagesPerMinute, messageBytes } = DEFAULT_USER_LIMITS
+
+const EFFECTS = {
+  pubmaxcpm: `A user sent more than ${messagesPerMinute} messages a minute. A node with the default pubmaxcpm would slow that user down.`,
+  pubmaxsize: `A user sent a message of more than ${messageBytes} bytes. A node with the default pubmaxsize would close the connection.`
+}
+
+/**
+ * Logs, once for each limit, that users do what only a raised limit allows. A devnet raises these limits and shows the
+ * lines, so that an author learns of a limit before production does.
+ */
+export class RaisedLimits {
+  readonly #log: Logger
+  readonly #untold = new Set<keyof typeof EFFECTS>(['pubmaxsize'])
+  readonly #defaultRates: PeerRates
+
+  constructor(limits: UserLimits, log: Logger, now: () => number) {
+    this.#log = log
+    this.#defaultRates = createUserRates(messagesPerMinute, now)
+    if (limits.messagesPerMinute > messagesPerMinute) this.#untold.add('pubmaxcpm')
+  }
+
+  noteCounted(user: PublicKey): void {
+    if (this.#untold.has('pubmaxcpm') && !this.#defaultRates.take(user)) this.#tell('pubmaxcpm')
+  }
+
+  /** Such a message arrives only where the limit is raised. */
+  noteMessage(bytes: number): void {
+    if (bytes > messageBytes) this.#tell('pubmaxsize')
+  }
+
+  #tell(raised: keyof typeof EFFECTS): void {
+    if (this.#untold.delete(raised)) this.#log.info({ raised }, EFFECTS[raised])
+  }
+}

@@ -1,0 +1,25 @@
+import type { UnitMutant } from './unit-mutants.js'
+
+function caughtBy(test: string, rows: [name: string, file: string, from: string, to: string][]): UnitMutant[] {
+  return rows.map(([name, file, from, to]) => ({
+    name: `outsiders: ${name}`,
+    replacements: [{ file, from, to }],
+    test
+  }))
+}
+
+/** Faults in how a node treats users, contracts and strangers. */
+export const OUTSIDER_MUTANTS: UnitMutant[] = [
+  ...caughtBy('test/unit/users/input-pacer.test.ts', [
+    ['an eager user is not slowed', 'users/input-pacer.ts', 'if (pauseMs === 0) return', 'return'],
+    ['reconnecting evades the rate', 'users/input-pacer.ts', 'if (debtMs > 0)', 'if (false)'],
+    ['a short pause ends a long one', 'users/connection.ts', 'endMs <= this.#restEndMs', 'false'],
+    ['a devnet hides the default rate', 'users/input-pacer.ts', 'this.raised.noteCounted(user)', '']
+  ]),
+  ...caughtBy('test/unit/bounded-json.test.ts', [
+    ['JSON nests without end', 'base/json.ts', '++level > depth', 'false'],
+    ['an escaped quote ends a string', 'base/json.ts', 'backslashes % 2 === 0', 'true'],
+    ['an output is built to be checked', 'users/hotpocket/json-codec.ts', 'isJson(text)', 'JSON.parse(text)'],
+    ['signed inputs nest less than in 0.2', 'codec/structure.ts', 'depth: STRUCTURE_BYTES', 'depth: 64']
+  ])
+]
