@@ -88,22 +88,17 @@ const plainOrder = replacing(
   'Number(a > b) - Number(a < b)'
 )
 
-/** libsodium's wrapper is bundled. Its own search for the machine code takes a dozen modules, and is only the fallback. */
+/** libsodium's wrapper is bundled, and loads the copy of its machine code that bundle.mjs makes. */
 const sodium = [
   replacing(/src\/crypto\/sodium\.ts$/, "createRequire(import.meta.url)('sodium-native')", "require('sodium-native')"),
   replacing(
     /sodium-native\/index\.js$/,
     "const binding = require('./binding')",
-    `const outside = require('node:module').createRequire(MODULE_URL)
-    const folder = require('node:path').dirname(outside.resolve('sodium-native'))
-    const libc = require('node:fs').existsSync('/etc/alpine-release') ? '-musl' : ''
-    let binding
-    try {
-      binding = outside(folder + '/prebuilds/' + process.platform + '-' + process.arch + libc + '/sodium-native.node')
-    } catch {
-      binding = outside(folder + '/binding.js')
-    }`
+    `const libc = require('node:fs').existsSync('/etc/alpine-release') ? '-musl' : ''
+    const outside = require('node:module').createRequire(MODULE_URL)
+    const binding = outside('../program/sodium/' + process.platform + '-' + process.arch + libc + '.node')`
   )
 ]
 
 export const PLUGINS = [lazyBuiltins, sharedBuiltins, lazyLibraries, levelBinding, plainOrder, ...sodium]
+export const LIBRARY_PLUGINS = sodium

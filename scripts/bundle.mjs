@@ -1,15 +1,18 @@
 // Bundles the program and its libraries into dist/program/main.cjs. Loading a thousand modules would take most of a
 // node's start, and V8's code for a single script can be cached (src/cli/start/compiled.cts).
-// Packages with machine code, and packages that most nodes never load, stay outside.
-import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+// The package's exports are bundled into dist/library, so that an install runs the tested versions of all libraries.
+// Only the `dependencies` of package.json, and the optional WebRTC, may stay outside.
+import { cpSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { build } from 'esbuild'
-import { PLUGINS } from './bundle-plugins.mjs'
+import { LIBRARY_PLUGINS, PLUGINS } from './bundle-plugins.mjs'
+import { pruneTypes } from './prune-types.mjs'
 
 const OUT = 'dist/program'
-const OUTSIDE = ['@napi-rs/blake-hash', 'koffi', '@libp2p/webrtc', 'prom-client']
+const LIBRARY = 'dist/library'
+const OUTSIDE = ['@napi-rs/blake-hash', 'koffi', '@libp2p/webrtc']
 
-rmSync(OUT, { recursive: true, force: true })
+for (const folder of [OUT, LIBRARY]) rmSync(folder, { recursive: true, force: true })
 const { metafile } = await build({
   entryPoints: ['src/cli/main.ts'],
   outfile: `${OUT}/main.cjs`,
@@ -38,6 +41,34 @@ const { metafile } = await build({
   logLevel: 'warning'
 })
 
+const library = await build({
+  entryPoints: { index: 'src/index.ts', client: 'src/client/node.ts' },
+  outdir: LIBRARY,
+  bundle: true,
+  format: 'esm',
+  platform: 'node',
+  target: 'node20',
+  external: [...OUTSIDE, 'classic-level', 'pino'],
+  plugins: LIBRARY_PLUGINS,
+  // Bundled CommonJS modules need a `require` for the modules of Node.js.
+  banner: {
+    js: `import { createRequire as requireFrom } from 'node:module'
+const MODULE_URL = import.meta.url, require = requireFrom(MODULE_URL);`
+  },
+  // A bundle renames classes whose names collide, and errors are known by theirs.
+  keepNames: true,
+  legalComments: 'none',
+  metafile: true,
+  logLevel: 'warning'
+})
+pruneTypes('dist', `${LIBRARY}/types`, ['index.d.ts', 'client/index.d.ts', 'client/node.d.ts'])
+
+// Three quarters of sodium-native are builds for systems and runtimes on which no node runs.
+const SODIUM = 'node_modules/sodium-native/prebuilds'
+for (const system of readdirSync(SODIUM).filter((name) => /^(linux|darwin)-/.test(name))) {
+  cpSync(`${SODIUM}/${system}/sodium-native.node`, `${OUT}/sodium/${system}.node`)
+}
+
 // The console's page runs in a browser. The node serves these files as they are.
 const page = await build({
   entryPoints: ['index.html', 'icon.svg', 'main.tsx', 'style.css'].map((name) => `src/console/page/${name}`),
@@ -65,7 +96,8 @@ function licencesOf({ inputs }) {
   })
   return `${notices.join(`\n\n${'-'.repeat(80)}\n\n`)}\n`
 }
-writeFileSync(join(OUT, 'LICENSES.txt'), licencesOf({ inputs: { ...metafile.inputs, ...page.metafile.inputs } }))
+const inputs = { ...metafile.inputs, ...library.metafile.inputs, ...page.metafile.inputs }
+writeFileSync(join(OUT, 'LICENSES.txt'), licencesOf({ inputs }))
 
 // A page imports the client library as this one file, and thus needs no bundler.
 const client = await build({

@@ -1,0 +1,118 @@
+import { execFile } from 'node:child_process'
+import { cp, mkdir, readdir, readFile, stat, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { promisify } from 'node:util'
+import { beforeAll, describe, expect, it } from 'vitest'
+import { PACKAGE_DIR } from '../../src/base/package.js'
+import { makeTempDir } from '../helpers/cluster.js'
+import { needs } from '../helpers/needs.js'
+import { findFreeRow } from '../helpers/ports.js'
+import { readSurface } from '../helpers/surface.js'
+
+type Lock = { packages: Record<string, { version: string; inBundle?: boolean }> }
+
+const readJson = async (...path: string[]) => JSON.parse(await readFile(join(...path), 'utf8'))
+const root = await makeTempDir()
+const app = join(root, 'app')
+const { scripts: _, ...manifest } = await readJson(PACKAGE_DIR, 'package.json')
+const tested: Lock = await readJson(PACKAGE_DIR, 'package-lock.json')
+
+async function run(cwd: string, command: string, ...args: string[]): Promise<string> {
+  const env = { ...process.env, npm_config_update_notifier: 'false' }
+  const running = promisify(execFile)(command, args, { cwd, env })
+  running.child.stdin?.end()
+  const { stdout } = await running.catch((error) => {
+    throw new Error(error.message + error.stdout)
+  })
+  return stdout
+}
+
+/** A copy without scripts is packed, because `prepare` would rebuild the program under the other tests. */
+async function pack(): Promise<string> {
+  const copy = join(root, 'copy')
+  const bundled = Object.keys(tested.packages).filter((path) => tested.packages[path]?.inBundle)
+  const own = (await readdir(PACKAGE_DIR)).filter((name) => !['.git', 'node_modules', 'test'].includes(name))
+  for (const path of [...own, ...bundled]) await cp(join(PACKAGE_DIR, path), join(copy, path), { recursive: true })
+  await writeFile(join(copy, 'package.json'), JSON.stringify(manifest))
+  return join(root, (await run(root, 'npm', 'pack', '--silent', copy)).trim())
+}
+
+const hasRegistry = await run(root, 'npm', 'view', '--fetch-retries=0', 'koffi', 'name').then(Boolean, () => false)
+
+describe('the package, installed from its tarball', {
+  ...needs("npm's registry", hasRegistry),
+  timeout: 300_000
+}, () => {
+  const hp = (...args: string[]) => run(app, join(app, 'node_modules/.bin/hp-p2p'), ...args)
+
+  beforeAll(async () => {
+    await mkdir(app)
+    await writeFile(join(app, 'package.json'), '{ "type": "module" }')
+    await run(app, 'npm', 'install', '--engine-strict', '--no-audit', await pack())
+  }, 600_000)
+
+  it('has only versions that were tested', async () => {
+    const versionsIn = ({ packages }: Lock) =>
+      Object.entries(packages).map(([path, { version }]) => `${path.replace(/.*node_modules\//, '')}@${version}`)
+    const known = new Set([...versionsIn(tested), `hp-p2p@${manifest.version}`, '@undefined'])
+    expect(versionsIn(await readJson(app, 'package-lock.json')).filter((each) => !known.has(each))).toEqual([])
+  })
+
+  it('takes less than 35 MB', async () => {
+    const files = await Promise.all((await readdir(app, { recursive: true })).map((path) => stat(join(app, path))))
+    expect(files.reduce((sum, { size }) => sum + size, 0)).toBeLessThan(35e6)
+  })
+
+  it('makes a project from every template, and runs one on a network', async () => {
+    for (const template of ['node', 'python', 'go', 'rust', 'c'])
+      await hp('init', template, '--template', template, '--with-client')
+    const port = String(await findFreeRow(40))
+    await hp('dev', 'node', '--once', '--nodes', '2', '--base-port', port)
+  })
+
+  it('has all exports, for import and require', async () => {
+    const script = `const names = (module) => Object.keys(module).sort()
+      Promise.all([require('hp-p2p'), import('hp-p2p/client'), import('hp-p2p/contract')])
+        .then((modules) => console.log(JSON.stringify(modules.map(names))))`
+    const { exports } = readSurface()
+    const found = JSON.parse(await run(app, process.execPath, '--input-type=commonjs', '-e', script))
+    expect(found).toEqual([exports['.'], exports['./client'], exports['./contract']])
+    const forBrowsers = manifest.exports['./client'].default
+    const module = await import(join(app, 'node_modules/hp-p2p', forBrowsers))
+    expect(Object.keys(module).sort()).toEqual(exports['./client in a browser'])
+  })
+
+  it('has complete types, and embeds a node that answers, signs with libsodium and has metrics', async () => {
+    const port = await findFreeRow(3)
+    await writeFile(
+      join(app, 'embed.ts'),
+      `import { adminRequest, createContractDir, loadConfig, startNode } from 'hp-p2p'
+      import { HotPocketClient } from 'hp-p2p/client'
+      import type {} from 'hp-p2p/contract'
+
+      const binary = '${app}/node_modules/hp-p2p/examples/echo-node/bin/echo.mjs'
+      await createContractDir('embedded', { binary, peerport: ${port}, pubport: ${port + 1} })
+      const config = await loadConfig('embedded')
+      const admin = { host: '127.0.0.1', port: ${port + 2} }
+      const network = { ...config.network, host: '127.0.0.1', upnp: 'off' as const }
+      const node = await startNode({ dir: 'embedded', config: { ...config, admin, network, logLevel: 'error' } })
+      // @ts-expect-error: the answer has a type, and is not just any.
+      const seq: string = (await adminRequest('embedded', '/v1/status')).seq
+      const client = await HotPocketClient.connect('ws://127.0.0.1:${port + 1}')
+      const output = new Promise<{ text: string | null }>((resolve) => client.on('output', resolve))
+      client.send('hello')
+      console.log((await output).text, await (await fetch('http://127.0.0.1:${port + 2}/metrics')).text())
+      console.log((process.report.getReport() as { sharedObjects: string[] }).sharedObjects.join())
+      await client.close()
+      await node.stop()`
+    )
+    const tools = join(PACKAGE_DIR, 'node_modules')
+    await cp(join(tools, '@types/node'), join(app, 'node_modules/@types/node'), { recursive: true })
+    await cp(join(tools, 'undici-types'), join(app, 'node_modules/undici-types'), { recursive: true })
+    const options = '--strict --module nodenext --target es2023 --types node'.split(' ')
+    const forBrowsers = join('node_modules/hp-p2p', manifest.exports['./client'].types)
+    await run(app, process.execPath, join(tools, 'typescript-native/bin/tsc'), ...options, 'embed.ts', forBrowsers)
+    const said = await run(app, process.execPath, 'embed.js')
+    for (const words of ['HELLO', 'hp_p2p_ledgers_closed_total', 'dist/program/sodium/']) expect(said).toContain(words)
+  })
+})
