@@ -21,7 +21,7 @@ export const CONSOLE_MUTANTS: UnitMutant[] = [
   ),
   mutant('the console ignores Origin', API, 'console/origin.ts', 'if (origin === undefined) return', 'return'),
   mutant('the console refuses its proxy', API, 'console/origin.ts', "if (site === 'same-origin') return false", ''),
-  mutant('printed JSON keeps C1 controls', JSON_OUTPUT, 'cli/terminal/output.ts', '\\x7f-\\x9f', '\\x7f'),
+  mutant('printed JSON keeps C1 controls', JSON_OUTPUT, 'base/printable-json.ts', '\\x7f-\\x9f', '\\x7f'),
   mutant(
     'printed JSON logs are not escaped',
     JSON_OUTPUT,

@@ -1,10 +1,11 @@
 import { existsSync, fstatSync, statSync, writeSync } from 'node:fs'
 import { join } from 'node:path'
 import { type DestinationStream, type Level, type Logger, multistream, pino } from 'pino'
+import { printableJson } from '../../base/printable-json.js'
 import { contractPaths, LOG_LEVELS, type LogLevel, type NodeConfig } from '../../config/index.js'
 import { LogFile } from '../../contract/log-files.js'
 import { LOG_FILES, type LogEntry, parseLogLine } from '../../logs/index.js'
-import { printable, printableJson } from './output.js'
+import { printable } from './output.js'
 
 export const LOG_FORMATS = ['auto', 'text', 'json'] as const
 export type LogFormat = (typeof LOG_FORMATS)[number]

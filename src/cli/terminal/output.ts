@@ -1,17 +1,7 @@
+import { printableJson } from '../../base/printable-json.js'
 import { terminalWidth, wrapText } from './terminal.js'
 
 type Field = [name: string, value: string | string[]]
-
-/** The characters that `printable` escapes and JSON.stringify does not: DEL, the C1 controls and Unicode's line breaks. */
-const CONTROLS_IN_JSON = /[\x7f-\x9f\u2028\u2029]/g
-
-/**
- * Escapes the control characters that are left in a JSON text. They can only occur inside strings, so the text parses to
- * the same values. Pipes and files get the escapes too, because they often end in a terminal.
- */
-export function printableJson(json: string): string {
-  return json.replace(CONTROLS_IN_JSON, (control) => `\\u${control.charCodeAt(0).toString(16).padStart(4, '0')}`)
-}
 
 /** All JSON that a command prints is made here. Without `indent`, it is one line. */
 export function formatJson(value: unknown, indent?: number): string {
