@@ -14,7 +14,7 @@ import type { Duplex } from 'node:stream'
 import { WebSocket, WebSocketServer } from 'ws'
 import { internalsOf } from '../../base/internals.js'
 import { messageOf } from '../../base/thrown.js'
-import { lookup } from './dns-lookup.js'
+import { lookup } from '../addresses/dns-lookup.js'
 
 /**
  * A WebSocket message beyond these limits ends the connection. libp2p sends each Noise frame of 64 KiB whole.

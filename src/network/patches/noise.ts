@@ -6,9 +6,9 @@ import { internalsOf } from '../../base/internals.js'
 import { toError } from '../../base/thrown.js'
 import { loadSodium } from '../../crypto/sodium.js'
 import { type Chunk, flatten } from '../wire/chunks.js'
+import { createNoiseCrypto, TAG_BYTES } from '../wire/noise-crypto.js'
 import { type Framing, Splitter } from '../wire/splitter.js'
 import { readDirectly } from './direct-read.js'
-import { createNoiseCrypto, TAG_BYTES } from './noise-crypto.js'
 
 const LENGTH_BYTES = 2
 const MAX_PLAINTEXT_BYTES = 0xffff - TAG_BYTES

@@ -1,7 +1,7 @@
 import { createHash, createHmac, randomBytes } from 'node:crypto'
 import type { ICryptoInterface, KeyPair } from '@libp2p/noise'
 import type { Sodium } from '../../crypto/sodium.js'
-import { flatten } from '../wire/chunks.js'
+import { flatten } from './chunks.js'
 
 const KEY_BYTES = 32
 export const TAG_BYTES = 16
