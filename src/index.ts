@@ -1,10 +1,9 @@
 /**
  * The library runs a node inside another program, reads and creates contract directories, and queries a running node.
  *
- * Importing it replaces the global `WebSocket`, which libp2p needs (network/shim.ts). Set UV_THREADPOOL_SIZE to 16
- * before Node.js starts, because synced writes queue behind each other in the default four threads.
+ * Importing it changes nothing in that program. Set UV_THREADPOOL_SIZE to 16 before Node.js starts, because synced
+ * writes queue behind each other in the default four threads.
  */
-import './network/shim.js'
 
 export {
   AdminError,

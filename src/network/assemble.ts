@@ -1,4 +1,3 @@
-import './shim.js'
 import { join } from 'node:path'
 import type { PrivateKey } from '@libp2p/interface'
 import { LevelDatastore } from 'datastore-level'

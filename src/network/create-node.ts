@@ -1,5 +1,4 @@
 /** Configures the libp2p node: its transports, limits and services. */
-import './shim.js'
 import { createServer } from 'node:net'
 import type { GossipSubComponents } from '@libp2p/gossipsub'
 import { identify } from '@libp2p/identify'
@@ -15,6 +14,7 @@ import { NetworkError } from './errors.js'
 import { Gossip } from './gossip/gossip.js'
 import { createLocalDiscovery, createWebRtc } from './optional-services.js'
 import { createHolePunching } from './patches/hole-punching.js'
+import { keepingAddresses } from './patches/interfaces.js'
 import { repairedNoise } from './patches/noise.js'
 import { repairPeerStore } from './patches/peer-store.js'
 import { createPingService } from './patches/ping.js'
@@ -22,6 +22,7 @@ import { createRelayServer } from './patches/relay.js'
 import { socketOf } from './patches/socket.js'
 import { addShortcuts } from './patches/socket-shortcuts.js'
 import { repairedWebSockets } from './patches/websockets.js'
+import { provideWithResolvers } from './patches/with-resolvers.js'
 import { repairedYamux } from './patches/yamux.js'
 import type { Peers } from './peers/peers.js'
 import type { NatStatus } from './reach/nat-status.js'
@@ -77,6 +78,7 @@ export async function createNode(parts: NodeParts, privateKey: PrivateKey): Prom
   }
   // @libp2p/tcp passes `lookup` on to `net.connect`, although its type omits the option.
   const dialOpts: object = { lookup }
+  provideWithResolvers()
   const webrtc = options.webrtc ? [(await createWebRtc(options.stun)) as never] : []
   const node = await createLibp2p({
     start: false,
@@ -85,8 +87,8 @@ export async function createNode(parts: NodeParts, privateKey: PrivateKey): Prom
     addresses: { listen, ...(options.announce.length > 0 ? { announce: options.announce } : {}) },
     nodeInfo: { name: 'hp-p2p', version: options.agentVersion, userAgent: options.agentVersion },
     transports: [
-      repairedWebSockets(),
-      tcp({ dialOpts, ...NO_SOCKET_TIMEOUTS }),
+      keepingAddresses(repairedWebSockets()),
+      keepingAddresses(tcp({ dialOpts, ...NO_SOCKET_TIMEOUTS })),
       parts.relays.createTransport,
       ...webrtc
     ],

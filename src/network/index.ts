@@ -1,5 +1,3 @@
-import './shim.js'
-
 export { PeerTimes } from '../base/rates/peer-rates.js'
 export { parseAddress } from './addresses/addresses.js'
 export { groupOf } from './addresses/eviction.js'

@@ -1,4 +1,3 @@
-import './shim.js'
 import { multiaddr } from '@multiformats/multiaddr'
 import { messageOf } from '../base/thrown.js'
 import type { PublicKey } from '../model/index.js'

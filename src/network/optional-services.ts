@@ -5,6 +5,7 @@ import { isLoopback } from './addresses/addresses.js'
 import { toPublicKey } from './addresses/peer-id.js'
 import type { Context } from './context.js'
 import { NetworkError } from './errors.js'
+import { skipFailedUpdates } from './patches/interfaces.js'
 
 /**
  * Finds nodes of this network by mDNS. libp2p's own discovery event is no use, as it fires for every stranger that
@@ -17,6 +18,7 @@ export function createLocalDiscovery({
   const create = mdns({ serviceTag: `_hp-${options.networkId.slice(0, 16)}._udp.local`, interval: 20_000 })
   return (components) => {
     const discovery = create(components)
+    skipFailedUpdates(discovery)
     discovery.addEventListener('peer', ({ detail }) => {
       const publicKey = toPublicKey(detail.id)
       const addresses = detail.multiaddrs.map(String).filter((address) => !isLoopback(address))

@@ -1,6 +1,6 @@
 /** The node itself: the only place that knows all the parts. */
 
-import { type Logger, pino } from 'pino'
+import type { Logger } from 'pino'
 import type { AdminSource, LedgerRef, StateRootView, SyncState } from '../admin/index.js'
 import { acquireNodeLock } from '../admin/index.js'
 import { commandLog } from '../base/command-log.js'
@@ -8,6 +8,7 @@ import { contractPaths, type NodeConfig, readRecoveries } from '../config/index.
 import { LedgerStore, type LedgerSummary, type LedgerView, type VerifyReport, verifyChain } from '../ledger/index.js'
 import type { ConsensusConfig, Hash } from '../model/index.js'
 import type { SyncProgress } from '../state/index.js'
+import { createDefaultLog } from './default-log.js'
 import { openNode } from './node.js'
 import { listLedgers, showLedger } from './operator/ledger-reads.js'
 import { findStateRoot } from './operator/state-diff.js'
@@ -47,7 +48,7 @@ export interface RunningNode {
 
 /** Starts the node of a contract directory. Rejects, with everything closed again, when it cannot start. */
 export async function startNode({ config, log }: StartOptions): Promise<RunningNode> {
-  const node = await openNode(config, log ?? pino({ level: config.logLevel, base: undefined }))
+  const node = await openNode(config, log ?? createDefaultLog(config.logLevel))
   const { admin, lifecycle, ledgers, catchUp, backlog, stateRepair } = node
   const progress = (): NodeProgress => {
     const { seq } = ledgers.tip()

@@ -1,4 +1,3 @@
-import '../../src/network/shim.js'
 import { vi } from 'vitest'
 import { runProgram } from '../../src/cli/start/run-program.js'
 import { type CliResult, readJson } from './cli.js'

@@ -1,11 +1,10 @@
-import '../../src/network/shim.js'
+import './stock-globals.js'
 import { randomBytes } from 'node:crypto'
 import { setTimeout as delay } from 'node:timers/promises'
 import { identify } from '@libp2p/identify'
 import type { Connection, Stream } from '@libp2p/interface'
 import { noise } from '@libp2p/noise'
 import { tcp } from '@libp2p/tcp'
-import { webSockets } from '@libp2p/websockets'
 import { yamux } from '@libp2p/yamux'
 import { multiaddr } from '@multiformats/multiaddr'
 import { createLibp2p, type Libp2p } from 'libp2p'
@@ -15,6 +14,7 @@ import { createKeyPair, type KeyPair } from '../../src/crypto/index.js'
 import type { Genesis, PublicKey } from '../../src/model/index.js'
 import { toPrivateKey, toPublicKey } from '../../src/network/addresses/peer-id.js'
 import { askForInvitation } from '../../src/network/index.js'
+import { repairedWebSockets } from '../../src/network/patches/websockets.js'
 import { HELLO_PROTOCOL } from '../../src/network/peers/hello.js'
 import { describeNetwork } from '../../src/node/genesis.js'
 import { sayHello } from './say-hello.js'
@@ -61,7 +61,7 @@ export class HostilePeer {
     const { genesis, keys = createKeyPair(), hello = true } = options
     const node = await createLibp2p({
       privateKey: toPrivateKey(keys),
-      transports: [webSockets(), tcp()],
+      transports: [repairedWebSockets(), tcp()],
       connectionEncrypters: [noise()],
       streamMuxers: [yamux({ maxOutboundStreams: 100_000 })],
       connectionGater: { denyDialMultiaddr: () => false },

@@ -2,7 +2,6 @@
  * Keeps the node connected: dials configured addresses, members of the UNL and other known nodes, at once and then with
  * back-off. libp2p 3 dials nobody by itself, and its reconnect queue uses addresses that identify overwrites.
  */
-import '../shim.js'
 import { peerIdFromString } from '@libp2p/peer-id'
 import { multiaddr } from '@multiformats/multiaddr'
 import type { PublicKey } from '../../model/index.js'

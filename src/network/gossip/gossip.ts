@@ -1,5 +1,4 @@
 /** Publishes on the gossip topics, and keeps each peer's gossip streams. */
-import '../shim.js'
 import type { GossipSubComponents } from '@libp2p/gossipsub'
 import type { Connection, PeerId, Startable, Stream } from '@libp2p/interface'
 import type { PublicKey } from '../../model/index.js'

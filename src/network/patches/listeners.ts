@@ -1,9 +1,7 @@
 import type { Server, Socket } from 'node:net'
 import type { Libp2p, Listener } from '@libp2p/interface'
-import type { WebSocketServer } from 'ws'
 import { internalsOf } from '../../base/internals.js'
 import type { NetworkLimits } from '../limits.js'
-import { WEBSOCKET_LIMITS } from './globals.js'
 
 /** The members of the @libp2p/tcp and @libp2p/websockets listeners that this repair uses. */
 interface TcpListener {
@@ -12,7 +10,7 @@ interface TcpListener {
 
 interface WebSocketListener extends TcpListener {
   http: Server
-  wsServer: WebSocketServer
+  wsServer: object
 }
 
 interface Components {
@@ -27,9 +25,10 @@ export interface SocketGate {
 }
 
 /**
- * Fault: silent sockets use up libp2p's handshake slots and keep a listener from closing. WebSocket messages may be huge.
- * Repair: every socket passes `gate`, silent sockets time out, and WebSocket messages are bounded.
- * Test: half-open.test.ts, hostile.test.ts, fragments.test.ts.
+ * Fault: silent sockets use up libp2p's handshake slots and keep a listener from closing.
+ * A failed accept ends the process, because the server of a WebSocket listener has no error listener.
+ * Repair: every socket passes `gate`, silent sockets time out, and the server gets a listener.
+ * Test: listeners.test.ts, half-open.test.ts, hostile.test.ts.
  */
 export function hardenListeners(node: Libp2p, limits: NetworkLimits, gate: SocketGate): void {
   const { components } = internalsOf<{ components: Components }>('libp2p', node, ['components'])
@@ -54,13 +53,12 @@ function webSocketListenerOf(listener: Listener): WebSocketListener | null {
   return internalsOf<WebSocketListener>('@libp2p/websockets', listener, ['server', 'http', 'wsServer'])
 }
 
-function hardenWebSockets({ server, http, wsServer }: WebSocketListener, limits: NetworkLimits): void {
+function hardenWebSockets({ server, http }: WebSocketListener, limits: NetworkLimits): void {
   const waiting = new Map<Socket, NodeJS.Timeout>()
   const release = (socket: Socket): void => {
     clearTimeout(waiting.get(socket))
     waiting.delete(socket)
   }
-  Object.assign(wsServer.options, WEBSOCKET_LIMITS)
   // The server must survive a failed accept, for example when memory or descriptors run out.
   server.on('error', () => {})
   server.on('connection', (socket: Socket) => {

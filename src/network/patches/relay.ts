@@ -1,5 +1,4 @@
 /** Both sides of libp2p's circuit relay v2, restricted to peers that have passed hello. */
-import '../shim.js'
 import {
   type CircuitRelayTransportComponents,
   circuitRelayServer,

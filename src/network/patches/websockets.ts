@@ -1,33 +1,112 @@
-import type { MultiaddrConnection, Transport, Upgrader } from '@libp2p/interface'
+/**
+ * The repairs of @libp2p/websockets. They apply to this node's sockets alone, not to those of a host program.
+ * Test: websockets.test.ts.
+ */
+import { once } from 'node:events'
+import { ConnectionFailedError, type Listener, type Transport, type Upgrader } from '@libp2p/interface'
 import { type WebSocketsComponents, webSockets } from '@libp2p/websockets'
+import type { Multiaddr } from '@multiformats/multiaddr'
+import { multiaddrToUri } from '@multiformats/multiaddr-to-uri'
+import { WebSocket, type WebSocketServer } from 'ws'
+import { internalsOf } from '../../base/internals.js'
+import { messageOf, toError } from '../../base/thrown.js'
+import { lookup } from '../addresses/dns-lookup.js'
+
+const LIBRARY = '@libp2p/websockets'
 
 /**
- * Fault: @libp2p/websockets leaks an open WebSocket whenever the handshake on it fails.
- * Repair: the socket is aborted. globals.ts closes the sockets that never open.
- * Test: websocket-dial.test.ts.
+ * A WebSocket message beyond these limits ends the connection. libp2p sends each Noise frame of 64 KiB whole.
+ * Fragments are limited too, because each costs some hundred bytes of memory.
  */
+const LIMITS = { maxPayload: 1024 * 1024, maxFragments: 64, maxBufferedChunks: 4096 }
+
+/** This code may not be sent on the wire (RFC 6455, 7.4.1). */
+const ABNORMAL_CLOSURE = 1006
+
+/**
+ * Fault: `abort()` closes with code 1006. A WebSocket refuses that code and stays open for ever.
+ * Upstream: https://github.com/libp2p/js-libp2p/pull/3625
+ * Repair: that code ends the socket at once.
+ *
+ * Fault: an accepted WebSocket gets no error listener, so an invalid frame of its peer ends the process.
+ * Repair: every socket has a listener. ws closes the socket after an error.
+ */
+class PeerSocket extends WebSocket {
+  constructor(...parameters: ConstructorParameters<typeof WebSocket>) {
+    super(...parameters)
+    this.on('error', () => {})
+  }
+
+  override close(code?: number, reason?: string | Buffer): void {
+    if (code === ABNORMAL_CLOSURE) this.terminate()
+    else super.close(code, reason)
+  }
+}
+
+interface Dialer {
+  _connect(address: Multiaddr, options: { signal: AbortSignal }): Promise<WebSocket>
+}
+
 export function repairedWebSockets(): (components: WebSocketsComponents) => Transport {
   const create = webSockets()
   return (components) => {
     const transport = create(components)
+    const dialer = internalsOf<Dialer>(LIBRARY, transport, ['_connect'])
+    dialer._connect = (address, { signal }) => connect(multiaddrToUri(address), signal)
     const dial = transport.dial.bind(transport)
     transport.dial = (address, options) => dial(address, { ...options, upgrader: abortOnFailure(options.upgrader) })
+    const createListener = transport.createListener.bind(transport)
+    transport.createListener = (options) => limitAccepted(createListener(options))
     return transport
   }
 }
 
-/** A dial uses only `upgradeOutbound` of the upgrader. */
+/**
+ * Fault: a dial takes the global `WebSocket`, which Node.js 20 lacks, and which has no options for limits or names.
+ * It fails with an event instead of an error, and an aborted dial leaves its socket open.
+ * Upstream: https://github.com/libp2p/js-libp2p/pull/3625 for the open socket.
+ * Repair: this function opens the socket.
+ */
+async function connect(url: string, signal: AbortSignal): Promise<WebSocket> {
+  signal.throwIfAborted()
+  const socket = new PeerSocket(url, [], { ...LIMITS, perMessageDeflate: false, lookup })
+  socket.binaryType = 'arraybuffer'
+  try {
+    await once(socket, 'open', { signal })
+    return socket
+  } catch (error) {
+    socket.terminate()
+    if (signal.aborted) throw new ConnectionFailedError(`Could not connect to ${url}`)
+    // A name with several addresses fails with an error that has no message of its own.
+    if (error instanceof AggregateError) throw new Error(error.errors.map(messageOf).join(', '))
+    throw error
+  }
+}
+
+/**
+ * Fault: a dialled WebSocket stays open when the handshake on it fails.
+ * Repair: the socket is aborted. A dial uses only `upgradeOutbound` of the upgrader.
+ */
 function abortOnFailure(upgrader: Upgrader): Upgrader {
-  const upgradeOutbound = async (
-    connection: MultiaddrConnection,
-    options: Parameters<Upgrader['upgradeOutbound']>[1]
-  ) => {
+  const upgradeOutbound: Upgrader['upgradeOutbound'] = async (connection, options) => {
     try {
       return await upgrader.upgradeOutbound(connection, options)
     } catch (error) {
-      connection.abort(error as Error)
+      connection.abort(toError(error))
       throw error
     }
   }
   return { upgradeOutbound } as Upgrader
+}
+
+/**
+ * Fault: a listener passes no options to its server, which then accepts messages of 100 MiB in thousands of fragments.
+ * Repair: the server's options get our limits and our class of sockets.
+ */
+function limitAccepted(listener: Listener): Listener {
+  const { wsServer } = internalsOf<{ wsServer: WebSocketServer }>(LIBRARY, listener, ['wsServer'])
+  const options = { ...LIMITS, WebSocket: PeerSocket }
+  // ws would silently ignore options that it does not know.
+  Object.assign(internalsOf<Record<string, unknown>>('ws', wsServer.options, Object.keys(options)), options)
+  return listener
 }

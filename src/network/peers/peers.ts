@@ -1,5 +1,4 @@
 /** The peer table: the connections of this node, and the primary connection of each peer. */
-import '../shim.js'
 import type { Connection } from '@libp2p/interface'
 import type { Emitter } from '../../base/collections/index.js'
 import type { PublicKey } from '../../model/index.js'

@@ -2,7 +2,6 @@
  * Tells a stranger which network this node belongs to. A joining node needs that before it can say hello.
  * protocols/join.md has the wire format.
  */
-import '../shim.js'
 import { circuitRelayTransport } from '@libp2p/circuit-relay-v2'
 import { identify } from '@libp2p/identify'
 import type { Connection, Stream } from '@libp2p/interface'
@@ -20,6 +19,7 @@ import { toPrivateKey, toPublicKey } from '../addresses/peer-id.js'
 import { NetworkError } from '../errors.js'
 import { repairedNoise } from '../patches/noise.js'
 import { repairedWebSockets } from '../patches/websockets.js'
+import { provideWithResolvers } from '../patches/with-resolvers.js'
 import { repairedYamux } from '../patches/yamux.js'
 import { Deadline } from '../wire/deadline.js'
 import { FRAME_MESSAGE, FrameReader, finishStream, writeFrame } from '../wire/frames.js'
@@ -90,6 +90,7 @@ export async function askForInvitation(
   { keyPair, timeoutMs, signal }: AskOptions
 ): Promise<{ invitation: Uint8Array; peer: string }> {
   parseAddress(address)
+  provideWithResolvers()
   const node = await createLibp2p({
     privateKey: toPrivateKey(keyPair),
     addresses: { listen: [] },

@@ -2,7 +2,6 @@
  * Finds out whether this node can be dialled, by asking peers to dial back. libp2p's AutoNAT needs four public peers in
  * different networks, which a small network lacks. A peer dials only the asker's own IP address, never a third party.
  */
-import '../shim.js'
 import { DialBack, DialBackResult } from '../../codec/pb/network.js'
 import type { PublicKey } from '../../model/index.js'
 import { ipOf, needsRelay, parseAddress, withPeerId } from '../addresses/addresses.js'

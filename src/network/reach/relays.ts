@@ -2,7 +2,6 @@
  * A node that cannot be dialled holds reservations at several relays and announces addresses through them.
  * This file chooses the relays among the connected peers, and replaces a lost relay at once.
  */
-import '../shim.js'
 import type { CircuitRelayTransportComponents } from '@libp2p/circuit-relay-v2'
 import type { Transport } from '@libp2p/interface'
 import { BoundedMap } from '../../base/collections/index.js'

@@ -1,4 +1,4 @@
-import '../../../src/network/shim.js'
+import '../../helpers/stock-globals.js'
 import { randomBytes } from 'node:crypto'
 import { circuitRelayTransport, RELAY_V2_HOP_CODEC } from '@libp2p/circuit-relay-v2'
 import { identify } from '@libp2p/identify'
@@ -6,7 +6,6 @@ import type { Connection, PeerId, Stream } from '@libp2p/interface'
 import type { TransportManager } from '@libp2p/interface-internal'
 import { noise } from '@libp2p/noise'
 import { tcp } from '@libp2p/tcp'
-import { webSockets } from '@libp2p/websockets'
 import { yamux } from '@libp2p/yamux'
 import { multiaddr } from '@multiformats/multiaddr'
 import { createLibp2p } from 'libp2p'
@@ -14,6 +13,7 @@ import { onTestFinished } from 'vitest'
 import { createKeyPair, type KeyPair } from '../../../src/crypto/index.js'
 import type { PublicKey } from '../../../src/model/index.js'
 import { toPrivateKey, toPublicKey } from '../../../src/network/addresses/peer-id.js'
+import { repairedWebSockets } from '../../../src/network/patches/websockets.js'
 import { HELLO_PROTOCOL } from '../../../src/network/peers/hello.js'
 import type { Topic } from '../../../src/network/types.js'
 import { sayHello } from '../../helpers/say-hello.js'
@@ -58,7 +58,7 @@ export async function startAttacker(
   const { pair = createKeyPair(), onReserve } = options
   const node = await createLibp2p({
     privateKey: toPrivateKey(pair),
-    transports: [webSockets(), tcp(), ...(options.relay === true ? [circuitRelayTransport()] : [])],
+    transports: [repairedWebSockets(), tcp(), ...(options.relay === true ? [circuitRelayTransport()] : [])],
     connectionEncrypters: [noise()],
     streamMuxers: [yamux()],
     connectionMonitor: { enabled: false },
@@ -122,7 +122,7 @@ export async function startStranger(onHello?: () => void): Promise<{ publicKey: 
   const node = await createLibp2p({
     privateKey: toPrivateKey(pair),
     addresses: { listen: ['/ip4/127.0.0.1/tcp/0/ws'] },
-    transports: [webSockets()],
+    transports: [repairedWebSockets()],
     connectionEncrypters: [noise()],
     streamMuxers: [yamux()],
     connectionMonitor: { enabled: false },

@@ -1,5 +1,5 @@
 import { encode } from 'it-length-prefixed'
-import '../../../src/network/shim.js'
+import '../../helpers/stock-globals.js'
 import { RPC } from '@libp2p/gossipsub/message'
 import { describe, expect, it } from 'vitest'
 import { decodeRpc, encodeMessageFrame } from '../../../src/network/gossip/gossip-frame.js'

@@ -1,5 +1,5 @@
 import type { LocalNode } from '../../../src/network/types.js'
-import '../../../src/network/shim.js'
+import '../../helpers/stock-globals.js'
 import { once } from 'node:events'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { type AddressInfo, createServer } from 'node:net'

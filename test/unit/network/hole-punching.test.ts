@@ -1,4 +1,4 @@
-import '../../../src/network/shim.js'
+import '../../helpers/stock-globals.js'
 import { setImmediate as turn } from 'node:timers/promises'
 import { type DCUtRServiceComponents, dcutr } from '@libp2p/dcutr'
 import type { Connection, Startable, Topology } from '@libp2p/interface'

@@ -1,4 +1,4 @@
-import '../../../src/network/shim.js'
+import '../../helpers/stock-globals.js'
 import { randomBytes } from 'node:crypto'
 import { setImmediate as turn } from 'node:timers/promises'
 import { defaultLogger } from '@libp2p/logger'

@@ -1,4 +1,4 @@
-import '../../../src/network/shim.js'
+import '../../helpers/stock-globals.js'
 import type { Socket } from 'node:net'
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'

@@ -1,4 +1,4 @@
-import '../../../src/network/shim.js'
+import '../../helpers/stock-globals.js'
 import { circuitRelayServer, RELAY_V2_STOP_CODEC } from '@libp2p/circuit-relay-v2'
 import { identify } from '@libp2p/identify'
 import { start, stop } from '@libp2p/interface'

@@ -1,4 +1,4 @@
-import '../../../src/network/shim.js'
+import '../../helpers/stock-globals.js'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { createConnection, createServer, type Socket } from 'node:net'
 import { tmpdir } from 'node:os'
