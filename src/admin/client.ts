@@ -84,7 +84,7 @@ interface Answer {
 /** Finds the live process that holds the directory. It does not try the lock, which a starting node may need. */
 async function findHolder(dir: string): Promise<number | null> {
   const pid = await readNodePid(dir)
-  return pid !== null && (await holdsLock(pid)) ? pid : null
+  return pid !== null && (await holdsLock(dir, pid)) ? pid : null
 }
 
 async function connectError(dir: string, error: unknown): Promise<AdminError> {

@@ -1,32 +1,26 @@
 import { type FileHandle, mkdir, open, readdir, readFile, stat } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
-import { getSystemErrorName } from 'node:util'
-import koffi from 'koffi'
-import { statOrNull } from '../base/files.js'
+import { statOrNull, withOpen } from '../base/files.js'
 import { findFormatProblem, readFormatFile } from '../base/storage-format.js'
 import { errorCodeOf } from '../base/thrown.js'
+import { tryLock } from '../system/file-lock.js'
+import { usesLinux } from '../system/platform.js'
 import { AdminError } from './errors.js'
 import { checkHistory, refuseAsRoot } from './owner.js'
 
-/** The kernel releases a flock(2) lock when its process ends for any reason, so a lock is never stale. */
-const LOCK_EXCLUSIVE = 2
-const LOCK_NON_BLOCKING = 4
 /** A starting node waits this long for a command that holds the lock, such as `ledger ls`. */
 const COMMAND_WAIT_MS = 10_000
 const POLL_MS = 50
 
-type Flock = (fd: number, operation: number) => number
-let flock: Flock | null = null
-
-function tryLock(fd: number): boolean {
-  flock ??= koffi.load(null).func('int flock(int fd, int operation)') as unknown as Flock
-  if (flock(fd, LOCK_EXCLUSIVE | LOCK_NON_BLOCKING) === 0) return true
-  const errno = koffi.errno()
-  if (errno === koffi.os.errno.EWOULDBLOCK || errno === koffi.os.errno.EAGAIN) return false
-  const name = getSystemErrorName(-errno)
-  const remedy = name === 'ENOLCK' || name === 'EOPNOTSUPP' ? ': move it to a file system that has locks' : ''
-  throw new AdminError('failed', `the node's directory cannot be locked (${name})${remedy}`)
+function takeLock(fd: number): boolean {
+  try {
+    return tryLock(fd, 'exclusive')
+  } catch (error) {
+    const name = errorCodeOf(error)
+    const remedy = name === 'ENOLCK' || name === 'ENOTSUP' ? ': move it to a file system that has locks' : ''
+    throw new AdminError('failed', `the node's directory cannot be locked (${name})${remedy}`)
+  }
 }
 
 export interface NodeLock {
@@ -54,9 +48,23 @@ export async function readNodePid(dir: string): Promise<number | null> {
 }
 
 /** A live pid alone proves nothing, because it may have been reused. The process must also hold a file lock. */
-export async function holdsLock(pid: number): Promise<boolean> {
+export async function holdsLock(dir: string, pid: number): Promise<boolean> {
+  if (!usesLinux()) return isAlive(pid) && (await isLocked(dir))
   const locks = await readFile('/proc/locks', 'utf8').catch(() => '')
   return new RegExp(`FLOCK +ADVISORY +WRITE +${pid} `).test(locks)
+}
+
+function isAlive(pid: number): boolean {
+  try {
+    return pid > 0 && process.kill(pid, 0)
+  } catch (error) {
+    return errorCodeOf(error) === 'EPERM'
+  }
+}
+
+/** Without /proc, only a try shows whether the file is locked. Whoever holds the lock has written the pid in it. */
+function isLocked(dir: string): Promise<boolean> {
+  return withOpen(open(pidPath(dir), 'r'), async ({ fd }) => !tryLock(fd, 'shared')).catch(() => false)
 }
 
 /**
@@ -66,6 +74,7 @@ export async function holdsLock(pid: number): Promise<boolean> {
 export async function findNodeProcess(dir: string): Promise<number | null> {
   const pid = await readNodePid(dir)
   if (pid === null) return null
+  if (!usesLinux()) return (await holdsLock(dir, pid)) ? pid : null
   const { dev, ino } = await stat(pidPath(dir))
   const descriptors = await readdir(`/proc/${pid}/fd`).catch(() => [])
   // The node opens this file early, before thousands of sockets.
@@ -85,12 +94,12 @@ export async function refuseNewerFormat(dir: string): Promise<void> {
 
 async function lockFile(dir: string, file: FileHandle, kind: LockHolder): Promise<NodeLock> {
   const endMs = performance.now() + COMMAND_WAIT_MS
-  while (!tryLock(file.fd)) {
+  while (!takeLock(file.fd)) {
     const holder = await readHolder(dir)
     const who = holder === null ? '' : ` (process ${holder.pid})`
     const isOver = kind === 'command' || performance.now() > endMs
     // A command that has just taken the lock may not have overwritten a killed node's pid yet.
-    if (holder?.kind === 'node' && (isOver || (await holdsLock(holder.pid)))) {
+    if (holder?.kind === 'node' && (isOver || (await holdsLock(dir, holder.pid)))) {
       throw new AdminError('already-running', `a node runs on ${resolve(dir)} already${who}: stop it first`)
     }
     if (isOver) {

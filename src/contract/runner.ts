@@ -92,11 +92,12 @@ export class ContractRunner {
   }
 
   get capabilities(): RunnerCapabilities {
-    const { libc, sandbox, group } = this.#tools
+    const { libc, sandbox, group, portable } = this.#tools
     return {
       sandbox: sandbox.fact.active ? 'bubblewrap' : 'none',
       processBound: group !== null ? 'cgroup' : sandbox.limitsTasks ? 'rlimit' : 'watch',
-      lacks: describeLacks(libc)
+      portable: portable?.lack ?? null,
+      lacks: describeLacks(libc, portable !== undefined)
     }
   }
 
@@ -124,7 +125,9 @@ export class ContractRunner {
     if ((await this.#marker.clearLeftovers(this.#env)) || isLeft) {
       this.#options.log.warn('Ended the contract that an earlier run of this node left behind.')
     }
-    for (const lack of this.capabilities.lacks) this.#options.log.warn(lack)
+    await this.#tools.portable?.probe()
+    const { portable, lacks } = this.capabilities
+    for (const lack of portable === null ? lacks : [portable, ...lacks]) this.#options.log.warn(lack)
     await this.#probe()
   }
 
@@ -228,6 +231,7 @@ export class ContractRunner {
       await current.done.catch(() => {})
     }
     await this.#tools.starter.stop()
+    await this.#tools.portable?.close()
     this.#reaper.stop()
     this.#tools.stdout.close()
     this.#tools.stderr.close()

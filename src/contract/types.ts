@@ -34,6 +34,8 @@ export interface RunnerOptions {
   env?: Record<string, string>
   /** Lets `check` and `replay` put a tracer or a debugger around the contract. */
   intercept?: Intercept
+  /** Whether contracts run the portable way. By default they do wherever the node does not use Linux. */
+  isPortable?: boolean
   /** Replaces this system's calls into the C library. */
   libc?: BoundLibc
   log: Logger
@@ -117,6 +119,8 @@ export interface RunnerCapabilities {
   sandbox: 'none' | 'bubblewrap'
   /** What stops a fork bomb between two polls. This is known once the runner has started. */
   processBound: ProcessBound
+  /** What the portable way lacks, in one sentence. Null if the node uses Linux. */
+  portable: string | null
   /** A sentence for each feature that is off because the C library lacks a function. */
   lacks: string[]
 }

@@ -1,4 +1,5 @@
 import fs from 'node:fs'
+import { usesLinux } from './platform.js'
 
 const TMPFS = 0x0102_1994
 const EXT4 = 0xef53
@@ -7,7 +8,7 @@ const BTRFS = 0x9123_683e
 
 /** True if every change passes through this kernel's inodes. Network, FUSE and overlay file systems give no such promise. */
 export function isOnLocalDisk(dir: string): boolean {
-  return [EXT4, XFS, BTRFS].includes(fs.statfsSync(dir).type)
+  return usesLinux() && [EXT4, XFS, BTRFS].includes(fs.statfsSync(dir).type)
 }
 
 /** Returns false on tmpfs, where writes through a memory mapping do not update a file's timestamps. */

@@ -1,29 +1,37 @@
 import { createRequire } from 'node:module'
 import type { Binders, CLibrary } from './libc/binding.js'
 import { files } from './libc/files.js'
+import { posixSockets } from './libc/posix-sockets.js'
 import { processes } from './libc/processes.js'
 import { sockets } from './libc/sockets.js'
 import type { BoundLibc, Libc } from './libc/types.js'
+import { usesLinux } from './platform.js'
 
-export type { BoundLibc, FileFacts, Libc, Received } from './libc/types.js'
+export type { BoundLibc, Directions, FileFacts, Libc, MessageSocket, Received, Resource, Sent } from './libc/types.js'
 
-const BINDERS: Binders = { ...sockets, ...files, ...processes }
+const { adoptOrphans: _, ...posixProcesses } = processes
+const LINUX_CALLS: Binders = { ...posixSockets, ...sockets, ...files, ...processes }
+const PORTABLE_CALLS: Partial<Binders> = { ...posixSockets, ...posixProcesses }
 
-let known: BoundLibc | undefined
+const known = new Map<boolean, BoundLibc>()
+let library: CLibrary | null | undefined
 
-/** Binds the calls once. On systems other than Linux no call is bound. */
-export function loadLibc(): BoundLibc {
-  known ??= process.platform === 'linux' ? bindLibc(openLibrary()) : {}
-  return known
+/** Binds the calls once for each way. */
+export function loadLibc(isPortable = !usesLinux()): BoundLibc {
+  const libc = known.get(isPortable) ?? bindLibc(openLibrary(), isPortable)
+  known.set(isPortable, libc)
+  return libc
 }
 
 /** Binds each call separately, so that a missing function disables only the calls that need it. */
-export function bindLibc(library: CLibrary | null): BoundLibc {
+export function bindLibc(c: CLibrary | null, isPortable = false): BoundLibc {
   const bound: BoundLibc = {}
-  if (library === null) return bound
-  for (const name of Object.keys(BINDERS) as (keyof Libc)[]) {
+  if (c === null) return bound
+  // On macOS, posix_spawn itself keeps the node's descriptors from the child.
+  const protection = c.system === 'linux' ? { protectDescriptors: files.protectDescriptors } : {}
+  for (const [name, bind] of Object.entries(isPortable ? { ...PORTABLE_CALLS, ...protection } : LINUX_CALLS)) {
     try {
-      Object.assign(bound, { [name]: BINDERS[name](library) })
+      Object.assign(bound, { [name]: bind(c) })
     } catch {
       // `describeLacks` reports the consequence.
     }
@@ -31,12 +39,19 @@ export function bindLibc(library: CLibrary | null): BoundLibc {
   return bound
 }
 
-/** Returns null if koffi is not available. */
+/** Returns null if koffi is not available, or if the constants of this system are not known. */
 export function openLibrary(): CLibrary | null {
+  if (library === undefined) library = loadLibrary()
+  return library
+}
+
+function loadLibrary(): CLibrary | null {
+  const system = process.platform
+  if (system !== 'linux' && system !== 'darwin') return null
   try {
     const koffi = createRequire(import.meta.url)('koffi') as typeof import('koffi')
-    const library = koffi.load(null)
-    return { func: library.func.bind(library), errno: () => koffi.errno(), addressOf: (bytes) => koffi.address(bytes) }
+    const own = koffi.load(null)
+    return { system, func: own.func.bind(own), errno: () => koffi.errno(), addressOf: (bytes) => koffi.address(bytes) }
   } catch {
     return null
   }
@@ -57,16 +72,16 @@ interface Use {
   effect: string
 }
 
-/** Every C library on which Node.js runs under Linux has these functions, so they have no fallback. */
+/** Every C library on which Node.js runs has these functions, so they have no fallback. */
 export const REQUIRED = {
-  calls: ['openMessageSockets', 'receive', 'openPipe', 'spawn', 'wait'],
-  functions: 'socketpair, recv, poll, ioctl, pipe2, posix_spawn or waitpid',
+  calls: ['openChannel', 'openPipe', 'spawn', 'wait'],
+  functions: 'a function for sockets and pipes, posix_spawn or waitpid',
   effect: 'no contract can be started'
 } as const satisfies Use
 
 export const HOTPOCKET = {
-  calls: ['openStreamSockets', 'listReadable', 'endWriting', 'send'],
-  functions: 'socketpair, poll, shutdown or sendmsg',
+  calls: ['openStreamSockets', 'listReadable', 'receive'],
+  functions: 'socketpair, poll or recv',
   effect: 'the interface hotpocket cannot be used'
 } as const satisfies Use
 
@@ -77,9 +92,18 @@ export function assertRequiredCalls(libc: BoundLibc): asserts libc is BoundLibc 
   if (!hasCalls(libc, ...REQUIRED.calls)) throw new Error(describeLacks(libc)[0])
 }
 
-const USES: readonly Use[] = [
+const PORTABLE_USES: readonly Use[] = [
   REQUIRED,
   HOTPOCKET,
+  {
+    calls: ['readHardLimit'],
+    functions: 'getrlimit',
+    effect: 'no contract starts if its limits exceed those of the node'
+  }
+]
+
+const LINUX_USES: readonly Use[] = [
+  ...PORTABLE_USES,
   {
     calls: ['createProgram', 'send'],
     functions: 'memfd_create, fcntl or sendmsg',
@@ -109,8 +133,8 @@ const USES: readonly Use[] = [
 ]
 
 /** Returns a sentence for each feature that the node has to do without. Most machines lack nothing. */
-export function describeLacks(libc: BoundLibc): string[] {
-  if (Object.keys(libc).length === 0) return [`the C library of Linux cannot be called here: ${REQUIRED.effect}`]
-  const lacking = USES.filter(({ calls }) => !hasCalls(libc, ...calls))
+export function describeLacks(libc: BoundLibc, isPortable = false): string[] {
+  if (Object.keys(libc).length === 0) return [`the C library cannot be called here: ${REQUIRED.effect}`]
+  const lacking = (isPortable ? PORTABLE_USES : LINUX_USES).filter(({ calls }) => !hasCalls(libc, ...calls))
   return lacking.map(({ functions, effect }) => `the C library of this machine lacks ${functions}: ${effect}`)
 }

@@ -61,7 +61,7 @@ function prepare(context: RunContext): Prepared {
     const spec = specOf(context)
     assertRequiredCalls(libc)
     if (options.readOnly === undefined) {
-      writing = new MessageChannel(libc, spec.limits.nplMessageBytes)
+      writing = new MessageChannel(libc.openChannel('one-way'), spec.limits.nplMessageBytes)
       reading = new ReadingEnd(libc)
     }
     channels = new FdListChannels({

@@ -7,7 +7,7 @@ import { closeQuietly } from '../temp-files.js'
 import type { PeerChanges } from '../types.js'
 import { parseControlMessage } from './control.js'
 import { OutputStreams } from './output-streams.js'
-import { openPacketStream, type PacketCalls } from './packet-stream.js'
+import { openPacketStream } from './packet-stream.js'
 import type { EncodedExecution } from './stdin.js'
 
 /** An execution's further control messages are not parsed, so that a flood costs the node little. */
@@ -21,7 +21,6 @@ export class HotPocketChannels implements Channels {
   readonly outputs: OutputStreams
   readonly peerChanges: PeerChanges[] = []
   readonly #context: RunContext
-  readonly #libc: PacketCalls
   readonly #control: MessageChannel
   /** Null in a read-only run. */
   readonly #npl: MessageChannel | null = null
@@ -36,16 +35,15 @@ export class HotPocketChannels implements Channels {
     assertRequiredCalls(libc)
     if (!hasCalls(libc, ...HOTPOCKET.calls)) throw new Error(describeLacks(libc)[0])
     this.#context = context
-    this.#libc = libc
     this.outputs = new OutputStreams(libc, limits)
-    this.#control = new MessageChannel(libc, NPL_MESSAGE_BYTES_MAX)
+    this.#control = new MessageChannel(libc.openChannel('two-way'), NPL_MESSAGE_BYTES_MAX)
     try {
       this.#give(files.openContent([stdin]))
       this.fds.push(stdout.open(), stderr.open())
       this.#give(files.openContent([inputs]))
       this.fds.push(this.#control.childEnd)
       if (context.options.readOnly === undefined) {
-        this.#npl = new MessageChannel(libc, limits.nplMessageBytes)
+        this.#npl = new MessageChannel(libc.openChannel('two-way'), limits.nplMessageBytes)
         this.fds.push(this.#npl.childEnd)
       }
       for (const user of users) this.#give(this.outputs.open(user))
@@ -62,7 +60,7 @@ export class HotPocketChannels implements Channels {
     this.outputs.start()
     this.#control.start({ onMessage: (data) => this.#obey(data), onClosed: () => {} })
     if (npl === null) return
-    partyLine.start(() => openPacketStream(this.#libc, npl))
+    partyLine.start(() => openPacketStream(npl))
     npl.start(partyLine, hasUsedPartyLine)
     onStarted()
   }
@@ -97,6 +95,6 @@ export class HotPocketChannels implements Channels {
     if (message === null || this.#npl === null) return
     if (message.type === 'peer_changeset') this.peerChanges.push({ add: message.add, remove: message.remove })
     // The contract can still send, so a message that it has not waited for is not lost.
-    else if (this.#npl.ourEnd !== null) this.#libc.endWriting(this.#npl.ourEnd)
+    else this.#npl.endSending()
   }
 }

@@ -1,18 +1,15 @@
 import { Writable } from 'node:stream'
-import type { Libc } from '../../system/libc.js'
 import type { MessageChannel } from '../party-line/message-channel.js'
 
 const RETRY_MS = 1
 
-export type PacketCalls = Pick<Libc, 'send' | 'endWriting'>
-
 /** Sends each chunk to the contract as one packet. When the stream ends or is destroyed, the contract's read returns 0. */
-export function openPacketStream(libc: PacketCalls, channel: MessageChannel): Writable {
+export function openPacketStream(channel: MessageChannel): Writable {
   let retry: NodeJS.Timeout | undefined
   const send = (packet: Uint8Array, done: (error?: Error) => void): void => {
     let isFull: boolean
     try {
-      isFull = channel.ourEnd !== null && libc.send(channel.ourEnd, packet, []) === 'full'
+      isFull = channel.send(packet) === 'full'
     } catch (error) {
       done(error as Error)
       return
@@ -24,7 +21,7 @@ export function openPacketStream(libc: PacketCalls, channel: MessageChannel): Wr
     write: (packet: Uint8Array, _encoding, done) => send(packet, done),
     destroy: (error, done) => {
       clearTimeout(retry)
-      if (channel.ourEnd !== null) libc.endWriting(channel.ourEnd)
+      channel.endSending()
       done(error)
     }
   })

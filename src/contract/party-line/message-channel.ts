@@ -1,5 +1,4 @@
-import type { Libc } from '../../system/libc.js'
-import { closeQuietly } from '../temp-files.js'
+import type { MessageSocket, Sent } from '../../system/libc.js'
 
 /** Polling is fast while messages arrive and then slows down, so a silent contract costs almost nothing. */
 const BUSY_POLL_MS = 1
@@ -10,10 +9,8 @@ const BATCH = 64
 /** This exceeds what a socket can buffer, since each message takes at least half a kilobyte there. */
 const DRAIN_MAX = 65_536
 
-type MessageCalls = Pick<Libc, 'openMessageSockets' | 'receive'>
-
 export interface MessageEvents {
-  /** The handler may keep `data`. If the message was truncated, `size` is its full length. */
+  /** The handler may keep `data`. If the message was truncated, `size` exceeds the channel's limit. */
   onMessage: (data: Uint8Array, size: number) => void
   /** No more will come: the contract has closed every copy of its end. Called at most once. */
   onClosed: () => void
@@ -22,35 +19,39 @@ export interface MessageEvents {
 /**
  * Carries what the contract writes to the party line or the control channel, message by message.
  *
- * Polls a SOCK_SEQPACKET pair. Node.js cannot wait on that socket type, and a blocking read would take a thread from
- * the small pool that the database and the file system need.
+ * The socket is polled. Node.js cannot wait on a unix socket that keeps message boundaries, and a blocking read
+ * would take a thread from the small pool that the database and the file system need.
  */
 export class MessageChannel {
   readonly childEnd: number
-  readonly #libc: MessageCalls
-  readonly #ours: number
+  readonly #socket: MessageSocket
   readonly #buffer: Uint8Array
   #events: MessageEvents | null = null
   #timer: NodeJS.Timeout | null = null
   #idlePolls = 0
   #isClosed = false
 
-  constructor(libc: MessageCalls, messageBytes: number) {
-    this.#libc = libc
-    this.#buffer = sharedBuffer(messageBytes)
-    ;[this.#ours, this.childEnd] = libc.openMessageSockets()
+  constructor(socket: MessageSocket, messageBytes: number) {
+    this.#socket = socket
+    this.childEnd = socket.childEnd
+    // Not every system tells the length of a truncated message. The extra byte shows that it was too long.
+    this.#buffer = sharedBuffer(messageBytes + 1)
   }
 
-  /** The node's end, for sending. Null once it is closed, because its number may then be another file's. */
-  get ourEnd(): number | null {
-    return this.#isClosed ? null : this.#ours
+  /** Sends one message to the contract. Throws a system error. */
+  send(bytes: Uint8Array): Sent {
+    return this.#isClosed ? 'closed' : this.#socket.send(bytes)
+  }
+
+  /** The contract's reads return 0 from now on. It can still send. */
+  endSending(): void {
+    if (!this.#isClosed) this.#socket.endSending()
   }
 
   /** @param expectsMessages if false, polling begins at its slow pace, and a quick contract ends before the first poll */
   start(events: MessageEvents, expectsMessages = true): void {
     if (!expectsMessages) this.#idlePolls = BUSY_POLLS
-    // Our copy would keep the socket open for ever.
-    closeQuietly(this.childEnd)
+    this.#socket.onStarted()
     this.#events = events
     this.#schedule()
   }
@@ -65,9 +66,8 @@ export class MessageChannel {
     if (this.#isClosed) return
     this.#isClosed = true
     if (this.#timer !== null) clearTimeout(this.#timer)
-    if (this.#events === null) closeQuietly(this.childEnd)
     this.#events = null
-    closeQuietly(this.#ours)
+    this.#socket.close()
   }
 
   #schedule(): void {
@@ -82,7 +82,7 @@ export class MessageChannel {
   /** True when there was a message, and there may be another. */
   #take(): boolean {
     if (this.#events === null) return false
-    const received = this.#libc.receive(this.#ours, this.#buffer)
+    const received = this.#socket.receive(this.#buffer)
     if (received.kind === 'nothing') return false
     if (received.kind === 'closed') {
       const events = this.#events

@@ -1,5 +1,5 @@
-import { readFileSync } from 'node:fs'
 import { dirname } from 'node:path'
+import { loadLibc, type Resource } from '../../system/libc.js'
 import type { ContractLimits } from '../limits.js'
 
 const SHELL = '/bin/sh'
@@ -21,6 +21,8 @@ export interface ResourceLimit {
 
 /** The contract's PATH: the system's folders, and then the folder of this Node.js, for JavaScript contracts. */
 export const CONTRACT_PATH = [
+  // On Apple's ARM64, Homebrew installs here instead of /usr/local.
+  ...(process.platform === 'darwin' ? ['/opt/homebrew/bin'] : []),
   '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin',
   dirname(process.execPath)
 ].join(':')
@@ -40,22 +42,22 @@ export function resourceLimits(
     soft: value,
     hard: value
   })
-  const cpu = clamp(limits.cpuSeconds, 'Max cpu time')
+  const cpu = clamp(limits.cpuSeconds, 'RLIMIT_CPU')
   return [
     both('coreBytes', 0),
     // SIGXCPU identifies the time limit as the cause. A process that ignores it is killed a second later.
-    { resource: 'cpuSeconds', soft: cpu, hard: clamp(cpu + 1, 'Max cpu time') },
+    { resource: 'cpuSeconds', soft: cpu, hard: clamp(cpu + 1, 'RLIMIT_CPU') },
     // Private writable memory: a limit of the address space would break V8 and Go, which reserve far more than they use.
-    both('dataBytes', clamp(limits.memoryBytes, 'Max data size')),
-    both('fileBytes', clamp(limits.fileBytes, 'Max file size')),
-    ...(tasks === undefined ? [] : [both('tasks', clamp(tasks, 'Max processes'))]),
+    both('dataBytes', clamp(limits.memoryBytes, 'RLIMIT_DATA')),
+    both('fileBytes', clamp(limits.fileBytes, 'RLIMIT_FSIZE')),
+    ...(tasks === undefined ? [] : [both('tasks', clamp(tasks, 'RLIMIT_NPROC'))]),
     ...(openFiles === undefined ? [] : [both('openFiles', openFiles)])
   ]
 }
 
 /** The descriptors that a process is given do not count against `openFiles`. */
 export function openFilesLimit({ openFiles }: ContractLimits, givenFiles: number): number {
-  return clamp(openFiles + givenFiles, 'Max open files')
+  return clamp(openFiles + givenFiles, 'RLIMIT_NOFILE')
 }
 
 /** How `ulimit` of a POSIX shell names a resource, and its unit. */
@@ -99,25 +101,11 @@ function enter(joinFiles: readonly string[]): string[] {
   return joinFiles.map((path) => `echo 0 > '${path.replaceAll("'", "'\\''")}'`)
 }
 
-let hardLimits: Map<string, number> | null = null
+const hardLimits = new Map<Resource, number>()
 
 /** Caps a limit at the node's own hard limit, which a child cannot raise. */
-function clamp(value: number, name: string): number {
-  hardLimits ??= readHardLimits()
-  return Math.min(value, hardLimits.get(name) ?? value)
-}
-
-function readHardLimits(): Map<string, number> {
-  const limits = new Map<string, number>()
-  let text = ''
-  try {
-    text = readFileSync('/proc/self/limits', 'latin1')
-  } catch {
-    return limits
-  }
-  for (const line of text.split('\n')) {
-    const match = /^(Max [a-z ]+?)\s{2,}(\S+)\s+(\d+)\s/.exec(line)
-    if (match?.[1] !== undefined) limits.set(match[1], Number(match[3]))
-  }
-  return limits
+function clamp(value: number, resource: Resource): number {
+  const hard = hardLimits.get(resource) ?? loadLibc().readHardLimit?.(resource) ?? Number.POSITIVE_INFINITY
+  hardLimits.set(resource, hard)
+  return Math.min(value, hard)
 }

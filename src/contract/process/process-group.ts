@@ -2,14 +2,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import type { BoundLibc } from '../../system/libc.js'
 import { type ControlGroup, taskLimit } from './control-group.js'
 import { GONE_WAIT_MS, sendKill } from './kill.js'
-import {
-  canReadProcesses,
-  listDescendants,
-  listGroup,
-  type ProcessTotals,
-  readUsage,
-  sumUsage
-} from './process-tree.js'
+import { listDescendants, listGroup, type ProcessTotals, readUsage, sumUsage } from './process-tree.js'
 
 export type { ProcessTotals }
 
@@ -58,7 +51,6 @@ export class ProcessGroup implements Processes {
 
   /** Looks for descendants, remembers those outside the group; returns all pids found, the leader first. */
   #scan(max: number): number[] {
-    if (!canReadProcesses) return [this.leader]
     const pids = listDescendants(this.leader, max)
     for (const pid of pids) {
       const usage = pid === this.leader ? null : readUsage(pid)
@@ -93,7 +85,7 @@ export class ProcessGroup implements Processes {
     if (!this.kill()) return false
     await this.#group?.clear()
     const deadline = Date.now() + GONE_WAIT_MS
-    while (canReadProcesses && this.#hasLeft() && Date.now() < deadline) {
+    while (this.#hasLeft() && Date.now() < deadline) {
       sendKill(-this.leader)
       await delay(2)
     }

@@ -1,5 +1,6 @@
 import { closeSync, openSync, readdirSync, readFileSync, readSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
+import { usesLinux } from '../../system/platform.js'
 import { withSpareDescriptor } from './spare-descriptor.js'
 
 /** Linux gives CPU times in /proc in units of USER_HZ, which is 100 on every architecture that Node runs on. */
@@ -31,7 +32,7 @@ export interface ProcessUsage {
   residentBytes: number
 }
 
-export const canReadProcesses = process.platform === 'linux' && readUsage(process.pid) !== null
+export const canReadProcesses = usesLinux()
 
 /** Returns null if the process does not exist. */
 export function readUsage(pid: number): ProcessUsage | null {

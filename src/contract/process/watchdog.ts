@@ -1,6 +1,6 @@
 import type { ContractLimits } from '../limits.js'
 import type { Processes } from './process-group.js'
-import { canReadProcesses, weighMemory } from './process-tree.js'
+import { weighMemory } from './process-tree.js'
 
 /** Most executions are over before the first look. */
 const FIRST_LOOK_MS = 15
@@ -60,7 +60,6 @@ export class Watchdog {
 
   #look(): string | null {
     const { processes, limits, check } = this.#options
-    if (!canReadProcesses) return check([])
     const { pids, count, residentBytes, largestBytes, cpuSeconds, tmpBytes = 0 } = processes.measure(limits.processes)
     if (count > limits.processes) return `limit of ${limits.processes} processes`
     if (largestBytes > limits.memoryBytes) return this.#memoryReason

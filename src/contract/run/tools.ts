@@ -1,6 +1,9 @@
+import { tmpdir } from 'node:os'
 import { loadLibc } from '../../system/libc.js'
+import { explainPortable, usesLinux } from '../../system/platform.js'
 import { OutputFiles } from '../fdlist/output-files.js'
 import { LogFile } from '../log-files.js'
+import { PortableWay } from '../portable/portable-way.js'
 import { CONTRACT_PATH } from '../process/command.js'
 import { ControlGroup } from '../process/control-group.js'
 import { Sandbox } from '../sandbox/sandbox.js'
@@ -13,16 +16,20 @@ export type RunTools = ReturnType<typeof createRunTools>
 
 /** Builds the parts that every execution uses. They live as long as the runner. */
 export function createRunTools(options: RunnerOptions) {
-  const { dir, logDir, limits, log, startsAhead = true } = options
+  const { dir, logDir, limits, log, startsAhead = true, isPortable = !usesLinux() } = options
   const stdout = new LogFile(logDir, 'contract.stdout.log', limits.logBytes, limits.logFiles)
   const stderr = new LogFile(logDir, 'contract.stderr.log', limits.logBytes, limits.logFiles)
-  const libc = options.libc ?? loadLibc()
-  const files = new TempFiles(chooseTempDir(4 * limits.ledgerOutputBytes), libc)
-  const shared = { libc, files, group: ControlGroup.open(logDir, libc) }
+  const libc = options.libc ?? loadLibc(isPortable)
+  const files = isPortable
+    ? new TempFiles(tmpdir(), libc, false)
+    : new TempFiles(chooseTempDir(4 * limits.ledgerOutputBytes), libc)
+  const group = isPortable ? null : ControlGroup.open(logDir, libc)
+  const shared = { libc, files, group, portable: isPortable ? new PortableWay(libc) : undefined }
   const sandbox = new Sandbox({
     ...DEFAULT_SANDBOX,
     ...options.sandbox,
     ...shared,
+    obstacle: isPortable ? `the portable way has none, and ${explainPortable()}` : null,
     dir,
     secretPaths: [logDir, ...(options.secretPaths ?? [])],
     searchPath: CONTRACT_PATH,

@@ -16,6 +16,8 @@ import { systemArguments } from './system-paths.js'
 import { countSupervisors, type SandboxFact, type SandboxOptions, type StartMethod } from './types.js'
 
 export interface SandboxConfig extends SandboxOptions {
+  /** Why there can be no sandbox, if that is known without trying. */
+  obstacle?: string | null
   /** Contract directory, absolute. */
   dir: string
   /** Paths to hide beside the node's own in the contract directory. */
@@ -110,7 +112,7 @@ export class Sandbox {
   async probe(tryOut: () => Promise<string | null>): Promise<void> {
     const { mode, dir, paths, network, log } = this.#config
     if (mode === 'off') return
-    this.#reason = findLayoutProblem(dir, paths)
+    this.#reason = this.#config.obstacle ?? findLayoutProblem(dir, paths)
     if (this.#reason === null) {
       const found = await findBwrap([process.env.PATH ?? '', this.#config.searchPath].join(delimiter))
       if (typeof found === 'string') this.#reason = found

@@ -8,10 +8,10 @@ import type { RecordProcess, RunningContract, StartSpec, StartTools } from './ty
 
 /**
  * Starts a contract on a machine that cannot run the launcher. A shell sets the limits, and bwrap makes a sandbox for
- * this execution alone. Throws a system error.
+ * this execution alone. The portable way starts every contract like this. Throws a system error.
  */
 export async function startDirectly(
-  { libc, group, sandbox }: StartTools,
+  { libc, group, sandbox, portable }: StartTools,
   spec: StartSpec,
   fds: readonly number[],
   record: RecordProcess
@@ -19,7 +19,10 @@ export async function startDirectly(
   const { env, limits } = spec
   const dir = sandbox === null ? (spec.workDir ?? spec.dir) : spec.dir
   const openFiles = openFilesLimit(limits, fds.length)
-  const kernelLimits = resourceLimits(limits, { openFiles, tasks: sandbox?.taskLimit(limits, 'direct') })
+  const allLimits = resourceLimits(limits, { openFiles, tasks: sandbox?.taskLimit(limits, 'direct') })
+  // macOS counts the whole address space as data, and refuses a limit below the gigabytes that every process maps.
+  const kernelLimits = allLimits.filter(({ resource }) => portable === undefined || resource !== 'dataBytes')
+  await portable?.prepare()
   const joinFiles = group?.joinFiles ?? []
   group?.setLimits(limits)
   const program = buildCommand(commandOf(spec), kernelLimits, sandbox === null ? joinFiles : [])
@@ -33,7 +36,8 @@ export async function startDirectly(
     throw error
   }
   const processes: Processes =
-    launch === null ? new ProcessGroup(child.pid, group, libc) : new SandboxProcesses(child.pid, launch, libc, group)
+    portable?.follow(child.pid) ??
+    (launch === null ? new ProcessGroup(child.pid, group, libc) : new SandboxProcesses(child.pid, launch, libc, group))
   const contract: RunningContract = {
     measure: (max) => processes.measure(max),
     kill: () => processes.kill(),

@@ -1,5 +1,6 @@
 import type { BoundLibc } from '../../system/libc.js'
 import type { ContractLimits } from '../limits.js'
+import type { PortableWay } from '../portable/portable-way.js'
 import type { ControlGroup } from '../process/control-group.js'
 import type { Processes } from '../process/process-group.js'
 import type { Exit } from '../process/start.js'
@@ -36,6 +37,8 @@ export interface StartTools {
   group: ControlGroup | null
   /** Null if the contract runs without a sandbox. */
   sandbox: Sandbox | null
+  /** This is set on the portable way, which has neither a group nor a sandbox. */
+  portable?: PortableWay | undefined
 }
 
 /** Records the process through which a restarted node can end this contract. If it throws, the start fails. */

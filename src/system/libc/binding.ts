@@ -1,10 +1,12 @@
 import { getSystemErrorName } from 'node:util'
+import type { SystemName } from './constants.js'
 import type { Libc } from './types.js'
 
 type Koffi = typeof import('koffi')
 
 /** The C library of this process, whose functions are looked up by name. */
 export interface CLibrary {
+  system: SystemName
   /** Throws when there is no such function. */
   func: ReturnType<Koffi['load']>['func']
   /** Returns the error number of the last failed call. */
@@ -23,6 +25,14 @@ export function bindOptional<T>(bind: () => T): T | null {
   } catch {
     return null
   }
+}
+
+export function bindFcntl(c: CLibrary): (fd: number, command: number, value: number) => number {
+  // A fixed third argument is quicker, because koffi prepares each call of a variadic function anew.
+  if (c.system === 'linux') return c.func('int fcntl(int fd, int command, int value)')
+  // Apple's ARM64 passes variadic arguments on the stack, and fixed ones in registers.
+  const fcntl = c.func('int fcntl(int fd, int command, ...)')
+  return (fd, command, value) => fcntl(fd, command, 'int', value)
 }
 
 export function systemError(what: string, errno: number): Error {

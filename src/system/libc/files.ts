@@ -1,13 +1,12 @@
-import { closeSync, openSync, readdirSync, writeSync } from 'node:fs'
-import { type Binders, bindOptional, type CLibrary, systemError } from './binding.js'
+import { closeSync, existsSync, openSync, readdirSync, writeSync } from 'node:fs'
+import { type Binders, bindFcntl, bindOptional, type CLibrary, systemError } from './binding.js'
+import { POSIX } from './constants.js'
 
 // Values of Linux on every architecture that Node runs on.
 const MFD_CLOEXEC = 0x1
 const MFD_ALLOW_SEALING = 0x2
 const MFD_NOEXEC_SEAL = 0x8
 const MFD_EXEC = 0x10
-const F_SETFD = 2
-const FD_CLOEXEC = 1
 const F_ADD_SEALS = 1033
 /** F_SEAL_SEAL, SHRINK, GROW, WRITE. */
 const SEAL_ALL = 0xf
@@ -66,9 +65,9 @@ export const files: Pick<
     const closeRange = bindOptional(() => c.func('int close_range(unsigned int first, unsigned int last, int flags)'))
     return () => {
       // A single call suffices if the kernel (5.11) and the C library have close_range.
-      if (closeRange?.(3, FD_MAX, CLOSE_RANGE_CLOEXEC) === 0) return
+      if (closeRange?.(3, FD_MAX, CLOSE_RANGE_CLOEXEC) === 0 || !existsSync('/proc/self/fd')) return
       for (const name of readdirSync('/proc/self/fd')) {
-        if (Number(name) >= 3) fcntl(Number(name), F_SETFD, FD_CLOEXEC)
+        if (Number(name) >= 3) fcntl(Number(name), POSIX.F_SETFD, POSIX.FD_CLOEXEC)
       }
     }
   },
@@ -86,11 +85,6 @@ export const files: Pick<
       return { size, blocks, mode, changed: (readNumber(96) % 2 ** 20) * 1e9 + facts.readUInt32LE(104) }
     }
   }
-}
-
-/** Binds fcntl with a fixed third argument, because koffi prepares each call of a variadic function anew. */
-export function bindFcntl(c: CLibrary): (fd: number, command: number, value: number) => number {
-  return c.func('int fcntl(int fd, int command, int value)')
 }
 
 function bindCreate(c: CLibrary): (name: string, kind: number) => number {

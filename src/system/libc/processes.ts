@@ -1,20 +1,27 @@
-import { type Binders, bindOptional, type CLibrary, systemError } from './binding.js'
-import { bindFcntl } from './files.js'
+import { type Binders, bindFcntl, bindOptional, type CLibrary, systemError } from './binding.js'
+import { CONSTANTS, DARWIN, POSIX } from './constants.js'
 
-// Values of Linux on every architecture that Node runs on.
-const F_DUPFD_CLOEXEC = 1030
-const POSIX_SPAWN_SETSIGDEF = 0x04
-const POSIX_SPAWN_SETSIGMASK = 0x08
-const POSIX_SPAWN_SETSID = 0x80
-const WNOHANG = 1
+const { POSIX_SPAWN_SETSIGDEF, POSIX_SPAWN_SETSIGMASK, WNOHANG } = POSIX
+/** Only Linux has this option of prctl(2). */
 const PR_SET_CHILD_SUBREAPER = 36
-/** More than posix_spawn's two structures and a signal set take with any C library of Linux. */
+/** More than posix_spawn's two structures and a signal set take with any C library. */
 const SPAWN_STRUCT_BYTES = 1024
 /** The mode bits that the contract's files do not get unless it says otherwise. */
 const UMASK = 0o022
 
 /** Starting processes and waiting for them. */
-export const processes: Pick<Binders, 'spawn' | 'adoptOrphans' | 'wait' | 'waitForGroup'> = {
+export const processes: Pick<Binders, 'spawn' | 'adoptOrphans' | 'wait' | 'waitForGroup' | 'readHardLimit'> = {
+  readHardLimit: (c) => {
+    // A limit has 64 bits everywhere, except in the plain function of a 32-bit glibc.
+    const bind = (name: string) => c.func(`int ${name}(int resource, _Out_ uint8_t *limits)`)
+    const getrlimit = bindOptional(() => bind('getrlimit64')) ?? bind('getrlimit')
+    const resources = { ...POSIX, ...CONSTANTS[c.system] }
+    return (resource) => {
+      const limits = Buffer.alloc(16)
+      return getrlimit(resources[resource], limits) === 0 ? Number(limits.readBigUInt64LE(8)) : Number.POSITIVE_INFINITY
+    }
+  },
+
   adoptOrphans: (c) => {
     const prctl = c.func('int prctl(int option, unsigned long a, unsigned long b, unsigned long c, unsigned long d)')
     return (isOn) => void prctl(PR_SET_CHILD_SUBREAPER, isOn ? 1 : 0, 0, 0, 0)
@@ -51,11 +58,15 @@ export const processes: Pick<Binders, 'spawn' | 'adoptOrphans' | 'wait' | 'waitF
     )
     const fcntl = bindFcntl(c)
     const close = c.func('int close(int fd)')
-    const umask = c.func('unsigned int umask(unsigned int mask)')
-    // glibc has it since 2.29.
+    const umask = c.func('unsigned short umask(unsigned int mask)')
+    // glibc has it since 2.29, and macOS since 10.15.
     const addChdir = bindOptional(() =>
       c.func('int posix_spawn_file_actions_addchdir_np(void *actions, const char *path)')
     )
+
+    const { F_DUPFD_CLOEXEC, POSIX_SPAWN_SETSID } = CONSTANTS[c.system]
+    const closeOthers = c.system === 'darwin' ? DARWIN.POSIX_SPAWN_CLOEXEC_DEFAULT : 0
+    const flags = POSIX_SPAWN_SETSID | POSIX_SPAWN_SETSIGDEF | POSIX_SPAWN_SETSIGMASK | closeOthers
 
     const allSignals = Buffer.alloc(SPAWN_STRUCT_BYTES)
     fillSignals(allSignals)
@@ -82,7 +93,7 @@ export const processes: Pick<Binders, 'spawn' | 'adoptOrphans' | 'wait' | 'waitF
         }
         for (const [index, fd] of stdio.entries()) check(addDup2(actions, moved.get(fd) ?? fd, index))
         if (addChdir !== null) check(addChdir(actions, dir))
-        check(setFlags(attributes, POSIX_SPAWN_SETSID | POSIX_SPAWN_SETSIGDEF | POSIX_SPAWN_SETSIGMASK))
+        check(setFlags(attributes, flags))
         check(setDefaults(attributes, allSignals))
         check(setMask(attributes, noSignals))
         const command = addChdir === null ? enterDir(dir, file, args) : [file, ...args]

@@ -1,53 +1,51 @@
 import { type Binders, type CLibrary, systemError } from './binding.js'
+import { LINUX, POSIX } from './constants.js'
+import { SocketEnds } from './socket-ends.js'
+
+const { AF_UNIX, SOCK_STREAM, POLLIN, SHUT_WR } = POSIX
+const { MSG_DONTWAIT, SOL_SOCKET } = LINUX
 
 // Values of Linux on every architecture that Node runs on.
-const AF_UNIX = 1
-const SOCK_STREAM = 1
 const SOCK_SEQPACKET = 5
 const CLOEXEC = 0o2000000
 const MSG_TRUNC = 0x20
-const MSG_DONTWAIT = 0x40
 const MSG_NOSIGNAL = 0x4000
-const SOL_SOCKET = 1
 const SCM_RIGHTS = 1
 const EINTR = 4
 const EAGAIN = 11
 const EPIPE = 32
 const ECONNRESET = 104
 const ETOOMANYREFS = 109
-const POLLIN = 0x1
 const POLLHUP = 0x10
 /** The other end is shut down for writing, and perhaps still open. */
 const POLLRDHUP = 0x2000
 const FIONREAD = 0x541b
-const SHUT_WR = 1
 
-const POLL = 'int poll(_Inout_ uint8_t *fds, unsigned long count, int timeoutMs)'
+type SocketCall = 'openMessageSockets' | 'openStreamSockets' | 'openChannel' | 'receive' | 'send'
 
-type SocketCall = 'openMessageSockets' | 'openStreamSockets' | 'listReadable' | 'endWriting' | 'receive' | 'send'
-
-/** Sockets and pipes. */
+/** Sockets and pipes of Linux. */
 export const sockets: Pick<Binders, SocketCall | 'openPipe'> = {
   openMessageSockets: (c) => bindSocketPair(c, SOCK_SEQPACKET),
 
   openStreamSockets: (c) => bindSocketPair(c, SOCK_STREAM),
 
-  listReadable: (c) => {
-    const poll = c.func(POLL)
-    return (fds) => {
-      const entries = Buffer.alloc(8 * fds.length)
-      for (const [index, fd] of fds.entries()) {
-        entries.writeInt32LE(fd, 8 * index)
-        entries.writeInt16LE(POLLIN, 8 * index + 4)
-      }
-      if (poll(entries, fds.length, 0) <= 0) return []
-      return fds.filter((_, index) => entries.readInt16LE(8 * index + 6) !== 0)
-    }
-  },
-
-  endWriting: (c) => {
+  openChannel: (c) => {
+    const open = sockets.openMessageSockets(c)
+    const receive = sockets.receive(c)
+    const send = sockets.send(c)
     const shutdown = c.func('int shutdown(int fd, int how)')
-    return (fd) => void shutdown(fd, SHUT_WR)
+    return () => {
+      const ends = new SocketEnds(open())
+      return {
+        childEnd: ends.theirs,
+        // Our copy would keep the socket open for ever.
+        onStarted: () => ends.closeTheirs(),
+        receive: (buffer) => receive(ends.ours, buffer),
+        send: (bytes) => send(ends.ours, bytes, []),
+        endSending: () => void shutdown(ends.ours, SHUT_WR),
+        close: () => ends.close()
+      }
+    }
   },
 
   openPipe: (c) => {
@@ -107,7 +105,7 @@ export const sockets: Pick<Binders, SocketCall | 'openPipe'> = {
 
 /** Whether nothing more can come from the other end and nothing that has content waits. */
 function bindIsOver(c: CLibrary): (fd: number) => boolean {
-  const poll = c.func(POLL)
+  const poll = c.func('int poll(_Inout_ uint8_t *fds, unsigned long count, int timeoutMs)')
   // Declared with a fixed third argument: koffi prepares each call of a variadic function anew (0.1 ms). On Linux both
   // kinds of call pass a pointer the same way.
   const ioctl = c.func('int ioctl(int fd, unsigned long request, _Out_ int *value)')

@@ -3,6 +3,28 @@ export type Received =
   /** `size` may be larger than the buffer: the rest of the message is lost. */
   { kind: 'message'; size: number } | { kind: 'nothing' } | { kind: 'closed' }
 
+export type Sent = 'sent' | 'full' | 'closed'
+
+/** A socket pair between the node and a child, which keeps the boundaries of messages. No call blocks. */
+export interface MessageSocket {
+  readonly childEnd: number
+  /** The child has its own copy of `childEnd` now. */
+  onStarted(): void
+  /** Only a one-way socket is sure to report that the child has closed its end. */
+  receive(buffer: Uint8Array): Received
+  /** Only for a two-way socket. Throws an error with the system's code. */
+  send(bytes: Uint8Array): Sent
+  /** Only for a two-way socket. The child's reads return 0 from now on, and it can still send. */
+  endSending(): void
+  /** Idempotent. No other call may follow. */
+  close(): void
+}
+
+/** A child only writes to a one-way socket. */
+export type Directions = 'one-way' | 'two-way'
+
+export type Resource = `RLIMIT_${'CPU' | 'FSIZE' | 'DATA' | 'NPROC' | 'NOFILE'}`
+
 export interface FileFacts {
   /** Bytes. */
   size: number
@@ -15,14 +37,14 @@ export interface FileFacts {
 
 /** The few calls of the C library that Node has no API for. */
 export interface Libc {
-  /** Opens a socket pair, close-on-exec, that preserves message boundaries. */
+  /** Both ends are close-on-exec. Throws an error with the system's code. */
+  openChannel(directions: Directions): MessageSocket
+  /** Opens a SOCK_SEQPACKET pair, close-on-exec. */
   openMessageSockets(): [ours: number, theirs: number]
   /** Both ends of a stream, close-on-exec. */
   openStreamSockets(): [ours: number, theirs: number]
   /** Returns the descriptors that have data waiting, or whose other end is closed. Never blocks. */
   listReadable(fds: readonly number[]): number[]
-  /** Reads on the socket's other end return 0 from now on, once they have taken what waits. */
-  endWriting(fd: number): void
   /** A pipe, close-on-exec. */
   openPipe(): [readEnd: number, writeEnd: number]
   /** A program in memory that nobody can alter, close-on-exec. Throws an error with the system's code. */
@@ -40,12 +62,14 @@ export interface Libc {
   /** Never blocks. */
   receive(fd: number, buffer: Uint8Array): Received
   /** One message of at least a byte, with copies of descriptors. Never blocks. Throws an error with the system's code. */
-  send(fd: number, bytes: Uint8Array, fds: readonly number[]): 'sent' | 'full' | 'closed'
+  send(fd: number, bytes: Uint8Array, fds: readonly number[]): Sent
   /**
    * Starts a process in a session of its own, with all signals as by default; the index in `stdio` is its descriptor,
    * the value ours. Returns its pid, for `wait`. Throws an error with the system's code.
    */
   spawn(file: string, args: string[], env: Record<string, string>, dir: string, stdio: readonly number[]): number
+  /** This process's hard limit, which no child can raise. A huge number means that there is none. */
+  readHardLimit(resource: Resource): number
   /** Turns this process into a subreaper, or back. A container may have no `init`, so orphans would stay as zombies. */
   adoptOrphans(isOn: boolean): void
   /** Returns the status of wait(2), or null while the child runs. Each exit is reported only once. */

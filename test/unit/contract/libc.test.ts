@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import type { CLibrary } from '../../../src/system/libc/binding.js'
 import { type BoundLibc, bindLibc, describeLacks, hasCalls, openLibrary, REQUIRED } from '../../../src/system/libc.js'
-import { needs } from '../../helpers/needs.js'
+import { NEEDS_LINUX } from '../../helpers/needs.js'
 import { makeExecution, makeRunner, NODE, textOf } from './helpers.js'
 
 const library = openLibrary()
@@ -9,14 +9,14 @@ const library = openLibrary()
 /** The C library of this machine as if it did not have some functions. */
 function bindWithout(...missing: string[]): { libc: BoundLibc; asked: Set<string> } {
   const asked = new Set<string>()
-  const { func, errno, addressOf } = library as CLibrary
+  const c = library as CLibrary
   const find = (prototype: string) => {
     const name = /(\w+)\(/.exec(prototype)?.[1] as string
     asked.add(name)
     if (missing.includes(name)) throw new Error(`Cannot find function '${name}' in shared library`)
-    return func(prototype)
+    return c.func(prototype)
   }
-  return { libc: bindLibc({ func: find as CLibrary['func'], errno, addressOf }), asked }
+  return { libc: bindLibc({ ...c, func: find as CLibrary['func'] }), asked }
 }
 
 /** Two messages that a contract writes at once, and its directory. */
@@ -31,7 +31,7 @@ async function runWith(libc: BoundLibc): Promise<{ text: string; dir: string }> 
 
 const messages = `Length: 3\nPubkey: ${NODE}\n\none` + `Length: 3\nPubkey: ${NODE}\n\ntwo`
 
-describe('a C library', needs('a C library that can be called', library !== null), () => {
+describe('a C library', NEEDS_LINUX, () => {
   it('that lacks nothing needs no word', () => {
     expect(describeLacks(bindWithout().libc)).toEqual([])
   })

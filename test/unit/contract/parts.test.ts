@@ -39,7 +39,7 @@ import { Watchdog } from '../../../src/contract/process/watchdog.js'
 import { findPrograms, programPaths } from '../../../src/contract/sandbox/programs.js'
 import { findShebangFault } from '../../../src/contract/shebang.js'
 import { chooseTempDir, closeQuietly, readWhole, TempFiles } from '../../../src/contract/temp-files.js'
-import { hasCalls, type Libc, loadLibc } from '../../../src/system/libc.js'
+import { hasCalls, type Libc, loadLibc, type Received } from '../../../src/system/libc.js'
 import { needs } from '../../helpers/needs.js'
 import { withoutDescriptors } from '../../helpers/no-descriptors.js'
 import { canMountDisks, mountSmallDisk, releaseDisk } from '../../helpers/small-disk.js'
@@ -221,14 +221,11 @@ describe('the socket of the party line', () => {
 
   it('is given up when somebody still writes after the end of the contract', () => {
     let left = 1_000_000
-    const libc = {
-      openMessageSockets: () => [openSync('/dev/null', 'r'), openSync('/dev/null', 'r')],
-      receive: () => {
-        if (--left === 0) throw new Error('read for ever')
-        return { kind: 'message', size: 1 }
-      }
-    } as unknown as Libc
-    const channel = new MessageChannel(libc, 100)
+    const receive = (): Received => {
+      if (--left === 0) throw new Error('read for ever')
+      return { kind: 'message', size: 1 }
+    }
+    const channel = new MessageChannel({ ...(loadLibc() as Libc).openChannel('one-way'), receive }, 100)
     onCleanup(() => channel.close())
     channel.start({ onMessage: () => {}, onClosed: () => {} })
     channel.drain()

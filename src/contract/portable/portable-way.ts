@@ -1,0 +1,50 @@
+import type { BoundLibc } from '../../system/libc.js'
+import { explainPortable } from '../../system/platform.js'
+import type { Processes } from '../process/process-group.js'
+import { Lifeline } from './lifeline.js'
+import { LIST_EVERY_MS, ListedGroup } from './listed-group.js'
+import { listProcesses } from './ps.js'
+
+/** What the direct start uses in place of /proc, control groups and a sandbox. It needs only POSIX. */
+export class PortableWay {
+  readonly #libc: BoundLibc
+  readonly #lifeline = new Lifeline()
+  #canList = true
+
+  constructor(libc: BoundLibc) {
+    this.#libc = libc
+  }
+
+  /** Tells the operator what this way lacks. It is complete after `probe`. */
+  get lack(): string {
+    const limits = this.#canList
+      ? `their memory and processes are only polled, every ${LIST_EVERY_MS} ms`
+      : 'nothing limits their memory and processes, because ps does not work here'
+    return `contracts run the portable way (${explainPortable()}): they are not isolated, and ${limits}`
+  }
+
+  async probe(): Promise<void> {
+    this.#canList = (await listProcesses()) !== null
+  }
+
+  /** Call this before each start. Throws a system error. */
+  prepare(): Promise<void> {
+    return this.#lifeline.open()
+  }
+
+  /** @param leader has just been started in a process group of its own */
+  follow(leader: number): Processes {
+    const group = new ListedGroup(leader, this.#libc)
+    this.#lifeline.hold(leader)
+    return {
+      measure: () => group.measure(),
+      kill: () => group.kill(),
+      clear: () => group.clear().finally(() => this.#lifeline.hold(null))
+    }
+  }
+
+  /** No contract may be running. Idempotent. */
+  close(): Promise<void> {
+    return this.#lifeline.close()
+  }
+}
