@@ -1,6 +1,7 @@
 import { spawnSync } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import type { TestOptions } from 'vitest'
+import { usesLinux } from '../../src/system/platform.js'
 
 declare module 'vitest' {
   interface TaskMeta {
@@ -22,4 +23,4 @@ export function needs(what: string, isThere: boolean): Pick<TestOptions, 'skip' 
 export const NEEDS_PYTHON = needs('python3', existsSync('/usr/bin/python3'))
 export const NEEDS_CC = needs('cc', spawnSync('cc', ['--version']).status === 0)
 /** For tests of what only Linux has, such as /proc, inotify, namespaces or a second loopback address. */
-export const NEEDS_LINUX = needs('Linux', process.platform === 'linux' && existsSync('/proc/self'))
+export const NEEDS_LINUX = needs('Linux', usesLinux())

@@ -1,5 +1,5 @@
 import { execFileSync } from 'node:child_process'
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { existsSync, mkdtempSync, readFileSync, realpathSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
@@ -26,7 +26,7 @@ export const NODE = keyOf(0xaa)
 export const onCleanup = onTestFinished
 
 export function makeDir(): string {
-  const dir = mkdtempSync(join(tmpdir(), 'hp-contract-'))
+  const dir = mkdtempSync(join(realpathSync(tmpdir()), 'hp-contract-'))
   onCleanup(() => rmSync(dir, { recursive: true, force: true }))
   return dir
 }
@@ -88,9 +88,10 @@ export function build(command: string, args: string[], env: Record<string, strin
   return path
 }
 
-/** True while the process runs; a zombie does not. */
+/** True while the process runs; a zombie does not, as far as /proc tells. */
 export function isAlive(pid: number): boolean {
   try {
+    if (!existsSync('/proc/self')) return process.kill(pid, 0)
     return !/\) [ZX] /.test(readFileSync(`/proc/${pid}/stat`, 'latin1'))
   } catch {
     return false
