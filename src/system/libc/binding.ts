@@ -1,4 +1,4 @@
-import { getSystemErrorName } from 'node:util'
+import { errnoName } from '../../base/thrown.js'
 import type { SystemName } from './constants.js'
 import type { Libc } from './types.js'
 
@@ -36,6 +36,6 @@ export function bindFcntl(c: CLibrary): (fd: number, command: number, value: num
 }
 
 export function systemError(what: string, errno: number): Error {
-  const code = getSystemErrorName(-errno)
+  const code = errnoName(errno)
   return Object.assign(new Error(`${what}: ${code}`), { code })
 }

@@ -1,8 +1,10 @@
+import { constants } from 'node:os'
 import { type Binders, type CLibrary, systemError } from './binding.js'
 import { LINUX, POSIX } from './constants.js'
 import { SocketEnds } from './socket-ends.js'
 
 const { AF_UNIX, SOCK_STREAM, POLLIN, SHUT_WR } = POSIX
+const { EINTR, EAGAIN, EPIPE, ECONNRESET } = constants.errno
 const { MSG_DONTWAIT, SOL_SOCKET } = LINUX
 
 // Values of Linux on every architecture that Node runs on.
@@ -11,10 +13,6 @@ const CLOEXEC = 0o2000000
 const MSG_TRUNC = 0x20
 const MSG_NOSIGNAL = 0x4000
 const SCM_RIGHTS = 1
-const EINTR = 4
-const EAGAIN = 11
-const EPIPE = 32
-const ECONNRESET = 104
 const ETOOMANYREFS = 109
 const POLLHUP = 0x10
 /** The other end is shut down for writing, and perhaps still open. */
