@@ -8,6 +8,7 @@ import { remoteOf } from './patches/socket.js'
 import type { HelloVerdict } from './peers/hello.js'
 import type { Peer } from './peers/link.js'
 import type { Peers } from './peers/peers.js'
+import { isRestricted, RESTRICTED } from './peers/restriction.js'
 import type { PeerScores } from './scores.js'
 
 export interface AdmissionParts extends Context {
@@ -55,15 +56,11 @@ export class Admission {
   }
 
   isRestricted(peer: PublicKey): boolean {
-    const { restrict, observers } = this.#parts.options
-    return restrict && !this.#parts.members.isValidator(peer) && !observers.includes(peer)
+    return isRestricted(this.#parts, peer)
   }
 
   refuse(peer: PublicKey, remote: string): HelloVerdict | null {
-    if (this.isRestricted(peer)) {
-      const reason = 'this node takes only validators and the observers on its list'
-      return { accepted: false, code: 'restricted', reason }
-    }
+    if (this.isRestricted(peer)) return RESTRICTED
     if (this.#parts.members.isTrusted(peer) || this.#parts.peers.countObservers() < this.#parts.limits.maxObservers)
       return null
     if (this.#chooseEvictedFor(peer, remote) !== null) return null

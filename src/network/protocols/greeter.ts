@@ -20,6 +20,7 @@ import {
 } from '../peers/hello.js'
 import { type Link, statusOf } from '../peers/link.js'
 import type { Peers } from '../peers/peers.js'
+import { helloForStranger, RESTRICTED } from '../peers/restriction.js'
 import { describeOutdated, newestOf, VersionOffers } from '../peers/versions.js'
 import type { PeerScores } from '../scores.js'
 import type { SelfInfo } from '../self-info.js'
@@ -83,7 +84,11 @@ export class Greeter {
       return
     }
     const link = peers.open(connection, publicKey)
-    if (connection.direction === 'outbound') tasks.run(this.#greet(link))
+    if (connection.direction === 'inbound') return
+    if (!admission.isRestricted(publicKey)) return void tasks.run(this.#greet(link))
+    // The dialler speaks first, and would describe its network to a node that it is going to refuse.
+    this.#refused(publicKey, RESTRICTED, 'us')
+    peers.cut(link, new Error(RESTRICTED.reason))
   }
 
   async #greet(link: Link): Promise<void> {
@@ -134,17 +139,21 @@ export class Greeter {
         link.saidAlone = !this.#parts.peers.isResponsive(publicKey)
         return link.saidAlone
       }
+      const isStranger = this.#parts.admission.isRestricted(publicKey)
       const { ours, theirs, given, received } = await exchangeHello(
         stream,
         dialled,
-        (theirs) => ({
-          ...this.#parts.selfInfo.hello(alone(), remoteOf(link.connection)),
-          ...this.#versions.offerTo(publicKey, theirs)
-        }),
+        (theirs) => {
+          const own = this.#parts.selfInfo.hello(alone(), remoteOf(link.connection))
+          const hello = { ...own, ...this.#versions.offerTo(publicKey, theirs) }
+          return isStranger && theirs !== null ? helloForStranger(hello, theirs) : hello
+        },
         publicKey,
         (ours, theirs) => {
           link.clockOffsetMs = theirs.timeMs - Date.now()
-          return this.#decide(ours, theirs, remoteOf(link.connection))
+          this.#parts.peers.notes.rememberWireVersion(theirs.publicKey, newestOf(theirs))
+          // Any other verdict would tell a stranger how its guesses about the network differ from the truth.
+          return isStranger ? RESTRICTED : this.#decide(ours, theirs, remoteOf(link.connection))
         },
         deadline
       )
@@ -177,7 +186,6 @@ export class Greeter {
   }
 
   #decide(ours: HelloInfo, theirs: HelloInfo, remote: string): HelloVerdict {
-    this.#parts.peers.notes.rememberWireVersion(theirs.publicKey, newestOf(theirs))
     // This comes before the versions, so that an older release hears of the recovery too.
     const branch = ours.networkId === theirs.networkId ? this.#parts.options.node.judgeBranch?.(theirs) : null
     if (typeof branch === 'string') return { accepted: false, code: 'recovery', reason: branch }

@@ -1,0 +1,32 @@
+/** With `restrict`, a node admits only validators and listed observers, and describes its network to nobody else. */
+import type { Connection } from '@libp2p/interface'
+import type { PublicKey } from '../../model/index.js'
+import { toPublicKey } from '../addresses/peer-id.js'
+import type { Context } from '../context.js'
+import type { HelloInfo } from '../types.js'
+import type { HelloVerdict } from './hello.js'
+
+type Rules = Pick<Context, 'options' | 'members'>
+
+export const RESTRICTED: HelloVerdict = {
+  accepted: false,
+  code: 'restricted',
+  reason: 'this node takes only validators and the observers on its list'
+}
+
+export function isRestricted({ options, members }: Rules, peer: PublicKey): boolean {
+  return options.restrict && !members.isValidator(peer) && !options.observers.includes(peer)
+}
+
+/** For the protocols that are open before hello. */
+export function isFromStranger(rules: Rules, connection: Connection): boolean {
+  return isRestricted(rules, toPublicKey(connection.remotePeer) ?? '')
+}
+
+/**
+ * Repeats what the stranger has said about the network. A hello must precede the verdict, and an empty one would make
+ * the stranger tell its operator that the networks differ.
+ */
+export function helloForStranger({ publicKey, instance, timeMs }: HelloInfo, theirs: HelloInfo): HelloInfo {
+  return { ...theirs, publicKey, instance, timeMs, agent: '', addresses: [], observed: '', alone: false, relay: false }
+}

@@ -1,0 +1,44 @@
+import { expect, it } from 'vitest'
+import { createKeyPair } from '../../../src/crypto/index.js'
+import { NetworkError, PROTOCOL_VERSION } from '../../../src/network/index.js'
+import { exchangeHello, HELLO_PROTOCOL } from '../../../src/network/peers/hello.js'
+import type { HelloInfo } from '../../../src/network/types.js'
+import { Deadline } from '../../../src/network/wire/deadline.js'
+import { startAttacker } from './attacker.js'
+import { startNode, until } from './helpers.js'
+
+const SECRET = 'members-only'
+const TIMEOUT_MS = 60_000
+
+async function startRestricted(observers: string[] = []) {
+  const own = createKeyPair()
+  const node = { restrict: true, observers, description: { contractId: SECRET, seq: 4711 } }
+  return await startNode(own, { validators: () => [own.publicKey], ...node })
+}
+
+it('the hello of a restricted node tells a stranger nothing new', { timeout: TIMEOUT_MS }, async () => {
+  const node = await startRestricted()
+  const { connection, publicKey } = await startAttacker(node, false)
+  const guess: HelloInfo = {
+    ...node.options.node.describe(),
+    ...{ contractId: 'guess', seq: 0, networkId: '77'.repeat(32), protocolVersion: PROTOCOL_VERSION, publicKey },
+    ...{ agent: '', addresses: [], timeMs: 1, instance: '00'.repeat(16), alone: false, relay: false, observed: '' }
+  }
+  const stream = await connection.newStream(HELLO_PROTOCOL)
+  const accept = () => ({ accepted: true, code: 'ok', reason: '' })
+  const deadline = new Deadline(TIMEOUT_MS)
+  const key = node.keyPair.publicKey
+  const { theirs, received } = await exchangeHello(stream, true, () => guess, key, accept, deadline)
+  deadline.clear()
+  expect(theirs).toEqual({ ...guess, publicKey: key, timeMs: expect.any(Number), instance: expect.any(String) })
+  expect(received.code).toBe('restricted')
+})
+
+it('a restricted node says no hello to a stranger that it has dialled', { timeout: TIMEOUT_MS }, async () => {
+  const [node, stranger] = [await startRestricted(), await startNode(createKeyPair())]
+  const heard: string[] = []
+  stranger.options.node.judgeBranch = ({ contractId }) => String(heard.push(contractId))
+  await expect(node.network.connect(stranger.address)).rejects.toThrow(NetworkError)
+  await until('the refusal', () => node.lines.some((line) => JSON.stringify(line).includes('takes only validators')))
+  expect(heard).toEqual([])
+})
