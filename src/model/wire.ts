@@ -13,6 +13,8 @@ export const WIRE = {
   slowValidators: 6,
   unanimityAtAllSizes: 6,
   separateOutputs: 6,
+  steadyPace: 6,
+  ownSigkill: 6,
   recovery: 6
 } as const
 

@@ -1,0 +1,38 @@
+import { describe, expect, it, vi } from 'vitest'
+import { applyPatch } from '../../../src/contract/hotpocket/patch.js'
+import { countOomKills } from '../../../src/contract/process/oom-kills.js'
+import { findSandboxLack } from '../../helpers/sandbox-lack.js'
+import { makeExecution, NODE } from './helpers.js'
+import { AGREED, makeNode, messagesOf } from './hotpocket-helpers.js'
+
+// The real count is that of the whole machine, on which anything may run out of memory.
+vi.mock('../../../src/contract/process/oom-kills.js', () => ({ countOomKills: vi.fn(() => 7) }))
+
+const lack = await findSandboxLack()
+const ANSWER = String.raw`printf '\0\0\0\2ok' >&6`
+
+describe.each(['on', 'off'] as const)('SIGKILL with the sandbox %s', (mode) => {
+  async function prepare(script: string) {
+    const { shell, runner } = makeNode({ sandbox: { mode } })
+    // This first run has an older wire version.
+    const old = await shell(`${ANSWER}; ${script}`)
+    const { config } = applyPatch({ ...AGREED, wireVersion: 6 }, { bin_path: 'contract.sh' })
+    return { old, run: () => runner.execute({ ...makeExecution([['a']], 2, [NODE]), config }) }
+  }
+
+  it.for(['kill -KILL $$', 'exit 137'])('keeps the results of %j, but not beside 0.2', async (script, { skip }) => {
+    skip(mode === 'on' && lack !== null, `${lack}`)
+    const { old, run } = await prepare(script)
+    expect(old.reason).toBe('killed by SIGKILL')
+    expect(messagesOf(await run())).toEqual(['ok'])
+  })
+
+  it('fails the run if the kernel may have sent it', async ({ skip }) => {
+    skip(mode === 'on' && lack !== null, `${lack}`)
+    const { run } = await prepare('kill -KILL $$')
+    vi.mocked(countOomKills).mockReturnValueOnce(6)
+    expect((await run()).reason).toBe('killed by SIGKILL')
+    vi.mocked(countOomKills).mockReturnValueOnce(null)
+    expect((await run()).reason).toBe('killed by SIGKILL')
+  })
+})
