@@ -21,5 +21,16 @@ export const OUTSIDER_MUTANTS: UnitMutant[] = [
     ['an escaped quote ends a string', 'base/json.ts', 'backslashes % 2 === 0', 'true'],
     ['an output is built to be checked', 'users/hotpocket/json-codec.ts', 'isJson(text)', 'JSON.parse(text)'],
     ['signed inputs nest less than in 0.2', 'codec/structure.ts', 'depth: STRUCTURE_BYTES', 'depth: 64']
+  ]),
+  ...caughtBy('test/unit/contract/own-sigkill.test.ts', [
+    ['SIGKILL counts beside 0.2', 'contract/hotpocket/run.ts', 'wireOf(agreed) >= WIRE.ownSigkill', 'true'],
+    ['a kill by the kernel counts', 'contract/hotpocket/run.ts', 'countOomKills() !== oomKills', 'false']
+  ]),
+  ...caughtBy('test/unit/contract/patch.test.ts', [
+    ['the pace follows beside 0.2', 'contract/hotpocket/patch.ts', 'wireOf(agreed) >= WIRE.steadyPace', 'true'],
+    ['the pace stays behind', 'contract/hotpocket/patch.ts', 'if (isSteady) config', 'if (false) config']
+  ]),
+  ...caughtBy('test/unit/cli/devkit.test.ts', [
+    ['a new network outruns its inputs', 'cli/devnet/override.ts', 'own.roundtime ?? keys.roundtime', '0']
   ])
 ]

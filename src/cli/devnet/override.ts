@@ -3,6 +3,7 @@ import { CONFIG_RANGES } from '../../codec/limits.js'
 import { AGREED_NUMBERS, agreedKeysOf, isJsonObject } from '../../config/index.js'
 import { applyPatch, patchOf } from '../../contract/hotpocket/patch.js'
 import type { ConfigNumber, ConsensusConfig } from '../../model/index.js'
+import { WIRE } from '../../model/wire.js'
 
 type Keys = Record<string, unknown>
 
@@ -67,7 +68,10 @@ export function translateOverride(override: Keys): Override {
     else if (!patched.has(name)) unused.push(name)
   }
   if (unused.length > 0) notes.push(`without effect here: ${unused.join(', ')}`)
-  return { keys: { ...keys, ...own }, notes }
+  // HotPocket's clients give an input ten ledgers, so only HotPocket's pace lets it live as long as they expect.
+  // The wire version lets that pace follow a contract that changes its round time in the very first ledger.
+  const pace = { minroundtime: own.roundtime ?? keys.roundtime, wireversion: WIRE.newest }
+  return { keys: { ...keys, ...pace, ...own }, notes }
 }
 
 function devkitConfig(): ConsensusConfig {

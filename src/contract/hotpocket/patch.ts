@@ -3,6 +3,7 @@ import { isDeepStrictEqual } from 'node:util'
 import { type JsonBounds, parseJson } from '../../base/json.js'
 import { CONFIG_RANGES, LIMITS } from '../../codec/limits.js'
 import type { ConsensusConfig } from '../../model/index.js'
+import { WIRE, wireOf } from '../../model/wire.js'
 import { type ContractLimits, LIMIT_RANGES } from '../limits.js'
 import { type Mode, PatchError, PatchFields } from './patch-fields.js'
 import { SMALL_FILE_BYTES } from './small-files.js'
@@ -95,7 +96,9 @@ export function applyPatch(agreed: ConsensusConfig, content: unknown): AppliedPa
   const consensus = fields.section('consensus')
   const limits = fields.section('round_limits')
   const { roundtimeMs, threshold, nplBytes, execTimeoutMs } = CONFIG_RANGES
-  const roundtime = { ...roundtimeMs, min: Math.max(roundtimeMs.min, agreed.minRoundtimeMs) }
+  // A network with HotPocket's steady pace keeps it, so that an input's ten ledgers last ten of the new round times.
+  const isSteady = agreed.minRoundtimeMs === agreed.roundtimeMs && wireOf(agreed) >= WIRE.steadyPace
+  const roundtime = isSteady ? roundtimeMs : { ...roundtimeMs, min: Math.max(roundtimeMs.min, agreed.minRoundtimeMs) }
   const config: ConsensusConfig = {
     ...agreed,
     unl: fields.validators('unl', agreed.unl),
@@ -105,6 +108,7 @@ export function applyPatch(agreed: ConsensusConfig, content: unknown): AppliedPa
     nplBytes: limits.limit('npl_output_bytes', agreed.nplBytes, nplBytes.max),
     execTimeoutMs: limits.limit('exec_timeout', agreed.execTimeoutMs, execTimeoutMs.max)
   }
+  if (isSteady) config.minRoundtimeMs = config.roundtimeMs
   const before = settingsOf(agreed)
   const settings = readSettings(fields, before)
   if (!isDeepStrictEqual(settings, before)) config.patch = encodeSettings(settings)

@@ -12,6 +12,7 @@ import type { HotPocketBackend } from '../../users/hotpocket/types.js'
 import { type HotPocketPort, readCertificate } from '../../users/index.js'
 import type { LedgerFollower } from '../driver/chain.js'
 import type { UserInputs } from '../inputs/user-inputs.js'
+import { watchExpiries } from './expiry-warning.js'
 import { LedgerQueries } from './ledger-queries.js'
 import { NodeReport, type NodeReportOptions } from './node-report.js'
 import type { OutputProofs } from './output-proofs.js'
@@ -36,6 +37,7 @@ export async function preparePort(port: number, parts: PortParts): Promise<Prepa
   const tls = await (config.users.tls === null ? loadOrCreateCertificate(own, log) : readCertificate(config.users.tls))
   const report = new NodeReport(parts, proofs.audience)
   const queries = new LedgerQueries(parts)
+  const noteStatus = watchExpiries(log)
   const backend: HotPocketBackend = {
     signer,
     reads,
@@ -48,7 +50,10 @@ export async function preparePort(port: number, parts: PortParts): Promise<Prepa
     submit(source, container, signature, onStatus) {
       const patch = patchOf(chain.agreed)
       const limits = { maxOffset: patch.max_input_ledger_offset, userBytes: patch.round_limits.user_input_bytes }
-      return users.signed.submit(source, container, signature, limits, onStatus)
+      return users.signed.submit(source, container, signature, limits, (status) => {
+        noteStatus(status, chain.agreed)
+        onStatus(status)
+      })
     },
     query: (user, query, signal, reply) => queries.add({ user, query, signal, reply }),
     afterOutputs: (send) => proofs.afterOutputs(send)

@@ -99,6 +99,20 @@ describe('a folder for hpdevkit', () => {
     expect(list('node/state')).toEqual(['index.js'])
   })
 
+  it.each([
+    [{}, 2000, 2000],
+    [{ contract: { consensus: { roundtime: 5000 } } }, 5000, 5000],
+    [{ 'hp-p2p': { roundtime: 300 } }, 300, 300],
+    [{ 'hp-p2p': { minroundtime: 0 } }, 0, 2000]
+  ])(
+    "founds a network at HotPocket's pace, unless told otherwise: %j",
+    async (override, minRoundtimeMs, roundtimeMs) => {
+      const { at } = await project({ [OVERRIDE]: JSON.stringify(override) })
+      expect(await callCli(['new', at('node'), '--hotpocket', at('dist')])).toMatchObject({ code: 0 })
+      expect((await loadConfig(at('node'))).consensus).toMatchObject({ minRoundtimeMs, roundtimeMs, wireVersion: 6 })
+    }
+  )
+
   it('gets the ports of hpdevkit', () => {
     onTestFinished(() => void vi.unstubAllEnvs())
     expect(devkitPorts(undefined)).toEqual({ nodes: 3, basePort: 8081, peerBasePort: 22_861 })

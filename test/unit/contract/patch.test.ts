@@ -11,6 +11,15 @@ const MIB = 1024 * 1024
 const apply = (content: unknown) => applyPatch(AGREED, content).config
 
 describe('patch.cfg', () => {
+  it.each([
+    ['follows', { wireVersion: 6, minRoundtimeMs: 1000 }, [200, 200], [5000, 5000]],
+    ['stays beside release 0.2', { wireVersion: 5, minRoundtimeMs: 1000 }, [1000, 1000], [1000, 5000]],
+    ['stays where the pace is not steady', { wireVersion: 6, minRoundtimeMs: 500 }, [500, 500], [500, 5000]]
+  ])('changes the round time, and minroundtime %s', (_, inForce, ...expected) => {
+    const configs = [200, 5000].map((roundtime) => applyPatch({ ...AGREED, ...inForce }, { consensus: { roundtime } }))
+    expect(configs.map(({ config }) => [config.minRoundtimeMs, config.roundtimeMs])).toEqual(expected)
+  })
+
   it('that is written back changes nothing, also where an operator has turned the party line off', () => {
     const agreed = { ...AGREED, nplBytes: 0 }
     expect(applyPatch(agreed, { ...patchOf(agreed), unknown: 1 }).config).toBe(agreed)
