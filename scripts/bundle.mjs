@@ -69,6 +69,9 @@ for (const system of readdirSync(SODIUM).filter((name) => /^(linux|darwin)-/.tes
   cpSync(`${SODIUM}/${system}/sodium-native.node`, `${OUT}/sodium/${system}.node`)
 }
 
+rmSync('dist/native', { recursive: true, force: true })
+cpSync('src/native/prebuilt', 'dist/native/prebuilt', { recursive: true })
+
 // The console's page runs in a browser. The node serves these files as they are.
 const page = await build({
   entryPoints: ['index.html', 'icon.svg', 'main.tsx', 'style.css'].map((name) => `src/console/page/${name}`),

@@ -1,9 +1,7 @@
-import { createHash } from 'node:crypto'
 import { cpSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import type { CheckReport } from '../../src/audit/check/check.js'
-import { SOURCE_DIGEST } from '../../src/audit/check/tracer/programs.js'
 import { callCli } from '../helpers/call-cli.js'
 import { runCli } from '../helpers/cli.js'
 import { makeTempDir } from '../helpers/cluster.js'
@@ -107,10 +105,5 @@ describe('check', () => {
     )
     const { ledgers } = await check(join(dir, 'a'))
     expect(ledgers[0]?.failure?.reason).toMatch(/exit code 127.*shim.*\/usr\/bin\/python3/)
-  })
-
-  it('has the tracer that its sources make: npm run generate:tracer', () => {
-    const sources = ['calls.h', 'tracer.c'].map((name) => readFileSync(join('src/audit/check/tracer', name)))
-    expect(createHash('sha256').update(Buffer.concat(sources)).digest('hex')).toBe(SOURCE_DIGEST)
   })
 })

@@ -5,7 +5,7 @@ import { promisify } from 'node:util'
 import type { Execution } from '../../contract/index.js'
 import type { Intercept, StartSpec } from '../../contract/start/types.js'
 import { readWhole } from '../../contract/temp-files.js'
-import { PROGRAMS } from './tracer/programs.js'
+import { readNativeProgram } from '../../system/native-programs.js'
 import { FIRST_WORLD, type World } from './world.js'
 
 /** Descriptors move by a whole pair, because the launcher tells inputs from outputs by their places. */
@@ -24,10 +24,10 @@ export class Tracer {
 
   /** Returns null if this machine cannot run the tracer, or forbids ptrace(2). */
   static async install(dir: string): Promise<Tracer | null> {
-    const program = PROGRAMS[process.arch]
-    if (program === undefined) return null
+    const program = readNativeProgram('tracer')
+    if (program === null) return null
     const tracer = new Tracer(join(dir, 'tracer'))
-    writeFileSync(tracer.path, Buffer.from(program, 'base64'), { mode: 0o755 })
+    writeFileSync(tracer.path, program, { mode: 0o755 })
     const args = [...tracer.settings(FIRST_WORLD, { seq: 0, timeMs: 0 }), '/bin/sh', '-c', ':']
     return await promisify(execFile)(tracer.path, args, { timeout: PROBE_TIMEOUT_MS }).then(
       () => tracer,
@@ -35,7 +35,7 @@ export class Tracer {
     )
   }
 
-  /** The order is that of `struct world` in tracer/calls.h. */
+  /** The order is that of `struct world` in src/native/tracer/calls.h. */
   settings(world: World, { seq, timeMs }: Moment): string[] {
     const { seed, sparePids, host, reversesEntries, movesAddresses, processors, fileVariant } = world
     const timesNs = [timeMs + world.clockOffsetMs, world.frozenMs].map((ms) => BigInt(ms) * 1_000_000n)

@@ -1,4 +1,4 @@
-/** What the node and the launcher tell each other. protocol.h is the launcher's side, and explains the fields. */
+/** What the node and the launcher tell each other. src/native/launcher/protocol.h explains the fields. */
 import type { ResourceLimit } from '../process/command.js'
 import type { InterpreterStart } from '../start/interpreter.js'
 

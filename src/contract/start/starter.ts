@@ -1,9 +1,9 @@
 import type { Logger } from 'pino'
 import { errorCodeOf } from '../../base/thrown.js'
 import { type BoundLibc, hasCalls } from '../../system/libc.js'
+import { readNativeProgram } from '../../system/native-programs.js'
 import { findRemedy } from '../errors.js'
 import { Launcher, StaleSandbox } from '../launcher/launcher.js'
-import { PROGRAMS } from '../launcher/programs.js'
 import { DEFAULT_LIMITS } from '../limits.js'
 import type { LogFile } from '../log-files.js'
 import { explainFailure } from '../sandbox/bwrap.js'
@@ -245,10 +245,10 @@ export class Starter {
 
 /** Puts the launcher into a file in memory. Returns null if this architecture or kernel cannot have it. */
 function loadProgram(libc: BoundLibc): number | null {
-  const content = PROGRAMS[process.arch]
-  if (content === undefined || !hasCalls(libc, ...LAUNCHER_CALLS)) return null
+  if (!hasCalls(libc, ...LAUNCHER_CALLS)) return null
   try {
-    return libc.createProgram('hp-launcher', Buffer.from(content, 'base64'))
+    const content = readNativeProgram('launcher')
+    return content === null ? null : libc.createProgram('hp-launcher', content)
   } catch {
     return null
   }

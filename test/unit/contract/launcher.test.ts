@@ -1,15 +1,14 @@
 import { execFileSync } from 'node:child_process'
-import { createHash } from 'node:crypto'
-import { closeSync, ftruncateSync, openSync, readdirSync, readFileSync, writeFileSync, writeSync } from 'node:fs'
+import { closeSync, ftruncateSync, openSync, readFileSync, writeFileSync, writeSync } from 'node:fs'
 import { join } from 'node:path'
 import koffi from 'koffi'
 import { describe, expect, it } from 'vitest'
 import { Launcher } from '../../../src/contract/launcher/launcher.js'
-import { PROGRAMS, SOURCE_DIGEST } from '../../../src/contract/launcher/programs.js'
 import { DEFAULT_LIMITS } from '../../../src/contract/limits.js'
 import { listChildren, readUsage } from '../../../src/contract/process/process-tree.js'
 import { TempFiles } from '../../../src/contract/temp-files.js'
 import { type Libc, loadLibc } from '../../../src/system/libc.js'
+import { readNativeProgram } from '../../../src/system/native-programs.js'
 import { isAlive, makeDir, makeExecution, makeRunner, onCleanup, textOf, until } from './helpers.js'
 
 const libc = loadLibc() as Libc
@@ -19,7 +18,7 @@ function open(binary: string, args: string[] = [], calls: Partial<Libc> = {}) {
   const dir = makeDir()
   const out = openSync(join(dir, 'out'), 'w+')
   const nothing = openSync('/dev/null', 'r+')
-  const program = libc.createProgram('launcher', Buffer.from(PROGRAMS[process.arch] as string, 'base64'))
+  const program = libc.createProgram('launcher', readNativeProgram('launcher') as Buffer)
   const spec = { binary, args, dir, env: {}, limits: { ...DEFAULT_LIMITS, openFiles: 95 } }
   const tools = { libc: { ...libc, ...calls }, files: new TempFiles(dir, libc), group: null, sandbox: null }
   const launcher = new Launcher({ ...tools, program, mode: 'unconfined', spec })
@@ -40,13 +39,6 @@ const after = (command: string): Partial<Libc> => ({
 })
 
 describe('the launcher', () => {
-  it('is made of the sources beside it: run `npm run generate:launcher` after a change', () => {
-    const folder = new URL('../../../src/contract/launcher/', import.meta.url)
-    const names = readdirSync(folder).filter((name) => /\.[ch]$/.test(name))
-    const sources = Buffer.concat(names.sort().map((name) => readFileSync(new URL(name, folder))))
-    expect(createHash('sha256').update(sources).digest('hex')).toBe(SOURCE_DIGEST)
-  })
-
   it('passes more descriptors than one message holds, and sets the limit of files for each execution', async () => {
     const { run, nothing, printed } = open('/bin/sh', ['-c', 'set -- /proc/$$/fd/*; echo $# $(ulimit -n; ulimit -Hn)'])
     for (const count of [0, 600, 2]) await run(new Array(count).fill(nothing))

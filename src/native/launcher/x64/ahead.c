@@ -1,7 +1,21 @@
-/*
- * Starts an interpreter ahead of its ledger, over placeholders for its descriptors. The init process follows its system calls,
- * and holds it at the first call that could depend on the ledger, load the contract's code or have an effect.
- */
+#include "ahead.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <linux/limits.h>
+#include <poll.h>
+#include <sched.h>
+#include <sys/ioctl.h>
+#include <sys/mman.h>
+#include <sys/wait.h>
+
+#include "launcher/descriptors.h"
+#include "launcher/execution.h"
+#include "launcher/namespaces.h"
+#include "launcher/setup.h"
+#include "launcher/tracing.h"
+#include "launcher/x64/seen-files.h"
+#include "system/system.h"
 
 #define SYSCALL_BYTES 2
 /* A function may use this much memory below the stack pointer. */
@@ -12,8 +26,7 @@
 /* The interpreter has marked the descriptors below this number close-on-exec, as Node.js does with all. */
 static unsigned cloexec_count;
 
-/* Ends the pid namespace with the interpreter in it. The next init process finds the node's order, and starts afresh. */
-__attribute__((noreturn)) static void discard(void) {
+_Noreturn void discard(void) {
   /* An interpreter that was killed from outside ends the launcher, like any irregularity. */
   end(SYS(ptrace, PTRACE_GETEVENTMSG, CONTRACT, 0, &(long){0}) < 0);
 }
@@ -128,16 +141,14 @@ static enum sight judge(const registers *regs) {
   return is_harmless(regs) ? PRESENT : FORBIDDEN;
 }
 
-/* Returns whether an interpreter can start ahead. This comes before the kernel reads the program's first line. */
-static int prepare_ahead(void) {
+int prepare_ahead(void) {
   /* An empty range tests for close_range(2), which came with Linux 5.9. */
   if (SYS(close_range, ~0U, ~0U) < 0 || SYS(chdir, contract_dir) < 0) return 0;
   script_version = version_of(ahead_script);
   return script_version.error == 0 && remember(arguments[1]);
 }
 
-/* Runs the interpreter up to the entry of the first call that must wait for the ledger. */
-static void run_until_held(registers *regs) {
+void run_until_held(registers *regs) {
   if (await_stop() != PTRACE_EVENT_EXEC || !runs_expected_command()) discard();
   step();
   for (;;) {
@@ -195,8 +206,7 @@ static void pass_descriptors(const registers *held, long socket, const int *fds,
   }
 }
 
-/* Every placeholder after the standard descriptors is the socket through which the real descriptors arrive. */
-static void replace_placeholders(const registers *held) {
+void replace_placeholders(const registers *held) {
   long socket = inject(held, SYS_dup, STANDARD_FDS, 0, 0);
   inject(held, SYS_close_range, 0, order.fd_count - 1, 0);
   for (unsigned next = 0; next < order.fd_count;) {

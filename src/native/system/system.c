@@ -1,17 +1,13 @@
-/* System calls without a C library. A call returns a negative errno if it fails. */
+#include "system.h"
+
 #include <sched.h>
 #include <signal.h>
-#include <sys/syscall.h>
-
-/* SYS(name, arguments...) takes up to five arguments, and passes 0 for the missing ones. */
-#define SYS(...) SYS_PADDED(__VA_ARGS__, 0, 0, 0, 0, 0, 0)
-#define SYS_PADDED(name, a, b, c, d, e, ...) call(SYS_##name, (long)(a), (long)(b), (long)(c), (long)(d), (long)(e), 0)
 
 #if defined(__x86_64__)
 
 __asm__(".globl _start\n_start: xor %ebp, %ebp\n mov %rsp, %rdi\n and $-16, %rsp\n call run\n");
 
-static long call(long number, long a, long b, long c, long d, long e, long f) {
+long call(long number, long a, long b, long c, long d, long e, long f) {
   register long r10 __asm__("r10") = d;
   register long r8 __asm__("r8") = e;
   register long r9 __asm__("r9") = f;
@@ -19,8 +15,7 @@ static long call(long number, long a, long b, long c, long d, long e, long f) {
   return number;
 }
 
-/* Starts a child that shares our memory, which saves copying page tables. `body` must not return. */
-static long clone_sharing_memory(void (*body)(void), void *stack_top) {
+long clone_sharing_memory(void (*body)(void), void *stack_top) {
   long result = SYS_clone;
   __asm__ volatile("syscall\n test %%rax, %%rax\n jnz 1f\n call *%%rbx\n1:"
                    : "+a"(result)
@@ -33,7 +28,7 @@ static long clone_sharing_memory(void (*body)(void), void *stack_top) {
 
 __asm__(".globl _start\n_start: mov x0, sp\n bl run\n");
 
-static long call(long number, long a, long b, long c, long d, long e, long f) {
+long call(long number, long a, long b, long c, long d, long e, long f) {
   register long x8 __asm__("x8") = number;
   register long x0 __asm__("x0") = a;
   register long x1 __asm__("x1") = b;
@@ -45,7 +40,7 @@ static long call(long number, long a, long b, long c, long d, long e, long f) {
   return x0;
 }
 
-static long clone_sharing_memory(void (*body)(void), void *stack_top) {
+long clone_sharing_memory(void (*body)(void), void *stack_top) {
   register long x8 __asm__("x8") = SYS_clone;
   register long x0 __asm__("x0") = CLONE_VM | SIGCHLD;
   register void *x1 __asm__("x1") = stack_top;
@@ -55,11 +50,22 @@ static long clone_sharing_memory(void (*body)(void), void *stack_top) {
 
 #endif
 
-__attribute__((noreturn)) static void end(int code) {
+_Noreturn void end(int code) {
   for (;;) SYS(exit_group, code);
 }
 
-static int is_equal(const char *a, const char *b, long size) {
+int is_equal(const char *a, const char *b, long size) {
   while (size > 0 && *a++ == *b++) size--;
   return size == 0;
+}
+
+/* The compiler calls these two to copy and to clear structures. */
+void *memcpy(void *to, const void *from, unsigned long size) {
+  for (unsigned long at = 0; at < size; at++) ((char *)to)[at] = ((const char *)from)[at];
+  return to;
+}
+
+void *memset(void *to, int byte, unsigned long size) {
+  for (unsigned long at = 0; at < size; at++) ((char *)to)[at] = byte;
+  return to;
 }

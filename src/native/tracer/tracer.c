@@ -4,19 +4,19 @@
  * The tracer rewrites the results of system calls through ptrace(2). Unlike a preloaded library, that also reaches
  * static programs, such as those of Go. A seccomp filter lets all other calls pass at full speed. Needs Linux 5.3.
  */
-#define _GNU_SOURCE
-/* The tracer needs only a part of the launcher's header. */
-#pragma GCC diagnostic ignored "-Wunused-function"
-#include "../../../contract/launcher/system.h"
-#include "calls.h"
-
 #include <elf.h>
 #include <errno.h>
 #include <linux/filter.h>
+#include <linux/futex.h>
 #include <linux/personality.h>
 #include <linux/prctl.h>
+#include <linux/ptrace.h>
 #include <linux/seccomp.h>
+#include <signal.h>
 #include <sys/wait.h>
+
+#include "system/system.h"
+#include "tracer/calls.h"
 
 #define CANNOT_TRACE 125
 #define CANNOT_EXECUTE 127
@@ -96,7 +96,7 @@ static void resume(struct task *task, int status) {
   SYS(ptrace, request, task->id, 0, event || signal == SYSCALL_STOP || signal == SIGSTOP ? 0 : signal);
 }
 
-__attribute__((used)) void run(long *stack) {
+_Noreturn void run(long *stack) {
   char **words = (char **)(stack + 2);
   int status = 0;
   for (unsigned index = 0; index < sizeof world / sizeof(long); index++) ((long *)&world)[index] = parse(*words++);

@@ -1,17 +1,23 @@
-/*
- * Logs where a contract writes in the state's large files. docs/development/storage.md explains why no change is missed.
- *
- * The init process performs these writes in the contract's stead, so no thread can move a write after it was logged. The
- * kernel tells the node if any other process has written. Only the changes that the kernel keeps quiet about must all be
- * noticed here.
- *
- * Every call stops the contract. A seccomp filter would spare most stops, but the tracer could then never leave.
- */
-#include <limits.h>
+#include "write-log.h"
+
+#include <errno.h>
+#include <fcntl.h>
 #include <linux/kcmp.h>
+#include <sched.h>
+#include <sys/ioctl.h>
+#include <sys/mman.h>
+#include <sys/prctl.h>
+#include <sys/stat.h>
+#include <sys/uio.h>
+#include <sys/wait.h>
+
+#include "launcher/protocol.h"
+#include "launcher/tracing.h"
+#include "launcher/x64/tracee.h"
+#include "system/system.h"
 
 #define WRITE_BYTES_MAX (16 << 20)
-#define FILE_END LONG_MAX
+#define FILE_END __LONG_MAX__
 /* With this result the kernel repeats an interrupted call, unless a signal handler runs. */
 #define ERESTARTNOHAND 514
 /* These stand for a descriptor of no logged file, and for a descriptor that cannot be inspected. */
@@ -31,7 +37,7 @@ static int owes_result;
 /* These count the calls under way that rely on an inspected descriptor, and those that may replace a descriptor. */
 static long inspected_calls, replacing_calls;
 
-static void open_write_log(void) {
+void open_write_log(void) {
   if (SYS(pread64, WRITE_LOG, &logged, sizeof logged) != sizeof logged) end(1);
 }
 
@@ -40,7 +46,7 @@ static void log_range(long file, long start, long end) {
   if (++range_count >= RANGES_MAX || SYS(write, WRITE_LOG, &range, sizeof range) != sizeof range) is_log_incomplete = 1;
 }
 
-static void close_write_log(void) {
+void close_write_log(void) {
   struct range last = {LAST_RANGE, !is_log_incomplete, stop_count};
   SYS(write, WRITE_LOG, &last, sizeof last);
 }
@@ -74,12 +80,12 @@ static long copy_descriptor(long task, unsigned fd) {
 
 /* Fetches the bytes of a write call. Returns their count, or -1. */
 static long fetch_bytes(long task, const registers *regs, char *bytes) {
-  struct iovec parts[IOV_MAX];
+  struct iovec parts[UIO_MAXIOV];
   unsigned long count = 1, size = 0;
   parts[0] = (struct iovec){(void *)regs->rsi, regs->rdx};
   if (regs->orig_rax != SYS_write && regs->orig_rax != SYS_pwrite64) {
     count = regs->rdx;
-    if (count > IOV_MAX || read_memory(task, regs->rsi, parts, count * sizeof *parts) != (long)(count * sizeof *parts)) return -1;
+    if (count > UIO_MAXIOV || read_memory(task, regs->rsi, parts, count * sizeof *parts) != (long)(count * sizeof *parts)) return -1;
   }
   for (unsigned index = 0; index < count; index++) {
     if (parts[index].iov_len > WRITE_BYTES_MAX - size) return -1;
@@ -214,8 +220,7 @@ static void hide_interruption(long task) {
   is_log_incomplete = 1;
 }
 
-/* Handles any stop of a traced task, and lets the task go on. */
-static void on_stop(long task, int status) {
+void on_stop(long task, int status) {
   int event = EVENT_OF(status), signal = WSTOPSIG(status), delivered = 0;
   if (++stop_count > logged.stops_max && logged.stops_max > 0) is_log_incomplete = 1;
   owes_result = 0;

@@ -1,26 +1,15 @@
-/* Takes the contract's descriptors from the node. */
-#include <sys/file.h>
-#include <sys/socket.h>
+#include "descriptors.h"
 
-/* SCM_MAX_FD of Linux. */
-#define FDS_PER_MESSAGE 253
-#define STANDARD_FDS 3
+#include <errno.h>
+#include <fcntl.h>
+#include <sys/file.h>
+
+#include "system/system.h"
+
 /* Every second descriptor from here on is a user's output. */
 #define FIRST_OUTPUT 6
 
-/* One message with descriptors, and everything that its header points to. */
-struct parcel {
-  struct msghdr header;
-  struct iovec part;
-  struct order order;
-  struct {
-    unsigned long length;
-    int level, type, fds[FDS_PER_MESSAGE];
-  } rights;
-};
-
-/* `place` is the parcel's address in the process that sends or receives it. */
-static void address_parcel(struct parcel *parcel, struct parcel *place, int count) {
+void address_parcel(struct parcel *parcel, struct parcel *place, int count) {
   parcel->header = (struct msghdr){0, 0, &place->part, 1, &place->rights, CMSG_LEN(count * sizeof(int)), 0};
   parcel->part = (struct iovec){&place->order, sizeof place->order};
 }
@@ -35,8 +24,7 @@ static void renew_output(int output) {
   SYS(fcntl, output, F_SETLEASE, F_UNLCK);
 }
 
-/* Receives the descriptors that the contract knows by the numbers from `first` on, and returns their count. */
-static int receive_parcel(long orders, long reports, struct parcel *parcel, int first) {
+int receive_parcel(long orders, long reports, struct parcel *parcel, int first) {
   address_parcel(parcel, parcel, FDS_PER_MESSAGE);
   if (check_to(reports, SYS(recvmsg, orders, &parcel->header)) == 0) end(1);
   if (parcel->header.msg_flags & MSG_CTRUNC) check_to(reports, -EMFILE);
@@ -48,8 +36,7 @@ static int receive_parcel(long orders, long reports, struct parcel *parcel, int 
   return count;
 }
 
-/* Receives the descriptors from 0 on. Each must get the number that the node has told the contract. */
-static void receive_descriptors(long orders, long reports, int total) {
+void receive_descriptors(long orders, long reports, int total) {
   for (int next = 0; next < total;) {
     struct parcel parcel;
     int count = receive_parcel(orders, reports, &parcel, next);

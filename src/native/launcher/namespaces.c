@@ -1,17 +1,25 @@
-/* Makes a standing sandbox as new for each execution. */
+#include "namespaces.h"
+
 #include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <linux/limits.h>
 #include <linux/capability.h>
 #include <net/if.h>
+#include <sched.h>
 #include <sys/ioctl.h>
 #include <sys/mount.h>
+#include <sys/prctl.h>
 #include <sys/stat.h>
+
+#include "launcher/protocol.h"
+#include "system/system.h"
 
 #define PROC_FLAGS (MS_NOSUID | MS_NODEV | MS_NOEXEC)
 #define TMP "/tmp/"
 #define COUNTERS_MAX 16384
 
-/* Does what --disable-userns of bwrap does. That option would cost the launcher its rights over the sandbox's mounts. */
-static void forbid_user_namespaces(void) {
+void forbid_user_namespaces(void) {
   check(SYS(mount, "proc", "/proc", "proc", PROC_FLAGS));
   long limit = check(SYS(openat, AT_FDCWD, "/proc/sys/user/max_user_namespaces", O_WRONLY));
   check(SYS(write, limit, "0", 1));
@@ -19,14 +27,13 @@ static void forbid_user_namespaces(void) {
   check(SYS(umount2, "/proc", MNT_DETACH));
 }
 
-static void empty_bounding_set(void) {
+void empty_bounding_set(void) {
   for (int capability = 0; SYS(prctl, PR_CAPBSET_READ, capability) >= 0; capability++) {
     check(SYS(prctl, PR_CAPBSET_DROP, capability));
   }
 }
 
-/* The kernel empties the ambient set together with the others. */
-static void drop_capabilities(void) {
+void drop_capabilities(void) {
   struct __user_cap_header_struct header = {_LINUX_CAPABILITY_VERSION_3, 0};
   struct __user_cap_data_struct none[2] = {0};
   check(SYS(capset, &header, none));
@@ -63,8 +70,7 @@ static void move_mounts(char *path, long length) {
   SYS(close, dir);
 }
 
-/* Covers /proc and /tmp. The caller is the first process of new pid and mount namespaces. */
-static void mount_fresh(const char *tmp_options) {
+void mount_fresh(const char *tmp_options) {
   char path[PATH_MAX];
   for (unsigned index = 0; index < sizeof TMP; index++) path[index] = TMP[index];
   check(SYS(mount, "proc", "/proc", "proc", PROC_FLAGS | MS_RDONLY));
@@ -74,8 +80,7 @@ static void mount_fresh(const char *tmp_options) {
   check(SYS(chdir, "/"));
 }
 
-/* Reads at most `room` bytes. A missing file counts as empty, because a kernel may lack IPv6. */
-static long read_file(const char *path, char *text, long room) {
+long read_file(const char *path, char *text, long room) {
   long file = SYS(openat, AT_FDCWD, path, O_RDONLY);
   if (file == -ENOENT) return 0;
   check(file);
@@ -101,6 +106,10 @@ static void read_counters(struct counters *counters) {
   }
 }
 
+void note_unused_network(void) {
+  read_counters(&unused_network);
+}
+
 static int is_network_unused(void) {
   static const char NO_SOCKETS[] = "sockets: used 0\n";
   static struct counters now;
@@ -110,13 +119,12 @@ static int is_network_unused(void) {
   return now.size < COUNTERS_MAX && now.size == unused_network.size && is_equal(now.text, unused_network.text, now.size);
 }
 
-/* A network namespace costs more than all the others together, so it is replaced only after a contract has used it. */
-static void renew_network(void) {
+void renew_network(void) {
   static const struct ifreq LOOPBACK_UP = {.ifr_name = "lo", .ifr_flags = IFF_UP};
   if (is_network_unused()) return;
   check(SYS(unshare, CLONE_NEWNET));
   long any_socket = check(SYS(socket, AF_UNIX, SOCK_DGRAM));
   check(SYS(ioctl, any_socket, SIOCSIFFLAGS, &LOOPBACK_UP));
   SYS(close, any_socket);
-  read_counters(&unused_network);
+  note_unused_network();
 }

@@ -1,5 +1,6 @@
-/* What the node and the launcher tell each other. protocol.ts is the node's side. */
-#include <linux/filter.h>
+/* What the node and the launcher tell each other. src/contract/launcher/protocol.ts is the node's side. */
+#pragma once
+
 #include <sys/resource.h>
 
 /* The launcher starts with these descriptors. The contract's process inherits none from OWN_FDS on. */
@@ -62,18 +63,9 @@ enum report {
   ENDED_WITH_STRAYS
 };
 
-static void report(long reports, enum report kind, int value) {
-  int words[] = {kind, value};
-  if (SYS(write, reports, words, sizeof words) < 0) end(1);
-}
+void report(long reports, enum report kind, int value);
 
 /* Returns the result of a successful system call. Otherwise it reports the error and ends the process. */
-static long check_to(long reports, long result) {
-  if (result >= 0) return result;
-  report(reports, FAILED, -result);
-  end(1);
-}
+long check_to(long reports, long result);
 
-static long check(long result) {
-  return check_to(REPORTS, result);
-}
+long check(long result);

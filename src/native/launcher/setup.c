@@ -1,15 +1,11 @@
-/* What stays the same for all executions of a launcher. */
-static const struct setup *setup;
-/*
- * The launcher itself runs under the inherited filter. The rest forbids the calls that make an execution's namespaces. If the
- * init process may trace, the contract's process forbids that to itself with the third filter.
- */
-static struct sock_fprog inherited_filter, rest_filter, tracing_filter;
-static const char *contract_dir, *tmp_options, *ahead_script;
-/* Each list ends with a null pointer. */
-static char **arguments, **environment, **ahead_command, **contract_paths;
+#include "setup.h"
 
-static char *next_string(const char *string) {
+const struct setup *setup;
+struct sock_fprog inherited_filter, rest_filter, tracing_filter;
+const char *contract_dir, *tmp_options, *ahead_script;
+char **arguments, **environment, **ahead_command, **contract_paths;
+
+char *next_string(const char *string) {
   while (*string++) continue;
   return (char *)string;
 }
@@ -21,11 +17,11 @@ static char **list_strings(char **list, const char **last, unsigned long count) 
   return list + 1;
 }
 
-static unsigned long count_list_entries(void) {
+unsigned long count_list_entries(void) {
   return (setup->variable_count + 1) + (setup->command_count + 1) + (setup->path_count + 1);
 }
 
-static void parse_setup(char **list_entries) {
+void parse_setup(char **list_entries) {
   inherited_filter = (struct sock_fprog){setup->inherited_steps, (struct sock_filter *)(setup->limits + setup->limit_count)};
   rest_filter = (struct sock_fprog){setup->rest_steps, inherited_filter.filter + inherited_filter.len};
   tracing_filter = (struct sock_fprog){setup->tracing_steps, rest_filter.filter + rest_filter.len};
@@ -38,6 +34,6 @@ static void parse_setup(char **list_entries) {
   list_strings(contract_paths, &last, setup->path_count);
 }
 
-static int may_trace(void) {
+int may_trace(void) {
   return setup->tracing_steps > 0;
 }

@@ -1,25 +1,19 @@
-/* Decides which files an interpreter may see before its ledger, and remembers them as they were. */
-#include <time.h>
+#include "seen-files.h"
 
-#define SEEN_MAX 512
-#define SEEN_PATH_MAX 256
+#include <errno.h>
+#include <fcntl.h>
+#include <sys/stat.h>
+
+#include "launcher/setup.h"
+#include "launcher/x64/tracee.h"
+#include "system/system.h"
+
 /* This stands in for the error of a symlink that leads nowhere, as many do without the machine's /etc. */
 #define DANGLING 1
 
-enum sight { FORBIDDEN, PRESENT, MISSING };
-
-struct version {
-  long error;
-  unsigned long device, inode;
-  struct timespec changed;
-};
-
-static struct seen_file {
-  char path[SEEN_PATH_MAX];
-  struct version version;
-} *seen;
+struct seen_file *seen;
+struct version script_version;
 static int seen_count;
-static struct version script_version;
 
 static int is_within(const char *path, const char *dir) {
   while (*dir && *path == *dir) path++, dir++;
@@ -36,15 +30,14 @@ static int is_contracts(const char *path) {
   return *path != '/' || is_within_any(path, contract_paths) || is_within(path, "/proc") || is_within(path, "/dev");
 }
 
-static struct version version_of(const char *path) {
+struct version version_of(const char *path) {
   struct stat facts;
   long error = SYS(stat, path, &facts);
   if (error == 0) return (struct version){0, facts.st_dev, facts.st_ino, facts.st_ctim};
   return (struct version){.error = SYS(lstat, path, &facts) == 0 ? DANGLING : error};
 }
 
-/* Returns null if a later change of the file could go unnoticed. */
-static const struct version *remember(const char *path) {
+const struct version *remember(const char *path) {
   long size = next_string(path) - path;
   if (size > SEEN_PATH_MAX || seen_count == SEEN_MAX) return 0;
   struct timespec now;
@@ -63,12 +56,11 @@ static int read_link(const char *link, char target[SEEN_PATH_MAX]) {
   return 1;
 }
 
-/* Resolves a link of /proc. Returns whether it leads to a file that is not the contract's. */
-static int leads_to_system(const char *link, char target[SEEN_PATH_MAX]) {
+int leads_to_system(const char *link, char target[SEEN_PATH_MAX]) {
   return read_link(link, target) && !is_contracts(target);
 }
 
-static int has_opened_contracts_file(unsigned fd) {
+int has_opened_contracts_file(unsigned fd) {
   char link[PROC_PATH_MAX], target[SEEN_PATH_MAX];
   return !read_link(descriptor_path(link, CONTRACT, fd), target) || is_within_any(target, contract_paths);
 }
@@ -82,8 +74,7 @@ static int is_system_file(const char *path, const struct version *version) {
   return is_system;
 }
 
-/* An interpreter may see the system's files, and that a file is missing. */
-static enum sight look_at(const char *path) {
+enum sight look_at(const char *path) {
   /* These describe the machine or the process, and differ from run to run anyway. None is a directory that `..` could leave. */
   static char *const VOLATILE[] = {"/proc/self/exe", "/proc/self/maps", "/proc/self/cgroup", "/proc/meminfo", "/proc/cpuinfo",
                                    "/proc/stat", "/proc/sys/vm/overcommit_memory", "/proc/version_signature", "/dev/null",
@@ -99,7 +90,7 @@ static enum sight look_at(const char *path) {
   return FORBIDDEN;
 }
 
-static int are_seen_files_unchanged(void) {
+int are_seen_files_unchanged(void) {
   for (int index = 0; index < seen_count; index++) {
     struct version now = version_of(seen[index].path);
     if (!is_equal((char *)&now, (char *)&seen[index].version, sizeof now)) return 0;

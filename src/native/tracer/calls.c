@@ -1,4 +1,5 @@
-/* What the traced system calls return in a world. */
+#include "calls.h"
+
 #include <dirent.h>
 #include <fcntl.h>
 #include <linux/futex.h>
@@ -6,7 +7,8 @@
 #include <sys/stat.h>
 #include <sys/uio.h>
 #include <sys/utsname.h>
-#include <time.h>
+
+#include "system/system.h"
 
 #define SECOND_NS 1000000000L
 #define GO_MONITOR_NAP_NS 20000
@@ -17,41 +19,29 @@
 /* The place of rax in the registers of x86-64. */
 #define RESULT_REGISTER 80
 
-/* The settings, in the order of the command line. world.ts explains them. */
-static struct world {
-  long clock_ns, frozen_ns, seed, spare_pids, host, reverses_entries, moves_addresses, processors;
-  long files_since_s, file_variant;
-} world;
-
-/* A thread, and the call that it is in. */
-static struct task {
-  long id, call, args[5], deadline_at;
-  unsigned long random;
-  struct timespec deadline;
-} tasks[TASKS];
-
-static long first_id, started_ns;
+struct world world;
+long first_id, started_ns;
+static struct task tasks[TASKS];
 static char buffer[1 << 20] __attribute__((aligned(8)));
 
-/* Each thread has a random stream of its own, so that scheduling does not decide who gets which bytes. */
-static struct task *task_of(long id) {
+struct task *task_of(long id) {
   struct task *task = &tasks[id % TASKS];
   if (task->id != id) task->random = (world.seed << 32) + id - first_id;
   task->id = id;
   return task;
 }
 
-static int peek(struct task *task, long address, void *bytes, long size) {
+int peek(struct task *task, long address, void *bytes, long size) {
   struct iovec here = {bytes, size}, there = {(void *)address, size};
   return SYS(process_vm_readv, task->id, &here, 1, &there, 1) == size;
 }
 
-static void poke(struct task *task, long address, void *bytes, long size) {
+void poke(struct task *task, long address, void *bytes, long size) {
   struct iovec here = {bytes, size}, there = {(void *)address, size};
   SYS(process_vm_writev, task->id, &here, 1, &there, 1);
 }
 
-static long real_ns(void) {
+long real_ns(void) {
   struct timespec now = {0, 0};
   SYS(clock_gettime, CLOCK_REALTIME, &now);
   return now.tv_sec * SECOND_NS + now.tv_nsec;
@@ -68,8 +58,7 @@ static void write_time(struct task *task, long address, long time_ns, long unit_
   poke(task, address, parts, sizeof parts);
 }
 
-/* The generator is SplitMix64. */
-static void write_random(struct task *task, long address, long size) {
+void write_random(struct task *task, long address, long size) {
   for (long count; size > 0; size -= count, address += count) {
     count = size < (long)sizeof buffer ? size : (long)sizeof buffer;
     for (long at = 0; at < count; at += 8) {
@@ -182,8 +171,7 @@ static int delay_go_monitor(struct task *task, long address) {
   return 1;
 }
 
-/* Returns whether `after_call` must see the end of this call. */
-static int before_call(struct task *task) {
+int before_call(struct task *task) {
   long *args = task->args;
   switch (task->call) {
     case SYS_read: return is_random_device(task, args[0]);
@@ -195,7 +183,7 @@ static int before_call(struct task *task) {
   }
 }
 
-static void after_call(struct task *task, long result) {
+void after_call(struct task *task, long result) {
   long *args = task->args;
   if (task->deadline_at) poke(task, task->deadline_at, &task->deadline, sizeof task->deadline);
   task->deadline_at = 0;

@@ -7,26 +7,25 @@
  *   SINGLE_USE_SANDBOX  bwrap -> launcher as init -> contract
  *
  * The launcher recovers from nothing. It ends on any irregularity, and the node starts another.
- *
- * `npm run generate:launcher` compiles it into programs.ts.
  */
-#define _GNU_SOURCE
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/seccomp.h>
 #include <poll.h>
+#include <sched.h>
+#include <signal.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "system.h"
-#include "protocol.h"
-#include "setup.h"
-#include "namespaces.h"
-#include "descriptors.h"
-#include "execution.h"
-#include "tracing.h"
+#include "launcher/descriptors.h"
+#include "launcher/execution.h"
+#include "launcher/namespaces.h"
+#include "launcher/protocol.h"
+#include "launcher/setup.h"
+#include "launcher/tracing.h"
+#include "system/system.h"
 
 static long parent;
 
@@ -111,7 +110,7 @@ static void serve_unconfined(void) {
 }
 
 /* Serves one execution as the init process of its pid namespace, whose only right beyond the contract's may be to trace it. */
-__attribute__((noreturn)) static void serve_as_init(void) {
+_Noreturn static void serve_as_init(void) {
   /* Anywhere else, kill(-1) would hit processes that are not the contract's. */
   if (SYS(getpid) != 1) check(-EPERM);
   drop_capabilities();
@@ -131,7 +130,7 @@ __attribute__((noreturn)) static void serve_as_init(void) {
 }
 
 static void serve_standing_sandbox(void) {
-  if (setup->has_own_network) read_counters(&unused_network);
+  if (setup->has_own_network) note_unused_network();
   for (;;) {
     long init = check(SYS(clone, CLONE_NEWPID | CLONE_NEWNS | CLONE_NEWIPC | SIGCHLD));
     if (init == 0) {
@@ -147,7 +146,7 @@ static void serve_standing_sandbox(void) {
   }
 }
 
-__attribute__((used)) static void run(long *stack) {
+_Noreturn void run(long *stack) {
   long size = check(SYS(lseek, SETUP, 0, SEEK_END));
   setup = (struct setup *)check(call(SYS_mmap, 0, size, PROT_READ, MAP_PRIVATE, SETUP, 0));
   SYS(close, SETUP);

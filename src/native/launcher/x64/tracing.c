@@ -1,16 +1,21 @@
-/* Traces the contract from its init process, if the order asks for a start ahead or for a log of writes. */
-#if defined(__x86_64__)
-#include <linux/futex.h>
+#include "launcher/tracing.h"
 
-#include "tracee.h"
-#include "write-log.h"
-#include "seen-files.h"
-#include "ahead.h"
+#include <linux/futex.h>
+#include <poll.h>
+#include <sys/prctl.h>
+#include <sys/wait.h>
+
+#include "launcher/execution.h"
+#include "launcher/x64/ahead.h"
+#include "launcher/x64/seen-files.h"
+#include "launcher/x64/tracee.h"
+#include "launcher/x64/write-log.h"
+#include "system/system.h"
 
 /* The contract's process waits for this, because it must be traced before it executes anything. */
 static volatile int may_proceed;
 
-static void await_tracer(void) {
+void await_tracer(void) {
   while (!may_proceed) SYS(futex, &may_proceed, FUTEX_WAIT_PRIVATE, 0);
 }
 
@@ -67,8 +72,7 @@ static void start_ahead(void) {
   else SYS(ptrace, PTRACE_DETACH, CONTRACT);
 }
 
-/* Returns once the contract is on its way. */
-static void start_traced(void) {
+void start_traced(void) {
   SYS(close, handover[1]);
   await_order(&order);
   if (order.is_ahead) return start_ahead();
@@ -77,13 +81,3 @@ static void start_traced(void) {
   else order.logs_writes = 0;
   proceed();
 }
-
-#else
-
-/* The node asks for no tracing on other architectures. */
-#define await_tracer() end(1)
-#define start_traced() end(1)
-#define close_write_log() end(1)
-#define on_stop(task, status) end(1)
-
-#endif

@@ -1,0 +1,125 @@
+// Compiles src/native with a pinned compiler, which gives the same bytes on every machine.
+//
+//   node scripts/native.mjs check [FOLDER]   compares the result with the programs in FOLDER
+//   node scripts/native.mjs write [FOLDER]   replaces the programs in FOLDER
+//
+// FOLDER is src/native/prebuilt by default. The first run needs pip, which fetches the compiler.
+import { execFileSync } from 'node:child_process'
+import { createHash } from 'node:crypto'
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  writeFileSync
+} from 'node:fs'
+import { homedir, tmpdir } from 'node:os'
+import { join, resolve } from 'node:path'
+import { fileURLToPath } from 'node:url'
+
+const SOURCES = fileURLToPath(new URL('../src/native', import.meta.url))
+const REQUIREMENTS = join(SOURCES, 'compiler.txt')
+const PROGRAMS = ['launcher', 'tracer']
+/** By the names of process.arch. The headers are folders of Zig's copy of glibc and Linux; no library is linked. */
+const ARCHITECTURES = {
+  x64: { target: 'x86_64-linux-gnu', headers: ['x86_64-linux-gnu', 'generic-glibc', 'x86-linux-any', 'any-linux-any'] },
+  arm64: {
+    target: 'aarch64-linux-gnu',
+    headers: ['aarch64-linux-gnu', 'generic-glibc', 'aarch64-linux-any', 'any-linux-any']
+  }
+}
+const COMPILE = [
+  ...['-std=gnu23', '-Os', '-Wall', '-Wextra', '-Werror', '-D_GNU_SOURCE', '-D__GLIBC_MINOR__=36'],
+  ...['-ffreestanding', '-nostdinc', '-fno-strict-aliasing', '-fno-stack-protector', '-fno-pie', '-fno-ident'],
+  ...['-fno-unwind-tables', '-fno-asynchronous-unwind-tables', '-ffunction-sections', '-fdata-sections']
+]
+const LINK = ['--static', '--strip-all', '--gc-sections', '--build-id=none', '-z', 'norelro', '-z', 'noexecstack']
+
+const sha256 = (bytes) => createHash('sha256').update(bytes).digest('hex')
+
+/** Returns the folder of Zig, which contains clang and lld. pip refuses any download whose hash is not listed. */
+function installCompiler() {
+  const cache = join(process.env.XDG_CACHE_HOME || join(homedir(), '.cache'), 'hp-p2p')
+  const folder = join(cache, `compiler-${sha256(readFileSync(REQUIREMENTS)).slice(0, 16)}`)
+  if (!existsSync(folder)) {
+    mkdirSync(cache, { recursive: true })
+    const partial = mkdtempSync(`${folder}.`)
+    try {
+      const options = ['--quiet', '--require-hashes', '--only-binary', ':all:', '--target', partial]
+      execFileSync('python3', ['-m', 'pip', 'install', ...options, '-r', REQUIREMENTS], { stdio: 'inherit' })
+      renameSync(partial, folder)
+    } catch (error) {
+      rmSync(partial, { recursive: true, force: true })
+      console.error(`The compiler could not be installed, which needs python3 with pip, and PyPI: ${error.message}`)
+      process.exit(2)
+    }
+  }
+  return join(folder, 'ziglang')
+}
+
+/** A program consists of system/, its own folder, and that folder's part for the architecture. */
+function listSources(program, architecture) {
+  return ['system', program, `${program}/${architecture}`]
+    .filter((folder) => existsSync(join(SOURCES, folder)))
+    .flatMap((folder) => readdirSync(join(SOURCES, folder)).map((name) => `${folder}/${name}`))
+    .filter((path) => path.endsWith('.c'))
+    .sort()
+}
+
+function compile(zig, program, architecture) {
+  const { target, headers } = ARCHITECTURES[architecture]
+  const includes = ['include', ...headers.map((name) => `libc/include/${name}`)]
+  const options = [`--target=${target}`, ...COMPILE, ...includes.map((name) => `-isystem${join(zig, 'lib', name)}`)]
+  // Variables such as CPATH would change the result.
+  const run = (...args) => execFileSync(join(zig, 'zig'), args, { cwd: SOURCES, env: {}, stdio: 'inherit' })
+  const dir = mkdtempSync(join(tmpdir(), 'hp-native-'))
+  try {
+    const objects = listSources(program, architecture).map((source, index) => {
+      const object = join(dir, `${index}.o`)
+      run('clang', ...options, '-iquote.', '-c', source, '-o', object)
+      return object
+    })
+    run('ld.lld', ...LINK, ...objects, '-o', join(dir, program))
+    return readFileSync(join(dir, program))
+  } finally {
+    rmSync(dir, { recursive: true })
+  }
+}
+
+/** Prints a line for each file, and returns whether the folder holds exactly the built programs. */
+function check(folder, built) {
+  const present = existsSync(folder) ? readdirSync(folder) : []
+  const judge = (name) => {
+    if (!built.has(name)) return 'NO SOURCE'
+    if (!present.includes(name)) return 'MISSING'
+    return built.get(name).equals(readFileSync(join(folder, name))) ? 'equal' : 'DIFFERS'
+  }
+  const verdicts = [...new Set([...built.keys(), ...present])].map((name) => [name, judge(name)])
+  for (const [name, verdict] of verdicts)
+    console.log(`${verdict.padEnd(10)}${name.padEnd(22)}${verdict === 'equal' ? sha256(built.get(name)) : ''}`.trim())
+  return verdicts.every(([, verdict]) => verdict === 'equal')
+}
+
+const [action, given = join(SOURCES, 'prebuilt')] = process.argv.slice(2)
+if (action !== 'check' && action !== 'write') {
+  console.error('Usage: node scripts/native.mjs check|write [FOLDER]')
+  process.exit(2)
+}
+const folder = resolve(given)
+const zig = installCompiler()
+const built = new Map(
+  PROGRAMS.flatMap((program) =>
+    Object.keys(ARCHITECTURES).map((name) => [`${program}-linux-${name}`, compile(zig, program, name)])
+  )
+)
+if (action === 'write') {
+  mkdirSync(folder, { recursive: true })
+  for (const [name, bytes] of built) writeFileSync(join(folder, name), bytes)
+}
+if (!check(folder, built)) {
+  console.error(`${folder} is not what src/native compiles to. After a change of the sources: npm run generate:native`)
+  process.exit(1)
+}

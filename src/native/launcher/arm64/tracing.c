@@ -1,0 +1,20 @@
+/* The node asks for no tracing on this architecture. */
+#include "launcher/tracing.h"
+
+#include "system/system.h"
+
+void await_tracer(void) {
+  end(1);
+}
+
+void start_traced(void) {
+  end(1);
+}
+
+void on_stop(long, int) {
+  end(1);
+}
+
+void close_write_log(void) {
+  end(1);
+}

@@ -1,0 +1,100 @@
+import { spawnSync } from 'node:child_process'
+import {
+  chmodSync,
+  closeSync,
+  cpSync,
+  existsSync,
+  openSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync
+} from 'node:fs'
+import { constants, homedir } from 'node:os'
+import { join } from 'node:path'
+import { describe, expect, it } from 'vitest'
+import { decodeReport, encodeSetup } from '../../src/contract/launcher/protocol.js'
+import { makeTempDir } from '../helpers/cluster.js'
+import { needs } from '../helpers/needs.js'
+
+const PREBUILT = 'src/native/prebuilt'
+const CACHE = join(process.env.XDG_CACHE_HOME || join(homedir(), '.cache'), 'hp-p2p')
+const HAS_COMPILER = existsSync(CACHE) && readdirSync(CACHE).some((name) => name.startsWith('compiler-'))
+const HAS_QEMU = spawnSync('qemu-aarch64', ['--version']).status === 0
+
+describe('the prebuilt programs', () => {
+  it('are in dist as they are in src', () => {
+    const read = (folder: string) => readdirSync(folder).map((name) => [name, readFileSync(join(folder, name))])
+    expect(read(PREBUILT)).toHaveLength(4)
+    expect(read('dist/native/prebuilt')).toEqual(read(PREBUILT))
+  })
+
+  it('fail the check if one is altered, missing or foreign', needs('npm run check:native', HAS_COMPILER), async () => {
+    const folder = await makeTempDir()
+    cpSync(PREBUILT, folder, { recursive: true })
+    const altered = readFileSync(join(folder, 'launcher-linux-x64'))
+    altered.writeUInt8(altered.readUInt8(5000) ^ 1, 5000)
+    writeFileSync(join(folder, 'launcher-linux-x64'), altered)
+    rmSync(join(folder, 'tracer-linux-arm64'))
+    writeFileSync(join(folder, 'other'), '')
+    const { status, stdout } = spawnSync(process.execPath, ['scripts/native.mjs', 'check', folder], {
+      encoding: 'utf8'
+    })
+    expect(
+      stdout
+        .replace(/ +[0-9a-f]{64}/g, '')
+        .trim()
+        .split('\n')
+    ).toEqual([
+      'DIFFERS   launcher-linux-x64',
+      'equal     launcher-linux-arm64',
+      'equal     tracer-linux-x64',
+      'MISSING   tracer-linux-arm64',
+      'NO SOURCE other'
+    ])
+    expect(status).toBe(1)
+  })
+})
+
+// qemu-user has no ptrace(2), no seccomp filters, and no processes that share their memory. Each program runs up to its
+// first use of those, and must then fail in its regular way.
+describe('the programs for ARM64 under qemu', needs('qemu-aarch64', HAS_QEMU), () => {
+  async function emulate(name: string, args: string[], fds: number[] = []) {
+    const program = join(await makeTempDir(), name)
+    cpSync(join(PREBUILT, `${name}-linux-arm64`), program)
+    chmodSync(program, 0o755)
+    const options = { stdio: ['ignore', 'ignore', 'pipe', ...fds] as ('ignore' | 'pipe' | number)[] }
+    const { status, stderr } = spawnSync('qemu-aarch64', ['-strace', program, ...args], options)
+    return { status, trace: stderr.toString() }
+  }
+
+  it.each([
+    ['unconfined', /prctl\((36|PR_SET_CHILD_SUBREAPER),/],
+    ['single-use', /"\/proc\/self\/mountinfo"/]
+  ] as const)('the launcher reads its setup for the mode %s, and reports the call that fails', async (mode, call) => {
+    const dir = await makeTempDir()
+    const none = new Uint8Array()
+    const setup = { mode, hasOwnNetwork: false, limits: [], interpreter: null, dir, tmpBytes: 1, env: { A: 'b' } }
+    writeFileSync(join(dir, 'setup'), Buffer.concat(encodeSetup({ ...setup, filters: [none, none, none] })))
+    const fds = [openSync('/dev/null', 'r'), openSync(join(dir, 'reports'), 'w'), openSync(join(dir, 'setup'), 'r')]
+    const { status, trace } = await emulate('launcher', ['/bin/true'], fds)
+    for (const fd of fds) closeSync(fd)
+    expect(trace).toMatch(call)
+    expect(decodeReport(readFileSync(join(dir, 'reports')), 0)).toEqual({
+      kind: 'failed',
+      value: constants.errno.EINVAL
+    })
+    expect(status).toBe(1)
+  })
+
+  it('the tracer reads its settings, uses up process ids, and says that it cannot trace', async () => {
+    const sparePids = 3
+    const { status, trace } = await emulate('tracer', [
+      ...[1, 1, 1, sparePids, 1, 1, 0, 1, 1, 1].map(String),
+      '/bin/true'
+    ])
+    expect(trace.match(/exit_group\(0\)/g)).toHaveLength(sparePids)
+    expect(trace).toMatch(/personality\(/)
+    expect(status).toBe(125)
+  })
+})
