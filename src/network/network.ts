@@ -122,7 +122,7 @@ export class Network {
     this.#parts.tasks.throwIfStopped()
     // Any peer may have to forward the message to a validator that this node cannot reach.
     const mayDefer = this.#parts.liveness.unreached.length === 0
-    this.#parts.gossip.publish(topic, content, mayDefer ? options : { ...options, deferred: [] })
+    await this.#parts.gossip.publish(topic, content, mayDefer ? options : { ...options, deferred: [] })
   }
 
   /** Sends a published message to a subscriber that came too late for it. */
@@ -190,10 +190,9 @@ export class Network {
     this.#parts.statusExchange.announceStatus()
   }
 
-  /** The topic's messages so far have lost their use, so peers that missed them are no longer offered them. */
+  /** The messages that have just come on the topic have lost their use, so peers that missed them are not offered them. */
   withdraw(topic: Topic): void {
-    const gossip = this.#parts?.gossip
-    gossip?.router.withdraw(gossip.topics[topic])
+    this.#parts.gossip.intake.withdraw(topic)
   }
 
   /** The peer broke a rule; see scores.ts for what that costs. */

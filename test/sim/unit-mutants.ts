@@ -1,5 +1,6 @@
 import { CONSOLE_MUTANTS } from './console-mutants.js'
 import { FETCH_MUTANTS } from './fetch-mutants.js'
+import { GOSSIP_MUTANTS } from './gossip-mutants.js'
 import { OPERATOR_MUTANTS } from './operator-mutants.js'
 import { OUTPUT_UNIT_MUTANTS } from './output-mutants.js'
 import { OUTSIDER_MUTANTS } from './outsider-mutants.js'
@@ -27,6 +28,7 @@ export const UNIT_MUTANTS: UnitMutant[] = [
   ...PROGRESS_MUTANTS,
   ...OUTSIDER_MUTANTS,
   ...FETCH_MUTANTS,
+  ...GOSSIP_MUTANTS,
   ...OUTPUT_UNIT_MUTANTS,
   {
     name: 'a lagging validator keeps the inputs of its users',
@@ -643,24 +645,6 @@ export const UNIT_MUTANTS: UnitMutant[] = [
       { file: 'contract/fdlist/output-files.ts', from: 'if (areFree && output.isAsMade)', to: 'if (output.isAsMade)' }
     ],
     test: 'test/unit/contract/parts.test.ts'
-  },
-  {
-    name: 'gossip is read beyond the time that its sender has',
-    replacements: [
-      {
-        file: 'network/gossip/gossip-reader.ts',
-        from: 'this.#hasTime = restMs < REST_MIN_MS',
-        to: 'this.#hasTime = true'
-      }
-    ],
-    test: 'test/unit/network/gossip-reader.test.ts'
-  },
-  {
-    name: 'a validator’s gossip is taken at once beyond its time',
-    replacements: [
-      { file: 'network/gossip/gossip-reader.ts', from: 'const isDue = this.#hasTime &&', to: 'const isDue =' }
-    ],
-    test: 'test/unit/network/gossip-reader.test.ts'
   },
   {
     name: 'a direct write overtakes the bytes that wait',

@@ -1,6 +1,5 @@
 import { describe, expect, it } from 'vitest'
 import { internalsOf } from '../../src/base/internals.js'
-import { withInternals } from '../../src/network/gossip/gossipsub.js'
 import { releaseReservations } from '../../src/network/patches/relay.js'
 import { addBackpressure } from '../../src/network/patches/relay-backpressure.js'
 import { repairedYamux } from '../../src/network/patches/yamux.js'
@@ -27,7 +26,6 @@ describe('a library without what is mended in it', () => {
     } finally {
       Object.defineProperty(prototype, '_newStream', newStream)
     }
-    expect(() => withInternals({} as never)).toThrow('@libp2p/gossipsub has no protocols')
     expect(() => addBackpressure({})).toThrow('onHop')
     expect(() => releaseReservations({}, new EventTarget() as never)).toThrow('reservationStore')
   })

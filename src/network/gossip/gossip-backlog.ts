@@ -1,29 +1,26 @@
-import type { Stream } from '@libp2p/interface'
-import { internalsOf } from '../../base/internals.js'
+import type { Outbox } from './outbox.js'
 
-/** The memory overhead of each buffered chunk. */
+/** The memory overhead of each buffered piece. */
 const PIECE_BYTES = 256
 
-interface WriteBuffer {
-  writeBuffer: Iterable<Uint8Array>
-}
-
 /**
- * Fault: gossipsub bounds each peer's unsent messages, but not their sum.
- * Repair: the fullest streams are reset until the rest fit `maxBytes`. A message that streams share counts once.
+ * Fault: gossipsub can bound each peer's unsent messages, but not their sum.
+ * Repair: the fullest outboxes are reset until the rest fit `maxBytes`. A message that they share counts once.
  * Test: gossip-backlog.test.ts.
  */
-export function cutSlowest(streams: readonly Stream[], maxBytes: number): void {
-  const waiting = [...streams].sort((a, b) => a.writeBufferLength - b.writeBufferLength)
-  if (waiting.reduce((sum, stream) => sum + stream.writeBufferLength, 0) <= maxBytes) return
+export function cutSlowest(outboxes: readonly Outbox[], maxBytes: number): void {
+  const waiting = [...outboxes].sort((a, b) => a.unsentBytes - b.unsentBytes)
+  if (waiting.reduce((sum, outbox) => sum + outbox.unsentBytes, 0) <= maxBytes) return
   const counted = new Set<ArrayBufferLike>()
   let total = 0
-  for (const stream of waiting) {
-    for (const { buffer } of internalsOf<WriteBuffer>('@libp2p/utils', stream, ['writeBuffer']).writeBuffer) {
-      total += PIECE_BYTES + (counted.has(buffer) ? 0 : buffer.byteLength)
-      counted.add(buffer)
+  for (const outbox of waiting) {
+    for (const frame of outbox.unsentFrames) {
       if (total > maxBytes) break
+      for (const { buffer } of frame instanceof Uint8Array ? [frame] : frame) {
+        total += PIECE_BYTES + (counted.has(buffer) ? 0 : buffer.byteLength)
+        counted.add(buffer)
+      }
     }
-    if (total > maxBytes) stream.abort(new Error('too much gossip waits for the peer to read it'))
+    if (total > maxBytes) outbox.abort(new Error('too much gossip waits for the peer to read it'))
   }
 }

@@ -1,22 +1,25 @@
 /**
- * Fault: gossipsub's decoder can be made to create an object for every two bytes: 500 MB and ten seconds for one frame.
- * Repair: this decoder bounds every part of a frame.
+ * Fault: `decodeRpcLimits` bounds each list but not how often a field repeats, so one frame can make gossipsub create
+ * millions of objects. It also drops a malformed frame without telling who sent it.
+ * Repair: a frame is checked and split into its fields before gossipsub gets them.
  * Test: gossip-frame.test.ts.
  */
 import { RPC } from '@libp2p/gossipsub/message'
-import { encodeVarint, endsWith } from '../wire/chunks.js'
-import type { GossipMessage, Rpc } from './gossipsub.js'
+import { Uint8ArrayList } from 'uint8arraylist'
+import { encodeVarint } from '../wire/chunks.js'
 
 const SUBSCRIPTION = 1
 const MESSAGE = 2
 const CONTROL = 3
 /** Our own field, which gossipsub's specification leaves unused. */
 const TIP = 1000
-const MESSAGE_DATA = 2
-const MESSAGE_TOPIC = 4
 /** The wire type of a length-delimited field. */
 const BYTES = 2
 
+/** An answer to IWANT has many messages in one frame, which gossipsub's encoder bounds at 4 MiB. */
+export const MAX_FRAME_BYTES = 5 * 1024 * 1024
+/** Bounds a subscription too. */
+const MAX_CONTROL_BYTES = 384 * 1024
 /** There are two topics, and a peer may repeat them. */
 const MAX_SUBSCRIPTIONS = 16
 /** An answer to IWANT may hold this many. */
@@ -26,7 +29,6 @@ const MAX_OTHERS = 16
 /** gossipsub announces or requests at most 5000 ids of 20 bytes at a time, in one entry for each topic. */
 const MAX_IDS = 5000
 const MAX_ENTRIES = 4
-const MAX_CONTROL_BYTES = 384 * 1024
 const MAX_PEERS = 16
 const CONTROL_LIMITS = {
   ihave: MAX_ENTRIES,
@@ -43,50 +45,47 @@ const CONTROL_LIMITS = {
 /** In the order of their field numbers, which start at 1. */
 const MESSAGE_FIELDS = ['from', 'data', 'seqno', 'topic', 'signature', 'key'] as const
 
-/** Throws for a malformed frame, and for a frame that no honest node sends. */
-export function decodeRpc(frame: Uint8Array): Rpc {
-  const rpc: Rpc = { subscriptions: [], messages: [] }
-  let others = 0
+/** One field of a frame. `rpc` is its encoding, which is a whole RPC by itself. */
+export type FramePart = { rpc: Uint8Array } & (
+  | { kind: 'message'; message: Partial<RPC.Message> }
+  | { kind: 'tip'; tip: Uint8Array }
+  | { kind: 'subscription' | 'control' | 'unknown' }
+)
+
+/** Returns at least one part. Throws for a malformed frame, and for a frame that no honest node sends. */
+export function splitFrame(frame: Uint8Array): FramePart[] {
+  const parts: FramePart[] = []
+  const left = { message: MAX_MESSAGES, subscription: MAX_SUBSCRIPTIONS, control: 1, tip: 1, unknown: MAX_OTHERS }
   for (const fields = new FieldReader(frame); fields.hasMore(); ) {
+    const start = fields.offset
     const number = fields.readNumber()
     const body = fields.readBody()
-    // Each part is decoded from its own slice, because gossipsub's decoder would read past the part's end.
-    if (number === MESSAGE) rpc.messages.push(decodeMessage(body))
-    else if (number === SUBSCRIPTION) rpc.subscriptions.push(RPC.SubOpts.decode(body))
-    else others++
-    if (rpc.messages.length > MAX_MESSAGES || rpc.subscriptions.length > MAX_SUBSCRIPTIONS || others > MAX_OTHERS) {
-      throw new Error('it has too many parts')
-    }
-    if (number === TIP) rpc.tip = body
-    if (number !== CONTROL) continue
-    if (rpc.control !== undefined) throw new Error('it has control messages twice')
-    if (body.byteLength > MAX_CONTROL_BYTES) throw new Error('its control messages are too large')
-    rpc.control = { ...RPC.ControlMessage.decode(body, { limits: CONTROL_LIMITS }) }
+    const part = checkPart(number, body, frame.subarray(start, fields.offset))
+    if (--left[part.kind] < 0) throw new Error(`it has too many ${part.kind} fields`)
+    parts.push(part)
   }
-  return rpc
+  return parts.length > 0 ? parts : [{ kind: 'unknown', rpc: frame }]
+}
+
+function checkPart(number: number, body: Uint8Array, rpc: Uint8Array): FramePart {
+  if (number === MESSAGE) return { kind: 'message', rpc, message: readMessage(body) }
+  if (number === TIP) return { kind: 'tip', rpc, tip: body }
+  if (number !== SUBSCRIPTION && number !== CONTROL) return { kind: 'unknown', rpc }
+  if (body.byteLength > MAX_CONTROL_BYTES) throw new Error('a subscription or control field is too large')
+  if (number === CONTROL) RPC.ControlMessage.decode(body, { limits: CONTROL_LIMITS })
+  else RPC.SubOpts.decode(body)
+  return { kind: number === CONTROL ? 'control' : 'subscription', rpc }
 }
 
 const utf8 = new TextDecoder('utf-8', { ignoreBOM: true })
 
-/** Most messages have the topic of the message before. A topic beyond this length is not remembered. */
-const TOPIC_BYTES = 128
-let lastTopic = { bytes: new Uint8Array(0), name: '' }
-
-function decodeTopic(bytes: Uint8Array): string {
-  if (bytes.length === lastTopic.bytes.length && endsWith(bytes, lastTopic.bytes)) return lastTopic.name
-  const name = utf8.decode(bytes)
-  if (bytes.length <= TOPIC_BYTES) lastTopic = { bytes: new Uint8Array(bytes), name }
-  return name
-}
-
-function decodeMessage(bytes: Uint8Array): Rpc['messages'][number] {
-  const message: Rpc['messages'][number] = {}
+function readMessage(bytes: Uint8Array): Partial<RPC.Message> {
+  const message: Partial<RPC.Message> = {}
   for (const fields = new FieldReader(bytes); fields.hasMore(); ) {
     const number = fields.readNumber()
     const name = MESSAGE_FIELDS[number - 1]
     if (name === undefined || message[name] !== undefined) throw new Error(`a message has a field ${number} too many`)
-    if (name === 'topic') message.topic = decodeTopic(fields.readBody())
-    else if (name === 'data') message.data = fields.readBody()
+    if (name === 'topic') message.topic = utf8.decode(fields.readBody())
     else message[name] = fields.readBody()
   }
   return message
@@ -103,6 +102,10 @@ class FieldReader {
 
   hasMore(): boolean {
     return this.#at < this.#bytes.length
+  }
+
+  get offset(): number {
+    return this.#at
   }
 
   readNumber(): number {
@@ -130,30 +133,15 @@ class FieldReader {
   }
 }
 
-function fieldHead(number: number, bodyBytes: number): number[] {
-  return encodeVarint(number * 8 + BYTES).concat(encodeVarint(bodyBytes))
+/** Makes a frame of an encoded RPC. */
+export function withLength(rpc: Uint8Array): Uint8ArrayList {
+  return new Uint8ArrayList(Buffer.from(encodeVarint(rpc.byteLength)), rpc)
 }
 
-/** The bytes before the body in a frame whose RPC has a single field. */
-function frameHead(number: number, bodyBytes: number): number[] {
-  const head = fieldHead(number, bodyBytes)
-  return encodeVarint(head.length + bodyBytes).concat(head)
+export function encodeSubscriptions(topics: readonly string[]): Uint8Array {
+  return RPC.encode({ subscriptions: topics.map((topic) => ({ topic, subscribe: true })) })
 }
 
-/** Returns the length-prefixed RPC that gossipsub would send for the message. The topic must be ASCII. */
-export function encodeMessageFrame({ topic, data }: GossipMessage): Uint8Array {
-  const dataHead = fieldHead(MESSAGE_DATA, data.length)
-  const topicHead = fieldHead(MESSAGE_TOPIC, topic.length)
-  const restBytes = data.length + topicHead.length + topic.length
-  const head = frameHead(MESSAGE, dataHead.length + restBytes).concat(dataHead)
-  const frame = Buffer.allocUnsafe(head.length + restBytes)
-  frame.set(head)
-  frame.set(data, head.length)
-  frame.set(topicHead, head.length + data.length)
-  frame.write(topic, frame.length - topic.length, 'latin1')
-  return frame
-}
-
-export function encodeTipFrame(tip: Uint8Array): Uint8Array {
-  return Buffer.concat([Buffer.from(frameHead(TIP, tip.length)), tip])
+export function encodeTip(tip: Uint8Array): Uint8Array {
+  return Buffer.concat([Buffer.from([...encodeVarint(TIP * 8 + BYTES), ...encodeVarint(tip.byteLength)]), tip])
 }

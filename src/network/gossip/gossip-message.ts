@@ -1,14 +1,16 @@
 /** The layout of our messages inside gossipsub's data field. */
 import { randomInt } from 'node:crypto'
+import type { RPC } from '@libp2p/gossipsub/message'
+import { blake3Hex } from '../../crypto/index.js'
 import type { ScoreRule } from '../scores.js'
 import type { Topic } from '../types.js'
-import type { Rpc } from './gossipsub.js'
 
 /** Tag and nonce before the content. */
 export const HEADER_BYTES = 5
-export const TOPIC_TAGS: Record<Topic, number> = { consensus: 1, npl: 2 }
+const TOPIC_TAGS: Record<Topic, number> = { consensus: 1, npl: 2 }
 export const TOPICS = Object.keys(TOPIC_TAGS) as Topic[]
 export const MAX_CONTENT_BYTES = 4 * 1024 * 1024 - 1024
+const MESSAGE_ID_BYTES = 20
 
 /** `resend` sets a random nonce, so that receivers do not drop the message as a duplicate. */
 export function encodeMessage(topic: Topic, content: Uint8Array, resend: boolean): Uint8Array {
@@ -19,21 +21,26 @@ export function encodeMessage(topic: Topic, content: Uint8Array, resend: boolean
   return data
 }
 
-/** Returns the problem of an invalid message, or null. `topics` holds gossipsub's topic names. */
+export function messageIdOf(data: Uint8Array): Uint8Array {
+  return Buffer.from(blake3Hex(data).slice(0, 2 * MESSAGE_ID_BYTES), 'hex')
+}
+
+/**
+ * Returns the problem of an invalid message, or null. `topics` holds gossipsub's topic names.
+ * A topic validator would come too late: gossipsub has then noted the id, and would drop a valid copy as a duplicate.
+ */
 export function findProblem(
-  messages: Rpc['messages'],
-  topics: readonly string[],
+  { topic, data, from, signature, seqno, key }: Partial<RPC.Message>,
+  topics: Record<Topic, string>,
   maxContentBytes: number
 ): { rule: ScoreRule; detail: string } | null {
-  for (const { topic, data, from, signature, seqno, key } of messages) {
-    const isKnown = topic !== undefined && topics.includes(topic)
-    const isSigned = from !== undefined || signature !== undefined || seqno !== undefined || key !== undefined
-    if (!isKnown || isSigned || data === undefined || data.byteLength < HEADER_BYTES) {
-      return { rule: 'garbage', detail: 'a gossip message is not of our form' }
-    }
-    if (data.byteLength - HEADER_BYTES > maxContentBytes) {
-      return { rule: 'oversized-message', detail: `${data.byteLength} bytes of gossip` }
-    }
+  const known = TOPICS.find((each) => topics[each] === topic)
+  const isSigned = from !== undefined || signature !== undefined || seqno !== undefined || key !== undefined
+  if (known === undefined || isSigned || data === undefined || data.byteLength < HEADER_BYTES) {
+    return { rule: 'garbage', detail: 'a gossip message is not of our form' }
   }
-  return null
+  if (data.byteLength - HEADER_BYTES > maxContentBytes) {
+    return { rule: 'oversized-message', detail: `${data.byteLength} bytes of gossip` }
+  }
+  return data[0] === TOPIC_TAGS[known] ? null : { rule: 'garbage', detail: 'a gossip message is on the wrong topic' }
 }

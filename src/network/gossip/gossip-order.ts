@@ -1,55 +1,54 @@
-import type { Stream } from '@libp2p/interface'
-import type { Uint8ArrayList } from 'uint8arraylist'
-import { internalsOf } from '../../base/internals.js'
-import { endsWith } from '../wire/chunks.js'
-import type { OutboundGossip } from './gossipsub.js'
+import { type Chunk, endsWith } from '../wire/chunks.js'
 
 /** The party line may send this fraction of the bytes that overtake it, so that consensus cannot starve it. */
 const PARTY_LINE_SHARE = 1 / 4
 
-interface WriteBuffer {
-  writeBuffer: Uint8ArrayList
-}
-
 /**
  * Fault: gossipsub sends in order, so on a slow link votes wait for seconds behind megabytes of the party line.
- * Repair: consensus frames overtake inside the stream's write buffer, whose limit still applies.
+ * Repair: frames wait in this queue, in which all others overtake the party line.
  * Test: gossip-order.test.ts.
  */
-export function sendConsensusFirst(gossip: OutboundGossip, partyLineTopic: string): void {
-  const stream = gossip.rawStream as Stream & WriteBuffer
-  internalsOf<WriteBuffer>('@libp2p/utils', stream, ['writeBuffer'])
-  internalsOf<OutboundGossip>('@libp2p/gossipsub', gossip, ['pushPrefixed'])
-  const topic = Buffer.from(partyLineTopic)
-  /** Lengths of the frames of the party line at the end of the buffer. */
-  const waiting: number[] = []
-  let waitingBytes = 0
-  let owedBytes = 0
-  const passFirst = (): void => {
-    waitingBytes -= waiting.shift() ?? 0
+export class SendQueue {
+  readonly #partyLineTopic: Uint8Array
+  #urgent: Chunk[] = []
+  #partyLine: Chunk[] = []
+  #owedBytes = 0
+  #bytes = 0
+
+  constructor(partyLineTopic: string) {
+    this.#partyLineTopic = Buffer.from(partyLineTopic)
   }
-  gossip.pushPrefixed = (frame) => {
-    const { writeBuffer } = stream
-    // A frame that is sent even in part cannot be overtaken.
-    while (waitingBytes > writeBuffer.byteLength) passFirst()
-    // A frame with messages ends with their topic.
-    const isPartyLine = endsWith(frame, topic)
-    if (isPartyLine || waiting.length === 0 || stream.writeStatus !== 'writable') {
-      stream.send(frame)
-      if (!isPartyLine) return
-      waiting.push(frame.byteLength)
-      waitingBytes += frame.byteLength
-      return
-    }
-    owedBytes += frame.byteLength * PARTY_LINE_SHARE
-    while (waiting[0] !== undefined && waiting[0] <= owedBytes) {
-      owedBytes -= waiting[0]
-      passFirst()
-    }
-    const all = writeBuffer.sublist()
-    const at = all.byteLength - waitingBytes
-    writeBuffer.consume(all.byteLength)
-    writeBuffer.append(all.sublist(0, at), frame)
-    stream.send(all.sublist(at))
+
+  get bytes(): number {
+    return this.#bytes
+  }
+
+  get frames(): Chunk[] {
+    return this.#urgent.concat(this.#partyLine)
+  }
+
+  push(frame: Chunk): void {
+    // A frame with a message ends with its topic.
+    if (endsWith(frame, this.#partyLineTopic)) this.#partyLine.push(frame)
+    else this.#urgent.push(frame)
+    this.#bytes += frame.byteLength
+  }
+
+  shift(): Chunk | undefined {
+    const waiting = this.#partyLine[0]
+    const isDue = waiting !== undefined && (this.#urgent.length === 0 || waiting.byteLength <= this.#owedBytes)
+    const frame = isDue ? this.#partyLine.shift() : this.#urgent.shift()
+    if (frame === undefined) return undefined
+    this.#bytes -= frame.byteLength
+    if (isDue) this.#owedBytes = Math.max(0, this.#owedBytes - frame.byteLength)
+    else if (waiting !== undefined) this.#owedBytes += frame.byteLength * PARTY_LINE_SHARE
+    return frame
+  }
+
+  clear(): void {
+    this.#urgent = []
+    this.#partyLine = []
+    this.#owedBytes = 0
+    this.#bytes = 0
   }
 }

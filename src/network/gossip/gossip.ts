@@ -1,201 +1,244 @@
-/** Publishes on the gossip topics, and keeps each peer's gossip streams. */
-import type { GossipSubComponents } from '@libp2p/gossipsub'
-import type { Connection, PeerId, Startable, Stream } from '@libp2p/interface'
+/** Publishes on the gossip topics, and connects each admitted peer's gossip streams to gossipsub. */
+import { type GossipSubComponents, TopicValidatorResult } from '@libp2p/gossipsub'
+import { RPC } from '@libp2p/gossipsub/message'
+import type { Connection, Startable, Stream } from '@libp2p/interface'
 import type { PublicKey } from '../../model/index.js'
 import { WIRE } from '../../model/wire.js'
-import { toPeerId } from '../addresses/peer-id.js'
 import type { Context } from '../context.js'
 import { NetworkError } from '../errors.js'
+import { afterHello, interceptStreams } from '../patches/registrar.js'
+import type { Peer } from '../peers/link.js'
 import type { Peers } from '../peers/peers.js'
 import { newestOf } from '../peers/versions.js'
 import type { PublishOptions, Topic } from '../types.js'
 import { cutSlowest } from './gossip-backlog.js'
-import { encodeMessageFrame, encodeTipFrame } from './gossip-frame.js'
+import { encodeSubscriptions, encodeTip, withLength } from './gossip-frame.js'
 import { encodeMessage, MAX_CONTENT_BYTES, TOPICS } from './gossip-message.js'
 import { GossipReader } from './gossip-reader.js'
-import { GossipRouter, type RouterOwner } from './gossip-router.js'
-import { READERS_MAX } from './gossipsub.js'
+import { Pubsub } from './gossipsub.js'
 import { Intake } from './intake.js'
+import { Outbox } from './outbox.js'
+
+/** A peer has one inbound stream, and a second while its gossip moves to another connection. */
+const INBOUND_MAX = 2
+/** A smaller backward step of the wall clock is ignored. */
+const CLOCK_STEP_MS = 10_000
 
 export interface GossipParts extends Context {
   peers: Peers
 }
 
 interface GossipPeer {
-  publicKey: PublicKey
-  /** The connections of the streams in use. */
-  inbound: Connection | null
-  outbound: Connection | null
-  moving: boolean
-  /** One reader for each inbound stream. There are two while gossip moves to another connection. */
-  readers: GossipReader[]
+  peer: Peer
+  outbox: Outbox
+  /** The newest comes last. */
+  inbound: { stream: Stream; connection: Connection }[]
 }
 
-export class Gossip implements RouterOwner, Startable {
+export class Gossip implements Startable {
   readonly #parts: GossipParts
-  readonly #peers = new Map<string, GossipPeer>()
+  readonly #components: GossipSubComponents
+  readonly #topics: Record<Topic, string>
+  readonly #peers = new Map<PublicKey, GossipPeer>()
+  /** The key of each peer id. */
+  readonly #keys = new Map<string, PublicKey>()
   readonly #deferred: Partial<Record<Topic, NodeJS.Timeout>> = {}
-  readonly topics: Record<Topic, string>
-  readonly router: GossipRouter
+  #pubsub: Pubsub
+  #lastSend: Promise<unknown> = Promise.resolve()
+  /** The wall clock minus the monotonic clock. */
+  #clockAheadMs = Date.now() - performance.now()
   readonly intake: Intake
 
   constructor(parts: GossipParts, components: GossipSubComponents) {
     this.#parts = parts
-    const { limits, options, peers } = parts
-    this.topics = { consensus: `/hp/${options.networkId}/consensus/1`, npl: `/hp/${options.networkId}/npl/1` }
-    this.router = new GossipRouter(components, limits, peers, this)
-    this.intake = new Intake({ ...parts, router: this.router, topics: this.topics })
-    peers.events.on('connect', ({ publicKey, primary }) => this.#attach(publicKey, primary.connection))
-    peers.events.on('rebind', ({ publicKey }) => this.#attachSoon(publicKey))
-    peers.events.on('disconnect', ({ primary: { connection } }) => {
-      if (this.#peers.delete(connection.remotePeer.toString())) this.router.detach(connection.remotePeer)
+    this.#components = components
+    const { options, peers } = parts
+    this.#topics = { consensus: `/hp/${options.networkId}/consensus/1`, npl: `/hp/${options.networkId}/npl/1` }
+    this.#pubsub = this.#createPubsub()
+    this.intake = new Intake({
+      ...parts,
+      topics: this.#topics,
+      receive: (from, rpc) => this.#pubsub.receive(from, rpc),
+      sendTo: (keys, topic, data) => this.#sendTo(keys, topic, data)
     })
-  }
-
-  async stop(): Promise<void> {
-    for (const topic of TOPICS) clearTimeout(this.#deferred[topic])
-    await this.router.pubsub.stop()
+    peers.events.on('connect', (peer) => this.#add(peer))
+    peers.events.on('rebind', ({ publicKey }) => this.followPrimary(publicKey))
+    peers.events.on('disconnect', (peer) => this.#remove(peer))
   }
 
   /** libp2p starts and stops this service. */
   async start(): Promise<void> {
-    const { pubsub } = this.router
-    await pubsub.start()
-    for (const topic of TOPICS) pubsub.subscribe(this.topics[topic])
-    pubsub.addEventListener('subscription-change', (event) => {
-      const peer = this.#peers.get(event.detail.peerId.toString())
-      if (peer !== undefined) this.checkReady(peer.publicKey)
-    })
+    await this.#pubsub.start()
+    const gate = afterHello(this.#parts.peers, (read, stream, connection) => read(stream, connection))
+    const { registrar } = interceptStreams(this.#components, gate)
+    for (const protocol of this.#pubsub.protocols) {
+      await registrar.handle(protocol, this.#read.bind(this), { maxInboundStreams: 2 * INBOUND_MAX })
+    }
+  }
+
+  async stop(): Promise<void> {
+    for (const topic of TOPICS) clearTimeout(this.#deferred[topic])
+    for (const { outbox } of this.#peers.values()) outbox.close()
+    for (const protocol of this.#pubsub.protocols) await this.#components.registrar.unhandle(protocol)
+    await this.#pubsub.stop()
   }
 
   /**
    * Sends to every subscriber. The same content reaches a node once in two minutes, unless `resend` is set. Throws
    * NetworkError 'too-large'.
    */
-  publish(topic: Topic, content: Uint8Array, { resend = false, deferred = [] }: PublishOptions): void {
-    const max = Math.min(this.#parts.limits.maxGossipBytes, MAX_CONTENT_BYTES)
+  async publish(topic: Topic, content: Uint8Array, { resend = false, deferred = [] }: PublishOptions): Promise<void> {
+    const { limits, tasks } = this.#parts
+    const max = Math.min(limits.maxGossipBytes, MAX_CONTENT_BYTES)
     if (content.byteLength > max) {
       throw new NetworkError('too-large', `a gossip message may have ${max} bytes; this one has ${content.byteLength}`)
     }
-    const message = { topic: this.topics[topic], data: encodeMessage(topic, content, resend) }
-    const messageId = this.router.markSeen(message.data)
-    if (messageId === null) return
-    this.router.offer(messageId, message)
-    const frame = encodeMessageFrame(message)
-    const send = (toDeferred: boolean): void => {
-      for (const id of this.router.subscribers(message.topic)) {
-        const key = this.#peers.get(id)?.publicKey
-        if (key !== undefined && deferred.includes(key) === toDeferred && this.router.send(id, frame))
-          this.#parts.peers.count(key, 'out', message.data.byteLength)
-      }
-    }
-    send(false)
+    const data = encodeMessage(topic, content, resend)
+    const publish = () => this.#inOrder(() => this.#pubsub.publish(this.#topics[topic], data))
     clearTimeout(this.#deferred[topic])
-    if (deferred.length > 0) this.#deferred[topic] = setTimeout(send, this.#parts.limits.deferredGossipMs, true)
+    if (deferred.length === 0) return await publish()
+    // gossipsub publishes to all or none, so the peers that wait get a copy in advance.
+    const waiting = this.subscribers(topic).filter((key) => !deferred.includes(key))
+    this.#deferred[topic] = setTimeout(() => tasks.run(publish()), limits.deferredGossipMs)
+    await this.#inOrder(() => this.#sendTo(waiting, topic, data))
   }
 
   /** Sends a published message to a subscriber that came too late for it. */
   repeatTo(peer: PublicKey, topic: Topic, content: Uint8Array): void {
-    const message = { topic: this.topics[topic], data: encodeMessage(topic, content, false) }
-    if (this.router.send(toPeerId(peer).toString(), encodeMessageFrame(message)))
-      this.#parts.peers.count(peer, 'out', message.data.byteLength)
+    const data = encodeMessage(topic, content, false)
+    void this.#inOrder(() => this.#sendTo([peer], topic, data))
   }
 
   /** Returns false if the peer has no gossip stream, or knows no tips. The peer's node emits 'peer:tip'. */
-  sendTip(peer: PublicKey, tip: Uint8Array): boolean {
-    const hello = this.#parts.peers.get(peer)?.hello
-    if (hello === undefined || newestOf(hello) < WIRE.tips) return false
-    return this.router.send(toPeerId(peer).toString(), encodeTipFrame(tip))
+  sendTip(publicKey: PublicKey, tip: Uint8Array): boolean {
+    const to = this.#peers.get(publicKey)
+    return to !== undefined && newestOf(to.peer.hello) >= WIRE.tips && to.outbox.send(withLength(encodeTip(tip)))
   }
 
   subscribers(topic: Topic): PublicKey[] {
-    return [...this.router.subscribers(this.topics[topic])].flatMap((id) => {
-      const peer = this.#peers.get(id)
+    return this.#pubsub.subscribers(this.#topics[topic]).flatMap((peerId) => {
+      const key = this.#keys.get(peerId.toString())
       // A message reaches the peer only once our outbound stream is open.
-      return peer !== undefined && this.router.outbound(id) !== undefined ? [peer.publicKey] : []
+      return key !== undefined && this.#peers.get(key)?.outbox.connection ? [key] : []
     })
   }
 
   /** Emits 'peer:ready' once the peer has subscribed to both topics. */
-  checkReady(publicKey: PublicKey): void {
+  #checkReady(publicKey: PublicKey): void {
     const peer = this.#parts.peers.get(publicKey)
     if (peer === undefined || peer.ready) return
     peer.ready = TOPICS.every((topic) => this.subscribers(topic).includes(publicKey))
     if (peer.ready) this.#parts.events.emit('peer:ready', { publicKey })
   }
 
-  #attach(publicKey: PublicKey, connection: Connection): void {
-    const id = connection.remotePeer.toString()
-    const peer = this.#peers.get(id) ?? { publicKey, inbound: null, outbound: null, moving: false, readers: [] }
-    this.#peers.set(id, peer)
-    if (this.router.outbound(id) === undefined) peer.outbound = connection
-    this.router.attach(connection)
+  /** Opens an outbound stream on the peer's primary connection, unless it has one. */
+  followPrimary(publicKey: PublicKey): void {
+    const to = this.#peers.get(publicKey)
+    to?.outbox
+      .use(to.peer.primary.connection)
+      .then(() => this.#checkReady(publicKey))
+      .catch((error: unknown) => this.#parts.log.debug({ err: error, peer: publicKey }, 'no gossip stream opened yet'))
   }
 
-  /** gossipsub needs one turn of the event loop to notice that the old stream has ended. */
-  #attachSoon(publicKey: PublicKey): void {
-    setImmediate(() => {
-      const connection = this.#parts.peers.connectionOf(publicKey)
-      if (connection?.status === 'open') this.#attach(publicKey, connection)
-    })
-  }
-
-  /** Sends further gossip over this connection while the old stream drains. On failure the old stream stays in use. */
-  async move(publicKey: PublicKey, connection: Connection): Promise<void> {
-    const id = toPeerId(publicKey).toString()
-    const peer = this.#peers.get(id)
-    if (this.router.outbound(id) === undefined) return this.#attach(publicKey, connection)
-    if (peer === undefined || peer.moving || peer.outbound === connection) return
-    peer.moving = true
-    try {
-      const old = await this.router.replaceOutbound(id, connection)
-      if (old === null) return
-      peer.outbound = connection
-      await old.close()
-    } catch (error) {
-      this.#parts.log.debug({ err: error, peer: publicKey }, 'gossip could not move to another connection yet')
-    } finally {
-      peer.moving = false
-    }
-  }
-
-  /** Whether the connection carries gossip in both directions. */
-  isOn(connection: Connection): boolean {
-    const id = connection.remotePeer.toString()
-    const peer = this.#peers.get(id)
-    return peer?.inbound === connection && peer.outbound === connection && this.router.outbound(id) !== undefined
+  /** Whether the connection carries the peer's gossip in both directions. */
+  isOn(publicKey: PublicKey, connection: Connection): boolean {
+    const peer = this.#peers.get(publicKey)
+    return peer?.outbox.connection === connection && peer.inbound.at(-1)?.connection === connection
   }
 
   /** Resets both gossip streams. Each side then opens a new one. */
   reopen(publicKey: PublicKey): void {
-    this.router.abortStreams(toPeerId(publicKey).toString(), new Error('no gossip comes; the stream is opened anew'))
-    this.#attachSoon(publicKey)
+    const peer = this.#peers.get(publicKey)
+    const reason = new Error('no gossip comes; the stream is opened anew')
+    for (const { stream } of peer?.inbound ?? []) stream.abort(reason)
+    peer?.outbox.abort(reason)
+    this.followPrimary(publicKey)
   }
 
   /** Bounds the unsent gossip for peers outside the UNL. Runs every second. */
   cutSlowest(): void {
-    const streams = [...this.#peers].flatMap(([id, { publicKey }]) => {
-      const stream = this.router.outbound(id)
-      return stream === undefined || this.#parts.members.isValidator(publicKey) ? [] : [stream]
-    })
-    cutSlowest(streams, this.#parts.limits.maxUnsentGossipBytes)
+    const { members, limits } = this.#parts
+    const outboxes = [...this.#peers].flatMap(([key, { outbox }]) => (members.isValidator(key) ? [] : [outbox]))
+    cutSlowest(outboxes, limits.maxUnsentGossipBytes)
   }
 
-  onStream(connection: Connection): void {
-    const peer = this.#peers.get(connection.remotePeer.toString())
-    if (peer === undefined) throw new Error('the peer has not passed hello')
-    peer.inbound = connection
+  /** gossipsub's caches expire by the wall clock and keep growing after it steps back, so a new one takes over. */
+  async followClock(): Promise<void> {
+    const aheadMs = Date.now() - performance.now()
+    const hasSteppedBack = this.#clockAheadMs - aheadMs > CLOCK_STEP_MS
+    this.#clockAheadMs = aheadMs
+    if (!hasSteppedBack) return
+    const [old, next] = [this.#pubsub, this.#createPubsub()]
+    await next.start()
+    this.#pubsub = next
+    for (const { peer, outbox } of this.#peers.values())
+      next.add(peer.primary.connection, (frame) => outbox.send(frame))
+    for (const topic of Object.values(this.#topics)) {
+      for (const peerId of old.subscribers(topic)) void next.receive(peerId, encodeSubscriptions([topic]))
+    }
+    await old.stop()
   }
 
-  read(peerId: PeerId, stream: Stream): void {
-    const peer = this.#peers.get(peerId.toString())
-    const sender = peer && this.#parts.peers.get(peer.publicKey)
-    if (peer === undefined || sender === undefined) return
-    const reader = new GossipReader({ ...this.#parts, intake: this.intake }, sender, stream)
-    peer.readers.push(reader)
-    if (peer.readers.length > READERS_MAX) peer.readers[0]?.stop()
-    void reader.run().finally(() => {
-      peer.readers = peer.readers.filter((each) => each !== reader)
+  #createPubsub(): Pubsub {
+    return new Pubsub(
+      this.#components,
+      Object.values(this.#topics),
+      (peerId, message) => {
+        const from = this.#keys.get(peerId.toString())
+        return from === undefined ? TopicValidatorResult.Ignore : this.intake.validate(from, message)
+      },
+      (peerId) => {
+        const key = this.#keys.get(peerId.toString())
+        if (key !== undefined) this.#checkReady(key)
+      }
+    )
+  }
+
+  #add(peer: Peer): void {
+    const { publicKey, primary } = peer
+    const outbox = new Outbox({
+      protocols: this.#pubsub.protocols,
+      topics: this.#topics,
+      maxBytes: this.#parts.limits.maxGossipBacklogBytes,
+      onSend: (bytes) => this.#parts.peers.count(publicKey, 'out', bytes)
     })
+    this.#peers.set(publicKey, { peer, outbox, inbound: [] })
+    this.#keys.set(primary.connection.remotePeer.toString(), publicKey)
+    this.#pubsub.add(primary.connection, (frame) => outbox.send(frame))
+    this.followPrimary(publicKey)
+  }
+
+  #remove({ publicKey, primary: { connection } }: Peer): void {
+    this.#peers.get(publicKey)?.outbox.close()
+    this.#peers.delete(publicKey)
+    this.#keys.delete(connection.remotePeer.toString())
+    this.#pubsub.remove(connection.remotePeer)
+  }
+
+  #read(stream: Stream, connection: Connection): void {
+    const key = this.#keys.get(connection.remotePeer.toString())
+    const from = key === undefined ? undefined : this.#peers.get(key)
+    if (from === undefined) throw new Error('the peer has not passed hello')
+    from.inbound.push({ stream, connection })
+    from.inbound.at(-INBOUND_MAX - 1)?.stream.abort(new Error('the peer has newer streams'))
+    void new GossipReader({ ...this.#parts, intake: this.intake }, from.peer, stream).run().finally(() => {
+      from.inbound = from.inbound.filter((each) => each.stream !== stream)
+    })
+    // The peer may have reset our stream as well.
+    this.followPrimary(from.peer.publicKey)
+  }
+
+  /** gossipsub's `publish` takes a few microtasks, in which a later message must not overtake. */
+  #inOrder(send: () => void | Promise<void>): Promise<void> {
+    const sent = this.#lastSend.then(send)
+    this.#lastSend = sent.catch(() => {})
+    return sent
+  }
+
+  /** gossipsub has no call that sends to chosen peers. */
+  #sendTo(keys: readonly PublicKey[], topic: Topic, data: Uint8Array): void {
+    if (keys.length === 0) return
+    const frame = withLength(RPC.encode({ messages: [{ topic: this.#topics[topic], data }] }))
+    for (const key of keys) this.#peers.get(key)?.outbox.send(frame)
   }
 }

@@ -1,117 +1,129 @@
-/** gossipsub's options, and the private members that gossip-router.ts relies on. */
-import { type GossipSub, type gossipsub, StrictNoSign } from '@libp2p/gossipsub'
-import type { Connection, PeerId, Startable, Stream } from '@libp2p/interface'
-import { internalsOf } from '../../base/internals.js'
-import { blake3Hex, toHex } from '../../crypto/index.js'
-import type { NetworkLimits } from '../limits.js'
+/** gossipsub with its options, and the view of libp2p that it is given. Only its exported interface is used. */
+import {
+  type GossipSub,
+  type GossipSubComponents,
+  type GossipsubOpts,
+  gossipsub,
+  StrictNoSign,
+  type TopicValidatorFn
+} from '@libp2p/gossipsub'
+import { type Connection, type PeerId, type StreamHandler, start, stop, type Topology } from '@libp2p/interface'
+import { toHex } from '../../crypto/index.js'
+import { withOverrides } from '../patches/registrar.js'
 import type { Chunk } from '../wire/chunks.js'
+import { MAX_FRAME_BYTES, withLength } from './gossip-frame.js'
+import { messageIdOf } from './gossip-message.js'
+import { LocalStream } from './local-stream.js'
 
-const MESSAGE_ID_BYTES = 20
-/** A peer has one inbound stream, and a second while its gossip moves to another connection. */
-export const READERS_MAX = 2
-
-export interface GossipMessage {
-  topic: string
-  data: Uint8Array
-}
-
-/** A message's id, in hex. */
-export type MessageId = string
-
-export interface Rpc {
-  subscriptions: unknown[]
-  messages: Partial<GossipMessage & Record<'from' | 'seqno' | 'signature' | 'key', Uint8Array>>[]
-  control?: Record<string, unknown[] | undefined>
-  tip?: Uint8Array
-}
-
-export function messageIdOf(data: Uint8Array): MessageId {
-  return blake3Hex(data).slice(0, 2 * MESSAGE_ID_BYTES)
-}
-
-/** gossipsub's wrapper around a stream. */
-export interface GossipStream {
-  rawStream: Stream
-  close(): Promise<void>
-}
-
-export interface OutboundGossip extends GossipStream {
-  /** Sends a frame, which has its length before it. */
-  pushPrefixed(frame: Chunk): void
+const OPTIONS: Partial<GossipsubOpts> = {
+  // There is no mesh: a message is encoded once and goes straight to every subscriber.
+  D: 0,
+  Dlo: 0,
+  Dhi: 0,
+  Dout: 0,
+  Dscore: 0,
+  floodPublish: true,
+  batchPublish: true,
+  idontwantMinDataSize: Number.POSITIVE_INFINITY,
+  tagMeshPeers: false,
+  fallbackToFloodsub: false,
+  // The content carries its own signatures.
+  globalSignaturePolicy: StrictNoSign,
+  msgIdFn: ({ data }) => messageIdOf(data),
+  msgIdToStrFn: toHex,
+  allowPublishToZeroTopicPeers: true,
+  ignoreDuplicatePublishError: true,
+  maxInboundDataLength: MAX_FRAME_BYTES,
+  mcacheLength: 3,
+  mcacheGossip: 2,
+  // Peers are scored by scores.ts alone; gossipsub would score down whoever shares an address with ten others.
+  scoreParams: { IPColocationFactorWeight: 0, behaviourPenaltyWeight: 0 }
 }
 
 /**
- * The faults that need these members, and their tests:
+ * gossipsub, connected to each admitted peer by one stream in memory.
  *
- * - `createInboundStream`, `streamsInbound`, `handleReceivedRpc`: its reader has no backpressure, and ignores bad
- * frames (hostile.test.ts).
- * - `createOutboundStream`: it opens streams one by one, and gives no topic priority (gossip-order.test.ts).
- * - `streamsOutbound`, `protocols`: it cannot reopen a stream or move it to another connection (silence.test.ts,
- * paths.test.ts).
- * - `topics`, `seenCache`, `mcache`: its scores, events and promises make a small message expensive, and without a mesh
- * it forwards nothing. Messages therefore only enter its caches, from which it repairs losses (paths.test.ts).
- * - `heartbeat`: it announces every vote to every peer, long after the vote's ledger has closed (paths.test.ts).
+ * On libp2p's streams it would serve anybody, buffer without backpressure, wait for a slow peer before it opens the next
+ * peer's stream, and stay on a peer's first connection. GossipReader and Outbox therefore stand between.
+ * Test: stock-gossipsub.test.ts.
  */
-export interface GossipInternals extends Startable {
-  protocols: string[]
-  heartbeat(): Promise<void>
-  handleReceivedRpc(from: PeerId, rpc: Rpc): Promise<void>
-  createOutboundStream(peerId: PeerId, connection: Connection): Promise<void>
-  createInboundStream(peerId: PeerId, stream: Stream): void
-  /** The subscribers of each topic. */
-  topics: Map<string, Set<string>>
-  mcache: { put(id: { msgId: Uint8Array; msgIdStr: string }, message: GossipMessage, isValidated: boolean): unknown }
-  streamsOutbound: Map<string, OutboundGossip>
-  streamsInbound: Map<string, GossipStream>
-  /** These caches expire by the wall clock, and keep growing after it steps back (cluster.test.ts). */
-  seenCache: Clearable & { has(id: string): boolean; put(id: string): unknown }
-  backoff: Clearable
-}
+export class Pubsub {
+  readonly #gossipsub: GossipSub
+  readonly #components: GossipSubComponents
+  readonly #topics: readonly string[]
+  readonly #streams = new Map<string, LocalStream>()
+  /** What gossipsub registers at its start. */
+  #onStream: StreamHandler | null = null
+  #topology: Topology | null = null
 
-const NAMES = [
-  'protocols',
-  'heartbeat',
-  'handleReceivedRpc',
-  'createOutboundStream',
-  'createInboundStream',
-  'topics',
-  'mcache',
-  'streamsOutbound',
-  'streamsInbound',
-  'seenCache',
-  'backoff',
-  'start',
-  'stop'
-] as const
+  constructor(
+    components: GossipSubComponents,
+    topics: readonly string[],
+    validate: TopicValidatorFn,
+    onSubscription: (peer: PeerId) => void
+  ) {
+    this.#components = components
+    this.#topics = topics
+    const registrar = withOverrides(components.registrar, {
+      handle: async (_, handler) => {
+        this.#onStream = handler
+      },
+      unhandle: async () => {
+        this.#onStream = null
+      },
+      register: async (protocol, topology) => {
+        this.#topology = topology
+        return protocol
+      },
+      unregister: () => {
+        this.#topology = null
+      }
+    })
+    this.#gossipsub = gossipsub({ ...OPTIONS, allowedTopics: [...topics] })(withOverrides(components, { registrar }))
+    for (const topic of topics) this.#gossipsub.topicValidators.set(topic, validate)
+    this.#gossipsub.addEventListener('subscription-change', ({ detail }) => onSubscription(detail.peerId))
+  }
 
-/** Throws if the installed gossipsub lacks one of the members. */
-export function withInternals(pubsub: GossipSub): GossipSub & GossipInternals {
-  internalsOf<GossipInternals>('@libp2p/gossipsub', pubsub, NAMES)
-  return pubsub as GossipSub & GossipInternals
-}
+  get protocols(): string[] {
+    return this.#gossipsub.protocols
+  }
 
-interface Clearable {
-  clear(): void
-}
+  async start(): Promise<void> {
+    await start(this.#gossipsub)
+    for (const topic of this.#topics) this.#gossipsub.subscribe(topic)
+  }
 
-export function gossipsubOptions(limits: NetworkLimits, topics: string[]): Parameters<typeof gossipsub>[0] {
-  return {
-    // There is no mesh: a message goes straight to every subscriber.
-    D: 0,
-    Dlo: 0,
-    Dhi: 0,
-    Dout: 0,
-    Dscore: 0,
-    globalSignaturePolicy: StrictNoSign,
-    fallbackToFloodsub: false,
-    tagMeshPeers: false,
-    allowedTopics: topics,
-    maxInboundStreams: 2 * READERS_MAX,
-    maxOutboundBufferSize: limits.maxGossipBacklogBytes,
-    mcacheLength: 3,
-    mcacheGossip: 2,
-    msgIdToStrFn: toHex,
-    // Peers are scored by scores.ts alone; gossipsub would score down whoever shares an address with ten others.
-    scoreParams: { IPColocationFactorWeight: 0, behaviourPenaltyWeight: 0 }
+  async stop(): Promise<void> {
+    await stop(this.#gossipsub)
+  }
+
+  /** @param send takes each frame that gossipsub writes to the peer */
+  add(connection: Connection, send: (frame: Chunk) => void): void {
+    const log = this.#components.logger.forComponent('libp2p:gossipsub:stream')
+    const stream = new LocalStream(this.protocols[0] as string, log, send)
+    this.#streams.set(connection.remotePeer.toString(), stream)
+    void this.#onStream?.(stream, withOverrides(connection, { newStream: async () => stream }))
+  }
+
+  remove(peer: PeerId): void {
+    void this.#topology?.onDisconnect?.(peer)
+    this.#streams.get(peer.toString())?.onRemoteCloseWrite()
+    this.#streams.delete(peer.toString())
+  }
+
+  /** Hands gossipsub an encoded RPC of the peer. Resolves when it has been handled, which takes only microtasks. */
+  receive(peer: PeerId, rpc: Uint8Array): Promise<void> {
+    this.#streams.get(peer.toString())?.deliver(withLength(rpc))
+    // A tick that a microtask schedules runs after all further microtasks.
+    return new Promise((resolve) => queueMicrotask(() => process.nextTick(resolve)))
+  }
+
+  /** Does nothing before the start and after the stop. */
+  async publish(topic: string, data: Uint8Array): Promise<void> {
+    if (this.#onStream !== null) await this.#gossipsub.publish(topic, data)
+  }
+
+  subscribers(topic: string): PeerId[] {
+    return this.#gossipsub.getSubscribers(topic)
   }
 }

@@ -1,3 +1,5 @@
+import { setTimeout as delay } from 'node:timers/promises'
+import { type Message, TopicValidatorResult } from '@libp2p/gossipsub'
 import type { PeerId } from '@libp2p/interface'
 import { PeerTimes } from '../../base/rates/peer-rates.js'
 import { TimeShare } from '../../base/rates/time-share.js'
@@ -5,46 +7,50 @@ import type { PublicKey } from '../../model/index.js'
 import type { Context } from '../context.js'
 import type { Peer } from '../peers/link.js'
 import type { Peers } from '../peers/peers.js'
-import type { GossipHandler, Topic } from '../types.js'
+import type { GossipHandler, Topic, Verdict } from '../types.js'
 import { chooseForwards, type Reach } from './forwarding.js'
-import { encodeMessageFrame } from './gossip-frame.js'
-import { findProblem, HEADER_BYTES, TOPIC_TAGS } from './gossip-message.js'
-import type { GossipRouter } from './gossip-router.js'
-import type { GossipMessage, MessageId, Rpc } from './gossipsub.js'
+import type { FramePart } from './gossip-frame.js'
+import { findProblem, HEADER_BYTES, messageIdOf } from './gossip-message.js'
 import { UnreadBudget } from './unread.js'
 
-/** The approximate cost of a message without its handler, on a modest machine. */
-const MESSAGE_MS = 0.05
+/** The approximate cost of a frame's part without its handler, on a modest machine. */
+const PART_MS = 0.05
 const BYTE_MS = 5e-6
+/** gossipsub learns within this time that a message is accepted. A busy network has withdrawn most messages by then. */
+const OFFER_DELAY_MS = 250
 
 export interface IntakeParts extends Context {
   peers: Peers
-  router: GossipRouter
   topics: Record<Topic, string>
-}
-
-function peerIdOf(peer: Peer): PeerId {
-  return peer.primary.connection.remotePeer
+  /** Hands gossipsub an encoded RPC, and resolves when it has been handled. */
+  receive(from: PeerId, rpc: Uint8Array): Promise<void>
+  sendTo(peers: readonly PublicKey[], topic: Topic, data: Uint8Array): void
 }
 
 function reachOf({ publicKey, status }: Peer): Reach {
   return { publicKey, unreached: status.unreached }
 }
 
-/** Checks inbound gossip, hands it to the topics' handlers and forwards it. It also keeps the senders' budgets. */
+function costOf(bytes: Uint8Array): number {
+  return PART_MS + bytes.byteLength * BYTE_MS
+}
+
+/** Leads inbound gossip into gossipsub, and from there to the topics' handlers. It also keeps the senders' budgets. */
 export class Intake {
   readonly #parts: IntakeParts
-  readonly #topicNames: string[]
   readonly #handlers = new Map<Topic, GossipHandler>()
   readonly #members: PeerTimes
   readonly #outsiders: TimeShare
+  /** What `validate` adds to the cost of the message that `take` is waiting for. */
+  readonly #handlerMs = new Map<PublicKey, number>()
+  readonly #withdrawals: Record<Topic, number> = { consensus: 0, npl: 0 }
+  #offerDelay: Promise<void> | null = null
   readonly unread: UnreadBudget
   /** True while a connected peer says that it cannot reach another connected peer. */
   hasCuts = false
 
   constructor(parts: IntakeParts) {
     this.#parts = parts
-    this.#topicNames = Object.values(parts.topics)
     const { limits, peers } = parts
     const share = { most: limits.gossipShare, least: limits.gossipShareLeast }
     this.#members = new PeerTimes(share, limits.gossipBurstMs, limits.maxKnownPeers)
@@ -68,80 +74,77 @@ export class Intake {
     return this.#parts.members.isValidator(peer) ? this.#members.of(peer) : this.#outsiders
   }
 
+  /** Keeps gossipsub from announcing the messages that have just come on the topic. */
+  withdraw(topic: Topic): void {
+    this.#withdrawals[topic]++
+  }
+
   /**
-   * Processes a frame and returns its estimated cost in ms. Elapsed time would overcharge the sender: it includes this
-   * node's own work, such as closing the ledger that a message completes. Only gossipsub's part of a frame takes a promise.
+   * Processes a part of a frame and returns its cost in ms. For a message, elapsed time would overcharge the sender: it
+   * includes this node's own work, such as closing the ledger that the message completes.
    */
-  take(from: PublicKey, rpc: Rpc, bytes: number): number | Promise<number> {
-    const { peers, limits, router, topics, events, log } = this.#parts
-    const { messages } = rpc
-    const baseMs = bytes * BYTE_MS + messages.length * MESSAGE_MS
-    const problem = findProblem(messages, this.#topicNames, limits.maxGossipBytes)
-    if (problem !== null) {
-      if (peers.get(from) !== undefined) peers.report(from, problem.rule, problem.detail)
-      return baseMs
+  async take(from: PublicKey, part: FramePart): Promise<number> {
+    const { peers, limits, topics, events, receive } = this.#parts
+    // An earlier part of the frame may have got the peer banned.
+    const peerId = peers.get(from)?.primary.connection.remotePeer
+    if (peerId === undefined) return 0
+    const baseMs = costOf(part.rpc)
+    if (part.kind === 'tip') events.emit('peer:tip', { publicKey: from, tip: part.tip })
+    if (part.kind === 'tip' || part.kind === 'unknown') return baseMs
+    if (part.kind !== 'message') {
+      const startMs = performance.now()
+      await receive(peerId, part.rpc)
+      return baseMs + performance.now() - startMs
     }
-    let costMs = messages.length === 0 ? 0 : baseMs
-    for (const message of messages as GossipMessage[]) {
-      // An earlier message of the frame may have got the peer banned.
-      if (peers.get(from) === undefined) return costMs
-      const topic = message.topic === topics.npl ? 'npl' : 'consensus'
-      if (message.data[0] !== TOPIC_TAGS[topic]) {
-        peers.report(from, 'garbage', 'a gossip message is on the wrong topic')
-        continue
-      }
-      const id = router.markSeen(message.data)
-      if (id === null) continue
-      try {
-        const startMs = performance.now()
-        const verdict = this.#handlers.get(topic)?.(message.data.subarray(HEADER_BYTES), from) ?? 'ignore'
-        costMs += verdict === 'uncharged' ? -baseMs / messages.length : performance.now() - startMs
-        if (verdict === 'reject') peers.report(from, 'rejected-message', `on ${topic}`)
-        else if (verdict !== 'ignore') this.#passOn(from, id, message)
-      } catch (error) {
-        log.error({ err: error, topic }, 'a gossip handler failed')
-      }
-    }
-    if (rpc.tip !== undefined && peers.get(from) !== undefined)
-      events.emit('peer:tip', { publicKey: from, tip: rpc.tip })
-    if (rpc.subscriptions.length > 0 || rpc.control !== undefined)
-      return this.#takeControl(from, rpc).then((controlMs) => costMs + controlMs)
-    // A frame without messages must not be free.
-    return messages.length === 0 ? baseMs + MESSAGE_MS : costMs
+    const problem = findProblem(part.message, topics, limits.maxGossipBytes)
+    if (problem === null) await receive(peerId, part.rpc)
+    else peers.report(from, problem.rule, problem.detail)
+    const handlerMs = this.#handlerMs.get(from) ?? 0
+    this.#handlerMs.delete(from)
+    return Math.max(0, baseMs + handlerMs)
   }
 
-  /** Processes subscriptions and control messages, and returns the elapsed ms. */
-  async #takeControl(from: PublicKey, rpc: Rpc): Promise<number> {
-    const { peers, router, log } = this.#parts
+  /** The validator of both topics, which gossipsub calls once for each new message. */
+  validate(from: PublicKey, { topic: name, data }: Message): TopicValidatorResult | Promise<TopicValidatorResult> {
+    const topic = name === this.#parts.topics.npl ? 'npl' : 'consensus'
     const startMs = performance.now()
-    const peer = peers.get(from)
-    if (peer === undefined) return 0
-    await router.receiveControl(peerIdOf(peer), rpc).catch((error: unknown) => {
-      log.debug({ err: error, peer: from }, 'gossip could not be handled')
-    })
-    return performance.now() - startMs
+    const verdict = this.#handle(from, topic, data)
+    const costMs = verdict === 'uncharged' ? -costOf(data) : performance.now() - startMs
+    this.#handlerMs.set(from, (this.#handlerMs.get(from) ?? 0) + costMs)
+    if (verdict === 'ignore') return TopicValidatorResult.Ignore
+    if (verdict === 'reject') {
+      this.#parts.peers.report(from, 'rejected-message', `on ${topic}`)
+      return TopicValidatorResult.Reject
+    }
+    if (this.hasCuts) this.#forward(from, topic, data)
+    return this.#acceptUnlessWithdrawn(topic)
   }
 
-  /** Offers an accepted message by IHAVE, and forwards it to the peers that its sender cannot reach. */
-  #passOn(from: PublicKey, id: MessageId, message: GossipMessage): void {
-    const { self, peers, members, router } = this.#parts
-    router.offer(id, message)
-    const sender = this.hasCuts ? peers.get(from) : undefined
-    if (sender === undefined) return
-    const targets = chooseForwards(
-      self,
-      reachOf(sender),
-      peers.all().map(reachOf),
-      members.validators(),
-      Buffer.from(id, 'hex')
-    )
-    if (targets.length === 0) return
-    const frame = encodeMessageFrame(message)
-    for (const target of targets) {
-      const peer = peers.get(target)
-      if (peer !== undefined && router.send(peerIdOf(peer).toString(), frame)) {
-        peers.count(target, 'out', message.data.byteLength)
-      }
+  #handle(from: PublicKey, topic: Topic, data: Uint8Array): Verdict {
+    try {
+      return this.#handlers.get(topic)?.(data.subarray(HEADER_BYTES), from) ?? 'ignore'
+    } catch (error) {
+      this.#parts.log.error({ err: error, topic }, 'a gossip handler failed')
+      return 'ignore'
     }
+  }
+
+  /** gossipsub announces each accepted message by IHAVE for two seconds, which for a vote is long after its ledger. */
+  async #acceptUnlessWithdrawn(topic: Topic): Promise<TopicValidatorResult> {
+    const withdrawals = this.#withdrawals[topic]
+    this.#offerDelay ??= delay(OFFER_DELAY_MS, undefined, { ref: false }).then(() => {
+      this.#offerDelay = null
+    })
+    await this.#offerDelay
+    return withdrawals === this.#withdrawals[topic] ? TopicValidatorResult.Accept : TopicValidatorResult.Ignore
+  }
+
+  /** Sends a message on to the peers that its sender cannot reach. IHAVE would take a second for each step. */
+  #forward(from: PublicKey, topic: Topic, data: Uint8Array): void {
+    const { self, peers, members, sendTo } = this.#parts
+    const sender = peers.get(from)
+    if (sender === undefined) return
+    const reaches = peers.all().map(reachOf)
+    sendTo(chooseForwards(self, reachOf(sender), reaches, members.validators(), messageIdOf(data)), topic, data)
   }
 }

@@ -42,7 +42,7 @@ export class GossipMonitor {
     this.#parts = parts
     this.#muteCuts = new BoundedMap(parts.limits.maxKnownPeers)
     parts.peers.events.on('upgrade', ({ peer, relayed }) => {
-      void parts.gossip.move(peer.publicKey, peer.primary.connection)
+      parts.gossip.followPrimary(peer.publicKey)
       parts.tasks.run(this.#retire(peer, relayed))
     })
   }
@@ -52,12 +52,11 @@ export class GossipMonitor {
     const { peers, gossip } = this.#parts
     const nowMs = activeNow()
     gossip.cutSlowest()
-    gossip.router.followClock()
+    this.#parts.tasks.run(gossip.followClock())
     const subscribed = new Set(TOPICS.flatMap((topic) => gossip.subscribers(topic)))
     for (const peer of peers.all()) {
       const { publicKey } = peer
-      void gossip.move(publicKey, peer.primary.connection)
-      gossip.checkReady(publicKey)
+      gossip.followPrimary(publicKey)
       if (!this.#isMuteTooLong(peer, subscribed.has(publicKey), nowMs)) continue
       this.#muteCuts.set(publicKey, (this.#muteCuts.get(publicKey) ?? 0) + 1)
       peers.disconnect(publicKey, 'no-gossip', 'the connection carries no gossip')
@@ -100,7 +99,7 @@ export class GossipMonitor {
     let quiet = 0
     while (peer.links.includes(old) && peer.primary !== old) {
       await sleep(RETIRE_CHECK_MS, undefined, { signal: this.#parts.tasks.signal })
-      const isMoved = this.#parts.gossip.isOn(peer.primary.connection)
+      const isMoved = this.#parts.gossip.isOn(peer.publicKey, peer.primary.connection)
       quiet = leads && isMoved && old.connection.streams.length === 0 ? quiet + 1 : 0
       if (quiet < QUIET_CHECKS && performance.now() < endMs) continue
       await old.connection.close().catch(() => old.connection.abort(new Error('replaced by a direct connection')))

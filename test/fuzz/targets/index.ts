@@ -4,6 +4,7 @@ import { codecTargets } from './codec.js'
 import { configTargets } from './config.js'
 import { contractTargets } from './contract.js'
 import { differenceTargets } from './differences.js'
+import { gossipTargets } from './gossip.js'
 import { hotPocketUserTargets } from './hotpocket-users.js'
 import { interfaceTargets } from './interfaces.js'
 import { ledgerTargets } from './ledger.js'
@@ -23,6 +24,7 @@ export const TARGETS: readonly TargetEntry[] = [
   ...backupTargets,
   ...stateTargets,
   ...networkTargets,
+  ...gossipTargets,
   ...contractTargets,
   ...userTargets,
   ...hotPocketUserTargets,

@@ -41,10 +41,7 @@ describe('a cluster', () => {
     })
     const deferred = [receivers[1]!.publicKey]
     void sender!.publish('consensus', Buffer.from('replaced'), { deferred })
-    // The offer by IHAVE would bring the message after all.
-    sender!.withdraw('consensus')
     void sender!.publish('consensus', Buffer.from('late'), { deferred })
-    sender!.withdraw('consensus')
     sender!.repeatTo(deferred[0]!, 'consensus', Buffer.from('first'))
     await until('both have the last message', () => got.every((texts) => texts.includes('late')))
     expect(got).toEqual([

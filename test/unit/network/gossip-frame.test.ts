@@ -2,7 +2,7 @@ import { encode } from 'it-length-prefixed'
 import '../../helpers/stock-globals.js'
 import { RPC } from '@libp2p/gossipsub/message'
 import { describe, expect, it } from 'vitest'
-import { decodeRpc, encodeMessageFrame } from '../../../src/network/gossip/gossip-frame.js'
+import { splitFrame, withLength } from '../../../src/network/gossip/gossip-frame.js'
 import { varint } from '../../helpers/varint.js'
 
 const SUBSCRIPTION = 1
@@ -33,17 +33,29 @@ describe('a frame of gossip', () => {
       control: { ihave, iwant: [{ messageIDs: ids }], graft: [{ topicID: 'a' }], prune: [], idontwant: [] }
     }
     const frame = RPC.encode(rpc)
-    const decoded = decodeRpc(frame)
-    expect(decoded.messages).toEqual(rpc.messages)
+    const parts = splitFrame(frame)
+    expect(parts.map(({ kind }) => kind)).toEqual(['subscription', 'subscription', 'message', 'message', 'control'])
+    expect(parts.flatMap((part) => (part.kind === 'message' ? [part.message] : []))).toEqual(rpc.messages)
+    expect(parts.flatMap((part) => RPC.decode(part.rpc).messages)).toEqual(rpc.messages)
     // Thousands of ids: compared as bytes.
-    expect(Buffer.compare(RPC.encode(decoded as RPC), frame)).toBe(0)
-    expect(decodeRpc(new Uint8Array())).toEqual({ subscriptions: [], messages: [] })
+    expect(Buffer.compare(Buffer.concat(parts.map((part) => part.rpc)), frame)).toBe(0)
+  })
+
+  it('has a part that can be charged even if it is empty', () => {
+    expect(splitFrame(new Uint8Array())).toMatchObject([{ kind: 'unknown' }])
+  })
+
+  it('unpatched, is decoded within all limits however often its control field repeats', () => {
+    const frame = Buffer.concat(Array(100).fill(field(CONTROL, field(IWANT, empty(1, 5000)))))
+    const limits = { subscriptions: 1, messages: 1, control: { iwant: 1, iwant$: { messageIDs: 5000 } } }
+    expect(RPC.decode(frame, { limits }).control?.iwant[0]?.messageIDs).toHaveLength(5000)
   })
 
   it.each([
     ['ids without end', field(CONTROL, Buffer.concat(Array(523).fill(field(IWANT, empty(1, 5000)))))],
     ['control messages again and again', Buffer.concat(Array(100).fill(field(CONTROL, field(IWANT, empty(1, 5000)))))],
     ['large control messages', field(CONTROL, field(9, Buffer.alloc(400_000)))],
+    ['a large subscription', field(SUBSCRIPTION, field(2, Buffer.alloc(400_000)))],
     ['empty messages without end', empty(MESSAGE, 2_000_000)],
     ['subscriptions without end', empty(SUBSCRIPTION, 2_000_000)],
     ['unknown fields without end', empty(9, 2_000_000)],
@@ -57,12 +69,11 @@ describe('a frame of gossip', () => {
     ['a length beyond the end', Buffer.from([MESSAGE * 8 + 2, 200, 1, 0])],
     ['a number without end', Buffer.alloc(20, 0xff)]
   ])('with %s is refused', (_name, frame) => {
-    expect(() => decodeRpc(frame)).toThrow()
+    expect(() => splitFrame(frame)).toThrow()
   })
 })
 
-it.each([5, 120, 128, 16_380, 1_000_000])('a message of %i bytes is framed as gossipsub frames it', (bytes) => {
-  const message = { topic: '/hp/aa/npl/1', data: Buffer.alloc(bytes, 7) }
-  const expected = encode.single(RPC.encode({ subscriptions: [], messages: [message] }))
-  expect(Buffer.compare(encodeMessageFrame(message), expected.subarray())).toBe(0)
+it.each([5, 127, 128, 16_384, 1_000_000])('an RPC of %i bytes is framed as gossipsub frames it', (bytes) => {
+  const rpc = Buffer.alloc(bytes, 7)
+  expect(Buffer.compare(withLength(rpc).subarray(), encode.single(rpc).subarray())).toBe(0)
 })

@@ -1,10 +1,10 @@
 import { randomBytes } from 'node:crypto'
-import type { StreamMessageEvent } from '@libp2p/interface'
+import type { Connection, StreamMessageEvent } from '@libp2p/interface'
 import { encode } from 'it-length-prefixed'
 import { Uint8ArrayList } from 'uint8arraylist'
 import { expect, it } from 'vitest'
 import type { KeyPair } from '../../../src/crypto/index.js'
-import { sendConsensusFirst } from '../../../src/network/gossip/gossip-order.js'
+import { Outbox } from '../../../src/network/gossip/outbox.js'
 import { MemoryStream } from '../../helpers/memory-stream.js'
 import { startAttacker } from './attacker.js'
 import { createKeyPairs, startNode, until } from './helpers.js'
@@ -30,36 +30,41 @@ class NarrowStream extends MemoryStream {
   }
 }
 
-function createGossip() {
+function connectionOf(stream: NarrowStream): Connection {
+  return { newStream: async () => stream } as unknown as Connection
+}
+
+/** The stream is full from the start, and holds the subscriptions. */
+async function createGossip(maxBytes = Number.POSITIVE_INFINITY) {
   const stream = new NarrowStream()
-  const gossip = { rawStream: stream, close: () => stream.close(), pushPrefixed: () => {} }
-  sendConsensusFirst(gossip, TOPIC)
-  const push = (name: string, topic: string, bytes: number): void => {
-    const frame = Buffer.from(name.padEnd(bytes - topic.length, '.') + topic)
-    ;(gossip.pushPrefixed as (frame: Uint8ArrayList) => void)(encode.single(frame) as Uint8ArrayList)
-  }
+  const topics = { npl: TOPIC, consensus: '/hp/aa/consensus/1' }
+  const outbox = new Outbox({ protocols: [], topics, maxBytes, onSend: () => {} })
+  await outbox.use(connectionOf(stream))
+  const push = (name: string, topic: string, bytes: number): boolean =>
+    outbox.send(encode.single(Buffer.from(name.padEnd(bytes - topic.length, '.') + topic)))
   return {
+    outbox,
     stream,
     say: (name: string, bytes = KIB) => push(name, TOPIC, bytes),
     vote: (name: string, bytes = 100) => push(name, '/hp/aa/consensus/1', bytes),
-    /** The names of the frames that were sent, in their order. */
-    names: async () => {
-      stream.open(Number.POSITIVE_INFINITY)
+    /** The names of the frames that were sent after the subscriptions, in their order. */
+    names: async (of = stream) => {
+      of.open(Number.POSITIVE_INFINITY)
       await Promise.resolve()
       const names: string[] = []
-      for (const rest = stream.sent.sublist(); rest.byteLength > 0; ) {
+      for (const rest = of.sent.sublist(); rest.byteLength > 0; ) {
         const length = (rest.get(0) & 0x7f) + (rest.get(0) < 0x80 ? 0 : rest.get(1) * 0x80)
         rest.consume(rest.get(0) < 0x80 ? 1 : 2)
         names.push(Buffer.from(rest.slice(0, length)).toString().split('.')[0] as string)
         rest.consume(length)
       }
-      return names
+      return names.slice(1)
     }
   }
 }
 
 it('consensus overtakes the party line that waits, each in its own order', async () => {
-  const { stream, say, vote, names } = createGossip()
+  const { stream, say, vote, names } = await createGossip()
   for (const name of ['a', 'b', 'c']) say(name)
   vote('1')
   vote('2')
@@ -70,7 +75,7 @@ it('consensus overtakes the party line that waits, each in its own order', async
 })
 
 it('a frame of which a part was sent is sent to its end first', async () => {
-  const { stream, say, vote, names } = createGossip()
+  const { stream, say, vote, names } = await createGossip()
   for (const name of ['a', 'b', 'c']) say(name)
   stream.open(KIB + 500)
   await Promise.resolve()
@@ -81,7 +86,7 @@ it('a frame of which a part was sent is sent to its end first', async () => {
 })
 
 it('the party line goes on beside consensus that never ends', async () => {
-  const { say, vote, names } = createGossip()
+  const { say, vote, names } = await createGossip()
   for (const name of ['a', 'b', 'c']) say(name)
   for (let count = 0; count < 12; count++) vote(String(count), KIB)
   const order = await names()
@@ -89,6 +94,29 @@ it('the party line goes on beside consensus that never ends', async () => {
   expect(order.indexOf('a')).toBeLessThan(6)
   expect(order.indexOf('b')).toBeLessThan(11)
   expect(order.filter((name) => /[a-c]/.test(name))).toEqual(['a', 'b', 'c'])
+})
+
+it('what waits goes to a new connection, and the frame in progress ends on the old one', async () => {
+  const { outbox, stream, say, vote, names } = await createGossip()
+  for (const name of ['a', 'b']) say(name)
+  stream.open(500)
+  await Promise.resolve()
+  const next = new NarrowStream()
+  await outbox.use(connectionOf(next))
+  vote('1')
+  expect(await names(next)).toEqual(['1', 'b'])
+  expect(await names()).toEqual(['a'])
+  await until('the old stream is ended', () => stream.writeStatus === 'closed')
+})
+
+it('a peer for which too much waits loses its stream and what waited', async () => {
+  const { outbox, stream, say } = await createGossip(3.5 * KIB)
+  for (const name of ['a', 'b', 'c']) say(name)
+  expect(stream.status).toBe('open')
+  say('d')
+  expect(stream.status).toBe('aborted')
+  expect(say('e')).toBe(false)
+  expect(outbox).toMatchObject({ connection: null, unsentBytes: 0, unsentFrames: [] })
 })
 
 it('a node sends so to a peer that is slow to read', { timeout: 60_000 }, async () => {

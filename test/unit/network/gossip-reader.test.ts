@@ -5,6 +5,7 @@ import { GossipReader, type GossipReaderParts } from '../../../src/network/gossi
 import { UnreadBudget } from '../../../src/network/gossip/unread.js'
 import type { Peer } from '../../../src/network/peers/link.js'
 import { MemoryStream } from '../../helpers/memory-stream.js'
+import { varint } from '../../helpers/varint.js'
 import { gossipFrame } from './attacker.js'
 import { fakeParts, until } from './helpers.js'
 
@@ -22,7 +23,7 @@ function startReader(hasTime: (said: string[]) => boolean = () => true, isValida
     {
       peers: { get: () => peer, report: (_, rule) => void said.push(rule) },
       intake: {
-        take: (_, { messages }) => said.push(`took ${messages[0]?.data?.length}`) * 0,
+        take: async (_, part) => said.push(`took ${part.kind === 'message' && part.message.data?.length}`) * 0,
         timeOf: () => ({ spend: (_: number) => (hasTime(said) ? 0 : 5) }) as TimeShare,
         unread: { set: (_, bytes) => void held.push(bytes) } as UnreadBudget
       }
@@ -63,17 +64,32 @@ it('reads no more than it has time for: the rest stays with the sender', async (
   expect(said).toEqual(Array(sent).fill('took 65536'))
 })
 
-it('takes the small frames of a validator as they arrive, in order, and only while it has time', async () => {
+it('takes the small frames of a validator in order, and only while it has time', async () => {
   let limit = 2
   const { stream, said, end } = startReader(({ length }) => length < limit, true)
   for (const bytes of [1, 200, 3, 4]) stream.feed(frameOf(bytes))
-  expect(said).toEqual(['took 1', 'took 200'])
+  await until('two are taken', () => said.length >= 2)
   await turn()
-  expect(said).toHaveLength(2)
+  expect(said).toEqual(['took 1', 'took 200'])
   limit = 9
   stream.feed(frameOf(5))
   await end()
   expect(said).toEqual(['took 1', 'took 200', 'took 3', 'took 4', 'took 5'])
+})
+
+it('rests between the messages of one frame', async () => {
+  let [limit, asked] = [1, 0]
+  const { stream, said, end } = startReader(({ length }) => {
+    asked++
+    return length < limit
+  })
+  const rpc = Buffer.concat([GOOD.subarray(1), GOOD.subarray(1)])
+  stream.feed(Buffer.concat([varint(rpc.length), rpc]))
+  await until('it asks again and again', () => asked > 12)
+  expect(said).toEqual(['took 2'])
+  limit = 9
+  await end()
+  expect(said).toEqual(['took 2', 'took 2'])
 })
 
 it('holds a frame back if other peers have used up the time while it arrived', async () => {

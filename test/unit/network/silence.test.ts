@@ -3,8 +3,10 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { createConnection, createServer, type Socket } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { RPC } from '@libp2p/gossipsub/message'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { assemble, type Parts } from '../../../src/network/assemble.js'
+import { TOPICS } from '../../../src/network/gossip/gossip-message.js'
 import { Network } from '../../../src/network/network.js'
 import { createKeyPairs, nextEvent, startNode, type TestNode, until, waitReady } from './helpers.js'
 
@@ -81,10 +83,10 @@ describe('a connection on which nothing comes any more', { timeout: 60_000 }, ()
   })
 })
 
-/** Makes the node forget which topics its peers want, as when their words are lost. */
-function forgetSubscriptions({ gossip }: Parts): void {
-  const { topics } = gossip.router.pubsub as unknown as { topics: Map<string, Set<string>> }
-  for (const peers of topics.values()) peers.clear()
+/** Makes the node forget which topics the peer wants, as when its words are lost. */
+async function forgetSubscriptions({ gossip, options }: Parts, peer: string): Promise<void> {
+  const subscriptions = TOPICS.map((topic) => ({ topic: `/hp/${options.networkId}/${topic}/1`, subscribe: false }))
+  await gossip.intake.take(peer, { kind: 'subscription', rpc: RPC.encode({ subscriptions }) })
 }
 
 describe('a connection without gossip', { timeout: 60_000 }, () => {
@@ -106,7 +108,7 @@ describe('a connection without gossip', { timeout: 60_000 }, () => {
     await waitReady(target.network, [one.publicKey])
     const gone: string[] = []
     for (const each of [network, target.network]) each.on('peer:disconnect', ({ reason }) => void gone.push(reason))
-    forgetSubscriptions(parts)
+    await forgetSubscriptions(parts, two.publicKey)
     expect(network.subscribers('consensus')).toEqual([])
     await until('gossip again', () => network.subscribers('consensus').length === 1)
     await waitReady(target.network, [one.publicKey])

@@ -2,7 +2,7 @@ import { expect, it, onTestFinished, vi } from 'vitest'
 import { Status } from '../../../src/codec/pb/network.js'
 import { createKeyPair } from '../../../src/crypto/index.js'
 import { RequestError } from '../../../src/network/errors.js'
-import { decodeRpc, encodeTipFrame } from '../../../src/network/gossip/gossip-frame.js'
+import { encodeTip, splitFrame } from '../../../src/network/gossip/gossip-frame.js'
 import type { Peer } from '../../../src/network/peers/link.js'
 import {
   decodeStatus,
@@ -130,8 +130,8 @@ it('takes a tip only for a later ledger, and penalises a malformed tip', () => {
     [8, 32],
     [10, 31]
   ] as const) {
-    const frame = encodeTipFrame(Status.encode({ seq, lcl: Buffer.alloc(lclBytes, seq) }))
-    parts.events.emit('peer:tip', { publicKey, tip: decodeRpc(frame.subarray(1)).tip as Uint8Array })
+    const [part] = splitFrame(encodeTip(Status.encode({ seq, lcl: Buffer.alloc(lclBytes, seq) })))
+    if (part?.kind === 'tip') parts.events.emit('peer:tip', { publicKey, tip: part.tip })
   }
   expect(peer.status).toEqual({ ...STATUS, seq: 9, lcl: '09'.repeat(32) })
   expect(report.mock.calls).toEqual([[publicKey, 'garbage', expect.any(String)]])

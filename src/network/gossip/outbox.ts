@@ -1,0 +1,116 @@
+import type { Connection, Stream } from '@libp2p/interface'
+import { toError } from '../../base/thrown.js'
+import type { Topic } from '../types.js'
+import type { Chunk } from '../wire/chunks.js'
+import { withDeadline } from '../wire/deadline.js'
+import { encodeSubscriptions, withLength } from './gossip-frame.js'
+import { SendQueue } from './gossip-order.js'
+
+const OPEN_TIMEOUT_MS = 10_000
+
+export interface OutboxOptions {
+  protocols: string[]
+  topics: Record<Topic, string>
+  /** With more unsent bytes than this, the stream is reset. */
+  maxBytes: number
+  onSend(bytes: number): void
+}
+
+/** One peer's outbound gossip stream, and the frames that wait for it. */
+export class Outbox {
+  readonly #options: OutboxOptions
+  readonly #queue: SendQueue
+  #open: { stream: Stream; connection: Connection } | null = null
+  #opening: Connection | null = null
+  /** The frame of which the stream still holds a part. */
+  #writing: Chunk | null = null
+
+  constructor(options: OutboxOptions) {
+    this.#options = options
+    this.#queue = new SendQueue(options.topics.npl)
+  }
+
+  /** Null while no stream is open. */
+  get connection(): Connection | null {
+    return this.#open?.connection ?? null
+  }
+
+  get unsentBytes(): number {
+    return this.#queue.bytes + (this.#open?.stream.writeBufferLength ?? 0)
+  }
+
+  get unsentFrames(): Chunk[] {
+    return this.#writing === null ? this.#queue.frames : [this.#writing, ...this.#queue.frames]
+  }
+
+  /** Sends further frames over this connection while an old stream drains. Throws if the old stream has to stay in use. */
+  async use(connection: Connection): Promise<void> {
+    if (connection === (this.#opening ?? this.connection)) return
+    this.#opening = connection
+    try {
+      const { protocols } = this.#options
+      const stream = await withDeadline(OPEN_TIMEOUT_MS, undefined, (signal) =>
+        connection.newStream(protocols, { signal })
+      )
+      if (this.#opening === connection) this.#adopt(stream, connection)
+      else stream.abort(new Error('the peer has a newer connection'))
+    } finally {
+      if (this.#opening === connection) this.#opening = null
+    }
+  }
+
+  /** Returns false if no stream is open. The frame is then dropped. */
+  send(frame: Chunk): boolean {
+    if (this.#open === null) return false
+    this.#options.onSend(frame.byteLength)
+    this.#queue.push(frame)
+    this.#write()
+    if (this.unsentBytes > this.#options.maxBytes) this.abort(new Error('the peer reads its gossip too slowly'))
+    return true
+  }
+
+  abort(reason: Error): void {
+    this.#release()?.abort(reason)
+  }
+
+  close(): void {
+    this.#opening = null
+    end(this.#release())
+  }
+
+  #adopt(stream: Stream, connection: Connection): void {
+    // The peer may have restarted, so every stream begins with the subscriptions.
+    stream.send(withLength(encodeSubscriptions(Object.values(this.#options.topics))))
+    // The stream writes out its own buffer first, in a microtask.
+    stream.addEventListener('drain', () => queueMicrotask(() => this.#write()))
+    stream.addEventListener('close', () => this.#open?.stream === stream && this.#release())
+    end(this.#open?.stream)
+    this.#open = { stream, connection }
+    this.#write()
+  }
+
+  /** Gives the stream a frame only when it has written the one before, since nothing overtakes in its buffer. */
+  #write(): void {
+    try {
+      while (this.#open?.stream.writeBufferLength === 0) {
+        this.#writing = this.#queue.shift() ?? null
+        if (this.#writing === null) return
+        this.#open.stream.send(this.#writing)
+      }
+    } catch (error) {
+      this.abort(toError(error))
+    }
+  }
+
+  #release(): Stream | undefined {
+    const stream = this.#open?.stream
+    this.#open = null
+    this.#writing = null
+    this.#queue.clear()
+    return stream
+  }
+}
+
+function end(stream: Stream | undefined): void {
+  stream?.close().catch((error: unknown) => stream.abort(toError(error)))
+}
