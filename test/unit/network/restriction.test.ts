@@ -39,6 +39,6 @@ it('a restricted node says no hello to a stranger that it has dialled', { timeou
   const heard: string[] = []
   stranger.options.node.judgeBranch = ({ contractId }) => String(heard.push(contractId))
   await expect(node.network.connect(stranger.address)).rejects.toThrow(NetworkError)
-  await until('the refusal', () => node.lines.some((line) => JSON.stringify(line).includes('takes only validators')))
+  await until('the refusal', () => node.lines().some(({ msg }) => msg.includes('takes only validators')))
   expect(heard).toEqual([])
 })
