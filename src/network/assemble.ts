@@ -20,6 +20,7 @@ import { BanStore } from './peers/ban-store.js'
 import { Contacts } from './peers/contacts.js'
 import { openPeerStore } from './peers/database.js'
 import { Peers } from './peers/peers.js'
+import { isFromStranger } from './peers/restriction.js'
 import { Greeter } from './protocols/greeter.js'
 import { Inviter, JOIN_PROTOCOL } from './protocols/invitation.js'
 import { PeerExchange } from './protocols/peer-exchange.js'
@@ -98,9 +99,9 @@ async function buildParts(context: Context, store: LevelDatastore, privateKey: P
   const greeter = new Greeter({ ...connected, selfInfo, admission })
   for (const part of [greeter, statusExchange, peerExchange, reachability]) await part.start()
   if (options.node.invitation !== undefined) {
-    await node.handle(JOIN_PROTOCOL, new Inviter(options.node.invitation.bind(options.node), log).onStream, {
-      maxInboundStreams: 4
-    })
+    const invitation = options.node.invitation.bind(options.node)
+    const inviter = new Inviter(invitation, (connection) => isFromStranger(context, connection), log)
+    await node.handle(JOIN_PROTOCOL, inviter.onStream, { maxInboundStreams: 4 })
   }
 
   return {

@@ -22,7 +22,7 @@ import { repairedWebSockets } from '../patches/websockets.js'
 import { provideWithResolvers } from '../patches/with-resolvers.js'
 import { repairedYamux } from '../patches/yamux.js'
 import { Deadline } from '../wire/deadline.js'
-import { FRAME_MESSAGE, FrameReader, finishStream, writeFrame } from '../wire/frames.js'
+import { FRAME_ERROR, FRAME_MESSAGE, FrameReader, finishStream, writeFrame } from '../wire/frames.js'
 
 export const JOIN_PROTOCOL = '/hp/join/1'
 
@@ -33,15 +33,22 @@ const ANSWER_TIMEOUT_MS = 5000
 const PER_ADDRESS = { perSecond: 1, burst: 10 }
 const IN_ALL = { perSecond: 50, burst: 200 }
 const ADDRESSES_MAX = 4096
+const RESTRICTED_REMEDY =
+  'refuses nodes that it does not know ("restrict"): join through a node without that setting, and then have your key listed in "observers"'
 
 export class Inviter {
   readonly #invitation: () => Uint8Array
+  readonly #isStranger: (connection: Connection) => boolean
   readonly #log: Logger
   readonly #all = new TokenBucket(IN_ALL.perSecond, IN_ALL.burst)
   readonly #addresses = new BoundedMap<string, TokenBucket>(ADDRESSES_MAX)
 
-  /** @param invitation the answer, at most `MAX_INVITATION_BYTES` */
-  constructor(invitation: () => Uint8Array, log: Logger) {
+  /**
+   * @param invitation the answer, at most `MAX_INVITATION_BYTES`
+   * @param isStranger whether `restrict` keeps the asking node out. The genesis may hold the contract's environment.
+   */
+  constructor(invitation: () => Uint8Array, isStranger: (connection: Connection) => boolean, log: Logger) {
+    this.#isStranger = isStranger
     this.#invitation = invitation
     this.#log = log
   }
@@ -52,7 +59,7 @@ export class Inviter {
       stream.abort(new Error('asked too often'))
       return
     }
-    this.#answer(stream).catch((error: unknown) => {
+    this.#answer(stream, connection).catch((error: unknown) => {
       stream.abort(toError(error))
       this.#log.debug({ err: error }, 'a stranger who asked for the network went away')
     })
@@ -63,10 +70,11 @@ export class Inviter {
     return bucket.take() && this.#all.take()
   }
 
-  async #answer(stream: Stream): Promise<void> {
+  async #answer(stream: Stream, connection: Connection): Promise<void> {
     const deadline = new Deadline(ANSWER_TIMEOUT_MS, undefined, true)
     try {
-      await writeFrame(stream, FRAME_MESSAGE, this.#invitation(), deadline)
+      if (this.#isStranger(connection)) await writeFrame(stream, FRAME_ERROR, new Uint8Array(0), deadline)
+      else await writeFrame(stream, FRAME_MESSAGE, this.#invitation(), deadline)
       await finishStream(stream)
     } finally {
       deadline.clear()
@@ -83,7 +91,7 @@ export interface AskOptions {
 /**
  * Asks the node at `address` for its network. The answer is not checked here.
  *
- * @throws NetworkError 'bad-address', 'unreachable' with what went wrong
+ * @throws NetworkError 'bad-address', 'refused', 'unreachable' with what went wrong
  */
 export async function askForInvitation(
   address: string,
@@ -111,11 +119,13 @@ export async function askForInvitation(
     const reader = new FrameReader(stream)
     const frame = await reader.read(MAX_INVITATION_BYTES, deadline)
     reader.detach()
+    if (frame?.kind === FRAME_ERROR) throw new NetworkError('refused', `${address} ${RESTRICTED_REMEDY}`)
     if (frame === null || frame.kind !== FRAME_MESSAGE) throw new Error('it closed the stream without an answer')
     await finishStream(stream)
     return { invitation: frame.body, peer }
   } catch (error) {
     if (signal?.aborted === true) throw signal.reason
+    if (error instanceof NetworkError && error.code === 'refused') throw error
     const remedy = 'is that node running, and is this its port for peers? `hp-p2p id` prints its addresses there'
     const words = `${address} does not tell its network (${wordsOf(error)}): ${remedy}`
     throw new NetworkError('unreachable', words, { cause: error })

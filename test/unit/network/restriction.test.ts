@@ -2,6 +2,7 @@ import { expect, it } from 'vitest'
 import { createKeyPair } from '../../../src/crypto/index.js'
 import { NetworkError, PROTOCOL_VERSION } from '../../../src/network/index.js'
 import { exchangeHello, HELLO_PROTOCOL } from '../../../src/network/peers/hello.js'
+import { askForInvitation } from '../../../src/network/protocols/invitation.js'
 import type { HelloInfo } from '../../../src/network/types.js'
 import { Deadline } from '../../../src/network/wire/deadline.js'
 import { startAttacker } from './attacker.js'
@@ -12,9 +13,18 @@ const TIMEOUT_MS = 60_000
 
 async function startRestricted(observers: string[] = []) {
   const own = createKeyPair()
-  const node = { restrict: true, observers, description: { contractId: SECRET, seq: 4711 } }
-  return await startNode(own, { validators: () => [own.publicKey], ...node })
+  const { options } = await startNode(createKeyPair(), { description: { contractId: SECRET, seq: 4711 } })
+  const node = { ...options.node, validators: () => [own.publicKey], invitation: () => Buffer.from(SECRET) }
+  return await startNode(own, { restrict: true, observers, node })
 }
+
+it('a restricted node gives its genesis only to those on its list', { timeout: TIMEOUT_MS }, async () => {
+  const listed = createKeyPair()
+  const { address } = await startRestricted([listed.publicKey])
+  const ask = (keyPair = createKeyPair()) => askForInvitation(address, { keyPair, timeoutMs: TIMEOUT_MS })
+  await expect(ask()).rejects.toThrow(/"restrict".*join through a node without/)
+  expect(Buffer.from((await ask(listed)).invitation).toString()).toBe(SECRET)
+})
 
 it('the hello of a restricted node tells a stranger nothing new', { timeout: TIMEOUT_MS }, async () => {
   const node = await startRestricted()
