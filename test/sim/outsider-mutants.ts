@@ -23,8 +23,9 @@ export const OUTSIDER_MUTANTS: UnitMutant[] = [
     ['signed inputs nest less than in 0.2', 'codec/structure.ts', 'depth: STRUCTURE_BYTES', 'depth: 64']
   ]),
   ...caughtBy('test/unit/contract/own-sigkill.test.ts', [
-    ['SIGKILL counts beside 0.2', 'contract/hotpocket/run.ts', 'wireOf(agreed) >= WIRE.ownSigkill', 'true'],
-    ['a kill by the kernel counts', 'contract/hotpocket/run.ts', 'countOomKills() !== oomKills', 'false']
+    ['SIGKILL counts beside 0.2', 'contract/hotpocket/sigkill.ts', 'wireOf(agreed) < WIRE.ownSigkill', 'false'],
+    ['a kill by the kernel counts', 'contract/hotpocket/sigkill.ts', 'countOomKills() === oomKills', 'true'],
+    ['a kill from outside counts', 'contract/hotpocket/sigkill.ts', 'isNode ? null :', 'false ? null :']
   ]),
   ...caughtBy('test/unit/contract/patch.test.ts', [
     ['the pace follows beside 0.2', 'contract/hotpocket/patch.ts', 'wireOf(agreed) >= WIRE.steadyPace', 'true'],
@@ -32,5 +33,10 @@ export const OUTSIDER_MUTANTS: UnitMutant[] = [
   ]),
   ...caughtBy('test/unit/cli/devkit.test.ts', [
     ['a new network outruns its inputs', 'cli/devnet/override.ts', 'own.roundtime ?? keys.roundtime', '0']
+  ]),
+  ...caughtBy('test/unit/network/restriction.test.ts', [
+    ['a stranger gets the genesis', 'network/protocols/invitation.ts', 'this.#isStranger(connection)', 'false'],
+    ['a stranger gets the true hello', 'network/protocols/greeter.ts', 'helloForStranger(hello, theirs)', 'hello'],
+    ['a dialled stranger is greeted', 'network/protocols/greeter.ts', '!admission.isRestricted(publicKey)', 'true']
   ])
 ]

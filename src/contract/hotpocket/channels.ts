@@ -8,18 +8,20 @@ import type { PeerChanges } from '../types.js'
 import { parseControlMessage } from './control.js'
 import { OutputStreams } from './output-streams.js'
 import { openPacketStream } from './packet-stream.js'
+import { OWN_KILL } from './preload.js'
 import type { EncodedExecution } from './stdin.js'
 
 /** An execution's further control messages are not parsed, so that a flood costs the node little. */
 const CONTROL_MESSAGES_MAX = 256
-/** A message this short can only be `npl_end`, without which the contract might never exit. */
-const NPL_END_BYTES = 20
+/** A message this short can only be `npl_end` or `own_kill`, on which the end of the run depends. */
+const SHORT_BYTES = 20
 
 /** The descriptors of one execution. */
 export class HotPocketChannels implements Channels {
   readonly fds: number[] = []
   readonly outputs: OutputStreams
   readonly peerChanges: PeerChanges[] = []
+  hasAnnouncedKill = false
   readonly #context: RunContext
   readonly #control: MessageChannel
   /** Null in a read-only run. */
@@ -90,9 +92,10 @@ export class HotPocketChannels implements Channels {
   }
 
   #obey(data: Uint8Array): void {
-    if (data.length > NPL_END_BYTES && ++this.#controlMessages > CONTROL_MESSAGES_MAX) return
+    if (data.length > SHORT_BYTES && ++this.#controlMessages > CONTROL_MESSAGES_MAX) return
     const message = parseControlMessage(data)
-    if (message === null || this.#npl === null) return
+    if (message?.type === OWN_KILL) this.hasAnnouncedKill = true
+    if (message === null || message.type === OWN_KILL || this.#npl === null) return
     if (message.type === 'peer_changeset') this.peerChanges.push({ add: message.add, remove: message.remove })
     // The contract can still send, so a message that it has not waited for is not lost.
     else this.#npl.endSending()

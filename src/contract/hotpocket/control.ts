@@ -1,17 +1,17 @@
 import { tryParseJson } from '../../base/json.js'
 import type { PeerChanges } from '../types.js'
-import { NPL_END } from './preload.js'
+import { NPL_END, OWN_KILL } from './preload.js'
 
 /** Further addresses of one message are ignored. */
 const ADDRESSES_MAX = 128
 const ADDRESS_LENGTH_MAX = 260
 
-export type ControlMessage = { type: typeof NPL_END } | ({ type: 'peer_changeset' } & PeerChanges)
+export type ControlMessage = { type: typeof NPL_END | typeof OWN_KILL } | ({ type: 'peer_changeset' } & PeerChanges)
 
 /** Returns null for anything unknown, such as the `contract_end` of older libraries. */
 export function parseControlMessage(data: Uint8Array): ControlMessage | null {
   const message = tryParseJson(new TextDecoder().decode(data)) as Record<string, unknown> | null | undefined
-  if (message?.type === NPL_END) return { type: NPL_END }
+  if (message?.type === NPL_END || message?.type === OWN_KILL) return { type: message.type }
   if (message?.type !== 'peer_changeset') return null
   const { type, add, remove } = message
   return { type, add: addressesOf(add), remove: remove === '*' ? remove : addressesOf(remove) }

@@ -2,6 +2,8 @@ import { CONTROL_FD, NPL_FD } from './stdin.js'
 
 /** The control message by which a contract says that it reads the party line no more. */
 export const NPL_END = 'npl_end'
+/** The control message by which a contract says that the SIGKILL which follows is its own. */
+export const OWN_KILL = 'own_kill'
 export const PRELOAD_NAME = 'npl-end.cjs'
 
 /**
@@ -9,7 +11,7 @@ export const PRELOAD_NAME = 'npl-end.cjs'
  *
  * hotpocket-nodejs-contract always has a read of the party line pending, and Node.js cannot exit during a read. From
  * outside, such a contract looks like one that still waits. The script tells the node when the library closes its stream
- * or the process exits, and the node then ends the read.
+ * or the process exits, and the node then ends the read. It also tells when the contract is about to kill itself.
  */
 export const PRELOAD = `'use strict'
 const fs = require('fs')
@@ -20,10 +22,18 @@ const agreed = (process.env.NODE_OPTIONS || '').replace(/--require "(\\\\.|[^"])
 if (agreed === '') delete process.env.NODE_OPTIONS
 else process.env.NODE_OPTIONS = agreed
 
-function endReading() {
+function tell(type) {
   try {
-    writeSync(${CONTROL_FD}, '{"type":"${NPL_END}"}')
+    writeSync(${CONTROL_FD}, '{"type":"' + type + '"}')
   } catch {}
+}
+const endReading = () => tell('${NPL_END}')
+
+const { kill } = process
+process.kill = function (pid, signal) {
+  const isOwn = [0, process.pid].includes(Math.abs(pid))
+  if (isOwn && (signal === 'SIGKILL' || signal === 9)) tell('${OWN_KILL}')
+  return kill.apply(this, arguments)
 }
 
 fs.createReadStream = function (path, options) {

@@ -1,12 +1,10 @@
 import { realpathSync } from 'node:fs'
 import { join } from 'node:path'
 import type { ConsensusConfig, PublicKey } from '../../model/index.js'
-import { WIRE, wireOf } from '../../model/wire.js'
 import { startError } from '../errors.js'
 import type { PartyLineOptions } from '../party-line/party-line.js'
 import { CONTRACT_PATH } from '../process/command.js'
-import { countOomKills } from '../process/oom-kills.js'
-import { describeExit, type Exit, KILLED, readShellCode } from '../process/start.js'
+import { describeExit, type Exit, readShellCode } from '../process/start.js'
 import type { RunContext, RunResult } from '../run/types.js'
 import type { Execution, PeerChanges, RunnerOptions } from '../types.js'
 import { HotPocketChannels } from './channels.js'
@@ -14,6 +12,7 @@ import { patchOf } from './patch.js'
 import { PatchFile } from './patch-file.js'
 import { prepareStart } from './places.js'
 import { hasPostExec, runPostExec } from './post-exec.js'
+import { watchForKills } from './sigkill.js'
 import { encodeExecution } from './stdin.js'
 
 export interface HotPocketPeers {
@@ -73,10 +72,10 @@ export class HotPocketInterface {
     const patch = patchOf(agreed)
     const patchFile = new PatchFile(stateDir, agreed)
     const spec = prepareStart(context, stateDir, patch)
-    // Older releases fail every run that ends with SIGKILL, and all validators must come to one result.
-    const oomKills = wireOf(agreed) >= WIRE.ownSigkill ? countOomKills() : null
+    const isCutShort = watchForKills(agreed)
     const exit = asInSandbox(await supervisor.run(spec, channels))
-    let reason = supervisor.failure ?? channels.check() ?? (isCutShort(exit, oomKills) ? describeExit(exit) : null)
+    let reason = supervisor.failure ?? channels.check()
+    if (isCutShort(exit, channels.hasAnnouncedKill)) reason ??= describeExit(exit)
     if (reason === null && readOnly === undefined && exit.signal === null && hasPostExec(stateDir)) {
       const agreedEnv = { PATH: CONTRACT_PATH, ...patch.environment }
       reason = await runPostExec(context, { ...spec, agreedEnv }, performance.now() - startMs)
@@ -102,16 +101,6 @@ export class HotPocketInterface {
     const active = new Set([this.#options.publicKey, ...this.#peers.connected()])
     this.#activeOn = new Map(unl.map((key) => [key, active.has(key) ? timeMs : (this.#activeOn.get(key) ?? 0)]))
   }
-}
-
-/**
- * True if a SIGKILL may have stopped the contract at an arbitrary point. The signal names no sender, but the kernel counts
- * each kill for lack of memory before it sends it. `KILLED` itself stands for a launcher that died with its contract.
- *
- * @param oomKills the count before the run
- */
-function isCutShort(exit: Exit, oomKills: number | null): boolean {
-  return exit.signal === 'SIGKILL' && (exit === KILLED || oomKills === null || countOomKills() !== oomKills)
 }
 
 /** A sandbox cannot tell the exit code 128 + n from signal n. Nodes without a sandbox must come to the same result. */

@@ -27,6 +27,16 @@ describe.each(['on', 'off'] as const)('SIGKILL with the sandbox %s', (mode) => {
     expect(messagesOf(await run())).toEqual(['ok'])
   })
 
+  it('counts for Node.js only if the contract has sent it', async ({ skip }) => {
+    skip(mode === 'on' && lack !== null, `${lack}`)
+    const { runner } = makeNode({ sandbox: { mode } })
+    const config = { ...AGREED, wireVersion: 6 }
+    const run = (script: string, seq: number) => runner.execute({ ...makeExecution([[script]], seq, [NODE]), config })
+    const fromOutside = "process.mainModule.require('child_process').execSync('kill -9 ' + process.pid)"
+    expect((await run(fromOutside, 1)).reason).toBe('killed by SIGKILL')
+    expect(await run("process.kill(process.pid, 'SIGKILL')", 2)).toMatchObject({ reason: null, signal: 'SIGKILL' })
+  })
+
   it('fails the run if the kernel may have sent it', async ({ skip }) => {
     skip(mode === 'on' && lack !== null, `${lack}`)
     const { run } = await prepare('kill -KILL $$')
