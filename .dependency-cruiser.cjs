@@ -76,7 +76,7 @@ module.exports = {
     {
       name: 'no-orphans',
       severity: 'error',
-      from: { orphan: true, pathNot: ['\\.d\\.ts$', 'shim', 'cli/bin'] },
+      from: { orphan: true, pathNot: ['\\.d\\.ts$', 'cli/bin'] },
       to: {}
     },
     only('base', 'base', [], 'the helpers know nothing of the node'),
@@ -121,10 +121,10 @@ module.exports = {
     },
     {
       name: 'sdk-stands-alone',
-      comment: 'a contract library is one file that projects copy',
+      comment: 'a contract library becomes one file that projects copy',
       severity: 'error',
       from: { path: '^src/sdk/' },
-      to: { dependencyTypesNot: ['core'] }
+      to: { dependencyTypesNot: ['core'], pathNot: '^src/sdk/' }
     },
     only('client', 'client', ['crypto'], 'the client runs without a node')
   ],

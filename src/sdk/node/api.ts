@@ -1,0 +1,77 @@
+/** What a contract sees of the library. */
+
+/** These are a network's default limits. A request that would exceed one fails alone, instead of the whole ledger. */
+export const limits = {
+  userMessages: 4096,
+  userOutputBytes: 8 * 1024 * 1024,
+  outputBytes: 32 * 1024 * 1024,
+  partyMessages: 4096,
+  partyMessageBytes: 131_072,
+  partyBytes: 4 * 1024 * 1024,
+  /** Half of the wall time. */
+  partyWaitMs: 15_000
+}
+
+/** An error for the user to read. Any other error is only logged, because its text may differ between nodes. */
+export class Refusal extends Error {
+  override readonly name = 'Refusal'
+}
+
+/** One whole message of a user. */
+export interface Request {
+  /** The user's public key. */
+  user: string
+  bytes: Buffer
+  text: string
+  /** Parses the message, and refuses it if it is not JSON. */
+  json<Value = unknown>(): Value
+  /** True in a read, which runs on one node and cannot change the state. */
+  readOnly: boolean
+}
+
+export interface Ledger {
+  state: State
+  party: PartyLine
+  /** The agreed time, in seconds since 1970. */
+  time: number
+  hash: string
+  /** The validators' keys. */
+  unl: string[]
+  /** This node's key, which must stay out of answers and state. */
+  node: string
+  /** The keys of the users who sent something or listen. */
+  users: string[]
+  /** A number from 0 to below 1, the same on all nodes. Validators can foresee and bias it. */
+  random(): number
+  /** Sends a value to one of `users`. Returns false for anybody else, and for a user whose output is full. */
+  send(user: string, value: unknown): boolean
+}
+
+export interface ServeOptions {
+  /** Takes all of a user's input in a ledger as one message, and writes the answer without a frame or line end. */
+  raw?: boolean
+  /** Runs after the requests of each execution, even if there were none. */
+  onLedger?: (ledger: Ledger) => unknown
+}
+
+/** JSON values by key, one file each. A request that fails changes nothing. */
+export interface State {
+  get<Value = unknown>(key: string): Value | undefined
+  get<Value>(key: string, fallback: Value): Value
+  set(key: string, value: unknown): void
+  delete(key: string): void
+  /** The keys that begin with `prefix`, sorted by their bytes. */
+  keys(prefix?: string): string[]
+}
+
+/** JSON values between the nodes' contracts, within one request. Each wait lasts 5 seconds by default. */
+export interface PartyLine {
+  /** Sends a value to all nodes, this one included. */
+  send(value: unknown): void
+  /** The next value that a validator sent, or null after the timeout. The order differs between nodes. */
+  receive<Value = unknown>(timeoutMs?: number): Promise<{ node: string; value: Value } | null>
+  /** Says a value, and returns every validator's value, sorted by key. Refuses the request if one is missing. */
+  everybody<Value>(value: Value, timeoutMs?: number): Promise<Record<string, Value>>
+  /** Says a value, and returns the value that over two thirds of the validators said. Refuses the request otherwise. */
+  quorum<Value>(value: Value, timeoutMs?: number): Promise<Value>
+}
