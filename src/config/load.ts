@@ -3,6 +3,7 @@ import { access, readFile, stat } from 'node:fs/promises'
 import { homedir } from 'node:os'
 import { basename, delimiter, isAbsolute, join, resolve } from 'node:path'
 import { createSecureContext, type SecureContextOptions } from 'node:tls'
+import { adviseOnNotExecutable } from '../base/executable.js'
 import { exists, isFile, statOrNull } from '../base/files.js'
 import { errorCodeOf, messageOf } from '../base/thrown.js'
 import type { ConsensusConfig } from '../model/index.js'
@@ -61,7 +62,7 @@ async function checkBinary(written: string, path: string, report: Report): Promi
   }
   if (!found.isFile()) return report('binary-missing', 'binary', `binary ${path} is not a file: correct the path`)
   if (!(await isExecutable(path))) {
-    report('binary-not-executable', 'binary', `binary ${path} is not executable: \`chmod +x\` it`)
+    report('binary-not-executable', 'binary', `binary ${path} is not executable: ${adviseOnNotExecutable(path)}`)
   }
 }
 

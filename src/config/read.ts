@@ -1,4 +1,4 @@
-import { open, stat } from 'node:fs/promises'
+import { open, readlink, stat } from 'node:fs/promises'
 import { statOrNull, withOpen } from '../base/files.js'
 import { shellWord } from '../base/shell-word.js'
 import { errorCodeOf, messageOf } from '../base/thrown.js'
@@ -31,6 +31,11 @@ async function checkDirectory(dir: string): Promise<void> {
   if (!found.isDirectory()) throw configError('dir-broken', null, `${paths.dir} is a file, not a contract directory`)
   for (const piece of [paths.cfg, paths.bin, paths.hist, paths.state, paths.log]) {
     const part = await statOrNull(piece)
+    const target = part === null ? await readlink(piece).catch(() => null) : null
+    if (target !== null) {
+      const remedy = 'mount its disk, or correct the link'
+      throw configError('dir-broken', null, `${piece} is a link to ${target}, which cannot be reached: ${remedy}`)
+    }
     if (part !== null && !part.isDirectory()) {
       throw configError('dir-broken', null, `${piece} must be a directory: move that file away`)
     }

@@ -1,5 +1,6 @@
 import { accessSync, constants, statSync } from 'node:fs'
 import { basename, delimiter, dirname, isAbsolute, join, resolve } from 'node:path'
+import { adviseOnNotExecutable } from '../base/executable.js'
 import { ContractError } from './errors.js'
 
 /**
@@ -25,7 +26,7 @@ export function resolveBinary(dir: string, binary: string, searchPath: string): 
   } catch {
     throw new ContractError(
       'binary-not-executable',
-      `the contract binary ${found} is not executable: chmod +x ${found}`
+      `the contract binary ${found} is not executable: ${adviseOnNotExecutable(found)}`
     )
   }
   return found

@@ -45,7 +45,8 @@ export function startError(error: unknown): ContractError {
 const EXEC_FAULTS: Record<string, string> = {
   ENOENT:
     'the interpreter that its first line names, or its loader, is not there: install it, or show it in the sandbox with "sandboxpaths"',
-  EACCES: 'it, or the interpreter that its first line names, may not be executed'
+  EACCES:
+    'it, or the interpreter that its first line names, may not be executed, because of its mode or a `noexec` mount'
 }
 
 /** Words a system error of execve(2). */

@@ -7,7 +7,6 @@ import {
   fstatSync,
   openSync,
   readSync,
-  statfsSync,
   unlinkSync,
   writeSync,
   writevSync
@@ -15,6 +14,7 @@ import {
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { errorCodeOf } from '../base/thrown.js'
+import { measureDisk, measureSizedDisk } from '../system/disk-room.js'
 import { type BoundLibc, hasCalls, type Libc } from '../system/libc.js'
 
 /** O_TMPFILE of Linux (a file without a name), which node:fs does not list. O_DIRECTORY has another value on ARM64. */
@@ -42,13 +42,7 @@ export class TempFiles {
 
   /** The used bytes of the whole file system, or null if unknown. This measures growth with a single call. */
   usedBytes(): number | null {
-    try {
-      const { blocks, bfree, bsize } = statfsSync(this.dir)
-      return (blocks - bfree) * bsize
-    } catch {
-      // The directory was removed, but its open files still work.
-      return null
-    }
+    return measureSizedDisk(this.dir)?.usedBytes ?? null
   }
 
   /** An empty file, open to read and to append, mode 0600. */
@@ -122,8 +116,7 @@ export function chooseTempDir(bytes: number): string {
   try {
     if (existsSync(MEMORY_DIR)) {
       accessSync(MEMORY_DIR, constants.W_OK | constants.X_OK)
-      const { bavail, bsize } = statfsSync(MEMORY_DIR)
-      if (bavail * bsize >= bytes) return MEMORY_DIR
+      if (measureDisk(MEMORY_DIR).freeBytes >= bytes) return MEMORY_DIR
     }
   } catch {
     // /dev/shm is not usable.

@@ -1,7 +1,7 @@
 import fs from 'node:fs'
 import path from 'node:path'
 import type { Logger } from 'pino'
-import { hasTrueTimes } from '../system/file-system-kind.js'
+import { measureDisk } from '../system/disk-room.js'
 import { StateError, toStateError } from './disk/errors.js'
 import { removeTree } from './disk/files.js'
 import { NO_LIMITS } from './disk/limits.js'
@@ -44,8 +44,8 @@ export function removeReplicas(store: StateStore): Promise<void> {
 
 /** The disk space that replicas may still take. A negative number says that they should give way. */
 export function roomForReplicas(store: StateStore): number {
-  const { bavail, blocks, bsize } = fs.statfsSync(store.metaDir)
-  return bavail * bsize - Math.min(RESERVE_BYTES, blocks * bsize * RESERVE_PART)
+  const { freeBytes, totalBytes } = measureDisk(store.metaDir)
+  return freeBytes - Math.min(RESERVE_BYTES, totalBytes * RESERVE_PART)
 }
 
 /**
@@ -123,7 +123,7 @@ export class Replica {
       scratchDir: this.#dir,
       last: this.#tracked,
       watch: this.#watcher?.beginScan(this.#tracked.entries),
-      hasTrueTimes: hasTrueTimes(this.#dir),
+      hasTrueTimes: this.#store.hasTrueTimes,
       normalise: 'all',
       ...options
     }).run()

@@ -1,16 +1,17 @@
-import fs from 'node:fs'
 import path from 'node:path'
 import type { Logger } from 'pino'
 import { SetAside } from '../base/set-aside.js'
 import type { Hash } from '../model/index.js'
-import { hasTrueTimes, isOnLocalDisk } from '../system/file-system-kind.js'
+import { isOnLocalDisk } from '../system/file-system-kind.js'
 import { isNotifying } from '../system/inotify.js'
 import { findClockRewind, type Moment, readClocks } from './disk/clocks.js'
 import { isUnreadable, StateError, toStateError } from './disk/errors.js'
 import { describeLacks, FILE_SYSTEM_ADVICE, findLacks } from './disk/file-system.js'
 import { removeTree, syncPaths } from './disk/files.js'
 import { DEFAULT_LIMITS, NO_LIMITS, type StateLimits } from './disk/limits.js'
+import { prepareDirs } from './disk/places.js'
 import { adoptTree } from './scan/adopt.js'
+import { hasTrueTimes, UNTRUE_TIMES } from './scan/file-times.js'
 import { IndexCache } from './scan/index-cache.js'
 import type { ScanIndex } from './scan/index-file.js'
 import { Scanner, type ScanOptions, type ScanStats } from './scan/scanner.js'
@@ -52,6 +53,8 @@ export class StateStore {
   readonly stateDir: string
   /** Tells the operator which features of a state the file system lacks, or null if it lacks none. */
   readonly shortcomings: string | null
+  /** False if every scan has to read every file. */
+  readonly hasTrueTimes: boolean
   readonly reader: SnapshotReader
   readonly metaDir: string
   readonly #log: Logger
@@ -89,7 +92,8 @@ export class StateStore {
     // Events cannot be matched to entries on a file system that alters names.
     this.#watcher = lacks.length === 0 ? new Watcher(this.stateDir, options.log) : undefined
     this.#writes = isNotifying(this.stateDir) ? new WriteTracker(options.largeFileBytes) : undefined
-    this.#times = { hasTrueTimes: hasTrueTimes(this.stateDir), hasTrueDirTimes: isOnLocalDisk(this.stateDir) }
+    this.hasTrueTimes = hasTrueTimes(snapshot.scratchDir)
+    this.#times = { hasTrueTimes: this.hasTrueTimes, hasTrueDirTimes: isOnLocalDisk(this.stateDir) }
     this.reader = new SnapshotReader(snapshot, this.metaDir)
   }
 
@@ -98,13 +102,14 @@ export class StateStore {
     try {
       const stateDir = path.resolve(options.stateDir)
       const metaDir = path.resolve(options.metaDir)
-      checkDirs(stateDir, metaDir)
+      prepareDirs(stateDir, metaDir)
       await removeTree(duplicatesDir(metaDir), metaDir)
       const indexCache = new IndexCache(metaDir, options.log)
       const index = await indexCache.load()
       const snapshot = await Snapshot.open({ metaDir, log: options.log, known: index.snapshot })
       const store = new StateStore(options, snapshot, indexCache, await findLacks(snapshot.scratchDir))
       if (store.shortcomings !== null) options.log.warn(`${store.shortcomings}; ${FILE_SYSTEM_ADVICE}`)
+      if (!store.hasTrueTimes) options.log.info(UNTRUE_TIMES)
       store.#tracked = index.state
       return store
     } catch (error) {
@@ -383,17 +388,5 @@ export class StateStore {
 
   get #index(): ScanIndex {
     return { state: this.#tracked, snapshot: this.#snapshot.isIntact ? this.#snapshot.tracked : undefined }
-  }
-}
-
-function checkDirs(stateDir: string, metaDir: string): void {
-  const inside = (inner: string, outer: string) => `${inner}/`.startsWith(`${outer}/`)
-  if (inside(metaDir, stateDir) || inside(stateDir, metaDir)) {
-    throw new StateError('io', `${stateDir} and ${metaDir} must not be inside each other`)
-  }
-  fs.mkdirSync(stateDir, { recursive: true })
-  fs.mkdirSync(metaDir, { recursive: true, mode: 0o700 })
-  if (fs.statSync(stateDir).dev !== fs.statSync(metaDir).dev) {
-    throw new StateError('io', `${stateDir} and ${metaDir} must be on the same file system`)
   }
 }

@@ -1,6 +1,7 @@
 import { constants } from 'node:fs'
 import { access, realpath } from 'node:fs/promises'
 import { basename, delimiter, dirname, isAbsolute, join, resolve } from 'node:path'
+import { adviseOnNotExecutable } from '../../base/executable.js'
 import { exists, statOrNull } from '../../base/files.js'
 import { shellWord } from '../../base/shell-word.js'
 import { findInPath } from '../../config/index.js'
@@ -14,7 +15,7 @@ const LATER = /^(\.\/)?(bin|state)\/./
 /** Throws CliError unless the file that an option names can be started as a contract. */
 export async function checkProgram(option: string, path: string): Promise<void> {
   await access(path, constants.X_OK).catch(() => {
-    throw new CliError(`${option} is not executable: \`chmod +x\` it`)
+    throw new CliError(`${option} is not executable: ${adviseOnNotExecutable(path)}`)
   })
   const fault = findShebangFault(path)
   if (fault !== null) throw new CliError(`${option} cannot be started: ${fault}`)

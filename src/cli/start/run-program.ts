@@ -1,8 +1,10 @@
+import { tmpdir } from 'node:os'
+import { resolve } from 'node:path'
 import { type Command, CommanderError } from 'commander'
 import { AdminError } from '../../admin/index.js'
 import { errorCodeOf, messageOf } from '../../base/thrown.js'
 import { ConfigError } from '../../config/index.js'
-import { explainNoRoom } from '../../state/snapshot/disk-space.js'
+import { explainNoRoom, findFullPlace, pathOf } from '../../state/snapshot/disk-space.js'
 import { CliError, EXIT } from '../errors.js'
 import { createRootCommand, oneLine } from './root-command.js'
 
@@ -33,12 +35,12 @@ export async function loadProgram(name = ''): Promise<Command> {
 }
 
 /** Prints a failure on stderr, one line for each mistake, and returns the exit code. */
-function report(error: unknown): number {
+function report(error: unknown, argv: string[]): number {
   if (error instanceof CommanderError) {
     const shown = error.code === 'commander.helpDisplayed' || error.code === 'commander.version'
     return shown || (error.code === 'commander.help' && error.exitCode === 0) ? EXIT.ok : EXIT.usage
   }
-  const lines = error instanceof ConfigError ? error.problems.map((problem) => problem.message) : [explain(error)]
+  const lines = error instanceof ConfigError ? error.problems.map((problem) => problem.message) : [explain(error, argv)]
   for (const line of lines) process.stderr.write(`hp-p2p: ${oneLine(line)}\n`)
   if (process.env.HP_DEBUG !== undefined && error instanceof Error) process.stderr.write(`${error.stack}\n`)
   if (error instanceof CliError) return error.exitCode
@@ -48,11 +50,13 @@ function report(error: unknown): number {
 /** Errors that no module of ours throws on purpose. */
 const UNPLANNED = new Set(['Error', 'TypeError', 'RangeError', 'ReferenceError', 'SyntaxError', 'AssertionError'])
 
-function explain(error: unknown): string {
+function explain(error: unknown, argv: string[]): string {
   if (!(error instanceof Error)) return `unexpected: ${String(error)}`
   const code = errorCodeOf(error)
   if (code === 'ENOSPC' || code === 'EDQUOT' || code === 'disk-full') {
-    return `${explainNoRoom(error)}, and start again (${messageOf(error)})`
+    const place =
+      pathOf(error) ?? findFullPlace([...argv.slice(1).filter((word) => !word.startsWith('-')), '.', tmpdir()])
+    return `${explainNoRoom(error, place && resolve(place))}, and start again (${messageOf(error)})`
   }
   const isPlanned = !UNPLANNED.has(error.name) || 'code' in error
   return isPlanned ? messageOf(error) : `unexpected: ${error.message} (HP_DEBUG=1 shows where)`
@@ -65,6 +69,6 @@ export async function runProgram(argv: string[]): Promise<number> {
     await program.parseAsync(argv, { from: 'user' })
     return typeof process.exitCode === 'number' ? process.exitCode : EXIT.ok
   } catch (error) {
-    return report(error)
+    return report(error, argv)
   }
 }

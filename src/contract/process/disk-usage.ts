@@ -11,12 +11,12 @@ import {
   readdirSync,
   readlinkSync,
   type Stats,
-  statfsSync,
   statSync
 } from 'node:fs'
 import { join } from 'node:path'
 import { setImmediate as immediate } from 'node:timers/promises'
 import { errorCodeOf } from '../../base/thrown.js'
+import { measureDisk } from '../../system/disk-room.js'
 
 /** These folders hold the program and the node's own files. */
 const NOT_COUNTED = new Set(['bin', 'cfg', 'hist', 'log'])
@@ -112,8 +112,8 @@ export class DiskUsage {
   /** The used bytes of the whole file system. */
   #heldNow(): number {
     try {
-      const { blocks, bfree, bsize, files, ffree } = statfsSync(this.#dir)
-      return (blocks - bfree) * bsize + (files - ffree) * FILE_BYTES
+      const { usedBytes, inodes, freeInodes } = measureDisk(this.#dir)
+      return usedBytes + (inodes - freeInodes) * FILE_BYTES
     } catch {
       return 0
     }

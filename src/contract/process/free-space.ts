@@ -1,5 +1,5 @@
-import { statfsSync } from 'node:fs'
 import { join } from 'node:path'
+import { measureSizedDisk } from '../../system/disk-room.js'
 
 /** Free bytes and free files of the file systems that a contract writes to. */
 type FreeSpace = number[]
@@ -23,13 +23,9 @@ export class FreeSpaceGuard {
 
   #read(): FreeSpace {
     return this.#dirs.flatMap((dir) => {
-      try {
-        const { bavail, bsize, ffree } = statfsSync(dir)
-        return [bavail * bsize, ffree]
-      } catch {
-        // A missing directory cannot grow.
-        return [0, 0]
-      }
+      // A missing directory cannot grow, and a disk without a size cannot be judged.
+      const room = measureSizedDisk(dir)
+      return [room?.freeBytes ?? 0, room?.freeInodes ?? 0]
     })
   }
 }

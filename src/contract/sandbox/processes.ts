@@ -1,5 +1,5 @@
-import { statfsSync } from 'node:fs'
 import { setTimeout as delay, setImmediate as immediate } from 'node:timers/promises'
+import { measureDisk } from '../../system/disk-room.js'
 import type { BoundLibc } from '../../system/libc.js'
 import { type ControlGroup, taskLimit } from '../process/control-group.js'
 import { GONE_WAIT_MS, sendKill } from '../process/kill.js'
@@ -87,8 +87,8 @@ export class SandboxProcesses implements Processes {
 /** Returns the bytes used in a process's /tmp, counting at least a page for each file. */
 function measureTmp(pid: number): number {
   try {
-    const { blocks, bfree, bsize, files, ffree } = statfsSync(`/proc/${pid}/root/tmp`)
-    return Math.max((blocks - bfree) * bsize, (files - ffree) * TMP_BYTES_PER_FILE)
+    const { usedBytes, inodes, freeInodes } = measureDisk(`/proc/${pid}/root/tmp`)
+    return Math.max(usedBytes, (inodes - freeInodes) * TMP_BYTES_PER_FILE)
   } catch {
     return 0
   }

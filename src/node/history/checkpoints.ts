@@ -1,4 +1,4 @@
-import { mkdir, rename, rm, statfs, symlink, writeFile } from 'node:fs/promises'
+import { mkdir, rename, rm, symlink, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { Logger } from 'pino'
 import { formatBytes } from '../../base/format.js'
@@ -8,6 +8,7 @@ import type { Hash, LedgerHeader } from '../../model/index.js'
 import { EXECUTABLE_MODE, FILE_MODE, syncPaths } from '../../state/disk/files.js'
 import { type DirNode, EMPTY_ROOT, type FileNode, type StateStore } from '../../state/index.js'
 import { blockCount, blockHash, blockLength } from '../../state/tree/tree.js'
+import { measureDisk } from '../../system/disk-room.js'
 import { type Checkpoint, checkpointAt, checkpointsDir, listCheckpoints } from './checkpoint-files.js'
 
 const INTERVAL_MAX = 1000
@@ -89,8 +90,7 @@ export class Checkpoints {
       return
     }
     if (!fits) throw new Error(`the state exceeds half of \`historystate\`, which is ${formatBytes(this.#budget)}`)
-    const { bavail, bsize } = await statfs(config.dir)
-    if (bavail * bsize < FREE_BYTES_MIN + bytes) throw new Error('the disk is nearly full')
+    if (measureDisk(config.dir).freeBytes < FREE_BYTES_MIN + bytes) throw new Error('the disk is nearly full')
     const added = checkpointAt(config.dir, seq, bytes)
     for (const { path } of findSurplus(kept, added, this.#budget)) await remove(path)
     await this.#write(added.path, root, tree, kept.length === 0)

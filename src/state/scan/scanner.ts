@@ -6,6 +6,7 @@ import { isUnreadable, StateError, toStateError } from '../disk/errors.js'
 import { DIR_MODE, EXECUTABLE_MODE, FILE_MODE, removeTree } from '../disk/files.js'
 import { DEPTH_MAX, PATH_BYTES_MAX, type StateLimits } from '../disk/limits.js'
 import { Pacer } from '../disk/pacer.js'
+import { LINKED_STATE } from '../disk/places.js'
 import type { Update } from '../tree/name-map.js'
 import {
   checkLinkTarget,
@@ -128,7 +129,8 @@ export class Scanner {
       const stat = fs.lstatSync(dir, { bigint: true, throwIfNoEntry: false })
       if (stat === undefined || (Number(stat.mode) & S_IFMT) !== S_IFDIR) {
         if (this.#options.unsupported === 'throw') {
-          throw new StateError('unsupported-entry', 'the state directory itself is gone or is not a directory')
+          const found = stat?.isSymbolicLink() ? LINKED_STATE : 'is gone or is not a directory'
+          throw new StateError('unsupported-entry', `the state directory itself ${found}`)
         }
         await removeTree(dir, this.#options.scratchDir)
         // The parent is not created. If it is missing, the whole contract directory was moved.

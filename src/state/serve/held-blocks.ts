@@ -1,6 +1,7 @@
 import fs from 'node:fs'
 import path from 'node:path'
 import type { Hash } from '../../model/index.js'
+import { measureDisk } from '../../system/disk-room.js'
 
 /** Slots consist of whole pages, so that freed slots fit other blocks. */
 const PAGE_BYTES = 4096
@@ -92,9 +93,9 @@ export class HeldBlocks {
   #hasRoom(end: number): boolean {
     if (end > this.#maxBytes) return false
     if (end <= this.#roomEnd) return true
-    const { bavail, bsize } = fs.statfsSync(path.dirname(this.#file))
+    const { freeBytes } = measureDisk(path.dirname(this.#file))
     const wanted = end + GROWTH_BYTES
-    if (wanted > (bavail * bsize + this.#end) * DISK_SHARE) return false
+    if (wanted > (freeBytes + this.#end) * DISK_SHARE) return false
     this.#roomEnd = wanted
     return true
   }

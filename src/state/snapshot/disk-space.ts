@@ -1,6 +1,7 @@
 import fs from 'node:fs'
 import path from 'node:path'
 import { causesOf, isOverQuota } from '../../base/thrown.js'
+import { type DiskRoom, measureDisk, measureSizedDisk } from '../../system/disk-room.js'
 import { changedBytes, largeChanges, planChanges } from '../tree/changes.js'
 import { type DirNode, findNode, sameNode, type TreeNode } from '../tree/tree.js'
 
@@ -25,8 +26,8 @@ export function isJournalTooLarge(journalBytes: number, dir: string): boolean {
 }
 
 function measureRoom(dir: string): { free: number; reserve: number } {
-  const { bavail, blocks, bsize } = fs.statfsSync(dir)
-  return { free: bavail * bsize, reserve: Math.min(RESERVE_BYTES, blocks * bsize * RESERVE_PART) }
+  const { freeBytes, totalBytes } = measureDisk(dir)
+  return { free: freeBytes, reserve: Math.min(RESERVE_BYTES, totalBytes * RESERVE_PART) }
 }
 
 /**
@@ -73,6 +74,8 @@ function sizeOf(node: TreeNode): number {
 
 /** A smaller fraction of free inodes counts as none, because cleaning up after the failure frees a few. */
 const NO_INODES = 0.05
+/** Less free space counts as none, for the same reason. */
+const NO_BYTES = 16 * MIB
 /** With this much free space, the cause is not a full disk. */
 const PLENTY_BYTES = 1024 ** 3
 
@@ -86,28 +89,34 @@ export function explainNoRoom(error: unknown, place = pathOf(error)): string {
   const where = place === undefined ? 'there' : `on the file system of ${place}`
   if (isOverQuota(error)) return `the disk quota is used up: raise it, or make room ${where}`
   const found = measure(place)
-  // Some file systems allocate inodes on demand, and report a total of zero.
-  if (found !== null && found.files > 0) {
-    const isFewer = found.ffree / found.files < found.bavail / found.blocks
-    if (isFewer && found.ffree < found.files * NO_INODES) {
-      return `no inodes are left, so that there can be no more files: remove some ${where}, or move to one with more inodes`
-    }
+  if (found !== null && lacksInodes(found)) {
+    return `no inodes are left, so that there can be no more files: remove some ${where}, or move to one with more inodes`
   }
-  if (found !== null && !(found.bavail * found.bsize > PLENTY_BYTES)) return `the disk is full: make room ${where}`
+  if (found !== null && found.freeBytes <= PLENTY_BYTES) return `the disk is full: make room ${where}`
   return `the system finds no room: make some ${where}, and look at \`df\`, \`df -i\` and what else may limit it`
 }
 
-function pathOf(error: unknown): string | undefined {
-  return causesOf(error).find((cause): cause is NodeJS.ErrnoException => 'path' in cause && 'syscall' in cause)?.path
+/** Returns the first of these paths whose file system is full. The error of a write does not name its file. */
+export function findFullPlace(places: string[]): string | undefined {
+  return places.find((place) => {
+    const found = measure(place)
+    return found !== null && (found.freeBytes < NO_BYTES || lacksInodes(found))
+  })
 }
 
-function measure(place: string | undefined): fs.StatsFs | null {
-  for (const at of place === undefined ? [] : [place, path.dirname(place)]) {
-    try {
-      return fs.statfsSync(at)
-    } catch {
-      // The path may never have been created, so its parent is tried next.
-    }
-  }
-  return null
+function lacksInodes({ inodes, freeInodes, freeBytes, totalBytes }: DiskRoom): boolean {
+  return freeInodes < inodes * NO_INODES && freeInodes / inodes < freeBytes / totalBytes
+}
+
+type FileError = Error & { path: string; dest?: string }
+
+/** A failed copy or rename lacks room at its destination. */
+export function pathOf(error: unknown): string | undefined {
+  const failed = causesOf(error).find((cause): cause is FileError => 'path' in cause && 'syscall' in cause)
+  return failed?.dest ?? failed?.path
+}
+
+/** The path may never have been created, so its parent is tried too. */
+function measure(place: string | undefined): DiskRoom | null {
+  return place === undefined ? null : (measureSizedDisk(place) ?? measureSizedDisk(path.dirname(place)))
 }

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import path from 'node:path'
 import { type Logger, pino } from 'pino'
 import { StateStore, type StateStoreOptions } from '../../../src/state/index.js'
-import { hasTrueTimes } from '../../../src/system/file-system-kind.js'
+import { hasTrueTimes } from '../../../src/state/scan/file-times.js'
 
 export const log: Logger = pino({ level: 'silent' })
 

@@ -8,12 +8,12 @@ vi.mock('../../../src/state/disk/files.js', async (original) => {
   const real = (await original()) as typeof import('../../../src/state/disk/files.js')
   return {
     ...real,
-    isOnLocalDisk: () => isOnLocalDisk,
     syncPaths: async (dir: string, paths: ReadonlySet<string>, max?: number) => {
       synced.push({ dir, paths: [...paths], isAll: max === 0 })
     }
   }
 })
+vi.mock('../../../src/system/file-system-kind.js', () => ({ isOnLocalDisk: () => isOnLocalDisk }))
 const { DISK_DIR, Sandbox } = await import('./helpers.js')
 
 let box: InstanceType<typeof Sandbox>

@@ -8,7 +8,7 @@ import { shellWord } from '../../../base/shell-word.js'
 import { errorCodeOf, messageOf } from '../../../base/thrown.js'
 import { contractPaths, type NodeConfig } from '../../../config/index.js'
 import type { Hash, PublicKey } from '../../../model/index.js'
-import { FILE_SYSTEM_ADVICE } from '../../../state/index.js'
+import { FILE_SYSTEM_ADVICE, LINKED_STATE } from '../../../state/index.js'
 import { inspectJournalFile, JournalError } from '../../driver/journal.js'
 import { adviseOnFiles, check } from './check.js'
 
@@ -63,8 +63,9 @@ export async function examineSecret(dir: string): Promise<DoctorCheck> {
  * them.
  */
 export async function examineLinks(dir: string): Promise<DoctorCheck[]> {
-  const { dir: top, bin, cfg, hist, log } = contractPaths(dir)
+  const { dir: top, bin, cfg, hist, log, state } = contractPaths(dir)
   const isLink = async (path: string) => (await readlink(path).catch(() => null)) !== null
+  if (await isLink(state)) return [check('directory', 'problem', `state ${LINKED_STATE}`)]
   const places = [bin, cfg, hist, log]
   const areLinks = await Promise.all(places.map(isLink))
   const links = places.filter((_, index) => areLinks[index]).map((path) => relative(top, path))

@@ -1,13 +1,14 @@
 /** What a node needs of its machine. */
 
 import { randomBytes } from 'node:crypto'
-import { open, statfs, unlink } from 'node:fs/promises'
+import { open, unlink } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { DoctorCheck } from '../../../admin/index.js'
 import { withOpen } from '../../../base/files.js'
 import { formatBytes } from '../../../base/format.js'
 import { openFilesMax } from '../../../base/rates/open-files.js'
 import { messageOf } from '../../../base/thrown.js'
+import { measureDisk } from '../../../system/disk-room.js'
 import { adviseOnFiles, check } from './check.js'
 
 const MIB = 1024 * 1024
@@ -25,12 +26,7 @@ const OLDEST_NODE = { major: 20, minor: 19 }
 
 /** @param dataDir the folder in which the node keeps its data */
 export async function examineMachine(dataDir: string, { quick = false } = {}): Promise<DoctorCheck[]> {
-  return [
-    examineRuntime(),
-    examineFiles(),
-    ...(await examineSpace(dataDir)),
-    ...(quick ? [] : [await examineSync(dataDir)])
-  ]
+  return [examineRuntime(), examineFiles(), ...examineSpace(dataDir), ...(quick ? [] : [await examineSync(dataDir)])]
 }
 
 function examineRuntime(): DoctorCheck {
@@ -52,10 +48,11 @@ function examineFiles(): DoctorCheck {
   return check('open files', 'warning', `${found}: too few for many users and peers`, advice)
 }
 
-async function examineSpace(folder: string): Promise<DoctorCheck[]> {
+function examineSpace(folder: string): DoctorCheck[] {
   try {
-    const { bavail, bsize, blocks, files, ffree } = await statfs(folder)
-    return [examineBytes(bavail * bsize, blocks * bsize), ...examineInodes(ffree, files)]
+    const { freeBytes, totalBytes, freeInodes, inodes } = measureDisk(folder)
+    if (totalBytes === Infinity) return [check('disk space', 'note', 'not known: this file system states no size')]
+    return [examineBytes(freeBytes, totalBytes), ...examineInodes(freeInodes, inodes)]
   } catch (error) {
     return [check('disk space', 'note', `not known (${messageOf(error)})`)]
   }

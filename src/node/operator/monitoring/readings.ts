@@ -1,9 +1,10 @@
 /** The metrics that are read off the node at each scrape. */
-import { readdir, statfs } from 'node:fs/promises'
+import { readdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { AdminSource, Finding, NodeStatus, SyncState } from '../../../admin/index.js'
 import { statOrNull } from '../../../base/files.js'
 import { contractPaths } from '../../../config/index.js'
+import { measureSizedDisk } from '../../../system/disk-room.js'
 import type { NodeView } from '../node-view.js'
 import { cached } from './cached.js'
 
@@ -32,7 +33,8 @@ export function createSampler(node: NodeView, admin: AdminSource): () => Promise
   const paths = contractPaths(node.config.dir)
   const measureStore = cached(STORE_SIZE_MS, () => measureFolder(paths.ledgers).catch(() => null))
   return async () => {
-    const [disk, storeBytes] = await Promise.all([statfs(paths.hist).catch(() => null), measureStore()])
+    const storeBytes = await measureStore()
+    const disk = measureSizedDisk(paths.hist)
     const status = admin.status()
     const state = admin.state()
     return [
@@ -40,8 +42,8 @@ export function createSampler(node: NodeView, admin: AdminSource): () => Promise
       ...readValidators(node, status),
       ...readPeers(node),
       ...readUsers(node),
-      ['disk_free_bytes', 'Available space on the file system of hist/.', disk && disk.bavail * disk.bsize],
-      ['disk_size_bytes', 'Size of the file system of hist/.', disk && disk.blocks * disk.bsize],
+      ['disk_free_bytes', 'Available space on the file system of hist/.', disk?.freeBytes ?? null],
+      ['disk_size_bytes', 'Size of the file system of hist/.', disk?.totalBytes ?? null],
       ['ledger_store_bytes', 'Size of hist/ledgers, measured once a minute.', storeBytes],
       ['state_bytes', "Size of the contract's state.", state.bytes],
       ['state_files', "Files in the contract's state.", state.files]

@@ -1,0 +1,32 @@
+import { accessSync, constants, statSync } from 'node:fs'
+import { errorCodeOf } from './thrown.js'
+
+/** True if the mode lets this process execute the file, and the system still refuses. `chmod` cannot help then. */
+export function isOnNoexec(path: string): boolean {
+  try {
+    accessSync(path, constants.X_OK)
+    return false
+  } catch (error) {
+    return errorCodeOf(error) === 'EACCES' && hasExecuteBit(path)
+  }
+}
+
+function hasExecuteBit(path: string): boolean {
+  try {
+    const stat = statSync(path)
+    const uid = process.getuid?.()
+    const isInGroup = process.getgroups?.().includes(stat.gid)
+    const bits = uid === 0 ? 0o111 : uid === stat.uid ? 0o100 : isInGroup ? 0o010 : 0o001
+    return stat.isFile() && (stat.mode & bits) !== 0
+  } catch {
+    return false
+  }
+}
+
+export const NOEXEC_ADVICE =
+  'its file system is mounted with `noexec`, or a security policy forbids it; use another folder, or mount that one with `exec`'
+
+/** Says what helps with a file that may not be executed. */
+export function adviseOnNotExecutable(path: string): string {
+  return isOnNoexec(path) ? NOEXEC_ADVICE : '`chmod +x` it'
+}
