@@ -30,7 +30,9 @@ export class Reader {
       const tag = this.#readVarint(end, UINT32_MAX)
       const field = schema.fields[(tag >>> 3) - 1]
       if (field?.tag !== tag) {
-        this.#skipUnknown(tag & 7, end)
+        if (field?.presence === 'repeated' && (tag & 7) === WIRE_TYPE.delimited)
+          this.#readPacked(message[field.name] as unknown[], field, end, limits)
+        else this.#skipUnknown(tag & 7, end)
         continue
       }
       const { name, presence } = field
@@ -51,6 +53,13 @@ export class Reader {
   #readElement(list: unknown[], field: Field, end: number, limits: Message | undefined): void {
     if (list.length === limits?.[field.name]) throw new TooManyElements(`"${field.name}" has too many elements`)
     list.push(this.#readValue(field, end, limits?.[field.elementName]))
+  }
+
+  /** Most writers pack a list of numbers into one field. Ours does not, so that form is not canonical. */
+  #readPacked(list: unknown[], field: Field, end: number, limits: Message | undefined): void {
+    this.isCanonical = false
+    const stop = this.#endOf(this.#readVarint(end, UINT32_MAX), end)
+    while (this.#at < stop) this.#readElement(list, field, stop, limits)
   }
 
   #readValue({ type }: Field, end: number, limits: unknown): unknown {

@@ -4,7 +4,7 @@ import protobuf from 'protobufjs'
 import { describe, expect, it } from 'vitest'
 import { CodecError, decodeCanonical } from '../../../src/codec/canonical.js'
 import { ConsensusMessage, Vote } from '../../../src/codec/pb/consensus.js'
-import { PeerList, Verdict } from '../../../src/codec/pb/network.js'
+import { DialBackResult, PeerList, Verdict } from '../../../src/codec/pb/network.js'
 import type { MessageType } from '../../../src/codec/protobuf/message-type.js'
 import { isDefault, type Message } from '../../../src/codec/protobuf/schema.js'
 
@@ -77,6 +77,8 @@ describe('the reader', () => {
     ['a padded tag', Vote, '900001', 'not-canonical'],
     ['a padded length', Vote, '0a810007', 'not-canonical'],
     ['another wire type', Vote, '120101', 'not-canonical'],
+    ['a packed list', DialBackResult, '0a020100', 'not-canonical'],
+    ['a packed number that overruns its list', DialBackResult, '0a018001', 'malformed'],
     ['field 0', Vote, '0001', 'not-canonical'],
     ['a truth value of 2', Verdict, '0802', 'not-canonical'],
     ['a lone surrogate', Verdict, '1203eda080', 'not-canonical'],
@@ -93,6 +95,12 @@ describe('the reader', () => {
   it('skips the fields of a later version', () => {
     const later = ['20ffffffffffffffffff01', '290102030405060708', '32020102', '3d01020304', '0801'].join('')
     expect(Verdict.decode(Buffer.from(later, 'hex'))).toEqual({ accepted: true, code: '', reason: '' })
+  })
+
+  it('reads packed lists, also in parts and between single elements, within their limit', () => {
+    const bytes = Buffer.from(['0a020100', '0801', '0a00', '0a0100'].join(''), 'hex')
+    expect(DialBackResult.decode(bytes).reached).toEqual([true, false, true, false])
+    expect(() => DialBackResult.decode(bytes, { limits: { reached: 3 } })).toThrow('"reached" has too many')
   })
 
   it('bounds lists, and the lists within their elements', () => {
