@@ -45,7 +45,7 @@ export interface Finding {
 /** A validator that does not vote. */
 export interface Absentee extends Finding {
   /** Other validators reach an `unreachable` validator, and none reaches one that is `down`. A `frozen` one is connected. */
-  cause: 'down' | 'unreachable' | 'banned' | 'too-old' | 'frozen' | 'lagging' | 'silent'
+  cause: 'down' | 'unreachable' | 'refused' | 'banned' | 'too-old' | 'frozen' | 'lagging' | 'silent'
 }
 
 export interface PaceStatus {

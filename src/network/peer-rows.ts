@@ -69,7 +69,8 @@ function describeAbsence(key: PublicKey, dialer: Dialer) {
 export function describePeer(key: PublicKey, { peers, dialer, scores, contacts, members }: PeerRowSources): PeerInfo {
   const peer = peers.get(key)
   const bytes = peers.notes.bytes(key)
-  const errors = [peers.notes.lastError(key), dialer.lastError(key)].filter((error) => error !== null)
+  const noted = peers.notes.lastError(key)
+  const errors = [noted, dialer.lastError(key)].filter((error) => error !== null)
   const error = peer !== undefined ? undefined : errors.sort((a, b) => b.atMs - a.atMs)[0]
   const ban = scores.banOf(key)
   return {
@@ -87,6 +88,8 @@ export function describePeer(key: PublicKey, { peers, dialer, scores, contacts, 
     bytesOut: bytes.out,
     lastError: error?.text ?? null,
     lastErrorAt: error?.atMs ?? null,
+    // The dialer repeats the words of a refusal, until a dial fails for another reason.
+    ...(noted?.refusal !== undefined && noted.text === error?.text && { refusal: noted.refusal }),
     bannedUntil: ban === null ? null : Date.now() + Math.round(ban.leftMs),
     banReason: ban?.reason ?? null
   }

@@ -120,6 +120,8 @@ export interface PeerInfo {
   /** Why it is not connected, and when that was, ms since the epoch. */
   lastError: string | null
   lastErrorAt: number | null
+  /** Set if the last error is a refusal at hello. The code may be any text of the peer. */
+  refusal?: Refusal
   /** ms since the epoch; null when it is not banned. */
   bannedUntil: number | null
   banReason: string | null
@@ -255,4 +257,9 @@ export interface NetworkOptions {
   agentVersion: string
   limits?: Partial<NetworkLimits>
   log: Logger
+}
+
+export interface Refusal {
+  by: 'us' | 'peer'
+  code: string
 }

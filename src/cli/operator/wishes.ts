@@ -20,6 +20,9 @@ import { LONG_TASK_TIMEOUT_MS } from './long-task.js'
 const POLL_MS = 200
 const DEFAULT_WAIT_S = 60
 const FORCE_ADVICE = ' (--force does it all the same)'
+/** Every change takes effect through a ledger, so `--force` is of no use without a quorum. */
+const NO_QUORUM_ADVICE =
+  'No change takes effect while the network has no quorum: bring back the missing validators, or, if they are gone for good, `hp-p2p recover` the network'
 
 export interface WishOptions {
   force?: boolean
@@ -101,9 +104,18 @@ async function ask(dir: string, wish: ConfigWish, force: boolean): Promise<NodeA
   } catch (error) {
     if (!(error instanceof AdminError)) throw error
     const exitCode = error.code === 'not-reachable' ? EXIT.notReachable : EXIT.failed
-    const advice = error.code === 'refused' ? FORCE_ADVICE : ''
-    return { ...none, outcome: 'failed', error: `${error.message}${isFinal(error) ? '' : advice}`, exitCode }
+    const advice = error.code === 'refused' && !isFinal(error) ? await adviseOnRefusal(dir, wish) : ''
+    return { ...none, outcome: 'failed', error: `${error.message}${advice}`, exitCode }
   }
+}
+
+async function adviseOnRefusal(dir: string, wish: ConfigWish): Promise<string> {
+  return wish.kind !== 'add-validator' && (await lacksQuorum(dir)) ? `. ${NO_QUORUM_ADVICE}` : FORCE_ADVICE
+}
+
+async function lacksQuorum(dir: string): Promise<boolean> {
+  const view = await adminRequest(dir, '/v1/config').catch(() => null)
+  return view !== null && view.quorum.present < view.quorum.needed
 }
 
 /** With `--wait`, a new validator gets until `endMs` to become ready. */
@@ -187,6 +199,8 @@ export async function wishOn(dirs: string[], wish: ConfigWish, options: WishOpti
   const needsOthers = change && Math.max(change.supporters.length, taken.length) < change.needed
   if (wish.kind === 'program' && !options.json && needsOthers)
     printLine(`Other operators approve it with: hp-p2p deploy <dir> ${nameProgram(wish.hash)}`)
+  const pending = taken.find(({ outcome }) => outcome === 'pending')
+  if (pending !== undefined && (await lacksQuorum(pending.dir))) printNote(`${NO_QUORUM_ADVICE}.`)
   let late: string | null = null
   const isWaited = options.wait !== undefined && taken.length > 0
   if (isWaited) {

@@ -1,9 +1,14 @@
 import { BoundedMap } from '../../base/collections/index.js'
 import type { PublicKey } from '../../model/index.js'
+import type { Refusal } from '../types.js'
 
 const MAX_TOLD_REASONS = 1000
-/** How the last error of a refused peer begins. */
-const REFUSED = 'refused'
+
+interface LastError {
+  text: string
+  atMs: number
+  refusal?: Refusal
+}
 
 /** Traffic counters and last errors of peers, connected or not, for the operator. */
 export class PeerNotes {
@@ -11,7 +16,7 @@ export class PeerNotes {
   readonly total = { in: 0, out: 0 }
   /** The counters survive a reconnect. */
   readonly #bytes: BoundedMap<PublicKey, { in: number; out: number }>
-  readonly #lastErrors: BoundedMap<PublicKey, { text: string; atMs: number }>
+  readonly #lastErrors: BoundedMap<PublicKey, LastError>
   readonly #wireVersions: BoundedMap<PublicKey, number>
   readonly #loggedReasons = new BoundedMap<string, true>(MAX_TOLD_REASONS)
 
@@ -37,10 +42,10 @@ export class PeerNotes {
 
   /** Peers that were refused at hello, by us or by them, and have not passed it since. */
   refused(): PublicKey[] {
-    return [...this.#lastErrors].flatMap(([peer, { text }]) => (text.startsWith(REFUSED) ? [peer] : []))
+    return [...this.#lastErrors].flatMap(([peer, { refusal }]) => (refusal === undefined ? [] : [peer]))
   }
 
-  lastError(peer: PublicKey): { text: string; atMs: number } | null {
+  lastError(peer: PublicKey): LastError | null {
     return this.#lastErrors.get(peer) ?? null
   }
 
@@ -48,8 +53,9 @@ export class PeerNotes {
     this.#lastErrors.set(peer, { text: error, atMs: Date.now() })
   }
 
-  rememberRefusal(peer: PublicKey, by: 'by us' | 'by the peer', reason: string): void {
-    this.remember(peer, `${REFUSED} ${by}: ${reason}`)
+  rememberRefusal(peer: PublicKey, refusal: Refusal, reason: string): void {
+    const text = `refused by ${refusal.by === 'us' ? 'us' : 'the peer'}: ${reason}`
+    this.#lastErrors.set(peer, { text, atMs: Date.now(), refusal })
   }
 
   forgetError(peer: PublicKey): void {

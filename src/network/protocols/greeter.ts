@@ -250,7 +250,7 @@ export class Greeter {
 
   #refused(publicKey: PublicKey, verdict: HelloVerdict, by: 'us' | 'peer'): void {
     const reason = verdict.reason === '' ? verdict.code : verdict.reason
-    this.#parts.peers.notes.rememberRefusal(publicKey, by === 'us' ? 'by us' : 'by the peer', reason)
+    this.#parts.peers.notes.rememberRefusal(publicKey, { by, code: verdict.code }, reason)
     if (this.#parts.peers.notes.isNews(`${publicKey} ${by} ${reason}`)) {
       const peer = publicKey
       if (by === 'us') this.#parts.log.warn({ peer, reason }, `peer ${short(peer)} is refused; we tell it: ${reason}`)

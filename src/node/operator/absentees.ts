@@ -56,6 +56,10 @@ export function describeObstacle(obstacle: Obstacle): string {
       return 'is connected to this node, but reaches too few of the other validators'
     case 'banned':
       return 'is banned on this node'
+    case 'refused': {
+      const refusal = obstacle.by === 'us' ? 'this node refuses it' : 'it refuses this node'
+      return `runs, but ${refusal}${obstacle.isOverRecovery ? ' over a recovery' : ''}`
+    }
     case 'frozen':
       return 'is connected, but has stopped answering'
     case 'too-old':
@@ -96,6 +100,11 @@ function adviseOn(obstacle: Obstacle, outlook: Outlook): string {
       return `check firewalls between the validators; ${ASK_IT} names those that it misses`
     case 'banned':
       return '`hp-p2p peers` shows why, and `hp-p2p peers unban` lets it in again'
+    case 'refused': {
+      if (!obstacle.isOverRecovery) return '`hp-p2p peers` shows the reason'
+      const refused = obstacle.by === 'us' ? 'that' : 'this'
+      return `if the operators confirm the recovery, stop ${refused} node and run on it the \`hp-p2p recover --accept\` command that \`hp-p2p peers\` shows`
+    }
     case 'frozen':
       return 'check its machine and its link, and restart it if it hangs'
     case 'too-old':

@@ -15,6 +15,7 @@ const REACH_TOLD_MS = 10_000
 /** Why a node does not vote. */
 export type Obstacle =
   | { cause: 'down' | 'unreachable' | 'banned' | 'frozen' | 'cut-off' | 'untold' }
+  | { cause: 'refused'; by: 'us' | 'peer'; isOverRecovery: boolean }
   | { cause: 'too-old'; speaks: number; needed: number }
   | { cause: 'lagging'; seq: number | null; tip: number }
   | { cause: 'handicap'; handicap: Handicap }
@@ -74,10 +75,12 @@ export class Voters {
     return connectedMs(peer) < SILENCE_OVER_MS + chain.agreed.roundtimeMs
   }
 
-  #explainAbsence({ publicKey, bannedUntil, lastWireVersion: speaks }: PeerInfo): Obstacle {
+  #explainAbsence({ publicKey, bannedUntil, lastWireVersion: speaks, refusal }: PeerInfo): Obstacle {
     const { agreed } = this.#node.chain
     if (bannedUntil !== null) return { cause: 'banned' }
+    if (refusal?.code === 'recovery') return { cause: 'refused', by: refusal.by, isOverRecovery: true }
     if (speaks !== null && speaks < wireOf(agreed)) return { cause: 'too-old', speaks, needed: wireOf(agreed) }
+    if (refusal !== undefined) return { cause: 'refused', by: refusal.by, isOverRecovery: false }
     if (!agreed.unl.includes(publicKey)) return { cause: 'down' }
     const witnesses = this.#answering().filter((peer) => connectedMs(peer) > REACH_TOLD_MS)
     const reaching = witnesses.filter(({ unreached }) => !unreached.includes(publicKey))

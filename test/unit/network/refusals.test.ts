@@ -1,0 +1,29 @@
+import { expect, it } from 'vitest'
+import { createKeyPair } from '../../../src/crypto/index.js'
+import { findAbsentees } from '../../../src/node/operator/absentees.js'
+import { createRig, key, synced, unlOf } from '../node/operator-rig.js'
+import { startNode, type TestNode, until } from './helpers.js'
+
+it('both sides of a refusal know who refused, and over what', { timeout: 60_000 }, async () => {
+  const [host, guest] = [await startNode(createKeyPair()), await startNode(createKeyPair())]
+  host.options.node.judgeBranch = () => 'the network was recovered'
+  await expect(guest.network.connect(host.address)).rejects.toThrow()
+  const refusalOf = (node: TestNode, other: TestNode) => node.network.peer(other.keyPair.publicKey).refusal
+  await until('the refusal', () => refusalOf(host, guest) !== undefined && refusalOf(guest, host) !== undefined)
+  expect([refusalOf(host, guest), refusalOf(guest, host)]).toEqual([
+    { by: 'us', code: 'recovery' },
+    { by: 'peer', code: 'recovery' }
+  ])
+})
+
+it.each([
+  ['us', 'recovery', 'runs, but this node refuses it over a recovery', /stop that node .*recover --accept/],
+  ['peer', 'recovery', 'runs, but it refuses this node over a recovery', /stop this node .*recover --accept/],
+  ['peer', 'rm -rf /', 'runs, but it refuses this node', /^`hp-p2p peers` shows the reason$/]
+] as const)('a validator refused by %s with the code "%s" is not called down', async (by, code, found, remedy) => {
+  const rig = await createRig({ unl: unlOf(4), peers: synced(1, 2, 3) })
+  rig.facts[key(3)] = { connected: false, isResponsive: false, refusal: { by, code } }
+  expect(findAbsentees(rig.node, true)).toEqual([
+    { publicKey: key(3), cause: 'refused', found, remedy: expect.stringMatching(remedy) }
+  ])
+})
