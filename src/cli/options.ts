@@ -5,6 +5,7 @@ import { closedError } from '../admin/index.js'
 import { errorCodeOf } from '../base/thrown.js'
 import { contractPaths, isContractDir, peerToMultiaddr } from '../config/index.js'
 import { CliError, usageError } from './errors.js'
+import { unwrap } from './terminal/pasted.js'
 
 export interface JsonOption {
   json?: boolean
@@ -60,11 +61,12 @@ export function collect(text: string, previous: string[] | undefined): string[] 
 }
 
 /** Converts any node address that hp.cfg accepts into a multiaddr. */
-export function nodeAddress(given: string): string {
+export function nodeAddress(pasted: string): string {
+  const given = unwrap(pasted)
   const address = given.startsWith('/') ? given : peerToMultiaddr(given)
   if (address !== null) return address
   const examples = '/ip4/10.0.0.2/tcp/22860/ws, or 10.0.0.2:22860'
-  throw usageError(`"${given}" is no address of a node: \`hp-p2p id\` prints them there, as ${examples}`)
+  throw usageError(`"${pasted}" is no address of a node: \`hp-p2p id\` prints them there, as ${examples}`)
 }
 
 export async function requireContractDir(dir: string): Promise<void> {

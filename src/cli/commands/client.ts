@@ -7,6 +7,7 @@ import { type RecoveryOption, recoveryOption } from '../operator/recovery-option
 import { collect, seconds } from '../options.js'
 import { openInteractiveSession, sendLines, sendOneByOne, showPlain } from '../terminal/lines.js'
 import { formatJson, printable, printLine, printNote } from '../terminal/output.js'
+import { readUrl } from '../terminal/pasted.js'
 import { connectUser } from '../user/connect.js'
 import { type Answer, answerOf, SESSION_NOTICES, UserSession } from '../user/session.js'
 
@@ -108,7 +109,8 @@ async function runClient(url: string, options: ClientOptions): Promise<void> {
 
 export function addClientCommand(program: Command): void {
   program
-    .command('client <url>')
+    .command('client')
+    .argument('<url>', '', readUrl)
     .description('Connect as a user, send lines to a contract, and print its outputs.')
     .option('--key <file>', 'the user\u2019s key file, created with mode 0600 if missing (default: a new user)')
     .option('--send <text>', 'send this and wait until it is executed; repeatable', collect)

@@ -3,6 +3,8 @@ import { type Command, InvalidArgumentError, Option } from 'commander'
 import { adminPost, adminRequest, type NodeStatus } from '../../admin/index.js'
 import { formatCount } from '../../base/format.js'
 import { readRecoveries } from '../../config/index.js'
+import { ipOf, isLoopback, parseAddress } from '../../network/addresses/addresses.js'
+import { isPublicIp } from '../../network/addresses/ip.js'
 import { CliError, usageError } from '../errors.js'
 import { ADDRESSES_MAX, formatInvitation, SEED_BYTES } from '../operator/invitation-line.js'
 import { approveOn } from '../operator/invitations.js'
@@ -28,18 +30,23 @@ function readDuration(text: string): number {
   return ms
 }
 
-const isLoopback = (address: string): boolean => /^\/(ip4\/127\.|ip6\/::1\/)/.test(address)
-const isPrivate = (address: string): boolean => /^\/(ip4\/(10|192\.168|172\.(1[6-9]|2\d|3[01]))\.|ip6\/f)/.test(address)
+/** Who can dial an address, from most machines to fewest. A name is taken to be public. */
+const SCOPES = ['everywhere', 'this network', 'this machine'] as const
+
+function scopeOf(address: string): (typeof SCOPES)[number] {
+  if (isLoopback(address)) return 'this machine'
+  const ip = ipOf(address)
+  return ip === null || isPublicIp(ip) ? 'everywhere' : 'this network'
+}
 
 /** Puts the addresses first that most machines can reach. The loopback is named only if there is nothing else. */
-async function chooseAddresses({ addresses, peerId }: NodeStatus, given: string[] | undefined): Promise<string[]> {
+function chooseAddresses({ addresses, peerId }: NodeStatus, given: string[] | undefined): string[] {
   if (given !== undefined && given.length > ADDRESSES_MAX) throw usageError(`at most ${ADDRESSES_MAX} addresses fit`)
   const outer = addresses
     .filter((each) => !isLoopback(each))
-    .sort((a, b) => Number(isPrivate(a)) - Number(isPrivate(b)))
+    .sort((a, b) => SCOPES.indexOf(scopeOf(a)) - SCOPES.indexOf(scopeOf(b)))
   const chosen = given?.map(nodeAddress) ?? (outer.length > 0 ? outer : addresses).slice(0, ADDRESSES_MAX)
   if (chosen.length === 0) throw new CliError('peers cannot dial this node: invite on another, or give --address')
-  const { parseAddress } = await import('../../network/addresses/addresses.js')
   return chosen.map((address) => {
     const parsed = parseAddress(address)
     if ((parsed.peerId ?? peerId) !== peerId) throw usageError(`${address} is the address of another node`)
@@ -60,7 +67,7 @@ async function runInvite(dirs: string[], options: InviteOptions): Promise<void> 
   const status = await adminRequest(dirs[0] as string, '/v1/status')
   const { networkId, publicKey: inviter, quorum } = status
   if (networkId === null) throw new CliError('the node is still starting: try again')
-  const addresses = await chooseAddresses(status, options.address)
+  const addresses = chooseAddresses(status, options.address)
   const expiresMs = Date.now() + options.expires
   const invitation = { networkId, inviter, addresses, seed: randomBytes(SEED_BYTES), expiresMs }
   await approveOn(dirs, invitation)
@@ -70,6 +77,11 @@ async function runInvite(dirs: string[], options: InviteOptions): Promise<void> 
   printLine(line)
   printNote(`\nThis line admits one validator, until ${formatTime(expiresMs)}. Keep it secret.`)
   printNote(`It leads to ${addresses.join(', ')}; --address names another way.`)
+  const scope = SCOPES.find((each) => addresses.some((address) => scopeOf(address) === each))
+  if (scope !== 'everywhere' && options.address === undefined)
+    printNote(
+      `That works only within ${scope}. For a node elsewhere, invite again with --address <public host>:<port>.`
+    )
   // The line names no recovery, because the new operator must accept each one knowingly.
   const flags = (await readRecoveries(dirs[0] as string)).map((hash) => ` --recovery ${hash}`).join('')
   printNote(`On the new machine: hp-p2p join <new dir> <line>${flags}`)

@@ -22,6 +22,7 @@ import { type OfflineLedgers, readLedger, readLedgers } from '../operator/node-a
 import { type RecoveryOption, recoveryOption } from '../operator/recovery-option.js'
 import { type JsonOption, wholeNumber } from '../options.js'
 import { formatFields, printLine, printNote, printValue } from '../terminal/output.js'
+import { unwrap } from '../terminal/pasted.js'
 import { formatTable } from '../terminal/table.js'
 import {
   addLedgerFileCommands,
@@ -207,7 +208,7 @@ export function addLedgerCommands(program: Command): void {
     .action(runList)
   ledger
     .command('show')
-    .argument('<seq or hash>', 'the ledger: its number, its hash or "latest"')
+    .argument('<seq or hash>', 'the ledger: its number, its hash or "latest"', unwrap)
     .argument('<dir>', 'the contract directory')
     .description('One ledger with its users, inputs and certificate.')
     .option('--json', 'print JSON')

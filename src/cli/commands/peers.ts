@@ -5,6 +5,7 @@ import { formatBytes } from '../../base/format.js'
 import { CliError } from '../errors.js'
 import { type JsonOption, nodeAddress, requireContractDir, seconds, wholeNumber } from '../options.js'
 import { formatJson, formatMs, formatTime, formatYesNo, printLine, printValue } from '../terminal/output.js'
+import { readPeer } from '../terminal/pasted.js'
 import { type Column, formatTable } from '../terminal/table.js'
 
 /** Dialling an unresponsive address takes long. */
@@ -178,7 +179,7 @@ export function addPeersCommands(program: Command): void {
   peers
     .command('ban')
     .argument('<dir>', 'the contract directory')
-    .argument('<peer>', PEER)
+    .argument('<peer>', PEER, readPeer)
     .description('Cut a peer off and keep it out, also over restarts of the node.')
     .option('--reason <text>', 'for the log and for `peers`')
     .option('--seconds <n>', 'for how long; a day unless given', wholeNumber(1, MAX_BAN_S))
@@ -188,7 +189,7 @@ export function addPeersCommands(program: Command): void {
   peers
     .command('unban')
     .argument('<dir>', 'the contract directory')
-    .argument('<peer>', PEER)
+    .argument('<peer>', PEER, readPeer)
     .description('Let a banned peer connect again.')
     .option('--json', 'print JSON')
     .addHelpText('after', '\nExample:\n  hp-p2p peers unban ./node1 3f1a9c')
@@ -196,7 +197,7 @@ export function addPeersCommands(program: Command): void {
   program
     .command('ping')
     .argument('<dir>', 'the contract directory')
-    .argument('<peer>', PEER)
+    .argument('<peer>', PEER, readPeer)
     .description('Round trips from a running node to a connected peer.')
     .option('--count <n>', 'how many, one a second', wholeNumber(1, MAX_PINGS), DEFAULT_PINGS)
     .option('--json', 'print JSON')

@@ -10,6 +10,7 @@ import { loadNode } from '../operator/node-api.js'
 import { collectRecovery } from '../operator/recovery-option.js'
 import { requireContractDir } from '../options.js'
 import { formatFields, printLine, printNote, printValue } from '../terminal/output.js'
+import { readHex32 } from '../terminal/pasted.js'
 
 interface RecoverOptions {
   unl?: PublicKey[]
@@ -19,9 +20,9 @@ interface RecoverOptions {
 }
 
 function collectKeys(text: string, previous: PublicKey[] = []): PublicKey[] {
-  const keys = [...new Set([...previous, ...text.split(',').map((key) => key.trim().toLowerCase())])]
+  const keys = [...new Set([...previous, ...text.split(',').map((key) => readHex32(key) ?? '')])]
   for (const key of keys) {
-    if (!/^[0-9a-f]{64}$/.test(key)) {
+    if (key === '') {
       throw new InvalidArgumentError('It must be public keys of 64 hex digits, as `hp-p2p id` shows, split by commas.')
     }
     const fault = findKeyFault(key)

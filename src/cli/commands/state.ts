@@ -14,6 +14,7 @@ import { CliError } from '../errors.js'
 import { orOffline, withLedgers } from '../operator/node-api.js'
 import { requireContractDir, wholeNumber } from '../options.js'
 import { printable, printFields, printLine, printNote, printValue } from '../terminal/output.js'
+import { readPeer } from '../terminal/pasted.js'
 import { formatTable } from '../terminal/table.js'
 
 /** The node reads a whole state for `--files`. */
@@ -153,7 +154,9 @@ export function addStateCommands(program: Command): void {
     .addHelpText('after', '\nExample:\n  hp-p2p state hash ./node1')
     .action(runHash)
   state
-    .command('diff <dir> <peer>')
+    .command('diff')
+    .argument('<dir>')
+    .argument('<peer>', '', readPeer)
     .description(
       'List how a running node\u2019s state differs from a peer\u2019s. Name the peer by its key or a prefix.'
     )

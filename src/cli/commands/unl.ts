@@ -8,6 +8,7 @@ import { addInvited } from '../operator/invitations.js'
 import { addWishOptions, describePending, type WishOptions, wishOn } from '../operator/wishes.js'
 import { type JsonOption, requireContractDir } from '../options.js'
 import { formatYesNo, printLine, printValue } from '../terminal/output.js'
+import { readHex32 } from '../terminal/pasted.js'
 import { formatTable } from '../terminal/table.js'
 
 function formatUnl(unl: UnlView): string {
@@ -34,9 +35,9 @@ async function runList(dir: string, options: JsonOption): Promise<void> {
 
 /** The last argument is the key; nothing that comes before can be mistaken for it. */
 function splitKey(words: string[]): { dirs: string[]; key: string } {
-  const key = words.at(-1)?.trim().toLowerCase() ?? ''
+  const key = readHex32(words.at(-1) ?? '')
   const dirs = words.slice(0, -1)
-  if (!/^[0-9a-f]{64}$/.test(key)) {
+  if (key === null) {
     throw usageError(
       `"${words.at(-1)}" is no public key (64 hex digits): \`hp-p2p id\` and \`hp-p2p unl ls\` show them`
     )

@@ -4,10 +4,11 @@ import { blake3Hex } from '../../crypto/index.js'
 import type { Hash, PublicKey } from '../../model/index.js'
 import { CliError, usageError } from '../errors.js'
 import { formatTime } from '../terminal/output.js'
+import { INVITATION_PREFIX } from '../terminal/pasted.js'
 
-const PREFIX = 'hpinvite1_'
 const CHECKSUM_BYTES = 4
 const BYTES_MAX = 2048
+const PASTED_CHARS_MAX = 8192
 const DATE_MAX_MS = 8.64e15
 export const ADDRESSES_MAX = 4
 export const SEED_BYTES = 32
@@ -25,18 +26,55 @@ export interface Invitation {
 const checksumOf = (body: Uint8Array): Buffer => Buffer.from(blake3Hex(body), 'hex').subarray(0, CHECKSUM_BYTES)
 
 export function isInvitation(text: string): boolean {
-  return text.trimStart().startsWith(PREFIX)
+  return findPieces(text) !== null
 }
 
 export function formatInvitation({ networkId, inviter, seed, ...rest }: Invitation): string {
   const keys = { networkId: hashToBytes(networkId), inviter: hashToBytes(inviter), seed }
   const body = pb.InvitationLine.encode({ ...keys, ...rest })
-  return PREFIX + Buffer.concat([body, checksumOf(body)]).toString('base64url')
+  return INVITATION_PREFIX + Buffer.concat([body, checksumOf(body)]).toString('base64url')
 }
 
-/** Ignores white space, which mail programs add to long lines. Throws CliError if the line is damaged or has expired. */
+/** Returns the runs of base64url after the prefix, or null without a prefix. A line break may split the prefix too. */
+function findPieces(text: string): string[] | null {
+  const runs = text.slice(0, PASTED_CHARS_MAX).match(/[\w-]+/g) ?? []
+  const at = runs.join('').toLowerCase().indexOf(INVITATION_PREFIX)
+  if (at < 0) return null
+  let skipped = at + INVITATION_PREFIX.length
+  return runs.flatMap((run) => {
+    const rest = run.slice(Math.max(0, skipped))
+    skipped -= run.length
+    return rest === '' ? [] : [rest]
+  })
+}
+
+/** The checksum tells where the invitation ends, and the words after it begin. */
+function findInvitation(text: string): Invitation | null {
+  let digits = ''
+  for (const piece of findPieces(text) ?? []) {
+    digits += piece
+    const invitation = decode(Buffer.from(digits, 'base64url'))
+    if (invitation !== null) return invitation
+  }
+  return null
+}
+
+/** Joins the arguments into which the shell has split an invitation with spaces. An incomplete one is left as it is. */
+export function joinInvitation(argv: string[]): string[] {
+  const first = argv.findIndex(isInvitation)
+  for (let end = first + 1; first >= 0 && end <= argv.length; end++) {
+    const text = argv.slice(first, end).join(' ')
+    if (findInvitation(text) !== null) return argv.toSpliced(first, end - first, text)
+  }
+  return argv
+}
+
+/**
+ * Takes an invitation as it was pasted: with line breaks, quotes or words around it. Throws CliError if it is damaged or
+ * has expired.
+ */
 export function parseInvitation(text: string): Invitation {
-  const invitation = decode(Buffer.from(text.replace(/\s/g, '').slice(PREFIX.length), 'base64url'))
+  const invitation = findInvitation(text)
   if (invitation === null) throw usageError('the invitation is incomplete or mistyped: copy the whole line again')
   if (invitation.expiresMs > Date.now()) return invitation
   throw new CliError(`the invitation expired at ${formatTime(invitation.expiresMs)}: \`hp-p2p invite\` makes a new one`)

@@ -1,5 +1,6 @@
 import { InvalidArgumentError, Option } from 'commander'
 import type { Hash } from '../../model/index.js'
+import { readHex32 } from '../terminal/pasted.js'
 
 export interface RecoveryOption {
   recovery?: Hash[]
@@ -7,8 +8,8 @@ export interface RecoveryOption {
 
 /** Collects the hashes of a repeatable option. */
 export function collectRecovery(text: string, previous: Hash[] = []): Hash[] {
-  const hash = text.trim().toLowerCase()
-  if (!/^[0-9a-f]{64}$/.test(hash)) {
+  const hash = readHex32(text)
+  if (hash === null) {
     throw new InvalidArgumentError('It must be 64 hex digits, as `hp-p2p recover` prints them.')
   }
   return [...new Set([...previous, hash])]

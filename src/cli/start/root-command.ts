@@ -2,6 +2,7 @@ import type { Command } from 'commander'
 import { VERSION } from '../../base/package.js'
 import { DEFAULT_DIR_HELP, DefaultDirCommand } from '../default-dir.js'
 import { printable } from '../terminal/output.js'
+import { hideSecrets } from '../terminal/pasted.js'
 
 /** `hp-p2p` without its commands, which inherit these settings. */
 export function createRootCommand(): Command {
@@ -13,12 +14,19 @@ export function createRootCommand(): Command {
       .exitOverride()
       // An option belongs to the command that it stands behind: `peers` has commands and options of its own.
       .enablePositionalOptions()
-      .configureOutput({ outputError: (text, write) => write(`hp-p2p: ${oneLine(withRemedy(text))}\n`) })
       .addHelpText(
         'after',
         `\n${DEFAULT_DIR_HELP}\nExit codes: 0 done, 1 failed, 2 wrong usage, 3 node not reachable.\n\nExample:\n  hp-p2p devnet --contract echo`
       )
   )
+}
+
+/** Words the usage errors that commander itself finds in this command line. */
+export function reportMistakes(command: Command, argv: readonly string[]): void {
+  command.configureOutput({
+    outputError: (text, write) => write(`hp-p2p: ${oneLine(hideSecrets(withRemedy(text), argv))}\n`)
+  })
+  for (const subcommand of command.commands) reportMistakes(subcommand, argv)
 }
 
 /** Adds a pointer to the help if commander's message has none. */

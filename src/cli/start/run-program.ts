@@ -6,7 +6,8 @@ import { errorCodeOf, messageOf } from '../../base/thrown.js'
 import { ConfigError } from '../../config/index.js'
 import { explainNoRoom, findFullPlace, pathOf } from '../../state/snapshot/disk-space.js'
 import { CliError, EXIT } from '../errors.js'
-import { createRootCommand, oneLine } from './root-command.js'
+import { hideSecrets, INVITATION_PREFIX } from '../terminal/pasted.js'
+import { createRootCommand, oneLine, reportMistakes } from './root-command.js'
 
 /** These frequent commands start sooner without the modules of all the others. */
 export const QUICK_COMMANDS = new Map<string, () => Promise<(program: Command) => void>>([
@@ -41,8 +42,9 @@ function report(error: unknown, argv: string[]): number {
     return shown || (error.code === 'commander.help' && error.exitCode === 0) ? EXIT.ok : EXIT.usage
   }
   const lines = error instanceof ConfigError ? error.problems.map((problem) => problem.message) : [explain(error, argv)]
-  for (const line of lines) process.stderr.write(`hp-p2p: ${oneLine(line)}\n`)
-  if (process.env.HP_DEBUG !== undefined && error instanceof Error) process.stderr.write(`${error.stack}\n`)
+  for (const line of lines) process.stderr.write(`hp-p2p: ${oneLine(hideSecrets(line, argv))}\n`)
+  if (process.env.HP_DEBUG !== undefined && error instanceof Error)
+    process.stderr.write(hideSecrets(`${error.stack}\n`, argv))
   if (error instanceof CliError) return error.exitCode
   return error instanceof AdminError && error.code === 'not-reachable' ? EXIT.notReachable : EXIT.failed
 }
@@ -63,9 +65,13 @@ function explain(error: unknown, argv: string[]): string {
 }
 
 /** Runs one command line and gives its exit code; never throws. */
-export async function runProgram(argv: string[]): Promise<number> {
+export async function runProgram(given: string[]): Promise<number> {
+  let argv = given
   try {
+    if (argv.some((word) => word.includes(INVITATION_PREFIX)) && ['join', 'unl'].includes(argv[0] as string))
+      argv = (await import('../operator/invitation-line.js')).joinInvitation(argv)
     const program = await loadProgram(argv[0])
+    reportMistakes(program, argv)
     await program.parseAsync(argv, { from: 'user' })
     return typeof process.exitCode === 'number' ? process.exitCode : EXIT.ok
   } catch (error) {

@@ -6,6 +6,7 @@ import type { PublicKey } from '../../model/index.js'
 import { NetworkError } from '../errors.js'
 import { DEFAULT_LIMITS } from '../limits.js'
 import type { TransportName } from '../types.js'
+import { isPublicIp } from './ip.js'
 import { toPeerId } from './peer-id.js'
 
 /** How a node can be reached: a multiaddr without its last /p2p part, and the peer id that part named, if any. */
@@ -156,6 +157,19 @@ export function checkToldAddresses(
     }
   }
   return [...good]
+}
+
+/**
+ * Orders the addresses of a machine's interfaces for lists that get cut off. One public IP of each family is enough, and
+ * a machine may have many of IPv6, which would crowd out its relays.
+ */
+export function publicFirst(addresses: readonly string[]): string[] {
+  const isPublic = (address: string): boolean => isPublicIp(ipOf(address) ?? '')
+  const chosen = ['/ip4/', '/ip6/'].flatMap((family) => {
+    const own = addresses.filter((address) => address.startsWith(family) && isPublic(address))
+    return own.filter((address) => ipOf(address) === ipOf(own[0] as string))
+  })
+  return [...chosen, ...addresses.filter((address) => !isPublic(address))]
 }
 
 export function listenAddress(host: string, port: number, kind: 'ws' | 'tcp'): string {

@@ -1,0 +1,109 @@
+import { mkdtemp, rm } from 'node:fs/promises'
+import { join } from 'node:path'
+import { pino } from 'pino'
+import { describe, expect, it, onTestFinished } from 'vitest'
+import { AdminError, type AdminSource, createAdminServer, type WishRequest } from '../../../src/admin/index.js'
+import { formatInvitation, joinInvitation, parseInvitation } from '../../../src/cli/operator/invitation-line.js'
+import { nodeAddress } from '../../../src/cli/options.js'
+import { readHex32, readUrl } from '../../../src/cli/terminal/pasted.js'
+import { createContractDir } from '../../../src/config/index.js'
+import { callCli } from '../../helpers/call-cli.js'
+import { quickDir } from '../../helpers/quick-dir.js'
+import { CONFIG, createFakeSource, HASH, KEY } from '../admin/fake-source.js'
+
+const LINE = formatInvitation({
+  networkId: HASH,
+  inviter: KEY,
+  addresses: ['/ip4/127.0.0.1/tcp/1/ws'],
+  seed: Uint8Array.from({ length: 32 }, (_, index) => index * 7),
+  expiresMs: 8e15
+})
+const wrap = (text: string, columns: number): string[] => text.match(new RegExp(`.{1,${columns}}`, 'g')) ?? []
+
+const DECORATIONS: [string, (text: string) => string][] = [
+  ['typographic quotes', (text) => `“${text}”`],
+  ['backticks and a full stop', (text) => `\`${text}\`.`],
+  ['angle brackets', (text) => `<${text}>`],
+  ['a list of JSON', (text) => `["${text}"],`],
+  ['a quoted mail', (text) => `> > ${wrap(text, 7).join(' \r\n> > ')}\r\n`],
+  ['invisible characters', (text) => `\ufeff${wrap(text, 9).join('\u200b\u00ad')}\u00a0`]
+]
+
+async function startNode(source: Partial<AdminSource> = {}): Promise<string> {
+  const base = await mkdtemp(join(quickDir(), 'hp-pasted-'))
+  const dir = join(base, 'node')
+  await createContractDir(dir)
+  const server = await createAdminServer({ dir, source: createFakeSource(source), log: pino({ level: 'silent' }) })
+  onTestFinished(async () => {
+    await server.stop()
+    await rm(base, { recursive: true, force: true })
+  })
+  return dir
+}
+
+it.each(DECORATIONS)('what is pasted with %s is understood', (_, decorate) => {
+  expect(formatInvitation(parseInvitation(decorate(LINE)))).toBe(LINE)
+  expect(readHex32(decorate(KEY.toUpperCase()))).toBe(KEY)
+  expect(nodeAddress(decorate('/dns4/node.example/tcp/1/ws'))).toBe('/dns4/node.example/tcp/1/ws')
+  expect(nodeAddress(decorate('[::1]:22860'))).toBe('/ip6/::1/tcp/22860/ws')
+  expect(readUrl(decorate('ws://localhost:8080'))).toBe('ws://localhost:8080')
+})
+
+it('an invitation is found between words, behind escapes, and in several arguments', () => {
+  const message = `Here it is: H${LINE.slice(1).replaceAll('_', '\\_')} see you`
+  expect(formatInvitation(parseInvitation(message))).toBe(LINE)
+  const pieces = wrap(LINE, 50)
+  expect(joinInvitation(['join', 'n', ...pieces, '--no-start'])).toEqual(['join', 'n', pieces.join(' '), '--no-start'])
+})
+
+it('nothing is guessed', () => {
+  expect([`ed${KEY}`, `ed${KEY.slice(2)}`, `${KEY}00`, KEY.slice(1)].map(readHex32)).toEqual([
+    KEY,
+    `ed${KEY.slice(2)}`,
+    null,
+    null
+  ])
+  expect(() => nodeAddress('at node.example:22860')).toThrow('is no address')
+  expect(() => parseInvitation(`“${LINE.slice(0, -1)}”`)).toThrow('incomplete')
+})
+
+describe('an error repeats no secret', { timeout: 60_000 }, () => {
+  const SECRET_KEY = `${HASH}${KEY}`.replaceAll('a', '1')
+  it.each([
+    ['an invitation as the command', [LINE], LINE],
+    ['an invitation as the directory', ['status', `“${LINE}”`], LINE],
+    ['an invitation as an option', ['join', 'n', 'host:1', '--network', LINE], LINE],
+    ['an invitation without its beginning', ['join', 'n', LINE.slice(12)], LINE],
+    ['pieces of a cut invitation', ['unl', 'add', 'n', ...wrap(LINE.slice(0, 160), 40)], LINE],
+    ['a secret key as a public key', ['unl', 'remove', 'n', SECRET_KEY], SECRET_KEY]
+  ])('given %s', async (_, argv, secret) => {
+    const { code, stderr } = await callCli(argv)
+    expect([code === 0, stderr]).toEqual([false, expect.stringMatching(/^hp-p2p: .*\((hidden|an invitation)\)/)])
+    for (const piece of wrap(secret, 12).slice(0, -1)) expect(stderr).not.toContain(piece)
+  })
+})
+
+describe('`unl remove` without a quorum', { timeout: 60_000 }, () => {
+  const config = () => ({ ...CONFIG, quorum: { ...CONFIG.quorum, present: 1, needed: 2 } })
+
+  it('points to `recover`, and not to --force', async () => {
+    const wish = () => Promise.reject(new AdminError('refused', 'the network would stand still'))
+    const { stderr } = await callCli(['unl', 'remove', await startNode({ config, wish }), HASH])
+    expect(stderr).toContain('`hp-p2p recover`')
+    expect(stderr).not.toContain('--force')
+  })
+
+  it('says so too if the wish is taken', async () => {
+    const asked: WishRequest[] = []
+    const wish: AdminSource['wish'] = async (request) => {
+      asked.push(request)
+      return { outcome: 'pending', change: null, notes: [] }
+    }
+    const { code, stderr } = await callCli(['unl', 'remove', await startNode({ config, wish }), `“${HASH}”`])
+    expect([code, stderr, asked]).toMatchObject([
+      0,
+      expect.stringContaining('`hp-p2p recover`'),
+      [{ wish: { key: HASH } }]
+    ])
+  })
+})
