@@ -193,6 +193,9 @@ class SyncCalls {
   }
 
   statSync = this.lstatSync
+  /** A simulated machine runs Linux, which the node knows by /proc. */
+  existsSync = (path: Path): boolean =>
+    textOf(path).startsWith('/proc/') || this.#files.find(textOf(path)) !== undefined
   /** An ordinary disk (ext4) with much room: one that is full says so when it is written to. */
   statfsSync = () => ({ type: 0xef53, bsize: 4096, blocks: 2 ** 32, bavail: 2 ** 31 })
 
