@@ -1,4 +1,5 @@
-import { readdirSync, readFileSync } from 'node:fs'
+import { readdirSync, readFileSync, realpathSync } from 'node:fs'
+import { tmpdir } from 'node:os'
 import { defineConfig } from 'vitest/config'
 import { builtSources } from './test/helpers/built-sources.js'
 import { countIdleCores } from './test/helpers/idle-cores.js'
@@ -8,6 +9,8 @@ import { SlowestFirst } from './test/helpers/slowest-first.js'
 
 // Node.js parses these certificates at every start, which takes longer than the start itself. No test needs them.
 delete process.env.NODE_EXTRA_CA_CERTS
+// Tests compare paths, and on macOS the temporary directory lies behind a symlink.
+process.env.TMPDIR = realpathSync(tmpdir())
 
 /** Run by `npm run test:long` alone: minutes of real networks each. */
 const LONG = [

@@ -13,17 +13,22 @@ import { printLine, printNote, printValue } from '../terminal/output.js'
 
 /** Other users can read a command line, so the browser gets the link through a private file. */
 async function openBrowser(dir: string, url: URL): Promise<void> {
-  const { BROWSER, DISPLAY, WAYLAND_DISPLAY } = process.env
+  const { BROWSER, DISPLAY, WAYLAND_DISPLAY, SSH_CONNECTION } = process.env
+  const isMac = process.platform === 'darwin'
+  const hasScreen = isMac ? !SSH_CONNECTION : DISPLAY || WAYLAND_DISPLAY
   const { hist } = contractPaths(dir)
   // A file of root's would keep another user's node from starting.
-  if (!(BROWSER || DISPLAY || WAYLAND_DISPLAY) || (await stat(hist)).uid !== process.getuid?.()) return
+  if (!(BROWSER || hasScreen) || (await stat(hist)).uid !== process.getuid?.()) return
   const path = join(hist, 'console.html')
   await rm(path, { force: true })
   await writeFile(path, `<!doctype html><meta http-equiv="refresh" content="0;url=${url}">`, {
     flag: 'wx',
     mode: 0o600
   })
-  const browser = spawn(BROWSER || 'xdg-open', [pathToFileURL(path).href], { detached: true, stdio: 'ignore' })
+  const browser = spawn(BROWSER || (isMac ? 'open' : 'xdg-open'), [pathToFileURL(path).href], {
+    detached: true,
+    stdio: 'ignore'
+  })
   browser.unref()
   await once(browser, 'spawn')
 }

@@ -6,7 +6,9 @@ import { removeTree } from './files.js'
 
 /** The default file systems of Linux pass all trials. */
 export const FILE_SYSTEM_ADVICE =
-  'move the contract directory to a file system such as ext4, xfs or btrfs, without folded case'
+  process.platform === 'darwin'
+    ? 'move the contract directory to a volume in the format "APFS (Case-sensitive)", which Disk Utility can add'
+    : 'move the contract directory to a file system such as ext4, xfs or btrfs, without folded case'
 
 /** These errors say nothing about the features of the file system. */
 const NO_ANSWERS = new Set(['ENOSPC', 'EDQUOT', 'EIO', 'EROFS', 'EACCES', 'EMFILE', 'ENFILE', 'ENOMEM'])

@@ -16,8 +16,8 @@ export const OPEN_CREATE = O.O_RDWR | O.O_CREAT | O.O_EXCL | O.O_NOFOLLOW
 export const FILE_MODE = 0o644
 export const EXECUTABLE_MODE = 0o755
 export const DIR_MODE = 0o755
-/** Paths longer than this are shortened by moving a directory before its content is removed; the system's limit is 4096. */
-const PATH_SAFE_BYTES = 3500
+/** Paths longer than this are shortened by moving a directory before its content is removed; the limit is 4096 on Linux, and 1024 on macOS. */
+const PATH_SAFE_BYTES = process.platform === 'linux' ? 3500 : 700
 /** More files than this are made durable by one sync of the file system instead of one by one. */
 const FSYNC_FILES_MAX = 64
 /** The messages with which `sync` reports lost writes. */
@@ -42,7 +42,8 @@ export async function syncPath(file: string): Promise<void> {
 
 /** Makes paths below `dir` durable. For more than `filesMax` paths, the whole file system is synced at once. */
 export async function syncPaths(dir: string, paths: ReadonlySet<string>, filesMax = FSYNC_FILES_MAX): Promise<void> {
-  if (paths.size > filesMax) {
+  // The `sync` of macOS ignores -f, and succeeds before anything is written.
+  if (paths.size > filesMax && process.platform === 'linux') {
     try {
       await promisify(execFile)('sync', ['-f', dir], { env: { ...process.env, LC_ALL: 'C' } })
       return

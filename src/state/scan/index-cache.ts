@@ -1,3 +1,4 @@
+import { spawnSync } from 'node:child_process'
 import fs from 'node:fs'
 import path from 'node:path'
 import type { Logger } from 'pino'
@@ -79,6 +80,11 @@ function readBootId(): string | undefined {
   try {
     return fs.readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').trim() || undefined
   } catch {
-    return undefined
+    return process.platform === 'darwin' ? askBootSession() : undefined
   }
+}
+
+function askBootSession(): string | undefined {
+  const { stdout } = spawnSync('/usr/sbin/sysctl', ['-n', 'kern.bootsessionuuid'], { encoding: 'utf8' })
+  return stdout?.trim() || undefined
 }

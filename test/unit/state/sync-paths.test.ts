@@ -2,6 +2,7 @@ import fs from 'node:fs'
 import path from 'node:path'
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
 import { syncPaths } from '../../../src/state/disk/files.js'
+import { NEEDS_LINUX } from '../../helpers/needs.js'
 import { Sandbox } from './helpers.js'
 
 let box: Sandbox
@@ -21,7 +22,7 @@ async function syncWith(words: string): Promise<void> {
   await syncPaths(box.dir, new Set([box.dir]), 0)
 }
 
-it('hears of what the system could not write, which it tells once', async () => {
+it('hears of what the system could not write, which it tells once', NEEDS_LINUX, async () => {
   await expect(syncWith("sync: error syncing 'state': Input/output error")).rejects.toThrow('Input/output error')
 })
 

@@ -4,13 +4,20 @@ import { check } from './check.js'
 
 /** Reports how the contract is isolated, and which features the machine lacks. */
 export function examineSurroundings({ sandbox, capabilities }: ContractRunner): DoctorCheck[] {
-  const { processBound, lacks } = capabilities
+  const { processBound, portable, lacks } = capabilities
   const advice = 'a newer release of this system, or another one, has it'
   return [
-    examineSandbox(sandbox),
-    examineProcessBound(processBound),
+    ...(portable === null
+      ? [examineSandbox(sandbox), examineProcessBound(processBound)]
+      : [examinePortable(portable, sandbox)]),
     ...lacks.map((lack) => check('C library', 'warning', lack, advice))
   ]
+}
+
+/** Nothing that the operator could install would bring a sandbox or a control group. */
+function examinePortable(lack: string, { mode }: SandboxFact): DoctorCheck {
+  if (mode === 'on') return check('sandbox', 'problem', lack, 'set `sandbox` to auto, or run the node on Linux')
+  return check('sandbox', 'warning', lack, 'run only contracts that you trust here, and all others on Linux')
 }
 
 function examineSandbox({ mode, active, reason, version }: SandboxFact): DoctorCheck {
