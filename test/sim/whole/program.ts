@@ -40,7 +40,7 @@ const ENTRY = `
   export { findLedgerProblem } from './ledger/check.js'
   export { wish } from './node/operator/membership.js'
   export { Executor } from './node/execution/executor.js'
-  export { ProposalPool } from './node/consensus/proposal-pool.js'`
+  export { ProposalPool } from './node/driver/proposal-pool.js'`
 
 /** Turns a constant into a variable that `useSmallLimits` sets. */
 function lowerable(file: string, name: string, usual: string, small: number): Replacement {
