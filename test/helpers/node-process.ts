@@ -45,7 +45,7 @@ export class NodeProcess {
     readonly publicKey: string,
     readonly userUrl: string,
     readonly ports: { pubport: number; peerport: number; tcpport: number },
-    private readonly launcher: string[] = []
+    public launcher: string[] = []
   ) {
     this.logPath = join(dir, 'log', 'node.log')
   }
