@@ -3,6 +3,7 @@ import { accessSync, constants, statSync } from 'node:fs'
 import { delimiter, isAbsolute, join } from 'node:path'
 import { promisify } from 'node:util'
 import { findRemedy } from '../errors.js'
+import { CONTRACT_ID, CONTRACT_NAME } from './own-settings.js'
 import type { StartMethod } from './types.js'
 
 const VERSION_WAIT_MS = 5_000
@@ -72,7 +73,7 @@ export function namespaceArguments(bwrap: BwrapFacts, network: 'none' | 'host', 
     ...['--unshare-user', '--unshare-ipc', '--unshare-pid', '--unshare-uts', '--unshare-cgroup-try'],
     ...(network === 'none' ? ['--unshare-net'] : []),
     ...(bwrap.hasDisableUserns && !bwrap.isSetuid && !isStanding ? ['--disable-userns'] : []),
-    ...['--uid', '1000', '--gid', '1000', '--hostname', 'contract'],
+    ...['--uid', String(CONTRACT_ID), '--gid', String(CONTRACT_ID), '--hostname', CONTRACT_NAME],
     ...(process.getuid?.() === 0 ? ['--cap-drop', 'ALL'] : []),
     ...(isStanding ? LAUNCHER_CAPABILITIES.flatMap((name) => ['--cap-add', name]) : []),
     ...(method === 'direct' ? [] : ['--as-pid-1']),

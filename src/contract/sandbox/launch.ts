@@ -3,6 +3,7 @@ import { type Exit, readShellCode } from '../process/start.js'
 import { closeQuietly, readWhole, type TempFiles } from '../temp-files.js'
 import { type BwrapFacts, namespaceArguments } from './bwrap.js'
 import type { Layout } from './layout.js'
+import { ownSettings } from './own-settings.js'
 import type { StartMethod } from './types.js'
 
 export interface LaunchOptions {
@@ -40,6 +41,8 @@ export class SandboxLaunch {
     const options = [...namespaceArguments(bwrap, network, method), '--json-status-fd', pass(this.#status)]
     try {
       if (filter !== null) options.push('--seccomp', pass(files.openContent([filter])))
+      for (const [path, text] of Object.entries(ownSettings(network)))
+        options.push('--file', pass(files.openContent([Buffer.from(text)])), path)
     } catch (error) {
       this.close()
       throw error

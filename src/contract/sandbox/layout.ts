@@ -14,6 +14,12 @@ export const OWN_MAX = 1000
 /** The word after these options is a path of the host. Devices are left out, because a replaced device is the same device. */
 const BINDS = new Set(['--bind', '--ro-bind', '--ro-bind-try'])
 
+/** How many words after an option its place in the sandbox comes. */
+const PLACES: Record<string, number> = {
+  ...{ '--proc': 1, '--tmpfs': 1 },
+  ...{ '--bind': 2, '--ro-bind': 2, '--ro-bind-try': 2, '--dev-bind': 2, '--symlink': 2 }
+}
+
 /** A variation of the usual layout. No contract may be able to replace a path of `mounts`, on either side. */
 export interface View {
   /** Where the contract directory appears. */
@@ -38,6 +44,8 @@ export interface LayoutOptions {
   system: string[]
   /** Paths of programs and of hp.cfg, read-only. */
   readable: string[]
+  /** Symlinks to programs among these. */
+  programLinks: View['links']
   /** Absolute paths to hide beside the node's own in the contract directory. */
   secretPaths: string[]
   /** Bytes of /tmp; null where this bwrap cannot bound it. */
@@ -47,6 +55,8 @@ export interface LayoutOptions {
 export interface Layout {
   /** bwrap's arguments. */
   args: string[]
+  /** What the contract sees, and may write. */
+  sight: { shown: string[]; dir: string; isReadOnly: boolean }
   /** The facts about the host's files on which the arguments rest. */
   host: HostFiles
 }
@@ -56,7 +66,7 @@ export interface Layout {
  * files. A contract may replace a directory with a symlink, so bwrap gets each path as the type that lstat reports.
  */
 export function buildLayout(options: LayoutOptions): Layout {
-  const { dir, system, readable, secretPaths, tmpBytes } = options
+  const { dir, system, readable, programLinks, secretPaths, tmpBytes } = options
   const { dirAt = dir, isReadOnly = false, mounts = [], links = [] } = options.view ?? {}
   const inside = (path: string) => (isWithin(path, dir) ? join(dirAt, relative(dir, path)) : path)
   const hidden = [...NODE_FOLDERS.map((name) => join(dir, name)), ...secretPaths]
@@ -80,17 +90,19 @@ export function buildLayout(options: LayoutOptions): Layout {
     ...[...own].filter(isMountable).flatMap((path) => ['--bind', path, inside(path)]),
     ...fixed.filter(isMountable).flatMap((path) => ['--ro-bind', path, inside(path)]),
     ...mounts.flatMap(({ from, at }) => ['--ro-bind', from, at]),
-    ...links.flatMap(({ to, at }) => ['--symlink', to, at])
+    ...[...links, ...programLinks].flatMap(({ to, at }) => ['--symlink', to, at])
   ]
   const masked = new Set(hidden.map((path) => placeInside(path, dir, host)).filter((path) => path !== null))
   // A hidden directory is empty and read-only, so nothing can be mounted below it.
   const outermost = [...masked].filter((path) => ![...masked].some((other) => other !== path && isWithin(path, other)))
-  // The libraries of a program may hold the contract directory, which would then show a second time.
-  const isShownTwice = dirAt !== dir && readable.some((path) => isWithin(dir, path))
+  // The libraries of a program may hold the contract directory or a secret, which would then show a second time.
+  const doubles = [dir, ...outermost.filter((path) => !isWithin(path, dir))].flatMap((path) =>
+    findDoubles(path, inside(path), readable, host).flatMap((at) => hide(path, at, host))
+  )
   const closed = [
     ...CLOSED_PROC,
     ...outermost.flatMap((path) => hide(path, inside(path), host)),
-    ...(isShownTwice ? hide(dir, dir, host) : []),
+    ...doubles,
     ...['--remount-ro', '/']
   ]
   for (const [index, word] of given.entries()) {
@@ -99,7 +111,20 @@ export function buildLayout(options: LayoutOptions): Layout {
     if (index < system.length) host.watchSystem(path)
     else host.watch(path)
   }
-  return { args: [...given, ...closed, '--chdir', options.workDir ?? dir], host }
+  for (const { at } of programLinks) host.watch(at)
+  const shown = given.filter((_, index) => PLACES[given[index - 1] ?? ''] === 1 || PLACES[given[index - 2] ?? ''] === 2)
+  const sight = { shown, dir: dirAt, isReadOnly }
+  return { args: [...given, ...closed, '--chdir', options.workDir ?? dir], sight, host }
+}
+
+/** Lists the places other than `usual` at which the folders of `readable` show `path`. */
+function findDoubles(path: string, usual: string, readable: string[], host: HostFiles): string[] {
+  const real = host.realPathOf(path) ?? path
+  const places = readable.flatMap((folder) => {
+    const target = realPathOrNull(folder)
+    return target !== null && isWithin(real, target) ? [join(folder, relative(target, real))] : []
+  })
+  return [...new Set(places)].filter((place) => place !== usual)
 }
 
 /**

@@ -1,32 +1,15 @@
 import { closeSync, openSync, readSync, realpathSync } from 'node:fs'
-import { basename, delimiter, dirname, isAbsolute, join } from 'node:path'
+import { basename, delimiter, join, resolve } from 'node:path'
 import { isExecutable } from './bwrap.js'
-import { isInSystem, kindOf } from './system-paths.js'
+import { kindOf } from './system-paths.js'
 
 const SHEBANG_BYTES = 256
 /** A script's interpreter may be a script. */
 const SCRIPTS_DEEP = 4
 
-/** The programs that a contract runs with: its own, its interpreter (`#!`, also through env), the node's Node. */
-export function findPrograms(binary: string, dir: string, searchPath: string): string[] {
-  return [process.execPath, ...chainOf(binary, dir, searchPath)]
-}
-
-/**
- * What these programs need that lies neither in the system nor below `dir`: the files themselves, and for a program in
- * <prefix>/bin the libraries in <prefix>/lib. Never a whole directory of programs: that could be somebody's home.
- */
-export function programPaths(programs: string[], dir: string): string[] {
-  const found = new Set<string>()
-  for (const program of programs) {
-    if (isInState(program, dir)) continue
-    for (const path of [program, realPathOf(program)]) {
-      if (isInSystem(path) || isWithin(path, dir)) continue
-      found.add(path)
-      for (const library of librariesOf(path)) found.add(library)
-    }
-  }
-  return [...found]
+/** The programs that a contract runs with: its own, its interpreter (`#!` or `env`), and the node's Node.js. */
+export function findPrograms(binary: string, dir: string, searchPath: string, args: string[] = []): string[] {
+  return [process.execPath, ...chainOf([binary, ...args], dir, searchPath)]
 }
 
 /** True when `path` is `dir` or lies below it. */
@@ -48,16 +31,17 @@ export function isInState(path: string, dir: string): boolean {
 }
 
 /** The program, its interpreter, the interpreter's interpreter. */
-function chainOf(binary: string, dir: string, searchPath: string): string[] {
-  const chain = [binary]
-  for (let depth = 0; depth < SCRIPTS_DEEP; depth++) {
-    const script = chain.at(-1) as string
-    const next = isInState(script, dir) ? [] : interpreterOf(script)
-    if (next[0] === undefined || !isExecutable(next[0])) break
-    chain.push(next[0])
-    const named = basename(next[0]) === 'env' ? next.slice(1).find((word) => !/^-|=/.test(word)) : undefined
-    const program = named === undefined ? undefined : lookUp(named, searchPath)
+function chainOf(command: string[], dir: string, searchPath: string): string[] {
+  const chain: string[] = []
+  for (let words = command, depth = 0; depth <= SCRIPTS_DEEP; depth++) {
+    const [first, ...args] = words
+    if (first === undefined || (depth > 0 && !isExecutable(first))) break
+    chain.push(first)
+    const named = basename(first) === 'env' ? args.find((word) => !/^-|=/.test(word)) : undefined
+    const program = named === undefined ? undefined : lookUp(named, dir, searchPath)
     if (program !== undefined && isExecutable(program)) chain.push(program)
+    const script = chain.at(-1) as string
+    words = isInState(script, dir) ? [] : interpreterOf(script)
   }
   return chain
 }
@@ -76,20 +60,14 @@ export function interpreterOf(file: string): string[] {
   } catch {
     return []
   }
-  const line = /^#![ \t]*(\/[^\n]*)/.exec(head.toString('latin1', 0, size))?.[1]
+  const line = /^#![ \t]*(\/[^\n]*)/.exec(head.toString('utf8', 0, size))?.[1]
   return line === undefined ? [] : line.trim().split(/[ \t]+/)
 }
 
-function lookUp(name: string, searchPath: string): string | undefined {
-  if (isAbsolute(name)) return name
+function lookUp(name: string, dir: string, searchPath: string): string | undefined {
+  if (name.includes('/')) return resolve(dir, name)
   return searchPath
     .split(delimiter)
     .map((folder) => join(folder, name))
     .find((path) => kindOf(path) !== null)
-}
-
-function librariesOf(program: string): string[] {
-  const folder = dirname(program)
-  if (basename(folder) !== 'bin') return []
-  return ['lib', 'lib64', 'libexec'].map((name) => join(dirname(folder), name)).filter((path) => kindOf(path) !== null)
 }

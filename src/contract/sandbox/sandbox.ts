@@ -8,9 +8,11 @@ import type { Command } from '../process/command.js'
 import { type ControlGroup, taskLimit } from '../process/control-group.js'
 import type { TempFiles } from '../temp-files.js'
 import { type BwrapFacts, findBwrap } from './bwrap.js'
+import { explainHidden } from './hidden.js'
 import { SandboxLaunch } from './launch.js'
 import { buildLayout, findLayoutProblem, type Layout, type LayoutOptions } from './layout.js'
-import { findPrograms, programPaths } from './programs.js'
+import { findPrograms } from './programs.js'
+import { findRuntimes } from './runtimes.js'
 import { buildSyscallFilter, type FilterPart } from './seccomp.js'
 import { systemArguments } from './system-paths.js'
 import { countSupervisors, type SandboxFact, type SandboxOptions, type StartMethod } from './types.js'
@@ -32,6 +34,7 @@ export interface SandboxConfig extends SandboxOptions {
 }
 
 export interface SandboxStart extends Pick<LayoutOptions, 'binary' | 'workDir' | 'view'> {
+  args: string[]
   /** This is set if `binary` comes from the network. */
   agreedEnv?: Record<string, string>
   programHash?: string | undefined
@@ -52,7 +55,8 @@ export class Sandbox {
   #isActive = false
   readonly #canLimitTasks: boolean
   #system: string[] = []
-  #programs: { binary: string; hash: string | undefined; files: string[]; paths: string[] } | null = null
+  #programs: { binary: string; hash: string | undefined; files: string[] } | null = null
+  #sight: Layout['sight'] | null = null
 
   /** Throws ContractError 'invalid-options' for a path that is not absolute. */
   constructor(config: SandboxConfig) {
@@ -101,7 +105,15 @@ export class Sandbox {
     const bwrap = this.#bwrap as BwrapFacts
     // A launcher installs its filters itself.
     const filter = start.method === 'direct' ? this.filter('whole') : null
-    return new SandboxLaunch({ ...start, bwrap, layout: this.#layout(start), network, filter, files })
+    const layout = this.#layout(start)
+    this.#sight = layout.sight
+    return new SandboxLaunch({ ...start, bwrap, layout, network, filter, files })
+  }
+
+  /** Says what the sandbox has kept from the last contract, if the end of its standard error shows that. */
+  explainFailure(stderr: string): string | null {
+    if (!this.#isActive || this.#sight === null) return null
+    return explainHidden(stderr, { ...this.#sight, hasNetwork: !this.hasOwnNetwork })
   }
 
   /**
@@ -139,29 +151,29 @@ export class Sandbox {
     // A contract that names its own program could otherwise have any file of the machine mounted.
     const binary = start.agreedEnv === undefined ? start.binary : process.execPath
     const { dir, paths, secretPaths, tracer } = this.#config
-    const programs = this.#findPrograms(binary, start.programHash)
+    const runtimes = findRuntimes(this.#findPrograms(binary, start), dir, paths)
     return buildLayout({
       dir,
       binary,
       workDir,
       view,
       // The node itself may be installed in the contract directory.
-      programs: [...programs.files, ...process.argv.slice(1, 2)],
+      programs: [...runtimes.programs, ...process.argv.slice(1, 2)],
       system: this.#system,
-      readable: [...programs.paths, ...paths, ...(tracer === undefined ? [] : [tracer])],
+      readable: [...runtimes.paths, ...(tracer === undefined ? [] : [tracer])],
+      programLinks: runtimes.links,
       secretPaths,
       tmpBytes: this.#bwrap?.hasSize ? limits.tmpBytes : null
     })
   }
 
   /** The result is cached for each program. An update by hand that needs other paths requires a restart of the node. */
-  #findPrograms(binary: string, hash: string | undefined): { files: string[]; paths: string[] } {
+  #findPrograms(binary: string, { args, programHash: hash }: SandboxStart): string[] {
     if (this.#programs?.binary !== binary || this.#programs.hash !== hash) {
       const { dir, searchPath } = this.#config
-      const files = findPrograms(binary, dir, searchPath)
-      this.#programs = { binary, hash, files, paths: programPaths(files, dir) }
+      this.#programs = { binary, hash, files: findPrograms(binary, dir, searchPath, args) }
     }
-    return this.#programs
+    return this.#programs.files
   }
 }
 

@@ -44,6 +44,11 @@ export function isInSystem(path: string): boolean {
   return SYSTEM.some((folder) => path === folder || path.startsWith(`${folder}/`))
 }
 
+/** Like `isInSystem`, with the system's settings, such as the symlinks in /etc/alternatives. */
+export function isShownToAll(path: string): boolean {
+  return isInSystem(path) || SETTINGS.some((setting) => path === setting || path.startsWith(`${setting}/`))
+}
+
 /** A Java of the system keeps its settings there and does not start without. */
 function javaSettings(): string[] {
   try {

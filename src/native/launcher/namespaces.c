@@ -39,9 +39,15 @@ void drop_capabilities(void) {
   check(SYS(capset, &header, none));
 }
 
+static void copy_link(const char *link, const char *copy) {
+  static char target[PATH_MAX];
+  target[check(SYS(readlinkat, AT_FDCWD, link, target, sizeof target - 1))] = 0;
+  check(SYS(symlinkat, target, AT_FDCWD, copy));
+}
+
 /*
  * Moves the mounts below the covered /tmp, which is the working directory, to the same places in the new /tmp. The contract
- * directory may be one of them. The covered /tmp holds nothing but mount points and their parents.
+ * directory may be one of them. The covered /tmp holds nothing but mount points, symlinks and their parents.
  *
  * `path` names a directory in the new /tmp, and has `length` bytes including a final slash.
  */
@@ -57,6 +63,10 @@ static void move_mounts(char *path, long length) {
       if (length + NAME_MAX + 2 > PATH_MAX) check(-ENAMETOOLONG);
       long last = length;
       for (const char *name = entry->d_name; (path[last] = *name); name++) last++;
+      if (entry->d_type == DT_LNK) {
+        copy_link(covered, path);
+        continue;
+      }
       int is_dir = entry->d_type == DT_DIR;
       check(is_dir ? SYS(mkdirat, AT_FDCWD, path, 0755) : SYS(mknodat, AT_FDCWD, path, S_IFREG | 0444));
       long moved = SYS(mount, covered, path, 0, MS_MOVE);

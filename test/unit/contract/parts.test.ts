@@ -36,7 +36,8 @@ import type { Processes } from '../../../src/contract/process/process-group.js'
 import { listDescendants, readUsage, sumUsage } from '../../../src/contract/process/process-tree.js'
 import { RunMarker } from '../../../src/contract/process/run-marker.js'
 import { Watchdog } from '../../../src/contract/process/watchdog.js'
-import { findPrograms, programPaths } from '../../../src/contract/sandbox/programs.js'
+import { findPrograms } from '../../../src/contract/sandbox/programs.js'
+import { findRuntimes } from '../../../src/contract/sandbox/runtimes.js'
 import { findShebangFault } from '../../../src/contract/shebang.js'
 import { chooseTempDir, closeQuietly, readWhole, TempFiles } from '../../../src/contract/temp-files.js'
 import { hasCalls, type Libc, loadLibc, type Received } from '../../../src/system/libc.js'
@@ -373,7 +374,7 @@ describe('programs to show in the sandbox', () => {
     for (const name of ['bin', 'state']) mkdirSync(join(dir, name))
     const shownFor = (path: string, interpreter: string): string[] => {
       writeFileSync(join(dir, path), `#!${interpreter}\n`, { mode: 0o755 })
-      const paths = programPaths(findPrograms(join(dir, path), dir, '/bin'), dir)
+      const { paths } = findRuntimes(findPrograms(join(dir, path), dir, '/bin'), dir)
       return paths.filter((shown) => shown.startsWith(outside))
     }
     expect(shownFor('bin/a', tool)).toEqual([tool])
@@ -382,7 +383,7 @@ describe('programs to show in the sandbox', () => {
     expect(shownFor('state/a', tool)).toEqual([])
     expect(shownFor('bin/d', join(dir, 'state', 'a'))).toEqual([])
     symlinkSync(tool, join(dir, 'state', 'link'))
-    expect(programPaths(findPrograms(join(dir, 'state', 'link'), dir, '/bin'), dir)).not.toContain(tool)
+    expect(findRuntimes(findPrograms(join(dir, 'state', 'link'), dir, '/bin'), dir).paths).not.toContain(tool)
   })
 })
 
@@ -507,7 +508,7 @@ describe('LogFile', () => {
     expect(readFileSync(join(dir, 'log', 'x.log'), 'utf8')).toBe('text')
   })
 
-  it('is made anew when the contract took the right to write it away, which its descriptor lets it', () => {
+  it('is made anew when the contract took the right to write it away', () => {
     const dir = makeDir()
     chownSync(dir, OTHER_USER, -1)
     becomeOtherUser()

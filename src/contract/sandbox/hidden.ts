@@ -1,0 +1,49 @@
+/** Tells from a failed contract's last words whether it has missed something that the sandbox keeps from it. */
+import { dirname, join, normalize } from 'node:path'
+import { NODE_FOLDERS } from './layout.js'
+import { isWithin } from './programs.js'
+
+/** How the C library, shells and the common runtimes word these errors. */
+const NO_FILE = /no such file|not found|ENOENT|cannot find|cannot open|can't open/i
+const NO_LIBRARY = /No module named|while loading shared libraries|cannot open shared object|Can't locate \S+ in @INC/
+const NO_NETWORK =
+  /Network is unreachable|ENETUNREACH|EAI_AGAIN|failure in name resolution|Connection refused|ECONNREFUSED/i
+const READ_ONLY = /Read-only file system|EROFS/i
+/** The path is quoted in the log, so it has no control characters. */
+const PATH = /'(\/[^'\p{C}]{1,300})'|"(\/[^"\p{C}]{1,300})"|(?<![^\s(=])(\/[^\s:'"(),\p{C}]{1,300})/gu
+const OWN_FOLDER = new RegExp(`(?:^|[\\s'"])(?:\\.\\.?/)?(?:${NODE_FOLDERS.join('|')})/`)
+
+export interface Sight {
+  /** The paths in the sandbox that show something of the host. */
+  shown: readonly string[]
+  /** The contract directory, as the contract sees it. */
+  dir: string
+  isReadOnly: boolean
+  hasNetwork: boolean
+}
+
+/**
+ * Returns a sentence for the operator, or null. It rests on the text alone: a look at the host would let a contract find out
+ * which files exist there.
+ */
+export function explainHidden(stderr: string, { shown, dir, isReadOnly, hasNetwork }: Sight): string | null {
+  for (const line of stderr.split('\n').reverse()) {
+    if (NO_FILE.test(line)) {
+      const paths = [...line.matchAll(PATH)].map((match) => normalize(match[1] ?? match[2] ?? match[3] ?? ''))
+      const isOwn = (path: string) => NODE_FOLDERS.some((name) => isWithin(path, join(dir, name)))
+      if (paths.some(isOwn) || OWN_FOLDER.test(line))
+        return `The sandbox hides the node's own folders (${NODE_FOLDERS.join(', ')}): keep what the contract needs in bin or state.`
+      const isSeen = (path: string) => dirname(path) === path || shown.some((place) => isWithin(path, place))
+      const hidden = paths.findLast((path) => !isSeen(path))
+      if (hidden !== undefined)
+        return `The sandbox does not show ${hidden}. If it exists and the contract needs it, add it or its folder to "sandboxpaths" in hp.cfg.`
+    }
+    if (NO_LIBRARY.test(line))
+      return 'The sandbox shows only the libraries of the system and of the runtime itself. If this one is installed elsewhere, add its folder to "sandboxpaths" in hp.cfg.'
+    if (!hasNetwork && NO_NETWORK.test(line))
+      return 'The sandbox has no network. If the contract needs one, set "sandboxnetwork": "host" in hp.cfg.'
+    if (READ_ONLY.test(line))
+      return `In the sandbox, ${isReadOnly ? 'a read can write only to /tmp' : 'a contract can write only to its state, beside its state, and to /tmp'}.`
+  }
+  return null
+}
