@@ -4,23 +4,16 @@ import {
   constants,
   existsSync,
   fstatSync,
-  ftruncateSync,
   lstatSync,
   mkdirSync,
   openSync,
   renameSync,
-  rmSync,
-  writeSync
+  rmSync
 } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { errorCodeOf } from '../base/thrown.js'
 
-/**
- * Rotating files for the contract's stdout or stderr. The contract writes to the file directly, so it never blocks.
- *
- * A full file is rotated between executions. A file that reaches twice its limit during an execution is truncated, so
- * that a flood cannot fill the disk.
- */
+/** A log that is rotated between two uses once it is full. */
 export class LogFile {
   readonly #path: string
   readonly #maxBytes: number
@@ -34,7 +27,7 @@ export class LogFile {
     this.#files = files
   }
 
-  /** The descriptor to give to the next execution; rotates first when the file is full, and follows logrotate. */
+  /** Returns the descriptor to append to. Rotates first when the file is full, and follows logrotate. */
   open(): number {
     if (this.#fd !== null) {
       const file = fstatSync(this.#fd, { bigint: true })
@@ -50,23 +43,6 @@ export class LogFile {
       this.#fd = this.#openFile()
     }
     return this.#fd
-  }
-
-  /** The descriptor of the last execution. */
-  get current(): number | null {
-    return this.#fd
-  }
-
-  /** Called while the contract runs. True when the log was cut. */
-  bound(): boolean {
-    if (this.#fd === null || fstatSync(this.#fd).size <= 2 * this.#maxBytes) return false
-    ftruncateSync(this.#fd, 0)
-    try {
-      writeSync(this.#fd, '[the log grew too fast: what was here was dropped]\n')
-    } catch {
-      // Other processes have already taken the freed space.
-    }
-    return true
   }
 
   close(): void {
@@ -112,8 +88,7 @@ function makeDir(path: string): void {
 /**
  * Opens a file in log/ for writing, and replaces anything unusable at its path.
  *
- * An unsandboxed contract may have left a link, a directory or a blocking named pipe there. Any contract can change the
- * mode of its log.
+ * An unsandboxed contract may have left a link, a directory, a blocking named pipe or a file without rights there.
  */
 export function openOwnFile(path: string, flags = 0): number {
   const { O_WRONLY, O_CREAT, O_NOFOLLOW, O_NONBLOCK } = constants

@@ -129,12 +129,20 @@ export class Launcher {
   }
 
   /** Starts the interpreter for an execution like the last one. Returns false if that is not possible now. */
-  async startAhead(logs: readonly number[]): Promise<boolean> {
-    const { spec, group, files } = this.#options
+  async startAhead(): Promise<boolean> {
+    const { spec, group, files, libc } = this.#options
     const last = this.#lastOrder
     if (last === null || last.isAhead || this.#state !== 'idle' || group?.isBurdened(spec.limits)) return false
+    // The placeholders are of the same kinds as the real descriptors: a file, and pipes for the logs.
     const stdin = files.openContent([])
-    await this.#order({ ...last, isAhead: true }, [stdin, ...logs]).finally(() => closeQuietly(stdin))
+    const opened = [stdin]
+    try {
+      const [readEnd, log] = libc.openPipe()
+      opened.push(readEnd, log)
+      await this.#order({ ...last, isAhead: true }, [stdin, log, log])
+    } finally {
+      opened.forEach(closeQuietly)
+    }
     return true
   }
 

@@ -8,11 +8,12 @@ import { Watchdog } from '../process/watchdog.js'
 import type { DeviceGuard } from '../sandbox/devices.js'
 import type { Intercept, RecordProcess, RunningContract, StartSpec } from '../start/types.js'
 import type { WriteLog } from '../types.js'
+import { LogPipe } from './log-pipe.js'
 import type { RunTools } from './tools.js'
 
 /** The descriptors of one process, and the node's work on them. */
 export interface Channels {
-  /** The index is the descriptor's number in the process. */
+  /** The index is the descriptor's number in the process. 1 and 2 are the logs, for which the process gets pipes. */
   fds: readonly number[]
   /** The process has its own copies now. */
   onStarted?(): void
@@ -32,7 +33,7 @@ export interface SupervisorOptions {
   /** This covers the execution's first program. */
   writes?: WriteLog | undefined
   intercept?: Intercept | undefined
-  /** The log of a stream was cut because it grew too fast. */
+  /** A program has printed more than its log takes. */
   onLogCut: () => void
 }
 
@@ -66,11 +67,37 @@ export class Supervisor {
 
   /** Runs a program until none of its processes is left. Throws ContractError 'start-failed'. */
   async run(spec: StartSpec, channels: Channels): Promise<Exit> {
+    const { tools, onLogCut } = this.#options
+    const pipes: LogPipe[] = []
+    let exit: Exit | undefined
+    try {
+      exit = await this.#run(spec, channels, this.#pipeLogs(channels.fds, spec.limits, pipes))
+      return exit
+    } finally {
+      if (pipes.map((pipe) => pipe.close()).includes(true)) onLogCut()
+      // The explanation is for the operator. A failure's reason also goes to the users, and is the same on every node.
+      const [, stderr] = pipes
+      const hidden = exit?.exitCode && stderr !== undefined ? tools.sandbox.explainFailure(stderr.tail) : null
+      if (hidden !== null) stderr?.note(hidden)
+    }
+  }
+
+  /** Returns `fds` with pipes in place of the logs, and adds each pipe to `pipes`. */
+  #pipeLogs(fds: readonly number[], { logBytes }: ContractLimits, pipes: LogPipe[]): number[] {
+    try {
+      for (const log of fds.slice(1, 3)) pipes.push(new LogPipe(this.#options.tools.libc, log, logBytes))
+    } catch (error) {
+      throw startError(error)
+    }
+    return fds.toSpliced(1, 2, ...pipes.map(({ fd }) => fd))
+  }
+
+  async #run(spec: StartSpec, channels: Channels, given: readonly number[]): Promise<Exit> {
     const { tools, record, intercept } = this.#options
     const writes = this.#firstSpec === null ? this.#options.writes : undefined
     this.#firstSpec ??= spec
-    const start = (given: StartSpec, fds: readonly number[]) => tools.starter.start(given, fds, record, writes)
-    const contract = await (intercept ?? start)(spec, channels.fds, start).catch((error: unknown) => {
+    const start = (asked: StartSpec, fds: readonly number[]) => tools.starter.start(asked, fds, record, writes)
+    const contract = await (intercept ?? start)(spec, given, start).catch((error: unknown) => {
       throw startError(error)
     })
     const exit = await this.#follow(contract, spec.limits, channels)
@@ -110,14 +137,12 @@ export class Supervisor {
       // Leftover processes must not write while the outputs are read, or during the next ledger.
       await contract.clear()
       this.#restoreDirMode()
-      this.#boundLogs()
       channels.onEnded?.(contract.canReuseOutputs())
     }
   }
 
   #check(channels: Channels, { stateBytes }: ContractLimits, pids: readonly number[]): string | null {
     this.#restoreDirMode()
-    this.#boundLogs()
     return channels.check?.() ?? this.#freeSpace?.look() ?? this.#options.disk?.look(stateBytes, pids) ?? null
   }
 
@@ -135,12 +160,6 @@ export class Supervisor {
   #restoreDirMode(): void {
     const { dir } = this.#options
     if (this.#dirMode !== null && modeOf(dir) !== this.#dirMode) chmodSync(dir, this.#dirMode)
-  }
-
-  #boundLogs(): void {
-    const { tools, onLogCut } = this.#options
-    const cuts = [tools.stdout.bound(), tools.stderr.bound()]
-    if (cuts.includes(true)) onLogCut()
   }
 }
 

@@ -37,6 +37,6 @@ export function createRunTools(options: RunnerOptions) {
   })
   // A process can have only one tracer, and `check` and `replay` bring their own.
   const mayTrace = options.intercept === undefined
-  const starter = new Starter({ ...shared, sandbox, dir, log, logFiles: [stdout, stderr], mayTrace, startsAhead })
+  const starter = new Starter({ ...shared, sandbox, dir, log, mayTrace, startsAhead })
   return { ...shared, sandbox, starter, outputs: new OutputFiles(files, libc), stdout, stderr }
 }

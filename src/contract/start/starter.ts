@@ -5,7 +5,6 @@ import { readNativeProgram } from '../../system/native-programs.js'
 import { findRemedy } from '../errors.js'
 import { Launcher, StaleSandbox } from '../launcher/launcher.js'
 import { DEFAULT_LIMITS } from '../limits.js'
-import type { LogFile } from '../log-files.js'
 import { explainFailure } from '../sandbox/bwrap.js'
 import type { Sandbox } from '../sandbox/sandbox.js'
 import type { StartMethod } from '../sandbox/types.js'
@@ -37,7 +36,6 @@ export interface StarterOptions extends StartTools {
   sandbox: Sandbox
   dir: string
   log: Logger
-  logFiles: [stdout: LogFile, stderr: LogFile]
   mayTrace: boolean
   startsAhead: boolean
 }
@@ -125,8 +123,7 @@ export class Starter {
   }
 
   async #startAhead(): Promise<void> {
-    const logs = this.#options.logFiles.map(({ current }) => current)
-    if (logs.every((fd) => fd !== null) && (await this.#launcher?.startAhead(logs))) this.ahead.startedAhead()
+    if (await this.#launcher?.startAhead()) this.ahead.startedAhead()
   }
 
   #prepareLater(delayMs: number, prepare: () => Promise<void>): void {
@@ -233,8 +230,8 @@ export class Starter {
       if (!(exit instanceof Error) && exit.exitCode === PROBE_EXIT) return null
       return explainFailure(Buffer.from(readWhole(words)).toString())
     } catch (error) {
-      const { message, code } = error as NodeJS.ErrnoException
-      const remedy = findRemedy(code)
+      const { message } = error as Error
+      const remedy = findRemedy(errorCodeOf(error))
       return `bubblewrap could not be started: ${message}${remedy === null ? '' : `: ${remedy}`}`
     } finally {
       if (words !== null) closeQuietly(words)

@@ -7,6 +7,7 @@ const MFD_CLOEXEC = 0x1
 const MFD_ALLOW_SEALING = 0x2
 const MFD_NOEXEC_SEAL = 0x8
 const MFD_EXEC = 0x10
+const F_SETPIPE_SZ = 1031
 const F_ADD_SEALS = 1033
 /** F_SEAL_SEAL, SHRINK, GROW, WRITE. */
 const SEAL_ALL = 0xf
@@ -21,8 +22,13 @@ const ATTRIBUTE_MAX = 64
 /** Descriptors, and files in memory. */
 export const files: Pick<
   Binders,
-  'createProgram' | 'createFile' | 'seal' | 'protectDescriptors' | 'lookAt' | 'readAttribute'
+  'growPipe' | 'createProgram' | 'createFile' | 'seal' | 'protectDescriptors' | 'lookAt' | 'readAttribute'
 > = {
+  growPipe: (c) => {
+    const fcntl = bindFcntl(c)
+    return (fd, bytes) => void fcntl(fd, F_SETPIPE_SZ, bytes)
+  },
+
   readAttribute: (c) => {
     const getxattr = c.func('long getxattr(const char *path, const char *name, void *value, size_t size)')
     return (path, name) => {

@@ -47,6 +47,8 @@ export interface Libc {
   listReadable(fds: readonly number[]): number[]
   /** A pipe, close-on-exec. */
   openPipe(): [readEnd: number, writeEnd: number]
+  /** Lets a pipe hold this many bytes, as far as the user's limits allow. */
+  growPipe(fd: number, bytes: number): void
   /** A program in memory that nobody can alter, close-on-exec. Throws an error with the system's code. */
   createProgram(name: string, content: Uint8Array): number
   /** An empty file in memory, close-on-exec, which `seal` can close to writers. Throws an error with the system's code. */

@@ -68,8 +68,8 @@ describe.each(SANDBOXED)('%s', (_name, options) => {
   it('the logs are where contracts expect them, and the files of the node are not to be had', async () => {
     const { dir, ask } = makeNode(options)
     writeFileSync(join(dir, 'log/node.log'), 'of the node')
+    await ask("console.log('said')")
     const seen = await ask(`
-      console.log('said')
       const read = (path) => attempt(() => fs.readFileSync(path, 'utf8'))
       return [
         process.cwd(),

@@ -113,19 +113,22 @@ describe('limits of an execution', () => {
     expect(statSync(log).size).toBeLessThanOrEqual(2 * MIB)
   })
 
-  it('goes on when nothing can be written into the log that was cut', async () => {
+  it('goes on when nothing can be written into the log', async () => {
     const { writeSync } = fs
     const setWrite = (write: typeof writeSync): void => {
       fs.writeSync = write
       syncBuiltinESMExports()
     }
     onCleanup(() => setWrite(writeSync))
+    let refused = 0
     setWrite(((fd: number, ...args: [string]) => {
-      if (typeof args[0] === 'string' && args[0].startsWith('[the log')) throw new Error('ENOSPC')
-      return writeSync(fd, ...args)
+      if (!fs.readlinkSync(`/proc/self/fd/${fd}`).endsWith('.log')) return writeSync(fd, ...args)
+      refused++
+      throw new Error('ENOSPC')
     }) as typeof writeSync)
     const runner = makeRunner(fixture('flood-log.sh'), { args: ['0.5'], limits: { logBytes: 1 } })
     expect((await runner.execute(makeExecution([]))).reason).toBe('exit code 124')
+    expect(refused).toBeGreaterThan(0)
   })
 
   it('limits processes, memory and CPU time', { timeout: 30_000 }, async () => {
