@@ -11,6 +11,7 @@ import { buildEnvironment } from './process/command.js'
 import { DiskUsage } from './process/disk-usage.js'
 import { OrphanReaper } from './process/orphan-reaper.js'
 import { RunMarker } from './process/run-marker.js'
+import { pythonVariables } from './run/python.js'
 import { Supervisor } from './run/supervisor.js'
 import { createRunTools, type RunTools } from './run/tools.js'
 import { DeviceGuard } from './sandbox/devices.js'
@@ -185,7 +186,8 @@ export class ContractRunner {
     const options = this.#options
     const { program } = execution
     const { binary, args } = program ?? options
-    const spec = { binary, args, programHash: program?.hash, dir: options.dir, env: this.#env, limits: this.#limits }
+    const env = { ...pythonVariables(execution.config), ...this.#env }
+    const spec = { binary, args, programHash: program?.hash, dir: options.dir, env, limits: this.#limits }
     const onStarted = () => {
       this.#lastSeq = execution.seq
       for (const message of this.#earlyMessages.take(execution.seq, execution.lcl)) partyLine.receive(message)

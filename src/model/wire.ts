@@ -15,6 +15,7 @@ export const WIRE = {
   separateOutputs: 6,
   steadyPace: 6,
   ownSigkill: 6,
+  pythonVariables: 6,
   recovery: 6
 } as const
 

@@ -3,6 +3,7 @@ import { closeSync, openSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import type { Execution } from '../../contract/index.js'
+import { NO_PYTHON_CACHES } from '../../contract/run/python.js'
 import type { Intercept, StartSpec } from '../../contract/start/types.js'
 import { readWhole } from '../../contract/temp-files.js'
 import { readNativeProgram } from '../../system/native-programs.js'
@@ -62,9 +63,16 @@ export function startInWorld(world: World, tracer: Tracer | null, now: () => Mom
   }
 }
 
-/** Variables that the network has agreed on are the same on every node, and stay. */
+/**
+ * Variables that the network has agreed on are the same on every node, and stay. Python's hash seed is left to the world's
+ * random bytes: even with a fixed seed, the order of a set differs between versions of Python.
+ */
 function withEnvironment(spec: StartSpec, { locale, timeZone }: World): StartSpec {
-  const varied = { ...(locale !== null && { LANG: locale }), ...(timeZone !== null && { TZ: timeZone }) }
+  const varied = {
+    ...NO_PYTHON_CACHES,
+    ...(locale !== null && { LANG: locale }),
+    ...(timeZone !== null && { TZ: timeZone })
+  }
   if (spec.agreedEnv === undefined) return { ...spec, env: { ...spec.env, ...varied } }
   return { ...spec, agreedEnv: { ...varied, ...spec.agreedEnv } }
 }

@@ -2,6 +2,7 @@
 import { mkdirSync } from 'node:fs'
 import { basename, dirname, isAbsolute, join } from 'node:path'
 import { linkOwnFiles, listOwnFiles } from '../run/own-files.js'
+import { pythonVariables } from '../run/python.js'
 import type { RunContext } from '../run/types.js'
 import { isExecutable } from '../sandbox/bwrap.js'
 import type { View } from '../sandbox/layout.js'
@@ -25,15 +26,21 @@ const LOGS = [
 ] as const
 
 /** Puts the files of a start in place, and describes the start. patch.cfg must lie beside `stateDir`. Throws a system error. */
-export function prepareStart({ spec, options, tools }: RunContext, stateDir: string, patch: Patch): StartSpec {
+export function prepareStart(
+  { spec, options, tools, execution }: RunContext,
+  stateDir: string,
+  patch: Patch
+): StartSpec {
   const { dir, logDir, readOnly } = options
   const isSandboxed = tools.sandbox.fact.active
+  const isNode = basename(patch.bin_path) === 'node'
+  const environment = { ...(!isNode && pythonVariables(execution.config)), ...patch.environment }
   const start = {
     ...spec,
     binary: findProgram(patch.bin_path, stateDir),
     args: argumentsOf(patch),
     workDir: isSandboxed ? STATE : stateDir,
-    agreedEnv: patch.environment
+    agreedEnv: environment
   }
   if (readOnly !== undefined) {
     if (isSandboxed) return { ...start, view: withLogs(viewOfCopy(dir, stateDir), dir) }
@@ -43,11 +50,11 @@ export function prepareStart({ spec, options, tools }: RunContext, stateDir: str
   const preload = { from: join(logDir, PRELOAD_NAME), at: join(ROOT, PRELOAD_NAME) }
   mkdirSync(logDir, { recursive: true, mode: 0o700 })
   ensureSmallFile(preload.from, PRELOAD)
-  if (!isSandboxed) return { ...start, agreedEnv: withPreload(patch.environment, preload.from) }
+  if (!isSandboxed) return { ...start, agreedEnv: withPreload(environment, preload.from) }
   // An empty bin/ is easily lost in a copy. The sandbox would then allow no new private files, on this node alone.
   if (kindOf(join(dir, 'bin')) === null) mkdirSync(join(dir, 'bin'))
   const view = withLogs({ dirAt: BESIDE_STATE, isReadOnly: false, mounts: [preload], links: [] }, dir)
-  return { ...start, view, agreedEnv: withPreload(patch.environment, preload.at) }
+  return { ...start, view, agreedEnv: withPreload(environment, preload.at) }
 }
 
 /** Nearly all contracts name /usr/bin/node. Where such a path leads nowhere, the node's own Node.js stands in. */

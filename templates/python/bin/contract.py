@@ -1,3 +1,5 @@
+import re
+
 from hp_contract import Ledger, Refusal, Request, serve
 
 
@@ -8,7 +10,8 @@ def handle(request: Request, ledger: Ledger):
         return total
 
     command, _, amount = request.text.partition(" ")
-    if command != "add" or not amount.isdecimal() or len(amount) > 4 or not 1 <= int(amount) <= 1000:
+    # isdecimal(), int() and \d also take the digits of other scripts, which differ between versions of Python.
+    if command != "add" or not re.fullmatch("[0-9]{1,4}", amount) or not 1 <= int(amount) <= 1000:
         raise Refusal('send "add <1 to 1000>" or "get"')
     total += int(amount)
     ledger.state.set("total", total)
