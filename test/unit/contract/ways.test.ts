@@ -14,7 +14,7 @@ const frameOf = (sender: string, text: string) => `Length: ${text.length}\nPubke
 describe.for(WAYS)('$name', ({ needs, options, lacksPs, isSandboxed }) => {
   /** The contract's one user has the descriptors 5 and 6. */
   const shell = (script: string, limits: Partial<ContractLimits> = {}) =>
-    makeRunner('/bin/bash', { ...options(), args: ['-c', script], limits })
+    makeRunner('/bin/bash', { ...options(), dir: makeContractDir(), args: ['-c', script], limits })
   const node = (script: string, limits: Partial<ContractLimits> = {}) =>
     makeRunner(process.execPath, { ...options(), args: ['-e', script], limits })
   const execute = (runner: ReturnType<typeof shell>) => runner.execute(makeExecution([['x']]))
