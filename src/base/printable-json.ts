@@ -1,5 +1,5 @@
-/** The control characters that JSON.stringify does not escape: DEL, the C1 controls and Unicode's line breaks. */
-const CONTROLS_IN_JSON = /[\x7f-\x9f\u2028\u2029]/g
+/** The controls that JSON.stringify does not escape: DEL, C1, Unicode's line breaks, and those that reorder a line. */
+const CONTROLS_IN_JSON = /[\x7f-\x9f\u2028-\u202e\u2066-\u2069]/g
 
 /**
  * Escapes the control characters that are left in a JSON text. They can only occur inside strings, so the text parses to

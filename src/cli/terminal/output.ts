@@ -26,7 +26,9 @@ export function printable(text: string): string {
   let result = ''
   for (const character of text) {
     const code = character.codePointAt(0) as number
-    const control = code < 32 || (code >= 127 && code < 160) || code === 0x2028 || code === 0x2029
+    // Besides line breaks, these ranges hold the controls that make a terminal show the rest of a line in another order.
+    const isUnicodeControl = (code >= 0x2028 && code <= 0x202e) || (code >= 0x2066 && code <= 0x2069)
+    const control = code < 32 || (code >= 127 && code < 160) || isUnicodeControl
     const isPlain = !control || character === '\t'
     result += isPlain ? character : `\\x${code.toString(16).padStart(2, '0')}`
   }

@@ -165,7 +165,10 @@ export const interfaceTargets = [
     run: (input) => {
       const text = textOf(input)
       // biome-ignore lint/suspicious/noControlCharactersInRegex: these must be gone
-      claim(!/[\x00-\x08\x0a-\x1f\x7f-\x9f\u2028\u2029]/.test(printable(text)), 'a control character is left')
+      claim(
+        !/[\x00-\x08\x0a-\x1f\x7f-\x9f\u2028-\u202e\u2066-\u2069]/.test(printable(text)),
+        'a control character is left'
+      )
       // biome-ignore lint/suspicious/noControlCharactersInRegex: these must be gone
       claim(!/[\x00-\x08\x0b-\x1f\x7f-\x9f]/.test(printableLines(text)), 'a control character is left in a line')
     }

@@ -12,7 +12,7 @@ import { callCli } from '../../helpers/call-cli.js'
 import { ABSENT_PEER, createFakeSource, HASH, KEY, STATUS, viewOf } from '../admin/fake-source.js'
 
 /** It would clear the screen and set the window's title. One control follows a backslash. */
-const FOREIGN = 'é\u009b2J\\\u009d0;title\u009c\u007f\u0085\u2028\u2029\u001b[2J😀'
+const FOREIGN = 'é\u009b2J\\\u009d0;title\u009c\u007f\u0085\u2028\u2029\u202e\u2067\u001b[2J😀'
 
 const onPeers = vi.fn()
 let base: string
