@@ -3,6 +3,7 @@ import { createServer } from 'node:net'
 import type { GossipSubComponents } from '@libp2p/gossipsub'
 import { identify } from '@libp2p/identify'
 import type { ConnectionGater, Libp2p, Logger, PeerId, PrivateKey } from '@libp2p/interface'
+import { peerIdFromPrivateKey } from '@libp2p/peer-id'
 import { tcp } from '@libp2p/tcp'
 import { createLibp2p } from 'libp2p'
 import { errorCodeOf } from '../base/thrown.js'
@@ -16,15 +17,13 @@ import { createLocalDiscovery, createWebRtc } from './optional-services.js'
 import { createHolePunching } from './patches/hole-punching.js'
 import { keepingAddresses } from './patches/interfaces.js'
 import { repairedNoise } from './patches/noise.js'
-import { repairPeerStore } from './patches/peer-store.js'
 import { createPingService } from './patches/ping.js'
 import { createRelayServer } from './patches/relay.js'
-import { socketOf } from './patches/socket.js'
-import { addShortcuts } from './patches/socket-shortcuts.js'
 import { repairedWebSockets } from './patches/websockets.js'
 import { provideWithResolvers } from './patches/with-resolvers.js'
 import { repairedYamux } from './patches/yamux.js'
 import type { Peers } from './peers/peers.js'
+import { RecentPeers } from './peers/recent-peers.js'
 import type { NatStatus } from './reach/nat-status.js'
 import type { Relays } from './reach/relays.js'
 import type { PeerScores } from './scores.js'
@@ -84,6 +83,7 @@ export async function createNode(parts: NodeParts, privateKey: PrivateKey): Prom
     start: false,
     ...(process.env.DEBUG ? {} : { logger: { forComponent: () => SILENT } }),
     privateKey,
+    datastore: new RecentPeers(peerIdFromPrivateKey(privateKey)),
     addresses: { listen, ...(options.announce.length > 0 ? { announce: options.announce } : {}) },
     nodeInfo: { name: 'hp-p2p', version: options.agentVersion, userAgent: options.agentVersion },
     transports: [
@@ -122,10 +122,7 @@ export async function createNode(parts: NodeParts, privateKey: PrivateKey): Prom
       holePunching: createHolePunching(peers)
     }
   })
-  repairPeerStore(node)
   node.addEventListener('connection:open', ({ detail: connection }) => {
-    const socket = socketOf(connection)
-    if (socket !== null) addShortcuts(socket)
     // Hello tells all that this node needs to know. Only hole punching waits for identify.
     if (isRelayed(connection.remoteAddr.toString())) node.services.identify.identify(connection).catch(() => {})
   })

@@ -4,6 +4,7 @@ import { GOSSIP_MUTANTS } from './gossip-mutants.js'
 import { OPERATOR_MUTANTS } from './operator-mutants.js'
 import { OUTPUT_UNIT_MUTANTS } from './output-mutants.js'
 import { OUTSIDER_MUTANTS } from './outsider-mutants.js'
+import { PATCH_MUTANTS } from './patch-mutants.js'
 import { PROCESS_MUTANTS } from './process-mutants.js'
 import type { Replacement } from './replacements.js'
 import { PROGRESS_MUTANTS } from './scenes/mutants.js'
@@ -29,6 +30,7 @@ export const UNIT_MUTANTS: UnitMutant[] = [
   ...OUTSIDER_MUTANTS,
   ...FETCH_MUTANTS,
   ...GOSSIP_MUTANTS,
+  ...PATCH_MUTANTS,
   ...OUTPUT_UNIT_MUTANTS,
   {
     name: 'a lagging validator keeps the inputs of its users',
@@ -645,17 +647,6 @@ export const UNIT_MUTANTS: UnitMutant[] = [
       { file: 'contract/fdlist/output-files.ts', from: 'if (areFree && output.isAsMade)', to: 'if (output.isAsMade)' }
     ],
     test: 'test/unit/contract/parts.test.ts'
-  },
-  {
-    name: 'a direct write overtakes the bytes that wait',
-    replacements: [
-      {
-        file: 'network/patches/socket-shortcuts.ts',
-        from: ' || socket.writableLength > 0 || socket.writableCorked > 0',
-        to: ''
-      }
-    ],
-    test: 'test/unit/network/socket-shortcuts.test.ts'
   },
   {
     name: 'a large network has the timeouts of a small one',

@@ -1,8 +1,6 @@
 /**
- * Fault: getaddrinfo blocks a pool thread while a name server is silent. That starves files and LevelDB, and delays
- * exit.
- * Repair: names are resolved from the hosts file and the DNS. Only unknown names go to getaddrinfo, one at a time.
- * Test: lookup.test.ts.
+ * Resolves the names of peers from the hosts file and the DNS. Only unknown names go to getaddrinfo, one at a time.
+ * That call blocks a pool thread while a name server is silent, which starves files and LevelDB, and delays exit.
  */
 import dns from 'node:dns'
 import { readFile } from 'node:fs/promises'

@@ -39,8 +39,10 @@ interface Pinger {
 /**
  * Returns the round trip in ms on this connection.
  *
- * Fault: libp2p's ping client picks any connection of the peer, and negotiates a new stream for each ping.
- * Repair: the connection's yamux pings, with one frame each way.
+ * Fault: yamux needs its own pings to size its windows, but a connection offers no way to send one. Its keep-alive
+ * cannot tell a caller of the answer, and the late answer to an abandoned ping aborts the connection.
+ * Repair: this function pings through the connection's yamux, and never abandons a ping.
+ * Test: ping.test.ts.
  */
 export async function pingConnection(connection: Connection, signal: AbortSignal): Promise<number> {
   const { muxer } = internalsOf<{ muxer: object }>('libp2p', connection, ['muxer'])
@@ -56,7 +58,6 @@ export async function pingConnection(connection: Connection, signal: AbortSignal
   return await raceAbort(answered, signal).finally(() => connection.removeEventListener('close', onClose))
 }
 
-/** yamux gets no signal, because it aborts the connection when the answer to an abandoned ping arrives. */
 async function timePing(pinger: Pinger): Promise<number> {
   // yamux shares a running ping, whose answer would come too early.
   if (pinger.activePing !== undefined) await pinger.ping()

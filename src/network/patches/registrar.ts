@@ -32,11 +32,7 @@ export function interceptStreams<T extends { registrar: Registrar }>(
   return withOverrides(components, { registrar: withOverrides(registrar, { ...overrides, handle }) } as Partial<T>)
 }
 
-/**
- * Fault: libp2p's services read and serve the streams of anybody who connects.
- * Repair: a stream is paused until its peer has passed hello. `next` resumes it.
- * Test: half-open.test.ts, "streams before hello".
- */
+/** Pauses a stream until its peer has passed hello, because libp2p's services serve anybody. `next` resumes it. */
 export function afterHello(gate: HelloGate, next: Interceptor): Interceptor {
   return (handler, stream, connection) => {
     stream.pause()

@@ -1,7 +1,7 @@
 /**
  * Fault: libp2p's relay buffers all that one side sends, however slowly the other reads. Two peers can fill its memory.
  * Repair: the sender is paused, and streams that are never joined are bounded and closed.
- * Test: relay-backpressure.test.ts.
+ * Test: stock-relay.test.ts, relay-backpressure.test.ts.
  */
 import type { Connection, Stream, StreamMessageEvent } from '@libp2p/interface'
 import { messageStreamToDuplex } from '@libp2p/utils'

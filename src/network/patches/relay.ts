@@ -57,8 +57,13 @@ export function createRelayServer(
 
 /**
  * Fault: a reservation outlives its peer's connections, so a peer with many keys can take them all.
+ * Upstream: https://github.com/libp2p/js-libp2p/issues/2833
  * Repair: a reservation ends with its peer's last connection.
- * Test: relays.test.ts.
+ *
+ * Fault: the timer of a renewal cannot be stopped, so it ends a reservation that was renewed again.
+ * Repair: a renewal makes a new reservation.
+ *
+ * Test: stock-relay.test.ts, relays.test.ts.
  */
 export function releaseReservations<T extends object>(relay: T, events: TypedEventTarget<Libp2pEvents>): T {
   const { reservationStore } = internalsOf<RelayServer>(LIBRARY, relay, ['reservationStore'])
@@ -70,7 +75,6 @@ export function releaseReservations<T extends object>(relay: T, events: TypedEve
   events.addEventListener('peer:disconnect', ({ detail }) => free(detail))
   const reserve = store.reserve.bind(store)
   store.reserve = (peer, ...more) => {
-    // libp2p would not extend the expiry at the second renewal.
     free(peer)
     return reserve(peer, ...more)
   }
@@ -87,7 +91,7 @@ export interface ReservationStore {
 /**
  * The transport that dials through relays, and its reservations at them.
  *
- * Fault: libp2p shuns a relay for ever after one failed attempt, and accepts relayed connections from any peer.
+ * Fault: libp2p shuns a relay after one failed attempt, and accepts relayed connections from any peer.
  * Repair: its filter is off, and a relay needs a reservation of ours to bring a connection.
  * Test: relay-client.test.ts.
  */

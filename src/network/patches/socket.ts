@@ -7,7 +7,7 @@ import { plainIp } from '../addresses/ip.js'
 /**
  * Fault: libp2p hides a connection's socket, and with it the local address and the IP address behind a dialled name.
  * Repair: this function reads the socket. Relayed and WebRTC connections have none.
- * Test: names.test.ts.
+ * Test: listeners.test.ts, names.test.ts.
  */
 export function socketOf(connection: Connection): Socket | null {
   const { maConn } = internalsOf<{ maConn: { socket?: Socket; websocket?: { _socket?: Socket } } }>(

@@ -1,7 +1,7 @@
 import type { StreamMuxer, StreamMuxerFactory } from '@libp2p/interface'
 import { type YamuxMuxerInit, yamux } from '@libp2p/yamux'
 import { internalsOf } from '../../base/internals.js'
-import { readFramesDirectly, sendFramesDirectly } from './yamux-frames.js'
+import { boundFrames } from './yamux-frames.js'
 
 /** The members of a @libp2p/yamux 8 stream that this repair uses. */
 interface YamuxStream {
@@ -13,7 +13,6 @@ interface YamuxStream {
 }
 
 interface YamuxMuxer {
-  send(frame: Uint8Array): boolean
   _newStream(...args: unknown[]): YamuxStream
 }
 
@@ -28,12 +27,9 @@ const GROWTH_ROUND_TRIPS = 4
 const READING_MS = 4
 
 /**
- * Fault: @libp2p/yamux answers every data frame with a window update, which doubles the packets for small messages.
- * Repair: the update is sent when half of the window is used, as in Go's yamux.
- *
- * Fault: on a slow link windows grow with the queueing delay, and votes wait behind them.
- * Repair: a window grows only if half of it arrived within the shortest round trip seen.
- *
+ * Fault: @libp2p/yamux doubles a window at every frame that follows soon after another, however small. The round trip
+ * that it compares with includes the queueing delay. On a slow link windows thus grow, and votes wait behind them.
+ * Repair: a window is renewed when half of it is used, and grows only if that took less than the shortest round trip.
  * Test: yamux.test.ts.
  */
 export function repairedYamux(init?: YamuxMuxerInit): () => StreamMuxerFactory {
@@ -44,7 +40,7 @@ export function repairedYamux(init?: YamuxMuxerInit): () => StreamMuxerFactory {
     const repaired: StreamMuxerFactory = factory
     repaired.createStreamMuxer = (connection) => {
       const muxer = createMuxer(connection)
-      readFramesDirectly(muxer, connection)
+      boundFrames(muxer)
       return repairStreams(muxer)
     }
     return repaired
@@ -52,12 +48,11 @@ export function repairedYamux(init?: YamuxMuxerInit): () => StreamMuxerFactory {
 }
 
 function repairStreams(muxer: StreamMuxer): StreamMuxer {
-  const internals = internalsOf<YamuxMuxer>(LIBRARY, muxer, ['_newStream', 'send'])
+  const internals = internalsOf<YamuxMuxer>(LIBRARY, muxer, ['_newStream'])
   const newStream = internals._newStream.bind(muxer)
   let shortestMs = Number.POSITIVE_INFINITY
   internals._newStream = (...args) => {
     const stream = internalsOf<YamuxStream>(LIBRARY, newStream(...args), STREAM_NAMES)
-    sendFramesDirectly(stream, internals)
     const getRoundTrip = stream.getRTT
     stream.getRTT = () => {
       const lastMs = getRoundTrip()

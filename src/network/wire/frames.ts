@@ -1,13 +1,11 @@
 /**
- * Fault: the stream helpers of @libp2p/utils buffer without backpressure, and a stream's `onDrain()` resolves only once.
- * Repair: this module reads and writes frames itself. A frame is its length as a varint, a byte for its kind, and a body.
- * Test: frames.test.ts, requests.test.ts.
+ * A frame is its length as a varint, a byte for its kind, and a body.
+ * The stream helpers of @libp2p/utils are of no use for it: they read without backpressure, and `onDrain()` waits only once.
  */
 import type { Stream, StreamCloseEvent, StreamMessageEvent } from '@libp2p/interface'
 import { Uint8ArrayList } from 'uint8arraylist'
 import { RequestError } from '../errors.js'
-import { readDirectly } from '../patches/direct-read.js'
-import { type Chunk, encodeVarint } from './chunks.js'
+import { encodeVarint } from './chunks.js'
 import { type Deadline, raceAbort, withDeadline } from './deadline.js'
 
 export const FRAME_MESSAGE = 0
@@ -33,19 +31,13 @@ const MANY_PIECES = 1024
 export class FrameReader {
   readonly #stream: Stream
   readonly #onBytes: ((count: number) => void) | undefined
-  readonly #undoShortcut: () => void
   #buffer = new Uint8ArrayList()
   #pieces = 0
-  /** The next frame, if it came alone in one chunk. It then skips the buffer. */
-  #whole: Uint8Array | null = null
-  /** The limit of the read under way, or 0. */
-  #maxBytes = 0
   /** The length of the frame being read, once its prefix is consumed. */
   #length: number | null = null
   /** The signal that wakes this reader. A long-lived stream subscribes once, not for each frame. */
   #signal: AbortSignal | null = null
   #deadline: Deadline | null = null
-  #takeAtOnce: ((frame: Uint8Array) => boolean) | undefined
   #failure: Error | null = null
   #wake: (() => void) | null = null
 
@@ -54,14 +46,13 @@ export class FrameReader {
     this.#stream = stream
     stream.maxReadBufferLength = STREAM_BUFFER_BYTES
     stream.addEventListener('message', this.#onMessage)
-    this.#undoShortcut = readDirectly(stream, (chunk) => this.#append(chunk))
     stream.addEventListener('close', this.#onClose)
     stream.addEventListener('remoteCloseWrite', this.#onRemoteEnd)
   }
 
   /** Bytes received and not yet read, here and in the stream. */
   get bufferedBytes(): number {
-    return (this.#whole?.length ?? 0) + this.#buffer.byteLength + this.#stream.readBufferLength
+    return this.#buffer.byteLength + this.#stream.readBufferLength
   }
 
   /**
@@ -77,20 +68,10 @@ export class FrameReader {
     return { kind: bytes[0] as number, body: bytes.subarray(1) }
   }
 
-  /**
-   * Like `read`, for frames without a kind byte.
-   *
-   * @param takeAtOnce is offered each next frame that arrives alone. If it takes the frame, the read goes on waiting.
-   */
-  async readBytes(
-    maxBytes: number,
-    deadline: Deadline,
-    takeAtOnce?: (frame: Uint8Array) => boolean
-  ): Promise<Uint8Array | null> {
+  /** Like `read`, for frames without a kind byte. */
+  async readBytes(maxBytes: number, deadline: Deadline): Promise<Uint8Array | null> {
     const { signal } = deadline
-    this.#takeAtOnce = takeAtOnce
     this.#deadline = deadline
-    this.#maxBytes = maxBytes
     try {
       for (;;) {
         signal.throwIfAborted()
@@ -105,12 +86,10 @@ export class FrameReader {
       }
     } finally {
       this.#deadline = null
-      this.#maxBytes = 0
     }
   }
 
   detach(): void {
-    this.#undoShortcut()
     this.#stream.removeEventListener('message', this.#onMessage)
     this.#stream.removeEventListener('close', this.#onClose)
     this.#stream.removeEventListener('remoteCloseWrite', this.#onRemoteEnd)
@@ -118,9 +97,6 @@ export class FrameReader {
 
   /** Returns null while the frame is incomplete. */
   #takeFrame(maxBytes: number): Uint8Array | null {
-    const whole = this.#whole
-    this.#whole = null
-    if (whole !== null) return whole
     this.#length ??= this.#takeLength(maxBytes)
     if (this.#length === null || this.#buffer.byteLength < this.#length) return null
     // A copy lets the chunks go, which may be much larger than the frame.
@@ -159,17 +135,8 @@ export class FrameReader {
     return (remoteWriteStatus === 'closed' || status !== 'open') && readBufferLength === 0
   }
 
-  readonly #onMessage = (event: StreamMessageEvent): void => this.#append(event.data)
-
-  #append(chunk: Chunk): void {
-    const isNext = this.#whole === null && this.#length === null && this.#buffer.byteLength === 0
-    const whole = isNext ? findLoneFrame(chunk, this.#maxBytes) : null
-    if (whole !== null && this.#takeAtOnce?.(whole) === true) {
-      this.#onBytes?.(chunk.byteLength)
-      return
-    }
-    if (whole === null) this.#buffer.append(chunk)
-    else this.#whole = whole
+  readonly #onMessage = ({ data: chunk }: StreamMessageEvent): void => {
+    this.#buffer.append(chunk)
     // A peer may send one byte at a time.
     if (++this.#pieces > MANY_PIECES && this.#pieces * PIECE_BYTES > this.#buffer.byteLength) {
       this.#buffer = new Uint8ArrayList(this.#buffer.slice())
@@ -193,15 +160,6 @@ export class FrameReader {
 
   // Data may follow in the same frame as the end, hence one turn later.
   readonly #onRemoteEnd = (): void => queueMicrotask(() => this.#wake?.())
-}
-
-/** Returns the content of a chunk that is exactly one frame with a length of one or two bytes, as every vote is. */
-function findLoneFrame(chunk: Chunk, maxBytes: number): Uint8Array | null {
-  const start = chunk.length <= 0x80 ? 1 : 2
-  const length = chunk.length - start
-  if (!(chunk instanceof Uint8Array) || length < 1 || length >= 0x4000 || length > maxBytes) return null
-  const isWhole = start === 1 ? chunk[0] === length : chunk[0] === ((length & 0x7f) | 0x80) && chunk[1] === length >> 7
-  return isWhole ? new Uint8Array(chunk.buffer, chunk.byteOffset + start, length) : null
 }
 
 /** Buffered data stays readable after the connection has ended. Only the window update fails then, which is ignored. */

@@ -11,9 +11,8 @@ function hmac(key: Uint8Array, ...parts: Uint8Array[]): Buffer {
 }
 
 /**
- * Fault: @libp2p/noise parses every key as DER, and encrypts small messages in WebAssembly. Both are slow.
- * Repair: libsodium computes the same functions.
- * Test: noise.test.ts.
+ * The `crypto` option of @libp2p/noise, computed by libsodium.
+ * The default is slower: it parses every key as DER, and encrypts small messages in WebAssembly.
  */
 export function createNoiseCrypto(sodium: Sodium): ICryptoInterface {
   const keyPairOf = (privateKey: Uint8Array): KeyPair => {

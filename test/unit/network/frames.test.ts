@@ -1,3 +1,6 @@
+import '../../helpers/stock-globals.js'
+import { setImmediate as turn } from 'node:timers/promises'
+import { lpStream } from '@libp2p/utils'
 import { expect, it } from 'vitest'
 import { encodeVarint } from '../../../src/network/wire/chunks.js'
 import { Deadline } from '../../../src/network/wire/deadline.js'
@@ -26,4 +29,23 @@ it('refuses a frame beyond the limit that comes alone', async () => {
   const read = new FrameReader(stream as never).readBytes(129, never)
   stream.feed(frameOf(new Uint8Array(130)))
   await expect(read).rejects.toMatchObject({ code: 'too-large' })
+})
+
+it('pauses a stream that nobody reads, which the helpers of libp2p do not', async () => {
+  const [ours, stock] = [new MemoryStream(), new MemoryStream()]
+  new FrameReader(ours)
+  lpStream(stock)
+  for (const stream of [ours, stock]) stream.feed(new Uint8Array(1024 * 1024))
+  await turn()
+  expect([ours.readStatus, stock.readStatus]).toEqual(['paused', 'readable'])
+})
+
+it('onDrain() of libp2p does not wait a second time', async () => {
+  const stream = new MemoryStream()
+  stream.onMuxerNeedsDrain()
+  const drained = stream.onDrain()
+  stream.onMuxerDrain()
+  await drained
+  stream.onMuxerNeedsDrain()
+  expect(await Promise.race([stream.onDrain().then(() => 'returned'), turn('waits')])).toBe('returned')
 })

@@ -37,8 +37,11 @@ async function punch(create: (components: DCUtRServiceComponents) => unknown): P
   return steps
 }
 
-it('keeps the relayed connection open, which the library would close', async () => {
+it('unpatched, DCUtR closes the relayed connection at once', async () => {
   expect(await punch(dcutr())).toEqual(['dial', 'close'])
+})
+
+it('keeps the relayed connection open', async () => {
   expect(await punch(createHolePunching({ admit: async () => publicKey }))).toEqual(['dial'])
 })
 

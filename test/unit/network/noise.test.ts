@@ -4,7 +4,7 @@ import { setImmediate as turn } from 'node:timers/promises'
 import { defaultLogger } from '@libp2p/logger'
 import { type NoiseComponents, noise } from '@libp2p/noise'
 import type { Uint8ArrayList } from 'uint8arraylist'
-import { expect, it } from 'vitest'
+import { describe, expect, it } from 'vitest'
 import { createKeyPair } from '../../../src/crypto/index.js'
 import { toPrivateKey } from '../../../src/network/addresses/peer-id.js'
 import { repairedNoise } from '../../../src/network/patches/noise.js'
@@ -120,4 +120,48 @@ it.each([
   out.hasRoom = false
   for (let sent = 0; sent < count && sender.status === 'open'; sent++) sender.send(chunk)
   expect([sender.status, out.status]).toEqual(['aborted', 'aborted'])
+})
+
+/** Sends a record, and feeds all but its last byte one by one through a single buffer, which a view would keep. */
+async function feedBytewise({ sender, out, into }: Awaited<ReturnType<typeof connect>>): Promise<Uint8Array> {
+  sender.send(Buffer.alloc(1000, 'a'))
+  await turn()
+  const record = Buffer.concat(out.writes.splice(0))
+  into.feed(record.subarray(0, 2))
+  const reused = new Uint8Array(1)
+  for (const byte of record.subarray(2, -1)) into.feed(reused.fill(byte))
+  return record.subarray(-1)
+}
+
+it('keeps no piece of a record that comes byte by byte', async () => {
+  const ends = await connect()
+  ends.out.writes.push(await feedBytewise(ends))
+  expect(ends.deliver().toString()).toBe('a'.repeat(1000))
+})
+
+describe('unpatched, @libp2p/noise', () => {
+  it('writes twice for each message', async () => {
+    const { sender, out } = await connect(noise())
+    for (const text of ['a', 'b', 'c']) sender.send(Buffer.from(text))
+    await turn()
+    expect(out.writes).toHaveLength(6)
+  })
+
+  it('keeps every piece of a record that comes byte by byte', async () => {
+    const ends = await connect(noise(), noise())
+    await feedBytewise(ends)
+    const { decoder } = ends.receiver as unknown as { decoder: { buffer: Uint8ArrayList } }
+    expect([...decoder.buffer].length).toBeGreaterThan(1000)
+  })
+
+  it.each([
+    [20_000, 12],
+    [140, 1024 * 1024]
+  ])('lets %i chunks of %i bytes wait for a peer that does not read', async (count, size) => {
+    const { sender, out } = await connect(noise())
+    const chunk = Buffer.alloc(size)
+    out.hasRoom = false
+    for (let sent = 0; sent < count; sent++) sender.send(chunk)
+    expect([sender.status, sender.writeBufferLength]).toEqual(['open', (count - 1) * size])
+  })
 })

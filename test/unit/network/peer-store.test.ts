@@ -1,14 +1,17 @@
+import '../../helpers/stock-globals.js'
+import { randomBytes } from 'node:crypto'
 import { mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import type { Libp2p, PeerId, PeerStore } from '@libp2p/interface'
+import type { Libp2p, PeerId } from '@libp2p/interface'
 import { LevelDatastore } from 'datastore-level'
 import { Key } from 'interface-datastore'
 import { createLibp2p } from 'libp2p'
-import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import { describe, expect, it, onTestFinished } from 'vitest'
 import { createKeyPair } from '../../../src/crypto/index.js'
-import { repairPeerStore } from '../../../src/network/patches/peer-store.js'
+import { toPeerId, toPrivateKey } from '../../../src/network/addresses/peer-id.js'
 import { openPeerStore } from '../../../src/network/peers/database.js'
+import { RecentPeers } from '../../../src/network/peers/recent-peers.js'
 import { startAttacker } from './attacker.js'
 import { createLog, startNode, until } from './helpers.js'
 
@@ -29,37 +32,33 @@ it('what strangers say of themselves is not written to the disk', { timeout: 60_
   expect(keys.filter((key) => !key.startsWith('/hp/'))).toEqual([])
 })
 
-it('libp2p remembers a thousand peers, those heard last', async () => {
-  const held = new Set<PeerId>()
-  const write = async (peerId: PeerId) => {
-    held.add(peerId)
-    return { protocols: ['/a'] }
-  }
-  const store = {
-    get: write,
-    save: write,
-    patch: write,
-    merge: write,
-    delete: async (peerId: PeerId) => void held.delete(peerId)
-  }
-  repairPeerStore({ peerStore: store } as unknown as Libp2p)
-  const peers = Array.from({ length: 1500 }, (_, index) => ({ toString: () => `peer ${index}` }) as PeerId)
+describe('of many peers', () => {
+  const peers = Array.from({ length: 1100 }, () => toPeerId(randomBytes(32).toString('hex')))
   const [first] = peers as [PeerId]
-  for (const peer of peers) {
-    await store.patch(peer)
-    // As each stream that it opens does.
-    await (store as unknown as PeerStore).merge(first, { protocols: ['/a'] })
-  }
-  expect([...held]).toEqual([first, ...peers.slice(501)])
-})
 
-it('libp2p writes no record for a further protocol, and still knows all of its own', async () => {
-  const node = await createLibp2p({ start: false })
-  const merge = vi.spyOn(node.peerStore, 'merge')
-  repairPeerStore(node)
-  for (const protocol of ['/a', '/b']) await node.handle(protocol, () => {})
-  expect(merge).toHaveBeenCalledTimes(1)
-  expect((await node.peerStore.get(node.peerId)).protocols).toEqual(['/a', '/b'])
+  /** Returns the peers that libp2p remembers after it has met them all, and the first one again and again. */
+  async function meetAll(node: Libp2p): Promise<PeerId[]> {
+    for (const [index, peer] of peers.entries()) {
+      await node.peerStore.patch(peer, { protocols: ['/a'] })
+      // Each stream that it opens does so.
+      if (index % 500 === 0) await node.peerStore.merge(first, { protocols: ['/a'] })
+    }
+    const held = new Set((await node.peerStore.all()).map(({ id }) => id.toString()))
+    return peers.filter((peer) => held.has(peer.toString()))
+  }
+
+  it('libp2p with its default datastore forgets none', async () => {
+    expect(await meetAll(await createLibp2p({ start: false }))).toHaveLength(peers.length)
+  })
+
+  it('a node remembers the thousand that it has heard last, and itself', async () => {
+    const pair = createKeyPair()
+    const datastore = new RecentPeers(toPeerId(pair.publicKey))
+    const node = await createLibp2p({ start: false, privateKey: toPrivateKey(pair), datastore })
+    await node.handle('/own', () => {})
+    expect((await meetAll(node)).map(String)).toEqual([first, ...peers.slice(101)].map(String))
+    expect((await node.peerStore.get(node.peerId)).protocols).toEqual(['/own'])
+  })
 })
 
 describe('a damaged peer store', () => {

@@ -1,8 +1,12 @@
-import type { Connection } from '@libp2p/interface'
+import { setImmediate as turn } from 'node:timers/promises'
+import { type Connection, type StreamHandler, start } from '@libp2p/interface'
+import { type PingComponents, ping } from '@libp2p/ping'
 import { streamPair } from '@libp2p/utils'
-import { expect, it } from 'vitest'
+import { yamux } from '@libp2p/yamux'
+import { describe, expect, it } from 'vitest'
 import type { KeyPair } from '../../../src/crypto/index.js'
-import { pingByStream } from '../../../src/network/patches/ping.js'
+import { pingByStream, pingConnection } from '../../../src/network/patches/ping.js'
+import { MemoryStream } from '../../helpers/memory-stream.js'
 import { startAttacker } from './attacker.js'
 import { createKeyPairs, startNode, until } from './helpers.js'
 
@@ -30,4 +34,48 @@ it('nothing is kept of what a peer sends after its answer, and its stream is res
   theirs.send(Buffer.alloc(MIB))
   await until('it has come', () => ours.readBufferLength === MIB)
   await until('the stream is reset', () => ours.status === 'aborted')
+})
+
+it('unpatched, the ping service takes in all that a peer sends who reads no answer', async () => {
+  const handlers: StreamHandler[] = []
+  const registrar = { handle: (_: string, handler: StreamHandler) => handlers.push(handler) }
+  await start(ping()({ registrar } as unknown as PingComponents))
+  const stream = new MemoryStream()
+  stream.onMuxerNeedsDrain()
+  const served = handlers[0]?.(stream, {} as Connection)
+  const chunk = Buffer.alloc(MIB)
+  for (let count = 0; count < 64; count++) {
+    await turn()
+    stream.feed(chunk)
+  }
+  expect([stream.status, stream.readStatus, stream.readBufferLength]).toEqual(['open', 'readable', 0])
+  stream.abort(new Error('the test is over'))
+  await expect(served).rejects.toBeDefined()
+})
+
+describe('the late answer to a ping of yamux', () => {
+  const ANSWER = Uint8Array.of(0, 2, 0, 2, 0, 0, 0, 0, 0, 0, 0, 0)
+  type Muxer = { ping(options: { signal: AbortSignal }): Promise<number> }
+
+  /** Returns the status of the connection. */
+  async function answerLate(send: (muxer: Muxer, signal: AbortSignal) => Promise<number>): Promise<string> {
+    const transport = new MemoryStream()
+    const muxer = yamux({ enableKeepAlive: false })().createStreamMuxer(transport) as unknown as Muxer
+    const controller = new AbortController()
+    const answered = send(muxer, controller.signal)
+    controller.abort(new Error('too late'))
+    await expect(answered).rejects.toThrow('too late')
+    transport.feed(ANSWER)
+    return transport.status
+  }
+
+  it('unpatched, aborts the connection', async () => {
+    expect(await answerLate((muxer, signal) => muxer.ping({ signal }))).toBe('aborted')
+  })
+
+  it('does no harm', async () => {
+    const connectionOf = (muxer: Muxer) =>
+      Object.assign(new EventTarget(), { muxer, multiplexer: '/yamux/1.0.0' }) as unknown as Connection
+    expect(await answerLate((muxer, signal) => pingConnection(connectionOf(muxer), signal))).toBe('open')
+  })
 })

@@ -1,5 +1,6 @@
-import type { Stream } from '@libp2p/interface'
-import { afterEach, expect, it, vi } from 'vitest'
+import type { Stream, StreamMuxerFactory } from '@libp2p/interface'
+import { type YamuxMuxerInit, yamux } from '@libp2p/yamux'
+import { afterEach, describe, expect, it, vi } from 'vitest'
 import { repairedYamux } from '../../../src/network/patches/yamux.js'
 import { MemoryStream } from '../../helpers/memory-stream.js'
 
@@ -18,13 +19,15 @@ interface Reader {
   sendWindowUpdate(): void
 }
 
+type CreateYamux = (init: YamuxMuxerInit) => () => StreamMuxerFactory
+
 afterEach(() => void vi.useRealTimers())
 
 /** The window after half of it was filled, again and again, each time in `halfMs`. */
-function growWindow(roundTripsMs: number[], halfMs: number): number {
+function growWindow(roundTripsMs: number[], halfMs: number, create: CreateYamux = repairedYamux): number {
   vi.useFakeTimers()
   const connection = new MemoryStream() as never
-  const muxer = repairedYamux({ enableKeepAlive: false })().createStreamMuxer(connection) as unknown as Internals
+  const muxer = create({ enableKeepAlive: false })().createStreamMuxer(connection) as unknown as Internals
   const stream = muxer._newStream(2, ESTABLISHED, 'inbound')
   for (const roundTripMs of roundTripsMs) {
     muxer.rtt = roundTripMs
@@ -50,11 +53,11 @@ function dataHeader(length: number, flags = 0): Buffer {
   return header
 }
 
-function acceptStream() {
+function acceptStream(create: CreateYamux = repairedYamux) {
   const connection = new MemoryStream()
-  const muxer = repairedYamux({ enableKeepAlive: false })().createStreamMuxer(connection)
+  const muxer = create({ enableKeepAlive: false })().createStreamMuxer(connection)
   connection.feed(dataHeader(0, SYN))
-  return { connection, stream: muxer.streams[0] as Stream }
+  return { connection, muxer, stream: muxer.streams[0] as Stream }
 }
 
 it('frames arrive in order, wherever the connection cuts them', () => {
@@ -68,10 +71,17 @@ it('frames arrive in order, wherever the connection cuts them', () => {
   }
 })
 
-it('small messages keep to the window', () => {
-  const { stream } = acceptStream()
-  for (let count = 0; count < 300; count++) stream.send(Buffer.alloc(KIB))
-  expect(stream.writeBufferLength).toBe((300 - 256) * KIB)
+/** The window after ten frames of one byte. */
+function windowAfterSmallFrames(create: CreateYamux): number {
+  vi.useFakeTimers()
+  const { connection, muxer, stream } = acceptStream(create)
+  Object.assign(muxer, { rtt: 20 })
+  for (let count = 0; count < 10; count++) connection.feed(Buffer.concat([dataHeader(1), Buffer.of(0)]))
+  return (stream as unknown as Reader).recvWindow / KIB
+}
+
+it('a window does not grow with small frames', () => {
+  expect(windowAfterSmallFrames(repairedYamux)).toBe(256)
 })
 
 it('a frame beyond every window is not buffered', () => {
@@ -80,8 +90,9 @@ it('a frame beyond every window is not buffered', () => {
   expect(connection.status).toBe('aborted')
 })
 
-it('a frame holds little more memory than its bytes, however it is cut or padded', () => {
-  const { connection, stream } = acceptStream()
+/** The sizes of the buffers that a stream is given for a padded frame of one byte, and for a frame in 1000 pieces. */
+function buffersOfCutFrames(create: CreateYamux): number[] {
+  const { connection, stream } = acceptStream(create)
   const pieces: Uint8Array[] = []
   stream.addEventListener('message', ({ data }) => pieces.push(...(data instanceof Uint8Array ? [data] : data)))
   const padded = Buffer.alloc(64 * KIB)
@@ -89,5 +100,30 @@ it('a frame holds little more memory than its bytes, however it is cut or padded
   connection.feed(padded.subarray(0, 13))
   connection.feed(dataHeader(1000))
   for (let at = 0; at < 1000; at++) connection.feed(padded.subarray(at, at + 1))
-  expect(pieces.map(({ buffer }) => buffer.byteLength)).toEqual([1, 1012])
+  return pieces.map(({ buffer }) => buffer.byteLength)
+}
+
+it('a frame holds little more memory than its bytes, however it is cut or padded', () => {
+  expect(buffersOfCutFrames(repairedYamux)).toEqual([1, 1012])
+})
+
+describe('unpatched, @libp2p/yamux', () => {
+  it('grows a window with what waits on a thin line', () => {
+    expect(growWindow([20, 400, 800], 100, yamux)).toBeGreaterThan(256)
+  })
+
+  it('grows a window to its limit with a few small frames', () => {
+    expect(windowAfterSmallFrames(yamux)).toBe(16 * KIB)
+  })
+
+  it('waits for a frame beyond every window', () => {
+    const { connection } = acceptStream(yamux)
+    connection.feed(dataHeader(2 ** 31))
+    connection.feed(Buffer.alloc(17 * KIB * KIB))
+    expect(connection.status).toBe('open')
+  })
+
+  it('keeps every piece of a frame, and the whole chunk around it', () => {
+    expect(buffersOfCutFrames(yamux)).toEqual(Array(1001).fill(64 * KIB))
+  })
 })
