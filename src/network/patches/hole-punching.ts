@@ -3,7 +3,7 @@ import { type DCUtRServiceComponents, dcutr } from '@libp2p/dcutr'
 import type { Connection, Startable } from '@libp2p/interface'
 import type { Registrar } from '@libp2p/interface-internal'
 import { resumeReading } from '../wire/frames.js'
-import { afterHello, type HelloGate, interceptStreams, withOverrides } from './registrar.js'
+import { afterHello, type HelloGate, interceptStreams, withOverrides } from '../wire/registrar.js'
 
 /**
  * Fault: DCUtR closes the relayed connection at once, and the messages in flight on it are lost.

@@ -5,7 +5,7 @@ import { internalsOf } from '../../base/internals.js'
 import { toError } from '../../base/thrown.js'
 import { raceAbort } from '../wire/deadline.js'
 import { finishStream } from '../wire/frames.js'
-import { interceptStreams } from './registrar.js'
+import { interceptStreams } from '../wire/registrar.js'
 
 const PROTOCOL = '/ipfs/ping/1.0.0'
 const YAMUX = '/yamux/1.0.0'

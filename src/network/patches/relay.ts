@@ -8,7 +8,7 @@ import type { Libp2pEvents, PeerId, Transport, TypedEventTarget } from '@libp2p/
 import { internalsOf } from '../../base/internals.js'
 import type { NetworkLimits } from '../limits.js'
 import { resumeReading } from '../wire/frames.js'
-import { afterHello, type HelloGate, interceptStreams } from './registrar.js'
+import { afterHello, type HelloGate, interceptStreams } from '../wire/registrar.js'
 import { addBackpressure } from './relay-backpressure.js'
 
 /** A week; with two hours, the timer that renews a reservation fails after the second time. */
