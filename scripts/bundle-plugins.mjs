@@ -1,4 +1,4 @@
-// The plugins of bundle.mjs. Each spares the program some work at its start.
+// The plugins of bundle.mjs. Most spare the program some work at its start.
 import { readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { relative } from 'node:path'
@@ -100,5 +100,13 @@ const sodium = [
   )
 ]
 
+/** The library changes nothing in its host's process. test/process/host.test.ts checks that. */
+const unchangedHost = [
+  // bundle.mjs gives the bundled libraries a function of their own.
+  replacing(/src\/network\/(create-node|protocols\/invitation)\.ts$/, 'provideWithResolvers()', ''),
+  // The peer store's locks serve one process, but their library would listen on `cluster` for those of workers.
+  replacing(/mortice\/dist\/src\/mortice\.js$/, 'implementation = impl(opts)', 'implementation = new EventTarget()')
+]
+
 export const PLUGINS = [lazyBuiltins, sharedBuiltins, lazyLibraries, levelBinding, plainOrder, ...sodium]
-export const LIBRARY_PLUGINS = sodium
+export const LIBRARY_PLUGINS = [...sodium, ...unchangedHost]

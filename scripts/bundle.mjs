@@ -51,10 +51,17 @@ const library = await build({
   target: 'node20',
   external: [...OUTSIDE, 'classic-level', 'pino'],
   plugins: LIBRARY_PLUGINS,
+  // Node.js 20 lacks this function, and the library must not add it to the globals of its host.
+  define: { 'Promise.withResolvers': 'WITH_RESOLVERS' },
   // Bundled CommonJS modules need a `require` for the modules of Node.js.
   banner: {
     js: `import { createRequire as requireFrom } from 'node:module'
-const MODULE_URL = import.meta.url, require = requireFrom(MODULE_URL);`
+const MODULE_URL = import.meta.url, require = requireFrom(MODULE_URL);
+function WITH_RESOLVERS() {
+  let resolve, reject
+  const promise = new Promise((...given) => ([resolve, reject] = given))
+  return { promise, resolve, reject }
+}`
   },
   // A bundle renames classes whose names collide, and errors are known by theirs.
   keepNames: true,

@@ -6,6 +6,7 @@ import { toPublicKey } from './addresses/peer-id.js'
 import type { Context } from './context.js'
 import { NetworkError } from './errors.js'
 import { skipFailedUpdates } from './patches/interfaces.js'
+import { provideWithResolvers } from './patches/with-resolvers.js'
 
 /**
  * Finds nodes of this network by mDNS. libp2p's own discovery event is no use, as it fires for every stranger that
@@ -41,6 +42,8 @@ const WEBRTC_PACKAGE: string = '@libp2p/webrtc'
  * 'not-installed' with instructions that avoid that download.
  */
 export async function createWebRtc(stun: readonly string[]): Promise<TransportFactory> {
+  // This package is in no bundle, so it needs the global function even in an embedded node.
+  provideWithResolvers()
   let loaded: WebRtcModule
   try {
     loaded = (await import(WEBRTC_PACKAGE)) as WebRtcModule

@@ -27,9 +27,8 @@ it.each(['hp-p2p', 'hp-p2p/client', 'hp-p2p/contract'])('importing %s changes no
   expect(changes[entry]).toEqual([])
 })
 
-it('running nodes leaves only the two traces that the manual names', () => {
-  const isNode20 = process.versions.node.startsWith('20.')
-  expect(changes.nodes?.sort()).toEqual([...(isNode20 ? ['Promise.withResolvers'] : []), 'cluster on message'])
+it('nodes that have run leave no trace in the host', () => {
+  expect(changes.nodes).toEqual([])
 })
 
 it('the host program notices a replaced function, a patched prototype and a listener', () => {

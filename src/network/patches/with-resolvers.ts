@@ -15,7 +15,8 @@ function withResolvers<T>(this: PromiseConstructor): Resolvers<T> {
 }
 
 /**
- * Call this before libp2p is created, and never at import: it changes a global of the host program.
+ * Call this before libp2p is created, and never at import: it changes a global. The bundled library, which runs in
+ * other people's programs, calls it only for WebRTC (scripts/bundle-plugins.mjs).
  *
  * Fault: libp2p 3 calls `Promise.withResolvers`, which Node.js 20 lacks.
  * Repair: the standard function is added if it is missing. It stays, because libp2p's timers outlast a node's stop.
