@@ -24,3 +24,6 @@ export const NEEDS_PYTHON = needs('python3', existsSync('/usr/bin/python3'))
 export const NEEDS_CC = needs('cc', spawnSync('cc', ['--version']).status === 0)
 /** For tests of what only Linux has, such as /proc, inotify, namespaces or a second loopback address. */
 export const NEEDS_LINUX = needs('Linux', usesLinux())
+
+/** A program that does nothing. macOS has it only in /usr/bin, and some Linux systems only in /bin. */
+export const TRUE = existsSync('/usr/bin/true') ? '/usr/bin/true' : '/bin/true'

@@ -17,6 +17,7 @@ import { join } from 'node:path'
 import { setImmediate as immediate } from 'node:timers/promises'
 import { errorCodeOf } from '../../base/thrown.js'
 import { measureDisk } from '../../system/disk-room.js'
+import { usesLinux } from '../../system/platform.js'
 
 /** These folders hold the program and the node's own files. */
 const NOT_COUNTED = new Set(['bin', 'cfg', 'hist', 'log'])
@@ -154,6 +155,11 @@ function* countBytes(top: string): Generator<void, number> {
 /** Restores the owner's access to a directory, which a contract could remove to hide files from the count. */
 function openUp(dir: string): void {
   if (!isClosed(lstatSync(dir))) return
+  // The portable way has no sandbox, so a symlink would gain the contract nothing.
+  if (!usesLinux()) {
+    chmodSync(dir, 0o700)
+    return
+  }
   // The mode is set through a descriptor, because the contract could swap in a symlink.
   const fd = openSync(dir, O_PATH | constants.O_DIRECTORY | constants.O_NOFOLLOW)
   try {

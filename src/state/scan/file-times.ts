@@ -4,6 +4,7 @@ import fs from 'node:fs'
 import path from 'node:path'
 import { isOnLocalDisk } from '../../system/file-system-kind.js'
 import { zeroThroughMapping } from '../../system/mapped-write.js'
+import { usesLinux } from '../../system/platform.js'
 import { trustAt } from './tracked.js'
 
 /** The trials set the file's mtime to this time first, so that none has to wait for the clock to tick. */
@@ -18,7 +19,7 @@ export const UNTRUE_TIMES =
  */
 export function hasTrueTimes(dir: string): boolean {
   // macOS dates a mapped write only when it reaches the disk, so a trial could pass by chance.
-  return isOnLocalDisk(dir) || (process.platform === 'linux' && tryFileTimes(dir))
+  return isOnLocalDisk(dir) || (usesLinux() && tryFileTimes(dir))
 }
 
 /** Writes a file in `dir`, and removes it. */

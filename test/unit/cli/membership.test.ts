@@ -12,6 +12,7 @@ import {
   type WishRequest,
   type WishResult
 } from '../../../src/admin/index.js'
+import { TRUE } from '../../helpers/needs.js'
 import { findFreePort } from '../../helpers/ports.js'
 import { ABSENT_PEER, CONFIG, createFakeSource, HASH, KEY, STATUS, UNL } from '../admin/fake-source.js'
 import { callCli, finishCli, runCli, startCli } from './run-cli.js'
@@ -290,7 +291,7 @@ describe('doctor', () => {
   it('looks at a stopped node itself and changes nothing', async () => {
     const dir = join(base, 'a')
     const ports = ['--peerport', String(await findFreePort()), '--pubport', String(await findFreePort())]
-    await callCli(['new', dir, '--binary', '/bin/true', ...ports])
+    await callCli(['new', dir, '--binary', TRUE, ...ports])
     const before = await readFile(join(dir, 'cfg', 'hp.cfg'), 'utf8')
     const { code, out, err } = await runCli(['doctor', dir, '--json'])
     expect([code, err]).toEqual([0, ''])

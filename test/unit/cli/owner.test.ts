@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { acquireNodeLock } from '../../../src/admin/index.js'
-import { needs } from '../../helpers/needs.js'
+import { needs, TRUE } from '../../helpers/needs.js'
 import { BIN, type CliResult, callCli, finishCli, runCli } from './run-cli.js'
 
 vi.setConfig({ testTimeout: 60_000, hookTimeout: 60_000 })
@@ -28,7 +28,7 @@ beforeEach(async () => {
   base = await mkdtemp(join(tmpdir(), 'hp-owner-'))
   await chmod(base, 0o755)
   dir = join(base, 'node')
-  await callCli(['new', dir, '--binary', '/bin/true'])
+  await callCli(['new', dir, '--binary', TRUE])
   if (isRoot) for (const path of await listAll()) await chown(path, SERVICE, SERVICE)
 })
 

@@ -8,6 +8,7 @@ import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { adminRequest } from '../../../src/admin/index.js'
 import { waitForEnd } from '../../../src/cli/commands/run.js'
 import { createContractDir } from '../../../src/config/index.js'
+import { TRUE } from '../../helpers/needs.js'
 import { findFreePort } from '../../helpers/ports.js'
 import { waitUntil } from '../../helpers/wait.js'
 import { BIN, startCli } from './run-cli.js'
@@ -54,7 +55,7 @@ describe('a node that nobody looks at any more', () => {
     dir = join(parent, 'node')
     const extra = { ip: '127.0.0.1', upnp: 'off', mdns: false, sandbox: 'off', roundtime: 100 }
     const [peerport, pubport] = [await findFreePort(), await findFreePort()]
-    await createContractDir(dir, { binary: '/bin/true', peerport, pubport, extra })
+    await createContractDir(dir, { binary: TRUE, peerport, pubport, extra })
   })
   afterEach(async () => {
     await rm(parent, { recursive: true, force: true })

@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { adminRequest } from '../../../src/admin/index.js'
 import { createContractDir } from '../../../src/config/index.js'
-import { NEEDS_PYTHON } from '../../helpers/needs.js'
+import { NEEDS_PYTHON, TRUE } from '../../helpers/needs.js'
 import { findFreePort } from '../../helpers/ports.js'
 import { waitUntil } from '../../helpers/wait.js'
 import { BIN, finishCli } from './run-cli.js'
@@ -32,7 +32,7 @@ describe('a node', () => {
     log = join(dir, 'log', 'node.log')
     const extra = { ip: '127.0.0.1', upnp: 'off', mdns: false, sandbox: 'off' }
     const [peerport, pubport] = [await findFreePort(), await findFreePort()]
-    await createContractDir(dir, { binary: '/bin/true', peerport, pubport, extra })
+    await createContractDir(dir, { binary: TRUE, peerport, pubport, extra })
   })
   afterEach(() => {
     child?.kill('SIGKILL')

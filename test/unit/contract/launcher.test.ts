@@ -9,6 +9,7 @@ import { listChildren, readUsage } from '../../../src/contract/process/process-t
 import { TempFiles } from '../../../src/contract/temp-files.js'
 import { type Libc, loadLibc } from '../../../src/system/libc.js'
 import { readNativeProgram } from '../../../src/system/native-programs.js'
+import { NEEDS_LINUX } from '../../helpers/needs.js'
 import { isAlive, makeDir, makeExecution, makeRunner, onCleanup, textOf, until } from './helpers.js'
 
 const libc = loadLibc() as Libc
@@ -38,7 +39,7 @@ const after = (command: string): Partial<Libc> => ({
   spawn: (file, args, ...rest) => libc.spawn('/bin/sh', ['-c', `${command}; exec "$0" "$@"`, file, ...args], ...rest)
 })
 
-describe('the launcher', () => {
+describe('the launcher', NEEDS_LINUX, () => {
   it('passes more descriptors than one message holds, and sets the limit of files for each execution', async () => {
     const { run, nothing, printed } = open('/bin/sh', ['-c', 'set -- /proc/$$/fd/*; echo $# $(ulimit -n; ulimit -Hn)'])
     for (const count of [0, 600, 2]) await run(new Array(count).fill(nothing))
@@ -102,7 +103,7 @@ describe('the launcher', () => {
   })
 })
 
-describe('a runner without a sandbox', () => {
+describe('a runner without a sandbox', NEEDS_LINUX, () => {
   it('keeps its launcher, does not count it as a process of the contract, and ends it on stop', async () => {
     const runner = makeRunner('/bin/sh', { args: ['-c', 'echo $PPID >&6; exec sleep 0.1'], limits: { processes: 1 } })
     const run = async () => Number(textOf(await runner.execute(makeExecution([['x']]))))

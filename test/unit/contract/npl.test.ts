@@ -1,6 +1,7 @@
 import { readdirSync } from 'node:fs'
 import { describe, expect, it } from 'vitest'
 import type { ContractRunner, NplMessage } from '../../../src/contract/index.js'
+import { NEEDS_LINUX, TRUE } from '../../helpers/needs.js'
 import { fixture, keyOf, makeExecution, makeRunner, textOf, until } from './helpers.js'
 
 const NODES = [1, 2, 3, 4].map(keyOf)
@@ -124,7 +125,7 @@ describe('the party line', { timeout: 60_000 }, () => {
   })
 
   it('sends nothing for contracts that never use it, and answers once a node that does', async () => {
-    const net = connect([{ binary: '/bin/true' }, { binary: '/bin/true' }])
+    const net = connect([{ binary: TRUE }, { binary: TRUE }])
     for (const seq of [1, 2, 3]) await Promise.all(net.runners.map((runner) => runner.execute(execution(seq))))
     expect(net.sent).toEqual([[], []])
     const [first] = net.runners as [ContractRunner]
@@ -136,7 +137,7 @@ describe('the party line', { timeout: 60_000 }, () => {
   })
 
   it('is not set off among finished nodes by the end of a late one', async () => {
-    const net = connect(Array(3).fill({ binary: '/bin/true' }))
+    const net = connect(Array(3).fill({ binary: TRUE }))
     const finished = net.runners.slice(0, 2)
     await Promise.all(finished.map((runner) => runner.execute(execution())))
     for (const messages of net.sent) messages.length = 0
@@ -204,7 +205,7 @@ describe('the party line', { timeout: 60_000 }, () => {
     expect(Number(textOf(outcome))).toBe(5 * (1_000 + head))
   })
 
-  it('leaves no timer, process or descriptor behind', async () => {
+  it('leaves no timer, process or descriptor behind', NEEDS_LINUX, async () => {
     const count = () =>
       process.getActiveResourcesInfo().filter((name) => ['PipeWrap', 'ProcessWrap', 'Timeout'].includes(name)).length +
       readdirSync('/proc/self/fd').length

@@ -41,7 +41,7 @@ import { findRuntimes } from '../../../src/contract/sandbox/runtimes.js'
 import { findShebangFault } from '../../../src/contract/shebang.js'
 import { chooseTempDir, closeQuietly, readWhole, TempFiles } from '../../../src/contract/temp-files.js'
 import { hasCalls, type Libc, loadLibc, type Received } from '../../../src/system/libc.js'
-import { needs } from '../../helpers/needs.js'
+import { NEEDS_LINUX, needs } from '../../helpers/needs.js'
 import { withoutDescriptors } from '../../helpers/no-descriptors.js'
 import { canMountDisks, mountSmallDisk, releaseDisk } from '../../helpers/small-disk.js'
 import { keyOf, makeDir, makeExecution, NODE, onCleanup } from './helpers.js'
@@ -71,7 +71,7 @@ describe('TempFiles', () => {
     expect(() => writeSync(content, 'x')).toThrow(/EBADF/)
   })
 
-  it('lets nobody add to what it hands out to be read', () => {
+  it('lets nobody add to what it hands out to be read', NEEDS_LINUX, () => {
     const content = new TempFiles(makeDir(), loadLibc()).openContent([Buffer.from('one')])
     onCleanup(() => closeQuietly(content))
     const again = openSync(`/proc/self/fd/${content}`, 'r+')
@@ -80,7 +80,7 @@ describe('TempFiles', () => {
     expect(readFileSync(content, 'utf8')).toBe('one')
   })
 
-  it('reads a file that its writer has asked for direct access to', () => {
+  it('reads a file that its writer has asked for direct access to', NEEDS_LINUX, () => {
     const path = join(makeDir(), 'file')
     writeFileSync(path, 'seven b')
     let fd: number
@@ -94,12 +94,12 @@ describe('TempFiles', () => {
     expect(Buffer.from(readWhole(fd)).toString()).toBe('seven b')
   })
 
-  it('uses memory when it has the room', () => {
+  it('uses memory when it has the room', NEEDS_LINUX, () => {
     expect(chooseTempDir(Number.MAX_SAFE_INTEGER)).not.toBe('/dev/shm')
   })
 })
 
-describe('OutputFiles', () => {
+describe('OutputFiles', NEEDS_LINUX, () => {
   it('uses a file again when it is as it was made and nobody else can have it', () => {
     const outputs = new OutputFiles(new TempFiles(makeDir()), loadLibc())
     onCleanup(() => outputs.close())
@@ -139,7 +139,7 @@ describe('OutputFiles', () => {
   })
 })
 
-it('a list of users that could not be written leaves the descriptors of others alone', () => {
+it('a list of users that could not be written leaves the descriptors of others alone', NEEDS_LINUX, () => {
   const full = (): void => {
     throw new Error('ENOSPC: no space left on device')
   }
@@ -197,18 +197,22 @@ describe('SenderOrder', () => {
 })
 
 describe('the socket of the party line', () => {
-  it('gives empty messages one by one, as it does others: who writes them without end must not keep the node', () => {
-    const libc = loadLibc()
-    if (!hasCalls(libc, 'openMessageSockets', 'receive')) return
-    const [ours, theirs] = libc.openMessageSockets()
-    onCleanup(() => [ours, theirs].forEach(closeQuietly))
-    for (const text of ['', '', 'x', '']) writeSync(theirs, Buffer.from(text))
-    const sizes = Array.from({ length: 4 }, () => libc.receive(ours, Buffer.alloc(8)))
-    expect(sizes).toEqual([0, 0, 1, 0].map((size) => ({ kind: 'message', size })))
-    expect(libc.receive(ours, Buffer.alloc(8))).toEqual({ kind: 'nothing' })
-  })
+  it(
+    'gives empty messages one by one, as it does others: who writes them without end must not keep the node',
+    NEEDS_LINUX,
+    () => {
+      const libc = loadLibc()
+      if (!hasCalls(libc, 'openMessageSockets', 'receive')) return
+      const [ours, theirs] = libc.openMessageSockets()
+      onCleanup(() => [ours, theirs].forEach(closeQuietly))
+      for (const text of ['', '', 'x', '']) writeSync(theirs, Buffer.from(text))
+      const sizes = Array.from({ length: 4 }, () => libc.receive(ours, Buffer.alloc(8)))
+      expect(sizes).toEqual([0, 0, 1, 0].map((size) => ({ kind: 'message', size })))
+      expect(libc.receive(ours, Buffer.alloc(8))).toEqual({ kind: 'nothing' })
+    }
+  )
 
-  it('has ended when the contract shuts its side down and keeps it open', () => {
+  it('has ended when the contract shuts its side down and keeps it open', NEEDS_LINUX, () => {
     const libc = loadLibc()
     if (!hasCalls(libc, 'openMessageSockets', 'receive')) return
     const [ours, theirs] = libc.openMessageSockets()
@@ -365,7 +369,7 @@ describe('resolveBinary', () => {
   })
 })
 
-describe('programs to show in the sandbox', () => {
+describe('programs to show in the sandbox', NEEDS_LINUX, () => {
   it('are those that the operator names, and nothing that is no program or that the contract names', () => {
     const [dir, outside] = [makeDir(), makeDir()]
     const [tool, secret] = [join(outside, 'tool'), join(outside, 'secret')]
@@ -398,7 +402,7 @@ it('the first line of a program is not waited for where the contract left a name
 })
 
 describe('DiskUsage', () => {
-  it('reads a large directory bit by bit', () => {
+  it('reads a large directory bit by bit', NEEDS_LINUX, () => {
     const dir = makeDir()
     for (let index = 0; index < 10_000; index++) closeSync(openSync(join(dir, String(index)), 'w'))
     const isOpen = () =>
@@ -454,7 +458,7 @@ describe('DiskUsage', () => {
     expect(await new DiskUsage(dir).finish(512 * 1024)).toBe('disk limit of 524288 bytes')
   })
 
-  it('counts what only descriptors lead to, bit by bit too', () => {
+  it('counts what only descriptors lead to, bit by bit too', NEEDS_LINUX, () => {
     const dir = makeDir()
     const file = openSync(join(dir, 'file'), 'w')
     const others = Array.from({ length: 500 }, () => openSync('/dev/null', 'r'))
@@ -558,7 +562,7 @@ it('the watchdog goes on when a look fails', async () => {
   expect(reason).toBe('disk limit')
 })
 
-it('processes are seen by a node that has no descriptor left', () => {
+it('processes are seen by a node that has no descriptor left', NEEDS_LINUX, () => {
   const child = spawn('sleep', ['60'])
   onCleanup(() => void child.kill())
   const [pids, usage] = withoutDescriptors(() => [listDescendants(process.pid, 100), readUsage(child.pid as number)])

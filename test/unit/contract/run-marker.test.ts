@@ -6,6 +6,7 @@ import { describe, expect, it } from 'vitest'
 import { buildEnvironment } from '../../../src/contract/process/command.js'
 import { readUsage } from '../../../src/contract/process/process-tree.js'
 import { RunMarker } from '../../../src/contract/process/run-marker.js'
+import { NEEDS_LINUX } from '../../helpers/needs.js'
 import { isAlive, makeDir, onCleanup, until } from './helpers.js'
 
 interface Left {
@@ -54,7 +55,7 @@ async function endLeader({ leader }: Left): Promise<void> {
   await once(leader, 'exit')
 }
 
-describe('what a killed node has left behind', () => {
+describe('what a killed node has left behind', NEEDS_LINUX, () => {
   it('is ended, with the contract and when only a child of it is left', async () => {
     const whole = await leave()
     expect(await whole.clear()).toBe(true)

@@ -6,6 +6,7 @@ import { OrphanReaper } from '../../../src/contract/process/orphan-reaper.js'
 import { readUsage } from '../../../src/contract/process/process-tree.js'
 import { startProcess } from '../../../src/contract/process/start.js'
 import { loadLibc } from '../../../src/system/libc.js'
+import { NEEDS_LINUX } from '../../helpers/needs.js'
 import { fixture, makeDir, makeExecution, makeRunner, onCleanup, until } from './helpers.js'
 
 const NAMESPACE = ['--pid', '--fork', '--kill-child', '--mount-proc']
@@ -44,14 +45,14 @@ const FIRST_PROCESS = (dir: string) => `
 `
 
 describe('what contracts leave behind', () => {
-  it('is waited for where the node is the first process', async ({ skip }) => {
+  it('is waited for where the node is the first process', NEEDS_LINUX, async ({ skip }) => {
     skip(!canMakeNamespace(), 'no pid namespace can be made here')
     const node = [process.execPath, '--import', 'tsx', '--input-type=module', '-e', FIRST_PROCESS(makeDir())]
     const { stdout } = await promisify(execFile)('unshare', [...NAMESPACE, ...node], { timeout: 50_000 })
     expect(JSON.parse(stdout)).toEqual({ pid: 1, reason: null, strays: STRAYS })
   })
 
-  it('is all that is waited for: who started a child learns of its end', async ({ skip }) => {
+  it('is all that is waited for: who started a child learns of its end', NEEDS_LINUX, async ({ skip }) => {
     const libc = loadLibc()
     // The reaper's own timer would poll a second time too soon.
     vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] })

@@ -6,6 +6,7 @@ import { describe, expect, it, onTestFinished } from 'vitest'
 import type { KeyPair } from '../../../src/crypto/index.js'
 import { HalfOpenSockets } from '../../../src/network/fairness/half-open.js'
 import { pingByStream } from '../../../src/network/patches/ping.js'
+import { NEEDS_LINUX } from '../../helpers/needs.js'
 import { startAttacker } from './attacker.js'
 import { createKeyPairs, startCluster, startNode, until } from './helpers.js'
 
@@ -47,37 +48,44 @@ it.each(['ws', 'tcp'])('a connection that the system cannot hand over ends no no
 })
 
 describe('connections that do not finish their handshake', { timeout: 60_000 }, () => {
-  it.each(['ws', 'tcp'])('keep nobody out, and those of the address that has most go first (%s)', async (kind) => {
-    const [pair, good] = createKeyPairs(2)
-    if (pair === undefined || good === undefined) throw new Error('unreachable')
-    const listen = kind === 'ws' ? { wsPort: 0, tcpPort: null } : { wsPort: null, tcpPort: 0 }
-    const node = await startNode(pair, { listen, limits: LIMITS })
-    const address = node.network.addresses()[0] as string
-    const port = Number(address.split('/')[4])
-    const patient = openSilent(port, '127.0.0.77')
-    await new Promise((resolve) => patient.socket.once('connect', resolve))
-    const flood = Array.from({ length: 50 }, () => openSilent(port, '127.0.0.66'))
-    await until(
-      'the limit',
-      () => flood.filter(({ isClosed }) => isClosed()).length === 50 - LIMITS.maxPendingConnections + 1
-    )
-    expect(patient.isClosed()).toBe(false)
-    expect(flood.at(-1)?.isClosed()).toBe(false)
-    // As many as there is room for wait still, and a newcomer gets in.
-    const newcomer = await startNode(good, { peers: [address] })
-    await until('the newcomer', () => node.network.connected().includes(good.publicKey))
-    expect(newcomer.network.connected()).toEqual([pair.publicKey])
-    // A connection that is made does not count any more.
-    for (let count = 0; count < 20; count++) flood.push(openSilent(port, '127.0.0.66'))
-    await until(
-      'the limit again',
-      () => flood.filter(({ isClosed }) => !isClosed()).length < LIMITS.maxPendingConnections
-    )
-    expect(node.network.connected()).toEqual([good.publicKey])
-  })
+  it.each(['ws', 'tcp'])(
+    'keep nobody out, and those of the address that has most go first (%s)',
+    NEEDS_LINUX,
+    async (kind) => {
+      const [pair, good] = createKeyPairs(2)
+      if (pair === undefined || good === undefined) throw new Error('unreachable')
+      const listen = kind === 'ws' ? { wsPort: 0, tcpPort: null } : { wsPort: null, tcpPort: 0 }
+      const node = await startNode(pair, { listen, limits: LIMITS })
+      const address = node.network.addresses()[0] as string
+      const port = Number(address.split('/')[4])
+      const patient = openSilent(port, '127.0.0.77')
+      await new Promise((resolve) => patient.socket.once('connect', resolve))
+      const flood = Array.from({ length: 50 }, () => openSilent(port, '127.0.0.66'))
+      await until(
+        'the limit',
+        () => flood.filter(({ isClosed }) => isClosed()).length === 50 - LIMITS.maxPendingConnections + 1
+      )
+      expect(patient.isClosed()).toBe(false)
+      expect(flood.at(-1)?.isClosed()).toBe(false)
+      // As many as there is room for wait still, and a newcomer gets in.
+      const newcomer = await startNode(good, { peers: [address] })
+      await until('the newcomer', () => node.network.connected().includes(good.publicKey))
+      expect(newcomer.network.connected()).toEqual([pair.publicKey])
+      // A connection that is made does not count any more.
+      for (let count = 0; count < 20; count++) flood.push(openSilent(port, '127.0.0.66'))
+      await until(
+        'the limit again',
+        () => flood.filter(({ isClosed }) => !isClosed()).length < LIMITS.maxPendingConnections
+      )
+      expect(node.network.connected()).toEqual([good.publicKey])
+    }
+  )
 })
 
-it('a member finds a place however many addresses strangers come from', { timeout: 60_000 }, async () => {
+it('a member finds a place however many addresses strangers come from', {
+  ...NEEDS_LINUX,
+  timeout: 60_000
+}, async () => {
   const [pair, member] = createKeyPairs(2)
   if (pair === undefined || member === undefined) throw new Error('unreachable')
   const validators = () => [pair.publicKey, member.publicKey]

@@ -1,3 +1,4 @@
+import { NEEDS_LINUX } from '../../helpers/needs.js'
 import '../../helpers/stock-globals.js'
 import dgram from 'node:dgram'
 import { EventEmitter } from 'node:events'
@@ -16,7 +17,7 @@ import { NETWORK_ID, startNode } from './helpers.js'
 
 const NO_INTERFACES = 'uv_interface_addresses'
 
-describe('the addresses of a listener, while no descriptor is free', () => {
+describe('the addresses of a listener, while no descriptor is free', NEEDS_LINUX, () => {
   it.each([
     ['tcp', '/ip4/0.0.0.0/tcp/0', tcp()],
     ['ws', '/ip4/0.0.0.0/tcp/0/ws', webSockets()]
@@ -37,7 +38,7 @@ describe('the addresses of a listener, while no descriptor is free', () => {
   })
 })
 
-describe('the timer of mDNS, while no descriptor is free', () => {
+describe('the timer of mDNS, while no descriptor is free', NEEDS_LINUX, () => {
   /** Starts the discovery on a socket that sends nothing. Returns a function that lets its timers run. */
   async function startDiscovery(create: (components: MulticastDNSComponents) => unknown): Promise<() => void> {
     const ignored = ['addMembership', 'dropMembership', 'setMulticastTTL', 'setMulticastLoopback', 'send']

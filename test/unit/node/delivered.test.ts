@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { DeliveredMark } from '../../../src/node/execution/delivered.js'
+import { NEEDS_LINUX } from '../../helpers/needs.js'
 import { asideIn, listSetAside } from '../../helpers/set-aside.js'
 
 const NETWORK = '01'.repeat(32)
@@ -39,7 +40,7 @@ describe('the mark of what was delivered', () => {
     await torn.close()
   })
 
-  test('counts nothing when the disk cannot read it, and goes on', async () => {
+  test('counts nothing when the disk cannot read it, and goes on', NEEDS_LINUX, async () => {
     // Its first byte is of no page of this process: EIO.
     await symlink('/proc/self/mem', join(dir, 'delivered'))
     const mark = await open()

@@ -11,6 +11,7 @@ import { KEYS } from '../../../src/ledger/keys.js'
 import type { Ledger } from '../../../src/model/index.js'
 import { findUncommittedRun } from '../../../src/node/execution/resume.js'
 import { migrateLastRun } from '../../../src/node/migrate-last-run.js'
+import { NEEDS_LINUX } from '../../helpers/needs.js'
 import { asideIn, listSetAside } from '../../helpers/set-aside.js'
 import { GENESIS } from '../ledger/chain.js'
 import { AFTER, openStore, outputsOf, resultOf, textsOf, USER } from './execution-rig.js'
@@ -170,28 +171,32 @@ describe('the last execution before a restart', () => {
   })
 })
 
-it('hist/last-run of format 1 becomes a record unless it is torn or unreadable, and is removed', async () => {
-  const rig = await openStore()
-  const ledger = await rig.close()
-  const path = join(rig.dir, 'last-run')
-  const list = encodeOutputList(outputsOf('mine'))
-  const roots = Buffer.from(`${ledger.hash} ${AFTER} `)
-  const head = `${blake3Hex(Buffer.concat([roots, list]))} ${String(list.length).padStart(10, '0')}\n`
-  const whole = Buffer.concat([roots, Buffer.from(head), list])
-  const migrate = async () => {
-    await migrateLastRun(path, rig.ledgers, asideIn(rig.dir))
-    expect(existsSync(path)).toBe(false)
-    return await findUncommittedRun(rig.ledgers, stateAfter(ledger))
-  }
-  for (const length of [0, 100, -3]) {
-    await writeFile(path, whole.subarray(0, length))
+it(
+  'hist/last-run of format 1 becomes a record unless it is torn or unreadable, and is removed',
+  NEEDS_LINUX,
+  async () => {
+    const rig = await openStore()
+    const ledger = await rig.close()
+    const path = join(rig.dir, 'last-run')
+    const list = encodeOutputList(outputsOf('mine'))
+    const roots = Buffer.from(`${ledger.hash} ${AFTER} `)
+    const head = `${blake3Hex(Buffer.concat([roots, list]))} ${String(list.length).padStart(10, '0')}\n`
+    const whole = Buffer.concat([roots, Buffer.from(head), list])
+    const migrate = async () => {
+      await migrateLastRun(path, rig.ledgers, asideIn(rig.dir))
+      expect(existsSync(path)).toBe(false)
+      return await findUncommittedRun(rig.ledgers, stateAfter(ledger))
+    }
+    for (const length of [0, 100, -3]) {
+      await writeFile(path, whole.subarray(0, length))
+      expect(await migrate()).toBeNull()
+    }
+    // Reading the first byte of this file gives EIO.
+    await symlink('/proc/self/mem', path)
     expect(await migrate()).toBeNull()
+    expect(listSetAside(rig.dir)).toEqual(['last-run-1', 'last-run-2', 'last-run-3', 'last-run-4'])
+    await writeFile(path, Buffer.concat([whole, Buffer.from('the end of a longer note')]))
+    expect(textsOf((await migrate())?.outputs)).toEqual(['mine'])
+    expect(await migrate()).not.toBeNull()
   }
-  // Reading the first byte of this file gives EIO.
-  await symlink('/proc/self/mem', path)
-  expect(await migrate()).toBeNull()
-  expect(listSetAside(rig.dir)).toEqual(['last-run-1', 'last-run-2', 'last-run-3', 'last-run-4'])
-  await writeFile(path, Buffer.concat([whole, Buffer.from('the end of a longer note')]))
-  expect(textsOf((await migrate())?.outputs)).toEqual(['mine'])
-  expect(await migrate()).not.toBeNull()
-})
+)

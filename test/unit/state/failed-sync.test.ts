@@ -1,6 +1,7 @@
 import fs from 'node:fs'
 import path from 'node:path'
 import { expect, it, vi } from 'vitest'
+import { NEEDS_LINUX } from '../../helpers/needs.js'
 
 /** Called before files are synced. */
 let onSync: ((dir: string, paths: ReadonlySet<string>) => void) | undefined
@@ -129,29 +130,33 @@ it('fetches a file again that a sync could not write', async () => {
   }
 })
 
-it('keeps no fetched chunks that the disk cannot read, so that the next copy goes on without them', async () => {
-  const box = new Sandbox()
-  const file = path.join(box.dir, 'chunks')
-  const countOpen = () => fs.readdirSync('/proc/self/fd').length
-  try {
-    const pack = await ChunkPack.open(file)
-    await pack.put('00'.repeat(32), makeBytes(100, 1))
-    pack.close()
-    const before = countOpen()
-    const read = vi.spyOn(fs, 'readSync').mockImplementation(() => {
-      throw Object.assign(new Error('EIO: i/o error, read'), { code: 'EIO' })
-    })
-    await expect(ChunkPack.open(file)).rejects.toThrow('EIO')
-    expect(countOpen()).toBe(before)
-    const next = await ChunkPack.open(file)
-    expect(next.count).toBe(0)
-    next.close()
-    expect(read).toHaveBeenCalledTimes(1)
-  } finally {
-    vi.restoreAllMocks()
-    await box.destroy()
+it(
+  'keeps no fetched chunks that the disk cannot read, so that the next copy goes on without them',
+  NEEDS_LINUX,
+  async () => {
+    const box = new Sandbox()
+    const file = path.join(box.dir, 'chunks')
+    const countOpen = () => fs.readdirSync('/proc/self/fd').length
+    try {
+      const pack = await ChunkPack.open(file)
+      await pack.put('00'.repeat(32), makeBytes(100, 1))
+      pack.close()
+      const before = countOpen()
+      const read = vi.spyOn(fs, 'readSync').mockImplementation(() => {
+        throw Object.assign(new Error('EIO: i/o error, read'), { code: 'EIO' })
+      })
+      await expect(ChunkPack.open(file)).rejects.toThrow('EIO')
+      expect(countOpen()).toBe(before)
+      const next = await ChunkPack.open(file)
+      expect(next.count).toBe(0)
+      next.close()
+      expect(read).toHaveBeenCalledTimes(1)
+    } finally {
+      vi.restoreAllMocks()
+      await box.destroy()
+    }
   }
-})
+)
 
 it('fetches a file again that the disk cannot read, and goes on with the others', async () => {
   const box = new Sandbox()

@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os'
 import path from 'node:path'
 import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { explainNoRoom, findLacks, type StateStore, syncState } from '../../../src/state/index.js'
+import { NEEDS_LINUX } from '../../helpers/needs.js'
 import { canMountDisks, mountFoldingDisk, mountSmallDisk, releaseDisk } from '../../helpers/small-disk.js'
 import { log, Sandbox } from './helpers.js'
 
@@ -34,7 +35,7 @@ function copyState(from: StateStore, store: StateStore) {
   })
 }
 
-it('an ordinary file system lacks nothing, and nothing is left of the trial', async () => {
+it('an ordinary file system lacks nothing, and nothing is left of the trial', NEEDS_LINUX, async () => {
   const dir = makeDir()
   expect(await findLacks(dir)).toEqual([])
   expect(fs.readdirSync(dir)).toEqual([])
@@ -45,7 +46,7 @@ it.each<[string, (name: string) => string]>([
   ['keep names apart that differ by Unicode normalisation alone', (name) => name.normalize('NFD')],
   ['take names of 255 bytes', (name) => name.slice(0, 143)],
   ['take names with any character', (name) => name.replace(':', '_')]
-])('a file system is found out that cannot %s', async (lack, storedName) => {
+])('a file system is found out that cannot %s', NEEDS_LINUX, async (lack, storedName) => {
   const { writeFileSync } = fs
   const write = vi.spyOn(fs, 'writeFileSync').mockImplementation((file, data) => {
     const { dir, base } = path.parse(String(file))

@@ -4,6 +4,7 @@ import fc from 'fast-check'
 import { expect, it, vi } from 'vitest'
 import { StateStore } from '../../../src/state/index.js'
 import { SnapshotJournal } from '../../../src/state/snapshot/journal.js'
+import { NEEDS_LINUX } from '../../helpers/needs.js'
 import { listTree, log, makeBytes, quickDir, Sandbox } from './helpers.js'
 import { mutate, mutation } from './model.js'
 
@@ -142,7 +143,7 @@ it('takes no content of files for the rest of a group that led to an older state
   }
 })
 
-it('is none when the disk cannot read it, and leaves no file open', async () => {
+it('is none when the disk cannot read it, and leaves no file open', NEEDS_LINUX, async () => {
   const box = new Sandbox()
   const file = path.join(box.dir, 'journal')
   const countOpen = () => fs.readdirSync('/proc/self/fd').length

@@ -1,6 +1,7 @@
 import fs from 'node:fs'
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
 import type { StateStore } from '../../../src/state/index.js'
+import { NEEDS_LINUX } from '../../helpers/needs.js'
 
 const synced: { dir: string; paths: string[]; isAll: boolean }[] = []
 let isOnLocalDisk = false
@@ -71,27 +72,31 @@ it('then writes what changed since, also what was committed or rolled back in be
   expect(await preserve()).toEqual(['', 'other', 'other/d'])
 })
 
-it('on a local disk, syncs a directory only if one of its names may have changed', async ({ onTestFinished }) => {
-  isOnLocalDisk = true
-  await store.close()
-  store = await box.open()
-  vi.useFakeTimers({ toFake: ['Date', 'performance'] })
-  onTestFinished(() => void vi.useRealTimers())
-  const append = async () => {
-    fs.appendFileSync(box.path('other/d'), 'more')
-    await store.scan()
-    return await preserve()
+it(
+  'on a local disk, syncs a directory only if one of its names may have changed',
+  NEEDS_LINUX,
+  async ({ onTestFinished }) => {
+    isOnLocalDisk = true
+    await store.close()
+    store = await box.open()
+    vi.useFakeTimers({ toFake: ['Date', 'performance'] })
+    onTestFinished(() => void vi.useRealTimers())
+    const append = async () => {
+      fs.appendFileSync(box.path('other/d'), 'more')
+      await store.scan()
+      return await preserve()
+    }
+    await append()
+    expect(await append()).toEqual(['other/d'])
+    // The scan replaces a hard link by a copy, which changes the directory.
+    fs.linkSync(box.path('other/d'), `${box.dir}/link`)
+    expect(await append()).toEqual(['other', 'other/d'])
+    // A ctime proves nothing until the clock has left it behind.
+    expect(await append()).toEqual(['other', 'other/d'])
+    vi.advanceTimersByTime(3_600_000)
+    await append()
+    expect(await append()).toEqual(['other/d'])
+    fs.rmSync(box.path('a'))
+    expect(await append()).toEqual(['', 'other/d'])
   }
-  await append()
-  expect(await append()).toEqual(['other/d'])
-  // The scan replaces a hard link by a copy, which changes the directory.
-  fs.linkSync(box.path('other/d'), `${box.dir}/link`)
-  expect(await append()).toEqual(['other', 'other/d'])
-  // A ctime proves nothing until the clock has left it behind.
-  expect(await append()).toEqual(['other', 'other/d'])
-  vi.advanceTimersByTime(3_600_000)
-  await append()
-  expect(await append()).toEqual(['other/d'])
-  fs.rmSync(box.path('a'))
-  expect(await append()).toEqual(['', 'other/d'])
-})
+)

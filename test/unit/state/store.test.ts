@@ -4,6 +4,7 @@ import net from 'node:net'
 import path from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { EMPTY_ROOT } from '../../../src/state/index.js'
+import { NEEDS_LINUX } from '../../helpers/needs.js'
 import { DISK_DIR, listTree, makeBytes, Sandbox } from './helpers.js'
 
 describe('state store', { timeout: 60_000 }, () => {
@@ -62,7 +63,7 @@ describe('state store', { timeout: 60_000 }, () => {
     expect((await store.scan()).root).not.toBe(first.root)
   })
 
-  it('restores what was changed, added, deleted and turned into another kind', async () => {
+  it('restores what was changed, added, deleted and turned into another kind', NEEDS_LINUX, async () => {
     const store = await box.open()
     box.write('dir/a', 'a')
     box.write('dir/run', 'r', 0o755)

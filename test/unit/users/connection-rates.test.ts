@@ -4,7 +4,7 @@ import { pino } from 'pino'
 import { afterEach, describe, expect, it } from 'vitest'
 import { ConnectionRates } from '../../../src/users/connection-rates.js'
 import { CloseCode, DEFAULT_USER_LIMITS, type UserLimits } from '../../../src/users/index.js'
-import { needs } from '../../helpers/needs.js'
+import { NEEDS_LINUX, needs } from '../../helpers/needs.js'
 import { createCertificate, hasOpenssl, RawUser, startServer, type TestServer, until } from './helpers.js'
 
 const running: TestServer[] = []
@@ -76,7 +76,7 @@ describe('the rate of new connections', () => {
 describe('a user port', () => {
   const few = { connectionsPerAddress: 3, addressConnectionsPerSecond: 3 }
 
-  it('tells who comes too often why, drops them then, and serves the others', async () => {
+  it('tells who comes too often why, drops them then, and serves the others', NEEDS_LINUX, async () => {
     let nowMs = 1_000_000
     const warnings: string[] = []
     const log = pino({ level: 'warn' }, { write: (line) => void warnings.push(JSON.parse(line).msg) })

@@ -4,6 +4,7 @@ import { afterEach, describe, expect, it } from 'vitest'
 import { addressGroupOf } from '../../../src/base/rates/address.js'
 import { TokenBucket } from '../../../src/base/rates/token-bucket.js'
 import { CloseCode, checkUserLimits, DEFAULT_USER_LIMITS } from '../../../src/users/index.js'
+import { NEEDS_LINUX } from '../../helpers/needs.js'
 import { opened, RawUser, startServer, type TestServer, until } from './helpers.js'
 
 const MIB = 1024 * 1024
@@ -111,7 +112,7 @@ describe('limits on connections', () => {
     await Promise.all([second.leave(), fourth.leave()])
   })
 
-  it('counts connections of one address', async () => {
+  it('counts connections of one address', NEEDS_LINUX, async () => {
     const { url, server } = await start({ host: '0.0.0.0', limits: { connectionsPerAddress: 1 } })
     const first = await RawUser.join(url, undefined, { localAddress: '127.0.0.1' })
     await until(() => server.users().length === 1)
@@ -246,7 +247,7 @@ describe('messages that have not come whole', () => {
   /** Pieces of a message of 64 KiB at most. */
   const MOST = 1024 + 64
 
-  it('count, and past the bound the address that holds most gives way', async () => {
+  it('count, and past the bound the address that holds most gives way', NEEDS_LINUX, async () => {
     const limits = { totalBufferedBytes: MIB, messageBytes: MIB, closeMs: 60_000 }
     const { url, server, taken } = await start({ host: '0.0.0.0', limits })
     const begin = async (bytes: number, localAddress: string): Promise<RawUser> => {

@@ -22,6 +22,7 @@ const SYNC_SLOW_MS = 15
 const SYNC_TOO_SLOW_MS = 100
 const SYNC_TOTAL_MS = 3000
 const FILES_LITTLE = 4096
+const SYSTEMS: Partial<Record<NodeJS.Platform, string>> = { linux: 'Linux', darwin: 'macOS' }
 const OLDEST_NODE = { major: 20, minor: 19 }
 
 /** @param dataDir the folder in which the node keeps its data */
@@ -35,8 +36,9 @@ function examineRuntime(): DoctorCheck {
   const isOld = major < OLDEST_NODE.major || (major === OLDEST_NODE.major && minor < OLDEST_NODE.minor)
   const wanted = `${OLDEST_NODE.major}.${OLDEST_NODE.minor}`
   if (isOld) return check('Node.js', 'problem', version, `install Node.js ${wanted} or later`)
-  if (process.platform === 'linux') return check('Node.js', 'ok', `${version} on Linux ${process.arch}`)
-  return check('Node.js', 'warning', `${version} on ${process.platform}`, 'run nodes on Linux, which contracts need')
+  const system = SYSTEMS[process.platform]
+  if (system !== undefined) return check('Node.js', 'ok', `${version} on ${system} ${process.arch}`)
+  return check('Node.js', 'problem', `${version} on ${process.platform}`, 'run nodes on Linux or macOS')
 }
 
 /** Checks this process's limit, which is the node's limit if the node is running. */
