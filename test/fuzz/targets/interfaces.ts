@@ -164,8 +164,8 @@ export const interfaceTargets = [
     seeds: ['plain', 'two\nlines\twith a tab', '\x1b]0;title\x07', '\u{1f600}\u202e'].map(utf8),
     run: (input) => {
       const text = textOf(input)
-      // biome-ignore lint/suspicious/noControlCharactersInRegex: these must be gone
       claim(
+        // biome-ignore lint/suspicious/noControlCharactersInRegex: these must be gone
         !/[\x00-\x08\x0a-\x1f\x7f-\x9f\u2028-\u202e\u2066-\u2069]/.test(printable(text)),
         'a control character is left'
       )
