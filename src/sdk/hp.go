@@ -10,6 +10,7 @@ import (
 	"bufio"
 	"bytes"
 	"crypto/sha256"
+	"encoding"
 	"encoding/binary"
 	"encoding/json"
 	"errors"
@@ -17,10 +18,15 @@ import (
 	"io"
 	"net/url"
 	"os"
+	"reflect"
 	"regexp"
+	"runtime"
 	"runtime/debug"
 	"sort"
+	"strconv"
 	"strings"
+	"sync"
+	"syscall"
 	"time"
 	"unicode/utf8"
 )
@@ -58,7 +64,45 @@ func toJSON(value any) []byte {
 	encoder := json.NewEncoder(&text)
 	encoder.SetEscapeHTML(false)
 	check(encoder.Encode(value))
+	if bytes.Contains(text.Bytes(), []byte("{}")) {
+		refuseHiddenFields(reflect.ValueOf(value))
+	}
 	return bytes.TrimSuffix(text.Bytes(), []byte("\n"))
+}
+
+// refuseHiddenFields panics at a struct of which JSON would silently keep nothing.
+func refuseHiddenFields(value reflect.Value) {
+	if !value.IsValid() || !value.CanInterface() {
+		return
+	}
+	switch value.Interface().(type) {
+	case json.Marshaler, encoding.TextMarshaler, []byte:
+		return
+	}
+	switch value.Kind() {
+	case reflect.Pointer, reflect.Interface:
+		refuseHiddenFields(value.Elem())
+	case reflect.Slice, reflect.Array:
+		for index := 0; index < value.Len(); index++ {
+			refuseHiddenFields(value.Index(index))
+		}
+	case reflect.Map:
+		for entry := value.MapRange(); entry.Next(); {
+			refuseHiddenFields(entry.Value())
+		}
+	case reflect.Struct:
+		isHidden := value.NumField() > 0
+		for index := 0; index < value.NumField(); index++ {
+			field := value.Type().Field(index)
+			isHidden = isHidden && !field.IsExported() && !field.Anonymous
+			if field.Tag.Get("json") != "-" && !field.Anonymous {
+				refuseHiddenFields(value.Field(index))
+			}
+		}
+		if isHidden {
+			panic(fmt.Sprintf("JSON cannot hold a %v: begin the names of its fields with capitals", value.Type()))
+		}
+	}
 }
 
 // Runtimes give up on deep JSON at different depths, so a user could otherwise make the nodes' results differ.
@@ -103,106 +147,492 @@ func (r *Request) JSON(target any) error {
 	return nil
 }
 
-const store = "state/kv/"
+// The store consists of sorted lists of lines "<key>\t<value>". A stored key ends with its tab, which sorts before every
+// byte of a key. protocols/key-value.md of hp-p2p has the format.
 
-var unsafeInName = regexp.MustCompile(`[\x00-\x1f%/]`)
-
-func fileOf(key string) string {
-	name := unsafeInName.ReplaceAllStringFunc(key, url.QueryEscape)
-	if len(name) > 250 || !utf8.ValidString(key) {
-		panic(Refusal("a key must be text of at most 250 bytes"))
+// Control characters are escaped in a way that keeps the order of keys.
+var keyEscaper, keyUnescaper = func() (*strings.Replacer, *strings.Replacer) {
+	var there, back []string
+	for control := rune(0); control < 0x20; control++ {
+		plain, escaped := string(control), "\x1f"+string(control+64)
+		there, back = append(there, plain, escaped), append(back, escaped, plain)
 	}
-	return store + name + ".json"
+	return strings.NewReplacer(there...), strings.NewReplacer(back...)
+}()
+
+func storedKeyOf(text string) string { return keyEscaper.Replace(text) + "\t" }
+func textOfKey(key string) string    { return keyUnescaper.Replace(key[:len(key)-1]) }
+func keyOfLine(line string) string   { return line[:strings.IndexByte(line, '\t')+1] }
+func divideUp(a, b int) int          { return (a + b - 1) / b }
+
+func bytesOf(lines []string) int {
+	size := len(lines)
+	for _, line := range lines {
+		size += len(line)
+	}
+	return size
 }
 
-// State holds JSON values by key, one file each. A method that fails ends the request, which then changes nothing.
-type State struct {
-	readOnly bool
-	// The changes of finished requests, and those of the current one. Nil marks a deleted key.
-	committed, pending map[string][]byte
-}
-
-// Get reads a value into target. It returns false and leaves target alone if the key is missing.
-func (s *State) Get(key string, target any) bool {
-	data, changed := s.pending[key]
-	if !changed {
-		data, changed = s.committed[key]
-	}
-	if !changed {
-		if stored, err := os.ReadFile(fileOf(key)); !os.IsNotExist(err) {
-			data = must(stored, err)
+// merge lets each change replace the line with its key, or puts it in its place.
+func merge(lines, changes []string) []string {
+	merged := make([]string, 0, len(lines)+len(changes))
+	for _, change := range changes {
+		key := keyOfLine(change)
+		end := sort.SearchStrings(lines, key)
+		merged, lines = append(append(merged, lines[:end]...), change), lines[end:]
+		if len(lines) > 0 && strings.HasPrefix(lines[0], key) {
+			lines = lines[1:]
 		}
 	}
-	if data != nil {
-		check(json.Unmarshal(data, target))
-	}
-	return data != nil
+	return append(merged, lines...)
 }
 
-// Set stores a value as JSON.
-func (s *State) Set(key string, value any) { s.change(key, toJSON(value)) }
+// A node of the tree. Each line of children has a child's lowest key and the name of its file. A line without a value
+// marks a deleted key.
+type node struct {
+	children, lines []string
+	cachedBytes     int
+}
 
-// Delete removes a key, if it exists.
-func (s *State) Delete(key string) { s.change(key, nil) }
+func parseNode(text string) *node {
+	lines := strings.Split(text[:len(text)-1], "\n")
+	end := 1 + must(strconv.Atoi(lines[0]))
+	return &node{children: lines[1:end], lines: lines[end:]}
+}
 
-// Keys returns the keys that begin with prefix, sorted by their bytes.
-func (s *State) Keys(prefix string) []string {
-	exists := map[string]bool{}
-	if entries, err := os.ReadDir(store); !os.IsNotExist(err) {
-		for _, entry := range must(entries, err) {
-			if name := strings.TrimSuffix(entry.Name(), ".json"); name != entry.Name() {
-				exists[must(url.PathUnescape(name))] = true
+func (n *node) format() string {
+	return strings.Join(append(append([]string{strconv.Itoa(len(n.children))}, n.children...), n.lines...), "\n") + "\n"
+}
+
+func (n *node) childAt(key string) int { return sort.SearchStrings(n.children[1:], key+"~") }
+
+// cut divides an inner node into nodes of size children each.
+func (n *node) cut(size int) (parts []*node) {
+	children, lines := n.children, n.lines
+	for len(children) > size {
+		end := sort.SearchStrings(lines, keyOfLine(children[size]))
+		parts = append(parts, &node{children: children[:size], lines: lines[:end]})
+		children, lines = children[size:], lines[end:]
+	}
+	return append(parts, &node{children: children, lines: lines})
+}
+
+func (n *node) split() (parts []*node) {
+	if count := len(n.children); count > 0 {
+		return n.cut(divideUp(count, divideUp(count, fanout)))
+	}
+	var lines []string
+	for _, line := range n.lines {
+		if !strings.HasSuffix(line, "\t") {
+			lines = append(lines, line)
+		}
+	}
+	total, size := bytesOf(lines), 0
+	for _, line := range lines {
+		// A large value gets a file of its own, so that its neighbours change without it.
+		if parts == nil || size >= divideUp(total, divideUp(total, leafBytes)) || len(line) >= leafBytes {
+			parts, size = append(parts, &node{}), 0
+		}
+		leaf := parts[len(parts)-1]
+		leaf.lines, size = append(leaf.lines, line), size+len(line)+1
+	}
+	return parts
+}
+
+const (
+	treeDir, treeFormat                     = "state/kv.tree/", "kv1 "
+	bufferBytes, leafBytes, fanout          = 65536, 131072, 16
+	cacheBytes, lineOverhead, loadsPerSweep = 48 << 20, 16, 32
+)
+
+// tree is a B-epsilon tree of small files: changes wait in inner nodes, and move down in batches.
+type tree struct {
+	// Only the root's file ever changes, and no name is used twice. So the cache stays true from ledger to ledger.
+	cache                        map[string]*node
+	cachedBytes, loads, nextName int
+	root                         *node
+}
+
+func (t *tree) getRoot() *node {
+	if t.root == nil {
+		data, err := os.ReadFile(treeDir + "root")
+		if os.IsNotExist(err) {
+			data, err = []byte(treeFormat+"1\n0\n"), nil
+		}
+		head, text, _ := strings.Cut(string(must(data, err)), "\n")
+		if !strings.HasPrefix(head, treeFormat) {
+			panic(treeDir + "root is not of this library's format: use a newer library")
+		}
+		t.nextName, t.root = must(strconv.Atoi(head[len(treeFormat):])), parseNode(text)
+	}
+	return t.root
+}
+
+// get returns the empty string for a key that is missing.
+func (t *tree) get(key string) string {
+	for n := t.getRoot(); ; n = t.load(n.children[n.childAt(key)]) {
+		if index := sort.SearchStrings(n.lines, key); index < len(n.lines) && strings.HasPrefix(n.lines[index], key) {
+			return n.lines[index][len(key):]
+		}
+		if len(n.children) == 0 {
+			return ""
+		}
+	}
+}
+
+// listsAt returns the lists that may hold keys from key on, and the key from which on other lists are needed, if any.
+func (t *tree) listsAt(key string) (lists [][]string, end string) {
+	for n := t.getRoot(); ; n = t.load(n.children[n.childAt(key)]) {
+		if lists = append(lists, n.lines); len(n.children) == 0 {
+			return lists, end
+		}
+		if next := n.childAt(key) + 1; next < len(n.children) {
+			end = keyOfLine(n.children[next])
+		}
+	}
+}
+
+// apply writes sorted changes to the files.
+func (t *tree) apply(changes []string) {
+	if len(changes) == 0 {
+		return
+	}
+	check(os.MkdirAll(treeDir, 0o755))
+	nodes := t.update(t.getRoot(), changes)
+	for len(nodes) > 1 {
+		nodes = (&node{children: t.store(nodes, "\t")}).split()
+	}
+	t.root = append(nodes, &node{})[0]
+	// ext4 writes a file to the disk at once if it was emptied first, so the old text is overwritten instead.
+	file := must(os.OpenFile(treeDir+"root", os.O_WRONLY|os.O_CREATE, 0o644))
+	check(file.Truncate(int64(must(fmt.Fprintf(file, "%s%d\n%s", treeFormat, t.nextName, t.root.format())))))
+	check(file.Close())
+}
+
+// update returns the nodes that take the place of old.
+func (t *tree) update(old *node, changes []string) []*node {
+	n := &node{children: old.children, lines: merge(old.lines, changes)}
+	excess := bytesOf(n.lines) - bufferBytes
+	if len(n.children) == 0 || excess <= 0 {
+		return n.split()
+	}
+	parts := n.cut(1)
+	fullest := append([]*node{}, parts...)
+	sort.SliceStable(fullest, func(i, j int) bool { return bytesOf(fullest[i].lines) > bytesOf(fullest[j].lines) })
+	for ; excess > 0; fullest = fullest[1:] {
+		part := fullest[0]
+		start, name, _ := strings.Cut(part.children[0], "\t")
+		nodes := t.update(t.load(part.children[0]), part.lines)
+		t.forget(name)
+		check(os.Remove(treeDir + name))
+		excess -= bytesOf(part.lines)
+		part.children, part.lines = t.store(nodes, start+"\t"), nil
+	}
+	n = &node{}
+	for _, part := range parts {
+		n.children, n.lines = append(n.children, part.children...), append(n.lines, part.lines...)
+	}
+	return n.split()
+}
+
+// store writes new files, and returns their lines for the parent. The first one begins at start.
+func (t *tree) store(nodes []*node, start string) (children []string) {
+	for index, n := range nodes {
+		name, text := strconv.Itoa(t.nextName), n.format()
+		t.nextName++
+		check(os.WriteFile(treeDir+name, []byte(text), 0o644))
+		// Lines that are cut from this text keep no older text in memory.
+		t.remember(name, text)
+		if index > 0 {
+			start = keyOfLine(strings.SplitN(text, "\n", 3)[1])
+		}
+		children = append(children, start+name)
+	}
+	return children
+}
+
+func (t *tree) load(child string) *node {
+	name := child[len(keyOfLine(child)):]
+	if cached := t.cache[name]; cached != nil {
+		return cached
+	}
+	// A process that only reads is not told which files the ledgers have replaced.
+	if t.loads++; t.loads%loadsPerSweep == 0 {
+		for old := range t.cache {
+			if _, err := os.Stat(treeDir + old); err != nil {
+				t.forget(old)
 			}
 		}
 	}
-	for _, changes := range []map[string][]byte{s.committed, s.pending} {
-		for key, data := range changes {
-			exists[key] = data != nil
+	return t.remember(strings.Clone(name), string(must(os.ReadFile(treeDir+name))))
+}
+
+func (t *tree) remember(name, text string) *node {
+	n := parseNode(text)
+	n.cachedBytes = len(text) + lineOverhead*len(n.lines)
+	for old := range t.cache {
+		if t.cachedBytes+n.cachedBytes <= cacheBytes {
+			break
+		}
+		t.forget(old)
+	}
+	t.cache[name], t.cachedBytes = n, t.cachedBytes+n.cachedBytes
+	return n
+}
+
+func (t *tree) forget(name string) {
+	if n := t.cache[name]; n != nil {
+		t.cachedBytes -= n.cachedBytes
+		delete(t.cache, name)
+	}
+}
+
+// One ledger moves no more key files than this, so that it stays well within its time.
+const keyFilesDir, movedFiles, movedBytes = "state/kv/", 10000, 32 << 20
+
+// keyFiles is the store of one file for each key, which release 0.2 wrote and which is handy as an initial state. A file
+// counts before the tree, until a ledger has moved it there.
+type keyFiles struct {
+	names map[string]string
+	keys  []string
+}
+
+var (
+	escapeInName = regexp.MustCompile(`%[0-7][0-9A-F]`)
+	// People save such files with a byte order mark, indentation and line ends.
+	layoutOfFile = regexp.MustCompile(`^\x{feff}|[\t\r\n]`)
+)
+
+func listKeyFiles() *keyFiles {
+	files := &keyFiles{names: map[string]string{}}
+	if info, err := os.Stat(keyFilesDir); err != nil || !info.IsDir() {
+		return files
+	}
+	unescape := func(escape string) string { return must(url.PathUnescape(escape)) }
+	for _, entry := range must(os.ReadDir(keyFilesDir)) {
+		if name := strings.TrimSuffix(entry.Name(), ".json"); name != entry.Name() {
+			files.names[storedKeyOf(escapeInName.ReplaceAllStringFunc(name, unescape))] = entry.Name()
 		}
 	}
-	keys := []string{}
-	for key := range exists {
-		if exists[key] && strings.HasPrefix(key, prefix) {
-			keys = append(keys, key)
-		}
+	files.keys = sortedKeys(files.names)
+	return files
+}
+
+func sortedKeys[Value any](values map[string]Value) []string {
+	keys := make([]string, 0, len(values))
+	for key := range values {
+		keys = append(keys, key)
 	}
 	sort.Strings(keys)
 	return keys
 }
 
-func (s *State) change(key string, data []byte) {
+func keyOf(text string) string {
+	if len(text) > 250 || !utf8.ValidString(text) {
+		panic(Refusal("a key must be text of at most 250 bytes"))
+	}
+	return storedKeyOf(text)
+}
+
+// State holds JSON values by key. A method that fails ends the request, which then changes nothing.
+type State struct {
+	readOnly, isInRequest bool
+	tree                  *tree
+	files                 *keyFiles
+	// The values that this execution has set, by stored key. The empty string marks a deleted key.
+	changes map[string]string
+	// What the current request has replaced in the changes. Nil stands for nothing.
+	undo map[string]*string
+	// The keys of the changes are sorted only when a scan needs them.
+	sortedKeys   []string
+	unsortedKeys map[string]bool
+}
+
+// Get reads a value into target. It returns false and leaves target alone if the key is missing.
+func (s *State) Get(key string, target any) bool {
+	s.checkInTime("State.Get")
+	value := s.find(keyOf(key))
+	if value != "" {
+		check(json.Unmarshal([]byte(value), target))
+	}
+	return value != ""
+}
+
+// Set stores a value as JSON.
+func (s *State) Set(key string, value any) { s.change("State.Set", key, string(toJSON(value))) }
+
+// Delete removes a key, if it exists.
+func (s *State) Delete(key string) { s.change("State.Delete", key, "") }
+
+// Keys returns the keys that begin with prefix, sorted by their bytes.
+func (s *State) Keys(prefix string) []string {
+	s.checkInTime("State.Keys")
+	keys := []string{}
+	s.scan(Range{Prefix: prefix}, func(key, _ string) bool {
+		keys = append(keys, textOfKey(key))
+		return true
+	})
+	return keys
+}
+
+// Range chooses the keys that begin with Prefix, from From to before To. An empty To sets no end, and a Limit of 0 means 100.
+type Range struct {
+	Prefix, From, To string
+	Limit            int
+}
+
+// Entry is a key with its value.
+type Entry struct {
+	Key   string
+	Value json.RawMessage
+}
+
+// Range returns a page of entries, sorted by the keys' bytes, and the next page's From. That is empty after the last page.
+func (s *State) Range(keys Range) (entries []Entry, next string) {
+	s.checkInTime("State.Range")
+	if keys.Limit < 0 {
+		panic(Refusal("a limit must be a whole number above 0"))
+	} else if keys.Limit == 0 {
+		keys.Limit = 100
+	}
+	entries = []Entry{}
+	s.scan(keys, func(key, value string) bool {
+		if len(entries) == keys.Limit {
+			next = textOfKey(key)
+			return false
+		}
+		entries = append(entries, Entry{textOfKey(key), []byte(value)})
+		return true
+	})
+	return entries, next
+}
+
+func (s *State) checkInTime(call string) {
+	if !s.isInRequest {
+		panic(call + " came after its request had ended: wait for every goroutine that a handler starts")
+	}
+}
+
+func (s *State) find(key string) string {
+	if value, changed := s.changes[key]; changed {
+		return value
+	}
+	if name, found := s.files.names[key]; found {
+		return string(layoutOfFile.ReplaceAll(must(os.ReadFile(keyFilesDir+name)), nil))
+	}
+	return s.tree.get(key)
+}
+
+func (s *State) change(call, text, value string) {
+	s.checkInTime(call)
 	if s.readOnly {
 		panic(Refusal("a read cannot change the state"))
 	}
-	fileOf(key)
-	s.pending[key] = data
+	key := keyOf(text)
+	if before, changed := s.changes[key]; !changed {
+		s.undo[key], s.unsortedKeys[key] = nil, true
+	} else if _, saved := s.undo[key]; !saved {
+		s.undo[key] = &before
+	}
+	s.changes[key] = value
+}
+
+// scan visits stored keys until visit returns false. The lists only suggest keys: a lookup decides whether each one exists.
+func (s *State) scan(keys Range, visit func(key, value string) bool) {
+	if len(s.unsortedKeys) > 0 {
+		s.sortedKeys, s.unsortedKeys = merge(s.sortedKeys, sortedKeys(s.unsortedKeys)), map[string]bool{}
+	}
+	stem, at, last := keyEscaper.Replace(keys.Prefix), storedKeyOf(keys.From), storedKeyOf(keys.To)
+	if at < stem {
+		at = stem + "\t"
+	}
+	for at != "" && strings.HasPrefix(at, stem) {
+		var some []string
+		some, at = s.keysFrom(at)
+		for _, key := range some {
+			if !strings.HasPrefix(key, stem) || (keys.To != "" && key >= last) {
+				return
+			}
+			if value := s.find(key); value != "" && !visit(key, value) {
+				return
+			}
+		}
+	}
+}
+
+// keysFrom returns all keys that any list has from at to before end. An empty end means that there are no more.
+func (s *State) keysFrom(at string) (keys []string, end string) {
+	const step = 32
+	lists, end := s.tree.listsAt(at)
+	found := map[string]bool{}
+	for _, lines := range append(lists, s.sortedKeys, s.files.keys) {
+		if lines = lines[sort.SearchStrings(lines, at):]; len(lines) > step {
+			if beyond := keyOfLine(lines[step]); end == "" || beyond < end {
+				end = beyond
+			}
+			lines = lines[:step]
+		}
+		for _, line := range lines {
+			found[keyOfLine(line)] = true
+		}
+	}
+	if keys = sortedKeys(found); end != "" {
+		keys = keys[:sort.SearchStrings(keys, end)]
+	}
+	return keys, end
+}
+
+func (s *State) endRequest(isKept bool) {
+	for key, before := range s.undo {
+		if !isKept && before == nil {
+			delete(s.changes, key)
+		} else if !isKept {
+			s.changes[key] = *before
+		}
+	}
+	s.undo, s.isInRequest = map[string]*string{}, false
+}
+
+// moveKeyFiles adds some files' values to the changes, and deletes the files of all changed keys.
+func (s *State) moveKeyFiles() {
+	for index, size := 0, 0; index < len(s.files.keys) && index < movedFiles && size < movedBytes; index++ {
+		key := s.files.keys[index]
+		s.changes[key] = s.find(key)
+		size += len(s.changes[key])
+	}
+	for key, name := range s.files.names {
+		if _, changed := s.changes[key]; changed {
+			check(os.Remove(keyFilesDir + name))
+		}
+	}
+	if len(s.files.keys) > 0 && len(must(os.ReadDir(keyFilesDir))) == 0 {
+		check(os.Remove(keyFilesDir))
+	}
 }
 
 func (s *State) save() {
-	for key, data := range s.committed {
-		check(os.MkdirAll(store, 0o755))
-		if data == nil {
-			check(os.RemoveAll(fileOf(key)))
-		} else {
-			check(os.WriteFile(fileOf(key), data, 0o644))
-		}
+	s.moveKeyFiles()
+	lines := sortedKeys(s.changes)
+	for index, key := range lines {
+		lines[index] = key + s.changes[key]
 	}
+	s.tree.apply(lines)
 }
 
 // PartyMessage is a value that a validator sent.
 type PartyMessage struct {
 	Node  string
 	Value json.RawMessage
-	topic string // The number of a request and of a round within it.
 }
 
 // PartyLine carries JSON values between the nodes' contracts, within one request.
 type PartyLine struct {
 	Timeout time.Duration // The longest single wait. Each request begins with 5 seconds.
 
-	source, target                          *os.File
-	unl                                     map[string]bool
-	arrivals                                chan *PartyMessage
+	isRead bool
+	line   *line
+	unl    map[string]bool
+	// Unread messages by topic. A topic is the number of a request and of a round within it.
 	inbox                                   map[string][]*PartyMessage
 	request, round, sentMessages, sentBytes int
 	waited                                  time.Duration
@@ -267,31 +697,28 @@ const noPartyLine = Refusal("a read has no party line")
 
 func (p *PartyLine) say(topic string, value any) error {
 	message := topic + " " + string(toJSON(value))
-	if p.target == nil {
+	if p.isRead {
 		return noPartyLine
 	}
 	if len(message) > MaxPartyMessageBytes || p.sentBytes+len(message) > MaxPartyBytes || p.sentMessages >= MaxPartyMessages {
 		return Refusal("too much for the party line")
 	}
 	p.sentMessages++
-	p.sentBytes += must(p.target.WriteString(message))
+	p.sentBytes += len(message)
+	p.line.send(message)
 	return nil
 }
 
 func (p *PartyLine) next(topic string, end time.Time) *PartyMessage {
-	if p.source == nil {
+	if p.isRead {
 		panic(noPartyLine)
-	}
-	if p.arrivals == nil {
-		p.arrivals, p.inbox = make(chan *PartyMessage), map[string][]*PartyMessage{}
-		go p.listen()
 	}
 	start, own, total := time.Now(), time.After(time.Until(end)), time.After(MaxPartyWait-p.waited)
 	defer func() { p.waited += time.Since(start) }()
 	for len(p.inbox[topic]) == 0 {
 		select {
-		case message := <-p.arrivals:
-			p.inbox[message.topic] = append(p.inbox[message.topic], message)
+		case message := <-p.line.arrivals():
+			p.take(message)
 		case <-own:
 			return nil
 		case <-total:
@@ -303,20 +730,51 @@ func (p *PartyLine) next(topic string, end time.Time) *PartyMessage {
 	return message
 }
 
-func (p *PartyLine) listen() {
-	for reader := bufio.NewReader(p.source); ; {
-		length, node := 0, ""
-		if _, err := fmt.Fscanf(reader, "Length: %d\nPubkey: %s\n\n", &length, &node); err != nil {
-			return
+func (p *PartyLine) take(message frame) {
+	// An observer hears itself too, and a faulty validator may send anything.
+	if topic, value, _ := strings.Cut(message.body, " "); message.kind == "party" && p.unl[message.key] && json.Valid([]byte(value)) {
+		p.inbox[topic] = append(p.inbox[topic], &PartyMessage{message.key, []byte(value)})
+	}
+}
+
+// frame is a message from the node. That of the party line has its sender as the key.
+type frame struct{ kind, key, body string }
+
+// line carries the party line's messages of one ledger.
+type line struct {
+	send     func(message string)
+	arrivals func() <-chan frame
+}
+
+func lineOfDescriptors(fds [2]uintptr) *line {
+	source, target := os.NewFile(fds[0], "party line"), os.NewFile(fds[1], "party line")
+	arrivals, once := make(chan frame), sync.Once{}
+	listen := func() {
+		for reader := bufio.NewReader(source); ; {
+			length, node := 0, ""
+			if _, err := fmt.Fscanf(reader, "Length: %d\nPubkey: %s\n\n", &length, &node); err != nil {
+				return
+			}
+			data := make([]byte, length)
+			if _, err := io.ReadFull(reader, data); err != nil {
+				return
+			}
+			arrivals <- frame{"party", node, string(data)}
 		}
-		data := make([]byte, length)
-		if _, err := io.ReadFull(reader, data); err != nil {
-			return
-		}
-		// An observer hears itself too, and a faulty validator may send anything.
-		if topic, value, _ := strings.Cut(string(data), " "); p.unl[node] && json.Valid([]byte(value)) {
-			p.arrivals <- &PartyMessage{node, []byte(value), topic}
-		}
+	}
+	return &line{
+		send: func(message string) {
+			_, err := target.WriteString(message)
+			// Where Linux would block on a full queue, macOS fails.
+			for ; errors.Is(err, syscall.ENOBUFS); _, err = target.WriteString(message) {
+				time.Sleep(time.Millisecond)
+			}
+			check(err)
+		},
+		arrivals: func() <-chan frame {
+			once.Do(func() { go listen() })
+			return arrivals
+		},
 	}
 }
 
@@ -408,6 +866,7 @@ const sendEighths, answerEighths, errorEighths = 6, 7, 8
 
 // Send sends a value to one of Users. It returns false for anybody else, and for a user whose output is full.
 func (l *Ledger) Send(user string, value any) bool {
+	l.State.checkInTime("Ledger.Send")
 	return !l.State.readOnly && l.write(user, encode("-", value, l.raw), sendEighths)
 }
 
@@ -427,7 +886,7 @@ func (l *Ledger) write(user, data string, eighths int) bool {
 // transact runs work, and undoes its effects if it panics. The error is always a Refusal.
 func (l *Ledger) transact(work func()) (failure error) {
 	outputBytes := l.outputBytes
-	l.before, l.State.pending = map[string][]byte{}, map[string][]byte{}
+	l.before, l.State.isInRequest = map[string][]byte{}, true
 	l.Party.request, l.Party.round, l.Party.Timeout = l.Party.request+1, 0, 5*time.Second
 	defer func() {
 		if thrown := recover(); thrown != nil {
@@ -440,11 +899,9 @@ func (l *Ledger) transact(work func()) (failure error) {
 			}
 			failure, l.outputBytes = refusal, outputBytes
 		}
+		l.State.endRequest(failure == nil)
 	}()
 	work()
-	for key, data := range l.State.pending {
-		l.State.committed[key] = data
-	}
 	return nil
 }
 
@@ -483,52 +940,171 @@ type Options struct {
 	Raw bool
 	// OnLedger runs after the requests of each execution, even if there were none.
 	OnLedger func(ledger *Ledger) error
+	// Each of the Migrations runs once, before the requests of the first ledger whose program lists it. Only add to the end
+	// of the list. A migration that fails makes the ledger fail.
+	Migrations []func(ledger *Ledger) error
 }
 
-// Serve calls handle for each message of this ledger, in the agreed order.
+// Serve calls handle for each message, in the agreed order. In a resident program this goes on from ledger to ledger.
 func Serve(handle Handler) { ServeWith(handle, Options{}) }
 
-// ServeWith is Serve with options.
-func ServeWith(handle Handler, options Options) {
-	var list struct {
-		Lcl, Pubkey string
-		Time        int64 `json:",string"`
-		UNL         []string
-		NPL         [2]uintptr
-		User        map[string][2]uintptr
-		ReadOnly    bool
-	}
-	if must(os.Stdin.Stat()).Mode()&os.ModeCharDevice != 0 || json.NewDecoder(os.Stdin).Decode(&list) != nil || list.User == nil {
-		fmt.Fprintln(os.Stderr, "a node with the fdlist interface must start this contract: try `hp-p2p dev`")
-		os.Exit(1)
-	}
-	l := &Ledger{Time: time.Unix(list.Time, 0).UTC(), Hash: list.Lcl, UNL: list.UNL, Node: list.Pubkey, raw: options.Raw}
-	l.State = &State{readOnly: list.ReadOnly, committed: map[string][]byte{}}
-	l.Party, l.outputs = &PartyLine{unl: map[string]bool{}}, map[string][]byte{}
-	if !list.ReadOnly {
-		l.Party.source, l.Party.target = os.NewFile(list.NPL[0], "party line"), os.NewFile(list.NPL[1], "party line")
-	}
-	for _, node := range list.UNL {
+// facts is what the node says about a ledger or a read.
+type facts struct {
+	Lcl, Pubkey string
+	Time        int64 `json:",string"`
+	UNL         []string
+	ReadOnly    bool
+}
+
+func newLedger(given facts, users []string, store *tree, party *line, raw bool) *Ledger {
+	l := &Ledger{Time: time.Unix(given.Time, 0).UTC(), Hash: given.Lcl, UNL: given.UNL, Node: given.Pubkey, Users: users}
+	l.State = &State{readOnly: given.ReadOnly, tree: store, files: listKeyFiles()}
+	l.State.changes, l.State.undo, l.State.unsortedKeys = map[string]string{}, map[string]*string{}, map[string]bool{}
+	l.Party = &PartyLine{isRead: given.ReadOnly, line: party, unl: map[string]bool{}, inbox: map[string][]*PartyMessage{}}
+	l.raw, l.outputs = raw, map[string][]byte{}
+	for _, node := range given.UNL {
 		l.Party.unl[node] = true
 	}
-	for user := range list.User {
-		l.Users, l.outputs[user] = append(l.Users, user), nil
+	for _, user := range users {
+		l.outputs[user] = nil
 	}
-	sort.Strings(l.Users)
-	for _, user := range append([]string{}, l.Users...) {
-		if input := must(io.ReadAll(os.NewFile(list.User[user][0], "input"))); len(input) > 0 || list.ReadOnly {
-			l.serveUser(user, string(input), handle)
+	return l
+}
+
+// This file says how many migrations have run.
+const migrationsFile = "state/migrations.count"
+
+// migrate returns false in a read that comes before the migrations.
+func (l *Ledger) migrate(migrations []func(*Ledger) error) bool {
+	done := 0
+	if len(migrations) > 0 {
+		if data, err := os.ReadFile(migrationsFile); !os.IsNotExist(err) {
+			must(fmt.Sscan(string(must(data, err)), &done))
 		}
 	}
-	if options.OnLedger != nil && !list.ReadOnly {
+	if l.State.readOnly || done >= len(migrations) {
+		return done >= len(migrations)
+	}
+	for ; done < len(migrations); done++ {
+		if failure := l.transact(func() { check(migrations[done](l)) }); failure != nil {
+			fmt.Fprintf(os.Stderr, "migration %d failed, and the ledger with it: %v\n", done+1, failure)
+			os.Exit(1)
+		}
+	}
+	check(os.WriteFile(migrationsFile, []byte(fmt.Sprintln(done)), 0o644))
+	return true
+}
+
+// An execution that takes this long logs where it is, since the node's time limit would end it without a word.
+const stuckAfter = 5 * time.Second
+
+func logStacks() {
+	stacks := make([]byte, 1<<16)
+	fmt.Fprintf(os.Stderr, "the execution has run for %v, and is here:\n%s\n", stuckAfter, stacks[:runtime.Stack(stacks, true)])
+}
+
+// execute serves all requests and saves the state.
+func (l *Ledger) execute(inputOf func(user string) string, handle Handler, options Options) {
+	defer time.AfterFunc(stuckAfter, logStacks).Stop()
+	if !l.migrate(options.Migrations) {
+		handle = func(*Request, *Ledger) (any, error) {
+			return nil, Refusal("the state is not migrated yet: read again after the next ledger")
+		}
+	}
+	for _, user := range append([]string{}, l.Users...) {
+		if input := inputOf(user); input != "" || l.State.readOnly {
+			l.serveUser(user, input, handle)
+		}
+	}
+	if l.State.readOnly {
+		return
+	}
+	if options.OnLedger != nil {
 		if failure := l.transact(func() { check(options.OnLedger(l)) }); failure != nil {
 			fmt.Fprintln(os.Stderr, "OnLedger:", failure)
 		}
 	}
 	l.State.save()
+}
+
+func serveOnce(given facts, npl [2]uintptr, users map[string][2]uintptr, handle Handler, options Options) {
+	l := newLedger(given, sortedKeys(users), &tree{cache: map[string]*node{}}, lineOfDescriptors(npl), options.Raw)
+	l.execute(func(user string) string {
+		return string(must(io.ReadAll(os.NewFile(users[user][0], "input"))))
+	}, handle, options)
 	for user, output := range l.outputs {
 		if len(output) > 0 {
-			must(os.NewFile(list.User[user][1], "output").Write(output))
+			must(os.NewFile(users[user][1], "output").Write(output))
 		}
+	}
+}
+
+// readFrames ends the process when the node has no more work. protocols/resident.md of hp-p2p describes the frames.
+func readFrames(source *os.File, frames chan<- frame) {
+	for reader := bufio.NewReaderSize(source, 1<<16); ; {
+		head, err := reader.ReadString('\n')
+		if err != nil {
+			os.Exit(0)
+		}
+		words := strings.Fields(head)
+		body := make([]byte, must(strconv.Atoi(words[2])))
+		must(io.ReadFull(reader, body))
+		frames <- frame{words[0], words[1], string(body)}
+	}
+}
+
+func serveResident(fds [2]uintptr, handle Handler, options Options) {
+	frames, target := make(chan frame, 64), bufio.NewWriterSize(os.NewFile(fds[1], "node"), 1<<16)
+	go readFrames(os.NewFile(fds[0], "node"), frames)
+	party := &line{arrivals: func() <-chan frame { return frames }, send: func(message string) {
+		fmt.Fprintf(target, "party - %d\n%s", len(message), message)
+		check(target.Flush())
+	}}
+	store, inputs, lcl := &tree{cache: map[string]*node{}}, map[string]string{}, ""
+	for next := range frames {
+		if next.kind == "input" {
+			inputs[next.key] = next.body
+		}
+		if next.kind != "ledger" {
+			continue
+		}
+		var given struct {
+			facts
+			Users []string
+		}
+		check(json.Unmarshal([]byte(next.body), &given))
+		if given.ReadOnly && given.Lcl != lcl {
+			store.root = nil
+		}
+		l := newLedger(given.facts, given.Users, store, party, options.Raw)
+		l.execute(func(user string) string { return inputs[user] }, handle, options)
+		for user, output := range l.outputs {
+			if len(output) > 0 {
+				fmt.Fprintf(target, "output %s %d\n%s", user, len(output), output)
+			}
+		}
+		fmt.Fprint(target, "done - 0\n")
+		check(target.Flush())
+		inputs, lcl = map[string]string{}, given.Lcl
+	}
+}
+
+// ServeWith is Serve with options.
+func ServeWith(handle Handler, options Options) {
+	var given struct {
+		facts
+		NPL      [2]uintptr
+		User     map[string][2]uintptr
+		Resident *[2]uintptr
+	}
+	isRead := must(os.Stdin.Stat()).Mode()&os.ModeCharDevice == 0 && json.NewDecoder(os.Stdin).Decode(&given) == nil
+	switch {
+	case isRead && given.Resident != nil:
+		serveResident(*given.Resident, handle, options)
+	case isRead && given.User != nil:
+		serveOnce(given.facts, given.NPL, given.User, handle, options)
+	default:
+		fmt.Fprintln(os.Stderr, "a node with the fdlist interface must start this contract: try `hp-p2p dev`")
+		os.Exit(1)
 	}
 }

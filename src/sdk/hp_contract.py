@@ -5,16 +5,23 @@
 docs/contracts.md of hp-p2p is the manual, and protocols/messages.md has the formats.
 """
 
-# A contract starts anew for each ledger, so rarely used modules are imported where they are needed.
+# A contract may start anew for each ledger, so rarely used modules are imported where they are needed.
 from __future__ import annotations
 
+import errno
+import faulthandler
 import json
 import os
 import re
 import sys
 import time
+from bisect import bisect_left
 from collections import Counter, defaultdict, deque
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    import sqlite3
 
 __all__ = ["Ledger", "Limits", "Refusal", "Request", "serve"]
 
@@ -35,9 +42,17 @@ class Refusal(Exception):
     """An error for the user to read. Any other error is only logged, because its text may differ between nodes."""
 
 
+_ENCODER = json.JSONEncoder(sort_keys=True, separators=(",", ":"), ensure_ascii=False, allow_nan=False)
+
+
 def _to_json(value: object) -> bytes:
-    text = json.dumps(value, sort_keys=True, separators=(",", ":"), ensure_ascii=False, allow_nan=False)
-    return text.encode(errors="backslashreplace")
+    return b"%d" % value if type(value) is int else _ENCODER.encode(value).encode(errors="backslashreplace")
+
+
+def _refuse_coroutine(result: object) -> object:
+    if hasattr(result, "__await__"):
+        raise TypeError("nothing awaits this function: define it without `async`, and use asyncio.run inside")
+    return result
 
 
 # Runtimes give up on deep JSON at different depths, so a user could otherwise make the nodes' results differ.
@@ -84,78 +99,540 @@ class Request:
         return _parse_json(self.bytes)
 
 
-_STORE = b"state/kv"
+# The store consists of sorted lists of lines `<key>\t<value>`. A stored key ends with its tab, which sorts before every
+# byte of a key. protocols/key-value.md of hp-p2p has the format.
+_CONTROL = re.compile(rb"[\x00-\x1f]")
 
 
-def _file_of(key: str) -> bytes:
-    name = re.sub(rb"[\x00-\x1f%/]", lambda match: b"%%%02X" % match[0][0], key.encode(errors="replace"))
-    if len(name) > 250 or key.encode(errors="replace").decode() != key:
-        raise Refusal("a key must be text of at most 250 bytes")
-    return b"%s/%s.json" % (_STORE, name)
+def _stored_key_of(data: bytes) -> bytes:
+    """Control characters are escaped in a way that keeps the order of keys."""
+    if _CONTROL.search(data):
+        data = _CONTROL.sub(lambda match: bytes([0x1F, match[0][0] + 64]), data)
+    return data + b"\t"
 
 
-def _key_of(name: bytes) -> str:
-    return re.sub(r"%([0-9A-F]{2})", lambda match: chr(int(match[1], 16)), name[: -len(".json")].decode())
+def _text_of_key(key: bytes) -> str:
+    if b"\x1f" in key:
+        key = re.sub(rb"\x1f(.)", lambda match: bytes([match[1][0] - 64]), key)
+    return key[:-1].decode()
+
+
+def _key_of_line(line: bytes) -> bytes:
+    return line[: line.index(9) + 1]
+
+
+def _bytes_of(lines: list[bytes]) -> int:
+    return len(lines) + sum(map(len, lines))
+
+
+def _merge(lines: list[bytes], changes: list[bytes]) -> list[bytes]:
+    """Each change replaces the line with its key, or is put in its place."""
+    merged: list[bytes] = []
+    start, count = 0, len(lines)
+    for change in changes:
+        key = change[: change.index(9) + 1]
+        end = bisect_left(lines, key, start)
+        merged += lines[start:end]
+        merged.append(change)
+        start = end + 1 if end < count and lines[end].startswith(key) else end
+    return merged + lines[start:]
+
+
+def _group(lines: list[bytes], children: list[bytes]) -> list[list[bytes]]:
+    """The lines that belong to each of the children."""
+    cuts = [0, *(bisect_left(lines, _key_of_line(child)) for child in children[1:]), len(lines)]
+    return [lines[start:end] for start, end in zip(cuts, cuts[1:])]
+
+
+def _divide_up(dividend: int, divisor: int) -> int:
+    return -(-dividend // divisor)
+
+
+class _Tree:
+    """A B-epsilon tree of small files: changes wait in inner nodes, and move down in batches.
+
+    A node is a pair of lists. The first has a line for each child, with its lowest key and the name of its file. The
+    second has the values, where an empty one marks a deleted key.
+    """
+
+    DIR, ROOT, FORMAT = b"state/kv.tree/", b"state/kv.tree/root", b"kv1 "
+    BUFFER_BYTES, LEAF_BYTES, FANOUT = 65536, 131072, 16
+    CACHE_BYTES, LINE_OVERHEAD, LOADS_PER_SWEEP = 96 << 20, 48, 32
+
+    def __init__(self) -> None:
+        # Only the root's file ever changes, and no name is used twice. So the cache stays true from ledger to ledger.
+        self._cache: dict[bytes, tuple[tuple, int]] = {}
+        self._cached_bytes = self._loads = self._next_name = 0
+        self._root: tuple | None = None
+
+    def refresh(self) -> None:
+        """Another process may have changed the tree."""
+        self._root = None
+
+    def get(self, key: bytes) -> bytes:
+        """Returns no bytes for a key that is missing."""
+        children, lines = self._root or self._read_root()
+        while True:
+            index = bisect_left(lines, key)
+            if index < len(lines) and lines[index].startswith(key):
+                return lines[index][len(key) :]
+            if not children:
+                return b""
+            children, lines = self._load(children[bisect_left(children, key + b"~", 1) - 1])
+
+    def lists_at(self, key: bytes) -> tuple[list[list[bytes]], bytes | None]:
+        """The lists that may hold keys from `key` on, and the key from which on other lists are needed, if any."""
+        children, lines = self._root or self._read_root()
+        lists, end = [lines], None
+        while children:
+            index = bisect_left(children, key + b"~", 1)
+            if index < len(children):
+                end = _key_of_line(children[index])
+            children, lines = self._load(children[index - 1])
+            lists.append(lines)
+        return lists, end
+
+    def apply(self, changes: list[bytes]) -> None:
+        """Writes sorted changes to the files."""
+        if not changes:
+            return
+        os.makedirs(self.DIR, exist_ok=True)
+        nodes = self._update(self._root or self._read_root(), changes)
+        while len(nodes) > 1:
+            nodes = self._split_inner(self._store(nodes, b"\t"), [])
+        self._root = nodes[0] if nodes else ([], [])
+        # ext4 writes a file to the disk at once if it was emptied first, so the old text is overwritten instead.
+        with open(os.open(self.ROOT, os.O_WRONLY | os.O_CREAT, 0o644), "wb") as file:
+            file.write(b"%s%d\n%s" % (self.FORMAT, self._next_name, self._format(self._root)))
+            file.truncate()
+
+    def _update(self, node: tuple, changes: list[bytes]) -> list[tuple]:
+        """Returns the nodes that take the place of `node`."""
+        children, lines = node[0], _merge(node[1], changes)
+        if children and (excess := _bytes_of(lines) - self.BUFFER_BYTES) > 0:
+            groups, places = _group(lines, children), [[child] for child in children]
+            for size, index in sorted((-_bytes_of(group), index) for index, group in enumerate(groups)):
+                if excess <= 0:
+                    break
+                start, _, name = children[index].partition(b"\t")
+                nodes = self._update(self._load(children[index]), groups[index])
+                self._forget(name)
+                os.remove(self.DIR + name)
+                places[index], groups[index] = self._store(nodes, start + b"\t"), []
+                excess += size
+            children, lines = sum(places, []), sum(groups, [])
+        return self._split_inner(children, lines) if children else self._split_leaf([line for line in lines if line[-1] != 9])
+
+    def _split_inner(self, children: list[bytes], lines: list[bytes]) -> list[tuple]:
+        size = _divide_up(len(children), _divide_up(len(children), self.FANOUT))
+        groups = _group(lines, children[::size])
+        return [(children[index * size : (index + 1) * size], group) for index, group in enumerate(groups)]
+
+    def _split_leaf(self, lines: list[bytes]) -> list[tuple]:
+        total = _bytes_of(lines)
+        if total <= self.LEAF_BYTES:
+            return [([], lines)] if lines else []
+        leaves: list[tuple] = []
+        size = target = _divide_up(total, _divide_up(total, self.LEAF_BYTES))
+        for line in lines:
+            # A large value gets a file of its own, so that its neighbours change without it.
+            if size >= target or len(line) >= self.LEAF_BYTES:
+                leaves.append(([], []))
+                size = 0
+            leaves[-1][1].append(line)
+            size += len(line) + 1
+        return leaves
+
+    def _store(self, nodes: list[tuple], start: bytes) -> list[bytes]:
+        """Writes new files, and returns their lines for the parent. The first one begins at `start`."""
+        children: list[bytes] = []
+        for node in nodes:
+            name, data = b"%d" % self._next_name, self._format(node)
+            self._next_name += 1
+            with open(self.DIR + name, "wb") as file:
+                file.write(data)
+            self._remember(name, node, len(data))
+            children.append((_key_of_line((node[0] or node[1])[0]) if children else start) + name)
+        return children
+
+    @staticmethod
+    def _format(node: tuple) -> bytes:
+        return b"\n".join([b"%d" % len(node[0]), *node[0], *node[1], b""])
+
+    @staticmethod
+    def _parse(data: bytes) -> tuple:
+        lines = data.split(b"\n")
+        end = 1 + int(lines[0])
+        return lines[1:end], lines[end:-1]
+
+    def _read_root(self) -> tuple:
+        head, _, data = (_read_file(self.ROOT) or self.FORMAT + b"1\n0\n").partition(b"\n")
+        if not head.startswith(self.FORMAT):
+            raise RuntimeError("state/kv.tree/root is not of this library's format: use a newer library")
+        self._next_name, self._root = int(head[len(self.FORMAT) :]), self._parse(data)
+        return self._root
+
+    def _load(self, child: bytes) -> tuple:
+        name = child[child.index(9) + 1 :]
+        if cached := self._cache.get(name):
+            return cached[0]
+        # A process that only reads is not told which files the ledgers have replaced.
+        self._loads += 1
+        if self._loads % self.LOADS_PER_SWEEP == 0:
+            for old in [old for old in self._cache if not os.path.exists(self.DIR + old)]:
+                self._forget(old)
+        with open(self.DIR + name, "rb") as file:
+            data = file.read()
+        node = self._parse(data)
+        self._remember(name, node, len(data))
+        return node
+
+    def _remember(self, name: bytes, node: tuple, size: int) -> None:
+        size += self.LINE_OVERHEAD * len(node[1])
+        while self._cache and self._cached_bytes + size > self.CACHE_BYTES:
+            self._forget(next(iter(self._cache)))
+        self._cache[name] = node, size
+        self._cached_bytes += size
+
+    def _forget(self, name: bytes) -> None:
+        self._cached_bytes -= self._cache.pop(name, (None, 0))[1]
+
+
+def _read_file(path: bytes) -> bytes:
+    """Returns no bytes for a file that is missing."""
+    try:
+        with open(path, "rb") as file:
+            return file.read()
+    except FileNotFoundError:
+        return b""
+
+
+class _KeyFiles:
+    """The store of one file for each key, which release 0.2 wrote and which is handy as an initial state.
+
+    A file counts before the tree, until a ledger has moved it there.
+    """
+
+    DIR = b"state/kv/"
+    # One ledger moves no more than this, so that it stays well within its time.
+    MOVED_FILES, MOVED_BYTES = 10000, 32 << 20
+
+    def __init__(self) -> None:
+        self.names: dict[bytes, bytes] = {}
+        for name in sorted(os.listdir(self.DIR)) if os.path.isdir(self.DIR) else []:
+            if name.endswith(b".json"):
+                key = re.sub(rb"%([0-7][0-9A-F])", lambda match: bytes([int(match[1], 16)]), name[: -len(".json")])
+                self.names[_stored_key_of(key)] = name
+        self.keys = sorted(self.names)
+
+    def read(self, key: bytes) -> bytes:
+        # People save such files with a byte order mark, indentation and line ends.
+        return re.sub(rb"^\xef\xbb\xbf|[\t\r\n]", b"", _read_file(self.DIR + self.names[key]))
+
+    def move_into(self, changes: dict[bytes, bytes]) -> None:
+        """Adds some files' values to the changes, and deletes the files of all changed keys."""
+        size = 0
+        for key in self.keys[: self.MOVED_FILES]:
+            if size >= self.MOVED_BYTES:
+                break
+            if key not in changes:
+                changes[key] = self.read(key)
+            size += len(changes[key])
+        for key in self.names.keys() & changes.keys():
+            os.remove(self.DIR + self.names[key])
+        if self.keys and not os.listdir(self.DIR):
+            os.rmdir(self.DIR)
+
+
+def _key_of(text: str) -> bytes:
+    if not isinstance(text, str):
+        raise TypeError(f"a key must be a str, not {type(text).__name__}")
+    try:
+        if len(data := text.encode()) <= 250:
+            return _stored_key_of(data)
+    except UnicodeEncodeError:
+        pass
+    raise Refusal("a key must be text of at most 250 bytes")
 
 
 class State:
-    """JSON values by key, one file each. A request that fails changes nothing."""
+    """JSON values by key. A request that fails changes nothing."""
 
-    def __init__(self, read_only: bool) -> None:
-        self._read_only = read_only
-        # The changes of finished requests, and those of the current one. None marks a deleted key.
-        self._committed: dict[str, bytes | None] = {}
-        self._pending: dict[str, bytes | None] = {}
+    _SCAN_STEP = 32
+
+    def __init__(self, tree: _Tree, read_only: bool, check_in_time: Callable[[str], None]) -> None:
+        self._tree, self._read_only, self._check_in_time = tree, read_only, check_in_time
+        self._files = _KeyFiles()
+        # The values that this execution has set, by stored key. An empty one marks a deleted key.
+        self._changes: dict[bytes, bytes] = {}
+        # What the current request has replaced in the changes.
+        self._undo: dict[bytes, bytes | None] = {}
+        # The keys of the changes are sorted only when a scan needs them.
+        self._sorted_keys: list[bytes] = []
+        self._unsorted_keys: set[bytes] = set()
 
     def get(self, key: str, fallback: object = None) -> object:
-        for changes in (self._pending, self._committed):
-            if key in changes:
-                data = changes[key]
-                return fallback if data is None else json.loads(data)
-        try:
-            with open(_file_of(key), "rb") as file:
-                return json.load(file)
-        except FileNotFoundError:
-            return fallback
+        self._check_in_time("state.get")
+        data = self._find(_key_of(key))
+        return json.loads(data.decode()) if data else fallback
 
     def set(self, key: str, value: object) -> None:
+        self._check_in_time("state.set")
         self._change(key, _to_json(value))
 
     def delete(self, key: str) -> None:
-        self._change(key, None)
+        self._check_in_time("state.delete")
+        self._change(key, b"")
 
     def keys(self, prefix: str = "") -> list[str]:
         """The keys that begin with `prefix`, sorted by their bytes."""
-        names = os.listdir(_STORE) if os.path.isdir(_STORE) else []
-        entries = {**{_key_of(name): b"" for name in names if name.endswith(b".json")}, **self._committed, **self._pending}
-        return sorted(key for key, data in entries.items() if data is not None and key.startswith(prefix))
+        self._check_in_time("state.keys")
+        return [_text_of_key(key) for key, _ in self._scan(prefix, "", None)]
 
-    def _change(self, key: str, data: bytes | None) -> None:
+    def range(
+        self, prefix: str = "", *, start: str | None = None, end: str | None = None, limit: int = 100
+    ) -> tuple[list[tuple[str, object]], str | None]:
+        """A page of (key, value) from `start` to before `end`, and the next page's `start`, or None after the last page."""
+        self._check_in_time("state.range")
+        if not isinstance(limit, int) or limit < 1:
+            raise Refusal("a limit must be a whole number above 0")
+        entries: list[tuple[str, object]] = []
+        for key, data in self._scan(prefix, start or "", end):
+            if len(entries) == limit:
+                return entries, _text_of_key(key)
+            entries.append((_text_of_key(key), json.loads(data.decode())))
+        return entries, None
+
+    def _find(self, key: bytes) -> bytes:
+        data = self._changes.get(key)
+        if data is not None:
+            return data
+        return self._files.read(key) if key in self._files.names else self._tree.get(key)
+
+    def _change(self, text: str, data: bytes) -> None:
         if self._read_only:
             raise Refusal("a read cannot change the state")
-        _file_of(key)
-        self._pending[key] = data
+        key = _key_of(text)
+        before = self._changes.get(key)
+        if before is None:
+            self._unsorted_keys.add(key)
+        self._undo.setdefault(key, before)
+        self._changes[key] = data
+
+    def _scan(self, prefix: str, start: str, end: str | None) -> Iterator[tuple[bytes, bytes]]:
+        """Yields stored keys with their values. The lists only suggest keys: a lookup decides whether each one exists."""
+        if self._unsorted_keys:
+            self._sorted_keys, self._unsorted_keys = _merge(self._sorted_keys, sorted(self._unsorted_keys)), set()
+        first, at, last = (_stored_key_of(text.encode(errors="replace")) for text in (prefix, start, end or ""))
+        at, stem = max(first, at), first[:-1]
+        while at is not None and at.startswith(stem):
+            keys, at = self._keys_from(at)
+            for key in keys:
+                if not key.startswith(stem) or (end is not None and key >= last):
+                    return
+                if data := self._find(key):
+                    yield key, data
+
+    def _keys_from(self, at: bytes) -> tuple[list[bytes], bytes | None]:
+        """All keys that any list has from `at` to before the second result."""
+        (lists, end), keys = self._tree.lists_at(at), set()
+        for lines in (*lists, self._sorted_keys, self._files.keys):
+            index = bisect_left(lines, at)
+            some = [_key_of_line(line) for line in lines[index : index + self._SCAN_STEP + 1]]
+            if len(some) > self._SCAN_STEP and (end is None or some[-1] < end):
+                end = some[-1]
+            keys.update(some)
+        return sorted(key for key in keys if end is None or key < end), end
+
+    def _end_request(self, is_kept: bool) -> None:
+        for key, data in () if is_kept else self._undo.items():
+            if data is None:
+                del self._changes[key]
+            else:
+                self._changes[key] = data
+        self._undo.clear()
 
     def _save(self) -> None:
-        if self._committed:
-            os.makedirs(_STORE, exist_ok=True)
-        for key, data in self._committed.items():
-            if data is not None:
-                with open(_file_of(key), "wb") as file:
-                    file.write(data)
-            elif os.path.exists(_file_of(key)):
-                os.remove(_file_of(key))
+        self._files.move_into(self._changes)
+        self._tree.apply(sorted(key + data for key, data in self._changes.items()))
+
+
+def _connect(read_only: bool, seconds: int) -> sqlite3.Connection:
+    import sqlite3
+
+    class Connection(sqlite3.Connection):
+        """Leaves the ledger's transaction open, which the usual habits of Python's sqlite3 would end."""
+
+        def commit(self) -> None:
+            pass
+
+        def close(self) -> None:
+            pass
+
+        def rollback(self) -> None:
+            self.execute("ROLLBACK TO hp_request")
+
+        def __enter__(self) -> Connection:
+            self.execute("SAVEPOINT hp_block")
+            return self
+
+        def __exit__(self, error: object, *_: object) -> None:
+            if error is not None:
+                self.execute("ROLLBACK TO hp_block")
+            self.execute("RELEASE hp_block")
+
+        def executescript(self, script: str) -> sqlite3.Cursor:
+            cursor, statement = self.cursor(), ""
+            for part in script.split(";"):
+                statement += part + ";"
+                if sqlite3.complete_statement(statement):
+                    cursor.execute(statement)
+                    statement = ""
+            return cursor.execute(statement[:-1])
+
+    # An immutable database opens in a read-only folder even in WAL mode.
+    name = f"file:{_Transaction.FILE}" + ("?immutable=1" if read_only else "")
+    is_empty = read_only and not os.path.exists(_Transaction.FILE)
+    db = sqlite3.connect(":memory:" if is_empty else name, uri=True, isolation_level=None, factory=Connection)
+    for function, form in (("current_date", "%Y-%m-%d"), ("current_time", "%H:%M:%S"), ("current_timestamp", "%Y-%m-%d %H:%M:%S")):
+        db.create_function(function, 0, lambda form=form: time.strftime(form, time.gmtime(seconds)))
+    db.executescript("PRAGMA temp_store = MEMORY;" + ("PRAGMA query_only = ON" if read_only else _Transaction.SETTINGS))
+    return db
+
+
+class _Transaction:
+    """One transaction, with a savepoint for each request. It begins when the contract first asks for the database."""
+
+    FILE = "state/db.sqlite"
+    # The node makes the state durable and undoes failed executions, so SQLite needs no journal file and no sync.
+    SETTINGS = """PRAGMA page_size = 4096; PRAGMA journal_mode = MEMORY; PRAGMA synchronous = OFF;
+        PRAGMA secure_delete = ON; PRAGMA foreign_keys = ON; BEGIN; SAVEPOINT hp_request"""
+    # SQLite writes its own version into the header here.
+    VERSION_OFFSET, FIXED_VERSION = 96, (3000000).to_bytes(4, "big")
+
+    def __init__(self, read_only: bool, seconds: int) -> None:
+        self._read_only, self._seconds = read_only, seconds
+        self._db: sqlite3.Connection | None = None
+
+    def open(self) -> sqlite3.Connection:
+        if self._db is None:
+            self._db = _connect(self._read_only, self._seconds)
+        return self._db
+
+    def end_request(self, is_kept: bool) -> None:
+        if self._db is None or self._read_only:
+            return
+        try:
+            if not is_kept:
+                self._db.rollback()
+            self._db.execute("RELEASE hp_request")
+            self._db.execute("SAVEPOINT hp_request")
+        except self._db.Error as error:
+            remedy = "a contract must not run COMMIT or ROLLBACK on ledger.db; raise an error to undo a request"
+            raise RuntimeError(f"the ledger's transaction has ended early: {remedy}") from error
+
+    def commit(self) -> None:
+        if self._db is None:
+            return
+        if not self._read_only:
+            self._db.execute("COMMIT")
+        super(type(self._db), self._db).close()
+        if not self._read_only:
+            with open(self.FILE, "r+b", buffering=0) as file:
+                if os.pread(file.fileno(), 4, self.VERSION_OFFSET) not in (b"", self.FIXED_VERSION):
+                    os.pwrite(file.fileno(), self.FIXED_VERSION, self.VERSION_OFFSET)
+
+
+class _DescriptorLine:
+    """Carries the party line's messages over the descriptors of one execution."""
+
+    def __init__(self, source: int, target: int) -> None:
+        self._source, self._target, self._unparsed = source, target, bytearray()
+
+    def send(self, message: bytes) -> None:
+        while True:
+            try:
+                os.write(self._target, message)
+                return
+            except OSError as error:
+                # Where Linux would block on a full queue, macOS fails.
+                if error.errno != errno.ENOBUFS:
+                    raise
+                time.sleep(0.001)
+
+    def receive(self, seconds: float) -> tuple[str, bytes] | None:
+        """The next sender and message, or None after the time."""
+        end = time.monotonic() + seconds
+        while True:
+            head = re.match(rb"Length: (\d+)\nPubkey: (\w+)\n\n", bytes(self._unparsed[:128]))
+            if head and len(self._unparsed) >= (size := head.end() + int(head[1])):
+                message = bytes(self._unparsed[head.end() : size])
+                del self._unparsed[:size]
+                return head[2].decode(), message
+            if not (chunk := _read_until(self._source, end)):
+                return None
+            self._unparsed += chunk
+
+
+def _read_until(fd: int, end: float) -> bytes:
+    """Returns no bytes if none come before the monotonic time `end`."""
+    import select
+
+    return os.read(fd, 1 << 16) if select.select([fd], [], [], max(0, end - time.monotonic()))[0] else b""
+
+
+class _Channel:
+    """Carries the frames of a resident program. protocols/resident.md of hp-p2p describes them."""
+
+    def __init__(self, source: int, target: int) -> None:
+        self._source, self._target, self._unparsed = source, open(target, "wb"), bytearray()
+
+    def next_job(self) -> tuple[dict, dict[str, bytes]] | None:
+        """What the node says about the next ledger or read, and its inputs. None when the node has no more work."""
+        inputs = {}
+        while frame := self._read(None):
+            kind, key, body = frame
+            if kind == "input":
+                inputs[key] = body
+            elif kind == "ledger":
+                return json.loads(body), inputs
+        return None
+
+    def receive(self, seconds: float) -> tuple[str, bytes] | None:
+        end = time.monotonic() + seconds
+        while frame := self._read(end):
+            if frame[0] == "party":
+                return frame[1:]
+        return None
+
+    def send(self, message: bytes) -> None:
+        self.write([("party", "-", message)])
+
+    def write(self, frames: list[tuple[str, str, bytes]]) -> None:
+        self._target.write(b"".join(f"{kind} {key} {len(body)}\n".encode() + body for kind, key, body in frames))
+        self._target.flush()
+
+    def _read(self, end: float | None) -> tuple[str, str, bytes] | None:
+        while True:
+            if start := self._unparsed.find(10) + 1:
+                kind, key, length = self._unparsed[:start].decode().split()
+                if len(self._unparsed) >= (size := start + int(length)):
+                    body = bytes(self._unparsed[start:size])
+                    del self._unparsed[:size]
+                    return kind, key, body
+            if not (chunk := os.read(self._source, 1 << 16) if end is None else _read_until(self._source, end)):
+                return None
+            self._unparsed += chunk
 
 
 class PartyLine:
     """JSON values between the nodes' contracts, within one request. Timeouts are in seconds."""
 
-    def __init__(self, fds: list[int] | None, unl: list[str]) -> None:
-        self._fds = fds
+    def __init__(self, line: _DescriptorLine | _Channel | None, unl: list[str]) -> None:
+        self._line = line
         self._unl = set(unl)
         # Unread messages by topic. A topic is the number of a request and of a round within it.
         self._inbox: dict[bytes, deque[tuple[str, bytes]]] = defaultdict(deque)
-        self._unparsed = bytearray()
         self._request = self._round = self._sent_messages = self._sent_bytes = 0
         self._waited = 0.0
 
@@ -193,51 +670,44 @@ class PartyLine:
                 silent.remove(message[0])
                 yield message
 
-    def _fd(self, index: int) -> int:
-        if not self._fds:
+    def _open_line(self) -> _DescriptorLine | _Channel:
+        if self._line is None:
             raise Refusal("a read has no party line")
-        return self._fds[index]
+        return self._line
 
     def _say(self, topic: bytes, value: object) -> None:
         message = topic + b" " + _to_json(value)
         room = min(Limits.party_message_bytes, Limits.party_bytes - self._sent_bytes)
         if len(message) > room or self._sent_messages >= Limits.party_messages:
             raise Refusal("too much for the party line")
-        self._sent_bytes += os.write(self._fd(1), message)
+        self._open_line().send(message)
+        self._sent_bytes += len(message)
         self._sent_messages += 1
 
     def _next(self, topic: bytes, end: float) -> tuple[str, bytes] | None:
-        import select
-
-        poll = select.poll()
-        poll.register(self._fd(0), select.POLLIN)
+        line = self._open_line()
         while not self._inbox[topic]:
             start = time.monotonic()
             left = min(end - start, Limits.party_wait_seconds - self._waited)
-            chunk = os.read(self._fd(0), 1 << 18) if left > 0 and poll.poll(left * 1000) else b""
+            message = line.receive(left) if left > 0 else None
             self._waited += time.monotonic() - start
-            if not chunk:
+            if message is None:
                 return None
-            self._take(chunk)
+            self._take(*message)
         return self._inbox[topic].popleft()
 
-    def _take(self, chunk: bytes) -> None:
-        self._unparsed += chunk
-        while head := re.match(rb"Length: (\d+)\nPubkey: (\w+)\n\n", bytes(self._unparsed[:128])):
-            end, node = head.end() + int(head[1]), head[2].decode()
-            if len(self._unparsed) < end:
-                return
-            topic, _, data = bytes(self._unparsed[head.end() : end]).partition(b" ")
-            del self._unparsed[:end]
-            # An observer hears itself too, and a faulty validator may send anything.
-            try:
-                _parse_json(data)
-            except Refusal:
-                continue
-            if node in self._unl:
-                self._inbox[topic].append((node, data))
+    def _take(self, node: str, message: bytes) -> None:
+        topic, _, data = message.partition(b" ")
+        # An observer hears itself too, and a faulty validator may send anything.
+        try:
+            _parse_json(data)
+        except Refusal:
+            return
+        if node in self._unl:
+            self._inbox[topic].append((node, data))
 
 
+_HEAD = re.compile(rb"\x1e([\w-]{1,64}) (request|confirm) ")
 _UNESCAPED = {b"\\n": b"\n", b"\\s": b"\x1e", b"\\\\": b"\\"}
 
 
@@ -245,14 +715,16 @@ def _split_messages(data: bytes) -> Iterator[tuple[bytes | None, bytes | None, b
     """Yields the id (None for a plain line), the payload (None if malformed), and what to repeat before the answer."""
     for match in re.finditer(rb"\x1e[^\x1e\n]*\n?|[^\x1e\n]+", data):
         line = match[0]
-        head = re.match(rb"\x1e([\w-]{1,64}) (request|confirm) ", line)
+        head = _HEAD.match(line)
         if not line.startswith(b"\x1e"):
             yield None, line[:-1] if line.endswith(b"\r") else line, b""
         elif not head or not line.endswith(b"\n"):
             yield head[1] if head else b"-", None, b""
         else:
             try:
-                payload = re.sub(rb"\\.?", lambda pair: _UNESCAPED[pair[0]], line[head.end() : -1])
+                payload = line[head.end() : -1]
+                if b"\\" in payload:
+                    payload = re.sub(rb"\\.?", lambda pair: _UNESCAPED[pair[0]], payload)
                 yield head[1], payload, line if head[2] == b"confirm" else b""
             except KeyError:
                 yield head[1], None, b""
@@ -284,20 +756,28 @@ _SEND_SHARE, _ANSWER_SHARE, _ERROR_SHARE = 3 / 4, 7 / 8, 1
 class Ledger:
     """What the nodes agreed on for this execution."""
 
-    def __init__(self, fdlist: dict, raw: bool) -> None:
-        self._read_only = fdlist.get("readonly") is True
-        self.state = State(self._read_only)
-        self.party = PartyLine(None if self._read_only else fdlist["npl"], fdlist["unl"])
-        self.time = int(fdlist["time"])  # Seconds since 1970.
-        self.hash: str = fdlist["lcl"]
-        self.unl: list[str] = fdlist["unl"]  # The validators' keys.
-        self.node: str = fdlist["pubkey"]  # This node's key, which must stay out of answers and state.
-        self.users: list[str] = sorted(fdlist["user"])  # The users who sent something or listen.
+    def __init__(self, facts: dict, users: list[str], tree: _Tree, line: _DescriptorLine | _Channel | None, raw: bool) -> None:
+        self._read_only = facts.get("readonly") is True
+        self.state = State(tree, self._read_only, self._check_in_time)
+        self.party = PartyLine(line, facts["unl"])
+        self.time = int(facts["time"])  # Seconds since 1970.
+        self.hash: str = facts["lcl"]
+        self.unl: list[str] = facts["unl"]  # The validators' keys.
+        self.node: str = facts["pubkey"]  # This node's key, which must stay out of answers and state.
+        self.users: list[str] = users  # The users who sent something or listen.
         self._raw = raw
+        self._transaction = _Transaction(self._read_only, self.time)
+        self._is_in_request = False
         self._draws = self._output_bytes = 0
         # Outputs are held back, so that the writes of a failed request can be withdrawn.
         self._outputs = {user: bytearray() for user in self.users}
         self._writes: list[tuple[str, int]] = []
+
+    @property
+    def db(self) -> sqlite3.Connection:
+        """The SQLite database `state/db.sqlite`. A request that fails changes nothing in it, and a read cannot change it."""
+        self._check_in_time("ledger.db")
+        return self._transaction.open()
 
     def random(self) -> float:
         """A number from 0 to below 1, the same on all nodes. Validators can foresee and bias it."""
@@ -309,9 +789,27 @@ class Ledger:
 
     def send(self, user: str, value: object) -> bool:
         """Sends a value to one of `users`. Returns False for anybody else, and for a user whose output is full."""
+        self._check_in_time("ledger.send")
         if self._read_only or user not in self._outputs:
             return False
         return self._write(user, _encode(b"-", value, self._raw), _SEND_SHARE)
+
+    def _check_in_time(self, call: str) -> None:
+        if not self._is_in_request:
+            raise RuntimeError(f"{call} came after its request had ended: wait for everything that a handler starts")
+
+    def _migrate(self, migrations: Sequence) -> bool:
+        """Returns False in a read that comes before the migrations."""
+        done = int(_read_file(b"state/migrations.count") or 0) if migrations else 0
+        if self._read_only or done >= len(migrations):
+            return done >= len(migrations)
+        for number, step in enumerate(migrations[done:], done + 1):
+            migrate = lambda: self.db.executescript(step) if isinstance(step, str) else _refuse_coroutine(step(self))
+            if refusal := self._transact(migrate):
+                sys.exit(f"migration {number} failed, and the ledger with it: {refusal}")
+        with open("state/migrations.count", "w") as file:
+            print(len(migrations), file=file)
+        return True
 
     def _write(self, user: str, data: bytes, share: float) -> bool:
         output = self._outputs[user]
@@ -323,8 +821,10 @@ class Ledger:
         return True
 
     def _transact(self, work: Callable[[], object]) -> Refusal | None:
-        output_bytes, self._writes, self.state._pending = self._output_bytes, [], {}
+        """Runs one request, and undoes its effects if it fails."""
+        output_bytes, self._writes, refusal = self._output_bytes, [], None
         self.party._request, self.party._round = self.party._request + 1, 0
+        self._is_in_request = True
         try:
             work()
         # Parsers such as argparse raise SystemExit on a user's bad input.
@@ -332,14 +832,21 @@ class Ledger:
             self._output_bytes = output_bytes
             for user, length in reversed(self._writes):
                 del self._outputs[user][length:]
-            if isinstance(error, Refusal):
-                return error
-            import traceback
+            refusal = self._refusal_of(error)
+        self._is_in_request = False
+        self.state._end_request(refusal is None)
+        self._transaction.end_request(refusal is None)
+        return refusal
 
-            traceback.print_exc()
-            return Refusal("the contract failed on this request")
-        self.state._committed.update(self.state._pending)
-        return None
+    def _refusal_of(self, error: BaseException) -> Refusal:
+        if isinstance(error, Refusal):
+            return error
+        if self._read_only and error.args == ("attempt to write a readonly database",):
+            return Refusal("a read cannot change the state")
+        import traceback
+
+        traceback.print_exc()
+        return Refusal("the contract failed on this request")
 
     def _serve_user(self, user: str, data: bytes, handle: Callable[[Request, Ledger], object]) -> None:
         def answer() -> None:
@@ -347,7 +854,7 @@ class Ledger:
                 raise Refusal("too many messages in one ledger")
             if payload is None:
                 raise Refusal("malformed frame")
-            value = handle(Request(user, payload, self._read_only), self)
+            value = _refuse_coroutine(handle(Request(user, payload, self._read_only), self))
             if isinstance(value, Exception):
                 raise value
             if not self._write(user, quote + _encode(request_id, value, self._raw), _ANSWER_SHARE):
@@ -361,28 +868,78 @@ class Ledger:
                 self._write(user, quote + _encode(request_id, refusal, self._raw), _ERROR_SHARE)
 
 
-def serve(
-    handle: Callable[[Request, Ledger], object], *, raw: bool = False, on_ledger: Callable[[Ledger], object] | None = None
-) -> None:
-    """Calls `handle` for each message of this ledger, in the agreed order. Its result is the answer: text, bytes or JSON.
+# An execution that takes this many seconds logs where it is, since the node's time limit would end it without a word.
+_STUCK_SECONDS = 5
 
-    `raw` takes all of a user's input in a ledger as one message, and writes the answer without a frame or line end.
-    `on_ledger` runs after the requests of each execution, even if there were none.
-    """
-    try:
-        fdlist = {} if sys.stdin.isatty() else json.load(sys.stdin)
-        ledger = Ledger(fdlist, raw)
-    except (ValueError, KeyError):
-        sys.exit("a node with the fdlist interface must start this contract: try `hp-p2p dev`")
-    for user, (source, _) in sorted(fdlist["user"].items()):
-        with open(source, "rb", closefd=False) as file:
-            data = file.read()
-        if data or ledger._read_only:
+
+def _execute(ledger: Ledger, input_of: Callable[[str], bytes], handle: Callable, on_ledger: Callable | None, migrations: Sequence) -> None:
+    """Serves all requests and saves the state."""
+    faulthandler.dump_traceback_later(_STUCK_SECONDS, file=2)
+    if not ledger._migrate(migrations):
+        handle = lambda *_: Refusal("the state is not migrated yet: read again after the next ledger")
+    for user in ledger._outputs:
+        if (data := input_of(user)) or ledger._read_only:
             ledger._serve_user(user, data, handle)
-    if on_ledger and not ledger._read_only and (refusal := ledger._transact(lambda: on_ledger(ledger))):
-        print(f"on_ledger: {refusal}", file=sys.stderr)
-    ledger.state._save()
+    if not ledger._read_only:
+        if on_ledger and (refusal := ledger._transact(lambda: _refuse_coroutine(on_ledger(ledger)))):
+            print(f"on_ledger: {refusal}", file=sys.stderr)
+        ledger.state._save()
+    ledger._transaction.commit()
+    faulthandler.cancel_dump_traceback_later()
+
+
+def _serve_once(fdlist: dict, raw: bool, execute: Callable) -> None:
+    fds = fdlist["user"]
+
+    def input_of(user: str) -> bytes:
+        with open(fds[user][0], "rb", closefd=False) as file:
+            return file.read()
+
+    line = None if fdlist.get("readonly") else _DescriptorLine(*fdlist["npl"])
+    ledger = Ledger(fdlist, sorted(fds), _Tree(), line, raw)
+    execute(ledger, input_of)
     for user, output in ledger._outputs.items():
         if output:
-            with open(fdlist["user"][user][1], "wb", closefd=False) as file:
+            with open(fds[user][1], "wb", closefd=False) as file:
                 file.write(output)
+
+
+def _serve_resident(channel: _Channel, raw: bool, execute: Callable) -> None:
+    tree, lcl = _Tree(), None
+    while job := channel.next_job():
+        facts, inputs = job
+        if facts.get("readonly") and facts["lcl"] != lcl:
+            tree.refresh()
+        lcl = facts["lcl"]
+        ledger = Ledger(facts, facts["users"], tree, None if facts.get("readonly") else channel, raw)
+        execute(ledger, lambda user: inputs.get(user, b""))
+        sys.stdout.flush()
+        channel.write([("output", user, output) for user, output in ledger._outputs.items() if output] + [("done", "-", b"")])
+
+
+def serve(
+    handle: Callable[[Request, Ledger], object],
+    *,
+    raw: bool = False,
+    on_ledger: Callable[[Ledger], object] | None = None,
+    migrations: Sequence[str | Callable[[Ledger], object]] = (),
+) -> None:
+    """Calls `handle` for each message, in the agreed order. Its result is the answer: text, bytes or JSON.
+
+    In a resident program this goes on from ledger to ledger, so use `on_ledger` for work that follows a ledger's requests.
+    `raw` takes all of a user's input in a ledger as one message, and writes the answer without a frame or line end.
+    `on_ledger` runs after the requests of each execution, even if there were none.
+    `migrations` are SQL scripts or functions. Each runs once, before the requests of the first ledger whose program lists
+    it. Only add to the end of the list. A migration that fails makes the ledger fail.
+    """
+    try:
+        given = {} if sys.stdin.isatty() else json.load(sys.stdin)
+    except ValueError:
+        given = {}
+    execute = lambda ledger, input_of: _execute(ledger, input_of, handle, on_ledger, migrations)
+    if "resident" in given:
+        _serve_resident(_Channel(*given["resident"]), raw, execute)
+    elif "user" in given:
+        _serve_once(given, raw, execute)
+    else:
+        sys.exit("a node with the fdlist interface must start this contract: try `hp-p2p dev`")

@@ -1,36 +1,17 @@
-import { execFile } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import { cp, readFile, rename, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { promisify } from 'node:util'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { adminRequest } from '../../src/admin/index.js'
-import { PACKAGE_DIR } from '../../src/base/package.js'
 import { HotPocketClient, QuorumClient } from '../../src/client/node.js'
 import { createKeyPair } from '../../src/crypto/index.js'
 import { runCli } from '../helpers/cli.js'
-import { Cluster, makeTempDir } from '../helpers/cluster.js'
-import { executeOnce, MISSING_LANGUAGES, needsLanguage } from '../helpers/projects.js'
+import { Cluster } from '../helpers/cluster.js'
+import { installLibrarySuite, LIBRARIES } from '../helpers/library-suite.js'
+import { executeOnce, needsLanguage } from '../helpers/projects.js'
 import { PATIENCE_MS, waitUntil } from '../helpers/wait.js'
 
-const LIBRARIES = [
-  { language: 'node', interpreter: ['node'], program: 'suite.mjs' },
-  { language: 'python', interpreter: ['python3', '-B'], program: 'suite.py' },
-  { language: 'go', interpreter: [], program: 'suite' }
-] as const
-
-const programs = await makeTempDir()
-const copies = {
-  'test/fixtures/sdk': '.',
-  'dist/sdk/contract.js': 'hp-contract.mjs',
-  'src/sdk/hp_contract.py': 'hp_contract.py',
-  'src/sdk/hp.go': 'hp/hp.go',
-  'templates/go/go.mod': 'go.mod'
-}
-for (const [from, to] of Object.entries(copies))
-  await cp(join(PACKAGE_DIR, from), join(programs, to), { recursive: true })
-if (!MISSING_LANGUAGES.has('go'))
-  await promisify(execFile)('go', ['build', '-buildvcs=false', '-o', 'suite'], { cwd: programs })
+const programs = await installLibrarySuite()
 
 const cluster = await Cluster.create({
   contract: 'switch.sh',

@@ -31,6 +31,8 @@ export interface Request {
 
 export interface Ledger {
   state: State
+  /** The SQLite database `state/db.sqlite`. A request that fails changes nothing in it, and a read cannot change it. */
+  readonly db: Database
   party: PartyLine
   /** The agreed time, in seconds since 1970. */
   time: number
@@ -47,14 +49,21 @@ export interface Ledger {
   send(user: string, value: unknown): boolean
 }
 
+export type Handler = (request: Request, ledger: Ledger) => unknown
+
 export interface ServeOptions {
   /** Takes all of a user's input in a ledger as one message, and writes the answer without a frame or line end. */
   raw?: boolean
   /** Runs after the requests of each execution, even if there were none. */
   onLedger?: (ledger: Ledger) => unknown
+  /**
+   * SQL scripts or functions. Each runs once, before the requests of the first ledger whose program lists it. Only add to
+   * the end of the list. A migration that fails makes the ledger fail.
+   */
+  migrations?: readonly (string | ((ledger: Ledger) => unknown))[]
 }
 
-/** JSON values by key, one file each. A request that fails changes nothing. */
+/** JSON values by key. A request that fails changes nothing. */
 export interface State {
   get<Value = unknown>(key: string): Value | undefined
   get<Value>(key: string, fallback: Value): Value
@@ -62,6 +71,36 @@ export interface State {
   delete(key: string): void
   /** The keys that begin with `prefix`, sorted by their bytes. */
   keys(prefix?: string): string[]
+  /** Keys with their values, sorted by the keys' bytes. */
+  range<Value = unknown>(options?: RangeOptions): Range<Value>
+}
+
+export interface RangeOptions {
+  prefix?: string
+  /** The range begins at this key. To get the next page, give the last page's `next`. */
+  from?: string | null
+  /** The range ends before this key. */
+  to?: string
+  /** The most entries in one page; 100 by default. */
+  limit?: number
+}
+
+export interface Range<Value> {
+  entries: [key: string, value: Value][]
+  /** The first key of the next page, or null if this page is the last. */
+  next: string | null
+}
+
+/** The calls that `node:sqlite` and the package better-sqlite3 have in common. */
+export interface Database {
+  exec(sql: string): unknown
+  prepare<Row = Record<string, unknown>>(sql: string): Statement<Row>
+}
+
+export interface Statement<Row> {
+  run(...values: unknown[]): { changes: number | bigint; lastInsertRowid: number | bigint }
+  get(...values: unknown[]): Row | undefined
+  all(...values: unknown[]): Row[]
 }
 
 /** JSON values between the nodes' contracts, within one request. Each wait lasts 5 seconds by default. */

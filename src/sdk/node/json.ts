@@ -1,12 +1,20 @@
-export function toJson(value: unknown): string {
-  const text = JSON.stringify(value) ?? 'null'
-  // NaN and Infinity would silently become null. The check is slow, so it runs only where a null was written.
-  if (text.includes('null')) {
-    JSON.stringify(value, (_, part) => {
-      if (typeof part === 'number' && !Number.isFinite(part)) throw new RangeError(`JSON cannot hold ${part}`)
-      return part
-    })
+/** JSON would silently keep nothing of these, or make an object of numbers of them. */
+const LOSSY = [Map, Set, WeakMap, WeakSet, RegExp, ArrayBuffer]
+
+function refuseLossy(_: string, part: unknown): unknown {
+  if (typeof part === 'number' && !Number.isFinite(part)) throw new RangeError(`JSON cannot hold ${part}`)
+  if (part instanceof Promise) throw new TypeError('JSON cannot hold a Promise: await it first')
+  if (LOSSY.some((kind) => part instanceof kind) || ArrayBuffer.isView(part)) {
+    throw new TypeError(`JSON cannot hold a ${Object(part).constructor.name}: make an array, an object or text of it`)
   }
+  return part
+}
+
+export function toJson(value: unknown): string {
+  if (typeof value === 'function') throw new TypeError('JSON cannot hold a function: call it first')
+  const text = JSON.stringify(value) ?? 'null'
+  // The check is slow, so it runs only where such a value may have left its trace.
+  if (/null|\{\}|\{"0":/.test(text)) JSON.stringify(value, refuseLossy)
   return text
 }
 

@@ -1,30 +1,31 @@
-import type { Socket } from 'node:net'
 import { limits, type PartyLine, Refusal } from './api.js'
-import { fs, loadBuiltin } from './builtins.js'
 import { parseJson, toJson } from './json.js'
 
-export interface FdList {
-  lcl: string
-  time: string
-  unl: string[]
-  pubkey: string
-  npl?: [number, number]
-  user: Record<string, [number, number]>
-  readonly?: boolean
+export type Listener = (node: string, message: Buffer) => void
+
+/** Carries the party line's messages of one ledger. */
+export interface Line {
+  send(message: Buffer): void
+  /** Hands over all messages, those that came earlier included. It is called at most once. */
+  listen(listener: Listener): void
 }
 
 export class Party implements PartyLine {
   /** Unread messages by topic. A topic is the number of a request and of a round within it. */
   readonly #inbox = new Map<string, { node: string; json: string }[]>()
   readonly #wakers = new Set<() => void>()
-  #unparsed = Buffer.alloc(0)
+  readonly #unl: readonly string[]
+  readonly #line: Line | null
+  #isListening = false
   #used = { messages: 0, bytes: 0, waitMs: 0 }
   #countedUntilMs = 0
   #request = 0
   #round = 0
-  socket: Socket | undefined
 
-  constructor(private readonly list: FdList) {}
+  constructor(unl: readonly string[], line: Line | null) {
+    this.#unl = unl
+    this.#line = line
+  }
 
   nextRequest(): void {
     this.#request++
@@ -42,13 +43,13 @@ export class Party implements PartyLine {
 
   async everybody<Value>(value: Value, timeoutMs = 5000): Promise<Record<string, Value>> {
     const said = await this.#exchange(value, timeoutMs, () => false)
-    if (said.size < this.list.unl.length) throw new Refusal('not every validator answered in time')
+    if (said.size < this.#unl.length) throw new Refusal('not every validator answered in time')
     return Object.fromEntries([...said.keys()].sort().map((node) => [node, JSON.parse(said.get(node) as string)]))
   }
 
   async quorum<Value>(value: Value, timeoutMs = 5000): Promise<Value> {
     const winnerOf = (said: string[]) =>
-      said.find((json) => 3 * said.filter((other) => other === json).length > 2 * this.list.unl.length)
+      said.find((json) => 3 * said.filter((other) => other === json).length > 2 * this.#unl.length)
     const said = await this.#exchange(value, timeoutMs, (values) => winnerOf(values) !== undefined)
     const winner = winnerOf([...said.values()])
     if (winner === undefined) throw new Refusal('no quorum of validators said the same')
@@ -60,7 +61,7 @@ export class Party implements PartyLine {
     const endMs = performance.now() + timeoutMs
     const said = new Map<string, string>()
     this.#say(topic, value)
-    while (said.size < this.list.unl.length && !isEnough([...said.values()])) {
+    while (said.size < this.#unl.length && !isEnough([...said.values()])) {
       const message = await this.#next(topic, endMs)
       if (message === undefined) break
       if (!said.has(message.node)) said.set(message.node, message.json)
@@ -68,9 +69,9 @@ export class Party implements PartyLine {
     return said
   }
 
-  get #fds(): [number, number] {
-    if (this.list.readonly || this.list.npl === undefined) throw new Refusal('a read has no party line')
-    return this.list.npl
+  get #openLine(): Line {
+    if (this.#line === null) throw new Refusal('a read has no party line')
+    return this.#line
   }
 
   #say(topic: string, value: unknown): void {
@@ -78,15 +79,14 @@ export class Party implements PartyLine {
     const room = Math.min(limits.partyMessageBytes, limits.partyBytes - this.#used.bytes)
     if (message.length > room || this.#used.messages >= limits.partyMessages)
       throw new Refusal('too much for the party line')
-    fs.writeSync(this.#fds[1], message)
+    this.#openLine.send(message)
     this.#used.messages++
     this.#used.bytes += message.length
   }
 
   async #next(topic: string, endMs: number) {
-    this.socket ??= new (loadBuiltin('node:net').Socket)({ fd: this.#fds[0], writable: false })
-      .on('data', (chunk) => this.#take(chunk))
-      .on('error', () => {})
+    if (!this.#isListening) this.#openLine.listen((node, message) => this.#take(node, message))
+    this.#isListening = true
     for (;;) {
       const message = this.#inbox.get(topic)?.shift()
       const startMs = performance.now()
@@ -105,20 +105,12 @@ export class Party implements PartyLine {
     }
   }
 
-  #take(chunk: Buffer): void {
-    this.#unparsed = Buffer.concat([this.#unparsed, chunk])
-    for (;;) {
-      const [head, length, node = ''] =
-        /^Length: (\d+)\nPubkey: (\w+)\n\n/.exec(this.#unparsed.toString('latin1', 0, 128)) ?? []
-      if (head === undefined || this.#unparsed.length < head.length + Number(length)) break
-      const text = this.#unparsed.toString('utf8', head.length, head.length + Number(length))
-      this.#unparsed = this.#unparsed.subarray(head.length + Number(length))
-      const [, topic = '', json = ''] = /^(\S+) (.*)$/s.exec(text) ?? []
-      // An observer hears itself too, and a faulty validator may send anything.
-      if (!this.list.unl.includes(node) || parseJson(json) === undefined) continue
-      if (!this.#inbox.has(topic)) this.#inbox.set(topic, [])
-      this.#inbox.get(topic)?.push({ node, json })
-    }
+  #take(node: string, message: Buffer): void {
+    const [, topic = '', json = ''] = /^(\S+) (.*)$/s.exec(message.toString()) ?? []
+    // An observer hears itself too, and a faulty validator may send anything.
+    if (!this.#unl.includes(node) || parseJson(json) === undefined) return
+    if (!this.#inbox.has(topic)) this.#inbox.set(topic, [])
+    this.#inbox.get(topic)?.push({ node, json })
     for (const wake of this.#wakers) wake()
     this.#wakers.clear()
   }

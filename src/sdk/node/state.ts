@@ -1,59 +1,136 @@
-import { Refusal, type State } from './api.js'
-import { fs } from './builtins.js'
+import { type Range, type RangeOptions, Refusal, type State } from './api.js'
 import { toJson } from './json.js'
+import { KeyFiles } from './key-files.js'
+import { bisect, keyOfLine, merge, storedKeyOf, textOfKey, toBytes, toText } from './lines.js'
+import type { Tree } from './tree.js'
 
-const STORE = 'state/kv'
+const KEY_BYTES_MAX = 250
+const RANGE_LIMIT = 100
+/** A scan takes this many keys from each list at a time. */
+const SCAN_STEP = 32
 
-function fileOf(key: string): string {
-  // biome-ignore lint/suspicious/noControlCharactersInRegex: these characters do not belong in file names
-  const name = key.replace(/[\x00-\x1f%/]/g, encodeURIComponent)
-  const bytes = Buffer.from(name)
-  if (bytes.length > 250 || bytes.toString() !== name) throw new Refusal('a key must be text of at most 250 bytes')
-  return `${STORE}/${name}.json`
+function keyOf(text: string): string {
+  if (typeof text !== 'string') throw new TypeError(`a key must be a string, not ${typeof text}`)
+  const bytes = toBytes(text)
+  const isWellFormed = bytes === text || toText(bytes) === text
+  if (bytes.length > KEY_BYTES_MAX || !isWellFormed) throw new Refusal('a key must be text of at most 250 bytes')
+  return storedKeyOf(bytes)
 }
 
+/** The state as one execution sees it. */
 export class Store implements State {
-  /** The changes of finished requests, and those of the current one. Null marks a deleted key. */
-  readonly committed = new Map<string, string | null>()
-  readonly pending = new Map<string, string | null>()
+  readonly #tree: Tree
+  readonly #readOnly: boolean
+  readonly #checkInTime: (call: string) => void
+  #keyFiles: KeyFiles | undefined
+  /** The values that this execution has set, by stored key. The empty string marks a deleted key. */
+  readonly #changes = new Map<string, string>()
+  /** What the current request has replaced in the changes. */
+  readonly #undo = new Map<string, string | undefined>()
+  /** The keys of the changes are sorted only when a scan needs them. */
+  #sortedKeys: string[] = []
+  readonly #unsortedKeys = new Set<string>()
 
-  constructor(private readonly readOnly: boolean) {}
+  constructor(tree: Tree, readOnly: boolean, checkInTime: (call: string) => void) {
+    this.#tree = tree
+    this.#readOnly = readOnly
+    this.#checkInTime = checkInTime
+  }
 
   get<Value>(key: string, fallback?: Value): Value {
-    const file = fileOf(key)
-    let text = (this.pending.has(key) ? this.pending : this.committed).get(key)
-    if (text === undefined) text = fs.existsSync(file) ? fs.readFileSync(file, 'utf8') : null
-    return text === null ? (fallback as Value) : JSON.parse(text)
+    this.#checkInTime('state.get')
+    const value = this.#find(keyOf(key))
+    return value === '' ? (fallback as Value) : JSON.parse(toText(value))
   }
 
   set(key: string, value: unknown): void {
-    this.#change(key, toJson(value))
+    this.#checkInTime('state.set')
+    this.#change(key, toBytes(toJson(value)))
   }
 
   delete(key: string): void {
-    this.#change(key, null)
+    this.#checkInTime('state.delete')
+    this.#change(key, '')
   }
 
   keys(prefix = ''): string[] {
-    const names = fs.existsSync(STORE) ? fs.readdirSync(STORE).filter((name) => name.endsWith('.json')) : []
-    const stored = names.map((name) => [decodeURIComponent(name.slice(0, -'.json'.length)), ''] as const)
-    return [...new Map([...stored, ...this.committed, ...this.pending])]
-      .flatMap(([key, text]) => (text !== null && key.startsWith(prefix) ? [Buffer.from(key)] : []))
-      .sort(Buffer.compare)
-      .map(String)
+    this.#checkInTime('state.keys')
+    return Array.from(this.#scan(prefix, '', undefined), ([key]) => textOfKey(key))
   }
 
-  #change(key: string, text: string | null): void {
-    if (this.readOnly) throw new Refusal('a read cannot change the state')
-    fileOf(key)
-    this.pending.set(key, text)
+  range<Value>({ prefix = '', from = '', to, limit = RANGE_LIMIT }: RangeOptions = {}): Range<Value> {
+    this.#checkInTime('state.range')
+    if (!Number.isInteger(limit) || limit < 1) throw new Refusal('a limit must be a whole number above 0')
+    const entries: [string, Value][] = []
+    for (const [key, value] of this.#scan(prefix, from ?? '', to)) {
+      if (entries.length === limit) return { entries, next: textOfKey(key) }
+      entries.push([textOfKey(key), JSON.parse(toText(value))])
+    }
+    return { entries, next: null }
+  }
+
+  /** Keeps or undoes the changes of the current request. */
+  endRequest(isKept: boolean): void {
+    if (this.#undo.size === 0) return
+    for (const [key, value] of isKept ? [] : this.#undo) {
+      if (value === undefined) this.#changes.delete(key)
+      else this.#changes.set(key, value)
+    }
+    this.#undo.clear()
   }
 
   save(): void {
-    if (this.committed.size > 0) fs.mkdirSync(STORE, { recursive: true })
-    for (const [key, text] of this.committed) {
-      if (text === null) fs.rmSync(fileOf(key), { force: true })
-      else fs.writeFileSync(fileOf(key), text)
+    this.#files.moveInto(this.#changes)
+    this.#tree.apply(Array.from(this.#changes, ([key, value]) => key + value).sort())
+  }
+
+  get #files(): KeyFiles {
+    this.#keyFiles ??= new KeyFiles()
+    return this.#keyFiles
+  }
+
+  #find(key: string): string {
+    return this.#changes.get(key) ?? this.#files.get(key) ?? this.#tree.get(key)
+  }
+
+  #change(text: string, value: string): void {
+    if (this.#readOnly) throw new Refusal('a read cannot change the state')
+    const key = keyOf(text)
+    const before = this.#changes.get(key)
+    if (before === undefined) this.#unsortedKeys.add(key)
+    if (!this.#undo.has(key)) this.#undo.set(key, before)
+    this.#changes.set(key, value)
+  }
+
+  /** Yields stored keys with their values. The lists only suggest keys: a lookup decides whether each one exists. */
+  *#scan(prefix: string, from: string, to: string | undefined): Generator<[string, string]> {
+    this.#sortedKeys = merge(this.#sortedKeys, [...this.#unsortedKeys].sort())
+    this.#unsortedKeys.clear()
+    const stored = (text: string): string => storedKeyOf(toBytes(text))
+    const [first, start, last] = [stored(prefix), stored(from), stored(to ?? '')]
+    const stem = first.slice(0, -1)
+    for (let at: string | undefined = [first, start].sort()[1]; at?.startsWith(stem); ) {
+      const step = this.#keysFrom(at)
+      for (const key of step.keys) {
+        if (!key.startsWith(stem) || (to !== undefined && key >= last)) return
+        const value = this.#find(key)
+        if (value !== '') yield [key, value]
+      }
+      at = step.end
     }
+  }
+
+  /** All keys that any list has from `at` to before `end`. */
+  #keysFrom(at: string): { keys: string[]; end: string | undefined } {
+    let { lists, end } = this.#tree.listsAt(at)
+    const keys = new Set<string>()
+    for (const list of [...lists, this.#sortedKeys, this.#files.keys]) {
+      const index = bisect(list, at)
+      const some = list.slice(index, index + SCAN_STEP + 1).map(keyOfLine)
+      const beyond = some[SCAN_STEP]
+      if (beyond !== undefined && (end === undefined || beyond < end)) end = beyond
+      for (const key of some) keys.add(key)
+    }
+    return { keys: [...keys].filter((key) => end === undefined || key < end).sort(), end }
   }
 }

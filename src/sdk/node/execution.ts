@@ -1,0 +1,178 @@
+import { type Handler, type Ledger, limits, Refusal, type ServeOptions } from './api.js'
+import { fs, loadBuiltin } from './builtins.js'
+import { Transaction } from './database.js'
+import { encode, type Message, requestOf, splitMessages } from './framing.js'
+import { Outputs, SHARE } from './outputs.js'
+import { type Line, Party } from './party.js'
+import { Store } from './state.js'
+import type { Tree } from './tree.js'
+import { settled } from './unfinished.js'
+
+/** What the node says about a ledger or a read. */
+export interface Facts {
+  lcl: string
+  time: string
+  unl: string[]
+  pubkey: string
+  readonly?: boolean
+}
+
+export interface Job {
+  facts: Facts
+  users: string[]
+  /** A user's bytes, in a latin1 string. */
+  inputOf: (user: string) => string
+  /** Null in a read. */
+  line: Line | null
+}
+
+export interface Contract extends ServeOptions {
+  handle: Handler
+  tree: Tree
+}
+
+/** This file says how many migrations have run. */
+const MIGRATIONS = 'state/migrations.count'
+
+/** Tells a callback which request it stems from. */
+const origin = new (loadBuiltin('node:async_hooks').AsyncLocalStorage)<object>()
+
+const isPromise = (value: unknown): value is PromiseLike<unknown> => typeof Object(value).then === 'function'
+
+/** One ledger or read. */
+export class Execution {
+  readonly #job: Job
+  readonly #contract: Contract
+  readonly #readOnly: boolean
+  readonly #isRaw: boolean
+  readonly #outputs = new Outputs()
+  readonly #state: Store
+  readonly #transaction: Transaction
+  readonly #party: Party
+  readonly #ledger: Ledger
+  #request: object | null = null
+
+  constructor(job: Job, contract: Contract) {
+    const { facts } = job
+    const users = new Set(job.users)
+    const checkInTime = (call: string): void => {
+      if (this.#request !== null && (origin.getStore() ?? this.#request) === this.#request) return
+      throw new Error(`${call} came after its request had ended: await everything that a handler starts`)
+    }
+    this.#job = job
+    this.#contract = contract
+    this.#readOnly = facts.readonly === true
+    this.#isRaw = contract.raw === true
+    this.#state = new Store(contract.tree, this.#readOnly, checkInTime)
+    this.#party = new Party(facts.unl, job.line)
+    const transaction = new Transaction(this.#readOnly, Number(facts.time))
+    this.#transaction = transaction
+    let draws = 0
+    this.#ledger = {
+      time: Number(facts.time),
+      hash: facts.lcl,
+      unl: [...facts.unl],
+      users: [...users],
+      node: facts.pubkey,
+      state: this.#state,
+      party: this.#party,
+      get db() {
+        checkInTime('ledger.db')
+        return transaction.db
+      },
+      random: () => {
+        const digest = loadBuiltin('node:crypto').createHash('sha256').update(`${facts.lcl}:${draws++}`).digest()
+        return Number(digest.readBigUInt64BE() >> 11n) / 2 ** 53
+      },
+      send: (user, value) => {
+        checkInTime('ledger.send')
+        return (
+          !this.#readOnly && users.has(user) && this.#outputs.add(user, encode('-', value, this.#isRaw), SHARE.send)
+        )
+      }
+    }
+    // `{ ...ledger }` and `console.log(ledger)` must not create a database.
+    Object.defineProperty(this.#ledger, 'db', { enumerable: false })
+  }
+
+  /** Serves all requests and saves the state. Returns each user's output, in a latin1 string. */
+  async run(): Promise<Map<string, string>> {
+    const isMigrated = await this.#migrate()
+    for (const user of this.#job.users) await this.#serveUser(user, isMigrated)
+    const { onLedger } = this.#contract
+    if (!this.#readOnly) {
+      const refusal = await this.#transact(() => onLedger?.(this.#ledger))
+      if (refusal !== null) console.error(`onLedger: ${refusal.message}`)
+      this.#state.save()
+    }
+    this.#transaction.commit()
+    return this.#outputs.byUser()
+  }
+
+  /** Returns false in a read that comes before the migrations. */
+  async #migrate(): Promise<boolean> {
+    const { migrations = [] } = this.#contract
+    const done = migrations.length > 0 && fs.existsSync(MIGRATIONS) ? Number(fs.readFileSync(MIGRATIONS, 'utf8')) : 0
+    if (done >= migrations.length) return true
+    if (this.#readOnly) return false
+    for (const [index, step] of migrations.entries()) {
+      if (index < done) continue
+      const migrate = (): unknown => (typeof step === 'string' ? this.#ledger.db.exec(step) : step(this.#ledger))
+      const refusal = await this.#transact(migrate)
+      if (refusal !== null) throw new Error(`migration ${index + 1} failed, and the ledger with it: ${refusal.message}`)
+    }
+    fs.writeFileSync(MIGRATIONS, `${migrations.length}\n`)
+    return true
+  }
+
+  async #serveUser(user: string, isMigrated: boolean): Promise<void> {
+    const [readOnly, isRaw] = [this.#readOnly, this.#isRaw]
+    const input = this.#job.inputOf(user)
+    if (input === '' && !readOnly) return
+    const whole = (): Message[] => [{ id: '-', payload: isRaw ? input : input.replace(/\n$/, '') }]
+    let count = 0
+    for (const { id, payload, quote = '' } of isRaw || readOnly ? whole() : splitMessages(input)) {
+      const ask = (): unknown => {
+        if (!isMigrated) throw new Refusal('the state is not migrated yet: read again after the next ledger')
+        if (++count > limits.userMessages) throw new Refusal('too many messages in one ledger')
+        return this.#contract.handle(requestOf(user, payload, readOnly), this.#ledger)
+      }
+      const refusal = await this.#transact(ask, (answer) => {
+        if (answer instanceof Error) throw answer
+        const isSent = this.#outputs.add(user, quote + encode(id, answer, isRaw), SHARE.answer)
+        if (!isSent) throw new Refusal('the answer is too large')
+      })
+      if (refusal !== null) this.#outputs.add(user, quote + encode(id, refusal, isRaw), SHARE.error)
+      if (count > limits.userMessages) break
+    }
+  }
+
+  /** Runs one request, and undoes its effects if `work` or `finish` fails. */
+  async #transact(work: () => unknown, finish?: (result: unknown) => void): Promise<Refusal | null> {
+    const written = this.#outputs.count
+    let refusal: Refusal | null = null
+    this.#party.nextRequest()
+    this.#request = {}
+    try {
+      const result = origin.run(this.#request, work)
+      const value = isPromise(result) ? await settled(result) : result
+      finish?.(value)
+    } catch (error) {
+      this.#outputs.withdraw(written)
+      refusal = this.#refusalOf(error)
+    }
+    this.#request = null
+    this.#state.endRequest(refusal === null)
+    this.#transaction.endRequest(refusal === null)
+    return refusal
+  }
+
+  #refusalOf(error: unknown): Refusal {
+    if (error instanceof Refusal) return error
+    if (this.#readOnly && error instanceof Error && error.message === 'attempt to write a readonly database') {
+      return new Refusal('a read cannot change the state')
+    }
+    console.error(error)
+    return new Refusal('the contract failed on this request')
+  }
+}

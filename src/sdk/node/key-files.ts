@@ -1,0 +1,51 @@
+/**
+ * The store of one file for each key, which release 0.2 wrote and which is handy as an initial state. A file counts
+ * before the tree, until a ledger has moved it there.
+ */
+import { fs } from './builtins.js'
+import { storedKeyOf, toBytes } from './lines.js'
+
+const DIR = 'state/kv'
+/** One ledger moves no more than this, so that it stays well within its time. */
+const MOVED_FILES = 10_000
+const MOVED_BYTES = 32 * 1024 * 1024
+
+export class KeyFiles {
+  /** The stored keys, sorted. */
+  readonly keys: string[]
+  readonly #names = new Map<string, string>()
+
+  constructor() {
+    const isThere = fs.statSync(DIR, { throwIfNoEntry: false })?.isDirectory() === true
+    for (const name of isThere ? fs.readdirSync(DIR).sort() : []) {
+      if (!name.endsWith('.json')) continue
+      const escaped = toBytes(name.slice(0, -'.json'.length))
+      const key = escaped.replace(/%([0-7][0-9A-F])/g, (_, hex: string) =>
+        String.fromCharCode(Number.parseInt(hex, 16))
+      )
+      this.#names.set(storedKeyOf(key), name)
+    }
+    this.keys = [...this.#names.keys()].sort()
+  }
+
+  get(key: string): string | undefined {
+    const name = this.#names.get(key)
+    if (name === undefined) return undefined
+    // People save such files with a byte order mark, indentation and line ends.
+    return fs.readFileSync(`${DIR}/${name}`, 'latin1').replace(/^\xef\xbb\xbf|[\t\r\n]/g, '')
+  }
+
+  /** Adds some files' values to the changes, and deletes the files of all changed keys. */
+  moveInto(changes: Map<string, string>): void {
+    if (this.keys.length === 0) return
+    let bytes = 0
+    for (const key of this.keys.slice(0, MOVED_FILES)) {
+      if (bytes >= MOVED_BYTES) break
+      const value = changes.get(key) ?? (this.get(key) as string)
+      changes.set(key, value)
+      bytes += value.length
+    }
+    for (const [key, name] of this.#names) if (changes.has(key)) fs.unlinkSync(`${DIR}/${name}`)
+    if (fs.readdirSync(DIR).length === 0) fs.rmdirSync(DIR)
+  }
+}

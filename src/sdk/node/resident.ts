@@ -1,0 +1,118 @@
+/** The resident protocol: the process stays, and serves one ledger or read after another. See protocols/resident.md. */
+import type { Socket } from 'node:net'
+import { fs, loadBuiltin } from './builtins.js'
+import { type Contract, Execution, type Facts } from './execution.js'
+import type { Line, Listener } from './party.js'
+import { watchForLoops } from './stuck.js'
+import { whenIdle, withoutExit } from './unfinished.js'
+
+interface Frame {
+  kind: string
+  key: string
+  body: Buffer
+}
+
+/** No head of a frame is longer. */
+const HEAD_BYTES = 128
+
+class Channel implements Line {
+  readonly #socket: Socket
+  readonly #target: number
+  readonly #frames: Frame[] = []
+  #chunks: Buffer[] = []
+  #missingBytes = 0
+  #isEnded = false
+  #wake = (): void => {}
+  #listener: Listener | null = null
+
+  constructor([source, target]: [number, number]) {
+    this.#target = target
+    this.#socket = new (loadBuiltin('node:net').Socket)({ fd: source, writable: false })
+      .on('data', (chunk) => this.#take(chunk))
+      .on('error', () => {})
+      .on('close', () => {
+        this.#isEnded = true
+        this.#wake()
+      })
+  }
+
+  /** Returns null when the node has no more work. */
+  async nextJob(): Promise<{ facts: Facts & { users: string[] }; inputs: Map<string, string> } | null> {
+    const inputs = new Map<string, string>()
+    this.#listener = null
+    this.#socket.ref()
+    for (; !this.#isEnded; await new Promise<void>((wake) => (this.#wake = wake))) {
+      for (const [index, { kind, key, body }] of this.#frames.entries()) {
+        if (kind === 'input') inputs.set(key, body.toString('latin1'))
+        if (kind !== 'ledger') continue
+        this.#frames.splice(0, index + 1)
+        // The socket must not hide that a handler waits for nothing.
+        this.#socket.unref()
+        return { facts: JSON.parse(body.toString()), inputs }
+      }
+      this.#frames.length = 0
+    }
+    return null
+  }
+
+  send(message: Buffer): void {
+    this.write(frameOf('party', '-', message.toString('latin1')))
+  }
+
+  listen(listener: Listener): void {
+    this.#listener = listener
+    for (const { kind, key, body } of this.#frames.splice(0)) if (kind === 'party') listener(key, body)
+  }
+
+  write(frames: string): void {
+    fs.writeFileSync(this.#target, frames, 'latin1')
+  }
+
+  #take(chunk: Buffer): void {
+    this.#chunks.push(chunk)
+    this.#missingBytes -= chunk.length
+    if (this.#missingBytes > 0) return
+    let rest = this.#chunks.length === 1 ? chunk : Buffer.concat(this.#chunks)
+    for (let start = rest.subarray(0, HEAD_BYTES).indexOf(10) + 1; start > 0; ) {
+      const [kind = '', key = '', length] = rest.toString('latin1', 0, start - 1).split(' ')
+      const end = start + Number(length)
+      this.#missingBytes = end - rest.length
+      if (this.#missingBytes > 0) break
+      const body = rest.subarray(start, end)
+      if (kind === 'party' && this.#listener !== null) this.#listener(key, body)
+      else this.#frames.push({ kind, key, body })
+      rest = rest.subarray(end)
+      start = rest.subarray(0, HEAD_BYTES).indexOf(10) + 1
+    }
+    this.#chunks = rest.length === 0 ? [] : [rest]
+    this.#wake()
+  }
+}
+
+const frameOf = (kind: string, key: string, body: string): string => `${kind} ${key} ${body.length}\n${body}`
+
+export async function serveResident(fds: [number, number], contract: Contract): Promise<void> {
+  const channel = new Channel(fds)
+  const watch = watchForLoops()
+  let lcl = ''
+  for (let job = await channel.nextJob(); job !== null; job = await channel.nextJob()) {
+    const { facts, inputs } = job
+    if (facts.readonly && facts.lcl !== lcl) contract.tree.refresh()
+    lcl = facts.lcl
+    const inputOf = (user: string): string => inputs.get(user) ?? ''
+    const execution = new Execution(
+      { facts, users: facts.users, inputOf, line: facts.readonly ? null : channel },
+      contract
+    )
+    watch.begin()
+    await withoutExit(async () => {
+      const outputs = await execution.run()
+      // What a handler has left running belongs to this ledger, as it does in a process that ends.
+      await new Promise<void>(whenIdle)
+      watch.end()
+      channel.write(
+        Array.from(outputs, ([user, data]) => frameOf('output', user, data)).join('') + frameOf('done', '-', '')
+      )
+    })
+  }
+}

@@ -1,0 +1,30 @@
+/** Keeps a handler that does not finish from passing for one that did. */
+import { fs } from './builtins.js'
+
+/** Calls `then` when nothing is left that could run more code. Returns a function that cancels the call. */
+export function whenIdle(then: () => void): () => void {
+  // Node.js would end after this event, unless the event loop has new work.
+  const listener = (): unknown => setImmediate(then)
+  process.once('beforeExit', listener)
+  return () => process.off('beforeExit', listener)
+}
+
+/** Awaits a handler's result, and rejects if it can never come. */
+export function settled(result: PromiseLike<unknown>): Promise<unknown> {
+  return new Promise((resolve, reject) => {
+    const cancel = whenIdle(() => reject(new Error('the handler awaits a promise that nothing will ever settle')))
+    Promise.resolve(result).then(resolve, reject).finally(cancel)
+  })
+}
+
+/** Runs `work`, and turns an exit with 0 during it into a failure. */
+export async function withoutExit(work: () => Promise<void>): Promise<void> {
+  const fail = (code: number): void => {
+    if (code !== 0) return
+    fs.writeSync(2, 'the contract exited before it had finished the ledger: return or throw instead\n')
+    process.exitCode = 1
+  }
+  process.on('exit', fail)
+  await work()
+  process.off('exit', fail)
+}

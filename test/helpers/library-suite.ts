@@ -1,0 +1,109 @@
+/** The same contract on each of the libraries, and a stand-in for the node that serves it ledgers. */
+import { type ChildProcess, execFile, spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { closeSync, openSync, readFileSync, writeFileSync } from 'node:fs'
+import { cp } from 'node:fs/promises'
+import { join } from 'node:path'
+import type { Duplex } from 'node:stream'
+import { promisify } from 'node:util'
+import { onTestFinished } from 'vitest'
+import { PACKAGE_DIR } from '../../src/base/package.js'
+import { makeTempDir } from './cluster.js'
+import { MISSING_LANGUAGES } from './projects.js'
+
+export const LIBRARIES = [
+  { language: 'node', interpreter: ['node'], program: 'suite.mjs' },
+  { language: 'python', interpreter: ['python3', '-B'], program: 'suite.py' },
+  { language: 'go', interpreter: [], program: 'suite' }
+] as const
+
+const COPIES = {
+  'test/fixtures/sdk': '.',
+  'dist/sdk/contract.js': 'hp-contract.mjs',
+  'src/sdk/hp_contract.py': 'hp_contract.py',
+  'src/sdk/hp.go': 'hp/hp.go',
+  'templates/go/go.mod': 'go.mod'
+}
+
+/** Returns the folder of the programs. */
+export async function installLibrarySuite(): Promise<string> {
+  const dir = await makeTempDir()
+  for (const [from, to] of Object.entries(COPIES)) await cp(join(PACKAGE_DIR, from), join(dir, to), { recursive: true })
+  if (MISSING_LANGUAGES.has('go')) return dir
+  await promisify(execFile)('go', ['build', '-buildvcs=false', '-o', 'suite'], { cwd: dir })
+  return dir
+}
+
+const KEY = 'f'.repeat(64)
+let ledgers = 0
+
+/** Runs ledgers or reads of one user in `dir`. */
+export class ContractDriver {
+  /** What the contract has written to standard error. */
+  log = ''
+  readonly #dir: string
+  readonly #argv: readonly string[]
+  readonly #isResident: boolean
+  #child: ChildProcess | undefined
+
+  constructor(dir: string, argv: readonly string[], isResident: boolean) {
+    this.#dir = dir
+    this.#argv = argv
+    this.#isResident = isResident
+    onTestFinished(() => void this.#child?.kill('SIGKILL'))
+  }
+
+  /** Returns the answers; an error is `! ` and its text. Rejects with the log if the execution fails. */
+  async run(requests: unknown[], readonly = false): Promise<unknown[]> {
+    const lines = requests.map((request) => `${readonly ? '' : '\x1ea request '}${JSON.stringify(request)}`)
+    const input = lines.map((line) => `${readonly ? line : line.replaceAll('\\', '\\\\')}\n`).join('')
+    const facts = { lcl: `${++ledgers}`.padStart(64, '0'), time: '86400', unl: [KEY], pubkey: KEY, readonly }
+    const output = await (this.#isResident ? this.#runResident(facts, input) : this.#runOnce(facts, input))
+    return Array.from(output.matchAll(/^.\S+ (\w+) ([^\n]*)\n/gm), ([, kind, escaped = '']) => {
+      const text = escaped.replace(/\\(.)/g, (_, letter) => (letter === 'n' ? '\n' : letter))
+      return kind === 'json' ? JSON.parse(text) : kind === 'error' ? `! ${text}` : text
+    })
+  }
+
+  #open(name: string, content: string): number {
+    writeFileSync(join(this.#dir, name), content)
+    return openSync(join(this.#dir, name), 'r+')
+  }
+
+  #spawn(given: object, more: (number | 'pipe')[]): ChildProcess {
+    const stdio = [this.#open('stdin', JSON.stringify(given)), 'ignore' as const, 'pipe' as const, ...more]
+    this.#child = spawn(this.#argv[0] as string, this.#argv.slice(1), { cwd: this.#dir, stdio })
+    this.#child.stderr?.on('data', (chunk) => {
+      this.log += chunk
+    })
+    for (const fd of stdio) if (typeof fd === 'number') closeSync(fd)
+    return this.#child
+  }
+
+  async #runOnce(facts: object, input: string): Promise<string> {
+    const fds = Object.entries({ heard: '', said: '', input, output: '' }).map(([name, text]) => this.#open(name, text))
+    const [code] = await once(this.#spawn({ ...facts, npl: [3, 4], user: { [KEY]: [5, 6] } }, fds), 'close')
+    if (code !== 0) throw new Error(`failed: ${this.log}`)
+    return readFileSync(join(this.#dir, 'output'), 'utf8')
+  }
+
+  #runResident(facts: object, input: string): Promise<string> {
+    const child = this.#child ?? this.#spawn({ resident: [3, 4] }, ['pipe', 'pipe'])
+    const [source, target] = child.stdio.slice(3) as Duplex[]
+    const frame = (head: string, body: string) => `${head} ${Buffer.byteLength(body)}\n${body}`
+    const ledger = JSON.stringify({ ...facts, users: [KEY] })
+    source?.write(frame(`party ${KEY}`, '1.0 "stale"') + frame(`input ${KEY}`, input) + frame('ledger -', ledger))
+    return new Promise((resolve, reject) => {
+      let text = ''
+      child.removeAllListeners('close').on('close', () => {
+        this.#child = undefined
+        reject(new Error(`failed: ${this.log}`))
+      })
+      target?.removeAllListeners('data').setEncoding('utf8')
+      target?.on('data', (chunk) => {
+        text += chunk
+        if (text.endsWith('done - 0\n')) resolve(text.replace(/^output .*\n/, ''))
+      })
+    })
+  }
+}

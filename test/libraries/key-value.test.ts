@@ -1,0 +1,116 @@
+import { mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { expect, it } from 'vitest'
+import { blake3Hex } from '../../src/crypto/index.js'
+import { makeTempDir } from '../helpers/cluster.js'
+import { ContractDriver, installLibrarySuite, LIBRARIES } from '../helpers/library-suite.js'
+import { MISSING_LANGUAGES } from '../helpers/projects.js'
+import { Random } from '../sim/random.js'
+
+const programs = await installLibrarySuite()
+const commands = LIBRARIES.filter(({ language }) => !MISSING_LANGUAGES.has(language)).map(
+  ({ interpreter, program }) => [...interpreter, join(programs, program)]
+)
+
+async function makeState(): Promise<string> {
+  const dir = await makeTempDir()
+  mkdirSync(join(dir, 'state'))
+  return dir
+}
+
+function hashesOf(dir: string): Record<string, string> {
+  const tree = join(dir, 'state/kv.tree')
+  return Object.fromEntries(readdirSync(tree).map((name) => [name, blake3Hex(readFileSync(join(tree, name)))]))
+}
+
+const byBytes = ([a]: [string, unknown], [b]: [string, unknown]) => Buffer.compare(Buffer.from(a), Buffer.from(b))
+const STEMS = ['', 'a', 'a\t', 'a\n', 'a\0', 'a\x1f', 'a ', 'a~', 'é', 'ｚ', '😀']
+
+it.each(Array.from({ length: Number(process.env.HP_KV_SEEDS ?? 1) }, (_, seed) => seed + 1))(
+  'all libraries, warm and cold, write the same files and agree with a map (seed %i)',
+  { timeout: 600_000 },
+  async (seed) => {
+    const random = new Random(seed)
+    const stores = []
+    for (const [index, argv] of [commands[0] as string[], ...commands].entries()) {
+      const dir = await makeState()
+      stores.push({
+        dir,
+        writer: new ContractDriver(dir, argv, index > 0),
+        reader: new ContractDriver(dir, argv, true)
+      })
+    }
+    const model = new Map<string, string>()
+    const anyKey = () => `${random.pick(STEMS)}${random.chance(0.01) ? '' : random.between(0, 999)}`
+    const anyValue = () =>
+      'ü\n'.padEnd(random.chance(0.001) ? 200_000 : random.between(0, 1500), `${random.between(0, 9)}`)
+    let mostFiles = 0
+    for (let ledger = 0; ledger < 16; ledger++) {
+      // The store grows, loses whole subtrees, and grows again.
+      const doomed = ledger === 9 || ledger === 10 ? [...model].sort(byBytes).slice(0, model.size * 0.7) : []
+      const changes: [string, string | null][] = doomed.map(([key]) => [key, null])
+      for (let left = random.pick([1, 60, 1500, 2500]); left > 0; left--) {
+        changes.push([anyKey(), random.chance(0.1) ? null : anyValue()])
+      }
+      const undone = Array.from({ length: 50 }, () => [anyKey(), random.pick([null, 'undone'])])
+      for (const [key, value] of changes) value === null ? model.delete(key) : model.set(key, value)
+      const sorted = [...model].sort(byBytes)
+      const [prefix, from] = [random.pick(STEMS), anyKey()]
+      const later = sorted.filter((entry) => byBytes(entry, [from, 0]) >= 0)
+      const looks = [
+        ['keys', prefix],
+        ['range', '', { from, limit: 70 }],
+        ['get', from]
+      ]
+      const seen = [
+        sorted.flatMap(([key]) => (key.startsWith(prefix) ? [key] : [])),
+        [later.slice(0, 70), later[70]?.[0] ?? null],
+        model.get(from) ?? null
+      ]
+      for (const { dir, writer, reader } of stores) {
+        const answers = await writer.run([['batch', '', changes], ['batch', 'refuse', undone], ...looks])
+        expect(answers).toEqual([null, '! no', ...seen])
+        for (const [index, look] of looks.entries()) expect(await reader.run([look], true)).toEqual([seen[index]])
+        expect(hashesOf(dir)).toEqual(hashesOf(stores[0]?.dir as string))
+        mostFiles = Math.max(mostFiles, readdirSync(join(dir, 'state/kv.tree')).length)
+      }
+    }
+    // More files than one inner node has children show a tree of three levels.
+    expect(mostFiles).toBeGreaterThan(32)
+  }
+)
+
+it('writes few bytes for a few changes in a large store', async () => {
+  const dir = await makeState()
+  const contract = new ContractDriver(dir, commands[0] as string[], true)
+  await contract.run([['batch', '', Array.from({ length: 300_000 }, (_, index) => [`account ${index}`, 1000])]])
+  const random = new Random(1)
+  let written = 0
+  for (let ledger = 0, before = new Set(Object.keys(hashesOf(dir))); ledger < 100; ledger++) {
+    await contract.run([
+      ['batch', '', Array.from({ length: 100 }, () => [`account ${random.between(0, 299_999)}`, ledger])]
+    ])
+    const names = readdirSync(join(dir, 'state/kv.tree'))
+    const changed = names.filter((name) => name === 'root' || !before.has(name))
+    for (const name of changed) written += statSync(join(dir, 'state/kv.tree', name)).size
+    before = new Set(names)
+  }
+  expect(written / 100).toBeLessThan(100_000)
+  expect(readdirSync(join(dir, 'state/kv.tree')).length).toBeLessThan(100)
+})
+
+it.each(commands)('moves many files over several ledgers, and loses no change meanwhile (%s)', async (...argv) => {
+  const dir = await makeState()
+  mkdirSync(join(dir, 'state/kv'))
+  for (let index = 10_000; index < 20_005; index++) writeFileSync(join(dir, `state/kv/${index}.json`), `${index}`)
+  const contract = new ContractDriver(dir, argv, true)
+  await contract.run([
+    ['delete', '20003'],
+    ['set', '20002', 'new']
+  ])
+  expect(readdirSync(join(dir, 'state/kv')).sort()).toEqual(['20000.json', '20001.json', '20004.json'])
+  const last = [['range', '', { from: '19999' }]]
+  const entries = Object.entries({ 19999: 19_999, 20000: 20_000, 20001: 20_001, 20002: 'new', 20004: 20_004 })
+  expect([await contract.run(last), await contract.run(last)]).toEqual([[[entries, null]], [[entries, null]]])
+  expect(readdirSync(join(dir, 'state'))).toEqual(['kv.tree'])
+})
