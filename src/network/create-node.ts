@@ -11,6 +11,7 @@ import { isRelayed, listenAddress } from './addresses/addresses.js'
 import { lookup } from './addresses/dns-lookup.js'
 import { toPublicKey } from './addresses/peer-id.js'
 import type { Context } from './context.js'
+import { type BoundService, createBoundService } from './endpoint.js'
 import { NetworkError } from './errors.js'
 import { Gossip } from './gossip/gossip.js'
 import { createLocalDiscovery, createWebRtc } from './optional-services.js'
@@ -53,7 +54,10 @@ const SILENT: Logger = Object.assign(() => {}, {
 })
 
 /** Not started yet. Throws NetworkError 'bad-address' and 'not-installed'. */
-export async function createNode(parts: NodeParts, privateKey: PrivateKey): Promise<Libp2p<{ gossip: Gossip }>> {
+export async function createNode(
+  parts: NodeParts,
+  privateKey: PrivateKey
+): Promise<Libp2p<BoundService & { gossip: Gossip }>> {
   const { options, limits, peers, scores, nat } = parts
   const { host, wsPort, tcpPort } = options.listen
   const listen: string[] = []
@@ -116,6 +120,7 @@ export async function createNode(parts: NodeParts, privateKey: PrivateKey): Prom
     connectionMonitor: { enabled: false },
     services: {
       identify: identify({ runOnConnectionOpen: false }),
+      bound: createBoundService,
       ping: createPingService,
       gossip: (components: GossipSubComponents) => new Gossip(parts, components),
       relay: createRelayServer(peers, limits),

@@ -1,6 +1,6 @@
 import type { Connection, Libp2p } from '@libp2p/interface'
 import type { Multiaddr } from '@multiformats/multiaddr'
-import { needsRelay } from './addresses/addresses.js'
+import { needsRelay, publicFirst } from './addresses/addresses.js'
 import type { Context } from './context.js'
 import { raceAbort, withDeadline } from './wire/deadline.js'
 
@@ -16,16 +16,27 @@ interface DialOptions {
   isUrgent?: boolean
 }
 
+export type BoundService = { bound: { addresses(): Multiaddr[] } }
+
+/** Lists the listeners' addresses. `getMultiaddrs` leaves out public ones until AutoNAT confirms them, which never runs here. */
+export function createBoundService(components: {
+  transportManager: { getAddrs(): Multiaddr[] }
+}): BoundService['bound'] {
+  return { addresses: () => components.transportManager.getAddrs() }
+}
+
 /** This node's libp2p instance: how it dials and where it listens. */
 export class Endpoint {
   readonly node: Libp2p
+  readonly #bound: BoundService['bound']
   readonly #context: Context
   readonly #probes = new Set<string>()
   #listening: { addresses: string[]; atMs: number } | null = null
 
-  constructor(context: Context, node: Libp2p) {
+  constructor(context: Context, node: Libp2p<BoundService>) {
     this.#context = context
     this.node = node
+    this.#bound = node.services.bound
     for (const name of ['start', 'transport:listening', 'transport:close'] as const)
       node.addEventListener(name, () => this.forgetListening())
   }
@@ -56,8 +67,10 @@ export class Endpoint {
   listening(): readonly string[] {
     const nowMs = performance.now()
     if (this.#listening === null || nowMs - this.#listening.atMs > LISTENING_MAX_AGE_MS) {
-      const all = this.node.getMultiaddrs().map((address) => address.toString())
-      this.#listening = { addresses: all.filter((address) => !needsRelay(address)), atMs: nowMs }
+      const isAnnounced = this.#context.options.announce.length > 0
+      const all = (isAnnounced ? this.node.getMultiaddrs() : this.#bound.addresses()).map(String)
+      const direct = all.filter((address) => !needsRelay(address))
+      this.#listening = { addresses: isAnnounced ? direct : publicFirst(direct), atMs: nowMs }
     }
     return this.#listening.addresses
   }

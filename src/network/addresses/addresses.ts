@@ -160,16 +160,14 @@ export function checkToldAddresses(
 }
 
 /**
- * Orders the addresses of a machine's interfaces for lists that get cut off. One public IP of each family is enough, and
- * a machine may have many of IPv6, which would crowd out its relays.
+ * Orders the addresses of a machine's interfaces for lists that get cut off. Only one public IPv6 address is kept, because
+ * a machine may have many temporary ones, which would crowd out its relays.
  */
 export function publicFirst(addresses: readonly string[]): string[] {
   const isPublic = (address: string): boolean => isPublicIp(ipOf(address) ?? '')
-  const chosen = ['/ip4/', '/ip6/'].flatMap((family) => {
-    const own = addresses.filter((address) => address.startsWith(family) && isPublic(address))
-    return own.filter((address) => ipOf(address) === ipOf(own[0] as string))
-  })
-  return [...chosen, ...addresses.filter((address) => !isPublic(address))]
+  const publicOf = (family: string): string[] => addresses.filter((each) => each.startsWith(family) && isPublic(each))
+  const ip6 = publicOf('/ip6/').filter((address, _, [first = '']) => ipOf(address) === ipOf(first))
+  return [...publicOf('/ip4/'), ...ip6, ...addresses.filter((address) => !isPublic(address))]
 }
 
 export function listenAddress(host: string, port: number, kind: 'ws' | 'tcp'): string {
