@@ -4,8 +4,9 @@ export const INVITATION_PREFIX = 'hpinvite1_'
 
 /** A line break with its indentation and a mail's quote marks, soft hyphens, and characters without width. */
 const BREAKS = /(^|[\r\n])[\s>]*|\p{Cf}/gu
-const OPENING = /^["'`“”„‘’‚«»‹›<({*]+/
-const CLOSING = /["'`“”‘’«»‹›>)}*.,;]+$/
+/** Languages differ in which typographic quote opens and which closes. U+201A and U+201E are the low ones. */
+const OPENING = /^["'`\p{Pi}\p{Pf}\u201a\u201e<({*]+/u
+const CLOSING = /["'`\p{Pi}\p{Pf}>)}*.,;]+$/u
 
 /** Removes line breaks, quotes, brackets and a sentence's punctuation from a word that can have none of them. */
 export function unwrap(text: string): string {
