@@ -1,10 +1,11 @@
-import type { Hash, ProposalUser, PublicKey, UserProof } from '../model/index.js'
+import type { Hash, ProposalUser, PublicKey } from '../model/index.js'
 import { createShareFilter, FAIR_SHARE, type FairShare } from './fair-share.js'
 import { DEFAULT_PENDING_LIMITS, type PendingLimits } from './limits.js'
 import { PipeliningThrottle } from './pipelining-throttle.js'
 import { inputIdOf } from './proof.js'
 import { StableUserList } from './stable-user-list.js'
 import type { ClosedInput, InputSource, PendingInput, PendingVerdict, Selection } from './types.js'
+import { type Entry, inputsOfOldestSession, oldestOf, type UserQueue } from './user-queue.js'
 
 /** The fair share grows by this factor while no user waits for answers. */
 const PIPELINED_FACTOR = 8
@@ -13,26 +14,6 @@ const PIPELINED_FACTOR = 8
 const LONG_LIST_USERS = 256
 /** Each user's high-water mark once the node's capacity is half used. */
 const CROWDED_INPUTS = 16
-
-interface Entry {
-  input: PendingInput
-  sessionId: string
-  proof: UserProof
-  queue: UserQueue
-  isHeld: boolean
-}
-
-interface UserQueue {
-  /** In order of arrival. */
-  entries: Set<Entry>
-  bytes: number
-  /** The number of held entries. */
-  held: number
-  /** Set when the user sends without waiting for an answer. It lasts until the queue is empty. */
-  isPipelined: boolean
-  /** The queue began with a signed input. The throttle spares it, because such inputs expire within a few ledgers. */
-  expires: boolean
-}
 
 /** Inputs taken from the users of this node that are in no ledger yet. */
 export class PendingInputs {
@@ -370,15 +351,4 @@ export class PendingInputs {
 
 function compareKeys(a: ProposalUser, b: ProposalUser): number {
   return a.key < b.key ? -1 : 1
-}
-
-/** A queue is never empty, because it is deleted with its last input. */
-function oldestOf(queue: UserQueue): Entry {
-  return queue.entries.values().next().value as Entry
-}
-
-/** Signed inputs of any session come along, because their ids do not depend on the proof. */
-function* inputsOfOldestSession(queue: UserQueue): Generator<PendingInput, undefined> {
-  const { sessionId } = oldestOf(queue)
-  for (const entry of queue.entries.values()) if (entry.sessionId === sessionId || entry.input.signed) yield entry.input
 }
