@@ -48,8 +48,8 @@ const GOOD_CONNECTION_MS = 5_000
 /** The factor by which the reconnect delay grows. */
 const DELAY_GROWTH = 1.5
 /** Requests and reads rely on these notices. Listeners get an optional notice only if `notices` names it. */
-const OWN_NOTICES = ['input_rate', 'requests_settled']
-const OPTIONAL_NOTICES = new Set(['input_rate', 'inputs_settled', 'reads'])
+const OWN_NOTICES = ['input_rate', 'inputs_unread', 'requests_settled']
+const OPTIONAL_NOTICES = new Set(['input_rate', 'inputs_unread', 'inputs_settled', 'reads'])
 
 /**
  * A user of a Hot Pocket network. The client connects to one of several nodes, and fails over to the next node. It

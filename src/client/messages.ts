@@ -4,7 +4,7 @@ import { HotPocketClientError } from './errors.js'
 /** A message from the node that is not an output. `notice` names its kind. */
 export interface Notice {
   notice: string
-  /** `input_refused`: which input of this connection, as `send` returned it. */
+  /** `input_refused`: which input of this connection, as `send` returned it. `inputs_unread`: the first of them. */
   input?: number
   /** `input_dropped`: the id of the input. */
   id?: string

@@ -70,6 +70,9 @@ export class PendingRequests {
       this.#lastLoss = notice
     } else if (notice.notice === 'input_refused') {
       this.#reject((request) => request.challenge === challenge && request.ordinal === notice.input, refusal)
+    } else if (notice.notice === 'inputs_unread' && typeof notice.input === 'number') {
+      const first = notice.input
+      this.#reject((request) => request.challenge === challenge && request.ordinal >= first, refusal)
     } else if (notice.notice === 'input_dropped') {
       this.#reject((request) => request.inputId() === notice.id, refusal)
     } else if (notice.notice === 'inputs_settled' && Array.isArray(notice.ids) && this.#waiters.size > 0) {

@@ -40,7 +40,11 @@ export interface NodeProgress {
 export interface RunningNode {
   admin: AdminSource
   progress(): NodeProgress
-  /** @param failure the fault that ends the node, if any */
+  /**
+   * Without a failure, the node first answers or refuses its users' inputs, which takes at most 7 s.
+   *
+   * @param failure the fault that ends the node, if any
+   */
   stop(failure?: Error | null): Promise<void>
   /** Resolves with null after `stop`, and with the error when the node cannot go on. */
   stopped: Promise<Error | null>
@@ -55,7 +59,8 @@ export async function startNode({ config, log }: StartOptions): Promise<RunningN
     const copy = stateRepair.copy?.running ? stateRepair.copy.progress : null
     return { seq, target: Math.max(seq, catchUp.target), backlog: backlog.size, sync: admin.status().sync, copy }
   }
-  return { admin, progress, stop: (failure) => lifecycle.stop(failure), stopped: lifecycle.stopped }
+  const stop = (failure?: Error | null) => (failure ? lifecycle.stop(failure) : lifecycle.drainAndStop())
+  return { admin, progress, stop, stopped: lifecycle.stopped }
 }
 
 /** The ledgers of a contract directory whose node does not run. @param accepted recoveries beside those of hp.cfg */

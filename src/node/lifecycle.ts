@@ -16,6 +16,8 @@ export class Lifecycle {
   readonly #closers: { name: string; close: () => unknown }[] = []
   #resolveStopped!: (error: Error | null) => void
   #stop: Promise<void> | null = null
+  #drain = async (): Promise<void> => {}
+  #drained: Promise<void> | null = null
   #hasFailed = false
 
   constructor(dir: string, log: Logger) {
@@ -38,6 +40,15 @@ export class Lifecycle {
     return this.#hasFailed
   }
 
+  /** True from the request for a clean stop on, while all parts still run. */
+  get isDraining(): boolean {
+    return this.#drained !== null
+  }
+
+  onDrain(drain: () => Promise<void>): void {
+    this.#drain = drain
+  }
+
   onStop(name: string, close: () => unknown): void {
     this.#closers.push({ name, close })
   }
@@ -58,6 +69,12 @@ export class Lifecycle {
     if (this.signal.aborted) return
     this.#log.warn(reason)
     this.#resolveStopped(new NodeError(reason, { restart: true }))
+  }
+
+  /** A clean stop: the node first finishes what its users wait for. */
+  async drainAndStop(): Promise<void> {
+    this.#drained ??= this.signal.aborted ? Promise.resolve() : this.#drain()
+    await Promise.race([this.#drained, this.stopped]).finally(() => this.stop())
   }
 
   /** @param failure the fault that ends the node, if any */

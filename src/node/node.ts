@@ -36,6 +36,7 @@ import { Checkpoints } from './history/checkpoints.js'
 import { createCatchUp, createScrub } from './history/index.js'
 import { prepareHpPort } from './hotpocket/index.js'
 import { OutputProofs } from './hotpocket/output-proofs.js'
+import { drainInputs } from './inputs/drain.js'
 import { ProposalSource } from './inputs/proposal-source.js'
 import { UserInputs } from './inputs/user-inputs.js'
 import { serveJoining } from './join/join-services.js'
@@ -200,6 +201,7 @@ async function assemble(config: NodeConfig, log: Logger, lifecycle: Lifecycle): 
   // Peers are admitted this late because their traffic would slow down every step above.
   await users.listen(source, reads, hpPort)
   lifecycle.onStop('user server', () => users.stop())
+  lifecycle.onDrain(() => drainInputs({ ...baseFor('users'), proofs, driver }))
   await network.start()
   executor.start().catch((error: unknown) => lifecycle.fail(error))
   driver.start()

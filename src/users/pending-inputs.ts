@@ -24,6 +24,7 @@ export class PendingInputs {
   /** Counts the queues without held inputs. */
   readonly #free = { patient: 0, pipelined: 0, expiring: 0 }
   #bytes = 0
+  #closedReason: string | null = null
   readonly #share: FairShare
   readonly #now: () => number
   readonly #throttle: PipeliningThrottle
@@ -70,6 +71,15 @@ export class PendingInputs {
     return this.#hasUnthrottled || this.#free.pipelined === 0 ? 0 : this.#pipelinedWaitMs()
   }
 
+  get isClosed(): boolean {
+    return this.#closedReason !== null
+  }
+
+  /** Refuses all further inputs with this reason. */
+  close(reason: string): void {
+    this.#closedReason = reason
+  }
+
   has(id: Hash): boolean {
     return this.#entries.has(id)
   }
@@ -81,7 +91,7 @@ export class PendingInputs {
     signature?: Required<Pick<PendingInput, 'id' | 'signed'>>
   ): PendingVerdict {
     const { user, sessionId, ordinal, proof } = source
-    const reason = this.#reasonToRefuse(this.#queues.get(user), content.length)
+    const reason = this.#closedReason ?? this.#reasonToRefuse(this.#queues.get(user), content.length)
     if (reason !== null) return { taken: false, reason }
     const id = signature?.id ?? inputIdOf(user, sessionId, ordinal, content)
     if (this.#entries.has(id)) return { taken: false, reason: 'this input is waiting already' }
@@ -119,6 +129,7 @@ export class PendingInputs {
     const users = isLong ? this.#listUsers(connected, chosen, maxListed) : this.#mergeUsers(connected)
     const inputs: PendingInput[] = []
     for (const { key } of users) inputs.push(...(chosen.get(key) ?? []))
+    for (const { id } of inputs) (this.#entries.get(id) as Entry).wasSelected = true
     return { users, inputs }
   }
 
@@ -134,6 +145,13 @@ export class PendingInputs {
   drop(id: Hash): void {
     const entry = this.#entries.get(id)
     if (entry !== undefined) this.#remove(entry)
+  }
+
+  /** Removes and returns the inputs that have never left this node. */
+  dropUnselected(): PendingInput[] {
+    const entries = [...this.#entries.values()].filter(({ wasSelected }) => !wasSelected)
+    for (const entry of entries) this.#remove(entry)
+    return entries.map(({ input }) => input)
   }
 
   /** Makes held inputs selectable again, and drops those that exceed the size limit by now. */

@@ -8,6 +8,8 @@ export interface Entry {
   proof: UserProof
   queue: UserQueue
   isHeld: boolean
+  /** It was in a proposal or a batch, so other nodes may have it. */
+  wasSelected?: true
 }
 
 export interface UserQueue {

@@ -92,6 +92,11 @@ export class UserServer {
     for (const port of this.#ports) this.#log.info({ address: port.url() }, 'Listening for users.')
   }
 
+  /** Frees the ports. The connected users stay. */
+  stopAccepting(): void {
+    this.#listener.stopAccepting()
+  }
+
   /** Closes every connection with 1001, waits for them, frees the port. May be called more than once. */
   stop(): Promise<void> {
     this.#stopping ??= this.#stop()
@@ -172,6 +177,8 @@ export class UserServer {
   async #stop(): Promise<void> {
     this.#listener.stopAccepting()
     this.#admission.startDraining()
+    for (const { connection, protocol } of this.users().flatMap(({ key }) => [...this.#table.sessionsOf(key)]))
+      protocol.sendNotice({ notice: 'inputs_unread', input: connection.inputs, reason: 'the node stops' })
     for (const connection of [...this.#admission.active]) this.#close(connection, CloseCode.goingAway, 'the node stops')
     // The ws library destroys sockets that are still open after `closeMs`.
     await this.#admission.waitUntilEmpty()

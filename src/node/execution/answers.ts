@@ -14,6 +14,8 @@ export type Settlement =
 
 interface Users {
   readonly server: Pick<UserServer, 'deliver' | 'notify' | 'users'> | null
+  /** The users have been sent all that this ledger has for them. */
+  answered?(seq: number): void
 }
 
 /** The agreed or certain result of one execution. Only an execution with the status `ok` has outputs. */
@@ -77,6 +79,7 @@ export class Answers {
   #tell(settlement: Settlement, mayHear: (user: PublicKey) => boolean): PublicKey[] {
     const { users, proofs, chain } = this.#options
     const { server } = users
+    users.answered?.(settlement.ledger.header.seq)
     if (server === null) return []
     const { ledger } = settlement
     // Clients take any other status than `ok` as a sign that the inputs had no effect, and may send them again.

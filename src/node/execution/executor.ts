@@ -214,7 +214,10 @@ export class Executor implements LedgerFollower {
       return await this.#undo(ledger, `this node ended in each of ${ATTEMPTS_MAX} attempts`, 0)
     }
     this.#attempt = ledger
-    const run = await this.#runContract(ledger, agreed, installed, isAgreed)
+    let run = await this.#runContract(ledger, agreed, installed, isAgreed)
+    // The signal that stops the node may have hit the contract too, and that failure would be no result.
+    if (run.reason !== null && this.#options.lifecycle.isDraining)
+      run = await this.#runContract(ledger, agreed, installed, isAgreed)
     // The state must be durable before its record, because a restart trusts the record.
     if (run.result.status === 'ok') await state.preserve()
     await ledgers.executions.finish(ledger, run.result, run.outputs)

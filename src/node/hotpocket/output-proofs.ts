@@ -40,6 +40,11 @@ export class OutputProofs implements LedgerFollower {
     options.signal.addEventListener('abort', () => this.#queue.stop())
   }
 
+  /** True while outputs wait for their ledger or their signatures. */
+  get isSending(): boolean {
+    return !this.#queue.isEmpty
+  }
+
   start(): Promise<void> {
     return this.#exchange.start()
   }

@@ -49,6 +49,10 @@ export class OutputQueue {
     this.#options = options
   }
 
+  get isEmpty(): boolean {
+    return this.#entries.length === 0
+  }
+
   add(seq: number, outputs: UserOutput[], tree: OutputTree): void {
     const bytes = outputs.reduce((sum, { content }) => sum + content.length, 0)
     const place = this.#entries.findLastIndex((entry) => entry.seq < seq) + 1

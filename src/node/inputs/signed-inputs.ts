@@ -7,7 +7,7 @@ import type { InputSource, PendingInputs } from '../../users/index.js'
 
 const UNREPORTED_MAX = 4096
 
-/** HotPocket's clients pass these reasons on to their users. All but the last are HotPocket's own. */
+/** HotPocket's clients pass these reasons on to their users. All but the last two are HotPocket's own. */
 export type RejectionReason =
   | 'bad_msg_format'
   | 'max_ledger_offset_exceeded'
@@ -17,6 +17,7 @@ export type RejectionReason =
   | 'already_submitted'
   | 'bad_sig'
   | 'validators_not_updated'
+  | 'node_stopping'
 
 export type InputStatus =
   { status: 'accepted'; seq: number; hash: Hash } | { status: 'rejected'; reason: RejectionReason }
@@ -109,6 +110,16 @@ export class SignedInputs {
     }
   }
 
+  /** Reports the inputs that a stop has taken out of `PendingInputs`. */
+  rejectDropped(): void {
+    for (const waiting of this.#waiting.values()) {
+      for (const submission of waiting.byNonce.values()) {
+        if (!this.#pending.has(submission.id))
+          this.#settle(waiting, submission, { status: 'rejected', reason: 'node_stopping' })
+      }
+    }
+  }
+
   /** The order of the checks is part of the protocol. The costly one comes last. */
   #findReason(submission: Submission, { maxOffset, userBytes }: SubmitLimits): RejectionReason | null {
     const { user, id, signed, bytes } = submission
@@ -132,6 +143,7 @@ export class SignedInputs {
 
   #queue(source: InputSource, submission: Submission): RejectionReason | null {
     const { user, id, content, signed, bytes } = submission
+    if (this.#pending.isClosed) return 'node_stopping'
     if (!this.#pending.add(source, content, { id, signed }).taken) return 'round_inputs_overflow'
     const waiting = this.#waiting.get(user) ?? { byNonce: new Map(), bytes: 0 }
     waiting.byNonce.set(signed.nonce, submission)

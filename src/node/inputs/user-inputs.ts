@@ -20,6 +20,9 @@ import { type ChainAtStart, SignedInputs } from './signed-inputs.js'
 const BUSY_MS = 1000
 /** Signed inputs wait this long for the rest of their burst, in which a lower nonce may come later. */
 const BURST_MS = 2
+/** An answer that has not come after this many ledgers is no longer awaited at a stop. */
+const AWAITED_LEDGERS = 256
+const STOPPING = 'the node is stopping: send the input to another node'
 const SIGNED_ONLY = "this network takes only signed inputs: connect to the node's hpport"
 
 /** The next step on the way of an input: the ProposalSource. */
@@ -46,6 +49,8 @@ export class UserInputs {
   /** Null before `listen`, and on a node that serves no users. */
   server: UserServer | null = null
   readonly #options: UserInputsOptions
+  /** The ledgers that have inputs of this node's users, and are not answered yet. */
+  readonly #unanswered = new Set<number>()
   #sink: InputSink | null = null
   #busyUntilMs = 0
   #burstTimer: NodeJS.Timeout | undefined
@@ -65,6 +70,11 @@ export class UserInputs {
   /** True while users of any node wait for an answer, or did a moment ago. */
   get isBusy(): boolean {
     return performance.now() < this.#busyUntilMs || this.#sink?.hasInputs === true
+  }
+
+  /** True while an input that this node has taken waits for its ledger or its answer. */
+  get owesAnswers(): boolean {
+    return this.pending.size > 0 || this.#unanswered.size > 0
   }
 
   connected(): ProposalUser[] {
@@ -107,11 +117,31 @@ export class UserInputs {
   ledgerClosed(ledger: Ledger, beganMs: number): void {
     const { inputs, config } = ledger
     if (inputs.length > 0) this.#busyUntilMs = performance.now() + BUSY_MS
-    this.pending.ledgerClosed(inputs, beganMs)
+    if (this.pending.ledgerClosed(inputs, beganMs) > 0) this.#unanswered.add(ledger.header.seq)
+    this.#unanswered.delete(ledger.header.seq - AWAITED_LEDGERS)
     // The inputs of this ledger have left the queue by now: they are executed however large they are.
     if (config !== null) this.#dropTooLarge()
     this.signed.ledgerClosed(ledger)
     this.server?.readOn((user) => this.pending.isRelieved(user))
+  }
+
+  answered(seq: number): void {
+    this.#unanswered.delete(seq)
+  }
+
+  /** Takes no more connections, and refuses all further inputs. */
+  close(): void {
+    this.server?.stopAccepting()
+    this.pending.close(STOPPING)
+  }
+
+  /** Drops the inputs that no other node has seen, and tells their users. Returns how many. */
+  dropUnproposed(): number {
+    const dropped = this.pending.dropUnselected()
+    for (const { user, id, content } of dropped)
+      this.server?.notify(user, { notice: 'input_dropped', id, bytes: content.length, reason: STOPPING })
+    this.signed.rejectDropped()
+    return dropped.length
   }
 
   async stop(): Promise<void> {

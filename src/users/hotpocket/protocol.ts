@@ -123,8 +123,8 @@ class HotPocketSession implements ProtocolSession, Recipient {
 
   sendNotice(notice: UserNotice): boolean {
     if (!this.#wantsNotices) return this.#sendUnasked(notice)
-    // An input's status says these two things already.
-    if (notice.notice === 'input_refused' || notice.notice === 'input_dropped') return false
+    // An input's status says these things already.
+    if (['input_refused', 'input_dropped', 'inputs_unread'].includes(notice.notice)) return false
     const send = () => this.#send({ type: 'notice', ...notice })
     if (this.#earlyNotices !== null) this.#earlyNotices.push(notice)
     else if (notice.notice === 'standstill') send()

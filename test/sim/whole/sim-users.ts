@@ -55,6 +55,10 @@ export class SimUserServer implements Pick<UserServer, keyof UserServer> {
     this.#events.onListening(this)
   }
 
+  stopAccepting(): void {
+    this.#isOpen = false
+  }
+
   async stop(): Promise<void> {
     this.#isOpen = false
     this.#sessions.clear()

@@ -1,0 +1,37 @@
+import { setTimeout as delay } from 'node:timers/promises'
+import type { Logger } from 'pino'
+import { formatCount } from '../../base/format.js'
+import type { ConsensusDriver } from '../driver/consensus-driver.js'
+import type { OutputProofs } from '../hotpocket/output-proofs.js'
+import type { PeerChoice } from '../requests/peer-choice.js'
+import type { UserInputs } from './user-inputs.js'
+
+/** A container engine kills a process ten seconds after it asked it to stop. */
+export const DRAIN_MS = 7000
+const POLL_MS = 20
+
+export interface DrainParts {
+  users: Pick<UserInputs, 'close' | 'owesAnswers' | 'dropUnproposed'>
+  proofs: Pick<OutputProofs, 'isSending'>
+  peers: Pick<PeerChoice, 'validators'>
+  driver: Pick<ConsensusDriver, 'quorum' | 'isValidator'>
+  signal: AbortSignal
+  log: Logger
+}
+
+/**
+ * The first step of a clean stop: refuses new inputs, and lets the node answer those that it has taken. Without a quorum
+ * or after `DRAIN_MS`, it refuses the inputs that have not left the node. Only the others then have an unknown fate.
+ */
+export async function drainInputs({ users, proofs, peers, driver, signal, log }: DrainParts): Promise<void> {
+  users.close()
+  const isOwing = () => users.owesAnswers || proofs.isSending
+  if (!isOwing()) return
+  log.info(`answering the users' last inputs, for at most ${DRAIN_MS / 1000} s`)
+  const hasQuorum = () => peers.validators().length + Number(driver.isValidator) >= driver.quorum
+  const endMs = performance.now() + DRAIN_MS
+  while (isOwing() && hasQuorum() && !signal.aborted && performance.now() < endMs) await delay(POLL_MS)
+  const refused = users.dropUnproposed()
+  if (refused > 0) log.warn(`refused ${formatCount(refused, 'input')} that no ledger took before the stop`)
+  if (users.owesAnswers) log.warn('the node stops before some inputs are answered: they may still be executed')
+}
