@@ -3,6 +3,7 @@ import { resolve } from 'node:path'
 import { errorCodeOf, messageOf } from '../base/thrown.js'
 import type { PublicKey } from '../model/index.js'
 import { AdminError, type AdminErrorCode } from './errors.js'
+import type { Health } from './health.js'
 import { holdsLock, readNodePid } from './lock.js'
 import type { ConfigView, UnlView } from './membership.js'
 import type {
@@ -40,6 +41,8 @@ const GONE = new Set(['ENOENT', 'ECONNREFUSED', 'ENOTDIR', 'ENOTSOCK'])
 
 /** The response type of each GET route. */
 export interface AdminAnswers {
+  '/healthz': Health
+  '/readyz': Health
   '/v1/id': NodeId
   '/v1/status': NodeStatus
   '/v1/peers': PeerRow[]
@@ -137,7 +140,7 @@ function readAnswer(answer: Answer): unknown {
   }
   if (answer.status === 200) return body
   const error = (body as { error?: { code?: unknown; message?: unknown } } | null)?.error
-  const known: AdminErrorCode[] = ['not-found', 'bad-request', 'refused', 'failed']
+  const known: AdminErrorCode[] = ['not-found', 'bad-request', 'refused', 'not-ready', 'failed']
   const code = known.find((name) => name === error?.code) ?? 'bad-answer'
   throw new AdminError(code, typeof error?.message === 'string' ? error.message : `the node answered ${answer.status}`)
 }

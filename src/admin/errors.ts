@@ -3,6 +3,8 @@ export type AdminErrorCode =
   | 'not-reachable'
   /** A node runs there already. */
   | 'already-running'
+  /** The node runs, but cannot serve users now. */
+  | 'not-ready'
   | 'timeout'
   | 'not-found'
   | 'bad-request'

@@ -1,4 +1,5 @@
 import { AdminError } from './errors.js'
+import { answerProbe, isProbe } from './health.js'
 import { isOperation, MAX_SEQ } from './requests.js'
 import { type AdminSource, DEFAULT_LEDGERS, type LedgerRef, MAX_LEDGERS } from './types.js'
 
@@ -59,6 +60,7 @@ function getVerify(source: AdminSource): Promise<unknown> {
 export async function answerRequest(source: AdminSource, target: string): Promise<unknown> {
   if (!URL.canParse(target, 'http://node')) throw new AdminError('bad-request', 'the path of the request is malformed')
   const { pathname, searchParams } = new URL(target, 'http://node')
+  if (isProbe(pathname)) return answerProbe(source, pathname)
   if (pathname === '/v1/id') return source.id()
   if (pathname === '/v1/status') return source.status()
   if (pathname === '/v1/peers') return source.peers()

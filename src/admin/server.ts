@@ -21,7 +21,8 @@ const IDLE_TIMEOUT_MS = 30_000
 export const HTTP_STATUS: Partial<Record<AdminError['code'], number>> = {
   'bad-request': 400,
   'not-found': 404,
-  refused: 409
+  refused: 409,
+  'not-ready': 503
 }
 
 export interface AdminServerOptions {

@@ -4,6 +4,7 @@ import { createServer, type IncomingMessage } from 'node:http'
 import { type AddressInfo, isIP, isIPv6 } from 'node:net'
 import { join } from 'node:path'
 import type { Logger } from 'pino'
+import { type Health, isProbe } from '../admin/health.js'
 import { AdminError, type ConsoleLink } from '../admin/index.js'
 import { closeServer, HTTP_STATUS } from '../admin/server.js'
 import { PACKAGE_DIR } from '../base/package.js'
@@ -42,6 +43,8 @@ export interface ConsoleServerOptions {
   source: ConsoleSource
   /** Renders the metrics. Without them the port is private, and shows nothing before signing in. */
   metrics: (() => Promise<string>) | null
+  /** Answers `/healthz` and `/readyz`. A private port has neither. */
+  probe?: ((path: string) => Promise<Health>) | undefined
   log: Logger
 }
 
@@ -93,21 +96,22 @@ function toFailure(error: unknown, log: Logger): Reply {
 
 /** Serves the console, and the metrics if there are any. Throws `AdminError` 'refused' if the port cannot be opened. */
 export async function openConsoleServer(options: ConsoleServerOptions): Promise<ConsoleServer> {
-  const { host, source, metrics, log } = options
+  const { host, source, metrics, probe, log } = options
   const page = await loadPage()
   const api = new ConsoleApi(source, metrics !== null, log)
   const isLoopback = /^(::1$|(::ffff:)?127\.)/.test(host)
 
   const answer = async (request: IncomingMessage): Promise<Reply> => {
     const [path = ''] = (request.url ?? '').split('?')
-    // Prometheus on another machine usually scrapes by name.
-    if (!isOwnHost(request.headers.host) && (isLoopback || path !== '/metrics')) {
+    // Prometheus or a load balancer on another machine usually asks by name.
+    if (!isOwnHost(request.headers.host) && (isLoopback || (path !== '/metrics' && !isProbe(path)))) {
       throw new HttpError(403, 'use an IP address or localhost: other names are refused, to prevent DNS rebinding')
     }
     const isApi = path.startsWith('/api/')
     if (!['GET', isApi ? 'POST' : 'HEAD'].includes(request.method ?? ''))
       throw new HttpError(405, 'this path takes another method')
     if (isApi) return json(200, await api.answer(request, path.slice('/api'.length)))
+    if (probe !== undefined && isProbe(path)) return json(200, await probe(path))
     if (path !== '/metrics') return page.get(path) ?? json(404, { error: 'there is no such path' })
     if (metrics === null) throw new HttpError(404, 'metrics are off: set `adminport` in hp.cfg')
     return { status: 200, type: 'text/plain; version=0.0.4; charset=utf-8', body: await metrics() }

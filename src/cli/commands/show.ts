@@ -90,6 +90,11 @@ async function runStatus(dir: string, options: JsonOption): Promise<void> {
   printLine(formatStatus(status))
 }
 
+async function runHealth(dir: string, { ready }: { ready?: boolean }): Promise<void> {
+  await requireContractDir(dir)
+  printLine((await adminRequest(dir, ready ? '/readyz' : '/healthz')).status)
+}
+
 export function addShowCommands(program: Command): void {
   program
     .command('id <dir>')
@@ -103,4 +108,10 @@ export function addShowCommands(program: Command): void {
     .option('--json', 'print JSON')
     .addHelpText('after', '\nExample:\n  hp-p2p status ./node1 --json')
     .action(runStatus)
+  program
+    .command('health <dir>')
+    .description('Succeed if the node answers, as /healthz does; for containers and scripts.')
+    .option('--ready', 'succeed only if it is synced and can serve users, as /readyz does')
+    .addHelpText('after', '\nExample:\n  hp-p2p health ./node1 --ready')
+    .action(runHealth)
 }

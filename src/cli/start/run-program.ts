@@ -15,6 +15,7 @@ export const QUICK_COMMANDS = new Map<string, () => Promise<(program: Command) =
   ['config', async () => (await import('../commands/config.js')).addConfigCommands],
   ['deploy', async () => (await import('../commands/deploy.js')).addDeployCommand],
   ['devnet', async () => (await import('../commands/devnet.js')).addDevnetCommand],
+  ['health', async () => (await import('../commands/show.js')).addShowCommands],
   ['ledger', async () => (await import('../commands/ledger.js')).addLedgerCommands],
   ['logs', async () => (await import('../commands/logs.js')).addLogsCommand],
   ['new', async () => (await import('../commands/directory.js')).addDirectoryCommands],

@@ -27,6 +27,7 @@ const COMMANDS = [
   'completion',
   'id',
   'status',
+  'health',
   'peers',
   'peers connect',
   'peers ban',

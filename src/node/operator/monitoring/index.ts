@@ -1,10 +1,13 @@
+import { answerProbe, type Health } from '../../../admin/health.js'
 import { AdminError, type AdminSource, type ConsoleLink } from '../../../admin/index.js'
 import { type ConsoleServer, type ConsoleSource, openConsoleServer } from '../../../console/index.js'
 import type { NodeView } from '../node-view.js'
 import { Activity } from './activity.js'
+import { cached } from './cached.js'
 import { createConsoleSource } from './overview.js'
 
 const UNUSED_CHECK_MS = 60_000
+const PROBE_MS = 100
 
 /** Owns the node's HTTP port. Without `adminport`, a private port is open only while a link or a session is valid. */
 export class Monitoring {
@@ -28,7 +31,9 @@ export class Monitoring {
     node.chain.addFollowers(activity)
     node.driver.observer = activity
     node.executor.observer = activity
-    if (address !== undefined) await monitoring.#listen(address.host, address.port, metrics)
+    const readiness = cached(PROBE_MS, async () => answerProbe(admin, '/readyz'))
+    const probe = async (path: string) => (path === '/readyz' ? readiness() : answerProbe(admin, path))
+    if (address !== undefined) await monitoring.#listen(address.host, address.port, metrics, probe)
     return monitoring
   }
 
@@ -58,9 +63,14 @@ export class Monitoring {
   }
 
   /** An earlier port is closed only once the new port is open. */
-  async #listen(host: string, port: number, metrics: (() => Promise<string>) | null): Promise<ConsoleServer> {
+  async #listen(
+    host: string,
+    port: number,
+    metrics: (() => Promise<string>) | null,
+    probe?: (path: string) => Promise<Health>
+  ): Promise<ConsoleServer> {
     const log = this.#node.log.child({ part: 'console' })
-    const server = await openConsoleServer({ host, port, metrics, source: this.#source, log })
+    const server = await openConsoleServer({ host, port, metrics, probe, source: this.#source, log })
     await this.#close()
     this.#server = server
     log.info(`listening on ${server.url}${metrics === null ? '' : `, with metrics at ${server.url}metrics`}`)

@@ -1,0 +1,19 @@
+import { AdminError } from './errors.js'
+import type { AdminSource } from './types.js'
+
+export interface Health {
+  status: 'alive' | 'ready'
+}
+
+export const isProbe = (path: string): boolean => path === '/healthz' || path === '/readyz'
+
+/**
+ * A node is alive whenever it answers, because a restart mends neither a lost quorum nor a backlog. It is ready while it
+ * can answer its users' inputs. Throws `AdminError` 'not-ready'.
+ */
+export function answerProbe(source: Pick<AdminSource, 'status'>, path: string): Health {
+  if (path === '/healthz') return { status: 'alive' }
+  const { sync } = source.status()
+  if (sync !== 'synced') throw new AdminError('not-ready', `the node is not ready: ${sync}`)
+  return { status: 'ready' }
+}
