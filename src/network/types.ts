@@ -31,6 +31,8 @@ export interface SelfDescription {
   recoveries?: { hash: Hash; seq: number }[]
   /** What keeps the node from voting, or would if it were a validator. Releases before wire version 6 do not tell. */
   handicaps?: Handicap[]
+  /** The node has every ledger, and deletes none. Those releases do not tell this either. */
+  fullHistory?: boolean
 }
 
 /** What two nodes tell each other when they meet. */
@@ -67,6 +69,7 @@ export interface PeerStatus {
   /** Members of the UNL to which the node has no working connection. */
   unreached: PublicKey[]
   handicaps?: Handicap[]
+  fullHistory?: boolean
 }
 
 export type TransportName = 'tcp' | 'ws' | 'wss' | 'webrtc'
@@ -104,6 +107,8 @@ export interface PeerInfo {
   lastWireVersion: number | null
   /** What it says keeps it from voting; null while not connected, and if its release does not tell. */
   handicaps: Handicap[] | null
+  /** Whether it says that it keeps every ledger; null in the same cases. */
+  fullHistory: boolean | null
   seq: number | null
   lcl: Hash | null
   /** True if the peer offers to relay for other nodes. */

@@ -5,6 +5,7 @@ import type { NetworkOptions } from '../network/index.js'
 import type { Disk } from './disk.js'
 import { describeNetwork } from './genesis.js'
 import type { WireUpgrade } from './governance/wire-upgrade.js'
+import { keepsFullHistory } from './history/full-history.js'
 import type { UserInputs } from './inputs/user-inputs.js'
 import { invitationOf } from './join/join-services.js'
 import type { OwnHandicaps } from './operator/own-handicaps.js'
@@ -31,7 +32,8 @@ export function networkOptions(
         recoveries: disk.recoveries.listed,
         seq: ledgers.tip().seq,
         lcl: ledgers.tip().hash,
-        handicaps: handicaps.current
+        handicaps: handicaps.current,
+        fullHistory: keepsFullHistory(config, ledgers)
       }),
       oldestWire: (peer) => wire.oldestFor(peer),
       judgeBranch: (theirs) => disk.recoveries.judge(theirs),

@@ -37,6 +37,7 @@ export interface Hello {
   newestVersion: number
   handicaps: number
   recoveries: AcceptedRecovery[]
+  fullHistory?: boolean
 }
 
 export const Hello = new MessageType<Hello>(() => ({ protocolVersion: 0, agent: '', networkId: NO_BYTES, contractId: '', unlHash: NO_BYTES, configHash: NO_BYTES, genesisStateRoot: NO_BYTES, threshold: 0, roundtimeMs: 0, minRoundtimeMs: 0, limitsHash: NO_BYTES, role: 0, publicKey: NO_BYTES, addresses: [], seq: 0, lcl: NO_BYTES, timeMs: 0, instance: NO_BYTES, alone: false, relay: false, observed: '', newestVersion: 0, handicaps: 0, recoveries: [] }), [
@@ -63,7 +64,8 @@ export const Hello = new MessageType<Hello>(() => ({ protocolVersion: 0, agent: 
   [21, 'observed', 'string'],
   [22, 'newestVersion', 'uint32'],
   [23, 'handicaps', 'uint32'],
-  [24, 'recoveries', AcceptedRecovery, 'repeated']
+  [24, 'recoveries', AcceptedRecovery, 'repeated'],
+  [25, 'fullHistory', 'bool', 'optional']
 ])
 
 export interface Verdict {
@@ -125,6 +127,7 @@ export interface Status {
   relay: boolean
   unreached: Uint8Array[]
   handicaps: number
+  fullHistory?: boolean
 }
 
 export const Status = new MessageType<Status>(() => ({ seq: 0, lcl: NO_BYTES, role: 0, agent: '', addresses: [], relay: false, unreached: [], handicaps: 0 }), [
@@ -135,7 +138,8 @@ export const Status = new MessageType<Status>(() => ({ seq: 0, lcl: NO_BYTES, ro
   [5, 'addresses', 'string', 'repeated'],
   [6, 'relay', 'bool'],
   [7, 'unreached', 'bytes', 'repeated'],
-  [8, 'handicaps', 'uint32']
+  [8, 'handicaps', 'uint32'],
+  [9, 'fullHistory', 'bool', 'optional']
 ])
 
 export interface DialBack {

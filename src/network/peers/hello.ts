@@ -68,7 +68,8 @@ export function encodeHello(info: HelloInfo): Uint8Array {
     relay: info.relay,
     recoveries: (info.recoveries ?? []).map(({ hash, seq }) => ({ hash: fromHex(hash), seq })),
     observed: info.observed,
-    handicaps: encodeHandicaps(info.handicaps)
+    handicaps: encodeHandicaps(info.handicaps),
+    fullHistory: info.fullHistory
   })
 }
 
@@ -101,7 +102,8 @@ export function decodeHello(body: Uint8Array, from: PublicKey): HelloInfo {
     relay: hello.relay,
     ...(hello.recoveries.length > 0 && { recoveries: hello.recoveries.map(readRecovery) }),
     observed: text('observed', hello.observed),
-    ...decodeHandicaps(hello.handicaps)
+    ...decodeHandicaps(hello.handicaps),
+    fullHistory: hello.fullHistory
   }
 }
 

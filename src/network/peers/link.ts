@@ -69,6 +69,6 @@ export function createLink(connection: Connection, publicKey: PublicKey): Link {
 }
 
 export function statusOf(hello: HelloInfo): PeerStatus {
-  const { seq, lcl, role, agent, addresses, relay, handicaps } = hello
-  return { seq, lcl, role, agent, addresses, relay, unreached: [], ...(handicaps && { handicaps }) }
+  const { seq, lcl, role, agent, addresses, relay, handicaps, fullHistory } = hello
+  return { seq, lcl, role, agent, addresses, relay, unreached: [], ...(handicaps && { handicaps }), fullHistory }
 }

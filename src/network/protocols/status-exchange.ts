@@ -41,7 +41,8 @@ const MAX_TIP_BYTES = 64
 const TIP_RATE = { perSecond: 10, burst: 10 }
 const TIMEOUTS = { dialMs: 5000, firstByteMs: 5000, totalMs: 10_000 }
 
-function encodeStatus({ seq, lcl, role, agent, addresses, relay, unreached, handicaps }: PeerStatus): Uint8Array {
+function encodeStatus(status: PeerStatus): Uint8Array {
+  const { seq, lcl, role, agent, addresses, relay, unreached, handicaps, fullHistory } = status
   return Status.encode({
     seq,
     lcl: fromHex(lcl),
@@ -50,14 +51,15 @@ function encodeStatus({ seq, lcl, role, agent, addresses, relay, unreached, hand
     addresses: addresses.slice(0, MAX_STATUS_ADDRESSES),
     relay,
     unreached: unreached.slice(0, MAX_UNREACHED).map(fromHex),
-    handicaps: encodeHandicaps(handicaps)
+    handicaps: encodeHandicaps(handicaps),
+    fullHistory
   })
 }
 
 /** @throws CodecError */
 export function decodeStatus(body: Uint8Array): PeerStatus {
   const limits = { addresses: MAX_STATUS_ADDRESSES, unreached: MAX_UNREACHED }
-  const { seq, lcl, role, agent, addresses, relay, unreached, handicaps } = decodeLenient(
+  const { seq, lcl, role, agent, addresses, relay, unreached, handicaps, fullHistory } = decodeLenient(
     Status,
     body,
     'status',
@@ -71,7 +73,8 @@ export function decodeStatus(body: Uint8Array): PeerStatus {
     addresses: addresses.map(wellFormed),
     relay,
     unreached: unreached.map((key) => bytesToHex(key, 32, 'unreached')),
-    ...decodeHandicaps(handicaps)
+    ...decodeHandicaps(handicaps),
+    fullHistory
   }
 }
 
