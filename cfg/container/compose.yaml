@@ -1,5 +1,5 @@
 # Two nodes with an example contract. In this folder:
-#   docker compose up -d --build
+#   docker compose up --build --wait
 #   docker compose exec node2 hp-p2p client ws://127.0.0.1:8080 --send hello
 #   docker compose exec node1 hp-p2p console
 name: hp-p2p
@@ -10,6 +10,12 @@ x-node: &node
     dockerfile: cfg/container/Containerfile
   restart: unless-stopped
   stop_grace_period: 1m
+  # With /readyz instead of the image's /healthz, `up --wait` and `ps` tell whether users are served. Do not let a
+  # validator depend on the readiness of another, which may need its vote.
+  healthcheck:
+    test: hp-p2p health --ready || exit 1
+    interval: 10s
+    start_period: 5m
   cap_drop: [ALL]
   security_opt:
     - no-new-privileges
