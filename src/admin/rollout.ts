@@ -11,7 +11,10 @@ export interface Deployment {
 export interface ProgramView {
   binary: string
   args: string[]
-  files: { path: string; bytes: number; executable: boolean; hash: Hash }[]
+  /** What its contract.json asks for, as `key=value`. */
+  settings?: string[]
+  /** A link has the path that it leads to, and an empty hash. */
+  files: { path: string; bytes: number; executable: boolean; hash: Hash; link?: string }[]
 }
 
 export interface DeploymentsView {
@@ -19,6 +22,10 @@ export interface DeploymentsView {
   deployments: Deployment[]
   /** Why this network takes no deploy now, or null. */
   refusal: string | null
+  /** The wire version in force. Older nodes do not send this field. */
+  wireVersion?: number
+  /** What the running node gives its contract, by the keys of hp.cfg. Older nodes do not send this field. */
+  grants?: Record<string, string | number | string[]>
 }
 
 export interface InvitationRequest {

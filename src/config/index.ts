@@ -18,6 +18,20 @@ export { findInPath, type LoadOptions, loadConfig } from './load.js'
 export { nearestWord } from './nearest.js'
 export { contractPaths } from './paths.js'
 export { checkPorts, tryPort } from './ports.js'
+export {
+  DEFAULT_GRANTS,
+  findUnmetNeeds,
+  formatNeeds,
+  type Grants,
+  grantsOf,
+  isNeed,
+  keyOfSetting,
+  NEED_KEYS,
+  parseSettings,
+  SETTING_KEYS,
+  SETTINGS_MAX,
+  toSettings
+} from './program-settings.js'
 export { parseConfigText, readConfigText } from './read.js'
 export { readRecoveries, writeRecoveries } from './recoveries.js'
 export { HISTORY_MIN, isJsonObject, peerToMultiaddr } from './specs.js'

@@ -4,6 +4,7 @@ import { DEFAULT_LIMITS as DEFAULT_PEER_LIMITS, DEFAULT_REACH } from '../network
 import { DEFAULT_USER_LIMITS } from '../users/limits.js'
 import { contractKeys } from './contract-keys.js'
 import { hotpocketKeys } from './hotpocket-keys.js'
+import { binsettings } from './program-settings.js'
 import { readKeys } from './read-keys.js'
 import {
   addressKey,
@@ -330,6 +331,7 @@ export const CONFIG_KEYS = {
   ...prototypeKeys,
   ...networkKeys,
   ...nodeKeys,
+  binsettings,
   ...contractKeys,
   ...readKeys,
   ...hotpocketKeys

@@ -221,6 +221,7 @@ function normalise(raw: RawConfig, dir: string, warnings: string[]): NodeConfig 
     contract: {
       binary: resolve(raw.interface === 'hotpocket' ? contractPaths(dir).state : dir, raw.binary as string),
       args: raw.binargs,
+      ...(raw.binsettings.length > 0 && { settings: raw.binsettings }),
       limits: {
         cpuSeconds: raw.contractcpuseconds,
         memoryBytes: raw.contractmemory,

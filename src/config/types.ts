@@ -61,6 +61,8 @@ export interface ContractConfig {
   /** Absolute path of the executable. */
   binary: string
   args: string[]
+  /** The original program's settings, if it has any. */
+  settings?: string[]
   limits: ContractLimitsConfig
   sandbox: SandboxOptions
   /** Interpreters start ahead of their ledger unless this is false. */

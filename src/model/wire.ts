@@ -11,6 +11,7 @@ export const WIRE = {
   upgrades: 4,
   unanimity: 5,
   slowValidators: 6,
+  largePrograms: 6,
   unanimityAtAllSizes: 6,
   separateOutputs: 6,
   steadyPace: 6,

@@ -5,6 +5,7 @@ import type { DeployOptions } from '../deploy/deploy.js'
 import { usageError } from '../errors.js'
 import { addWaitOption } from '../operator/wishes.js'
 import { requireContractDir } from '../options.js'
+import { addDenyOption } from '../project/grants.js'
 
 async function runDeploy(
   words: string[],
@@ -24,6 +25,7 @@ async function runDeploy(
 const ABOUT = `
 <program> is a file, a folder, the hash of a program that a peer has, "previous" or "original". It replaces bin/ on every
 node once a quorum of validators has approved it. The state stays. Naming the program in force takes an approval back.
+--wait succeeds only once the program has been executed without a failure.
 
 Example:
   hp-p2p deploy ./node1 ./contract --dry-run
@@ -31,7 +33,7 @@ Example:
   hp-p2p deploy net/node* previous`
 
 export function addDeployCommand(program: Command): void {
-  addWaitOption(program.command('deploy'))
+  addDenyOption(addWaitOption(program.command('deploy')))
     .argument('[dir...]', 'directories of running validators, then the program')
     .usage('[options] [dir...] <program>')
     .description('Approve a new program for the whole network; nodes fetch it from each other.')

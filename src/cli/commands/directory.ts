@@ -1,22 +1,26 @@
 import { existsSync } from 'node:fs'
-import { copyFile } from 'node:fs/promises'
-import { basename, join, resolve } from 'node:path'
+import { readdir } from 'node:fs/promises'
+import { basename, join } from 'node:path'
 import { type Command, Option } from 'commander'
 import { AdminError, withCommandLock } from '../../admin/index.js'
 import { removeAll } from '../../base/files.js'
 import { shellWord } from '../../base/shell-word.js'
-import { CONFIG_KEY_NAMES, CONFIG_KEYS, createContractDir, loadConfig } from '../../config/index.js'
+import { CONFIG_KEY_NAMES, CONFIG_KEYS, contractPaths, createContractDir, loadConfig } from '../../config/index.js'
+import { hasSecretName } from '../../node/program/left-out.js'
 import { readDevkitFolder } from '../devnet/devkit.js'
-import { withContract } from '../devnet/network.js'
 import { CliError, usageError } from '../errors.js'
 import { identify } from '../operator/identity.js'
+import { untilSignal } from '../operator/long-task.js'
 import { adviseOnKey, loadRekey, readAgreed } from '../operator/new-key.js'
 import { loadNode } from '../operator/node-api.js'
 import { findContract } from '../operator/own-program.js'
 import { addPortOptions, type JsonOption, type PortOptions, requireContractDir } from '../options.js'
+import { addGrantOptions, decideOnNeeds, type GrantOptions } from '../project/grants.js'
+import { listSome, type PrepareOptions, prepareProgram, writeProgram } from '../project/prepare.js'
 import { printable, printFields, printLine, printNote, printValue } from '../terminal/output.js'
+import { inWorkFolder } from '../work-folder.js'
 
-interface NewOptions extends PortOptions {
+interface NewOptions extends PortOptions, GrantOptions {
   binary?: string
   binargs?: string
   contractid?: string
@@ -47,29 +51,58 @@ async function createForHotPocket(dir: string, folder: string, options: NewOptio
   await removeOnFailure(dir, install(dir, 0))
   await removeOnFailure(dir, loadConfig(dir))
   if (note !== null) printNote(note)
+  // HotPocket's contracts may read such files, so they are copied all the same.
+  const secrets = (await readdir(contractPaths(dir).state, { recursive: true })).filter((path) =>
+    hasSecretName(basename(path))
+  )
+  if (secrets.length > 0)
+    printNote(
+      printable(
+        `warning: every node that joins gets the state, and with it ${listSome(secrets)}: remove any secret before the first start`
+      )
+    )
   const left = Object.keys(keys).filter((name) => !KEYS_OF_CONTRACT.includes(name))
   printNote(`note: a devnet would also set ${printable(left.join(', '))}; put into cfg/hp.cfg what the contract needs`)
 }
 
-async function createForProject(dir: string, folder: string, options: NewOptions, extra: object): Promise<void> {
-  if (options.binargs !== undefined)
-    throw usageError(`${folder} names its arguments in contract.json: leave out --binargs`)
-  await withContract(resolve(folder), undefined, async ({ binary, binargs, install, note }) => {
-    await createContractDir(dir, { ...options, binary, binargs, extra: { ...extra } })
-    await removeOnFailure(dir, install(dir))
-    if (note !== null) printNote(note)
-  })
+/** Makes the directory only when the program is built, checked, and its needs are decided. */
+async function createWithProgram(
+  dir: string,
+  path: string,
+  options: NewOptions & Pick<PrepareOptions, 'command'>,
+  extra: object
+): Promise<void> {
+  await untilSignal((signal) =>
+    inWorkFolder('build', async (workDir) => {
+      const { command } = options
+      const program = await prepareProgram(path, { workDir, signal, mayFallBack: true, ...(command && { command }) })
+      const { binary, args: binargs, settings } = program.manifest
+      const keys = { ...extra, ...(settings && { binsettings: settings }), ...decideOnNeeds(settings, options) }
+      await createContractDir(dir, { ...options, binary, binargs, extra: keys })
+      await removeOnFailure(
+        dir,
+        writeProgram(program, dir).then(() => signal.throwIfAborted())
+      )
+      for (const note of program.notes) printNote(printable(note))
+    })
+  )
 }
 
 async function runNew(dir: string, options: NewOptions): Promise<void> {
   const project = options.binary && existsSync(join(options.binary, 'contract.json')) ? options.binary : null
+  if (project !== null && options.binargs !== undefined)
+    throw usageError(`${project} names its arguments in contract.json: leave out --binargs`)
   const { program, ...contract } = await findContract(project === null ? options.binary : undefined, options.binargs)
   const extra = options.contractid === undefined ? {} : { contractid: options.contractid }
-  if (project !== null) await createForProject(dir, project, options, extra)
-  else if (options.hotpocket === undefined) await createContractDir(dir, { ...options, ...contract, extra })
-  else await createForHotPocket(dir, options.hotpocket, options, extra)
-  // The copy follows a link, because its target may be missing on another machine.
-  if (program !== null) await removeOnFailure(dir, copyFile(program, join(dir, 'bin', basename(program))))
+  if (project !== null) await createWithProgram(dir, project, options, extra)
+  else if (program !== null) {
+    const command = { binary: contract.binary as string, args: CONFIG_KEYS.binargs.read(contract.binargs ?? []) }
+    await createWithProgram(dir, program, { ...options, command }, extra)
+  } else {
+    const keys = { ...extra, ...decideOnNeeds([], options) }
+    if (options.hotpocket === undefined) await createContractDir(dir, { ...options, ...contract, extra: keys })
+    else await createForHotPocket(dir, options.hotpocket, options, keys)
+  }
   const ready = await loadConfig(dir).catch(() => null)
   const config = ready ?? (await loadConfig(dir, { checkFiles: false }))
   const { binary } = config.contract
@@ -138,7 +171,7 @@ export function addDirectoryCommands(program: Command): void {
         'a HotPocket 0.6 contract with its state, in a folder as for hpdevkit'
       ).conflicts(['binary', 'binargs'])
     )
-  addPortOptions(create)
+  addGrantOptions(addPortOptions(create))
     .option('--contractid <text>', 'name of the contract, the same on every node')
     .option('--json', 'print JSON')
     .addHelpText(

@@ -11,13 +11,14 @@ import { loadNode } from '../operator/node-api.js'
 import { type RecoveryOption, recoveryOption } from '../operator/recovery-option.js'
 import { describeSupport } from '../operator/wishes.js'
 import { addPortOptions, nodeAddress, type PortOptions } from '../options.js'
+import { addGrantOptions, decideOnNeeds, type GrantOptions } from '../project/grants.js'
 import { NODE_STOP_SIGNALS, onStopSignal, URGENT_SIGNALS } from '../signals.js'
 import { exitNow } from '../start/exit.js'
 import { createLogger } from '../terminal/log.js'
 import { printable, printFields, printLine, printNote } from '../terminal/output.js'
 import { runNode } from './run.js'
 
-interface JoinCommandOptions extends PortOptions, RecoveryOption {
+interface JoinCommandOptions extends PortOptions, RecoveryOption, GrantOptions {
   network?: string
   history: 'full' | number
   start: boolean
@@ -130,6 +131,7 @@ async function runJoin(dir: string, given: string, options: JoinCommandOptions):
     recoveries: options.recovery,
     ledgers: options.history === 'full' ? Number.POSITIVE_INFINITY : options.history,
     config: { ...chosen, history: options.history },
+    decide: (settings) => decideOnNeeds(settings, options),
     willStart: options.start,
     log: createLogger(options.loglevel ?? 'error', process.stderr),
     signal: aborting.signal,
@@ -184,7 +186,7 @@ export function addJoinCommand(program: Command): void {
       historyOf,
       5000
     )
-  addPortOptions(join)
+  addGrantOptions(addPortOptions(join))
     .option('--no-start', 'make the directory and do not run the node')
     .addOption(new Option('--loglevel <level>', 'what to log').choices(LOG_LEVELS))
     .addHelpText(

@@ -1,7 +1,4 @@
 import { stat } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
-import { setTimeout as delay } from 'node:timers/promises'
 import {
   AdminError,
   adminPost,
@@ -11,38 +8,47 @@ import {
   refuseAsRoot,
   refuseNewerFormat
 } from '../../admin/index.js'
-import { withTempDir } from '../../base/files.js'
-import { shellWord } from '../../base/shell-word.js'
 import { errorCodeOf } from '../../base/thrown.js'
+import { formatNeeds } from '../../config/index.js'
 import { ORIGINAL_PROGRAM } from '../../consensus/wishes.js'
 import type { Hash } from '../../model/index.js'
+import { WIRE } from '../../model/wire.js'
 import { ProgramStore } from '../../node/deploy/store.js'
-import { copyFolder } from '../../node/program/folders.js'
-import { manifestHash } from '../../node/program/manifest.js'
+import { copyFiles } from '../../node/program/files.js'
+import { type ContractManifest, describeTooNew, manifestHash, withFilesForLinks } from '../../node/program/manifest.js'
 import { CliError, usageError } from '../errors.js'
 import { LONG_TASK_TIMEOUT_MS, untilSignal } from '../operator/long-task.js'
-import { describePending, nameProgram, type WishOptions, wishOn } from '../operator/wishes.js'
+import { describePending, nameProgram, type WishOptions, waitMsOf, wishOn } from '../operator/wishes.js'
 import type { JsonOption } from '../options.js'
-import { type BundleOptions, createBundle } from '../project/prepare.js'
-import { printFields, printLine, printValue } from '../terminal/output.js'
+import { findUndecided, formatDenial, type GrantOptions } from '../project/grants.js'
+import { type PrepareOptions, prepareProgram } from '../project/prepare.js'
+import type { CommandOptions } from '../project/start-command.js'
+import { printable, printFields, printLine, printNote, printValue } from '../terminal/output.js'
+import { inWorkFolder } from '../work-folder.js'
 import { describeChanges, findChanges } from './changes.js'
+import { awaitFirstRun } from './first-run.js'
 
-export interface DeployOptions extends WishOptions, BundleOptions {
+export interface DeployOptions extends WishOptions, CommandOptions, Pick<GrantOptions, 'deny'> {
   dryRun?: boolean
 }
 
 interface Target {
   hash: Hash
   program: ProgramView
+  /** Puts the files into a node's store. A node fetches a program that is named by its hash. */
+  store?: (dir: string) => Promise<void>
 }
 
-const FIRST_RUN_WAIT_MS = 15_000
-const POLL_MS = 200
 /** A program in force that no node has any more must not block its replacement. */
 const LOST: ProgramView = { binary: '', args: [], files: [] }
 
-function describeProgram(dir: string, hash: Hash): Promise<ProgramView> {
-  return adminPost(dir, '/v1/programs/describe', { hash }, { timeoutMs: LONG_TASK_TIMEOUT_MS })
+function describeProgram(dir: string, hash: Hash, signal?: AbortSignal): Promise<ProgramView> {
+  return adminPost(
+    dir,
+    '/v1/programs/describe',
+    { hash },
+    { timeoutMs: LONG_TASK_TIMEOUT_MS, ...(signal && { signal }) }
+  )
 }
 
 export async function listDeployments(dir: string, options: JsonOption): Promise<void> {
@@ -57,7 +63,7 @@ export async function listDeployments(dir: string, options: JsonOption): Promise
 /** Approves a program on the nodes in `dirs`. `named` is a path, a hash, `previous` or `original`. */
 export async function deploy(dirs: string[], named: string, options: DeployOptions): Promise<void> {
   const dir = dirs[0] as string
-  const { deployments, refusal } = await adminRequest(dir, '/v1/programs')
+  const { deployments, refusal, wireVersion = WIRE.programs } = await adminRequest(dir, '/v1/programs')
   if (refusal !== null) throw new CliError(refusal)
   const inForce = (deployments.at(-1) as Deployment).hash
   const current = await describeProgram(dir, inForce).catch((error: unknown) => {
@@ -67,22 +73,44 @@ export async function deploy(dirs: string[], named: string, options: DeployOptio
   const known = findHash(named, deployments)
   if (known !== null && (options.binary ?? options.binargs) !== undefined)
     throw usageError('a hash covers the command too: --binary and --binargs go only with a file or folder')
-  const { hash, program } =
-    known === null
-      ? await stage(dirs, named, current, options)
-      : { hash: known, program: await describeProgram(dir, known) }
+  const hash = await untilSignal((signal) =>
+    inWorkFolder('deploy', async (workDir) => {
+      const target =
+        known === null
+          ? await prepare(named, { ...options, replaces: current, workDir, signal }, wireVersion)
+          : { hash: known, program: await describeProgram(dir, known, signal) }
+      show(target, inForce, current, options)
+      // Naming the program in force takes an approval back, which must always be possible.
+      if (target.hash !== inForce) for (const each of dirs) await requireDecision(each, target.program, options)
+      for (const each of options.dryRun ? [] : dirs) {
+        await target.store?.(each)
+        signal.throwIfAborted()
+      }
+      return target.hash
+    })
+  )
+  if (options.dryRun) return options.json ? undefined : printLine('This was a dry run: nothing is approved.')
+  await wishOn(dirs, { kind: 'program', hash }, options)
+  if (options.wait !== undefined) await awaitFirstRun(dirs, waitMsOf(options))
+}
+
+function show({ hash, program }: Target, inForce: Hash, current: ProgramView, options: DeployOptions): void {
   if (!options.json)
     printFields([
       ['program', nameProgram(hash)],
       ['in force', nameProgram(inForce)],
       ...describeChanges(current, program)
     ])
-  if (options.dryRun) {
-    if (options.json) return printValue({ hash, replaces: inForce, ...program, changes: findChanges(current, program) })
-    return printLine('This was a dry run: nothing is approved.')
-  }
-  await wishOn(dirs, { kind: 'program', hash }, options)
-  if (options.wait !== undefined && hash !== inForce) await checkFirstRun(dirs, inForce)
+  else if (options.dryRun) printValue({ hash, replaces: inForce, ...program, changes: findChanges(current, program) })
+}
+
+/** A node reads its grants only at its start, so the operator gives them in hp.cfg. A dry run only tells of them. */
+async function requireDecision(dir: string, { settings }: ProgramView, options: DeployOptions): Promise<void> {
+  const open = findUndecided(settings, (await adminRequest(dir, '/v1/programs')).grants ?? {}, options)
+  if (open.length === 0) return
+  const words = `the program asks for ${open.join(', ')}, which ${dir} does not grant: set ${formatNeeds(open)} in its cfg/hp.cfg and restart the node, or approve the program without that by \`${formatDenial(open)}\``
+  if (!options.dryRun) throw new CliError(words)
+  printNote(printable(words))
 }
 
 /** Returns null for a path. */
@@ -96,7 +124,7 @@ function findHash(named: string, deployments: Deployment[]): Hash | null {
 }
 
 /** The command itself stores the files, because a node that runs as a service may not see the operator's folders. */
-async function stage(dirs: string[], path: string, current: ProgramView, options: DeployOptions): Promise<Target> {
+async function prepare(path: string, options: PrepareOptions, wireVersion: number): Promise<Target> {
   const found = await stat(path).catch((error: unknown) => {
     if (errorCodeOf(error) === 'EACCES')
       throw new CliError(`${path} is closed to this user: put it where the node's user may read`)
@@ -104,31 +132,23 @@ async function stage(dirs: string[], path: string, current: ProgramView, options
   })
   if (!found?.isFile() && !found?.isDirectory())
     throw new CliError(`there is no file or folder ${path}: name one, or a hash of 64 digits, "previous" or "original"`)
-  return await untilSignal((signal) =>
-    withTempDir(join(tmpdir(), 'hp-p2p-deploy-'), async (workDir) => {
-      const { bin, manifest } = await createBundle(path, current, options, workDir, signal)
-      for (const dir of options.dryRun ? [] : dirs) {
-        await refuseAsRoot(dir)
-        await refuseNewerFormat(dir)
-        await new ProgramStore(dir).add(manifest, (root) => copyFolder(bin, join(root, 'bin')))
-        signal.throwIfAborted()
-      }
-      return { hash: manifestHash(manifest), program: manifest }
-    })
-  )
+  const { manifest: whole, sourceOf, notes } = await prepareProgram(path, options)
+  for (const note of notes) printNote(printable(note))
+  const manifest = fitToWire(whole, wireVersion)
+  const store = async (dir: string) => {
+    await refuseAsRoot(dir)
+    await refuseNewerFormat(dir)
+    await new ProgramStore(dir).add(manifest, (root) => copyFiles(manifest.files, sourceOf, root))
+  }
+  return { hash: manifestHash(manifest), program: manifest, store }
 }
 
-/** Throws if the new program's first run fails. An idle network may not run it in time, which is no failure. */
-async function checkFirstRun(dirs: string[], before: Hash): Promise<void> {
-  const dir = dirs[0] as string
-  const { seq } = (await adminRequest(dir, '/v1/programs')).deployments.at(-1) as Deployment
-  for (const endMs = Date.now() + FIRST_RUN_WAIT_MS; Date.now() < endMs; await delay(POLL_MS)) {
-    const { lastExecution: run } = await adminRequest(dir, '/v1/status')
-    if (run === null || run.seq < seq) continue
-    if (run.status === 'ok') return
-    const back = `hp-p2p deploy ${dirs.map(shellWord).join(' ')} ${nameProgram(before)}`
-    throw new CliError(
-      `the program is in force, and failed for ledger ${run.seq} (${run.reason}): \`${back}\` goes back`
-    )
-  }
+/** While older releases are in the network, a program takes the form, and so the hash, that they give it. */
+function fitToWire(whole: ContractManifest, wireVersion: number): ContractManifest {
+  const manifest = wireVersion < WIRE.largePrograms ? withFilesForLinks(whole) : whole
+  const refusal = describeTooNew(manifest, wireVersion)
+  if (refusal !== null) throw new CliError(refusal)
+  if (manifestHash(manifest) !== manifestHash(whole))
+    printNote('links are deployed as copies of their files, because older releases in this network know no links')
+  return manifest
 }

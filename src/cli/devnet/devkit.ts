@@ -8,8 +8,9 @@ import { messageOf } from '../../base/thrown.js'
 import { contractPaths, DEFAULT_HP_PORT, parseConfigText } from '../../config/index.js'
 import { CliError, usageError } from '../errors.js'
 import { wholeNumber } from '../options.js'
+import { nameOfFile } from '../project/contract-json.js'
 import { printable } from '../terminal/output.js'
-import { type Contract, nameOfFile } from './contract.js'
+import type { Contract } from './contract.js'
 import { type Override, translateOverride } from './override.js'
 import type { PortPlan } from './ports.js'
 import { NODES_MAX } from './ports.js'
@@ -22,8 +23,6 @@ const COPY = { recursive: true, verbatimSymlinks: true }
 
 /** The program, state and settings with which the nodes of a new network start. */
 export interface Seed extends Omit<Contract, 'install' | 'installProgram'> {
-  /** Further keys of hp.cfg. */
-  keys?: Record<string, unknown>
   install(dir: string, index: number): Promise<void>
 }
 

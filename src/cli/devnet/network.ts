@@ -18,7 +18,9 @@ import { createKeyPair } from '../../crypto/index.js'
 import { WIRE } from '../../model/wire.js'
 import { CliError, usageError } from '../errors.js'
 import { peerIdOf } from '../operator/identity.js'
-import { type Contract, nameOfFile, namesOfContract, prepareContract } from './contract.js'
+import { nameOfFile } from '../project/contract-json.js'
+import { grantAll } from '../project/grants.js'
+import { type Contract, namesOfContract, prepareContract } from './contract.js'
 import { devkitPorts, isDevkitFolder, readDevkitFolder, type Seed } from './devkit.js'
 import {
   addressKeysOf,
@@ -52,6 +54,8 @@ export interface NetworkOptions {
   dir: string
   nodes: number | undefined
   contract: string | undefined
+  /** Stands for `contract` in a new network. A kept network is only granted what this one asks for. */
+  prepared?: Contract
   basePort: number | undefined
   /** The default is the interface of the existing network, or else follows from the contract's folder. */
   interface?: ContractInterface | undefined
@@ -91,8 +95,8 @@ async function readRecord(dir: string): Promise<NetworkRecord | null> {
   }
 }
 
-/** Builds a contract outside the network's directory, so that a killed start leaves no partial build there. */
-export async function withContract<T>(
+/** An example is built outside the network's directory, so that a killed start leaves no partial build there. */
+async function withContract<T>(
   named: string,
   signal: AbortSignal | undefined,
   use: (contract: Contract) => Promise<T>
@@ -157,9 +161,9 @@ async function createNetwork(options: NetworkOptions): Promise<Network> {
       )
     }
     const nodes = options.nodes ?? DEFAULT_NODES
-    return await withContract(named ?? 'echo', options.signal, async (contract) =>
+    const place = async (contract: Contract) =>
       create(contract, await (basePort === undefined ? findFreePorts(nodes) : requireFreePorts({ nodes, basePort })))
-    )
+    return await (options.prepared ? place(options.prepared) : withContract(named ?? 'echo', options.signal, place))
   } catch (error) {
     for (const name of await readdir(dir)) await removeAll(join(dir, name))
     throw error
@@ -181,11 +185,23 @@ function listNodeDirs(dir: string, nodes: number): string[] {
 }
 
 /** Changes keys of hp.cfg of every node of a stopped network. */
-async function changeNodes(dir: string, nodes: number, change: (index: number) => object): Promise<void> {
+async function changeNodes(
+  dir: string,
+  nodes: number,
+  change: (index: number, old: Record<string, unknown>) => object
+): Promise<void> {
   for (const [index, path] of listNodeDirs(dir, nodes).entries()) {
     const value = parseConfigText((await readConfigText(path)).text)
-    await writeConfig(path, { ...value, ...change(index) })
+    await writeConfig(path, { ...value, ...change(index, value) })
   }
+}
+
+/** Takes back what the last program was granted, and grants what this one asks for. Keys that were set by hand stay. */
+function regrant(dir: string, nodes: number, { keys }: Contract): Promise<void> {
+  return changeNodes(dir, nodes, (_, old) => {
+    const granted = Object.keys(grantAll(old.binsettings as string[] | undefined))
+    return { ...Object.fromEntries(granted.map((key) => [key, undefined])), ...keys }
+  })
 }
 
 /** Gives the nodes of a stopped network other ports. */
@@ -203,6 +219,7 @@ async function renewProgram(dir: string, record: NetworkRecord, contract: Contra
   const { binary, binargs } = contract
   for (const path of listNodeDirs(dir, record.nodes)) await contract.installProgram(path)
   await changeNodes(dir, record.nodes, () => ({ binary, binargs }))
+  await regrant(dir, record.nodes, contract)
   return { ...record, ...summaryOf(contract) }
 }
 
@@ -261,6 +278,10 @@ async function reopenNetwork(options: NetworkOptions, record: NetworkRecord): Pr
       current = await renewProgram(dir, current, contract)
       note = contract.note
     })
+  }
+  if (options.prepared !== undefined) {
+    await regrant(dir, record.nodes, options.prepared)
+    note = options.prepared.note
   }
   await writeRecord(dir, current)
   const nodeDirs = listNodeDirs(dir, record.nodes)

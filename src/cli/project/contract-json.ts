@@ -1,34 +1,147 @@
-import * as v from 'valibot'
-import { messageOf } from '../../base/thrown.js'
-import { parseConfigText } from '../../config/index.js'
-import { CliError } from '../errors.js'
+/** contract.json, which says how to build and run a project. Its keys are read as those of hp.cfg are. */
+import { readFile, stat } from 'node:fs/promises'
+import { basename, dirname, join, resolve } from 'node:path'
+import { errorCodeOf } from '../../base/thrown.js'
+import {
+  CONFIG_KEYS,
+  ConfigError,
+  type ConfigErrorCode,
+  type ConfigProblem,
+  isJsonObject,
+  nearestWord,
+  SETTING_KEYS
+} from '../../config/index.js'
+import { findJsonProblem } from '../../config/json.js'
+import { showValue, WrongValue } from '../../config/specs.js'
 
-const texts = (max: number) => v.pipe(v.array(v.pipe(v.string(), v.maxLength(65_536))), v.maxLength(max))
+export const CONTRACT_JSON = 'contract.json'
+const FILE_BYTES_MAX = 1024 * 1024
+const UNKNOWN_KEYS_SHOWN = 20
+const NAME = /^[a-z0-9][a-z0-9-]{0,63}$/
 
-/** The schema of contract.json, which says how to build and run a contract. */
-const MANIFEST = v.strictObject({
-  name: v.pipe(v.string(), v.regex(/^[a-z0-9][a-z0-9-]{0,63}$/, 'must be lower-case letters, digits and hyphens')),
-  description: v.pipe(v.string(), v.maxLength(1000)),
-  binary: v.pipe(v.string(), v.minLength(1)),
-  binargs: v.union([v.string(), texts(256)]),
-  build: v.optional(v.pipe(texts(256), v.minLength(1))),
-  fallback: v.optional(v.string()),
-  state: v.optional(v.string()),
-  sample: texts(1000)
-})
+/** The checked keys. Those of `SETTING_KEYS` are there only if the file has them. */
+export interface ContractJson extends Record<string, unknown> {
+  name: string
+  description: string
+  binary: string
+  binargs: string[]
+  sample: string[]
+  build?: string[]
+  fallback?: string
+  state?: string
+}
 
-export type Manifest = v.InferOutput<typeof MANIFEST>
+type Read = (value: unknown) => unknown
 
-/** Parses a manifest. Throws a CliError that names `path` and the mistake. */
-export function parseManifest(text: string, path: string): Manifest {
-  let value: unknown
-  try {
-    value = parseConfigText(text)
-  } catch (error) {
-    throw new CliError(`${path}: ${messageOf(error).replace(/hp\.cfg:? ?/, '')}`)
+const isText = (value: unknown, max = 65_536): value is string => typeof value === 'string' && value.length <= max
+const isWord = (value: unknown): value is string => isText(value) && !value.includes('\0')
+const isList = (value: unknown, max: number): value is unknown[] => Array.isArray(value) && value.length <= max
+
+function accept(wanted: string, isRight: (value: unknown) => boolean): Read {
+  return (value) => {
+    if (!isRight(value)) throw new WrongValue(`must be ${wanted}; it is ${showValue(value)}`)
+    return value
   }
-  const result = v.safeParse(MANIFEST, value)
-  if (result.success) return result.output
-  const [issue] = result.issues
-  throw new CliError(`${path}: ${v.getDotPath(issue) ?? 'the manifest'}: ${issue.message}`)
+}
+
+const KEYS = new Map<string, Read>([
+  ['name', accept('1 to 64 lower-case letters, digits and hyphens', (value) => isText(value) && NAME.test(value))],
+  ['description', accept('a text of at most 1000 characters', (value) => isText(value, 1000))],
+  ['binary', CONFIG_KEYS.binary.read],
+  ['binargs', CONFIG_KEYS.binargs.read],
+  [
+    'build',
+    accept(
+      'a command as an array of texts, such as ["make"] or ["sh", "-c", "npm ci && npm run build"]',
+      (value) => isList(value, 256) && value.every(isWord) && Boolean(value[0])
+    )
+  ],
+  ['fallback', accept('the name of an example', isWord)],
+  ['state', accept('the path of a folder in the project', isWord)],
+  [
+    'sample',
+    accept(
+      'an array of at most 1000 texts, such as ["add 2", "get"]',
+      (value) => isList(value, 1000) && value.every((line) => isText(line))
+    )
+  ],
+  ...[...SETTING_KEYS].map(([key, { read }]): [string, Read] => [key, read])
+])
+
+/** A file's or folder's name, reduced to what `name` allows. */
+export function nameOfFile(path: string): string {
+  const name = basename(path).toLowerCase()
+  return name.replace(/[^a-z0-9]+/g, '-').replace(/^-|-$/g, '') || 'contract'
+}
+
+function adviseOnUnknown(key: string): string {
+  if (Object.hasOwn(CONFIG_KEYS, key)) return 'it is a key of hp.cfg that only an operator sets: remove it'
+  const near =
+    nearestWord(key, [...KEYS.keys()]) ?? [...KEYS.keys()].find((name) => key.length > 3 && name.endsWith(key))
+  return near === undefined ? 'remove it (docs/contracts.md lists the keys)' : `did you mean "${near}"?`
+}
+
+function fail(code: ConfigErrorCode, message: string): never {
+  throw new ConfigError([{ code, key: null, message }])
+}
+
+function parseObject(text: string, path: string): Record<string, unknown> {
+  const problem = findJsonProblem(text)
+  if (problem !== null) {
+    const { key, reason, line, column } = problem
+    const where = `line ${line}, column ${column}`
+    if (key === undefined) fail('not-json', `${path} is not JSON: ${where}: ${reason}`)
+    fail('duplicate-key', `${path}: ${showValue(key)} ${reason} (${where})`)
+  }
+  const value: unknown = JSON.parse(text)
+  return isJsonObject(value) ? value : fail('not-json', `${path} must hold one JSON object: { "binary": ... }`)
+}
+
+/** Throws a ConfigError with one line for each mistake. */
+export function parseContractJson(text: string, path: string): ContractJson {
+  const { $schema: _, ...given } = parseObject(text, path)
+  const problems: ConfigProblem[] = []
+  const report = (code: ConfigErrorCode, key: string, words: string) =>
+    problems.push({ code, key, message: `${path}: ${words}` })
+  const unknown = Object.keys(given).filter((key) => !KEYS.has(key))
+  for (const key of unknown.slice(0, UNKNOWN_KEYS_SHOWN))
+    report('unknown-key', key, `unknown key ${showValue(key)}: ${adviseOnUnknown(key)}`)
+  if (given.binary === undefined)
+    report('missing-key', 'binary', 'binary is missing: put in what to start, such as "bin/contract" or "node"')
+  const name = nameOfFile(dirname(resolve(path))).slice(0, 64)
+  const values: Record<string, unknown> = { name, description: '', binargs: [], sample: ['hello'] }
+  for (const [key, read] of KEYS) {
+    try {
+      if (given[key] !== undefined) values[key] = read(given[key])
+    } catch (error) {
+      if (!(error instanceof WrongValue)) throw error
+      report('wrong-value', key, `${key} ${error.message}`)
+    }
+  }
+  const [first, ...rest] = problems
+  if (first !== undefined) throw new ConfigError([first, ...rest])
+  return values as ContractJson
+}
+
+/** @param warn hears of what is valid, and probably not meant */
+export async function readContractJson(
+  folder: string,
+  warn: (words: string) => void = () => {}
+): Promise<ContractJson> {
+  const path = join(folder, CONTRACT_JSON)
+  const refuse = (error: unknown): never =>
+    errorCodeOf(error) === 'ENOENT'
+      ? fail('file-missing', `${path} does not exist: a project needs one, as \`hp-p2p init\` makes it`)
+      : fail('file-unreadable', `${path} cannot be read (${errorCodeOf(error)}): check its owner and mode`)
+  const found = await stat(path).catch(refuse)
+  if (!found.isFile()) fail('file-unreadable', `${path} is not a file`)
+  if (found.size > FILE_BYTES_MAX)
+    fail('file-too-large', `${path} has ${found.size} bytes, more than ${FILE_BYTES_MAX}: is it the right file?`)
+  const bytes = await readFile(path).catch(refuse)
+  if (bytes.includes(0))
+    fail('not-json', `${path} is not saved as plain text in UTF-8, perhaps as UTF-16: save it as UTF-8`)
+  // The decoder drops a byte order mark.
+  const text = new TextDecoder().decode(bytes)
+  if (text.includes('\uFFFD')) warn(`${path} holds letters that are not UTF-8, each read as \uFFFD: save it as UTF-8`)
+  return parseContractJson(text, path)
 }

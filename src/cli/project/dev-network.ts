@@ -5,10 +5,11 @@ import { removeAll } from '../../base/files.js'
 import { formatCount } from '../../base/format.js'
 import { messageOf } from '../../base/thrown.js'
 import { CONFIG_KEYS, isContractDir } from '../../config/index.js'
-import { DEV_NETWORK } from '../devnet/contract.js'
+import { contractOf } from '../devnet/contract.js'
 import { type Network, openNetwork } from '../devnet/network.js'
 import { DEFAULT_NODES, findFreePorts, findTakenPort, requireFreePorts } from '../devnet/ports.js'
 import { CliError } from '../errors.js'
+import { DEV_NETWORK } from './build.js'
 import type { Project } from './project.js'
 
 /** The manual's clients connect to a single node's default port. */
@@ -53,5 +54,5 @@ export async function openDevNetwork(
     throw new CliError(`${dir} has ${formatCount(kept.length, 'node')}: --reset makes a new network`)
   const basePort = await choosePort(nodes, options.basePort)
   if (isNew) await removeAll(dir)
-  return openNetwork({ dir, nodes, basePort, contract: isNew ? project.staged : undefined, signal })
+  return openNetwork({ dir, nodes, basePort, contract: undefined, prepared: contractOf(project.program), signal })
 }

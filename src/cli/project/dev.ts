@@ -3,6 +3,7 @@ import { join, resolve } from 'node:path'
 import { messageOf } from '../../base/thrown.js'
 import { loadOrCreateKeyFile } from '../../client/node.js'
 import { Cluster, runCluster } from '../devnet/cluster.js'
+import { contractOf } from '../devnet/contract.js'
 import { ContractOutput } from '../devnet/contract-output.js'
 import { type Network, openNetwork } from '../devnet/network.js'
 import { userUrls } from '../devnet/ports.js'
@@ -36,6 +37,10 @@ function withProjectPaths(line: string, { nodeDirs }: Network, folder: string): 
 /** One run of `dev`, which outlives the networks that `/reset` replaces. */
 class DevRun {
   #prompt: Prompt | null = null
+  /** False if the nodes were stopped only to get other grants. */
+  #isReset = false
+  /** The awaited line of the pipe, which outlasts a restart of the nodes. */
+  #nextLine: Promise<IteratorResult<string>> | null = null
   readonly #show = (text: string): void => (this.#prompt?.show ?? printNote)(text)
   readonly #output = new MergedOutput(this.#show)
   readonly #piped = readLines(process.stdin)
@@ -48,7 +53,8 @@ class DevRun {
   /** Sends the piped lines, or else the sample, to a new network. Standard output gets only the answers. */
   async test(dir: string): Promise<void> {
     const { nodes, basePort } = this.options
-    const open = (signal: AbortSignal) => openNetwork({ dir, nodes, basePort, contract: this.project.staged, signal })
+    const open = (signal: AbortSignal) =>
+      openNetwork({ dir, nodes, basePort, contract: undefined, prepared: contractOf(this.project.program), signal })
     await this.#withCluster(open, async (cluster) => {
       const conversation = await Conversation.open(cluster, undefined, showPlain)
       const sayAll = async () => {
@@ -72,7 +78,7 @@ class DevRun {
         (abort) => openDevNetwork(this.project, options, abort),
         (cluster) => this.#serve(cluster)
       )
-      next = signal.aborted ? null : { nodes: network.nodes, basePort: network.basePort, reset: true }
+      next = signal.aborted ? null : { nodes: network.nodes, basePort: network.basePort, reset: this.#isReset }
     }
   }
 
@@ -86,6 +92,7 @@ class DevRun {
       signal.throwIfAborted()
       return opened
     })
+    if (network.note !== null) printNote(network.note)
     const logs = new ContractOutput(network.nodeDirs, (line) =>
       this.#output.take(withProjectPaths(line, network, this.project.folder))
     )
@@ -101,11 +108,11 @@ class DevRun {
     return cluster
   }
 
-  /** Returns when the cluster is interrupted, or the developer asks for a reset. */
+  /** Returns when the cluster is interrupted, the developer asks for a reset, or the program for other grants. */
   async #serve(cluster: Cluster): Promise<void> {
     const { project } = this
     const { network } = cluster
-    if (!network.isNew) await installProgram(project.staged, cluster)
+    if (!network.isNew) await installProgram(project.program, cluster)
     const keyPair = await loadOrCreateKeyFile(join(network.dir, 'user.key'))
     const conversation = await Conversation.open(cluster, keyPair, (answer) =>
       this.#prompt === null ? showPlain(answer) : this.#show(formatAnswer(answer))
@@ -123,9 +130,14 @@ class DevRun {
         if (!leaving.signal.aborted) this.#show(printable(messageOf(error)))
       })
     try {
-      await Promise.race([
-        process.stdin.isTTY === true ? this.#ask(cluster, say) : this.#listen(cluster, say),
-        cluster.waitForInterrupt()
+      const talking =
+        process.stdin.isTTY === true
+          ? this.#ask(cluster, say, leaving.signal)
+          : this.#listen(cluster, say, leaving.signal)
+      this.#isReset = await Promise.race([
+        talking.then(() => true),
+        watching.then(() => false),
+        cluster.waitForInterrupt().then(() => false)
       ])
     } finally {
       leaving.abort()
@@ -136,21 +148,26 @@ class DevRun {
     }
   }
 
-  async #ask(cluster: Cluster, say: (line: string) => Promise<void>): Promise<void> {
+  async #ask(cluster: Cluster, say: (line: string) => Promise<void>, left: AbortSignal): Promise<void> {
     const [sample = 'hello'] = cluster.network.sample
     printLine(`Type a message such as "${printable(sample)}", /read <message>, or ${RESET}. Ctrl-C stops the network.`)
     const isReset = await new Promise<boolean>((done) => {
       this.#prompt = openPrompt((line) => (line.trim() === RESET ? done(true) : void say(line)))
       void this.#prompt.ended.then(() => done(false))
     })
+    if (left.aborted) return
     this.#prompt?.close()
     if (isReset) this.#show('restarting the nodes with a new state')
     else if (!cluster.signal.aborted) cluster.interrupt()
   }
 
-  async #listen(cluster: Cluster, say: (line: string) => Promise<void>): Promise<void> {
+  async #listen(cluster: Cluster, say: (line: string) => Promise<void>, left: AbortSignal): Promise<void> {
     // Leaving a `for await` would close the pipe, whose remaining lines are meant for the next network.
-    for (let next = await this.#piped.next(); !next.done && !cluster.signal.aborted; next = await this.#piped.next()) {
+    while (!left.aborted) {
+      this.#nextLine ??= this.#piped.next()
+      const next = await this.#nextLine
+      if (next.done || left.aborted || cluster.signal.aborted) break
+      this.#nextLine = null
       if (next.value.trim() === RESET) return
       await say(next.value)
     }

@@ -1,57 +1,70 @@
 import { createHash } from 'node:crypto'
 import { readdirSync, readFileSync, type Stats, statSync } from 'node:fs'
 import { join } from 'node:path'
+import { CONTRACT_FILES_MAX } from '../../node/program/manifest.js'
 import { CliError } from '../errors.js'
 
-/** Editors, version control and interpreters write these beside the sources. */
-const LITTER = /^[.#]|~$|\.log$|^__pycache__$/
-const MAX_ENTRIES = 50_000
+/** This leaves room for the folders and links of the largest program. */
+const MAX_ENTRIES = 2 * CONTRACT_FILES_MAX
 /** A larger file counts as changed whenever it was written. */
 const MAX_HASHED_BYTES = 64 * 1024 * 1024
 
+/** What a folder held at one moment: a text for each file, by its relative path. */
+export type Snapshot = ReadonlyMap<string, string>
+
+/** Lists the files that were added, changed or removed. */
+export function findChanged(before: Snapshot, after: Snapshot): string[] {
+  const removed = [...before.keys()].filter((path) => !after.has(path))
+  return [...removed, ...[...after.keys()].filter((path) => before.get(path) !== after.get(path))]
+}
+
 /**
- * A hash of a folder's files. It goes by content, so that a build which rewrites a file does not start itself again.
- * Callers poll, because change events do not arrive from the shared folders of containers and virtual machines.
+ * Takes snapshots of a folder. They go by content, so that a file which is written again alike is no change. Callers
+ * poll, because change events do not arrive from the shared folders of containers and virtual machines.
  */
 export class Fingerprint {
   #known = new Map<string, { stamp: string; hash: string }>()
 
+  /** @param isWatched judges a relative path whose folders are watched */
   constructor(
     private readonly folder: string,
-    private readonly isWatched: (topName: string) => boolean
+    private readonly isWatched: (path: string) => boolean
   ) {}
 
-  take(): string {
+  take(): Snapshot {
     const before = this.#known
     this.#known = new Map()
-    const all = createHash('sha256')
+    const snapshot = new Map<string, string>()
     const visited = new Set<string>()
-    const paths = [this.folder]
+    const paths = ['']
     for (const path of paths) {
       if (paths.length > MAX_ENTRIES) {
         throw new CliError(
           `${this.folder} has more than ${MAX_ENTRIES} files: move the contract to a folder of its own`
         )
       }
+      const place = `${this.folder}/${path}`
+      // A broken link counts too, so that its removal ends the refusal.
+      snapshot.set(path, 'unreadable')
       try {
-        const info = statSync(path)
+        const info = statSync(place)
         if (info.isFile()) {
           const stamp = `${info.ino} ${info.size} ${info.ctimeMs}`
           const known = before.get(path)
-          const hash = known?.stamp === stamp ? known.hash : hashFile(path, info)
+          const hash = known?.stamp === stamp ? known.hash : hashFile(place, info)
           this.#known.set(path, { stamp, hash })
-          all.update(`${path}\0${info.mode} ${hash}\0`)
-        } else if (info.isDirectory() && !visited.has(`${info.dev} ${info.ino}`)) {
-          visited.add(`${info.dev} ${info.ino}`)
-          for (const name of readdirSync(path).sort()) {
-            if (!LITTER.test(name) && (path !== this.folder || this.isWatched(name))) paths.push(join(path, name))
-          }
+          snapshot.set(path, `${info.mode} ${hash}`)
+          continue
         }
+        snapshot.set(path, `${info.mode}`)
+        if (!info.isDirectory() || visited.has(`${info.dev} ${info.ino}`)) continue
+        visited.add(`${info.dev} ${info.ino}`)
+        for (const name of readdirSync(place).sort()) if (this.isWatched(join(path, name))) paths.push(join(path, name))
       } catch {
         // An editor may be replacing this file. The next poll finds it.
       }
     }
-    return all.digest('hex')
+    return snapshot
   }
 }
 

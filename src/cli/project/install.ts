@@ -1,37 +1,44 @@
-import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { adminPost, adminRequest } from '../../admin/index.js'
-import { removeAll } from '../../base/files.js'
+import { WIRE } from '../../model/wire.js'
 import { ProgramStore } from '../../node/deploy/store.js'
-import { copyFolder } from '../../node/program/folders.js'
+import { copyFiles } from '../../node/program/files.js'
 import { manifestHash } from '../../node/program/manifest.js'
 import type { Cluster } from '../devnet/cluster.js'
 import { CliError } from '../errors.js'
-import { createBundle } from './prepare.js'
+import { LONG_TASK_TIMEOUT_MS } from '../operator/long-task.js'
+import type { Program } from './prepare.js'
 
 const AGREEMENT_TIMEOUT_MS = 90_000
 const POLL_MS = 50
 
-/** Deploys a built contract with every node's approval. Returns its first ledger, or null if it was in force already. */
-export async function installProgram(staged: string, { nodes, signal }: Cluster): Promise<number | null> {
+/** Deploys a program with every node's approval. Returns its first ledger, or null if it was in force already. */
+export async function installProgram(program: Program, { nodes, signal }: Cluster): Promise<number | null> {
   const dirs = nodes.filter((node) => node.isAlive).map((node) => node.dir)
   const [first] = dirs
   if (first === undefined) throw new CliError('no node runs any more')
-  const inForce = async () => (await adminRequest(first, '/v1/programs')).deployments.at(-1)
-  const workDir = `${staged}-bundle`
-  await removeAll(workDir)
-  const { bin, manifest } = await createBundle(staged, { binary: '', args: [] }, {}, workDir, signal)
+  const waitFor = async <T>(what: string, find: () => Promise<T | false>): Promise<T> => {
+    for (const endMs = Date.now() + AGREEMENT_TIMEOUT_MS; Date.now() < endMs; await delay(POLL_MS, null, { signal })) {
+      const found = await find()
+      if (found !== false) return found
+    }
+    throw new CliError(`the nodes do not agree on ${what}: \`hp-p2p status ${first}\` says why`)
+  }
+  // A network that an older release has kept moves on with its first ledgers.
+  for (const dir of dirs)
+    await waitFor('the wire version', async () => (await adminRequest(dir, '/v1/programs')).wireVersion === WIRE.newest)
+  const { manifest, sourceOf } = program
   const hash = manifestHash(manifest)
-  const isInForce = (await inForce())?.hash === hash
+  const findInForce = async () => {
+    const deployment = (await adminRequest(first, '/v1/programs')).deployments.at(-1)
+    return deployment?.hash === hash && deployment.seq
+  }
+  const isInForce = (await findInForce()) !== false
   await Promise.all(
-    dirs.map((dir) => new ProgramStore(dir).add(manifest, (root) => copyFolder(bin, join(root, 'bin'))))
+    dirs.map((dir) => new ProgramStore(dir).add(manifest, (root) => copyFiles(manifest.files, sourceOf, root)))
   )
   // Approving the program in force withdraws what an interrupted run has approved.
-  await Promise.all(dirs.map((dir) => adminPost(dir, '/v1/wishes', { wish: { kind: 'program', hash } })))
-  if (isInForce) return null
-  for (const endMs = Date.now() + AGREEMENT_TIMEOUT_MS; Date.now() < endMs; await delay(POLL_MS, null, { signal })) {
-    const deployment = await inForce()
-    if (deployment?.hash === hash) return deployment.seq
-  }
-  throw new CliError(`the nodes do not agree on the new program: \`hp-p2p status ${first}\` says why`)
+  const request = { wish: { kind: 'program' as const, hash } }
+  await Promise.all(dirs.map((dir) => adminPost(dir, '/v1/wishes', request, { timeoutMs: LONG_TASK_TIMEOUT_MS })))
+  return isInForce ? null : await waitFor('the new program', findInForce)
 }

@@ -1,149 +1,196 @@
-/** Turns the file or folder that `deploy` names into a bin/ and a command. */
-import { chmod, copyFile, mkdir, readdir, realpath, rmdir, stat } from 'node:fs/promises'
-import { basename, isAbsolute, join, normalize, relative, resolve } from 'node:path'
-import { exists, isFile } from '../../base/files.js'
-import { isWithin } from '../../contract/sandbox/programs.js'
-import { findShebangFault } from '../../contract/shebang.js'
+/** The one way from a project, a folder or a file to a program. Every command that takes a program goes through here. */
+import { mkdir, readdir, realpath } from 'node:fs/promises'
+import { basename, join, relative, resolve } from 'node:path'
+import { exists, isFile, statOrNull } from '../../base/files.js'
+import { messageOf } from '../../base/thrown.js'
+import { toSettings } from '../../config/index.js'
+import { copyFiles, holds } from '../../node/program/files.js'
+import { emptyFolder } from '../../node/program/folders.js'
+import { hasSecretName } from '../../node/program/left-out.js'
+import { type Listing, listProgram } from '../../node/program/listing.js'
 import {
-  CONTRACT_BYTES_MAX,
-  CONTRACT_FILES_MAX,
   type ContractManifest,
   decodeManifest,
-  describeFiles,
-  encodeManifest
+  encodeManifest,
+  type ProgramCommand
 } from '../../node/program/manifest.js'
-import { prepareContract } from '../devnet/contract.js'
 import { CliError } from '../errors.js'
+import { printNote } from '../terminal/output.js'
+import { buildProject, EXAMPLES, MissingToolError } from './build.js'
+import { CONTRACT_JSON, type ContractJson, nameOfFile, readContractJson } from './contract-json.js'
+import { type FirstState, listFirstState, writeFirstState } from './first-state.js'
+import {
+  applyOptions,
+  type CommandOptions,
+  checkCommand,
+  checkNamesProgram,
+  checkStaysInProgram,
+  commandForFile,
+  isInState
+} from './start-command.js'
 
-type Command = Pick<ContractManifest, 'binary' | 'args'>
+const LEFT_OUT_SHOWN = 8
+const NO_COMMAND: ProgramCommand = { binary: '', args: [] }
 
-export interface BundleOptions {
-  binary?: string
-  binargs?: string
-}
-
-export interface Bundle {
-  /** The folder that becomes bin/. */
-  bin: string
+/** A program that is built, listed and checked. Its files still lie where they were found. */
+export interface Program {
+  name: string
+  description: string
+  /** Inputs that demonstrate the contract. */
+  sample: string[]
   manifest: ContractManifest
+  /** Where a file of the manifest lies on this machine. */
+  sourceOf(path: string): string
+  firstState: FirstState | null
+  /** What the user should know. */
+  notes: string[]
 }
 
-const isInBin = (word: string) => /^(\.\/)?bin\/./.test(word)
-const toWords = (args: string | string[]) => (Array.isArray(args) ? args : args.split(/\s+/).filter(Boolean))
+export interface PrepareOptions extends CommandOptions {
+  /** A folder that lasts until the program is written. Only a project that cannot be built in place is copied there. */
+  workDir: string
+  signal?: AbortSignal | undefined
+  /** Shows what a failed build has printed. */
+  show?: (text: string) => void
+  /** For a deploy: the command in force, which stays as far as it fits. A deploy takes a plain folder, and no state. */
+  replaces?: ProgramCommand
+  /** For a single file: its command, which the caller has checked. */
+  command?: ProgramCommand
+  /** Lets the example that contract.json names stand in, if the build's tool is missing. */
+  mayFallBack?: boolean
+  /** Leaves out the build, because no source has changed since the last one. */
+  isBuilt?: boolean
+  /** Is called when a build has ended, also a failed one, and before its result is read. */
+  afterBuild?: () => void
+}
 
-/** @param current the command in force, which stays as far as it fits the new files */
-export async function createBundle(
-  named: string,
-  current: Command,
-  options: BundleOptions,
-  workDir: string,
-  signal?: AbortSignal
-): Promise<Bundle> {
+/** Builds, lists and checks a program. Whatever would keep a node from taking it is refused here, with an error in words. */
+export async function prepareProgram(named: string, options: PrepareOptions): Promise<Program> {
   const path = resolve(named)
-  const bin = join(workDir, 'bin')
-  await mkdir(bin, { recursive: true })
-  let command = current
-  if (await isFile(path)) {
-    await new Collector(await realpath(path), signal).copy(path, join(bin, basename(path)))
-    command = await commandForFile(path, current)
-  } else if (await isFile(join(path, 'contract.json'))) {
-    const contract = await prepareContract(await realpath(path), join(workDir, 'build'), signal)
-    if (contract.note !== null)
-      throw new CliError(`${named} cannot be built here, and no substitute is deployed: ${contract.note}`)
-    const built = join(workDir, 'built')
-    await mkdir(join(built, 'bin'), { recursive: true })
-    await contract.installProgram(built)
-    await new Collector(await realpath(built), signal, await realpath(path)).copy(join(built, 'bin'), bin)
-    command = { binary: contract.binary, args: toWords(contract.binargs) }
-    if (
-      [command.binary, ...command.args].some((word) => /^(\.\/)?state\//.test(word)) &&
-      (await readdir(bin)).length === 0
-    )
-      throw new CliError(`${named} keeps its program in the state, which only the contract itself can change`)
-  } else {
-    const names = (await readdir(path)).filter((name) => !name.startsWith('.'))
-    const source = names.join() === 'bin' ? join(path, 'bin') : path
-    await new Collector(await realpath(path), signal).copy(source, bin)
-  }
-  command = await applyOptions(command, options, path, bin)
-  await checkCommand(command, workDir)
-  // Decoding applies the limits that peers will apply.
-  return { bin, manifest: decodeManifest(encodeManifest({ ...command, files: await describeFiles(workDir) })) }
+  const isSingle = await isFile(path)
+  if (!isSingle && (options.replaces === undefined || (await exists(join(path, CONTRACT_JSON)))))
+    return await prepareProject(await realpath(path), options)
+  const listing = await list(isSingle ? path : await findBin(path), [await realpath(path)], options.signal)
+  const command = options.command ?? (await fitCommand(path, isSingle, listing, options))
+  return { name: nameOfFile(path), description: path, sample: ['hello'], ...assemble(command, listing, null, []) }
 }
 
-/** A file that cannot start by itself takes the place of the script that the current interpreter runs. */
-async function commandForFile(path: string, current: Command): Promise<Command> {
-  const name = `bin/${basename(path)}`
-  if ([current.binary, ...current.args].map(normalize).includes(name)) return current
-  const script = isInBin(current.binary) ? -1 : current.args.findIndex(isInBin)
-  if (script < 0 || ((await stat(path)).mode & 0o111) !== 0) return { binary: name, args: [] }
-  return { binary: current.binary, args: current.args.with(script, name) }
+/** A folder that shows nothing but a bin/ stands for that. */
+async function findBin(folder: string): Promise<string> {
+  const names = (await readdir(folder)).filter((name) => !name.startsWith('.'))
+  return names.join() === 'bin' ? join(folder, 'bin') : folder
 }
 
-/** The options may name a deployed file by its path here, or by its path inside the folder. */
-async function applyOptions(command: Command, options: BundleOptions, path: string, bin: string): Promise<Command> {
-  const locate = async (word: string): Promise<string> => {
-    for (const inner of [relative(path, resolve(word)) || basename(path), word]) {
-      const place = join(bin, inner)
-      if (!isAbsolute(inner) && isWithin(place, bin) && (await isFile(place))) return join('bin', inner)
-    }
-    return word
-  }
-  const binary = options.binary === undefined ? command.binary : await locate(options.binary)
-  if (options.binargs !== undefined) return { binary, args: await Promise.all(toWords(options.binargs).map(locate)) }
-  if (binary === command.binary) return command
-  return { binary, args: !isInBin(binary) && (await isFile(path)) ? [`bin/${basename(path)}`] : [] }
-}
-
-async function checkCommand({ binary, args }: Command, root: string): Promise<void> {
+async function fitCommand(path: string, isSingle: boolean, listing: Listing, options: PrepareOptions) {
+  const { binary, args, settings } = options.replaces ?? NO_COMMAND
+  const current = { binary, args, ...(settings && { settings }) }
+  const command = await applyOptions(isSingle ? await commandForFile(path, current) : current, options, path, listing)
   const remedy = 'name the command with --binary and --binargs'
-  for (const word of [binary, ...args].filter(isInBin)) {
-    if (!(await exists(join(root, word))))
-      throw new CliError(`the command needs ${word}, which is not among the deployed files: ${remedy}`)
-  }
-  if (![binary, ...args].some((word) => /(^|[\s='"])(\.\/)?bin\b/.test(word)))
-    throw new CliError(`the command "${[binary, ...args].join(' ')}" names none of the deployed files: ${remedy}`)
-  if (!isInBin(binary)) return
-  if (((await stat(join(root, binary))).mode & 0o111) === 0)
-    throw new CliError(`${basename(binary)} is not executable: \`chmod +x\` it, or name its interpreter with --binary`)
-  const fault = findShebangFault(join(root, binary))
-  if (fault !== null) throw new CliError(`${basename(binary)} cannot be started: ${fault}`)
+  checkCommand(command, listing, remedy)
+  checkNamesProgram(command, remedy)
+  return command
 }
 
-/** Copies files within a program's limits. Every peer may fetch them, so likely secrets stay behind. */
-class Collector {
-  readonly #roots: string[]
-  readonly #signal: AbortSignal | undefined
-  #files = 0
-  #bytes = 0
-
-  /** Links may lead only into `root` and `origin`. */
-  constructor(root: string, signal: AbortSignal | undefined, origin = root) {
-    this.#roots = [root, origin]
-    this.#signal = signal
+async function prepareProject(folder: string, options: PrepareOptions): Promise<Program> {
+  const notes: string[] = []
+  const json = await readContractJson(folder, (words) => notes.push(words))
+  const { name, description, sample, build, fallback } = json
+  let root = folder
+  try {
+    if (build !== undefined && !options.isBuilt)
+      root = await buildProject(folder, { name, build }, { ...options, show: options.show ?? printNote }).finally(
+        options.afterBuild
+      )
+  } catch (error) {
+    if (!(error instanceof MissingToolError) || fallback === undefined || !options.mayFallBack) throw error
+    const example = await realpath(join(EXAMPLES, basename(fallback))).catch(() => Promise.reject(error))
+    const other = await prepareProject(example, { ...options, mayFallBack: false })
+    return { ...other, notes: [`${build?.[0]} is not installed: ${other.name} runs instead of ${name}`] }
   }
+  const listing = await list(join(root, 'bin'), [root, folder], options.signal)
+  const written = { binary: json.binary, args: json.binargs, settings: toSettings(json) }
+  const command = await applyOptions(written, options, folder, listing)
+  await checkStaysInProgram(command, root)
+  checkCommand(command, listing, 'correct binary or binargs in contract.json, or let the build make it')
+  const isDeploy = options.replaces !== undefined
+  if (isDeploy && listing.files.length === 0 && [command.binary, ...command.args].some(isInState))
+    throw new CliError(`${folder} keeps its program in the state, which only the contract itself can change`)
+  const firstState = isDeploy ? null : await findFirstState(root, json, notes)
+  return { name, description, sample, ...assemble(command, listing, firstState, notes) }
+}
 
-  async copy(from: string, to: string, parents: string[] = []): Promise<void> {
-    this.#signal?.throwIfAborted()
-    const real = await realpath(from).catch(() => null)
-    if (real === null || parents.includes(real) || !this.#roots.some((root) => isWithin(real, root)))
-      throw new CliError(`the link ${from} is broken, circular or leads out of the folder: replace it with a copy`)
-    if (basename(real) === 'hp.cfg')
-      throw new CliError(`${from} holds a node's secret key: deploy only the program's folder`)
-    const found = await stat(real)
-    if (found.isDirectory()) {
-      await mkdir(to, { recursive: true })
-      const names = (await readdir(real)).filter((name) => parents.length > 0 || !name.startsWith('.'))
-      for (const name of names) await this.copy(join(from, name), join(to, name), [...parents, real])
-      // A manifest lists only files, so peers would lack an empty folder.
-      if (parents.length > 0 && (await readdir(to)).length === 0) await rmdir(to)
-      return
-    }
-    if (!found.isFile()) throw new CliError(`${from} is neither a file nor a folder: remove it`)
-    this.#bytes += found.size
-    if (++this.#files > CONTRACT_FILES_MAX || this.#bytes > CONTRACT_BYTES_MAX)
-      throw new CliError(`a program has at most ${CONTRACT_FILES_MAX} files and 1 GiB: bundle it, or leave files out`)
-    await copyFile(real, to)
-    await chmod(to, (found.mode & 0o111) === 0 ? 0o644 : 0o755)
+const isInside = (path: string, folder: string): boolean => `${path}/`.startsWith(join(folder, '/'))
+
+/** Every peer may fetch a program, so links may lead only into `roots`, and to nothing that looks like a secret. */
+function list(source: string, roots: string[], signal: AbortSignal | undefined): Promise<Listing> {
+  const findBar = (real: string): string | null => {
+    if (basename(real) === 'hp.cfg') return "holds a node's secret key: name only the program's own folder"
+    const root = roots.find((each) => isInside(real, each))
+    const copy = /^python/.test(basename(real))
+      ? 'use `pip install --target bin`, not a virtual environment'
+      : 'use a copy'
+    if (root === undefined) return `lies outside the project, where no other node has it: ${copy}`
+    return hasSecretName(relative(root, real)) ? 'may hold secrets, and every peer can fetch the program' : null
   }
+  const onProblem = (words: string): never => {
+    throw new CliError(words)
+  }
+  return listProgram(source, { findBar, onProblem, signal })
+}
+
+async function findFirstState(root: string, { state }: ContractJson, notes: string[]): Promise<FirstState | null> {
+  const place = resolve(root, state ?? 'state')
+  if ((await statOrNull(place))?.isDirectory() !== true) {
+    if (state !== undefined)
+      notes.push(`contract.json names the state ${state}, which is no folder: the state is empty`)
+    return null
+  }
+  const real = await realpath(place)
+  if (real !== root && isInside(real, root) && !hasSecretName(relative(root, real))) return await listFirstState(real)
+  throw new CliError(
+    `every node gets the first state, so it must be an ordinary folder inside the project, not ${real}`
+  )
+}
+
+function assemble(command: ProgramCommand, listing: Listing, firstState: FirstState | null, notes: string[]) {
+  const leftOut = [...listing.leftOut, ...(firstState?.leftOut ?? [])]
+  return {
+    manifest: checkAsPeers({ ...command, files: listing.files }),
+    sourceOf: (path: string) => listing.sources.get(path) as string,
+    firstState,
+    notes: leftOut.length === 0 ? notes : [...notes, describeLeftOut(leftOut)]
+  }
+}
+
+export function listSome(paths: string[]): string {
+  const more = paths.length > LEFT_OUT_SHOWN ? ` and ${paths.length - LEFT_OUT_SHOWN} more` : ''
+  return paths.slice(0, LEFT_OUT_SHOWN).join(', ') + more
+}
+
+function describeLeftOut(paths: string[]): string {
+  return `no node gets ${listSome(paths)}: hidden files may hold secrets, and sockets or pipes cannot be copied`
+}
+
+/** Decoding applies every rule that peers will apply. */
+function checkAsPeers(manifest: ContractManifest): ContractManifest {
+  try {
+    return decodeManifest(encodeManifest(manifest))
+  } catch (error) {
+    throw new CliError(`no other node would take this program (${messageOf(error)}): bundle it, or leave files out`)
+  }
+}
+
+/** Replaces the bin/ below `root` with the program's files. */
+export async function writeBin({ manifest, sourceOf }: Program, root: string): Promise<void> {
+  await emptyFolder(join(root, 'bin'))
+  await mkdir(join(root, 'bin'), { recursive: true })
+  await copyFiles(manifest.files, sourceOf, root)
+  if (!(await holds(root, manifest)))
+    throw new CliError("the program's files changed while they were copied: try again")
+}
+
+/** Fills a new contract directory with the program and its first state. */
+export async function writeProgram(program: Program, dir: string): Promise<void> {
+  await writeBin(program, dir)
+  if (program.firstState !== null) await writeFirstState(program.firstState, dir)
 }

@@ -1,76 +1,67 @@
-import { existsSync } from 'node:fs'
-import { cp, mkdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { removeAll } from '../../base/files.js'
-import { readManifest, runBuild } from '../devnet/contract.js'
-import { CliError } from '../errors.js'
-import { printableLines } from '../terminal/output.js'
-import { Fingerprint } from './fingerprint.js'
+import { findOmission } from '../../node/program/left-out.js'
+import { manifestHash } from '../../node/program/manifest.js'
+import { printable } from '../terminal/output.js'
+import { CONTRACT_JSON, readContractJson } from './contract-json.js'
+import { Fingerprint, findChanged, type Snapshot } from './fingerprint.js'
+import { listSome, type Program, prepareProgram, writeBin } from './prepare.js'
+import { Sources } from './sources.js'
 
-const PROGRAM = ['bin', 'contract.json']
-/** These folders hold a build's results and dependencies, or the page. */
-const NOT_SOURCES = ['bin', 'client', 'node_modules', 'target']
-
-/** A folder with a contract.json. It is built in place, so that compilers keep their caches and name the real files. */
+/** A folder with a contract.json, whose edits `dev` follows. */
 export class Project {
-  readonly #sources: Fingerprint
-  readonly #program: Fingerprint
-  #builtSources = ''
-  #stagedProgram = ''
-  #hasBuild = true
+  readonly #sources: Sources
+  readonly #bin: Fingerprint
+  #lastBin: Snapshot = new Map()
+  #staged: { program: Program; hash: string } | null = null
+  #notes: string[] = []
 
-  /** @param staged where `update` puts the built contract, as a folder that needs no build */
   constructor(
     readonly folder: string,
-    readonly staged: string
+    private readonly workDir: string
   ) {
-    this.#sources = new Fingerprint(folder, (name) =>
-      this.#hasBuild ? !NOT_SOURCES.includes(name) : name === 'contract.json'
+    this.#sources = new Sources(folder)
+    this.#bin = new Fingerprint(folder, (path) =>
+      path.includes('/') ? findOmission(path) !== 'litter' : path === 'bin' || path === CONTRACT_JSON
     )
-    this.#program = new Fingerprint(folder, (name) => PROGRAM.includes(name))
+  }
+
+  /** The last good program. Its files are a copy, which outlasts a failed build. The first `update` must have succeeded. */
+  get program(): Program {
+    if (this.#staged === null) throw new Error('the project has not been prepared')
+    return this.#staged.program
   }
 
   /** Builds and stages what has changed, and returns false if nothing has. A mistake throws once for each edit. */
   async update(show: (text: string) => void, signal: AbortSignal): Promise<boolean> {
-    const sources = this.#sources.take()
-    const isEdited = sources !== this.#builtSources
-    const before = this.#stagedProgram
-    this.#builtSources = sources
-    try {
-      if (isEdited) await this.#build(show, signal)
-    } finally {
+    const isEdited = this.#sources.look()
+    const [before, now] = [this.#lastBin, this.#bin.take()]
+    this.#lastBin = now
+    if (!isEdited && findChanged(before, now).length === 0) return false
+    // A mistake in contract.json is reported below.
+    const hasBuild = (await readContractJson(this.folder).catch(() => null))?.build !== undefined
+    this.#sources.expect(hasBuild)
+    const afterBuild = () => {
       // The files of a failed build must not count as a new program.
-      this.#stagedProgram = this.#program.take()
+      this.#lastBin = this.#bin.take()
+      const outputs = this.#sources.endBuild()
+      if (outputs.length > 0)
+        show(printable(`the build itself writes ${listSome(outputs)}: that starts no further build`))
     }
-    if (!isEdited && this.#stagedProgram === before) return false
-    await this.#stage()
+    const workDir = join(this.workDir, 'build')
+    const isBuilt = !isEdited
+    const program = await prepareProgram(this.folder, { workDir, show, signal, isBuilt, afterBuild })
+    for (const note of program.notes) if (!this.#notes.includes(note)) show(printable(note))
+    this.#notes = program.notes
+    await this.#stage(program)
     return true
   }
 
-  async #build(show: (text: string) => void, signal: AbortSignal): Promise<void> {
-    const { build } = await readManifest(this.folder)
-    this.#hasBuild = build !== undefined
-    this.#builtSources = this.#sources.take()
-    if (build === undefined) return
-    await mkdir(join(this.folder, 'bin'), { recursive: true })
-    signal.throwIfAborted()
-    const problem = await runBuild(build, this.folder, signal)
-    signal.throwIfAborted()
-    if (problem === null) return
-    if (problem === 'missing') throw new CliError(`${build[0]} is not installed, and contract.json builds with it`)
-    show(printableLines(problem))
-    throw new CliError('the build failed')
-  }
-
-  async #stage(): Promise<void> {
-    const { build: _, state = 'state', ...manifest } = await readManifest(this.folder)
-    await removeAll(this.staged)
-    await mkdir(this.staged, { recursive: true })
-    await writeFile(join(this.staged, 'contract.json'), JSON.stringify(manifest))
-    const [bin, seed] = [join(this.folder, 'bin'), join(this.folder, state)]
-    // An editor's lock is a dangling link.
-    const filter = (path: string) => existsSync(path) && !path.endsWith('~')
-    if (existsSync(bin)) await cp(bin, join(this.staged, 'bin'), { recursive: true, dereference: true, filter })
-    if (existsSync(seed)) await cp(seed, join(this.staged, 'state'), { recursive: true, verbatimSymlinks: true })
+  async #stage(program: Program): Promise<void> {
+    const [hash, old] = [manifestHash(program.manifest), this.#staged?.hash]
+    const root = join(this.workDir, hash)
+    if (hash !== old) await writeBin(program, root)
+    this.#staged = { hash, program: { ...program, notes: [], sourceOf: (path) => join(root, path) } }
+    if (old !== undefined && hash !== old) await removeAll(join(this.workDir, old))
   }
 }

@@ -1,13 +1,16 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { adminRequest } from '../../admin/index.js'
 import { messageOf } from '../../base/thrown.js'
+import { isNeed } from '../../config/index.js'
 import type { Cluster } from '../devnet/cluster.js'
-import { printable } from '../terminal/output.js'
+import { printable, printableLines } from '../terminal/output.js'
 import { installProgram } from './install.js'
 import type { MergedOutput } from './merged-output.js'
 import type { Project } from './project.js'
 
 const POLL_MS = 300
+/** The pause is this many times as long as a look at the files, so that a large project does not occupy a core. */
+const IDLE_FACTOR = 5
 
 export interface Workbench {
   project: Project
@@ -16,14 +19,26 @@ export interface Workbench {
   show: (text: string) => void
 }
 
-/** Installs each edit of the project, and reports a program that fails. Ends when the signal aborts. */
+/**
+ * Installs each edit of the project, and reports a program that fails. Ends when the signal aborts, or when the nodes
+ * must start again, because they read their grants only then.
+ */
 export async function watchProject({ project, cluster, output, show }: Workbench, signal: AbortSignal): Promise<void> {
   let problem: string | null = null
   let failure: string | null = null
   let firstSeq = 0
+  let pauseMs = POLL_MS
+  const readNeeds = () => (project.program.manifest.settings ?? []).filter(isNeed).join('\n')
+  const granted = readNeeds()
+  const needsRestart = () => readNeeds() !== granted
   const installEdit = async () => {
-    if (!(await project.update(show, signal))) return
-    const seq = await installProgram(project.staged, cluster)
+    const startMs = performance.now()
+    if (!(await project.update(show, signal))) {
+      pauseMs = Math.max(POLL_MS, IDLE_FACTOR * (performance.now() - startMs))
+      return
+    }
+    if (needsRestart()) return
+    const seq = await installProgram(project.program, cluster)
     if (seq !== null) {
       output.forget()
       show(`the new program runs on all nodes from ledger ${seq}`)
@@ -32,12 +47,13 @@ export async function watchProject({ project, cluster, output, show }: Workbench
     } else if (problem !== null) show('the program is again the one that runs')
     problem = null
   }
-  while (await delay(POLL_MS, true, { signal }).catch(() => false)) {
+  while (await delay(pauseMs, true, { signal }).catch(() => false)) {
     await installEdit().catch((error: unknown) => {
       if (!signal.aborted && messageOf(error) !== problem)
-        show(`${printable(messageOf(error))}; the old program goes on`)
+        show(`${printableLines(messageOf(error))}; the old program goes on`)
       problem = messageOf(error)
     })
+    if (needsRestart()) return show('contract.json asks for other grants: restarting the nodes with their state')
     const status = await adminRequest(cluster.network.nodeDirs[0] as string, '/v1/status').catch(() => null)
     const run = status?.lastExecution
     if (!run || run.seq < firstSeq) continue

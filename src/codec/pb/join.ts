@@ -17,37 +17,51 @@ export interface ContractFile {
   bytes: number
   executable: boolean
   hash: Uint8Array
+  link: string
 }
 
-export const ContractFile = new MessageType<ContractFile>(() => ({ path: '', bytes: 0, executable: false, hash: NO_BYTES }), [
+export const ContractFile = new MessageType<ContractFile>(() => ({ path: '', bytes: 0, executable: false, hash: NO_BYTES, link: '' }), [
   [1, 'path', 'string'],
   [2, 'bytes', 'uint64'],
   [3, 'executable', 'bool'],
-  [4, 'hash', 'bytes']
+  [4, 'hash', 'bytes'],
+  [5, 'link', 'string']
 ])
 
 export interface ContractManifest {
   binary: string
   binargs: string[]
   files: ContractFile[]
+  settings: string[]
 }
 
-export const ContractManifest = new MessageType<ContractManifest>(() => ({ binary: '', binargs: [], files: [] }), [
+export const ContractManifest = new MessageType<ContractManifest>(() => ({ binary: '', binargs: [], files: [], settings: [] }), [
   [1, 'binary', 'string'],
   [2, 'binargs', 'string', 'repeated'],
-  [3, 'files', ContractFile, 'repeated']
+  [3, 'files', ContractFile, 'repeated'],
+  [4, 'settings', 'string', 'repeated']
 ])
 
 export interface ContractRequest {
   path: string
   offset: number
   program: Uint8Array
+  more: string[]
 }
 
-export const ContractRequest = new MessageType<ContractRequest>(() => ({ path: '', offset: 0, program: NO_BYTES }), [
+export const ContractRequest = new MessageType<ContractRequest>(() => ({ path: '', offset: 0, program: NO_BYTES, more: [] }), [
   [1, 'path', 'string'],
   [2, 'offset', 'uint64'],
-  [3, 'program', 'bytes']
+  [3, 'program', 'bytes'],
+  [4, 'more', 'string', 'repeated']
+])
+
+export interface ProgramSettings {
+  settings: string[]
+}
+
+export const ProgramSettings = new MessageType<ProgramSettings>(() => ({ settings: [] }), [
+  [1, 'settings', 'string', 'repeated']
 ])
 
 export interface ContractPiece {

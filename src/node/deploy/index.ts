@@ -3,6 +3,7 @@ import type { NodeConfig } from '../../config/index.js'
 import type { LedgerStore } from '../../ledger/index.js'
 import type { ConfigWish } from '../../model/index.js'
 import type { Network } from '../../network/index.js'
+import { serveSettings } from '../join/settings.js'
 import type { PeerChoice } from '../requests/peer-choice.js'
 import { readDeployments, selectKept } from './history.js'
 import { Programs } from './programs.js'
@@ -32,5 +33,7 @@ export async function openPrograms(parts: DeployParts): Promise<Programs> {
     ...wishes.own.flatMap((wish) => (wish.kind === 'program' ? [wish.hash] : [])),
     ...selectKept(await readDeployments(ledgers), ledgers.first())
   ]
-  return new Programs({ store, fetcher, findNeeded, signal, log })
+  const programs = new Programs({ store, fetcher, findNeeded, signal, log })
+  await serveSettings(network, () => programs.settingsOr(config.contract.settings))
+  return programs
 }

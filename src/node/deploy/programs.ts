@@ -3,7 +3,8 @@ import { messageOf } from '../../base/thrown.js'
 import type { DeployedProgram } from '../../contract/index.js'
 import type { Hash } from '../../model/index.js'
 import { NodeError } from '../errors.js'
-import { chooseCommand } from '../program/manifest.js'
+import { findDeployedBinary } from '../program/command.js'
+import type { ProgramCommand } from '../program/manifest.js'
 import type { ProgramStore } from './store.js'
 import type { ProgramFetcher } from './transfer.js'
 
@@ -18,7 +19,7 @@ export interface ProgramsOptions {
 
 /** What an execution needs to know about the content of bin/. The original program has no `program`. */
 export interface Installed {
-  program?: DeployedProgram
+  program?: DeployedProgram & Pick<ProgramCommand, 'settings'>
 }
 
 /** Keeps the program in bin/ that the next execution needs. Everywhere here, an undefined hash means the original. */
@@ -42,6 +43,12 @@ export class Programs {
   /** Why the needed program is not in bin/, or null. */
   get problem(): string | null {
     return this.#problem
+  }
+
+  /** The settings of the deployed program in bin/, or else `original`. */
+  settingsOr(original: string[] | undefined): string[] {
+    const program = this.#installed?.program
+    return (program === undefined ? original : program.settings) ?? []
   }
 
   /** Puts a program into bin/, between two executions. Returns null if that is not possible yet. */
@@ -94,7 +101,8 @@ export class Programs {
       return await this.#switchTo({}, () => this.store.uninstall())
     }
     const manifest = await this.fetcher.program(hash, signal)
-    const program = { hash, binary: (await chooseCommand(manifest)).command, args: manifest.args }
+    const { args, settings } = manifest
+    const program = { hash, binary: await findDeployedBinary(manifest), args, ...(settings && { settings }) }
     await this.#switchTo({ program }, () => this.store.install(hash, manifest))
     log.info(`program ${hash} runs from now on`)
     await this.prune()

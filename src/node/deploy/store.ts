@@ -1,6 +1,5 @@
 import { mkdir, readdir, readFile, rename, utimes, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { isDeepStrictEqual } from 'node:util'
 import type { Logger } from 'pino'
 import { commandLog } from '../../base/command-log.js'
 import { replaceFile, syncDir } from '../../base/durable-file.js'
@@ -11,16 +10,11 @@ import { CodecError } from '../../codec/index.js'
 import { contractPaths, findOriginalRoot, isDeployed, type NodeConfig } from '../../config/index.js'
 import type { Hash } from '../../model/index.js'
 import { NodeError } from '../errors.js'
+import { findDeployedBinary } from '../program/command.js'
+import { holds } from '../program/files.js'
 import { copyFolder, emptyFolder, syncFolder } from '../program/folders.js'
-import {
-  type ContractManifest,
-  chooseCommand,
-  commandOf,
-  decodeManifest,
-  describeFiles,
-  encodeManifest,
-  manifestHash
-} from '../program/manifest.js'
+import { type ContractManifest, decodeManifest, encodeManifest, manifestHash } from '../program/manifest.js'
+import { commandOf } from '../program/published.js'
 
 const DRAFT = 'draft-'
 /** A draft of this age was left by a killed process. */
@@ -130,16 +124,6 @@ export class ProgramStore {
   }
 }
 
-/** True if the bin/ below `root` has exactly the manifest's files. */
-async function holds(root: string, { files }: ContractManifest): Promise<boolean> {
-  try {
-    return isDeepStrictEqual(await describeFiles(root), files)
-  } catch (error) {
-    if (error instanceof NodeError) return false
-    throw error
-  }
-}
-
 export interface FoundProgram {
   /** The folder whose content is the program's bin/. */
   bin: string
@@ -158,5 +142,5 @@ export async function findProgram(config: NodeConfig, hash: Hash | undefined): P
   const store = new ProgramStore(config.dir)
   const manifest = await store.verified(hash)
   if (manifest === null) return null
-  return { bin: join(store.rootOf(hash), 'bin'), binary: (await chooseCommand(manifest)).command, args: manifest.args }
+  return { bin: join(store.rootOf(hash), 'bin'), binary: await findDeployedBinary(manifest), args: manifest.args }
 }

@@ -5,9 +5,10 @@ import { hashOf } from '../../codec/index.js'
 import type { Hash, PublicKey } from '../../model/index.js'
 import type { Network } from '../../network/index.js'
 import { NodeError } from '../errors.js'
-import { FileFetch } from '../join/fetch-files.js'
+import { FileFetch, type FileFetchOptions } from '../join/fetch-files.js'
 import { JOIN_SERVICES, serveFiles } from '../join/join-services.js'
-import { type ContractManifest, encodeManifest, readPieceBelow } from '../program/manifest.js'
+import { type ContractManifest, encodeManifest } from '../program/manifest.js'
+import { readPieceBelow } from '../program/published.js'
 import type { ProgramStore } from './store.js'
 
 const MANIFESTS_CACHED = 4
@@ -23,12 +24,12 @@ export async function servePrograms(network: Network, store: ProgramStore): Prom
       if (manifest === null) throw new NodeError('it does not have this program')
       return manifests.touch(hash, () => encodeManifest(manifest))
     },
-    piece: (program, path, offset) => readPieceBelow(store.rootOf(hashOf(program, 'program')), path, offset)
+    piece: (program, paths, offset) => readPieceBelow(store.rootOf(hashOf(program, 'program')), paths, offset)
   })
 }
 
 export interface ProgramFetcherOptions {
-  network: Pick<Network, 'request'>
+  network: FileFetchOptions['network']
   /** The peers to ask, the most trusted first. */
   sources: () => PublicKey[]
   store: ProgramStore

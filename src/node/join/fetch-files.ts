@@ -1,5 +1,5 @@
-import { type FileHandle, mkdir, open, rename } from 'node:fs/promises'
-import { dirname, join } from 'node:path'
+import { type FileHandle, open, rename } from 'node:fs/promises'
+import { join } from 'node:path'
 import type { Logger } from 'pino'
 import { removeAll, withOpen } from '../../base/files.js'
 import { abbreviate } from '../../base/format.js'
@@ -11,6 +11,7 @@ import type { Hash, PublicKey } from '../../model/index.js'
 import { type Network, RequestError, type RequestOptions } from '../../network/index.js'
 import { NodeError } from '../errors.js'
 import { pause } from '../pause.js'
+import { forEachFile, writeOutline } from '../program/files.js'
 import {
   type ContractFile,
   type ContractManifest,
@@ -21,7 +22,7 @@ import {
 } from '../program/manifest.js'
 import { Fetch, optionsOf } from '../requests/fetch.js'
 import type { Ask, Turn } from '../requests/race.js'
-import { JOIN_SERVICES } from './join-services.js'
+import { BATCH, JOIN_SERVICES, knowsLargePrograms } from './join-services.js'
 
 /** The peer reads all of its bin/ before it answers. The manifest of a deployed program is stored, and needs no such time. */
 const ORIGINAL_TIMEOUTS = { firstByteMs: 60_000 }
@@ -30,7 +31,8 @@ const RATE_LIMITED_TRIES = 20
 const RATE_LIMITED_PAUSE_MS = 250
 
 export interface FileFetchOptions {
-  network: Pick<Network, 'request'>
+  /** Without `peer`, every source counts as an older release. */
+  network: Pick<Network, 'request'> & Partial<Pick<Network, 'peer'>>
   /** The peers to ask, the most trusted first. */
   sources: () => PublicKey[]
   /** A deployed program. Without it, the peers' original program is meant. */
@@ -38,6 +40,8 @@ export interface FileFetchOptions {
   signal: AbortSignal
   log?: Logger | undefined
 }
+
+type FileRequest = { path: string; offset: number; more?: string[] }
 
 /** Fetches the manifest and the files of one program. Throws NodeError if no source hands them over. */
 export class FileFetch {
@@ -64,18 +68,47 @@ export class FileFetch {
     })
   }
 
-  /** Writes the files below `dir`. */
+  /** Writes the files and links below `dir`. */
   async files(files: ContractFile[], dir: string): Promise<void> {
-    for (const file of files) {
-      const path = join(dir, ...file.path.split('/'))
-      await mkdir(dirname(path), { recursive: true })
-      if (file.bytes <= PIECE_BYTES || this.#mayMixSources) {
-        if (await writePieces(path, file, (offset) => this.#getPiece(file, offset))) continue
-        await removeAll(path)
-        this.#mayMixSources = false
-      }
-      await this.#getWhole(file, path, dir)
+    const { network, sources } = this.#options
+    const mayBatch = sources().some((source) => knowsLargePrograms(network, source))
+    for (const batch of toBatches(await writeOutline(files, dir), mayBatch ? BATCH.files : 1)) {
+      await (batch.length > 1 ? this.#getBatch(batch, dir) : this.#getFile(batch[0] as ContractFile, dir))
     }
+  }
+
+  async #getFile(file: ContractFile, dir: string): Promise<void> {
+    const path = join(dir, file.path)
+    if (file.bytes <= PIECE_BYTES || this.#mayMixSources) {
+      if (await writePieces(path, file, (offset) => this.#getPiece(file, offset))) return
+      await removeAll(path)
+      this.#mayMixSources = false
+    }
+    await this.#getWhole(file, path, dir)
+  }
+
+  async #getBatch(batch: ContractFile[], dir: string): Promise<void> {
+    const what = `${batch[0]?.path} and ${batch.length - 1} more`
+    const contents = await this.#get(what, (turn) => this.#askForBatch(turn, batch))
+    await forEachFile([...batch.entries()], ([index, file]) =>
+      writePieces(join(dir, file.path), file, async () => contents[index] as Uint8Array)
+    )
+  }
+
+  /** Returns the checked content of each file. An older release is asked for one file at a time. */
+  async #askForBatch(turn: Turn, batch: ContractFile[]): Promise<Uint8Array[]> {
+    const contents: Uint8Array[] = []
+    if (!knowsLargePrograms(this.#options.network, turn.source)) {
+      for (const file of batch) contents.push(await this.#askForPiece(turn, file, 0))
+      return contents
+    }
+    const [path = '', ...more] = batch.map((file) => file.path)
+    let rest = await this.#askForContent(turn, { path, offset: 0, more })
+    for (const file of batch) {
+      contents.push(checkPiece(file, 0, rest.subarray(0, file.bytes)))
+      rest = rest.subarray(file.bytes)
+    }
+    return contents
   }
 
   #getPiece(file: ContractFile, offset: number): Promise<Uint8Array> {
@@ -105,12 +138,12 @@ export class FileFetch {
   }
 
   async #askForPiece(turn: Turn, file: ContractFile, offset: number): Promise<Uint8Array> {
-    const { path, bytes, hash } = file
-    const answer = await this.#send(turn, { path, offset }, optionsOf(turn, PIECE_ANSWER_BYTES))
-    const { content } = decodeCanonical(pb.ContractPiece, answer, { maxBytes: PIECE_ANSWER_BYTES, name: path })
-    if (content.length !== Math.min(PIECE_BYTES, bytes - offset)) throw wrongContent(file)
-    if (content.length === bytes && blake3Hex(content) !== hash) throw wrongContent(file)
-    return content
+    return checkPiece(file, offset, await this.#askForContent(turn, { path: file.path, offset }))
+  }
+
+  async #askForContent(turn: Turn, request: FileRequest): Promise<Uint8Array> {
+    const answer = await this.#send(turn, request, optionsOf(turn, PIECE_ANSWER_BYTES))
+    return decodeCanonical(pb.ContractPiece, answer, { maxBytes: PIECE_ANSWER_BYTES, name: request.path }).content
   }
 
   async #get<T>(what: string, ask: Ask<T>): Promise<T> {
@@ -123,7 +156,7 @@ export class FileFetch {
     throw new NodeError(`node ${abbreviate(failure.source)} did not hand over ${what}: ${messageOf(failure.error)}`)
   }
 
-  async #send(turn: Turn, request: { path: string; offset: number }, options: RequestOptions): Promise<Uint8Array> {
+  async #send(turn: Turn, request: FileRequest, options: RequestOptions): Promise<Uint8Array> {
     const { network, program } = this.#options
     const service = program === undefined ? JOIN_SERVICES.contract : JOIN_SERVICES.program
     const body = pb.ContractRequest.encode(
@@ -140,6 +173,29 @@ export class FileFetch {
       }
     }
   }
+}
+
+/** Groups neighbouring files that fit into one request and its answer. A round trip for each would take minutes. */
+function toBatches(files: ContractFile[], filesMax: number): ContractFile[][] {
+  const batches: ContractFile[][] = []
+  let room = { files: 0, bytes: 0, pathBytes: 0 }
+  for (const file of files) {
+    const pathBytes = Buffer.byteLength(file.path)
+    if (room.files === 0 || file.bytes > room.bytes || pathBytes > room.pathBytes) {
+      batches.push([])
+      room = { files: filesMax, bytes: PIECE_BYTES, pathBytes: BATCH.pathBytes }
+    }
+    batches.at(-1)?.push(file)
+    room = { files: room.files - 1, bytes: room.bytes - file.bytes, pathBytes: room.pathBytes - pathBytes }
+  }
+  return batches
+}
+
+function checkPiece(file: ContractFile, offset: number, content: Uint8Array): Uint8Array {
+  const { bytes, hash } = file
+  if (content.length !== Math.min(PIECE_BYTES, bytes - offset)) throw wrongContent(file)
+  if (content.length === bytes && blake3Hex(content) !== hash) throw wrongContent(file)
+  return content
 }
 
 function wrongContent({ path }: ContractFile): CodecError {

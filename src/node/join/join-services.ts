@@ -2,23 +2,46 @@ import type { Logger } from 'pino'
 import { messageOf } from '../../base/thrown.js'
 import { CodecError, checkInteger, decodeCanonical, encodeGenesis, LIMITS } from '../../codec/index.js'
 import * as pb from '../../codec/pb/join.js'
-import type { NodeConfig } from '../../config/index.js'
+import { isNeed, type NodeConfig } from '../../config/index.js'
 import { type LedgerStore, LINK_RECORD_BYTES } from '../../ledger/index.js'
-import type { Genesis } from '../../model/index.js'
+import type { Genesis, PublicKey } from '../../model/index.js'
+import { WIRE } from '../../model/wire.js'
 import { type Network, RequestError } from '../../network/index.js'
 import { NodeError } from '../errors.js'
-import { encodeManifest, MANIFEST_BYTES_MAX, readManifest, readPiece } from '../program/manifest.js'
+import {
+  type ContractManifest,
+  encodeManifest,
+  findNewFeature,
+  MANIFEST_BYTES_MAX,
+  withFilesForLinks
+} from '../program/manifest.js'
+import { readManifest, readPiece } from '../program/published.js'
 import { readRequest } from '../read-request.js'
 
 /** Names of the request protocols; protocols/join.md and deploy.md specify them. */
-export const JOIN_SERVICES = { contract: 'contract', start: 'start', claim: 'claim', program: 'program' } as const
+export const JOIN_SERVICES = {
+  contract: 'contract',
+  start: 'start',
+  claim: 'claim',
+  program: 'program',
+  settings: 'settings'
+} as const
 
 const REQUEST_BYTES = 2048
+/** One request names at most this many files, whose paths take at most this many bytes. */
+export const BATCH = { files: 128, pathBytes: 32 * 1024 }
+const FILE_REQUEST_BYTES = REQUEST_BYTES + BATCH.pathBytes
 /** Building a manifest reads all of bin/. */
 const MANIFEST_KEPT_MS = 10_000
 /** A new node fetches files sequentially, and needs less than 100 MB/s. */
 const CONTRACT_RATE = { perSecond: 200, burst: 400 }
+const WITHHELD_SHOWN = 5
 const START_RATE = { perSecond: 1, burst: 5 }
+
+/** True if a peer reads links, settings and long manifests, and hands over several files in one answer. */
+export function knowsLargePrograms(network: Partial<Pick<Network, 'peer'>>, peer: PublicKey): boolean {
+  return (network.peer?.(peer).wireVersion ?? 0) >= WIRE.largePrograms
+}
 
 /** Encodes the invitation for nodes that want to join. */
 export function invitationOf(genesis: Genesis, seq: number): Uint8Array {
@@ -32,7 +55,7 @@ export async function serveJoining(
   ledgers: LedgerStore,
   log: Logger
 ): Promise<void> {
-  await serveFiles(network, JOIN_SERVICES.contract, new ContractService(config, log))
+  await serveFiles(network, JOIN_SERVICES.contract, new ContractService(network, config, log))
   const limits = {
     maxRequestBytes: REQUEST_BYTES,
     maxResponseBytes: LINK_RECORD_BYTES,
@@ -44,26 +67,28 @@ export async function serveJoining(
 
 /** `program` is the unchecked field of the request. A NodeError or CodecError refuses the request. */
 export interface FileService {
-  manifest(program: Uint8Array): Promise<Uint8Array>
-  piece(program: Uint8Array, path: string, offset: number): Promise<Uint8Array>
+  manifest(program: Uint8Array, peer: PublicKey): Promise<Uint8Array>
+  piece(program: Uint8Array, paths: string[], offset: number): Promise<Uint8Array>
 }
 
 export async function serveFiles(network: Network, name: string, service: FileService): Promise<void> {
   const limits = {
-    maxRequestBytes: REQUEST_BYTES,
+    maxRequestBytes: FILE_REQUEST_BYTES,
     maxResponseBytes: MANIFEST_BYTES_MAX,
     rateLimit: CONTRACT_RATE,
     parallel: { perPeer: 4, observers: 16 }
   }
-  await network.handle(name, 1, limits, async (request) => {
+  await network.handle(name, 1, limits, async (request, peer) => {
     try {
-      const { program, path, offset } = decodeCanonical(pb.ContractRequest, request, {
-        maxBytes: REQUEST_BYTES,
-        name: 'contract request'
+      const { program, path, offset, more } = decodeCanonical(pb.ContractRequest, request, {
+        maxBytes: FILE_REQUEST_BYTES,
+        name: 'contract request',
+        limits: { more: BATCH.files - 1 }
       })
-      if (path === '') return await service.manifest(program)
-      checkInteger(offset, 0, Number.MAX_SAFE_INTEGER, 'contract request: offset')
-      return pb.ContractPiece.encode({ content: Uint8Array.from(await service.piece(program, path, offset)) })
+      if (path === '') return await service.manifest(program, peer)
+      checkInteger(offset, 0, more.length === 0 ? Number.MAX_SAFE_INTEGER : 0, 'contract request: offset')
+      const content = await service.piece(program, [path, ...more], offset)
+      return pb.ContractPiece.encode({ content: Uint8Array.from(content) })
     } catch (error) {
       if (error instanceof NodeError || error instanceof CodecError) throw new RequestError('refused', error.message)
       throw error
@@ -71,23 +96,58 @@ export async function serveFiles(network: Network, name: string, service: FileSe
   })
 }
 
+/** Both forms of the original program's manifest. `forOld` is a refusal if older releases cannot take the program. */
+interface Encoded {
+  forNew: Uint8Array
+  forOld: Uint8Array | NodeError
+}
+
+function encodeBoth(manifest: ContractManifest): Encoded {
+  // An older release has no use for needs, and its operator grants them in hp.cfg all the same.
+  const { settings: all = [], ...plain } = withFilesForLinks(manifest)
+  const settings = all.filter((setting) => !isNeed(setting))
+  const feature = findNewFeature({ ...plain, ...(settings.length > 0 && { settings }) })
+  const refusal = `the contract has ${feature}, which your release cannot take: update hp-p2p`
+  return { forNew: encodeManifest(manifest), forOld: feature === null ? encodeManifest(plain) : new NodeError(refusal) }
+}
+
 class ContractService implements FileService {
+  readonly #network: Network
   readonly #config: NodeConfig
   readonly #log: Logger
-  #manifest: Promise<Uint8Array> | null = null
+  #manifest: Promise<Encoded> | null = null
+  /** Any peer can ask again and again, and must not fill the log that way. */
+  #lastWithheld = ''
 
-  constructor(config: NodeConfig, log: Logger) {
+  constructor(network: Network, config: NodeConfig, log: Logger) {
+    this.#network = network
     this.#config = config
     this.#log = log
   }
 
-  piece(_: Uint8Array, path: string, offset: number): Promise<Uint8Array> {
-    return readPiece(this.#config, path, offset)
+  piece(_: Uint8Array, paths: string[], offset: number): Promise<Uint8Array> {
+    return readPiece(this.#config, paths, offset)
   }
 
-  manifest(): Promise<Uint8Array> {
+  async manifest(_: Uint8Array, peer: PublicKey): Promise<Uint8Array> {
+    const { forNew, forOld } = await this.#encoded()
+    if (knowsLargePrograms(this.#network, peer)) return forNew
+    if (forOld instanceof NodeError) throw forOld
+    return forOld
+  }
+
+  async #read(): Promise<Encoded> {
+    const withheld: string[] = []
+    const manifest = await readManifest(this.#config, (words) => withheld.push(words))
+    const words = withheld.sort().slice(0, WITHHELD_SHOWN).join('; ')
+    if (words !== '' && words !== this.#lastWithheld) this.#log.warn(`new nodes do not get all of bin/: ${words}`)
+    this.#lastWithheld = words
+    return encodeBoth(manifest)
+  }
+
+  #encoded(): Promise<Encoded> {
     if (this.#manifest !== null) return this.#manifest
-    const reading = readManifest(this.#config).then(encodeManifest)
+    const reading = this.#read()
     this.#manifest = reading
     const forget = (): void => {
       if (this.#manifest === reading) this.#manifest = null

@@ -38,10 +38,12 @@ import { beginJournal } from '../driver/journal-note.js'
 import { NodeError } from '../errors.js'
 import { describeNetwork } from '../genesis.js'
 import { pause } from '../pause.js'
-import { type ContractManifest, chooseCommand, manifestHash } from '../program/manifest.js'
+import { chooseCommand } from '../program/command.js'
+import { type ContractManifest, manifestHash } from '../program/manifest.js'
 import { describeJoinGap } from '../recovery/gap.js'
 import { type Claim, type ClaimStage, createClaim, type InvitationSecret, saveClaim, sendClaim } from './claims.js'
 import { FileFetch } from './fetch-files.js'
+import { askForSettings } from './settings.js'
 import { takeStart } from './take-start.js'
 
 const INVITATION_TIMEOUT_MS = 15_000
@@ -63,6 +65,8 @@ export interface JoinOptions {
   ledgers: number
   /** Further keys of hp.cfg. */
   config: Record<string, unknown>
+  /** Is shown the settings of the program in force before any file is fetched. Returns further keys of hp.cfg, or throws. */
+  decide?: (settings: string[]) => Record<string, unknown>
   /** True if the node starts right afterwards, so that its ports must be free. */
   willStart?: boolean
   log: Logger
@@ -154,6 +158,7 @@ async function fetchAll(
   // Nothing proves the manifest, so it must come from the peer that the operator named. Its hashes prove the files.
   const contract = await new FileFetch({ ...options, network, sources: () => [peer] }).manifest()
   const contractHash = manifestHash(contract)
+  const granted = options.decide?.(await askForSettings(network, peer, options.signal))
   // The agreed keys name the program of a `hotpocket` network, and replace this command.
   const { command, warnings } =
     genesis.config.interface === 'hotpocket'
@@ -167,6 +172,8 @@ async function fetchAll(
     extra: {
       contractid: genesis.contractId,
       ...agreedKeysOf(genesis.config),
+      ...(contract.settings && { binsettings: contract.settings }),
+      ...granted,
       ...options.config,
       ...(options.recoveries !== undefined && { recoveries: options.recoveries }),
       peers: [options.address]

@@ -2,8 +2,9 @@
 import { access } from 'node:fs/promises'
 import { join } from 'node:path'
 import { AdminError, type DeploymentsView, type ProgramView } from '../../admin/index.js'
+import { shellWord } from '../../base/shell-word.js'
 import { errorCodeOf, messageOf } from '../../base/thrown.js'
-import { contractPaths, findOriginalRoot } from '../../config/index.js'
+import { contractPaths, findOriginalRoot, findUnmetNeeds, formatNeeds, grantsOf } from '../../config/index.js'
 import { ORIGINAL_PROGRAM } from '../../consensus/wishes.js'
 import { resolveBinary } from '../../contract/binary.js'
 import { CONTRACT_PATH } from '../../contract/process/command.js'
@@ -11,8 +12,10 @@ import type { Hash } from '../../model/index.js'
 import { WIRE, wireOf } from '../../model/wire.js'
 import { readDeployments } from '../deploy/history.js'
 import { NodeError } from '../errors.js'
+import { findDeployedBinary } from '../program/command.js'
 import { checkReplaceable } from '../program/folders.js'
-import { chooseCommand, readManifest } from '../program/manifest.js'
+import { describeTooNew } from '../program/manifest.js'
+import { readManifest } from '../program/published.js'
 import type { NodeView } from './node-view.js'
 
 const SELF_UPGRADING =
@@ -27,7 +30,12 @@ function findRefusal({ chain, wire, wishes }: NodeView): string | null {
 }
 
 export async function viewDeployments(node: NodeView): Promise<DeploymentsView> {
-  return { deployments: await readDeployments(node.ledgers), refusal: findRefusal(node) }
+  return {
+    deployments: await readDeployments(node.ledgers),
+    refusal: findRefusal(node),
+    wireVersion: wireOf(node.chain.agreed),
+    grants: grantsOf(node.config.contract)
+  }
 }
 
 export function describeProgram(node: NodeView, hash: Hash, signal: AbortSignal): Promise<ProgramView> {
@@ -41,13 +49,33 @@ export async function prepareApproval(node: NodeView, hash: Hash): Promise<void>
   if (refusal !== null) throw new AdminError('bad-request', refusal)
   const { programs, config, signal } = node
   await checkBin(config.dir)
-  if (hash === ORIGINAL_PROGRAM) return await checkOriginal(config.dir)
-  const { command } = await chooseCommand(await programs.fetcher.program(hash, signal).catch(refuse))
+  if (hash === ORIGINAL_PROGRAM) return await requireOriginal(config.dir)
+  const manifest = await programs.fetcher.program(hash, signal).catch(refuse)
+  const tooNew = describeTooNew(manifest, wireOf(node.chain.agreed))
+  if (tooNew !== null) throw new AdminError('bad-request', tooNew)
+  const command = await findDeployedBinary(manifest)
   try {
     resolveBinary(command.startsWith('state/') ? config.dir : programs.store.rootOf(hash), command, CONTRACT_PATH)
   } catch {
     throw new AdminError('bad-request', `the program starts with ${command}, which this node cannot run: install it`)
   }
+}
+
+/** Says what the running program asks for and this node does not grant, or returns null. */
+export function describeUnmetNeeds({ programs, config: { contract } }: NodeView): string | null {
+  const unmet = findUnmetNeeds(programs.settingsOr(contract.settings), grantsOf(contract))
+  if (unmet.length === 0) return null
+  return `the program asks for more than this node grants, and may fail here: to grant it, set ${formatNeeds(unmet)} in hp.cfg and restart the node`
+}
+
+/** Says how a failing program is replaced. An edit of bin/ reaches one node, and a start undoes it in a deployed program. */
+export function adviseOnProgram({ chain: { agreed }, config }: NodeView): string {
+  if (agreed.interface === 'hotpocket')
+    return 'the program lies in the agreed state, and only it can replace itself: send it a mended version, if it takes one'
+  const deploy = `hp-p2p deploy ${shellWord(config.dir)}`
+  if (agreed.program !== undefined) return `deploy a mended program, or go back with \`${deploy} previous\``
+  if (agreed.unl.length > 1) return `mend the program, and put it on all nodes with \`${deploy} <program>\``
+  return `mend the program in bin/, or replace it with \`${deploy} <program>\``
 }
 
 /** A node that cannot install the program in force executes nothing, so a quorum of such nodes would halt the contract. */
@@ -60,7 +88,7 @@ async function checkBin(dir: string): Promise<void> {
   })
 }
 
-async function checkOriginal(dir: string): Promise<void> {
+async function requireOriginal(dir: string): Promise<void> {
   const saved = join(await findOriginalRoot(dir), 'bin')
   await access(saved).catch(() => {
     throw new AdminError('bad-request', `the original program is gone from ${saved}: put it back, or deploy its files`)

@@ -8,6 +8,7 @@ import { measureTree, type SyncProgress } from '../../state/index.js'
 import { describeFailures } from '../execution/failures.js'
 import { findAbsentees } from './absentees.js'
 import { describeTimeAhead, timeAheadMs } from './agreed-time.js'
+import { describeUnmetNeeds } from './deploys.js'
 import { examineNode } from './doctor/running.js'
 import { listLedgers, showLedger } from './ledger-reads.js'
 import { pendingChanges, viewConfig, viewUnl } from './membership.js'
@@ -127,6 +128,8 @@ function warningsOf(node: NodeView, standstill: Standstill | null): string[] {
     )
   }
   if (node.programs.problem !== null) warnings.push(node.programs.problem)
+  const unmet = describeUnmetNeeds(node)
+  if (unmet !== null) warnings.push(unmet)
   // A network that has yet to meet has no update to wait for.
   const wireDelay = node.closes.isEmpty ? null : node.wire.describeDelay(node.wishes.own)
   if (wireDelay !== null) warnings.push(wireDelay)

@@ -1,6 +1,7 @@
-import { open, readdir, realpath, stat } from 'node:fs/promises'
-import { basename, isAbsolute, join, relative, sep } from 'node:path'
-import { exists, readPieces, readRange, withOpen } from '../../base/files.js'
+/** The list that describes a program, and whose hash names it. protocols/deploy.md specifies it. */
+import { posix } from 'node:path'
+import { isDeepStrictEqual } from 'node:util'
+import { messageOf } from '../../base/thrown.js'
 import {
   bytesToHex,
   CodecError,
@@ -11,185 +12,178 @@ import {
   hexToBytes
 } from '../../codec/index.js'
 import * as pb from '../../codec/pb/join.js'
-import { contractPaths, findOriginalRoot, type NodeConfig } from '../../config/index.js'
-import { createHasher, taggedHash } from '../../crypto/index.js'
+import { parseSettings, SETTINGS_MAX, toSettings } from '../../config/index.js'
+import { taggedHash } from '../../crypto/index.js'
 import type { Hash } from '../../model/index.js'
-import { NodeError } from '../errors.js'
+import { WIRE } from '../../model/wire.js'
 
-/** The limits on handing bin/ to a new node: file count, total bytes, and bytes per response. */
-export const CONTRACT_FILES_MAX = 4096
+export const CONTRACT_FILES_MAX = 65_536
 export const CONTRACT_BYTES_MAX = 1024 * 1024 * 1024
+export const MANIFEST_BYTES_MAX = 16 * 1024 * 1024
+/** The most content in one answer to a peer. */
 export const PIECE_BYTES = 512 * 1024
-export const MANIFEST_BYTES_MAX = 2 * 1024 * 1024
-const PATH_BYTES_MAX = 1024
+export const PATH_BYTES_MAX = 1024
+/** What releases before wire version 6 can read. */
+const OLD_LIMITS = { files: 4096, manifestBytes: 2 * 1024 * 1024 }
 const ARGS_MAX = 256
 const MANIFEST_DOMAIN = 'hp-p2p/contract/1'
+const NAME = 'contract manifest'
 
 export interface ContractFile {
   /** Relative to the contract directory, with slashes: bin/... */
   path: string
   bytes: number
   executable: boolean
-  /** BLAKE3 of the content. */
+  /** BLAKE3 of the content. It is empty for a link. */
   hash: Hash
+  /** For a link, the path of the file or folder of this program that it leads to. */
+  link?: string
 }
 
-/** The contract as one node hands it to another. */
-export interface ContractManifest {
+/** How a program is started. */
+export interface ProgramCommand {
   /** As in hp.cfg: relative to the contract directory, or absolute. */
   binary: string
   args: string[]
+  /** Texts of the form `key=value`, ascending. Absent if there are none. */
+  settings?: string[]
+}
+
+/** The contract as one node hands it to another. */
+export interface ContractManifest extends ProgramCommand {
   /** Ascending by path. */
   files: ContractFile[]
 }
+
+export const byPath = (a: { path: string }, b: { path: string }): number => (a.path < b.path ? -1 : 1)
+
+export const linkEntry = (path: string, link: string): ContractFile => ({
+  path,
+  bytes: 0,
+  executable: false,
+  hash: '',
+  link
+})
 
 /** Names a contract: its command and every file of bin/. Nodes that run the same contract show the same hash. */
 export function manifestHash(manifest: ContractManifest): Hash {
   return taggedHash(MANIFEST_DOMAIN, encodeManifest(manifest))
 }
 
-export function encodeManifest({ binary, args, files }: ContractManifest): Uint8Array {
+export function encodeManifest({ binary, args, files, settings = [] }: ContractManifest): Uint8Array {
   return pb.ContractManifest.encode({
     binary,
     binargs: args,
-    files: files.map((file) => ({ ...file, hash: hexToBytes(file.hash, HASH_BYTES) }))
+    files: files.map(({ link = '', ...file }) => ({
+      ...file,
+      link,
+      hash: hexToBytes(file.hash, link === '' ? HASH_BYTES : 0)
+    })),
+    settings
   })
 }
 
-/** Decodes a manifest, and rejects paths outside bin/. @throws CodecError */
+/** Decodes a manifest, and rejects any file or link that would lie or lead outside bin/. @throws CodecError */
 export function decodeManifest(bytes: Uint8Array): ContractManifest {
-  const name = 'contract manifest'
-  const limits = { files: CONTRACT_FILES_MAX, binargs: ARGS_MAX }
-  const message = decodeCanonical(pb.ContractManifest, bytes, { maxBytes: MANIFEST_BYTES_MAX, name, limits })
-  const files = message.files.map(({ path, bytes: size, executable, hash }) => {
-    checkPath(path)
-    checkInteger(size, 0, CONTRACT_BYTES_MAX, `${name}: size of ${path}`)
-    return { path, bytes: size, executable, hash: bytesToHex(hash, HASH_BYTES, `${name}: hash of ${path}`) }
-  })
+  const limits = { files: CONTRACT_FILES_MAX, binargs: ARGS_MAX, settings: SETTINGS_MAX }
+  const message = decodeCanonical(pb.ContractManifest, bytes, { maxBytes: MANIFEST_BYTES_MAX, name: NAME, limits })
+  const files = message.files.map(decodeFile)
   checkAscending(
     files.map(({ path }) => path),
-    name
+    NAME
   )
   if (files.reduce((sum, { bytes: size }) => sum + size, 0) > CONTRACT_BYTES_MAX) {
-    throw new CodecError('too-large', `${name}: more than ${CONTRACT_BYTES_MAX} bytes of files`)
+    throw new CodecError('too-large', `${NAME}: more than ${CONTRACT_BYTES_MAX} bytes of files`)
   }
-  return { binary: message.binary, args: message.binargs, files }
+  checkTree(files)
+  const settings = checkSettings(message.settings)
+  return { binary: message.binary, args: message.binargs, files, ...(settings.length > 0 && { settings }) }
 }
 
-function checkPath(path: string): void {
-  const parts = path.split('/')
-  const isWrong =
-    Buffer.byteLength(path) > PATH_BYTES_MAX ||
-    parts[0] !== 'bin' ||
-    parts.length < 2 ||
-    parts.some((part) => part === '' || part === '.' || part === '..') ||
-    path.includes('\0') ||
-    path.includes('\\')
-  if (isWrong) {
-    throw new CodecError('out-of-range', `contract manifest: ${JSON.stringify(path.slice(0, 100))} is no path in bin/`)
-  }
-}
-
-/**
- * Resolves a path, and returns null if it leads outside the contract directory or into the node's private files. A link
- * may pass through a directory that the contract can write to.
- */
-async function findShown(dir: string, secrets: string[], path: string): Promise<string | null> {
-  const { cfg, hist, log } = contractPaths(dir)
-  const secret = [cfg, hist, log, ...secrets]
-  const real = (place: string) => realpath(place).catch(() => null)
-  const [target, root, ...hidden] = await Promise.all([path, dir, ...secret].map(real))
-  if (target == null || root == null || !target.startsWith(root + sep)) return null
-  return hidden.some((place) => place !== null && `${target}${sep}`.startsWith(place + sep)) ? null : target
-}
-
-const secretsOf = ({ users }: NodeConfig): string[] => (users.tls === null ? [] : [users.tls.keyPath])
-
-/** Describes the original program, which hp.cfg names. @throws NodeError when there is too much of it */
-export async function readManifest(config: NodeConfig): Promise<ContractManifest> {
-  return { ...commandOf(config), files: await describeFiles(await findOriginalRoot(config.dir), secretsOf(config)) }
-}
-
-/**
- * Lists the files in bin/. Links are followed only within the contract directory, and never into the node's private
- * files.
- *
- * @throws NodeError when there is too much of it
- */
-export async function describeFiles(root: string, secrets: string[] = []): Promise<ContractFile[]> {
-  const { dir, bin } = contractPaths(root)
-  const files: ContractFile[] = []
-  let total = 0
-  for (const path of await listFiles(bin)) {
-    const target = await findShown(dir, secrets, path)
-    if (target === null) continue
-    const found = await stat(target)
-    if (!found.isFile()) continue
-    total += found.size
-    if (files.length >= CONTRACT_FILES_MAX || total > CONTRACT_BYTES_MAX) {
-      throw new NodeError(
-        `bin/ has more than ${CONTRACT_FILES_MAX} files or ${CONTRACT_BYTES_MAX} bytes: it is not handed to new nodes`
-      )
-    }
-    const name = relative(dir, path).split(sep).join('/')
-    const hash = await hashFile(target)
-    files.push({ path: name, bytes: found.size, executable: (found.mode & 0o111) !== 0, hash })
-  }
-  return files.sort((a, b) => (a.path < b.path ? -1 : 1))
-}
-
-/** The original command, as hp.cfg would name it on another machine. */
-export function commandOf(config: NodeConfig): Pick<ContractManifest, 'binary' | 'args'> {
-  const { dir } = contractPaths(config.dir)
-  const { binary, args } = config.contract
-  const inside = relative(dir, binary)
-  const isInside = !inside.startsWith('..') && !isAbsolute(inside)
-  return { binary: isInside ? inside.split(sep).join('/') : binary, args }
-}
-
-async function listFiles(folder: string): Promise<string[]> {
-  const found: string[] = []
-  const entries = await readdir(folder, { withFileTypes: true }).catch(() => [])
-  for (const entry of entries) {
-    const path = join(folder, entry.name)
-    if (entry.isDirectory()) found.push(...(await listFiles(path)))
-    else if (entry.isFile() || entry.isSymbolicLink()) found.push(path)
-    if (found.length > CONTRACT_FILES_MAX) break
-  }
-  return found
-}
-
-async function hashFile(path: string): Promise<Hash> {
-  return await withOpen(open(path, 'r'), async (file) => {
-    const hasher = createHasher()
-    for await (const piece of readPieces(file, (await file.stat()).size, PIECE_BYTES)) hasher.update(piece)
-    return hasher.digest().toString('hex')
-  })
-}
-
-/** One piece of a file of the manifest. @throws NodeError when there is no such file */
-export async function readPiece(config: NodeConfig, path: string, offset: number): Promise<Uint8Array> {
-  return await readPieceBelow(await findOriginalRoot(config.dir), path, offset, secretsOf(config))
-}
-
-/** Like `readPiece`, for the bin/ of any folder. */
-export async function readPieceBelow(
-  root: string,
-  path: string,
-  offset: number,
-  secrets: string[] = []
-): Promise<Uint8Array> {
+function decodeFile({ path, bytes, executable, hash, link }: pb.ContractFile): ContractFile {
   checkPath(path)
-  const target = await findShown(root, secrets, join(root, path))
-  // Opening a named pipe would otherwise block until it has a writer.
-  if (target === null || !(await stat(target)).isFile()) throw new NodeError(`there is no file ${path}`)
-  return await withOpen(open(target, 'r'), (file) => readRange(file, offset, PIECE_BYTES))
+  checkInteger(bytes, 0, CONTRACT_BYTES_MAX, `${NAME}: size of ${path}`)
+  if (link === '') return { path, bytes, executable, hash: bytesToHex(hash, HASH_BYTES, `${NAME}: hash of ${path}`) }
+  checkPath(link)
+  if (bytes > 0 || executable || hash.length > 0) throw new CodecError('malformed', `${NAME}: ${path} is file and link`)
+  return linkEntry(path, link)
 }
 
-/** Falls back to a lookup on PATH, with a warning, if the contract's program is missing on this machine. */
-export async function chooseCommand({ binary }: ContractManifest): Promise<{ command: string; warnings: string[] }> {
-  if (!isAbsolute(binary) || (await exists(binary))) return { command: binary, warnings: [] }
-  const command = basename(binary)
-  const warning = `the contract's program ${binary} is not on this machine: ${command} is looked up on PATH instead`
-  return { command, warnings: [warning] }
+/** Nothing may lie below a link, and no link may lead to another, so that a path always means what it spells. */
+function checkTree(files: ContractFile[]): void {
+  const paths = files.map(({ path }) => path)
+  const plain = new Set(files.flatMap(({ path, link }) => (link === undefined ? [path] : [])))
+  for (const { path, link } of files) {
+    if (hasBelow(paths, path)) throw new CodecError('malformed', `${NAME}: ${path} is also a folder`)
+    if (link !== undefined && !plain.has(link) && !hasBelow(paths, link))
+      throw new CodecError('malformed', `${NAME}: the link ${path} leads to no file or folder of the program`)
+  }
+}
+
+/** True if any of the ascending paths lies below `folder`. */
+export function hasBelow(paths: readonly string[], folder: string): boolean {
+  const prefix = `${folder}/`
+  let [low, high] = [0, paths.length]
+  while (low < high) {
+    const middle = (low + high) >>> 1
+    if ((paths[middle] as string) < prefix) low = middle + 1
+    else high = middle
+  }
+  return paths[low]?.startsWith(prefix) === true
+}
+
+/** Accepts only known settings in their one spelling. @throws CodecError */
+export function checkSettings(settings: string[]): string[] {
+  try {
+    if (isDeepStrictEqual(toSettings(parseSettings(settings)), settings)) return settings
+  } catch (error) {
+    throw new CodecError('out-of-range', `the program's settings: ${messageOf(error)}`)
+  }
+  throw new CodecError('not-canonical', "the program's settings are not in their canonical form")
+}
+
+export function isProgramPath(path: string): boolean {
+  const parts = path.split('/')
+  return (
+    Buffer.byteLength(path) <= PATH_BYTES_MAX &&
+    parts[0] === 'bin' &&
+    parts.length > 1 &&
+    parts.every((part) => part !== '' && part !== '.' && part !== '..') &&
+    !/[\0\\]/.test(path)
+  )
+}
+
+/** @throws CodecError */
+export function checkPath(path: string): void {
+  if (!isProgramPath(path))
+    throw new CodecError('out-of-range', `${NAME}: ${JSON.stringify(path.slice(0, 100))} is no path in bin/`)
+}
+
+/** The relative target with which a link is written to a disk. */
+export function targetOf(path: string, link: string): string {
+  return posix.relative(posix.dirname(`/${path}`), `/${link}`) || '.'
+}
+
+/** Says what keeps a release before wire version 6 from reading a manifest, or returns null. */
+export function findNewFeature(manifest: ContractManifest): string | null {
+  const { files, settings } = manifest
+  const link = files.find((file) => file.link !== undefined)
+  if (link !== undefined) return `the link ${link.path}`
+  if (settings !== undefined) return `the setting ${settings[0]}`
+  if (files.length > OLD_LIMITS.files) return `more than ${OLD_LIMITS.files} files`
+  return encodeManifest(manifest).length > OLD_LIMITS.manifestBytes ? 'a list of files of more than 2 MiB' : null
+}
+
+/** Says why a network at this wire version cannot take a program yet, or returns null. */
+export function describeTooNew(manifest: ContractManifest, wireVersion: number): string | null {
+  const feature = wireVersion < WIRE.largePrograms ? findNewFeature(manifest) : null
+  if (feature === null) return null
+  return `the program has ${feature}, which older releases cannot take, and the network is at wire version ${wireVersion}: update all validators, so that it moves to ${WIRE.largePrograms}`
+}
+
+/** Describes each link to a file as a copy of that file, as releases before wire version 6 do. */
+export function withFilesForLinks(manifest: ContractManifest): ContractManifest {
+  const known = new Map(manifest.files.map((file) => [file.path, file]))
+  const files = manifest.files.map((file) => ({ ...(known.get(file.link ?? '') ?? file), path: file.path }))
+  return { ...manifest, files }
 }

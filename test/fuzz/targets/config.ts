@@ -1,8 +1,7 @@
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
-import { CliError } from '../../../src/cli/errors.js'
-import { parseManifest } from '../../../src/cli/project/contract-json.js'
+import { parseContractJson } from '../../../src/cli/project/contract-json.js'
 import { HotPocketClientError, loadOrCreateKeyFile } from '../../../src/client/node.js'
 import {
   CONFIG_KEY_NAMES,
@@ -132,8 +131,22 @@ export const configTargets = [
   })),
   target('contract-manifest', 'a contract.json is refused with its place, or gives a manifest', () => ({
     shape: 'json',
-    errors: [CliError],
-    words: ['name', 'description', 'binary', 'binargs', 'build', 'fallback', 'state', 'sample', '../..'],
+    errors: [ConfigError],
+    words: [
+      'sandboxnetwork',
+      'host',
+      'sandboxpaths',
+      'contractmemory',
+      'name',
+      'description',
+      'binary',
+      'binargs',
+      'build',
+      'fallback',
+      'state',
+      'sample',
+      '../..'
+    ],
     seeds: [
       { name: 'echo', description: 'Says it louder.', binary: 'bin/echo', binargs: '', sample: ['hello'] },
       {
@@ -148,8 +161,8 @@ export const configTargets = [
       }
     ].map((value) => utf8(JSON.stringify(value))),
     run: (input) => {
-      const manifest = parseManifest(textOf(input), 'contract.json')
-      const again = mustWork('reading it again', () => parseManifest(JSON.stringify(manifest), 'contract.json'))
+      const manifest = parseContractJson(textOf(input), 'contract.json')
+      const again = mustWork('reading it again', () => parseContractJson(JSON.stringify(manifest), 'contract.json'))
       claim(isDeepStrictEqual(again, manifest), 'it changes when written and read')
       return 'read'
     }

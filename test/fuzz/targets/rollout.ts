@@ -11,7 +11,13 @@ import { type Network, RequestError } from '../../../src/network/index.js'
 import { ProgramStore } from '../../../src/node/deploy/store.js'
 import { servePrograms } from '../../../src/node/deploy/transfer.js'
 import { createClaim, encodeClaim, openClaim } from '../../../src/node/join/claims.js'
-import { decodeManifest, encodeManifest, manifestHash } from '../../../src/node/program/manifest.js'
+import {
+  decodeManifest,
+  encodeManifest,
+  linkEntry,
+  manifestHash,
+  targetOf
+} from '../../../src/node/program/manifest.js'
 import { claim, type Target, target } from '../engine/target.js'
 import { NETWORK_ID } from './codec.js'
 import { canonical, hashBytes, hashHex, makeTempDir, textOf, UNL } from './shared.js'
@@ -27,6 +33,12 @@ const manifestOf = (...paths: string[]) => ({
   args: ['bin/run'],
   files: paths.map((path) => ({ path, bytes: CONTENT.length, executable: false, hash: hashHex(CONTENT) }))
 })
+
+const LINKED = {
+  ...manifestOf(),
+  files: [...manifestOf('bin/lib/a').files, linkEntry('bin/link', 'bin/lib'), linkEntry('bin/run', 'bin/lib/a')],
+  settings: ['contractfiles=100', 'sandboxnetwork=host', 'sandboxpaths=/opt']
+}
 
 /** Serves one program. A private file lies beside the store, and a link in the program leads to it. */
 async function openProgramServer(): Promise<Target> {
@@ -44,14 +56,19 @@ async function openProgramServer(): Promise<Target> {
   return {
     shape: 'protobuf',
     errors: [RequestError],
-    seeds: ['', 'bin/run', 'bin/link', 'bin/folder', ...OUTSIDE].map((path) =>
-      pb.ContractRequest.encode({ program: hashToBytes(hash), path, offset: 1 })
-    ),
+    seeds: ['', 'bin/run', 'bin/link', 'bin/folder', ...OUTSIDE].flatMap((path) => [
+      pb.ContractRequest.encode({ program: hashToBytes(hash), path, offset: 1 }),
+      pb.ContractRequest.encode({ program: hashToBytes(hash), path: 'bin/run', more: [path] })
+    ]),
     run: async (input) => {
       const answer = await handler(input)
-      const { path, offset } = pb.ContractRequest.decode(input)
+      const { path, offset, more } = pb.ContractRequest.decode(input)
       if (path === '') claim(manifestHash(decodeManifest(answer)) === hash, 'another manifest is served')
-      else claim(textOf(pb.ContractPiece.decode(answer).content) === CONTENT.slice(offset), 'other bytes are served')
+      else
+        claim(
+          textOf(pb.ContractPiece.decode(answer).content) === CONTENT.slice(offset).repeat(1 + more.length),
+          'other bytes are served'
+        )
       return path
     },
     close: remove
@@ -62,11 +79,15 @@ export const rolloutTargets = [
   target('program-manifest', "a program's manifest is refused, or canonical with every file in bin/", () => ({
     shape: 'protobuf',
     errors: [CodecError],
-    seeds: [manifestOf('bin/lib/ä.sh', 'bin/run'), ...OUTSIDE.map((path) => manifestOf(path))].map(encodeManifest),
+    seeds: [LINKED, manifestOf('bin/lib/ä.sh', 'bin/run'), ...OUTSIDE.map((path) => manifestOf(path))].map(
+      encodeManifest
+    ),
     run: (input) => {
       canonical(decodeManifest, encodeManifest)(input)
       const places = decodeManifest(input).files.map(({ path }) => resolve('/node', path))
       for (const place of places) claim(place.startsWith('/node/bin/'), 'a file lies outside bin/')
+      for (const { path, link = path } of decodeManifest(input).files)
+        claim(resolve('/node', path, '..', targetOf(path, link)).startsWith('/node/bin/'), 'a link leads out of bin/')
       claim(new Set(places).size === places.length, 'two files have one place')
     }
   })),

@@ -33,8 +33,9 @@ export const ROLLOUT_MUTANTS: WholeMutant[] = [
       {
         file: STORE,
         from: '!(await holds(this.#dir, manifest))',
-        to: '!(await describeFiles(this.#dir)).some((file) => isDeepStrictEqual(file, manifest.files[0]))'
-      }
+        to: '!(await describeFiles(this.#dir)).some((file) => file.hash === manifest.files[0]?.hash)'
+      },
+      { file: STORE, from: 'import { holds }', to: 'import { describeFiles, holds }' }
     ],
     expected: ['program'],
     override: CRASHING

@@ -1,4 +1,4 @@
-import { mkdir, symlink, writeFile } from 'node:fs/promises'
+import { mkdir, readFile, symlink, writeFile } from 'node:fs/promises'
 import { get } from 'node:http'
 import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
@@ -39,17 +39,49 @@ it('output is shown once for the nodes that agree, and a failing contract does n
   expect(print()).toHaveLength(2)
 })
 
+/** A project whose build runs the script, and counts its runs. */
+async function createProject(script: string) {
+  const [dir, outside] = [await makeTempDir(), await makeTempDir()]
+  const build = ['sh', '-ec', `printf . >> ${outside}/builds; echo $$ > bin/program; ${script}`]
+  await writeFile(join(dir, 'contract.json'), JSON.stringify({ binary: 'sh', binargs: ['bin/program'], build }))
+  const project = new Project(dir, join(outside, 'staged'))
+  const shown: string[] = []
+  const update = () => project.update((text) => shown.push(text), new AbortController().signal)
+  /** Returns how many builds have run until the project is at rest. */
+  const settle = async () => {
+    await writeFile(join(outside, 'builds'), '')
+    for (let polls = 0; polls < 10 && (await update()); polls++);
+    return (await readFile(join(outside, 'builds'))).length
+  }
+  return { dir, project, shown, update, settle }
+}
+
 it('a build that writes into its project comes to rest, and a failed build is reported once', async () => {
-  const dir = await makeTempDir()
-  const build = ['sh', '-ec', 'echo $$ > bin/program; echo same > generated; test ! -e mistake']
-  await writeFile(
-    join(dir, 'contract.json'),
-    JSON.stringify({ name: 'a', description: '', binary: 'bin/program', binargs: [], sample: [], build })
-  )
-  const project = new Project(dir, join(await makeTempDir(), 'staged'))
-  const update = () => project.update(() => {}, new AbortController().signal)
+  const { dir, project, update } = await createProject('echo same > generated; test ! -e mistake')
   expect([await update(), await update(), await update()]).toEqual([true, true, false])
+  const good = await readFile(join(dir, 'bin/program'), 'utf8')
   await writeFile(join(dir, 'mistake'), '')
-  await expect(update()).rejects.toThrow('the build failed')
+  await expect(update()).rejects.toThrow('could not be built')
   expect(await update()).toBe(false)
+  expect(await readFile(project.program.sourceOf('bin/program'), 'utf8')).toBe(good)
+})
+
+it.each([
+  ['a dated file', 'mkdir -p build; echo $$ > build/stamp', 1],
+  ['a new name each time', 'echo > out-$$', 2],
+  ['a stamp into the edited file', 'echo $$ >> source', 5]
+])('a build that writes %s does not start itself for ever', async (_, script, buildsPerEdit) => {
+  const { dir, shown, settle } = await createProject(script)
+  expect(await settle()).toBe(2)
+  expect(shown).toEqual([expect.stringMatching(/^the build itself writes /)])
+  await writeFile(join(dir, 'source'), 'edited')
+  expect(await settle()).toBe(buildsPerEdit)
+})
+
+it('an edit that is saved during a build is built', async () => {
+  const { dir, project, settle } = await createProject('cp source bin/program; test ! -e .saved || mv .saved source')
+  await writeFile(join(dir, 'source'), 'first')
+  await writeFile(join(dir, '.saved'), 'second')
+  await settle()
+  expect(await readFile(project.program.sourceOf('bin/program'), 'utf8')).toBe('second')
 })

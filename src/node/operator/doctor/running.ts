@@ -5,6 +5,7 @@ import { DUPLICATE_KEY_ADVICE } from '../../../network/index.js'
 import { FILE_SYSTEM_ADVICE, StateError } from '../../../state/index.js'
 import { describeFailures } from '../../execution/failures.js'
 import { describeTimeAhead } from '../agreed-time.js'
+import { adviseOnProgram, describeUnmetNeeds } from '../deploys.js'
 import { type NodeView, recoveryWarnings } from '../node-view.js'
 import { describeDiverged, setupWarnings } from '../setup-warnings.js'
 import { check } from './check.js'
@@ -19,6 +20,7 @@ import {
 import { examineLedgers } from './ledgers.js'
 import { examineMachine } from './machine.js'
 import { examineNetwork } from './network.js'
+import { examineProgram } from './program.js'
 import { examineQuorum } from './quorum.js'
 import { examineSurroundings } from './sandbox.js'
 
@@ -37,6 +39,7 @@ export async function examineNode(node: NodeView, status: NodeStatus, { quick = 
       ...examineNetwork(node),
       examineState(node),
       examineContract(node),
+      ...(await examineProgram(node, quick)),
       ...(quick ? [] : [await examineLedgers(node.ledgers), await examineJournal(dir, node.networkId, node.publicKey)]),
       ...examineSurroundings(node.runner),
       ...examineWarnings(node.config),
@@ -78,7 +81,11 @@ function adviceOnState({ chain: { agreed }, publicKey, stateRepair }: NodeView):
   if (copyFailure instanceof StateError && copyFailure.code === 'not-kept') return FILE_SYSTEM_ADVICE
   const isOnly = agreed.unl.length === 1 && agreed.unl[0] === publicKey
   if (!isOnly) return 'the node copies it from peers'
-  return 'this node is the only validator, so that hardly anybody else has that state: if the program in bin/ was replaced, put the earlier one back and start the node again; else `hp-p2p restore` a backup'
+  const own =
+    agreed.program === undefined
+      ? 'if the program in bin/ was replaced, put the earlier one back and start the node again; else '
+      : ''
+  return `this node is the only validator, so that hardly anybody else has that state: ${own}\`hp-p2p restore\` a backup`
 }
 
 function examineState(node: NodeView): DoctorCheck {
@@ -102,12 +109,13 @@ function examineKey({ network, publicKey }: NodeView): DoctorCheck {
   return check('key', 'warning', `two nodes use the key ${other} at once`, DUPLICATE_KEY_ADVICE)
 }
 
-function examineContract({ executor, config }: NodeView): DoctorCheck {
+function examineContract(node: NodeView): DoctorCheck {
+  const { executor, config } = node
   const { lastExecution } = executor
   const failures = executor.failures.streak
   if (failures !== null) {
     const found = describeFailures(failures, contractPaths(config.dir).log)
-    return check('contract', 'problem', found, 'mend the program in bin/: the next ledger is executed with the new one')
+    return check('contract', 'problem', found, describeUnmetNeeds(node) ?? adviseOnProgram(node))
   }
   if (lastExecution === null) return check('contract', 'note', 'it has not run since the start')
   const { seq, status, reason } = lastExecution

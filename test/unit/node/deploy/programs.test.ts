@@ -11,14 +11,14 @@ import {
 import { dirname, join } from 'node:path'
 import { pino } from 'pino'
 import { describe, expect, it, vi } from 'vitest'
-import { type BundleOptions, createBundle } from '../../../../src/cli/project/prepare.js'
+import { prepareProgram, writeBin } from '../../../../src/cli/project/prepare.js'
+import type { CommandOptions } from '../../../../src/cli/project/start-command.js'
 import * as pb from '../../../../src/codec/pb/join.js'
 import type { Network, RequestHandler } from '../../../../src/network/index.js'
 import { selectKept } from '../../../../src/node/deploy/history.js'
 import { Programs } from '../../../../src/node/deploy/programs.js'
 import { ProgramStore } from '../../../../src/node/deploy/store.js'
 import { ProgramFetcher, servePrograms } from '../../../../src/node/deploy/transfer.js'
-import { copyFolder } from '../../../../src/node/program/folders.js'
 import { manifestHash } from '../../../../src/node/program/manifest.js'
 import { makeTempDir } from '../../../helpers/cluster.js'
 
@@ -36,13 +36,13 @@ async function folderOf(files: Record<string, string>): Promise<string> {
   return folder
 }
 
-const bundle = async (path: string, current = RUN, options: BundleOptions = {}) =>
-  createBundle(path, current, options, await makeTempDir())
+const bundle = async (path: string, current = RUN, options: CommandOptions = {}) =>
+  prepareProgram(path, { ...options, replaces: current, workDir: await makeTempDir() })
 
 async function addTo(store: ProgramStore, text: string): Promise<string> {
-  const { bin, manifest } = await bundle(await folderOf({ run: text }))
-  await store.add(manifest, (root) => copyFolder(bin, join(root, 'bin')))
-  return manifestHash(manifest)
+  const program = await bundle(await folderOf({ run: text }))
+  await store.add(program.manifest, (root) => writeBin(program, root))
+  return manifestHash(program.manifest)
 }
 
 async function serve(store: ProgramStore): Promise<Peer> {

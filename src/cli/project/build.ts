@@ -1,0 +1,119 @@
+/** Runs a project's build. It runs in the project, where it finds its caches and the folders beside it. */
+import { spawn } from 'node:child_process'
+import { constants } from 'node:fs'
+import { access, cp, lstat, mkdir, realpath } from 'node:fs/promises'
+import { basename, join } from 'node:path'
+import { exists, removeAll } from '../../base/files.js'
+import { PACKAGE_DIR } from '../../base/package.js'
+import { errorCodeOf } from '../../base/thrown.js'
+import { CliError } from '../errors.js'
+import { printableLines } from '../terminal/output.js'
+
+export const EXAMPLES = join(PACKAGE_DIR, 'examples')
+/** `dev` keeps its nodes, with their secret keys and sockets, in this folder of a project. */
+export const DEV_NETWORK = '.devnet'
+const BUILD_TIMEOUT_MS = 120_000
+const MAX_BUILD_OUTPUT = 4000
+/** Compilers and archivers write this time instead of the present one. It is 1980, the earliest that a zip file holds. */
+const SOURCE_DATE_EPOCH = '315532800'
+
+export interface BuildOptions {
+  /** Takes the copy of a project that cannot be built where it is. */
+  workDir: string
+  /** Shows what a failed build has printed. */
+  show: (text: string) => void
+  signal?: AbortSignal | undefined
+}
+
+/** The build's tool is not installed. */
+export class MissingToolError extends CliError {}
+
+interface Failure {
+  how: string
+  printed: string
+}
+
+/** Resolves with null after a success. */
+function run([tool = '', ...args]: string[], cwd: string, signal?: AbortSignal): Promise<Failure | 'missing' | null> {
+  return new Promise((done) => {
+    const env = { SOURCE_DATE_EPOCH, ...process.env, PWD: cwd }
+    const child = spawn(tool, args, { cwd, env, stdio: ['ignore', 'pipe', 'pipe'] })
+    let [printed, isLate] = ['', false]
+    const stop = (): void => {
+      child.kill()
+      // A process that the build has started may keep the pipes open.
+      child.stdout.destroy()
+      child.stderr.destroy()
+    }
+    const timer = setTimeout(() => {
+      isLate = true
+      stop()
+    }, BUILD_TIMEOUT_MS)
+    signal?.addEventListener('abort', stop)
+    const take = (chunk: Buffer) => {
+      printed = (printed + chunk.toString()).slice(-MAX_BUILD_OUTPUT)
+    }
+    child.stdout.on('data', take)
+    child.stderr.on('data', take)
+    child.once('error', (error) => done(errorCodeOf(error) === 'ENOENT' ? 'missing' : { how: error.message, printed }))
+    // An aborted build is awaited too, because it may write into the folder until it exits.
+    child.once('close', (code, killer) => {
+      clearTimeout(timer)
+      signal?.removeEventListener('abort', stop)
+      const late = `it took more than ${BUILD_TIMEOUT_MS / 1000} s: run it once by hand, to fill its caches`
+      done(code === 0 ? null : { how: isLate ? late : (killer ?? `exit ${code}`), printed: printed.trim() })
+    })
+  })
+}
+
+/** Says why a project must be built in a copy, or returns null. */
+async function findWhyCopied(folder: string): Promise<string | null> {
+  if (folder.startsWith(`${await realpath(EXAMPLES).catch(() => EXAMPLES)}/`)) return 'it is an example'
+  const isWritable = await access(folder, constants.W_OK).then(
+    () => true,
+    () => false
+  )
+  return isWritable ? null : `this user cannot write to ${folder}`
+}
+
+async function copyProject(folder: string, workDir: string): Promise<string> {
+  const filter = async (path: string) => {
+    const found = await lstat(path)
+    return path !== join(folder, DEV_NETWORK) && (found.isFile() || found.isDirectory() || found.isSymbolicLink())
+  }
+  const copy = join(workDir, basename(folder))
+  await removeAll(copy)
+  await cp(folder, copy, { recursive: true, verbatimSymlinks: true, filter })
+  return await realpath(copy)
+}
+
+/**
+ * Builds the project in the real path `folder`, and returns the folder that holds the result.
+ *
+ * @throws CliError
+ */
+export async function buildProject(
+  folder: string,
+  { name, build }: { name: string; build: string[] },
+  { workDir, show, signal }: BuildOptions
+): Promise<string> {
+  const whyCopied = await findWhyCopied(folder)
+  const root = whyCopied === null ? folder : await copyProject(folder, workDir)
+  await mkdir(join(root, 'bin'), { recursive: true })
+  signal?.throwIfAborted()
+  const failure = await run(build, root, signal)
+  signal?.throwIfAborted()
+  if (failure === null) return root
+  const [tool = ''] = build
+  if (failure === 'missing' && tool.includes('/') && (await exists(join(root, tool))))
+    throw new CliError(
+      `${tool} cannot be started: its first line names no installed interpreter, or ends as on Windows`
+    )
+  if (failure === 'missing' && /\s/.test(tool))
+    throw new CliError(`there is no program "${tool}": in contract.json, each word of build is a text of its own`)
+  if (failure === 'missing') throw new MissingToolError(`${tool} is not installed, and contract.json builds with it`)
+  if (failure.printed !== '') show(printableLines(failure.printed))
+  const place =
+    whyCopied === null ? '' : `; the build ran in a copy, without the folders beside it, because ${whyCopied}`
+  throw new CliError(`${name} could not be built with ${tool} (${failure.how})${place}`)
+}

@@ -1,0 +1,48 @@
+/** The folder of a project that becomes the first state. Every node that joins gets it, as it gets the program. */
+import { cp, readdir, readlink } from 'node:fs/promises'
+import { join } from 'node:path'
+import { findOmission } from '../../node/program/left-out.js'
+import { checkLinkTarget } from '../../state/tree/tree.js'
+import { CliError } from '../errors.js'
+
+export interface FirstState {
+  folder: string
+  /** The entries that are copied, by their paths in the state. */
+  taken: Set<string>
+  /** Likely secrets, sockets, pipes and devices. */
+  leftOut: string[]
+}
+
+/** Lists the real path `folder`. Throws CliError for what no state can hold. */
+export async function listFirstState(folder: string): Promise<FirstState> {
+  const state: FirstState = { folder, taken: new Set(['state']), leftOut: [] }
+  const folders = ['state']
+  for (const parent of folders) {
+    for (const entry of await readdir(placeOf(state, parent), { withFileTypes: true })) {
+      const path = `${parent}/${entry.name}`
+      const isOrdinary = entry.isFile() || entry.isDirectory() || entry.isSymbolicLink()
+      const omission = isOrdinary ? findOmission(path) : 'secret'
+      if (omission === 'secret') state.leftOut.push(path)
+      if (omission !== null) continue
+      if (entry.isSymbolicLink()) await checkLink(placeOf(state, path), parent.split('/').length - 1)
+      if (entry.isDirectory()) folders.push(path)
+      state.taken.add(path)
+    }
+  }
+  return state
+}
+
+const placeOf = ({ folder }: FirstState, path: string): string => folder + path.slice('state'.length)
+
+async function checkLink(place: string, depth: number): Promise<void> {
+  const fault = checkLinkTarget(await readlink(place), depth)
+  if (fault !== undefined)
+    throw new CliError(
+      `the target of the link ${place} ${fault}: a state holds only relative links that stay inside it`
+    )
+}
+
+export async function writeFirstState({ folder, taken }: FirstState, dir: string): Promise<void> {
+  const filter = (place: string) => taken.has(`state${place.slice(folder.length)}`)
+  await cp(folder, join(dir, 'state'), { recursive: true, verbatimSymlinks: true, filter })
+}

@@ -1,0 +1,89 @@
+/** Who grants what a program asks for: the author's commands grant all of it, and an operator decides on each need. */
+import { type Command, InvalidArgumentError } from 'commander'
+import { shellWord } from '../../base/shell-word.js'
+import { messageOf } from '../../base/thrown.js'
+import {
+  DEFAULT_GRANTS,
+  findUnmetNeeds,
+  type Grants,
+  isNeed,
+  keyOfSetting,
+  NEED_KEYS,
+  parseSettings
+} from '../../config/index.js'
+import { CliError } from '../errors.js'
+import { collect } from '../options.js'
+import { printable, printNote } from '../terminal/output.js'
+
+export interface GrantOptions {
+  grant?: string[]
+  deny?: string[]
+}
+
+const READS_NOTE =
+  'note: a contract with the network serves no reads, until hp.cfg has "reads": "on"; set that if it obeys "readonly", as the libraries do'
+
+/** The keys of hp.cfg for a node on the author's own machine. */
+export function grantAll(settings: string[] | undefined): Record<string, unknown> {
+  return settings === undefined
+    ? {}
+    : { ...parseSettings(findUnmetNeeds(settings, DEFAULT_GRANTS)), binsettings: settings }
+}
+
+function readKey(key: string, previous: string[] | undefined): string[] {
+  if (!isNeed(key) || key.includes('=')) throw new InvalidArgumentError(`It must be one of ${NEED_KEYS.join(', ')}.`)
+  return collect(key, previous)
+}
+
+function readGrant(text: string, previous: string[] | undefined): string[] {
+  if (!isNeed(text) || !text.includes('='))
+    throw new InvalidArgumentError(`It must be key=value, with one of the keys ${NEED_KEYS.join(', ')}.`)
+  try {
+    parseSettings([text])
+  } catch (error) {
+    throw new InvalidArgumentError(`${messageOf(error)}.`)
+  }
+  return collect(text, previous)
+}
+
+export function addDenyOption(command: Command): Command {
+  return command.option('--deny <key>', 'go on without something that the program asks for; may be repeated', readKey)
+}
+
+export function addGrantOptions(command: Command): Command {
+  const about = 'grant what the program asks for, such as sandboxnetwork=host; may be repeated'
+  return addDenyOption(command.option('--grant <key=value>', about, readGrant))
+}
+
+/** Lists the needs that `grants` does not meet, and on which the options say nothing. */
+export function findUndecided(settings: string[] | undefined, grants: Grants, options: GrantOptions): string[] {
+  const decided = [...(options.grant ?? []), ...(options.deny ?? [])].map(keyOfSetting)
+  return findUnmetNeeds(settings, grants).filter((need) => !decided.includes(keyOfSetting(need)))
+}
+
+export function formatDenial(needs: string[]): string {
+  return [...new Set(needs.map(keyOfSetting))].map((key) => `--deny ${key}`).join(' ')
+}
+
+/**
+ * Returns the keys of hp.cfg that the operator grants to a new node. A grant spells its value out, so that nobody can ask
+ * for more between the refusal and the repeated command.
+ *
+ * @throws CliError while a need is undecided
+ */
+export function decideOnNeeds(settings: string[] | undefined, options: GrantOptions): Record<string, unknown> {
+  const open = findUndecided(settings, DEFAULT_GRANTS, options)
+  if (open.length > 0) {
+    const grant = open.map((need) => `--grant ${shellWord(need)}`).join(' ')
+    throw new CliError(
+      `the program asks for ${open.join(', ')}, which only you can grant: repeat the command with \`${grant}\`, or with \`${formatDenial(open)}\` to run it without`
+    )
+  }
+  const granted = parseSettings(options.grant ?? [])
+  const both = options.deny?.find((key) => key in granted)
+  if (both !== undefined) throw new CliError(`${both} is both granted and denied: leave out one`)
+  const denied = findUnmetNeeds(settings, { ...DEFAULT_GRANTS, ...granted } as Grants)
+  if (denied.length > 0) printNote(printable(`note: the program runs without ${denied.join(', ')}, and may fail here`))
+  if (granted.sandboxnetwork === 'host') printNote(READS_NOTE)
+  return granted
+}

@@ -1,0 +1,62 @@
+import { basename } from 'node:path'
+import { Fingerprint, findChanged, type Snapshot } from './fingerprint.js'
+
+/** These folders hold a build's results and dependencies, or the page. */
+const NOT_SOURCES = ['bin', 'client', 'node_modules', 'target']
+/** Editors, version control and interpreters write these beside the sources. */
+const LITTER = /^[.#]|~$|\.log$|^__pycache__$/
+/** How often a build is repeated for files that change under it: for any file, and for one that the author edits. */
+const REPEATS = { unknown: 1, edited: 4 }
+
+/**
+ * Tells the author's edits from what a build writes beside the sources. A file that changes between builds is an edit. One
+ * that changes during a build may be either, so the build is repeated. If it changes again, the build has written it.
+ */
+export class Sources {
+  /** Without a build, only contract.json is a source. */
+  #hasBuild = true
+  readonly #fingerprint: Fingerprint
+  #last: Snapshot | null = null
+  readonly #edited = new Set<string>()
+  readonly #outputs = new Set<string>()
+  #repeats = 0
+
+  constructor(folder: string) {
+    this.#fingerprint = new Fingerprint(folder, (path) =>
+      this.#hasBuild ? !NOT_SOURCES.includes(path) && !LITTER.test(basename(path)) : path === 'contract.json'
+    )
+  }
+
+  /** True if a build is due. The caller then calls `expect`, and `endBuild` after any build. */
+  look(): boolean {
+    const [last, now] = [this.#last, this.#fingerprint.take()]
+    this.#last = now
+    if (last === null) return true
+    const changed = findChanged(last, now)
+    for (const path of changed) {
+      this.#edited.add(path)
+      this.#outputs.delete(path)
+    }
+    if (changed.length > 0) this.#repeats = 0
+    return changed.length > 0 || this.#repeats > 0
+  }
+
+  expect(hasBuild: boolean): void {
+    if (!hasBuild) this.#repeats = 0
+    if (hasBuild === this.#hasBuild) return
+    this.#hasBuild = hasBuild
+    this.#last = this.#fingerprint.take()
+  }
+
+  /** Returns the files that count as the build's output from now on. */
+  endBuild(): string[] {
+    const now = this.#fingerprint.take()
+    const changed = findChanged(this.#last ?? now, now).filter((path) => !this.#outputs.has(path))
+    this.#last = now
+    const limit = changed.some((path) => this.#edited.has(path)) ? REPEATS.edited : REPEATS.unknown
+    this.#repeats = changed.length > 0 && this.#repeats < limit ? this.#repeats + 1 : 0
+    if (this.#repeats > 0) return []
+    for (const path of changed) this.#outputs.add(path)
+    return changed
+  }
+}

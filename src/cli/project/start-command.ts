@@ -1,0 +1,100 @@
+/** Chooses the command of a program, and checks it against the program's files. */
+import { stat } from 'node:fs/promises'
+import { basename, isAbsolute, join, normalize, relative, resolve } from 'node:path'
+import { isFile } from '../../base/files.js'
+import { findShebangFault } from '../../contract/shebang.js'
+import { isLeftOut } from '../../node/program/left-out.js'
+import type { Listing } from '../../node/program/listing.js'
+import type { ContractFile, ProgramCommand } from '../../node/program/manifest.js'
+import { CliError } from '../errors.js'
+
+/** The options of `deploy`. */
+export interface CommandOptions {
+  binary?: string
+  binargs?: string
+}
+
+const isInBin = (word: string) => /^(\.\/)?bin\/./.test(word)
+export const isInState = (word: string) => /^(\.\/)?state\//.test(word)
+const toWords = (args: string) => args.split(/\s+/).filter(Boolean)
+
+/** A file that cannot start by itself takes the place of the script that the current interpreter runs. */
+export async function commandForFile(path: string, current: ProgramCommand): Promise<ProgramCommand> {
+  const name = `bin/${basename(path)}`
+  if ([current.binary, ...current.args].map(normalize).includes(name)) return current
+  const script = isInBin(current.binary) ? -1 : current.args.findIndex(isInBin)
+  if (script < 0 || ((await stat(path)).mode & 0o111) !== 0) return { binary: name, args: [] }
+  return { ...current, args: current.args.with(script, name) }
+}
+
+/** Finds the file that a path of the program means, through its links. Returns 'folder' for a folder. */
+function findEntry(files: ContractFile[], word: string): ContractFile | 'folder' | null {
+  const byPath = new Map(files.map((file) => [file.path, file]))
+  let path = ''
+  for (const name of normalize(word).split('/').filter(Boolean)) {
+    path = join(path, name)
+    path = byPath.get(path)?.link ?? path
+  }
+  return byPath.get(path) ?? (files.some((file) => file.path.startsWith(`${path}/`)) ? 'folder' : null)
+}
+
+/** The options may name a deployed file by its path here, or by its path inside the folder. */
+export async function applyOptions(
+  command: ProgramCommand,
+  options: CommandOptions,
+  path: string,
+  { files }: Listing
+): Promise<ProgramCommand> {
+  const locate = (word: string): string => {
+    const inner = [relative(path, resolve(word)) || basename(path), word].filter((each) => !isAbsolute(each))
+    const isProgramFile = (place: string) => isInBin(place) && (findEntry(files, place) ?? 'folder') !== 'folder'
+    return inner.map((each) => join('bin', each)).find(isProgramFile) ?? word
+  }
+  const binary = options.binary === undefined ? command.binary : locate(options.binary)
+  if (options.binargs !== undefined) return { ...command, binary, args: toWords(options.binargs).map(locate) }
+  if (binary === command.binary) return command
+  return { ...command, binary, args: !isInBin(binary) && (await isFile(path)) ? [`bin/${basename(path)}`] : [] }
+}
+
+/** Nodes get only bin/ and the state, so a command that names another file of the project would fail on each of them. */
+export async function checkStaysInProgram({ binary, args }: ProgramCommand, project: string): Promise<void> {
+  const [first = '', ...others] = binary.split(' ')
+  if (others.length > 0 && !first.includes('/'))
+    throw new CliError(`binary in contract.json takes the program alone: "binary": "${first}", and the rest in binargs`)
+  if (binary.includes('/') && !isAbsolute(binary) && !isInBin(binary) && !isInState(binary)) throw outside(binary)
+  if (binary.includes('\\')) throw new CliError(`binary in contract.json has a backslash: write paths with /`)
+  for (const word of [binary, ...args]) {
+    if (isInBin(word) || isInState(word) || !/[./]/.test(word)) continue
+    // An absolute path may name what the operator has installed, such as a virtual environment.
+    const isOwn = !isAbsolute(word) || word.startsWith(`${project}/bin/`)
+    if (isOwn && (await isFile(resolve(project, word)))) throw outside(word)
+  }
+}
+
+function outside(word: string): CliError {
+  const remedy = `put the file there, or let the build do so, and name it bin/${basename(word)}`
+  return new CliError(`contract.json names ${word}, and nodes get only the project's bin/: ${remedy}`)
+}
+
+/** Catches a command that was kept from another program. */
+export function checkNamesProgram({ binary, args }: ProgramCommand, remedy: string): void {
+  if (![binary, ...args].some((word) => /(^|[\s='"])(\.\/)?bin\b/.test(word)))
+    throw new CliError(`the command "${[binary, ...args].join(' ')}" names none of the deployed files: ${remedy}`)
+}
+
+/** Throws CliError unless the program has the files that its command names, and can start. */
+export function checkCommand({ binary, args }: ProgramCommand, { files, sources }: Listing, remedy: string): void {
+  for (const word of [binary, ...args].filter(isInBin)) {
+    if (findEntry(files, word) !== null) continue
+    if (isLeftOut(normalize(word)))
+      throw new CliError(`the command needs ${word}, which stays behind as a hidden or temporary file: rename it`)
+    throw new CliError(`the command needs ${word}, which is not among the program's files: ${remedy}`)
+  }
+  const entry = isInBin(binary) ? findEntry(files, binary) : null
+  if (entry === null) return
+  if (entry === 'folder') throw new CliError(`${binary} is a folder: ${remedy}`)
+  if (!entry.executable)
+    throw new CliError(`${basename(binary)} is not executable: \`chmod +x\` it, or start it with its interpreter`)
+  const fault = findShebangFault(sources.get(entry.path) as string)
+  if (fault !== null) throw new CliError(`${basename(binary)} cannot be started: ${fault}`)
+}

@@ -1,0 +1,105 @@
+/**
+ * What contract.json says about a program besides its command. Each setting is a text `key=value`, and the program's hash
+ * covers it. A need is a setting that asks for a value of hp.cfg: it has no effect until the operator grants it.
+ */
+import { contractKeys } from './contract-keys.js'
+import { type KeySpec, showValue, WrongValue } from './specs.js'
+import type { ContractConfig } from './types.js'
+
+export const SETTINGS_MAX = 128
+
+type Value = string | number | string[]
+
+/** The needs, each with what a node gives of it. A node without a sandbox hides nothing. */
+const NEEDS = {
+  sandboxnetwork: ({ sandbox }) => (sandbox.mode === 'off' ? 'host' : sandbox.network),
+  sandboxpaths: ({ sandbox }) => (sandbox.mode === 'off' ? ['/'] : sandbox.paths),
+  sandboxtmpbytes: ({ limits }) => limits.tmpBytes,
+  contractcpuseconds: ({ limits }) => limits.cpuSeconds,
+  contractmemory: ({ limits }) => limits.memoryBytes,
+  contractfiles: ({ limits }) => limits.openFiles,
+  contractprocesses: ({ limits }) => limits.processes,
+  contractfilebytes: ({ limits }) => limits.fileBytes,
+  contractstatebytes: ({ limits }) => limits.stateBytes
+} satisfies Record<string, (contract: ContractConfig) => Value>
+
+export const NEED_KEYS = Object.keys(NEEDS) as (keyof typeof NEEDS)[]
+
+/** Every key that becomes a setting. A key that is no need says how the program is run, and nobody has to grant it. */
+export const SETTING_KEYS: ReadonlyMap<string, KeySpec<unknown>> = new Map(
+  NEED_KEYS.map((key) => [key, contractKeys[key]])
+)
+
+/** Values of hp.cfg, by the keys of the needs. */
+export type Grants = Record<string, Value>
+
+export const DEFAULT_GRANTS = Object.fromEntries(NEED_KEYS.map((key) => [key, contractKeys[key].fallback])) as Grants
+
+export function grantsOf(contract: ContractConfig): Grants {
+  return Object.fromEntries(NEED_KEYS.map((key) => [key, NEEDS[key](contract)]))
+}
+
+export const keyOfSetting = (setting: string): string => setting.split('=', 1)[0] as string
+
+export const isNeed = (setting: string): boolean => Object.hasOwn(NEEDS, keyOfSetting(setting))
+
+/** Turns checked values into settings. A default is left out, unless it is a number, which another release may change. */
+export function toSettings(values: Record<string, unknown>): string[] {
+  return [...SETTING_KEYS]
+    .filter(([key, { fallback }]) => key in values && (typeof fallback === 'number' || values[key] !== fallback))
+    .flatMap(([key]) => [values[key]].flat().map((value) => `${key}=${value}`))
+    .sort()
+}
+
+/** The reverse of `toSettings`. @throws WrongValue, whose message names the setting at fault */
+export function parseSettings(settings: readonly string[]): Record<string, unknown> {
+  const values: Record<string, unknown> = {}
+  for (const setting of settings) {
+    const key = keyOfSetting(setting)
+    const spec = SETTING_KEYS.get(key)
+    if (spec === undefined) throw new WrongValue(`${showValue(setting)} is unknown to this release`)
+    const text = setting.slice(key.length + 1)
+    try {
+      values[key] = spec.read(Array.isArray(spec.fallback) ? [values[key] ?? [], text].flat() : text)
+    } catch (error) {
+      throw error instanceof WrongValue ? new WrongValue(`${key} ${error.message}`) : error
+    }
+  }
+  return values
+}
+
+/** Lists the needs that `grants` does not meet. A higher limit meets a need, and so does a folder above a path. */
+export function findUnmetNeeds(settings: readonly string[] | undefined, grants: Grants): string[] {
+  return (settings ?? []).filter(isNeed).filter((need) => {
+    const key = keyOfSetting(need)
+    const [wanted, given] = [need.slice(key.length + 1), grants[key]]
+    if (Array.isArray(given)) return !given.some((path) => `${wanted}/`.startsWith(path.replace(/\/*$/, '/')))
+    return typeof given === 'number' ? given < Number(wanted) : given !== wanted
+  })
+}
+
+/** Spells needs as an operator writes them into hp.cfg. */
+export function formatNeeds(needs: readonly string[]): string {
+  return Object.entries(parseSettings(needs))
+    .map(([key, value]) => `"${key}": ${JSON.stringify(value)}`)
+    .join(', ')
+}
+
+function readSettings(value: unknown): string[] {
+  if (!Array.isArray(value) || value.length > SETTINGS_MAX || value.some((item) => typeof item !== 'string'))
+    throw new WrongValue(`must be an array of texts such as "sandboxnetwork=host"; it is ${showValue(value)}`)
+  try {
+    return toSettings(parseSettings(value))
+  } catch (error) {
+    throw error instanceof WrongValue ? new WrongValue(`has a wrong entry: ${error.message}`) : error
+  }
+}
+
+/** The key of hp.cfg that keeps the settings of the original program, as `binary` and `binargs` keep its command. */
+export const binsettings: KeySpec<string[]> = {
+  read: readSettings,
+  json: { type: 'array', maxItems: SETTINGS_MAX, items: { type: 'string' } },
+  fallback: [],
+  doc: 'What the contract.json of `binary` asks for, as `key=value`. Joining nodes are shown it. It grants nothing.',
+  scope: 'node'
+}

@@ -1,0 +1,94 @@
+import { join } from 'node:path'
+import { pino } from 'pino'
+import { describe, expect, it } from 'vitest'
+import * as pb from '../../../../src/codec/pb/join.js'
+import { createContractDir, loadConfig } from '../../../../src/config/index.js'
+import type { LedgerStore } from '../../../../src/ledger/index.js'
+import type { Network, RequestHandler } from '../../../../src/network/index.js'
+import { FileFetch } from '../../../../src/node/join/fetch-files.js'
+import { serveJoining } from '../../../../src/node/join/join-services.js'
+import { prepareApproval } from '../../../../src/node/operator/deploys.js'
+import type { NodeView } from '../../../../src/node/operator/node-view.js'
+import { holds } from '../../../../src/node/program/files.js'
+import { type ContractManifest, describeTooNew, linkEntry, PIECE_BYTES } from '../../../../src/node/program/manifest.js'
+import { makeTempDir } from '../../../helpers/cluster.js'
+import { pnpmTree, type Tree, writeTree } from '../../../helpers/trees.js'
+
+const { signal } = new AbortController()
+const [OLD, NEW] = [5, 6]
+const speaking = (wireVersion: number) => () => ({ wireVersion })
+
+/** Connects a joining node to a founder whose contract directory has the tree. */
+async function connect(tree: Tree, wires: { founder: number; joiner: number }, extra: Record<string, unknown> = {}) {
+  const dir = join(await makeTempDir(), 'founder')
+  await createContractDir(dir, { binary: 'bin/run', extra })
+  const config = await loadConfig(writeTree(dir, { 'bin/run': '#!/bin/sh\n', ...tree }))
+  const handlers = new Map<string, RequestHandler>()
+  const handle = (name: string, _version: number, _limits: object, handler: RequestHandler) =>
+    handlers.set(name, handler)
+  const founder = { handle, peer: speaking(wires.joiner) } as unknown as Network
+  await serveJoining(founder, config, {} as LedgerStore, pino({ level: 'silent' }))
+  const asked: pb.ContractRequest[] = []
+  const request = (_: string, name: string, body: Uint8Array) => {
+    asked.push(pb.ContractRequest.decode(body))
+    return handlers.get(name)?.(body, 'joiner', signal)
+  }
+  const network = { request, peer: speaking(wires.founder) } as unknown as Network
+  const fetch = new FileFetch({ network, sources: () => ['founder'], signal })
+  const fetchAll = async () => {
+    const [manifest, target] = [await fetch.manifest(), await makeTempDir()]
+    await fetch.files(manifest.files, target)
+    expect(await holds(target, manifest)).toBe(true)
+    return manifest
+  }
+  return { asked, fetchAll }
+}
+
+const manyFiles = (count: number): Tree =>
+  Object.fromEntries(Array.from({ length: count }, (_, index) => [`bin/lib/${index}`, index === 7 ? '' : `${index}`]))
+
+describe('a joining node', () => {
+  it('gets many files in few requests, and the links between them', async () => {
+    const tree = { ...manyFiles(300), ...pnpmTree('bin/node_modules'), 'bin/large': 'x'.repeat(PIECE_BYTES + 1) }
+    const { asked, fetchAll } = await connect(tree, { founder: NEW, joiner: NEW })
+    expect((await fetchAll()).files).toHaveLength(307)
+    expect(asked).toHaveLength(1 + 2 + 3)
+  })
+
+  it('asks an older release for one file at a time', async () => {
+    const { asked, fetchAll } = await connect(manyFiles(3), { founder: OLD, joiner: NEW })
+    await fetchAll()
+    expect(asked.flatMap(({ more }) => more)).toEqual([])
+  })
+
+  it('of an older release gets files for links, and no needs', async () => {
+    const extra = { binsettings: ['sandboxnetwork=host'] }
+    const { fetchAll } = await connect({ 'bin/alias': '-> run' }, { founder: OLD, joiner: OLD }, extra)
+    const { files, settings } = await fetchAll()
+    expect([files[0], settings]).toEqual([{ ...files[1], path: 'bin/alias' }, undefined])
+  })
+
+  it('of an older release is told why it cannot take a program', async () => {
+    const { fetchAll } = await connect(pnpmTree('bin/node_modules'), { founder: OLD, joiner: OLD })
+    await expect(fetchAll()).rejects.toThrow(/has the link bin\/node_modules.*update hp-p2p/)
+  })
+})
+
+describe('a network with older releases', () => {
+  const file = (path: string) => ({ path, bytes: 0, executable: false, hash: '01'.repeat(32) })
+  const filesOf = (count: number, name = '') => Array.from({ length: count }, (_, index) => file(`bin/${name}${index}`))
+  const plain: ContractManifest = { binary: 'sh', args: [], files: filesOf(4096) }
+
+  it.each<[string, Partial<ContractManifest>]>([
+    ['more than 4096 files', { files: filesOf(4097) }],
+    ['a list of files of more than 2 MiB', { files: filesOf(3000, 'long/'.repeat(150)) }],
+    ['the link bin/l', { files: [file('bin/a'), linkEntry('bin/l', 'bin/a')] }],
+    ['the setting sandboxnetwork=host', { settings: ['sandboxnetwork=host'] }]
+  ])('approves no program with %s', async (words, change) => {
+    const manifest = { ...plain, ...change }
+    expect([describeTooNew(plain, OLD), describeTooNew(manifest, NEW)]).toEqual([null, null])
+    const programs = { fetcher: { program: async () => manifest } }
+    const node = { config: { dir: await makeTempDir() }, chain: { agreed: { wireVersion: OLD } }, programs }
+    await expect(prepareApproval(node as unknown as NodeView, '01'.repeat(32))).rejects.toThrow(words)
+  })
+})
