@@ -9,8 +9,9 @@ const NO_LIBRARY = /No module named|while loading shared libraries|cannot open s
 const NO_NETWORK =
   /Network is unreachable|ENETUNREACH|EAI_AGAIN|failure in name resolution|Connection refused|ECONNREFUSED/i
 const READ_ONLY = /Read-only file system|EROFS/i
-/** The path is quoted in the log, so it has no control characters. */
-const PATH = /'(\/[^'\p{C}]{1,300})'|"(\/[^"\p{C}]{1,300})"|(?<![^\s(=])(\/[^\s:'"(),\p{C}]{1,300})/gu
+/** A path in quotes, between a shell's colons, or as a word. It is repeated in the log, so it has no control characters. */
+const PATH =
+  /'(\/[^'\p{C}]{1,300})'|"(\/[^"\p{C}]{1,300})"|(?<=: )(\/[^:\p{C}]{1,300})(?=: )|(?<![^\s(=])(\/[^\s:'"(),\p{C}]{1,300})/gu
 const OWN_FOLDER = new RegExp(`(?:^|[\\s'"])(?:\\.\\.?/)?(?:${NODE_FOLDERS.join('|')})/`)
 
 export interface Sight {
@@ -29,12 +30,14 @@ export interface Sight {
 export function explainHidden(stderr: string, { shown, dir, isReadOnly, hasNetwork }: Sight): string | null {
   for (const line of stderr.split('\n').reverse()) {
     if (NO_FILE.test(line)) {
-      const paths = [...line.matchAll(PATH)].map((match) => normalize(match[1] ?? match[2] ?? match[3] ?? ''))
+      const paths = [...line.matchAll(PATH)].map((match) => normalize(match.slice(1).join('')))
       const isOwn = (path: string) => NODE_FOLDERS.some((name) => isWithin(path, join(dir, name)))
       if (paths.some(isOwn) || OWN_FOLDER.test(line))
         return `The sandbox hides the node's own folders (${NODE_FOLDERS.join(', ')}): keep what the contract needs in bin or state.`
       const isSeen = (path: string) => dirname(path) === path || shown.some((place) => isWithin(path, place))
       const hidden = paths.findLast((path) => !isSeen(path))
+      if (hidden !== undefined && isWithin(hidden, '/tmp'))
+        return `The sandbox has its own /tmp, which is empty at each start. If ${hidden} is a file of the machine, add it or its folder to "sandboxpaths" in hp.cfg.`
       if (hidden !== undefined)
         return `The sandbox does not show ${hidden}. If it exists and the contract needs it, add it or its folder to "sandboxpaths" in hp.cfg.`
     }

@@ -14,11 +14,8 @@ export const OWN_MAX = 1000
 /** The word after these options is a path of the host. Devices are left out, because a replaced device is the same device. */
 const BINDS = new Set(['--bind', '--ro-bind', '--ro-bind-try'])
 
-/** How many words after an option its place in the sandbox comes. */
-const PLACES: Record<string, number> = {
-  ...{ '--proc': 1, '--tmpfs': 1 },
-  ...{ '--bind': 2, '--ro-bind': 2, '--ro-bind-try': 2, '--dev-bind': 2, '--symlink': 2 }
-}
+/** These options take a source, and then a place in the sandbox. */
+const SHOWS = new Set([...BINDS, '--dev-bind', '--symlink'])
 
 /** A variation of the usual layout. No contract may be able to replace a path of `mounts`, on either side. */
 export interface View {
@@ -112,7 +109,7 @@ export function buildLayout(options: LayoutOptions): Layout {
     else host.watch(path)
   }
   for (const { at } of programLinks) host.watch(at)
-  const shown = given.filter((_, index) => PLACES[given[index - 1] ?? ''] === 1 || PLACES[given[index - 2] ?? ''] === 2)
+  const shown = ['/proc', ...given.filter((_, index) => SHOWS.has(given[index - 2] ?? ''))]
   const sight = { shown, dir: dirAt, isReadOnly }
   return { args: [...given, ...closed, '--chdir', options.workDir ?? dir], sight, host }
 }

@@ -121,7 +121,7 @@ describe('runtimes in the sandbox', IN_SANDBOX, () => {
       /directory\n\[hp-p2p\] The sandbox does not show \/opt\/hp-nowhere\/data\..*"sandboxpaths".*\n$/
     )
     expect(await shell(script, { sandbox: { mode: 'off' } })).not.toContain('sandbox')
-    expect(await shell('cat /usr/hp-nowhere "$PWD/state/nowhere" /tmp/nowhere')).not.toContain('[hp-p2p]')
+    expect(await shell('cat /usr/hp-nowhere "$PWD/state/nowhere"')).not.toContain('[hp-p2p]')
   })
 })
 
@@ -172,6 +172,8 @@ describe('the explanation of a failure', () => {
     ["FileNotFoundError: [Errno 2] No such file or directory: '/srv/my data/a'", 'does not show /srv/my data/a.'],
     ["Error: ENOENT: no such file or directory, open '/usr/../srv/a'\n    at x (/n/bin/a.js:1:1)", 'show /srv/a.'],
     ['/n/bin/run: 2: exec: /opt/env/bin/python: not found', 'does not show /opt/env/bin/python.'],
+    ['sh: 1: exec: /opt/my env/python: not found', 'does not show /opt/my env/python.'],
+    ['cat: /tmp/kept: No such file or directory', 'its own /tmp'],
     ["ModuleNotFoundError: No module named 'extra'", 'only the libraries'],
     [
       'a: error while loading shared libraries: libb.so: cannot open shared object file: No such file',
