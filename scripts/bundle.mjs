@@ -42,6 +42,10 @@ const { metafile } = await build({
   logLevel: 'warning'
 })
 
+// The program is loaded as Latin-1, and esbuild escapes other characters in strings but not in regular expressions.
+const garbled = readFileSync(join(OUT, 'main.cjs'), 'utf8').match(/\P{ASCII}.{0,40}/u)
+if (garbled !== null) throw new Error(`write this with \\u escapes: ${garbled[0]}`)
+
 const library = await build({
   entryPoints: { index: 'src/index.ts', client: 'src/client/node.ts' },
   outdir: LIBRARY,

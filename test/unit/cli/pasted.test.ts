@@ -1,5 +1,4 @@
-import { isAscii } from 'node:buffer'
-import { mkdtemp, readFile, rm } from 'node:fs/promises'
+import { mkdtemp, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { pino } from 'pino'
 import { describe, expect, it, onTestFinished } from 'vitest'
@@ -48,11 +47,6 @@ it.each(DECORATIONS)('what is pasted with %s is understood', (_, decorate) => {
   expect(nodeAddress(decorate('/dns4/node.example/tcp/1/ws'))).toBe('/dns4/node.example/tcp/1/ws')
   expect(nodeAddress(decorate('[::1]:22860'))).toBe('/ip6/::1/tcp/22860/ws')
   expect(readUrl(decorate('ws://localhost:8080'))).toBe('ws://localhost:8080')
-})
-
-// The program is loaded as Latin-1, and the bundler escapes other characters in strings but not in regular expressions.
-it('the built program holds no character that its loader would garble', async () => {
-  expect(isAscii(await readFile(new URL('../../../dist/program/main.cjs', import.meta.url)))).toBe(true)
 })
 
 it('an invitation is found between words, behind escapes, and in several arguments', () => {
