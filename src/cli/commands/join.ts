@@ -16,6 +16,7 @@ import { NODE_STOP_SIGNALS, onStopSignal, URGENT_SIGNALS } from '../signals.js'
 import { exitNow } from '../start/exit.js'
 import { createLogger } from '../terminal/log.js'
 import { printable, printFields, printLine, printNote } from '../terminal/output.js'
+import { readHex32 } from '../terminal/pasted.js'
 import { runNode } from './run.js'
 
 interface JoinCommandOptions extends PortOptions, RecoveryOption, GrantOptions {
@@ -33,8 +34,9 @@ const BAR_WIDTH = 30
 const HISTORY_MAX = 10_000_000
 
 function networkId(text: string): string {
-  if (!/^[0-9a-fA-F]{64}$/.test(text)) throw new InvalidArgumentError('It must be 64 hex digits, as `hp-p2p id` shows.')
-  return text.toLowerCase()
+  const id = readHex32(text)
+  if (id === null) throw new InvalidArgumentError('It must be 64 hex digits, as `hp-p2p id` shows.')
+  return id
 }
 
 function historyOf(text: string): 'full' | number {
