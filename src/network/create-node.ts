@@ -1,7 +1,7 @@
 /** Configures the libp2p node: its transports, limits and services. */
 import { createServer } from 'node:net'
 import type { GossipSubComponents } from '@libp2p/gossipsub'
-import { identify } from '@libp2p/identify'
+import { type IdentifyComponents, identify } from '@libp2p/identify'
 import type { ConnectionGater, Libp2p, Logger, PeerId, PrivateKey } from '@libp2p/interface'
 import { peerIdFromPrivateKey } from '@libp2p/peer-id'
 import { tcp } from '@libp2p/tcp'
@@ -25,6 +25,7 @@ import { provideWithResolvers } from './patches/with-resolvers.js'
 import { repairedYamux } from './patches/yamux.js'
 import type { Peers } from './peers/peers.js'
 import { RecentPeers } from './peers/recent-peers.js'
+import { hiddenFromStrangers } from './peers/restriction.js'
 import type { NatStatus } from './reach/nat-status.js'
 import type { Relays } from './reach/relays.js'
 import type { PeerScores } from './scores.js'
@@ -119,7 +120,8 @@ export async function createNode(
     // The monitor aborts a connection whose ping fails, and under load all pings fail. liveness.ts finds dead peers.
     connectionMonitor: { enabled: false },
     services: {
-      identify: identify({ runOnConnectionOpen: false }),
+      identify: (components: IdentifyComponents) =>
+        identify({ runOnConnectionOpen: false })(hiddenFromStrangers(parts, components)),
       bound: createBoundService,
       ping: createPingService,
       gossip: (components: GossipSubComponents) => new Gossip(parts, components),

@@ -37,6 +37,7 @@ export const OUTSIDER_MUTANTS: UnitMutant[] = [
   ...caughtBy('test/unit/network/restriction.test.ts', [
     ['a stranger gets the genesis', 'network/protocols/invitation.ts', 'this.#isStranger(connection)', 'false'],
     ['a stranger gets the true hello', 'network/protocols/greeter.ts', 'helloForStranger(hello, theirs)', 'hello'],
+    ['identify answers strangers', 'network/create-node.ts', 'hiddenFromStrangers(parts, components)', 'components'],
     ['a dialled stranger is greeted', 'network/protocols/greeter.ts', '!admission.isRestricted(publicKey)', 'true']
   ])
 ]

@@ -1,5 +1,12 @@
-import { expect, it } from 'vitest'
+import { identify } from '@libp2p/identify'
+import { noise } from '@libp2p/noise'
+import { webSockets } from '@libp2p/websockets'
+import { yamux } from '@libp2p/yamux'
+import { multiaddr } from '@multiformats/multiaddr'
+import { createLibp2p } from 'libp2p'
+import { expect, it, onTestFinished } from 'vitest'
 import { createKeyPair } from '../../../src/crypto/index.js'
+import { toPrivateKey } from '../../../src/network/addresses/peer-id.js'
 import { NetworkError, PROTOCOL_VERSION } from '../../../src/network/index.js'
 import { exchangeHello, HELLO_PROTOCOL } from '../../../src/network/peers/hello.js'
 import { askForInvitation } from '../../../src/network/protocols/invitation.js'
@@ -51,4 +58,22 @@ it('a restricted node says no hello to a stranger that it has dialled', { timeou
   await expect(node.network.connect(stranger.address)).rejects.toThrow(NetworkError)
   await until('the refusal', () => node.lines().some(({ msg }) => msg.includes('takes only validators')))
   expect(heard).toEqual([])
+})
+
+it('a restricted node identifies itself only to those on its list', { timeout: TIMEOUT_MS }, async () => {
+  const listed = createKeyPair()
+  const node = await startRestricted([listed.publicKey])
+  const ask = async (pair = createKeyPair()) => {
+    const asker = await createLibp2p({
+      privateKey: toPrivateKey(pair),
+      transports: [webSockets()],
+      connectionEncrypters: [noise()],
+      streamMuxers: [yamux()],
+      services: { identify: identify({ runOnConnectionOpen: false }) }
+    })
+    onTestFinished(async () => await asker.stop())
+    return await asker.services.identify.identify(await asker.dial(multiaddr(node.address)))
+  }
+  expect((await ask(listed)).agentVersion).toBe('hp-p2p/test')
+  await expect(ask()).rejects.toThrow()
 })
