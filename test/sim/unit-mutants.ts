@@ -5,6 +5,7 @@ import { OPERATOR_MUTANTS } from './operator-mutants.js'
 import { OUTPUT_UNIT_MUTANTS } from './output-mutants.js'
 import { OUTSIDER_MUTANTS } from './outsider-mutants.js'
 import { PATCH_MUTANTS } from './patch-mutants.js'
+import { PORTABLE_MUTANTS } from './portable-mutants.js'
 import { PROCESS_MUTANTS } from './process-mutants.js'
 import type { Replacement } from './replacements.js'
 import { PROGRESS_MUTANTS } from './scenes/mutants.js'
@@ -23,6 +24,7 @@ export interface UnitMutant {
 export const UNIT_MUTANTS: UnitMutant[] = [
   ...OPERATOR_MUTANTS,
   ...PROCESS_MUTANTS,
+  ...PORTABLE_MUTANTS,
   ...CONSOLE_MUTANTS,
   ...TRUST_MUTANTS,
   ...STORAGE_MUTANTS,

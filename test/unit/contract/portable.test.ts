@@ -1,15 +1,18 @@
-import { execFileSync } from 'node:child_process'
-import { readdirSync, readFileSync } from 'node:fs'
+import { execFileSync, spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { describe, expect, it } from 'vitest'
-import { parseProcesses } from '../../../src/contract/portable/ps.js'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import { acquireNodeLock, findNodeProcess } from '../../../src/admin/lock.js'
+import { listProcesses, parseProcesses } from '../../../src/contract/portable/ps.js'
 import { CONSTANTS, POSIX, type SystemName } from '../../../src/system/libc/constants.js'
 import { bindLibc, describeLacks } from '../../../src/system/libc.js'
 import { modelMacLibrary } from '../../helpers/macos-libc.js'
-import { NEEDS_CC, NEEDS_LINUX } from '../../helpers/needs.js'
-import { makeExecution, makeRunner, NODE, textOf } from './helpers.js'
+import { NEEDS_CC, NEEDS_LINUX, needs } from '../../helpers/needs.js'
+import { isAlive, makeDir, makeExecution, makeRunner, NODE, textOf } from './helpers.js'
 
+const NEEDS_PS = needs('ps', (await listProcesses()) !== null)
 const HEADERS = ['fcntl', 'poll', 'spawn', 'sys/file', 'sys/resource', 'sys/socket', 'sys/wait']
 
 it("the constants of the C library are those of this machine's headers", NEEDS_CC, () => {
@@ -51,12 +54,55 @@ it('the portable way refuses to start if a sandbox is required', async () => {
   })
 })
 
+describe('the portable way', () => {
+  const shell = (script: string, limits = {}) =>
+    makeRunner('/bin/bash', { args: ['-c', script], isPortable: true, limits })
+
+  it('fails a party line message that is one byte too long', async () => {
+    const outcome = await shell('printf 12345 >&4', { nplMessageBytes: 4 }).execute(makeExecution([]))
+    expect(outcome.reason).toBe('party line message of more than 4 bytes')
+  })
+
+  it('counts and ends a process that has left the group', NEEDS_PS, async () => {
+    const runner = shell('set -m; sleep 60 & echo $! >pid; wait', { processes: 1 })
+    expect((await runner.execute(makeExecution([]))).reason).toBe('limit of 1 processes')
+    expect(isAlive(Number(readFileSync(join(runner.dir, 'pid'), 'utf8')))).toBe(false)
+  })
+
+  it('ends the contract of a node that is killed', async () => {
+    const contract = spawn('sleep', ['50'], { detached: true, stdio: 'ignore' })
+    const script = `const { PortableWay } = await import('${new URL('../../../src/contract/portable/portable-way.ts', import.meta.url)}')
+      const way = new PortableWay({})
+      await way.prepare()
+      way.follow(${contract.pid})
+      process.kill(process.pid, 'SIGKILL')`
+    spawn(process.execPath, ['--import', 'tsx', '--input-type=module', '-e', script], { stdio: 'inherit' })
+    expect(await once(contract, 'exit')).toEqual([null, 'SIGKILL'])
+  })
+
+  it('finds the process of a node by its lock, and not by its pid alone', async () => {
+    vi.stubEnv('HP_P2P_PORTABLE', '1')
+    onTestFinished(() => void vi.unstubAllEnvs())
+    const dir = makeDir()
+    const lock = await acquireNodeLock(dir)
+    expect(await findNodeProcess(dir)).toBe(process.pid)
+    await lock.release()
+    writeFileSync(join(dir, 'hist/node.pid'), `${process.pid}\n`)
+    expect(await findNodeProcess(dir)).toBeNull()
+  })
+})
+
 describe('on a model of macOS', NEEDS_LINUX, () => {
   it('nothing is lacking, and the party line carries the largest message and ends', async () => {
     const libc = bindLibc(modelMacLibrary(), true)
     expect(describeLacks(libc, true)).toEqual([])
     const args = ['-c', 'dd if=/dev/zero bs=131072 count=1 >&4; exec 4>&-; cat <&3 >&6']
-    const outcome = await makeRunner('/bin/sh', { args, isPortable: true, libc }).execute(makeExecution([['x']]))
+    const outcome = await makeRunner('/bin/sh', {
+      args,
+      isPortable: true,
+      libc,
+      limits: { execTimeoutMs: 15_000 }
+    }).execute(makeExecution([['x']]))
     expect(textOf(outcome)).toBe(`Length: 131072\nPubkey: ${NODE}\n\n${'\0'.repeat(131072)}`)
   })
 })
