@@ -2,6 +2,7 @@ import { execFileSync } from 'node:child_process'
 import { closeSync, mkdirSync, openSync, rmSync, truncateSync, writeFileSync, writeSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { usesLinux } from '../../src/system/platform.js'
 
 const mounted = new Set<string>()
 
@@ -16,7 +17,7 @@ function mount(dir: string, mb: number, inodes = 0): void {
 
 /** Whether this process may mount; asks by doing. */
 export function canMountDisks(): boolean {
-  if (process.platform !== 'linux' || process.getuid?.() !== 0) return false
+  if (!usesLinux() || process.getuid?.() !== 0) return false
   const dir = join(tmpdir(), `hp-mount-${process.pid}`)
   mkdirSync(dir)
   try {

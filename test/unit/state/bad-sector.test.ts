@@ -30,7 +30,7 @@ describe('a file that the disk cannot read', () => {
 
   const spoil = (dir: string, name = 'a') => bad.add(nameOf(fs.statSync(path.join(dir, name))))
   /** As after a restart of the machine: all files are read again. */
-  const forget = () => fs.rmSync(path.join(box.metaDir, 'index'))
+  const forget = () => fs.rmSync(path.join(box.metaDir, 'index'), { force: true })
 
   it('is restored from the snapshot when it is in the state directory', async () => {
     forget()

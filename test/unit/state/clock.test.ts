@@ -1,6 +1,7 @@
 import fs from 'node:fs'
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
 import type { StateStore } from '../../../src/state/index.js'
+import { NEEDS_LINUX } from '../../helpers/needs.js'
 import { DISK_DIR, makeBytes, Sandbox } from './helpers.js'
 
 const FILES = 20
@@ -25,23 +26,27 @@ function setClock(hours: number): void {
 
 const countRead = async (store: StateStore) => (await store.scan()).hashedFiles
 
-it('reads files that come from the future once, and once more when the clock has passed them', async () => {
-  setClock(-3)
-  let store = await box.open()
-  expect(await countRead(store)).toBe(FILES)
-  expect(await countRead(store)).toBe(0)
-  box.write('f3', 'other')
-  expect(await countRead(store)).toBe(1)
-  await store.close()
-  store = await box.open()
-  expect(await countRead(store)).toBe(0)
-  // A change in the moment that a file comes from would have left its times as they are.
-  setClock(1)
-  expect(await countRead(store)).toBe(FILES)
-  expect(await countRead(store)).toBe(0)
-})
+it(
+  'reads files that come from the future once, and once more when the clock has passed them',
+  NEEDS_LINUX,
+  async () => {
+    setClock(-3)
+    let store = await box.open()
+    expect(await countRead(store)).toBe(FILES)
+    expect(await countRead(store)).toBe(0)
+    box.write('f3', 'other')
+    expect(await countRead(store)).toBe(1)
+    await store.close()
+    store = await box.open()
+    expect(await countRead(store)).toBe(0)
+    // A change in the moment that a file comes from would have left its times as they are.
+    setClock(1)
+    expect(await countRead(store)).toBe(FILES)
+    expect(await countRead(store)).toBe(0)
+  }
+)
 
-it('reads a file once more when the time of its last change may have come twice', async () => {
+it('reads a file once more when the time of its last change may have come twice', NEEDS_LINUX, async () => {
   setClock(1)
   const store = await box.open()
   expect(await countRead(store)).toBe(FILES)
@@ -51,7 +56,7 @@ it('reads a file once more when the time of its last change may have come twice'
   expect(await countRead(store)).toBe(0)
 })
 
-it('reads again only the part of a large file that it read too soon after a write', async () => {
+it('reads again only the part of a large file that it read too soon after a write', NEEDS_LINUX, async () => {
   const mib = 2 ** 20
   fs.rmSync(box.stateDir, { recursive: true })
   box.write('large', makeBytes(4 * mib, 1))

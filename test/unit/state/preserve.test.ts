@@ -52,7 +52,7 @@ it('writes all to the disk first, as another process may have left it unwritten'
   expect(await preserve()).toEqual([])
 })
 
-it('then writes what changed since, also what was committed or rolled back in between', async () => {
+it('then writes what changed since, also what was committed or rolled back in between', NEEDS_LINUX, async () => {
   await preserve()
   box.write('a', 'A')
   await store.commit((await store.scan()).root)

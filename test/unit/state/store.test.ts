@@ -251,7 +251,7 @@ describe('state store', { timeout: 60_000 }, () => {
     expect(store.committedRoot).toBe(second.root)
   })
 
-  it('reads no unchanged file after a restart', async () => {
+  it('reads no unchanged file after a restart', NEEDS_LINUX, async () => {
     let store = await box.open()
     for (let i = 0; i < 20; i++) box.write(`f${i}`, makeBytes(1000, i))
     await store.commit((await store.scan()).root)

@@ -2,6 +2,7 @@ import fs from 'node:fs'
 import path from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { hashState, type StateStore, syncState } from '../../../src/state/index.js'
+import { NEEDS_LINUX } from '../../helpers/needs.js'
 import { listTree, log, makeBytes, Sandbox } from './helpers.js'
 
 describe('files that somebody else changes', { timeout: 60_000 }, () => {
@@ -139,7 +140,7 @@ describe('files that somebody else changes', { timeout: 60_000 }, () => {
     await expectRepaired()
   })
 
-  it('never trusts an index with a changed bit', async () => {
+  it('never trusts an index with a changed bit', NEEDS_LINUX, async () => {
     await store.close()
     const file = path.join(box.metaDir, 'index')
     const index = fs.readFileSync(file)
