@@ -43,7 +43,7 @@ describe('validators of Linux and of the portable way, one without /proc and one
   })
 
   it('hear each other on the party line', async () => {
-    const script = "printf 'here\\n' >&4; head -n 16 <&3 | grep -c '^here$' | tee state/Heard"
+    const script = "printf 'here\\n' >&4; head -n 16 <&3 | grep -c '^here$' | tee state/heard"
     expect(await (await cluster.connect(USUAL)).ask(script)).toBe('4\n')
   })
 
@@ -87,6 +87,6 @@ describe('validators of Linux and of the portable way, one without /proc and one
     expect(await command(node, 'stop', node.dir)).toMatch(/has stopped/)
     expect(await node.exited).toBe('exit code 0')
     await cluster.stopAll()
-    expect((await checkOneChain(cluster.nodes)).state.get('Heard')).toBe('4\n')
+    expect((await checkOneChain(cluster.nodes)).state.get('heard')).toBe('4\n')
   })
 })
