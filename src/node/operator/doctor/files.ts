@@ -71,5 +71,6 @@ export async function examineLinks(dir: string): Promise<DoctorCheck[]> {
   const links = places.filter((_, index) => areLinks[index]).map((path) => relative(top, path))
   if (links.length === 0) return []
   const found = `symlinks: ${links.join(', ')}; in its sandbox the contract can make nothing new beside state/`
-  return [check('directory', 'note', found, 'mount them there (`mount --bind`) if the contract needs to')]
+  const hidden = links.includes('bin') ? '; it sees the target of bin only if `sandboxpaths` names that' : ''
+  return [check('directory', 'note', found + hidden, 'mount them there (`mount --bind`) if the contract needs to')]
 }
