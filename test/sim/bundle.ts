@@ -22,7 +22,7 @@ export async function bundle(entry: string): Promise<string> {
     bundle: true,
     platform: 'node',
     format: 'esm',
-    external: ['@napi-rs/blake-hash', 'datastore-level', 'esbuild', 'koffi', 'pino', 'vitest', 'ws'],
+    external: ['@napi-rs/blake-hash', 'datastore-level', 'esbuild', 'koffi', 'vitest', 'ws'],
     define: { 'import.meta.url': JSON.stringify(import.meta.url) },
     write: false,
     logLevel: 'error'

@@ -1,7 +1,6 @@
 import * as datastoreLevel from 'datastore-level'
 import * as interfaceDatastore from 'interface-datastore'
 import * as itPipe from 'it-pipe'
-import { pino } from 'pino'
 import snappyjs from 'snappyjs'
 import * as uint8arraylist from 'uint8arraylist'
 import * as valibot from 'valibot'
@@ -15,7 +14,6 @@ export const PACKAGES: ReadonlyMap<string, unknown> = new Map<string, unknown>([
   ['it-pipe', { ...itPipe }],
   // A simulated disk has no kernel to report its changes, so the state store falls back to full scans.
   ['koffi', {}],
-  ['pino', { pino }],
   ['snappyjs', { ...snappyjs }],
   ['uint8arraylist', { ...uint8arraylist }],
   ['valibot', { ...valibot }]

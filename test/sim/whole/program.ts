@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto'
-import { readFileSync } from 'node:fs'
+import { existsSync, readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { basename, join, relative } from 'node:path'
 import { compileFunction } from 'node:vm'
@@ -91,6 +91,8 @@ async function createProgram(faults: readonly Replacement[]): Promise<Program> {
 }
 
 async function compile(changed: ReadonlyMap<string, string>): Promise<string> {
+  const moved = [...STAND_INS.keys()].find((name) => !existsSync(join(SOURCE, `${name}.ts`)))
+  if (moved !== undefined) throw new Error(`the stand-in ${moved} replaces no file of src: follow its move`)
   const filter = new RegExp(`/(${[...STAND_INS.keys()].map((name) => basename(name)).join('|')})\\.js$`)
   const simulated: Plugin = {
     name: 'simulated',

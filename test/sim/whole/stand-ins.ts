@@ -50,7 +50,7 @@ const createAdminServer = async (): Promise<object> => ({ stop: async () => {} }
 export const STAND_INS: ReadonlyMap<string, object> = new Map(
   Object.entries({
     'admin/index': { acquireNodeLock, createAdminServer, AdminError },
-    'command-log': {},
+    'base/command-log': {},
     'config/index': { contractPaths, isDeployed, findOriginalRoot },
     'contract/index': { ContractRunner: SimRunner, ContractError, DEFAULT_LIMITS: CONTRACT_LIMITS },
     'crypto/keys': SIM_KEYS,
@@ -66,7 +66,7 @@ export const STAND_INS: ReadonlyMap<string, object> = new Map(
     'node/operator/doctor/running': { examineNode: async () => ({}) },
     'node/operator/monitoring/index': {},
     'node/operator/operations': { createOperations: () => ({}) },
-    package: { VERSION: 'simulated' },
+    'base/package': { VERSION: 'simulated' },
     'users/listener': {},
     'users/user-server': { UserServer }
   })
