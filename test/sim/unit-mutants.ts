@@ -1,6 +1,7 @@
 import { CONSOLE_MUTANTS } from './console-mutants.js'
 import { FETCH_MUTANTS } from './fetch-mutants.js'
 import { GOSSIP_MUTANTS } from './gossip-mutants.js'
+import { MACHINE_MUTANTS } from './machine-mutants.js'
 import { OPERATOR_MUTANTS } from './operator-mutants.js'
 import { OUTPUT_UNIT_MUTANTS } from './output-mutants.js'
 import { OUTSIDER_MUTANTS } from './outsider-mutants.js'
@@ -24,6 +25,7 @@ export interface UnitMutant {
 export const UNIT_MUTANTS: UnitMutant[] = [
   ...OPERATOR_MUTANTS,
   ...PROCESS_MUTANTS,
+  ...MACHINE_MUTANTS,
   ...PORTABLE_MUTANTS,
   ...CONSOLE_MUTANTS,
   ...TRUST_MUTANTS,
