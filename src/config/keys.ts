@@ -4,6 +4,7 @@ import { DEFAULT_LIMITS as DEFAULT_PEER_LIMITS, DEFAULT_REACH } from '../network
 import { DEFAULT_USER_LIMITS } from '../users/limits.js'
 import { contractKeys } from './contract-keys.js'
 import { hotpocketKeys } from './hotpocket-keys.js'
+import { namesKey } from './names.js'
 import { binsettings } from './program-settings.js'
 import { readKeys } from './read-keys.js'
 import {
@@ -14,6 +15,7 @@ import {
   historyKey,
   integerKey,
   type KeySpec,
+  networksKey,
   peersKey,
   portKey,
   publicKeysKey,
@@ -204,6 +206,7 @@ const nodeKeys = {
     max: 1024,
     doc: 'Other public keys that `restrict` admits.'
   }),
+  names: namesKey,
   reachability: wordKey({
     words: ['auto', 'public', 'private'],
     fallback: DEFAULT_REACH.reachability,
@@ -268,6 +271,10 @@ const nodeKeys = {
     doc: 'Certificate chain (PEM) that enables wss. Renewals are loaded within a minute.'
   }),
   pubkeyfile: textKey({ what: 'a path', max: 4096, fallback: null, doc: 'Private key (PEM) of `pubcert`.' }),
+  pubproxies: networksKey({
+    max: 256,
+    doc: 'Addresses or networks of the proxies whose `X-Forwarded-For` names a user’s address.'
+  }),
   pubmaxconns: integerKey({
     min: 1,
     max: 1e6,

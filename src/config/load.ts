@@ -129,6 +129,7 @@ function usersOf(raw: RawConfig, dir: string): UsersConfig {
     host: raw.ip,
     port: raw.pubport,
     hpPort: raw.hpport,
+    ...(raw.pubproxies.length > 0 && { proxies: raw.pubproxies }),
     limits: {
       messageBytes: raw.pubmaxsize,
       messagesPerMinute: unlessZero(raw.pubmaxcpm),

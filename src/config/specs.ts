@@ -168,6 +168,17 @@ export function stunKey(options: ListOptions): KeySpec<string[]> {
   })
 }
 
+/** IP addresses, each with or without a prefix length. A network of all addresses is refused. */
+export function networksKey(options: ListOptions): KeySpec<string[]> {
+  return listKey(options, 'addresses', { minLength: 2, maxLength: 49 }, (item) => {
+    const [, address = '', prefix] = (typeof item === 'string' && /^([\da-f.:]+)(?:\/(\d+))?$/i.exec(item)) || []
+    const bits = isIP(address) === 6 ? 128 : 32
+    if (isIP(address) === 0 || Number(prefix ?? bits) > bits) throw wrong('such as "10.0.0.5" or "10.0.0.0/24"', item)
+    if (Number(prefix) === 0) throw new WrongValue('lets every user choose their own address: name only your proxies')
+    return item as string
+  })
+}
+
 /** The version of the file format: "0.1", or the number 0.1. */
 export function versionKey(options: KeyOptions): KeySpec<'0.1'> {
   return spec<'0.1'>(options, { enum: ['0.1', 0.1] }, '0.1', (value) => {

@@ -49,6 +49,8 @@ export interface UsersConfig {
   port: number | null
   /** The port for HotPocket 0.6 clients; null or absent when off. */
   hpPort?: number | null
+  /** The addresses and networks of the trusted proxies; absent if there are none. */
+  proxies?: string[]
   limits: UserLimitsConfig
   /** Absolute paths of PEM files; null for plain ws. */
   tls: { certPath: string; keyPath: string } | null

@@ -3,6 +3,7 @@ import type { Socket } from 'node:net'
 import { type ServerOptions, WebSocketServer } from 'ws'
 import { AcceptQueue } from '../base/rates/accept-queue.js'
 import { addressGroupOf } from '../base/rates/address.js'
+import { TrustedProxies } from '../base/rates/proxies.js'
 import { ConnectionRates } from './connection-rates.js'
 import { fragmentsMax, type UserLimits } from './limits.js'
 import { nameOf, type Port } from './port.js'
@@ -11,6 +12,7 @@ import { UserWebSocket } from './web-socket.js'
 export interface ListenerOptions {
   ports: Port[]
   limits: UserLimits
+  proxies?: readonly string[] | undefined
   /** Clock, ms. */
   now: () => number
   /** Receives each upgraded connection. With `isOneTooMany`, it exceeded the rate limit and must be told so. */
@@ -36,6 +38,7 @@ export class Listener {
   /** The names of the sockets that will be told why they are refused. */
   readonly #toTell = new Set<string>()
   readonly #rates: ConnectionRates
+  readonly #proxies: TrustedProxies | undefined
   readonly #acceptQueue: AcceptQueue
   readonly #upgrader: WebSocketServer
   readonly #socketsMax: number
@@ -45,6 +48,7 @@ export class Listener {
     const { limits } = options
     this.#socketsMax = limits.connections + limits.pendingHandshakes + REFUSAL_SOCKETS
     this.#rates = new ConnectionRates(limits, options.now)
+    this.#proxies = options.proxies && new TrustedProxies(options.proxies)
     this.#acceptQueue = new AcceptQueue({ ...NEWCOMERS, isBusy: options.isBusy, now: options.now })
     const upgrade: ServerOptions<typeof UserWebSocket> & { closeTimeout: number; maxFragments: number } = {
       noServer: true,
@@ -100,27 +104,37 @@ export class Listener {
   /** Drops a socket if there is no room even to explain a refusal. This also bounds silent sockets. */
   #admit(socket: Socket): void {
     if (this.#sockets.size >= this.#socketsMax) return void socket.destroy()
-    const group = addressGroupOf(socket.remoteAddress ?? '')
+    const address = socket.remoteAddress ?? ''
+    // A proxy's socket counts for its client, whom only the request names.
+    if (!this.#proxies?.has(address) && !this.#countFor(addressGroupOf(address), socket)) return void socket.destroy()
+    this.#sockets.add(socket)
+    socket.once('close', () => this.#sockets.delete(socket))
+  }
+
+  /** Counts a socket against the limits of an address. Returns false if it must be dropped. */
+  #countFor(group: string, socket: Socket): boolean {
     const count = this.#socketsOf.get(group) ?? 0
-    if (count >= this.#options.limits.connectionsPerAddress + REFUSAL_SOCKETS) return void socket.destroy()
+    if (count >= this.#options.limits.connectionsPerAddress + REFUSAL_SOCKETS) return false
     const arrival = this.#rates.arrive(group)
     if (arrival !== 'in') this.#options.onRefused(group)
-    if (arrival === 'dropped') return void socket.destroy()
+    if (arrival === 'dropped') return false
     const name = nameOf(socket)
     if (arrival === 'told') this.#toTell.add(name)
     this.#socketsOf.set(group, count + 1)
-    this.#sockets.add(socket)
     socket.once('close', () => {
-      this.#sockets.delete(socket)
       this.#toTell.delete(name)
       const left = (this.#socketsOf.get(group) ?? 1) - 1
       if (left === 0) this.#socketsOf.delete(group)
       else this.#socketsOf.set(group, left)
     })
+    return true
   }
 
   #upgrade(port: Port, request: IncomingMessage, socket: Socket, head: Buffer): void {
-    const group = addressGroupOf(socket.remoteAddress ?? '')
+    const address = socket.remoteAddress ?? ''
+    const client = this.#proxies?.findClient(address, String(request.headers['x-forwarded-for'] ?? ''))
+    const group = addressGroupOf(client ?? address)
+    if (this.#proxies?.has(address) && !this.#countFor(group, socket)) return void socket.destroy()
     // The socket has no other error listener until the upgrade is done.
     const ignore = (): void => {}
     socket.on('error', ignore)

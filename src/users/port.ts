@@ -79,8 +79,10 @@ export class Port {
     const server = this.#createServer()
     server.maxConnections = maxConnections
     server.on('connection', events.connection)
-    for (const http of [this.#plain, this.#secure]) {
-      http?.on('upgrade', (request: IncomingMessage, socket: Socket, head: Buffer) => {
+    for (const http of [this.#plain, this.#secure].filter((each) => each !== null)) {
+      // Node.js ignores the headers beyond this count, so a client could push a proxy's out. Their bytes are bounded.
+      http.maxHeadersCount = 0
+      http.on('upgrade', (request: IncomingMessage, socket: Socket, head: Buffer) => {
         clearTimeout(this.#deadlines.get(nameOf(socket)))
         events.upgrade(request, socket, head)
       })

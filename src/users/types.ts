@@ -20,6 +20,8 @@ export interface UserServerOptions {
   tls?: TlsFiles
   /** The second port, which speaks wss:// and ws://. All limits count the users of both ports together. */
   hotPocket?: HotPocketPort
+  /** The addresses and networks of the proxies that may name their clients. */
+  proxies?: readonly string[] | undefined
   networkId: Hash
   nodeKey: PublicKey
   /** The recoveries that the node accepts. Each challenge names them. */

@@ -71,6 +71,7 @@ export class UserServer {
     this.#listener = new Listener({
       ports: this.#ports,
       limits: this.#limits,
+      proxies: options.proxies,
       now: this.#now,
       onSocket: (at, ...upgraded) => this.#open(protocolOf(at), ...upgraded),
       onRefused: (group) => this.#noteRefused(group),

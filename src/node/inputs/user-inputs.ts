@@ -90,6 +90,7 @@ export class UserInputs {
       host,
       port,
       hotPocket,
+      proxies: config.users.proxies,
       ...(tls === null ? {} : { tls: await readCertificate(tls) }),
       networkId,
       nodeKey: config.keys.publicKey,
