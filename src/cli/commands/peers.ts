@@ -1,12 +1,12 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import type { Command } from 'commander'
-import { adminPost, adminRequest, MAX_BAN_S, MAX_PINGS, type PeerRow } from '../../admin/index.js'
-import { formatBytes } from '../../base/format.js'
+import { adminPost, adminRequest, MAX_BAN_S, MAX_PINGS } from '../../admin/index.js'
 import { CliError } from '../errors.js'
+import { loadNames, resolveName, saveName } from '../operator/node-names.js'
+import { formatPeers, formatWidePeers, shortKey } from '../operator/peer-table.js'
 import { type JsonOption, nodeAddress, requireContractDir, seconds, wholeNumber } from '../options.js'
-import { formatJson, formatMs, formatTime, formatYesNo, printLine, printValue } from '../terminal/output.js'
+import { formatJson, formatMs, formatTime, printLine, printValue } from '../terminal/output.js'
 import { readPeer } from '../terminal/pasted.js'
-import { type Column, formatTable } from '../terminal/table.js'
 
 /** Dialling an unresponsive address takes long. */
 const CONNECT_TIMEOUT_MS = 60_000
@@ -20,57 +20,9 @@ interface PeersOptions extends JsonOption {
   wide?: boolean
 }
 
-const text = (value: string | number | null): string => (value === null ? '-' : String(value))
-const shortKey = (key: string | null): string => (key === null ? '-' : `${key.slice(0, 12)}\u2026`)
-
-/** `host:port` of a multiaddr. */
-function shortAddress({ address }: PeerRow): string {
-  const [, , host, , port] = address?.split('/') ?? []
-  if (host === undefined || port === undefined) return text(address)
-  return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`
-}
-
-function describeLink(peer: PeerRow): string {
-  if (peer.bannedUntilMs !== null) return 'banned'
-  if (!peer.connected) return 'none'
-  const way = peer.relay === null ? (peer.relayed === true ? 'relayed' : 'direct') : `through ${shortKey(peer.relay)}`
-  return peer.transport === null ? way : `${way}, ${peer.transport}`
-}
-
-function describeTrouble(peer: PeerRow): string {
-  if (peer.bannedUntilMs !== null) return `until ${formatTime(peer.bannedUntilMs)}: ${peer.banReason ?? 'banned'}`
-  if (peer.lastError !== null) return peer.lastError
-  return peer.unreached.length === 0 ? '-' : `does not reach ${peer.unreached.map(shortKey).join(' ')}`
-}
-
-function formatOffset(offsetMs: number | null): string {
-  return offsetMs === null ? '-' : `${offsetMs > 0 ? '+' : ''}${offsetMs} ms`
-}
-
-function formatPeers(peers: PeerRow[], isWide: boolean): string {
-  const columns: Column<PeerRow>[] = [
-    { title: 'key', value: (peer) => (isWide ? text(peer.publicKey) : shortKey(peer.publicKey)) },
-    { title: 'peer id', value: (peer) => (isWide ? peer.peerId : `\u2026${peer.peerId.slice(-8)}`), spare: 3 },
-    { title: 'role', value: (peer) => `${peer.role}${peer.offersRelay === true ? ', relay' : ''}`, wraps: true },
-    { title: 'link', value: describeLink, wraps: true },
-    { title: 'dir', value: (peer) => peer.direction?.replace('bound', '') ?? '-', spare: 4 },
-    { title: 'address', value: (peer) => text(peer.address), short: shortAddress, wraps: true, spare: 9 },
-    { title: 'latency', value: (peer) => formatMs(peer.latencyMs), right: true, spare: 10 },
-    { title: 'clock', value: (peer) => formatOffset(peer.clockOffsetMs), right: true, spare: 8 },
-    { title: 'ledger', value: (peer) => text(peer.seq), right: true },
-    { title: 'synced', value: (peer) => formatYesNo(peer.synced) },
-    { title: 'score', value: (peer) => String(Math.round(peer.score)), right: true, spare: 7 },
-    { title: 'in', value: (peer) => formatBytes(peer.bytesIn), right: true, spare: 6 },
-    { title: 'out', value: (peer) => formatBytes(peer.bytesOut), right: true, spare: 5 },
-    { title: 'agent', value: (peer) => text(peer.agent), spare: 2 },
-    { title: 'since', value: (peer) => formatTime(peer.connectedSinceMs), spare: 1 },
-    { title: 'trouble', value: describeTrouble, wraps: true }
-  ]
-  return formatTable(peers, columns)
-}
-
 async function showPeers(dir: string, options: PeersOptions): Promise<void> {
-  const peers = await adminRequest(dir, '/v1/peers')
+  const names = await loadNames(dir)
+  const peers = (await adminRequest(dir, '/v1/peers')).map((peer) => ({ ...peer, name: names[peer.publicKey ?? ''] }))
   // In watch mode, each poll prints one line.
   if (options.json) {
     if (options.watch === undefined) return printValue(peers)
@@ -81,7 +33,7 @@ async function showPeers(dir: string, options: PeersOptions): Promise<void> {
     if (process.stdout.isTTY === true) process.stdout.write('\x1b[H\x1b[2J')
     printLine(`${formatTime(Date.now())}, ${peers.filter(({ connected }) => connected).length} connected`)
   }
-  printLine(peers.length === 0 ? 'no peers are known' : formatPeers(peers, options.wide ?? false))
+  printLine(peers.length === 0 ? 'no peers are known' : (options.wide ? formatWidePeers : formatPeers)(peers, names))
 }
 
 async function runPeers(dir: string, options: PeersOptions): Promise<void> {
@@ -117,22 +69,43 @@ async function runConnect(dir: string, given: string, options: JsonOption): Prom
 async function runBan(dir: string, peer: string, options: JsonOption & { reason?: string; seconds?: number }) {
   await requireContractDir(dir)
   const { reason, seconds: lasting } = options
-  const answer = await adminPost(dir, '/v1/peers/ban', { peer, reason, seconds: lasting })
+  const answer = await adminPost(dir, '/v1/peers/ban', { peer: await resolveName(dir, peer), reason, seconds: lasting })
   if (options.json) return printValue(answer)
   printLine(`${answer.publicKey} is banned until ${formatTime(answer.untilMs)}`)
 }
 
 async function runUnban(dir: string, peer: string, options: JsonOption): Promise<void> {
   await requireContractDir(dir)
-  const answer = await adminPost(dir, '/v1/peers/unban', { peer })
+  const answer = await adminPost(dir, '/v1/peers/unban', { peer: await resolveName(dir, peer) })
   if (options.json) return printValue(answer)
   printLine(`${answer.publicKey} ${answer.wasBanned ? 'may connect again' : 'was not banned'}`)
+}
+
+/** Only the start of a key, or a peer id, needs the running node. */
+async function findKey(dir: string, peer: string): Promise<string> {
+  const word = await resolveName(dir, peer)
+  const start = word.toLowerCase().replace(/\u2026$/, '')
+  if (/^[0-9a-f]{64}$/.test(start)) return start
+  const found = (await adminRequest(dir, '/v1/peers')).flatMap(({ publicKey, peerId }) =>
+    publicKey !== null && (peerId === word || (start.length >= 6 && publicKey.startsWith(start))) ? [publicKey] : []
+  )
+  if (found.length === 1) return found[0] as string
+  throw new CliError(
+    `${peer} names ${found.length === 0 ? 'no known peer' : 'several peers'}: give the whole public key`
+  )
+}
+
+async function runName(dir: string, peer: string, name: string | undefined): Promise<void> {
+  await requireContractDir(dir)
+  const key = await findKey(dir, peer)
+  await saveName(dir, key, name)
+  printLine(name === undefined ? `${key} has no name` : `${key} is named ${name}`)
 }
 
 async function runPing(dir: string, peer: string, options: JsonOption & { count: number }): Promise<void> {
   await requireContractDir(dir)
   const times: (number | null)[] = []
-  let key = peer
+  let key = await resolveName(dir, peer)
   let error: string | null = null
   for (let sent = 0; sent < options.count; sent++) {
     if (sent > 0) await delay(PING_INTERVAL_MS)
@@ -157,16 +130,16 @@ async function runPing(dir: string, peer: string, options: JsonOption & { count:
   }
 }
 
-const PEER = 'public key, at least 6 first digits of it, or peer id'
+const PEER = 'name, public key, at least 6 first digits of it, or peer id'
 
 export function addPeersCommands(program: Command): void {
   const peers = program
     .command('peers')
     .enablePositionalOptions()
     .argument('<dir>', 'the contract directory; write ./connect for a directory named like a subcommand')
-    .description('List the peers that a running node knows, or connect to, ban or unban a peer.')
+    .description('List the peers that a running node knows, or connect to, name, ban or unban a peer.')
     .option('--watch [seconds]', `refresh the list, every ${DEFAULT_WATCH_S} s unless given`, seconds)
-    .option('--wide', 'whole keys and peer ids')
+    .option('--wide', 'all columns, with whole keys, peer ids and addresses')
     .option('--json', 'print JSON; with --watch, one line for each refresh')
     .addHelpText('after', '\nExample:\n  hp-p2p peers ./node1 --watch')
     .action(runPeers)
@@ -176,6 +149,14 @@ export function addPeersCommands(program: Command): void {
     .option('--json', 'print JSON')
     .addHelpText('after', '\nExample:\n  hp-p2p peers connect ./node1 /ip4/10.0.0.2/tcp/22860/ws')
     .action(runConnect)
+  peers
+    .command('name')
+    .argument('<dir>', 'the contract directory')
+    .argument('<peer>', PEER)
+    .argument('[name]', "up to 16 letters, digits and . _ -; without it, the peer's name is removed")
+    .description('Give a node a name, which only the commands on this directory show and accept.')
+    .addHelpText('after', '\nExample:\n  hp-p2p peers name ./node1 3f1a9c paris')
+    .action(runName)
   peers
     .command('ban')
     .argument('<dir>', 'the contract directory')

@@ -2,9 +2,11 @@ import type { Command } from 'commander'
 import { adminRequest, type Finding, type NodeStatus } from '../../admin/index.js'
 import { formatCount } from '../../base/format.js'
 import { loadConfig } from '../../config/index.js'
+import type { NodeNames } from '../../config/names.js'
 import { identify } from '../operator/identity.js'
 import { findNetworkId } from '../operator/network-id.js'
 import { orOffline } from '../operator/node-api.js'
+import { loadNames } from '../operator/node-names.js'
 import { describeSupport, describeWish } from '../operator/wishes.js'
 import { type JsonOption, requireContractDir } from '../options.js'
 import {
@@ -46,12 +48,10 @@ function formatReason(reason: string | undefined): string {
   return reason === undefined ? '' : ` (${reason})`
 }
 
-function formatFinding(status: NodeStatus, { publicKey, found, remedy }: Finding): string[] {
-  return [`${publicKey}${publicKey === status.publicKey ? ' (this node)' : ''} ${found}`, `-> ${remedy}`]
-}
-
-function formatStatus(status: NodeStatus): string {
+function formatStatus(status: NodeStatus, names: NodeNames): string {
   const { quorum, pace } = status
+  const label = (key: string) => `${key}${formatReason(key === status.publicKey ? 'this node' : names[key])}`
+  const formatFinding = ({ publicKey, found, remedy }: Finding) => [`${label(publicKey)} ${found}`, `-> ${remedy}`]
   return formatFields([
     ['state', `${status.sync}, ${status.role}`],
     ['ledger', `${status.seq}, closed ${formatTime(status.lclTimeMs)}`],
@@ -61,11 +61,11 @@ function formatStatus(status: NodeStatus): string {
       [
         `${quorum.present} of ${quorum.validators} validators in touch, ${quorum.needed} close a ledger`,
         // Older nodes do not send this field.
-        ...(quorum.missing ?? []).map((key) => `missing: ${key}${formatReason(status.whyMissing?.[key])}`)
+        ...(quorum.missing ?? []).map((key) => `missing: ${label(key)}${formatReason(status.whyMissing?.[key])}`)
       ]
     ],
-    ['not voting', (status.notVoting ?? []).flatMap((absentee) => formatFinding(status, absentee))],
-    ['slow', (status.slow ?? []).flatMap((finding) => formatFinding(status, finding))],
+    ['not voting', (status.notVoting ?? []).flatMap(formatFinding)],
+    ['slow', (status.slow ?? []).flatMap(formatFinding)],
     ['peers', String(status.peers)],
     ['users', `${status.users} connected, ${formatCount(status.pendingInputs, 'input')} waiting`],
     ['pace', `${pace.ledgersPerMinute.toFixed(1)} ledgers a minute, the last in ${formatMs(pace.lastLedgerMs)}`],
@@ -87,7 +87,7 @@ async function runStatus(dir: string, options: JsonOption): Promise<void> {
   await requireContractDir(dir)
   const status = await adminRequest(dir, '/v1/status')
   if (options.json) return printValue(status)
-  printLine(formatStatus(status))
+  printLine(formatStatus(status, await loadNames(dir)))
 }
 
 async function runHealth(dir: string, { ready }: { ready?: boolean }): Promise<void> {

@@ -30,6 +30,7 @@ const COMMANDS = [
   'health',
   'peers',
   'peers connect',
+  'peers name',
   'peers ban',
   'peers unban',
   'ping',

@@ -237,7 +237,7 @@ describe('peers and ping', () => {
     }
     const banned = { ...ABSENT_PEER, bannedUntilMs: 0, banReason: 'loud' }
     const dir = await startNode('a', { peers: () => [relayed, banned, { ...ABSENT_PEER, lastError: 'it is away' }] })
-    const { out } = await callCli(['peers', dir])
+    const { out } = await callCli(['peers', dir, '--wide'])
     const [, first, second, third] = out.split('\n')
     expect(first).toMatch(/validator, relay +through efefefefefef…, ws .* \+12 ms .*does not reach abababababab…$/)
     expect(second).toMatch(/ banned .*until 1970-01-01 00:00:00.000 UTC: loud$/)

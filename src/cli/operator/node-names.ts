@@ -1,0 +1,37 @@
+import { writeConfig } from '../../config/create.js'
+import { ConfigError } from '../../config/index.js'
+import { type NodeNames, namesKey } from '../../config/names.js'
+import { parseConfigText, readConfigText } from '../../config/read.js'
+import { WrongValue } from '../../config/specs.js'
+import type { PublicKey } from '../../model/index.js'
+import { CliError } from '../errors.js'
+import { printNote } from '../terminal/output.js'
+
+const readKeys = async (dir: string) => parseConfigText((await readConfigText(dir)).text)
+
+/** A mistake in hp.cfg must not hide a running node from its operator. */
+export async function loadNames(dir: string): Promise<NodeNames> {
+  try {
+    return namesKey.read((await readKeys(dir)).names ?? {})
+  } catch (error) {
+    if (error instanceof WrongValue) printNote(`hp.cfg: names ${error.message}`)
+    else if (!(error instanceof ConfigError)) throw error
+    return {}
+  }
+}
+
+/** Returns the key that has this name. Any other word stays as it is. */
+export async function resolveName(dir: string, peer: string): Promise<string> {
+  return Object.entries(await loadNames(dir)).find(([, name]) => name === peer)?.[0] ?? peer
+}
+
+/** @param name undefined removes the key's name */
+export async function saveName(dir: string, key: PublicKey, name: string | undefined): Promise<void> {
+  const keys = await readKeys(dir)
+  try {
+    const { [key]: _, ...others } = namesKey.read(keys.names ?? {})
+    await writeConfig(dir, { ...keys, names: name === undefined ? others : namesKey.read({ ...others, [key]: name }) })
+  } catch (error) {
+    throw error instanceof WrongValue ? new CliError(`names ${error.message}`) : error
+  }
+}

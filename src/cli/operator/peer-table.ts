@@ -1,0 +1,103 @@
+import type { PeerRow } from '../../admin/index.js'
+import { formatBytes } from '../../base/format.js'
+import type { NodeNames } from '../../config/names.js'
+import { formatMs, formatTime, formatYesNo, printable } from '../terminal/output.js'
+import { type Column, formatTable } from '../terminal/table.js'
+import { terminalWidth, wrapText } from '../terminal/terminal.js'
+
+const WIDTH = 120
+
+const text = (value: string | number | null): string => (value === null ? '-' : String(value))
+export const shortKey = (key: string | null): string => (key === null ? '-' : `${key.slice(0, 12)}\u2026`)
+
+/** `host:port` of a multiaddr. */
+function shortAddress({ address }: PeerRow): string {
+  const [, , host, , port] = address?.split('/') ?? []
+  if (host === undefined || port === undefined) return text(address)
+  return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`
+}
+
+function describeLink(peer: PeerRow, names: NodeNames): string {
+  if (peer.bannedUntilMs !== null) return 'banned'
+  if (!peer.connected) return 'none'
+  const direct = peer.relayed === true ? 'relayed' : 'direct'
+  const way = peer.relay === null ? direct : `through ${nameOf(peer.relay, names)}`
+  return peer.transport === null ? way : `${way}, ${peer.transport}`
+}
+
+function describeTrouble(peer: PeerRow, names: NodeNames): string | null {
+  if (peer.bannedUntilMs !== null) return `until ${formatTime(peer.bannedUntilMs)}: ${peer.banReason ?? 'banned'}`
+  if (peer.lastError !== null || peer.unreached.length === 0) return peer.lastError
+  return `does not reach ${peer.unreached.map((key) => nameOf(key, names)).join(' ')}`
+}
+
+function nameOf(key: string | null, names: NodeNames): string {
+  return names[key ?? ''] ?? shortKey(key)
+}
+
+function formatOffset(offsetMs: number | null): string {
+  return offsetMs === null ? '-' : `${offsetMs > 0 ? '+' : ''}${offsetMs} ms`
+}
+
+const BRIEF = ['node', 'role', 'link', 'address', 'latency', 'ledger', 'synced']
+
+/** @param address renders the column that takes the room left by the others */
+function columnsOf(names: NodeNames, address: (peer: PeerRow) => string): Column<PeerRow>[] {
+  return [
+    { title: 'node', value: (peer) => nameOf(peer.publicKey, names) },
+    { title: 'key', value: (peer) => text(peer.publicKey) },
+    { title: 'peer id', value: (peer) => peer.peerId, spare: 3 },
+    { title: 'role', value: (peer) => `${peer.role}${peer.offersRelay === true ? ', relay' : ''}`, wraps: true },
+    { title: 'link', value: (peer) => describeLink(peer, names), wraps: true },
+    { title: 'dir', value: (peer) => peer.direction?.replace('bound', '') ?? '-', spare: 4 },
+    { title: 'address', value: address, short: shortAddress, wraps: true, spare: 9 },
+    { title: 'latency', value: (peer) => formatMs(peer.latencyMs), right: true, spare: 10 },
+    { title: 'clock', value: (peer) => formatOffset(peer.clockOffsetMs), right: true, spare: 8 },
+    { title: 'ledger', value: (peer) => text(peer.seq), right: true },
+    { title: 'synced', value: (peer) => formatYesNo(peer.synced) },
+    { title: 'score', value: (peer) => String(Math.round(peer.score)), right: true, spare: 7 },
+    { title: 'in', value: (peer) => formatBytes(peer.bytesIn), right: true, spare: 6 },
+    { title: 'out', value: (peer) => formatBytes(peer.bytesOut), right: true, spare: 5 },
+    { title: 'agent', value: (peer) => text(peer.agent), spare: 2 },
+    { title: 'since', value: (peer) => formatTime(peer.connectedSinceMs), spare: 1 },
+    { title: 'trouble', value: (peer) => text(describeTrouble(peer, names)), wraps: true }
+  ]
+}
+
+/** Everything that is known of each peer. */
+export function formatWidePeers(peers: PeerRow[], names: NodeNames): string {
+  const columns = columnsOf(names, (peer) => text(peer.address))
+  return formatTable(peers, columns)
+}
+
+/** What an operator looks at first, within 120 columns. Troubles are sentences, and follow below the table. */
+export function formatPeers(peers: PeerRow[], names: NodeNames, terminal = terminalWidth()): string {
+  const width = Math.min(terminal ?? WIDTH, WIDTH)
+  const brief = (address: (peer: PeerRow) => string) =>
+    columnsOf(names, address).filter(({ title }) => BRIEF.includes(title))
+  const longest = (lines: string[]) => Math.max(...lines.map(({ length }) => length))
+  // A terminal's table wraps its cells. In a pipe each peer keeps one line, and a long address loses its end.
+  const others =
+    longest(
+      formatTable(
+        peers,
+        brief(() => ''),
+        null
+      ).split('\n')
+    ) - 'address'.length
+  const cut = (address: string) =>
+    address.length > width - others ? `${address.slice(0, width - others - 1)}\u2026` : address
+  const table =
+    terminal === null
+      ? formatTable(
+          peers,
+          brief((peer) => cut(printable(shortAddress(peer)))),
+          null
+        )
+      : formatTable(peers, brief(shortAddress), width)
+  const troubles = peers.flatMap((peer) => {
+    const trouble = describeTrouble(peer, names)
+    return trouble === null ? [] : wrapText(printable(`${nameOf(peer.publicKey, names)}: ${trouble}`), width, true)
+  })
+  return [table, ...(troubles.length === 0 ? [] : ['', ...troubles])].join('\n')
+}
