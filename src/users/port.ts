@@ -49,6 +49,7 @@ export class Port {
   #server: Server | null = null
   #plain: HttpServer | null = null
   #secure: TlsServer | null = null
+  #renewed: TlsFiles | undefined
   /** Node.js enforces HTTP timeouts only in a server that listens itself, so a port with two servers needs its own. */
   readonly #deadlines = new Map<string, NodeJS.Timeout>()
 
@@ -59,6 +60,11 @@ export class Port {
 
   get isListening(): boolean {
     return this.#server?.listening ?? false
+  }
+
+  /** The PEM chain that new connections get. */
+  get certificate(): TlsFiles['cert'] | undefined {
+    return (this.#renewed ?? this.#options.tls)?.cert
   }
 
   address(): AddressInfo | null {
@@ -101,7 +107,9 @@ export class Port {
 
   /** Applies to new connections. If the certificate is unusable, this throws and the old one stays. */
   useCertificate(tls: TlsFiles): void {
-    this.#secure?.setSecureContext(tls)
+    if (this.#secure === null) return
+    this.#secure.setSecureContext(tls)
+    this.#renewed = tls
   }
 
   /** Frees the port. Connections that speak WebSocket already stay. */

@@ -109,6 +109,10 @@ export class UserServer {
     for (const port of this.#ports) port.useCertificate(tls)
   }
 
+  get certificate(): TlsFiles['cert'] | undefined {
+    return this.#port?.certificate ?? this.#hotPocketPort?.certificate
+  }
+
   address(): AddressInfo | null {
     return this.#port?.address() ?? null
   }

@@ -2,6 +2,7 @@ import { type AdminSource, createAdminServer, type NodeLock } from '../../admin/
 import type { Lifecycle } from '../lifecycle.js'
 import { TimeWatch } from './agreed-time.js'
 import { seekAdmission } from './candidacy.js'
+import { describeRisks } from './doctor/risks.js'
 import type { Monitoring } from './monitoring/index.js'
 import type { NodeView } from './node-view.js'
 import { logStart } from './setup-warnings.js'
@@ -9,6 +10,7 @@ import { StandstillWatch } from './standstill.js'
 import { createAdminSource } from './status.js'
 
 const WATCH_MS = 1000
+const RISKS_MS = 60_000
 
 /** Opens the admin socket, and starts the watches that warn the operator in the log. */
 export async function serveOperator(node: NodeView, lock: NodeLock, lifecycle: Lifecycle): Promise<AdminSource> {
@@ -28,7 +30,21 @@ export async function serveOperator(node: NodeView, lock: NodeLock, lifecycle: L
   lifecycle.onStop('admin server', () => server.stop())
   seekAdmission(node, () => source.status().sync === 'synced').catch((error: unknown) => lifecycle.fail(error))
   logStart(node)
+  logRisks(node)
   return source
+}
+
+/** Logs each risk once, when it appears. */
+function logRisks(node: NodeView): void {
+  let known: string[] = []
+  const look = (): void => {
+    const risks = describeRisks(node)
+    for (const risk of risks) if (!known.includes(risk)) node.log.warn(risk)
+    known = risks
+  }
+  look()
+  const timer = setInterval(look, RISKS_MS)
+  node.signal.addEventListener('abort', () => clearInterval(timer))
 }
 
 /** A node without `adminport` neither loads nor runs any monitoring until its operator asks for the console. */

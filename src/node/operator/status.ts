@@ -9,6 +9,7 @@ import { describeFailures } from '../execution/failures.js'
 import { findAbsentees } from './absentees.js'
 import { describeTimeAhead, timeAheadMs } from './agreed-time.js'
 import { describeUnmetNeeds } from './deploys.js'
+import { describeRisks } from './doctor/risks.js'
 import { examineNode } from './doctor/running.js'
 import { listLedgers, showLedger } from './ledger-reads.js'
 import { pendingChanges, viewConfig, viewUnl } from './membership.js'
@@ -135,6 +136,7 @@ function warningsOf(node: NodeView, standstill: Standstill | null): string[] {
   if (wireDelay !== null) warnings.push(wireDelay)
   const aheadMs = timeAheadMs(node)
   if (aheadMs > 0) warnings.push(describeTimeAhead(aheadMs))
+  warnings.push(...describeRisks(node))
   if (standstill !== null) warnings.push(describeStandstill(standstill))
   return warnings
 }
@@ -145,7 +147,7 @@ function copyProgress({ phase, totalBytes, doneBytes }: SyncProgress): string {
 }
 
 function syncState(node: NodeView, isStalled: boolean): SyncState {
-  if (node.signal.aborted) return 'stopping'
+  if (node.signal.aborted || node.users.pending.isClosed) return 'stopping'
   if (node.executor.diverged !== null) return 'diverged'
   if (node.catchUp.active || node.backlog.lagMs > LAG_MS) return 'catching-up'
   if (validatorsPresent(node) < node.driver.quorum) return 'waiting-for-quorum'

@@ -1,5 +1,5 @@
 /** Node.js can read X.509 certificates, but cannot create them. This file writes a minimal certificate (RFC 5280). */
-import { generateKeyPairSync, randomBytes, sign, X509Certificate } from 'node:crypto'
+import { createHash, generateKeyPairSync, randomBytes, sign, X509Certificate } from 'node:crypto'
 import { createSecureContext } from 'node:tls'
 import type { Logger } from 'pino'
 import { replaceFile } from '../../base/durable-file.js'
@@ -17,12 +17,19 @@ const TAG = {
   time: 0x18,
   sequence: 0x30,
   set: 0x31,
+  keyIdentifier: 0x80,
   dnsName: 0x82,
   ipAddress: 0x87,
   version: 0xa0,
   extensions: 0xa3
 }
-const OID = { commonName: '550403', subjectAltName: '551d11', ecdsaWithSha256: '2a8648ce3d040302' }
+const OID = {
+  commonName: '550403',
+  subjectKeyId: '551d0e',
+  subjectAltName: '551d11',
+  authorityKeyId: '551d23',
+  ecdsaWithSha256: '2a8648ce3d040302'
+}
 const NOT_BEFORE = '200101000000Z'
 /** RFC 5280 reserves this date for a certificate that never expires. */
 const NOT_AFTER = '99991231235959Z'
@@ -56,7 +63,11 @@ export async function loadOrCreateCertificate(paths: TlsPaths, log: Logger): Pro
 export function createSelfSigned(): TlsFiles {
   const { publicKey, privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' })
   const algorithm = sequence(oid(OID.ecdsaWithSha256))
-  const name = sequence(der(TAG.set, sequence(oid(OID.commonName), der(TAG.utf8, Buffer.from('hp-p2p')))))
+  const key = publicKey.export({ type: 'spki', format: 'der' })
+  // A client that trusts several certificates finds each by its subject and key identifier, so both must be unique.
+  const keyId = createHash('sha256').update(key).digest().subarray(0, 20)
+  const commonName = Buffer.from(`hp-p2p ${keyId.toString('hex')}`)
+  const name = sequence(der(TAG.set, sequence(oid(OID.commonName), der(TAG.utf8, commonName))))
   const hosts = sequence(der(TAG.dnsName, Buffer.from('localhost')), der(TAG.ipAddress, Buffer.of(127, 0, 0, 1)))
   const body = sequence(
     der(TAG.version, der(TAG.integer, Buffer.of(2))),
@@ -66,11 +77,22 @@ export function createSelfSigned(): TlsFiles {
     name,
     sequence(der(TAG.utcTime, Buffer.from(NOT_BEFORE)), der(TAG.time, Buffer.from(NOT_AFTER))),
     name,
-    publicKey.export({ type: 'spki', format: 'der' }),
-    der(TAG.extensions, sequence(sequence(oid(OID.subjectAltName), der(TAG.octets, hosts))))
+    key,
+    der(
+      TAG.extensions,
+      sequence(
+        extension(OID.subjectKeyId, der(TAG.octets, keyId)),
+        extension(OID.authorityKeyId, sequence(der(TAG.keyIdentifier, keyId))),
+        extension(OID.subjectAltName, hosts)
+      )
+    )
   )
   const certificate = sequence(body, algorithm, der(TAG.bits, Buffer.of(0), sign('sha256', body, privateKey)))
   return { cert: new X509Certificate(certificate).toString(), key: privateKey.export({ type: 'pkcs8', format: 'pem' }) }
+}
+
+function extension(id: string, value: Buffer): Buffer {
+  return sequence(oid(id), der(TAG.octets, value))
 }
 
 function sequence(...parts: Buffer[]): Buffer {

@@ -43,6 +43,7 @@ export class SimUserServer implements Pick<UserServer, keyof UserServer> {
   #list: ProposalUser[] | null = []
   #isOpen = false
   version = 0
+  readonly certificate = undefined
 
   constructor(options: UserServerOptions, process: SimProcess, events: UserEvents) {
     this.#options = options

@@ -22,6 +22,7 @@ import { examineMachine } from './machine.js'
 import { examineNetwork } from './network.js'
 import { examineProgram } from './program.js'
 import { examineQuorum } from './quorum.js'
+import { examineRisks } from './risks.js'
 import { examineSurroundings } from './sandbox.js'
 
 /** Examines a running node and its machine, and suggests remedies. `quick` omits the checks that load the disk. */
@@ -37,6 +38,7 @@ export async function examineNode(node: NodeView, status: NodeStatus, { quick = 
       ...setupWarnings(node).map((words) => check('role', 'warning', words)),
       examineKey(node),
       ...examineNetwork(node),
+      ...examineRisks(node),
       examineState(node),
       examineContract(node),
       ...(await examineProgram(node, quick)),

@@ -1,4 +1,4 @@
-import { mkdtemp } from 'node:fs/promises'
+import { mkdtemp, readFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pino } from 'pino'
@@ -21,6 +21,7 @@ import {
 } from './files.js'
 import { examineLedgers } from './ledgers.js'
 import { examineMachine } from './machine.js'
+import { examineCertificate } from './risks.js'
 import { examineSurroundings } from './sandbox.js'
 
 const log = pino({ level: 'silent' })
@@ -58,6 +59,7 @@ async function examineConfig(dir: string, checks: DoctorCheck[]): Promise<NodeCo
     const config = await loadConfig(dir)
     checks.push(check('hp.cfg', 'ok', 'it is sound'))
     checks.push(...examineWarnings(config))
+    if (config.users.tls !== null) checks.push(...examineCertificate(await readFile(config.users.tls.certPath)))
     return config
   } catch (error) {
     checks.push(...toChecks('hp.cfg', error))

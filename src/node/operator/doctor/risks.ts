@@ -1,0 +1,44 @@
+/** Checks for what harms users or data while the ledgers go on. `status` and the log show their findings too. */
+import type { DoctorCheck } from '../../../admin/index.js'
+import { abbreviate } from '../../../base/format.js'
+import type { PeerInfo } from '../../../network/index.js'
+import { keepsFullHistory } from '../../history/full-history.js'
+import { findDateFault } from '../certificate-dates.js'
+import type { NodeView } from '../node-view.js'
+import { check } from './check.js'
+
+export function examineCertificate(chain: Buffer | string | undefined): DoctorCheck[] {
+  const fault = chain === undefined ? null : findDateFault(chain)
+  return fault === null
+    ? []
+    : [check('certificate', fault.isInvalid ? 'problem' : 'warning', fault.found, fault.advice)]
+}
+
+type Keeper = Pick<PeerInfo, 'publicKey' | 'inUnl' | 'connected' | 'fullHistory'>
+
+/** Says nothing while it cannot know: an absent validator or a peer of an older release may keep the history too. */
+export function examineHistory(isOwnFull: boolean, peers: Keeper[]): DoctorCheck[] {
+  const others = peers.filter(({ connected, inUnl }) => connected || inUnl)
+  if (others.length === 0 || others.some(({ fullHistory }) => fullHistory === null)) return []
+  const keepers = others.filter(({ fullHistory }) => fullHistory).map(({ publicKey }) => abbreviate(publicKey))
+  if (isOwnFull) keepers.push('this node')
+  if (keepers.length > 1) return []
+  const [only] = keepers
+  const found = `of the connected nodes, ${only === undefined ? 'none' : `only ${only}`} keeps the full history`
+  const advice =
+    only === undefined
+      ? 'keep a backup or `ledger export` that has the old ledgers, if you need them'
+      : 'add a node with `join --history full`, or make backups of that one'
+  return [check('history', 'warning', found, advice)]
+}
+
+export function examineRisks({ users, config, ledgers, network }: NodeView): DoctorCheck[] {
+  return [
+    ...examineCertificate(users.server?.certificate),
+    ...examineHistory(keepsFullHistory(config, ledgers), network.peers())
+  ]
+}
+
+export function describeRisks(node: NodeView): string[] {
+  return examineRisks(node).map(({ found, advice }) => `${found}: ${advice}`)
+}
