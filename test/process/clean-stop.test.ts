@@ -18,7 +18,7 @@ it('a stopping node answers the inputs that it has, and refuses new ones, on bot
   await node.waitFor('the second input', ({ pendingInputs }) => pendingInputs === 1)
 
   process.kill(node.pid, 'SIGTERM')
-  await cluster.waitUntil('the stop to begin', () => node.hasLogged(/answering the users' last inputs/))
+  await node.waitFor('the stop to begin', ({ sync }) => sync === 'stopping')
   user.send('too late\n')
   expect(await user.waitForNotice('input_refused')).toMatchObject({
     input: 1,

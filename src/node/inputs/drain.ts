@@ -2,7 +2,6 @@ import { setTimeout as delay } from 'node:timers/promises'
 import type { Logger } from 'pino'
 import { formatCount } from '../../base/format.js'
 import type { ConsensusDriver } from '../driver/consensus-driver.js'
-import type { OutputProofs } from '../hotpocket/output-proofs.js'
 import type { PeerChoice } from '../requests/peer-choice.js'
 import type { UserInputs } from './user-inputs.js'
 
@@ -12,7 +11,8 @@ const POLL_MS = 20
 
 export interface DrainParts {
   users: Pick<UserInputs, 'close' | 'owesAnswers' | 'dropUnproposed'>
-  proofs: Pick<OutputProofs, 'isSending'>
+  /** Outputs on `hpport` wait for the validators' signatures. */
+  proofs: { readonly isSending: boolean }
   peers: Pick<PeerChoice, 'validators'>
   driver: Pick<ConsensusDriver, 'quorum' | 'isValidator'>
   signal: AbortSignal

@@ -36,7 +36,7 @@ const server = await createAdminServer({
     ...createFakeSource(),
     peers: () => [ONE, TWO].map((publicKey) => ({ ...ABSENT_PEER, publicKey })),
     status: () => ({ ...STATUS, quorum: { ...STATUS.quorum, missing: [ONE] } }),
-    banPeer: async ({ peer }) => {
+    banPeer: ({ peer }) => {
       banned.push(peer)
       return { publicKey: peer, untilMs: 0 }
     }
@@ -48,16 +48,19 @@ afterAll(async () => {
 })
 
 it('a name is shown and accepted at once, and can be removed', async () => {
-  expect((await callCli(['peers', 'name', dir, '1a1a1a', 'paris'])).out).toBe(`${ONE} is named paris\n`)
+  expect((await callCli(['peers', 'name', dir, '1a1a1a', 'paris'])).stdout).toBe(`${ONE} is named paris\n`)
   await loadConfig(dir, { checkFiles: false })
-  expect((await callCli(['peers', dir])).out).toMatch(/^paris +validator/m)
-  expect(JSON.parse((await callCli(['peers', dir, '--json'])).out)[0]).toMatchObject({ publicKey: ONE, name: 'paris' })
-  expect((await callCli(['status', dir])).out).toContain(`missing: ${ONE} (paris)`)
+  expect((await callCli(['peers', dir])).stdout).toMatch(/^paris +validator/m)
+  expect(JSON.parse((await callCli(['peers', dir, '--json'])).stdout)[0]).toMatchObject({
+    publicKey: ONE,
+    name: 'paris'
+  })
+  expect((await callCli(['status', dir])).stdout).toContain(`missing: ${ONE} (paris)`)
   await callCli(['peers', 'ban', dir, 'paris'])
   expect(banned).toEqual([ONE])
-  expect((await callCli(['peers', 'name', dir, TWO, 'paris'])).err).toContain('two keys are named "paris"')
+  expect((await callCli(['peers', 'name', dir, TWO, 'paris'])).stderr).toContain('two keys are named "paris"')
   await callCli(['peers', 'name', dir, 'paris'])
-  expect((await callCli(['peers', dir])).out).not.toContain('paris')
+  expect((await callCli(['peers', dir])).stdout).not.toContain('paris')
 })
 
 it.each([
@@ -68,6 +71,6 @@ it.each([
 ])('%s cannot be named %j', async (peer, name, words) => {
   expect(await callCli(['peers', 'name', dir, peer, name])).toMatchObject({
     code: 1,
-    err: expect.stringContaining(words)
+    stderr: expect.stringContaining(words)
   })
 })

@@ -1,0 +1,61 @@
+import { X509Certificate } from 'node:crypto'
+import { writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { expect, it } from 'vitest'
+import { parseConfigText, readConfigText, writeConfig } from '../../src/config/index.js'
+import { createSelfSigned } from '../../src/users/hotpocket/self-signed.js'
+import { callCli } from '../helpers/call-cli.js'
+import { Cluster } from '../helpers/cluster.js'
+import { findFreePort, HOST } from '../helpers/ports.js'
+
+const cluster = await Cluster.create({ contract: 'echo', nodes: 2 })
+const [node, other] = [cluster.node(0), cluster.node(1)]
+const configure = async (dir: string, keys: object) =>
+  writeConfig(dir, { ...parseConfigText((await readConfigText(dir)).text), ...keys })
+
+const { cert, key } = createSelfSigned()
+const expired = new X509Certificate(cert).raw
+expired.write('20200401000000Z', expired.indexOf('99991231235959Z'))
+await writeFile(join(node.dir, 'cfg/cert.pem'), new X509Certificate(expired).toString())
+await writeFile(join(node.dir, 'cfg/key.pem'), key)
+const adminport = await findFreePort()
+await configure(node.dir, { adminport, pubcert: 'cfg/cert.pem', pubkeyfile: 'cfg/key.pem' })
+await configure(other.dir, { history: 5000 })
+
+const probe = (path: string) => fetch(`http://${HOST}:${adminport}${path}`)
+const health = (...options: string[]) => callCli(['health', node.dir, ...options])
+
+it('a stopped node is not healthy, and doctor names its expired certificate', async () => {
+  expect((await health()).code).not.toBe(0)
+  expect(await callCli(['doctor', node.dir])).toMatchObject({
+    code: 1,
+    stdout: expect.stringContaining('expired on Apr')
+  })
+})
+
+it('a node without a quorum is alive, but not ready', async () => {
+  await node.start()
+  await node.waitFor('no quorum', ({ sync }) => sync === 'waiting-for-quorum')
+  expect((await probe('/healthz')).status).toBe(200)
+  const unready = await probe('/readyz')
+  expect([unready.status, await unready.text()]).toEqual([503, expect.stringContaining('waiting-for-quorum')])
+  expect(await health()).toMatchObject({ code: 0, stdout: 'alive\n' })
+  expect(await health('--ready')).toMatchObject({ code: 1, stderr: expect.stringContaining('not ready: waiting-for') })
+})
+
+it('it becomes ready with the quorum', async () => {
+  await other.start()
+  await cluster.waitUntil('/readyz', async () => (await probe('/readyz')).status === 200)
+  await cluster.waitUntil('the command', async () => (await health('--ready')).stdout === 'ready\n')
+})
+
+it('the log, status and doctor name the expired certificate', async () => {
+  expect(node.hasLogged(/certificate for users expired on Apr/)).toBe(true)
+  for (const command of ['status', 'doctor'])
+    expect((await callCli([command, node.dir])).stdout).toContain('expired on Apr')
+})
+
+it('both nodes warn that only one of them keeps the full history', async () => {
+  await node.waitFor('the warning', ({ warnings }) => warnings.join().includes('only this node keeps the full history'))
+  await other.waitFor('the warning', ({ warnings }) => warnings.join().includes(`only ${node.publicKey.slice(0, 6)}`))
+})

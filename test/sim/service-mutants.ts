@@ -1,0 +1,30 @@
+import type { UnitMutant } from './unit-mutants.js'
+
+function caughtBy(test: string, rows: [name: string, file: string, from: string, to: string][]): UnitMutant[] {
+  return rows.map(([name, file, from, to]) => ({ name: `service: ${name}`, replacements: [{ file, from, to }], test }))
+}
+
+const DRAIN = 'node/inputs/drain.ts'
+const PROXIES = 'base/rates/proxies.ts'
+const DATES = 'node/operator/certificate-dates.ts'
+
+/** Faults in the clean stop, in trusting proxies, and in the warnings about certificates and the history. */
+export const SERVICE_MUTANTS: UnitMutant[] = [
+  ...caughtBy('test/unit/node/drain.test.ts', [
+    ['a stop drops proposed inputs', 'users/pending-inputs.ts', '!wasSelected', 'true'],
+    ['a stopping node takes inputs', 'users/pending-inputs.ts', 'this.#closedReason ?? ', ''],
+    ['a stop waits without a bound', DRAIN, ' && performance.now() < endMs', ''],
+    ['a stop waits without a quorum', DRAIN, ' && hasQuorum()', ''],
+    ['a stop cuts outputs off from their proofs', DRAIN, ' || proofs.isSending', ''],
+    ['a read request counts as unread', 'client/requests.ts', ' && request.ordinal >= first', '']
+  ]),
+  ...caughtBy('test/unit/users/proxies.test.ts', [
+    ['anybody may name an address', PROXIES, 'this.has(client) ?', 'true ?'],
+    ['the header is read from its start', PROXIES, '.reverse()', ''],
+    ["a client pushes the proxy's header out", 'users/port.ts', 'http.maxHeadersCount = 0', '']
+  ]),
+  ...caughtBy('test/unit/node/risks.test.ts', [
+    ['an expired certificate goes unnamed', DATES, 'nowMs > toMs', 'false'],
+    ['an absent validator counts as no keeper', 'node/operator/doctor/risks.ts', 'connected || inUnl', 'connected']
+  ])
+]
