@@ -10,6 +10,7 @@ import { PORTABLE_MUTANTS } from './portable-mutants.js'
 import { PROCESS_MUTANTS } from './process-mutants.js'
 import type { Replacement } from './replacements.js'
 import { PROGRESS_MUTANTS } from './scenes/mutants.js'
+import { SERVICE_MUTANTS } from './service-mutants.js'
 import { STORAGE_MUTANTS } from './storage-mutants.js'
 import { TRUST_MUTANTS } from './trust-mutants.js'
 
@@ -28,6 +29,7 @@ export const UNIT_MUTANTS: UnitMutant[] = [
   ...MACHINE_MUTANTS,
   ...PORTABLE_MUTANTS,
   ...CONSOLE_MUTANTS,
+  ...SERVICE_MUTANTS,
   ...TRUST_MUTANTS,
   ...STORAGE_MUTANTS,
   ...PROGRESS_MUTANTS,
