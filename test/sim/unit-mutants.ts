@@ -9,6 +9,7 @@ import { PATCH_MUTANTS } from './patch-mutants.js'
 import { PORTABLE_MUTANTS } from './portable-mutants.js'
 import { PROCESS_MUTANTS } from './process-mutants.js'
 import type { Replacement } from './replacements.js'
+import { SANDBOX_MUTANTS } from './sandbox-mutants.js'
 import { PROGRESS_MUTANTS } from './scenes/mutants.js'
 import { SERVICE_MUTANTS } from './service-mutants.js'
 import { STORAGE_MUTANTS } from './storage-mutants.js'
@@ -26,6 +27,7 @@ export interface UnitMutant {
 export const UNIT_MUTANTS: UnitMutant[] = [
   ...OPERATOR_MUTANTS,
   ...PROCESS_MUTANTS,
+  ...SANDBOX_MUTANTS,
   ...MACHINE_MUTANTS,
   ...PORTABLE_MUTANTS,
   ...CONSOLE_MUTANTS,
