@@ -120,10 +120,10 @@ function warningsOf(node: NodeView, standstill: Standstill | null): string[] {
   }
   const { silence } = node.driver
   if (silence !== null) warnings.push(describeSilence(silence, node.chain.agreed.unl.length, timeAheadMs(node) > 0))
-  const { sandbox, processBound, lacks } = node.runner.capabilities
+  const { sandbox, processBound, portable, lacks } = node.runner.capabilities
   warnings.push(...lacks)
-  if (sandbox === 'none') warnings.push('the contract runs without a sandbox')
-  if (processBound === 'watch') {
+  if (sandbox === 'none') warnings.push(portable ?? 'the contract runs without a sandbox')
+  if (processBound === 'watch' && portable === null) {
     warnings.push(
       'nothing but a count every 50 ms bounds the processes of the contract: `hp-p2p doctor` says what helps'
     )

@@ -8,7 +8,7 @@ import { pino } from 'pino'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { type AdminServer, createAdminServer } from '../../../src/admin/index.js'
 import { loadConfig } from '../../../src/config/index.js'
-import { needs } from '../../helpers/needs.js'
+import { NEEDS_LINUX, needs } from '../../helpers/needs.js'
 import { findFreePort } from '../../helpers/ports.js'
 import { ABSENT_PEER, createFakeSource, HASH, STATUS, TIP, viewOf } from '../admin/fake-source.js'
 import { BIN, callCli, finishCli, runCli, startCli } from './run-cli.js'
@@ -202,7 +202,7 @@ describe('new, rekey and id', () => {
     expect(missing.out).toContain(`Next: put the contract's program, executable, at ${join(other, 'bin/later')}, then`)
   })
 
-  it('id needs no other disk than that of the directory', async () => {
+  it('id needs no other disk than that of the directory', NEEDS_LINUX, async () => {
     await callCli(['new', dir])
     await writeFile(join(dir, 'state', 'first'), 'x')
     const { code, err } = await finishCli(startCli(['id', dir], { TMPDIR: '/dev/shm' }))
