@@ -9,7 +9,8 @@ const NAME = /^[a-zA-Z][\w.-]{0,15}$/
 const KEY_START = /^[0-9a-f]{6,}$/i
 
 function readNames(value: unknown): NodeNames {
-  if (!isJsonObject(value)) throw new WrongValue(`must be an object of public keys and names; it is ${showValue(value)}`)
+  if (!isJsonObject(value))
+    throw new WrongValue(`must be an object of public keys and names; it is ${showValue(value)}`)
   const names: NodeNames = {}
   for (const [key, name] of Object.entries(value)) {
     if (!/^[0-9a-f]{64}$/i.test(key)) throw new WrongValue(`must map public keys to names; ${showValue(key)} is no key`)
