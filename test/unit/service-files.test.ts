@@ -1,0 +1,18 @@
+import { spawnSync } from 'node:child_process'
+import { readFileSync } from 'node:fs'
+import { expect, it } from 'vitest'
+import { needs } from '../helpers/needs.js'
+
+const analyze = (...args: string[]) => spawnSync('systemd-analyze', args, { encoding: 'utf8' })
+const NEEDS_SYSTEMD = needs('systemd-analyze 250 or later', analyze('--help').stdout?.includes('--offline') === true)
+
+it('the systemd unit has an exposure of at most 4', NEEDS_SYSTEMD, () => {
+  const { status, stdout, stderr } = analyze('security', '--offline=true', '--threshold=40', 'cfg/hp-p2p@.service')
+  expect(status, stdout + stderr).toBe(0)
+})
+
+it("the image's build sees every source of the package", () => {
+  const { files }: { files: string[] } = JSON.parse(readFileSync('package.json', 'utf8'))
+  const sources = files.filter((path) => !/^(!|dist\b)/.test(path)).map((path) => `!${path.split('/')[0]}`)
+  expect(readFileSync('.dockerignore', 'utf8').split('\n')).toEqual(expect.arrayContaining(sources))
+})
