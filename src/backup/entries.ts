@@ -17,6 +17,8 @@ export const BACKUP_FRAMES = { manifest: 16, entry: 17, piece: 18, meta: 19 } as
 export const PROGRAMS = 'hist/programs'
 /** Matches the folder of the deployed programs, each program in it, and their content. */
 const PROGRAM_PATH = /^hist\/programs($|\/[0-9a-f]{64}($|\/))/
+/** A deployed program may have links, which stay within its own bin/. */
+const IN_PROGRAM_BIN = /^hist\/programs\/[0-9a-f]{64}\/bin\//
 
 export const PIECE_BYTES_MAX = 1024 * 1024
 /** A manifest, an entry or a value, as JSON. */
@@ -63,8 +65,8 @@ export function readEntry(archive: ArchiveReader, payload: Buffer): Entry {
   if (kind === 'file' && typeof bytes === 'number' && Number.isSafeInteger(bytes) && bytes >= 0) {
     return { kind, path, bytes, executable: executable === true }
   }
-  if (kind === 'link' && typeof target === 'string' && !PROGRAM_PATH.test(path)) {
-    const wrong = checkLinkTarget(target, path.split('/').length - 2)
+  if (kind === 'link' && typeof target === 'string' && (!PROGRAM_PATH.test(path) || IN_PROGRAM_BIN.test(path))) {
+    const wrong = checkLinkTarget(target, path.replace(IN_PROGRAM_BIN, 'bin/').split('/').length - 2)
     if (wrong !== undefined) throw archive.damaged(`the target of the link ${shown} ${wrong}`)
     return { kind, path, target }
   }

@@ -3,6 +3,7 @@ import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { adminRequest } from '../../src/admin/index.js'
 import { loadConfig } from '../../src/config/index.js'
+import { ProgramStore } from '../../src/node/deploy/store.js'
 import { callCli } from '../helpers/call-cli.js'
 import { Cluster } from '../helpers/cluster.js'
 import { HOST } from '../helpers/ports.js'
@@ -55,6 +56,15 @@ describe('the programs of a running network', { timeout: 600_000 }, () => {
     expect(existsSync(join(cluster.dir, 'undecided'))).toBe(false)
     expect(await runJoin('granting', '--grant', 'sandboxnetwork=host')).toMatchObject({ code: 0 })
     expect((await loadConfig(join(cluster.dir, 'granting'))).contract.sandbox.network).toBe('host')
+  })
+
+  it('keep their links in a backup', async () => {
+    const [backup, restored] = [join(cluster.dir, 'backup'), join(cluster.dir, 'restored')]
+    await cluster.waitUntilSettled()
+    expect(await callCli(['backup', dir, backup, '--no-keys'])).toMatchObject({ code: 0 })
+    expect(await callCli(['restore', backup, restored])).toMatchObject({ code: 0 })
+    const { hash = '' } = (await adminRequest(dir, '/v1/programs')).deployments.at(-1) ?? {}
+    expect(await new ProgramStore(restored).verified(hash)).not.toBeNull()
   })
 
   it('get a remedy that reaches all nodes when they fail', async () => {
