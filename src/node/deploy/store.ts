@@ -1,5 +1,6 @@
 import { mkdir, readdir, readFile, rename, utimes, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
+import { isDeepStrictEqual } from 'node:util'
 import type { Logger } from 'pino'
 import { commandLog } from '../../base/command-log.js'
 import { replaceFile, syncDir } from '../../base/durable-file.js'
@@ -11,9 +12,15 @@ import { contractPaths, findOriginalRoot, isDeployed, type NodeConfig } from '..
 import type { Hash } from '../../model/index.js'
 import { NodeError } from '../errors.js'
 import { findDeployedBinary } from '../program/command.js'
-import { holds } from '../program/files.js'
+import { copyFiles, describeFiles, forEachFile, holds } from '../program/files.js'
 import { copyFolder, emptyFolder, syncFolder } from '../program/folders.js'
-import { type ContractManifest, decodeManifest, encodeManifest, manifestHash } from '../program/manifest.js'
+import {
+  type ContractFile,
+  type ContractManifest,
+  decodeManifest,
+  encodeManifest,
+  manifestHash
+} from '../program/manifest.js'
 import { commandOf } from '../program/published.js'
 
 const DRAFT = 'draft-'
@@ -91,7 +98,11 @@ export class ProgramStore {
       await syncDir(this.#folder)
       await replaceFile(deployedMark, '')
     }
-    if (!(await holds(this.#dir, manifest))) await this.#fillBin(this.rootOf(hash))
+    const changed = findChangedFiles(await describeFiles(this.#dir).catch(() => []), manifest.files)
+    if (changed === null) return await this.#fillBin(this.rootOf(hash))
+    // Executions wait for the switch, and most versions differ in a few of their thousands of files.
+    await forEachFile(changed, ({ path }) => removeAll(join(this.#dir, path)))
+    await copyFiles(changed, (path) => join(this.rootOf(hash), path), this.#dir)
   }
 
   /** Gives bin/ back to the original program. */
@@ -122,6 +133,14 @@ export class ProgramStore {
     await emptyFolder(bin)
     await copyFolder(join(root, 'bin'), bin)
   }
+}
+
+/** Returns the wanted files whose content or mode differs, or null unless all paths and links are the same. */
+function findChangedFiles(found: ContractFile[], wanted: ContractFile[]): ContractFile[] | null {
+  const isAlike = ({ path, link }: ContractFile, index: number) =>
+    path === found[index]?.path && link === found[index].link
+  if (found.length !== wanted.length || !wanted.every(isAlike)) return null
+  return wanted.filter((file, index) => !isDeepStrictEqual(file, found[index]))
 }
 
 export interface FoundProgram {

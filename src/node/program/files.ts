@@ -1,6 +1,6 @@
 /** Reads, checks and writes the files that a manifest lists. */
 import fs, { constants } from 'node:fs'
-import { copyFile, lstat, mkdir, open, readdir, readlink, symlink } from 'node:fs/promises'
+import { copyFile, lstat, open, readdir } from 'node:fs/promises'
 import { dirname, join, posix } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
 import { readRange, withOpen } from '../../base/files.js'
@@ -50,24 +50,43 @@ export async function describeFile(path: string, place: string): Promise<Contrac
   return { path, bytes: size, executable: (mode & 0o111) !== 0, hash: hasher.digest().toString('hex') }
 }
 
+/** The paths below a folder, relative to it. A folder comes before what it holds. */
+export interface Found {
+  folders: string[]
+  files: string[]
+  links: string[]
+}
+
+/** Follows no link, and leaves out special files. */
+export async function listBelow(root: string): Promise<Found> {
+  const found: Found = { folders: [], files: [], links: [] }
+  for (let level = ['']; level.length > 0; ) {
+    const known = found.folders.length
+    await forEachFile(level, async (folder) => {
+      for (const entry of await readdir(join(root, folder), { withFileTypes: true })) {
+        const path = join(folder, entry.name)
+        if (entry.isDirectory()) found.folders.push(path)
+        else if (entry.isFile()) found.files.push(path)
+        else if (entry.isSymbolicLink()) found.links.push(path)
+      }
+    })
+    level = found.folders.slice(known)
+  }
+  return found
+}
+
 /** Describes the bin/ below `root` as it is. Nothing is left out, and no link is followed, not even bin/ itself. */
 export async function describeFiles(root: string): Promise<ContractFile[]> {
+  const bin = join(root, 'bin')
+  if ((await lstat(bin).catch(() => null))?.isDirectory() !== true) return []
+  const found = await listBelow(bin)
   const files: ContractFile[] = []
-  const plain: string[] = []
-  const folders = (await lstat(join(root, 'bin')).catch(() => null))?.isDirectory() ? ['bin'] : []
-  for (const folder of folders) {
-    for (const entry of await readdir(join(root, folder), { withFileTypes: true }).catch(() => [])) {
-      const path = `${folder}/${entry.name}`
-      if (entry.isDirectory()) folders.push(path)
-      else if (entry.isFile()) plain.push(path)
-      else if (entry.isSymbolicLink()) {
-        const target = await readlink(join(root, path))
-        const link = posix.join(folder, target)
-        files.push(linkEntry(path, target === targetOf(path, link) ? link : target))
-      }
-    }
-  }
-  await forEachFile(plain, async (path) => files.push(await describeFile(path, join(root, path))))
+  await forEachFile(found.links, async (name) => {
+    const [path, target] = [`bin/${name}`, fs.readlinkSync(join(bin, name))]
+    const link = posix.join(dirname(path), target)
+    files.push(linkEntry(path, target === targetOf(path, link) ? link : target))
+  })
+  await forEachFile(found.files, async (name) => files.push(await describeFile(`bin/${name}`, join(bin, name))))
   return files.sort(byPath)
 }
 
@@ -78,10 +97,10 @@ export async function holds(root: string, { files }: { files: ContractFile[] }):
 
 /** Makes the folders and links of a program below `root`, and returns the files that are still to be written. */
 export async function writeOutline(files: readonly ContractFile[], root: string): Promise<ContractFile[]> {
-  for (const folder of new Set(files.map(({ path }) => dirname(path))))
-    await mkdir(join(root, folder), { recursive: true })
+  const folders = [...new Set(files.map(({ path }) => dirname(path)))]
+  await forEachFile(folders, async (folder) => fs.mkdirSync(join(root, folder), { recursive: true }))
   // Links come after all folders. Where names fold case, a folder could otherwise be made through a link.
-  for (const { path, link } of files) if (link !== undefined) await symlink(targetOf(path, link), join(root, path))
+  await forEachFile(files, async ({ path, link }) => link && fs.symlinkSync(targetOf(path, link), join(root, path)))
   return files.filter(({ link }) => link === undefined)
 }
 

@@ -1,33 +1,23 @@
-import { constants } from 'node:fs'
-import { access, copyFile, lstat, mkdir, open, readdir, readlink, symlink } from 'node:fs/promises'
+import fs, { constants } from 'node:fs'
+import { access, copyFile, lstat, open, readdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { syncDir } from '../../base/durable-file.js'
 import { removeAll, withOpen } from '../../base/files.js'
-import { forEachFile } from './files.js'
+import { forEachFile, listBelow } from './files.js'
 
 /** Copies files, folders and links. Links are not followed, and special files are left out. */
 export async function copyFolder(from: string, to: string): Promise<void> {
-  await mkdir(to, { recursive: true })
-  const entries = await readdir(from, { withFileTypes: true })
-  await forEachFile(entries, async (entry) => {
-    const [source, target] = [join(from, entry.name), join(to, entry.name)]
-    if (entry.isSymbolicLink()) await symlink(await readlink(source), target)
-    else if (entry.isFile()) await copyFile(source, target, constants.COPYFILE_FICLONE)
-  })
-  for (const entry of entries) if (entry.isDirectory()) await copyFolder(join(from, entry.name), join(to, entry.name))
+  const { folders, files, links } = await listBelow(from)
+  await forEachFile(['', ...folders], async (path) => fs.mkdirSync(join(to, path), { recursive: true }))
+  await forEachFile(links, async (path) => fs.symlinkSync(fs.readlinkSync(join(from, path)), join(to, path)))
+  await forEachFile(files, (path) => copyFile(join(from, path), join(to, path), constants.COPYFILE_FICLONE))
 }
 
 /** Makes everything below a folder survive a power cut. */
 export async function syncFolder(root: string): Promise<void> {
-  const [folders, files] = [[root], [] as string[]]
-  for (const folder of folders) {
-    for (const entry of await readdir(folder, { withFileTypes: true })) {
-      if (entry.isDirectory()) folders.push(join(folder, entry.name))
-      else if (entry.isFile()) files.push(join(folder, entry.name))
-    }
-  }
-  await forEachFile(files, (path) => withOpen(open(path, 'r'), (file) => file.sync()))
-  await forEachFile(folders.reverse(), syncDir)
+  const { folders, files } = await listBelow(root)
+  await forEachFile(files, (path) => withOpen(open(join(root, path), 'r'), (file) => file.sync()))
+  await forEachFile([...folders, ''], (path) => syncDir(join(root, path)))
 }
 
 /** Empties a folder in place, because it may be a mount point. A link is removed instead, and its target stays intact. */
@@ -39,9 +29,9 @@ export async function emptyFolder(folder: string): Promise<void> {
 /** Throws the system's error unless this process may copy and empty the folder. A link or a missing folder passes. */
 export async function checkReplaceable(folder: string): Promise<void> {
   if ((await lstat(folder).catch(() => null))?.isDirectory() !== true) return
-  await access(folder, constants.R_OK | constants.W_OK | constants.X_OK)
-  for (const entry of await readdir(folder, { withFileTypes: true })) {
-    const path = join(folder, entry.name)
-    await (entry.isFile() ? access(path, constants.R_OK) : checkReplaceable(path))
-  }
+  const all = constants.R_OK | constants.W_OK | constants.X_OK
+  await access(folder, all)
+  const { folders, files } = await listBelow(folder)
+  await forEachFile(folders, (path) => access(join(folder, path), all))
+  await forEachFile(files, (path) => access(join(folder, path), constants.R_OK))
 }

@@ -32,10 +32,9 @@ export const ROLLOUT_MUTANTS: WholeMutant[] = [
     replacements: [
       {
         file: STORE,
-        from: '!(await holds(this.#dir, manifest))',
-        to: '!(await describeFiles(this.#dir)).some((file) => file.hash === manifest.files[0]?.hash)'
-      },
-      { file: STORE, from: 'import { holds }', to: 'import { describeFiles, holds }' }
+        from: 'if (changed === null) return',
+        to: 'if (changed === null && (await describeFiles(this.#dir))[0]?.hash === manifest.files[0]?.hash) return\nif (changed === null) return'
+      }
     ],
     expected: ['program'],
     override: CRASHING

@@ -4,6 +4,7 @@ import {
   readdirSync,
   readFileSync,
   rmSync,
+  statSync,
   symlinkSync,
   unlinkSync,
   writeFileSync
@@ -94,6 +95,16 @@ describe('the program in bin/', () => {
       await open(dir).prepare(wanted)
       expect([installedIn(dir), readdirSync(join(dir, 'bin'))]).toEqual([text, ['run']])
     }
+  })
+
+  it('is switched by replacing only the files that differ', async () => {
+    const dir = await folderOf({ 'bin/run': 'original', 'bin/same': 'kept' })
+    const programs = open(dir)
+    const program = await bundle(await folderOf({ run: 'new', same: 'kept' }))
+    await programs.store.add(program.manifest, (root) => writeBin(program, root))
+    const before = statSync(join(dir, 'bin/same')).mtimeMs
+    await programs.prepare(manifestHash(program.manifest))
+    expect([installedIn(dir), statSync(join(dir, 'bin/same')).mtimeMs]).toEqual(['new', before])
   })
 
   it('leaves the folder alone that a linked bin/ leads to', async () => {
