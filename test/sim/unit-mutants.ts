@@ -8,6 +8,7 @@ import { OUTSIDER_MUTANTS } from './outsider-mutants.js'
 import { PATCH_MUTANTS } from './patch-mutants.js'
 import { PORTABLE_MUTANTS } from './portable-mutants.js'
 import { PROCESS_MUTANTS } from './process-mutants.js'
+import { PROGRAM_MUTANTS } from './program-mutants.js'
 import type { Replacement } from './replacements.js'
 import { SANDBOX_MUTANTS } from './sandbox-mutants.js'
 import { PROGRESS_MUTANTS } from './scenes/mutants.js'
@@ -27,6 +28,7 @@ export interface UnitMutant {
 export const UNIT_MUTANTS: UnitMutant[] = [
   ...OPERATOR_MUTANTS,
   ...PROCESS_MUTANTS,
+  ...PROGRAM_MUTANTS,
   ...SANDBOX_MUTANTS,
   ...MACHINE_MUTANTS,
   ...PORTABLE_MUTANTS,

@@ -1,0 +1,44 @@
+import type { UnitMutant } from './unit-mutants.js'
+
+const mutantIn =
+  (test: string) =>
+  (name: string, file: string, from: string, to: string): UnitMutant => ({
+    name: `program: ${name}`,
+    replacements: [{ file, from, to }],
+    test
+  })
+
+const prepared = mutantIn('test/unit/cli/prepare.test.ts')
+const served = mutantIn('test/unit/node/join/contract-files.test.ts')
+const fetched = mutantIn('test/unit/node/join/large-programs.test.ts')
+const watched = mutantIn('test/unit/cli/project.test.ts')
+const awaited = mutantIn('test/unit/cli/first-run.test.ts')
+
+const LEFT_OUT = 'node/program/left-out.ts'
+const LISTING = 'node/program/listing.ts'
+const MANIFEST = 'node/program/manifest.ts'
+const PUBLISHED = 'node/program/published.ts'
+
+/** Faults on the way from a project to the program that nodes run. */
+export const PROGRAM_MUTANTS: UnitMutant[] = [
+  prepared('a secret below the top is taken', LEFT_OUT, 'return SECRET.test(name) ||', 'return'),
+  prepared("a package manager's notes count", LEFT_OUT, 'form.test(path)', 'false'),
+  prepared('a link may lead anywhere', 'cli/project/prepare.ts', 'isInside(real, each))', 'each)'),
+  prepared('the size is not checked first', LISTING, 'this.#bytes > CONTRACT_BYTES_MAX', 'false'),
+  prepared('needs are granted unasked', 'cli/project/grants.ts', 'open.length > 0', 'false'),
+  served('a secret is served by its path', PUBLISHED, 'paths.find(isLeftOut)', 'undefined'),
+  served('a secret is served through a link', PUBLISHED, 'hasSecretName(path) || isLeftOut(path)', 'false'),
+  served('a batch exceeds a piece', PUBLISHED, 'room -= length', ''),
+  served('a file may lie below a link', MANIFEST, 'if (hasBelow(paths, path))', 'if (false)'),
+  fetched('an older peer is asked for batches', 'node/join/join-services.ts', '>= WIRE.largePrograms', '> 0'),
+  fetched('older validators get links', 'node/operator/deploys.ts', 'tooNew !== null', 'false'),
+  watched('dev builds for ever', 'cli/project/sources.ts', ' && this.#repeats < limit', ''),
+  watched('an edit during a build is lost', 'cli/project/sources.ts', ' || this.#repeats > 0', ''),
+  mutantIn('test/unit/backup/program-links.test.ts')(
+    'a restored link may leave it',
+    'backup/entries.ts',
+    ".replace(IN_PROGRAM_BIN, 'bin/')",
+    ''
+  ),
+  awaited('a deploy succeeds on an earlier execution', 'cli/deploy/first-run.ts', ' && run.seq >= seq', '')
+]
