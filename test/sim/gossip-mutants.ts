@@ -12,12 +12,7 @@ function caughtBy(test: string, rows: [name: string, file: string, from: string,
 export const GOSSIP_MUTANTS: UnitMutant[] = [
   ...caughtBy('gossip-reader', [
     ['read beyond the time that its sender has', 'gossip-reader', 'restMs < REST_MIN_MS ? 0 : restMs', 'restMs * 0'],
-    [
-      'one frame is taken whole beyond that time',
-      'gossip-reader',
-      'if (this.#mustWait()) await this.#wait()\n        this.#spend(',
-      'this.#spend('
-    ]
+    ['one frame is taken whole beyond that time', 'gossip-reader', 'part !== parts[0]', 'false']
   ]),
   ...caughtBy('gossip-intake', [
     ['the handler costs nothing', 'intake', 'baseMs + handlerMs', 'baseMs'],

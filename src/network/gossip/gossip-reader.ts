@@ -65,34 +65,38 @@ export class GossipReader {
 
   async #readFrames(deadline: Deadline): Promise<void> {
     const { intake } = this.#parts
+    // The first frame waits too, so that opening new streams gains no time.
+    if (this.#mustWaitAfter(0)) await this.#wait()
     for (;;) {
-      // The first frame waits too, so that opening new streams gains no time.
-      if (this.#mustWait()) await this.#wait()
       const frame = await this.#frames.readBytes(MAX_FRAME_BYTES, deadline)
       if (frame === null) return
       intake.unread.set(this.#stream, 0)
       this.#frameBytes = frame.byteLength
       this.#reportUnread()
       // Other peers may have spent a shared budget while the frame arrived.
-      if (this.#mustWait()) await this.#wait()
-      for (const part of this.#split(frame)) {
-        if (this.#mustWait()) await this.#wait()
-        this.#spend(await intake.take(this.#peer.publicKey, part))
+      if (this.#mustWaitAfter(0)) await this.#wait()
+      const startMs = performance.now()
+      const parts = this.#split(frame)
+      let costMs = performance.now() - startMs
+      for (const part of parts) {
+        if (part !== parts[0]) {
+          if (this.#mustWaitAfter(costMs)) await this.#wait()
+          costMs = 0
+        }
+        costMs += await intake.take(this.#peer.publicKey, part)
       }
       this.#frameBytes = 0
       this.#reportUnread()
+      if (this.#mustWaitAfter(costMs)) await this.#wait()
     }
   }
 
   #split(frame: Uint8Array): FramePart[] {
-    const startMs = performance.now()
     try {
       return splitFrame(frame)
     } catch (error) {
       this.#penalise('garbage', `a gossip frame does not decode: ${messageOf(error)}`)
       return []
-    } finally {
-      this.#spend(performance.now() - startMs)
     }
   }
 
@@ -103,8 +107,8 @@ export class GossipReader {
     return restMs < REST_MIN_MS ? 0 : restMs
   }
 
-  #mustWait(): boolean {
-    return this.#sinceTurnMs > TURN_MS || this.#spend(0) > 0
+  #mustWaitAfter(costMs: number): boolean {
+    return this.#spend(costMs) > 0 || this.#sinceTurnMs > TURN_MS
   }
 
   /** Waits until the peer has time again. Throws if the rest of the stream must be dropped. */

@@ -115,7 +115,7 @@ export class Pubsub {
   receive(peer: PeerId, rpc: Uint8Array): Promise<void> {
     this.#streams.get(peer.toString())?.deliver(withLength(rpc))
     // A tick that a microtask schedules runs after all further microtasks.
-    return new Promise((resolve) => queueMicrotask(() => process.nextTick(resolve)))
+    return new Promise((resolve) => void Promise.resolve().then(() => process.nextTick(resolve)))
   }
 
   /** Does nothing before the start and after the stop. */

@@ -22,7 +22,7 @@ export class Outbox {
   readonly #queue: SendQueue
   #open: { stream: Stream; connection: Connection } | null = null
   #opening: Connection | null = null
-  /** The frame of which the stream still holds a part. */
+  /** The last frame given to the stream, which may still hold a part of it. */
   #writing: Chunk | null = null
 
   constructor(options: OutboxOptions) {
@@ -40,7 +40,8 @@ export class Outbox {
   }
 
   get unsentFrames(): Chunk[] {
-    return this.#writing === null ? this.#queue.frames : [this.#writing, ...this.#queue.frames]
+    const { frames } = this.#queue
+    return this.#writing !== null && this.unsentBytes > this.#queue.bytes ? [this.#writing, ...frames] : frames
   }
 
   /** Sends further frames over this connection while an old stream drains. Throws if the old stream has to stay in use. */
@@ -63,8 +64,8 @@ export class Outbox {
   send(frame: Chunk): boolean {
     if (this.#open === null) return false
     this.#options.onSend(frame.byteLength)
-    this.#queue.push(frame)
-    this.#write()
+    if (this.unsentBytes === 0) this.#write(frame)
+    else this.#queue.push(frame)
     if (this.unsentBytes > this.#options.maxBytes) this.abort(new Error('the peer reads its gossip too slowly'))
     return true
   }
@@ -82,21 +83,26 @@ export class Outbox {
     // The peer may have restarted, so every stream begins with the subscriptions.
     stream.send(withLength(encodeSubscriptions(Object.values(this.#options.topics))))
     // The stream writes out its own buffer first, in a microtask.
-    stream.addEventListener('drain', () => queueMicrotask(() => this.#write()))
+    stream.addEventListener('drain', () => queueMicrotask(() => this.#writeQueued()))
     stream.addEventListener('close', () => this.#open?.stream === stream && this.#release())
     end(this.#open?.stream)
     this.#open = { stream, connection }
-    this.#write()
+    this.#writeQueued()
   }
 
   /** Gives the stream a frame only when it has written the one before, since nothing overtakes in its buffer. */
-  #write(): void {
+  #writeQueued(): void {
+    while (this.#open?.stream.writeBufferLength === 0) {
+      const frame = this.#queue.shift()
+      if (frame === undefined) return
+      this.#write(frame)
+    }
+  }
+
+  #write(frame: Chunk): void {
+    this.#writing = frame
     try {
-      while (this.#open?.stream.writeBufferLength === 0) {
-        this.#writing = this.#queue.shift() ?? null
-        if (this.#writing === null) return
-        this.#open.stream.send(this.#writing)
-      }
+      this.#open?.stream.send(frame)
     } catch (error) {
       this.abort(toError(error))
     }
