@@ -29,6 +29,9 @@ export interface ScratchRun {
 
 /** A node's runner and state store without the rest of the node. It executes ledgers in a disposable directory. */
 export class ScratchNode {
+  /** The root that the last execution has left, if that succeeded. */
+  #leftRoot: Hash | null = null
+
   private constructor(
     readonly config: NodeConfig,
     readonly dir: string,
@@ -59,8 +62,9 @@ export class ScratchNode {
     signal.throwIfAborted()
     signal.addEventListener('abort', kill)
     runner.setLimits({ ...contractLimits(config, execution.config ?? config.consensus), ...limits })
+    const continues = this.#leftRoot === state.committedRoot
     const outcome = await runner
-      .execute({ ...execution, writes: config.contract.tracesWrites ? state.requestWrites() : undefined })
+      .execute({ continues, ...execution, writes: config.contract.tracesWrites ? state.requestWrites() : undefined })
       .finally(() => signal.removeEventListener('abort', kill))
     signal.throwIfAborted()
     const failure = outcome.reason ?? (await this.#scan())
@@ -69,6 +73,7 @@ export class ScratchNode {
       failure === null
         ? { outputs: outcome.outputs, config: outcome.config, after: state.scannedTree ?? before }
         : { outputs: [], after: before }
+    this.#leftRoot = failure === null ? rootOf(effects.after) : null
     return {
       outcome,
       result: new LocalResult({ ...effects, failure, before, dir: state.stateDir }),

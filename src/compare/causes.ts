@@ -15,13 +15,15 @@ export const CAUSES = {
   path: ['an absolute path', 'use paths relative to the working directory'],
   'node-key': ["the node's own key", 'use it only on the party line'],
   'private-files': ['files outside the state', 'keep in the state whatever a later ledger needs'],
+  memory: ['what a resident program remembers of earlier ledgers', 'keep in the state whatever a later ledger needs'],
+  sqlite: ['another version of SQLite, or other rows', 'run one version on all validators'],
   'party-line': ['the order of party line messages', 'sort the messages by sender'],
   timing: ['timing, or random numbers that depend on it', 'look for measured durations, races and temporary names']
 } as const satisfies Record<string, [name: string, remedy: string]>
 
 export type Cause = keyof typeof CAUSES
 
-const USUAL: Cause[] = ['clock', 'random', 'map-order', 'pid', 'path']
+const USUAL: Cause[] = ['clock', 'random', 'map-order', 'pid', 'path', 'memory']
 export const USUAL_CAUSES = USUAL.map((cause) => CAUSES[cause][0]).join(', ')
 
 /** Patterns in differing values that suggest a cause. The first match counts. */

@@ -81,8 +81,13 @@ async function compareItem(name: string, first: Result, second: Result): Promise
     offset: start + at,
     line: index === 0 && !x.includes(0) ? before.filter((byte) => byte === NEWLINE).length + 1 : null,
     values: both([x, y], (block) => excerpt(block, at)),
-    looksLike: guessCause(both([x, y], (block) => wordAt(block, at))) ?? (isReordered(x, y) ? 'map-order' : null)
+    looksLike: guessCause(both([x, y], (block) => wordAt(block, at))) ?? guessFromShape(name, x, y)
   }
+}
+
+function guessFromShape(name: string, x: Uint8Array, y: Uint8Array): Cause | null {
+  if (/\.(sqlite3?|db)$/.test(name)) return 'sqlite'
+  return isReordered(x, y) ? 'map-order' : null
 }
 
 export function describeItem(name: string): string {

@@ -74,6 +74,10 @@ export const contractKeys = {
     fallback: true,
     doc: 'Start sandboxed Node.js and Python before the ledger. Their uptime includes the wait.'
   }),
+  keepresident: switchKey({
+    fallback: true,
+    doc: 'Keep a resident program alive between executions. Without this it starts anew each time, which shows what it wrongly remembers.'
+  }),
   tracewrites: switchKey({
     fallback: false,
     doc: 'Hash only the written blocks of large state files. Slows system calls: see protocols/contract.md.'

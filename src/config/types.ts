@@ -69,6 +69,8 @@ export interface ContractConfig {
   sandbox: SandboxOptions
   /** Interpreters start ahead of their ledger unless this is false. */
   startsAhead?: boolean
+  /** A resident program stays alive between executions unless this is false. */
+  keepsResident?: boolean
   /** The sandbox logs where the contract writes in large files. */
   tracesWrites?: boolean
   /** A `hotpocket` contract gets the node's secret key. */

@@ -11,9 +11,11 @@ import { buildEnvironment } from './process/command.js'
 import { DiskUsage } from './process/disk-usage.js'
 import { OrphanReaper } from './process/orphan-reaper.js'
 import { RunMarker } from './process/run-marker.js'
+import { RESIDENT_PARTY_LINE, ResidentInterface } from './resident/run.js'
 import { pythonVariables } from './run/python.js'
 import { Supervisor } from './run/supervisor.js'
 import { createRunTools, type RunTools } from './run/tools.js'
+import type { RunContext, RunResult } from './run/types.js'
 import { DeviceGuard } from './sandbox/devices.js'
 import type { SandboxFact } from './sandbox/types.js'
 import type { StartFacts } from './start/starter.js'
@@ -57,6 +59,7 @@ export class ContractRunner {
   readonly #tools: RunTools
   readonly #marker: RunMarker
   readonly #hotpocket: HotPocketInterface
+  readonly #resident = new ResidentInterface()
   readonly #disk: DiskUsage | null
   readonly #reaper: OrphanReaper
   readonly #devices: DeviceGuard
@@ -194,8 +197,7 @@ export class ContractRunner {
     }
     const hasUsedPartyLine = this.#hasUsedPartyLine
     const context = { options, tools: this.#tools, spec, execution, supervisor, partyLine, hasUsedPartyLine, onStarted }
-    const { config } = execution
-    const result = await (config?.interface === 'hotpocket' ? this.#hotpocket.run(context, config) : runFdList(context))
+    const result = await this.#runInterface(context)
     return {
       ...result,
       status: result.reason === null ? 'ok' : 'failed',
@@ -203,6 +205,18 @@ export class ContractRunner {
       nplMessages: partyLine.sentMessages,
       nplBytesSent: partyLine.sentBytes
     }
+  }
+
+  async #runInterface(context: RunContext): Promise<RunResult> {
+    const { config } = context.execution
+    if (config?.interface === 'hotpocket') return await this.#hotpocket.run(context, config)
+    if (this.#isResident(context.execution)) return await this.#resident.run(context)
+    await this.#resident.stop()
+    return await runFdList(context)
+  }
+
+  #isResident({ program }: Execution): boolean {
+    return (program ?? this.#options).settings?.includes('resident=true') ?? false
   }
 
   /** Fails the current execution, if there is one. The runner stays usable. */
@@ -232,6 +246,7 @@ export class ContractRunner {
       this.kill('stopped')
       await current.done.catch(() => {})
     }
+    await this.#resident.stop()
     await this.#tools.starter.stop()
     await this.#tools.portable?.close()
     this.#reaper.stop()
@@ -253,7 +268,9 @@ export class ContractRunner {
       connected: () => this.#connected(),
       send: (message) => this.onNpl(message),
       onLimit: (reason) => this.kill(reason),
-      ...(execution.config?.interface === 'hotpocket' && this.#hotpocket.partyLineRules(execution))
+      ...(execution.config?.interface === 'hotpocket'
+        ? this.#hotpocket.partyLineRules(execution)
+        : this.#isResident(execution) && RESIDENT_PARTY_LINE)
     })
   }
 

@@ -11,6 +11,10 @@ export interface RunnerOptions {
   /** Absolute, or relative to the contract directory; a bare name that is not there is looked up on the contract's PATH. */
   binary: string
   args: string[]
+  /** What the contract.json of `binary` says, as `key=value`. */
+  settings?: string[] | undefined
+  /** If this is false, a resident program starts anew for each execution. */
+  keepsResident?: boolean | undefined
   /** This node's public key. */
   publicKey: PublicKey
   /** A `hotpocket` contract gets this key if it is given. */
@@ -52,6 +56,7 @@ export interface DeployedProgram {
   hash: Hash
   binary: string
   args: string[]
+  settings?: string[]
 }
 
 /** Asks where an execution writes in some files. Only a standing sandbox answers, and only if the contract ends by itself. */
@@ -68,6 +73,10 @@ export interface WriteLog {
 export interface Execution {
   writes?: WriteLog | undefined
   program?: DeployedProgram
+  /** A resident program may keep its memory: its last execution was agreed and left this state, or this is a read. */
+  continues?: boolean
+  /** The root of the state that a read sees. */
+  stateRoot?: Hash
   seq: number
   lcl: Hash
   /** The ledger's time, ms since the epoch. */

@@ -97,6 +97,8 @@ export function createRunner(config: NodeConfig, log: Logger, place: RunnerPlace
     dir,
     binary: binary.startsWith(`${config.dir}/`) ? dir + binary.slice(config.dir.length) : binary,
     args: config.contract.args,
+    settings: config.contract.settings,
+    keepsResident: config.contract.keepsResident,
     publicKey: config.keys.publicKey,
     ...(getsKey && { secretKey: config.keys.secretKey }),
     contractId: config.contractId,

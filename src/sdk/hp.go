@@ -1060,7 +1060,7 @@ func serveResident(fds [2]uintptr, handle Handler, options Options) {
 		fmt.Fprintf(target, "party - %d\n%s", len(message), message)
 		check(target.Flush())
 	}}
-	store, inputs, lcl := &tree{cache: map[string]*node{}}, map[string]string{}, ""
+	store, inputs, seen := &tree{cache: map[string]*node{}}, map[string]string{}, ""
 	for next := range frames {
 		if next.kind == "input" {
 			inputs[next.key] = next.body
@@ -1071,9 +1071,10 @@ func serveResident(fds [2]uintptr, handle Handler, options Options) {
 		var given struct {
 			facts
 			Users []string
+			State string
 		}
 		check(json.Unmarshal([]byte(next.body), &given))
-		if given.ReadOnly && given.Lcl != lcl {
+		if given.State != seen {
 			store.root = nil
 		}
 		l := newLedger(given.facts, given.Users, store, party, options.Raw)
@@ -1085,7 +1086,7 @@ func serveResident(fds [2]uintptr, handle Handler, options Options) {
 		}
 		fmt.Fprint(target, "done - 0\n")
 		check(target.Flush())
-		inputs, lcl = map[string]string{}, given.Lcl
+		inputs, seen = map[string]string{}, given.State
 	}
 }
 

@@ -905,12 +905,12 @@ def _serve_once(fdlist: dict, raw: bool, execute: Callable) -> None:
 
 
 def _serve_resident(channel: _Channel, raw: bool, execute: Callable) -> None:
-    tree, lcl = _Tree(), None
+    tree, seen = _Tree(), None
     while job := channel.next_job():
         facts, inputs = job
-        if facts.get("readonly") and facts["lcl"] != lcl:
+        if facts.get("state") != seen:
             tree.refresh()
-        lcl = facts["lcl"]
+        seen = facts.get("state")
         ledger = Ledger(facts, facts["users"], tree, None if facts.get("readonly") else channel, raw)
         execute(ledger, lambda user: inputs.get(user, b""))
         sys.stdout.flush()

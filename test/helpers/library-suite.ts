@@ -35,7 +35,7 @@ export async function installLibrarySuite(): Promise<string> {
 }
 
 const KEY = 'f'.repeat(64)
-let ledgers = 0
+let reads = 0
 
 /** Runs ledgers or reads of one user in `dir`. */
 export class ContractDriver {
@@ -57,7 +57,7 @@ export class ContractDriver {
   async run(requests: unknown[], readonly = false): Promise<unknown[]> {
     const lines = requests.map((request) => `${readonly ? '' : '\x1ea request '}${JSON.stringify(request)}`)
     const input = lines.map((line) => `${readonly ? line : line.replaceAll('\\', '\\\\')}\n`).join('')
-    const facts = { lcl: `${++ledgers}`.padStart(64, '0'), time: '86400', unl: [KEY], pubkey: KEY, readonly }
+    const facts = { lcl: KEY, time: '86400', unl: [KEY], pubkey: KEY, readonly }
     const output = await (this.#isResident ? this.#runResident(facts, input) : this.#runOnce(facts, input))
     return Array.from(output.matchAll(/^.\S+ (\w+) ([^\n]*)\n/gm), ([, kind, escaped = '']) => {
       const text = escaped.replace(/\\(.)/g, (_, letter) => (letter === 'n' ? '\n' : letter))
@@ -87,11 +87,11 @@ export class ContractDriver {
     return readFileSync(join(this.#dir, 'output'), 'utf8')
   }
 
-  #runResident(facts: object, input: string): Promise<string> {
+  #runResident(facts: { readonly: boolean }, input: string): Promise<string> {
     const child = this.#child ?? this.#spawn({ resident: [3, 4] }, ['pipe', 'pipe'])
     const [source, target] = child.stdio.slice(3) as Duplex[]
     const frame = (head: string, body: string) => `${head} ${Buffer.byteLength(body)}\n${body}`
-    const ledger = JSON.stringify({ ...facts, users: [KEY] })
+    const ledger = JSON.stringify({ ...facts, users: [KEY], ...(facts.readonly && { state: `${++reads}` }) })
     source?.write(frame(`party ${KEY}`, '1.0 "stale"') + frame(`input ${KEY}`, input) + frame('ledger -', ledger))
     return new Promise((resolve, reject) => {
       let text = ''

@@ -86,7 +86,7 @@ export class Lab {
   }
 
   async #execute({ world, node, installed }: Participant, execution: Execution): Promise<ScratchRun> {
-    const run = await node.execute(execution, this.signal)
+    const run = await node.execute({ ...execution, ...(world.isCold && { continues: false }) }, this.signal)
     await run.result.save(node.state.stateDir)
     await (run.status === 'ok' ? node.state.commit(run.stateRoot) : node.state.rollback())
     const lost = world.losesPrivateFiles ? listOwnFiles(node.dir).filter((name) => !installed.includes(name)) : []

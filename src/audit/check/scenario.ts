@@ -18,7 +18,8 @@ export const keysOf = (name: string): KeyPair => createKeyPair(blake3(Buffer.fro
 /** Plans the ledgers of a check: each input alone, then many users at once, then an idle ledger. */
 export function planScenario(inputs: readonly Uint8Array[]): Step[] {
   const keys = Array.from({ length: CROWD }, (_, index) => keysOf(`user ${index}`).publicKey).sort()
-  const startMs = Math.floor(Date.now() / LEDGER_MS) * LEDGER_MS
+  // A resident program starts anew at some full minutes, which would hide what it remembers.
+  const startMs = Math.floor(Date.now() / 60_000) * 60_000
   const usersOf = (count: number, sent: Uint8Array[]) => keys.slice(0, count).map((key) => ({ key, inputs: sent }))
   return [
     ...inputs.map((input, index) => ({ about: `input ${index + 1}`, users: usersOf(1, [input]) })),

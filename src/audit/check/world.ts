@@ -27,6 +27,8 @@ export interface World {
   node: 0 | 1
   /** A node that has copied its state from peers lacks the files that the contract left beside it. */
   losesPrivateFiles: boolean
+  /** A resident program starts anew for each ledger. */
+  isCold: boolean
 }
 
 export const FIRST_WORLD: World = {
@@ -45,7 +47,8 @@ export const FIRST_WORLD: World = {
   processors: 1,
   folder: 'one',
   node: 0,
-  losesPrivateFiles: false
+  losesPrivateFiles: false,
+  isCold: false
 }
 
 /** Nearly every field of a date differs across this span, from the year to the millisecond. */
@@ -71,7 +74,8 @@ export const VARIATIONS: [Cause, Partial<World>][] = [
   ['processors', { processors: 3 }],
   ['path', { folder: 'two' }],
   ['node-key', { node: 1 }],
-  ['private-files', { losesPrivateFiles: true }]
+  ['private-files', { losesPrivateFiles: true }],
+  ['memory', { isCold: true }]
 ]
 
 /** This world differs from the first in everything. */

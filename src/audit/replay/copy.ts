@@ -64,6 +64,7 @@ export class DirectoryCopy {
     const contract = {
       ...config.contract,
       binary: found.binary,
+      settings: found.settings ?? [],
       args: found.args.map((word) => word.replaceAll(`${config.dir}/`, `${dir}/`)),
       ...(intercept && { sandbox: { ...config.contract.sandbox, mode: 'off' as const } })
     }

@@ -57,6 +57,8 @@ export interface NetworkOptions {
   /** Stands for `contract` in a new network. A kept network is only granted what this one asks for. */
   prepared?: Contract
   basePort: number | undefined
+  /** The last of several new nodes starts a resident program anew for each ledger. */
+  hasColdNode?: boolean
   /** The default is the interface of the existing network, or else follows from the contract's folder. */
   interface?: ContractInterface | undefined
   /** An abort removes the partly created network. */
@@ -150,6 +152,8 @@ async function createNetwork(options: NetworkOptions): Promise<Network> {
   try {
     const create = async (contract: Seed, plan: PortPlan): Promise<Network> => {
       await createNodes(dir, plan, contract)
+      const isCold = (index: number) => index > 0 && index === plan.nodes - 1
+      if (options.hasColdNode) await changeNodes(dir, plan.nodes, (at) => (isCold(at) ? { keepresident: false } : {}))
       return await recordNew(dir, plan, contract)
     }
     const isLikely = named !== undefined && isDevkitFolder(named)

@@ -54,5 +54,6 @@ export async function openDevNetwork(
     throw new CliError(`${dir} has ${formatCount(kept.length, 'node')}: --reset makes a new network`)
   const basePort = await choosePort(nodes, options.basePort)
   if (isNew) await removeAll(dir)
-  return openNetwork({ dir, nodes, basePort, contract: undefined, prepared: contractOf(project.program), signal })
+  const prepared = contractOf(project.program)
+  return openNetwork({ dir, nodes, basePort, contract: undefined, prepared, hasColdNode: true, signal })
 }

@@ -83,7 +83,8 @@ function prepare(context: RunContext): Prepared {
   }
 }
 
-function specOf({ spec, options: { readOnly }, tools }: RunContext): StartSpec {
+/** Finds the program, and gives a read its view of the state. */
+export function specOf({ spec, options: { readOnly }, tools }: RunContext): StartSpec {
   const { dir, env } = spec
   const find = (path: string) => resolveBinary(dir, path, env.PATH ?? '')
   if (readOnly === undefined) return { ...spec, binary: find(spec.binary) }
@@ -101,7 +102,7 @@ function specOf({ spec, options: { readOnly }, tools }: RunContext): StartSpec {
   return { ...spec, binary, workDir, env: { ...env, HOME: workDir, PWD: workDir } }
 }
 
-function findFailure(exit: Exit, binary: string): string | null {
+export function findFailure(exit: Exit, binary: string): string | null {
   if (exit.exitCode === 0) return null
   // With `#!/usr/bin/env`, a broken shebang shows as an exit code and not as a failed start.
   const fault = exit.signal === null ? (findShebangFault(binary) ?? findShimFault(binary, exit.exitCode)) : null

@@ -2,11 +2,13 @@
 export const GONE_WAIT_MS = 2_000
 
 /** A negative pid is a group. False when there is none. */
-export function sendKill(pid: number): boolean {
+export function sendSignal(pid: number, signal: NodeJS.Signals): boolean {
   try {
-    process.kill(pid, 'SIGKILL')
+    process.kill(pid, signal)
     return true
   } catch {
     return false
   }
 }
+
+export const sendKill = (pid: number): boolean => sendSignal(pid, 'SIGKILL')

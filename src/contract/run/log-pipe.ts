@@ -21,7 +21,7 @@ export class LogPipe {
   readonly fd: number
   readonly #readEnd: number
   readonly #socket: Socket
-  readonly #log: number
+  #log: number
   readonly #maxBytes: number
   #bytes = 0
   #tail: Buffer = Buffer.alloc(0)
@@ -51,16 +51,26 @@ export class LogPipe {
     return this.#tail.toString()
   }
 
-  /** Logs what is still in the pipe, and closes it. Returns whether a part was dropped. Call it once, after the program's end. */
-  close(): boolean {
-    closeQuietly(this.fd)
+  /** Logs what is still in the pipe. Returns whether a part was dropped. Call it once, at the end of an execution. */
+  settle(): boolean {
     if (!this.#socket.destroyed) this.#drain()
-    this.#socket.destroy()
     const excess = Math.max(0, this.#bytes - this.#maxBytes)
     const dropped = excess - this.#tail.length
     if (dropped > 0) this.note(`${dropped} bytes were dropped here, because one execution printed too much.`)
     if (excess > 0) this.#write(this.#tail.subarray(-excess))
     return dropped > 0
+  }
+
+  /** Begins the next execution of a resident program, whose log may be another file by now. */
+  continueIn(log: number): void {
+    this.#log = log
+    this.#bytes = 0
+    this.#tail = Buffer.alloc(0)
+  }
+
+  close(): void {
+    closeQuietly(this.fd)
+    this.#socket.destroy()
   }
 
   /** Adds a line of the node to the log. */

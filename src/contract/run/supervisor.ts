@@ -23,6 +23,8 @@ export interface Channels {
   onEnded?(areFree: boolean): void
 }
 
+type Hooks = Omit<Channels, 'fds'>
+
 export interface SupervisorOptions {
   dir: string
   tools: RunTools
@@ -67,19 +69,46 @@ export class Supervisor {
 
   /** Runs a program until none of its processes is left. Throws ContractError 'start-failed'. */
   async run(spec: StartSpec, channels: Channels): Promise<Exit> {
-    const { tools, onLogCut } = this.#options
+    const writes = this.#firstSpec === null ? this.#options.writes : undefined
+    this.#firstSpec ??= spec
     const pipes: LogPipe[] = []
     let exit: Exit | undefined
     try {
-      exit = await this.#run(spec, channels, this.#pipeLogs(channels.fds, spec.limits, pipes))
+      const contract = await this.start(spec, this.#pipeLogs(channels.fds, spec.limits, pipes), writes)
+      exit = await this.attend(contract, spec.limits, channels)
       return exit
     } finally {
-      if (pipes.map((pipe) => pipe.close()).includes(true)) onLogCut()
-      // The explanation is for the operator. A failure's reason also goes to the users, and is the same on every node.
-      const [, stderr] = pipes
-      const hidden = exit?.exitCode && stderr !== undefined ? tools.sandbox.explainFailure(stderr.tail) : null
-      if (hidden !== null) stderr?.note(hidden)
+      this.settleLogs(pipes, exit)
+      for (const pipe of pipes) pipe.close()
     }
+  }
+
+  /** The first step of `run`. Throws ContractError 'start-failed'. */
+  start(spec: StartSpec, given: readonly number[], writes?: WriteLog): Promise<RunningContract> {
+    const { tools, record, intercept } = this.#options
+    const start = (asked: StartSpec, fds: readonly number[]) => tools.starter.start(asked, fds, record, writes)
+    return (intercept ?? start)(spec, given, start).catch((error: unknown) => {
+      throw startError(error)
+    })
+  }
+
+  /** The second step of `run`: it holds a started program to the limits until it has ended. */
+  async attend(contract: RunningContract, limits: ContractLimits, channels: Hooks): Promise<Exit> {
+    const exit = await this.#follow(contract, limits, channels)
+    if (exit instanceof Error) throw exit
+    await this.#checkDisk(limits)
+    this.#failure ??= findKernelLimit(exit, limits)
+    return exit
+  }
+
+  /** The last step of `run`. */
+  settleLogs(pipes: readonly LogPipe[], exit: Exit | undefined): void {
+    const { tools, onLogCut } = this.#options
+    if (pipes.map((pipe) => pipe.settle()).includes(true)) onLogCut()
+    // The explanation is for the operator. A failure's reason also goes to the users, and is the same on every node.
+    const [, stderr] = pipes
+    const hidden = exit?.exitCode && stderr !== undefined ? tools.sandbox.explainFailure(stderr.tail) : null
+    if (hidden !== null) stderr?.note(hidden)
   }
 
   /** Returns `fds` with pipes in place of the logs, and adds each pipe to `pipes`. */
@@ -92,28 +121,13 @@ export class Supervisor {
     return fds.toSpliced(1, 2, ...pipes.map(({ fd }) => fd))
   }
 
-  async #run(spec: StartSpec, channels: Channels, given: readonly number[]): Promise<Exit> {
-    const { tools, record, intercept } = this.#options
-    const writes = this.#firstSpec === null ? this.#options.writes : undefined
-    this.#firstSpec ??= spec
-    const start = (asked: StartSpec, fds: readonly number[]) => tools.starter.start(asked, fds, record, writes)
-    const contract = await (intercept ?? start)(spec, given, start).catch((error: unknown) => {
-      throw startError(error)
-    })
-    const exit = await this.#follow(contract, spec.limits, channels)
-    if (exit instanceof Error) throw exit
-    await this.#checkDisk(spec.limits)
-    this.#failure ??= findKernelLimit(exit, spec.limits)
-    return exit
-  }
-
   /** Ends the contract's processes now; the execution has failed with `reason`. */
   kill(reason: string): void {
     this.#failure ??= reason
     this.#contract?.kill()
   }
 
-  async #follow(contract: RunningContract, limits: ContractLimits, channels: Channels): Promise<Exit | Error> {
+  async #follow(contract: RunningContract, limits: ContractLimits, channels: Hooks): Promise<Exit | Error> {
     this.#contract = contract
     if (this.#failure !== null) contract.kill()
     const exit = contract.whenEnded()
@@ -141,7 +155,7 @@ export class Supervisor {
     }
   }
 
-  #check(channels: Channels, { stateBytes }: ContractLimits, pids: readonly number[]): string | null {
+  #check(channels: Hooks, { stateBytes }: ContractLimits, pids: readonly number[]): string | null {
     this.#restoreDirMode()
     return channels.check?.() ?? this.#freeSpace?.look() ?? this.#options.disk?.look(stateBytes, pids) ?? null
   }

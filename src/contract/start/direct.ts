@@ -39,6 +39,7 @@ export async function startDirectly(
     portable?.follow(child.pid) ??
     (launch === null ? new ProcessGroup(child.pid, group, libc) : new SandboxProcesses(child.pid, launch, libc, group))
   const contract: RunningContract = {
+    ...(portable && { group: child.pid }),
     measure: (max) => processes.measure(max),
     kill: () => processes.kill(),
     clear: () => processes.clear().finally(() => launch?.close()),

@@ -46,6 +46,8 @@ export type RecordProcess = (pid: number) => void
 
 /** The caller waits for `whenEnded` once, and then calls `clear`. */
 export interface RunningContract extends Processes {
+  /** The process group to signal, where `measure` can name no pids. */
+  group?: number
   /** Returns the exit of the contract's first process, or the error that kept the program from running. */
   whenEnded(): Promise<Exit | Error>
   /** True if the start resets the descriptors of outputs, and no process can hold them any longer. */

@@ -4,7 +4,6 @@ import type { DeployedProgram } from '../../contract/index.js'
 import type { Hash } from '../../model/index.js'
 import { NodeError } from '../errors.js'
 import { findDeployedBinary } from '../program/command.js'
-import type { ProgramCommand } from '../program/manifest.js'
 import type { ProgramStore } from './store.js'
 import type { ProgramFetcher } from './transfer.js'
 
@@ -19,7 +18,7 @@ export interface ProgramsOptions {
 
 /** What an execution needs to know about the content of bin/. The original program has no `program`. */
 export interface Installed {
-  program?: DeployedProgram & Pick<ProgramCommand, 'settings'>
+  program?: DeployedProgram
 }
 
 /** Keeps the program in bin/ that the next execution needs. Everywhere here, an undefined hash means the original. */

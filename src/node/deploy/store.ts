@@ -149,6 +149,7 @@ export interface FoundProgram {
   /** As in hp.cfg. */
   binary: string
   args: string[]
+  settings?: string[]
 }
 
 /**
@@ -161,5 +162,6 @@ export async function findProgram(config: NodeConfig, hash: Hash | undefined): P
   const store = new ProgramStore(config.dir)
   const manifest = await store.verified(hash)
   if (manifest === null) return null
-  return { bin: join(store.rootOf(hash), 'bin'), binary: await findDeployedBinary(manifest), args: manifest.args }
+  const { args, settings = [] } = manifest
+  return { bin: join(store.rootOf(hash), 'bin'), binary: await findDeployedBinary(manifest), args, settings }
 }

@@ -73,6 +73,8 @@ export class Executor implements LedgerFollower {
   #previous: LedgerHeader | null = null
   /** The ledger whose attempt is counted and has not ended. */
   #attempt: Ledger | null = null
+  /** The root that the contract's last run has left, once the network has agreed with that run. */
+  #agreedRun: Hash | null = null
   #working: Promise<void> | null = null
   #nextPassOverMs = 0
   #diverged: string | null = null
@@ -232,7 +234,9 @@ export class Executor implements LedgerFollower {
     this.#signal.throwIfAborted()
     runner.setLimits(contractLimits(config, agreed))
     const writes = config.contract.tracesWrites ? state.requestWrites() : undefined
-    const execution = { ...executionOf(ledger, agreed), ...installed, writes }
+    const continues = this.#agreedRun === ledger.header.result.stateRoot
+    this.#agreedRun = null
+    const execution = { ...executionOf(ledger, agreed), ...installed, writes, continues }
     const outcome = await runner.execute(execution).catch((error: unknown) => {
       if (error instanceof ContractError) return error
       throw error
@@ -355,6 +359,7 @@ export class Executor implements LedgerFollower {
       return false
     }
     if (run.reason === null) this.failures.worked()
+    if (run.reason === null) this.#agreedRun = result.stateRoot
     await this.#answer(run, agreed)
     return true
   }
@@ -385,6 +390,8 @@ export class Executor implements LedgerFollower {
   /** Copies a recent agreed state, and answers the ledgers from `unanswered` up to it. @returns false when no peer has one */
   async #passOver(unanswered: number): Promise<boolean> {
     const { backlog, stateRepair, passedOver, log } = this.#options
+    // A copy replaces files that a resident program may hold open, even if it comes to the same root.
+    this.#agreedRun = null
     const ledger = await stateRepair.copyNewest(backlog)
     if (ledger === null) return false
     const { seq } = ledger.header

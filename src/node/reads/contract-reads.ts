@@ -121,7 +121,7 @@ export class ContractReads implements Reads {
 
   async #run(users: Execution['users'], { stateDir, version }: Lease, signal: AbortSignal): Promise<Uint8Array[]> {
     const config = await this.#configOf(version.configHash)
-    const execution = { ...version.ledger, unl: config.unl, users, config }
+    const execution = { ...version.ledger, unl: config.unl, users, config, continues: true, stateRoot: version.root }
     const outcome = await this.#runners.use(stateDir, (runner) =>
       this.#options.programs.use(config.program, (installed) =>
         this.#execute(runner, { ...execution, ...installed }, signal)

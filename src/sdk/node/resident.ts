@@ -37,7 +37,7 @@ class Channel implements Line {
   }
 
   /** Returns null when the node has no more work. */
-  async nextJob(): Promise<{ facts: Facts & { users: string[] }; inputs: Map<string, string> } | null> {
+  async nextJob(): Promise<{ facts: Facts & { users: string[]; state?: string }; inputs: Map<string, string> } | null> {
     const inputs = new Map<string, string>()
     this.#listener = null
     this.#socket.ref()
@@ -94,11 +94,11 @@ const frameOf = (kind: string, key: string, body: string): string => `${kind} ${
 export async function serveResident(fds: [number, number], contract: Contract): Promise<void> {
   const channel = new Channel(fds)
   const watch = watchForLoops()
-  let lcl = ''
+  let seen: string | undefined
   for (let job = await channel.nextJob(); job !== null; job = await channel.nextJob()) {
     const { facts, inputs } = job
-    if (facts.readonly && facts.lcl !== lcl) contract.tree.refresh()
-    lcl = facts.lcl
+    if (facts.state !== seen) contract.tree.refresh()
+    seen = facts.state
     const inputOf = (user: string): string => inputs.get(user) ?? ''
     const execution = new Execution(
       { facts, users: facts.users, inputOf, line: facts.readonly ? null : channel },

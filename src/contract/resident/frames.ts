@@ -1,0 +1,127 @@
+/** The frames between the node and a resident program. protocols/resident.md specifies them. */
+import type { PublicKey, UserOutput } from '../../model/index.js'
+import type { ContractLimits } from '../limits.js'
+import type { Execution } from '../types.js'
+
+const HEAD = /^(?:output ([0-9a-f]{64})|(party|done) -) (0|[1-9]\d{0,14})\n/
+/** No head that fits the pattern is longer. */
+const HEAD_BYTES = 96
+const NOTHING = Buffer.alloc(0)
+
+export const STANDARD_INPUT = Buffer.from('{"hotpocket": 0.1, "mver": 1, "resident": [3, 4], "type": "binexec"}\n')
+
+export const headOf = (kind: string, key: string, bytes: number): string => `${kind} ${key} ${bytes}\n`
+
+/** The frames that start an execution. */
+export function encodeExecution(execution: Execution, pubkey: PublicKey, isRead: boolean): Buffer {
+  const { lcl, unl, users, timeMs, stateRoot = lcl } = execution
+  const parts: Uint8Array[] = []
+  for (const { key, inputs } of users) {
+    const bytes = inputs.reduce((sum, { length }) => sum + length, 0)
+    if (bytes > 0) parts.push(Buffer.from(headOf('input', key, bytes)), Buffer.concat(inputs))
+  }
+  const time = String(Math.floor(timeMs / 1000))
+  const ofRead = isRead && { readonly: true, state: stateRoot }
+  const ledger = JSON.stringify({ lcl, pubkey, ...ofRead, time, unl, users: users.map(({ key }) => key).sort() })
+  return Buffer.concat([...parts, Buffer.from(headOf('ledger', '-', ledger.length) + ledger)])
+}
+
+/** The contract has broken the protocol or a limit. The message is the reason of the execution's failure. */
+export class FrameFault extends Error {}
+
+/** Collects bytes in one buffer, so that many tiny frames take no more memory than one large frame. */
+class Bytes {
+  #buffer = NOTHING
+  length = 0
+
+  add(chunk: Buffer): void {
+    const needed = this.length + chunk.length
+    if (needed > this.#buffer.length) this.#buffer = Buffer.concat([this.content], Math.max(needed, 2 * this.length))
+    this.length += chunk.copy(this.#buffer, this.length)
+  }
+
+  get content(): Buffer {
+    return this.#buffer.subarray(0, this.length)
+  }
+}
+
+/** Reads what a contract sends in one execution. Each length is checked before any of its bytes is kept. */
+export class AnswerReader {
+  isDone = false
+  readonly #limits: ContractLimits
+  readonly #users: ReadonlySet<PublicKey>
+  readonly #onParty: ((message: Uint8Array) => void) | null
+  readonly #outputs = new Map<PublicKey, Bytes>()
+  #outputBytes = 0
+  #partialHead: Buffer = NOTHING
+  #body: { into: Bytes; missing: number; isParty: boolean } | null = null
+
+  /** @param onParty null in a read */
+  constructor({ users }: Execution, limits: ContractLimits, onParty: ((message: Uint8Array) => void) | null) {
+    this.#limits = limits
+    this.#users = new Set(users.map(({ key }) => key))
+    this.#onParty = onParty
+  }
+
+  /** The non-empty outputs, sorted by user key. */
+  get outputs(): UserOutput[] {
+    const outputs = [...this.#outputs].flatMap(([user, { content }]) => (content.length > 0 ? { user, content } : []))
+    return outputs.sort((a, b) => (a.user < b.user ? -1 : 1))
+  }
+
+  /** Returns the number of bytes that followed `done`. @throws FrameFault */
+  take(chunk: Buffer): number {
+    let rest = this.#partialHead.length === 0 ? chunk : Buffer.concat([this.#partialHead, chunk])
+    this.#partialHead = NOTHING
+    while (rest.length > 0 && !this.isDone) rest = this.#body === null ? this.#takeHead(rest) : this.#takeBody(rest)
+    return rest.length
+  }
+
+  #takeHead(bytes: Buffer): Buffer {
+    const text = bytes.toString('latin1', 0, HEAD_BYTES)
+    const [head, user, kind, digits] = HEAD.exec(text) ?? []
+    if (head === undefined) {
+      if (text.length === HEAD_BYTES || text.includes('\n')) throw new FrameFault('it wrote a malformed frame')
+      this.#partialHead = Buffer.from(bytes)
+      return NOTHING
+    }
+    const missing = Number(digits)
+    if (user !== undefined) this.#body = { into: this.#admitOutput(user, missing), missing, isParty: false }
+    else if (kind === 'party') this.#body = { into: this.#admitParty(missing), missing, isParty: true }
+    else if (missing === 0) this.isDone = true
+    else throw new FrameFault('it wrote a malformed frame')
+    return bytes.subarray(head.length)
+  }
+
+  #takeBody(bytes: Buffer): Buffer {
+    const body = this.#body as { into: Bytes; missing: number; isParty: boolean }
+    const part = bytes.subarray(0, body.missing)
+    body.into.add(part)
+    body.missing -= part.length
+    if (body.missing === 0) {
+      this.#body = null
+      // As under `fdlist`, an empty message is none, and those of a read go nowhere.
+      if (body.isParty && body.into.length > 0) this.#onParty?.(body.into.content)
+    }
+    return bytes.subarray(part.length)
+  }
+
+  #admitOutput(user: PublicKey, bytes: number): Bytes {
+    const { userOutputBytes, ledgerOutputBytes } = this.#limits
+    if (!this.#users.has(user)) throw new FrameFault('it wrote to a user whom the ledger does not list')
+    const output = this.#outputs.get(user) ?? new Bytes()
+    this.#outputs.set(user, output)
+    this.#outputBytes += bytes
+    if (output.length + bytes > userOutputBytes)
+      throw new FrameFault(`output limit of ${userOutputBytes} bytes for a user`)
+    if (this.#outputBytes > ledgerOutputBytes)
+      throw new FrameFault(`output limit of ${ledgerOutputBytes} bytes for a ledger`)
+    return output
+  }
+
+  #admitParty(bytes: number): Bytes {
+    const { nplMessageBytes } = this.#limits
+    if (bytes > nplMessageBytes) throw new FrameFault(`party line message of more than ${nplMessageBytes} bytes`)
+    return new Bytes()
+  }
+}

@@ -1,0 +1,144 @@
+import { Socket } from 'node:net'
+import { setTimeout as delay } from 'node:timers/promises'
+import { toError } from '../../base/thrown.js'
+import { assertRequiredCalls } from '../../system/libc.js'
+import { startError } from '../errors.js'
+import { GONE_WAIT_MS, sendSignal } from '../process/kill.js'
+import type { ProcessTotals } from '../process/process-group.js'
+import type { Exit } from '../process/start.js'
+import { LogPipe } from '../run/log-pipe.js'
+import type { RunContext } from '../run/types.js'
+import type { RunningContract, StartSpec } from '../start/types.js'
+import { closeQuietly } from '../temp-files.js'
+import { STANDARD_INPUT } from './frames.js'
+
+/** The kernel counts a process's CPU time over its whole life, so only the watchdog can limit that of one execution. */
+const LIFETIME_CPU_SECONDS = 1_000_000
+const PAUSE_CHECK_MS = 1000
+/** A program that forks while it is being stopped gets this many passes. */
+const STOP_PASSES = 4
+/** Memory that has piled up in earlier executions must not make a later one fail. */
+const MEMORY_SHARE = 3 / 4
+
+/** A resident program's processes and descriptors. They stand still between executions. */
+export class ResidentProcess {
+  /** Gets what the program writes to the node. Bytes that nobody waits for end the program. */
+  onData: ((chunk: Buffer) => void) | null = null
+  /** Awaiting `ended` in each execution would keep all of them in memory until the program's end. */
+  onEnded: (exit: Exit | Error) => void = () => {}
+  /** Resolves when all processes are gone and all that they wrote is read. */
+  readonly ended: Promise<Exit | Error>
+  readonly toContract: Socket
+  readonly logs: readonly [stdout: LogPipe, stderr: LogPipe]
+  readonly #contract: RunningContract
+  readonly #spec: StartSpec
+  readonly #fromContract: Socket
+  #isOver = false
+  /** The CPU time of earlier executions. */
+  #cpuSeconds = 0
+  #stopped: number[] = []
+  #pauseTimer: NodeJS.Timeout | undefined
+
+  private constructor(contract: RunningContract, spec: StartSpec, fds: [number, number], logs: [LogPipe, LogPipe]) {
+    this.#contract = contract
+    this.#spec = spec
+    this.logs = logs
+    this.toContract = new Socket({ fd: fds[0], readable: false }).on('error', () => {})
+    this.#fromContract = new Socket({ fd: fds[1], writable: false })
+      .on('data', (chunk) => (this.onData === null ? this.kill() : this.onData(chunk)))
+      .on('error', () => {})
+    this.ended = this.#follow().catch(toError)
+    void this.ended.then((exit) => this.onEnded(exit))
+  }
+
+  /** Throws ContractError 'start-failed'. */
+  static async start({ tools, supervisor }: RunContext, spec: StartSpec): Promise<ResidentProcess> {
+    const { libc, files, stdout, stderr } = tools
+    const [given, own, logs]: [number[], number[], LogPipe[]] = [[], [], []]
+    try {
+      assertRequiredCalls(libc)
+      for (const log of [stdout, stderr]) logs.push(new LogPipe(libc, log.open(), spec.limits.logBytes))
+      given.push(files.openContent([STANDARD_INPUT]))
+      for (const contractsEnd of [0, 1]) {
+        for (const [end, fd] of libc.openPipe().entries()) (end === contractsEnd ? given : own).push(fd)
+      }
+      const lasting = { ...spec, limits: { ...spec.limits, cpuSeconds: LIFETIME_CPU_SECONDS } }
+      const contract = await supervisor.start(lasting, given.toSpliced(1, 0, ...logs.map(({ fd }) => fd)))
+      return new ResidentProcess(contract, spec, own as [number, number], logs as [LogPipe, LogPipe])
+    } catch (error) {
+      own.forEach(closeQuietly)
+      for (const log of logs) log.close()
+      throw startError(error)
+    } finally {
+      given.forEach(closeQuietly)
+    }
+  }
+
+  /** True once the processes are ending, for whatever reason. */
+  get isOver(): boolean {
+    return this.#isOver
+  }
+
+  /** The CPU time counts from the end of the last execution. */
+  measure(max: number): ProcessTotals {
+    const totals = this.#contract.measure(max)
+    return { ...totals, cpuSeconds: totals.cpuSeconds - this.#cpuSeconds }
+  }
+
+  /** Stops all processes, or kills them if they should not serve another execution. */
+  pause(): void {
+    const { processes, memoryBytes } = this.#spec.limits
+    const { group } = this.#contract
+    this.#stopped = []
+    for (let pass = 0; pass < STOP_PASSES && !this.#isOver; pass++) {
+      const { pids, count, residentBytes, cpuSeconds } = this.#contract.measure(processes)
+      if (count > processes || residentBytes > MEMORY_SHARE * memoryBytes) break
+      const running = (group === undefined ? pids : [-group]).filter((pid) => !this.#stopped.includes(pid))
+      for (const pid of running) sendSignal(pid, 'SIGSTOP')
+      this.#stopped.push(...running)
+      // A second look would cost as much as a small execution, and a lone process rarely forks at this very moment.
+      if (running.length > 0 && this.#stopped.length > 1) continue
+      this.#cpuSeconds = cpuSeconds
+      this.#watchPause()
+      return
+    }
+    this.kill()
+  }
+
+  resume(): void {
+    clearInterval(this.#pauseTimer)
+    for (const pid of this.#stopped) sendSignal(pid, 'SIGCONT')
+  }
+
+  kill(): boolean {
+    const wasOver = this.#isOver
+    this.#isOver = true
+    return !wasOver && this.#contract.kill()
+  }
+
+  /** A program can wake itself, with a timer that sends SIGCONT. One rise of its CPU time may still be its last execution's. */
+  #watchPause(): void {
+    let rises = 0
+    this.#pauseTimer = setInterval(() => {
+      const { cpuSeconds } = this.measure(this.#spec.limits.processes)
+      this.#cpuSeconds += cpuSeconds
+      if (cpuSeconds > 0 && ++rises > 1) this.kill()
+    }, PAUSE_CHECK_MS).unref()
+  }
+
+  async #follow(): Promise<Exit | Error> {
+    const closed = new Promise((resolve) => this.#fromContract.once('close', resolve))
+    const exit = await this.#contract.whenEnded()
+    this.#isOver = true
+    clearInterval(this.#pauseTimer)
+    try {
+      await this.#contract.clear()
+      // A process that has escaped the node may keep the pipe open.
+      await Promise.race([closed, delay(GONE_WAIT_MS, null, { ref: false })])
+    } finally {
+      this.#fromContract.destroy()
+      this.toContract.destroy()
+    }
+    return exit
+  }
+}

@@ -1,0 +1,120 @@
+import { Writable } from 'node:stream'
+import { isDeepStrictEqual } from 'node:util'
+import { findFailure, specOf } from '../fdlist/run.js'
+import type { Exit } from '../process/start.js'
+import type { RunContext, RunResult } from '../run/types.js'
+import type { RunningContract, StartSpec } from '../start/types.js'
+import { AnswerReader, encodeExecution, FrameFault, headOf } from './frames.js'
+import { ResidentProcess } from './process.js'
+
+/**
+ * All nodes start the program anew when the ledgers' time passes a multiple of this. Nodes whose programs remember
+ * different things thus find together again, without a message and without anything that a liar could trigger.
+ */
+const LIFETIME_MS = 5 * 60_000
+const DONE: Exit = { exitCode: 0, signal: null }
+const EARLY_EXIT = 'it exited without the frame "done": a resident program needs a current library, and must not exit'
+
+/** The rules of the party line for a resident program. */
+export const RESIDENT_PARTY_LINE = { headerOf: (sender: string, size: number) => headOf('party', sender, size) }
+
+/** Runs the executions of a resident program, in one process for as long as its memory can be trusted. */
+export class ResidentInterface {
+  #kept: { process: ResidentProcess; spec: StartSpec; period: number } | null = null
+
+  /** Throws ContractError. */
+  async run(context: RunContext): Promise<RunResult> {
+    const { options, execution, supervisor, partyLine, spec } = context
+    const process = await this.#obtain(context)
+    const isRead = options.readOnly !== undefined
+    const onParty = isRead ? null : (message: Uint8Array) => partyLine.onMessage(message, message.length)
+    const reader = new AnswerReader(execution, spec.limits, onParty)
+    let exit: Exit | undefined
+    try {
+      exit = await supervisor.attend(asExecution(process, reader, context), spec.limits, {
+        onStarted: () => {
+          process.resume()
+          process.toContract.write(encodeExecution(execution, options.publicKey, isRead))
+          if (!isRead) partyLine.start(() => leaveOpen(process.toContract))
+          context.onStarted()
+        },
+        onEnded: () => partyLine.stopDelivery()
+      })
+      const reason = supervisor.failure ?? (reader.isDone ? null : (findFailure(exit, spec.binary) ?? EARLY_EXIT))
+      return { ...exit, reason, outputs: reason === null ? reader.outputs : [] }
+    } finally {
+      supervisor.settleLogs(process.logs, exit)
+      if (!reader.isDone || supervisor.failure !== null || options.keepsResident === false) await this.stop()
+    }
+  }
+
+  /** Ends the program, if it runs. No execution may be under way. */
+  async stop(): Promise<void> {
+    const process = this.#kept?.process
+    if (process === undefined) return
+    this.#kept = null
+    process.kill()
+    await process.ended
+    for (const log of process.logs) log.close()
+  }
+
+  async #obtain(context: RunContext): Promise<ResidentProcess> {
+    const { execution, spec, tools } = context
+    const period = Math.floor(execution.timeMs / LIFETIME_MS)
+    const kept = this.#kept
+    if (execution.continues && kept?.period === period && !kept.process.isOver && isDeepStrictEqual(spec, kept.spec)) {
+      kept.process.logs[0].continueIn(tools.stdout.open())
+      kept.process.logs[1].continueIn(tools.stderr.open())
+      return kept.process
+    }
+    await this.stop()
+    const process = await ResidentProcess.start(context, specOf(context))
+    this.#kept = { process, spec, period }
+    return process
+  }
+}
+
+/** To the supervisor, one execution looks like a program that exits with 0 at `done`. */
+function asExecution(
+  process: ResidentProcess,
+  reader: AnswerReader,
+  { supervisor, options }: RunContext
+): RunningContract {
+  const ended = new Promise<Exit | Error>((resolve) => {
+    process.onEnded = resolve
+    process.onData = (chunk) => {
+      try {
+        if (reader.take(chunk) > 0) process.kill()
+        if (reader.isDone) resolve(DONE)
+      } catch (error) {
+        if (!(error instanceof FrameFault)) throw error
+        process.onData = null
+        supervisor.kill(error.message)
+      }
+    }
+  })
+  return {
+    measure: (max) => process.measure(max),
+    kill: () => process.kill(),
+    whenEnded: () => ended,
+    clear: async () => {
+      process.onData = null
+      // A tracer or debugger around the program has its own use for stops.
+      if (options.intercept === undefined) process.pause()
+      // A program that is being killed may still write.
+      if (process.isOver) await process.ended
+      return process.isOver
+    },
+    canReuseOutputs: () => false
+  }
+}
+
+/** The party line ends its stream with each execution, and the channel must outlast that. */
+function leaveOpen(channel: Writable): Writable {
+  return new Writable({
+    write: (chunk, _, done) => {
+      channel.write(chunk)
+      done()
+    }
+  })
+}
