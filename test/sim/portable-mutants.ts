@@ -20,8 +20,15 @@ const ROWS: [name: string, file: string, from: string, to: string][] = [
 ]
 
 /** Faults of the portable way. */
-export const PORTABLE_MUTANTS: UnitMutant[] = ROWS.map(([name, file, from, to]) => ({
-  name: `portable: ${name}`,
-  replacements: [{ file, from, to }],
-  test: 'test/unit/contract/portable.test.ts'
-}))
+export const PORTABLE_MUTANTS: UnitMutant[] = [
+  ...ROWS.map(([name, file, from, to]) => ({
+    name: `portable: ${name}`,
+    replacements: [{ file, from, to }],
+    test: 'test/unit/contract/portable.test.ts'
+  })),
+  {
+    name: 'portable: a long path passes for a fault of the disk',
+    replacements: [{ file: 'state/disk/errors.ts', from: "errno === 'ENAMETOOLONG'", to: 'false' }],
+    test: 'test/unit/state/long-paths.test.ts'
+  }
+]

@@ -53,5 +53,9 @@ export function toStateError(error: unknown, doing: string): StateError {
   if (errno === 'ENOSPC' || errno === 'EDQUOT') {
     return new StateError('disk-full', `no room left while ${doing} (${reason})`, { cause: error })
   }
+  // A path of macOS ends before the state's own limit. That is the contract's doing, and no fault of the disk.
+  if (errno === 'ENAMETOOLONG') {
+    return new StateError('unsupported-entry', 'a path of the state is too long for this system', { cause: error })
+  }
   return new StateError('io', `${doing} failed: ${reason}`, { cause: error })
 }
