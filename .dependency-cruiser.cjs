@@ -97,7 +97,7 @@ module.exports = {
       from: { path: '^src/consensus/' },
       to: { pathNot: '^src/(consensus|model|crypto|codec)/' }
     },
-    only('ledger', 'ledger', ['codec', 'crypto', 'consensus'], 'ledgers know no network and no node'),
+    only('ledger', 'ledger', ['codec', 'crypto', 'consensus', 'system'], 'ledgers know no network and no node'),
     only('state', 'state', ['codec', 'crypto', 'system'], 'state knows no network and no node'),
     only('network', 'network', ['codec', 'crypto'], 'only the node wires parts together'),
     only('contract', 'contract', ['codec', 'crypto', 'system'], 'only the node wires parts together'),

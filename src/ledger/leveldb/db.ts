@@ -1,4 +1,4 @@
-import { mkdir, readdir, rm, stat, statfs, writeFile } from 'node:fs/promises'
+import { mkdir, readdir, rm, stat, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { ClassicLevel } from 'classic-level'
 import { LevelDatastore } from 'datastore-level'
@@ -7,6 +7,7 @@ import type { Logger } from 'pino'
 import { exists } from '../../base/files.js'
 import { SetAside } from '../../base/set-aside.js'
 import { messageOf } from '../../base/thrown.js'
+import { measureDisk } from '../../system/disk-room.js'
 import { LedgerStoreError, REMEDY_DAMAGED } from '../errors.js'
 import { seqDigits } from '../keys.js'
 import { checkAfterEarlyEnds, forgetEarlyEnds } from './early-ends.js'
@@ -215,8 +216,7 @@ async function checkRoom(path: string): Promise<void> {
   const logs = (await readdir(path)).filter((name) => name.endsWith('.log'))
   const sizes = await Promise.all(logs.map(async (name) => (await stat(join(path, name))).size))
   const needed = sizes.reduce((sum, size) => sum + size, REPAIR_BYTES)
-  const { bavail, bsize } = await statfs(path)
-  if (bavail * bsize >= needed) return
+  if (measureDisk(path).freeBytes >= needed) return
   const room = `${Math.ceil(needed / 2 ** 20)} MiB`
   throw new LedgerStoreError(
     'io',
