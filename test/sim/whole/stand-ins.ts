@@ -1,6 +1,7 @@
 import { AdminError } from '../../../src/admin/errors.js'
 import { type PeerShare, PeerTimes } from '../../../src/base/rates/peer-rates.js'
 import { contractPaths } from '../../../src/config/paths.js'
+import * as settings from '../../../src/config/program-settings.js'
 import { ContractError } from '../../../src/contract/errors.js'
 import { DEFAULT_LIMITS as CONTRACT_LIMITS } from '../../../src/contract/limits.js'
 import { groupOf } from '../../../src/network/addresses/eviction.js'
@@ -51,7 +52,7 @@ export const STAND_INS: ReadonlyMap<string, object> = new Map(
   Object.entries({
     'admin/index': { acquireNodeLock, createAdminServer, AdminError },
     'base/command-log': {},
-    'config/index': { contractPaths, isDeployed, findOriginalRoot },
+    'config/index': { ...settings, contractPaths, isDeployed, findOriginalRoot },
     'contract/index': { ContractRunner: SimRunner, ContractError, DEFAULT_LIMITS: CONTRACT_LIMITS },
     'crypto/keys': SIM_KEYS,
     'network/index': {
