@@ -18,7 +18,7 @@ export function resolveBinary(dir: string, binary: string, searchPath: string): 
   if (found === undefined) {
     throw new ContractError(
       'binary-missing',
-      `the contract binary ${own} does not exist or is not a file: set "binary"`
+      `the contract binary ${own} does not exist or is not a file: install it, or correct "binary" in hp.cfg; a deployed program has it in its contract.json`
     )
   }
   try {
