@@ -7,6 +7,7 @@ import { NO_PYTHON_CACHES } from '../../contract/run/python.js'
 import type { Intercept, StartSpec } from '../../contract/start/types.js'
 import { readWhole } from '../../contract/temp-files.js'
 import { readNativeProgram } from '../../system/native-programs.js'
+import { usesLinux } from '../../system/platform.js'
 import { FIRST_WORLD, type World } from './world.js'
 
 /** Descriptors move by a whole pair, because the launcher tells inputs from outputs by their places. */
@@ -25,7 +26,7 @@ export class Tracer {
 
   /** Returns null if this machine cannot run the tracer, or forbids ptrace(2). */
   static async install(dir: string): Promise<Tracer | null> {
-    const program = readNativeProgram('tracer')
+    const program = usesLinux() ? readNativeProgram('tracer') : null
     if (program === null) return null
     const tracer = new Tracer(join(dir, 'tracer'))
     writeFileSync(tracer.path, program, { mode: 0o755 })
