@@ -48,9 +48,9 @@ module.exports = {
       'optional-services create-node assemble maintenance peer-rows network index'
     ]),
     ...rooms('node', [
-      'errors directory-watch lifecycle pause read-request stored-json genesis close-times',
+      'errors default-log directory-watch lifecycle pause read-request stored-json genesis close-times',
       'driver',
-      'disk migrate-last-run recovery',
+      'disk migrate-last-run program recovery',
       ['forwarding', 'requests'],
       ['inputs', 'execution', 'join'],
       'deploy',
@@ -86,6 +86,13 @@ module.exports = {
       severity: 'error',
       from: { path: '^src/model/' },
       to: { pathNot: '^src/model/' }
+    },
+    {
+      name: 'libc-in-one-place',
+      comment: 'only src/system calls into the C library',
+      severity: 'error',
+      from: { path: '^src/', pathNot: '^src/system/' },
+      to: { path: 'node_modules/koffi/' }
     },
     only('system', 'system', [], 'calls into the system know nothing of the node'),
     only('crypto-below-all', 'crypto', [], 'crypto knows only the types'),
