@@ -33,6 +33,7 @@ export type WholeViolationKind =
   | 'output-twice'
   | 'false-notice'
   | 'state'
+  | 'stale-memory'
   | 'certificate'
   | 'blamed'
   | 'fatal'

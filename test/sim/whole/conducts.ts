@@ -22,7 +22,7 @@ export class Conducts {
   }
 
   of(node: WholeNode, seq: number): Conduct {
-    const { stepMs, flaky, flakyRate, slowNodes, n, quorum, byzantine } = this.#stage.profile
+    const { stepMs, flaky, flakyRate, slowNodes, n, quorum, byzantine, isResident, isHotPocket } = this.#stage.profile
     const random = this.#stage.random
     const isFlaky = node.index < n && node.index >= n - flaky && this.#stage.healed === null
     const isSlow = node.index < slowNodes && this.#stage.healed === null
@@ -43,8 +43,18 @@ export class Conducts {
       word,
       kill,
       request,
-      accent: this.#accentOf(node, seq)
+      accent: this.#accentOf(node, seq),
+      onContinued: isResident && !isHotPocket ? (stale) => this.#onContinued(node, seq, stale) : null
     }
+  }
+
+  #onContinued({ name }: WholeNode, seq: number, stale: string | null): void {
+    this.#stage.marks.add('resident contract continued')
+    if (stale === null) return
+    this.#stage.checks.fail(
+      'stale-memory',
+      `${name} keeps its contract for ledger ${seq}, although ${stale} has changed`
+    )
   }
 
   /** The model knows only the true outputs, so no others may be agreed: neither by a lone validator, nor with a liar's help. */

@@ -44,6 +44,7 @@ export const WHOLE_MARKS = [
   'UNL grown',
   'UNL shrunk',
   'config changed',
+  'resident contract continued',
   'program fetched',
   'program switched',
   'original program back',

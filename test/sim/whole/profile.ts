@@ -17,6 +17,8 @@ export interface WholeProfile extends LinkFaults, RolloutProfile {
   hasSmallLimits: boolean
   /** Users sign most inputs, and the contract changes the config. */
   isHotPocket?: boolean
+  /** An `fdlist` contract keeps the state in memory for as long as its node lets it. This changes no draw. */
+  isResident?: boolean
   /** The share of the executions that leave one state on all nodes, and outputs that differ. */
   ownOutputsRate?: number
   roundtimeMs: number

@@ -2,6 +2,7 @@ import { ContractError } from '../../../src/contract/errors.js'
 import type { Execution, ExecutionOutcome, RunnerOptions } from '../../../src/contract/index.js'
 import type { ConsensusConfig, UserOutput } from '../../../src/model/index.js'
 import { type ContractFiles, type ContractResult, runContract } from './contract.js'
+import { type OpenableFiles, ResidentMemory } from './resident-memory.js'
 import { runningProcess } from './running.js'
 import type { SimFiles } from './sim-files.js'
 
@@ -24,6 +25,8 @@ export interface Conduct {
   kill: (() => void) | null
   /** What it writes to patch.cfg. */
   request: ConsensusConfig | undefined
+  /** Is told when the contract goes on with its memory, and of a file that has changed beneath it. Null unless it is resident. */
+  onContinued: ((stale: string | null) => void) | null
 }
 
 /** Holds what was said last. */
@@ -36,6 +39,7 @@ export class SimRunner {
   onNpl = (): void => {}
   readonly #process = runningProcess()
   readonly #files: StateFiles
+  #memory: ResidentMemory | null = null
   #isStopped = false
   #stop: (() => void) | null = null
 
@@ -54,7 +58,7 @@ export class SimRunner {
     const startMs = machine.clock.nowMs
     host.events.onExecution(host, execution)
     const conduct = host.events.conductOf(host, execution.seq)
-    const result = await this.#run(execution, conduct)
+    const result = await this.#run(this.#filesFor(execution, conduct), execution, conduct)
     if (this.#isStopped) throw new ContractError('stopped', 'the contract was stopped')
     const durationMs = machine.clock.nowMs - startMs
     const reason = result.status === 'failed' ? 'the contract failed' : null
@@ -69,12 +73,22 @@ export class SimRunner {
     return { status: result.status, reason, outputs, durationMs, ...rest }
   }
 
-  async #run(execution: Execution, { stepMs, crashes, differs, word, kill }: Conduct): Promise<ContractResult> {
+  /** The memory outlasts a failure here. A real program's does too, if the node rejects the files that it has left. */
+  #filesFor({ continues, program }: Execution, { onContinued }: Conduct): ContractFiles {
+    if (onContinued === null) return this.#files
+    if (continues && this.#memory !== null && this.#memory.program === program?.hash)
+      onContinued(this.#memory.findStale())
+    else this.#memory = new ResidentMemory(this.#files, program?.hash)
+    return this.#memory
+  }
+
+  async #run(files: ContractFiles, execution: Execution, conduct: Conduct): Promise<ContractResult> {
+    const { stepMs, crashes, differs, word, kill } = conduct
     if (kill !== null) {
       this.#process.after(stepMs, kill)
       await this.#wait(2 * stepMs)
     }
-    const steps = runContract(this.#files, execution)
+    const steps = runContract(files, execution)
     for (let step = 0; ; step++) {
       if (step < STEPS_WAITED) await this.#wait(stepMs)
       if (this.#isStopped || (crashes && step > 0)) return { status: 'failed' }
@@ -82,9 +96,9 @@ export class SimRunner {
         const { done, value } = steps.next()
         if (done !== true) continue
         if (crashes) return { status: 'failed' }
-        if (differs) this.#files.write('stray', Buffer.from(`${execution.seq} ${this.#process.machine.wallMs}`))
+        if (differs) files.write('stray', Buffer.from(`${execution.seq} ${this.#process.machine.wallMs}`))
         const hasInputs = execution.users.some(({ inputs }) => inputs.length > 0)
-        if (word !== null && hasInputs && value.status === 'ok') this.#files.write(SPOKEN, Buffer.from(word))
+        if (word !== null && hasInputs && value.status === 'ok') files.write(SPOKEN, Buffer.from(word))
         return value
       } catch {
         // The disk is full.
@@ -115,7 +129,7 @@ function withAccent(output: UserOutput, accent: string | null): UserOutput {
 }
 
 /** The state directory of a node. */
-class StateFiles implements ContractFiles {
+class StateFiles implements OpenableFiles {
   readonly #files: SimFiles
   readonly #dir: string
 
@@ -127,6 +141,10 @@ class StateFiles implements ContractFiles {
   read(path: string): Buffer | undefined {
     const inode = this.#files.find(`${this.#dir}/${path}`)
     return inode?.data.view
+  }
+
+  inodeOf(path: string): number | undefined {
+    return this.#files.find(`${this.#dir}/${path}`)?.ino
   }
 
   write(path: string, bytes: Buffer): void {

@@ -6,21 +6,23 @@ import { OUTPUT_MUTANTS } from './output-mutants.js'
 import { PEER_MUTANTS } from './peer-mutants.js'
 import { drawWholeProfile } from './profile.js'
 import { loadProgram } from './program.js'
+import { RESIDENT_MUTANTS } from './resident-mutants.js'
 import { ROLLOUT_MUTANTS } from './rollout-mutants.js'
 import { NO_ROLLOUT } from './rollout-profile.js'
 import { simulateWhole, type WholeOutcome } from './whole-world.js'
 
 export type { WholeMutant } from './mutant-profiles.js'
 
-/** Dropped outputs, updates and deploys would hide many of the other faults, so only a mutant that asks for them gets them. */
+/** Dropped outputs, resident contracts, updates and deploys would hide many of the other faults, so only a mutant that asks for them gets them. */
 export const WHOLE_MUTANTS: WholeMutant[] = [
   ...DISK_MUTANTS,
   ...PEER_MUTANTS,
   ...OUTPUT_MUTANTS,
-  ...ROLLOUT_MUTANTS
+  ...ROLLOUT_MUTANTS,
+  ...RESIDENT_MUTANTS
 ].map((mutant) => ({
   ...mutant,
-  override: { ownOutputsRate: 0, ...NO_ROLLOUT, ...mutant.override }
+  override: { ownOutputsRate: 0, isResident: false, ...NO_ROLLOUT, ...mutant.override }
 }))
 
 /** Seeds that are tried for one mutant. */

@@ -111,6 +111,7 @@ class WholeWorld implements Stage {
       ...(size === undefined ? profile : resizeWhole(profile, size)),
       hasSmallLimits,
       isHotPocket: seed % 5 === 0,
+      isResident: seed % 3 !== 0,
       ownOutputsRate: deriveRandom(seed, 0).pick([0, 0, 0.3, 1]),
       ...drawRollout(seed),
       ...others

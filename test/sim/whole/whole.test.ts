@@ -26,6 +26,7 @@ const MARKS: WholeMark[] = [
   'signed input accepted',
   'config changed by the contract',
   'closed unanimously',
+  'resident contract continued',
   'program fetched',
   'program switched',
   'message for an older release',

@@ -1,0 +1,45 @@
+import { QUIET, type WholeMutant } from './mutant-profiles.js'
+import type { WholeProfile } from './profile.js'
+
+const RESIDENT: Partial<WholeProfile> = {
+  ...QUIET,
+  ...{ isResident: true, isHotPocket: false, inputEveryMs: 100, failShare: 0, faultMs: 3000 }
+}
+const VOIDING: Partial<WholeProfile> = { ...RESIDENT, n: 3, quorum: 3, flaky: 2, flakyRate: 0.3 }
+
+function mutant(name: string, from: string, to: string, override: Partial<WholeProfile>): WholeMutant {
+  const replacements = [{ file: 'node/execution/executor.ts', from, to }]
+  return { name: `resident: ${name}`, replacements, expected: ['stale-memory'], override }
+}
+
+/** Missed restarts of a resident contract. All but the first miss it for one cause alone. */
+export const RESIDENT_MUTANTS: WholeMutant[] = [
+  mutant(
+    'an agreed run vouches for the runs after it',
+    'this.#agreedRun = null\n    const execution',
+    'const execution',
+    VOIDING
+  ),
+  mutant('memory outlasts a failure', 'if (run.reason === null) this.#agreedRun =', 'this.#agreedRun =', {
+    ...RESIDENT,
+    failShare: 0.2
+  }),
+  mutant(
+    'memory outlasts a void ledger',
+    "await answers.give({ status: 'void', ledger })",
+    "this.#agreedRun = agreed.stateRoot\nawait answers.give({ status: 'void', ledger })",
+    VOIDING
+  ),
+  mutant(
+    'the retry after a differing result keeps the memory',
+    'const retry = await',
+    'this.#agreedRun = ledger.header.result.stateRoot\nconst retry = await',
+    { ...RESIDENT, flaky: 1, flakyRate: 0.3 }
+  ),
+  mutant(
+    'memory outlasts a copied state',
+    'backlog.skipTo(seq)',
+    'this.#agreedRun = ledger.header.result.stateRoot\nbacklog.skipTo(seq)',
+    { ...RESIDENT, flaky: 1, flakyRate: 0.7 }
+  )
+]
