@@ -4,10 +4,12 @@
  * `npm run bench reads` read-only runs, `npm run bench scale` the messages of large networks.
  * `npm run bench slow` measures what a slow or dead validator costs the others.
  * `npm run bench signed` compares the two user protocols, and `npm run bench rival` hp-p2p with CometBFT.
+ * `npm run bench bank` compares an application on each library with CometBFT.
  */
 const BENCHES: Record<string, () => Promise<unknown>> = {
   absence: () => import('./absence.js'),
   attack: () => import('./attack.js'),
+  bank: () => import('./bank/index.js'),
   reads: () => import('./reads.js'),
   restart: () => import('./restart.js'),
   rival: () => import('./rival/index.js'),

@@ -29,6 +29,10 @@ export interface Cluster {
   /** Connects a user who sends one input at a time. Rejects while the node is not ready for that. */
   connect(node: number): Promise<User>
   connectCrowd(count: number): Promise<User[]>
+  /** Connects a user to the first node whose every `send` is a read, which needs no ledger. */
+  connectReader?(): Promise<User>
+  /** Rejects unless the state is what the answered inputs must have made of it. */
+  audit?(): Promise<void>
   /** The newest certificate that the first node has, with the indexes of its signers. */
   certificate(): Promise<{ height: number; signers: number[] }>
   stop(): Promise<void>

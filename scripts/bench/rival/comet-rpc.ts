@@ -39,6 +39,25 @@ export async function connectUser(address: string, site: Site): Promise<User> {
   return user
 }
 
+/** Stores one key, and asks for it again and again. */
+export async function connectReader(address: string, site: Site): Promise<User> {
+  const input = nextInput()
+  const [key = '', value = ''] = input.split('=')
+  await query(address, `broadcast_tx_commit?tx=0x${Buffer.from(input).toString('hex')}`)
+  const [question, expected] = [{ data: Buffer.from(key).toString('hex') }, Buffer.from(value).toString('base64')]
+  const socket = await openSocket(`ws://${address}/websocket`, site, (data) => {
+    const { response } = resultOf<{ response: { value: string | null } }>(JSON.parse(data.toString()))
+    if (response.value !== expected) throw new Error(`wrong answer: ${data}`)
+    user.onAnswers(1)
+  })
+  const user: User = {
+    send: () => socket.send(call('abci_query', question)),
+    onAnswers: () => {},
+    close: () => socket.close()
+  }
+  return user
+}
+
 /** A crowd costs the node least when one subscriber reads each executed block for all users. */
 export async function connectCrowd(address: string, site: Site, count: number): Promise<User[]> {
   const url = `ws://${address}/websocket`

@@ -4,7 +4,7 @@ import { closeSync, openSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { findFreePorts, HOST, userUrls } from '../../../src/cli/devnet/ports.js'
 import type { Cluster, Site } from './cluster.js'
-import { connectCrowd, connectUser, query } from './comet-rpc.js'
+import { connectCrowd, connectReader, connectUser, query } from './comet-rpc.js'
 
 /** The fastest configuration found, by section and key of config.toml. */
 const SETTINGS = {
@@ -31,6 +31,9 @@ const SETTINGS = {
 /** The `block_id_flag` of a validator that signed the block. */
 const SIGNED = 2
 
+/** The applications that are built into the node. The first keeps its store in memory, and the second on disk. */
+type CometApp = 'kvstore' | 'persistent_kvstore'
+
 interface Commit {
   signed_header: { commit: { height: string; signatures: { block_id_flag: number; validator_address: string }[] } }
 }
@@ -50,8 +53,8 @@ function configure(path: string, settings: Record<string, unknown>): void {
   writeFileSync(path, text)
 }
 
-/** The network that `cometbft testnet` makes, with the kvstore that is built into the node. */
-export async function createCometCluster(site: Site, binary: string): Promise<Cluster> {
+/** The network that `cometbft testnet` makes. */
+export async function createCometCluster(site: Site, binary: string, app: CometApp): Promise<Cluster> {
   const { dir, size } = site
   const command = (...args: string[]): string => execFileSync(binary, args, { encoding: 'utf8', stdio: 'pipe' }).trim()
   command('testnet', '--home', dir, '--v', String(size), '--o', dir, '--populate-persistent-peers=false')
@@ -87,12 +90,13 @@ export async function createCometCluster(site: Site, binary: string): Promise<Cl
     window: 32,
     pids: () => children.map(({ pid }) => pid as number),
     start: (index) => {
-      children[index] = startNode(binary, nodeAt(index).home, site)
+      children[index] = startNode(binary, app, nodeAt(index).home, site)
     },
     kill: (index) => kill(children[index]),
     connect: (index) => connectUser(nodeAt(index).rpc, site),
     // CometBFT is faster with all users at one node.
     connectCrowd: (count) => connectCrowd(nodeAt(0).rpc, site, count),
+    connectReader: () => connectReader(nodeAt(0).rpc, site),
     certificate: async () => {
       const { height, signatures } = (await query<Commit>(nodeAt(0).rpc, 'commit')).signed_header.commit
       const signers = signatures
@@ -104,10 +108,10 @@ export async function createCometCluster(site: Site, binary: string): Promise<Cl
   }
 }
 
-function startNode(binary: string, home: string, { fail }: Site): ChildProcess {
+function startNode(binary: string, app: CometApp, home: string, { fail }: Site): ChildProcess {
   const logPath = join(home, 'node.log')
   const log = openSync(logPath, 'a')
-  const child = spawn(binary, ['start', '--home', home, '--proxy_app', 'kvstore'], { stdio: ['ignore', log, log] })
+  const child = spawn(binary, ['start', '--home', home, '--proxy_app', app], { stdio: ['ignore', log, log] })
   closeSync(log)
   return child.on('error', fail).on('exit', () => {
     if (!child.killed) fail(new Error(`the node in ${home} ended:\n${readFileSync(logPath, 'utf8').slice(-1000)}`))

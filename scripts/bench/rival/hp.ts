@@ -10,6 +10,13 @@ import { type Cluster, INPUT_BYTES, nextInput, openSocket, type Site, type User 
 type Networks = typeof import('../../../dist/cli/devnet/network.js')
 type Processes = typeof import('../../../dist/cli/devnet/node-process.js')
 
+interface DevnetOptions {
+  packageDir: string
+  contract: string
+  sandbox: 'on' | 'off'
+  runtime?: string
+}
+
 /** The network that `devnet` of the built copy in `packageDir` makes, with the C echo contract. */
 export async function createHpCluster(
   site: Site,
@@ -17,6 +24,21 @@ export async function createHpCluster(
   sandbox: 'on' | 'off',
   runtime = process.execPath
 ): Promise<Cluster> {
+  const { urlOf, ...devnet } = await createDevnet(site, { packageDir, contract: 'echo', sandbox, runtime })
+  const connect = (node: number): Promise<User> => connectUser(urlOf(node), site)
+  return {
+    ...devnet,
+    window: 256,
+    connect,
+    connectCrowd: (count) => Promise.all(Array.from({ length: count }, (_, index) => connect(index)))
+  }
+}
+
+/** A cluster without its users. `urlOf` counts the nodes round and round. */
+export async function createDevnet(
+  site: Site,
+  { packageDir, contract, sandbox, runtime }: DevnetOptions
+): Promise<Omit<Cluster, 'window' | 'connect' | 'connectCrowd'> & { urlOf(node: number): string }> {
   const load = (file: string) => import(pathToFileURL(join(packageDir, 'dist/cli/devnet', file)).href)
   const { openNetwork }: Networks = await load('network.js')
   const { NodeProcess }: Processes = await load('node-process.js')
@@ -24,18 +46,17 @@ export async function createHpCluster(
   const network = await openNetwork({
     dir: join(site.dir, 'network'),
     nodes: size,
-    contract: 'echo',
+    contract,
     basePort: undefined
   })
   const dirs = network.nodeDirs
   for (const dir of dirs) await writeConfig(dir, { ...parseConfigText((await readConfigText(dir)).text), sandbox })
   const urls = userUrls(network)
   const nodes: InstanceType<typeof NodeProcess>[] = []
-  const connect = (node: number): Promise<User> => connectUser(urls[node % size] as string, site)
   let keys: string[] | undefined
   return {
     size,
-    window: 256,
+    urlOf: (node) => urls[node % size] as string,
     pids: () => nodes.map(({ pid }) => pid),
     start: (index) => {
       const node = new NodeProcess(dirs[index] as string, runtime)
@@ -48,8 +69,6 @@ export async function createHpCluster(
       nodes[index]?.kill()
       await nodes[index]?.exited
     },
-    connect,
-    connectCrowd: (count) => Promise.all(Array.from({ length: count }, (_, index) => connect(index))),
     certificate: async () => {
       keys ??= await Promise.all(dirs.map(async (dir) => (await adminRequest(dir, '/v1/status')).publicKey))
       const { seq, certificate } = await adminRequest(dirs[0] as string, '/v1/ledgers/latest')

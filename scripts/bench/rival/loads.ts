@@ -75,7 +75,7 @@ export class Loads {
   }
 
   /** Keeps each user's window full. @returns answers a second */
-  async saturate(users: User[], warmUpMs: number, ms: number): Promise<number> {
+  async saturate(users: User[], warmUpMs: number, ms: number, window = this.#cluster.window): Promise<number> {
     let sent = 0
     let answered = 0
     let isSending = true
@@ -88,7 +88,7 @@ export class Loads {
         answered += count
         if (isSending) send(user, count)
       }
-      send(user, this.#cluster.window)
+      send(user, window)
     }
     await this.#wait(warmUpMs)
     const [startMs, before] = [performance.now(), answered]

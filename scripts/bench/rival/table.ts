@@ -1,4 +1,4 @@
-const LABELS = {
+export const LABELS = {
   nextP50Ms: 'next input at once, p50, ms',
   nextP99Ms: 'next input at once, p99, ms',
   pausedP50Ms: '250 ms after the last answer, p50, ms',
@@ -8,6 +8,8 @@ const LABELS = {
   halfP99Ms: 'latency at half of that rate, p99, ms',
   steadyP50Ms: 'latency at 2,000 inputs/s, p50, ms',
   steadyP99Ms: 'latency at 2,000 inputs/s, p99, ms',
+  readP50Ms: 'a read, p50, ms',
+  readsPerS: 'reads/s, 50 users',
   cpuMs: 'CPU of all nodes for one input, ms',
   idlePercent: 'one idle node, % of a core',
   idleMib: 'one idle node, MiB',
@@ -16,6 +18,8 @@ const LABELS = {
 }
 
 export type Figures = Partial<Record<keyof typeof LABELS, number>>
+/** The figures that a table shows, in their order. */
+export type Labels = Partial<typeof LABELS>
 
 export interface Sample extends Figures {
   system: string
@@ -36,11 +40,16 @@ function formatMedian(values: number[], pairs: number): string {
 }
 
 /** A Markdown table of each system's medians, and of their ratios to the last system's. */
-export function formatTable(samples: readonly Sample[], systems: readonly string[], pairs: number): string {
+export function formatTable(
+  samples: readonly Sample[],
+  systems: readonly string[],
+  pairs: number,
+  labels: Labels
+): string {
   const head = ['Nodes', 'Figure', ...systems, ...systems.slice(0, -1).map((name) => `${name} / ${systems.at(-1)}`)]
   const rows = [head, head.map(() => '---')]
   for (const size of new Set(samples.map(({ nodes }) => nodes))) {
-    for (const figure of Object.keys(LABELS) as (keyof Figures)[]) {
+    for (const [figure, label] of Object.entries(labels) as [keyof Figures, string][]) {
       const columns = systems.map((name) =>
         samples
           .filter(({ system, nodes }) => system === name && nodes === size)
@@ -50,7 +59,7 @@ export function formatTable(samples: readonly Sample[], systems: readonly string
       const ratios = columns.slice(0, -1).map((values) => median(values) / median(columns.at(-1) ?? []))
       rows.push([
         String(size),
-        LABELS[figure],
+        label,
         ...columns.map((values) => formatMedian(values, pairs)),
         ...ratios.map((ratio) => (Number.isFinite(ratio) ? ratio.toFixed(2) : ''))
       ])

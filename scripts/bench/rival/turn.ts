@@ -6,8 +6,8 @@ import type { Cluster, System } from './cluster.js'
 import { Loads } from './loads.js'
 import type { Figures } from './table.js'
 
-export const ROWS = ['ready', 'idle', 'next', 'paused', 'rate', 'half', 'steady', 'first', 'restart'] as const
-export type Row = (typeof ROWS)[number]
+export type Row =
+  'ready' | 'idle' | 'next' | 'paused' | 'read' | 'reads' | 'rate' | 'half' | 'steady' | 'first' | 'restart'
 
 const CROWD = 50
 /** Both systems can keep this rate, so their latencies compare under the same load. */
@@ -22,6 +22,8 @@ export interface Turn {
   rows: readonly Row[]
   /** Multiplies every duration. */
   scale: number
+  /** A network gets so much more time before it counts as stuck. */
+  setupMs?: number
   interrupted: AbortSignal
   report(figures: Figures): void
 }
@@ -36,7 +38,8 @@ export async function runTurn(turn: Turn): Promise<void> {
   if (turn.rows.some(isAboutStart)) await withCluster(turn, measureStarting)
 }
 
-async function measureRunning({ rows, scale, report }: Turn, cluster: Cluster, loads: Loads): Promise<void> {
+async function measureRunning(turn: Turn, cluster: Cluster, loads: Loads): Promise<void> {
+  const { rows, scale, report } = turn
   const wants = (...some: Row[]): boolean => some.some((row) => rows.includes(row))
   report({ readyS: await loads.start() })
   const user = await cluster.connect(0)
@@ -47,15 +50,33 @@ async function measureRunning({ rows, scale, report }: Turn, cluster: Cluster, l
     report({ nextP50Ms: p50Ms, nextP99Ms: p99Ms, cpuMs })
   }
   if (wants('paused')) report({ pausedP50Ms: (await loads.oneByOne(user, 7000 * scale, PAUSE_MS)).p50Ms })
-  if (!wants('rate', 'half', 'steady')) return
+  if (wants('read', 'reads')) await measureReads(turn, cluster, loads)
+  if (wants('rate', 'half', 'steady')) await measureCrowd(turn, cluster, loads)
+  await cluster.audit?.()
+}
+
+async function measureReads({ rows, scale, report }: Turn, { connectReader }: Cluster, loads: Loads): Promise<void> {
+  if (connectReader === undefined) throw new Error('this system has no reads')
+  const first = await connectReader()
+  const readers = [first]
+  await loads.oneByOne(first, 1000 * scale)
+  if (rows.includes('read')) report({ readP50Ms: (await loads.oneByOne(first, 2000 * scale)).p50Ms })
+  if (rows.includes('reads')) {
+    readers.push(...(await Promise.all(Array.from({ length: CROWD - 1 }, connectReader))))
+    report({ readsPerS: await loads.saturate(readers, 2000 * scale, 4000 * scale, 1) })
+  }
+  for (const reader of readers) reader.close()
+}
+
+async function measureCrowd({ rows, scale, report }: Turn, cluster: Cluster, loads: Loads): Promise<void> {
   const crowd = await cluster.connectCrowd(CROWD)
   const inputsPerS = await loads.saturate(crowd, 3000 * scale, 8000 * scale)
   report({ inputsPerS })
-  if (wants('half')) {
+  if (rows.includes('half')) {
     const { p50Ms, p99Ms } = await loads.steady(crowd, inputsPerS / 2, 6000 * scale)
     report({ halfP50Ms: p50Ms, halfP99Ms: p99Ms })
   }
-  if (wants('steady')) {
+  if (rows.includes('steady')) {
     const { p50Ms, p99Ms } = await loads.steady(crowd, STEADY_PER_S, 6000 * scale)
     report({ steadyP50Ms: p50Ms, steadyP99Ms: p99Ms })
   }
@@ -73,7 +94,8 @@ async function withCluster(turn: Turn, measure: typeof measureRunning): Promise<
   const ending = new AbortController()
   const signal = AbortSignal.any([ending.signal, turn.interrupted])
   const fail = (error: Error): void => ending.abort(error)
-  const timer = setTimeout(fail, NETWORK_MAX_MS * Math.max(1, turn.scale), new Error('the network is stuck'))
+  const maxMs = NETWORK_MAX_MS * Math.max(1, turn.scale) + (turn.setupMs ?? 0)
+  const timer = setTimeout(fail, maxMs, new Error('the network is stuck'))
   let cluster: Cluster | undefined
   try {
     cluster = await turn.system({ dir, size: turn.size, fail })

@@ -1,0 +1,101 @@
+/**
+ * The bank of the benchmark and the soak. Its contracts are in test/fixtures/bank, and take these commands:
+ *
+ * - `open FIRST END AMOUNT` opens the accounts from FIRST to before END.
+ * - `pay FROM TO AMOUNT` moves money, and `get ACCOUNT` tells a balance.
+ * - `sum FIRST END` counts those accounts and adds up their balances.
+ * - `edition` tells which program runs.
+ * - `differ` makes up another sum of money on each node, so that its ledger is void.
+ */
+import { execFile } from 'node:child_process'
+import { existsSync } from 'node:fs'
+import { readFile, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { fileURLToPath } from 'node:url'
+import { promisify } from 'node:util'
+
+const PROGRAM = fileURLToPath(new URL('../../dist/cli/bin.cjs', import.meta.url))
+
+const BANKS = {
+  node: { template: 'node', source: 'state.mjs', target: 'bin/contract.mjs' },
+  go: { template: 'go', source: 'state.go', target: 'contract.go' },
+  python: { template: 'python', source: 'state.py', target: 'bin/contract.py' },
+  sqlite: { template: 'python', source: 'db.py', target: 'bin/contract.py' }
+}
+export type BankName = keyof typeof BANKS
+export const BANK_NAMES = Object.keys(BANKS) as BankName[]
+
+/** No account runs out of money in any run. */
+const FIRST_BALANCE = 1_000_000
+/** One request opens or adds up so many accounts. */
+const PAGE = 10_000
+
+/** Makes the project with `init` unless it is there, and puts an edition of the bank into it. */
+export async function writeBank(project: string, name: BankName, edition = 0): Promise<void> {
+  const { template, source, target } = BANKS[name]
+  if (!existsSync(project))
+    await promisify(execFile)(process.execPath, [PROGRAM, 'init', project, '--template', template])
+  const text = await readFile(new URL(`../fixtures/bank/${source}`, import.meta.url), 'utf8')
+  await writeFile(join(project, target), text.replace('EDITION = 0', `EDITION = ${edition}`))
+}
+
+/** What the books need of the client library. */
+export interface Teller {
+  request(message: string): Promise<unknown>
+  read(message: string): Promise<unknown>
+}
+
+/** Uses a bank, and keeps the sum that each page of its accounts must have. A lost or repeated transfer changes two of them. */
+export class Books {
+  transfers = 0
+  readonly #pages: { first: number; end: number; sum: number }[] = []
+
+  constructor(readonly accounts: number) {
+    for (let first = 0; first < accounts; first += PAGE) {
+      const end = Math.min(accounts, first + PAGE)
+      this.#pages.push({ first, end, sum: (end - first) * FIRST_BALANCE })
+    }
+  }
+
+  async open(teller: Teller): Promise<void> {
+    for (const { first, end } of this.#pages) await teller.request(`open ${first} ${end} ${FIRST_BALANCE}`)
+  }
+
+  /** Moves money between two random accounts. The transfer is booked once it is answered. */
+  async pay(teller: Teller): Promise<void> {
+    const [from, to] = [this.#anyAccount(), this.#anyAccount()]
+    checkBalance(await teller.request(`pay ${from} ${to} 1`))
+    this.#book(from, -1)
+    this.#book(to, 1)
+    this.transfers++
+  }
+
+  async read(teller: Teller): Promise<void> {
+    checkBalance(await teller.read(`get ${this.#anyAccount()}`))
+  }
+
+  /** No transfer may be under way. @throws Error if an account is missing, or a sum is not the booked one */
+  async audit(teller: Teller): Promise<void> {
+    for (const { first, end, sum } of this.#pages) {
+      const found = JSON.stringify(await teller.request(`sum ${first} ${end}`))
+      const booked = JSON.stringify([end - first, sum])
+      if (found !== booked)
+        throw new Error(`accounts ${first} to ${end - 1} have count and sum ${found}, not ${booked}`)
+    }
+  }
+
+  #anyAccount(): number {
+    return Math.floor(Math.random() * this.accounts)
+  }
+
+  #book(account: number, amount: number): void {
+    const page = this.#pages[Math.floor(account / PAGE)] as { sum: number }
+    page.sum += amount
+  }
+}
+
+function checkBalance(answer: unknown): void {
+  if (typeof answer !== 'number' || Math.abs(answer - FIRST_BALANCE) > FIRST_BALANCE / 2) {
+    throw new Error(`the bank answers ${JSON.stringify(answer)}, which no account can hold`)
+  }
+}
