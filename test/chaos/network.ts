@@ -7,6 +7,7 @@ import { fileURLToPath } from 'node:url'
 import { prepareContract } from '../../src/cli/devnet/contract.js'
 import { contractPaths, createContractDir } from '../../src/config/index.js'
 import { createKeyPair } from '../../src/crypto/index.js'
+import { WIRE } from '../../src/model/wire.js'
 import { NodeProcess } from '../helpers/node-process.js'
 import { findFreePort, HOST } from '../helpers/ports.js'
 import { canMountDisks, mountSmallDisk, releaseDisk } from '../helpers/small-disk.js'
@@ -36,7 +37,8 @@ export class ChaosNetwork {
     private readonly proxyPorts: number[]
   ) {}
 
-  static async create(manifest: Manifest): Promise<ChaosNetwork> {
+  /** @param project a contract's folder, which stands in for the manifest's contract */
+  static async create(manifest: Manifest, project?: string): Promise<ChaosNetwork> {
     const dir = await realpath(await mkdtemp(join(tmpdir(), `hp-chaos-${manifest.seed}-`)))
     const count = manifest.validators + manifest.observers
     const ports: { pubport: number; peerport: number; proxy: number }[] = []
@@ -57,7 +59,7 @@ export class ChaosNetwork {
       ports.map(({ proxy }) => proxy)
     )
     try {
-      await network.#createNodes(ports)
+      await network.#createNodes(ports, project)
     } catch (error) {
       await network.destroy(false)
       throw error
@@ -65,9 +67,9 @@ export class ChaosNetwork {
     return network
   }
 
-  async #createNodes(ports: { pubport: number; peerport: number; proxy: number }[]): Promise<void> {
+  async #createNodes(ports: { pubport: number; peerport: number; proxy: number }[], project?: string): Promise<void> {
     const { manifest, dir } = this
-    const named = manifest.contract === 'book' ? BOOK : manifest.contract
+    const named = project ?? (manifest.contract === 'book' ? BOOK : manifest.contract)
     const contract = await prepareContract(named, join(dir, 'build'))
     const keys = ports.map(() => createKeyPair())
     const unl = keys.slice(0, manifest.validators).map(({ publicKey }) => publicKey)
@@ -100,7 +102,8 @@ export class ChaosNetwork {
           roundtime: manifest.roundtimeMs,
           threshold: manifest.threshold,
           sandbox: manifest.sandbox,
-          pubmaxcpm: 0
+          pubmaxcpm: 0,
+          ...(project !== undefined && { wireversion: WIRE.newest, reads: 'on', ...contract.keys })
         }
       })
       await contract.install(home)

@@ -15,7 +15,7 @@ import {
 import { ChaosNetwork } from './network.js'
 import { Timeline } from './timeline.js'
 import { ChaosUser } from './traffic.js'
-import { type Recovery, Watch } from './watch.js'
+import { HEAL_MS, type Recovery, Watch } from './watch.js'
 
 export interface ChaosOptions {
   seed: number
@@ -46,8 +46,6 @@ export interface ChaosOutcome {
   tookMs: number
 }
 
-/** Everything healed, all nodes are at a common ledger and every user is answered by then. */
-const HEAL_MS = 150_000
 /** A network with a quorum that nobody hurts closes a ledger by then; this machine may be busy. */
 const PAUSE_LIMIT_MS = 60_000
 const LEDGERS_AFTER = 3
@@ -123,7 +121,7 @@ class ChaosRun {
     const { network, watch, manifest } = this
     await Promise.all(network.nodes.map((node) => node.start()))
     watch.start()
-    await watch.until('the first ledgers', () => this.#areInStep(1), HEAL_MS)
+    await watch.untilInStep(1)
     const lineOf = (answer: string): string =>
       manifest.contract === 'book' ? answer.replace(/^\d+ /, '') : answer.toLowerCase()
     const urls = network.nodes.map(({ userUrl }) => userUrl)
@@ -136,14 +134,6 @@ class ChaosRun {
     const bypass = await network.findBypass()
     if (bypass !== null) throw new Error(`the links between the nodes are not the only ones: ${bypass}`)
     this.timeline.tell(`all in step at ledger ${watch.newest}, ${this.users.length} users talk`)
-  }
-
-  /** All nodes stand on the newest ledgers, and these are `seq` or later. */
-  #areInStep(seq: number): boolean {
-    return this.network.nodes.every((_, index) => {
-      const status = this.watch.status(index)
-      return status !== null && status.sync === 'synced' && status.seq >= seq && status.seq >= this.watch.newest - 2
-    })
   }
 
   async #round(plan: RoundPlan): Promise<void> {
@@ -197,7 +187,7 @@ class ChaosRun {
     this.network.links.openAll()
     const startMs = performance.now()
     const target = watch.newest + LEDGERS_AFTER
-    await watch.until(`ledger ${target} on all nodes`, () => this.#areInStep(target), HEAL_MS)
+    await watch.untilInStep(target)
     const inStepMs = performance.now() - startMs
     const answered = await Promise.all(this.users.map((user) => user.ask(HEAL_MS)))
     watch.check()
@@ -228,15 +218,7 @@ class ChaosRun {
     // What was told last may still be on its way.
     await delay(500)
     const connections = users.map(({ connection, isConnected }) => ({ connection, isConnected }))
-    await watch.stop()
-    watch.check()
-    for (const [index, node] of network.nodes.entries()) {
-      watch.expectDown(index)
-      const how = await node.stop()
-      if (how !== 'exit code 0') throw new Error(`node ${index} did not stop in order: ${how}: ${node.tail(5)}`)
-      const fault = node.log().find(({ msg }) => msg === 'an error that nothing handles')
-      if (fault !== undefined) throw new Error(`node ${index}: ${JSON.stringify(fault)}`)
-    }
+    await watch.stopNodes()
     const verdict = await judge(manifest, network.nodes, users, connections)
     this.timeline.tell(
       `${verdict.ledgers} ledgers, ${verdict.inputs} inputs, ${verdict.answers} answers, all of them right`

@@ -4,6 +4,8 @@ import type { ChaosNetwork } from './network.js'
 import type { Timeline } from './timeline.js'
 import { Violation } from './violation.js'
 
+/** Everything healed, all nodes are at a common ledger and every user is answered by then. */
+export const HEAL_MS = 150_000
 const POLL_MS = 300
 const POLL_FAST_MS = 60
 const ADMIN_TIMEOUT_MS = 10_000
@@ -68,6 +70,19 @@ export class Watch {
     await Promise.all(this.#loops)
   }
 
+  /** Ends the watch, and then every node, which must stop in order. */
+  async stopNodes(): Promise<void> {
+    await this.stop()
+    this.check()
+    for (const [index, node] of this.network.nodes.entries()) {
+      this.expectDown(index)
+      const how = await node.stop()
+      if (how !== 'exit code 0') throw new Error(`node ${index} did not stop in order: ${how}: ${node.tail(5)}`)
+      const fault = node.log().find(({ msg }) => msg === 'an error that nothing handles')
+      if (fault !== undefined) throw new Error(`node ${index}: ${JSON.stringify(fault)}`)
+    }
+  }
+
   /** The node is about to be ended by us. */
   expectDown(node: number): void {
     this.#down.add(node)
@@ -109,6 +124,13 @@ export class Watch {
       await delay(50)
     }
     this.check()
+  }
+
+  /** Waits until all nodes stand on the newest ledgers, and these are `seq` or later. */
+  untilInStep(seq: number): Promise<void> {
+    const isInStep = (status: NodeStatus | null): boolean =>
+      status !== null && status.sync === 'synced' && status.seq >= seq && status.seq >= this.#newest - 2
+    return this.until(`ledger ${seq} on all nodes`, () => this.#statuses.every(isInStep), HEAL_MS)
   }
 
   describe(): string {
