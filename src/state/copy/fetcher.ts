@@ -104,13 +104,15 @@ async function* requestChunks(
   options.signal.addEventListener('abort', abort, { once: true })
   if (options.signal.aborted) abort()
   const pace: Pace = { requestBytes: REQUEST_BYTES_MAX, parallel: options.parallel }
-  const request = async (job: Job): Promise<Answered> => {
+  // The answers bypass the race below, whose every result would stay in memory until the slowest request has ended.
+  const answers: Answered[] = []
+  const request = async (job: Job): Promise<void> => {
     const startMs = performance.now()
     const answer = await ask(options, job, signal)
     adaptPace(pace, options, answer instanceof Error ? undefined : performance.now() - startMs)
-    return { job, answer }
+    answers.push({ job, answer })
   }
-  const running = new Map<Job, Promise<Answered>>()
+  const running = new Map<Job, Promise<void>>()
   try {
     for (;;) {
       while (running.size < pace.parallel) {
@@ -120,8 +122,9 @@ async function* requestChunks(
         running.set(job, request(job))
       }
       if (running.size === 0) return
-      const answered = await Promise.race(running.values())
+      await Promise.race(running.values())
       signal.throwIfAborted()
+      const answered = answers.shift()!
       running.delete(answered.job)
       yield answered
     }

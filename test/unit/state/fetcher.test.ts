@@ -3,6 +3,7 @@ import { expect, it } from 'vitest'
 import { blake3Hex } from '../../../src/crypto/index.js'
 import { type FetchChunks, fetchAll, REQUEST_CHUNKS_MAX } from '../../../src/state/copy/fetcher.js'
 import type { ChunkWant } from '../../../src/state/tree/chunks.js'
+import { collectGarbage } from '../../helpers/collect-garbage.js'
 
 const bytes = Buffer.from('content')
 const want = (path: string): ChunkWant => ({ path, level: 0, index: 0, hash: blake3Hex(bytes), bytes: bytes.length })
@@ -76,4 +77,36 @@ it('asks for no more than its parallel requests bring while the disk is slow', a
     }
   )
   expect({ stored, mostAhead }).toEqual({ stored: 20, mostAhead: 3 })
+})
+
+it('keeps no stored answer in memory while another source is silent', async () => {
+  const ANSWERS = 20
+  const answers: WeakRef<object>[] = []
+  let [left, stored, kept] = [(ANSWERS + 1) * REQUEST_CHUNKS_MAX, 0, 0]
+  let endSilence: (() => void) | undefined
+  const fetchChunks: FetchChunks = async (wants) => {
+    if (endSilence === undefined) {
+      await new Promise<void>((resolve) => {
+        endSilence = resolve
+      })
+    }
+    const answer = { source: 'peer', chunks: wants.map(() => bytes) }
+    answers.push(new WeakRef(answer))
+    return answer
+  }
+  const { signal } = new AbortController()
+  await fetchAll(
+    { fetchChunks, onBadSource: () => expect.unreachable(), parallel: 3, timeoutMs: 60_000, attempts: 1, signal },
+    async () => (left-- > 0 ? want(`file ${left}`) : undefined),
+    async () => {
+      if (++stored !== ANSWERS) return
+      // A weak reference holds its target until the end of the turn.
+      await setImmediate()
+      collectGarbage()
+      kept = answers.filter((answer) => answer.deref() !== undefined).length
+      endSilence?.()
+    }
+  )
+  expect(stored).toBe(ANSWERS + 1)
+  expect(kept).toBeLessThanOrEqual(3)
 })
