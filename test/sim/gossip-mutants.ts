@@ -17,7 +17,9 @@ export const GOSSIP_MUTANTS: UnitMutant[] = [
   ...caughtBy('gossip-intake', [
     ['the handler costs nothing', 'intake', 'baseMs + handlerMs', 'baseMs'],
     ['a message counts as handled too early', 'gossipsub', 'process.nextTick(resolve)', 'resolve()'],
-    ['a step of the clock loses the subscribers', 'gossip', 'of old.subscribers(topic)', 'of next.subscribers(topic)']
+    ['a step of the clock loses the subscribers', 'gossip', 'of old.subscribers(topic)', 'of next.subscribers(topic)'],
+    ['an echo holds back a deferred message', 'gossip', 'this.#sendTo(late, topic, data)', ''],
+    ['each ignored vote leaves a record', 'intake', 'new Promise(() => {})', 'TopicValidatorResult.Ignore']
   ]),
   ...caughtBy('gossip-order', [
     ['votes wait behind the party line', 'gossip-order', 'endsWith(frame, this.#partyLineTopic)', 'false'],
@@ -25,9 +27,7 @@ export const GOSSIP_MUTANTS: UnitMutant[] = [
     ['a backlog has no bound', 'outbox', 'this.unsentBytes > this.#options.maxBytes', 'false']
   ]),
   ...caughtBy('gossip-frame', [['a field repeats without end', 'gossip-frame', '--left[part.kind] < 0', 'false']]),
-  ...caughtBy('paths', [
-    ['withdrawn messages are announced', 'intake', 'withdrawals === this.#withdrawals[topic]', 'true']
-  ]),
+  ...caughtBy('paths', [['withdrawn messages are announced', 'intake', 'this.#offers[topic] = []', '']]),
   ...caughtBy('cluster', [
     ['a deferred message outlives the next', 'gossip', '    clearTimeout(this.#deferred[topic])\n    if', '    if']
   ])

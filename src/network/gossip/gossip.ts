@@ -94,12 +94,18 @@ export class Gossip implements Startable {
       throw new NetworkError('too-large', `a gossip message may have ${max} bytes; this one has ${content.byteLength}`)
     }
     const data = encodeMessage(topic, content, resend)
-    const publish = () => this.#inOrder(() => this.#pubsub.publish(this.#topics[topic], data))
+    const publish = () => this.#pubsub.publish(this.#topics[topic], data)
     clearTimeout(this.#deferred[topic])
-    if (deferred.length === 0) return await publish()
+    if (deferred.length === 0) return await this.#inOrder(publish)
     // gossipsub publishes to all or none, so the peers that wait get a copy in advance.
     const waiting = this.subscribers(topic).filter((key) => !deferred.includes(key))
-    this.#deferred[topic] = setTimeout(() => tasks.run(publish()), limits.deferredGossipMs)
+    const publishLate = async (): Promise<void> => {
+      // If one of them has sent its copy back, gossipsub takes the message for a duplicate.
+      if (await publish()) return
+      const late = this.subscribers(topic).filter((key) => deferred.includes(key))
+      this.#sendTo(late, topic, data)
+    }
+    this.#deferred[topic] = setTimeout(() => tasks.run(this.#inOrder(publishLate)), limits.deferredGossipMs)
     await this.#inOrder(() => this.#sendTo(waiting, topic, data))
   }
 
@@ -229,10 +235,10 @@ export class Gossip implements Startable {
   }
 
   /** gossipsub's `publish` takes a few microtasks, in which a later message must not overtake. */
-  #inOrder(send: () => void | Promise<void>): Promise<void> {
+  async #inOrder(send: () => unknown): Promise<void> {
     const sent = this.#lastSend.then(send)
     this.#lastSend = sent.catch(() => {})
-    return sent
+    await sent
   }
 
   /** gossipsub has no call that sends to chosen peers. */

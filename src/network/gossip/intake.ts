@@ -1,4 +1,3 @@
-import { setTimeout as delay } from 'node:timers/promises'
 import { type Message, TopicValidatorResult } from '@libp2p/gossipsub'
 import type { PeerId } from '@libp2p/interface'
 import { PeerTimes } from '../../base/rates/peer-rates.js'
@@ -10,7 +9,7 @@ import type { Peers } from '../peers/peers.js'
 import type { GossipHandler, Topic, Verdict } from '../types.js'
 import { chooseForwards, type Reach } from './forwarding.js'
 import type { FramePart } from './gossip-frame.js'
-import { findProblem, HEADER_BYTES, messageIdOf } from './gossip-message.js'
+import { findProblem, HEADER_BYTES, messageIdOf, TOPICS } from './gossip-message.js'
 import { UnreadBudget } from './unread.js'
 
 /** The approximate cost of a frame's part without its handler, on a modest machine. */
@@ -43,8 +42,9 @@ export class Intake {
   readonly #outsiders: TimeShare
   /** What `validate` adds to the cost of the message that `take` is waiting for. */
   readonly #handlerMs = new Map<PublicKey, number>()
-  readonly #withdrawals: Record<Topic, number> = { consensus: 0, npl: 0 }
-  #offerDelay: Promise<void> | null = null
+  /** The calls that tell gossipsub of the messages that were accepted last. */
+  readonly #offers: Record<Topic, ((result: TopicValidatorResult) => void)[]> = { consensus: [], npl: [] }
+  #offerTimer: NodeJS.Timeout | null = null
   readonly unread: UnreadBudget
   /** True while a connected peer says that it cannot reach another connected peer. */
   hasCuts = false
@@ -76,7 +76,7 @@ export class Intake {
 
   /** Keeps gossipsub from announcing the messages that have just come on the topic. */
   withdraw(topic: Topic): void {
-    this.#withdrawals[topic]++
+    this.#offers[topic] = []
   }
 
   /**
@@ -104,14 +104,19 @@ export class Intake {
     return Math.max(0, baseMs + handlerMs)
   }
 
-  /** The validator of both topics, which gossipsub calls once for each new message. */
+  /**
+   * The validator of both topics, which gossipsub calls once for each new message.
+   *
+   * An ignored or withdrawn message gets no result. gossipsub has noted its id already, and would keep a record of the
+   * result for two minutes, which triples the memory for each vote. The unresolved promise is collected as garbage.
+   */
   validate(from: PublicKey, { topic: name, data }: Message): TopicValidatorResult | Promise<TopicValidatorResult> {
     const topic = name === this.#parts.topics.npl ? 'npl' : 'consensus'
     const startMs = performance.now()
     const verdict = this.#handle(from, topic, data)
     const costMs = verdict === 'uncharged' ? -costOf(data) : performance.now() - startMs
     this.#handlerMs.set(from, (this.#handlerMs.get(from) ?? 0) + costMs)
-    if (verdict === 'ignore') return TopicValidatorResult.Ignore
+    if (verdict === 'ignore') return new Promise(() => {})
     if (verdict === 'reject') {
       this.#parts.peers.report(from, 'rejected-message', `on ${topic}`)
       return TopicValidatorResult.Reject
@@ -130,13 +135,14 @@ export class Intake {
   }
 
   /** gossipsub announces each accepted message by IHAVE for two seconds, which for a vote is long after its ledger. */
-  async #acceptUnlessWithdrawn(topic: Topic): Promise<TopicValidatorResult> {
-    const withdrawals = this.#withdrawals[topic]
-    this.#offerDelay ??= delay(OFFER_DELAY_MS, undefined, { ref: false }).then(() => {
-      this.#offerDelay = null
-    })
-    await this.#offerDelay
-    return withdrawals === this.#withdrawals[topic] ? TopicValidatorResult.Accept : TopicValidatorResult.Ignore
+  #acceptUnlessWithdrawn(topic: Topic): Promise<TopicValidatorResult> {
+    this.#offerTimer ??= setTimeout(() => this.#offerAll(), OFFER_DELAY_MS).unref()
+    return new Promise((resolve) => this.#offers[topic].push(resolve))
+  }
+
+  #offerAll(): void {
+    this.#offerTimer = null
+    for (const topic of TOPICS) for (const offer of this.#offers[topic].splice(0)) offer(TopicValidatorResult.Accept)
   }
 
   /** Sends a message on to the peers that its sender cannot reach. IHAVE would take a second for each step. */

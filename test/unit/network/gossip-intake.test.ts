@@ -6,6 +6,7 @@ import { Pubsub } from '../../../src/network/gossip/gossipsub.js'
 import { Intake, type IntakeParts } from '../../../src/network/gossip/intake.js'
 import type { Peer } from '../../../src/network/peers/link.js'
 import type { Verdict } from '../../../src/network/types.js'
+import { collectGarbage } from '../../helpers/collect-garbage.js'
 import { gossipData, startAttacker } from './attacker.js'
 import { fakeParts, NETWORK_ID, nextEvent, startCluster, startNode, type TestNode, until } from './helpers.js'
 
@@ -91,6 +92,45 @@ describe('gossipsub in a node', { timeout: 60_000 }, () => {
     await friend.network.publish('consensus', Buffer.from('vote'))
     await until('both have come', () => got.length === 2)
     expect(got).toEqual(['before', 'vote'])
+  })
+
+  it('sends a deferred message although a peer that got it early has sent it back', async () => {
+    const limits = { deferredGossipMs: 3_600_000 }
+    const [author, patient] = (await startCluster(2, { limits })) as [TestNode, TestNode]
+    const [echoes, got] = [listen(author), listen(patient)]
+    const stream = await (await startAttacker(author, true)).openGossip()
+    const timers = vi.spyOn(globalThis, 'setTimeout')
+    onTestFinished(() => timers.mockRestore())
+    await author.network.publish('consensus', Buffer.from('attestation'), { deferred: [patient.network.publicKey] })
+    const [endDelay] = timers.mock.calls.find(([, ms]) => ms === limits.deferredGossipMs)!
+    stream.send(withLength(encodeRpc('attestation')))
+    await until('it has come back', () => echoes.length === 1)
+    endDelay()
+    await author.network.publish('consensus', Buffer.from('next'))
+    await until('the next one', () => got.includes('next'))
+    expect(got).toEqual(['attestation', 'next'])
+  })
+
+  it('keeps only the id of an ignored vote', async () => {
+    const COUNT = 6000
+    const node = await startNode(createKeyPair(), { limits: { outsiderGossipShare: 1, outsiderGossipBurstMs: 1e6 } })
+    let handled = 0
+    node.network.onGossip('consensus', () => {
+      handled++
+      return 'ignore'
+    })
+    const stream = await (await startAttacker(node, true)).openGossip()
+    const measureHeapAfter = async (count: number): Promise<number> => {
+      for (let sent = handled; sent < count; sent += 1000) {
+        stream.send(withLength(encodeRpc(...Array.from({ length: 1000 }, (_, index) => `vote ${sent + index}`))))
+      }
+      await until('all are handled', () => handled === count, 50_000)
+      collectGarbage()
+      return process.memoryUsage().heapUsed
+    }
+    const before = await measureHeapAfter(2000)
+    // An id takes about 150 bytes, and gossipsub's record of a verdict 320 more.
+    expect(((await measureHeapAfter(2000 + COUNT)) - before) / COUNT).toBeLessThan(320)
   })
 
   it('is replaced without the loss of a message when the clock is put back', async () => {
