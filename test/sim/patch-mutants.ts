@@ -36,6 +36,13 @@ export const PATCH_MUTANTS: UnitMutant[] = [
   ),
   mutant('patches: strangers evict the own record', ...PEER_STORE, 'key.baseNamespace() !== this.#ownName', 'true'),
   mutant(
+    'patches: the peer store has no bound',
+    'network/peer-store',
+    'network/create-node.ts',
+    'datastore: new RecentPeers(peerIdFromPrivateKey(privateKey)),',
+    ''
+  ),
+  mutant(
     'patches: an embedded node logs C1 controls',
     'node/default-log',
     'node/default-log.ts',

@@ -7,7 +7,7 @@ import type { Libp2p, PeerId } from '@libp2p/interface'
 import { LevelDatastore } from 'datastore-level'
 import { Key } from 'interface-datastore'
 import { createLibp2p } from 'libp2p'
-import { describe, expect, it, onTestFinished } from 'vitest'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { createKeyPair } from '../../../src/crypto/index.js'
 import { toPeerId, toPrivateKey } from '../../../src/network/addresses/peer-id.js'
 import { openPeerStore } from '../../../src/network/peers/database.js'
@@ -30,6 +30,14 @@ it('what strangers say of themselves is not written to the disk', { timeout: 60_
   for await (const key of store.queryKeys({})) keys.push(key.toString())
   await store.close()
   expect(keys.filter((key) => !key.startsWith('/hp/'))).toEqual([])
+})
+
+it('a running node keeps what it knows of a stranger in the bounded store', { timeout: 60_000 }, async () => {
+  const puts = vi.spyOn(RecentPeers.prototype, 'put')
+  onTestFinished(() => puts.mockRestore())
+  const stranger = await startAttacker(await startNode(createKeyPair()), true)
+  const name = toPeerId(stranger.publicKey).toCID().toString()
+  await until('its record is there', () => puts.mock.calls.some(([key]) => key.baseNamespace() === name))
 })
 
 describe('of many peers', () => {
