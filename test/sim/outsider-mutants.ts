@@ -25,6 +25,7 @@ export const OUTSIDER_MUTANTS: UnitMutant[] = [
   ...caughtBy('test/unit/contract/own-sigkill.test.ts', [
     ['SIGKILL counts beside 0.2', 'contract/hotpocket/sigkill.ts', 'wireOf(agreed) < WIRE.ownSigkill', 'false'],
     ['a kill by the kernel counts', 'contract/hotpocket/sigkill.ts', 'countOomKills() === oomKills', 'true'],
+    ['a kill at the CPU limit counts', 'contract/hotpocket/sigkill.ts', '|| mayHaveHitCpuLimit ', ''],
     ['a kill from outside counts', 'contract/hotpocket/sigkill.ts', 'isNode ? null :', 'false ? null :']
   ]),
   ...caughtBy('test/unit/contract/patch.test.ts', [

@@ -75,7 +75,8 @@ export class HotPocketInterface {
     const isCutShort = watchForKills(agreed)
     const exit = asInSandbox(await supervisor.run(spec, channels))
     let reason = supervisor.failure ?? channels.check()
-    if (isCutShort(exit, channels.hasAnnouncedKill)) reason ??= describeExit(exit)
+    const { mayHaveHitCpuLimit } = supervisor
+    if (isCutShort(exit, { isAnnounced: channels.hasAnnouncedKill, mayHaveHitCpuLimit })) reason ??= describeExit(exit)
     if (reason === null && readOnly === undefined && exit.signal === null && hasPostExec(stateDir)) {
       const agreedEnv = { PATH: CONTRACT_PATH, ...patch.environment }
       reason = await runPostExec(context, { ...spec, agreedEnv }, performance.now() - startMs)

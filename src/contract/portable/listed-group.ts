@@ -16,6 +16,7 @@ export class ListedGroup implements Processes {
   /** The live processes of the last list. */
   #members: ListedProcess[] = []
   #listing: Promise<unknown> = Promise.resolve()
+  #listedMs = performance.now()
   #nextListMs = performance.now() + LIST_EVERY_MS
 
   constructor(leader: number, libc: BoundLibc) {
@@ -34,7 +35,8 @@ export class ListedGroup implements Processes {
     const residentBytes = sum(this.#members.map((member) => member.residentBytes))
     const cpuSeconds = sum([...this.#cpuSeconds.values()])
     // ps does not tell which pages are shared, so the processes are judged as if they were one.
-    return { pids: [], count: this.#members.length, residentBytes, largestBytes: residentBytes, cpuSeconds }
+    const count = this.#members.length
+    return { pids: [], count, residentBytes, largestBytes: residentBytes, cpuSeconds, measuredMs: this.#listedMs }
   }
 
   /** Processes outside the group are left to `clear`, since their pids are only safe to use after a fresh list. */
@@ -67,8 +69,10 @@ export class ListedGroup implements Processes {
 
   /** Returns false if ps has failed. */
   async #list(): Promise<boolean> {
+    const askedMs = performance.now()
     const all = await listProcesses()
     if (all === null) return false
+    this.#listedMs = askedMs
     const members = new Set(
       all.filter(({ group, identity }) => group === this.#leader || this.#cpuSeconds.has(identity))
     )

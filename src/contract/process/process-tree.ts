@@ -82,6 +82,8 @@ export interface ProcessTotals {
   cpuSeconds: number
   /** The bytes used in the sandbox's /tmp, if there is a sandbox. */
   tmpBytes?: number
+  /** When the figures were taken, by `performance.now()`, if they are not fresh. */
+  measuredMs?: number
 }
 
 export function sumUsage(pids: Iterable<number>): ProcessTotals {

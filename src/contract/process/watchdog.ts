@@ -1,3 +1,4 @@
+import { availableParallelism } from 'node:os'
 import type { ContractLimits } from '../limits.js'
 import type { Processes } from './process-group.js'
 import { weighMemory } from './process-tree.js'
@@ -22,6 +23,8 @@ export class Watchdog {
   #timer: NodeJS.Timeout
   #isWeighing = false
   #isStopped = false
+  /** The CPU time that was last seen of live processes, and since when nobody has looked. */
+  #cpu = { seconds: 0, measuredMs: performance.now() }
 
   constructor(options: WatchdogOptions) {
     this.#options = options
@@ -32,6 +35,12 @@ export class Watchdog {
   stop(): void {
     this.#isStopped = true
     clearTimeout(this.#timer)
+  }
+
+  /** True unless the processes were too far from their limit of CPU time to have reached it since the last look. */
+  mayHaveReachedCpuLimit(): boolean {
+    const unseenSeconds = (availableParallelism() * (performance.now() - this.#cpu.measuredMs)) / 1000
+    return this.#cpu.seconds + unseenSeconds >= this.#options.limits.cpuSeconds
   }
 
   /** One timer serves the next look or the deadline, whichever comes first. */
@@ -60,7 +69,11 @@ export class Watchdog {
 
   #look(): string | null {
     const { processes, limits, check } = this.#options
-    const { pids, count, residentBytes, largestBytes, cpuSeconds, tmpBytes = 0 } = processes.measure(limits.processes)
+    const totals = processes.measure(limits.processes)
+    const { pids, count, residentBytes, largestBytes, cpuSeconds, tmpBytes = 0 } = totals
+    // Processes that have ended take their CPU time with them.
+    if (count > 0 && cpuSeconds >= this.#cpu.seconds)
+      this.#cpu = { seconds: cpuSeconds, measuredMs: totals.measuredMs ?? performance.now() }
     if (count > limits.processes) return `limit of ${limits.processes} processes`
     if (largestBytes > limits.memoryBytes) return this.#memoryReason
     if (residentBytes > limits.memoryBytes) void this.#weigh(pids)

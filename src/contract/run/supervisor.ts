@@ -3,7 +3,7 @@ import { startError } from '../errors.js'
 import type { ContractLimits } from '../limits.js'
 import type { DiskUsage } from '../process/disk-usage.js'
 import { FreeSpaceGuard } from '../process/free-space.js'
-import { type Exit, KILLED } from '../process/start.js'
+import { type Exit, KILLED, readShellCode } from '../process/start.js'
 import { Watchdog } from '../process/watchdog.js'
 import type { DeviceGuard } from '../sandbox/devices.js'
 import type { Intercept, RecordProcess, RunningContract, StartSpec } from '../start/types.js'
@@ -46,6 +46,7 @@ export class Supervisor {
   #contract: RunningContract | null = null
   #failure: string | null = null
   #firstSpec: StartSpec | null = null
+  #mayHaveHitCpuLimit = false
   /** The mode of the contract directory before the contract could change it. */
   readonly #dirMode: number | null = null
   readonly #freeSpace: FreeSpaceGuard | null = null
@@ -60,6 +61,11 @@ export class Supervisor {
   /** The limit that was exceeded, or the reason given to `kill`. */
   get failure(): string | null {
     return this.#failure
+  }
+
+  /** The kernel sends SIGKILL to a process that ignores SIGXCPU. True if that may have ended the last program. */
+  get mayHaveHitCpuLimit(): boolean {
+    return this.#mayHaveHitCpuLimit
   }
 
   /** The next execution most likely begins with the same start. */
@@ -140,6 +146,7 @@ export class Supervisor {
     try {
       channels.onStarted?.()
       const ended = await exit
+      this.#mayHaveHitCpuLimit = isKilled(ended) && watchdog.mayHaveReachedCpuLimit()
       return ended instanceof Error && this.#failure !== null ? KILLED : ended
     } catch (error) {
       contract.kill()
@@ -175,6 +182,11 @@ export class Supervisor {
     const { dir } = this.#options
     if (this.#dirMode !== null && modeOf(dir) !== this.#dirMode) chmodSync(dir, this.#dirMode)
   }
+}
+
+function isKilled(exit: Exit | Error): boolean {
+  if (exit instanceof Error) return false
+  return (exit.exitCode === null ? exit : readShellCode(exit.exitCode)).signal === 'SIGKILL'
 }
 
 function findKernelLimit({ signal }: Exit, limits: ContractLimits): string | null {

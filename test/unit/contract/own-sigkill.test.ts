@@ -46,3 +46,13 @@ describe.each(['on', 'off'] as const)('SIGKILL with the sandbox %s', (mode) => {
     expect((await run()).reason).toBe('killed by SIGKILL')
   })
 })
+
+// Go ignores SIGXCPU too. Linux's ps counts whole seconds, so on the portable way the kernel strikes before the watchdog.
+it('fails a run that the kernel kills at the limit of CPU time', async () => {
+  const { shell, runner } = makeNode({ isPortable: true })
+  await shell(`[ -e begun ] || exec touch begun; ${ANSWER}; trap '' XCPU; while :; do :; done`)
+  runner.setLimits({ cpuSeconds: 1 })
+  const { config } = applyPatch({ ...AGREED, wireVersion: 6 }, { bin_path: 'contract.sh' })
+  const { reason } = await runner.execute({ ...makeExecution([['a']], 2, [NODE]), config })
+  expect(reason).toMatch(/^killed by SIGKILL|^CPU time limit/)
+})
