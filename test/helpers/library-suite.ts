@@ -65,6 +65,10 @@ export class ContractDriver {
     })
   }
 
+  signal(name: NodeJS.Signals): void {
+    this.#child?.kill(name)
+  }
+
   #open(name: string, content: string): number {
     writeFileSync(join(this.#dir, name), content)
     return openSync(join(this.#dir, name), 'r+')

@@ -118,6 +118,17 @@ for (const { language, interpreter, program } of LIBRARIES) {
           })
         }
 
+        if (isResident && language === 'node') {
+          it('opens no debugger at SIGUSR1', async () => {
+            const { contract } = await startEmpty()
+            await contract.run([['set', 'a', 1]])
+            contract.signal('SIGUSR1')
+            await contract.run([['set', 'a', 2]])
+            await expect(contract.run([['exit']])).rejects.toThrow('failed')
+            expect(contract.log).not.toMatch(/debugger|inspector/i)
+          })
+        }
+
         if (language === 'go') return
         describe('ledger.db', needs('node:sqlite', HAS_SQLITE[language]), () => {
           it('keeps what requests did, undoes a failed one, and has the agreed time', async () => {

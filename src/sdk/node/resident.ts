@@ -92,6 +92,8 @@ class Channel implements Line {
 const frameOf = (kind: string, key: string, body: string): string => `${kind} ${key} ${body.length}\n${body}`
 
 export async function serveResident(fds: [number, number], contract: Contract): Promise<void> {
+  // Log rotation sends this signal to whole services. It would open a debugger, with the node's rights where no sandbox is.
+  process.on('SIGUSR1', () => {})
   const channel = new Channel(fds)
   const watch = watchForLoops()
   let seen: string | undefined
