@@ -13,12 +13,15 @@ const READ_ONLY = /Read-only file system|EROFS/i
 const PATH =
   /'(\/[^'\p{C}]{1,300})'|"(\/[^"\p{C}]{1,300})"|(?<=: )(\/[^:\p{C}]{1,300})(?=: )|(?<![^\s(=])(\/[^\s:'"(),\p{C}]{1,300})/gu
 const OWN_FOLDER = new RegExp(`(?:^|[\\s'"])(?:\\.\\.?/)?(?:${NODE_FOLDERS.join('|')})/`)
+const RELATIVE_BIN = /(?:^|[\s'"])(?:\.\.?\/)?bin\//
 
 export interface Sight {
   /** The paths in the sandbox that show something of the host. */
   shown: readonly string[]
   /** The contract directory, as the contract sees it. */
   dir: string
+  /** Where bin/ leads, if it is a link. */
+  binTarget?: string | null
   isReadOnly: boolean
   hasNetwork: boolean
 }
@@ -27,7 +30,8 @@ export interface Sight {
  * Returns a sentence for the operator, or null. It rests on the text alone: a look at the host would let a contract find out
  * which files exist there.
  */
-export function explainHidden(stderr: string, { shown, dir, isReadOnly, hasNetwork }: Sight): string | null {
+export function explainHidden(stderr: string, sight: Sight): string | null {
+  const { shown, dir, binTarget, isReadOnly, hasNetwork } = sight
   for (const line of stderr.split('\n').reverse()) {
     if (NO_FILE.test(line)) {
       const paths = [...line.matchAll(PATH)].map((match) => normalize(match.slice(1).join('')))
@@ -35,6 +39,9 @@ export function explainHidden(stderr: string, { shown, dir, isReadOnly, hasNetwo
       if (paths.some(isOwn) || OWN_FOLDER.test(line))
         return `The sandbox hides the node's own folders (${NODE_FOLDERS.join(', ')}): keep what the contract needs in bin or state.`
       const isSeen = (path: string) => dirname(path) === path || shown.some((place) => isWithin(path, place))
+      const isInBin = RELATIVE_BIN.test(line) || paths.some((path) => isWithin(path, join(dir, 'bin')))
+      if (isInBin && binTarget && !isSeen(binTarget))
+        return `bin is a link to ${binTarget}, which the sandbox does not show: add that folder to "sandboxpaths" in hp.cfg.`
       const hidden = paths.findLast((path) => !isSeen(path))
       if (hidden !== undefined && isWithin(hidden, '/tmp'))
         return `The sandbox has its own /tmp, which is empty at each start. If ${hidden} is a file of the machine, add it or its folder to "sandboxpaths" in hp.cfg.`

@@ -53,7 +53,7 @@ export interface Layout {
   /** bwrap's arguments. */
   args: string[]
   /** What the contract sees, and may write. */
-  sight: { shown: string[]; dir: string; isReadOnly: boolean }
+  sight: { shown: string[]; dir: string; isReadOnly: boolean; binTarget: string | null }
   /** The facts about the host's files on which the arguments rest. */
   host: HostFiles
 }
@@ -110,7 +110,8 @@ export function buildLayout(options: LayoutOptions): Layout {
   }
   for (const { at } of programLinks) host.watch(at)
   const shown = ['/proc', ...given.filter((_, index) => SHOWS.has(given[index - 2] ?? ''))]
-  const sight = { shown, dir: dirAt, isReadOnly }
+  const bin = join(dir, 'bin')
+  const sight = { shown, dir: dirAt, isReadOnly, binTarget: isMountable(bin) ? null : host.realPathOf(bin) }
   return { args: [...given, ...closed, '--chdir', options.workDir ?? dir], sight, host }
 }
 

@@ -123,6 +123,15 @@ describe('runtimes in the sandbox', IN_SANDBOX, () => {
     expect(await shell(script, { sandbox: { mode: 'off' } })).not.toContain('sandbox')
     expect(await shell('cat /usr/hp-nowhere "$PWD/state/nowhere"')).not.toContain('[hp-p2p]')
   })
+
+  it('are told of a bin/ that links to a hidden folder', async () => {
+    const target = makeTree({ data: '' })
+    const linked = () => makeTree({ 'cfg/hp.cfg': '', 'state/none': '', bin: `->${target}` })
+    const words = `bin is a link to ${target}`
+    expect(await shell('cat bin/data', { dir: linked() })).toContain(words)
+    expect(await shell('cat "$PWD/bin/data"', { dir: linked() })).toContain(words)
+    expect(await shell('cat bin/none', { dir: linked(), sandbox: { paths: [target] } })).not.toContain('[hp-p2p]')
+  })
 })
 
 describe('the files of a runtime', () => {
