@@ -3,22 +3,28 @@ import { peerIdFromPublicKey } from '@libp2p/peer-id'
 import type { NodeId } from '../../admin/index.js'
 import type { NodeConfig } from '../../config/index.js'
 import type { PublicKey } from '../../model/index.js'
+import { publicFirst } from '../../network/addresses/addresses.js'
+import { ownAddresses } from '../../network/addresses/local-address.js'
+
+/** Nobody can dial a wildcard, so it stands for the machine's addresses of its family. Link-local ones need a zone. */
+function expandHost(host: string): string[] {
+  if (host !== '0.0.0.0' && host !== '::') return [host]
+  return ownAddresses().filter((ip) => ip.includes(':') === host.includes(':') && !ip.startsWith('fe80:'))
+}
 
 function addressesOf(config: NodeConfig): string[] {
   const { host, wsPort, tcpPort, announce } = config.network
   if (announce.length > 0) return announce
-  const base = `/${host.includes(':') ? 'ip6' : 'ip4'}/${host}`
-  return [
-    ...(tcpPort === null ? [] : [`${base}/tcp/${tcpPort}`]),
-    ...(wsPort === null ? [] : [`${base}/tcp/${wsPort}/ws`])
-  ]
+  const ports = [...(tcpPort === null ? [] : [`tcp/${tcpPort}`]), ...(wsPort === null ? [] : [`tcp/${wsPort}/ws`])]
+  const family = host.includes(':') ? 'ip6' : 'ip4'
+  return publicFirst(expandHost(host).flatMap((ip) => ports.map((port) => `/${family}/${ip}/${port}`)))
 }
 
 export function peerIdOf(publicKey: PublicKey): string {
   return peerIdFromPublicKey(publicKeyFromRaw(Buffer.from(publicKey, 'hex'))).toString()
 }
 
-/** Derives a node's identity from its configuration alone. */
+/** Derives a node's identity without asking the node. */
 export function identify(config: NodeConfig): Omit<NodeId, 'networkId'> {
   const publicKey = config.keys.publicKey
   const peerId = peerIdOf(publicKey)

@@ -169,7 +169,8 @@ describe('new, rekey and id', () => {
     const shown = JSON.parse((await callCli(['id', dir, '--json'])).out) as Record<string, unknown>
     expect(shown).toMatchObject({ publicKey: id.publicKey, peerId: id.peerId, contractId: 'hotpocket' })
     expect(shown.networkId).toMatch(/^[0-9a-f]{64}$/)
-    expect(shown.multiaddrs).toEqual([`/ip4/0.0.0.0/tcp/22860/ws/p2p/${id.peerId}`])
+    expect(shown.multiaddrs).toContain(`/ip4/127.0.0.1/tcp/22860/ws/p2p/${id.peerId}`)
+    expect(String(shown.multiaddrs)).not.toContain('/0.0.0.0/')
     expect((await callCli(['id', dir])).out).toContain(id.publicKey)
 
     const copy = join(base, 'copy')
