@@ -136,5 +136,16 @@ export const FETCH_MUTANTS: UnitMutant[] = [
       { file: 'node/join/take-start.ts', from: 'decodeLinkRecord(start.base).header.seq <= latest', to: 'true' }
     ],
     test: SCENES
+  },
+  {
+    name: 'fetch: stored chunks stay in memory while a source is silent',
+    replacements: [
+      {
+        file: 'state/copy/fetcher.ts',
+        from: 'answers.push({ job, answer })',
+        to: 'answers.push({ job, answer }); return answer'
+      }
+    ],
+    test: 'test/unit/state/fetcher.test.ts'
   }
 ]
