@@ -505,7 +505,7 @@ else:
     }
   })
 
-  it('refuses to run without where it must be, and says so where it may not be', async () => {
+  it('refuses to run without where it must be, and names a path that it cannot show', async () => {
     const path = process.env.PATH
     const warnings: string[] = []
     const log = pino({ level: 'warn' }, { write: (line: string) => void warnings.push(JSON.parse(line).msg) })
@@ -519,9 +519,8 @@ else:
     const runner = missing('auto', [above])
     await runner.start()
     await runner.start()
-    expect(warnings).toEqual([expect.stringContaining('runs without a sandbox')])
-    expect(warnings[0]).toContain(`${above}, which holds or lies in`)
-    expect(runner.sandbox).toMatchObject({ mode: 'auto', active: false, reason: expect.stringContaining(above) })
+    expect(warnings).toEqual([expect.stringContaining(`${above}, which holds or lies in`)])
+    expect(runner.sandbox).toMatchObject({ mode: 'auto', active: true, leftOut: warnings })
     expect(() => missing('auto', ['relative'])).toThrow(/not an absolute path/)
   })
 })

@@ -170,18 +170,22 @@ function hide(path: string, at: string, host: HostFiles): string[] {
 }
 
 /** Why this directory cannot be shown to a contract without showing the system or the node, or null. */
-export function findLayoutProblem(dir: string, paths: readonly string[]): string | null {
+export function findLayoutProblem(dir: string): string | null {
   const real = realPathOrNull(dir) ?? dir
   if (dirname(real) === real || ['/usr', '/etc', '/proc', '/dev', '/tmp', '/var', '/home', '/root'].includes(real)) {
     return `the contract directory cannot be ${real}: move it to a directory of its own`
   }
   if (isInSystem(real)) return `the contract directory ${real} lies in the system's: move it, for example to /var/lib`
-  for (const path of paths) {
-    const target = realPathOrNull(path)
-    if (target === null) return `sandboxpaths names ${path}, which does not exist: correct or remove it`
-    if (isWithin(real, target) || isWithin(target, real)) {
-      return `sandboxpaths names ${path}, which holds or lies in the contract directory: remove it`
-    }
+  return null
+}
+
+/** Why this entry of `sandboxpaths` cannot be shown to the contract, or null. */
+export function findPathProblem(dir: string, path: string): string | null {
+  const real = realPathOrNull(dir) ?? dir
+  const target = realPathOrNull(path)
+  if (target === null) return `sandboxpaths names ${path}, which does not exist: correct or remove it`
+  if (isWithin(real, target) || isWithin(target, real)) {
+    return `sandboxpaths names ${path}, which holds or lies in the contract directory: remove it`
   }
   return null
 }

@@ -10,7 +10,7 @@ import type { TempFiles } from '../temp-files.js'
 import { type BwrapFacts, findBwrap } from './bwrap.js'
 import { explainHidden } from './hidden.js'
 import { SandboxLaunch } from './launch.js'
-import { buildLayout, findLayoutProblem, type Layout, type LayoutOptions } from './layout.js'
+import { buildLayout, findLayoutProblem, findPathProblem, type Layout, type LayoutOptions } from './layout.js'
 import { findPrograms } from './programs.js'
 import { findRuntimes } from './runtimes.js'
 import { buildSyscallFilter, type FilterPart } from './seccomp.js'
@@ -55,6 +55,9 @@ export class Sandbox {
   #isActive = false
   readonly #canLimitTasks: boolean
   #system: string[] = []
+  /** The entries of `sandboxpaths` that are shown. */
+  #paths: string[] = []
+  #leftOut: string[] = []
   #programs: { binary: string; hash: string | undefined; files: string[] } | null = null
   #sight: Layout['sight'] | null = null
 
@@ -70,7 +73,8 @@ export class Sandbox {
 
   get fact(): SandboxFact {
     const { mode } = this.#config
-    return { mode, active: this.#isActive, reason: this.#reason, version: this.#bwrap?.version ?? null }
+    const fact = { mode, active: this.#isActive, reason: this.#reason, version: this.#bwrap?.version ?? null }
+    return this.#isActive && this.#leftOut.length > 0 ? { ...fact, leftOut: this.#leftOut } : fact
   }
 
   /** Whether RLIMIT_NPROC bounds the tasks inside. */
@@ -118,13 +122,18 @@ export class Sandbox {
 
   /**
    * Tests the sandbox. Throws ContractError 'sandbox-missing' if it is required and does not work.
+   * A program can ask for any path, so a wrong entry of `sandboxpaths` must never be what turns the sandbox off.
    *
    * @param tryOut runs a program in the sandbox, and returns the reason if that fails
    */
   async probe(tryOut: () => Promise<string | null>): Promise<void> {
     const { mode, dir, paths, network, log } = this.#config
     if (mode === 'off') return
-    this.#reason = this.#config.obstacle ?? findLayoutProblem(dir, paths)
+    const problems = paths.map((path) => findPathProblem(dir, path))
+    this.#paths = paths.filter((_, index) => problems[index] === null)
+    this.#leftOut = problems.filter((problem) => problem !== null)
+    this.#reason = this.#config.obstacle ?? findLayoutProblem(dir)
+    if (mode === 'on') this.#reason ??= this.#leftOut[0] ?? null
     if (this.#reason === null) {
       const found = await findBwrap([process.env.PATH ?? '', this.#config.searchPath].join(delimiter))
       if (typeof found === 'string') this.#reason = found
@@ -133,11 +142,17 @@ export class Sandbox {
         this.#system = systemArguments(network)
         this.#config.libc.adoptOrphans?.(true)
         this.#reason = await tryOut()
+        if (this.#reason !== null && mode === 'auto' && this.#paths.length > 0) {
+          this.#leftOut.push(`bubblewrap cannot show all of sandboxpaths, so it shows none: ${this.#reason}`)
+          this.#paths = []
+          this.#reason = await tryOut()
+        }
       }
     }
     this.#isActive = this.#reason === null
     if (!this.#isActive) this.#config.libc.adoptOrphans?.(false)
     if (this.#isActive) {
+      for (const problem of this.#leftOut) log.warn(problem)
       if (this.filter('rest') === null)
         log.warn('This machine\u2019s system calls are not known: the sandbox does not filter them.')
       return
@@ -150,8 +165,8 @@ export class Sandbox {
     const { limits, workDir, view } = start
     // A contract that names its own program could otherwise have any file of the machine mounted.
     const binary = start.agreedEnv === undefined ? start.binary : process.execPath
-    const { dir, paths, secretPaths, tracer } = this.#config
-    const runtimes = findRuntimes(this.#findPrograms(binary, start), dir, paths)
+    const { dir, secretPaths, tracer } = this.#config
+    const runtimes = findRuntimes(this.#findPrograms(binary, start), dir, this.#paths)
     return buildLayout({
       dir,
       binary,

@@ -21,6 +21,8 @@ export interface SandboxFact {
   reason: string | null
   /** The version of bubblewrap, or null if it was not found. */
   version: string | null
+  /** Why an active sandbox does not show some entries of `sandboxpaths`. */
+  leftOut?: string[]
 }
 
 /**

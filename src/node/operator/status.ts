@@ -121,7 +121,7 @@ function warningsOf(node: NodeView, standstill: Standstill | null): string[] {
   const { silence } = node.driver
   if (silence !== null) warnings.push(describeSilence(silence, node.chain.agreed.unl.length, timeAheadMs(node) > 0))
   const { sandbox, processBound, portable, lacks } = node.runner.capabilities
-  warnings.push(...lacks)
+  warnings.push(...lacks, ...(node.runner.sandbox.leftOut ?? []))
   if (sandbox === 'none') warnings.push(portable ?? 'the contract runs without a sandbox')
   if (processBound === 'watch' && portable === null) {
     warnings.push(

@@ -20,7 +20,9 @@ function examinePortable(lack: string, { mode }: SandboxFact): DoctorCheck {
   return check('sandbox', 'warning', lack, 'run only contracts that you trust here, and all others on Linux')
 }
 
-function examineSandbox({ mode, active, reason, version }: SandboxFact): DoctorCheck {
+function examineSandbox({ mode, active, reason, version, leftOut }: SandboxFact): DoctorCheck {
+  if (leftOut !== undefined)
+    return check('sandbox', 'warning', leftOut.join('; '), 'change `sandboxpaths` in hp.cfg, and restart the node')
   if (active) return check('sandbox', 'ok', `bubblewrap ${version ?? ''}`.trim())
   if (mode === 'off') {
     const advice = 'set `sandbox` to auto, unless the contract is as trusted as the node'

@@ -1,0 +1,49 @@
+import { mkdirSync, realpathSync, writeFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+import { pino } from 'pino'
+import { describe, expect, it } from 'vitest'
+import { skipFor } from '../../helpers/needs.js'
+import { findSandboxLack } from '../../helpers/sandbox-lack.js'
+import { makeDir, makeExecution, makeRunner, textOf } from './helpers.js'
+
+/** Runs a contract that prints the node's key and a granted file, as far as it sees them. */
+async function peek(wrongPath: (dir: string) => string) {
+  const dir = realpathSync(makeDir())
+  const feed = join(realpathSync(makeDir()), 'feed')
+  mkdirSync(join(dir, 'cfg'), { recursive: true })
+  writeFileSync(join(dir, 'cfg/hp.cfg'), 'key ')
+  writeFileSync(feed, 'feed ')
+  const runner = makeRunner('/bin/sh', {
+    dir,
+    args: ['-c', `{ cat cfg/hp.cfg ${feed}; printf end; } >&6`],
+    sandbox: { mode: 'auto', paths: [wrongPath(dir), feed] }
+  })
+  return { seen: textOf(await runner.execute(makeExecution([['x']]))), fact: runner.sandbox }
+}
+
+describe('a wrong entry of sandboxpaths does not turn the sandbox off', skipFor(await findSandboxLack()), () => {
+  it.each([
+    ['does not exist', () => '/opt/no-such-feed'],
+    ['holds or lies in', dirname],
+    ['holds or lies in', (dir: string) => join(dir, 'cfg')]
+  ])('if it %s (%#)', async (problem, path) => {
+    expect(await peek(path)).toMatchObject({ seen: 'feed end', fact: { leftOut: [expect.stringContaining(problem)] } })
+  })
+
+  it('if bubblewrap cannot mount it', async () => {
+    // The sandbox's /proc has no such process, and nothing can be created there.
+    expect(await peek(() => `/proc/${process.pid}/status`)).toMatchObject({
+      seen: 'end',
+      fact: { leftOut: [expect.stringContaining('shows none')] }
+    })
+  })
+
+  it('and a node that can have no sandbox says so', async () => {
+    const warnings: string[] = []
+    const log = pino({ level: 'warn' }, { write: (line: string) => void warnings.push(JSON.parse(line).msg) })
+    const runner = makeRunner('/bin/sh', { dir: '/usr/share', logDir: makeDir(), sandbox: { mode: 'auto' }, log })
+    await runner.start()
+    expect(warnings).toContainEqual(expect.stringContaining('runs without a sandbox'))
+    expect(runner.sandbox).toMatchObject({ active: false, reason: expect.stringContaining('/usr/share') })
+  })
+})
