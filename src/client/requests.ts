@@ -49,6 +49,8 @@ export class PendingRequests {
   readonly #waiters = new Waiters<string, SentRequest, Frame>()
   /** The notice that says why a ledger has no outputs precedes the notice that names the inputs. */
   #lastLoss: Notice | null = null
+  /** Requests can still be sent between `inputs_unread` and the close, so the notice is applied again at the close. */
+  #rejectUnread = (): void => {}
 
   wait(request: SentRequest, signal: AbortSignal): Promise<Frame> {
     return this.#waiters.wait(request.id, request, signal)
@@ -72,7 +74,9 @@ export class PendingRequests {
       this.#reject((request) => request.challenge === challenge && request.ordinal === notice.input, refusal)
     } else if (notice.notice === 'inputs_unread' && typeof notice.input === 'number') {
       const first = notice.input
-      this.#reject((request) => request.challenge === challenge && request.ordinal >= first, refusal)
+      this.#rejectUnread = () =>
+        this.#reject((request) => request.challenge === challenge && request.ordinal >= first, refusal)
+      this.#rejectUnread()
     } else if (notice.notice === 'input_dropped') {
       this.#reject((request) => request.inputId() === notice.id, refusal)
     } else if (notice.notice === 'inputs_settled' && Array.isArray(notice.ids) && this.#waiters.size > 0) {
@@ -85,6 +89,7 @@ export class PendingRequests {
   }
 
   lose({ message, url, closeCode, closeReason }: HotPocketClientError): void {
+    this.#rejectUnread()
     const outcome = `${message}; the request may or may not be executed`
     this.#waiters.rejectAll(new HotPocketClientError('closed', outcome, { url, closeCode, closeReason }))
   }

@@ -1,5 +1,6 @@
 import { pino } from 'pino'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import { HotPocketClientError } from '../../../src/client/errors.js'
 import { PendingRequests, sendRequest } from '../../../src/client/requests.js'
 import { DRAIN_MS, drainInputs } from '../../../src/node/inputs/drain.js'
 import { PendingInputs } from '../../../src/users/index.js'
@@ -77,4 +78,13 @@ it('a client knows that the requests which a stopped node has not read had no ef
   requests.takeNotice({ notice: 'inputs_unread', input: 1, reason: 'the node stops' }, sender.challenge)
   giveUp.abort()
   expect((await Promise.all(outcomes)).map((code) => code === 'input_refused')).toEqual([false, true, true])
+})
+
+it('a request that is sent between that notice and the close had no effect either', async () => {
+  const sender = { publicKey: USER, challenge: 'cd'.repeat(32), send: () => 0 }
+  const requests = new PendingRequests()
+  requests.takeNotice({ notice: 'inputs_unread', input: 0, reason: 'the node stops' }, sender.challenge)
+  const late = requests.wait(sendRequest(sender, 'request', Buffer.of()), new AbortController().signal)
+  requests.lose(new HotPocketClientError('closed', 'the node stops'))
+  await expect(late).rejects.toMatchObject({ code: 'input_refused' })
 })
