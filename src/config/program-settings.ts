@@ -79,9 +79,10 @@ export function findUnmetNeeds(settings: readonly string[] | undefined, grants: 
   })
 }
 
-/** Spells needs as an operator writes them into hp.cfg. */
-export function formatNeeds(needs: readonly string[]): string {
+/** Spells needs as an operator writes them into hp.cfg. The new list of paths replaces the old, so it keeps those granted. */
+export function formatNeeds(needs: readonly string[], grants: Grants): string {
   return Object.entries(parseSettings(needs))
+    .map(([key, value]) => [key, Array.isArray(value) ? [grants[key] ?? [], value].flat() : value])
     .map(([key, value]) => `"${key}": ${JSON.stringify(value)}`)
     .join(', ')
 }

@@ -106,9 +106,10 @@ function show({ hash, program }: Target, inForce: Hash, current: ProgramView, op
 
 /** A node reads its grants only at its start, so the operator gives them in hp.cfg. A dry run only tells of them. */
 async function requireDecision(dir: string, { settings }: ProgramView, options: DeployOptions): Promise<void> {
-  const open = findUndecided(settings, (await adminRequest(dir, '/v1/programs')).grants ?? {}, options)
+  const { grants = {} } = await adminRequest(dir, '/v1/programs')
+  const open = findUndecided(settings, grants, options)
   if (open.length === 0) return
-  const words = `the program asks for ${open.join(', ')}, which ${dir} does not grant: set ${formatNeeds(open)} in its cfg/hp.cfg and restart the node, or approve the program without that by \`${formatDenial(open)}\``
+  const words = `the program asks for ${open.join(', ')}, which ${dir} does not grant: set ${formatNeeds(open, grants)} in its cfg/hp.cfg and restart the node, or approve the program without that by \`${formatDenial(open)}\``
   if (!options.dryRun) throw new CliError(words)
   printNote(printable(words))
 }

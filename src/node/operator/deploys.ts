@@ -63,9 +63,10 @@ export async function prepareApproval(node: NodeView, hash: Hash): Promise<void>
 
 /** Says what the running program asks for and this node does not grant, or returns null. */
 export function describeUnmetNeeds({ programs, config: { contract } }: NodeView): string | null {
-  const unmet = findUnmetNeeds(programs.settingsOr(contract.settings), grantsOf(contract))
+  const grants = grantsOf(contract)
+  const unmet = findUnmetNeeds(programs.settingsOr(contract.settings), grants)
   if (unmet.length === 0) return null
-  return `the program asks for more than this node grants, and may fail here: to grant it, set ${formatNeeds(unmet)} in hp.cfg and restart the node`
+  return `the program asks for more than this node grants, and may fail here: to grant it, set ${formatNeeds(unmet, grants)} in hp.cfg and restart the node`
 }
 
 /** Says how a failing program is replaced. An edit of bin/ reaches one node, and a start undoes it in a deployed program. */
