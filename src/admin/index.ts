@@ -1,5 +1,6 @@
 export { type AdminAnswers, type AdminPosts, adminPost, adminRequest } from './client.js'
 export { AdminError, type AdminErrorCode } from './errors.js'
+export { answerProbe } from './health.js'
 export {
   acquireNodeLock,
   findNodeProcess,

@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import { adminRequest, type Finding, type NodeStatus } from '../../admin/index.js'
+import { AdminError, adminRequest, answerProbe, type Finding, type NodeStatus } from '../../admin/index.js'
 import { formatCount } from '../../base/format.js'
 import { loadConfig } from '../../config/index.js'
 import type { NodeNames } from '../../config/names.js'
@@ -92,7 +92,14 @@ async function runStatus(dir: string, options: JsonOption): Promise<void> {
 
 async function runHealth(dir: string, { ready }: { ready?: boolean }): Promise<void> {
   await requireContractDir(dir)
-  printLine((await adminRequest(dir, ready ? '/readyz' : '/healthz')).status)
+  const path = ready ? '/readyz' : '/healthz'
+  const health = await adminRequest(dir, path).catch(async (error: unknown) => {
+    // During an update, this command may meet a node of release 0.2, which has no probes.
+    if (!(error instanceof AdminError) || error.code !== 'not-found') throw error
+    const status = await adminRequest(dir, '/v1/status')
+    return answerProbe({ status: () => status }, path)
+  })
+  printLine(health.status)
 }
 
 export function addShowCommands(program: Command): void {
