@@ -14,6 +14,7 @@ const LABELS: Labels = {
   pausedP50Ms: 'answer, with pauses, p50, ms',
   inputsPerS: 'transfers/s',
   readP50Ms: 'a read, p50, ms',
+  readCpuMs: 'CPU of all nodes for one read, ms',
   readsPerS: 'reads/s'
 }
 /** One node may take so long to open and add up one account. */

@@ -9,6 +9,7 @@ export const LABELS = {
   steadyP50Ms: 'latency at 2,000 inputs/s, p50, ms',
   steadyP99Ms: 'latency at 2,000 inputs/s, p99, ms',
   readP50Ms: 'a read, p50, ms',
+  readCpuMs: 'CPU of all nodes for one read, ms',
   readsPerS: 'reads/s, 50 users',
   cpuMs: 'CPU of all nodes for one input, ms',
   idlePercent: 'one idle node, % of a core',

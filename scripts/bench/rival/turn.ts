@@ -60,7 +60,10 @@ async function measureReads({ rows, scale, report }: Turn, { connectReader }: Cl
   const first = await connectReader()
   const readers = [first]
   await loads.oneByOne(first, 1000 * scale)
-  if (rows.includes('read')) report({ readP50Ms: (await loads.oneByOne(first, 2000 * scale)).p50Ms })
+  if (rows.includes('read')) {
+    const { p50Ms, cpuMs } = await loads.oneByOne(first, 2000 * scale)
+    report({ readP50Ms: p50Ms, readCpuMs: cpuMs })
+  }
   if (rows.includes('reads')) {
     readers.push(...(await Promise.all(Array.from({ length: CROWD - 1 }, connectReader))))
     report({ readsPerS: await loads.saturate(readers, 2000 * scale, 4000 * scale, 1) })
