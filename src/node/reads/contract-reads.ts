@@ -5,7 +5,7 @@ import { messageOf } from '../../base/thrown.js'
 import { splitOutput } from '../../codec/index.js'
 import { contractPaths, type NodeConfig } from '../../config/index.js'
 import type { ContractRunner, Execution, ExecutionOutcome } from '../../contract/index.js'
-import type { LedgerStore } from '../../ledger/index.js'
+import { type LedgerStore, orNull } from '../../ledger/index.js'
 import type { ConsensusConfig, Genesis, Hash, PublicKey } from '../../model/index.js'
 import type { StateStore } from '../../state/index.js'
 import { ReadError, type Reads } from '../../users/index.js'
@@ -16,6 +16,7 @@ import type { Chain } from '../driver/chain.js'
 import { readConfig } from '../driver/read-chain.js'
 import type { AgreedState, Position } from '../execution/agreed-state.js'
 import type { DeliveredMark } from '../execution/delivered.js'
+import { FirstLedgers } from './first-ledger.js'
 import { ReadQueue, type Turn } from './read-queue.js'
 import { type Lease, ReplicaPool } from './replica-pool.js'
 import { RunnerPool } from './runner-pool.js'
@@ -24,6 +25,7 @@ import { RunnerPool } from './runner-pool.js'
 export const RUNNERS_PER_READ = 2
 /** Users can repeat a fault at will, and must not fill the log that way. */
 const FAULT_LOG_MS = 60_000
+const NOT_MIGRATED = 'the new program has failed in each of its ledgers, so the state is not ready for its reads'
 
 export interface ContractReadsOptions {
   config: NodeConfig
@@ -52,6 +54,7 @@ export class ContractReads implements Reads {
   readonly #queue: ReadQueue
   readonly #replicas: ReplicaPool
   readonly #runners: RunnerPool<ContractRunner>
+  readonly #firstLedgers: FirstLedgers
   #agreed: { hash: Hash; config: ConsensusConfig } | null = null
   #nextFaultLogMs = 0
 
@@ -64,6 +67,10 @@ export class ContractReads implements Reads {
     const forReads = { ...config, contractId: genesis.contractId, contract: { ...config.contract, sandbox } }
     this.#options = options
     this.#whyOff = findWhyOff(options)
+    this.#firstLedgers = new FirstLedgers({
+      headerOf: (seq) => orNull(options.ledgers.header(seq)),
+      configOf: (hash) => this.#configOf(hash)
+    })
     this.#queue = new ReadQueue(concurrency, () => source.hasInputs || backlog.size > 0)
     const { readLogs } = contractPaths(config.dir)
     // The runner of the ledgers has logged all that there is to say about this machine.
@@ -110,23 +117,30 @@ export class ContractReads implements Reads {
 
   async #serve(users: Execution['users'], needed: Position, turn: Turn): Promise<Uint8Array[]> {
     const lease = await this.#replicas.lease(needed, turn.signal)
-    turn.started()
-    const result = await this.#run(users, lease, turn.signal).catch((error: unknown) => this.#toReadError(error))
+    const result = await this.#run(users, lease, turn).catch((error: unknown) => this.#toReadError(error))
     // The answer of a contract that believes in its own writes would mislead the user.
     if (!(await lease.release()))
       throw new ReadError('failed', 'the contract wrote to the state, which a read may not do')
     if (result instanceof ReadError) throw result
-    return result
+    return result ?? (await this.#serve(users, { ...needed, seq: lease.version.seq + 1 }, turn))
   }
 
-  async #run(users: Execution['users'], { stateDir, version }: Lease, signal: AbortSignal): Promise<Uint8Array[]> {
+  /** @returns null if the program in bin/ has had no ledger on this state yet */
+  async #run(users: Execution['users'], { stateDir, version }: Lease, turn: Turn): Promise<Uint8Array[] | null> {
+    const { signal } = turn
     const config = await this.#configOf(version.configHash)
+    const firstLedger = await this.#firstLedgers.find(version.seq, config.program)
+    if (firstLedger === 'due') return null
+    if (firstLedger === 'failed') throw new ReadError('unavailable', NOT_MIGRATED)
     const execution = { ...version.ledger, unl: config.unl, users, config, continues: true, stateRoot: version.root }
     const outcome = await this.#runners.use(stateDir, (runner) =>
-      this.#options.programs.use(config.program, (installed) =>
-        this.#execute(runner, { ...execution, ...installed }, signal)
-      )
+      this.#options.programs.use(config.program, async (installed) => {
+        if (installed.program?.hash !== config.program) return 'switched'
+        turn.started()
+        return await this.#execute(runner, { ...execution, ...installed }, signal)
+      })
     )
+    if (outcome === 'switched') return null
     if (outcome === null || signal.aborted) throw signal.reason
     if (outcome.status === 'failed')
       throw new ReadError('failed', `the contract failed in a read-only run: ${outcome.reason}`)
