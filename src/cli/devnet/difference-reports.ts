@@ -20,14 +20,14 @@ export class DifferenceReports {
     for (const node of nodes) node.onLogLine((line) => this.#take(node, line))
   }
 
-  /** Waits until a void ledger or dropped outputs have been explained, if there were any. */
+  /** Waits until a void ledger, dropped outputs or an outvoted result have been explained, if there were any. */
   async settled(signal: AbortSignal): Promise<void> {
     const endMs = Date.now() + REPORT_WAIT_MS
     while (this.#isReportDue && this.#shown === null && !signal.aborted && Date.now() < endMs) await delay(POLL_MS)
   }
 
   #take(node: NodeProcess, line: string): void {
-    this.#isReportDue ||= / is void|outputs of ledger \d+ are dropped/.test(line)
+    this.#isReportDue ||= / is void|outputs of ledger \d+ are dropped| is not the agreed one/.test(line)
     // A node that is killed may leave half a line.
     if (!/^\{"level":40,.*"part":"differences".*[^\\]"\}$/.test(line)) return
     const { seq, msg } = parseJson(line) as { seq: number; msg: string }

@@ -96,7 +96,8 @@ export class NodeProcess {
     return `the contract's log, ${path}, ends with:\n${said.map((line) => `    ${printable(line)}`).join('\n')}`
   }
 
-  async #status(): Promise<NodeStatus | null> {
+  /** Returns null if the node does not answer. */
+  async status(): Promise<NodeStatus | null> {
     try {
       return await adminRequest(this.dir, '/v1/status', { timeoutMs: 5000 })
     } catch (error) {
@@ -112,7 +113,7 @@ export class NodeProcess {
     while (!signal.aborted) {
       if (!this.#alive)
         throw new CliError(`the node in ${this.dir} ended (${await this.exited}); its log ends with:\n${this.tail()}`)
-      last = await this.#status()
+      last = await this.status()
       if (last !== null && last.sync === 'synced' && last.quorum.present >= last.quorum.needed) return last
       if (Date.now() > endMs) {
         const state =

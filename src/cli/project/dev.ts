@@ -12,6 +12,7 @@ import { untilSignal } from '../operator/long-task.js'
 import { formatAnswer, openPrompt, type Prompt, readLines, showPlain } from '../terminal/lines.js'
 import { printable, printLine, printNote } from '../terminal/output.js'
 import { inWorkFolder } from '../work-folder.js'
+import { awaitColdNode } from './cold-node.js'
 import { Conversation } from './conversation.js'
 import { type DevNetworkOptions, openDevNetwork } from './dev-network.js'
 import { installProgram } from './install.js'
@@ -53,8 +54,10 @@ class DevRun {
   /** Sends the piped lines, or else the sample, to a new network. Standard output gets only the answers. */
   async test(dir: string): Promise<void> {
     const { nodes, basePort } = this.options
-    const open = (signal: AbortSignal) =>
-      openNetwork({ dir, nodes, basePort, contract: undefined, prepared: contractOf(this.project.program), signal })
+    const open = (signal: AbortSignal) => {
+      const prepared = contractOf(this.project.program)
+      return openNetwork({ dir, nodes, basePort, contract: undefined, prepared, hasColdNode: true, signal })
+    }
     await this.#withCluster(open, async (cluster) => {
       const conversation = await Conversation.open(cluster, undefined, showPlain)
       const sayAll = async () => {
@@ -66,6 +69,7 @@ class DevRun {
         for (const line of isEmpty ? cluster.network.sample : []) await conversation.say(line)
       }
       await Promise.race([sayAll(), cluster.waitForInterrupt()]).finally(() => conversation.close())
+      if (this.project.program.manifest.settings?.includes('resident=true')) await awaitColdNode(cluster)
       cluster.signal.throwIfAborted()
       conversation.session.checkExecuted()
     })
