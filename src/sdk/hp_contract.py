@@ -457,7 +457,7 @@ class State:
         self._tree.apply(sorted(key + data for key, data in self._changes.items()))
 
 
-def _connect(read_only: bool, seconds: int) -> sqlite3.Connection:
+def _connect(read_only: bool, seconds: int, is_migrating: bool) -> sqlite3.Connection:
     import sqlite3
 
     class Connection(sqlite3.Connection):
@@ -496,7 +496,8 @@ def _connect(read_only: bool, seconds: int) -> sqlite3.Connection:
     db = sqlite3.connect(":memory:" if is_empty else name, uri=True, isolation_level=None, factory=Connection)
     for function, form in (("current_date", "%Y-%m-%d"), ("current_time", "%H:%M:%S"), ("current_timestamp", "%Y-%m-%d %H:%M:%S")):
         db.create_function(function, 0, lambda form=form: time.strftime(form, time.gmtime(seconds)))
-    db.executescript("PRAGMA temp_store = MEMORY;" + ("PRAGMA query_only = ON" if read_only else _Transaction.SETTINGS))
+    begin = f"{_Transaction.SETTINGS}; PRAGMA foreign_keys = {'OFF' if is_migrating else 'ON'}; BEGIN; SAVEPOINT hp_request"
+    db.executescript("PRAGMA temp_store = MEMORY;" + ("PRAGMA query_only = ON" if read_only else begin))
     return db
 
 
@@ -505,19 +506,30 @@ class _Transaction:
 
     FILE = "state/db.sqlite"
     # The node makes the state durable and undoes failed executions, so SQLite needs no journal file and no sync.
-    SETTINGS = """PRAGMA page_size = 4096; PRAGMA journal_mode = MEMORY; PRAGMA synchronous = OFF;
-        PRAGMA secure_delete = ON; PRAGMA foreign_keys = ON; BEGIN; SAVEPOINT hp_request"""
+    SETTINGS = "PRAGMA page_size = 4096; PRAGMA journal_mode = MEMORY; PRAGMA synchronous = OFF; PRAGMA secure_delete = ON"
     # SQLite writes its own version into the header here.
     VERSION_OFFSET, FIXED_VERSION = 96, (3000000).to_bytes(4, "big")
 
     def __init__(self, read_only: bool, seconds: int) -> None:
         self._read_only, self._seconds = read_only, seconds
         self._db: sqlite3.Connection | None = None
+        self._is_migrating = False
 
     def open(self) -> sqlite3.Connection:
         if self._db is None:
-            self._db = _connect(self._read_only, self._seconds)
+            self._db = _connect(self._read_only, self._seconds, self._is_migrating)
         return self._db
+
+    def migrate(self, steps: Callable[[], None]) -> None:
+        """Foreign keys are only checked afterwards. Rebuilding a table would otherwise delete the rows that refer to it."""
+        self._is_migrating = True
+        steps()
+        if self._db is not None:
+            self._db.row_factory = None
+            for table, _, parent, _ in self._db.execute("PRAGMA foreign_key_check"):
+                sys.exit(f"the migrations leave a row of {table} without its {parent}")
+        self.commit()
+        self._db, self._is_migrating = None, False
 
     def end_request(self, is_kept: bool) -> None:
         if self._db is None or self._read_only:
@@ -528,7 +540,7 @@ class _Transaction:
             self._db.execute("RELEASE hp_request")
             self._db.execute("SAVEPOINT hp_request")
         except self._db.Error as error:
-            remedy = "a contract must not run COMMIT or ROLLBACK on ledger.db; raise an error to undo a request"
+            remedy = "a contract must not run COMMIT or ROLLBACK on ledger.db, not even in a trigger or on a conflict"
             raise RuntimeError(f"the ledger's transaction has ended early: {remedy}") from error
 
     def commit(self) -> None:
@@ -803,10 +815,14 @@ class Ledger:
         done = int(_read_file(b"state/migrations.count") or 0) if migrations else 0
         if self._read_only or done >= len(migrations):
             return done >= len(migrations)
-        for number, step in enumerate(migrations[done:], done + 1):
-            migrate = lambda: self.db.executescript(step) if isinstance(step, str) else _refuse_coroutine(step(self))
-            if refusal := self._transact(migrate):
-                sys.exit(f"migration {number} failed, and the ledger with it: {refusal}")
+
+        def run_steps() -> None:
+            for number, step in enumerate(migrations[done:], done + 1):
+                migrate = lambda: self.db.executescript(step) if isinstance(step, str) else _refuse_coroutine(step(self))
+                if refusal := self._transact(migrate):
+                    sys.exit(f"migration {number} failed, and the ledger with it: {refusal}")
+
+        self._transaction.migrate(run_steps)
         with open("state/migrations.count", "w") as file:
             print(len(migrations), file=file)
         return True
@@ -840,7 +856,8 @@ class Ledger:
 
     def _refusal_of(self, error: BaseException) -> Refusal:
         if isinstance(error, Refusal):
-            return error
+            # The error's traceback would keep the handler's cursors open, and SQLite undoes nothing beside a half-read change.
+            return Refusal(str(error))
         if self._read_only and error.args == ("attempt to write a readonly database",):
             return Refusal("a read cannot change the state")
         import traceback

@@ -33,7 +33,7 @@ for (const { language, interpreter, program } of LIBRARIES) {
             ['delete', 'b/2'],
             ['set', 'b/4', 'b/4'],
             ['range', 'b/', { limit: 2 }],
-            ['range', 'b/', { limit: 2, from: 'b/4' }],
+            ['range', 'b/', { limit: 2, from: 'b/4', to: null }],
             ['range', '', { from: 'a!', to: 'b/4' }],
             ['range', '', { limit: -1 }]
           ])
@@ -152,6 +152,24 @@ for (const { language, interpreter, program } of LIBRARIES) {
           it('fails the ledger if a request ends the transaction', async () => {
             const { contract } = await startEmpty('table')
             await expect(contract.run([['sql', 'commit']])).rejects.toThrow("the ledger's transaction has ended early")
+          })
+
+          it('undoes a request that fails while it reads the rows of its change', async () => {
+            const { contract } = await startEmpty('table')
+            const answers = await contract.run([
+              ['first', 'insert into t(a) values (1), (2), (3) returning a'],
+              ['sql', 'select count(*) from t']
+            ])
+            expect(answers).toEqual(['! no', [[1]]])
+          })
+
+          it('keeps the rows that refer to a rebuilt table, and checks foreign keys after the migrations', async () => {
+            const { dir, contract } = await startEmpty('parents', 'rebuild')
+            const count = ['sql', 'select count(*) from child']
+            const answers = await contract.run([count, ['sql', 'insert into child values (2)']])
+            expect(answers).toEqual([[[1]], FAILED])
+            const orphaning = start(dir, 'parents', 'rebuild', 'orphan')
+            await expect(orphaning.run([count])).rejects.toThrow('a row of child without its parent')
           })
 
           it("keeps SQLite's version out of the file", async () => {

@@ -10,7 +10,7 @@ const FIXED_VERSION = 3_000_000
 
 /** The node makes the state durable and undoes failed executions, so SQLite needs no journal file and no sync. */
 const SETTINGS = `PRAGMA page_size = 4096; PRAGMA journal_mode = MEMORY; PRAGMA synchronous = OFF;
-  PRAGMA secure_delete = ON; PRAGMA foreign_keys = ON; BEGIN; SAVEPOINT hp_request`
+  PRAGMA secure_delete = ON`
 
 interface Connection extends Database {
   function(name: string, compute: () => string): unknown
@@ -46,6 +46,7 @@ export class Transaction {
   readonly #readOnly: boolean
   readonly #time: number
   #connection: Connection | undefined
+  #isMigrating = false
 
   constructor(readOnly: boolean, time: number) {
     this.#readOnly = readOnly
@@ -59,9 +60,21 @@ export class Transaction {
     connection.function('current_date', () => date)
     connection.function('current_time', () => time)
     connection.function('current_timestamp', () => `${date} ${time}`)
-    connection.exec(`PRAGMA temp_store = MEMORY; ${this.#readOnly ? 'PRAGMA query_only = ON' : SETTINGS}`)
+    const begin = `${SETTINGS}; PRAGMA foreign_keys = ${this.#isMigrating ? 'OFF' : 'ON'}; BEGIN; SAVEPOINT hp_request`
+    connection.exec(`PRAGMA temp_store = MEMORY; ${this.#readOnly ? 'PRAGMA query_only = ON' : begin}`)
     this.#connection = connection
     return connection
+  }
+
+  /** Foreign keys are only checked afterwards. Rebuilding a table would otherwise delete the rows that refer to it. */
+  async migrate(steps: () => Promise<void>): Promise<void> {
+    this.#isMigrating = true
+    await steps()
+    const broken = this.#connection?.prepare('PRAGMA foreign_key_check').get()
+    if (broken !== undefined)
+      throw new Error(`the migrations leave a row of ${broken.table} without its ${broken.parent}`)
+    this.commit()
+    this.#isMigrating = false
   }
 
   /** Keeps or undoes the changes of the current request. */
@@ -70,7 +83,7 @@ export class Transaction {
     try {
       this.#connection?.exec(`${isKept ? '' : 'ROLLBACK TO hp_request; '}RELEASE hp_request; SAVEPOINT hp_request`)
     } catch (cause) {
-      const remedy = 'a contract must not commit, roll back or close ledger.db; throw to undo a request'
+      const remedy = 'a contract must not commit, roll back or close ledger.db, not even in a trigger or on a conflict'
       throw new Error(`the ledger's transaction has ended early: ${remedy}`, { cause })
     }
   }
@@ -79,6 +92,7 @@ export class Transaction {
     if (this.#connection === undefined) return
     if (!this.#readOnly) this.#connection.exec('COMMIT')
     this.#connection.close()
+    this.#connection = undefined
     if (!this.#readOnly) fixVersion()
   }
 }

@@ -115,12 +115,15 @@ export class Execution {
     const done = migrations.length > 0 && fs.existsSync(MIGRATIONS) ? Number(fs.readFileSync(MIGRATIONS, 'utf8')) : 0
     if (done >= migrations.length) return true
     if (this.#readOnly) return false
-    for (const [index, step] of migrations.entries()) {
-      if (index < done) continue
-      const migrate = (): unknown => (typeof step === 'string' ? this.#ledger.db.exec(step) : step(this.#ledger))
-      const refusal = await this.#transact(migrate)
-      if (refusal !== null) throw new Error(`migration ${index + 1} failed, and the ledger with it: ${refusal.message}`)
-    }
+    await this.#transaction.migrate(async () => {
+      for (const [index, step] of migrations.entries()) {
+        if (index < done) continue
+        const migrate = (): unknown => (typeof step === 'string' ? this.#ledger.db.exec(step) : step(this.#ledger))
+        const refusal = await this.#transact(migrate)
+        if (refusal !== null)
+          throw new Error(`migration ${index + 1} failed, and the ledger with it: ${refusal.message}`)
+      }
+    })
     fs.writeFileSync(MIGRATIONS, `${migrations.length}\n`)
     return true
   }

@@ -62,7 +62,7 @@ export class Store implements State {
     this.#checkInTime('state.range')
     if (!Number.isInteger(limit) || limit < 1) throw new Refusal('a limit must be a whole number above 0')
     const entries: [string, Value][] = []
-    for (const [key, value] of this.#scan(prefix, from ?? '', to)) {
+    for (const [key, value] of this.#scan(prefix ?? '', from ?? '', to ?? undefined)) {
       if (entries.length === limit) return { entries, next: textOfKey(key) }
       entries.push([textOfKey(key), JSON.parse(toText(value))])
     }
