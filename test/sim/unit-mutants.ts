@@ -13,6 +13,7 @@ import type { Replacement } from './replacements.js'
 import { SANDBOX_MUTANTS } from './sandbox-mutants.js'
 import { PROGRESS_MUTANTS } from './scenes/mutants.js'
 import { SERVICE_MUTANTS } from './service-mutants.js'
+import { STANDING_STILL_MUTANTS } from './standing-still-mutants.js'
 import { STORAGE_MUTANTS } from './storage-mutants.js'
 import { TRUST_MUTANTS } from './trust-mutants.js'
 
@@ -32,6 +33,7 @@ export const UNIT_MUTANTS: UnitMutant[] = [
   ...SANDBOX_MUTANTS,
   ...MACHINE_MUTANTS,
   ...PORTABLE_MUTANTS,
+  ...STANDING_STILL_MUTANTS,
   ...CONSOLE_MUTANTS,
   ...SERVICE_MUTANTS,
   ...TRUST_MUTANTS,

@@ -84,6 +84,7 @@ function follow(child: ReturnType<typeof spawn>): RunningContract {
     process.off('SIGINT', ignore)
   })
   return {
+    isDebugger: true,
     whenEnded: () => ended,
     measure: () => NO_USAGE,
     kill: () => child.kill('SIGKILL'),

@@ -124,8 +124,12 @@ export class Launcher {
     // The memory of a waiting interpreter is the next execution's own. The group was measured before its start.
     if (!this.#lastOrder?.isAhead && group?.isBurdened(spec.limits))
       return 'earlier executions have left memory in the control group'
-    const path = this.#launch?.layout.host.findChange(spec.view?.isReadOnly ? READ_SYSTEM_AGE_MS : 0) ?? null
+    const path = this.#findChangedPath()
     return path === null ? null : `${path} has changed`
+  }
+
+  #findChangedPath(): string | null {
+    return this.#launch?.layout.host.findChange(this.#options.spec.view?.isReadOnly ? READ_SYSTEM_AGE_MS : 0) ?? null
   }
 
   /** Starts the interpreter for an execution like the last one. Returns false if that is not possible now. */
@@ -216,6 +220,8 @@ export class Launcher {
   /** @param unconfined the contract's processes if there is no sandbox */
   #follow(unconfined: ProcessGroup | null, writes: WriteLog | undefined): RunningContract {
     return {
+      looseGroup: unconfined?.leader,
+      isStale: () => this.#findChangedPath() !== null,
       measure: (max) => (unconfined ?? this.#processes).measure(max),
       kill: () => {
         unconfined?.kill()

@@ -3,6 +3,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { toError } from '../../base/thrown.js'
 import { assertRequiredCalls } from '../../system/libc.js'
 import { startError } from '../errors.js'
+import { Lifeline } from '../portable/lifeline.js'
 import { GONE_WAIT_MS, sendSignal } from '../process/kill.js'
 import type { ProcessTotals } from '../process/process-group.js'
 import type { Exit } from '../process/start.js'
@@ -11,14 +12,17 @@ import type { RunContext } from '../run/types.js'
 import type { RunningContract, StartSpec } from '../start/types.js'
 import { closeQuietly } from '../temp-files.js'
 import { STANDARD_INPUT } from './frames.js'
+import { mapsStateForWriting } from './mappings.js'
 
 /** The kernel counts a process's CPU time over its whole life, so only the watchdog can limit that of one execution. */
 const LIFETIME_CPU_SECONDS = 1_000_000
 const PAUSE_CHECK_MS = 1000
 /** A program that forks while it is being stopped gets this many passes. */
 const STOP_PASSES = 4
-/** Memory that has piled up in earlier executions must not make a later one fail. */
-const MEMORY_SHARE = 3 / 4
+/** What has piled up in memory or in /tmp during earlier executions must not make a later one fail. */
+const KEPT_SHARE = 3 / 4
+/** A program that answers without reading would let its frames pile up in the node. */
+const UNREAD_BYTES_MAX = 16 * 1024 * 1024
 
 /** A resident program's processes and descriptors. They stand still between executions. */
 export class ResidentProcess {
@@ -33,6 +37,8 @@ export class ResidentProcess {
   readonly #contract: RunningContract
   readonly #spec: StartSpec
   readonly #fromContract: Socket
+  /** A process that stands still never notices that its node has died. */
+  readonly #lifeline = new Lifeline()
   #isOver = false
   /** The CPU time of earlier executions. */
   #cpuSeconds = 0
@@ -79,6 +85,15 @@ export class ResidentProcess {
     return this.#isOver
   }
 
+  get isDebugger(): boolean {
+    return this.#contract.isDebugger === true
+  }
+
+  /** True if the program can serve another execution. */
+  isUsable(): boolean {
+    return !this.#isOver && this.#contract.isStale?.() !== true
+  }
+
   /** The CPU time counts from the end of the last execution. */
   measure(max: number): ProcessTotals {
     const totals = this.#contract.measure(max)
@@ -87,17 +102,19 @@ export class ResidentProcess {
 
   /** Stops all processes, or kills them if they should not serve another execution. */
   pause(): void {
-    const { processes, memoryBytes } = this.#spec.limits
+    const { processes } = this.#spec.limits
     const { group } = this.#contract
     this.#stopped = []
     for (let pass = 0; pass < STOP_PASSES && !this.#isOver; pass++) {
-      const { pids, count, residentBytes, cpuSeconds } = this.#contract.measure(processes)
-      if (count > processes || residentBytes > MEMORY_SHARE * memoryBytes) break
+      const totals = this.#contract.measure(processes)
+      const { pids, cpuSeconds } = totals
+      if (this.#holdsTooMuch(totals)) break
       const running = (group === undefined ? pids : [-group]).filter((pid) => !this.#stopped.includes(pid))
       for (const pid of running) sendSignal(pid, 'SIGSTOP')
       this.#stopped.push(...running)
       // A second look would cost as much as a small execution, and a lone process rarely forks at this very moment.
       if (running.length > 0 && this.#stopped.length > 1) continue
+      if (this.#spec.view?.isReadOnly !== true && pids.some(mapsStateForWriting)) break
       this.#cpuSeconds = cpuSeconds
       this.#watchPause()
       return
@@ -116,6 +133,20 @@ export class ResidentProcess {
     return !wasOver && this.#contract.kill()
   }
 
+  #holdsTooMuch({ count, residentBytes, tmpBytes = 0 }: ProcessTotals): boolean {
+    const { limits } = this.#spec
+    const isLarge = residentBytes > KEPT_SHARE * limits.memoryBytes || tmpBytes > KEPT_SHARE * limits.tmpBytes
+    return isLarge || count > limits.processes || this.toContract.writableLength > UNREAD_BYTES_MAX
+  }
+
+  /** The program also runs without a lifeline, since the node's next start ends what is left. */
+  async #tieToNode(): Promise<void> {
+    const { looseGroup } = this.#contract
+    if (looseGroup === undefined) return
+    await this.#lifeline.open().catch(() => {})
+    this.#lifeline.hold(looseGroup)
+  }
+
   /** A program can wake itself, with a timer that sends SIGCONT. One rise of its CPU time may still be its last execution's. */
   #watchPause(): void {
     let rises = 0
@@ -128,6 +159,7 @@ export class ResidentProcess {
 
   async #follow(): Promise<Exit | Error> {
     const closed = new Promise((resolve) => this.#fromContract.once('close', resolve))
+    const tied = this.#tieToNode()
     const exit = await this.#contract.whenEnded()
     this.#isOver = true
     clearInterval(this.#pauseTimer)
@@ -138,6 +170,7 @@ export class ResidentProcess {
     } finally {
       this.#fromContract.destroy()
       this.toContract.destroy()
+      await tied.then(() => this.#lifeline.close())
     }
     return exit
   }

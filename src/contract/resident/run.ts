@@ -62,7 +62,8 @@ export class ResidentInterface {
     const { execution, spec, tools } = context
     const period = Math.floor(execution.timeMs / LIFETIME_MS)
     const kept = this.#kept
-    if (execution.continues && kept?.period === period && !kept.process.isOver && isDeepStrictEqual(spec, kept.spec)) {
+    const isSame = kept?.period === period && isDeepStrictEqual(spec, kept.spec)
+    if (execution.continues && isSame && kept.process.isUsable()) {
       kept.process.logs[0].continueIn(tools.stdout.open())
       kept.process.logs[1].continueIn(tools.stderr.open())
       return kept.process
@@ -85,7 +86,10 @@ function asExecution(
     process.onData = (chunk) => {
       try {
         if (reader.take(chunk) > 0) process.kill()
-        if (reader.isDone) resolve(DONE)
+        if (!reader.isDone) return
+        // The end of its frames lets the program exit. The user's shell or debugger goes on until it is left.
+        if (process.isDebugger) process.toContract.destroy()
+        else resolve(DONE)
       } catch (error) {
         if (!(error instanceof FrameFault)) throw error
         process.onData = null

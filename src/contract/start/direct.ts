@@ -39,7 +39,8 @@ export async function startDirectly(
     portable?.follow(child.pid) ??
     (launch === null ? new ProcessGroup(child.pid, group, libc) : new SandboxProcesses(child.pid, launch, libc, group))
   const contract: RunningContract = {
-    ...(portable && { group: child.pid }),
+    ...(portable ? { group: child.pid } : launch === null && { looseGroup: child.pid }),
+    isStale: () => Boolean(launch?.layout.host.findChange()),
     measure: (max) => processes.measure(max),
     kill: () => processes.kill(),
     clear: () => processes.clear().finally(() => launch?.close()),

@@ -48,6 +48,12 @@ export type RecordProcess = (pid: number) => void
 export interface RunningContract extends Processes {
   /** The process group to signal, where `measure` can name no pids. */
   group?: number
+  /** The process group of a contract that the kernel would not end with the node. */
+  looseGroup?: number | undefined
+  /** True for a command of the user, which ends when the user says so. */
+  isDebugger?: boolean
+  /** True if the sandbox no longer shows or hides the files that a new one would. */
+  isStale?(): boolean
   /** Returns the exit of the contract's first process, or the error that kept the program from running. */
   whenEnded(): Promise<Exit | Error>
   /** True if the start resets the descriptors of outputs, and no process can hold them any longer. */

@@ -1,5 +1,5 @@
 // Slow: every way of starting runs every test.
-import { cpSync, readFileSync, statSync, writeFileSync } from 'node:fs'
+import { cpSync, readFileSync, renameSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { PACKAGE_DIR } from '../../../src/base/package.js'
@@ -7,7 +7,8 @@ import type { Execution } from '../../../src/contract/index.js'
 import { DEFAULT_LIMITS } from '../../../src/contract/limits.js'
 import { AnswerReader } from '../../../src/contract/resident/frames.js'
 import { NEEDS_LINUX, skipFor } from '../../helpers/needs.js'
-import { keyOf, makeExecution, makeRunner, NODE, type TestOptions, textOf, until } from './helpers.js'
+import { needsLanguage } from '../../helpers/projects.js'
+import { keyOf, makeDir, makeExecution, makeRunner, NODE, type TestOptions, textOf, until } from './helpers.js'
 import { makeContractDir } from './hotpocket-helpers.js'
 import { WAYS } from './ways.js'
 
@@ -15,7 +16,7 @@ const PROGRAM = readFileSync(join(PACKAGE_DIR, 'test/fixtures/contracts/resident
 const UNL = [NODE, keyOf(0xbb)]
 const USER = keyOf(0x100)
 
-describe.for(WAYS)('a resident program, by $name', ({ needs, options, lacksPs }) => {
+describe.for(WAYS)('a resident program, by $name', ({ name, needs, options, lacksPs, isSandboxed }) => {
   function makeResident(more: TestOptions = {}) {
     const given = { ...options(), dir: makeContractDir(), args: ['-e', PROGRAM], settings: ['resident=true'], ...more }
     const runner = makeRunner(process.execPath, given)
@@ -85,6 +86,56 @@ describe.for(WAYS)('a resident program, by $name', ({ needs, options, lacksPs })
       return looks > 30
     })
     expect(await run(grow)).toBe('2')
+  })
+
+  if (isSandboxed) {
+    it('never sees a secret that was replaced while it stood still', needs, async () => {
+      const key = join(makeDir(), 'key')
+      writeFileSync(key, 'old')
+      const { run } = makeResident({ sandbox: { mode: 'on', paths: [join(key, '..')] }, secretPaths: [key] })
+      const code = `try { return fs.readFileSync(${JSON.stringify(key)}) } catch { return 'hidden' }`
+      expect([await run(code), await run(code)]).toEqual(['1 hidden', '2 hidden'])
+      writeFileSync(`${key}.new`, 'new')
+      renameSync(`${key}.new`, key)
+      expect(await run(code)).toBe('1 hidden')
+    })
+
+    it('starts anew before what it leaves in /tmp fails a ledger', needs, async () => {
+      const { run } = makeResident({ limits: { tmpBytes: 10 * 1024 * 1024 } })
+      const litter = 'fs.appendFileSync("/tmp/litter", Buffer.alloc(2 * 1024 * 1024))'
+      for (const count of ['1', '2', '3', '4', '1', '2']) expect(await run(litter)).toBe(count)
+    })
+  }
+
+  // The portable way reads the whole state after each ledger.
+  if (!name.includes('portable')) {
+    it(
+      'starts anew if it keeps a state file mapped for writing',
+      needs.skip ? needs : needsLanguage('python'),
+      async () => {
+        const script = `import mmap, os, time
+file = open("state/mapped", "r+b")
+memory = mmap.mmap(file.fileno(), 0, access=getattr(mmap, os.environ["ACCESS"]))
+print(flush=True)
+time.sleep(600)`
+        const { runner, run } = makeResident()
+        writeFileSync(join(runner.dir, 'state/mapped'), 'x')
+        const map = (access: string) => `const ready = fs.openSync('state/${access}', 'w')
+        const options = { stdio: ['ignore', ready, 2], env: { ...process.env, ACCESS: '${access}' } }
+        require('child_process').spawn('/usr/bin/env', ['python3', '-c', ${JSON.stringify(script)}], options)
+        while (fs.fstatSync(ready).size === 0);`
+        expect([await run(map('ACCESS_READ')), await run(map('ACCESS_WRITE')), await run()]).toEqual(['1', '2', '1'])
+      }
+    )
+  }
+
+  it('starts anew if it answers without reading its frames', needs, async () => {
+    const script = `printf 'output ${USER} 1\\nxdone - 0\\n' >&4; exec sleep 600`
+    const runner = makeRunner('/bin/sh', { ...options(), args: ['-c', script], settings: ['resident=true'] })
+    for (const seq of [1, 2]) {
+      const execution = makeExecution([['x'.repeat(17 * 1024 * 1024)]], seq, UNL)
+      expect(textOf(await runner.execute({ ...execution, continues: true }))).toBe('x')
+    }
   })
 
   it('talks on the party line, where no message outlasts its ledger', needs, async () => {
