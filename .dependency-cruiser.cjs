@@ -36,7 +36,7 @@ const rooms = (folder, lines) => {
 module.exports = {
   forbidden: [
     ...rooms('network', [
-      'errors limits members scores types',
+      'errors handicaps limits members scores types',
       'addresses wire patches',
       'tasks context endpoint',
       'peers',

@@ -314,7 +314,7 @@ it('the browser entry imports nothing of Node', () => {
   const visit = (file: string): void => {
     if (seen.has(file)) return
     seen.add(file)
-    const source = readFileSync(new URL(file), 'utf8')
+    const source = readFileSync(new URL(file), 'utf8').replace(/^import type .*$/gm, '')
     for (const [, specifier = ''] of source.matchAll(/(?:from|import)\s*\(?\s*'([^']+)'/g)) {
       if (specifier.startsWith('.')) visit(new URL(specifier.replace(/\.js$/, '.ts'), file).href)
       else outside.add(specifier)
