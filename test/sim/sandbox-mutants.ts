@@ -23,6 +23,9 @@ export const SANDBOX_MUTANTS: UnitMutant[] = [
     ['a library folder may lead to a home', RUNTIMES, ' && !holdsHome(path)', ''],
     ['the contract chooses its base Python', RUNTIMES, 'realPathOrNull(prefix) !== realDir', 'true'],
     ['a link in the state is followed', RUNTIMES, 'isInState(path, dir)', 'false'],
+    ['a first line may step back from a link', RUNTIMES, 'STEPS_BACK.test(path)', 'false'],
+    ["a link's target may step back from a link", RUNTIMES, 'STEPS_BACK.test(target)', 'false'],
+    ["a program's own env chooses a file to show", 'sandbox/programs.ts', ' && !isOwn', ''],
     ["the node's files show among libraries", 'sandbox/layout.ts', '...doubles,', ''],
     ["Python's variables come before their wire version", 'run/python.ts', '>= WIRE.pythonVariables', '> 0']
   ])

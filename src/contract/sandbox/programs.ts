@@ -1,11 +1,13 @@
 import { closeSync, openSync, readSync, realpathSync } from 'node:fs'
-import { basename, delimiter, join, resolve } from 'node:path'
+import { basename, delimiter, dirname, join, resolve } from 'node:path'
 import { isExecutable } from './bwrap.js'
 import { kindOf } from './system-paths.js'
 
 const SHEBANG_BYTES = 256
 /** A script's interpreter may be a script. */
 const SCRIPTS_DEEP = 4
+/** `name/..` leads elsewhere than it seems to if `name` is a symlink. */
+export const STEPS_BACK = /^(\.{0,2}\/)*(?!\.{0,2}\/).*?\/\.\.(\/|$)/s
 
 /** The programs that a contract runs with: its own, its interpreter (`#!` or `env`), and the node's Node.js. */
 export function findPrograms(binary: string, dir: string, searchPath: string, args: string[] = []): string[] {
@@ -37,13 +39,32 @@ function chainOf(command: string[], dir: string, searchPath: string): string[] {
     const [first, ...args] = words
     if (first === undefined || (depth > 0 && !isExecutable(first))) break
     chain.push(first)
-    const named = basename(first) === 'env' ? args.find((word) => !/^-|=/.test(word)) : undefined
+    const named = isEnv(first, dir) ? startedByEnv(args) : undefined
     const program = named === undefined ? undefined : lookUp(named, dir, searchPath)
     if (program !== undefined && isExecutable(program)) chain.push(program)
     const script = chain.at(-1) as string
     words = isInState(script, dir) ? [] : interpreterOf(script)
   }
   return chain
+}
+
+/** A program's own file of that name could ignore its arguments, and read the file that they name. */
+function isEnv(path: string, dir: string): boolean {
+  const isOwn = isWithin(path, dir) || isWithin(realPathOf(dirname(path)), realPathOf(dir))
+  return basename(path) === 'env' && !isOwn
+}
+
+/** After an unknown option, a word may be its value or the argument of another program, and so names nothing to show. */
+function startedByEnv(args: string[]): string | undefined {
+  for (let index = 0; index < args.length; index++) {
+    const word = args[index] as string
+    // `env` splits the word after -S into a command of its own.
+    if (args[index - 1] === '-S' && /[\s\\$]/.test(word)) return undefined
+    if (/^(-u|--unset)$/.test(word)) index++
+    else if (!/^(-[iS-]?|--ignore-environment|--unset=.*|[^-].*=.*)$/s.test(word))
+      return word.startsWith('-') ? undefined : word
+  }
+  return undefined
 }
 
 /** Returns the words of a script's shebang line. */
@@ -65,7 +86,7 @@ export function interpreterOf(file: string): string[] {
 }
 
 function lookUp(name: string, dir: string, searchPath: string): string | undefined {
-  if (name.includes('/')) return resolve(dir, name)
+  if (name.includes('/')) return STEPS_BACK.test(name) ? undefined : resolve(dir, name)
   return searchPath
     .split(delimiter)
     .map((folder) => join(folder, name))

@@ -4,7 +4,7 @@ import { homedir } from 'node:os'
 import { basename, dirname, isAbsolute, join, resolve } from 'node:path'
 import { isExecutable } from './bwrap.js'
 import { realPathOrNull } from './host-files.js'
-import { isInState, isWithin } from './programs.js'
+import { isInState, isWithin, STEPS_BACK } from './programs.js'
 import { isShownToAll, kindOf } from './system-paths.js'
 
 /** Linux follows no more symlinks in one path. */
@@ -58,7 +58,7 @@ export function findRuntimes(programs: string[], dir: string, granted: readonly 
   const isLink = (path: string) => kindOf(path) === 'symlink'
   const files = all.filter((path) => !isLink(path) && kindOf(path) !== null)
   const parts = prefixesOf(all)
-    .filter((prefix) => !isWithin(prefix, realDir ?? dir))
+    .filter((prefix) => ![prefix, realPathOrNull(prefix) ?? prefix].some((path) => isWithin(path, realDir ?? dir)))
     .flatMap(partsOf)
   const wanted = [...new Set([...[...files, ...parts].filter(isMissing), ...granted])]
   const isCovered = (path: string) => wanted.some((other) => other !== path && isWithin(path, other))
@@ -70,15 +70,21 @@ export function findRuntimes(programs: string[], dir: string, granted: readonly 
   }
 }
 
-/** Lists a path, and what it becomes as each symlink in it is replaced in turn. The last entry is the real path. */
+/**
+ * Lists a path, and what it becomes as each symlink in it is replaced in turn. The last entry is the real path.
+ * A path that steps back has none: a program could make it start a file of its own, and spell any folder of the machine.
+ */
 function spellingsOf(path: string): string[] {
+  if (STEPS_BACK.test(path)) return []
   const spellings = [resolve(path)]
   while (spellings.length <= LINKS_MAX) {
     const names = (spellings.at(-1) as string).split('/')
     const upTo = (index: number) => names.slice(0, index + 1).join('/')
     const index = names.findIndex((_, at) => at > 0 && kindOf(upTo(at)) === 'symlink')
     if (index < 0) break
-    spellings.push(resolve(dirname(upTo(index)), readlinkSync(upTo(index)), ...names.slice(index + 1)))
+    const target = readlinkSync(upTo(index))
+    if (STEPS_BACK.test(target)) return []
+    spellings.push(resolve(dirname(upTo(index)), target, ...names.slice(index + 1)))
   }
   return spellings
 }

@@ -13,6 +13,7 @@ import { dirname, join } from 'node:path'
 import { describe, expect, it, vi } from 'vitest'
 import { applyPatch } from '../../../src/contract/hotpocket/patch.js'
 import { explainHidden } from '../../../src/contract/sandbox/hidden.js'
+import { findPrograms } from '../../../src/contract/sandbox/programs.js'
 import { findRuntimes } from '../../../src/contract/sandbox/runtimes.js'
 import { NEEDS_PYTHON, skipFor } from '../../helpers/needs.js'
 import { findSandboxLack } from '../../helpers/sandbox-lack.js'
@@ -171,6 +172,38 @@ describe('the files of a runtime', () => {
     expect(shownFor(root, 'node/bin/tool')).toEqual([])
     expect(shownFor(root, 'link/bin/tool', join(root, 'link'))).toEqual(['node/bin/tool'])
     expect(shownFor(root, 'node/bin/hop')).toEqual([])
+  })
+
+  /** What a command is shown of a folder beside the node. */
+  function privateFor(files: Record<string, string>, ...command: string[]): string[] {
+    const root = makeTree({ 'private/backup': '', 'node/bin/deep': '->a/b/c', 'node/bin/a/b/c/d': '', ...files })
+    const [binary = '', ...args] = command.map((word) => word.replace('ROOT', root))
+    const dir = join(root, 'node')
+    const { paths } = findRuntimes(findPrograms(binary, dir, '/bin', args), dir)
+    return paths.filter((path) => realpathSync(path).startsWith(join(root, 'private')))
+  }
+
+  it('are never chosen by a path that steps back from a link', () => {
+    const own = { 'node/bin/private': '' }
+    const script = { 'node/bin/run': '#!ROOT/node/bin/deep/../../../private\n' }
+    expect(privateFor({ ...own, ...script }, 'ROOT/node/bin/run')).toEqual([])
+    expect(privateFor({ ...own, 'node/run': '->bin/deep/../../../private' }, 'ROOT/node/run')).toEqual([])
+    const hidden = { 'node/bin/private/backup': '' }
+    expect(privateFor(hidden, '/usr/bin/env', 'bin/deep/../../../private/backup')).toEqual([])
+    expect(privateFor({ 'node/bin/run': '->../../private/backup' }, 'ROOT/node/bin/run')).toHaveLength(1)
+  })
+
+  it('are never chosen through another name of the contract directory', () => {
+    const files = { alias: '->node', 'node/own/bin/run': '', 'node/own/lib': '->ROOT/private' }
+    expect(privateFor(files, 'ROOT/alias/own/bin/run')).toEqual([])
+  })
+
+  it('include what `env` starts, and no other of its arguments', () => {
+    const backup = 'ROOT/private/backup'
+    expect(privateFor({}, '/usr/bin/env', '-i', '-u', 'A', '-S', 'B=c', backup)).toHaveLength(1)
+    for (const options of [['-u'], ['-iu'], ['-Ssh bin/run'], ['-S', 'A=b sh bin/run'], ['--split-string=sh']])
+      expect(privateFor({}, '/usr/bin/env', ...options, backup, 'sh'), options.join(' ')).toEqual([])
+    expect(privateFor({ 'node/bin/env': '' }, 'ROOT/node/bin/env', backup)).toEqual([])
   })
 })
 
