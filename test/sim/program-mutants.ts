@@ -24,6 +24,7 @@ export const PROGRAM_MUTANTS: UnitMutant[] = [
   prepared('a secret below the top is taken', LEFT_OUT, 'return SECRET.test(name) ||', 'return'),
   prepared("a package manager's notes count", LEFT_OUT, 'form.test(path)', 'false'),
   prepared('a link may lead anywhere', 'cli/project/prepare.ts', 'isInside(real, each))', 'each)'),
+  prepared('a likely key is handed on without a word', 'cli/project/prepare.ts', 'risky.length > 0', 'false'),
   prepared('the size is not checked first', LISTING, 'this.#bytes > CONTRACT_BYTES_MAX', 'false'),
   prepared('needs are granted unasked', 'cli/project/grants.ts', 'open.length > 0', 'false'),
   served('a secret is served by its path', PUBLISHED, 'paths.find(isLeftOut)', 'undefined'),

@@ -16,6 +16,7 @@ import {
 } from '../../node/program/manifest.js'
 import { CliError } from '../errors.js'
 import { printNote } from '../terminal/output.js'
+import { findLikeSecrets, findPackagesBehind } from './advice.js'
 import { buildProject, EXAMPLES, MissingToolError } from './build.js'
 import { CONTRACT_JSON, type ContractJson, nameOfFile, readContractJson } from './contract-json.js'
 import { type FirstState, listFirstState, writeFirstState } from './first-state.js'
@@ -115,6 +116,12 @@ async function prepareProject(folder: string, options: PrepareOptions): Promise<
   const isDeploy = options.replaces !== undefined
   if (isDeploy && listing.files.length === 0 && [command.binary, ...command.args].some(isInState))
     throw new CliError(`${folder} keeps its program in the state, which only the contract itself can change`)
+  // A build may have bundled the packages.
+  const behind = build === undefined ? await findPackagesBehind(root, listing.files) : []
+  if (behind.length > 0)
+    notes.push(
+      `package.json names ${listSome(behind)}, and nodes get only bin/: install what the contract imports with \`npm install --prefix bin\``
+    )
   const firstState = isDeploy ? null : await findFirstState(root, json, notes)
   return { name, description, sample, ...assemble(command, listing, firstState, notes) }
 }
@@ -154,11 +161,14 @@ async function findFirstState(root: string, { state }: ContractJson, notes: stri
 
 function assemble(command: ProgramCommand, listing: Listing, firstState: FirstState | null, notes: string[]) {
   const leftOut = [...listing.leftOut, ...(firstState?.leftOut ?? [])]
+  const risky = findLikeSecrets([...listing.files.map(({ path }) => path), ...(firstState?.taken ?? [])])
+  if (leftOut.length > 0) notes.push(describeLeftOut(leftOut))
+  if (risky.length > 0) notes.push(`every peer can fetch ${listSome(risky)}: move out what holds a secret`)
   return {
     manifest: checkAsPeers({ ...command, files: listing.files }),
     sourceOf: (path: string) => listing.sources.get(path) as string,
     firstState,
-    notes: leftOut.length === 0 ? notes : [...notes, describeLeftOut(leftOut)]
+    notes
   }
 }
 

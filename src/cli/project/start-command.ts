@@ -61,8 +61,14 @@ export async function checkStaysInProgram({ binary, args }: ProgramCommand, proj
   const [first = '', ...others] = binary.split(' ')
   if (others.length > 0 && !first.includes('/'))
     throw new CliError(`binary in contract.json takes the program alone: "binary": "${first}", and the rest in binargs`)
+  if (binary.startsWith('~/') || /^(?!(\.\/)?(bin|state)\/)[^/].*\/bin\/python[\d.]*$/.test(binary))
+    throw new CliError(
+      `contract.json names ${binary}, which is no part of the program: name a command such as "node" or "python3" and install its packages into bin/, or give an absolute path that every node has`
+    )
   if (binary.includes('/') && !isAbsolute(binary) && !isInBin(binary) && !isInState(binary)) throw outside(binary)
   if (binary.includes('\\')) throw new CliError(`binary in contract.json has a backslash: write paths with /`)
+  const windows = args.find((word) => /^(\.\\)?bin\\/.test(word))
+  if (windows !== undefined) throw new CliError(`${windows} in contract.json has a backslash: write paths with /`)
   for (const word of [binary, ...args]) {
     if (isInBin(word) || isInState(word) || !/[./]/.test(word)) continue
     // An absolute path may name what the operator has installed, such as a virtual environment.

@@ -4,7 +4,7 @@ import { readRange, withOpen } from '../../base/files.js'
 
 /** These hold credentials or a repository's history, wherever they lie. */
 const SECRET =
-  /^\.(env(rc|[.-].*)?|secrets?([.-].*)?|git|git-credentials|hg|svn|ssh|aws|gnupg|docker|kube|npmrc|yarnrc(\.yml)?|netrc|pypirc|pgpass|devnet)$/i
+  /^\.(env(rc|[._-].*)?|dev\.vars(\..*)?|secrets?([.-].*)?|git|git-credentials|hg|svn|ssh|aws|gnupg|docker|kube|npmrc|yarnrc(\.yml)?|netrc|pypirc|pgpass|devnet)$/i
 /** Editors, file managers and Python's tools write these beside the sources. */
 const LITTER = /^(__pycache__|\.(pytest|mypy|ruff)_cache|\.DS_Store|Thumbs\.db|\.[#_].*|#.*#|.*~|\..*\.sw[a-p])$/
 /** Package managers record the time, the machine and the folder of an installation here. No package needs it to run. */

@@ -36,6 +36,32 @@ describe('what belongs to a program', () => {
     expect(stderr).toContain('bin/.env, bin/.token, bin/lib/.env.production, bin/lib/.git, bin/pipe, state/.env')
   })
 
+  it('may look like a secret without being hidden, and a note says that peers get it', async () => {
+    const risky = ['bin/conf/prod.env', 'bin/id_ed25519', 'state/tls.key']
+    const others = ['bin/conf/.env_local', 'bin/conf/.dev.vars', 'bin/node_modules/a/test.key', 'bin/cacert.pem']
+    const { notes } = await prepare(
+      await projectOf(Object.fromEntries([...risky, ...others].map((path) => [path, ''])))
+    )
+    expect(notes).toEqual([
+      expect.stringContaining('no node gets bin/conf/.dev.vars, bin/conf/.env_local:'),
+      expect.stringContaining(`every peer can fetch ${risky.join(', ')}:`)
+    ])
+  })
+
+  it('is not the packages beside bin/, and a note says so unless a build may bundle them', async () => {
+    const packages = { 'package.json': '{"dependencies":{"here":"1","above":"1"}}', 'bin/node_modules/here/a.js': '' }
+    expect((await prepare(await projectOf(packages))).notes).toEqual([expect.stringContaining('names above, and')])
+    expect((await prepare(await projectOf(packages, { build: ['true'] }))).notes).toEqual([])
+  })
+
+  it.each([
+    [{ binary: 'sh', binargs: ['bin\\run'] }, 'write paths with /'],
+    [{ binary: '.venv/bin/python' }, 'install its packages into bin/'],
+    [{ binary: '~/.nvm/bin/node' }, 'an absolute path that every node has']
+  ])('is not what %j names', async (json, words) => {
+    await expect(prepare(await projectOf({}, json))).rejects.toThrow(words)
+  })
+
   it('is the same for `new`, for the nodes that join, and for `deploy`', async () => {
     const project = await projectOf({ ...pnpmTree('bin/node_modules'), 'bin/.env': '', 'bin/a~': '' })
     const { dir } = await runNew(project)
