@@ -299,7 +299,13 @@ export class HotPocketClient {
     this.#onClosed = null
     if (willReconnect) void this.#reconnect()
     else if (!isOver) {
-      this.#end(error)
+      // The code `closed` means an unknown fate, but the calls that wait for a connection were never sent.
+      const unsent = new HotPocketClientError('not_connected', error.message, {
+        url,
+        closeCode: code,
+        closeReason: reason
+      })
+      this.#end(error.code === 'closed' ? unsent : error)
       this.#emitter.emit('error', error)
     }
   }

@@ -20,6 +20,9 @@ export const SERVICE_MUTANTS: UnitMutant[] = [
     ['a read request counts as unread', 'client/requests.ts', ' && request.ordinal >= first', ''],
     ['a last request has an unknown fate', 'client/requests.ts', 'this.#rejectUnread()\n    const', 'const']
   ]),
+  ...caughtBy('test/unit/client/client.test.ts', [
+    ['an unsent request has an unknown fate', 'client/client.ts', "error.code === 'closed' ? unsent : error", 'error']
+  ]),
   ...caughtBy('test/unit/contract/wrong-paths.test.ts', [
     ['a wrong path ends the sandbox', SANDBOX, "if (mode === 'on') this.#reason ??=", 'this.#reason ??='],
     ['a path that cannot be mounted ends the sandbox', SANDBOX, 'this.#paths.length > 0', 'false']

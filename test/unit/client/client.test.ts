@@ -152,6 +152,14 @@ describe('a client', () => {
     expect(await error).toMatchObject({ code: 'closed', closeCode: 1009, closeReason: reason })
   })
 
+  it('tells that a request was never sent, if it was made during the last close', async () => {
+    const { url, server } = await startNode()
+    const client = await connect(url, { reconnect: false })
+    const late = new Promise((resolve) => client.on('close', () => client.request('x').catch(resolve)))
+    await server.stop()
+    expect(await late).toMatchObject({ code: 'not_connected', closeCode: 1001 })
+  })
+
   it('does not repeat a helo that the node refuses', async () => {
     const { url, server } = await startNode()
     const keyTools = { ...nodeKeyTools, sign: () => new Uint8Array(64) }
