@@ -17,6 +17,8 @@ import { mapsStateForWriting } from './mappings.js'
 /** The kernel counts a process's CPU time over its whole life, so only the watchdog can limit that of one execution. */
 const LIFETIME_CPU_SECONDS = 1_000_000
 const PAUSE_CHECK_MS = 1000
+/** A busy reader is stopped, and its limits are checked, as often as the watchdog looks at a long execution. */
+const READER_AWAKE_MS = 50
 /** A program that forks while it is being stopped gets this many passes. */
 const STOP_PASSES = 4
 /** What has piled up in memory or in /tmp during earlier executions must not make a later one fail. */
@@ -42,7 +44,8 @@ export class ResidentProcess {
   #isOver = false
   /** The CPU time of earlier executions. */
   #cpuSeconds = 0
-  #stopped: number[] = []
+  readonly #stopped: number[] = []
+  #wokenMs = performance.now()
   #pauseTimer: NodeJS.Timeout | undefined
 
   private constructor(contract: RunningContract, spec: StartSpec, fds: [number, number], logs: [LogPipe, LogPipe]) {
@@ -100,11 +103,17 @@ export class ResidentProcess {
     return { ...totals, cpuSeconds: totals.cpuSeconds - this.#cpuSeconds }
   }
 
+  /** An execution has ended. A stop costs more than a read, so a program that cannot write is stopped a little later. */
+  rest(): void {
+    const leftMs = this.#spec.view?.isReadOnly ? this.#wokenMs + READER_AWAKE_MS - performance.now() : 0
+    if (leftMs > 0) this.#pauseTimer = setTimeout(() => this.#pause(), leftMs).unref()
+    else this.#pause()
+  }
+
   /** Stops all processes, or kills them if they should not serve another execution. */
-  pause(): void {
+  #pause(): void {
     const { processes } = this.#spec.limits
     const { group } = this.#contract
-    this.#stopped = []
     for (let pass = 0; pass < STOP_PASSES && !this.#isOver; pass++) {
       const totals = this.#contract.measure(processes)
       const { pids, cpuSeconds } = totals
@@ -124,7 +133,8 @@ export class ResidentProcess {
 
   resume(): void {
     clearInterval(this.#pauseTimer)
-    for (const pid of this.#stopped) sendSignal(pid, 'SIGCONT')
+    if (this.#stopped.length > 0) this.#wokenMs = performance.now()
+    for (const pid of this.#stopped.splice(0)) sendSignal(pid, 'SIGCONT')
   }
 
   kill(): boolean {

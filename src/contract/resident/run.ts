@@ -104,7 +104,7 @@ function asExecution(
     clear: async () => {
       process.onData = null
       // A tracer or debugger around the program has its own use for stops.
-      if (options.intercept === undefined) process.pause()
+      if (options.intercept === undefined) process.rest()
       // A program that is being killed may still write.
       if (process.isOver) await process.ended
       return process.isOver
