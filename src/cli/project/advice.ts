@@ -3,6 +3,7 @@ import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { tryParseJson } from '../../base/json.js'
 import { isJsonObject } from '../../config/index.js'
+import { NO_NETWORK } from '../../contract/sandbox/hidden.js'
 import { type ContractFile, hasBelow } from '../../node/program/manifest.js'
 
 /** A program may need a file of such a name, so it is not left out as a hidden one is. */
@@ -25,4 +26,10 @@ export async function findPackagesBehind(project: string, files: ContractFile[])
   if (!isJsonObject(json) || !isJsonObject(json.dependencies)) return []
   const isThere = (path: string) => paths.includes(path) || hasBelow(paths, path)
   return Object.keys(json.dependencies).filter((name) => !isThere(`bin/node_modules/${name}`))
+}
+
+/** The node explains only an execution that fails. A library catches a handler's error, so the execution succeeds. */
+export function adviseOnPrinted(line: string, settings: string[] = []): string | null {
+  if (!NO_NETWORK.test(line) || settings.includes('sandboxnetwork=host')) return null
+  return 'note: a sandbox has no network; if the contract needs one, add "sandboxnetwork": "host" to contract.json'
 }

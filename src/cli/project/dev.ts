@@ -12,6 +12,7 @@ import { untilSignal } from '../operator/long-task.js'
 import { formatAnswer, openPrompt, type Prompt, readLines, showPlain } from '../terminal/lines.js'
 import { printable, printLine, printNote } from '../terminal/output.js'
 import { inWorkFolder } from '../work-folder.js'
+import { adviseOnPrinted } from './advice.js'
 import { awaitColdNode } from './cold-node.js'
 import { Conversation } from './conversation.js'
 import { type DevNetworkOptions, openDevNetwork } from './dev-network.js'
@@ -40,6 +41,7 @@ class DevRun {
   #prompt: Prompt | null = null
   /** False if the nodes were stopped only to get other grants. */
   #isReset = false
+  #hasAdvised = false
   /** The awaited line of the pipe, which outlasts a restart of the nodes. */
   #nextLine: Promise<IteratorResult<string>> | null = null
   readonly #show = (text: string): void => (this.#prompt?.show ?? printNote)(text)
@@ -97,9 +99,10 @@ class DevRun {
       return opened
     })
     if (network.note !== null) printNote(network.note)
-    const logs = new ContractOutput(network.nodeDirs, (line) =>
+    const logs = new ContractOutput(network.nodeDirs, (line) => {
       this.#output.take(withProjectPaths(line, network, this.project.folder))
-    )
+      this.#advise(line)
+    })
     const cluster = new Cluster(network)
     cluster.show = this.#show
     const { once } = this.options
@@ -110,6 +113,17 @@ class DevRun {
       this.#output.forget()
     }
     return cluster
+  }
+
+  #advise(printed: string): void {
+    const advice = this.#hasAdvised ? null : adviseOnPrinted(printed, this.project.program.manifest.settings)
+    if (advice === null) return
+    this.#hasAdvised = true
+    // The rest of the traceback is read in the same turn, and belongs above the advice.
+    queueMicrotask(() => {
+      this.#output.flush()
+      this.#show(advice)
+    })
   }
 
   /** Returns when the cluster is interrupted, the developer asks for a reset, or the program for other grants. */

@@ -120,7 +120,7 @@ async function prepareProject(folder: string, options: PrepareOptions): Promise<
   const behind = build === undefined ? await findPackagesBehind(root, listing.files) : []
   if (behind.length > 0)
     notes.push(
-      `package.json names ${listSome(behind)}, and nodes get only bin/: install what the contract imports with \`npm install --prefix bin\``
+      `package.json names ${listSome(behind)}, and nodes get only bin/: install what the contract imports with \`npm install --prefix bin <name>\``
     )
   const firstState = isDeploy ? null : await findFirstState(root, json, notes)
   return { name, description, sample, ...assemble(command, listing, firstState, notes) }

@@ -6,7 +6,7 @@ import { isWithin } from './programs.js'
 /** How the C library, shells and the common runtimes word these errors. */
 const NO_FILE = /no such file|not found|ENOENT|cannot find|cannot open|can't open/i
 const NO_LIBRARY = /No module named|while loading shared libraries|cannot open shared object|Can't locate \S+ in @INC/
-const NO_NETWORK =
+export const NO_NETWORK =
   /Network is unreachable|ENETUNREACH|EAI_AGAIN|failure in name resolution|Connection refused|ECONNREFUSED/i
 const READ_ONLY = /Read-only file system|EROFS/i
 /** A path in quotes, between a shell's colons, or as a word. It is repeated in the log, so it has no control characters. */

@@ -2,6 +2,7 @@ import { execFileSync } from 'node:child_process'
 import { existsSync, readdirSync, readFileSync, readlinkSync, rmSync, symlinkSync, truncateSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
+import { adviseOnPrinted } from '../../../src/cli/project/advice.js'
 import { prepareProgram } from '../../../src/cli/project/prepare.js'
 import { loadConfig } from '../../../src/config/index.js'
 import { manifestHash } from '../../../src/node/program/manifest.js'
@@ -162,6 +163,12 @@ describe('what belongs to a program', () => {
 
 describe('what a program asks for', () => {
   const ASKS = { sandboxnetwork: 'host', sandboxpaths: ['/opt/feed'], contractprocesses: 1 }
+
+  it('is suggested to an author whose contract prints that it misses the network', () => {
+    const line = 'node1 |   [cause]: Error: getaddrinfo EAI_AGAIN prices.example'
+    expect(adviseOnPrinted(line)).toContain('"sandboxnetwork": "host" to contract.json')
+    expect([adviseOnPrinted(line, ['sandboxnetwork=host']), adviseOnPrinted('node1 | hello')]).toEqual([null, null])
+  })
 
   it('is part of its hash', async () => {
     const hashOf = async (json: object) => manifestHash((await prepare(await projectOf({}, json))).manifest)
