@@ -24,8 +24,8 @@ export const OTHER_VERSIONS: OtherVersion[] = [
   {
     name: `protocol version ${NEXT} in hello`,
     changes: [
-      { file: 'consensus/wire.js', from: `oldest: ${WIRE.oldest},`, to: `oldest: ${NEXT},` },
-      { file: 'consensus/wire.js', from: `newest: ${WIRE.newest},`, to: `newest: ${NEXT},` }
+      { file: 'model/wire.js', from: `oldest: ${WIRE.oldest},`, to: `oldest: ${NEXT},` },
+      { file: 'model/wire.js', from: `newest: ${WIRE.newest},`, to: `newest: ${NEXT},` }
     ],
     says: /your protocol version [^"]*/
   },

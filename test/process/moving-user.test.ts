@@ -21,13 +21,18 @@ it('a user of several nodes loses nothing that was promised, and nothing is done
   const lineOf = new Map<string, string>()
   const settled = new Set<string>()
   const problems: string[] = []
+  /** The lines that go to a node as it stops, by their number on the connection. It may refuse those. */
+  const refusable = new Map<number, string>()
+  const refused: string[] = []
   let answers = ''
   client.on('error', () => {})
   client.on('output', ({ bytes }) => {
     answers += Buffer.from(bytes).toString()
   })
-  client.on('notice', ({ notice, status, ids = [] }) => {
-    if (notice !== 'inputs_settled' || status !== 'ok') problems.push(`${notice} ${status}`)
+  client.on('notice', ({ notice, status, ids = [], input = -1 }) => {
+    const unwanted = notice === 'input_refused' ? refusable.get(input) : undefined
+    if (unwanted !== undefined) refused.push(unwanted)
+    else if (notice !== 'inputs_settled' || status !== 'ok') problems.push(`${notice} ${status}`)
     for (const line of ids.map((id) => lineOf.get(id) ?? 'unknown')) {
       if (settled.has(line)) problems.push(`${line} is settled twice`)
       if (!answers.includes(` ${line}\n`)) problems.push(`${line} is settled without its answer`)
@@ -39,6 +44,7 @@ it('a user of several nodes loses nothing that was promised, and nothing is done
     for (const line of lines) {
       const { challenge } = client
       const ordinal = client.send(`${line}\n`)
+      if (name === 'stop') refusable.set(ordinal, line)
       lineOf.set(inputIdOf(keyPair.publicKey, challenge as string, ordinal, Buffer.from(`${line}\n`)), line)
     }
     return lines
@@ -57,6 +63,7 @@ it('a user of several nodes loses nothing that was promised, and nothing is done
     await delay(Math.random() * 200)
     await node[end]()
     await waitUntil('another node', () => client.url !== null && client.url !== node.userUrl)
+    refusable.clear()
     await settle(sendBurst(`after-${end}`))
     await node.start()
     await cluster.waitUntilReady()
@@ -70,6 +77,7 @@ it('a user of several nodes loses nothing that was promised, and nothing is done
   const book = (await readChain(cluster.node(0))).state.get('book')?.split('\n').slice(0, -1) ?? []
   const lines = book.map((line) => line.split(' ')[1] as string)
   expect(problems).toEqual([])
+  expect(refused.filter((line) => lines.includes(line))).toEqual([])
   expect(new Set(lines).size).toBe(lines.length)
   expect(lines.filter((line) => line.startsWith('last-'))).toEqual(last)
   for (const line of settled) expect(lines.includes(line), line).toBe(true)

@@ -54,7 +54,9 @@ describe('the programs of a running network', { timeout: 600_000 }, () => {
       stderr: expect.stringContaining('--grant sandboxnetwork=host')
     })
     expect(existsSync(join(cluster.dir, 'undecided'))).toBe(false)
-    expect(await runJoin('granting', '--grant', 'sandboxnetwork=host')).toMatchObject({ code: 0 })
+    // For some seconds the node still lists the files that the last test has removed.
+    const granting = () => runJoin('granting', '--grant', 'sandboxnetwork=host')
+    await expect.poll(granting, { interval: 2000, timeout: 120_000 }).toMatchObject({ code: 0 })
     expect((await loadConfig(join(cluster.dir, 'granting'))).contract.sandbox.network).toBe('host')
   })
 

@@ -11,8 +11,8 @@ const at = (...names: string[]) => join(dir, ...names)
 
 beforeAll(() => {
   dir = mkdtempSync(join(tmpdir(), 'hp-start-up-'))
-  mkdirSync(at('cli'))
-  for (const name of ['bin', 'compiled', 'guard-signals']) {
+  mkdirSync(at('cli', 'start'), { recursive: true })
+  for (const name of ['bin', 'start/compiled', 'start/guard-signals']) {
     const source = readFileSync(new URL(`../../../src/cli/${name}.cts`, import.meta.url), 'utf8')
     writeFileSync(at('cli', `${name}.cjs`), transformSync(source, { loader: 'ts' }).code)
   }
