@@ -1,3 +1,4 @@
+import { transform } from 'esbuild'
 import { describe, expect, test } from 'vitest'
 import { importBundled } from './bundle.js'
 import { applyReplacements } from './replacements.js'
@@ -26,9 +27,10 @@ describe('mutants are found', () => {
 /** All of them are run by `npm run mutants`; here it is seen at once when the source has moved on. */
 describe('mutants that take longer', () => {
   test.each([...UNIT_MUTANTS, ...DISK_MUTANTS, ...PEER_MUTANTS, ...OUTPUT_MUTANTS, ...ROLLOUT_MUTANTS])(
-    '$name: what it replaces is there once',
-    ({ replacements }) => {
-      expect(() => applyReplacements('src', replacements)).not.toThrow()
+    '$name: what it replaces is there once, and the result compiles',
+    async ({ replacements }) => {
+      const sources = [...applyReplacements('src', replacements)].filter(([path]) => /\.c?ts$/.test(path))
+      for (const [, text] of sources) await expect(transform(text, { loader: 'ts' })).resolves.toBeDefined()
     }
   )
 })

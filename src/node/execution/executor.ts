@@ -15,6 +15,7 @@ import { readConfig, readToExecute } from '../driver/read-chain.js'
 import { NodeError } from '../errors.js'
 import { pause } from '../pause.js'
 import { AgreedState } from './agreed-state.js'
+import { executeUncut } from './cut-off.js'
 import type { ExecutorOptions, Installed } from './executor-options.js'
 import { Failures } from './failures.js'
 import { findFirstToExecute, findUncommittedRun } from './resume.js'
@@ -237,10 +238,7 @@ export class Executor implements LedgerFollower {
     const continues = this.#agreedRun === ledger.header.result.stateRoot
     this.#agreedRun = null
     const execution = { ...executionOf(ledger, agreed), ...installed, writes, continues }
-    const outcome = await runner.execute(execution).catch((error: unknown) => {
-      if (error instanceof ContractError) return error
-      throw error
-    })
+    const outcome = await executeUncut(this.#options, execution)
     // The outcome says nothing about the contract when the directory has moved, or when a stop has killed the contract.
     lifecycle.directory.check()
     this.#signal.throwIfAborted()

@@ -184,7 +184,7 @@ export const DISK_MUTANTS: WholeMutant[] = [
   {
     name: 'inputs in a ledger wait on',
     firstSeed: 2,
-    replacements: [{ file: 'node/inputs/user-inputs.ts', from: 'this.pending.ledgerClosed(inputs, beganMs)', to: '' }],
+    replacements: [{ file: 'node/inputs/user-inputs.ts', from: 'this.pending.ledgerClosed(inputs, beganMs)', to: '0' }],
     expected: ['input-twice']
   },
   {

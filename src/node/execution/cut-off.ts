@@ -1,0 +1,29 @@
+import { ContractError, type ContractRunner, type Execution, type ExecutionOutcome } from '../../contract/index.js'
+import type { Lifecycle } from '../lifecycle.js'
+import { pause } from '../pause.js'
+import type { StateRepair } from './state-repair.js'
+
+interface Parts {
+  runner: Pick<ContractRunner, 'execute'>
+  stateRepair: Pick<StateRepair, 'rollBack'>
+  lifecycle: Pick<Lifecycle, 'isDraining' | 'signal'>
+}
+
+/**
+ * Runs the contract, and once more if the signal that stops the node has ended it too. Service managers may signal all
+ * processes at once, and that says nothing about the contract.
+ */
+export async function executeUncut(parts: Parts, execution: Execution): Promise<ExecutionOutcome | ContractError> {
+  const { runner, stateRepair, lifecycle } = parts
+  try {
+    const outcome = await runner.execute(execution)
+    if (outcome.signal !== 'SIGKILL' && outcome.signal !== 'SIGTERM') return outcome
+    // The node may hear of the contract's end before it handles its own signal.
+    await pause(0, lifecycle.signal)
+    if (!lifecycle.isDraining || lifecycle.signal.aborted || !(await stateRepair.rollBack())) return outcome
+    return await runner.execute({ ...execution, writes: undefined, continues: false })
+  } catch (error) {
+    if (error instanceof ContractError) return error
+    throw error
+  }
+}
