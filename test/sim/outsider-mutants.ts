@@ -26,7 +26,7 @@ export const OUTSIDER_MUTANTS: UnitMutant[] = [
     ['SIGKILL counts beside 0.2', 'contract/hotpocket/sigkill.ts', 'wireOf(agreed) < WIRE.ownSigkill', 'false'],
     ['a kill by the kernel counts', 'contract/hotpocket/sigkill.ts', 'countOomKills() === oomKills', 'true'],
     ['a kill at the CPU limit counts', 'contract/hotpocket/sigkill.ts', '|| mayHaveHitCpuLimit ', ''],
-    ['a kill from outside counts', 'contract/hotpocket/sigkill.ts', 'isNode ? null :', 'false ? null :']
+    ['a kill from outside counts', 'contract/hotpocket/sigkill.ts', 'announces ? null :', 'false ? null :']
   ]),
   ...caughtBy('test/unit/contract/patch.test.ts', [
     ['the pace follows beside 0.2', 'contract/hotpocket/patch.ts', 'wireOf(agreed) >= WIRE.steadyPace', 'true'],

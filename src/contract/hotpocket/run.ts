@@ -72,7 +72,7 @@ export class HotPocketInterface {
     const patch = patchOf(agreed)
     const patchFile = new PatchFile(stateDir, agreed)
     const spec = prepareStart(context, stateDir, patch)
-    const isCutShort = watchForKills(agreed)
+    const isCutShort = watchForKills(agreed, readOnly !== undefined)
     const exit = asInSandbox(await supervisor.run(spec, channels))
     let reason = supervisor.failure ?? channels.check()
     const { mayHaveHitCpuLimit } = supervisor

@@ -14,12 +14,13 @@ interface Evidence {
  * Call this before a run. The result says afterwards whether a SIGKILL may have stopped the contract at an arbitrary
  * point. Otherwise the contract has ended itself, and its results count as under HotPocket.
  */
-export function watchForKills(agreed: ConsensusConfig): (exit: Exit, evidence: Evidence) => boolean {
+export function watchForKills(agreed: ConsensusConfig, isRead: boolean): (exit: Exit, evidence: Evidence) => boolean {
   // Older releases fail every such run, and all validators must come to one result.
   if (wireOf(agreed) < WIRE.ownSigkill) return ({ signal }) => signal === 'SIGKILL'
-  // Node.js announces its own kill. For other programs, only the kernel can be ruled out: it counts before it kills.
-  const isNode = basename(patchOf(agreed).bin_path) === 'node'
-  const oomKills = isNode ? null : countOomKills()
+  // Node.js announces its own kill through the preloaded script, which a read lacks. Otherwise only the kernel can be
+  // ruled out: it counts before it kills.
+  const announces = !isRead && basename(patchOf(agreed).bin_path) === 'node'
+  const oomKills = announces ? null : countOomKills()
   return (exit, { isAnnounced, mayHaveHitCpuLimit }) => {
     if (exit.signal !== 'SIGKILL' || isAnnounced) return false
     // This very object stands for a launcher that has died under its contract.

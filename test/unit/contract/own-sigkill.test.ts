@@ -1,9 +1,11 @@
+import { cpSync } from 'node:fs'
+import { join } from 'node:path'
 import { describe, expect, it, vi } from 'vitest'
 import { applyPatch } from '../../../src/contract/hotpocket/patch.js'
 import { countOomKills } from '../../../src/contract/process/oom-kills.js'
 import { findSandboxLack } from '../../helpers/sandbox-lack.js'
 import { makeExecution, NODE } from './helpers.js'
-import { AGREED, makeNode, messagesOf } from './hotpocket-helpers.js'
+import { AGREED, makeContractDir, makeNode, messagesOf } from './hotpocket-helpers.js'
 
 // The real count is that of the whole machine, on which anything may run out of memory.
 vi.mock('../../../src/contract/process/oom-kills.js', () => ({ countOomKills: vi.fn(() => 7) }))
@@ -35,6 +37,17 @@ describe.each(['on', 'off'] as const)('SIGKILL with the sandbox %s', (mode) => {
     const fromOutside = "process.mainModule.require('child_process').execSync('kill -9 ' + process.pid)"
     expect((await run(fromOutside, 1)).reason).toBe('killed by SIGKILL')
     expect(await run("process.kill(process.pid, 'SIGKILL')", 2)).toMatchObject({ reason: null, signal: 'SIGKILL' })
+  })
+
+  it('keeps the answer of a read in Node.js', async ({ skip }) => {
+    skip(mode === 'on' && lack !== null, `${lack}`)
+    const dir = makeContractDir()
+    const stateDir = join(dir, 'hist/copy/state')
+    cpSync(join(dir, 'state'), stateDir, { recursive: true })
+    const { runner } = makeNode({ sandbox: { mode }, dir, readOnly: { stateDir } })
+    const execution = makeExecution([["process.kill(process.pid, 'SIGKILL')"]])
+    const outcome = await runner.execute({ ...execution, config: { ...AGREED, wireVersion: 6 } })
+    expect(outcome).toMatchObject({ reason: null, signal: 'SIGKILL' })
   })
 
   it('fails the run if the kernel may have sent it', async ({ skip }) => {

@@ -129,7 +129,7 @@ describe.for(WAYS)('$name', ({ needs, options, lacksPs, isSandboxed }) => {
       skip(lacksPs, 'needs ps')
       const many = await execute(shell('for n in {1..6}; do sleep 600 & done; wait', { processes: 4 }))
       expect(many.reason).toBe('limit of 4 processes')
-      const hog = `'${process.execPath}' -e 'globalThis.b = Buffer.alloc(1e8, 1); setInterval(() => {}, 1e3)'`
+      const hog = 'dd if=/dev/zero bs=110000000 count=1 | sleep 600'
       const large = await execute(shell(`for n in 1 2 3; do ${hog} & done; wait`, { memoryBytes: 280 * MIB }))
       expect(large.reason).toBe(`memory limit of ${280 * MIB} bytes`)
     })
