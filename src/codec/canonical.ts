@@ -1,25 +1,10 @@
 import { toHex } from '../crypto/hex.js'
+import { CodecError } from './error.js'
 import type { MessageType } from './protobuf/message-type.js'
 import { Reader, TooManyElements } from './protobuf/reader.js'
 import type { Limits, Message } from './protobuf/schema.js'
 
-/**
- * `malformed`: the bytes are another message, or a field has the wrong length. `not-canonical`: the bytes are readable,
- * but not the canonical encoding. `too-large`: a limit on bytes or elements is exceeded. `out-of-range`: a value is not
- * allowed.
- */
-export type CodecErrorCode = 'malformed' | 'not-canonical' | 'too-large' | 'out-of-range'
-
-/** The only error that the codec throws for bytes or values that it does not accept. */
-export class CodecError extends Error {
-  override readonly name = 'CodecError'
-  readonly code: CodecErrorCode
-
-  constructor(code: CodecErrorCode, message: string, options?: ErrorOptions) {
-    super(message, options)
-    this.code = code
-  }
-}
+export { CodecError, type CodecErrorCode } from './error.js'
 
 export const HASH_BYTES = 32
 export const KEY_BYTES = 32
