@@ -26,6 +26,18 @@ export interface InputSignature {
   maxSeq: number
 }
 
+/** A user's signature over a batch of requests, and what the batch says. */
+export interface BatchSignature {
+  signature: Uint8Array
+  networkId: Hash
+  /** The time of the last ledger that may take the batch, ms since the epoch. */
+  expiryMs: number
+  /** 32 hex digits. */
+  nonce: string
+  /** The number of its messages. */
+  requests: number
+}
+
 export interface LedgerInput {
   user: PublicKey
   id: Hash
@@ -34,6 +46,8 @@ export interface LedgerInput {
   untilSeq: number
   /** The content of a signed input is its exact container, and its id is the hash of the signature. */
   signed?: InputSignature
+  /** Present instead of `signed` if the content is a batch of requests. Its id is a hash of user and content. */
+  batch?: BatchSignature
 }
 
 export interface Ledger {

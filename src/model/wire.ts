@@ -17,7 +17,8 @@ export const WIRE = {
   steadyPace: 6,
   ownSigkill: 6,
   pythonVariables: 6,
-  recovery: 6
+  recovery: 6,
+  requestBatches: 6
 } as const
 
 /** Returns the wire version in force: every node understands it, and no node broadcasts anything newer. */

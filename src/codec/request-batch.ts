@@ -1,0 +1,102 @@
+/** The bytes that a user signs for a batch of requests, as protocols/requests.md describes. Browsers load this file. */
+import type { Hash } from '../model/index.js'
+import { CodecError } from './error.js'
+
+export const REQUEST_BATCH = {
+  /** Messages of one batch. */
+  messages: 1024,
+  nonceBytes: 16,
+  /** The bytes before the first message. */
+  headBytes: 74,
+  /** The length before each message. */
+  lengthBytes: 4,
+  /** A ledger takes no batch that expires later than this after the ledger's time. */
+  lifeMs: 300_000
+} as const
+
+export interface RequestBatch {
+  networkId: Hash
+  /** The time of the last ledger that may take the batch, ms since the epoch. */
+  expiryMs: number
+  /** 16 bytes. In a ledger, a user's batches run by rising nonce. */
+  nonce: Uint8Array
+  /** The contract gets the only message without a frame. */
+  isRaw: boolean
+  messages: Uint8Array[]
+}
+
+/** No UTF-8 text has the byte FF, so a signed login challenge is never a batch, whichever text a node has sent. */
+const PREFIX = Uint8Array.of(...new TextEncoder().encode('hp-p2p/request/1'), 0xff)
+const AT = { networkId: 17, expiryMs: 49, nonce: 57, flags: 73 }
+const RAW_FLAG = 1
+
+/** True if the bytes begin as a batch does. An unsigned input may begin so too: in a ledger, ask for `input.batch`. */
+export function isRequestBatch(bytes: Uint8Array): boolean {
+  return PREFIX.every((byte, index) => bytes[index] === byte)
+}
+
+/** @throws CodecError */
+export function encodeRequestBatch({ networkId, expiryMs, nonce, isRaw, messages }: RequestBatch): Uint8Array {
+  if (!/^[0-9a-f]{64}$/.test(networkId)) throw malformed('the network id must be 64 lower-case hex digits')
+  if (nonce.length !== REQUEST_BATCH.nonceBytes)
+    throw malformed(`the nonce must have ${REQUEST_BATCH.nonceBytes} bytes`)
+  checkExpiry(expiryMs)
+  checkMessageCount(messages.length, isRaw)
+  const { headBytes, lengthBytes } = REQUEST_BATCH
+  const bytes = new Uint8Array(messages.reduce<number>((sum, { length }) => sum + lengthBytes + length, headBytes))
+  const view = new DataView(bytes.buffer)
+  bytes.set(PREFIX)
+  for (let at = 0; at < 32; at += 4) {
+    view.setUint32(AT.networkId + at, Number.parseInt(networkId.slice(2 * at, 2 * at + 8), 16))
+  }
+  view.setBigUint64(AT.expiryMs, BigInt(expiryMs))
+  bytes.set(nonce, AT.nonce)
+  bytes[AT.flags] = isRaw ? RAW_FLAG : 0
+  let at: number = headBytes
+  for (const message of messages) {
+    view.setUint32(at, message.length)
+    bytes.set(message, at + lengthBytes)
+    at += lengthBytes + message.length
+  }
+  return bytes
+}
+
+/** A batch has one encoding. The result shares memory with `bytes`. @throws CodecError */
+export function decodeRequestBatch(bytes: Uint8Array): RequestBatch {
+  const { headBytes, lengthBytes } = REQUEST_BATCH
+  if (!isRequestBatch(bytes)) throw malformed('it does not begin with "hp-p2p/request/1" and the byte FF')
+  if (bytes.length < headBytes) throw malformed(`it ends within its first ${headBytes} bytes`)
+  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
+  const flags = view.getUint8(AT.flags)
+  if (flags > RAW_FLAG) throw malformed(`flags ${flags} are not known`)
+  const isRaw = flags === RAW_FLAG
+  const expiryMs = Number(view.getBigUint64(AT.expiryMs))
+  checkExpiry(expiryMs)
+  const messages: Uint8Array[] = []
+  for (let at: number = headBytes; at < bytes.length && messages.length <= REQUEST_BATCH.messages; ) {
+    const start = at + lengthBytes
+    at = start > bytes.length ? start : start + view.getUint32(at)
+    if (at > bytes.length) throw malformed(`it ends within message ${messages.length + 1}`)
+    messages.push(bytes.subarray(start, at))
+  }
+  checkMessageCount(messages.length, isRaw)
+  let networkId = ''
+  for (let at = AT.networkId; at < AT.expiryMs; at += 4) networkId += view.getUint32(at).toString(16).padStart(8, '0')
+  return { networkId, expiryMs, nonce: bytes.subarray(AT.nonce, AT.flags), isRaw, messages }
+}
+
+function checkExpiry(expiryMs: number): void {
+  if (!Number.isSafeInteger(expiryMs) || expiryMs < 0) throw malformed('the expiry must be a whole number below 2^53')
+}
+
+function checkMessageCount(count: number, isRaw: boolean): void {
+  if (count === 0) throw malformed('it has no message')
+  if (isRaw && count > 1) throw malformed('a raw batch has only one message')
+  if (count > REQUEST_BATCH.messages) {
+    throw new CodecError('too-large', `request batch: it has more than ${REQUEST_BATCH.messages} messages`)
+  }
+}
+
+function malformed(reason: string): CodecError {
+  return new CodecError('malformed', `request batch: ${reason}`)
+}

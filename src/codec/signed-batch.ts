@@ -1,0 +1,25 @@
+/** A batch of requests as an input of proposals and ledgers. */
+import { toHex } from '../crypto/hex.js'
+import { taggedHash } from '../crypto/index.js'
+import type { BatchSignature, Hash, PublicKey } from '../model/index.js'
+import { checkLength, hexToBytes, KEY_BYTES, SIGNATURE_BYTES } from './canonical.js'
+import { decodeRequestBatch } from './request-batch.js'
+
+const ID_DOMAIN = 'hp-p2p/request-id/1'
+
+/** The id leaves the signature out, because a user can make many signatures of one batch. @throws CodecError */
+export function batchIdOf(user: PublicKey, content: Uint8Array): Hash {
+  return taggedHash(ID_DOMAIN, hexToBytes(user, KEY_BYTES, 'user key'), content)
+}
+
+/** Reads what consensus needs from a batch. The signature is not verified here. @throws CodecError */
+export function openBatch(
+  user: PublicKey,
+  content: Uint8Array,
+  signature: Uint8Array
+): { id: Hash; batch: BatchSignature } {
+  checkLength(signature, SIGNATURE_BYTES, 'request batch: signature')
+  const { networkId, expiryMs, nonce, messages } = decodeRequestBatch(content)
+  const batch = { signature, networkId, expiryMs, nonce: toHex(nonce), requests: messages.length }
+  return { id: batchIdOf(user, content), batch }
+}
