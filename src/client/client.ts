@@ -1,4 +1,5 @@
 import { Emitter } from '../base/collections/emitter.js'
+import { CallLine } from './calls/line.js'
 import { HotPocketClientError } from './errors.js'
 import {
   answerOfRead,
@@ -49,7 +50,7 @@ const GOOD_CONNECTION_MS = 5_000
 const DELAY_GROWTH = 1.5
 /** Requests and reads rely on these notices. Listeners get an optional notice only if `notices` names it. */
 const OWN_NOTICES = ['input_rate', 'inputs_unread', 'requests_settled']
-const OPTIONAL_NOTICES = new Set(['input_rate', 'inputs_unread', 'inputs_settled', 'reads'])
+const OPTIONAL_NOTICES = new Set(['input_rate', 'inputs_unread', 'inputs_settled', 'reads', 'calls'])
 
 /**
  * A user of a Hot Pocket network. The client connects to one of several nodes, and fails over to the next node. It
@@ -66,6 +67,7 @@ export class HotPocketClient {
   readonly #emitter = new Emitter<ClientEvents>(reportUncaught)
   readonly #abort = new AbortController()
   readonly #requests = new PendingRequests()
+  readonly #line = new CallLine((reason) => this.#leave(reason))
   /** The calls that wait for the next connection. */
   readonly #unsent = new Waiters<object, null, null>()
   readonly #detachSignal: () => void
@@ -179,6 +181,7 @@ export class HotPocketClient {
     this.#isEnded = true
     this.#detachSignal()
     this.#unsent.rejectAll(error)
+    this.#line.end(error)
   }
 
   /**
@@ -255,14 +258,15 @@ export class HotPocketClient {
     this.#emitter.emit('open', { url, challenge })
   }
 
-  #receive({ reads, challenge }: OpenConnection, data: unknown): void {
+  #receive({ reads, calls, challenge }: OpenConnection, data: unknown): void {
     if (data instanceof ArrayBuffer) {
       const bytes = new Uint8Array(data)
-      if (!reads.takeAnswer(bytes)) this.#takeOutput({ bytes, text: null })
+      if (!reads.takeAnswer(bytes) && !calls.takeReply(bytes)) this.#takeOutput({ bytes, text: null })
     } else if (typeof data === 'string') {
       const notice = readNotice(data)
       if (notice === null) return void this.#takeOutput({ bytes: encodeMessage(data), text: data })
       reads.takeNotice(notice)
+      if (calls.takeNotice(notice)) this.#line.raise(calls)
       this.#requests.takeNotice(notice, challenge)
       const isWanted = !OPTIONAL_NOTICES.has(notice.notice) || this.#options.notices.includes(notice.notice)
       if (isWanted) this.#emitter.emit('notice', notice)
@@ -286,12 +290,21 @@ export class HotPocketClient {
     }
   }
 
+  /** Gives up a node that does not serve. Its answer to the close is not awaited, since it may never come. */
+  #leave(reason: string): void {
+    const connection = this.#connection
+    if (connection === null || this.#isEnded || !this.#options.reconnect) return
+    discard(connection.socket)
+    this.#lose(connection.url, 1006, reason)
+  }
+
   #lose(url: string, code: number, reason: string): void {
     if (Date.now() - this.#openedAtMs >= GOOD_CONNECTION_MS) this.#attempts = 0
     const error = closedError(url, code, reason)
     this.#requests.lose(error)
     this.#connection?.reads.lose(error)
     this.#connection = null
+    this.#line.lose(error)
     const isOver = this.#abort.signal.aborted
     const willReconnect = !isOver && this.#options.reconnect && error.code !== 'refused'
     this.#emitter.emit('close', { url, code, reason, willReconnect })

@@ -1,5 +1,6 @@
 import { bytesToHex, randomBytes } from '@noble/hashes/utils.js'
 import { messageOf } from '../base/thrown.js'
+import { CALL_TAG_BYTES, Calls } from './calls/calls.js'
 import { HotPocketClientError } from './errors.js'
 import type { KeyPair, KeyTools } from './keys.js'
 import { encodeHelo, readChallenge } from './messages.js'
@@ -22,6 +23,7 @@ export interface OpenConnection {
   url: string
   challenge: string
   reads: PendingReads
+  calls: Calls
 }
 
 export function closedError(url: string, closeCode: number, closeReason: string): HotPocketClientError {
@@ -44,11 +46,11 @@ export async function openConnection(url: string, options: HandshakeOptions): Pr
     if (signal.aborted) throw new HotPocketClientError('aborted', 'connecting was aborted', { url })
     if (socket.readyState !== OPEN) throw closedError(url, 1006, 'before the challenge was answered')
     const timestampS = Math.floor(Date.now() / 1000)
-    const tag = randomBytes(READ_TAG_BYTES)
-    socket.send(
-      encodeHelo(challenge, keyPair.publicKey, timestampS, bytesToHex(signature), options.notices, bytesToHex(tag))
-    )
-    return { socket, url, challenge, reads: new PendingReads(socket, tag) }
+    const readTag = randomBytes(READ_TAG_BYTES)
+    const callTag = randomBytes(CALL_TAG_BYTES)
+    const tags = [bytesToHex(readTag), bytesToHex(callTag)] as const
+    socket.send(encodeHelo(challenge, keyPair.publicKey, timestampS, bytesToHex(signature), options.notices, ...tags))
+    return { socket, url, challenge, reads: new PendingReads(socket, readTag), calls: new Calls(url, socket, callTag) }
   } catch (error) {
     discard(socket)
     if (error instanceof HotPocketClientError) throw error

@@ -68,10 +68,11 @@ export function encodeHelo(
   timestampS: number,
   sig: string,
   notices: readonly string[] = [],
-  readTag?: string
+  readTag?: string,
+  callTag?: string
 ): string {
   const asked = notices.length === 0 ? {} : { notices }
-  return JSON.stringify({ type: 'helo', challenge, pubkey, timestamp: timestampS, sig, ...asked, readTag })
+  return JSON.stringify({ type: 'helo', challenge, pubkey, timestamp: timestampS, sig, ...asked, readTag, callTag })
 }
 
 /** The notice in a text message, null when the text is an output. */

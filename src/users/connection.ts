@@ -134,7 +134,7 @@ export class Connection {
   }
 
   /** Sends one message; false when it is closed or was closed now because its reader is too slow. */
-  send(data: Uint8Array, binary: boolean): boolean {
+  send(data: Uint8Array, binary: boolean, sent?: () => void): boolean {
     if (this.isClosing) return false
     const size = data.length
     const isTooMuch = this.#bufferedBytes - this.#largeBytes + size > this.#limits.bufferedBytes
@@ -148,6 +148,7 @@ export class Connection {
       if (isTooMuch) this.#largeBytes = 0
       this.#flushed = true
       this.#addBuffered(-Math.min(size, this.#bufferedBytes))
+      sent?.()
     })
     return true
   }

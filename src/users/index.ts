@@ -9,6 +9,7 @@ export { checkUserLimits, DEFAULT_USER_LIMITS, type PendingLimits, type UserLimi
 export { PendingInputs } from './pending-inputs.js'
 export { ListenError, type TlsFiles } from './port.js'
 export { challengeOf, inputIdOf, NONCE_BYTES, verifyUserProof } from './proof.js'
+export type { Call, CallService } from './prototype/calls.js'
 export { createPrototypeProtocol, prototypeProtocol } from './prototype/protocol.js'
 export { READS_PER_USER, ReadError, type ReadErrorCode, type Reads } from './reads.js'
 export type * from './types.js'

@@ -26,6 +26,8 @@ export interface UserNotice {
 export interface ProtocolLink {
   /** The challenge to sign, 64 hex digits. */
   readonly challenge: string
+  /** The user's IPv4 address or IPv6 /64, by which limits count. */
+  readonly address: string
   /** The hashes of the recoveries that the node accepts; absent if there are none. */
   readonly recoveries?: readonly string[] | undefined
   /** Aborted when the connection begins to close. */
@@ -40,8 +42,12 @@ export interface ProtocolLink {
   rest(ms: number): void
   /** Lets the user's next message follow at once. It would otherwise wait for the next turn of the event loop. */
   hurry(): void
-  /** Sends one WebSocket message; false when the connection is closed or was closed now as a slow reader. */
-  send(data: Uint8Array, binary: boolean): boolean
+  /**
+   * Sends one WebSocket message; false when the connection is closed or was closed now as a slow reader.
+   *
+   * @param sent runs once the message has left this process, or the connection is lost
+   */
+  send(data: Uint8Array, binary: boolean, sent?: () => void): boolean
   close(code: number, reason: string): void
 }
 

@@ -223,6 +223,7 @@ export class UserServer {
       handshakeBytes: protocol.handshakeBytes,
       protocol: protocol.open({
         challenge,
+        address: group,
         recoveries: this.#options.recoveries,
         get signal() {
           return connection.signal
@@ -236,7 +237,7 @@ export class UserServer {
         count: () => this.#pacer.count(connection),
         rest: (ms) => connection.rest(ms),
         hurry: () => connection.hurry(),
-        send: (data, binary) => connection.send(data, binary),
+        send: (data, binary, sent) => connection.send(data, binary, sent),
         close: (code, reason) => this.#close(connection, code, reason)
       })
     }

@@ -3,6 +3,7 @@ import { TurnBudget } from '../../base/rates/turn-budget.js'
 import { CloseCode } from '../close-codes.js'
 import { READS_PER_USER, type Reads } from '../reads.js'
 import type { ProtocolLink, ProtocolSession, UserNotice, UserProtocol } from '../user-protocol.js'
+import { type CallService, OpenCalls } from './calls.js'
 import { PrototypeReads } from './reads.js'
 
 /** The version in every JSON message of the node. */
@@ -40,6 +41,8 @@ interface Helo {
   notices: string[]
   /** The 16 bytes with which this connection's reads begin. */
   readTag?: Buffer
+  /** The 16 bytes with which its calls begin. */
+  callTag?: Buffer
 }
 
 /** The user's answer to the challenge, or what is wrong with it in a few words. */
@@ -51,7 +54,7 @@ export function parseHelo(data: Uint8Array): Helo | string {
     return 'helo is not JSON'
   }
   if (typeof message !== 'object' || message === null || Array.isArray(message)) return 'helo is not a JSON object'
-  const { type, challenge, pubkey, timestamp, sig, notices, readTag } = message as Record<string, unknown>
+  const { type, challenge, pubkey, timestamp, sig, notices, readTag, callTag } = message as Record<string, unknown>
   if (type !== 'helo') return 'first message must have type "helo"'
   if (typeof challenge !== 'string') return 'helo lacks the challenge'
   if (typeof pubkey !== 'string' || !HEX_KEY.test(pubkey)) return 'helo pubkey must be 64 hex digits'
@@ -62,22 +65,27 @@ export function parseHelo(data: Uint8Array): Helo | string {
     pubkey: pubkey.toLowerCase(),
     signature: Buffer.from(sig, 'hex'),
     notices: Array.isArray(notices) ? notices.filter((name) => NOTICES_ON_REQUEST.has(name)) : [],
-    ...(typeof readTag === 'string' && HEX_TAG.test(readTag) ? { readTag: Buffer.from(readTag, 'hex') } : {})
+    ...(typeof readTag === 'string' && HEX_TAG.test(readTag) ? { readTag: Buffer.from(readTag, 'hex') } : {}),
+    ...(typeof callTag === 'string' && HEX_TAG.test(callTag) ? { callTag: Buffer.from(callTag, 'hex') } : {})
   }
 }
 
 class PrototypeSession implements ProtocolSession {
   readonly #link: ProtocolLink
   readonly #reads: Reads | undefined
+  readonly #services: readonly CallService[]
   readonly #bursts: TurnBudget
   #inputs = 0
   /** Null unless the helo has asked for reads. */
   #ownReads: PrototypeReads | null = null
+  /** Null unless the helo has asked for calls. */
+  #calls: OpenCalls | null = null
   /** True if the user's last message was text, as the helo usually is. */
   #speaksText = true
   #notices: string[] = []
 
-  constructor(link: ProtocolLink, reads: Reads | undefined, bursts: TurnBudget) {
+  constructor(link: ProtocolLink, reads: Reads | undefined, services: readonly CallService[], bursts: TurnBudget) {
+    this.#services = services
     this.#bursts = bursts
     this.#link = link
     this.#reads = reads
@@ -101,12 +109,16 @@ class PrototypeSession implements ProtocolSession {
         // This notice comes first, so that any other message tells a client that the node knows no reads.
         this.sendNotice({ notice: 'reads', concurrent: READS_PER_CONNECTION })
       }
+      if (helo.callTag !== undefined && this.#services.length > 0) {
+        this.#calls = new OpenCalls(this.#link, this.#services, helo.pubkey, helo.callTag)
+        this.sendNotice(this.#calls.notice)
+      }
       this.#link.authenticate(helo.pubkey, helo.signature)
     }
   }
 
   receive(data: Buffer, binary: boolean): void {
-    if (this.#ownReads?.take(data) === true) return
+    if (this.#ownReads?.take(data) === true || this.#calls?.take(data) === true) return
     this.#speaksText = !binary
     // A client cannot know at its helo whether it will send requests, and plain inputs need no notice in every ledger.
     if (data[0] === FRAME_START)
@@ -126,9 +138,13 @@ class PrototypeSession implements ProtocolSession {
 }
 
 /** The protocol of the Hot Pocket prototype: a challenge, its answer, then every message is an input or an output. */
-export function createPrototypeProtocol(reads?: Reads): UserProtocol {
+export function createPrototypeProtocol(reads?: Reads, services: readonly CallService[] = []): UserProtocol {
   const bursts = new TurnBudget(BURST_MS)
-  return { name: 'hotpocket-0.1', handshakeBytes: 4_096, open: (link) => new PrototypeSession(link, reads, bursts) }
+  return {
+    name: 'hotpocket-0.1',
+    handshakeBytes: 4_096,
+    open: (link) => new PrototypeSession(link, reads, services, bursts)
+  }
 }
 
 /** The protocol without reads. */

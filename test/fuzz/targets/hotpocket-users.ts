@@ -59,6 +59,7 @@ function openSession(response: Uint8Array) {
     takeInput: (content, handler) => handler?.({} as InputSource, content),
     count: () => {},
     rest: () => {},
+    address: '127.0.0.1',
     hurry: () => {},
     send: (bytes) => sent.push(bytes) > 0,
     close: (_code, reason) => reasons.push(reason)

@@ -111,6 +111,7 @@ export const userTargets = [
         signal: new AbortController().signal,
         count: () => {},
         rest: () => {},
+        address: '127.0.0.1',
         hurry: () => {},
         authenticate: (key) => {
           user = key

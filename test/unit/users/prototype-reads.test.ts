@@ -9,6 +9,7 @@ function connect(readTag: unknown, read: Reads['read'] = async (_, content) => [
   const sent: Buffer[] = []
   const link = {
     challenge: HELO.challenge,
+    address: '127.0.0.1',
     signal: new AbortController().signal,
     authenticate: () => true,
     count: vi.fn(),

@@ -1,0 +1,112 @@
+/** The tagged calls of one connection; see protocols/users.md, "Calls". */
+import { tryParseJson } from '../../base/json.js'
+import type { HotPocketClientError } from '../errors.js'
+import { decodeText } from '../frames.js'
+import type { Notice } from '../messages.js'
+import type { WebSocketLike } from '../web-socket.js'
+
+export const CALL_TAG_BYTES = 16
+const HEAD_BYTES = CALL_TAG_BYTES + 4
+const CANCEL = 0
+const ANSWER = 0
+const PART = 2
+
+export interface Refusal {
+  code: string
+  reason: string
+  [field: string]: unknown
+}
+
+/** A call gets any number of parts, and then one of the other three. A cancelled call gets nothing more. */
+export interface CallListener {
+  part?(body: Uint8Array): void
+  answer(body: Uint8Array): void
+  refusal(refusal: Refusal): void
+  /** The connection has ended. */
+  loss(error: HotPocketClientError): void
+}
+
+export class Calls {
+  /** The node's notice `calls`. It is null for a node without calls. */
+  offer: Notice | null = null
+  readonly #listeners = new Map<number, CallListener>()
+  #isKnown = false
+  #nextId = 0
+
+  constructor(
+    readonly url: string,
+    private readonly socket: WebSocketLike,
+    private readonly tag: Uint8Array
+  ) {}
+
+  get openCount(): number {
+    return this.#listeners.size
+  }
+
+  /** An older node would execute a call as an input, so nobody calls without asking this first. */
+  serves(name: string): boolean {
+    const kinds = this.offer?.kinds
+    return Array.isArray(kinds) && kinds.includes(name)
+  }
+
+  /** Returns the function that cancels the call. */
+  open(kind: number, body: Uint8Array, listener: CallListener): () => void {
+    const id = this.#nextId++ >>> 0
+    this.#listeners.set(id, listener)
+    this.#send(id, kind, body)
+    return () => {
+      if (this.#listeners.delete(id)) this.#send(id, CANCEL, new Uint8Array())
+    }
+  }
+
+  /** Returns true for the notice that settles which calls the node serves. */
+  takeNotice(notice: Notice): boolean {
+    // A node announces its calls before its input rate.
+    if (this.#isKnown || (notice.notice !== 'calls' && notice.notice !== 'input_rate')) return false
+    if (notice.notice === 'calls') this.offer = notice
+    this.#isKnown = true
+    return true
+  }
+
+  /** Returns false if the message is no reply. */
+  takeReply(message: Uint8Array): boolean {
+    if (!isTagged(message, this.tag)) return false
+    const id = new DataView(message.buffer, message.byteOffset).getUint32(CALL_TAG_BYTES)
+    const listener = this.#listeners.get(id)
+    const status = message[HEAD_BYTES]
+    const body = message.subarray(HEAD_BYTES + 1)
+    if (status !== PART) this.#listeners.delete(id)
+    if (status === PART) listener?.part?.(body)
+    else if (status === ANSWER) listener?.answer(body)
+    else listener?.refusal(decodeRefusal(body))
+    return true
+  }
+
+  lose(error: HotPocketClientError): void {
+    const listeners = [...this.#listeners.values()]
+    this.#listeners.clear()
+    for (const listener of listeners) listener.loss(error)
+  }
+
+  #send(id: number, kind: number, body: Uint8Array): void {
+    const message = new Uint8Array(HEAD_BYTES + 1 + body.length)
+    message.set(this.tag)
+    new DataView(message.buffer).setUint32(CALL_TAG_BYTES, id)
+    message[HEAD_BYTES] = kind
+    message.set(body, HEAD_BYTES + 1)
+    this.socket.send(message)
+  }
+}
+
+/** True if the message has the tag, an id and a status. */
+export function isTagged(message: Uint8Array, tag: Uint8Array): boolean {
+  if (message.length <= HEAD_BYTES) return false
+  for (let at = 0; at < tag.length; at++) if (message[at] !== tag[at]) return false
+  return true
+}
+
+export function decodeRefusal(body: Uint8Array): Refusal {
+  const fields = tryParseJson(decodeText(body)) as Partial<Refusal> | null | undefined
+  if (typeof fields?.code === 'string' && typeof fields.reason === 'string') return fields as Refusal
+  return { code: 'malformed', reason: 'the node sent a malformed refusal' }
+}

@@ -1,0 +1,46 @@
+import type { HotPocketClientError } from '../errors.js'
+import type { Calls } from './calls.js'
+
+/** A part of the client whose work outlives connections. */
+export interface LineFollower {
+  /** A node has said which calls it serves, which may be none. */
+  up(calls: Calls): void
+  /** No further connection will come. */
+  ended(error: HotPocketClientError): void
+}
+
+/** The calls of a client's successive connections. */
+export class CallLine {
+  /** Null while there is no connection, or its node has not yet said what it serves. */
+  calls: Calls | null = null
+  readonly #followers = new Set<LineFollower>()
+  #ending: HotPocketClientError | null = null
+
+  /** @param leave gives the present node up, so that the client connects to the next. It may have no effect. */
+  constructor(readonly leave: (reason: string) => void) {}
+
+  /** The follower hears at once if the line is up or has ended. Returns the function that stops following. */
+  follow(follower: LineFollower): () => void {
+    this.#followers.add(follower)
+    if (this.#ending !== null) follower.ended(this.#ending)
+    else if (this.calls !== null) follower.up(this.calls)
+    return () => void this.#followers.delete(follower)
+  }
+
+  raise(calls: Calls): void {
+    this.calls = calls
+    for (const follower of [...this.#followers]) follower.up(calls)
+  }
+
+  lose(error: HotPocketClientError): void {
+    const { calls } = this
+    this.calls = null
+    calls?.lose(error)
+  }
+
+  end(error: HotPocketClientError): void {
+    if (this.#ending !== null) return
+    this.#ending = error
+    for (const follower of [...this.#followers]) follower.ended(error)
+  }
+}
