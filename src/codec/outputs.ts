@@ -1,4 +1,5 @@
 import type { ConsensusConfig, UserOutput } from '../model/index.js'
+import { ANSWERS_KEY, isReservedKey, RESERVED_KEYS } from '../model/reserved-keys.js'
 import {
   bytesToHex,
   CodecError,
@@ -10,6 +11,9 @@ import {
 } from './canonical.js'
 import { LIMITS } from './limits.js'
 import * as pb from './pb/ledger.js'
+
+/** The record of the most requests that a ledger can hold fits, and so does an output list with it. */
+export const ANSWERS_RECORD_BYTES = 3.5 * 1024 * 1024
 
 /**
  * Outputs in their one order: by user key, without users that have none.
@@ -24,8 +28,14 @@ export function sortOutputs(outputs: readonly UserOutput[]): UserOutput[] {
 }
 
 function checkOutputs(outputs: readonly UserOutput[]): void {
-  checkCount(outputs.length, LIMITS.usersPerLedger, 'outputs: users')
-  const bytes = outputs.reduce((sum, { content }) => sum + content.length, 0)
+  let [users, bytes] = [0, 0]
+  for (const { user, content } of outputs) {
+    if (!isReservedKey(user)) users++
+    // The node writes the answers' record, so it does not count as the contract's output.
+    if (user === ANSWERS_KEY) checkCount(content.length, ANSWERS_RECORD_BYTES, 'outputs: bytes of the answers')
+    else bytes += content.length
+  }
+  checkCount(users, LIMITS.usersPerLedger, 'outputs: users')
   checkCount(bytes, LIMITS.outputBytesPerLedger, 'outputs: bytes')
   checkAscending(
     outputs.map(({ user }) => user),
@@ -48,7 +58,7 @@ export function decodeOutputList(bytes: Uint8Array): UserOutput[] {
   const message = decodeCanonical(pb.OutputList, bytes, {
     maxBytes: LIMITS.outputListBytes,
     name: 'outputs',
-    limits: { outputs: LIMITS.usersPerLedger }
+    limits: { outputs: LIMITS.usersPerLedger + RESERVED_KEYS.length }
   })
   const outputs = message.outputs.map(({ key, content }) => {
     if (content.length === 0) throw new CodecError('out-of-range', 'outputs: a user without output is listed')

@@ -1,5 +1,6 @@
 import { EMPTY_OUTPUTS_ROOT, inputMessageOf, splitOutput } from '../codec/index.js'
 import type { Hash, Ledger, PublicKey } from '../model/index.js'
+import { usersOutputsOf } from '../model/reserved-keys.js'
 import type { StoredLedger } from './reader.js'
 import type { LedgerStore } from './store.js'
 
@@ -140,7 +141,7 @@ async function viewOutputs(store: LedgerStore, seq: number): Promise<LedgerView[
   if (agreed?.status === 'state-only') return { users: 0, bytes: 0, firstOutputs: [], areDropped: true }
   // An empty list of outputs is not stored.
   const isNone = kept === null && agreed?.outputsRoot === EMPTY_OUTPUTS_ROOT
-  const outputs = isNone ? [] : kept
+  const outputs = isNone ? [] : kept && usersOutputsOf(kept)
   if (outputs === null) return null
   const config = store.getGenesis()?.config ?? {}
   const firstOutputs = outputs

@@ -1,6 +1,7 @@
 import { splitOutput } from '../../codec/index.js'
 import type { Executions } from '../../ledger/index.js'
 import type { Hash, Ledger, PublicKey, UserOutput } from '../../model/index.js'
+import { usersOutputsOf } from '../../model/reserved-keys.js'
 import type { UserNotice, UserServer } from '../../users/index.js'
 import type { Chain } from '../driver/chain.js'
 import type { DeliveredMark } from './delivered.js'
@@ -101,7 +102,7 @@ export class Answers {
 }
 
 function outputsOf(settlement: Settlement): UserOutput[] {
-  return settlement.status === 'ok' ? settlement.outputs : []
+  return settlement.status === 'ok' ? usersOutputsOf(settlement.outputs) : []
 }
 
 function resultOf(settlement: Settlement): SettledOutputs {

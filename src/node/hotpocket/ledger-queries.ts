@@ -6,6 +6,7 @@ import { EMPTY_OUTPUTS_ROOT, inputMessageOf, splitOutput } from '../../codec/ind
 import { patchOf } from '../../contract/hotpocket/patch.js'
 import type { LedgerStore } from '../../ledger/index.js'
 import type { Ledger, PublicKey, UserOutput } from '../../model/index.js'
+import { usersOutputsOf } from '../../model/reserved-keys.js'
 import type { LedgerQuery } from '../../users/hotpocket/types.js'
 import { hashBytes, keyBytes, type Message } from '../../users/hotpocket/values.js'
 import type { Chain } from '../driver/chain.js'
@@ -114,6 +115,6 @@ export class LedgerQueries {
     if (result.status !== 'ok' || result.outputsRoot === EMPTY_OUTPUTS_ROOT) return []
     const outputs = await this.#options.ledgers.getOutputs(seq - 1)
     if (outputs === null) throw new Error('its outputs are not on this node')
-    return outputs
+    return usersOutputsOf(outputs)
   }
 }

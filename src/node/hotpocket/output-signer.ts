@@ -2,6 +2,7 @@ import { BoundedMap, Changes } from '../../base/collections/index.js'
 import { EMPTY_OUTPUTS_ROOT } from '../../codec/index.js'
 import type { Signer } from '../../crypto/index.js'
 import { type LedgerStore, orNull } from '../../ledger/index.js'
+import { usersOutputsOf } from '../../model/reserved-keys.js'
 import type { Chain } from '../driver/chain.js'
 import type { SettledOutputs } from '../execution/answers.js'
 import { OutputTree } from './output-tree.js'
@@ -64,6 +65,6 @@ export class OutputSigner implements SignatureSource {
     const agreed = (await ledgers.header(seq + 1))?.result
     if (agreed?.status !== 'ok' || agreed.outputsRoot === EMPTY_OUTPUTS_ROOT) return null
     const outputs = await ledgers.getOutputs(seq)
-    return outputs && { seq, stateRoot: agreed.stateRoot, outputs }
+    return outputs && { seq, stateRoot: agreed.stateRoot, outputs: usersOutputsOf(outputs) }
   }
 }

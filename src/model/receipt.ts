@@ -1,0 +1,62 @@
+// Receipts are plain JSON. protocols/receipts.md specifies them.
+import type { Hash, PublicKey } from './ids.js'
+
+export type AnswerKind = 'text' | 'json' | 'bytes' | 'error'
+
+/** The contract's answer to one signed request. */
+export interface RequestAnswer {
+  kind: AnswerKind
+  payload: Uint8Array
+}
+
+/** Bytes as text if they are UTF-8, and otherwise in base64. */
+export type ReceiptBytes = { text: string } | { base64: string }
+
+/** The exact bytes of a ledger's header and certificate, and of its config if it is a milestone, each in base64. */
+export interface ReceiptLink {
+  header: string
+  certificate: string
+  config?: string
+}
+
+/** What all receipts of one ledger share. */
+export interface LedgerProof {
+  /** The ledger that ran the requests, and its time. */
+  seq: number
+  timeMs: number
+  /** The salted hash of all other outputs of that ledger. */
+  rest: Hash
+  /** The genesis, in base64. */
+  genesis: string
+  /** They lead from the validators of the genesis to those who signed `next`. */
+  milestones: ReceiptLink[]
+  /** The ledger that agrees on the answers. */
+  next: ReceiptLink
+}
+
+/** The place of one request among the answers of its ledger. */
+export interface AnswerPath {
+  /** It tells this request from all others, also from those with the same words. */
+  id: Hash
+  /** The siblings from the leaf up, in base64, each after `L` or `R` for its side. */
+  path: string[]
+}
+
+/** The receipts of one batch without repetitions, as a node sends them. `buildReceipts` makes receipts of it. */
+export interface BatchProof {
+  ledger: LedgerProof
+  /** One for each request of the batch. */
+  paths: AnswerPath[]
+}
+
+/** A self-contained proof that a network gave this answer to this request. */
+export interface Receipt extends AnswerPath {
+  format: 'hp-p2p/receipt/1'
+  network: Hash
+  user: PublicKey
+  /** `raw` marks a request that the contract got without a frame. Its answer is all that the user got in that ledger. */
+  request: ReceiptBytes & { raw?: true }
+  /** Null if the contract gave no answer. */
+  answer: (ReceiptBytes & { kind: AnswerKind }) | null
+  ledger: LedgerProof
+}

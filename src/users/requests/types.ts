@@ -1,0 +1,58 @@
+import type { BatchProof, PublicKey, RequestAnswer } from '../../model/index.js'
+
+/** A batch of signed requests, as a front has received it. */
+export interface Submission {
+  user: PublicKey
+  /** The exact bytes that the user signed. They must not change afterwards. */
+  content: Uint8Array
+  signature: Uint8Array
+  wantsReceipts: boolean
+  /** The address that the batch came from. The node shares its room fairly among origins. */
+  origin: string
+  /** Ends the wait, with the outcome `unknown`. The batch may still run. */
+  signal: AbortSignal
+}
+
+export interface Answered {
+  status: 'answered'
+  /** The ledger that ran the batch. */
+  seq: number
+  /** One for each request; null if the contract gave no answer. Payloads share memory with others, and must not be changed. */
+  answers: (RequestAnswer | null)[]
+  /** Only if receipts were wanted. */
+  proof?: BatchProof
+  /** Why there is no `proof` although receipts were wanted. The batch has run all the same. */
+  noProof?: string
+}
+
+/** This is certain, and holds for the whole network: the batch had no effect, and never will. */
+export interface NotExecuted {
+  status: 'not_executed'
+  code: 'expired' | 'void' | 'failed'
+  reason: string
+  seq?: number
+}
+
+/** This node did not take the batch. That says nothing of other nodes. */
+export interface Refused {
+  status: 'refused'
+  code: string
+  reason: string
+}
+
+/** This node cannot tell what became of the batch, or lacks its answers. Another node may know. */
+export interface Unknown {
+  status: 'unknown'
+  code: 'cancelled' | 'stopping' | 'busy' | 'dropped' | 'forgotten' | 'answers_missing' | 'answers_dropped'
+  reason: string
+  /** The ledger that took the batch, if that is known. */
+  seq?: number
+}
+
+export type Outcome = Answered | NotExecuted | Refused | Unknown
+
+/** The node's one service for signed requests, whichever front they come through. */
+export interface Requests {
+  /** A batch runs at most once, however often it is submitted. One that has run gives its recorded answers. It never rejects. */
+  submit(submission: Submission): Promise<Outcome>
+}
