@@ -36,6 +36,9 @@ var (
 	MaxUserMessages      = 4096
 	MaxUserOutputBytes   = 8 << 20
 	MaxOutputBytes       = 32 << 20
+	MaxEvents            = 65536
+	MaxEventBytes        = 65536
+	MaxAllEventBytes     = 4 << 20
 	MaxPartyMessages     = 4096
 	MaxPartyMessageBytes = 131072
 	MaxPartyBytes        = 4 << 20
@@ -848,8 +851,9 @@ type Ledger struct {
 	Node  string   // This node's key, which must stay out of answers and state.
 	Users []string // The users who sent something or listen.
 
-	raw                bool
-	draws, outputBytes int
+	raw, mayEmit                   bool
+	draws, outputBytes, eventCount int
+	events                         []byte
 	// Outputs are held back, so that a failed request can put back what they were before it.
 	outputs, before map[string][]byte
 }
@@ -870,6 +874,36 @@ func (l *Ledger) Send(user string, value any) bool {
 	return !l.State.readOnly && l.write(user, encode("-", value, l.raw), sendEighths)
 }
 
+var topicPattern = regexp.MustCompile(`^[\w./:-]+$`)
+
+// Emit publishes a value as JSON to all who subscribe to the topic. Anybody may. If Emit fails, it ends the request, and a
+// request that fails emits nothing. protocols/events.md of hp-p2p has the format.
+func (l *Ledger) Emit(topic string, value any) {
+	l.State.checkInTime("Ledger.Emit")
+	switch {
+	case l.State.readOnly:
+		panic(Refusal("a read cannot emit events"))
+	case !l.mayEmit:
+		panic(Refusal("events need wire version 6: update all validators"))
+	case len(topic) > 200 || !topicPattern.MatchString(topic):
+		panic(Refusal("a topic must be 1 to 200 of the characters A-Z a-z 0-9 _ . / : -"))
+	}
+	// A json.RawMessage from a user may hold bytes that are not UTF-8.
+	data := bytes.ToValidUTF8(toJSON(value), []byte("\ufffd"))
+	line := topic + " " + string(data) + "\n"
+	switch {
+	case isTooDeep(data):
+		panic(Refusal("the event is nested too deeply"))
+	case len(line) > MaxEventBytes:
+		panic(Refusal("the event is too large"))
+	case l.eventCount >= MaxEvents || len(l.events)+len(line) > MaxAllEventBytes || l.outputBytes+len(line) > MaxOutputBytes/8*sendEighths:
+		panic(Refusal("too many events in one ledger"))
+	}
+	l.events = append(l.events, line...)
+	l.eventCount++
+	l.outputBytes += len(line)
+}
+
 func (l *Ledger) write(user, data string, eighths int) bool {
 	output, known := l.outputs[user]
 	if !known || len(output)+len(data) > MaxUserOutputBytes/8*eighths || l.outputBytes+len(data) > MaxOutputBytes/8*eighths {
@@ -885,7 +919,7 @@ func (l *Ledger) write(user, data string, eighths int) bool {
 
 // transact runs work, and undoes its effects if it panics. The error is always a Refusal.
 func (l *Ledger) transact(work func()) (failure error) {
-	outputBytes := l.outputBytes
+	outputBytes, events, eventCount := l.outputBytes, l.events, l.eventCount
 	l.before, l.State.isInRequest = map[string][]byte{}, true
 	l.Party.request, l.Party.round, l.Party.Timeout = l.Party.request+1, 0, 5*time.Second
 	defer func() {
@@ -897,7 +931,7 @@ func (l *Ledger) transact(work func()) (failure error) {
 			for user, output := range l.before {
 				l.outputs[user] = output
 			}
-			failure, l.outputBytes = refusal, outputBytes
+			failure, l.outputBytes, l.events, l.eventCount = refusal, outputBytes, events, eventCount
 		}
 		l.State.endRequest(failure == nil)
 	}()
@@ -954,6 +988,7 @@ type facts struct {
 	Time        int64 `json:",string"`
 	UNL         []string
 	ReadOnly    bool
+	Events      any // Present if the node takes events: their descriptor, or true for a resident program.
 }
 
 func newLedger(given facts, users []string, store *tree, party *line, raw bool) *Ledger {
@@ -961,7 +996,7 @@ func newLedger(given facts, users []string, store *tree, party *line, raw bool) 
 	l.State = &State{readOnly: given.ReadOnly, tree: store, files: listKeyFiles()}
 	l.State.changes, l.State.undo, l.State.unsortedKeys = map[string]string{}, map[string]*string{}, map[string]bool{}
 	l.Party = &PartyLine{isRead: given.ReadOnly, line: party, unl: map[string]bool{}, inbox: map[string][]*PartyMessage{}}
-	l.raw, l.outputs = raw, map[string][]byte{}
+	l.raw, l.mayEmit, l.outputs = raw, given.Events != nil, map[string][]byte{}
 	for _, node := range given.UNL {
 		l.Party.unl[node] = true
 	}
@@ -1037,6 +1072,9 @@ func serveOnce(given facts, npl [2]uintptr, users map[string][2]uintptr, handle 
 			must(os.NewFile(users[user][1], "output").Write(output))
 		}
 	}
+	if len(l.events) > 0 {
+		must(os.NewFile(uintptr(given.Events.(float64)), "events").Write(l.events))
+	}
 }
 
 // readFrames ends the process when the node has no more work. protocols/resident.md of hp-p2p describes the frames.
@@ -1083,6 +1121,9 @@ func serveResident(fds [2]uintptr, handle Handler, options Options) {
 			if len(output) > 0 {
 				fmt.Fprintf(target, "output %s %d\n%s", user, len(output), output)
 			}
+		}
+		if len(l.events) > 0 {
+			fmt.Fprintf(target, "events - %d\n%s", len(l.events), l.events)
 		}
 		fmt.Fprint(target, "done - 0\n")
 		check(target.Flush())

@@ -32,6 +32,9 @@ class Limits:
     user_messages = 4096
     user_output_bytes = 8 << 20
     output_bytes = 32 << 20
+    events = 65536
+    event_bytes = 65536
+    all_event_bytes = 4 << 20
     party_messages = 4096
     party_message_bytes = 131072
     party_bytes = 4 << 20
@@ -761,6 +764,22 @@ def _encode(request_id: bytes | None, value: object, raw: bool) -> bytes:
     return b"\x1e%s %s %s\n" % (request_id or b"-", kind, escaped)
 
 
+_TOPIC = re.compile(r"[A-Za-z0-9_./:-]{1,200}")
+
+
+def _encode_event(topic: str, value: object) -> bytes:
+    """protocols/events.md of hp-p2p has the format."""
+    if not isinstance(topic, str) or not _TOPIC.fullmatch(topic):
+        raise Refusal("a topic must be 1 to 200 of the characters A-Z a-z 0-9 _ . / : -")
+    data = _to_json(value)
+    if _is_too_deep(data):
+        raise Refusal("the event is nested too deeply")
+    line = b"%s %s\n" % (topic.encode(), data)
+    if len(line) > Limits.event_bytes:
+        raise Refusal("the event is too large")
+    return line
+
+
 # Unasked messages leave room for answers, and answers leave room for errors.
 _SEND_SHARE, _ANSWER_SHARE, _ERROR_SHARE = 3 / 4, 7 / 8, 1
 
@@ -784,6 +803,8 @@ class Ledger:
         # Outputs are held back, so that the writes of a failed request can be withdrawn.
         self._outputs = {user: bytearray() for user in self.users}
         self._writes: list[tuple[str, int]] = []
+        self._may_emit = "events" in facts
+        self._events, self._event_count = bytearray(), 0
 
     @property
     def db(self) -> sqlite3.Connection:
@@ -805,6 +826,21 @@ class Ledger:
         if self._read_only or user not in self._outputs:
             return False
         return self._write(user, _encode(b"-", value, self._raw), _SEND_SHARE)
+
+    def emit(self, topic: str, value: object = None) -> None:
+        """Publishes a JSON value to all who subscribe to the topic. Anybody may. A request that fails emits nothing."""
+        self._check_in_time("ledger.emit")
+        if self._read_only:
+            raise Refusal("a read cannot emit events")
+        if not self._may_emit:
+            raise Refusal("events need wire version 6: update all validators")
+        line = _encode_event(topic, value)
+        room = min(Limits.all_event_bytes - len(self._events), _SEND_SHARE * Limits.output_bytes - self._output_bytes)
+        if len(line) > room or self._event_count >= Limits.events:
+            raise Refusal("too many events in one ledger")
+        self._events += line
+        self._event_count += 1
+        self._output_bytes += len(line)
 
     def _check_in_time(self, call: str) -> None:
         if not self._is_in_request:
@@ -839,13 +875,15 @@ class Ledger:
     def _transact(self, work: Callable[[], object]) -> Refusal | None:
         """Runs one request, and undoes its effects if it fails."""
         output_bytes, self._writes, refusal = self._output_bytes, [], None
+        event_bytes, event_count = len(self._events), self._event_count
         self.party._request, self.party._round = self.party._request + 1, 0
         self._is_in_request = True
         try:
             work()
         # Parsers such as argparse raise SystemExit on a user's bad input.
         except (Exception, SystemExit) as error:
-            self._output_bytes = output_bytes
+            self._output_bytes, self._event_count = output_bytes, event_count
+            del self._events[event_bytes:]
             for user, length in reversed(self._writes):
                 del self._outputs[user][length:]
             refusal = self._refusal_of(error)
@@ -915,9 +953,10 @@ def _serve_once(fdlist: dict, raw: bool, execute: Callable) -> None:
     line = None if fdlist.get("readonly") else _DescriptorLine(*fdlist["npl"])
     ledger = Ledger(fdlist, sorted(fds), _Tree(), line, raw)
     execute(ledger, input_of)
-    for user, output in ledger._outputs.items():
+    outputs = [(fds[user][1], output) for user, output in ledger._outputs.items()]
+    for fd, output in [*outputs, (fdlist.get("events"), ledger._events)]:
         if output:
-            with open(fds[user][1], "wb", closefd=False) as file:
+            with open(fd, "wb", closefd=False) as file:
                 file.write(output)
 
 
@@ -931,7 +970,8 @@ def _serve_resident(channel: _Channel, raw: bool, execute: Callable) -> None:
         ledger = Ledger(facts, facts["users"], tree, None if facts.get("readonly") else channel, raw)
         execute(ledger, lambda user: inputs.get(user, b""))
         sys.stdout.flush()
-        channel.write([("output", user, output) for user, output in ledger._outputs.items() if output] + [("done", "-", b"")])
+        frames = [("output", user, output) for user, output in ledger._outputs.items()] + [("events", "-", ledger._events)]
+        channel.write([frame for frame in frames if frame[2]] + [("done", "-", b"")])
 
 
 def serve(

@@ -41,6 +41,10 @@ let reads = 0
 export class ContractDriver {
   /** What the contract has written to standard error. */
   log = ''
+  /** The lines of the last execution's events. */
+  events = ''
+  /** False plays a node before wire version 6. */
+  takesEvents = true
   readonly #dir: string
   readonly #argv: readonly string[]
   readonly #isResident: boolean
@@ -84,10 +88,13 @@ export class ContractDriver {
     return this.#child
   }
 
-  async #runOnce(facts: object, input: string): Promise<string> {
-    const fds = Object.entries({ heard: '', said: '', input, output: '' }).map(([name, text]) => this.#open(name, text))
-    const [code] = await once(this.#spawn({ ...facts, npl: [3, 4], user: { [KEY]: [5, 6] } }, fds), 'close')
+  async #runOnce(facts: { readonly: boolean }, input: string): Promise<string> {
+    const files = { heard: '', said: '', input, output: '', events: '' }
+    const fds = Object.entries(files).map(([name, text]) => this.#open(name, text))
+    const events = this.takesEvents && !facts.readonly && { events: 7 }
+    const [code] = await once(this.#spawn({ ...facts, ...events, npl: [3, 4], user: { [KEY]: [5, 6] } }, fds), 'close')
     if (code !== 0) throw new Error(`failed: ${this.log}`)
+    this.events = readFileSync(join(this.#dir, 'events'), 'utf8')
     return readFileSync(join(this.#dir, 'output'), 'utf8')
   }
 
@@ -95,7 +102,8 @@ export class ContractDriver {
     const child = this.#child ?? this.#spawn({ resident: [3, 4] }, ['pipe', 'pipe'])
     const [source, target] = child.stdio.slice(3) as Duplex[]
     const frame = (head: string, body: string) => `${head} ${Buffer.byteLength(body)}\n${body}`
-    const ledger = JSON.stringify({ ...facts, users: [KEY], ...(facts.readonly && { state: `${++reads}` }) })
+    const more = facts.readonly ? { state: `${++reads}` } : this.takesEvents && { events: true }
+    const ledger = JSON.stringify({ ...facts, users: [KEY], ...more })
     source?.write(frame(`party ${KEY}`, '1.0 "stale"') + frame(`input ${KEY}`, input) + frame('ledger -', ledger))
     return new Promise((resolve, reject) => {
       let text = ''
@@ -106,7 +114,16 @@ export class ContractDriver {
       target?.removeAllListeners('data').setEncoding('utf8')
       target?.on('data', (chunk) => {
         text += chunk
-        if (text.endsWith('done - 0\n')) resolve(text.replace(/^output .*\n/, ''))
+        if (!text.endsWith('done - 0\n')) return
+        const bodies = { output: '', events: '', party: '', done: '' }
+        for (let rest = Buffer.from(text); rest.length > 0; ) {
+          const start = rest.indexOf(10) + 1
+          const [kind, , length] = rest.toString('latin1', 0, start).split(' ')
+          bodies[kind as keyof typeof bodies] += rest.toString('utf8', start, start + Number(length))
+          rest = rest.subarray(start + Number(length))
+        }
+        this.events = bodies.events
+        resolve(bodies.output)
       })
     })
   }

@@ -5,6 +5,9 @@ export const limits = {
   userMessages: 4096,
   userOutputBytes: 8 * 1024 * 1024,
   outputBytes: 32 * 1024 * 1024,
+  events: 65_536,
+  eventBytes: 65_536,
+  allEventBytes: 4 * 1024 * 1024,
   partyMessages: 4096,
   partyMessageBytes: 131_072,
   partyBytes: 4 * 1024 * 1024,
@@ -47,6 +50,8 @@ export interface Ledger {
   random(): number
   /** Sends a value to one of `users`. Returns false for anybody else, and for a user whose output is full. */
   send(user: string, value: unknown): boolean
+  /** Publishes a JSON value to all who subscribe to the topic. Anybody may. A request that fails emits nothing. */
+  emit(topic: string, value?: unknown): void
 }
 
 export type Handler = (request: Request, ledger: Ledger) => unknown

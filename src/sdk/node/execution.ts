@@ -1,6 +1,7 @@
 import { type Handler, type Ledger, limits, Refusal, type ServeOptions } from './api.js'
 import { fs, loadBuiltin } from './builtins.js'
 import { Transaction } from './database.js'
+import { encodeEvent } from './events.js'
 import { encode, type Message, requestOf, splitMessages } from './framing.js'
 import { Outputs, SHARE } from './outputs.js'
 import { type Line, Party } from './party.js'
@@ -15,6 +16,8 @@ export interface Facts {
   unl: string[]
   pubkey: string
   readonly?: boolean
+  /** Present if the node takes events: their descriptor, or true for a resident program. */
+  events?: number | true
 }
 
 export interface Job {
@@ -89,13 +92,19 @@ export class Execution {
         return (
           !this.#readOnly && users.has(user) && this.#outputs.add(user, encode('-', value, this.#isRaw), SHARE.send)
         )
+      },
+      emit: (topic, value) => {
+        checkInTime('ledger.emit')
+        if (this.#readOnly) throw new Refusal('a read cannot emit events')
+        if (facts.events === undefined) throw new Refusal('events need wire version 6: update all validators')
+        if (!this.#outputs.addEvent(encodeEvent(topic, value))) throw new Refusal('too many events in one ledger')
       }
     }
     // `{ ...ledger }` and `console.log(ledger)` must not create a database.
     Object.defineProperty(this.#ledger, 'db', { enumerable: false })
   }
 
-  /** Serves all requests and saves the state. Returns each user's output, in a latin1 string. */
+  /** Serves all requests and saves the state. Returns each user's output, and the events under `EVENTS`, in latin1 strings. */
   async run(): Promise<Map<string, string>> {
     const isMigrated = await this.#migrate()
     for (const user of this.#job.users) await this.#serveUser(user, isMigrated)

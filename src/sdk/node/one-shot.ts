@@ -2,9 +2,11 @@
 import type { Socket } from 'node:net'
 import { fs, loadBuiltin } from './builtins.js'
 import { type Contract, Execution, type Facts } from './execution.js'
+import { EVENTS } from './outputs.js'
 import type { Line, Listener } from './party.js'
 
 export interface FdList extends Facts {
+  events?: number
   npl?: [number, number]
   user: Record<string, [number, number]>
 }
@@ -60,5 +62,7 @@ export async function serveOnce(list: FdList, contract: Contract): Promise<void>
   const inputOf = (user: string): string => fs.readFileSync(fdsOf(user)[0], 'latin1')
   const outputs = await new Execution({ facts: list, users: Object.keys(list.user), inputOf, line }, contract).run()
   line?.close()
-  for (const [user, data] of outputs) fs.writeFileSync(fdsOf(user)[1], data, 'latin1')
+  for (const [user, data] of outputs) {
+    fs.writeFileSync(user === EVENTS ? (list.events as number) : fdsOf(user)[1], data, 'latin1')
+  }
 }

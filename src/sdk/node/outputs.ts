@@ -1,10 +1,14 @@
 import { limits } from './api.js'
 
+/** The events are kept like the output of a user with this name. */
+export const EVENTS = 'events'
+
 /** The users' outputs, held back so that those of a failed request can be withdrawn. */
 export class Outputs {
   readonly #parts: { user: string; data: string }[] = []
   readonly #sizes = new Map<string, number>()
   #total = 0
+  #events = 0
 
   /** The number of additions so far, for `withdraw`. */
   get count(): number {
@@ -18,8 +22,18 @@ export class Outputs {
       share * limits.outputBytes - this.#total
     )
     if (data.length > room) return false
-    this.#parts.push({ user, data })
-    this.#tally(user, data.length)
+    this.#push(user, data)
+    return true
+  }
+
+  /** Adds an event's line if it fits. */
+  addEvent(line: string): boolean {
+    const room = Math.min(
+      limits.allEventBytes - (this.#sizes.get(EVENTS) ?? 0),
+      SHARE.send * limits.outputBytes - this.#total
+    )
+    if (line.length > room || this.#events >= limits.events) return false
+    this.#push(EVENTS, line)
     return true
   }
 
@@ -33,7 +47,13 @@ export class Outputs {
     return outputs
   }
 
+  #push(user: string, data: string): void {
+    this.#parts.push({ user, data })
+    this.#tally(user, data.length)
+  }
+
   #tally(user: string, bytes: number): void {
+    if (user === EVENTS) this.#events += Math.sign(bytes)
     this.#sizes.set(user, (this.#sizes.get(user) ?? 0) + bytes)
     this.#total += bytes
   }

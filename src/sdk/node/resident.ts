@@ -2,6 +2,7 @@
 import type { Socket } from 'node:net'
 import { fs, loadBuiltin } from './builtins.js'
 import { type Contract, Execution, type Facts } from './execution.js'
+import { EVENTS } from './outputs.js'
 import type { Line, Listener } from './party.js'
 import { watchForLoops } from './stuck.js'
 import { whenIdle, withoutExit } from './unfinished.js'
@@ -112,9 +113,10 @@ export async function serveResident(fds: [number, number], contract: Contract): 
       // What a handler has left running belongs to this ledger, as it does in a process that ends.
       await new Promise<void>(whenIdle)
       watch.end()
-      channel.write(
-        Array.from(outputs, ([user, data]) => frameOf('output', user, data)).join('') + frameOf('done', '-', '')
+      const frames = Array.from(outputs, ([user, data]) =>
+        user === EVENTS ? frameOf('events', '-', data) : frameOf('output', user, data)
       )
+      channel.write(frames.join('') + frameOf('done', '-', ''))
     })
   }
 }
