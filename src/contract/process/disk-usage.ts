@@ -27,8 +27,9 @@ const FILE_BYTES = 4096
 /** Time that one step of a count may take from the node. */
 const STEP_MS = 2
 const ENTRIES_PER_LOOK = 64
-/** A count goes stale, because space that other processes free can hide the contract's growth. */
-const STALE_MS = 60_000
+/** A count goes stale, because space that other processes free can hide the contract's growth. A cheap one does so sooner. */
+const FRESH_MS_PER_STEP = 1000
+const FRESH_MS_MAX = 60_000
 /** O_PATH of Linux, which node:fs does not list: a descriptor without any right to what it leads to. */
 const O_PATH = 0o10000000
 /** At most this many descriptors of a process are searched for unlinked files. */
@@ -48,8 +49,10 @@ interface Counted {
  */
 export class DiskUsage {
   readonly #dir: string
-  #count: { bytes: number; held: number; atMs: number } | null = null
-  #counting: { steps: Generator<void, Counted>; held: number } | null = null
+  #count: { bytes: number; held: number; staleAtMs: number } | null = null
+  #counting: { steps: Generator<void, Counted>; held: number; freshMs: number } | null = null
+  /** True if a count began while the contract could still write. */
+  #isProvisional = false
   #pids: readonly number[] = []
 
   constructor(dir: string) {
@@ -60,6 +63,7 @@ export class DiskUsage {
   look(limit: number, pids: readonly number[]): string | null {
     this.#pids = pids
     if (!this.#isDue(limit)) return null
+    this.#isProvisional = true
     return this.#step() ? this.#judge(limit) : null
   }
 
@@ -69,30 +73,32 @@ export class DiskUsage {
     // A count that began during the execution has seen stale sizes.
     this.#counting?.steps.return({ bytes: 0, isWhole: false })
     this.#counting = null
-    if (!this.#isDue(limit)) return null
+    if (!this.#isProvisional && !this.#isDue(limit)) return null
+    this.#isProvisional = false
     while (!this.#step()) await immediate()
     return this.#judge(limit)
   }
 
   #isDue(limit: number): boolean {
     if (this.#counting !== null || this.#count === null) return true
-    const { bytes, held, atMs } = this.#count
-    return bytes + this.#heldNow() - held > limit || performance.now() - atMs > STALE_MS
+    const { bytes, held, staleAtMs } = this.#count
+    return bytes + Math.max(0, this.#heldNow() - held) > limit || performance.now() > staleAtMs
   }
 
   /** True when a count is complete. */
   #step(): boolean {
-    this.#counting ??= { steps: this.#countAll(), held: this.#heldNow() }
+    this.#counting ??= { steps: this.#countAll(), held: this.#heldNow(), freshMs: 0 }
+    this.#counting.freshMs += FRESH_MS_PER_STEP
     const endMs = performance.now() + STEP_MS
     do {
       const { done, value } = this.#counting.steps.next()
       if (done !== true) continue
       const { bytes, isWhole } = value as Counted
-      const { held } = this.#counting
+      const { held, freshMs } = this.#counting
       const before = this.#count ?? { bytes: 0, held }
       // Any growth since the last count may lie in hidden files.
       const most = isWhole ? bytes : Math.max(bytes, before.bytes + held - before.held)
-      this.#count = { bytes: most, held, atMs: performance.now() }
+      this.#count = { bytes: most, held, staleAtMs: performance.now() + Math.min(freshMs, FRESH_MS_MAX) }
       this.#counting = null
       return true
     } while (performance.now() < endMs)

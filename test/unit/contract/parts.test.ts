@@ -433,18 +433,47 @@ describe('DiskUsage', () => {
     expect(await usage.finish(limit)).toBe(`disk limit of ${limit} bytes`)
   })
 
-  it('counts files without content, of which a file system has only so many', async () => {
-    const dir = makeDir()
-    // On a shared disk, space that other tests free can hide this growth.
-    if (canMountDisks()) {
-      mountSmallDisk(dir, 8, 2000)
-      onCleanup(() => releaseDisk(dir))
-    }
-    const usage = new DiskUsage(dir)
+  // On a shared disk, space that other tests free can hide growth.
+  describe('on a disk of its own', needs('root, to mount a file system', canMountDisks()), () => {
     const limit = 1024 * 1024
-    expect(await usage.finish(limit)).toBeNull()
-    for (let index = 0; index < 1000; index++) closeSync(openSync(join(dir, String(index)), 'w'))
-    expect(await usage.finish(limit)).toBe(`disk limit of ${limit} bytes`)
+    const reason = `disk limit of ${limit} bytes`
+    function mount() {
+      const disk = makeDir()
+      mountSmallDisk(disk, 8, 2000)
+      onCleanup(() => releaseDisk(disk))
+      const dir = join(disk, 'contract')
+      mkdirSync(dir)
+      writeFileSync(join(disk, 'other'), Buffer.alloc(3 * limit))
+      const clock = vi.spyOn(performance, 'now').mockReturnValue(0)
+      onCleanup(() => clock.mockRestore())
+      const growUnseen = () => {
+        unlinkSync(join(disk, 'other'))
+        writeFileSync(join(dir, 'large'), Buffer.alloc(2 * limit))
+      }
+      return { dir, clock, growUnseen, usage: new DiskUsage(dir) }
+    }
+
+    it('counts files without content, of which a file system has only so many', async () => {
+      const { dir, usage } = mount()
+      expect(await usage.finish(limit)).toBeNull()
+      for (let index = 0; index < 1000; index++) closeSync(openSync(join(dir, String(index)), 'w'))
+      expect(await usage.finish(limit)).toBe(reason)
+    })
+
+    it('does not end an execution on a count that was made during it', async () => {
+      const { usage, growUnseen } = mount()
+      expect(usage.look(limit, [])).toBeNull()
+      growUnseen()
+      expect(await usage.finish(limit)).toBe(reason)
+    })
+
+    it('counts a few files again after a second, since freed space can hide their growth', async () => {
+      const { usage, growUnseen, clock } = mount()
+      expect(await usage.finish(limit)).toBeNull()
+      growUnseen()
+      clock.mockReturnValue(1001)
+      expect(usage.look(limit, [])).toBe(reason)
+    })
   })
 
   it.each(['000', '300', '400'])('counts what lies in a directory of mode %s', async (mode) => {

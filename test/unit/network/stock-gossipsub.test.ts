@@ -72,12 +72,15 @@ it('a stock js-libp2p peer and a node hear each other on both topics', { timeout
   }
   network.repeatTo(publicKey, 'npl', Buffer.from('again'))
   await until('all has arrived', () => atNode.length >= 2 && atPeer.length >= 3)
-  expect(atNode).toEqual([`consensus in ${publicKey}`, `npl in ${publicKey}`])
-  expect(atPeer).toEqual([
-    `${nameOf('consensus')} ${gossipData('consensus', 'out')}`,
-    `${nameOf('npl')} ${gossipData('npl', 'out')}`,
-    `${nameOf('npl')} ${gossipData('npl', 'again')}`
-  ])
+  // Nothing orders messages of different topics, or a repeated one against the published ones.
+  expect(atNode.sort()).toEqual([`consensus in ${publicKey}`, `npl in ${publicKey}`])
+  expect(atPeer.sort()).toEqual(
+    [
+      `${nameOf('consensus')} ${gossipData('consensus', 'out')}`,
+      `${nameOf('npl')} ${gossipData('npl', 'out')}`,
+      `${nameOf('npl')} ${gossipData('npl', 'again')}`
+    ].sort()
+  )
   expect(network.peer(publicKey)).toMatchObject({ connected: true, score: 0 })
 })
 
