@@ -77,6 +77,8 @@ export interface Execution {
   continues?: boolean
   /** The root of the state that a read sees. */
   stateRoot?: Hash
+  /** Further reads of the same state, which a resident program gets along with this one. All succeed or fail together. */
+  following?: ExecutionUser[]
   seq: number
   lcl: Hash
   /** The ledger's time, ms since the epoch. */
@@ -96,6 +98,8 @@ export interface ExecutionOutcome {
   signal: string | null
   /** The non-empty outputs, sorted by user key. A failed execution has none. */
   outputs: UserOutput[]
+  /** The outputs of each following read. Only a resident program's successful execution has them. */
+  following?: UserOutput[][]
   /** The whole config that the contract asks for through patch.cfg. Absent if it asks for no change. */
   config?: ConsensusConfig
   durationMs: number

@@ -28,23 +28,27 @@ export class ResidentInterface {
     const process = await this.#obtain(context)
     const isRead = options.readOnly !== undefined
     const onParty = isRead ? null : (message: Uint8Array) => partyLine.onMessage(message, message.length)
-    const reader = new AnswerReader(execution, spec.limits, onParty)
+    const jobs = [execution, ...(execution.following ?? []).map((user) => ({ ...execution, users: [user] }))]
+    const readers = jobs.map((job) => new AnswerReader(job, spec.limits, onParty))
+    const last = readers.at(-1) as AnswerReader
     let exit: Exit | undefined
     try {
-      exit = await supervisor.attend(asExecution(process, reader, context), spec.limits, {
+      exit = await supervisor.attend(asExecution(process, readers, context), spec.limits, {
         onStarted: () => {
           process.resume()
-          process.toContract.write(encodeExecution(execution, options.publicKey, isRead))
+          process.toContract.write(Buffer.concat(jobs.map((job) => encodeExecution(job, options.publicKey, isRead))))
           if (!isRead) partyLine.start(() => leaveOpen(process.toContract))
           context.onStarted()
         },
         onEnded: () => partyLine.stopDelivery()
       })
-      const reason = supervisor.failure ?? (reader.isDone ? null : (findFailure(exit, spec.binary) ?? EARLY_EXIT))
-      return { ...exit, reason, outputs: reason === null ? reader.outputs : [] }
+      const reason = supervisor.failure ?? (last.isDone ? null : (findFailure(exit, spec.binary) ?? EARLY_EXIT))
+      if (reason !== null) return { ...exit, reason, outputs: [] }
+      const [outputs = [], ...following] = readers.map((reader) => reader.outputs)
+      return { ...exit, reason, outputs, following }
     } finally {
       supervisor.settleLogs(process.logs, exit)
-      if (!reader.isDone || supervisor.failure !== null || options.keepsResident === false) await this.stop()
+      if (!last.isDone || supervisor.failure !== null || options.keepsResident === false) await this.stop()
     }
   }
 
@@ -75,18 +79,22 @@ export class ResidentInterface {
   }
 }
 
-/** To the supervisor, one execution looks like a program that exits with 0 at `done`. */
+/** To the supervisor, one execution looks like a program that exits with 0 at its last `done`. */
 function asExecution(
   process: ResidentProcess,
-  reader: AnswerReader,
+  readers: readonly AnswerReader[],
   { supervisor, options }: RunContext
 ): RunningContract {
   const ended = new Promise<Exit | Error>((resolve) => {
     process.onEnded = resolve
     process.onData = (chunk) => {
       try {
-        if (reader.take(chunk) > 0) process.kill()
-        if (!reader.isDone) return
+        let rest = chunk
+        for (const reader of readers) {
+          if (!reader.isDone) rest = rest.subarray(rest.length - reader.take(rest))
+          if (!reader.isDone) return
+        }
+        if (rest.length > 0) process.kill()
         // The end of its frames lets the program exit. The user's shell or debugger goes on until it is left.
         if (process.isDebugger) process.toContract.destroy()
         else resolve(DONE)

@@ -4,7 +4,7 @@ import type { Logger } from 'pino'
 import { messageOf } from '../../base/thrown.js'
 import { splitOutput } from '../../codec/index.js'
 import { contractPaths, type NodeConfig } from '../../config/index.js'
-import type { ContractRunner, Execution, ExecutionOutcome } from '../../contract/index.js'
+import type { ContractRunner, Execution, ExecutionOutcome, ExecutionUser } from '../../contract/index.js'
 import { type LedgerStore, orNull } from '../../ledger/index.js'
 import type { ConsensusConfig, Genesis, Hash, PublicKey } from '../../model/index.js'
 import type { StateStore } from '../../state/index.js'
@@ -17,6 +17,7 @@ import { readConfig } from '../driver/read-chain.js'
 import type { AgreedState, Position } from '../execution/agreed-state.js'
 import type { DeliveredMark } from '../execution/delivered.js'
 import { FirstLedgers } from './first-ledger.js'
+import { GROUP_LIMITS, GroupSize } from './group-size.js'
 import { ReadQueue, type Turn } from './read-queue.js'
 import { type Lease, ReplicaPool } from './replica-pool.js'
 import { RunnerPool } from './runner-pool.js'
@@ -44,6 +45,14 @@ export interface ContractReadsOptions {
   log: Logger
 }
 
+interface Job {
+  user: ExecutionUser
+  needed: Position
+}
+
+/** The contract's messages. */
+type Answer = Uint8Array[]
+
 /** A read waits for its turn, borrows a replica of the agreed state, and runs the contract there. */
 export class ContractReads implements Reads {
   /** Monitoring sets this to count and time the reads. */
@@ -51,7 +60,8 @@ export class ContractReads implements Reads {
   readonly #options: ContractReadsOptions
   /** Why this node serves no reads, or null. */
   readonly #whyOff: string | null
-  readonly #queue: ReadQueue
+  readonly #queue: ReadQueue<Job, Answer>
+  readonly #groupSize = new GroupSize()
   readonly #replicas: ReplicaPool
   readonly #runners: RunnerPool<ContractRunner>
   readonly #firstLedgers: FirstLedgers
@@ -71,7 +81,12 @@ export class ContractReads implements Reads {
       headerOf: (seq) => orNull(options.ledgers.header(seq)),
       configOf: (hash) => this.#configOf(hash)
     })
-    this.#queue = new ReadQueue(concurrency, () => source.hasInputs || backlog.size > 0)
+    this.#queue = new ReadQueue({
+      concurrency,
+      isLedgerUnderWay: () => source.hasInputs || backlog.size > 0,
+      groupSize: () => this.#groupSize.current,
+      serve: (jobs, turn) => this.#serveGroup(jobs, turn)
+    })
     const { readLogs } = contractPaths(config.dir)
     // The runner of the ledgers has logged all that there is to say about this machine.
     const create = (place: RunnerPlace) => createRunner(forReads, log.child({}, { level: 'silent' }), place)
@@ -93,10 +108,9 @@ export class ContractReads implements Reads {
 
   read(user: PublicKey, content: Uint8Array, signal: AbortSignal): Promise<Uint8Array[]> {
     if (this.#whyOff !== null) return Promise.reject(new ReadError('off', this.#whyOff))
-    const needed = this.#findNeeded()
     // A view would keep the socket's whole buffer alive while the read waits.
-    const users = [{ key: user, inputs: [new Uint8Array(content)] }]
-    const answer = this.#queue.run(user, content.length, signal, (turn) => this.#serve(users, needed, turn))
+    const job = { user: { key: user, inputs: [new Uint8Array(content)] }, needed: this.#findNeeded() }
+    const answer = this.#queue.run(user, content.length, signal, job)
     this.observer?.(answer)
     return answer
   }
@@ -115,7 +129,22 @@ export class ContractReads implements Reads {
     return { seq: Math.max(ledgers.tip().seq - 1, agreedState.current?.seq ?? -1), timeMs: delivered.timeMs }
   }
 
-  async #serve(users: Execution['users'], needed: Position, turn: Turn): Promise<Uint8Array[]> {
+  /** A failure does not tell whose read caused it, so the reads of a failed group are repeated one by one. */
+  async #serveGroup(jobs: Job[], turn: Turn): Promise<Answer[] | null> {
+    const users = jobs.map(({ user }) => user)
+    const latest = (key: keyof Position) => Math.max(...jobs.map(({ needed }) => needed[key]))
+    try {
+      const answers = await this.#serve(users, { seq: latest('seq'), timeMs: latest('timeMs') }, turn)
+      return answers.length === jobs.length ? answers : null
+    } catch (error) {
+      if (!(error instanceof ReadError) || error.code !== 'failed') throw error
+      this.#groupSize.reset()
+      if (jobs.length === 1) throw error
+      return null
+    }
+  }
+
+  async #serve(users: ExecutionUser[], needed: Position, turn: Turn): Promise<Answer[]> {
     const lease = await this.#replicas.lease(needed, turn.signal)
     const result = await this.#run(users, lease, turn).catch((error: unknown) => this.#toReadError(error))
     // The answer of a contract that believes in its own writes would mislead the user.
@@ -126,13 +155,14 @@ export class ContractReads implements Reads {
   }
 
   /** @returns null if the program in bin/ has had no ledger on this state yet */
-  async #run(users: Execution['users'], { stateDir, version }: Lease, turn: Turn): Promise<Uint8Array[] | null> {
+  async #run(users: ExecutionUser[], { stateDir, version }: Lease, turn: Turn): Promise<Answer[] | null> {
     const { signal } = turn
     const config = await this.#configOf(version.configHash)
     const firstLedger = await this.#firstLedgers.find(version.seq, config.program)
     if (firstLedger === 'due') return null
     if (firstLedger === 'failed') throw new ReadError('unavailable', NOT_MIGRATED)
-    const execution = { ...version.ledger, unl: config.unl, users, config, continues: true, stateRoot: version.root }
+    const reads = { users: users.slice(0, 1), following: users.slice(1) }
+    const execution = { ...version.ledger, ...reads, unl: config.unl, config, continues: true, stateRoot: version.root }
     const outcome = await this.#runners.use(stateDir, (runner) =>
       this.#options.programs.use(config.program, async (installed) => {
         if (installed.program?.hash !== config.program) return 'switched'
@@ -144,7 +174,10 @@ export class ContractReads implements Reads {
     if (outcome === null || signal.aborted) throw signal.reason
     if (outcome.status === 'failed')
       throw new ReadError('failed', `the contract failed in a read-only run: ${outcome.reason}`)
-    return outcome.outputs.flatMap(({ content }) => splitOutput(content, config))
+    const { outputs, following, durationMs } = outcome
+    if (following === undefined) this.#groupSize.reset()
+    else this.#groupSize.succeeded(users.length, durationMs)
+    return [outputs, ...(following ?? [])].map((own) => own.flatMap(({ content }) => splitOutput(content, config)))
   }
 
   /** @returns null if the read was cancelled before its start */
@@ -159,10 +192,14 @@ export class ContractReads implements Reads {
     const limits = contractLimits(config, execution.config)
     runner.setLimits({ ...limits, execTimeoutMs: Math.min(limits.execTimeoutMs, timeoutMs) })
     const kill = (): void => runner.kill('the read was cancelled')
+    const timer = execution.following?.length
+      ? setTimeout(() => runner.kill('slow'), GROUP_LIMITS.timeoutMs)
+      : undefined
     signal.addEventListener('abort', kill)
     try {
       return await runner.execute(execution)
     } finally {
+      clearTimeout(timer)
       signal.removeEventListener('abort', kill)
     }
   }

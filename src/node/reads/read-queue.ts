@@ -10,88 +10,97 @@ export const QUEUE_LIMITS = {
   /** The time until the contract starts. */
   waitMs: 10_000,
   /** The time between two starts while a ledger is under way. Each step of that ledger would else wait for several reads. */
-  gapMs: 5
+  gapMs: 5,
+  /** The contents of the reads that share a turn. */
+  groupBytes: 64 * 1024
 }
 
-/** A read whose turn has come. */
+/** The turn of one read, or of a group of reads that share an execution. */
 export interface Turn {
-  /** Aborted with a ReadError when the read is cancelled, or has waited too long. */
+  /** Aborted with a ReadError when all its reads are cancelled, or have waited too long. */
   signal: AbortSignal
   /** Ends the limit on waiting, because the contract starts. */
   started(): void
 }
 
-interface Read {
-  user: UserReads
-  bytes: number
-  start(): Promise<void>
-  /** Rejects a waiting read, or aborts a running read. */
-  cancel(error: ReadError): void
+export interface ReadQueueOptions<Job, Answer> {
+  concurrency: number
+  isLedgerUnderWay(): boolean
+  /** How many reads may share the next turn. */
+  groupSize(): number
+  /** Gives an answer for each job. After null, each of several jobs gets a turn of its own. */
+  serve(jobs: Job[], turn: Turn): Promise<Answer[] | null>
 }
 
-interface UserReads {
+interface Read<Job, Answer> {
+  job: Job
+  user: UserReads<Job, Answer>
+  bytes: number
+  /** True after its group has failed. */
+  isAlone: boolean
+  /** Null while the read waits. */
+  group: Group<Job, Answer> | null
+  cancelled: ReadError | null
+  timer: NodeJS.Timeout
+  resolve(answer: Answer): void
+  reject(error: unknown): void
+  unlisten(): void
+}
+
+interface Group<Job, Answer> {
+  reads: Read<Job, Answer>[]
+  abort: AbortController
+}
+
+interface UserReads<Job, Answer> {
   key: PublicKey
-  waiting: Read[]
+  waiting: Read<Job, Answer>[]
   waitingBytes: number
   running: number
 }
 
-/** Runs a bounded number of reads at once. Users take turns, and a full queue drops reads of the user who holds most. */
-export class ReadQueue {
-  readonly #concurrency: number
-  readonly #isLedgerUnderWay: () => boolean
+/** Runs a bounded number of turns at once. Users alternate, and a full queue drops reads of the user who holds most. */
+export class ReadQueue<Job, Answer> {
+  readonly #options: ReadQueueOptions<Job, Answer>
   /** The users who have reads, in the order of their turns. */
-  readonly #users = new Map<PublicKey, UserReads>()
-  readonly #running = new Map<Read, Promise<void>>()
+  readonly #users = new Map<PublicKey, UserReads<Job, Answer>>()
+  readonly #running = new Map<Group<Job, Answer>, Promise<void>>()
   #waiting = 0
   #waitingBytes = 0
   #gap: NodeJS.Timeout | undefined
+  #gathering: NodeJS.Immediate | undefined
   #isStopped = false
 
-  constructor(concurrency: number, isLedgerUnderWay: () => boolean) {
-    this.#isLedgerUnderWay = isLedgerUnderWay
-    this.#concurrency = concurrency
+  constructor(options: ReadQueueOptions<Job, Answer>) {
+    this.#options = options
   }
 
-  /** Calls `work` in its turn. Rejects with a ReadError if that turn never comes. */
-  run<T>(key: PublicKey, bytes: number, signal: AbortSignal, work: (turn: Turn) => Promise<T>): Promise<T> {
+  /** Serves `job` in its turn. Rejects with a ReadError if that turn never comes. */
+  run(key: PublicKey, bytes: number, signal: AbortSignal, job: Job): Promise<Answer> {
     return new Promise((resolve, reject) => {
       const user = this.#users.get(key) ?? { key, waiting: [], waitingBytes: 0, running: 0 }
       if (this.#isStopped || signal.aborted) throw cancelled()
       if (user.waiting.length + user.running >= READS_PER_USER) {
         throw new ReadError('busy', `a user may have ${READS_PER_USER} unanswered reads: wait for answers`)
       }
-      const abort = new AbortController()
-      const onAbort = (): void => read.cancel(cancelled())
-      const timer = setTimeout(() => read.cancel(tooLate(this.#running.has(read))), QUEUE_LIMITS.waitMs)
-      const started = (): void => clearTimeout(timer)
-      const end = (): void => {
-        clearTimeout(timer)
-        signal.removeEventListener('abort', onAbort)
-        if (user.waiting.length + user.running === 0) this.#users.delete(key)
-      }
-      const read: Read = {
+      const onAbort = (): void => this.#cancel(read, cancelled())
+      const read: Read<Job, Answer> = {
+        job,
         user,
         bytes,
-        start: async () => {
-          await work({ signal: abort.signal, started }).then(resolve, reject)
-          this.#running.delete(read)
-          user.running--
-          end()
-          this.#startNext()
-        },
-        cancel: (error) => {
-          if (this.#running.has(read)) return abort.abort(error)
-          this.#dequeue(read)
-          end()
-          reject(error)
-        }
+        isAlone: false,
+        group: null,
+        cancelled: null,
+        timer: setTimeout(() => this.#cancel(read, tooLate(read.group !== null)), QUEUE_LIMITS.waitMs),
+        resolve,
+        reject,
+        unlisten: () => signal.removeEventListener('abort', onAbort)
       }
       // All reads of a connection share its signal.
       setMaxListeners(0, signal)
       signal.addEventListener('abort', onAbort)
-      this.#enqueue(read)
-      this.#startNext()
+      this.#enqueue(read, user.waiting.length)
+      this.#startSoon()
       this.#shed()
     })
   }
@@ -100,35 +109,61 @@ export class ReadQueue {
   async stop(): Promise<void> {
     this.#isStopped = true
     clearTimeout(this.#gap)
+    clearImmediate(this.#gathering)
     const waiting = [...this.#users.values()].flatMap((user) => user.waiting)
-    for (const read of [...waiting, ...this.#running.keys()]) read.cancel(cancelled())
+    const running = [...this.#running.keys()].flatMap((group) => group.reads)
+    for (const read of [...waiting, ...running]) this.#cancel(read, cancelled())
     await Promise.all(this.#running.values())
   }
 
-  #enqueue(read: Read): void {
+  /** Rejects a waiting read. A running read is aborted once nobody waits for its group. */
+  #cancel(read: Read<Job, Answer>, error: ReadError): void {
+    read.cancelled ??= error
+    if (read.group === null) {
+      this.#dequeue(read)
+      this.#end(read)
+      read.reject(error)
+    } else if (read.group.reads.every((each) => each.cancelled !== null)) read.group.abort.abort(error)
+  }
+
+  #end({ timer, unlisten, user }: Read<Job, Answer>): void {
+    clearTimeout(timer)
+    unlisten()
+    if (user.waiting.length + user.running === 0) this.#users.delete(user.key)
+  }
+
+  #enqueue(read: Read<Job, Answer>, place: number): void {
     this.#users.set(read.user.key, read.user)
-    read.user.waiting.push(read)
+    read.user.waiting.splice(place, 0, read)
     read.user.waitingBytes += read.bytes
     this.#waitingBytes += read.bytes
     this.#waiting++
   }
 
-  #dequeue(read: Read): void {
+  #dequeue(read: Read<Job, Answer>): void {
     read.user.waiting.splice(read.user.waiting.indexOf(read), 1)
     read.user.waitingBytes -= read.bytes
     this.#waitingBytes -= read.bytes
     this.#waiting--
   }
 
+  /** The reads that arrive in one pass of the event loop can then share a turn. */
+  #startSoon(): void {
+    if (this.#options.groupSize() === 1 || this.#isStopped) this.#startNext()
+    else {
+      this.#gathering ??= setImmediate(() => {
+        this.#gathering = undefined
+        this.#startNext()
+      })
+    }
+  }
+
   #startNext(): void {
-    for (let read = this.#findNext(); read !== undefined; read = this.#findNext()) {
-      const { user } = read
-      this.#dequeue(read)
-      this.#users.delete(user.key)
-      this.#users.set(user.key, user)
-      user.running++
-      this.#running.set(read, read.start())
-      if (this.#isLedgerUnderWay()) this.#gap = setTimeout(() => this.#endGap(), QUEUE_LIMITS.gapMs)
+    for (let reads = this.#takeGroup(); reads.length > 0; reads = this.#takeGroup()) {
+      const group = { reads, abort: new AbortController() }
+      for (const read of reads) read.group = group
+      this.#running.set(group, this.#serve(group))
+      if (this.#options.isLedgerUnderWay()) this.#gap = setTimeout(() => this.#endGap(), QUEUE_LIMITS.gapMs)
     }
   }
 
@@ -137,14 +172,57 @@ export class ReadQueue {
     this.#startNext()
   }
 
-  #findNext(): Read | undefined {
-    const free = this.#concurrency - this.#running.size
-    if (free === 0 || this.#gap !== undefined) return undefined
-    for (const { waiting, running } of this.#users.values()) {
-      // The last place is for a user who has none, so that one user's endless reads cannot shut the others out.
-      if (waiting.length > 0 && (running === 0 || free > 1)) return waiting[0]
+  /** Takes one read of each user in turn, until the group is full. */
+  #takeGroup(): Read<Job, Answer>[] {
+    const free = this.#options.concurrency - this.#running.size
+    if (free === 0 || this.#waiting === 0 || this.#gap !== undefined) return []
+    const size = this.#options.groupSize()
+    const reads: Read<Job, Answer>[] = []
+    const members = new Set<UserReads<Job, Answer>>()
+    let bytes = 0
+    // A user who is served moves to the map's end, where this loop meets it again.
+    for (const user of this.#users.values()) {
+      const [read] = user.waiting
+      // The last place is for users who have none, so that one user's endless reads cannot shut the others out.
+      if (read === undefined || (user.running > 0 && free === 1 && !members.has(user))) continue
+      bytes += read.bytes
+      if (reads.length > 0 && (read.isAlone || bytes > QUEUE_LIMITS.groupBytes)) break
+      this.#dequeue(read)
+      this.#users.delete(user.key)
+      this.#users.set(user.key, user)
+      user.running++
+      members.add(user)
+      if (reads.push(read) === size || read.isAlone) break
     }
-    return undefined
+    return reads
+  }
+
+  async #serve(group: Group<Job, Answer>): Promise<void> {
+    const { reads, abort } = group
+    const started = (): void => {
+      // A group may fail, and its reads then wait on. Its own time is short.
+      if (reads.length === 1) clearTimeout(reads[0]?.timer)
+    }
+    const jobs = reads.map(({ job }) => job)
+    const outcome = await this.#options.serve(jobs, { signal: abort.signal, started }).then(
+      (answers) => ({ answers, error: null }),
+      (error: unknown) => ({ answers: null, error })
+    )
+    this.#running.delete(group)
+    for (const [index, read] of reads.entries()) {
+      read.user.running--
+      read.group = null
+      const error = outcome.error ?? read.cancelled
+      if (outcome.answers !== null) read.resolve(outcome.answers[index] as Answer)
+      else if (error !== null) read.reject(error)
+      else {
+        read.isAlone = true
+        this.#enqueue(read, 0)
+        continue
+      }
+      this.#end(read)
+    }
+    this.#startSoon()
   }
 
   #shed(): void {
@@ -152,11 +230,10 @@ export class ReadQueue {
     while (this.#waitingBytes > QUEUE_LIMITS.bytes) this.#dropNewestOf((user) => user.waitingBytes)
   }
 
-  #dropNewestOf(weigh: (user: UserReads) => number): void {
+  #dropNewestOf(weigh: (user: UserReads<Job, Answer>) => number): void {
     const heaviest = [...this.#users.values()].reduce((most, user) => (weigh(user) >= weigh(most) ? user : most))
-    heaviest.waiting
-      .at(-1)
-      ?.cancel(new ReadError('busy', 'too many reads wait at this node: try again, or ask another'))
+    const newest = heaviest.waiting.at(-1) as Read<Job, Answer>
+    this.#cancel(newest, new ReadError('busy', 'too many reads wait at this node: try again, or ask another'))
   }
 }
 

@@ -8,21 +8,29 @@ afterEach(() => void vi.useRealTimers())
 const settle = () => vi.advanceTimersByTimeAsync(0)
 
 /** A queue whose reads run until the test ends them. */
-function rig(concurrency: number, isLedgerUnderWay = false) {
-  const queue = new ReadQueue(concurrency, () => isLedgerUnderWay)
-  const turns: (Turn & { user: string; end(): void })[] = []
-  const refused: string[] = []
-  const ask = (user: string, { count = 1, bytes = 1, signal = new AbortController().signal } = {}) => {
-    const work = (turn: Turn) =>
-      new Promise<void>((end, reject) => {
-        turns.push({ ...turn, user, end })
+function rig(concurrency: number, isLedgerUnderWay = false, groupSize = 1) {
+  const turns: (Turn & { user: string; end(): void; fail(): void })[] = []
+  const queue = new ReadQueue<string, string>({
+    concurrency,
+    isLedgerUnderWay: () => isLedgerUnderWay,
+    groupSize: () => groupSize,
+    serve: (users, turn) =>
+      new Promise((resolve, reject) => {
+        turns.push({ ...turn, user: users.join(''), end: () => resolve(users), fail: () => resolve(null) })
         turn.signal.addEventListener('abort', () => reject(turn.signal.reason))
       })
+  })
+  const answered: string[] = []
+  const refused: string[] = []
+  const ask = (user: string, { count = 1, bytes = 1, signal = new AbortController().signal } = {}) => {
     for (let asked = 0; asked < count; asked++) {
-      queue.run(user, bytes, signal, work).catch(({ code }: ReadError) => refused.push(`${user} ${code}`))
+      queue.run(user, bytes, signal, user).then(
+        (answer) => answered.push(user + answer),
+        ({ code }: ReadError) => refused.push(`${user} ${code}`)
+      )
     }
   }
-  return { queue, turns, refused, ask, order: () => turns.map(({ user }) => user).join('') }
+  return { queue, turns, answered, refused, ask, order: (gap = '') => turns.map(({ user }) => user).join(gap) }
 }
 
 it('lets users take turns', async () => {
@@ -41,6 +49,35 @@ it('keeps the last place for a user who has none', () => {
   const { ask, order } = rig(4)
   for (const user of 'abc') ask(user, { count: 10 })
   expect(order()).toBe('aaab')
+})
+
+it('fills a group with the reads of all users in turn, and gives each its own answer', async () => {
+  const { ask, turns, answered, order } = rig(1, false, 4)
+  ask('a', { count: 4 })
+  ask('b', { count: 2 })
+  ask('c')
+  ask('d', { bytes: QUEUE_LIMITS.groupBytes + 1 })
+  await settle()
+  for (const turn of turns) {
+    turn.end()
+    await settle()
+  }
+  expect(order(' ')).toBe('abc d abaa')
+  expect(answered.join(' ')).toBe('aa bb cc dd aa bb aa aa')
+})
+
+it('repeats the reads of a failed group one by one, but not one that was cancelled', async () => {
+  const { ask, turns, refused, order } = rig(2, false, 8)
+  const connection = new AbortController()
+  ask('a')
+  ask('b', { signal: connection.signal })
+  ask('c')
+  await settle()
+  connection.abort()
+  expect(turns[0]?.signal.aborted).toBe(false)
+  turns[0]?.fail()
+  await vi.advanceTimersByTimeAsync(1)
+  expect([order(' '), refused]).toEqual(['abc a c', ['b unavailable']])
 })
 
 it('spaces the starts while a ledger is under way', async () => {

@@ -1,0 +1,23 @@
+export const GROUP_LIMITS = {
+  reads: 64,
+  /** A group should take about this long, since each of its reads waits for all the others. */
+  aimMs: 20,
+  /** A group that takes longer is ended, so that one slow read delays the others by no more than this. */
+  timeoutMs: 250
+}
+
+/** Decides how many reads share an execution, which costs the node far more than a quick read costs the contract. */
+export class GroupSize {
+  current = 1
+
+  /** The size at most doubles, because one quick read says little about the next. */
+  succeeded(reads: number, durationMs: number): void {
+    const fitting = Math.floor((reads * GROUP_LIMITS.aimMs) / durationMs)
+    this.current = Math.max(1, Math.min(fitting, 2 * this.current, GROUP_LIMITS.reads))
+  }
+
+  /** An execution has failed, or the program is not resident. */
+  reset(): void {
+    this.current = 1
+  }
+}
