@@ -20,7 +20,12 @@ function writeContract(code: string): void {
 
 async function deploy(version: number): Promise<void> {
   writeContract(`serve(
-    ({ text }, { state }) => (text === 'pid' ? process.pid : 'program ${version} on state ' + state.get('version')),
+    ({ text }, { state }) => {
+      if (text === 'exit') process.exit(3)
+      if (text === 'slow') return new Promise((resolve) => setTimeout(resolve, 400, text))
+      if (text.startsWith('echo')) return text
+      return text === 'pid' ? process.pid : 'program ${version} on state ' + state.get('version')
+    },
     { onLedger: ({ state }) => state.set('version', ${version}) })`)
   expect(await callCli(['deploy', node.dir, project, '--wait', '200'])).toMatchObject({ code: 0 })
 }
@@ -41,6 +46,15 @@ describe('a resident program', { timeout: 300_000 }, () => {
     }
     await Promise.all([deploy(2), reading(), reading()])
     expect([...seen]).toEqual(['program 1 on state 1', 'program 2 on state 2'])
+  })
+
+  it('gives each of many reads its own answer, beside one that fails and one that is slow', async () => {
+    const clients = [await connect(), await connect(), await connect()]
+    for (const odd of ['echo', 'echo', 'exit', 'slow']) {
+      const texts = Array.from({ length: 150 }, (_, index) => (index === 100 ? odd : `echo ${index}`))
+      const answers = texts.map((text, index) => clients[index % 3]?.read(text).catch(({ code }) => code))
+      expect(await Promise.all(answers)).toEqual(texts.map((text) => (text === 'exit' ? 'read_failed' : text)))
+    }
   })
 
   it("leaves replay's shell to its user", async () => {

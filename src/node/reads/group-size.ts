@@ -10,10 +10,10 @@ export const GROUP_LIMITS = {
 export class GroupSize {
   current = 1
 
-  /** The size at most doubles, because one quick read says little about the next. */
+  /** The size at most doubles or halves, because one quick read or one slow start says little about the next. */
   succeeded(reads: number, durationMs: number): void {
     const fitting = Math.floor((reads * GROUP_LIMITS.aimMs) / durationMs)
-    this.current = Math.max(1, Math.min(fitting, 2 * this.current, GROUP_LIMITS.reads))
+    this.current = Math.max(Math.ceil(this.current / 2), Math.min(fitting, 2 * this.current, GROUP_LIMITS.reads))
   }
 
   /** An execution has failed, or the program is not resident. */

@@ -11,6 +11,8 @@ export const QUEUE_LIMITS = {
   waitMs: 10_000,
   /** The time between two starts while a ledger is under way. Each step of that ledger would else wait for several reads. */
   gapMs: 5,
+  /** Quick reads wait this long for a running turn, because a further reader must start and warm up first. */
+  patienceMs: 20,
   /** The contents of the reads that share a turn. */
   groupBytes: 64 * 1024
 }
@@ -68,6 +70,7 @@ export class ReadQueue<Job, Answer> {
   #waiting = 0
   #waitingBytes = 0
   #gap: NodeJS.Timeout | undefined
+  #patience: NodeJS.Timeout | undefined
   #gathering: NodeJS.Immediate | undefined
   #isStopped = false
 
@@ -109,6 +112,7 @@ export class ReadQueue<Job, Answer> {
   async stop(): Promise<void> {
     this.#isStopped = true
     clearTimeout(this.#gap)
+    clearTimeout(this.#patience)
     clearImmediate(this.#gathering)
     const waiting = [...this.#users.values()].flatMap((user) => user.waiting)
     const running = [...this.#running.keys()].flatMap((group) => group.reads)
@@ -163,8 +167,15 @@ export class ReadQueue<Job, Answer> {
       const group = { reads, abort: new AbortController() }
       for (const read of reads) read.group = group
       this.#running.set(group, this.#serve(group))
+      clearTimeout(this.#patience)
+      this.#patience = setTimeout(() => this.#endPatience(), QUEUE_LIMITS.patienceMs)
       if (this.#options.isLedgerUnderWay()) this.#gap = setTimeout(() => this.#endGap(), QUEUE_LIMITS.gapMs)
     }
+  }
+
+  #endPatience(): void {
+    this.#patience = undefined
+    this.#startNext()
   }
 
   #endGap(): void {
@@ -177,6 +188,7 @@ export class ReadQueue<Job, Answer> {
     const free = this.#options.concurrency - this.#running.size
     if (free === 0 || this.#waiting === 0 || this.#gap !== undefined) return []
     const size = this.#options.groupSize()
+    if (this.#waiting < size && this.#running.size > 0 && this.#patience !== undefined) return []
     const reads: Read<Job, Answer>[] = []
     const members = new Set<UserReads<Job, Answer>>()
     let bytes = 0

@@ -76,8 +76,17 @@ it('repeats the reads of a failed group one by one, but not one that was cancell
   connection.abort()
   expect(turns[0]?.signal.aborted).toBe(false)
   turns[0]?.fail()
-  await vi.advanceTimersByTimeAsync(1)
+  await vi.advanceTimersByTimeAsync(1 + QUEUE_LIMITS.patienceMs)
   expect([order(' '), refused]).toEqual(['abc a c', ['b unavailable']])
+})
+
+it('starts a further reader only for a full group, or beside a slow turn', async () => {
+  const { ask, order } = rig(4, false, 2)
+  for (const user of 'abcde') ask(user)
+  await settle()
+  expect(order(' ')).toBe('ab cd')
+  await vi.advanceTimersByTimeAsync(QUEUE_LIMITS.patienceMs)
+  expect(order(' ')).toBe('ab cd e')
 })
 
 it('spaces the starts while a ledger is under way', async () => {
