@@ -55,6 +55,7 @@ interface PrisonOptions {
   tlsKey?: string
   libc?: BoundLibc
   log?: Logger
+  isResident?: boolean
 }
 
 /** A contract directory as a node has it, with a hostile contract. */
@@ -69,6 +70,7 @@ function makePrison(options: PrisonOptions = {}): Prison {
     dir,
     binary: options.binary ?? join(dir, 'bin', 'hostile.py'),
     args: options.args ?? [],
+    settings: options.isResident ? ['resident=true'] : [],
     publicKey: keyOf(1),
     logDir: join(dir, 'log'),
     secretPaths: ['cfg', ...(options.tlsKey === undefined ? [] : [options.tlsKey])].map((path) => join(dir, path)),
@@ -85,7 +87,8 @@ function makePrison(options: PrisonOptions = {}): Prison {
   const execute = (...attacks: Attack[]) => {
     const inputs = attacks.map((attack) => Buffer.from(`${JSON.stringify(attack)}\n`))
     seq++
-    return runner.execute({ seq, lcl: keyOf(seq), timeMs: 1e12, unl: [keyOf(1)], users: [{ key: keyOf(2), inputs }] })
+    const users = [{ key: keyOf(2), inputs }]
+    return runner.execute({ seq, lcl: keyOf(seq), timeMs: 1e12, unl: [keyOf(1)], users, continues: true })
   }
   const attack = async (...attacks: Attack[]) => {
     const outcome = await execute(...attacks)
@@ -106,26 +109,12 @@ const error = (...codes: string[]) => ({ error: expect.stringMatching(new RegExp
 
 const reason = await findSandboxLack()
 
-describe('the sandbox', { ...skipFor(reason), timeout: 120_000 }, () => {
-  it('tells what it is', async () => {
-    const { runner } = makePrison()
-    expect(runner.sandbox).toEqual({ mode: 'on', active: false, reason: null, version: null })
-    await runner.start()
-    expect(runner.sandbox).toEqual({
-      mode: 'on',
-      active: true,
-      reason: null,
-      version: expect.stringMatching(/^\d+\.\d+/)
-    })
-    expect(runner.capabilities.sandbox).toBe('bubblewrap')
-    const off = makePrison({ sandbox: { mode: 'off' } })
-    await off.runner.start()
-    expect(off.runner.sandbox).toEqual({ mode: 'off', active: false, reason: null, version: null })
-  })
+describe.for(['fresh', 'resident'])('the sandbox of a %s process', { ...skipFor(reason), timeout: 120_000 }, (kind) => {
+  const confine = (options: PrisonOptions = {}) => makePrison({ ...options, isResident: kind === 'resident' })
 
   it('hides the node: key, database, logs, other directories, the machine', async () => {
-    const { dir, attack } = makePrison()
-    const other = makePrison()
+    const { dir, attack } = confine()
+    const other = confine()
     writeFileSync(join(other.dir, 'state', 'data'), SECRET)
     const answers = await attack(
       ['read', join(dir, 'cfg', 'hp.cfg')],
@@ -170,14 +159,21 @@ describe('the sandbox', { ...skipFor(reason), timeout: 120_000 }, () => {
         .filter((name) => name !== 'LC_CTYPE')
         .sort()
     ).toEqual(['HOME', 'LANG', 'PATH', 'PWD', 'TZ'])
-    // It has closed its input, 5, by then.
+    // A fresh process has closed its input, 5, by then.
     const fds = Object.entries(seen[1]).filter(([, target]) => !target.startsWith('/proc/'))
-    expect(fds.map(([fd]) => Number(fd)).sort((a, b) => a - b)).toEqual([0, 1, 2, 3, 4, 6])
+    expect(fds.map(([fd]) => Number(fd)).sort((a, b) => a - b)).toEqual([
+      0,
+      1,
+      2,
+      3,
+      4,
+      ...(kind === 'fresh' ? [6] : [])
+    ])
     expect(seen[2]).toBe('contract')
   })
 
   it('gives no network: not the loopback, not a unix socket, named or abstract', async () => {
-    const { dir, attack } = makePrison()
+    const { dir, attack } = confine()
     const tcp = createServer().listen(0, '127.0.0.1')
     const named = createServer().listen(join(dir, 'hist', 'admin.sock'))
     const abstractName = `hp-sandbox-${process.pid}`
@@ -209,13 +205,13 @@ describe('the sandbox', { ...skipFor(reason), timeout: 120_000 }, () => {
     expect(answers[2]).toEqual(error('ENOENT'))
     expect(answers[3]).toEqual(error('ECONNREFUSED'))
     expect(connections).toBe(0)
-    const open = makePrison({ sandbox: { network: 'host' } })
+    const open = confine({ sandbox: { network: 'host' } })
     expect(await open.attack(attacks[0] as Attack)).toEqual([true])
     expect(await open.attack(['unix', join(dir, 'hist', 'admin.sock')])).toEqual([error('ENOENT')])
   })
 
   it('shows no other process, and lets it reach none', async () => {
-    const { attack } = makePrison()
+    const { attack } = confine()
     const [pids, kill, first, trace, facts] = await attack(
       ['pids'],
       ['kill', process.pid, 9],
@@ -238,7 +234,7 @@ describe('the sandbox', { ...skipFor(reason), timeout: 120_000 }, () => {
   })
 
   it('leaves nothing behind: no process, no file outside, no device, no right', async () => {
-    const { dir, attack, execute } = makePrison()
+    const { dir, attack, execute } = confine()
     const late = join(dir, 'state', 'late')
     const outcome = await execute(['daemon', late, 100_000], ['sleep', 0.2])
     expect(outcome.status).toBe('ok')
@@ -274,7 +270,7 @@ describe('the sandbox', { ...skipFor(reason), timeout: 120_000 }, () => {
   })
 
   it('shows no more to a contract that puts symlinks where the node looks', async () => {
-    const { dir, attack, runner } = makePrison({ binary: '/usr/bin/python3', args: ['state/hostile.py'] })
+    const { dir, attack, runner } = confine({ binary: '/usr/bin/python3', args: ['state/hostile.py'] })
     writeFileSync(join(dir, 'state', 'hostile.py'), readFileSync(HOSTILE))
     rmSync(join(dir, 'bin'), { recursive: true })
     const outside = mkdtempSync(join(tmpdir(), 'hp-outside-'))
@@ -287,7 +283,7 @@ describe('the sandbox', { ...skipFor(reason), timeout: 120_000 }, () => {
   })
 
   it('keeps symlinks of the node in their places, and hides what they lead to', async () => {
-    const { dir, attack } = makePrison({ tlsKey: 'tls/key.pem' })
+    const { dir, attack } = confine({ tlsKey: 'tls/key.pem' })
     const outside = mkdtempSync(join(tmpdir(), 'hp-outside-'))
     onCleanup(async () => rmSync(outside, { recursive: true }))
     for (const name of ['private', 'tls', 'notes']) mkdirSync(join(dir, name))
@@ -314,7 +310,7 @@ describe('the sandbox', { ...skipFor(reason), timeout: 120_000 }, () => {
   })
 
   it('keeps the directory of a secret in its place', async () => {
-    const { dir, attack } = makePrison({ tlsKey: 'tls/key.pem' })
+    const { dir, attack } = confine({ tlsKey: 'tls/key.pem' })
     mkdirSync(join(dir, 'tls'))
     writeFileSync(join(dir, 'tls', 'key.pem'), SECRET)
     // Moved away, it would be shown to the next execution.
@@ -328,7 +324,7 @@ describe('the sandbox', { ...skipFor(reason), timeout: 120_000 }, () => {
   })
 
   it('refuses the calls that lead out', needs('x86-64', process.arch === 'x64'), async () => {
-    const { attack } = makePrison()
+    const { attack } = confine()
     const NEW_USER = 0x10000000
     const answers = await attack(
       ['call', 272, NEW_USER], // unshare
@@ -342,6 +338,32 @@ describe('the sandbox', { ...skipFor(reason), timeout: 120_000 }, () => {
       ['call', 425, 1, 0] // io_uring_setup
     )
     for (const answer of answers) expect(answer, JSON.stringify(answers)).toEqual(error('EPERM', 'ENOSYS'))
+  })
+
+  it('hides the name of the machine, and protects its /proc', async () => {
+    const { attack } = confine()
+    expect((await attack(['hostname']))[0]).toBe('contract')
+    // /proc is the machine's as well. Even setting the mode that it has is refused.
+    const proc = statSync('/proc/version').mode
+    expect(await attack(['mode', '/proc/version', proc & 0o777])).toEqual([error('EROFS', 'EPERM')])
+  })
+})
+
+describe('the sandbox', { ...skipFor(reason), timeout: 120_000 }, () => {
+  it('tells what it is', async () => {
+    const { runner } = makePrison()
+    expect(runner.sandbox).toEqual({ mode: 'on', active: false, reason: null, version: null })
+    await runner.start()
+    expect(runner.sandbox).toEqual({
+      mode: 'on',
+      active: true,
+      reason: null,
+      version: expect.stringMatching(/^\d+\.\d+/)
+    })
+    expect(runner.capabilities.sandbox).toBe('bubblewrap')
+    const off = makePrison({ sandbox: { mode: 'off' } })
+    await off.runner.start()
+    expect(off.runner.sandbox).toEqual({ mode: 'off', active: false, reason: null, version: null })
   })
 
   it('gives no room beyond the end of a file, which its size does not show', async () => {
@@ -371,14 +393,6 @@ describe('the sandbox', { ...skipFor(reason), timeout: 120_000 }, () => {
       'it changed the mode of /dev/full'
     )
     expect(statSync(device).mode & 0o777).toBe(0o666)
-  })
-
-  it('hides the name of the machine, and protects its /proc', async () => {
-    const { attack } = makePrison()
-    expect((await attack(['hostname']))[0]).toBe('contract')
-    // /proc is the machine's as well. Even setting the mode that it has is refused.
-    const proc = statSync('/proc/version').mode
-    expect(await attack(['mode', '/proc/version', proc & 0o777])).toEqual([error('EROFS', 'EPERM')])
   })
 
   it('gives what is to be read as a file that cannot grow', async () => {
