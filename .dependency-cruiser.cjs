@@ -55,7 +55,7 @@ module.exports = {
       ['inputs', 'execution', 'join'],
       'deploy',
       ['history', 'differences', 'reads'],
-      ['hotpocket', 'governance'],
+      ['hotpocket', 'governance', 'http'],
       'operator',
       'node network-options index'
     ]),

@@ -36,6 +36,7 @@ import { Checkpoints } from './history/checkpoints.js'
 import { createCatchUp, createScrub } from './history/index.js'
 import { prepareHpPort } from './hotpocket/index.js'
 import { OutputProofs } from './hotpocket/output-proofs.js'
+import { createHttpService } from './http/index.js'
 import { drainInputs } from './inputs/drain.js'
 import { ProposalSource } from './inputs/proposal-source.js'
 import { UserInputs } from './inputs/user-inputs.js'
@@ -168,6 +169,7 @@ async function assemble(config: NodeConfig, log: Logger, lifecycle: Lifecycle): 
   lifecycle.onStop('party line', () => partyLine.stop())
 
   const hpPort = await prepareHpPort({ ...baseFor('users'), genesis, driver, executor, catchUp, closes, proofs, reads })
+  const http = createHttpService({ ...baseFor('users'), reads, programs, agreedState })
 
   handicaps.connect({ network, driver, executor, programs, backlog })
 
@@ -199,7 +201,7 @@ async function assemble(config: NodeConfig, log: Logger, lifecycle: Lifecycle): 
   await serveJoining(network, config, ledgers, log)
 
   // Peers are admitted this late because their traffic would slow down every step above.
-  await users.listen(source, reads, hpPort)
+  await users.listen(source, reads, hpPort, http)
   lifecycle.onStop('user server', () => users.stop())
   lifecycle.onDrain(() => drainInputs({ ...baseFor('users'), proofs, driver }))
   await network.start()

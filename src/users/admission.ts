@@ -10,6 +10,12 @@ export interface Refusal {
   reason: string
 }
 
+/** Whatever holds memory for a user. */
+export interface Holder {
+  readonly address: string
+  readonly heldBytes: number
+}
+
 /** Counts connections by stage and by address, and checks them against the limits. */
 export class UserAdmission {
   readonly #limits: UserLimits
@@ -41,11 +47,11 @@ export class UserAdmission {
   }
 
   /** Chooses connections whose closing frees `bytes`. The largest connections of the heaviest address come first. */
-  findHeaviest(bytes: number): Connection[] {
+  findHeaviest<Other extends Holder>(bytes: number, others: Iterable<Other>): (Connection | Other)[] {
     const ofAddress = new Map<string, number>()
-    const holders = [...this.#active, ...this.#closing].filter(({ heldBytes }) => heldBytes > 0)
+    const holders = [...this.#active, ...this.#closing, ...others].filter(({ heldBytes }) => heldBytes > 0)
     for (const { address, heldBytes } of holders) ofAddress.set(address, (ofAddress.get(address) ?? 0) + heldBytes)
-    const weightOf = ({ address }: Connection): number => ofAddress.get(address) ?? 0
+    const weightOf = ({ address }: Holder): number => ofAddress.get(address) ?? 0
     holders.sort((a, b) => weightOf(b) - weightOf(a) || b.heldBytes - a.heldBytes)
     let left = bytes
     return holders.filter(({ heldBytes }) => {

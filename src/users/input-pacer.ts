@@ -36,6 +36,16 @@ export class InputPacer {
     return { perMinute: this.#perMinute, left: this.#rates.leftOf(user) }
   }
 
+  /** For a caller who cannot be slowed. Returns 0, or else counts nothing and returns the time to wait. */
+  take(account: string, count: number): number {
+    if (this.#rates.leftOf(account) === 0) return this.#rates.debtMsOf(account) + 60_000 / this.#perMinute
+    for (let left = count; left > 0; left--) {
+      this.raised.noteCounted(account)
+      this.#rates.borrow(account)
+    }
+    return 0
+  }
+
   count(connection: Connection): void {
     const { user } = connection
     if (user === null) return

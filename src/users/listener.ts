@@ -1,10 +1,13 @@
 import type { IncomingMessage } from 'node:http'
 import type { Socket } from 'node:net'
+import type { Logger } from 'pino'
 import { type ServerOptions, WebSocketServer } from 'ws'
 import { AcceptQueue } from '../base/rates/accept-queue.js'
 import { addressGroupOf } from '../base/rates/address.js'
 import { TrustedProxies } from '../base/rates/proxies.js'
-import { ConnectionRates } from './connection-rates.js'
+import { type Arrival, ConnectionRates } from './connection-rates.js'
+import type { HttpFront } from './http/front.js'
+import type { Origins } from './http/origins.js'
 import { fragmentsMax, type UserLimits } from './limits.js'
 import { nameOf, type Port } from './port.js'
 import { UserWebSocket } from './web-socket.js'
@@ -13,18 +16,21 @@ export interface ListenerOptions {
   ports: Port[]
   limits: UserLimits
   proxies?: readonly string[] | undefined
+  origins: Origins
+  /** Serves the plain HTTP requests of one port. */
+  http?: { port: Port; front: HttpFront } | undefined
+  log: Logger
   /** Clock, ms. */
   now: () => number
   /** Receives each upgraded connection. With `isOneTooMany`, it exceeded the rate limit and must be told so. */
   onSocket: (port: Port, ws: UserWebSocket, socket: Socket, addressGroup: string, isOneTooMany: boolean) => void
-  /** Called for each socket that exceeds the rate limit. */
-  onRefused: (addressGroup: string) => void
   /** True if too many connections are being refused by close code. Further refusals are then an HTTP 503. */
   isFlooded: () => boolean
   /** True while users wait for answers. New connections are delayed during that time. */
   isBusy: () => boolean
 }
 
+const REFUSAL_LOG_MS = 60_000
 /** Sockets beyond the limits that are let in far enough to hear why they are refused. */
 const REFUSAL_SOCKETS = 64
 /** Limits new connections while users wait for answers, since each handshake costs about a millisecond. */
@@ -42,6 +48,8 @@ export class Listener {
   readonly #acceptQueue: AcceptQueue
   readonly #upgrader: WebSocketServer
   readonly #socketsMax: number
+  #refused = 0
+  #refusalLoggedMs = Number.NEGATIVE_INFINITY
 
   constructor(options: ListenerOptions) {
     this.#options = options
@@ -70,13 +78,31 @@ export class Listener {
     return this.#sockets.size
   }
 
+  /** Connections that the rate limits have refused. */
+  get refused(): number {
+    return this.#refused
+  }
+
+  /** Counts a new connection against the rates. */
+  arrive(address: string): Arrival {
+    const arrival = this.#rates.arrive(address)
+    if (arrival !== 'in') this.#noteRefused(address)
+    return arrival
+  }
+
   /** Rejects with a ListenError, and leaves no port open then. */
   async start(): Promise<void> {
+    const { http } = this.#options
     try {
       for (const port of this.#options.ports) {
         await port.listen(this.#socketsMax, {
           connection: (socket) => this.#admit(socket),
-          upgrade: (request, socket, head) => this.#upgrade(port, request, socket, head)
+          upgrade: (request, socket, head) => this.#upgrade(port, request, socket, head),
+          request:
+            port === http?.port
+              ? (request, response) =>
+                  http.front.take(request, response, this.#groupOf(request), this.#toTell.has(nameOf(request.socket)))
+              : undefined
         })
       }
     } catch (error) {
@@ -89,6 +115,7 @@ export class Listener {
   stopAccepting(): void {
     for (const port of this.#options.ports) port.close()
     this.#acceptQueue.close()
+    this.#options.http?.front.stopAccepting()
   }
 
   /** Destroys the sockets that remain after `stopAccepting`, and waits for them. */
@@ -103,6 +130,8 @@ export class Listener {
 
   /** Drops a socket if there is no room even to explain a refusal. This also bounds silent sockets. */
   #admit(socket: Socket): void {
+    // A socket comes again after a declined upgrade.
+    if (this.#sockets.has(socket)) return
     if (this.#sockets.size >= this.#socketsMax) return void socket.destroy()
     const address = socket.remoteAddress ?? ''
     // A proxy's socket counts for its client, whom only the request names.
@@ -115,8 +144,7 @@ export class Listener {
   #countFor(group: string, socket: Socket): boolean {
     const count = this.#socketsOf.get(group) ?? 0
     if (count >= this.#options.limits.connectionsPerAddress + REFUSAL_SOCKETS) return false
-    const arrival = this.#rates.arrive(group)
-    if (arrival !== 'in') this.#options.onRefused(group)
+    const arrival = this.arrive(group)
     if (arrival === 'dropped') return false
     const name = nameOf(socket)
     if (arrival === 'told') this.#toTell.add(name)
@@ -130,14 +158,34 @@ export class Listener {
     return true
   }
 
+  /** Logs at most once a minute, so that a flood of connections does not flood the log. */
+  #noteRefused(address: string): void {
+    this.#refused += 1
+    const { now, log } = this.#options
+    if (now() - this.#refusalLoggedMs < REFUSAL_LOG_MS) return
+    this.#refusalLoggedMs = now()
+    log.warn(
+      { address, refused: this.#refused },
+      'New connections of users come faster than pubmaxconnrate or pubmaxaddrconnrate.'
+    )
+  }
+
+  #groupOf(request: IncomingMessage): string {
+    const address = request.socket.remoteAddress ?? ''
+    const client = this.#proxies?.findClient(address, String(request.headers['x-forwarded-for'] ?? ''))
+    return addressGroupOf(client ?? address)
+  }
+
   #upgrade(port: Port, request: IncomingMessage, socket: Socket, head: Buffer): void {
     const address = socket.remoteAddress ?? ''
-    const client = this.#proxies?.findClient(address, String(request.headers['x-forwarded-for'] ?? ''))
-    const group = addressGroupOf(client ?? address)
+    const group = this.#groupOf(request)
+    if (this.#options.http?.front.release(socket) === false) return void socket.destroy()
     if (this.#proxies?.has(address) && !this.#countFor(group, socket)) return void socket.destroy()
     // The socket has no other error listener until the upgrade is done.
     const ignore = (): void => {}
     socket.on('error', ignore)
+    if (!this.#options.origins.allowsWebSocket(request.headers.origin))
+      return void this.#refuse(socket, '403 Forbidden', "this page's origin is not among the node's puborigins")
     if (this.#options.isFlooded()) {
       this.#refuse(socket)
       return
@@ -155,10 +203,8 @@ export class Listener {
     })
   }
 
-  #refuse(socket: Socket): void {
-    socket.end(
-      'HTTP/1.1 503 Service Unavailable\r\nConnection: close\r\nContent-Type: text/plain\r\n\r\ntoo many connections\n'
-    )
+  #refuse(socket: Socket, status = '503 Service Unavailable', reason = 'too many connections'): void {
+    socket.end(`HTTP/1.1 ${status}\r\nConnection: close\r\nContent-Type: text/plain\r\n\r\n${reason}\n`)
     setTimeout(() => socket.destroy(), this.#options.limits.closeMs).unref()
   }
 }

@@ -25,6 +25,8 @@ export interface PortEvents {
   /** Receives each new socket, and may destroy it. */
   connection(socket: Socket): void
   upgrade(request: IncomingMessage, socket: Socket, head: Buffer): void
+  /** Without it, the port serves only WebSockets. It must bound the time of a body itself. */
+  request?: RequestListener | undefined
 }
 
 /** Why the server could not listen; `message` names the address and the remedy. */
@@ -42,7 +44,7 @@ const HEADER_BYTES = 8_192
 /** Every TLS connection begins with this record type, and no HTTP request does. */
 const TLS_HANDSHAKE = 0x16
 
-/** One TCP port, which takes its sockets through TLS and HTTP up to the request for an upgrade. */
+/** One TCP port, which takes its sockets through TLS and HTTP up to a request. */
 export class Port {
   readonly #options: PortOptions
   readonly #handshakeMs: number
@@ -82,7 +84,7 @@ export class Port {
   /** Rejects with a ListenError: port taken, address not of this machine, bad certificate. */
   async listen(maxConnections: number, events: PortEvents): Promise<void> {
     const { host, port } = this.#options
-    const server = this.#createServer()
+    const server = this.#createServer(events.request)
     server.maxConnections = maxConnections
     server.on('connection', events.connection)
     for (const http of [this.#plain, this.#secure].filter((each) => each !== null)) {
@@ -90,8 +92,12 @@ export class Port {
       http.maxHeadersCount = 0
       http.on('upgrade', (request: IncomingMessage, socket: Socket, head: Buffer) => {
         clearTimeout(this.#deadlines.get(nameOf(socket)))
-        events.upgrade(request, socket, head)
+        const isOtherProtocol = !/websocket/i.test(request.headers.upgrade ?? '')
+        if (isOtherProtocol && events.request !== undefined) declineUpgrade(http, request, socket, head)
+        else events.upgrade(request, socket, head)
       })
+      // Node.js would otherwise ask for every body, also one that is going to be refused.
+      if (events.request !== undefined) http.on('checkContinue', events.request)
     }
     this.#server = server
     await new Promise<void>((resolve, reject) => {
@@ -112,27 +118,27 @@ export class Port {
     this.#renewed = tls
   }
 
-  /** Frees the port. Connections that speak WebSocket already stay. */
+  /** Frees the port. WebSockets stay, and so do requests that are under way. */
   close(): void {
     this.#server?.close()
     this.#server = null
-    for (const http of [this.#plain, this.#secure]) http?.closeAllConnections()
+    for (const http of [this.#plain, this.#secure]) http?.closeIdleConnections()
   }
 
-  #createServer(): Server {
+  #createServer(serve: RequestListener | undefined): Server {
     const { tls, allowsPlain = false } = this.#options
     const http = {
       // A paused socket would otherwise go on reading small messages until its buffer is full. TLS ignores this.
       highWaterMark: 1,
       maxHeaderSize: HEADER_BYTES,
       headersTimeout: this.#handshakeMs,
-      requestTimeout: this.#handshakeMs,
+      requestTimeout: serve === undefined ? this.#handshakeMs : 0,
       connectionsCheckingInterval: Math.min(1_000, this.#handshakeMs)
     }
-    this.#plain = createServer(http, refuseRequest)
+    this.#plain = createServer(http, serve ?? refuseRequest)
     if (tls === undefined) return this.#plain
     try {
-      this.#secure = createTlsServer({ ...http, ...tls, handshakeTimeout: this.#handshakeMs }, refuseRequest)
+      this.#secure = createTlsServer({ ...http, ...tls, handshakeTimeout: this.#handshakeMs }, serve ?? refuseRequest)
     } catch (error) {
       const cause = messageOf(error)
       throw new ListenError('BAD_CERTIFICATE', `the TLS certificate or key of the user port is not usable: ${cause}`)
@@ -164,6 +170,19 @@ export class Port {
 /** Names a connection by its two ends, because TLS wraps the socket object. */
 export function nameOf({ remoteAddress, remotePort, localAddress, localPort }: Socket): string {
   return `${remoteAddress} ${remotePort} ${localAddress} ${localPort}`
+}
+
+/**
+ * Java's client and `curl --http2` offer an upgrade to HTTP/2, and Node.js takes every offer. The server therefore gets
+ * the socket back, with the same request but for the offer.
+ */
+function declineUpgrade(server: HttpServer | TlsServer, request: IncomingMessage, socket: Socket, head: Buffer): void {
+  const lines = Object.entries(request.headersDistinct)
+    .filter(([name]) => name !== 'upgrade')
+    .flatMap(([name, values = []]) => values.map((value) => `${name}:${value}\r\n`))
+  const text = `${request.method} ${request.url} HTTP/${request.httpVersion}\r\n${lines.join('')}\r\n`
+  socket.unshift(Buffer.concat([Buffer.from(text, 'latin1'), head]))
+  server.emit('encrypted' in socket ? 'secureConnection' : 'connection', socket)
 }
 
 const refuseRequest: RequestListener = (_request, response) => {

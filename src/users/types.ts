@@ -1,5 +1,6 @@
 import type { Logger } from 'pino'
 import type { Hash, InputSignature, ProposalUser, PublicKey } from '../model/index.js'
+import type { HttpService, HttpStatus } from './http/types.js'
 import type { UserLimits } from './limits.js'
 import type { TlsFiles } from './port.js'
 import type { InputHandler, UserProtocol } from './user-protocol.js'
@@ -22,6 +23,10 @@ export interface UserServerOptions {
   hotPocket?: HotPocketPort
   /** The addresses and networks of the proxies that may name their clients. */
   proxies?: readonly string[] | undefined
+  /** The origins of the web pages that may use the ports. */
+  origins?: readonly string[] | undefined
+  /** What `port` serves beside WebSockets. */
+  http?: HttpService | undefined
   networkId: Hash
   nodeKey: PublicKey
   /** The recoveries that the node accepts. Each challenge names them. */
@@ -65,6 +70,8 @@ export interface UserServerStatus {
   connectionsRefused: number
   /** Connections closed by the server since the start, by close code. */
   closedByCode: Record<string, number>
+  /** Absent if the port serves no HTTP. */
+  http?: HttpStatus
 }
 
 /** One input as it goes into a proposal; the same object until it is in a ledger. */

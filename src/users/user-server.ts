@@ -7,6 +7,8 @@ import type { ProposalUser, PublicKey, UserProof } from '../model/index.js'
 import { UserAdmission } from './admission.js'
 import { CloseCode } from './close-codes.js'
 import { Connection, limitHandshakeBytes } from './connection.js'
+import { HttpFront } from './http/front.js'
+import { Origins } from './http/origins.js'
 import { InputPacer } from './input-pacer.js'
 import { checkUserLimits, fitToOpenFiles, type UserLimits } from './limits.js'
 import { Listener } from './listener.js'
@@ -18,8 +20,6 @@ import { SessionTable } from './session-table.js'
 import type { InputVerdict, UserServerOptions, UserServerStatus } from './types.js'
 import type { InputHandler, ProtocolSession, UserNotice, UserProtocol } from './user-protocol.js'
 import type { UserWebSocket } from './web-socket.js'
-
-const REFUSAL_LOG_MS = 60_000
 
 interface Session {
   connection: Connection
@@ -38,6 +38,7 @@ export class UserServer {
   readonly #hotPocketPort: Port | undefined
   readonly #ports: Port[]
   readonly #listener: Listener
+  readonly #http: HttpFront | undefined
   readonly #table = new SessionTable<Session>()
   readonly #admission: UserAdmission
   readonly #pacer: InputPacer
@@ -49,8 +50,7 @@ export class UserServer {
   #lasting: UserNotice | null = null
   #bufferedBytes = 0
   #isRelieving = false
-  #counts = { inputsTaken: 0, inputsRefused: 0, outputsSent: 0, connectionsRefused: 0 }
-  #refusalLoggedMs = Number.NEGATIVE_INFINITY
+  #counts = { inputsTaken: 0, inputsRefused: 0, outputsSent: 0 }
   #stopping: Promise<void> | null = null
 
   constructor(options: UserServerOptions) {
@@ -68,13 +68,23 @@ export class UserServer {
     this.#ports = [this.#port ?? [], this.#hotPocketPort ?? []].flat()
     const protocolOf = (at: Port) =>
       at === this.#port || hotPocket === undefined ? this.#protocol : hotPocket.protocol
+    const origins = new Origins(options)
+    const common = { limits: this.#limits, origins, log: this.#log, now: this.#now }
+    this.#http =
+      options.http &&
+      new HttpFront({
+        ...common,
+        service: options.http,
+        rates: { pacer: this.#pacer, arrive: (address) => this.#listener.arrive(address) },
+        webSockets: () => this.#admission.active.size,
+        buffered: (change) => this.#addBuffered(change)
+      })
     this.#listener = new Listener({
+      ...common,
       ports: this.#ports,
-      limits: this.#limits,
       proxies: options.proxies,
-      now: this.#now,
+      http: this.#http && this.#port ? { port: this.#port, front: this.#http } : undefined,
       onSocket: (at, ...upgraded) => this.#open(protocolOf(at), ...upgraded),
-      onRefused: (group) => this.#noteRefused(group),
       isFlooded: () => this.#admission.isFlooded,
       isBusy: options.isBusy ?? (() => false)
     })
@@ -175,7 +185,9 @@ export class UserServer {
       pendingHandshakes: this.#admission.pending,
       bufferedBytes: this.#bufferedBytes,
       ...this.#counts,
-      closedByCode: { ...this.#closedByCode }
+      connectionsRefused: this.#listener.refused,
+      closedByCode: { ...this.#closedByCode },
+      ...(this.#http && { http: this.#http.status() })
     }
   }
 
@@ -186,22 +198,9 @@ export class UserServer {
       protocol.sendNotice({ notice: 'inputs_unread', input: connection.inputs, reason: 'the node stops' })
     for (const connection of [...this.#admission.active]) this.#close(connection, CloseCode.goingAway, 'the node stops')
     // The ws library destroys sockets that are still open after `closeMs`.
-    await this.#admission.waitUntilEmpty()
+    await Promise.all([this.#admission.waitUntilEmpty(), this.#http?.stop()])
     await this.#listener.stop()
     this.#log.info('Stopped serving users.')
-  }
-
-  /** Logs at most once a minute, so that a flood of connections does not flood the log. */
-  #noteRefused(address: string): void {
-    this.#counts.connectionsRefused += 1
-    const nowMs = this.#now()
-    if (nowMs - this.#refusalLoggedMs < REFUSAL_LOG_MS) return
-    this.#refusalLoggedMs = nowMs
-    const { connectionsRefused: refused } = this.#counts
-    this.#log.warn(
-      { address, refused },
-      'New connections of users come faster than pubmaxconnrate or pubmaxaddrconnrate.'
-    )
   }
 
   #open(protocol: UserProtocol, ws: UserWebSocket, socket: Socket, group: string, isOneTooMany: boolean): void {
@@ -255,6 +254,7 @@ export class UserServer {
       return this.#close(connection, CloseCode.tooManyNew, reason)
     }
     if (refusal !== null) return this.#close(connection, refusal.code, refusal.reason)
+    this.#http?.makeRoom()
     const overdue = this.#admission.findOverdue()
     if (overdue !== null) {
       this.#close(overdue, CloseCode.tooManyHandshakes, 'too many unanswered challenges: try again')
@@ -357,9 +357,10 @@ export class UserServer {
 
   #relieve(): void {
     this.#isRelieving = false
-    for (const connection of this.#admission.findHeaviest(this.#bufferedBytes - this.#limits.totalBufferedBytes)) {
-      if (connection.isClosing) connection.terminate()
-      else this.#close(connection, CloseCode.outOfMemory, 'too many bytes wait for slow users of this node')
+    const excess = this.#bufferedBytes - this.#limits.totalBufferedBytes
+    for (const holder of this.#admission.findHeaviest(excess, this.#http?.exchanges ?? [])) {
+      if (!(holder instanceof Connection) || holder.isClosing) holder.terminate()
+      else this.#close(holder, CloseCode.outOfMemory, 'too many bytes wait for slow users of this node')
     }
   }
 

@@ -3,6 +3,7 @@ import { PROPOSAL_LIMITS } from '../../codec/index.js'
 import type { NodeConfig } from '../../config/index.js'
 import type { Hash, Ledger, ProposalUser } from '../../model/index.js'
 import { WIRE, wireOf } from '../../model/wire.js'
+import type { HttpService } from '../../users/http/types.js'
 import {
   createPrototypeProtocol,
   DEFAULT_USER_LIMITS,
@@ -58,7 +59,7 @@ export class UserInputs {
 
   constructor(options: UserInputsOptions) {
     this.#options = options
-    this.pending = new PendingInputs({ inputBytes: this.#inputBytes() })
+    this.pending = new PendingInputs({ inputBytes: this.inputBytes })
     this.signed = new SignedInputs(
       this.pending,
       options.chain.agreed.unl.length === 1 ? options.tip : { ...options.tip, knownFrom: 0 },
@@ -81,7 +82,7 @@ export class UserInputs {
     return this.server?.users() ?? []
   }
 
-  async listen(sink: InputSink, reads?: Reads, hotPocket?: HotPocketPort): Promise<void> {
+  async listen(sink: InputSink, reads?: Reads, hotPocket?: HotPocketPort, http?: HttpService): Promise<void> {
     const { config, networkId, log } = this.#options
     const { host, port, limits, tls } = config.users
     this.#sink = sink
@@ -90,6 +91,7 @@ export class UserInputs {
       host,
       port,
       hotPocket,
+      http,
       proxies: config.users.proxies,
       ...(tls === null ? {} : { tls: await readCertificate(tls) }),
       networkId,
@@ -161,14 +163,15 @@ export class UserInputs {
 
   /** Drops the inputs that no ledger can take under the new config, and tells their users. */
   #dropTooLarge(): void {
-    const inputBytes = this.#inputBytes()
+    const inputBytes = this.inputBytes
     this.pending.setInputBytes(inputBytes, ({ user, id, content }) => {
       const reason = `an input may have at most ${inputBytes} bytes at this node now`
       this.server?.notify(user, { notice: 'input_dropped', id, bytes: content.length, reason })
     })
   }
 
-  #inputBytes(): number {
+  /** The size of the largest input that this node takes. */
+  get inputBytes(): number {
     const { config, chain } = this.#options
     const { unl, ledgerInputBytes } = chain.agreed
     const most = Math.min(config.users.limits.messageBytes, ledgerInputBytes)

@@ -1,0 +1,51 @@
+/** Gives the users' port its HTTP: the API, and the program's page. */
+import { answerOfRead } from '../../client/frames.js'
+import type { Hash } from '../../model/index.js'
+import { WIRE, wireOf } from '../../model/wire.js'
+import { HttpCalls } from '../../users/http/api/calls.js'
+import { createApiRoutes } from '../../users/http/api/routes.js'
+import type { ApiNode } from '../../users/http/api/types.js'
+import type { HttpFallback, HttpRoute, HttpService } from '../../users/http/types.js'
+import type { Reads } from '../../users/index.js'
+import type { Requests } from '../../users/requests/types.js'
+import type { UserInputs } from '../inputs/user-inputs.js'
+import { ProgramInForce, type ProgramParts } from './program-in-force.js'
+
+export interface HttpParts extends ProgramParts {
+  networkId: Hash
+  users: Pick<UserInputs, 'inputBytes'>
+  requests?: Requests
+  reads: Reads
+}
+
+const NO_REQUESTS: Requests = {
+  submit: async () => ({ status: 'refused', code: 'unavailable', reason: 'this node takes no batches: ask another' })
+}
+
+export function createHttpService(parts: HttpParts): HttpService {
+  const { config, networkId, ledgers, chain, users, requests = NO_REQUESTS, reads } = parts
+  const program = new ProgramInForce(parts)
+  const node: ApiNode = {
+    networkId,
+    nodeKey: config.keys.publicKey,
+    requests,
+    reads,
+    facts: () => {
+      const wireVersion = wireOf(chain.agreed)
+      return {
+        ledger: { seq: ledgers.tip().seq, timeMs: ledgers.tipLink().header.timeMs },
+        wireVersion,
+        takesRequests: wireVersion >= WIRE.requestBatches,
+        signedOnly: chain.agreed.signedOnly === true,
+        inputBytes: users.inputBytes
+      }
+    },
+    readsFrames: () => program.readsFrames(),
+    answerOfRead,
+    now: Date.now
+  }
+  const calls = new HttpCalls(node)
+  const routes: HttpRoute[] = [...createApiRoutes(node, calls)]
+  const fallbacks: HttpFallback[] = []
+  return { routes, fallbacks }
+}

@@ -1,0 +1,132 @@
+import { BoundedMap } from '../../../base/collections/index.js'
+import { CodecError } from '../../../codec/error.js'
+import { decodeRequestBatch, REQUEST_BATCH, type RequestBatch } from '../../../codec/request-batch.js'
+import { createKeyPair, toHex } from '../../../crypto/index.js'
+import type { PublicKey } from '../../../model/index.js'
+import { ReadError } from '../../reads.js'
+import type { Answered } from '../../requests/types.js'
+import { HttpError } from '../errors.js'
+import type { Exchange } from '../exchange.js'
+import { type Credentials, checkSignature } from './credentials.js'
+import { createRetryKey, type RetryKey, type SignedBatch, signOnce } from './one-time.js'
+import { errorOfOutcome, errorOfRead } from './outcomes.js'
+import type { ApiNode } from './types.js'
+
+/** Proxies commonly give up after a minute, and their error would not say how to go on. */
+export const ANSWER_WAIT_MS = 30_000
+const REMEMBERED = 65_536
+
+export interface RequestOptions {
+  /** The contract gets the message without a frame, and its whole output is the answer. */
+  isRaw?: boolean
+  wantsReceipts?: boolean
+  /** Without it, the request is a new one. */
+  key?: RetryKey
+}
+
+export type AnsweredBatch = Answered & SignedBatch
+
+/** Takes HTTP callers' messages to the contract, within their shares. Every method rejects with an HttpError. */
+export class HttpCalls {
+  readonly #node: ApiNode
+  /** For each address, a reader whose secret key nobody has. The reads' queue thus serves addresses in turns. */
+  readonly #nobodies = new BoundedMap<string, PublicKey>(REMEMBERED)
+  readonly #seenSignatures = new BoundedMap<string, true>(REMEMBERED)
+
+  constructor(node: ApiNode) {
+    this.#node = node
+  }
+
+  /** Runs one message of a one-time user. The response gets the headers `Idempotency-Key` and `HP-Ledger`. */
+  async request(exchange: Exchange, message: Uint8Array, options: RequestOptions = {}): Promise<AnsweredBatch> {
+    const { networkId, now } = this.#node
+    const { signedOnly, inputBytes } = this.#node.facts()
+    if (signedOnly) {
+      const reason = 'this network takes only signed requests: send a batch with HP-User and HP-Signature'
+      throw new HttpError(403, 'signed_only', reason)
+    }
+    const most = inputBytes - REQUEST_BATCH.headBytes - REQUEST_BATCH.lengthBytes
+    if (message.length > most)
+      throw new HttpError(413, 'too_large', `a message may have at most ${most} bytes at this node: send less`)
+    const { isRaw = false, wantsReceipts = false, key = createRetryKey(now(), false) } = options
+    exchange.setHeader('Idempotency-Key', key.text)
+    const repeat = `repeat it, here or at another node, with the header "Idempotency-Key: ${key.text}"`
+    return await exchange.shares.withPlace(exchange.address, 1, () =>
+      this.#submit(exchange, signOnce(networkId, key, message, isRaw), wantsReceipts, repeat)
+    )
+  }
+
+  /** Runs a batch that its user has signed. */
+  async requestSigned(
+    exchange: Exchange,
+    credentials: Credentials,
+    content: Uint8Array,
+    wantsReceipts: boolean
+  ): Promise<AnsweredBatch> {
+    const { messages, expiryMs, networkId } = openBody(content)
+    checkSignature(credentials, content, 'the body')
+    exchange.shares.countUser(exchange.address, credentials.user)
+    // Anybody who has seen a batch can send it again, and must not use up its user's rate that way.
+    const name = toHex(credentials.signature.subarray(0, 16))
+    const isNew = !this.#seenSignatures.has(name) && expiryMs >= this.#node.now() && networkId === this.#node.networkId
+    const repeat = 'send the same body again, here or to another node'
+    return await exchange.shares.withPlace(
+      isNew ? credentials.user : exchange.address,
+      isNew ? messages.length : 1,
+      () => {
+        this.#seenSignatures.set(name, true)
+        return this.#submit(exchange, { ...credentials, content }, wantsReceipts, repeat)
+      }
+    )
+  }
+
+  /**
+   * Runs a read, and returns the contract's messages.
+   *
+   * @param user a key that the caller has proven. Without it, the reader is nobody.
+   */
+  async read(exchange: Exchange, message: Uint8Array, user?: PublicKey): Promise<Uint8Array[]> {
+    return await this.#node.reads.read(user ?? this.nobodyOf(exchange), message, exchange.signal).catch((error) => {
+      throw error instanceof ReadError ? errorOfRead(error) : error
+    })
+  }
+
+  /** The reader for a caller who has proven no key. */
+  nobodyOf({ address }: Exchange): PublicKey {
+    return this.#nobodies.touch(address, () => createKeyPair().publicKey)
+  }
+
+  /** The wait outlasts a caller who hangs up, or hanging up would free the caller's place while the batch still waits. */
+  async #submit(
+    exchange: Exchange,
+    batch: SignedBatch,
+    wantsReceipts: boolean,
+    repeat: string
+  ): Promise<AnsweredBatch> {
+    const waiting = new AbortController()
+    const timer = setTimeout(() => waiting.abort(), ANSWER_WAIT_MS)
+    const interrupt = (): void => {
+      if ((exchange.signal.reason as HttpError).code === 'stopping') waiting.abort()
+    }
+    exchange.signal.addEventListener('abort', interrupt)
+    timer.unref()
+    const submission = { ...batch, wantsReceipts, origin: exchange.address, signal: waiting.signal }
+    const outcome = await this.#node.requests.submit(submission).finally(() => clearTimeout(timer))
+    if (outcome.status === 'answered') {
+      exchange.setHeader('HP-Ledger', outcome.seq)
+      return { ...outcome, ...batch }
+    }
+    if (outcome.status !== 'unknown' || outcome.code !== 'cancelled') throw errorOfOutcome(outcome, repeat)
+    const reason = exchange.signal.aborted ? 'the node stops' : `no answer came within ${ANSWER_WAIT_MS / 1000} s`
+    throw errorOfOutcome({ ...outcome, reason }, repeat)
+  }
+}
+
+function openBody(content: Uint8Array): RequestBatch {
+  try {
+    return decodeRequestBatch(content)
+  } catch (error) {
+    if (!(error instanceof CodecError)) throw error
+    throw new HttpError(400, 'malformed', `${error.message}: a signed body is a batch, as protocols/requests.md says`)
+  }
+}

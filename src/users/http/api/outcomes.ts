@@ -1,0 +1,34 @@
+/** The status codes. A 4xx or 503 has started nothing, while a request with a 500 or 504 may have run. */
+import type { ReadError } from '../../reads.js'
+import type { Answered, Outcome } from '../../requests/types.js'
+import { HttpError } from '../errors.js'
+
+const RETRY = { retryAfterMs: 1000 }
+/** Any other refusal is about this node and this moment. */
+const STATUS_OF_REFUSAL: Record<string, number> = {
+  malformed: 400,
+  other_network: 400,
+  bad_signature: 401,
+  too_large: 413
+}
+const STATUS_OF_READ = { off: 501, busy: 503, unavailable: 503, failed: 502 }
+
+/** @param repeat says how to repeat the request safely */
+export function errorOfOutcome(outcome: Exclude<Outcome, Answered>, repeat: string): HttpError {
+  const { code, reason } = outcome
+  if (outcome.status === 'refused') {
+    const status = STATUS_OF_REFUSAL[code] ?? 503
+    return new HttpError(status, code, reason, status === 503 ? RETRY : {})
+  }
+  const headers = outcome.seq === undefined ? {} : { 'HP-Ledger': outcome.seq }
+  if (outcome.status === 'not_executed') {
+    const remedy = 'It never will run: send it as a new request'
+    return new HttpError(code === 'expired' ? 410 : 409, code, `${reason}. ${remedy}`, { effect: 'none', headers })
+  }
+  return new HttpError(504, code, `${reason}. It may have run: ${repeat}`, { effect: 'unknown', headers, ...RETRY })
+}
+
+export function errorOfRead({ code, message }: ReadError): HttpError {
+  const status = STATUS_OF_READ[code]
+  return new HttpError(status, `read_${code}`, message, status === 503 ? RETRY : {})
+}

@@ -1,0 +1,105 @@
+/** The routes for requests and reads, as protocols/http.md specifies them. */
+import { REQUEST_BATCH } from '../../../codec/request-batch.js'
+import { badRequest } from '../errors.js'
+import type { Exchange } from '../exchange.js'
+import { isSwitchedOn } from '../target.js'
+import type { HttpRoute } from '../types.js'
+import { plainAnswer, readAnswerOf, sendAnswer, toJsonAnswer } from './answers.js'
+import { ANSWER_WAIT_MS, type HttpCalls } from './calls.js'
+import { type Credentials, checkSignature, encodeSignedRead, parseCredentials, parseReadExpiry } from './credentials.js'
+import { createRetryKey, parseRetryKey, type RetryKey } from './one-time.js'
+import type { ApiNode } from './types.js'
+
+const LINE_END = Buffer.from('\n')
+
+export function createApiRoutes(node: ApiNode, calls: HttpCalls): HttpRoute[] {
+  const api = new Api(node, calls)
+  return [
+    { path: '/v1/request', methods: ['POST'], parameters: ['receipt', 'raw'], handle: (each) => api.request(each) },
+    { path: '/v1/read', methods: ['GET', 'POST'], parameters: ['message', 'raw'], handle: (each) => api.read(each) },
+    { path: '/v1/info', methods: ['GET'], parameters: [], handle: (each) => api.info(each) }
+  ]
+}
+
+class Api {
+  constructor(
+    private readonly node: ApiNode,
+    private readonly calls: HttpCalls
+  ) {}
+
+  async request(exchange: Exchange): Promise<void> {
+    const credentials = parseCredentials((name) => exchange.header(name))
+    const wantsReceipts = isSwitchedOn(exchange.parameters, 'receipt')
+    if (credentials !== null) return await this.#requestSigned(exchange, credentials, wantsReceipts)
+    const key = await this.#chooseKey(exchange)
+    const isRaw = key.isLine || isSwitchedOn(exchange.parameters, 'raw')
+    const body = await exchange.body()
+    if (body.length === 0)
+      throw badRequest("the body is empty: send the message as the body, as in --data-binary 'add 5'")
+    const message = key.isLine && body.at(-1) !== LINE_END[0] ? Buffer.concat([body, LINE_END]) : body
+    const answered = await this.calls.request(exchange, message, { isRaw, wantsReceipts, key })
+    const [answer = null] = answered.answers
+    await sendAnswer(exchange, isRaw ? plainAnswer(answer?.payload) : answer)
+  }
+
+  async read(exchange: Exchange): Promise<void> {
+    const credentials = parseCredentials((name) => exchange.header(name))
+    const isRaw = isSwitchedOn(exchange.parameters, 'raw')
+    const inQuery = exchange.parameters.get('message')
+    if ((exchange.method === 'POST') === (inQuery !== undefined))
+      throw badRequest('a read has one message: use GET /v1/read?message=..., or POST it as the body')
+    const message = inQuery ?? (await exchange.body())
+    if (credentials !== null) {
+      const expiryMs = parseReadExpiry(exchange.header('hp-expiry'), this.node.now())
+      const signed = encodeSignedRead(this.node.networkId, expiryMs, message)
+      checkSignature(credentials, signed, 'this read, as protocols/http.md encodes it')
+      exchange.shares.countUser(exchange.address, credentials.user)
+    }
+    const input = isRaw ? message : Buffer.concat([message, LINE_END])
+    const output = Buffer.concat(await this.calls.read(exchange, input, credentials?.user))
+    await sendAnswer(exchange, isRaw ? plainAnswer(output) : readAnswerOf(output, this.node))
+  }
+
+  info(exchange: Exchange): Promise<void> {
+    const { networkId, nodeKey, reads, now } = this.node
+    const { inputBytes, ...facts } = this.node.facts()
+    const { messagesPerMinute, connectionsPerUser } = exchange.limits
+    const limits = {
+      batchBytes: inputBytes,
+      batchMessages: REQUEST_BATCH.messages,
+      lifeMs: REQUEST_BATCH.lifeMs,
+      messagesPerMinute,
+      openRequests: connectionsPerUser,
+      waitMs: ANSWER_WAIT_MS
+    }
+    const timeMs = now()
+    return exchange.sendJson(200, {
+      network: networkId,
+      node: nodeKey,
+      timeMs,
+      ...facts,
+      reads: reads.isEnabled,
+      limits
+    })
+  }
+
+  async #requestSigned(exchange: Exchange, credentials: Credentials, wantsReceipts: boolean): Promise<void> {
+    if (exchange.parameters.has('raw')) throw badRequest('a batch says in its flags whether it is raw: leave out ?raw')
+    const answered = await this.calls.requestSigned(exchange, credentials, await exchange.body(), wantsReceipts)
+    await exchange.sendJson(200, { seq: answered.seq, answers: answered.answers.map(toJsonAnswer) })
+  }
+
+  /**
+   * A contract without a library gets a plain line. The program may change between two attempts, so a key must fix the
+   * form: in another form, the message would be another request, and would run again.
+   */
+  async #chooseKey(exchange: Exchange): Promise<RetryKey> {
+    const header = exchange.header('idempotency-key')
+    const given = header === undefined ? undefined : parseRetryKey(header)
+    if (given?.isLine) return given
+    const isLine = !exchange.parameters.has('raw') && !(await this.node.readsFrames())
+    if (given === undefined) return createRetryKey(this.node.now(), isLine)
+    if (!isLine) return given
+    throw badRequest('this contract has no library, so it gets plain lines: end your Idempotency-Key with ".line"')
+  }
+}

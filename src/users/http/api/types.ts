@@ -1,0 +1,29 @@
+import type { Hash, PublicKey } from '../../../model/index.js'
+import type { Reads } from '../../reads.js'
+import type { Requests } from '../../requests/types.js'
+
+/** What may change from ledger to ledger. */
+export interface NetworkFacts {
+  ledger: { seq: number; timeMs: number }
+  wireVersion: number
+  /** False until the network's wire version has signed requests. */
+  takesRequests: boolean
+  signedOnly: boolean
+  /** The largest batch that this node takes. */
+  inputBytes: number
+}
+
+/** What the API needs of the node. */
+export interface ApiNode {
+  networkId: Hash
+  nodeKey: PublicKey
+  requests: Requests
+  reads: Reads
+  facts(): NetworkFacts
+  /** True if the program in force reads frames, as the contract libraries do. Rejects with an HttpError. */
+  readsFrames(): Promise<boolean>
+  /** Finds the answer in a read's output. */
+  answerOfRead(output: Uint8Array): { kind: string; payload: Uint8Array }
+  /** The wall clock, ms. */
+  now(): number
+}

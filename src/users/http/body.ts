@@ -1,0 +1,58 @@
+import type { IncomingMessage } from 'node:http'
+import { fragmentsMax, type UserLimits } from '../limits.js'
+import { badRequest, HttpError } from './errors.js'
+
+export interface BodyOptions {
+  limits: UserLimits
+  /** Ends the reading with its reason. */
+  signal: AbortSignal
+  /** Hears of each growth of the body's memory. */
+  onGrown(bytes: number): void
+}
+
+const tooLarge = (bytes: number) =>
+  new HttpError(413, 'too_large', `a body may have at most ${bytes} bytes at this node (pubmaxsize): send less`)
+
+/** Refuses a body by its headers alone, before the caller is asked for it. @throws HttpError */
+export function checkBodyHeaders({ headers }: IncomingMessage, { messageBytes }: UserLimits): void {
+  if (Number(headers['content-length']) > messageBytes) throw tooLarge(messageBytes)
+  const isPlain = /^(identity)?$/i.test(headers['content-encoding'] ?? '')
+  if (!isPlain || !/^(chunked)?$/i.test(headers['transfer-encoding'] ?? ''))
+    throw new HttpError(415, 'encoded_body', 'the node does not unpack bodies: send the body uncompressed')
+}
+
+/** Memory grows with what has arrived, not with what was announced. Rejects with an HttpError. */
+export function readBody(request: IncomingMessage, { limits, signal, onGrown }: BodyOptions): Promise<Buffer> {
+  const { messageBytes, pingMs } = limits
+  const most = Number(request.headers['content-length'] ?? messageBytes)
+  return new Promise((resolve, reject) => {
+    signal.throwIfAborted()
+    let body = Buffer.alloc(0)
+    let length = 0
+    let pieces = 0
+    const end = (error?: unknown): void => {
+      clearTimeout(timer)
+      signal.removeEventListener('abort', abort)
+      request.off('data', take).off('end', end).pause()
+      if (error === undefined) resolve(body.subarray(0, length))
+      else reject(error)
+    }
+    const take = (piece: Buffer): void => {
+      if (length + piece.length > messageBytes) return void end(tooLarge(messageBytes))
+      if (++pieces > fragmentsMax(messageBytes))
+        return void end(badRequest('the body has too many chunks: send larger ones'))
+      if (length + piece.length > body.length) {
+        const grown = Buffer.allocUnsafeSlow(Math.min(most, 2 * (length + piece.length)))
+        body.copy(grown, 0, 0, length)
+        onGrown(grown.length - body.length)
+        body = grown
+      }
+      length += piece.copy(body, length)
+    }
+    const abort = (): void => end(signal.reason)
+    const late = `the body did not arrive within ${(2 * pingMs) / 1000} s: send it again`
+    const timer = setTimeout(() => end(new HttpError(408, 'slow_body', late)), 2 * pingMs)
+    signal.addEventListener('abort', abort)
+    request.on('data', take).on('end', end)
+  })
+}

@@ -1,0 +1,36 @@
+import type { OutgoingHttpHeaders } from 'node:http'
+
+/**
+ * What became of a request that has no answer.
+ * - `refused`: this attempt started nothing. That says nothing of earlier attempts.
+ * - `none`: no attempt had an effect, and none ever will.
+ * - `unknown`: it may have run, or may still run.
+ * - `executed`: it ran.
+ */
+export type Effect = 'refused' | 'none' | 'unknown' | 'executed'
+
+export interface HttpErrorDetails {
+  /** Defaults to `refused`. */
+  effect?: Effect
+  retryAfterMs?: number
+  headers?: OutgoingHttpHeaders
+}
+
+/** A refusal, which the router sends as JSON. The message says what is wrong, and what to do. */
+export class HttpError extends Error {
+  override readonly name = 'HttpError'
+
+  constructor(
+    readonly status: number,
+    readonly code: string,
+    message: string,
+    readonly details: HttpErrorDetails = {}
+  ) {
+    super(message)
+  }
+}
+
+export const badRequest = (reason: string): HttpError => new HttpError(400, 'bad_request', reason)
+
+export const stopping = (): HttpError =>
+  new HttpError(503, 'stopping', 'the node is stopping: ask another node', { retryAfterMs: 1000 })

@@ -1,0 +1,201 @@
+import type { IncomingMessage, OutgoingHttpHeaders, ServerResponse } from 'node:http'
+import type { UserLimits } from '../limits.js'
+import { checkBodyHeaders, readBody } from './body.js'
+import { HttpError } from './errors.js'
+import type { HttpShares } from './shares.js'
+
+/** Large answers leave in pieces, so that a slow reader can be told from one that has stalled. */
+const PIECE_BYTES = 64 * 1024
+
+export interface ExchangeContext {
+  limits: UserLimits
+  shares: HttpShares
+  /** Reports a change of `heldBytes`. */
+  buffered(change: number): void
+}
+
+/** Waits until `work` is done, or the time is up. */
+export async function within(ms: number, work: Promise<unknown>): Promise<void> {
+  let timer: NodeJS.Timeout | undefined
+  await new Promise((resolve) => {
+    timer = setTimeout(resolve, ms)
+    void work.then(resolve)
+  })
+  clearTimeout(timer)
+}
+
+/** One HTTP request and its response. Bytes that pass through here count against the cap on the users' memory. */
+export class Exchange {
+  /** The router sets these three before a handler runs. The path and the query have their escapes. */
+  path = ''
+  query = ''
+  /** The decoded query, for a route of the API. */
+  parameters: ReadonlyMap<string, Buffer> = new Map()
+  readonly #response: ServerResponse
+  readonly #context: ExchangeContext
+  readonly #abort = new AbortController()
+  readonly #unsent = new Set<(isSent: boolean) => void>()
+  #body: Promise<Buffer> | null = null
+  #heldBytes = 0
+  #isOver = false
+  #stall: NodeJS.Timeout | undefined
+
+  /** @param address the caller's IPv4 address or IPv6 /64, also behind a trusted proxy */
+  constructor(
+    readonly request: IncomingMessage,
+    response: ServerResponse,
+    readonly address: string,
+    context: ExchangeContext
+  ) {
+    this.#response = response
+    this.#context = context
+  }
+
+  /** Aborted with an HttpError when the caller has gone or the node stops. */
+  get signal(): AbortSignal {
+    return this.#abort.signal
+  }
+
+  get method(): string {
+    return this.request.method ?? 'GET'
+  }
+
+  get limits(): UserLimits {
+    return this.#context.limits
+  }
+
+  get shares(): HttpShares {
+    return this.#context.shares
+  }
+
+  get heldBytes(): number {
+    return this.#heldBytes
+  }
+
+  /** Null until the response has begun. */
+  get status(): number | null {
+    return this.#response.headersSent ? this.#response.statusCode : null
+  }
+
+  /** @param name in lower case */
+  header(name: string): string | undefined {
+    return this.request.headers[name]?.toString()
+  }
+
+  /** Sets a header of the response, which an error keeps too. */
+  setHeader(name: string, value: string | number): void {
+    if (!this.#response.headersSent) this.#response.setHeader(name, value)
+  }
+
+  /** The whole body, of at most `pubmaxsize` bytes. Rejects with an HttpError. */
+  body(): Promise<Buffer> {
+    this.#body ??= this.#readBody()
+    return this.#body
+  }
+
+  /** Sends a whole response. It resolves when that has left, or the caller has gone. */
+  async send(status: number, headers: OutgoingHttpHeaders, body: Uint8Array | string = ''): Promise<void> {
+    const bytes = typeof body === 'string' ? Buffer.from(body) : body
+    const isBodiless = status === 204 || status === 304
+    this.begin(status, isBodiless ? headers : { ...headers, 'Content-Length': bytes.length })
+    if (!isBodiless) await this.write(bytes)
+  }
+
+  sendJson(status: number, value: unknown, headers: OutgoingHttpHeaders = {}): Promise<void> {
+    return this.send(status, { ...headers, 'Content-Type': 'application/json' }, `${JSON.stringify(value)}\n`)
+  }
+
+  /** Begins a response whose body follows through `write`. The head leaves with the first write. */
+  begin(status: number, headers: OutgoingHttpHeaders): void {
+    if (this.#hasUnreadBody) this.setHeader('Connection', 'close')
+    this.#response.writeHead(status, headers)
+  }
+
+  /**
+   * Resolves when the bytes have left this process, and must be awaited before the next write.
+   *
+   * @returns false if nobody takes more: the caller has gone, or sent HEAD
+   */
+  async write(data: Uint8Array | string): Promise<boolean> {
+    if (this.method === 'HEAD') return false
+    const bytes = typeof data === 'string' ? Buffer.from(data) : data
+    this.#hold(bytes.length)
+    let isSent = !this.#isOver
+    for (let at = 0; isSent && at < bytes.length; at += PIECE_BYTES)
+      isSent = await this.#writePiece(bytes.subarray(at, at + PIECE_BYTES))
+    this.#hold(-bytes.length)
+    return isSent
+  }
+
+  /** Asks the handler to end. It can still answer. */
+  interrupt(reason: HttpError): void {
+    this.#abort.abort(reason)
+  }
+
+  /** Closes the connection without a word. */
+  terminate(): void {
+    this.request.socket.destroy()
+    this.callerLeft()
+  }
+
+  /** For the router: the connection has closed. */
+  callerLeft(): void {
+    if (this.#isOver) return
+    this.#isOver = true
+    this.interrupt(new HttpError(400, 'gone', 'the connection has closed'))
+    for (const settle of this.#unsent) settle(false)
+  }
+
+  /** For the router: ends the response after its handler, and frees its memory. */
+  async end(): Promise<void> {
+    if (this.#hasUnreadBody && !this.#isOver) await this.#linger()
+    if (!this.#isOver) await this.#whenSent((done) => this.#response.end(done))
+    this.#hold(-this.#heldBytes)
+    this.#isOver = true
+  }
+
+  get #hasUnreadBody(): boolean {
+    const { headers, readableEnded } = this.request
+    return !readableEnded && (Number(headers['content-length']) > 0 || headers['transfer-encoding'] !== undefined)
+  }
+
+  async #readBody(): Promise<Buffer> {
+    const { request, limits, signal } = this
+    checkBodyHeaders(request, limits)
+    if (request.httpVersion === '1.1' && this.header('expect') !== undefined) this.#response.writeContinue()
+    const body = await readBody(request, { limits, signal, onGrown: (bytes) => this.#hold(bytes) })
+    this.shares.noteBody(body.length)
+    return body
+  }
+
+  /** Closing on unread bytes resets the connection, and a caller who is still sending would never see the answer. */
+  async #linger(): Promise<void> {
+    this.#response.flushHeaders()
+    await within(this.limits.closeMs, new Promise((resolve) => this.request.resume().once('close', resolve)))
+  }
+
+  #writePiece(piece: Uint8Array): Promise<boolean> {
+    return this.#isOver ? Promise.resolve(false) : this.#whenSent((done) => this.#response.write(piece, done))
+  }
+
+  /** A caller who takes nothing for as long as a silent WebSocket lives is dropped. */
+  #whenSent(start: (done: (error?: Error | null) => void) => void): Promise<boolean> {
+    return new Promise((resolve) => {
+      const settle = (isSent: boolean): void => {
+        this.#unsent.delete(settle)
+        if (this.#unsent.size === 0) clearTimeout(this.#stall)
+        else this.#stall?.refresh()
+        resolve(isSent)
+      }
+      if (this.#unsent.size === 0) this.#stall = setTimeout(() => this.terminate(), 2 * this.limits.pingMs)
+      this.#unsent.add(settle)
+      start((error) => settle(error == null))
+    })
+  }
+
+  #hold(change: number): void {
+    const bounded = Math.max(change, -this.#heldBytes)
+    this.#heldBytes += bounded
+    this.#context.buffered(bounded)
+  }
+}

@@ -1,0 +1,184 @@
+import type { IncomingMessage, ServerResponse } from 'node:http'
+import type { Socket } from 'node:net'
+import type { Logger } from 'pino'
+import type { UserLimits } from '../limits.js'
+import { HttpError, stopping } from './errors.js'
+import { Exchange, type ExchangeContext, within } from './exchange.js'
+import type { Origins } from './origins.js'
+import { aim, route, sendError } from './router.js'
+import { HttpShares, type SharedRates, Tally, tooManyNew } from './shares.js'
+import type { HttpService, HttpStatus } from './types.js'
+
+/** Requests that a caller may send ahead of their answers. Node.js parses them all, so more close the connection. */
+const PIPELINED_MAX = 16
+const FAULT_LOG_MS = 60_000
+
+export interface HttpFrontOptions {
+  service: HttpService
+  origins: Origins
+  limits: UserLimits
+  rates: SharedRates
+  /** How many connections the WebSockets take. */
+  webSockets(): number
+  /** Reports a change of the memory that exchanges hold. */
+  buffered(change: number): void
+  log: Logger
+  now: () => number
+}
+
+/** The exchanges of one socket, which are served in their order. */
+interface Line {
+  exchanges: Set<Exchange>
+  last: Promise<void>
+  forget(): void
+}
+
+/** Admits HTTP requests under the users' limits, and sees each to its end. */
+export class HttpFront {
+  readonly #options: HttpFrontOptions
+  readonly #context: ExchangeContext
+  readonly #lines = new Map<Socket, Line>()
+  /** The sockets without a request, oldest first. */
+  readonly #idle = new Set<Socket>()
+  /** An exchange stays until its handler ends, even if its caller has gone. */
+  readonly #open = new Map<Exchange, Promise<void>>()
+  readonly #openOf = new Tally()
+  readonly #answered: Record<string, number> = {}
+  #isAccepting = true
+  #faultLoggedMs = Number.NEGATIVE_INFINITY
+
+  constructor(options: HttpFrontOptions) {
+    const { limits, rates, buffered, now } = options
+    this.#options = options
+    this.#context = { limits, buffered, shares: new HttpShares(limits, rates, now) }
+  }
+
+  get exchanges(): Iterable<Exchange> {
+    return this.#open.keys()
+  }
+
+  status(): HttpStatus {
+    return { connections: this.#lines.size, open: this.#open.size, answeredByStatus: { ...this.#answered } }
+  }
+
+  /** @param isOneTooMany the request's socket exceeded the rate of new connections */
+  take(request: IncomingMessage, response: ServerResponse, address: string, isOneTooMany: boolean): void {
+    const { socket } = request
+    if (socket.destroyed) return
+    const line = this.#lines.get(socket) ?? this.#addLine(socket)
+    if (line.exchanges.size >= PIPELINED_MAX) return void socket.destroy()
+    const exchange = new Exchange(request, response, address, this.#context)
+    this.#idle.delete(socket)
+    line.exchanges.add(exchange)
+    this.#openOf.add(address, 1)
+    line.last = line.last.then(async () => {
+      await this.#serve(exchange, isOneTooMany).catch((error: unknown) => this.#refuse(exchange, error))
+      await exchange.end()
+      const { status } = exchange
+      if (status !== null) this.#answered[status] = (this.#answered[status] ?? 0) + 1
+      this.#open.delete(exchange)
+      this.#openOf.add(address, -1)
+      line.exchanges.delete(exchange)
+      if (line.exchanges.size === 0 && this.#lines.has(socket)) this.#idle.add(socket)
+    })
+    this.#open.set(exchange, line.last)
+  }
+
+  /** Gives up a socket that asks for an upgrade. Returns false if it still waits for an answer. */
+  release(socket: Socket): boolean {
+    const line = this.#lines.get(socket)
+    if (line !== undefined && [...line.exchanges].some(({ status }) => status === null)) return false
+    line?.forget()
+    return true
+  }
+
+  /** Closes a connection if a new WebSocket needs its place: an idle one, or else one of the address that has most. */
+  makeRoom(): void {
+    if (!this.#isFull || this.#closeIdle()) return
+    let chosen: Exchange | undefined
+    for (const exchange of this.exchanges) {
+      const isHeavier = chosen === undefined || this.#openOf.of(exchange.address) >= this.#openOf.of(chosen.address)
+      if (isHeavier && this.#lines.has(exchange.request.socket)) chosen = exchange
+    }
+    if (chosen !== undefined) this.#close(chosen.request.socket)
+  }
+
+  /** Refuses further requests. Those that are being served go on. */
+  stopAccepting(): void {
+    this.#isAccepting = false
+    for (const exchange of this.exchanges) exchange.setHeader('Connection', 'close')
+  }
+
+  /** Lets each open exchange say its last word, for at most `closeMs`. */
+  async stop(): Promise<void> {
+    this.stopAccepting()
+    for (const exchange of this.exchanges) exchange.interrupt(stopping())
+    await within(this.#options.limits.closeMs, Promise.all(this.#open.values()))
+  }
+
+  get #isFull(): boolean {
+    return this.#lines.size + this.#options.webSockets() > this.#options.limits.connections
+  }
+
+  #addLine(socket: Socket): Line {
+    const forget = (): void => {
+      socket.off('close', forget)
+      this.#lines.delete(socket)
+      this.#idle.delete(socket)
+      for (const exchange of line.exchanges) exchange.callerLeft()
+    }
+    const line: Line = { exchanges: new Set(), last: Promise.resolve(), forget }
+    this.#lines.set(socket, line)
+    socket.on('close', forget)
+    return line
+  }
+
+  #closeIdle(): boolean {
+    const [oldest] = this.#idle
+    if (oldest !== undefined) this.#close(oldest)
+    return oldest !== undefined
+  }
+
+  #close(socket: Socket): void {
+    socket.destroy()
+    this.#lines.get(socket)?.forget()
+  }
+
+  async #serve(exchange: Exchange, isOneTooMany: boolean): Promise<void> {
+    aim(exchange)
+    const refusal = this.#findRefusal(exchange.address, isOneTooMany)
+    if (refusal !== null) {
+      exchange.setHeader('Connection', 'close')
+      throw refusal
+    }
+    exchange.signal.throwIfAborted()
+    this.#context.shares.countCall(exchange.address)
+    this.#options.origins.check(exchange.header('origin'), exchange.header('host'))
+    await route(this.#options.service, exchange)
+  }
+
+  #findRefusal(address: string, isOneTooMany: boolean): HttpError | null {
+    const { connections, connectionsPerAddress } = this.#options.limits
+    const retry = { retryAfterMs: 1000 }
+    if (!this.#isAccepting) return stopping()
+    if (isOneTooMany) return tooManyNew()
+    if (this.#openOf.of(address) > connectionsPerAddress) {
+      const reason = `more than ${connectionsPerAddress} open requests from one address: wait for answers`
+      return new HttpError(429, 'too_many', reason, retry)
+    }
+    if (!this.#isFull || this.#closeIdle()) return null
+    return new HttpError(503, 'busy', `this node has its ${connections} connections: try another node or later`, retry)
+  }
+
+  async #refuse(exchange: Exchange, error: unknown): Promise<void> {
+    const isExpected = error instanceof HttpError
+    if (!isExpected && this.#options.now() - this.#faultLoggedMs >= FAULT_LOG_MS) {
+      this.#faultLoggedMs = this.#options.now()
+      this.#options.log.error({ err: error }, 'An HTTP request could not be served.')
+    }
+    // Only a broken connection tells a caller that a response is incomplete.
+    if (exchange.status !== null || exchange.request.socket.destroyed) return exchange.terminate()
+    const reason = 'the node failed, and its log says why: ask another node'
+    await sendError(exchange, isExpected ? error : new HttpError(500, 'internal', reason, { effect: 'unknown' }))
+  }
+}

@@ -1,0 +1,44 @@
+import { HttpError } from './errors.js'
+
+const LOCAL_HOST = /^(127(\.\d{1,3}){3}|\[::1\]|([\w-]+\.)*localhost\.?)(:\d+)?$/i
+const LOOPBACK = /^(127(\.\d{1,3}){3}|::1|localhost)$/i
+
+export interface OriginOptions {
+  /** The address on which the port listens. */
+  host: string
+  proxies?: readonly string[] | undefined
+  /** `puborigins` */
+  origins?: readonly string[] | undefined
+}
+
+/**
+ * Says which web pages may use the port. A node that listens only on the loopback is meant for this machine, but any
+ * site that a browser there shows could post to it, or point its own name at it.
+ */
+export class Origins {
+  readonly #listed: readonly string[]
+  readonly #isLocal: boolean
+
+  constructor({ host, proxies = [], origins = [] }: OriginOptions) {
+    this.#listed = origins
+    this.#isLocal = origins.length === 0 && proxies.length === 0 && LOOPBACK.test(host)
+  }
+
+  /** WebSockets obey only the operator's list, because pages of any origin could always open them. */
+  allowsWebSocket(origin: string | undefined): boolean {
+    return origin === undefined || this.#listed.length === 0 || this.#listed.some((one) => [origin, '*'].includes(one))
+  }
+
+  /** @throws HttpError */
+  check(origin: string | undefined, host: string | undefined): void {
+    if (this.#isLocal && host !== undefined && !LOCAL_HOST.test(host)) {
+      const remedy = 'call it as localhost, or name the proxy in pubproxies of its hp.cfg'
+      throw new HttpError(403, 'foreign_host', `this node serves only its own machine: ${remedy}`)
+    }
+    const isForeign = this.#isLocal && origin !== undefined && !LOCAL_HOST.test(origin.replace(/^https?:\/\//, ''))
+    if (isForeign || !this.allowsWebSocket(origin)) {
+      const remedy = 'its operator can add that to puborigins in hp.cfg'
+      throw new HttpError(403, 'foreign_origin', `this node does not serve pages of this origin: ${remedy}`)
+    }
+  }
+}

@@ -1,0 +1,53 @@
+import { HttpError } from './errors.js'
+import type { Exchange } from './exchange.js'
+import { parseQuery, parseTarget } from './target.js'
+import { API_PREFIX, type HttpRoute, type HttpService } from './types.js'
+
+/** A browser that is led to such an answer shows it as data, and runs nothing. */
+export const INERT_HEADERS = {
+  'Cache-Control': 'no-store',
+  'Content-Security-Policy': "default-src 'none'; sandbox",
+  'X-Content-Type-Options': 'nosniff'
+}
+
+/** The API knows no cookies, so a page gains nothing from the browser in which it runs. */
+const CORS_HEADERS = { 'Access-Control-Allow-Origin': '*', 'Access-Control-Expose-Headers': '*' }
+const PREFLIGHT_HEADERS = { 'Access-Control-Allow-Headers': '*', 'Access-Control-Max-Age': 7200 }
+const NO_PAGE = `this port speaks WebSocket, and the HTTP of ${API_PREFIX}openapi.json; its program has no page\n`
+
+/** Reads the target, and sets the headers that even a refusal of this request has. @throws HttpError */
+export function aim(exchange: Exchange): void {
+  Object.assign(exchange, parseTarget(exchange.request.url ?? ''))
+  if (!exchange.path.startsWith(API_PREFIX)) return
+  for (const [name, value] of Object.entries({ ...INERT_HEADERS, ...CORS_HEADERS })) exchange.setHeader(name, value)
+}
+
+/** Hands an exchange to its route, or else to the fallbacks. Rejects with an HttpError. */
+export async function route({ routes, fallbacks }: HttpService, exchange: Exchange): Promise<void> {
+  const { path } = exchange
+  const found = routes.find((each) => each.path === path)
+  if (found !== undefined) return await serveRoute(found, exchange)
+  if (!path.startsWith(API_PREFIX)) for (const fallback of fallbacks) if (await fallback(exchange)) return
+  if (path === '/') return await exchange.send(426, { 'Content-Type': 'text/plain', Upgrade: 'websocket' }, NO_PAGE)
+  const known = routes.map((each) => each.path).join(', ')
+  throw new HttpError(404, 'not_found', `there is nothing at this path: the node's routes are ${known}`)
+}
+
+async function serveRoute(route: HttpRoute, exchange: Exchange): Promise<void> {
+  const methods: string[] = route.methods.flatMap((method) => (method === 'GET' ? ['GET', 'HEAD'] : method))
+  const allow = [...methods, 'OPTIONS'].join(', ')
+  if (exchange.method === 'OPTIONS')
+    return await exchange.send(204, { Allow: allow, 'Access-Control-Allow-Methods': allow, ...PREFLIGHT_HEADERS })
+  if (!methods.includes(exchange.method)) {
+    const reason = `${route.path} takes no ${exchange.method}: use ${route.methods.join(' or ')}`
+    throw new HttpError(405, 'wrong_method', reason, { headers: { Allow: allow } })
+  }
+  exchange.parameters = parseQuery(exchange.query, route.parameters)
+  await route.handle(exchange)
+}
+
+export function sendError(exchange: Exchange, { status, code, message, details }: HttpError): Promise<void> {
+  const { effect = 'refused', retryAfterMs, headers } = details
+  if (retryAfterMs !== undefined) exchange.setHeader('Retry-After', Math.ceil(retryAfterMs / 1000))
+  return exchange.sendJson(status, { error: code, effect, reason: message }, { ...INERT_HEADERS, ...headers })
+}

@@ -1,0 +1,87 @@
+import { BoundedMap } from '../../base/collections/index.js'
+import { PeerRates } from '../../base/rates/peer-rates.js'
+import type { PublicKey } from '../../model/index.js'
+import type { Arrival } from '../connection-rates.js'
+import type { InputPacer } from '../input-pacer.js'
+import type { UserLimits } from '../limits.js'
+import { HttpError } from './errors.js'
+
+/** Only the most recent addresses and users are remembered. */
+const REMEMBERED = 65_536
+/** An HTTP request costs the node about this much less than a WebSocket's handshake. */
+const CALLS_PER_CONNECTION = 20
+
+/** The accounts that HTTP shares with the WebSocket. */
+export interface SharedRates {
+  pacer: Pick<InputPacer, 'take' | 'raised'>
+  /** Counts a new connection. */
+  arrive(address: string): Arrival
+}
+
+/** Counts by key, and forgets a key whose count is back at 0. */
+export class Tally {
+  readonly #counts = new Map<string, number>()
+
+  of(key: string): number {
+    return this.#counts.get(key) ?? 0
+  }
+
+  add(key: string, change: number): void {
+    const count = this.of(key) + change
+    if (count === 0) this.#counts.delete(key)
+    else this.#counts.set(key, count)
+  }
+}
+
+const tooMany = (reason: string, retryAfterMs = 1000) => new HttpError(429, 'too_many', reason, { retryAfterMs })
+
+/** The refusal of a caller beyond the rates of new connections. */
+export const tooManyNew = (): HttpError =>
+  tooMany('too many new connections or users in a short time (pubmaxaddrconnrate): try again in some seconds')
+
+/**
+ * Holds HTTP callers to the limits of connected users. An account is a proven user's key. Keys are free, so all callers
+ * of an address who prove none share one account, which is that address. Each method throws an HttpError to refuse.
+ */
+export class HttpShares {
+  readonly #limits: UserLimits
+  readonly #shared: SharedRates
+  readonly #calls: PeerRates
+  readonly #known = new BoundedMap<string, true>(REMEMBERED)
+  readonly #waiting = new Tally()
+
+  constructor(limits: UserLimits, shared: SharedRates, now: () => number) {
+    this.#limits = limits
+    this.#shared = shared
+    const perSecond = CALLS_PER_CONNECTION * limits.addressConnectionsPerSecond
+    this.#calls = new PeerRates({ perSecond, burst: perSecond + limits.connectionsPerAddress }, REMEMBERED, now)
+  }
+
+  /** Counts any HTTP request, because a connection that stays alive is counted only once. */
+  countCall(address: string): void {
+    if (!this.#calls.take(address)) throw tooMany('too many HTTP requests from one address: send them more slowly')
+  }
+
+  noteBody(bytes: number): void {
+    this.#shared.pacer.raised.noteMessage(bytes)
+  }
+
+  /** A key that is new from this address counts as a connection, which it would need for a WebSocket. */
+  countUser(address: string, user: PublicKey): void {
+    const name = `${address} ${user}`
+    if (!this.#known.has(name) && this.#shared.arrive(address) !== 'in') throw tooManyNew()
+    this.#known.touch(name, () => true)
+  }
+
+  /** Counts messages, and gives the account one of its places while `work` waits for their ledger. */
+  async withPlace<T>(account: string, messages: number, work: () => Promise<T>): Promise<T> {
+    const { connectionsPerUser, messagesPerMinute } = this.#limits
+    const who = 'one user, or the unsigned callers of one address,'
+    if (this.#waiting.of(account) >= connectionsPerUser)
+      throw tooMany(`${who} may have ${connectionsPerUser} unanswered requests: wait for answers, or sign batches`)
+    const waitMs = this.#shared.pacer.take(account, messages)
+    if (waitMs > 0) throw tooMany(`${who} may send ${messagesPerMinute} messages a minute (pubmaxcpm): wait`, waitMs)
+    this.#waiting.add(account, 1)
+    return await work().finally(() => this.#waiting.add(account, -1))
+  }
+}

@@ -1,0 +1,33 @@
+import type { Exchange } from './exchange.js'
+
+/** Paths below this belong to the node, and all others to the program. */
+export const API_PREFIX = '/v1/'
+
+/** One path of the node's API. Any page that may use the node can read its answers. */
+export interface HttpRoute {
+  /** It begins with `API_PREFIX`. */
+  path: string
+  /** GET includes HEAD. The router answers OPTIONS. */
+  methods: readonly ('GET' | 'POST')[]
+  /** The names that the query may have. The router refuses others, and repeated ones. */
+  parameters: readonly string[]
+  /** The response ends when this settles. An HttpError becomes the answer. */
+  handle(exchange: Exchange): Promise<void>
+}
+
+/** Serves paths outside the API. It returns false to leave the request to the next fallback. */
+export type HttpFallback = (exchange: Exchange) => Promise<boolean>
+
+export interface HttpService {
+  routes: readonly HttpRoute[]
+  fallbacks: readonly HttpFallback[]
+}
+
+export interface HttpStatus {
+  /** Sockets that speak HTTP, idle ones included. */
+  connections: number
+  /** Requests that are being read, served or streamed. */
+  open: number
+  /** Answers since the start, by status code. */
+  answeredByStatus: Record<string, number>
+}
