@@ -1,6 +1,7 @@
 // The contract library for Node.js. The build makes one file of it, which has no dependencies and may be copied.
 import type { Handler, ServeOptions } from './node/api.js'
 import { fs } from './node/builtins.js'
+import { offerToHarness } from './node/harness-hook.js'
 import { parseJson } from './node/json.js'
 import { type FdList, serveOnce } from './node/one-shot.js'
 import { serveResident } from './node/resident.js'
@@ -14,6 +15,7 @@ export * from './node/api.js'
  * program this goes on from ledger to ledger, so use `onLedger` for work that follows a ledger's requests.
  */
 export async function serve(handle: Handler, options: ServeOptions = {}): Promise<void> {
+  if (offerToHarness({ ...options, handle })) return
   const given = fs.fstatSync(0).isCharacterDevice() ? undefined : parseJson(fs.readFileSync(0, 'utf8'))
   const list = given as (FdList & { resident?: [number, number] }) | undefined
   const contract = { ...options, handle, tree: new Tree() }

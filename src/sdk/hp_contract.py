@@ -640,12 +640,133 @@ class _Channel:
             self._unparsed += chunk
 
 
+def _finite_of(value: object) -> float | None:
+    # Adding 0 turns -0.0 into 0.0.
+    return value + 0.0 if type(value) in (int, float) and abs(value) <= sys.float_info.max else None
+
+
+class _Median:
+    """Byzantine agreement on a number that lies between the honest validators' numbers.
+
+    It has no clock and no line of its own. protocols/messages.md of hp-p2p has the rules and the argument.
+    """
+
+    KINDS = ("value", "low", "high", "propose", "echo", "ready", "commit", "leave", "done")
+    PAUSES = 4  # A round lasts this many of its pauses.
+    NEVER = float("inf")
+
+    def __init__(self, value: float | None, unl: list[str], own: str, absent: set[str], unit: float, say: Callable) -> None:
+        self.is_over = False
+        self.result: float | None = None
+        self._unl, self._own, self._absent, self._unit, self._send = unl, own, absent, unit, say
+        self._faulty = (len(unl) - 1) // 3
+        self._quorum = len(unl) - self._faulty
+        # Each validator's value, by kind and round.
+        self._votes: dict[tuple, dict[str, float | None]] = defaultdict(dict)
+        self._said: dict[tuple, float | None] = {}
+        # Round 0 begins with a quorum of numbers. The lock is the last round in which this node has committed.
+        self._round, self._start, self._lock = 0, self.NEVER, -1
+        self._say("value", 0, value)
+
+    def silent(self) -> set[str]:
+        return set(self._unl) - self._votes["value", 0].keys()
+
+    def take(self, node: str, message: object) -> None:
+        """Takes whatever a validator has sent."""
+        if not isinstance(message, list) or len(message) != 3:
+            return
+        kind, round_, value = message[0], _finite_of(message[1]), _finite_of(message[2])
+        if kind not in self.KINDS or round_ is None or (value is None and (message[2] is not None or kind != "value")):
+            return
+        if node not in self._votes[kind, round_] or kind in ("low", "high"):
+            self._votes[kind, round_][node] = value
+
+    def step(self, now: float) -> float:
+        """Applies all rules. Returns the time of the next call, unless a vote comes before."""
+        few, quorum, given = self._faulty + 1, self._quorum, self._votes["value", 0].values()
+        values = sorted(value for value in given if value is not None)
+        if len(values) >= quorum:
+            self._start = min(self._start, now)
+        while True:
+            self._offer("leave", self._round, self._find("leave", self._round, few))
+            if self._find("leave", self._round, quorum) is None:
+                break
+            self._round, self._start = self._round + 1, now
+        round_, accepted = self._round, []
+        for each in range(round_ + 1):
+            self._offer("ready", each, self._find("echo", each, quorum))
+            self._offer("ready", each, self._find("ready", each, few))
+            accepted.append(self._find("ready", each, quorum))
+            self._offer("done", 0, self._find("commit", each, quorum))
+        if self._offer("commit", round_, accepted[round_]):
+            self._lock = round_
+        self._offer("done", 0, self._find("done", 0, few))
+        self.result = self._find("done", 0, quorum)
+        self.is_over = self.result is not None or len(given) - len(values) >= quorum
+
+        pause = (round_ + 1) * self._unit
+        paused, end = self._start + pause, self._start + self.PAUSES * pause
+        if round_ > 0:
+            self._follow_leader(values, accepted, now >= paused)
+        elif len(values) >= quorum and (now >= paused or self.silent() <= self._absent):
+            self._offer("echo", 0, self._middle_of(values))
+        if now >= end:
+            self._offer("leave", round_, 0)
+        return paused if paused > now else end if end > now else self.NEVER
+
+    def _follow_leader(self, values: list[float], accepted: list[float | None], is_pause_over: bool) -> None:
+        if len(values) >= self._quorum:
+            self._say("low", 0, values[self._faulty])
+            self._say("high", 0, values[-1 - self._faulty])
+        leader = self._unl[(self._round - 1) % len(self._unl)]
+        if leader == self._own and is_pause_over:
+            newest = [value for value in accepted if value is not None][-1:]
+            covered = [value for value in values if self._count_covering(value) >= self._quorum]
+            self._offer("propose", self._round, self._middle_of(newest or covered))
+        proposal = self._votes["propose", self._round].get(leader)
+        if proposal is None:
+            return
+        if proposal in accepted[max(self._lock, 0) :] or (self._lock < 0 and self._count_covering(proposal) > self._faulty):
+            self._offer("echo", self._round, proposal)
+
+    @staticmethod
+    def _middle_of(values: list[float]) -> float | None:
+        return values[(len(values) - 1) // 2] if values else None
+
+    def _count_covering(self, value: float) -> int:
+        """How many validators' ranges hold the value."""
+        highs = self._votes["high", 0]
+        return sum(low <= value <= highs.get(node, -self.NEVER) for node, low in self._votes["low", 0].items())
+
+    def _find(self, kind: str, round_: int, least: int) -> float | None:
+        """The number that at least `least` validators have said."""
+        return next((value for value, count in Counter(self._votes[kind, round_].values()).items() if count >= least), None)
+
+    def _offer(self, kind: str, round_: int, value: float | None) -> bool:
+        """Says the value, if there is one and this node has said no other."""
+        if value is None or (kind, round_) in self._said:
+            return False
+        self._say(kind, round_, value)
+        return True
+
+    def _say(self, kind: str, round_: int, value: float | None) -> None:
+        if self._said.get((kind, round_), self.NEVER) != value:
+            self._said[kind, round_] = value
+            self._send([kind, round_, value])
+
+
 class PartyLine:
     """JSON values between the nodes' contracts, within one request. Timeouts are in seconds."""
 
-    def __init__(self, line: _DescriptorLine | _Channel | None, unl: list[str]) -> None:
-        self._line = line
-        self._unl = set(unl)
+    # The timeout of a median holds this many of its shortest pauses.
+    _MEDIAN_UNITS = 50
+
+    def __init__(self, line: _DescriptorLine | _Channel | None, unl: list[str], own: str) -> None:
+        self._line, self._unl, self._own = line, set(unl), own
+        # A test's line has a clock of its own, so that timeouts take no time.
+        self._now: Callable[[], float] = getattr(line, "now", time.monotonic)
+        # The validators that said nothing in the last median.
+        self._absent: set[str] = set()
         # Unread messages by topic. A topic is the number of a request and of a round within it.
         self._inbox: dict[bytes, deque[tuple[str, bytes]]] = defaultdict(deque)
         self._request = self._round = self._sent_messages = self._sent_bytes = 0
@@ -657,7 +778,7 @@ class PartyLine:
 
     def receive(self, timeout: float = 5) -> tuple[str, object] | None:
         """The next (validator, value), or None after the timeout. The order differs between nodes."""
-        message = self._next(b"%d.0" % self._request, time.monotonic() + timeout)
+        message = self._next(b"%d.0" % self._request, self._now() + timeout)
         return None if message is None else (message[0], _parse_json(message[1]))
 
     def everybody(self, value: object, timeout: float = 5) -> dict[str, object]:
@@ -676,9 +797,33 @@ class PartyLine:
                 return _parse_json(data)
         raise Refusal("no quorum of validators said the same")
 
+    def median(self, value: float | None, timeout: float = 5) -> float:
+        """Says a number that differs between nodes, such as a price, and returns one number on all of them.
+
+        It lies between the honest validators' numbers, even if under a third are down or lie. A whole result is an int.
+        A node that has no number says None or NaN.
+        """
+        if value is not None and not hasattr(value, "__float__"):
+            raise TypeError(f"a median needs a number or None, not a {type(value).__name__}")
+        self._round += 1
+        topic, end = b"%d.%d" % (self._request, self._round), self._now() + timeout
+        own = None if value is None else _finite_of(float(value))
+        say = lambda vote: self._say(topic, vote)
+        median, wake = _Median(own, sorted(self._unl), self._own, self._absent, timeout / self._MEDIAN_UNITS, say), end
+        while not median.is_over and self._now() < end and self._waited < Limits.party_wait_seconds:
+            message = self._next(topic, min(wake, end))
+            while message:
+                median.take(message[0], _parse_json(message[1]))
+                message = self._next(topic, 0)
+            wake = median.step(self._now())
+        self._absent = median.silent()
+        if median.result is None:
+            raise Refusal("the validators agreed on no number")
+        return int(median.result) if median.result.is_integer() else median.result
+
     def _exchange(self, value: object, timeout: float) -> Iterator[tuple[str, bytes]]:
         self._round += 1
-        topic, end, silent = b"%d.%d" % (self._request, self._round), time.monotonic() + timeout, set(self._unl)
+        topic, end, silent = b"%d.%d" % (self._request, self._round), self._now() + timeout, set(self._unl)
         self._say(topic, value)
         while silent and (message := self._next(topic, end)):
             if message[0] in silent:
@@ -702,10 +847,10 @@ class PartyLine:
     def _next(self, topic: bytes, end: float) -> tuple[str, bytes] | None:
         line = self._open_line()
         while not self._inbox[topic]:
-            start = time.monotonic()
+            start = self._now()
             left = min(end - start, Limits.party_wait_seconds - self._waited)
             message = line.receive(left) if left > 0 else None
-            self._waited += time.monotonic() - start
+            self._waited += self._now() - start
             if message is None:
                 return None
             self._take(*message)
@@ -790,7 +935,7 @@ class Ledger:
     def __init__(self, facts: dict, users: list[str], tree: _Tree, line: _DescriptorLine | _Channel | None, raw: bool) -> None:
         self._read_only = facts.get("readonly") is True
         self.state = State(tree, self._read_only, self._check_in_time)
-        self.party = PartyLine(line, facts["unl"])
+        self.party = PartyLine(line, facts["unl"], facts["pubkey"])
         self.time = int(facts["time"])  # Seconds since 1970.
         self.hash: str = facts["lcl"]
         self.unl: list[str] = facts["unl"]  # The validators' keys.
@@ -929,7 +1074,6 @@ _STUCK_SECONDS = 5
 
 def _execute(ledger: Ledger, input_of: Callable[[str], bytes], handle: Callable, on_ledger: Callable | None, migrations: Sequence) -> None:
     """Serves all requests and saves the state."""
-    faulthandler.dump_traceback_later(_STUCK_SECONDS, file=2)
     if not ledger._migrate(migrations):
         handle = lambda *_: Refusal("the state is not migrated yet: read again after the next ledger")
     for user in ledger._outputs:
@@ -940,7 +1084,6 @@ def _execute(ledger: Ledger, input_of: Callable[[str], bytes], handle: Callable,
             print(f"on_ledger: {refusal}", file=sys.stderr)
         ledger.state._save()
     ledger._transaction.commit()
-    faulthandler.cancel_dump_traceback_later()
 
 
 def _serve_once(fdlist: dict, raw: bool, execute: Callable) -> None:
@@ -993,7 +1136,12 @@ def serve(
         given = {} if sys.stdin.isatty() else json.load(sys.stdin)
     except ValueError:
         given = {}
-    execute = lambda ledger, input_of: _execute(ledger, input_of, handle, on_ledger, migrations)
+
+    def execute(ledger: Ledger, input_of: Callable[[str], bytes]) -> None:
+        faulthandler.dump_traceback_later(_STUCK_SECONDS, file=2)
+        _execute(ledger, input_of, handle, on_ledger, migrations)
+        faulthandler.cancel_dump_traceback_later()
+
     if "resident" in given:
         _serve_resident(_Channel(*given["resident"]), raw, execute)
     elif "user" in given:

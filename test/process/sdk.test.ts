@@ -135,7 +135,10 @@ for (const { language, interpreter, program } of LIBRARIES) {
           ['quorum', validators[0], long],
           ['quorum', validators.slice(2).join(), 1],
           ['quorum', '', long + long],
-          ['chat', '', 'hi']
+          ['chat', '', 'hi'],
+          // The fourth validator has no number, and learns the result all the same.
+          ['median', '', Object.fromEntries([2.5, 1e9, -1].map((number, index) => [validators[index], number]))],
+          ['median', '', {}]
         )
       // A starved validator may miss a round, which a user then repeats.
       await expect
@@ -145,7 +148,9 @@ for (const { language, interpreter, program } of LIBRARIES) {
           long,
           '! no quorum of validators said the same',
           '! too much for the party line',
-          [['hi', 'hi', 'hi', 'hi'], null]
+          [['hi', 'hi', 'hi', 'hi'], null],
+          2.5,
+          '! the validators agreed on no number'
         ])
     })
 

@@ -118,4 +118,9 @@ export interface PartyLine {
   everybody<Value>(value: Value, timeoutMs?: number): Promise<Record<string, Value>>
   /** Says a value, and returns the value that over two thirds of the validators said. Refuses the request otherwise. */
   quorum<Value>(value: Value, timeoutMs?: number): Promise<Value>
+  /**
+   * Says a number that differs between nodes, such as a price, and returns one number on all of them. It lies between the
+   * honest validators' numbers, even if under a third are down or lie. A node that has no number says null or NaN.
+   */
+  median(value: number | null, timeoutMs?: number): Promise<number>
 }

@@ -67,7 +67,7 @@ export class Execution {
     this.#readOnly = facts.readonly === true
     this.#isRaw = contract.raw === true
     this.#state = new Store(contract.tree, this.#readOnly, checkInTime)
-    this.#party = new Party(facts.unl, job.line)
+    this.#party = new Party(facts.unl, facts.pubkey, job.line)
     const transaction = new Transaction(this.#readOnly, Number(facts.time))
     this.#transaction = transaction
     let draws = 0

@@ -1,5 +1,6 @@
 import { limits, type PartyLine, Refusal } from './api.js'
 import { parseJson, toJson } from './json.js'
+import { Median, type Vote } from './median.js'
 
 export type Listener = (node: string, message: Buffer) => void
 
@@ -8,23 +9,48 @@ export interface Line {
   send(message: Buffer): void
   /** Hands over all messages, those that came earlier included. It is called at most once. */
   listen(listener: Listener): void
+  /** Stands in for the machine's clock, so that a test's timeouts take no time. */
+  readonly clock?: Clock
 }
+
+export interface Clock {
+  now(): number
+  /** Returns a function that cancels the call. */
+  after(ms: number, then: () => void): () => void
+}
+
+const MACHINE_CLOCK: Clock = {
+  now: () => performance.now(),
+  after(ms, then) {
+    const timer = setTimeout(then, ms)
+    return () => clearTimeout(timer)
+  }
+}
+
+/** The timeout of a median holds this many of its shortest pauses. */
+const MEDIAN_UNITS = 50
 
 export class Party implements PartyLine {
   /** Unread messages by topic. A topic is the number of a request and of a round within it. */
   readonly #inbox = new Map<string, { node: string; json: string }[]>()
   readonly #wakers = new Set<() => void>()
   readonly #unl: readonly string[]
+  readonly #self: string
   readonly #line: Line | null
+  readonly #clock: Clock
+  /** The validators that said nothing in the last median. */
+  #absent = new Set<string>()
   #isListening = false
   #used = { messages: 0, bytes: 0, waitMs: 0 }
   #countedUntilMs = 0
   #request = 0
   #round = 0
 
-  constructor(unl: readonly string[], line: Line | null) {
-    this.#unl = unl
+  constructor(unl: readonly string[], self: string, line: Line | null) {
+    this.#unl = [...unl].sort()
+    this.#self = self
     this.#line = line
+    this.#clock = line?.clock ?? MACHINE_CLOCK
   }
 
   nextRequest(): void {
@@ -37,7 +63,7 @@ export class Party implements PartyLine {
   }
 
   async receive<Value>(timeoutMs = 5000): Promise<{ node: string; value: Value } | null> {
-    const message = await this.#next(`${this.#request}.0`, performance.now() + timeoutMs)
+    const message = await this.#next(`${this.#request}.0`, this.#clock.now() + timeoutMs)
     return message === undefined ? null : { node: message.node, value: JSON.parse(message.json) }
   }
 
@@ -56,9 +82,32 @@ export class Party implements PartyLine {
     return JSON.parse(winner)
   }
 
+  async median(value: number | null, timeoutMs = 5000): Promise<number> {
+    if (typeof (value ?? 0) !== 'number') throw new TypeError(`a median needs a number or null, not a ${typeof value}`)
+    const topic = `${this.#request}.${++this.#round}`
+    const endMs = this.#clock.now() + timeoutMs
+    const median = new Median(Number.isFinite(value) ? value : null, {
+      unl: this.#unl,
+      self: this.#self,
+      absent: this.#absent,
+      unitMs: timeoutMs / MEDIAN_UNITS,
+      say: (vote: Vote) => this.#say(topic, vote)
+    })
+    for (let wakeMs = endMs; median.result === undefined; wakeMs = median.step(this.#clock.now())) {
+      if (!(this.#clock.now() < endMs) || this.#used.waitMs >= limits.partyWaitMs) break
+      const first = await this.#next(topic, Math.min(wakeMs, endMs))
+      if (first === undefined) continue
+      for (const { node, json } of [first, ...(this.#inbox.get(topic)?.splice(0) ?? [])])
+        median.take(node, JSON.parse(json))
+    }
+    this.#absent = new Set(median.silent)
+    if (typeof median.result !== 'number') throw new Refusal('the validators agreed on no number')
+    return median.result
+  }
+
   async #exchange(value: unknown, timeoutMs: number, isEnough: (said: string[]) => boolean) {
     const topic = `${this.#request}.${++this.#round}`
-    const endMs = performance.now() + timeoutMs
+    const endMs = this.#clock.now() + timeoutMs
     const said = new Map<string, string>()
     this.#say(topic, value)
     while (said.size < this.#unl.length && !isEnough([...said.values()])) {
@@ -89,17 +138,17 @@ export class Party implements PartyLine {
     this.#isListening = true
     for (;;) {
       const message = this.#inbox.get(topic)?.shift()
-      const startMs = performance.now()
+      const startMs = this.#clock.now()
       const leftMs = Math.min(endMs - startMs, limits.partyWaitMs - this.#used.waitMs)
       if (message !== undefined || !(leftMs > 0)) return message
-      let timer: NodeJS.Timeout | undefined
+      let cancel = (): void => {}
       await new Promise<void>((wake) => {
-        timer = setTimeout(wake, leftMs)
+        cancel = this.#clock.after(leftMs, wake)
         this.#wakers.add(wake)
       })
-      clearTimeout(timer)
+      cancel()
       // Waits that overlap count once.
-      const nowMs = performance.now()
+      const nowMs = this.#clock.now()
       this.#used.waitMs += nowMs - Math.max(startMs, this.#countedUntilMs)
       this.#countedUntilMs = nowMs
     }

@@ -1,0 +1,21 @@
+/** Lets the test harness run a program's own copy of the library, which may lie in a bundle. */
+import { type Contract, Execution, type Job } from './execution.js'
+import { Tree } from './tree.js'
+
+export type Parts = Omit<Contract, 'tree'>
+
+/** Runs one ledger or read in the current folder. `instead` replaces parts of the contract for this execution. */
+export type Execute = (job: Job, instead?: Partial<Parts>) => Promise<Map<string, string>>
+
+/** The harness sets this global while it imports a contract. */
+export interface HarnessGlobals {
+  hpTestHarness?: (execute: Execute, isRaw: boolean) => void
+}
+
+/** Returns false outside of a test. */
+export function offerToHarness(parts: Parts): boolean {
+  const { hpTestHarness } = globalThis as HarnessGlobals
+  const execute: Execute = (job, instead) => new Execution(job, { ...parts, ...instead, tree: new Tree() }).run()
+  hpTestHarness?.(execute, parts.raw === true)
+  return hpTestHarness !== undefined
+}

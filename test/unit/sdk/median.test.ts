@@ -1,0 +1,64 @@
+import { describe, expect, it } from 'vitest'
+import { Median } from '../../../src/sdk/node/median.js'
+import { IS_LONG } from '../../helpers/long.js'
+import { type Plan, runMedian, TIMING } from '../../helpers/median-adversary.js'
+
+const SEEDS = Number(process.env.HP_SEEDS ?? (IS_LONG ? 20_000 : 150))
+
+/** Returns the time at which the last node had the result. */
+function expectAgreement(plan: Plan): number {
+  const traces = runMedian(plan)
+  const validators = traces.slice(0, -1)
+  const values = validators.map(({ value }) => value)
+  const votesOf = (wanted: string) => validators.flatMap(({ said }) => said.filter(([kind]) => kind === wanted))
+  // A second value among these could become a result in a run that goes on differently.
+  const results = new Set([...traces.map(({ result }) => result), ...votesOf('done').map((vote) => vote[2])])
+  const isFair = (value: number | null) =>
+    value !== null && Math.min(...values) <= value && value <= Math.max(...values)
+  const isRight = results.size === 1 && [...results, ...votesOf('echo').map((vote) => vote[2])].every(isFair)
+  if (!isRight) expect.fail(`${JSON.stringify(plan)}: the values ${values} gave ${JSON.stringify([...results])}`)
+  return Math.max(...traces.map(({ endMs }) => endMs))
+}
+
+describe('the median of the party line', () => {
+  it('is the same everywhere, and between honest values, whatever liars and delays do', () => {
+    for (let seed = 0; seed < 2 * SEEDS; seed++) {
+      expectAgreement({ seed, validators: seed % 10 > 0 ? 4 : 5 + (seed % 3), fault: 'lying', isTimely: false })
+    }
+  })
+
+  it('comes before the timeout on a timely network', () => {
+    for (let seed = 0; seed < SEEDS; seed++) {
+      const plan = { seed, validators: seed % 10 > 0 ? 4 : 1 + ((seed / 10) % 6), isTimely: true }
+      expect(expectAgreement({ ...plan, fault: 'lying' }), `seed ${seed}`).toBeLessThan(TIMING.timeoutMs)
+    }
+  })
+
+  it('takes five messages, and one pause more when it first misses a dead validator', () => {
+    for (let seed = 0; seed < 12; seed++) {
+      const plan = { seed, validators: seed < 8 ? 4 : 7, isTimely: true, fixedDelayMs: 10 }
+      expect(expectAgreement({ ...plan, fault: 'none' })).toBe(50)
+      expect(expectAgreement({ ...plan, fault: 'dead' })).toBe(50 + TIMING.unitMs)
+      expect(expectAgreement({ ...plan, fault: 'dead', isKnownAbsent: true })).toBe(50)
+    }
+  })
+
+  it('is the lower median of all values when nobody is faulty', () => {
+    for (let validators = 1; validators <= 7; validators++) {
+      const traces = runMedian({ seed: validators, validators, fault: 'none', isTimely: true, fixedDelayMs: 10 })
+      const values = traces.slice(0, -1).map(({ value }) => value)
+      expect(traces[0]?.result).toBe(values.sort()[Math.floor((validators - 1) / 2)])
+    }
+  })
+
+  it('gives up at once only when a quorum has no number', () => {
+    const unl = ['a', 'b', 'c', 'd']
+    const median = new Median(null, { unl, self: 'a', absent: new Set(), unitMs: 100, say: () => {} })
+    const results = unl.slice(1).map((node) => {
+      median.take(node, ['value', 0, null])
+      median.step(0)
+      return median.result
+    })
+    expect(results).toEqual([undefined, undefined, null])
+  })
+})
