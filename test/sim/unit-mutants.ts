@@ -1,6 +1,7 @@
 import { CONSOLE_MUTANTS } from './console-mutants.js'
 import { FETCH_MUTANTS } from './fetch-mutants.js'
 import { GOSSIP_MUTANTS } from './gossip-mutants.js'
+import { LIBRARY_MUTANTS } from './library-mutants.js'
 import { MACHINE_MUTANTS } from './machine-mutants.js'
 import { OPERATOR_MUTANTS } from './operator-mutants.js'
 import { OUTPUT_UNIT_MUTANTS } from './output-mutants.js'
@@ -32,6 +33,7 @@ export const UNIT_MUTANTS: UnitMutant[] = [
   ...PROGRAM_MUTANTS,
   ...SANDBOX_MUTANTS,
   ...MACHINE_MUTANTS,
+  ...LIBRARY_MUTANTS,
   ...PORTABLE_MUTANTS,
   ...STANDING_STILL_MUTANTS,
   ...CONSOLE_MUTANTS,

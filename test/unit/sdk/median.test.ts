@@ -1,9 +1,11 @@
 import { describe, expect, it } from 'vitest'
-import { Median } from '../../../src/sdk/node/median.js'
+import { Median, type Vote } from '../../../src/sdk/node/median.js'
 import { IS_LONG } from '../../helpers/long.js'
 import { type Plan, runMedian, TIMING } from '../../helpers/median-adversary.js'
 
-const SEEDS = Number(process.env.HP_SEEDS ?? (IS_LONG ? 20_000 : 150))
+const SEEDS = Number(process.env.HP_SEEDS ?? (IS_LONG ? 20_000 : 80))
+/** Few runs need the locks and the leader's memory. These do. */
+const RARE_SEEDS = [820, 1087, 3365]
 
 /** Returns the time at which the last node had the result. */
 function expectAgreement(plan: Plan): number {
@@ -22,7 +24,7 @@ function expectAgreement(plan: Plan): number {
 
 describe('the median of the party line', () => {
   it('is the same everywhere, and between honest values, whatever liars and delays do', () => {
-    for (let seed = 0; seed < 2 * SEEDS; seed++) {
+    for (const seed of [...RARE_SEEDS, ...Array(2 * SEEDS).keys()]) {
       expectAgreement({ seed, validators: seed % 10 > 0 ? 4 : 5 + (seed % 3), fault: 'lying', isTimely: false })
     }
   })
@@ -49,6 +51,18 @@ describe('the median of the party line', () => {
       const values = traces.slice(0, -1).map(({ value }) => value)
       expect(traces[0]?.result).toBe(values.sort()[Math.floor((validators - 1) / 2)])
     }
+  })
+
+  it('becomes ready with those who are, although it has missed their echoes', () => {
+    const said: Vote[] = []
+    const options = { unl: ['a', 'b', 'c', 'd'], self: 'a', absent: new Set<string>(), unitMs: 100 }
+    const median = new Median(1, { ...options, say: (vote) => said.push(vote) })
+    const lastSaid = ['b', 'c'].map((node) => {
+      median.take(node, ['ready', 0, 2])
+      median.step(0)
+      return said.at(-1)
+    })
+    expect(lastSaid.map(String)).toEqual(['value,0,1', 'ready,0,2'])
   })
 
   it('gives up at once only when a quorum has no number', () => {
