@@ -191,7 +191,7 @@ func merge(lines, changes []string) []string {
 	return append(merged, lines...)
 }
 
-// A node of the tree. Each line of children has a child's lowest key and the name of its file. A line without a value
+// A node of the tree. Each line of children has a child's lowest key and the name of its file. A line that ends with a tab
 // marks a deleted key.
 type node struct {
 	children, lines []string
@@ -276,7 +276,7 @@ func (t *tree) getRoot() *node {
 func (t *tree) get(key string) string {
 	for n := t.getRoot(); ; n = t.load(n.children[n.childAt(key)]) {
 		if index := sort.SearchStrings(n.lines, key); index < len(n.lines) && strings.HasPrefix(n.lines[index], key) {
-			return n.lines[index][len(key):]
+			return strings.TrimRight(n.lines[index][len(key):], "\t")
 		}
 		if len(n.children) == 0 {
 			return ""
@@ -296,8 +296,26 @@ func (t *tree) listsAt(key string) (lists [][]string, end string) {
 	}
 }
 
+// A deletion's mark has a tab for this many bytes of the value, so that marks move down soon where they free much.
+const bytesPerMark = 4
+
+// withMarks weighs the deletions among the lines. A key that is missing needs no mark.
+func (t *tree) withMarks(lines []string) (changes []string) {
+	for _, line := range lines {
+		if !strings.HasSuffix(line, "\t") {
+			changes = append(changes, line)
+		} else if size := len(t.get(line)); size > bufferBytes*bytesPerMark {
+			changes = append(changes, line+strings.Repeat("\t", bufferBytes))
+		} else if size > 0 {
+			changes = append(changes, line+strings.Repeat("\t", size/bytesPerMark))
+		}
+	}
+	return changes
+}
+
 // apply writes sorted changes to the files.
-func (t *tree) apply(changes []string) {
+func (t *tree) apply(lines []string) {
+	changes := t.withMarks(lines)
 	if len(changes) == 0 {
 		return
 	}

@@ -155,11 +155,13 @@ class _Tree:
     """A B-epsilon tree of small files: changes wait in inner nodes, and move down in batches.
 
     A node is a pair of lists. The first has a line for each child, with its lowest key and the name of its file. The
-    second has the values, where an empty one marks a deleted key.
+    second has the values, where a line that ends with a tab marks a deleted key.
     """
 
     DIR, ROOT, FORMAT = b"state/kv.tree/", b"state/kv.tree/root", b"kv1 "
     BUFFER_BYTES, LEAF_BYTES, FANOUT = 65536, 131072, 16
+    # A deletion's mark has a tab for this many bytes of the value, so that marks move down soon where they free much.
+    BYTES_PER_MARK = 4
     CACHE_BYTES, LINE_OVERHEAD, LOADS_PER_SWEEP = 96 << 20, 48, 32
 
     def __init__(self) -> None:
@@ -178,7 +180,7 @@ class _Tree:
         while True:
             index = bisect_left(lines, key)
             if index < len(lines) and lines[index].startswith(key):
-                return lines[index][len(key) :]
+                return b"" if lines[index][-1] == 9 else lines[index][len(key) :]
             if not children:
                 return b""
             children, lines = self._load(children[bisect_left(children, key + b"~", 1) - 1])
@@ -197,6 +199,7 @@ class _Tree:
 
     def apply(self, changes: list[bytes]) -> None:
         """Writes sorted changes to the files."""
+        changes = [change for line in changes if (change := self._mark_of(line) if line[-1] == 9 else line)]
         if not changes:
             return
         os.makedirs(self.DIR, exist_ok=True)
@@ -208,6 +211,11 @@ class _Tree:
         with open(os.open(self.ROOT, os.O_WRONLY | os.O_CREAT, 0o644), "wb") as file:
             file.write(b"%s%d\n%s" % (self.FORMAT, self._next_name, self._format(self._root)))
             file.truncate()
+
+    def _mark_of(self, key: bytes) -> bytes:
+        """A key that is missing needs no mark."""
+        size = len(self.get(key))
+        return key + b"\t" * min(size // self.BYTES_PER_MARK, self.BUFFER_BYTES) if size else b""
 
     def _update(self, node: tuple, changes: list[bytes]) -> list[tuple]:
         """Returns the nodes that take the place of `node`."""

@@ -99,6 +99,20 @@ it('writes few bytes for a few changes in a large store', async () => {
   expect(readdirSync(join(dir, 'state/kv.tree')).length).toBeLessThan(100)
 })
 
+it.each(commands)('frees the space of deleted values, large and small (%s)', async (...argv) => {
+  const dir = await makeState()
+  const contract = new ContractDriver(dir, argv, true)
+  const tree = join(dir, 'state/kv.tree')
+  const values = [500_000, 10_000, 1000].flatMap((size) =>
+    Array.from({ length: 1_000_000 / size }, (_, index) => [`${size} ${index}`, 'x'.repeat(size)])
+  )
+  await contract.run([['batch', '', [...values, ['kept', 1]]]])
+  const deletions = values.map(([key]) => [key, null])
+  for (const changes of [deletions, deletions]) await contract.run([['batch', '', changes]])
+  expect(await contract.run([['keys', '']])).toEqual([['kept']])
+  expect(readdirSync(tree).reduce((sum, name) => sum + statSync(join(tree, name)).size, 0)).toBeLessThan(700_000)
+})
+
 it.each(commands)('moves many files over several ledgers, and loses no change meanwhile (%s)', async (...argv) => {
   const dir = await makeState()
   mkdirSync(join(dir, 'state/kv'))

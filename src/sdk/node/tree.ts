@@ -11,6 +11,8 @@ const FORMAT = 'kv1'
 const BUFFER_BYTES = 65_536
 const LEAF_BYTES = 131_072
 const FANOUT = 16
+/** A deletion's mark has a tab for this many bytes of the value, so that marks move down soon where they free much. */
+const BYTES_PER_MARK = 4
 const CACHE_BYTES = 96 * 1024 * 1024
 /** What a line takes in memory beside its text. */
 const LINE_OVERHEAD = 48
@@ -19,7 +21,7 @@ const LOADS_PER_SWEEP = 32
 interface Node {
   /** For each child, its lowest key and the name of its file. A leaf has none. */
   children: string[]
-  /** A line without a value marks a deleted key. */
+  /** A line that ends with a tab marks a deleted key. */
   lines: string[]
 }
 
@@ -83,7 +85,7 @@ export class Tree {
   get(key: string): string {
     for (let node = this.#getRoot(); ; node = this.#load(node.children[childAt(node, key)] as string)) {
       const line = node.lines[bisect(node.lines, key)]
-      if (line?.startsWith(key)) return line.slice(key.length)
+      if (line?.startsWith(key)) return line.endsWith('\t') ? '' : line.slice(key.length)
       if (node.children.length === 0) return ''
     }
   }
@@ -103,7 +105,8 @@ export class Tree {
   }
 
   /** Writes sorted changes to the files. */
-  apply(changes: string[]): void {
+  apply(lines: string[]): void {
+    const changes = lines.flatMap((line) => (line.endsWith('\t') ? this.#markOf(line) : line))
     if (changes.length === 0) return
     fs.mkdirSync(DIR, { recursive: true })
     let nodes = this.#update(this.#getRoot(), changes)
@@ -115,6 +118,12 @@ export class Tree {
     fs.writeFileSync(fd, text, 'latin1')
     fs.ftruncateSync(fd, text.length)
     fs.closeSync(fd)
+  }
+
+  /** A key that is missing needs no mark. */
+  #markOf(key: string): string[] {
+    const bytes = this.get(key).length
+    return bytes === 0 ? [] : [key + '\t'.repeat(Math.min(Math.floor(bytes / BYTES_PER_MARK), BUFFER_BYTES))]
   }
 
   /** Returns the nodes that take the place of `node`. */
