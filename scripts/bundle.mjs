@@ -81,6 +81,18 @@ for (const system of readdirSync(SODIUM).filter((name) => /^(linux|darwin)-/.tes
   cpSync(`${SODIUM}/${system}/sodium-native.node`, `${OUT}/sodium/${system}.node`)
 }
 
+// The adapters become one file of each program that uses one. It stays readable, since operators approve it.
+await build({
+  entryPoints: ['src/sdk/adapters/main.ts'],
+  outfile: `${OUT}/hp-adapter.mjs`,
+  bundle: true,
+  platform: 'node',
+  format: 'esm',
+  target: 'node20',
+  banner: { js: '// The adapters of hp-p2p, with its contract library (MIT licence). docs/adapters.md is the manual.' },
+  logLevel: 'warning'
+})
+
 rmSync('dist/native', { recursive: true, force: true })
 cpSync('src/native/prebuilt', 'dist/native/prebuilt', { recursive: true })
 

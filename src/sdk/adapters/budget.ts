@@ -1,0 +1,54 @@
+import { isUtf8 } from 'node:buffer'
+import { limits, Refusal } from '../contract.js'
+
+/** The most that a program may answer to one request. */
+export const ANSWER_BYTES_MAX = 4 * 1024 * 1024
+/** After this many requests have run out of time, the rest of the ledger is refused, before it runs out of time too. */
+const TIMEOUTS_MAX = 3
+/** The library refuses answers beyond 7/8 of the limits, but would leave the program's writes in place. */
+const OUTPUT_SHARE = 3 / 4
+const FRAME_HEAD_BYTES = 128
+/** A frame spends two bytes on each LF, RS and backslash. */
+const ESCAPED = [0x0a, 0x1e, 0x5c]
+
+/** Shares one ledger among its requests. It counts and reads no clock, so that all nodes refuse the same requests. */
+export class LedgerBudget {
+  readonly #requestsMax: number
+  readonly #outputBytes = new Map<string, number>()
+  readonly #timedOut = new Set<string>()
+  #requests = 0
+  #totalBytes = 0
+
+  constructor(requestsMax: number) {
+    this.#requestsMax = requestsMax
+  }
+
+  /** Returns the request's number in the ledger, from 1. @throws Refusal if it must not run in this ledger */
+  admit(user: string): number {
+    if (this.#timedOut.has(user))
+      throw new Refusal('not run, because an earlier request of yours in this ledger took too long: send it again')
+    if (this.#timedOut.size >= TIMEOUTS_MAX || ++this.#requests > this.#requestsMax)
+      throw new Refusal('not run, because this ledger has no time left: send it again')
+    return this.#requests
+  }
+
+  noteTimeout(user: string): void {
+    this.#timedOut.add(user)
+  }
+
+  /** Books an answer, and returns false if the ledger has no room for it. */
+  book(user: string, answer: Buffer): boolean {
+    let bytes = FRAME_HEAD_BYTES + answer.length
+    for (const byte of answer) if (ESCAPED.includes(byte)) bytes++
+    const [own, total] = [(this.#outputBytes.get(user) ?? 0) + bytes, this.#totalBytes + bytes]
+    if (own > OUTPUT_SHARE * limits.userOutputBytes || total > OUTPUT_SHARE * limits.outputBytes) return false
+    this.#outputBytes.set(user, own)
+    this.#totalBytes = total
+    return true
+  }
+}
+
+export const NO_ROOM = 'the answers of this ledger are too large together: send it again'
+
+/** Users get text where the bytes are text. */
+export const toAnswer = (bytes: Buffer): string | Buffer => (isUtf8(bytes) ? bytes.toString() : bytes)

@@ -1,0 +1,45 @@
+import { type BigIntStats, lstatSync, opendirSync } from 'node:fs'
+
+/** A folder's entries by their paths in it. A folder comes before its content. */
+export type Entries = Map<string, BigIntStats>
+
+/** Lists all below `root`, without following links. Returns null if there are more than `max` entries. */
+export function listEntries(root: string, max: number): Entries | null
+export function listEntries(root: string): Entries
+export function listEntries(root: string, max = Number.POSITIVE_INFINITY): Entries | null {
+  const entries: Entries = new Map()
+  const folders = ['']
+  for (const folder of folders) {
+    const open = opendirSync(`${root}/${folder}`)
+    try {
+      for (let entry = open.readSync(); entry !== null; entry = open.readSync()) {
+        const path = folder + entry.name
+        // A server may be removing a journal just now.
+        const stats = lstatSync(`${root}/${path}`, { bigint: true, throwIfNoEntry: false })
+        if (stats === undefined) continue
+        if (entries.set(path, stats).size > max) return null
+        if (stats.isDirectory()) folders.push(`${path}/`)
+      }
+    } finally {
+      open.closeSync()
+    }
+  }
+  return entries
+}
+
+export function bytesOfFiles(entries: Entries): number {
+  let bytes = 0
+  for (const stats of entries.values()) if (stats.isFile()) bytes += Number(stats.size)
+  return bytes
+}
+
+function stampOf(stats: BigIntStats | undefined): string {
+  if (stats === undefined) return ''
+  return stats.isDirectory() ? 'folder' : `${stats.ino} ${stats.size} ${stats.mode} ${stats.mtimeNs}`
+}
+
+/** Lists the paths that were added, removed or written between two listings. */
+export function findWritten(before: Entries, after: Entries): string[] {
+  const paths = new Set([...before.keys(), ...after.keys()])
+  return [...paths].filter((path) => stampOf(before.get(path)) !== stampOf(after.get(path)))
+}

@@ -1,0 +1,70 @@
+/** The http adapter: a resident web server gets each message as a request. */
+import { accessSync, constants, rmSync } from 'node:fs'
+import { type Ledger, Refusal, type Request } from '../../contract.js'
+import { LedgerBudget, toAnswer } from '../budget.js'
+import type { AdapterOptions } from '../options.js'
+import { headersForServer } from './headers.js'
+import { makePrivateFolder } from './machine.js'
+import { type Header, HttpMessageError, type HttpRequest, parseRequest } from './message.js'
+import { ReadServer } from './reader.js'
+import { ownResponse } from './responses.js'
+import { LedgerServer } from './writer.js'
+
+function readRequest(bytes: Buffer): HttpRequest {
+  try {
+    return parseRequest(bytes)
+  } catch (error) {
+    throw error instanceof HttpMessageError ? new Refusal(`the message is no HTTP request: ${error.message}`) : error
+  }
+}
+
+/** Without a sandbox, a reader works in its replica's folder, which the node removes with all that is in it. */
+function placeCopy(folder: string): string {
+  try {
+    accessSync('.', constants.W_OK)
+    return 'adapter-copy'
+  } catch {
+    return `${folder}/copy`
+  }
+}
+
+export class HttpAdapter {
+  readonly #requestsMax: number
+  readonly #folder = makePrivateFolder()
+  readonly #writer: LedgerServer
+  readonly #reader: ReadServer
+  #budget: LedgerBudget | null = null
+
+  constructor(words: readonly string[], options: AdapterOptions) {
+    this.#requestsMax = options.requests
+    this.#writer = new LedgerServer(words, options, 'state', this.#folder)
+    this.#reader = new ReadServer(words, options, 'state', this.#folder, placeCopy(this.#folder))
+  }
+
+  async handle(message: Pick<Request, 'user' | 'bytes' | 'readOnly'>, ledger: Pick<Ledger, 'time' | 'hash'>) {
+    const { user, readOnly } = message
+    const given = readRequest(message.bytes)
+    const requestWith = (last: Header): HttpRequest => {
+      const agreed: Header[] = [['hp-user', user], ['hp-time', String(ledger.time)], ['hp-ledger', ledger.hash], last]
+      return { ...given, headers: headersForServer(given.headers, agreed) }
+    }
+    if (readOnly && given.method !== 'GET' && given.method !== 'HEAD')
+      return toAnswer(ownResponse(405, 'a read cannot change the state: send a request', ['allow', 'GET, HEAD']))
+    if (readOnly) return toAnswer(await this.#reader.serve(requestWith(['hp-readonly', '1']), ledger.hash))
+    this.#budget ??= new LedgerBudget(this.#requestsMax)
+    const request = requestWith(['hp-request', String(this.#budget.admit(user))])
+    return toAnswer(await this.#writer.serve(request, user, this.#budget))
+  }
+
+  async endLedger(): Promise<void> {
+    if (this.#budget === null) return
+    this.#budget = null
+    await this.#writer.endLedger()
+  }
+
+  /** Called when the node has no more work. */
+  async close(): Promise<void> {
+    await Promise.all([this.#writer.stop(), this.#reader.stop()])
+    rmSync(this.#folder, { recursive: true, force: true })
+  }
+}

@@ -1,0 +1,53 @@
+import { request as sendRequest } from 'node:http'
+import { connect, type NetConnectOpts } from 'node:net'
+import { ANSWER_BYTES_MAX } from '../budget.js'
+import { HEAD_BYTES_MAX, type HttpRequest, type HttpResponse, pairUp } from './message.js'
+
+/** Why there is no response: the server broke off, or took too long, or sent too much. */
+export type Miss = 'broken' | 'time' | 'size'
+
+/** A server closes the connection when its handler has ended, which may be a little after the response. */
+const CLOSE_WAIT_MS = 100
+
+/** Sends one request on a connection of its own, so that no byte of one exchange can become part of another. */
+export function exchange(
+  address: NetConnectOpts,
+  request: HttpRequest,
+  timeoutMs: number
+): Promise<HttpResponse | Miss> {
+  const { method, target, body } = request
+  const length = body.length > 0 || !['GET', 'HEAD'].includes(method) ? ['content-length', String(body.length)] : []
+  const headers = [...request.headers.flat(), ...length, 'connection', 'close']
+  return new Promise((resolve) => {
+    const socket = connect(address)
+    let result: HttpResponse | Miss | null = null
+    const finish = (miss: Miss): void => {
+      clearTimeout(timer)
+      socket.destroy()
+      resolve(result ?? miss)
+    }
+    let timer = setTimeout(() => finish('time'), timeoutMs)
+    const options = { method, path: target, headers, maxHeaderSize: HEAD_BYTES_MAX, createConnection: () => socket }
+    // Node.js takes a flat list of headers too, which keeps their order and repetitions.
+    const sent = sendRequest(options as object, (response) => {
+      const chunks: Buffer[] = []
+      let bytes = 0
+      response.on('data', (chunk: Buffer) => {
+        bytes += chunk.length
+        if (bytes > ANSWER_BYTES_MAX) finish('size')
+        else chunks.push(chunk)
+      })
+      response.on('error', () => finish('broken'))
+      response.on('end', () => {
+        result = { status: response.statusCode ?? 0, headers: pairUp(response.rawHeaders), body: Buffer.concat(chunks) }
+        if (socket.closed) return finish('broken')
+        clearTimeout(timer)
+        timer = setTimeout(() => finish('broken'), CLOSE_WAIT_MS)
+        socket.once('close', () => finish('broken'))
+      })
+      sent.removeAllListeners('error').on('error', () => response.complete || finish('broken'))
+    })
+    sent.on('error', () => finish('broken')).on('upgrade', () => finish('broken'))
+    sent.end(body)
+  })
+}

@@ -1,0 +1,53 @@
+/** What the server may learn of a request, and what the nodes can agree on in its response. */
+import { type Header, isOfConnection } from './message.js'
+
+/**
+ * Only the adapter says who calls, and no caller says where from. WSGI and CGI read an underscore as a hyphen, and PHP a
+ * dot too, so a name may have neither. Compressed bytes differ between versions of zlib.
+ */
+const NOT_FROM_CALLERS = /^(hp-|x-forwarded-)|^(forwarded|x-real-ip|proxy|accept-encoding)$|[^a-z0-9-]/
+/** These tell of one node's clock or software. */
+const OF_ONE_NODE =
+  /^(date|server|last-modified|age|server-timing|x-runtime|x-response-time|x-process-time|x-request-id|hp-adapter)$/
+
+const headerOf = (headers: Header[], wanted: string): string | undefined =>
+  headers.find(([name]) => name === wanted)?.[1]
+
+export const hostOf = (headers: Header[]): string => headerOf(headers, 'host') || 'localhost'
+
+/** @param agreed what the ledger says about the request */
+export function headersForServer(given: Header[], agreed: Header[]): Header[] {
+  const kept = given.filter(([name]) => name !== 'host' && !NOT_FROM_CALLERS.test(name))
+  return [['host', hostOf(given)], ...kept, ...agreed]
+}
+
+/** Browsers prefer Max-Age, and frameworks add Expires from their own clock. */
+function withoutExpiry(cookie: string): string {
+  const [pair = '', ...attributes] = cookie.split(';')
+  if (!attributes.some((each) => /^\s*max-age=/i.test(each))) return cookie
+  return [pair, ...attributes.filter((each) => !/^\s*expires=/i.test(each))].join(';')
+}
+
+/** The server does not know that its caller may have come over TLS. A path that begins with two slashes names a host. */
+function toRelative(location: string, host: string): string {
+  const origin = `http://${host}`
+  return location.startsWith(origin) && /^\/(?![/\\\t])/.test(location.slice(origin.length))
+    ? location.slice(origin.length)
+    : location
+}
+
+/** Keeps the headers that are the same on every node. */
+export function agreeableHeaders(headers: Header[], host: string): Header[] {
+  // A static file's tag is made of its time, and comes with that time. Other tags are made of content.
+  const isFile = headerOf(headers, 'last-modified') !== undefined
+  const hasMaxAge = /max-age=/i.test(headerOf(headers, 'cache-control') ?? '')
+  const isKept = ([name]: Header) =>
+    !isOfConnection(name) &&
+    !OF_ONE_NODE.test(name) &&
+    !(isFile && name === 'etag') &&
+    !((isFile || hasMaxAge) && name === 'expires')
+  return headers.filter(isKept).map(([name, value]) => {
+    if (name === 'set-cookie') return [name, withoutExpiry(value)]
+    return [name, name === 'location' ? toRelative(value, host) : value]
+  })
+}

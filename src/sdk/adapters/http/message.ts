@@ -1,0 +1,114 @@
+/**
+ * HTTP requests and responses as messages of a contract, as protocols/adapters.md specifies them. The node's route and the
+ * adapter both read them with this file, and neither trusts the other.
+ */
+
+/** The name is in lower case. */
+export type Header = [name: string, value: string]
+
+export interface HttpRequest {
+  method: string
+  /** The path with its query. */
+  target: string
+  headers: Header[]
+  body: Buffer
+}
+
+export interface HttpResponse {
+  status: number
+  headers: Header[]
+  body: Buffer
+}
+
+export class HttpMessageError extends Error {
+  override readonly name = 'HttpMessageError'
+}
+
+export const HEAD_BYTES_MAX = 16 * 1024
+export const HEADERS_MAX = 100
+/** With this header, a reader asks to be asked again. */
+export const STARTING: Header = ['hp-adapter', 'starting']
+
+const REQUEST_LINE = /^(GET|HEAD|POST|PUT|PATCH|DELETE|OPTIONS) (\/[!-~]*)(?: |\r?$)/
+const STATUS_LINE = /^HTTP ([2-5]\d\d)\r?$/
+const HEADER_LINE = /^([\w!#$%&'*+.^`|~-]+):([\t -~\x80-\xff]*)\r?$/
+const LF = 0x0a
+
+/** These describe one connection, or where a message ends. Each hop sets its own, so that none can be misled about them. */
+const OF_CONNECTION =
+  /^(connection|keep-alive|proxy-.*|te|trailer|transfer-encoding|upgrade|expect|content-length|http2-settings)$/
+
+export const isOfConnection = (name: string): boolean => OF_CONNECTION.test(name)
+
+/** Turns Node's flat list of names and values into headers. */
+export function pairUp(raw: readonly string[]): Header[] {
+  return raw.flatMap((name, at): Header[] => (at % 2 === 0 ? [[name.toLowerCase(), raw[at + 1] ?? '']] : []))
+}
+
+function lineAt(bytes: Buffer, start: number): { line: string; next: number } {
+  const found = bytes.indexOf(LF, start)
+  const end = found < 0 ? bytes.length : found
+  if (end > HEAD_BYTES_MAX) throw new HttpMessageError(`its head has more than ${HEAD_BYTES_MAX} bytes`)
+  return { line: bytes.toString('latin1', start, end), next: end + 1 }
+}
+
+/** Unlike `trim`, this leaves the byte A0, which ends letters of UTF-8. */
+function trimBlanks(text: string): string {
+  const isBlank = (at: number) => text[at] === ' ' || text[at] === '\t'
+  let [start, end] = [0, text.length]
+  while (start < end && isBlank(start)) start++
+  while (end > start && isBlank(end - 1)) end--
+  return text.slice(start, end)
+}
+
+function readRest(bytes: Buffer, start: number): { headers: Header[]; body: Buffer } {
+  const headers: Header[] = []
+  let at = start
+  for (let count = 0; at < bytes.length; count++) {
+    const { line, next } = lineAt(bytes, at)
+    at = next
+    if (line === '' || line === '\r') break
+    const [, name, value = ''] = HEADER_LINE.exec(line) ?? []
+    if (name === undefined) throw new HttpMessageError(`its header ${count + 1} is not "name: value"`)
+    if (count >= HEADERS_MAX) throw new HttpMessageError(`it has more than ${HEADERS_MAX} headers`)
+    if (!isOfConnection(name.toLowerCase())) headers.push([name.toLowerCase(), trimBlanks(value)])
+  }
+  return { headers, body: bytes.subarray(at) }
+}
+
+/** A line that a person types has no headers, so its body's look decides its type. */
+function guessType(body: Buffer): Header[] {
+  if (body.length === 0) return []
+  const isJson = body[0] === 0x7b || body[0] === 0x5b
+  return [['content-type', isJson ? 'application/json' : 'application/x-www-form-urlencoded']]
+}
+
+/** Reads a whole request, or the short form `POST /path body`. @throws HttpMessageError */
+export function parseRequest(bytes: Buffer): HttpRequest {
+  const [first = ''] = bytes.toString('latin1', 0, HEAD_BYTES_MAX).split('\n', 1)
+  const [start, method, target] = REQUEST_LINE.exec(first) ?? []
+  if (start === undefined || method === undefined || target === undefined || start.length === HEAD_BYTES_MAX)
+    throw new HttpMessageError('it must begin with a method and a path, as in GET / or POST /notes {"text":"hi"}')
+  if (!start.endsWith(' ') || /^HTTP\/1\.[01]\r?$/.test(first.slice(start.length)))
+    return { method, target, ...readRest(bytes, first.length + 1) }
+  const body = bytes.subarray(start.length)
+  return { method, target, headers: guessType(body), body }
+}
+
+/** @throws HttpMessageError */
+export function parseResponse(bytes: Buffer): HttpResponse {
+  const { line, next } = lineAt(bytes, 0)
+  const status = STATUS_LINE.exec(line)?.[1]
+  if (status === undefined) throw new HttpMessageError('it must begin with a status from 200 to 599, as in HTTP 200')
+  return { status: Number(status), ...readRest(bytes, next) }
+}
+
+function encode(first: string, { headers, body }: Pick<HttpRequest, 'headers' | 'body'>): Buffer {
+  const lines = headers.flatMap(([name, value]) => (isOfConnection(name) ? [] : `${name}: ${value}\n`))
+  return Buffer.concat([Buffer.from(`${first}\n${lines.join('')}\n`, 'latin1'), body])
+}
+
+export const encodeRequest = (request: HttpRequest): Buffer =>
+  encode(`${request.method} ${request.target} HTTP/1.1`, request)
+
+export const encodeResponse = (response: HttpResponse): Buffer => encode(`HTTP ${response.status}`, response)

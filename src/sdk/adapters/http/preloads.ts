@@ -1,0 +1,57 @@
+/**
+ * Node.js and Python load these before the server. They put a unix socket in the place of any TCP port that it binds, so a
+ * server with a fixed port runs many times on one machine, and nobody else reaches it. The server still sees a client
+ * on the loopback.
+ */
+
+const NODE = `
+const { existsSync } = require('node:fs')
+const { Server } = require('node:net')
+const listen = Server.prototype.listen
+let count = 0
+Server.prototype.listen = function (...args) {
+  const port = Number((typeof args[0] === 'object' && args[0] !== null ? args[0].port : args[0]) ?? Number.NaN)
+  const isAnyPort = args[0] === undefined || typeof args[0] === 'function'
+  if (Number.isNaN(port) && !isAnyPort) return listen.apply(this, args)
+  const first = process.env.HP_SOCKET
+  const isFirst = count++ === 0 && (require('node:cluster').isWorker || !existsSync(first))
+  this.address = () => ({ address: '127.0.0.1', family: 'IPv4', port: port || 0 })
+  this.prependListener('connection', (socket) => {
+    for (const name of ['remoteAddress', 'localAddress']) Object.defineProperty(socket, name, { value: '127.0.0.1' })
+  })
+  const path = isFirst ? first : first + process.pid + '.' + count
+  return listen.call(this, path, ...args.filter((each) => typeof each === 'function'))
+}
+`
+
+const PYTHON = `
+import os, socket
+
+def redirect(Socket=socket.socket, Raw=socket.socket.__base__):
+    first = os.environ["HP_SOCKET"]
+    is_ip = lambda self: self.family in (socket.AF_INET, socket.AF_INET6) and self.type == socket.SOCK_STREAM
+    is_moved = lambda self: is_ip(self) and not isinstance(Raw.getsockname(self), tuple)
+    address = ("127.0.0.1", int(os.environ["PORT"]))
+
+    def bind(self, wanted):
+        if not is_ip(self):
+            return Raw.bind(self, wanted)
+        with Socket(socket.AF_UNIX) as other:
+            Raw.bind(other, "%s%d.%s" % (first, os.getpid(), os.urandom(4).hex()) if os.path.exists(first) else first)
+            os.set_blocking(other.fileno(), os.get_blocking(self.fileno()))
+            os.dup2(other.fileno(), self.fileno(), self.get_inheritable())
+
+    def accept(self, accept=Socket.accept):
+        connection, peer = accept(self)
+        return connection, address if is_moved(self) else peer
+
+    Socket.bind, Socket.accept = bind, accept
+    Socket.getsockname = lambda self: address if is_moved(self) else Raw.getsockname(self)
+    Socket.getpeername = lambda self: address if is_moved(self) else Raw.getpeername(self)
+    Socket.setsockopt = lambda self, *option: None if is_moved(self) else Raw.setsockopt(self, *option)
+
+redirect()
+`
+
+/** By file name. Python imports a module of this name by itself. */
+export const PRELOADS = { 'preload.cjs': NODE, 'sitecustomize.py': PYTHON }

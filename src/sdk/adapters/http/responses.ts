@@ -1,0 +1,28 @@
+import { ANSWER_BYTES_MAX } from '../budget.js'
+import type { Miss } from './exchange.js'
+import { agreeableHeaders, hostOf } from './headers.js'
+import { encodeResponse, type Header, type HttpRequest, type HttpResponse, parseResponse } from './message.js'
+
+/** A response of the adapter itself. */
+export function ownResponse(status: number, text: string, ...headers: Header[]): Buffer {
+  const type: Header = ['content-type', 'text/plain; charset=utf-8']
+  return encodeResponse({ status, headers: [type, ...headers], body: Buffer.from(`${text}\n`) })
+}
+
+export function describeMiss(miss: Miss, timeout: number): [status: number, text: string] {
+  if (miss === 'time') return [504, `the server took more than ${timeout} s`]
+  if (miss === 'size') return [502, `the response has more than ${ANSWER_BYTES_MAX} bytes`]
+  return [502, 'the server ended, or gave no valid response']
+}
+
+/** The response as all nodes can agree on it. One that the node's route would refuse is a miss already here. */
+export function toMessage(response: HttpResponse | Miss, request: HttpRequest): Buffer | Miss {
+  if (typeof response === 'string') return response
+  const message = encodeResponse({ ...response, headers: agreeableHeaders(response.headers, hostOf(request.headers)) })
+  try {
+    parseResponse(message)
+    return message
+  } catch {
+    return 'broken'
+  }
+}

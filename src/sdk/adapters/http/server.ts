@@ -1,0 +1,103 @@
+import type { ChildProcess } from 'node:child_process'
+import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
+import { connect, type NetConnectOpts } from 'node:net'
+import { setTimeout as delay } from 'node:timers/promises'
+import { killQuietly, NOT_FOUND, startProgram } from '../program.js'
+import { birthOf, findTcpListeners, hasOwnNetwork, isAlive, withDescendants } from './machine.js'
+import { PRELOADS } from './preloads.js'
+
+const POLL_MS = 10
+/** A look at all processes costs more than a try of the socket. */
+const POLLS_PER_SEARCH = 4
+/** The server may read this port. It is the same on all nodes, and is bound only in a network of the contract's own. */
+const PORT = '8000'
+
+const SHARED_NETWORK =
+  'the server listens on a TCP port, where others on this machine could reach it: run the node in a sandbox without network, or listen on the unix socket that HP_SOCKET names'
+
+/** The server will not serve. The message is the same on all nodes, and meant for users. */
+export class StartFailure extends Error {}
+
+function canConnect(address: NetConnectOpts): Promise<boolean> {
+  return new Promise((resolve) => {
+    const socket = connect(address, () => resolve(Boolean(socket.destroy()))).on('error', () => resolve(false))
+  })
+}
+
+/** One start of the web server. It stays in the contract's process group, so the node stops and ends it with the adapter. */
+export class WebServer {
+  /** Null until it listens. */
+  address: NetConnectOpts | null = null
+  readonly #child: ChildProcess
+  readonly #socketPath: string
+  /** Workers are remembered with their births, because a crash of their parent hides them. */
+  readonly #family = new Map<number, string>()
+  #exit: string | null = null
+
+  /** @param folder a private folder, whose `server` is replaced */
+  constructor(words: readonly string[], stateDir: string, folder: string) {
+    const own = `${folder}/server`
+    rmSync(own, { recursive: true, force: true })
+    mkdirSync(own)
+    for (const [name, text] of Object.entries(PRELOADS)) writeFileSync(`${own}/${name}`, text)
+    this.#socketPath = `${own}/socket`
+    const env = {
+      HP_SOCKET: this.#socketPath,
+      HOST: '127.0.0.1',
+      PORT,
+      NODE_OPTIONS: `--require ${own}/preload.cjs`,
+      PYTHONPATH: own,
+      PYTHONUNBUFFERED: '1',
+      // Express would put stack traces, with this node's paths, into its error pages.
+      NODE_ENV: 'production'
+    }
+    this.#child = startProgram(words, { stateDir, env, stdio: ['ignore', 'inherit', 'inherit'] })
+      .on('error', () => (this.#exit ??= 'could not be started'))
+      .on('exit', (code, signal) => {
+        this.#exit ??= code === NOT_FOUND ? 'was not found' : `ended with ${code ?? signal}`
+      })
+    this.#child.unref()
+  }
+
+  get hasEnded(): boolean {
+    return this.#exit !== null
+  }
+
+  /**
+   * Returns false if the server does not listen within this time. The waits are counted, since clocks run on while the
+   * contract stands still.
+   *
+   * @throws StartFailure
+   */
+  async waitUntilListening(ms: number): Promise<boolean> {
+    for (let poll = 0; this.address === null; poll++) {
+      if (this.#exit !== null)
+        throw new StartFailure(`the server ${this.#exit} before it listened: see the contract's log`)
+      if (poll * POLL_MS >= ms) return false
+      const isOnSocket = await canConnect({ path: this.#socketPath })
+      const listeners = isOnSocket || poll % POLLS_PER_SEARCH === 1 ? findTcpListeners(this.#findFamily()) : []
+      if (listeners.length > 0 && !hasOwnNetwork()) throw new StartFailure(SHARED_NETWORK)
+      const listener = listeners.find(({ port }) => port === Number(PORT)) ?? listeners[0]
+      this.address = isOnSocket ? { path: this.#socketPath } : (listener ?? null)
+      if (this.address === null) await delay(POLL_MS)
+    }
+    return true
+  }
+
+  /** Kills all its processes, and waits until they can write no more. What a shutdown wrote would differ between nodes. */
+  async kill(): Promise<void> {
+    const pids = this.#findFamily()
+    pids.forEach(killQuietly)
+    while (pids.some(isAlive)) await delay(1)
+  }
+
+  #findFamily(): number[] {
+    const { pid } = this.#child
+    const known = [...this.#family].flatMap(([member, birth]) =>
+      birth !== '' && birth === birthOf(member) ? member : []
+    )
+    const pids = withDescendants(pid === undefined || this.hasEnded ? known : [pid, ...known])
+    for (const member of pids) this.#family.set(member, birthOf(member))
+    return pids
+  }
+}

@@ -1,0 +1,26 @@
+// The adapters: contracts that run a program which was never written for Hot Pocket. docs/adapters.md is the manual.
+import { Refusal, serve } from '../contract.js'
+import { HttpAdapter } from './http/adapter.js'
+import { DEFAULT_OPTIONS, parseArguments } from './options.js'
+import { failLedger } from './program.js'
+import { StdioAdapter } from './stdio.js'
+import { runWasi } from './wasi.js'
+
+const args = process.argv.slice(2)
+if (args[0] === 'wasi') process.exit(await runWasi(args.slice(1)))
+
+const command = parseArguments(args)
+if (command === null) throw new Error('usage: hp-adapter.mjs stdio|http [key=value...] -- <program> [argument...]')
+const Adapter = command.name === 'http' ? HttpAdapter : StdioAdapter
+const adapter = new Adapter(command.words, { ...DEFAULT_OPTIONS, ...command.options })
+
+/** After a fault of the adapter itself, as on a full disk, nobody knows what the state holds. */
+function fail(error: unknown): never {
+  if (error instanceof Refusal) throw error
+  failLedger(error instanceof Error ? String(error.stack) : String(error))
+}
+
+await serve((request, ledger) => adapter.handle(request, ledger).catch(fail), {
+  onLedger: () => adapter.endLedger().catch(fail)
+})
+if (adapter instanceof HttpAdapter) await adapter.close()

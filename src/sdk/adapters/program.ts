@@ -1,0 +1,75 @@
+/** Starts the adapted program. It works in the state, so the files that it makes by relative names are replicated. */
+import { type ChildProcess, type SpawnOptions, spawn } from 'node:child_process'
+import { existsSync, readFileSync, realpathSync } from 'node:fs'
+import { basename, isAbsolute, join, resolve } from 'node:path'
+import { ADAPTER_FILE } from './options.js'
+
+/** The adapter's own share of the memory limit. A program that wants the rest too then fails alone. */
+const OWN_KIB = 192 * 1024
+
+export interface Start extends Pick<SpawnOptions, 'stdio' | 'detached'> {
+  /** The state, or a copy of it that has a bin/ beside it. */
+  stateDir: string
+  env: Record<string, string>
+  cpuSeconds?: number
+}
+
+function findMemoryKib(): number | null {
+  const text = existsSync('/proc/self/limits') ? readFileSync('/proc/self/limits', 'latin1') : ''
+  const kib = Number(/^Max data size +(\d+)/m.exec(text)?.[1]) / 1024
+  return kib >= 3 * OWN_KIB ? Math.floor(kib - OWN_KIB) : null
+}
+
+/** A relative path is the same on all nodes, should the program print it. It fails only where the state is a link. */
+function findBin(stateDir: string): string {
+  const beside = `${stateDir}/../bin`
+  return existsSync(beside) && realpathSync.native(beside) === realpathSync.native('bin') ? '../bin' : resolve('bin')
+}
+
+/** Spells a path of the contract directory as it is seen from the state. The path may follow an option's `=`. */
+export function relocate(word: string, bin: string): string {
+  return word.replace(/^(-[\w.-]+=)?(?:\.\/)?(bin|state)(?=\/)/, (_, option = '', folder) =>
+    folder === 'bin' ? option + bin : `${option}.`
+  )
+}
+
+function findCommand([program = '', ...args]: readonly string[], bin: string): string[] {
+  const words = [program, ...args].map((word) => relocate(word, bin))
+  if (program.endsWith('.wasm'))
+    return [process.execPath, '--no-warnings', join(bin, basename(ADAPTER_FILE)), 'wasi', ...words]
+  if (program === 'node') return words.with(0, process.execPath)
+  // Another machine may have installed the program elsewhere.
+  return isAbsolute(program) && !existsSync(program) ? words.with(0, basename(program)) : words
+}
+
+/** The shell gives this code for a program that it does not find. */
+export const NOT_FOUND = 127
+
+const memoryKib = findMemoryKib()
+
+export function startProgram(words: readonly string[], { stateDir, env, cpuSeconds, ...options }: Start): ChildProcess {
+  const bin = findBin(stateDir)
+  const limits = [memoryKib && `ulimit -d ${memoryKib}`, cpuSeconds && `ulimit -t ${cpuSeconds} 2>/dev/null`]
+  const script = [...limits.filter(Boolean), 'unset PWD OLDPWD', 'exec "$@"'].join('; ')
+  // pip installs a project's packages into bin/.
+  const paths = { PYTHONPATH: [env.PYTHONPATH ?? [], resolve('bin')].flat().join(':') }
+  return spawn('/bin/sh', ['-c', script, 'sh', ...findCommand(words, bin)], {
+    ...options,
+    cwd: stateDir,
+    env: { ...process.env, HOME: '/nonexistent', ...env, ...paths }
+  })
+}
+
+export function killQuietly(pid: number): void {
+  try {
+    process.kill(pid, 'SIGKILL')
+  } catch {
+    // It has ended by itself.
+  }
+}
+
+/** Ends the execution without a result, so that the node undoes the whole ledger. */
+export function failLedger(reason: string): never {
+  console.error(`[adapter] The ledger fails: ${reason}`)
+  process.exit(1)
+}
