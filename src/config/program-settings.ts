@@ -3,7 +3,7 @@
  * covers it. A need is a setting that asks for a value of hp.cfg: it has no effect until the operator grants it.
  */
 import { contractKeys } from './contract-keys.js'
-import { type KeySpec, showValue, switchKey, WrongValue } from './specs.js'
+import { type KeySpec, showValue, switchKey, WrongValue, wordKey } from './specs.js'
 import type { ContractConfig } from './types.js'
 
 export const SETTINGS_MAX = 128
@@ -28,7 +28,8 @@ export const NEED_KEYS = Object.keys(NEEDS) as (keyof typeof NEEDS)[]
 /** Every key that becomes a setting. A key that is no need says how the program is run, and nobody has to grant it. */
 export const SETTING_KEYS: ReadonlyMap<string, KeySpec<unknown>> = new Map<string, KeySpec<unknown>>([
   ...NEED_KEYS.map((key) => [key, contractKeys[key]] as const),
-  ['resident', switchKey({ fallback: false, doc: 'The program stays alive from ledger to ledger.' })]
+  ['resident', switchKey({ fallback: false, doc: 'The program stays alive from ledger to ledger.' })],
+  ['adapter', wordKey({ words: ['none', 'stdio', 'http'], fallback: 'none', doc: 'The adapter around the program.' })]
 ])
 
 /** Values of hp.cfg, by the keys of the needs. */

@@ -9,11 +9,15 @@ import { planScenario, type Step } from './scenario.js'
 import { Tracer } from './start-in-world.js'
 import { FIRST_WORLD, SECOND_WORLD } from './world.js'
 
+const ADAPTER_COMPLAINT = /^\[adapter\] (.*)$/m
+
 export interface CheckReport {
   ok: boolean
   /** The ledgers that were executed in both worlds. A ledger that leaks ends the list. */
   ledgers: CheckedLedger[]
   leaks: Leak[]
+  /** False if the contract wrote no output and no file. */
+  hasEffect: boolean
   /** What this check could not show. */
   notes: string[]
 }
@@ -46,7 +50,8 @@ async function checkOnce(lab: Lab, steps: Step[]): Promise<CheckReport> {
   let hasEffect = false
   for await (const { step, runs, printed } of lab.run([FIRST_WORLD, SECOND_WORLD], steps)) {
     const [first, second] = runs as [ScratchRun, ScratchRun]
-    const reason = failureOf(first)
+    // An adapter outlives its program, but a program that never ran has not been checked.
+    const reason = failureOf(first) ?? ADAPTER_COMPLAINT.exec(printed)?.[1] ?? null
     ledgers.push({ seq: step.seq, about: step.about, failure: reason === null ? null : { reason, printed } })
     usesPartyLine ||= runs.some(({ outcome }) => outcome.nplMessages > 0)
     hasEffect ||= (await first.result.summary()).changes.size > 0
@@ -58,7 +63,7 @@ async function checkOnce(lab: Lab, steps: Step[]): Promise<CheckReport> {
   const ok = leaks.length === 0 && ledgers.every(({ failure }) => failure === null)
   const notes = describeLimits(lab)
   if (ok && !hasEffect) notes.push('the contract wrote no output and no file: give it inputs that it understands')
-  return { ok, ledgers, leaks, notes }
+  return { ok, ledgers, leaks, hasEffect, notes }
 }
 
 function fingerprintOf({ status, stateRoot, outputsRoot, result }: ScratchRun): string {

@@ -12,10 +12,12 @@ import { isDevkitFolder, readDevkitFolder, type Seed } from '../devnet/devkit.js
 import { CliError } from '../errors.js'
 import { untilSignal } from '../operator/long-task.js'
 import { collect, interfaceOption, wholeNumber } from '../options.js'
+import { ADAPTER_HINT, mayNeedAdapter, remedyUnder } from '../project/adapters/advice.js'
+import { type AdapterFlags, adapterOption, binargsOption } from '../project/adapters/choice.js'
 import { printableLines, printLine, printNote, printValue } from '../terminal/output.js'
 import { inWorkFolder } from '../work-folder.js'
 
-interface CheckOptions {
+interface CheckOptions extends AdapterFlags {
   input?: string[]
   inputs?: string
   interface?: 'fdlist' | 'hotpocket'
@@ -39,18 +41,24 @@ async function readInputFile(path: string): Promise<string[]> {
   return lines
 }
 
-async function prepare(named: string, isHotPocket: boolean, workDir: string, signal: AbortSignal): Promise<Seed> {
+async function prepare(
+  named: string,
+  isHotPocket: boolean,
+  workDir: string,
+  signal: AbortSignal,
+  flags: AdapterFlags
+): Promise<Seed> {
   try {
     if (isHotPocket) return await readDevkitFolder(named, workDir)
     // The author's own project wins over an example of the same name.
-    return await prepareContract(existsSync(named) ? resolve(named) : named, join(workDir, 'build'), signal)
+    return await prepareContract(existsSync(named) ? resolve(named) : named, join(workDir, 'build'), signal, flags)
   } catch (error) {
     // This command takes as an argument what the devnet takes as an option.
     throw error instanceof CliError ? new CliError(error.message.replace(/^--contract /, '')) : error
   }
 }
 
-function formatReport({ ok, ledgers, leaks }: CheckReport): string[] {
+function formatReport({ ok, ledgers, leaks }: CheckReport, settings: unknown): string[] {
   if (ok) return [`nothing leaked: ${formatCount(ledgers.length, 'ledger')} gave the same results in both worlds`]
   const indent = (lines: string[]) => lines.map((line) => `  ${line}`)
   const failed = ledgers.flatMap(({ seq, about, failure }) => (failure === null ? [] : [{ seq, about, ...failure }]))
@@ -61,7 +69,8 @@ function formatReport({ ok, ledgers, leaks }: CheckReport): string[] {
   const last = ledgers.at(-1)
   if (leaks.length > 0) lines.push(`ledger ${last?.seq} (${last?.about}) gave different results`)
   for (const leak of leaks) {
-    const [name, remedy] = leak.cause === null ? ['an unknown cause', `look for ${USUAL_CAUSES}`] : CAUSES[leak.cause]
+    const [name, usual] = leak.cause === null ? ['an unknown cause', `look for ${USUAL_CAUSES}`] : CAUSES[leak.cause]
+    const remedy = (leak.cause && remedyUnder(settings, leak.cause)) ?? usual
     lines.push(`leaked: ${name}`, ...indent([...describeComparison(leak, ['one', 'other']), `remedy: ${remedy}`]))
   }
   return lines
@@ -71,9 +80,18 @@ async function runCheck(named: string, options: CheckOptions): Promise<void> {
   const given = [...(options.input ?? []), ...(options.inputs === undefined ? [] : await readInputFile(options.inputs))]
   const isHotPocket = options.interface === undefined ? isDevkitFolder(named) : options.interface === 'hotpocket'
   const { checkContract } = await import('../../audit/check/check.js')
+  let settings: unknown
   const report = await untilSignal((signal) =>
     inWorkFolder('check', async (workDir) => {
-      const { binary, binargs, keys = {}, install, sample, note } = await prepare(named, isHotPocket, workDir, signal)
+      const {
+        binary,
+        binargs,
+        keys = {},
+        install,
+        sample,
+        note
+      } = await prepare(named, isHotPocket, workDir, signal, options)
+      settings = keys.binsettings
       if (note !== null) printNote(note)
       // A line end delimits a message for the contract libraries. HotPocket's inputs have their own lengths.
       const inputs = (given.length > 0 ? given : sample).map((text) => Buffer.from(isHotPocket ? text : `${text}\n`))
@@ -81,8 +99,9 @@ async function runCheck(named: string, options: CheckOptions): Promise<void> {
     })
   )
   if (options.json) printValue(report)
-  else printLine(printableLines(formatReport(report).join('\n')))
+  else printLine(printableLines(formatReport(report, settings).join('\n')))
   for (const note of report.notes) printNote(`note: ${note}`)
+  if (!report.hasEffect && !isHotPocket && mayNeedAdapter(settings)) printNote(ADAPTER_HINT)
   if (report.leaks.length > 0) throw new CliError('the contract is not deterministic')
   if (!report.ok) throw new CliError('the contract failed, so the check is incomplete: --input sends other inputs')
 }
@@ -95,6 +114,8 @@ export function addCheckCommand(program: Command): void {
     .option('--input <text>', "an input; may be repeated (default: the project's sample, or hello)", collect)
     .option('--inputs <file>', 'a file with one input on each line')
     .addOption(interfaceOption('default: hotpocket for a folder with hp.cfg.override'))
+    .addOption(adapterOption())
+    .addOption(binargsOption())
     .option('--rounds <n>', 'how often to run it all, with other random bytes', wholeNumber(1, 100), ROUNDS)
     .option('--json', 'print JSON')
     .addHelpText('after', "\nExample:\n  hp-p2p check ./count.py --input 'add 2' --input get")

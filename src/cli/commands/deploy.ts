@@ -5,6 +5,7 @@ import type { DeployOptions } from '../deploy/deploy.js'
 import { usageError } from '../errors.js'
 import { addWaitOption } from '../operator/wishes.js'
 import { requireContractDir } from '../options.js'
+import { adapterOption } from '../project/adapters/choice.js'
 import { addDenyOption } from '../project/grants.js'
 
 async function runDeploy(
@@ -41,6 +42,7 @@ export function addDeployCommand(program: Command): void {
     .option('--list', 'show the deployed and the pending programs')
     .option('--binary <program>', 'what to start: a deployed file or an interpreter')
     .option('--binargs <arguments>', 'its arguments, separated by spaces')
+    .addOption(adapterOption())
     .option('--json', 'print JSON')
     .addHelpText('after', ABOUT)
     .action(runDeploy)

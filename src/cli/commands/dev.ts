@@ -1,6 +1,7 @@
 import type { Command } from 'commander'
 import { DEFAULT_NODES, NODES_MAX } from '../devnet/ports.js'
 import { portNumber, wholeNumber } from '../options.js'
+import { adapterOption } from '../project/adapters/choice.js'
 import type { DevOptions } from '../project/dev.js'
 
 const ABOUT = `
@@ -22,6 +23,7 @@ export function addDevCommand(program: Command): void {
     )
     .option('-n, --nodes <n>', `how many nodes (default ${DEFAULT_NODES})`, wholeNumber(1, NODES_MAX))
     .option('--base-port <port>', 'first of the ports, ten for each node (default 8080, or free ones)', portNumber)
+    .addOption(adapterOption())
     .addHelpText('after', ABOUT)
     .action(async (project: string, options: DevOptions) =>
       (await import('../project/dev.js')).runDev(project, options)

@@ -5,6 +5,7 @@ import { type Command, InvalidArgumentError } from 'commander'
 import { withTempDir } from '../../base/files.js'
 import { formatCount } from '../../base/format.js'
 import type { HotPocketClient } from '../../client/node.js'
+import { loadConfig } from '../../config/index.js'
 import { Cluster, runCluster } from '../devnet/cluster.js'
 import { ContractOutput } from '../devnet/contract-output.js'
 import { devkitNumber } from '../devnet/devkit.js'
@@ -14,6 +15,8 @@ import { DEFAULT_NODES, NODES_MAX, userUrls } from '../devnet/ports.js'
 import { CliError, usageError } from '../errors.js'
 import { untilSignal } from '../operator/long-task.js'
 import { interfaceOption, portNumber, seconds, wholeNumber } from '../options.js'
+import { ADAPTER_HINT, adapterOf, describeSite, hintOnSilence, mayNeedAdapter } from '../project/adapters/advice.js'
+import { type AdapterFlags, adapterOption, binargsOption, isAdapter } from '../project/adapters/choice.js'
 import { openInteractiveSession, sendLines, showPlain } from '../terminal/lines.js'
 import { printable, printLine, printNote, printValue } from '../terminal/output.js'
 import { connectUser } from '../user/connect.js'
@@ -22,7 +25,7 @@ import { type Answer, SESSION_NOTICES, UserSession } from '../user/session.js'
 /** The nodes whose contract output is shown. */
 type Logs = 'all' | 'none' | number
 
-interface DevnetOptions {
+interface DevnetOptions extends AdapterFlags {
   nodes?: number
   dir?: string
   contract?: string
@@ -49,8 +52,16 @@ function lineEndOf({ network }: Cluster): string {
   return interfaceOf(network) === 'hotpocket' ? '' : '\n'
 }
 
-function connect({ network, signal }: Cluster, reconnect: boolean): Promise<HotPocketClient> {
-  return connectUser(userUrls(network), { reconnect, notices: SESSION_NOTICES, signal })
+async function settingsOf({ nodeDirs }: Network): Promise<string[] | undefined> {
+  return (await loadConfig(nodeDirs[0] as string, { checkFiles: false })).contract.settings
+}
+
+async function connect(cluster: Cluster, reconnect: boolean): Promise<HotPocketClient> {
+  const { network, signal } = cluster
+  const settings = await settingsOf(network)
+  const client = await connectUser(userUrls(network), { reconnect, notices: SESSION_NOTICES, signal })
+  if (interfaceOf(network) === 'fdlist') hintOnSilence(client, settings, (text) => cluster.show(text))
+  return client
 }
 
 /** Sends the contract's sample one by one; fails when an answer does not come. */
@@ -69,7 +80,12 @@ async function playSample(cluster: Cluster, options: DevnetOptions): Promise<voi
       latest = null
       const startMs = performance.now()
       session.sendLine(input)
-      await session.waitUntilSettled(options.timeout * 1000)
+      await session.waitUntilSettled(options.timeout * 1000).catch(async (error: unknown) => {
+        // A bare web server never ends, so nothing is settled.
+        const isBare = interfaceOf(cluster.network) === 'fdlist' && mayNeedAdapter(await settingsOf(cluster.network))
+        if (isBare && answers.length === 0 && !cluster.signal.aborted) printNote(ADAPTER_HINT)
+        throw error
+      })
       const answer = latest as Answer | null
       const output = answer?.kind === 'output' ? answer.text : null
       answers.push({ input, output, ms: Math.round((performance.now() - startMs) * 10) / 10 })
@@ -136,9 +152,11 @@ function parseLogs(text: string): Logs {
 }
 
 /** Returns the directories of the nodes whose contract output is shown. */
-function chooseLogs(network: Network, options: DevnetOptions): string[] {
+function chooseLogs(network: Network, options: DevnetOptions, isAdapted: boolean): string[] {
   const isShown = interfaceOf(network) === 'hotpocket' && !options.json
-  const logs = options.logs ?? (isShown ? (devkitNumber('HP_DEFAULT_NODE', network.nodes) ?? 'all') : 'none')
+  // An unmodified program says on standard error what is wrong with a message.
+  const usual = isAdapted && !options.json ? 1 : 'none'
+  const logs = options.logs ?? (isShown ? (devkitNumber('HP_DEFAULT_NODE', network.nodes) ?? 'all') : usual)
   if (typeof logs === 'string') return logs === 'all' ? network.nodeDirs : []
   if (logs > network.nodes) throw usageError(`--logs ${logs}: this network has ${formatCount(network.nodes, 'node')}`)
   return network.nodeDirs.slice(logs - 1, logs)
@@ -151,8 +169,20 @@ function runDevnet(options: DevnetOptions): Promise<void> {
 
 async function runIn(dir: string, options: DevnetOptions): Promise<void> {
   const { nodes, contract, basePort } = options
+  if (contract === undefined && (options.adapter ?? options.binargs) !== undefined)
+    throw usageError('--adapter and --binargs need --contract with the program')
+  if (options.interface === 'hotpocket' && isAdapter(options.adapter))
+    throw usageError('an adapter has the interface fdlist: leave out --interface')
   const network = await untilSignal(async (signal) => {
-    const opened = await openNetwork({ dir, nodes, contract, basePort, interface: options.interface, signal })
+    const opened = await openNetwork({
+      dir,
+      nodes,
+      contract,
+      basePort,
+      flags: options,
+      interface: options.interface,
+      signal
+    })
     signal.throwIfAborted()
     return opened
   })
@@ -161,7 +191,9 @@ async function runIn(dir: string, options: DevnetOptions): Promise<void> {
   const kept = options.dir === undefined ? ', removed at the end (--dir keeps a network)' : history
   if (!options.json) printLine(`${what}${kept}\ncontract ${network.contract}: ${printable(network.description)}`)
   if (network.note !== null) printNote(network.note)
-  const output = new ContractOutput(chooseLogs(network, options), printNote)
+  const adapter = adapterOf(await settingsOf(network))
+  if (adapter === 'http' && !options.json) printLine(describeSite(userUrls(network)))
+  const output = new ContractOutput(chooseLogs(network, options, adapter !== undefined), printNote)
   const cluster = new Cluster(network)
   await runCluster(cluster, options, () => serve(cluster, output, options)).finally(() => output.stop())
 }
@@ -176,6 +208,8 @@ export function addDevnetCommand(program: Command): void {
       '--contract <name>',
       'an example, an executable, or a folder with a contract.json (default echo, or what the network has)'
     )
+    .addOption(adapterOption())
+    .addOption(binargsOption())
     .option(
       '--base-port <port>',
       'first of the ports, ten for each node; free ones are searched when not given; for hotpocket two for each node, default 8081',
@@ -188,7 +222,7 @@ export function addDevnetCommand(program: Command): void {
     )
     .option(
       '--logs <node>',
-      'show what the contract prints: all, none, or a number (default none; all for hotpocket)',
+      'show what the contract prints: all, none, or a number (default none; 1 with an adapter; all for hotpocket)',
       parseLogs
     )
     .option('--once', 'send the sample of the contract, print the answers, stop')
@@ -196,7 +230,7 @@ export function addDevnetCommand(program: Command): void {
     .option('--json', 'print JSON')
     .addHelpText(
       'after',
-      '\nExample:\n  hp-p2p devnet -n 4 --dir ./net --contract counter\n  hp-p2p devnet --interface hotpocket --contract dist/'
+      '\nExample:\n  hp-p2p devnet -n 4 --dir ./net --contract counter\n  hp-p2p devnet --contract /usr/bin/bc --adapter stdio\n  hp-p2p devnet --interface hotpocket --contract dist/'
     )
     .action(runDevnet)
 }

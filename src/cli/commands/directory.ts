@@ -15,6 +15,7 @@ import { adviseOnKey, loadRekey, readAgreed } from '../operator/new-key.js'
 import { loadNode } from '../operator/node-api.js'
 import { findContract } from '../operator/own-program.js'
 import { addPortOptions, type JsonOption, type PortOptions, requireContractDir } from '../options.js'
+import { type AdapterChoice, adapterOption, isAdapter } from '../project/adapters/choice.js'
 import { addGrantOptions, decideOnNeeds, type GrantOptions } from '../project/grants.js'
 import { listSome, type PrepareOptions, prepareProgram, writeProgram } from '../project/prepare.js'
 import { printable, printFields, printLine, printNote, printValue } from '../terminal/output.js'
@@ -23,6 +24,7 @@ import { inWorkFolder } from '../work-folder.js'
 interface NewOptions extends PortOptions, GrantOptions {
   binary?: string
   binargs?: string
+  adapter?: AdapterChoice
   contractid?: string
   hotpocket?: string
   json?: boolean
@@ -74,8 +76,8 @@ async function createWithProgram(
 ): Promise<void> {
   await untilSignal((signal) =>
     inWorkFolder('build', async (workDir) => {
-      const { command } = options
-      const program = await prepareProgram(path, { workDir, signal, mayFallBack: true, ...(command && { command }) })
+      const { binary: _, ...given } = options
+      const program = await prepareProgram(path, { ...given, workDir, signal, mayFallBack: true })
       const { binary, args: binargs, settings } = program.manifest
       const keys = { ...extra, ...(settings && { binsettings: settings }), ...decideOnNeeds(settings, options) }
       await createContractDir(dir, { ...options, binary, binargs, extra: keys })
@@ -92,9 +94,11 @@ async function runNew(dir: string, options: NewOptions): Promise<void> {
   const project = options.binary && existsSync(join(options.binary, 'contract.json')) ? options.binary : null
   if (project !== null && options.binargs !== undefined)
     throw usageError(`${project} names its arguments in contract.json: leave out --binargs`)
-  const { program, ...contract } = await findContract(project === null ? options.binary : undefined, options.binargs)
+  if (isAdapter(options.adapter) && options.binary === undefined) throw usageError('--adapter needs --binary')
+  const whole = project ?? (isAdapter(options.adapter) ? (options.binary as string) : null)
+  const { program, ...contract } = await findContract(whole === null ? options.binary : undefined, options.binargs)
   const extra = options.contractid === undefined ? {} : { contractid: options.contractid }
-  if (project !== null) await createWithProgram(dir, project, options, extra)
+  if (whole !== null) await createWithProgram(dir, whole, options, extra)
   else if (program !== null) {
     const command = { binary: contract.binary as string, args: CONFIG_KEYS.binargs.read(contract.binargs ?? []) }
     await createWithProgram(dir, program, { ...options, command }, extra)
@@ -109,7 +113,9 @@ async function runNew(dir: string, options: NewOptions): Promise<void> {
   const id = identify(config)
   if (options.json) return printValue({ dir, ...id, binary })
   const copied = program && `${join(dir, 'bin', basename(program))}, copied from ${program}`
-  const built = project && `${join(dir, 'bin')}, built from ${project}`
+  const built = project
+    ? `${join(dir, 'bin')}, built from ${project}`
+    : whole && `${whole}, with the ${options.adapter} adapter`
   printFields([
     ['directory', dir],
     ['public key', id.publicKey],
@@ -165,11 +171,12 @@ export function addDirectoryCommands(program: Command): void {
       '--binargs <args>',
       "the program's arguments, split on spaces; an interpreter's script, such as contract.py, is copied to bin/"
     )
+    .addOption(adapterOption())
     .addOption(
       new Option(
         '--hotpocket <folder>',
         'a HotPocket 0.6 contract with its state, in a folder as for hpdevkit'
-      ).conflicts(['binary', 'binargs'])
+      ).conflicts(['binary', 'binargs', 'adapter'])
     )
   addGrantOptions(addPortOptions(create))
     .option('--contractid <text>', 'name of the contract, the same on every node')

@@ -20,6 +20,7 @@ import { CliError, usageError } from '../errors.js'
 import { LONG_TASK_TIMEOUT_MS, untilSignal } from '../operator/long-task.js'
 import { describePending, nameProgram, type WishOptions, waitMsOf, wishOn } from '../operator/wishes.js'
 import type { JsonOption } from '../options.js'
+import { isAdapter } from '../project/adapters/choice.js'
 import { findUndecided, formatDenial, type GrantOptions } from '../project/grants.js'
 import { type PrepareOptions, prepareProgram } from '../project/prepare.js'
 import type { CommandOptions } from '../project/start-command.js'
@@ -71,8 +72,8 @@ export async function deploy(dirs: string[], named: string, options: DeployOptio
     throw error
   })
   const known = findHash(named, deployments)
-  if (known !== null && (options.binary ?? options.binargs) !== undefined)
-    throw usageError('a hash covers the command too: --binary and --binargs go only with a file or folder')
+  if (known !== null && (options.binary ?? options.binargs ?? options.adapter) !== undefined)
+    throw usageError('a hash covers the command too: --binary, --binargs and --adapter go only with a file or folder')
   const hash = await untilSignal((signal) =>
     inWorkFolder('deploy', async (workDir) => {
       const target =
@@ -131,7 +132,8 @@ async function prepare(path: string, options: PrepareOptions, wireVersion: numbe
       throw new CliError(`${path} is closed to this user: put it where the node's user may read`)
     return null
   })
-  if (!found?.isFile() && !found?.isDirectory())
+  const mayBeInstalled = isAdapter(options.adapter) && options.binary === undefined
+  if (!found?.isFile() && !found?.isDirectory() && !mayBeInstalled)
     throw new CliError(`there is no file or folder ${path}: name one, or a hash of 64 digits, "previous" or "original"`)
   const { manifest: whole, sourceOf, notes } = await prepareProgram(path, options)
   for (const note of notes) printNote(printable(note))

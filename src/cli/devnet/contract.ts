@@ -2,9 +2,10 @@
 import { readdir } from 'node:fs/promises'
 import { basename, join, resolve } from 'node:path'
 import { exists, statOrNull } from '../../base/files.js'
-import { isNeed } from '../../config/index.js'
+import { findInPath, isNeed } from '../../config/index.js'
 import { CliError } from '../errors.js'
 import { checkProgram } from '../operator/own-program.js'
+import { type AdapterFlags, isAdapter } from '../project/adapters/choice.js'
 import { EXAMPLES } from '../project/build.js'
 import { CONTRACT_JSON, nameOfFile, readContractJson } from '../project/contract-json.js'
 import { grantAll } from '../project/grants.js'
@@ -53,11 +54,15 @@ export function contractOf(program: Program): Contract {
 }
 
 /** Resolves `--contract`, which names an example, a folder with a contract.json, or an executable file. */
-async function findContract(named: string): Promise<{ path: string; isFolder: boolean }> {
+async function findContract(named: string, { adapter }: AdapterFlags): Promise<{ path: string; isFolder: boolean }> {
+  // An adapter also takes an installed program, and a file that needs an interpreter.
+  const isLone = isAdapter(adapter) && (await statOrNull(named))?.isDirectory() !== true
+  if (isLone && (await findInPath(named)) !== null) return { path: named, isFolder: false }
   if (/^[a-z0-9-]{1,64}$/.test(named)) {
     const path = join(EXAMPLES, named)
     if (await exists(join(path, CONTRACT_JSON))) return { path, isFolder: true }
   }
+  if (isLone) return { path: named, isFolder: false }
   const path = resolve(named)
   const found = await statOrNull(path)
   if (found === null) {
@@ -69,15 +74,22 @@ async function findContract(named: string): Promise<{ path: string; isFolder: bo
 }
 
 /** Returns the names under which a network may have recorded this contract: its own name and its fallback's. */
-export async function namesOfContract(named: string): Promise<string[]> {
-  const { path, isFolder } = await findContract(named)
+export async function namesOfContract(named: string, flags: AdapterFlags = {}): Promise<string[]> {
+  const { path, isFolder } = await findContract(named, flags)
   if (!isFolder) return [nameOfFile(path)]
   const { name, fallback } = await readContractJson(path)
   return fallback === undefined ? [name] : [name, basename(fallback)]
 }
 
 /** Prepares the contract that `--contract` names. `workDir` must last until it is installed. */
-export async function prepareContract(named: string, workDir: string, signal?: AbortSignal): Promise<Contract> {
-  const { path } = await findContract(named)
-  return contractOf(await prepareProgram(path, { workDir, signal, mayFallBack: true }))
+export async function prepareContract(
+  named: string,
+  workDir: string,
+  signal?: AbortSignal,
+  flags: AdapterFlags = {}
+): Promise<Contract> {
+  const { path } = await findContract(named, flags)
+  const { adapter, binargs } = flags
+  const given = { ...(adapter && { adapter }), ...(binargs !== undefined && { binargs }) }
+  return contractOf(await prepareProgram(path, { ...given, workDir, signal, mayFallBack: true }))
 }

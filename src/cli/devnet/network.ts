@@ -18,6 +18,7 @@ import { createKeyPair } from '../../crypto/index.js'
 import { WIRE } from '../../model/wire.js'
 import { CliError, usageError } from '../errors.js'
 import { peerIdOf } from '../operator/identity.js'
+import type { AdapterFlags } from '../project/adapters/choice.js'
 import { nameOfFile } from '../project/contract-json.js'
 import { grantAll } from '../project/grants.js'
 import { type Contract, namesOfContract, prepareContract } from './contract.js'
@@ -54,6 +55,7 @@ export interface NetworkOptions {
   dir: string
   nodes: number | undefined
   contract: string | undefined
+  flags?: AdapterFlags
   /** Stands for `contract` in a new network. A kept network is only granted what this one asks for. */
   prepared?: Contract
   basePort: number | undefined
@@ -100,10 +102,12 @@ async function readRecord(dir: string): Promise<NetworkRecord | null> {
 /** An example is built outside the network's directory, so that a killed start leaves no partial build there. */
 async function withContract<T>(
   named: string,
-  signal: AbortSignal | undefined,
+  { signal, flags }: NetworkOptions,
   use: (contract: Contract) => Promise<T>
 ): Promise<T> {
-  return await withTempDir(join(tmpdir(), 'hp-build-'), async (dir) => use(await prepareContract(named, dir, signal)))
+  return await withTempDir(join(tmpdir(), 'hp-build-'), async (dir) =>
+    use(await prepareContract(named, dir, signal, flags))
+  )
 }
 
 async function createNodes(
@@ -167,7 +171,7 @@ async function createNetwork(options: NetworkOptions): Promise<Network> {
     const nodes = options.nodes ?? DEFAULT_NODES
     const place = async (contract: Contract) =>
       create(contract, await (basePort === undefined ? findFreePorts(nodes) : requireFreePorts({ nodes, basePort })))
-    return await (options.prepared ? place(options.prepared) : withContract(named ?? 'echo', options.signal, place))
+    return await (options.prepared ? place(options.prepared) : withContract(named ?? 'echo', options, place))
   } catch (error) {
     for (const name of await readdir(dir)) await removeAll(join(dir, name))
     throw error
@@ -248,7 +252,7 @@ async function redeploy(dir: string, plan: PortPlan, named: string): Promise<Net
 }
 
 async function reopenNetwork(options: NetworkOptions, record: NetworkRecord): Promise<Network> {
-  const { dir, contract: named, signal } = options
+  const { dir, contract: named } = options
   for (const path of listNodeDirs(dir, record.nodes)) {
     await refuseAsRoot(path)
     await refuseNewerFormat(path)
@@ -262,7 +266,8 @@ async function reopenNetwork(options: NetworkOptions, record: NetworkRecord): Pr
   if ((options.interface ?? kind) !== kind) {
     throw new CliError(`${dir} holds a network with the interface ${kind}: choose another --dir`)
   }
-  const namesOf = async (path: string) => (kind === 'hotpocket' ? [nameOfFile(resolve(path))] : namesOfContract(path))
+  const namesOf = async (path: string) =>
+    kind === 'hotpocket' ? [nameOfFile(resolve(path))] : namesOfContract(path, options.flags)
   if (named !== undefined && !(await namesOf(named)).includes(record.contract)) {
     const remedy = 'leave out --contract to go on with it, or choose another --dir'
     throw new CliError(`${dir} holds a network with the contract ${record.contract}, not ${named}: ${remedy}`)
@@ -278,7 +283,7 @@ async function reopenNetwork(options: NetworkOptions, record: NetworkRecord): Pr
   let current = wanted === record ? record : await moveNetwork(dir, record, wanted)
   let note: string | null = null
   if (named !== undefined) {
-    await withContract(named, signal, async (contract) => {
+    await withContract(named, options, async (contract) => {
       current = await renewProgram(dir, current, contract)
       note = contract.note
     })

@@ -22,7 +22,7 @@ export async function checkProgram(option: string, path: string): Promise<void> 
 }
 
 /** True if the program belongs to the system, or finds its libraries by its own path. A copy might not start. */
-async function isInstalled(path: string): Promise<boolean> {
+export async function isInstalled(path: string): Promise<boolean> {
   const real = await realpath(path)
   const folders = (process.env.PATH ?? '').split(delimiter)
   if (isInSystem(path) || isInSystem(real) || folders.includes(dirname(path))) return true

@@ -13,6 +13,8 @@ import {
 } from '../../config/index.js'
 import { findJsonProblem } from '../../config/json.js'
 import { showValue, WrongValue } from '../../config/specs.js'
+import type { AdapterOptions } from '../../sdk/adapters/options.js'
+import { type AdapterChoice, readAdapterOptions } from './adapters/choice.js'
 
 export const CONTRACT_JSON = 'contract.json'
 const FILE_BYTES_MAX = 1024 * 1024
@@ -29,6 +31,8 @@ export interface ContractJson extends Record<string, unknown> {
   build?: string[]
   fallback?: string
   state?: string
+  adapter?: AdapterChoice
+  adapteroptions?: Partial<AdapterOptions>
 }
 
 type Read = (value: unknown) => unknown
@@ -65,6 +69,7 @@ const KEYS = new Map<string, Read>([
       (value) => isList(value, 1000) && value.every((line) => isText(line))
     )
   ],
+  ['adapteroptions', readAdapterOptions],
   ...[...SETTING_KEYS].map(([key, { read }]): [string, Read] => [key, read])
 ])
 
@@ -118,6 +123,7 @@ export function parseContractJson(text: string, path: string): ContractJson {
       report('wrong-value', key, `${key} ${error.message}`)
     }
   }
+  if (values.adapter === 'http' && given.sample === undefined) values.sample = ['GET /']
   const [first, ...rest] = problems
   if (first !== undefined) throw new ConfigError([first, ...rest])
   return values as ContractJson

@@ -12,6 +12,8 @@ import { untilSignal } from '../operator/long-task.js'
 import { formatAnswer, openPrompt, type Prompt, readLines, showPlain } from '../terminal/lines.js'
 import { printable, printLine, printNote } from '../terminal/output.js'
 import { inWorkFolder } from '../work-folder.js'
+import { adapterOf, describeSite, hintOnSilence } from './adapters/advice.js'
+import type { AdapterChoice } from './adapters/choice.js'
 import { adviseOnPrinted } from './advice.js'
 import { awaitColdNode } from './cold-node.js'
 import { Conversation } from './conversation.js'
@@ -24,6 +26,7 @@ import { watchProject } from './watch.js'
 
 export interface DevOptions extends DevNetworkOptions {
   once?: boolean
+  adapter?: AdapterChoice
 }
 
 const RESET = '/reset'
@@ -62,6 +65,7 @@ class DevRun {
     }
     await this.#withCluster(open, async (cluster) => {
       const conversation = await Conversation.open(cluster, undefined, showPlain)
+      hintOnSilence(conversation.session.client, this.project.program.manifest.settings, this.#show)
       const sayAll = async () => {
         let isEmpty = true
         for await (const line of process.stdin.isTTY === true ? [] : this.#piped) {
@@ -135,6 +139,9 @@ class DevRun {
     const conversation = await Conversation.open(cluster, keyPair, (answer) =>
       this.#prompt === null ? showPlain(answer) : this.#show(formatAnswer(answer))
     )
+    const { settings } = project.program.manifest
+    hintOnSilence(conversation.session.client, settings, this.#show)
+    if (adapterOf(settings) === 'http') printLine(describeSite(userUrls(network)))
     const pageDir = join(project.folder, 'client')
     const page = existsSync(join(pageDir, 'index.html'))
       ? await servePage(pageDir, userUrls(network), network.basePort + PAGE_PORT_OFFSET)
@@ -200,7 +207,8 @@ export async function runDev(named: string, options: DevOptions): Promise<void> 
     throw new CliError(`${folder} has no contract.json: go to a project, or make one with \`hp-p2p init <dir>\``)
   }
   await inWorkFolder('dev', async (workDir) => {
-    const run = new DevRun(new Project(folder, join(workDir, 'contract')), options)
+    const flags = options.adapter && { adapter: options.adapter }
+    const run = new DevRun(new Project(folder, join(workDir, 'contract'), flags), options)
     await (options.once ? run.test(join(workDir, 'net')) : run.develop())
   })
 }

@@ -16,6 +16,9 @@ import {
 } from '../../node/program/manifest.js'
 import { CliError } from '../errors.js'
 import { printNote } from '../terminal/output.js'
+import { isAdapter } from './adapters/choice.js'
+import { findLoneProgram } from './adapters/lone-program.js'
+import { type Adapter, mergeListings, unwrap, wrap } from './adapters/wrap.js'
 import { findLikeSecrets, findPackagesBehind } from './advice.js'
 import { buildProject, EXAMPLES, MissingToolError } from './build.js'
 import { CONTRACT_JSON, type ContractJson, nameOfFile, readContractJson } from './contract-json.js'
@@ -69,11 +72,38 @@ export interface PrepareOptions extends CommandOptions {
 export async function prepareProgram(named: string, options: PrepareOptions): Promise<Program> {
   const path = resolve(named)
   const isSingle = await isFile(path)
+  if (isAdapter(options.adapter) && options.binary === undefined && (await statOrNull(path))?.isDirectory() !== true)
+    return await prepareLone(named, { name: options.adapter, options: {} }, options)
   if (!isSingle && (options.replaces === undefined || (await exists(join(path, CONTRACT_JSON)))))
     return await prepareProject(await realpath(path), options)
   const listing = await list(isSingle ? path : await findBin(path), [await realpath(path)], options.signal)
-  const command = options.command ?? (await fitCommand(path, isSingle, listing, options))
-  return { name: nameOfFile(path), description: path, sample: ['hello'], ...assemble(command, listing, null, []) }
+  const kept = unwrap(options.replaces ?? NO_COMMAND)
+  const name = options.adapter ?? kept.adapter?.name ?? 'none'
+  const fitting = { ...options, adapter: name, replaces: kept.command }
+  const command = options.command ?? (await fitCommand(path, isSingle, listing, fitting))
+  const adapter = isAdapter(name) ? { name, options: kept.adapter?.options ?? {} } : null
+  return { ...describeFile(path, adapter), ...assemble(...(await adapt(adapter, command, listing)), null, []) }
+}
+
+const describeFile = (path: string, adapter: Adapter | null) => ({
+  name: nameOfFile(path),
+  description: path,
+  sample: [adapter?.name === 'http' ? 'GET /' : 'hello']
+})
+
+async function adapt(adapter: Adapter | null, ...program: [ProgramCommand, Listing]): Promise<typeof program> {
+  return adapter === null ? program : await wrap(adapter, ...program)
+}
+
+async function prepareLone(named: string, adapter: Adapter, { binargs, signal }: PrepareOptions): Promise<Program> {
+  const { command, files } = await findLoneProgram(named, binargs)
+  const listings = await Promise.all(files.map(async (file) => list(file, [await realpath(file)], signal)))
+  const listing = mergeListings(...listings)
+  checkCommand(command, listing, 'name each file by its path here', true)
+  const brought = files.filter((file) => file !== resolve(named))
+  const notes =
+    brought.length > 0 ? [`the program gets a read-only copy of ${listSome(brought)}, which every peer can fetch`] : []
+  return { ...describeFile(named, adapter), ...assemble(...(await wrap(adapter, command, listing)), null, notes) }
 }
 
 /** A folder that shows nothing but a bin/ stands for that. */
@@ -87,7 +117,7 @@ async function fitCommand(path: string, isSingle: boolean, listing: Listing, opt
   const current = { binary, args, ...(settings && { settings }) }
   const command = await applyOptions(isSingle ? await commandForFile(path, current) : current, options, path, listing)
   const remedy = 'name the command with --binary and --binargs'
-  checkCommand(command, listing, remedy)
+  checkCommand(command, listing, remedy, isAdapter(options.adapter))
   checkNamesProgram(command, remedy)
   return command
 }
@@ -108,13 +138,20 @@ async function prepareProject(folder: string, options: PrepareOptions): Promise<
     const other = await prepareProject(example, { ...options, mayFallBack: false })
     return { ...other, notes: [`${build?.[0]} is not installed: ${other.name} runs instead of ${name}`] }
   }
+  const choice = options.adapter ?? json.adapter
+  const adapter = isAdapter(choice) ? { name: choice, options: json.adapteroptions ?? {} } : null
   const listing = await list(join(root, 'bin'), [root, folder], options.signal)
-  const written = { binary: json.binary, args: json.binargs, settings: toSettings(json) }
-  const command = await applyOptions(written, options, folder, listing)
+  const written = { binary: json.binary, args: json.binargs, settings: toSettings({ ...json, adapter: 'none' }) }
+  const command = await applyOptions(written, { ...options, adapter: choice ?? 'none' }, folder, listing)
   await checkStaysInProgram(command, root)
-  checkCommand(command, listing, 'correct binary or binargs in contract.json, or let the build make it')
+  checkCommand(
+    command,
+    listing,
+    'correct binary or binargs in contract.json, or let the build make it',
+    adapter !== null
+  )
   const isDeploy = options.replaces !== undefined
-  if (isDeploy && listing.files.length === 0 && [command.binary, ...command.args].some(isInState))
+  if (isDeploy && adapter === null && listing.files.length === 0 && [command.binary, ...command.args].some(isInState))
     throw new CliError(`${folder} keeps its program in the state, which only the contract itself can change`)
   // A build may have bundled the packages.
   const behind = build === undefined ? await findPackagesBehind(root, listing.files) : []
@@ -123,7 +160,7 @@ async function prepareProject(folder: string, options: PrepareOptions): Promise<
       `package.json names ${listSome(behind)}, and nodes get only bin/: install what the contract imports with \`npm install --prefix bin <name>\``
     )
   const firstState = isDeploy ? null : await findFirstState(root, json, notes)
-  return { name, description, sample, ...assemble(command, listing, firstState, notes) }
+  return { name, description, sample, ...assemble(...(await adapt(adapter, command, listing)), firstState, notes) }
 }
 
 const isInside = (path: string, folder: string): boolean => `${path}/`.startsWith(join(folder, '/'))

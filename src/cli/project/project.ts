@@ -3,6 +3,7 @@ import { removeAll } from '../../base/files.js'
 import { findOmission } from '../../node/program/left-out.js'
 import { manifestHash } from '../../node/program/manifest.js'
 import { printable } from '../terminal/output.js'
+import type { AdapterFlags } from './adapters/choice.js'
 import { CONTRACT_JSON, readContractJson } from './contract-json.js'
 import { Fingerprint, findChanged, type Snapshot } from './fingerprint.js'
 import { listSome, type Program, prepareProgram, writeBin } from './prepare.js'
@@ -18,7 +19,8 @@ export class Project {
 
   constructor(
     readonly folder: string,
-    private readonly workDir: string
+    private readonly workDir: string,
+    private readonly flags: Pick<AdapterFlags, 'adapter'> = {}
   ) {
     this.#sources = new Sources(folder)
     this.#bin = new Fingerprint(folder, (path) =>
@@ -50,7 +52,7 @@ export class Project {
     }
     const workDir = join(this.workDir, 'build')
     const isBuilt = !isEdited
-    const program = await prepareProgram(this.folder, { workDir, show, signal, isBuilt, afterBuild })
+    const program = await prepareProgram(this.folder, { ...this.flags, workDir, show, signal, isBuilt, afterBuild })
     for (const note of program.notes) if (!this.#notes.includes(note)) show(printable(note))
     this.#notes = program.notes
     await this.#stage(program)

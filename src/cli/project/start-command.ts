@@ -7,11 +7,13 @@ import { isLeftOut } from '../../node/program/left-out.js'
 import type { Listing } from '../../node/program/listing.js'
 import type { ContractFile, ProgramCommand } from '../../node/program/manifest.js'
 import { CliError } from '../errors.js'
+import { type AdapterChoice, isAdapter, splitWords } from './adapters/choice.js'
 
-/** The options of `deploy`. */
+/** The options that change a program's command. */
 export interface CommandOptions {
   binary?: string
   binargs?: string
+  adapter?: AdapterChoice
 }
 
 const isInBin = (word: string) => /^(\.\/)?bin\/./.test(word)
@@ -51,7 +53,8 @@ export async function applyOptions(
     return inner.map((each) => join('bin', each)).find(isProgramFile) ?? word
   }
   const binary = options.binary === undefined ? command.binary : locate(options.binary)
-  if (options.binargs !== undefined) return { ...command, binary, args: toWords(options.binargs).map(locate) }
+  const split = isAdapter(options.adapter) ? splitWords : toWords
+  if (options.binargs !== undefined) return { ...command, binary, args: split(options.binargs).map(locate) }
   if (binary === command.binary) return command
   return { ...command, binary, args: !isInBin(binary) && (await isFile(path)) ? [`bin/${basename(path)}`] : [] }
 }
@@ -89,7 +92,12 @@ export function checkNamesProgram({ binary, args }: ProgramCommand, remedy: stri
 }
 
 /** Throws CliError unless the program has the files that its command names, and can start. */
-export function checkCommand({ binary, args }: ProgramCommand, { files, sources }: Listing, remedy: string): void {
+export function checkCommand(
+  { binary, args }: ProgramCommand,
+  { files, sources }: Listing,
+  remedy: string,
+  isAdapted = false
+): void {
   for (const word of [binary, ...args].filter(isInBin)) {
     if (findEntry(files, word) !== null) continue
     if (isLeftOut(normalize(word)))
@@ -99,6 +107,8 @@ export function checkCommand({ binary, args }: ProgramCommand, { files, sources 
   const entry = isInBin(binary) ? findEntry(files, binary) : null
   if (entry === null) return
   if (entry === 'folder') throw new CliError(`${binary} is a folder: ${remedy}`)
+  // An adapter runs a WASI module.
+  if (isAdapted && binary.endsWith('.wasm')) return
   if (!entry.executable)
     throw new CliError(`${basename(binary)} is not executable: \`chmod +x\` it, or start it with its interpreter`)
   const fault = findShebangFault(sources.get(entry.path) as string)

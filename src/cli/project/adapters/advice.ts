@@ -1,0 +1,54 @@
+/** What the commands say about adapters. */
+
+import type { HotPocketClient } from '../../../client/node.js'
+import type { Cause } from '../../../compare/causes.js'
+import { ADAPTER_NAMES, type AdapterName } from '../../../sdk/adapters/options.js'
+
+export const ADAPTER_HINT =
+  'note: the program has answered nothing; if it was not written for Hot Pocket, add `--adapter stdio` for a program that reads standard input, or `--adapter http` for a web server (docs/adapters.md)'
+
+export function adapterOf(settings: unknown): AdapterName | undefined {
+  return ADAPTER_NAMES.find((name) => Array.isArray(settings) && settings.includes(`adapter=${name}`))
+}
+
+export const describeSite = ([url = '']: string[]): string =>
+  `The web server answers at ${url.replace(/^ws/, 'http')}/, and at the port of each other node.`
+
+/** Only a program that was written for us can be resident, so that one needs no hint. */
+export const mayNeedAdapter = (settings: unknown): boolean =>
+  !(Array.isArray(settings) && settings.includes('resident=true'))
+
+/** Gives the hint once, if the first inputs are settled and no output has come. */
+export function hintOnSilence(client: HotPocketClient, settings: unknown, show: (text: string) => void): void {
+  let isDue = mayNeedAdapter(settings)
+  client.on('output', () => {
+    isDue = false
+  })
+  client.on('notice', ({ notice }) => {
+    if (!isDue || notice !== 'inputs_settled') return
+    isDue = false
+    show(ADAPTER_HINT)
+  })
+}
+
+const IN_STATE = 'keep its data in the working directory, which is the state'
+const REMEDIES: Record<AdapterName, Partial<Record<Cause, string>>> = {
+  stdio: {
+    clock: "use the variable HP_TIME instead of the clock, and of SQLite's CURRENT_TIMESTAMP and 'now'",
+    random: 'derive them from the variables HP_LEDGER and HP_REQUEST',
+    'private-files': IN_STATE
+  },
+  http: {
+    clock:
+      "use the header Hp-Time instead of the clock, and of SQLite's CURRENT_TIMESTAMP and 'now'; a signed session cookie holds the time too",
+    random: 'derive ids, salts and tokens from the headers Hp-Ledger and Hp-Request, and use a fixed secret key',
+    memory: 'a node restarts the server at any time: keep nothing only in its variables, such as counters or sessions',
+    'private-files': IN_STATE
+  }
+}
+
+/** An adapted program learns of the ledger in other ways than a contract does. */
+export function remedyUnder(settings: unknown, cause: Cause): string | undefined {
+  const adapter = adapterOf(settings)
+  return adapter && REMEDIES[adapter][cause]
+}

@@ -1,0 +1,53 @@
+/** How a user asks for an adapter: by `--adapter`, or in contract.json. */
+import { Option } from 'commander'
+import { isJsonObject, showValue, WrongValue } from '../../../config/specs.js'
+import { ADAPTER_NAMES, type AdapterName, type AdapterOptions, findOptionFault } from '../../../sdk/adapters/options.js'
+import { usageError } from '../../errors.js'
+
+export type AdapterChoice = AdapterName | 'none'
+
+/** The options with which a command names an unmodified program. */
+export interface AdapterFlags {
+  adapter?: AdapterChoice
+  binargs?: string
+}
+
+export const isAdapter = (choice: unknown): choice is AdapterName => ADAPTER_NAMES.some((name) => name === choice)
+
+export function adapterOption(): Option {
+  const about = 'run an unmodified program: stdio gives it each message on standard input, http keeps a web server'
+  return new Option('--adapter <name>', about).choices([...ADAPTER_NAMES, 'none'])
+}
+
+export function binargsOption(): Option {
+  return new Option('--binargs <arguments>', "the program's arguments; with --adapter, quotes keep words together")
+}
+
+/** Reads `adapteroptions` of contract.json. @throws WrongValue */
+export function readAdapterOptions(value: unknown): Partial<AdapterOptions> {
+  if (!isJsonObject(value))
+    throw new WrongValue(`must be an object such as { "timeout": 2 }; it is ${showValue(value)}`)
+  for (const [key, each] of Object.entries(value)) {
+    const fault = findOptionFault(key, each)
+    if (fault !== null) throw new WrongValue(`has ${showValue(key)}: ${showValue(each)}, but ${fault}`)
+  }
+  return value
+}
+
+/** Splits arguments at spaces, except within single or double quotes. Nothing else has a meaning. */
+export function splitWords(text: string): string[] {
+  const words: string[] = []
+  let word: string | null = null
+  let quote = ''
+  for (const letter of `${text} `) {
+    if (letter === quote) quote = ''
+    else if (quote === '' && /['"]/.test(letter)) [quote, word] = [letter, word ?? '']
+    else if (quote !== '' || /\S/.test(letter)) word = (word ?? '') + letter
+    else if (word !== null) {
+      words.push(word)
+      word = null
+    }
+  }
+  if (quote !== '') throw usageError(`--binargs opens a ${quote} that it does not close`)
+  return words
+}

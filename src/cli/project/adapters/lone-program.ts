@@ -1,0 +1,59 @@
+/** An unmodified program that is named on the command line, without a project. */
+import { basename, extname, isAbsolute, resolve } from 'node:path'
+import { isFile } from '../../../base/files.js'
+import { findInPath } from '../../../config/index.js'
+import { isExecutable } from '../../../contract/sandbox/bwrap.js'
+import { isInSystem } from '../../../contract/sandbox/system-paths.js'
+import type { ProgramCommand } from '../../../node/program/manifest.js'
+import { CliError } from '../../errors.js'
+import { checkProgram, isInstalled } from '../../operator/own-program.js'
+import { splitWords } from './choice.js'
+
+/** What starts a file that cannot start by itself. The adapter runs a WASI module. */
+const RUNNERS: Record<string, string[]> = {
+  '.jar': ['java', '-jar'],
+  '.wasm': [],
+  '.py': ['python3'],
+  '.js': ['node'],
+  '.mjs': ['node'],
+  '.cjs': ['node'],
+  '.sh': ['sh']
+}
+
+export interface LoneProgram {
+  command: ProgramCommand
+  /** The user's own files, which go into bin/. */
+  files: string[]
+}
+
+/** The program may be installed, or be the user's own file. An argument that names a file here brings that file along. */
+export async function findLoneProgram(named: string, binargs = ''): Promise<LoneProgram> {
+  const files = new Map<string, string>()
+  const take = (word: string): string => {
+    const [place, path] = [`bin/${basename(word)}`, resolve(word)]
+    if ((files.get(place) ?? path) !== path) throw new CliError(`two files would become ${place}: rename one`)
+    files.set(place, path)
+    return place
+  }
+  const words = await findStart(named, take)
+  for (const word of splitWords(binargs)) {
+    const isOwn = !/^(\.\/)?state\//.test(word) && !isInSystem(resolve(word)) && (await isFile(word))
+    words.push(isOwn ? take(word) : word)
+  }
+  const [binary = '', ...args] = words
+  return { command: { binary, args }, files: [...files.values()] }
+}
+
+async function findStart(named: string, take: (word: string) => string): Promise<string[]> {
+  const path = resolve(named)
+  if (!(await isFile(path))) {
+    if (!named.includes('/') && (await findInPath(named)) !== null) return [named]
+    throw new CliError(
+      `${named} is neither a file nor an installed program: name the program alone, and the rest with --binargs`
+    )
+  }
+  const runner = RUNNERS[extname(path)]
+  if (runner !== undefined && (/\.(jar|wasm)$/.test(path) || !isExecutable(path))) return [...runner, take(path)]
+  await checkProgram(named, path)
+  return [isAbsolute(named) && (await isInstalled(path)) ? named : take(path)]
+}

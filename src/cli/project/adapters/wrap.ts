@@ -1,0 +1,95 @@
+/** Makes an adapter part of a program. The program's hash then covers it, so nodes of all releases run the same one. */
+import { realpath } from 'node:fs/promises'
+import { basename, delimiter, dirname, isAbsolute, join } from 'node:path'
+import { exists, isFile } from '../../../base/files.js'
+import { PACKAGE_DIR } from '../../../base/package.js'
+import { findInPath, parseSettings, toSettings } from '../../../config/index.js'
+import { CONTRACT_PATH } from '../../../contract/process/command.js'
+import { findPrograms } from '../../../contract/sandbox/programs.js'
+import { findRuntimes } from '../../../contract/sandbox/runtimes.js'
+import { isInSystem } from '../../../contract/sandbox/system-paths.js'
+import { type Listing, listProgram } from '../../../node/program/listing.js'
+import { byPath, type ProgramCommand } from '../../../node/program/manifest.js'
+import { ADAPTER_FILE, type AdaptedCommand, parseArguments, toArguments } from '../../../sdk/adapters/options.js'
+import { CliError } from '../../errors.js'
+
+const ADAPTER_SOURCE = join(PACKAGE_DIR, 'dist', 'program', basename(ADAPTER_FILE))
+/** No contract directory is made yet, so nothing lies in this one. */
+const NO_DIR = '/nonexistent'
+
+export type Adapter = Omit<AdaptedCommand, 'words'>
+
+/** A later entry replaces one of the same path. */
+export function mergeListings(...listings: Listing[]): Listing {
+  const files = new Map(listings.flatMap((listing) => listing.files.map((file) => [file.path, file] as const)))
+  return {
+    files: [...files.values()].sort(byPath),
+    sources: new Map(listings.flatMap(({ sources }) => [...sources])),
+    leftOut: listings.flatMap(({ leftOut }) => leftOut)
+  }
+}
+
+async function isOnContractPath(name: string): Promise<boolean> {
+  for (const folder of CONTRACT_PATH.split(delimiter)) if (await isFile(join(folder, name))) return true
+  return false
+}
+
+const environmentOf = async (program: string): Promise<string | null> =>
+  (await exists(join(program, '../../pyvenv.cfg'))) ? dirname(dirname(program)) : null
+
+/** Spells an installed program so that a contract finds it. */
+async function findInstalled(binary: string): Promise<string> {
+  if (!isAbsolute(binary) && (binary.includes('/') || (await isOnContractPath(binary)))) return binary
+  const path = isAbsolute(binary) ? binary : await findInPath(binary)
+  if (path === null) throw new CliError(`the program ${binary} is not installed: install it, or name its whole path`)
+  const isKept = isInSystem(path) || !(await exists(path)) || (await environmentOf(path)) !== null
+  return isKept ? path : await realpath(path)
+}
+
+/** The sandbox shows what the node starts. The adapter starts the program, so it asks for what that needs beyond the system. */
+async function findPaths(binary: string, args: string[], { sources }: Listing): Promise<string[]> {
+  const own = sources.get(binary.replace(/^\.\//, ''))
+  if (own === undefined && !isAbsolute(binary)) return []
+  const programs = findPrograms(own ?? binary, NO_DIR, CONTRACT_PATH, args).filter(
+    (path) => path !== own && path !== process.execPath
+  )
+  const paths: string[] = []
+  for (const program of programs) {
+    const environment = await environmentOf(program)
+    const { paths: parts, links } = findRuntimes([program], NO_DIR)
+    if (environment !== null) return [...paths, environment]
+    paths.push(...parts, ...links.map(({ at }) => at))
+  }
+  return paths
+}
+
+/** Returns the program with the adapter around its command. */
+export async function wrap(
+  adapter: Adapter,
+  command: ProgramCommand,
+  listing: Listing
+): Promise<[ProgramCommand, Listing]> {
+  const binary = await findInstalled(command.binary)
+  const values = parseSettings(command.settings ?? [])
+  const asked = [(values.sandboxpaths ?? []) as string[], await findPaths(binary, command.args, listing)].flat()
+  const paths = asked.length > 0 && { sandboxpaths: [...new Set(asked)] }
+  const settings = toSettings({ ...values, ...paths, adapter: adapter.name, resident: true })
+  const args = [ADAPTER_FILE, ...toArguments({ ...adapter, words: [binary, ...command.args] })]
+  const onProblem = (words: string): never => {
+    throw new CliError(words)
+  }
+  const own = await listProgram(ADAPTER_SOURCE, { findBar: () => null, onProblem })
+  return [{ binary: 'node', args, settings }, mergeListings(listing, own)]
+}
+
+/** The reverse of `wrap`, for a deploy that keeps the command in force. */
+export function unwrap(command: ProgramCommand): { adapter: Adapter | null; command: ProgramCommand } {
+  const adapted = command.args[0] === ADAPTER_FILE ? parseArguments(command.args.slice(1)) : null
+  if (adapted === null) return { adapter: null, command }
+  const {
+    words: [binary = '', ...args],
+    ...adapter
+  } = adapted
+  const settings = command.settings?.filter((setting) => !/^(adapter|resident)=/.test(setting)) ?? []
+  return { adapter, command: { binary, args, ...(settings.length > 0 && { settings }) } }
+}
