@@ -7,8 +7,9 @@ import { LocalResult } from '../compare/result.js'
 import { contractPaths, type NodeConfig } from '../config/index.js'
 import type { ContractLimits, ContractRunner, Execution, ExecutionOutcome } from '../contract/index.js'
 import { LOG_FILES } from '../logs/index.js'
-import type { Hash } from '../model/index.js'
+import type { Hash, Ledger } from '../model/index.js'
 import { contractLimits, createRunner, type RunnerPlace } from '../node/disk.js'
+import { recordAnswers } from '../node/execution/ledger-requests.js'
 import { isStateError } from '../node/execution/state-repair.js'
 import { OPEN_READ } from '../state/disk/files.js'
 import { StateStore } from '../state/index.js'
@@ -55,8 +56,16 @@ export class ScratchNode {
     }
   }
 
-  /** The caller then commits or rolls back. Throws ContractError if the program cannot be started. */
-  async execute(execution: Execution, signal: AbortSignal, limits: Partial<ContractLimits> = {}): Promise<ScratchRun> {
+  /**
+   * The caller then commits or rolls back. Throws ContractError if the program cannot be started.
+   *
+   * @param execution with its `ledger`, the answers to that ledger's signed requests are recorded as a node does it
+   */
+  async execute(
+    { ledger, ...execution }: Execution & { ledger?: Ledger },
+    signal: AbortSignal,
+    limits: Partial<ContractLimits> = {}
+  ): Promise<ScratchRun> {
     const { runner, state, config } = this
     const kill = () => runner.kill('stopped')
     signal.throwIfAborted()
@@ -69,9 +78,10 @@ export class ScratchNode {
     signal.throwIfAborted()
     const failure = outcome.reason ?? (await this.#scan())
     const before = state.committedTree
+    const recorded = () => (ledger ? recordAnswers(ledger, execution.config ?? {}, outcome.outputs) : outcome.outputs)
     const effects =
       failure === null
-        ? { outputs: outcome.outputs, config: outcome.config, after: state.scannedTree ?? before }
+        ? { outputs: recorded(), config: outcome.config, after: state.scannedTree ?? before }
         : { outputs: [], after: before }
     this.#leftRoot = failure === null ? rootOf(effects.after) : null
     return {

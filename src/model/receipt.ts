@@ -12,11 +12,20 @@ export interface RequestAnswer {
 /** Bytes as text if they are UTF-8, and otherwise in base64. */
 export type ReceiptBytes = { text: string } | { base64: string }
 
-/** The exact bytes of a ledger's header and certificate, and of its config if it is a milestone, each in base64. */
+/** A ledger with its certificate. All bytes are in base64. */
 export interface ReceiptLink {
+  /** The bytes that the ledger's hash is made of: its header, or the summary of that. */
   header: string
-  certificate: string
-  config?: string
+  /** The attempt in which the ledger closed. It is `unanimous` if the signatures are the prevotes of all validators. */
+  attempt: number | 'unanimous'
+  /** One for each validator, in the order of the UNL; empty for one that did not sign. A recovery has none. */
+  signatures: string[]
+}
+
+/** A ledger that changed the validators or their quorum. */
+export interface ReceiptMilestone extends ReceiptLink {
+  /** The config that it put in force. */
+  config: string
 }
 
 /** What all receipts of one ledger share. */
@@ -28,8 +37,10 @@ export interface LedgerProof {
   rest: Hash
   /** The genesis, in base64. */
   genesis: string
+  /** The config that the ledger ran with, in base64. It is left out if it is that of the last milestone, or else of the genesis. */
+  config?: string
   /** They lead from the validators of the genesis to those who signed `next`. */
-  milestones: ReceiptLink[]
+  milestones: ReceiptMilestone[]
   /** The ledger that agrees on the answers. */
   next: ReceiptLink
 }
@@ -38,6 +49,8 @@ export interface LedgerProof {
 export interface AnswerPath {
   /** It tells this request from all others, also from those with the same words. */
   id: Hash
+  /** The contract got the request without a frame. Its answer is all else that the user was sent in that ledger. */
+  raw?: true
   /** The siblings from the leaf up, in base64, each after `L` or `R` for its side. */
   path: string[]
 }
@@ -54,8 +67,7 @@ export interface Receipt extends AnswerPath {
   format: 'hp-p2p/receipt/1'
   network: Hash
   user: PublicKey
-  /** `raw` marks a request that the contract got without a frame. Its answer is all that the user got in that ledger. */
-  request: ReceiptBytes & { raw?: true }
+  request: ReceiptBytes
   /** Null if the contract gave no answer. */
   answer: (ReceiptBytes & { kind: AnswerKind }) | null
   ledger: LedgerProof

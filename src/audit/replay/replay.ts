@@ -168,7 +168,7 @@ class Replay {
       this.note(`the contract ran without a sandbox: ${node.runner.sandbox.reason}`)
     if (isSingle) await node.takePrinted()
     const limits = debug === undefined ? {} : { execTimeoutMs: DEBUGGER_TIMEOUT_MS }
-    const run = await node.execute(executionOf(ledger, config), this.#options.signal, limits)
+    const run = await node.execute({ ...executionOf(ledger, config), ledger }, this.#options.signal, limits)
     if (isSingle) this.report.printed = await node.takePrinted()
     const asked = agreed.status === 'ok' || agreed.status === 'state-only' ? run.result.parts.config : undefined
     const configs = compareConfigs(config, asked ?? config, nextConfig)

@@ -5,6 +5,7 @@ import { usersOutputsOf } from '../../model/reserved-keys.js'
 import type { UserNotice, UserServer } from '../../users/index.js'
 import type { Chain } from '../driver/chain.js'
 import type { DeliveredMark } from './delivered.js'
+import { RecordedAnswers } from './ledger-requests.js'
 
 /** The agreed outcome of a ledger's execution. */
 export type Settlement =
@@ -33,6 +34,8 @@ export interface AnswersOptions {
     settled(result: SettledOutputs): void
     deliver(result: SettledOutputs, mayHear: (user: PublicKey) => boolean): PublicKey[]
   }
+  /** The way to those who wait for signed requests. It hears of a ledger as often as `give` does. */
+  requests?: { settled(settlement: Settlement, answers: RecordedAnswers | null): void }
   chain: Pick<Chain, 'agreed'>
 }
 
@@ -67,17 +70,20 @@ export class Answers {
     const { ledger } = settlement
     const { timeMs } = ledger.header
     this.#options.proofs.settled(resultOf(settlement))
+    const { chain, requests } = this.#options
+    const recorded = settlement.status === 'ok' ? RecordedAnswers.open(ledger, chain.agreed, settlement.outputs) : null
+    requests?.settled(settlement, recorded)
     if (ledger.inputs.length === 0 && outputsOf(settlement).length === 0) return
     // An earlier process may have answered this ledger, even if damage has taken its record.
     if (timeMs <= this.#markAtStartMs) return
     // A ledger beyond the mark is unanswered for certain, so its users need not wait for the store.
-    const tell = () => this.#tell(settlement, (user) => audience?.has(user) ?? true)
+    const tell = () => this.#tell(settlement, recorded, (user) => audience?.has(user) ?? true)
     const told = this.#mark.take(timeMs) ? tell() : null
     await this.#executions.answerOnce(ledger, () => told ?? tell())
   }
 
   /** @returns the users who were sent anything */
-  #tell(settlement: Settlement, mayHear: (user: PublicKey) => boolean): PublicKey[] {
+  #tell(settlement: Settlement, recorded: RecordedAnswers | null, mayHear: (user: PublicKey) => boolean): PublicKey[] {
     const { users, proofs, chain } = this.#options
     const { server } = users
     users.answered?.(settlement.ledger.header.seq)
@@ -87,8 +93,11 @@ export class Answers {
     const status = settlement.status === 'state-only' ? 'ok' : settlement.status
     const loss = lossOf(settlement)
     const told = new Set(proofs.deliver(resultOf(settlement), mayHear))
-    for (const { user, content } of outputsOf(settlement)) {
+    for (const output of outputsOf(settlement)) {
+      const { user } = output
       if (!mayHear(user)) continue
+      const content = recorded?.restOf(output) ?? output.content
+      if (content.length === 0) continue
       for (const message of splitOutput(content, chain.agreed)) if (server.deliver(user, message) > 0) told.add(user)
     }
     for (const [user, ids] of inputIdsByUser(ledger)) {
@@ -124,9 +133,11 @@ function lossOf(settlement: Settlement): UserNotice | null {
     : { notice: 'execution_failed', seq, reason: settlement.reason }
 }
 
+/** Batches of signed requests are left out, because their senders get an outcome instead of notices. */
 function inputIdsByUser({ inputs }: Ledger): Map<PublicKey, Hash[]> {
   const ids = new Map<PublicKey, Hash[]>()
-  for (const { user, id } of inputs) {
+  for (const { user, id, batch } of inputs) {
+    if (batch !== undefined) continue
     const own = ids.get(user)
     if (own === undefined) ids.set(user, [id])
     else own.push(id)

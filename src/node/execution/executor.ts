@@ -20,6 +20,7 @@ import type { ExecutorOptions, Installed } from './executor-options.js'
 import { Failures } from './failures.js'
 import { findFirstToExecute, findUncommittedRun } from './resume.js'
 import {
+  completedRun,
   describeResult,
   executionOf,
   failedRun,
@@ -28,7 +29,6 @@ import {
   isSkipped,
   mayCommit,
   type Run,
-  resultOf,
   skippedRun
 } from './run.js'
 import { isStateError } from './state-repair.js'
@@ -246,7 +246,7 @@ export class Executor implements LedgerFollower {
       log.error(`the contract could not be run for ledger ${seq}: ${outcome.message}`)
       return await this.#undo(ledger, 'the contract could not be started', performance.now() - startMs, outcome.message)
     }
-    const { status, reason, outputs, durationMs } = outcome
+    const { status, reason, durationMs } = outcome
     if (status === 'failed') return await this.#undo(ledger, reason ?? 'failed', durationMs)
     let stateRoot: Hash
     try {
@@ -260,8 +260,7 @@ export class Executor implements LedgerFollower {
     if (lackOfRoom !== null) return await this.#undo(ledger, lackOfRoom, durationMs)
     this.#lastExecution = { seq, status, reason, durationMs }
     this.observer?.executed(this.#lastExecution)
-    const result = resultOf(ledger, outcome, stateRoot)
-    return { ledger, result, outputs, reason: null, isSkipped: false }
+    return completedRun(ledger, agreed, outcome, stateRoot)
   }
 
   /** Rolls a failed execution back. @param detail for the operator only, because it may name local paths */

@@ -1,10 +1,4 @@
-import {
-  configHashOf,
-  EMPTY_INPUTS_HASH,
-  EMPTY_OUTPUTS_ROOT,
-  inputMessageOf,
-  outputsRootOf
-} from '../../codec/index.js'
+import { configHashOf, EMPTY_INPUTS_HASH, EMPTY_OUTPUTS_ROOT, outputsRootOf } from '../../codec/index.js'
 import type { Execution, ExecutionOutcome } from '../../contract/index.js'
 import type {
   AgreedResult,
@@ -15,6 +9,7 @@ import type {
   LedgerHeader,
   UserOutput
 } from '../../model/index.js'
+import { recordAnswers, usersOf } from './ledger-requests.js'
 
 /** A ledger's outcome on this node. The next ledger says whether the network agrees. */
 export interface Run {
@@ -42,14 +37,18 @@ function unchanged({ header }: Ledger, status: ExecutionResult['status']): Execu
   return { status, stateRoot, outputsRoot: EMPTY_OUTPUTS_ROOT, configHash }
 }
 
-/** The result of an execution that has left the state with this root. */
-export function resultOf(
-  { header }: Ledger,
-  { status, outputs, config }: ExecutionOutcome,
-  stateRoot: Hash
-): ExecutionResult {
-  const result = { status, stateRoot, outputsRoot: outputsRootOf(outputs), configHash: header.result.configHash }
-  return config === undefined ? result : { ...result, configHash: configHashOf(config), config }
+/** The run of a successful execution that has left the state with this root. */
+export function completedRun(ledger: Ledger, agreed: ConsensusConfig, outcome: ExecutionOutcome, stateRoot: Hash): Run {
+  const { status, config } = outcome
+  const outputs = recordAnswers(ledger, agreed, outcome.outputs)
+  const effects = {
+    status,
+    stateRoot,
+    outputsRoot: outputsRootOf(outputs),
+    configHash: ledger.header.result.configHash
+  }
+  const result = config === undefined ? effects : { ...effects, configHash: configHashOf(config), config }
+  return { ledger, result, outputs, reason: null, isSkipped: false }
 }
 
 /**
@@ -102,8 +101,6 @@ export function describeResult({ status, stateRoot, outputsRoot }: AgreedResult)
 
 /** A ledger as the contract sees it: every user, with the inputs in the ledger's order. */
 export function executionOf(ledger: Ledger, config: ConsensusConfig): Execution {
-  const users = new Map(ledger.users.map((key) => [key, { key, inputs: [] as Uint8Array[] }]))
-  for (const input of ledger.inputs) users.get(input.user)?.inputs.push(inputMessageOf(input))
   const { seq, timeMs } = ledger.header
-  return { seq, lcl: ledger.hash, timeMs, unl: config.unl, users: [...users.values()], config }
+  return { seq, lcl: ledger.hash, timeMs, unl: config.unl, users: usersOf(ledger, config), config }
 }

@@ -1,0 +1,124 @@
+/** The entry of an output list that pairs signed requests with their answers, as protocols/receipts.md describes. */
+import { taggedHash, toHex } from '../../crypto/index.js'
+import type { Hash } from '../../model/index.js'
+import { AnswerHashes, type AnswersContext } from './answer-hashes.js'
+
+export const answerHashes = new AnswerHashes((domain, ...parts) => Buffer.from(taggedHash(domain, ...parts), 'hex'))
+
+const PREFIX = Buffer.from('hp-p2p/answers/1')
+const HEAD = { seq: 16, timeMs: 24, configHash: 32, salt: 64, bytes: 96 }
+const ROW = { form: 32, start: 33, end: 37, bytes: 41 }
+
+export interface AnswerRow {
+  /** See `formOf`. */
+  form: number
+  /** Where the frame with the answer lies in the user's output. Both are 0 if there is no such frame. */
+  start: number
+  end: number
+}
+
+/** A record has one row for each request, in the ledger's order. It points to the answers and holds no copy of them. */
+export class AnswersRecord {
+  readonly bytes: Buffer
+  readonly size: number
+  /** The tree above the leaves, from their parents up. */
+  #levels: Uint8Array[][] | null = null
+
+  private constructor(bytes: Buffer) {
+    this.bytes = bytes
+    this.size = (bytes.length - HEAD.bytes) / ROW.bytes
+  }
+
+  /** Every row must be set before the record is used. */
+  static create(size: number, { seq, timeMs, configHash }: AnswersContext, salt: Hash): AnswersRecord {
+    const bytes = Buffer.alloc(HEAD.bytes + size * ROW.bytes)
+    bytes.set(PREFIX)
+    bytes.writeBigUInt64BE(BigInt(seq), HEAD.seq)
+    bytes.writeBigUInt64BE(BigInt(timeMs), HEAD.timeMs)
+    bytes.set(configHash, HEAD.configHash)
+    bytes.write(salt, HEAD.salt, 'hex')
+    return new AnswersRecord(bytes)
+  }
+
+  /** A list's root is needed several times, so a content that is still in use keeps its tree. */
+  static readonly #opened = new WeakMap<Uint8Array, AnswersRecord>()
+
+  /** Returns null for bytes that are no record. They must not change afterwards. */
+  static open(content: Uint8Array): AnswersRecord | null {
+    const known = AnswersRecord.#opened.get(content)
+    if (known !== undefined) return known
+    const record = new AnswersRecord(Buffer.from(content.buffer, content.byteOffset, content.length))
+    if (!Number.isInteger(record.size) || record.size < 1 || !PREFIX.equals(content.subarray(0, PREFIX.length)))
+      return null
+    const { seq, timeMs } = record.context
+    if (!Number.isSafeInteger(seq) || !Number.isSafeInteger(timeMs)) return null
+    AnswersRecord.#opened.set(content, record)
+    return record
+  }
+
+  get context(): AnswersContext {
+    return {
+      seq: Number(this.bytes.readBigUInt64BE(HEAD.seq)),
+      timeMs: Number(this.bytes.readBigUInt64BE(HEAD.timeMs)),
+      configHash: this.bytes.subarray(HEAD.configHash, HEAD.salt)
+    }
+  }
+
+  setRow(index: number, leaf: Uint8Array, { form, start, end }: AnswerRow): void {
+    const at = HEAD.bytes + index * ROW.bytes
+    this.bytes.set(leaf, at)
+    this.bytes[at + ROW.form] = form
+    this.bytes.writeUInt32BE(start, at + ROW.start)
+    this.bytes.writeUInt32BE(end, at + ROW.end)
+  }
+
+  row(index: number): AnswerRow {
+    const at = HEAD.bytes + index * ROW.bytes
+    const { bytes } = this
+    return {
+      form: bytes.readUInt8(at + ROW.form),
+      start: bytes.readUInt32BE(at + ROW.start),
+      end: bytes.readUInt32BE(at + ROW.end)
+    }
+  }
+
+  /** The outputs root of the list that holds this record. @param rest the hash of that list */
+  rootWith(rest: Hash): Hash {
+    const top = this.#node(this.#tree().length, 0) as Uint8Array
+    return toHex(answerHashes.root(this.context, top, Buffer.from(rest, 'hex')))
+  }
+
+  /** The siblings from a leaf up to the top of the tree, in the form of `AnswerPath`. */
+  path(index: number): string[] {
+    const path: string[] = []
+    for (let level = 0; level < this.#tree().length; level++) {
+      const at = index >> level
+      const sibling = this.#node(level, at ^ 1)
+      if (sibling !== undefined) path.push((at & 1 ? 'L' : 'R') + Buffer.from(sibling).toString('base64'))
+    }
+    return path
+  }
+
+  /** Level 0 holds the leaves. */
+  #node(level: number, index: number): Uint8Array | undefined {
+    if (level > 0) return this.#levels?.[level - 1]?.[index]
+    const at = HEAD.bytes + index * ROW.bytes
+    return index < this.size ? this.bytes.subarray(at, at + ROW.form) : undefined
+  }
+
+  /** A node without a sibling moves up unchanged. */
+  #tree(): Uint8Array[][] {
+    if (this.#levels !== null) return this.#levels
+    const levels: Uint8Array[][] = []
+    this.#levels = levels
+    for (let count = this.size; count > 1; count = Math.ceil(count / 2)) {
+      const parents: Uint8Array[] = []
+      for (let index = 0; index < count; index += 2) {
+        const [left, right] = [this.#node(levels.length, index) as Uint8Array, this.#node(levels.length, index + 1)]
+        parents.push(right === undefined ? left : answerHashes.pair(left, right))
+      }
+      levels.push(parents)
+    }
+    return levels
+  }
+}

@@ -1,0 +1,206 @@
+/** How a ledger's signed requests reach the contract, and how their answers are recorded and read back. */
+import { isUtf8 } from 'node:buffer'
+import { inputMessageOf, splitOutput } from '../../codec/index.js'
+import { formOf, NO_PAYLOAD, RAW_MARK } from '../../codec/receipts/answer-hashes.js'
+import { AnswersRecord, answerHashes } from '../../codec/receipts/answers-record.js'
+import { decodeRequestBatch } from '../../codec/request-batch.js'
+import type { ExecutionUser } from '../../contract/index.js'
+import { taggedHash } from '../../crypto/index.js'
+import type { ConsensusConfig, Hash, Ledger, PublicKey, RequestAnswer, UserOutput } from '../../model/index.js'
+import { ANSWERS_KEY } from '../../model/reserved-keys.js'
+import { type AnswerFrame, RequestFrames, readAnswer } from './request-frames.js'
+
+type Interface = Pick<ConsensusConfig, 'interface'>
+
+const SALT_DOMAIN = 'hp-p2p/answers-salt/1'
+const NO_FRAME = { start: 0, end: 0 }
+
+/** A batch, and the numbers of its requests within the ledger. */
+export interface BatchPlace {
+  user: PublicKey
+  first: number
+  count: number
+}
+
+interface OpenedBatch extends BatchPlace {
+  content: Uint8Array
+  messages: Uint8Array[]
+  /** A `hotpocket` contract knows no frames, so all its requests are raw. */
+  isRaw: boolean
+}
+
+export const hasBatches = ({ inputs }: Pick<Ledger, 'inputs'>): boolean =>
+  inputs.some(({ batch }) => batch !== undefined)
+
+/** A ledger is opened before its execution and after it. */
+const opened = new WeakMap<Ledger, Map<Hash, OpenedBatch>>()
+
+function openBatches(ledger: Ledger, config: Interface): Map<Hash, OpenedBatch> {
+  const batches = opened.get(ledger) ?? new Map<Hash, OpenedBatch>()
+  if (batches.size > 0) return batches
+  let first = 0
+  for (const { id, user, content, batch } of ledger.inputs) {
+    if (batch === undefined) continue
+    const { messages, isRaw } = decodeRequestBatch(content)
+    const count = messages.length
+    batches.set(id, { user, first, count, content, messages, isRaw: isRaw || config.interface === 'hotpocket' })
+    first += count
+  }
+  if (batches.size > 0) opened.set(ledger, batches)
+  return batches
+}
+
+/** Every user of a ledger, with the inputs as the contract gets them, in the ledger's order. */
+export function usersOf(ledger: Ledger, config: Interface): ExecutionUser[] {
+  const users = new Map(ledger.users.map((key) => [key, { key, inputs: [] as Uint8Array[] }]))
+  const batches = openBatches(ledger, config)
+  const frames = new RequestFrames(ledger.hash)
+  for (const input of ledger.inputs) {
+    const inputs = users.get(input.user)?.inputs
+    const batch = batches.get(input.id)
+    if (batch === undefined) inputs?.push(inputMessageOf(input))
+    else if (batch.isRaw) inputs?.push(...batch.messages)
+    else inputs?.push(frames.encode(batch.messages, batch.first))
+  }
+  return [...users.values()]
+}
+
+/** Adds the record of the answers to the outputs of a successful execution, if the ledger has signed requests. */
+export function recordAnswers(ledger: Ledger, config: Interface, outputs: UserOutput[]): UserOutput[] {
+  const batches = [...openBatches(ledger, config).values()]
+  if (batches.length === 0) return outputs
+  const { seq, timeMs, result, proposals } = ledger.header
+  const size = batches.reduce((sum, { count }) => sum + count, 0)
+  // No user sees the proposals. The hash of the output list thus confirms no guess of what others were sent.
+  const salt = taggedHash(SALT_DOMAIN, Buffer.from(proposals.join(''), 'hex'))
+  const record = AnswersRecord.create(size, { seq, timeMs, configHash: Buffer.from(result.configHash, 'hex') }, salt)
+  const frames = new RequestFrames(ledger.hash)
+  const contents = new Map(outputs.map(({ user, content }) => [user, content]))
+  for (const [user, own] of groupByUser(batches)) {
+    const output = contents.get(user) ?? NO_PAYLOAD
+    recordUser(record, own, output, frames.findAnswers(output), config)
+  }
+  return [{ user: ANSWERS_KEY, content: record.bytes }, ...outputs]
+}
+
+function recordUser(
+  record: AnswersRecord,
+  batches: OpenedBatch[],
+  output: Uint8Array,
+  found: Map<number, AnswerFrame>,
+  config: Interface
+): void {
+  const user = Buffer.from((batches[0] as OpenedBatch).user, 'hex')
+  const framed: AnswerFrame[] = []
+  let raw: { form: number; hash: Uint8Array } | undefined
+  // The raw batches come last, because their answer is what the others leave.
+  for (const { content, messages, first, isRaw } of batches.toSorted((a, b) => Number(a.isRaw) - Number(b.isRaw))) {
+    const secret = answerHashes.secret(user, content)
+    if (isRaw && raw === undefined) {
+      const answer = rawAnswerOf(withoutFrames(output, framed), config)
+      raw = { form: formOf(answer, true), hash: answerHashes.rawAnswer(answer?.payload ?? NO_PAYLOAD) }
+    }
+    for (const [index, message] of messages.entries()) {
+      const frame = isRaw ? null : (found.get(first + index) ?? null)
+      if (frame !== null) framed.push(frame)
+      const form = raw?.form ?? formOf(frame, false)
+      const answer = raw?.hash ?? frame?.payload ?? NO_PAYLOAD
+      const { start, end } = frame ?? NO_FRAME
+      const leaf = answerHashes.leaf(answerHashes.id(secret, index), user, form, message, answer)
+      record.setRow(first + index, leaf, { form, start, end })
+    }
+  }
+}
+
+function groupByUser<Batch extends BatchPlace>(batches: Iterable<Batch>): Map<PublicKey, Batch[]> {
+  const groups = new Map<PublicKey, Batch[]>()
+  for (const batch of batches) {
+    const own = groups.get(batch.user)
+    if (own === undefined) groups.set(batch.user, [batch])
+    else own.push(batch)
+  }
+  return groups
+}
+
+function withoutFrames(output: Uint8Array, frames: { start: number; end: number }[]): Uint8Array {
+  const parts: Uint8Array[] = []
+  let taken = 0
+  for (const { start, end } of frames.sort((a, b) => a.start - b.start)) {
+    if (start > taken) parts.push(output.subarray(taken, start))
+    taken = end
+  }
+  return taken === 0 ? output : Buffer.concat([...parts, output.subarray(taken)])
+}
+
+function rawAnswerOf(output: Uint8Array, config: Interface): RequestAnswer | null {
+  const payload = config.interface === 'hotpocket' ? Buffer.concat(splitOutput(output, config)) : output
+  return payload.length === 0 ? null : { kind: isUtf8(payload) ? 'text' : 'bytes', payload }
+}
+
+/** The answers to a ledger's signed requests, read from its outputs. It does not hold the ledger's inputs. */
+export class RecordedAnswers {
+  readonly record: AnswersRecord
+  readonly outputs: readonly UserOutput[]
+  /** By the batch's id. */
+  readonly batches = new Map<Hash, BatchPlace>()
+  readonly #config: Interface
+  readonly #byUser: Map<PublicKey, BatchPlace[]>
+  readonly #contents: Map<PublicKey, Uint8Array>
+  /** The users who sent other inputs too. */
+  readonly #mixed = new Set<PublicKey>()
+  readonly #rawAnswers = new Map<PublicKey, RequestAnswer | null>()
+
+  /** Returns null for outputs without a record. */
+  static open(ledger: Ledger, config: Interface, outputs: readonly UserOutput[]): RecordedAnswers | null {
+    const entry = hasBatches(ledger) ? outputs.find(({ user }) => user === ANSWERS_KEY) : undefined
+    const record = entry && AnswersRecord.open(entry.content)
+    return record ? new RecordedAnswers(ledger, config, outputs, record) : null
+  }
+
+  private constructor(ledger: Ledger, config: Interface, outputs: readonly UserOutput[], record: AnswersRecord) {
+    let first = 0
+    for (const { id, user, batch } of ledger.inputs) {
+      if (batch === undefined) this.#mixed.add(user)
+      else this.batches.set(id, { user, first, count: batch.requests })
+      first += batch?.requests ?? 0
+    }
+    this.record = record
+    this.outputs = outputs
+    this.#config = config
+    this.#byUser = groupByUser(this.batches.values())
+    this.#contents = new Map(outputs.map(({ user, content }) => [user, content]))
+  }
+
+  answersOf({ user, first, count }: BatchPlace): (RequestAnswer | null)[] {
+    const output = this.#contents.get(user) ?? NO_PAYLOAD
+    const answers: (RequestAnswer | null)[] = []
+    for (let index = first; index < first + count; index++) {
+      const { form, start, end } = this.record.row(index)
+      const answer = form >= RAW_MARK ? this.#rawAnswerOf(user) : end === 0 ? null : readAnswer(output, start, end)
+      answers.push(answer && { kind: answer.kind, payload: answer.payload })
+    }
+    return answers
+  }
+
+  /** The part of a user's output that answers no signed request. Only this goes to the user's connections. */
+  restOf({ user, content }: UserOutput): Uint8Array {
+    const batches = this.#byUser.get(user)
+    if (batches === undefined) return content
+    const hasRaw = batches.some(({ first }) => this.record.row(first).form >= RAW_MARK)
+    // The answer of a raw request cannot be told from that of an unsigned input, which must not get lost.
+    return hasRaw && !this.#mixed.has(user) ? NO_PAYLOAD : this.#withoutFrames(user)
+  }
+
+  #rawAnswerOf(user: PublicKey): RequestAnswer | null {
+    if (!this.#rawAnswers.has(user)) this.#rawAnswers.set(user, rawAnswerOf(this.#withoutFrames(user), this.#config))
+    return this.#rawAnswers.get(user) ?? null
+  }
+
+  #withoutFrames(user: PublicKey): Uint8Array {
+    const frames = []
+    for (const { first, count } of this.#byUser.get(user) ?? []) {
+      for (let index = first; index < first + count; index++) frames.push(this.record.row(index))
+    }
+    return withoutFrames(this.#contents.get(user) ?? NO_PAYLOAD, frames)
+  }
+}
