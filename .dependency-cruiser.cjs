@@ -54,7 +54,7 @@ module.exports = {
       ['forwarding', 'requests'],
       ['inputs', 'execution', 'join'],
       'deploy',
-      ['history', 'differences', 'reads'],
+      ['history', 'differences', 'reads', 'signed-requests'],
       ['hotpocket', 'governance', 'http'],
       'operator',
       'node network-options index'
@@ -133,7 +133,17 @@ module.exports = {
       from: { path: '^src/sdk/' },
       to: { dependencyTypesNot: ['core'], pathNot: '^src/sdk/' }
     },
-    only('client', 'client', ['crypto'], 'the client runs without a node')
+    only(
+      'client',
+      'client',
+      [
+        'crypto',
+        'codec/(error|request-batch)',
+        'codec/receipts/(answer-hashes|header-summary|receipt)',
+        'consensus/(quorum|unanimity)'
+      ],
+      'the client runs without a node'
+    )
   ],
   options: {
     doNotFollow: { path: 'node_modules' },

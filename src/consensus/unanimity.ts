@@ -1,4 +1,4 @@
-import type { ConsensusConfig, LedgerHeader } from '../model/index.js'
+import type { ConsensusConfig } from '../model/index.js'
 import { WIRE } from '../model/wire.js'
 import { quorumOf, safeFaults } from './quorum.js'
 
@@ -12,7 +12,11 @@ import { quorumOf, safeFaults } from './quorum.js'
  *
  * @param wire the wire version in force; older releases keep no pledges, or only among 3f + 1 validators
  */
-export function mayCloseUnanimously({ proposals }: LedgerHeader, config: ConsensusConfig, wire: number): boolean {
+export function mayCloseUnanimously(
+  { proposals }: { proposals: { length: number } },
+  config: ConsensusConfig,
+  wire: number
+): boolean {
   const n = config.unl.length
   const q = quorumOf(n, config.threshold)
   const f = safeFaults(n, q)

@@ -1,0 +1,139 @@
+import { bytesToHex, hexToBytes } from '@noble/hashes/utils.js'
+import { AnswerHashes, formOf, NO_PAYLOAD } from '../../codec/receipts/answer-hashes.js'
+import { toReceiptBytes } from '../../codec/receipts/receipt.js'
+import type { AnswerKind, Hash, PublicKey } from '../../model/index.js'
+import { ReceiptError } from './error.js'
+import { type ProvenLedger, proveLedger } from './ledgers.js'
+import { taggedHash } from './messages.js'
+import { type ParsedReceipt, parseReceipt } from './parse.js'
+
+export { ReceiptError, type ReceiptErrorCode } from './error.js'
+
+export interface VerifyOptions {
+  /** The network's id, from a source that you trust. Anybody can make a network, and receipts of it. */
+  network: string
+  /**
+   * The recoveries that the network's operators have confirmed, each as `HASH` or `SEQ:HASH`. With its ledger's number,
+   * a recovery also refuses the receipts of the ledgers that it gave up.
+   */
+  recoveries?: readonly string[] | undefined
+  /** Accepts only a receipt whose validators are all among these keys. Removed validators can then forge none. */
+  validators?: readonly string[] | undefined
+  /** Accepts only the receipt of one request: the one at `index` of the batch `content`, which `user` signed. */
+  expect?: { user: string; content: Uint8Array; index: number } | undefined
+}
+
+/** What a receipt proves: in this ledger of this network, the user's signed request ran and got this answer. */
+export interface Proven {
+  network: string
+  contractId: string
+  /** The hash of the deployed program that ran, or null for the one that the network began with. */
+  program: string | null
+  seq: number
+  /** The ledger's time, ms since the epoch. */
+  timeMs: number
+  user: string
+  /** All receipts of one request have the same id, and no other request has it. */
+  id: string
+  /** Text if the bytes are UTF-8. */
+  request: string | Uint8Array
+  /** The answer is all that the user was sent in that ledger, apart from the answers to requests that were not raw. */
+  isRaw: boolean
+  /** Null if the contract gave no answer. With the kind `error`, the contract refused the request. */
+  answer: { kind: AnswerKind; payload: string | Uint8Array } | null
+  validators: string[]
+  /** The validators whose signatures the receipt holds. There are none if a recovery agreed on the answer. */
+  signers: string[]
+  /** Earlier validators through whom the receipt leads. Their keys must have stayed secret. */
+  formerValidators: string[]
+  /** The recovery that the receipt rests on. */
+  recovery: { seq: number; hash: string } | null
+}
+
+const hashes = /* @__PURE__ */ new AnswerHashes(taggedHash)
+
+/**
+ * Checks a receipt without asking any node. Further receipts of one ledger are cheap, because its signatures are checked once.
+ *
+ * @param receipt a receipt, or its JSON
+ * @throws ReceiptError if the receipt proves nothing, and TypeError for wrong options
+ */
+export function verifyReceipt(receipt: unknown, options: VerifyOptions): Proven {
+  const network = hexOption(options?.network, 'network, the id of the network that you trust,')
+  const recoveries = (options.recoveries ?? []).map(recoveryOption)
+  const trusted = options.validators?.map((key) => hexOption(key, 'each of validators'))
+  const parsed = parseReceipt(receipt)
+  if (parsed.network !== network)
+    throw new ReceiptError('other_network', `it names the network ${parsed.network}, and not ${network}`)
+  const named = recoveries.map(({ hash }) => hash)
+  const ledger = proveLedger(parsed.ledger, network, named)
+  if (rootOf(parsed, ledger) !== ledger.outputsRoot) {
+    const reason = 'the validators did not agree on this: its user, request, answer, time or proof was changed'
+    throw new ReceiptError('altered', reason)
+  }
+  const { seq, timeMs } = parsed.ledger
+  const passed = recoveries.find((known) => known.seq <= seq + 1 && known.seq > (ledger.recovery?.seq ?? 0))
+  if (passed !== undefined)
+    throw new ReceiptError('abandoned', `it is of the ledgers that the recovery at ledger ${passed.seq} gave up`)
+  const stranger = trusted && ledger.config.unl.find((key) => !trusted.includes(key))
+  if (stranger !== undefined)
+    throw new ReceiptError('other_validators', `its validator ${stranger} is not among the given keys`)
+  if (options.expect !== undefined && !isExpected(parsed, options.expect))
+    throw new ReceiptError('other_request', 'it is the receipt of another request')
+  const { user, id, request, isRaw, answer } = parsed
+  return {
+    network,
+    contractId: ledger.contractId,
+    program: ledger.config.program,
+    seq,
+    timeMs,
+    user,
+    id,
+    request: readable(request),
+    isRaw,
+    answer: answer && {
+      kind: answer.kind,
+      payload: answer.kind === 'bytes' ? answer.payload : readable(answer.payload)
+    },
+    validators: [...ledger.config.unl],
+    signers: [...ledger.signers],
+    formerValidators: [...ledger.formerValidators],
+    recovery: ledger.recovery && { ...ledger.recovery }
+  }
+}
+
+/** The root covers the config, so a receipt cannot choose the validators that it is checked under. */
+function rootOf({ id, user, request, answer, isRaw, path, ledger }: ParsedReceipt, { config }: ProvenLedger): Hash {
+  const payload = answer?.payload ?? NO_PAYLOAD
+  const answered = isRaw ? hashes.rawAnswer(payload) : payload
+  let top = hashes.leaf(hexToBytes(id), hexToBytes(user), formOf(answer, isRaw), request, answered)
+  for (const { isLeft, hash } of path) top = isLeft ? hashes.pair(hash, top) : hashes.pair(top, hash)
+  const context = { seq: ledger.seq, timeMs: ledger.timeMs, configHash: hexToBytes(config.hash) }
+  return bytesToHex(hashes.root(context, top, hexToBytes(ledger.rest)))
+}
+
+/** A batch is hashed once for all its receipts. Its bytes must not change in between. */
+const secrets = /* @__PURE__ */ new WeakMap<Uint8Array, { user: PublicKey; secret: Uint8Array }>()
+
+function isExpected({ id }: ParsedReceipt, { user, content, index }: NonNullable<VerifyOptions['expect']>): boolean {
+  const known = secrets.get(content)
+  const secret = known?.user === user ? known.secret : hashes.secret(hexToBytes(user), content)
+  secrets.set(content, { user, secret })
+  return bytesToHex(hashes.id(secret, index)) === id
+}
+
+function readable(bytes: Uint8Array): string | Uint8Array {
+  const spelled = toReceiptBytes(bytes)
+  return 'text' in spelled ? spelled.text : bytes
+}
+
+function hexOption(value: unknown, name: string): string {
+  if (typeof value === 'string' && /^[0-9a-f]{64}$/i.test(value)) return value.toLowerCase()
+  throw new TypeError(`${name} must be 64 hex digits`)
+}
+
+/** A recovery without a number gets 0, which refuses nothing. */
+function recoveryOption(text: string): { seq: number; hash: Hash } {
+  const [, seq = '0', hash] = /^(?:(\d{1,15}):)?(.*)$/.exec(text) ?? []
+  return { seq: Number(seq), hash: hexOption(hash, 'the hash of a recovery') }
+}
