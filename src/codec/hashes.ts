@@ -93,16 +93,18 @@ export function inputsHashOf(inputs: readonly LedgerInput[]): Hash {
   const rows = Buffer.alloc(inputs.length * ROW.bytes)
   let at = 0
   let lastUser: PublicKey | undefined
-  for (const { user, id, content, untilSeq, signed } of inputs) {
+  for (const { user, id, content, untilSeq, signed, batch } of inputs) {
     if (at > 0 && user === lastUser) rows.copyWithin(at, at - ROW.bytes, at - ROW.bytes + KEY_BYTES)
     else writeHash(rows, at, user, 'user key')
     writeHash(rows, at + ROW.id, id, 'input id')
-    rows.write(contentHashOf(content), at + ROW.content, HASH_BYTES, 'hex')
+    // A batch's id covers its content, and not its signature.
+    rows.write(contentHashOf(batch?.signature ?? content), at + ROW.content, HASH_BYTES, 'hex')
     if (untilSeq !== 0) {
       rows.writeBigUInt64BE(BigInt(checkInteger(untilSeq, 0, Number.MAX_SAFE_INTEGER, 'untilSeq')), at + ROW.untilSeq)
     }
     // The first byte of untilSeq is always zero. It marks a signed input, so that no peer can strip a signature.
     if (signed !== undefined) rows[at + ROW.untilSeq] = 1
+    if (batch !== undefined) rows[at + ROW.untilSeq] = 2
     lastUser = user
     at += ROW.bytes
   }

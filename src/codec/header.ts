@@ -12,6 +12,7 @@ import {
 import { checkVersion } from './genesis.js'
 import { LIMITS } from './limits.js'
 import * as pb from './pb/ledger.js'
+import { fromPbTakenLink, toPbTakenLink } from './taken-record.js'
 
 /** Version of the ledger header. */
 const LEDGER_VERSION = 3
@@ -45,7 +46,8 @@ export function encodeLedgerHeader(header: LedgerHeader): Uint8Array {
     outputsRoot: bytes(header.result.outputsRoot, 'outputsRoot'),
     configHash: bytes(header.result.configHash, 'configHash'),
     support: header.support,
-    proposals: header.proposals.map((hash) => bytes(hash, 'hash in proposals'))
+    proposals: header.proposals.map((hash) => bytes(hash, 'hash in proposals')),
+    taken: toPbTakenLink(header.taken)
   })
 }
 
@@ -76,7 +78,8 @@ export function decodeLedgerHeader(bytes: Uint8Array): LedgerHeader {
       configHash: hex(message.configHash, 'configHash')
     },
     support: message.support,
-    proposals: message.proposals.map((hash) => hex(hash, 'hash in proposals'))
+    proposals: message.proposals.map((hash) => hex(hash, 'hash in proposals')),
+    ...(message.taken && { taken: fromPbTakenLink(message.taken) })
   }
   checkHeader(header)
   return header

@@ -72,6 +72,8 @@ export interface ProposalListInput {
   ordinal: number
   content: Uint8Array
   signature?: Uint8Array
+  /** The user of a batch of requests, who need not be in the list. Index and ordinal are then 0. */
+  key?: Uint8Array
 }
 
 export function partHashOf(part: Uint8Array): Hash {
@@ -180,8 +182,12 @@ export function decodeInputList(part: Uint8Array, userCount: number): ProposalLi
 }
 
 function checkUserIndices(inputs: readonly ProposalListInput[], userCount: number, name: string): void {
-  for (const { user } of inputs) {
-    if (user >= userCount) throw new CodecError('out-of-range', `${name}: user ${user} of ${userCount}`)
+  for (const { user, ordinal, signature, key } of inputs) {
+    if (key !== undefined) {
+      checkLength(key, KEY_BYTES, `${name}: user key`)
+      const isBatch = user === 0 && ordinal === 0 && signature !== undefined
+      if (!isBatch) throw new CodecError('malformed', `${name}: only a batch of requests names its user by key`)
+    } else if (user >= userCount) throw new CodecError('out-of-range', `${name}: user ${user} of ${userCount}`)
   }
 }
 

@@ -27,6 +27,8 @@ import { ledgerHashOfBytes } from './hashes.js'
 import { decodeLedgerHeader, encodeLedgerHeader } from './header.js'
 import { LIMITS } from './limits.js'
 import * as pb from './pb/ledger.js'
+import { isRequestBatch } from './request-batch.js'
+import { openBatch } from './signed-batch.js'
 import { openSignedInput } from './signed-input.js'
 
 export interface LedgerBody {
@@ -91,11 +93,11 @@ export function encodeInputsPart(body: LedgerBody): Uint8Array {
   const indices = body.inputs.map((input) => indexOf.get(input.user) ?? Number.POSITIVE_INFINITY)
   checkInputs(body.inputs, indices, body.users.length)
   const ids = Buffer.allocUnsafe(body.inputs.length * HASH_BYTES)
-  const inputs = body.inputs.map(({ id, content, untilSeq, signed }, position) => {
+  const inputs = body.inputs.map(({ id, content, untilSeq, signed, batch }, position) => {
     const at = position * HASH_BYTES
     writeHash(ids, at, id, 'ledger body: input id')
     const user = indices[position] as number
-    return { user, id: ids.subarray(at, at + HASH_BYTES), content, untilSeq, signature: signed?.signature }
+    return { user, id: ids.subarray(at, at + HASH_BYTES), content, untilSeq, signature: (signed ?? batch)?.signature }
   })
   return pb.LedgerBody.encode({ users: [], inputs })
 }
@@ -118,9 +120,12 @@ export function decodeLedgerBody(bytes: Uint8Array): LedgerBody {
 function inputFromPb({ user, id, content, untilSeq, signature }: pb.LedgerInput, users: PublicKey[]): LedgerInput {
   const input = { user: users[user] ?? '', id: bytesToHex(id, HASH_BYTES, 'ledger body: input id'), content, untilSeq }
   if (signature === undefined) return input
-  const opened = openSignedInput(content, signature)
-  // The header covers the id, and the signature only through it.
-  if (opened.id !== input.id) throw new CodecError('malformed', `ledger body: input ${input.id} has another signature`)
+  const opened = isRequestBatch(content)
+    ? openBatch(input.user, content, signature)
+    : openSignedInput(content, signature)
+  // The header covers a container's signature and a batch's content only through the id.
+  if (opened.id !== input.id)
+    throw new CodecError('malformed', `ledger body: input ${input.id} has another signature or content`)
   return { ...input, ...opened }
 }
 

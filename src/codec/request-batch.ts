@@ -5,6 +5,8 @@ import { CodecError } from './error.js'
 export const REQUEST_BATCH = {
   /** Messages of one batch. */
   messages: 1024,
+  /** Messages of all batches of one user in one ledger. The contract libraries read no more. */
+  userMessages: 4096,
   nonceBytes: 16,
   /** The bytes before the first message. */
   headBytes: 74,

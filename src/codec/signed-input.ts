@@ -37,8 +37,9 @@ export function openSignedInput(container: Uint8Array, signature: Uint8Array): {
 }
 
 /** True for an input that carries a signature other than its user's. */
-export function isForged({ user, content, signed }: Pick<LedgerInput, 'user' | 'content' | 'signed'>): boolean {
-  return signed !== undefined && !verifySignature(user, content, signed.signature)
+export function isForged(input: Pick<LedgerInput, 'user' | 'content' | 'signed' | 'batch'>): boolean {
+  const signed = input.signed ?? input.batch
+  return signed !== undefined && !verifySignature(input.user, input.content, signed.signature)
 }
 
 /** The bytes that the contract gets. */

@@ -1,5 +1,6 @@
 import { configHashOf, EMPTY_OUTPUTS_ROOT, inputsHashOf, ledgerHashOf, usersHashOf } from '../codec/ledger.js'
 import { LIMITS } from '../codec/limits.js'
+import { REQUEST_BATCH } from '../codec/request-batch.js'
 import { blake3Hex } from '../crypto/index.js'
 import type {
   AgreedResult,
@@ -15,6 +16,8 @@ import type {
 import { WIRE, wireOf } from '../model/wire.js'
 import { advanceNonces, isPremature, isSigned, isStale, NO_NONCES, type Nonces, orderByNonce } from './nonces.js'
 import { quorumOf, safeFaults } from './quorum.js'
+import { admitBatches, isBatch, orderBatches } from './request-batches.js'
+import { advanceTaken, linkAfter, type TakenLog, takenLogAt } from './taken-log.js'
 import { changeConfig } from './wishes.js'
 
 /** The facts about the last ledger that the next ledger builds on. */
@@ -32,12 +35,13 @@ export interface LedgerTip {
   forwarded: ReadonlyMap<Hash, number>
   nonces: Nonces
   hasSignedInputs: boolean
+  taken: TakenLog
 }
 
 const NONE: ReadonlyMap<Hash, number> = new Map()
 
 /**
- * Builds the tip for `ledger`.
+ * Builds the tip for `ledger`. Its log of taken batches has no records yet: `extendTaken` adds them.
  *
  * @param before the previous `LIMITS.forwardLedgers` ledgers, in any order; older ledgers are not needed
  */
@@ -50,21 +54,27 @@ export function tipOf(ledger: Ledger, before: readonly Pick<Ledger, 'header' | '
   const nonces = [...before]
     .sort((a, b) => a.header.seq - b.header.seq)
     .reduce((known, { header, inputs }) => advanceNonces(known, header.seq, inputs), NO_NONCES)
-  return describeTip(ledger, forwarded.size === 0 ? NONE : forwarded, nonces)
+  return describeTip(ledger, forwarded.size === 0 ? NONE : forwarded, nonces, takenLogAt(ledger.header.taken))
 }
 
 /** Advances `tip` by `ledger`. */
 export function nextTip(tip: LedgerTip, ledger: Ledger): LedgerTip {
   const { seq } = ledger.header
   const hasNew = ledger.inputs.some(({ untilSeq }) => untilSeq > seq)
-  if (!hasNew && tip.forwarded.size === 0) return describeTip(ledger, NONE, tip.nonces)
+  const taken = advanceTaken(tip.taken, ledger)
+  if (!hasNew && tip.forwarded.size === 0) return describeTip(ledger, NONE, tip.nonces, taken)
   const forwarded = new Map<Hash, number>()
   for (const [id, untilSeq] of tip.forwarded) if (untilSeq > seq) forwarded.set(id, untilSeq)
   for (const { id, untilSeq } of ledger.inputs) if (untilSeq > seq) forwarded.set(id, untilSeq)
-  return describeTip(ledger, forwarded, tip.nonces)
+  return describeTip(ledger, forwarded, tip.nonces, taken)
 }
 
-function describeTip(ledger: Ledger, forwarded: ReadonlyMap<Hash, number>, noncesBefore: Nonces): LedgerTip {
+function describeTip(
+  ledger: Ledger,
+  forwarded: ReadonlyMap<Hash, number>,
+  noncesBefore: Nonces,
+  taken: TakenLog
+): LedgerTip {
   return {
     networkId: ledger.header.networkId,
     seq: ledger.header.seq,
@@ -75,7 +85,8 @@ function describeTip(ledger: Ledger, forwarded: ReadonlyMap<Hash, number>, nonce
     inputCount: ledger.inputs.length,
     forwarded,
     nonces: advanceNonces(noncesBefore, ledger.header.seq, ledger.inputs),
-    hasSignedInputs: ledger.inputs.some(isSigned)
+    hasSignedInputs: ledger.inputs.some(isSigned),
+    taken
   }
 }
 
@@ -87,7 +98,9 @@ function describeTip(ledger: Ledger, forwarded: ReadonlyMap<Hash, number>, nonce
  */
 export function closeLedger(tip: LedgerTip, proposals: Proposal[], config: ConsensusConfig): Ledger {
   const candidate = [...proposals].sort((a, b) => compare(a.validator, b.validator))
-  const inputs = chooseInputs(tip, candidate, config)
+  const timeMs = Math.max(tip.timeMs + 1, median(candidate.map((proposal) => proposal.timeMs)))
+  const inputs = chooseInputs(tip, candidate, config, admitBatches(tip, timeMs, candidate))
+  const taken = linkAfter(tip.taken.link, tip.seq + 1, inputs)
   const users = chooseUsers(candidate, inputs, config.listeners)
   const { result, support, requested } = agreeOnResult(tip, candidate, config)
   const wished = changeConfig(requested ?? config, candidate, quorumOf(config.unl.length, config.threshold))
@@ -98,12 +111,13 @@ export function closeLedger(tip: LedgerTip, proposals: Proposal[], config: Conse
     networkId: tip.networkId,
     seq: tip.seq + 1,
     prevHash: tip.hash,
-    timeMs: Math.max(tip.timeMs + 1, median(candidate.map((proposal) => proposal.timeMs))),
+    timeMs,
     usersHash: usersHashOf(users),
     inputsHash: inputsHashOf(inputs),
     result: changed === null ? result : { ...result, configHash: configHashOf(changed) },
     support,
-    proposals: candidate.map((proposal) => proposal.hash).sort(compare)
+    proposals: candidate.map((proposal) => proposal.hash).sort(compare),
+    ...(taken && { taken })
   }
   return { header, hash: ledgerHashOf(header), users, inputs, config: changed }
 }
@@ -242,35 +256,43 @@ interface UserQueue {
   order: Hash
   waiting: ProposalInput[]
   taken: ProposalInput[]
+  /** The messages that further batches of the user may hold. */
+  requestsLeft: number
 }
 
 /**
  * Merges the proposals' inputs without duplicates. Users are served round-robin, up to the limits on bytes, inputs and
- * users. A user whose next input does not fit waits for the next ledger, which orders the users differently.
+ * users. A user whose next input does not fit waits for the next ledger, which orders the users differently. Each request
+ * of a batch counts as an input.
+ *
+ * @param batches the ids of the batches that the ledger may take
  */
 function chooseInputs(
   tip: LedgerTip,
   candidate: Proposal[],
-  { ledgerInputBytes, signedOnly }: ConsensusConfig
+  { ledgerInputBytes, signedOnly }: ConsensusConfig,
+  batches: ReadonlySet<Hash>
 ): LedgerInput[] {
   const queues = new Map<PublicKey, UserQueue>()
   const seen = new Set<Hash>()
   for (const proposal of candidate) {
     for (const input of proposal.inputs) {
       if (seen.has(input.id) || !mayTake(tip, input)) continue
-      if (isSigned(input) ? isStale(tip, input) || isPremature(tip, input) : signedOnly) continue
+      if (isBatch(input)) {
+        if (!batches.has(input.id)) continue
+      } else if (isSigned(input) ? isStale(tip, input) || isPremature(tip, input) : signedOnly) continue
       seen.add(input.id)
       let queue = queues.get(input.user)
       if (queue === undefined) {
         const order = blake3Hex(Buffer.from(tip.hash + input.user, 'hex'))
-        queue = { user: input.user, order, waiting: [], taken: [] }
+        queue = { user: input.user, order, waiting: [], taken: [], requestsLeft: REQUEST_BATCH.userMessages }
         queues.set(input.user, queue)
       }
       queue.waiting.push(input)
     }
   }
   const ordered = [...queues.values()].sort((a, b) => compare(a.order, b.order))
-  for (const queue of ordered) queue.waiting = orderByNonce(queue.waiting)
+  for (const queue of ordered) queue.waiting = orderBatches(orderByNonce(queue.waiting))
   let bytesLeft = ledgerInputBytes
   let inputsLeft: number = LIMITS.inputsPerLedger
   let usersLeft: number = LIMITS.usersPerLedger
@@ -279,10 +301,13 @@ function chooseInputs(
     const next: UserQueue[] = []
     for (const queue of active) {
       const input = queue.waiting[turn]
-      if (input === undefined || input.content.length > bytesLeft || inputsLeft === 0) continue
+      if (input === undefined || input.content.length > bytesLeft) continue
+      const requests = input.batch?.requests ?? 0
+      if (Math.max(1, requests) > inputsLeft || requests > queue.requestsLeft) continue
       if (turn === 0 && usersLeft-- <= 0) break
       bytesLeft -= input.content.length
-      inputsLeft--
+      inputsLeft -= Math.max(1, requests)
+      queue.requestsLeft -= requests
       queue.taken.push(input)
       next.push(queue)
     }

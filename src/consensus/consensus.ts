@@ -24,8 +24,10 @@ import {
 import { Pace } from './pace.js'
 import { Punctuality } from './punctuality.js'
 import { quorumOf } from './quorum.js'
+import { isBatch } from './request-batches.js'
 import { ResultTally } from './result-tally.js'
 import { Silence, type SilenceReason } from './silence.js'
+import { extendTaken, knowsLiveBatches } from './taken-log.js'
 import { Tempo } from './tempo.js'
 import { Timers } from './timers.js'
 
@@ -218,6 +220,9 @@ export class Consensus {
       case 'voted-until':
         if (event.validator !== this.#self) this.#silence.noteVotedUntil(event.validator, event.seq)
         break
+      case 'taken-records':
+        this.#tip = { ...this.#tip, taken: extendTaken(this.#tip.taken, event.records) }
+        break
       case 'certified':
         if (event.ledger.header.seq !== this.seq || event.ledger.header.prevHash !== this.#tip.hash) break
         this.#close(event.ledger, event.certificate, null)
@@ -266,6 +271,8 @@ export class Consensus {
     const bytes = proposal.inputs.reduce((sum, { content }) => sum + content.length, 0)
     // An early proposal was checked under the previous config. Validators that get it later would refuse it.
     if (bytes > this.#config.ledgerInputBytes || wireNeededBy(proposal) > this.wire) return
+    // Without the live records, this node cannot tell which of the batches a ledger may take.
+    if (!knowsLiveBatches(this.#tip) && proposal.inputs.some(isBatch)) return
     this.#punctuality.noteProposal(proposal.validator, bytes)
     this.#hasHeardProposal = true
     this.#decision.addProposal(proposal)
@@ -348,7 +355,7 @@ export class Consensus {
     this.#emit({ type: 'close', ledger, certificate })
     const own = this.#decision.rollCall.proposalOf(this.#self)
     const isIncluded = own !== undefined && ledger.header.proposals.includes(own.hash)
-    this.#hadUsers = isIncluded && own.users.length > 0
+    this.#hadUsers = isIncluded && (own.users.length > 0 || own.inputs.length > 0)
     this.#punctuality.ledgerClosed(proposers, this.#speaks() && !isIncluded)
     this.#tip = nextTip(this.#tip, ledger)
     this.#silence.ledgerClosed(this.#tip, this.#members, this.#quorum)
@@ -387,7 +394,7 @@ export class Consensus {
       quorum: this.#quorum,
       wire: this.wire,
       speaks: this.#speaks(),
-      tip: this.#tip,
+      tip: () => this.#tip,
       punctuality: this.#punctuality,
       journaled,
       tempo: this.#tempo,

@@ -34,7 +34,7 @@ export interface DecisionOptions {
   /** False for an observer and for a silent validator, which both follow without voting. */
   speaks: boolean
   /** The last closed ledger. */
-  tip: LedgerTip
+  tip: () => LedgerTip
   punctuality: Punctuality
   /** This validator's messages for this seq from before a restart. */
   journaled: Journaled | null
@@ -78,7 +78,7 @@ export class Decision {
     const { tip, config, unl, quorum, timers, emit } = options
     const { timeouts } = options.tempo
     this.#options = options
-    this.#seq = tip.seq + 1
+    this.#seq = tip().seq + 1
     this.#quorum = quorum
     this.#timeouts = timeouts
     this.#timers = timers

@@ -7,6 +7,7 @@ import type {
   Ledger,
   Proposal,
   PublicKey,
+  TakenRecord,
   Vote,
   VoteKind,
   VoteSet
@@ -53,6 +54,8 @@ export type ConsensusEvent =
   | { type: 'clock'; latestMs: number }
   /** The validator has told this process that it voted on no ledger after `seq`. It matters only during a Silence. */
   | { type: 'voted-until'; validator: PublicKey; seq: number }
+  /** Older records of the log of taken batches, newest first. The core checks them. Send held proposals again after it. */
+  | { type: 'taken-records'; records: readonly TakenRecord[] }
   /** A ledger from a peer, whose certificate has been checked. */
   | { type: 'certified'; ledger: Ledger; certificate: Certificate }
 

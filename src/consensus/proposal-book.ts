@@ -12,7 +12,7 @@ export interface Content {
 
 /** The proposals of one seq and the ledgers that can be built from them. */
 export class ProposalBook {
-  readonly #tip: LedgerTip
+  readonly #tip: () => LedgerTip
   readonly #config: ConsensusConfig
   readonly #quorum: number
   readonly #first = new Map<PublicKey, Proposal>()
@@ -22,7 +22,8 @@ export class ProposalBook {
   readonly #contents = new Map<Hash, Content>()
   readonly #built = new Map<string, Hash>()
 
-  constructor(tip: LedgerTip, config: ConsensusConfig) {
+  /** @param tip the last ledger, whose log of taken batches may still be extended */
+  constructor(tip: () => LedgerTip, config: ConsensusConfig) {
     this.#tip = tip
     this.#config = config
     this.#quorum = quorumOf(config.unl.length, config.threshold)
@@ -90,7 +91,7 @@ export class ProposalBook {
       .join()
     const known = this.#contents.get(this.#built.get(key) ?? '')
     if (known !== undefined) return known
-    const content = { ledger: closeLedger(this.#tip, proposals, this.#config), proposals }
+    const content = { ledger: closeLedger(this.#tip(), proposals, this.#config), proposals }
     this.#built.set(key, content.ledger.hash)
     this.#contents.set(content.ledger.hash, content)
     return content

@@ -1,29 +1,72 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import { isForged } from '../codec/index.js'
+import { isForged, LIMITS, REQUEST_BATCH } from '../codec/index.js'
 import { advanceNonces, isPremature, isStale, NO_NONCES } from '../consensus/nonces.js'
-import type { ConsensusConfig, Ledger, LedgerInput } from '../model/index.js'
+import { type BatchObstacle, compareBatches, findObstacle, isBatch } from '../consensus/request-batches.js'
+import { advanceTaken, linkAfter, type TakenLog, takenLogAt } from '../consensus/taken-log.js'
+import type { ConsensusConfig, Ledger, LedgerHeader, LedgerInput } from '../model/index.js'
+import { WIRE, wireOf } from '../model/wire.js'
 
 /** A running node verifies its chain too, and must keep voting meanwhile. */
 const SIGNATURES_PER_TURN = 50
 
+const OBSTACLES: Record<BatchObstacle, string> = {
+  'other-network': 'is signed for another network',
+  expired: 'has expired',
+  premature: 'is valid for too long',
+  taken: 'is in an earlier ledger too'
+}
+
 /** Checks the signed inputs of consecutive ledgers without trusting their certificates. */
 export class InputAudit {
   #nonces = NO_NONCES
+  #taken: TakenLog
+
+  /** @param base the header before the first ledger. Repeats of what it and earlier ledgers took are not found. */
+  constructor(base?: Pick<LedgerHeader, 'taken'>) {
+    this.#taken = takenLogAt(base?.taken)
+  }
 
   /** Why no honest validator would have closed the ledger under `config`, or null. */
-  async findProblem({ header: { seq }, inputs }: Ledger, config: ConsensusConfig): Promise<string | null> {
+  async findProblem(ledger: Ledger, config: ConsensusConfig): Promise<string | null> {
+    const { header, inputs } = ledger
+    const { seq } = header
     const window = { seq: seq - 1, nonces: this.#nonces }
     for (const [index, input] of inputs.entries()) {
-      if (input.signed === undefined && config.signedOnly) return `input ${input.id} is not signed`
-      if (input.signed !== undefined && (index + 1) % SIGNATURES_PER_TURN === 0) await nextTurn()
+      const isSigned = input.signed !== undefined || isBatch(input)
+      if (!isSigned && config.signedOnly) return `input ${input.id} is not signed`
+      if (isSigned && (index + 1) % SIGNATURES_PER_TURN === 0) await nextTurn()
       if (isForged(input)) return `the signature of input ${input.id} is not that of its user`
       if (isPremature(window, input)) return `input ${input.id} is valid for too long`
       if (isStale(window, input) || isOvertaken(input, inputs[index - 1])) {
         return `input ${input.id} has expired, or its nonce is not above its user's last`
       }
     }
+    const problem = this.#findBatchProblem(ledger, config)
     this.#nonces = advanceNonces(this.#nonces, seq, inputs)
-    return null
+    this.#taken = advanceTaken(this.#taken, ledger)
+    return problem
+  }
+
+  #findBatchProblem({ header, inputs }: Ledger, config: ConsensusConfig): string | null {
+    const tip = { networkId: header.networkId, taken: this.#taken }
+    let [requests, userRequests] = [0, 0]
+    for (const [index, input] of inputs.entries()) {
+      const before = inputs[index - 1]?.user === input.user ? inputs[index - 1] : undefined
+      const isInOrder =
+        before === undefined || !isBatch(before) || (isBatch(input) && compareBatches(before, input) < 0)
+      if (!isInOrder) return `input ${input.id} is not in the order of its user's nonces`
+      requests += input.batch?.requests ?? 1
+      userRequests = (before === undefined ? 0 : userRequests) + (input.batch?.requests ?? 0)
+      if (requests > LIMITS.inputsPerLedger || userRequests > REQUEST_BATCH.userMessages)
+        return 'it has too many requests'
+      if (!isBatch(input)) continue
+      if (wireOf(config) < WIRE.requestBatches) return `batch ${input.id} needs wire version ${WIRE.requestBatches}`
+      const obstacle = findObstacle(tip, header.timeMs, input)
+      if (obstacle !== null) return `batch ${input.id} ${OBSTACLES[obstacle]}`
+    }
+    const link = linkAfter(tip.taken.link, header.seq, inputs)
+    const isLinked = link?.hash === header.taken?.hash && link?.untilMs === header.taken?.untilMs
+    return isLinked ? null : 'its link to the taken batches does not follow from its batches'
   }
 }
 

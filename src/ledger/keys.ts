@@ -13,6 +13,7 @@ import type { Hash } from '../model/index.js'
  *     /inputs/<seq>      LedgerBody without users; absent when the ledger has no inputs
  *     /execution/<seq>   ExecutionRecord: attempts, own result, and the users who were told
  *     /outputs/<seq>     OutputList, the body of that record; agreed for every ledger below the tip
+ *     /taken/<seq>       TakenRecord of a ledger with batches of requests; kept by their expiry, not by the history
  *     /hash/<hash>       seq (8 bytes), BLAKE3-256 of the value of /ledger/<seq>, that of the genesis without
  *     /users/<hash>      LedgerBody without inputs, once for all ledgers with these users
  *     /users-until/<h>   seq (8 bytes) of the last ledger with these users; absent while the tip has them
@@ -35,6 +36,7 @@ export const KEYS = {
   inputs: (seq: number) => key(`/inputs/${seqDigits(seq)}`),
   execution: (seq: number) => key(`/execution/${seqDigits(seq)}`),
   outputs: (seq: number) => key(`/outputs/${seqDigits(seq)}`),
+  taken: (seq: number) => key(`/taken/${seqDigits(seq)}`),
   hash: (hash: Hash) => key(`/hash/${hash}`),
   milestone: (seq: number) => key(`/milestone/${seqDigits(seq)}`),
   users: (hash: Hash) => key(`/users/${hash}`),
@@ -45,6 +47,7 @@ export const KEYS = {
   allInputs: key('/inputs'),
   allExecutions: key('/execution'),
   allOutputs: key('/outputs'),
+  allTaken: key('/taken'),
   allHashes: key('/hash'),
   allMilestones: key('/milestone'),
   allUsers: key('/users')

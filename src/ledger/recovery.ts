@@ -58,7 +58,8 @@ export function buildRecovery(
     inputsHash: EMPTY_INPUTS_HASH,
     result: { status, stateRoot, outputsRoot, configHash: configHashOf(next) },
     support: 0,
-    proposals: []
+    proposals: [],
+    ...(last.header.taken && { taken: last.header.taken })
   }
   const hash = ledgerHashOf(header)
   return {

@@ -24,6 +24,7 @@ import { LedgerTable } from './records.js'
 import { setAsideValues } from './set-aside-values.js'
 import { loadChain } from './start.js'
 import { checkStart, type Start, writeStart } from './start-from.js'
+import { TakenRecords } from './taken-records.js'
 import { appendOps, assertNext, dropUsersOps, pruneOps, replaceOps, usersBefore } from './writing.js'
 
 export interface LedgerStoreOptions {
@@ -52,6 +53,7 @@ const META_BYTES = 64 * 1024
  */
 export class LedgerStore extends LedgerReader {
   readonly executions = new Executions(this.db, this.table, this, (write) => this.#exclusive(write))
+  readonly taken = new TakenRecords(this.db, (write) => this.#exclusive(write))
   readonly #log: Logger
   readonly #history: number
   #writes: Promise<unknown> = Promise.resolve()

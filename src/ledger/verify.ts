@@ -81,7 +81,7 @@ class Verification {
   readonly #milestones: AsyncGenerator<number>
   #milestone: number | null = null
   readonly #trust: TrustChain
-  readonly #inputs = new InputAudit()
+  #inputs = new InputAudit()
   /** The ledger and the part that are being checked. */
   #seq = 0
   #part: LedgerProblem['part'] = 'ledger'
@@ -101,6 +101,7 @@ class Verification {
     const report = this.#report
     try {
       const base = await this.#checkBase()
+      this.#inputs = new InputAudit(base.header)
       await this.#checkLedgers(base)
       const { recoveries } = this.#trust
       return recoveries.length === 0 ? report : { ...report, recoveries }

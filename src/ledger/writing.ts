@@ -4,10 +4,12 @@ import {
   EMPTY_USERS_HASH,
   encodeConsensusConfig,
   encodeInputsPart,
+  encodeTakenRecord,
   encodeUsersPart,
   HASH_BYTES,
   hexToBytes
 } from '../codec/index.js'
+import { recordOf } from '../consensus/taken-log.js'
 import { blake3Hex } from '../crypto/index.js'
 import type { Certificate, ConsensusConfig, Hash, Ledger } from '../model/index.js'
 import { findBodyProblem, findConfigProblem, findLinkProblem, type LedgerLink } from './check.js'
@@ -50,6 +52,8 @@ export async function appendOps(
   const ops = linkOps(ledger, encodeLinkRecord(ledger, certificate, config.unl))
   if (ledger.inputs.length > 0) ops.push({ type: 'put', key: KEYS.inputs(seq), value: encodeInputsPart(ledger) })
   const before = previous.header
+  const taken = recordOf(before.taken, seq, ledger.inputs)
+  if (taken !== null) ops.push({ type: 'put', key: KEYS.taken(seq), value: encodeTakenRecord(taken) })
   // The users of a base that came without its body are not here.
   const isFirst = seq === first
   const key = KEYS.users(header.usersHash)

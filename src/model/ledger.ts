@@ -16,6 +16,25 @@ export interface LedgerHeader {
   support: number
   /** Hashes of the candidate's proposals, ascending. */
   proposals: Hash[]
+  /** Absent until a ledger has taken a batch of requests. */
+  taken?: TakenLink
+}
+
+/** Names a record of the log of taken batches, and through it all earlier records. */
+export interface TakenLink {
+  hash: Hash
+  /** That of the record. */
+  untilMs: number
+}
+
+/** The batches of requests that one ledger has taken. */
+export interface TakenRecord {
+  seq: number
+  /** The latest expiry of all batches in this record and the earlier ones. */
+  untilMs: number
+  ids: Hash[]
+  /** Absent in the first record. */
+  before?: TakenLink
 }
 
 /** A user's signature over an input container, and what the container says. */

@@ -7,6 +7,7 @@ import { WIRE } from './wire.js'
  */
 export function wireNeededBy({ result, slow, inputs }: Pick<Attestation, 'result'> & Partial<Proposal>): number {
   if (slow !== undefined) return WIRE.slowValidators
+  if (inputs?.some(({ batch }) => batch !== undefined)) return WIRE.requestBatches
   if (result.config?.recoveredAt !== undefined) return WIRE.recovery
   const isOfHotPocket = result.config !== undefined || inputs?.some(({ signed }) => signed !== undefined)
   return isOfHotPocket ? WIRE.signedInputs : WIRE.oldest

@@ -34,6 +34,7 @@ import { WireUpgrade } from './governance/wire-upgrade.js'
 import { Wishes } from './governance/wishes.js'
 import { Checkpoints } from './history/checkpoints.js'
 import { createCatchUp, createScrub } from './history/index.js'
+import { TakenKeeper } from './history/taken-keeper.js'
 import { prepareHpPort } from './hotpocket/index.js'
 import { OutputProofs } from './hotpocket/output-proofs.js'
 import { createHttpService } from './http/index.js'
@@ -129,6 +130,7 @@ async function assemble(config: NodeConfig, log: Logger, lifecycle: Lifecycle): 
   )
   const catchUp = createCatchUp({ ...base, driver, recoveries: disk.recoveries })
   const closes = new CloseTimes()
+  const taken = new TakenKeeper({ ...consensus, driver })
 
   // New programs and new validators
   const programs = await openPrograms({ ...baseFor('deploy'), wishes })
@@ -140,6 +142,7 @@ async function assemble(config: NodeConfig, log: Logger, lifecycle: Lifecycle): 
   )
 
   // Inputs
+  users.batches.connect({ driver, proofs: pool.proofs })
   const forwarding = new Forwarding({ ...baseFor('forwarding'), batches: pool.batches, driver, closes, knownFrom })
   const source = new ProposalSource({ ...base, forwarding, driver })
 
@@ -164,6 +167,7 @@ async function assemble(config: NodeConfig, log: Logger, lifecycle: Lifecycle): 
   lifecycle.onStop('reads', () => reads.stop())
   lifecycle.onStop('consensus', () => driver.stop())
   lifecycle.onStop('forwarding', () => forwarding.stop())
+  lifecycle.onStop('taken batches', () => taken.stop())
   lifecycle.onStop('catch-up', () => catchUp.stop())
   lifecycle.onStop('check of the ledgers', () => scrub.stop())
   lifecycle.onStop('party line', () => partyLine.stop())
@@ -185,6 +189,7 @@ async function assemble(config: NodeConfig, log: Logger, lifecycle: Lifecycle): 
     executor,
     wishes,
     invitations,
+    taken,
     createJournalTrust(disk, driver, log),
     ...(hpPort === undefined ? [] : [hpPort.events])
   )
@@ -194,6 +199,7 @@ async function assemble(config: NodeConfig, log: Logger, lifecycle: Lifecycle): 
   network.on('peer:ready', ({ publicKey }) => void driver.greet(publicKey))
   await forwarding.start()
   await proofs.start()
+  await taken.start()
   await serve(network, pool, ledgers)
   await serveState(network, state, (peer) => chain.isValidator(peer))
   await differences.serve()

@@ -23,11 +23,12 @@ export const FAIR_SHARE: Readonly<FairShare> = {
 export function createShareFilter(share: FairShare, factor: number): (input: PendingInput) => boolean {
   const taken = new Map<PublicKey, { inputs: number; bytes: number }>()
   const all = { inputs: 0, bytes: 0 }
-  return ({ user, content, signed }) => {
+  return ({ user, content, signed, batch }) => {
     // A signed input would expire while it waits for its share.
     if (signed !== undefined) return true
     const own = taken.get(user)
-    const inputs = (own?.inputs ?? 0) + 1
+    const requests = batch?.requests ?? 1
+    const inputs = (own?.inputs ?? 0) + requests
     const bytes = (own?.bytes ?? 0) + content.length
     const isWithin =
       inputs <= factor * share.userInputs &&
@@ -36,7 +37,7 @@ export function createShareFilter(share: FairShare, factor: number): (input: Pen
       all.bytes + content.length <= factor * share.bytes
     if (own !== undefined && !isWithin) return false
     taken.set(user, { inputs, bytes })
-    all.inputs += 1
+    all.inputs += requests
     all.bytes += content.length
     return true
   }

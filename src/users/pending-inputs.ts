@@ -5,7 +5,7 @@ import { PipeliningThrottle } from './pipelining-throttle.js'
 import { inputIdOf } from './proof.js'
 import { StableUserList } from './stable-user-list.js'
 import type { ClosedInput, InputSource, PendingInput, PendingVerdict, Selection } from './types.js'
-import { type Entry, inputsOfOldestSession, oldestOf, type UserQueue } from './user-queue.js'
+import { type Entry, inputsOfOldestSession, oldestSessionOf, type Session, type UserQueue } from './user-queue.js'
 
 /** The fair share grows by this factor while no user waits for answers. */
 const PIPELINED_FACTOR = 8
@@ -90,14 +90,19 @@ export class PendingInputs {
     content: Uint8Array,
     signature?: Required<Pick<PendingInput, 'id' | 'signed'>>
   ): PendingVerdict {
-    const { user, sessionId, ordinal, proof } = source
+    const { user, sessionId, ordinal } = source
+    const id = signature?.id ?? inputIdOf(user, sessionId, ordinal, content)
+    return this.addInput({ user, ordinal, id, content, ...signature }, source)
+  }
+
+  /** Queues an input that has its id. A batch of requests has no session. */
+  addInput(input: PendingInput, session: Session | null): PendingVerdict {
+    const { user, id, content } = input
     const reason = this.#closedReason ?? this.#reasonToRefuse(this.#queues.get(user), content.length)
     if (reason !== null) return { taken: false, reason }
-    const id = signature?.id ?? inputIdOf(user, sessionId, ordinal, content)
     if (this.#entries.has(id)) return { taken: false, reason: 'this input is waiting already' }
-    const queue = this.#queues.get(user) ?? this.#createQueue(user, signature !== undefined)
-    const input = signature === undefined ? { user, ordinal, id, content } : { user, ordinal, content, ...signature }
-    const entry: Entry = { input, sessionId, proof, queue, isHeld: false }
+    const queue = this.#queues.get(user) ?? this.#createQueue(user, input.signed !== undefined)
+    const entry: Entry = { input, session, queue, isHeld: false }
     queue.entries.add(entry)
     queue.bytes += content.length
     this.#entries.set(id, entry)
@@ -128,7 +133,8 @@ export class PendingInputs {
     const isLong = connected.length > Math.min(LONG_LIST_USERS, maxListed)
     const users = isLong ? this.#listUsers(connected, chosen, maxListed) : this.#mergeUsers(connected)
     const inputs: PendingInput[] = []
-    for (const { key } of users) inputs.push(...(chosen.get(key) ?? []))
+    for (const { key } of users) inputs.push(...(chosen.get(key) ?? []).filter(({ batch }) => !batch))
+    for (const own of chosen.values()) inputs.push(...own.filter(({ batch }) => batch))
     for (const { id } of inputs) (this.#entries.get(id) as Entry).wasSelected = true
     return { users, inputs }
   }
@@ -238,7 +244,15 @@ export class PendingInputs {
 
   /** Users with inputs waiting, connected or not, ascending by key, each with the proof of their oldest input. */
   usersWithPending(): ProposalUser[] {
-    return [...this.#queues].map(([key, queue]) => ({ key, proof: oldestOf(queue).proof })).sort(compareKeys)
+    return this.#withProofs(this.#queues.keys()).sort(compareKeys)
+  }
+
+  /** Leaves out the users who have only batches of requests waiting. */
+  #withProofs(users: Iterable<PublicKey>): ProposalUser[] {
+    return [...users].flatMap((key) => {
+      const session = oldestSessionOf(this.#queues.get(key) as UserQueue)
+      return session === null ? [] : { key, proof: session.proof }
+    })
   }
 
   #reasonToRefuse(queue: UserQueue | undefined, size: number): string | null {
@@ -294,7 +308,7 @@ export class PendingInputs {
         if (list === undefined) chosen.set(user, [input])
         else list.push(input)
         bytesLeft -= input.content.length
-        inputsLeft -= 1
+        inputsLeft -= input.batch?.requests ?? 1
         return true
       })
     }
@@ -306,11 +320,7 @@ export class PendingInputs {
     chosen: ReadonlyMap<PublicKey, PendingInput[]>,
     maxListed: number
   ): ProposalUser[] {
-    const senders = new Map<PublicKey, ProposalUser>()
-    for (const user of chosen.keys()) {
-      const { proof } = oldestOf(this.#queues.get(user) as UserQueue)
-      senders.set(user, { key: user, proof })
-    }
+    const senders = new Map(this.#withProofs(chosen.keys()).map((user) => [user.key, user]))
     return this.#userList.update(connected, senders, maxListed)
   }
 

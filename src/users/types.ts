@@ -1,5 +1,5 @@
 import type { Logger } from 'pino'
-import type { Hash, InputSignature, ProposalUser, PublicKey } from '../model/index.js'
+import type { BatchSignature, Hash, InputSignature, ProposalUser, PublicKey } from '../model/index.js'
 import type { HttpService, HttpStatus } from './http/types.js'
 import type { UserLimits } from './limits.js'
 import type { TlsFiles } from './port.js'
@@ -81,11 +81,12 @@ export interface PendingInput {
   readonly id: Hash
   readonly content: Uint8Array
   readonly signed?: InputSignature
+  readonly batch?: BatchSignature
 }
 
 export type PendingVerdict = { taken: true; id: Hash } | { taken: false; reason: string }
 
-/** Users ascending by key; inputs grouped by user in that order, each user's in their own order. */
+/** Users ascending by key; inputs grouped by user in that order, each user's in their own order. Batches of requests come last. */
 export interface Selection {
   users: ProposalUser[]
   inputs: PendingInput[]

@@ -2,10 +2,15 @@
 import type { UserProof } from '../model/index.js'
 import type { PendingInput } from './types.js'
 
-export interface Entry {
-  input: PendingInput
+export interface Session {
   sessionId: string
   proof: UserProof
+}
+
+export interface Entry {
+  input: PendingInput
+  /** The connection that the input came on. A batch of requests needs none. */
+  session: Session | null
   queue: UserQueue
   isHeld: boolean
   /** It was in a proposal or a batch, so other nodes may have it. */
@@ -24,13 +29,16 @@ export interface UserQueue {
   expires: boolean
 }
 
-/** A queue is never empty, because it is deleted with its last input. */
-export function oldestOf(queue: UserQueue): Entry {
-  return queue.entries.values().next().value as Entry
+/** Null for a queue that holds only batches of requests. */
+export function oldestSessionOf(queue: UserQueue): Session | null {
+  for (const { session } of queue.entries) if (session !== null) return session
+  return null
 }
 
 /** Signed inputs of any session come along, because their ids do not depend on the proof. */
 export function* inputsOfOldestSession(queue: UserQueue): Generator<PendingInput, undefined> {
-  const { sessionId } = oldestOf(queue)
-  for (const entry of queue.entries.values()) if (entry.sessionId === sessionId || entry.input.signed) yield entry.input
+  const sessionId = oldestSessionOf(queue)?.sessionId
+  for (const { session, input } of queue.entries) {
+    if (session === null || session.sessionId === sessionId || input.signed) yield input
+  }
 }

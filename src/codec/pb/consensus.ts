@@ -111,13 +111,15 @@ export interface UserInput {
   ordinal: number
   content: Uint8Array
   signature?: Uint8Array
+  key?: Uint8Array
 }
 
 export const UserInput = new MessageType<UserInput>(() => ({ user: 0, ordinal: 0, content: NO_BYTES }), [
   [1, 'user', 'uint32'],
   [2, 'ordinal', 'uint64'],
   [3, 'content', 'bytes'],
-  [4, 'signature', 'bytes', 'optional']
+  [4, 'signature', 'bytes', 'optional'],
+  [5, 'key', 'bytes', 'optional']
 ])
 
 export interface InputList {

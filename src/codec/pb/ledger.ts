@@ -54,6 +54,16 @@ export const Genesis = new MessageType<Genesis>(() => ({ version: 0, contractId:
   [4, 'stateRoot', 'bytes']
 ])
 
+export interface TakenLink {
+  hash: Uint8Array
+  untilMs: number
+}
+
+export const TakenLink = new MessageType<TakenLink>(() => ({ hash: NO_BYTES, untilMs: 0 }), [
+  [1, 'hash', 'bytes'],
+  [2, 'untilMs', 'uint64']
+])
+
 export interface LedgerHeader {
   version: number
   networkId: Uint8Array
@@ -68,6 +78,7 @@ export interface LedgerHeader {
   configHash: Uint8Array
   support: number
   proposals: Uint8Array[]
+  taken?: TakenLink
 }
 
 export const LedgerHeader = new MessageType<LedgerHeader>(() => ({ version: 0, networkId: NO_BYTES, seq: 0, prevHash: NO_BYTES, timeMs: 0, usersHash: NO_BYTES, inputsHash: NO_BYTES, resultStatus: 0, stateRoot: NO_BYTES, outputsRoot: NO_BYTES, configHash: NO_BYTES, support: 0, proposals: [] }), [
@@ -83,7 +94,22 @@ export const LedgerHeader = new MessageType<LedgerHeader>(() => ({ version: 0, n
   [10, 'outputsRoot', 'bytes'],
   [11, 'configHash', 'bytes'],
   [12, 'support', 'uint32'],
-  [13, 'proposals', 'bytes', 'repeated']
+  [13, 'proposals', 'bytes', 'repeated'],
+  [14, 'taken', TakenLink, 'optional']
+])
+
+export interface TakenRecord {
+  seq: number
+  untilMs: number
+  ids: Uint8Array
+  before?: TakenLink
+}
+
+export const TakenRecord = new MessageType<TakenRecord>(() => ({ seq: 0, untilMs: 0, ids: NO_BYTES }), [
+  [1, 'seq', 'uint64'],
+  [2, 'untilMs', 'uint64'],
+  [3, 'ids', 'bytes'],
+  [4, 'before', TakenLink, 'optional']
 ])
 
 export interface LedgerInput {

@@ -99,3 +99,13 @@ export interface StateChunks {
 export const StateChunks = new MessageType<StateChunks>(() => ({ chunks: [] }), [
   [1, 'chunks', StateChunk, 'repeated']
 ])
+
+export interface TakenRequest {
+  seq: number
+  afterMs: number
+}
+
+export const TakenRequest = new MessageType<TakenRequest>(() => ({ seq: 0, afterMs: 0 }), [
+  [1, 'seq', 'uint64'],
+  [2, 'afterMs', 'uint64']
+])

@@ -1,11 +1,15 @@
 import { BoundedMap } from '../../base/collections/index.js'
 import {
+  bytesToHex,
   CodecError,
   decodeForwardBatch,
   decodeSignedForward,
   type ForwardBatch,
+  hexToBytes,
   isSignatureValid,
+  KEY_BYTES,
   LIMITS,
+  openBatch,
   openSignedInput,
   PROPOSAL_LIMITS,
   partHashOf,
@@ -121,7 +125,14 @@ export function identifyInputs(
   { users, inputs, untilSeq }: Pick<ForwardBatch, 'users' | 'inputs' | 'untilSeq'>
 ): ProposalInput[] {
   const challenges = new Array<string | undefined>(users.length)
-  return inputs.map(({ user: index, ordinal, content, signature }) => {
+  return inputs.map(({ user: index, ordinal, content, signature, key: named }) => {
+    if (named !== undefined && signature !== undefined) {
+      const user = bytesToHex(named, KEY_BYTES, 'user key')
+      const opened = openBatch(user, content, signature)
+      if (opened.batch.networkId !== networkId)
+        throw new CodecError('out-of-range', 'request batch: of another network')
+      return { user, content, untilSeq, ...opened }
+    }
     const { key, proof } = users[index] as ProposalUser
     if (signature !== undefined) return { user: key, content, untilSeq, ...openSignedInput(content, signature) }
     const challenge = challenges[index] ?? challengeOf(networkId, node, proof.expiryMs, proof.nonce)
@@ -130,15 +141,14 @@ export function identifyInputs(
   })
 }
 
-/** Puts inputs into their wire form, which names each user by their index in `users`. */
+/** Puts inputs into their wire form, which names each user by their index in `users`, or a batch's by key. */
 export function indexInputs({ users, inputs }: Selection): ForwardBatch['inputs'] {
   const index = new Map(users.map(({ key }, position) => [key, position]))
-  return inputs.map(({ user, ordinal, content, signed }) => ({
-    user: index.get(user) as number,
-    ordinal,
-    content,
-    signature: signed?.signature
-  }))
+  return inputs.map(({ user, ordinal, content, signed, batch }) =>
+    batch === undefined
+      ? { user: index.get(user) as number, ordinal, content, signature: signed?.signature }
+      : { user: 0, ordinal: 0, content, signature: batch.signature, key: hexToBytes(user, KEY_BYTES, 'user key') }
+  )
 }
 
 export function contentBytesOf(inputs: readonly { content: Uint8Array }[]): number {

@@ -4,6 +4,7 @@ import type { LedgerTip } from '../../consensus/close-ledger.js'
 import { Consensus } from '../../consensus/consensus.js'
 import type { ConsensusEffect, ConsensusEvent, Timeouts } from '../../consensus/events.js'
 import { CLOCK_MARGIN_MS, type SilenceReason } from '../../consensus/silence.js'
+import { knowsLiveBatches } from '../../consensus/taken-log.js'
 import type { Signer } from '../../crypto/index.js'
 import type {
   Certificate,
@@ -12,7 +13,8 @@ import type {
   ExecutionResult,
   Hash,
   Ledger,
-  PublicKey
+  PublicKey,
+  TakenRecord
 } from '../../model/index.js'
 import { WIRE } from '../../model/wire.js'
 import type { Verdict } from '../../network/index.js'
@@ -112,7 +114,8 @@ export class ConsensusDriver {
   static async create(options: ConsensusDriverOptions, records: JournalRecord[]): Promise<ConsensusDriver> {
     const { tip, pool, signer } = options
     const config = options.chain.agreed
-    const isTipWhole = !options.silenceReasons.some(({ cause }) => cause === 'history-incomplete')
+    const isTipWhole =
+      knowsLiveBatches(tip) && !options.silenceReasons.some(({ cause }) => cause === 'history-incomplete')
     const restored = await restoreJournaled(records, tip, pool, config, signer.publicKey, isTipWhole)
     const journaled = restored?.journaled ?? null
     const core = new Consensus({
@@ -250,6 +253,13 @@ export class ConsensusDriver {
   /** Hands over a ledger with a checked certificate. Resolves once the ledger is stored or ignored. */
   async certified(ledger: Ledger, certificate: Certificate): Promise<void> {
     this.#push({ type: 'certified', ledger, certificate })
+    await this.#settled()
+  }
+
+  /** Extends the log of taken batches into the past. The proposals that the core had to ignore then count. */
+  async addTakenRecords(records: readonly TakenRecord[]): Promise<void> {
+    this.#push({ type: 'taken-records', records })
+    for (const proposal of this.#options.pool.held()) this.#push({ type: 'proposal', proposal })
     await this.#settled()
   }
 

@@ -34,7 +34,10 @@ export function capUsers(selection: Selection): Selection {
   const first = users.filter(({ key }) => withInputs.has(key))
   const others = users.filter(({ key }) => !withInputs.has(key))
   const kept = new Set([...first, ...others].slice(0, PROPOSAL_LIMITS.users).map(({ key }) => key))
-  return { users: users.filter(({ key }) => kept.has(key)), inputs: inputs.filter(({ user }) => kept.has(user)) }
+  return {
+    users: users.filter(({ key }) => kept.has(key)),
+    inputs: inputs.filter(({ user, batch }) => batch !== undefined || kept.has(user))
+  }
 }
 
 export function toProposal(

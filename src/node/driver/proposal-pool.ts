@@ -87,7 +87,6 @@ export class ProposalPool {
   readonly #seen = new Map<string, Set<Hash>>()
   /** The two newest user lists of each validator. */
   readonly #userLists = new Map<PublicKey, KnownUsers[]>()
-  readonly #proofs: UserProofs
   /** Running fetches, each with its seq. */
   readonly #fetches = new Map<AbortController, number>()
   /** Invalid proposals, each with its seq. Further copies from gossip are ignored. */
@@ -99,12 +98,13 @@ export class ProposalPool {
   #oldest = 0
   /** Batches that have travelled with an own proposal, with the last ledger that may take each. */
   readonly #batchesSent = new Map<Hash, number>()
+  readonly proofs: UserProofs
   readonly batches: BatchBook
 
   constructor(options: ProposalPoolOptions) {
     this.#options = options
-    this.#proofs = new UserProofs(options.networkId)
-    this.batches = new BatchBook(options.networkId, this.#proofs)
+    this.proofs = new UserProofs(options.networkId)
+    this.batches = new BatchBook(options.networkId, this.proofs)
   }
 
   /** Makes and signs a proposal. */
@@ -128,9 +128,7 @@ export class ProposalPool {
     }
     const signed = signPayload(SIGNING_DOMAINS.proposal, encodeProposalPayload(payload), signer)
     const whole = { signed, parts: [usersPart.part, inputsPart, ...forwards.map(({ part }) => part)] }
-    const own = inputs.map(({ user, id, content, signed }) =>
-      signed === undefined ? { user, id, content, untilSeq: 0 } : { user, id, content, untilSeq: 0, signed }
-    )
+    const own = inputs.map(({ ordinal: _, ...input }) => ({ ...input, untilSeq: 0 }))
     const proposal = toProposal(payload, whole, users, own, forwards)
     this.#checked.set(proposal.hash, { proposal, whole })
     return { proposal, whole, gossip: this.#forGossip(whole, payload) }
@@ -220,7 +218,7 @@ export class ProposalPool {
   proposersWithoutUsers(hashes: readonly Hash[]): PublicKey[] {
     return hashes.flatMap((hash) => {
       const proposal = this.#checked.get(hash)?.proposal
-      return proposal?.users.length === 0 ? proposal.validator : []
+      return proposal?.users.length === 0 && proposal.inputs.length === 0 ? proposal.validator : []
     })
   }
 
@@ -354,14 +352,14 @@ export class ProposalPool {
     if (all.length < names.length) throw INCOMPLETE
     const [usersPart, inputsPart, ...batchParts] = all as [Uint8Array, Uint8Array, ...Uint8Array[]]
     const users = known?.users ?? decodeUserList(usersPart)
-    if (known === undefined) await this.#proofs.check(validator, users)
+    if (known === undefined) await this.proofs.check(validator, users)
     this.#rememberUsers(validator, { hash: payload.usersHash, part: usersPart, users })
     const inputBytes = Math.min(this.#options.inputBytes(), LIMITS.inputBytesPerLedger)
     const listed = decodeInputList(inputsPart, users.length)
     if (contentBytesOf(listed) > inputBytes)
       throw new CodecError('too-large', `more than ${inputBytes} bytes of inputs`)
     const inputs = identifyInputs(this.#options.networkId, validator, { users, inputs: listed, untilSeq: 0 })
-    await this.#proofs.checkInputs(inputs)
+    await this.proofs.checkInputs(inputs)
     const forwards = await checkForwards(this.batches, payload, inputs, batchParts, inputBytes)
     // Proposals share one copy of each batch.
     const whole = { signed: message.signed, parts: [usersPart, inputsPart, ...forwards.map(({ part }) => part)] }

@@ -40,7 +40,8 @@ export async function readTip(ledgers: LedgerStore, log: Logger): Promise<{ tip:
     )
   }
   const known = damaged > 0 ? damaged + 1 : first
-  return { tip: tipOf(last, before), knownFrom: known === 1 ? 1 : known + LIMITS.forwardLedgers - 1 }
+  const tip = { ...tipOf(last, before), taken: await ledgers.taken.readLog(last.header) }
+  return { tip, knownFrom: known === 1 ? 1 : known + LIMITS.forwardLedgers - 1 }
 }
 
 /**

@@ -1,5 +1,6 @@
 import { BoundedMap } from '../../base/collections/index.js'
 import { CodecError, isForged, PROPOSAL_LIMITS } from '../../codec/index.js'
+import { toHex } from '../../crypto/hex.js'
 import { blake3Hex } from '../../crypto/index.js'
 import type { Hash, ProposalInput, ProposalUser, PublicKey } from '../../model/index.js'
 import { verifyUserProof } from '../../users/index.js'
@@ -44,12 +45,26 @@ export class UserProofs {
   async checkInputs(inputs: readonly ProposalInput[]): Promise<void> {
     let checked = 0
     for (const input of inputs) {
-      if (input.signed === undefined) continue
-      const name = input.user + input.id + blake3Hex(input.content)
+      if (input.signed === undefined && input.batch === undefined) continue
+      const name = nameOf(input)
       if (this.#inputs.has(name)) continue
       if (isForged(input)) throw new CodecError('malformed', `input ${input.id} is not signed by user ${input.user}`)
       this.#inputs.set(name, true)
       if (++checked % PROOFS_AT_ONCE === 0) await new Promise((resolve) => setImmediate(resolve))
     }
   }
+
+  /** Checks an input that comes straight from its user. Proposals that bring it later need no further check. */
+  isAuthentic(input: ProposalInput): boolean {
+    const name = nameOf(input)
+    if (this.#inputs.has(name)) return true
+    if (isForged(input)) return false
+    this.#inputs.set(name, true)
+    return true
+  }
+}
+
+/** Covers user, content and signature. A container's id stands for the last, and a batch's id for the first two. */
+function nameOf({ user, id, content, batch }: ProposalInput): string {
+  return batch === undefined ? user + id + blake3Hex(content) : id + toHex(batch.signature)
 }

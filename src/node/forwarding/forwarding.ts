@@ -66,6 +66,7 @@ export class Forwarding {
       inputBytes,
       proposes: () => this.#proposes,
       refusesSigned: () => wireOf(chain.agreed) < WIRE.signedInputs,
+      refusesBatches: () => wireOf(chain.agreed) < WIRE.requestBatches,
       refusesUnsigned: () => chain.agreed.signedOnly === true,
       fetch: (observer, hash, bytes) => this.#fetch(observer, hash, bytes),
       sourceOf: (observer) => this.#sourceOf(observer),

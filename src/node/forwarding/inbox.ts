@@ -2,6 +2,8 @@ import type { Logger } from 'pino'
 import { CodecError, LIMITS, PROPOSAL_LIMITS, partHashOf } from '../../codec/index.js'
 import type { LedgerTip } from '../../consensus/close-ledger.js'
 import { isPremature, isSigned, isStale } from '../../consensus/nonces.js'
+import { findObstacle, isBatch } from '../../consensus/request-batches.js'
+import { knowsLiveBatches } from '../../consensus/taken-log.js'
 import type { Hash, Ledger, ProposalInput, PublicKey } from '../../model/index.js'
 import { type BatchBook, type ForwardedBatch, isInTime, type OpenedBatch } from '../driver/batches.js'
 import { BatchSelection, type ForwardRoom } from './batch-selection.js'
@@ -41,6 +43,8 @@ export interface InboxOptions {
   proposes: () => boolean
   /** True while the wire version in force has no signed inputs. */
   refusesSigned?: () => boolean
+  /** True while the wire version in force has no batches of requests. */
+  refusesBatches?: () => boolean
   /** True if ledgers take only signed inputs. */
   refusesUnsigned?: () => boolean
   tip: () => LedgerTip
@@ -96,6 +100,11 @@ const KNOWN: ForwardAnswer = { verdict: 'known', reason: '' }
 
 function refuse(reason: string): ForwardAnswer {
   return { verdict: 'refused', reason }
+}
+
+/** True for a batch of requests that the next ledger will not take, judged by this node's clock. */
+function isFutile(tip: LedgerTip, input: ProposalInput): boolean {
+  return isBatch(input) && findObstacle(tip, Math.max(tip.timeMs + 1, Date.now()), input) !== null
 }
 
 /** The batches that observers have forwarded to this validator, until a ledger takes them or they expire. */
@@ -181,7 +190,8 @@ export class ForwardInbox {
   *#staleInputs(): Generator<ProposalInput> {
     const tip = this.#options.tip()
     for (const { batches } of this.#observers.values()) {
-      for (const { batch } of batches.values()) yield* batch.inputs.filter((input) => isStale(tip, input))
+      for (const { batch } of batches.values())
+        yield* batch.inputs.filter((input) => isStale(tip, input) || isFutile(tip, input))
     }
   }
 
@@ -221,8 +231,10 @@ export class ForwardInbox {
     if (reason !== null) return refuse(reason)
     if (batch.inputs.length === 0) return this.#addPresence(observer, batch)
     if (this.#observers.get(observer)?.batches.has(batch.hash) === true) return KNOWN
-    const { forwarded } = this.#options.tip()
-    const missing = batch.inputs.map(({ id }) => id).filter((id) => !forwarded.has(id))
+    const tip = this.#options.tip()
+    const { forwarded } = tip
+    const useful = batch.inputs.filter((input) => !isFutile(tip, input))
+    const missing = useful.map(({ id }) => id).filter((id) => !forwarded.has(id))
     if (missing.length === 0) return KNOWN
     const waiting: Waiting = { batch, missing: new Set(missing) }
     for (const id of missing) this.#missing.set(id, (this.#missing.get(id) ?? new Set()).add(waiting))
@@ -277,9 +289,14 @@ export class ForwardInbox {
 
   /** An input that ledgers leave out would call for new ledgers, and fill proposals, until its batch expires. */
   #reasonToRefuseInputs({ inputs }: ForwardedBatch): string | null {
-    const { tip, knownFrom, refusesSigned, refusesUnsigned } = this.#options
+    const { tip, knownFrom, refusesSigned, refusesBatches, refusesUnsigned } = this.#options
     if (refusesSigned?.() && inputs.some(isSigned)) return 'signed inputs must wait until all validators are updated'
-    if (refusesUnsigned?.() && !inputs.every(isSigned)) return 'this network takes only signed inputs'
+    if (inputs.some(isBatch)) {
+      if (refusesBatches?.()) return 'signed requests must wait until all validators are updated'
+      if (!knowsLiveBatches(tip())) return 'this validator does not know yet which signed requests were taken'
+    }
+    const areSigned = inputs.every((input) => isSigned(input) || isBatch(input))
+    if (refusesUnsigned?.() && !areSigned) return 'this network takes only signed inputs'
     if (inputs.some(({ signed }) => signed !== undefined && signed.maxSeq < knownFrom)) {
       return 'a ledger that is damaged or missing here may have its signed inputs'
     }

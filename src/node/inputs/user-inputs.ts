@@ -15,6 +15,7 @@ import {
   UserServer
 } from '../../users/index.js'
 import type { Chain } from '../driver/chain.js'
+import { BatchIntake } from './batch-intake.js'
 import { type ChainAtStart, SignedInputs } from './signed-inputs.js'
 
 /** The node counts as busy for this long after a ledger with inputs. */
@@ -39,7 +40,7 @@ export interface UserInputsOptions {
   networkId: Hash
   chain: Pick<Chain, 'agreed'>
   /** The last ledger at the start. */
-  tip: ChainAtStart
+  tip: ChainAtStart & { timeMs: number }
   log: Logger
 }
 
@@ -47,6 +48,7 @@ export interface UserInputsOptions {
 export class UserInputs {
   readonly pending: PendingInputs
   readonly signed: SignedInputs
+  readonly batches: BatchIntake
   /** Null before `listen`, and on a node that serves no users. */
   server: UserServer | null = null
   readonly #options: UserInputsOptions
@@ -66,6 +68,15 @@ export class UserInputs {
       () => this.#offerAfterBurst(),
       () => wireOf(options.chain.agreed) >= WIRE.signedInputs
     )
+    this.batches = new BatchIntake({
+      networkId: options.networkId,
+      tip: options.tip,
+      log: options.log,
+      pending: this.pending,
+      isSupported: () => wireOf(options.chain.agreed) >= WIRE.requestBatches,
+      inputBytes: () => this.inputBytes,
+      onQueued: () => this.#sink?.offer()
+    })
   }
 
   /** True while users of any node wait for an answer, or did a moment ago. */
@@ -125,6 +136,7 @@ export class UserInputs {
     // The inputs of this ledger have left the queue by now: they are executed however large they are.
     if (config !== null) this.#dropTooLarge()
     this.signed.ledgerClosed(ledger)
+    this.batches.ledgerClosed(ledger)
     this.server?.readOn((user) => this.pending.isRelieved(user))
   }
 
@@ -141,9 +153,10 @@ export class UserInputs {
   /** Drops the inputs that no other node has seen, and tells their users. Returns how many. */
   dropUnproposed(): number {
     const dropped = this.pending.dropUnselected()
-    for (const { user, id, content } of dropped)
+    for (const { user, id, content } of dropped.filter(({ batch }) => batch === undefined))
       this.server?.notify(user, { notice: 'input_dropped', id, bytes: content.length, reason: STOPPING })
     this.signed.rejectDropped()
+    this.batches.reportDropped(STOPPING)
     return dropped.length
   }
 
@@ -164,7 +177,8 @@ export class UserInputs {
   /** Drops the inputs that no ledger can take under the new config, and tells their users. */
   #dropTooLarge(): void {
     const inputBytes = this.inputBytes
-    this.pending.setInputBytes(inputBytes, ({ user, id, content }) => {
+    this.pending.setInputBytes(inputBytes, ({ user, id, content, batch }) => {
+      if (batch !== undefined) return
       const reason = `an input may have at most ${inputBytes} bytes at this node now`
       this.server?.notify(user, { notice: 'input_dropped', id, bytes: content.length, reason })
     })

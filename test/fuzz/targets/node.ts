@@ -25,6 +25,7 @@ import { JournalRecord } from '../../../src/codec/pb/journal.js'
 import { NplMessage } from '../../../src/codec/pb/npl.js'
 import * as sync from '../../../src/codec/pb/sync.js'
 import type { ConsensusEvent } from '../../../src/consensus/events.js'
+import { takenLogAt } from '../../../src/consensus/taken-log.js'
 import { blake3 } from '../../../src/crypto/index.js'
 import { findLedgerProblem } from '../../../src/ledger/index.js'
 import type { Network, RequestHandler } from '../../../src/network/index.js'
@@ -453,7 +454,13 @@ export const nodeTargets = [
           const { networkId, timeMs, result } = genesis.header
           const { stateRoot, configHash } = result
           const before = { networkId, seq: SEQ - 1, hash: genesis.hash, timeMs, stateRoot, configHash, inputCount: 0 }
-          const tip = { ...before, forwarded: new Map<string, number>(), nonces: new Map(), hasSignedInputs: false }
+          const tip = {
+            ...before,
+            forwarded: new Map<string, number>(),
+            nonces: new Map(),
+            hasSignedInputs: false,
+            taken: takenLogAt(undefined)
+          }
           const restored = await restoreJournaled(records, tip, makePool(), GENESIS.config, FIRST.publicKey)
           await journal.close()
           return `${isNew} ${Math.min(records.length, 4)} ${restored === null}`

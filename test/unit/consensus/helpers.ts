@@ -3,6 +3,7 @@ import { closeLedger, type LedgerTip } from '../../../src/consensus/close-ledger
 import { Consensus } from '../../../src/consensus/consensus.js'
 import type { ConsensusEffect, ConsensusEvent, Journaled, TimerKind } from '../../../src/consensus/events.js'
 import type { SilenceReason } from '../../../src/consensus/silence.js'
+import { takenLogAt } from '../../../src/consensus/taken-log.js'
 import { blake3Hex } from '../../../src/crypto/index.js'
 import type { ConsensusConfig, ExecutionResult, Ledger, Proposal, PublicKey, Vote } from '../../../src/model/index.js'
 
@@ -22,7 +23,8 @@ export const TIP: LedgerTip = {
   inputCount: 0,
   forwarded: new Map(),
   nonces: new Map(),
-  hasSignedInputs: false
+  hasSignedInputs: false,
+  taken: takenLogAt(undefined)
 }
 
 export const RESULT: ExecutionResult = {

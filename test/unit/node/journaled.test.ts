@@ -10,6 +10,7 @@ import {
 import { type JournalRecord, JournalVote } from '../../../src/codec/pb/journal.js'
 import { closeLedger, type LedgerTip } from '../../../src/consensus/close-ledger.js'
 import { Consensus } from '../../../src/consensus/consensus.js'
+import { takenLogAt } from '../../../src/consensus/taken-log.js'
 import { createKeyPair, Signer } from '../../../src/crypto/index.js'
 import type { ProposalUser } from '../../../src/model/index.js'
 import { Journal, JournalError } from '../../../src/node/driver/journal.js'
@@ -34,7 +35,8 @@ const tip = {
   inputCount: 0,
   forwarded: new Map(),
   nonces: new Map(),
-  hasSignedInputs: false
+  hasSignedInputs: false,
+  taken: takenLogAt(undefined)
 }
 
 function restore(...records: JournalRecord[]): Promise<unknown> {

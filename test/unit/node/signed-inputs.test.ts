@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import type { Ledger, LedgerInput } from '../../../src/model/index.js'
+import type { Ledger } from '../../../src/model/index.js'
 import { openProposal } from '../../../src/node/driver/proposal-parts.js'
 import { ProposalPool } from '../../../src/node/driver/proposal-pool.js'
 import { ForwardInbox } from '../../../src/node/forwarding/inbox.js'
@@ -9,7 +9,7 @@ import { signInput } from '../../helpers/signed-input.js'
 import { RESULT, TIP, Validator } from '../consensus/helpers.js'
 import { log, makeLedger, makeSigner, makeTip, NETWORK, signBatch, signInputs, TestUser } from './forwarding/helpers.js'
 
-type Input = Required<LedgerInput>
+type Input = ReturnType<typeof signInput>
 
 const node = makeSigner()
 const user = new TestUser(node.publicKey)

@@ -11,7 +11,7 @@ const USER = 'bb'.repeat(32)
 it('inputs that are too large for a new config are dropped, but for those that it or a later ledger may have', () => {
   const chain = { agreed: { unl: [SELF], ledgerInputBytes: 1000 } as ConsensusConfig }
   const userInputs = new UserInputs({
-    tip: { seq: 0, nonces: new Map() },
+    tip: { seq: 0, timeMs: 0, nonces: new Map() },
     config: { keys: { publicKey: SELF }, users: { limits: { messageBytes: 1000 } } } as NodeConfig,
     networkId: 'cc'.repeat(32),
     log: pino({ level: 'silent' }),

@@ -8,6 +8,7 @@ import {
   signPayload
 } from '../../../../src/codec/index.js'
 import type { LedgerTip } from '../../../../src/consensus/close-ledger.js'
+import { takenLogAt } from '../../../../src/consensus/taken-log.js'
 import { blake3Hex, createKeyPair, Signer } from '../../../../src/crypto/index.js'
 import type { Ledger, ProposalUser } from '../../../../src/model/index.js'
 import type { ForwardedBatch } from '../../../../src/node/driver/batches.js'
@@ -77,7 +78,8 @@ export function makeTip(seq: number, forwarded: [string, number][] = []): Ledger
     inputCount: 0,
     forwarded: new Map(forwarded),
     nonces: new Map(),
-    hasSignedInputs: false
+    hasSignedInputs: false,
+    taken: takenLogAt(undefined)
   }
 }
 

@@ -1,0 +1,76 @@
+/**
+ * The rules for batches of signed requests. A ledger takes a batch only within its life, and the log of taken batches
+ * remembers it for at least as long. No batch is therefore taken twice. protocols/requests.md has the argument.
+ */
+import { REQUEST_BATCH } from '../codec/request-batch.js'
+import type { BatchSignature, Hash, LedgerInput, Proposal } from '../model/index.js'
+import { findTaken, isCrowded, type TakenLog } from './taken-log.js'
+
+export type BatchInput = LedgerInput & { batch: BatchSignature }
+
+/** What the rules need of the last ledger. */
+interface Tip {
+  networkId: Hash
+  seq: number
+  timeMs: number
+  taken: TakenLog
+}
+
+export type BatchObstacle = 'other-network' | 'expired' | 'premature' | 'taken'
+
+export function isBatch<T extends Pick<LedgerInput, 'batch'>>(input: T): input is T & { batch: BatchSignature } {
+  return input.batch !== undefined
+}
+
+/** Why a ledger with the time `timeMs` after `tip` must not take the batch, or null. */
+export function findObstacle(
+  { networkId, taken }: Pick<Tip, 'networkId' | 'taken'>,
+  timeMs: number,
+  { id, batch }: Pick<BatchInput, 'id' | 'batch'>
+): BatchObstacle | null {
+  if (batch.networkId !== networkId) return 'other-network'
+  if (batch.expiryMs < timeMs) return 'expired'
+  if (batch.expiryMs > timeMs + REQUEST_BATCH.lifeMs) return 'premature'
+  return findTaken(taken, id) === undefined ? null : 'taken'
+}
+
+/** How many batches a ledger with this time may take. A crowded log grows by one id for each millisecond. */
+export function roomForBatches(tip: Pick<Tip, 'timeMs' | 'taken'>, timeMs: number): number {
+  return isCrowded(tip.taken, timeMs) ? timeMs - tip.timeMs : Number.POSITIVE_INFINITY
+}
+
+/**
+ * Returns the ids of the candidate's batches that the ledger may take. Scarce room goes in turn to each proposal's own
+ * and forwarded batches, so a crowd of keys at one node gets only that node's share.
+ */
+export function admitBatches(tip: Tip, timeMs: number, candidate: readonly Proposal[]): ReadonlySet<Hash> {
+  const admitted = new Set<Hash>()
+  let lanes = candidate
+    .map(({ inputs }) => inputs.filter(isBatch).filter((input) => findObstacle(tip, timeMs, input) === null))
+    .flatMap((all) => [all.filter(({ untilSeq }) => untilSeq === 0), all.filter(({ untilSeq }) => untilSeq > 0)])
+    .filter((lane) => lane.length > 0)
+  if (lanes.length === 0) return admitted
+  const room = roomForBatches(tip, timeMs)
+  const first = tip.seq % lanes.length
+  lanes = [...lanes.slice(first), ...lanes.slice(0, first)]
+  for (let turn = 0; lanes.length > 0; turn++) {
+    for (const lane of lanes) {
+      if (admitted.size >= room) return admitted
+      admitted.add((lane[turn] as BatchInput).id)
+    }
+    lanes = lanes.filter((lane) => lane.length > turn + 1)
+  }
+  return admitted
+}
+
+export function compareBatches(a: BatchInput, b: BatchInput): number {
+  const [first, second] = a.batch.nonce === b.batch.nonce ? [a.id, b.id] : [a.batch.nonce, b.batch.nonce]
+  return first < second ? -1 : 1
+}
+
+/** Moves one user's batches behind the other inputs, by rising nonce. The log remembers them, so they need no `untilSeq`. */
+export function orderBatches(inputs: LedgerInput[]): LedgerInput[] {
+  if (!inputs.some(isBatch)) return inputs
+  const batches = inputs.filter(isBatch).map((input) => (input.untilSeq === 0 ? input : { ...input, untilSeq: 0 }))
+  return [...inputs.filter((input) => !isBatch(input)), ...batches.sort(compareBatches)]
+}

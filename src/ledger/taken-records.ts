@@ -1,0 +1,90 @@
+import { CodecError, decodeTakenRecord, encodeTakenRecord } from '../codec/index.js'
+import { extendTaken, isLinkedBy, TAKEN_LIMITS, type TakenLog, takenLogAt } from '../consensus/taken-log.js'
+import type { LedgerHeader, TakenRecord } from '../model/index.js'
+import { isDamage } from './errors.js'
+import { KEYS } from './keys.js'
+import type { LedgerDb, WriteOp } from './leveldb/db.js'
+
+/** Records that are read at once, or written in one batch. */
+const AT_ONCE = 256
+
+/**
+ * The stored records of the log of taken batches. A ledger's record is written with the ledger. It outlives a pruned
+ * ledger, and counts only if the chain of links from a header leads to it.
+ */
+export class TakenRecords {
+  readonly #db: LedgerDb
+  readonly #exclusive: (write: () => Promise<void>) => Promise<void>
+
+  constructor(db: LedgerDb, exclusive: (write: () => Promise<void>) => Promise<void>) {
+    this.#db = db
+    this.#exclusive = exclusive
+  }
+
+  /** Reads the log as it was after the ledger of `header`. It begins after the last missing or damaged record. */
+  async readLog({ seq, timeMs, taken }: LedgerHeader): Promise<TakenLog> {
+    const records: TakenRecord[] = []
+    let [link, ids] = [taken, 0]
+    const isWanted = (): boolean => {
+      const keptMs = ids < TAKEN_LIMITS.crowdedIds ? TAKEN_LIMITS.keptMs : 0
+      return link !== undefined && link.untilMs >= timeMs - keptMs
+    }
+    if (!isWanted()) return takenLogAt(taken)
+    for await (const record of this.#readBackFrom(seq)) {
+      if (!isLinkedBy(record, link)) continue
+      records.push(record)
+      link = record.before
+      ids += record.ids.length
+      if (!isWanted()) break
+    }
+    return extendTaken(takenLogAt(taken), records)
+  }
+
+  /** Stores records that came from a peer. */
+  async put(records: readonly TakenRecord[]): Promise<void> {
+    for (let at = 0; at < records.length; at += AT_ONCE) {
+      const ops = records
+        .slice(at, at + AT_ONCE)
+        .map((record): WriteOp => ({ type: 'put', key: KEYS.taken(record.seq), value: encodeTakenRecord(record) }))
+      await this.#exclusive(() => this.#db.write(ops, { sync: false }))
+    }
+  }
+
+  /** Drops the records of all ledgers before `seq`. */
+  async dropBefore(seq: number): Promise<void> {
+    for (let from = 0; ; ) {
+      const seqs = await this.#list({ from, to: seq - 1 })
+      if (seqs.length === 0) return
+      const ops = seqs.map((old): WriteOp => ({ type: 'del', key: KEYS.taken(old) }))
+      await this.#exclusive(() => this.#db.write(ops, { sync: false }))
+      from = (seqs.at(-1) as number) + 1
+    }
+  }
+
+  async *#readBackFrom(seq: number): AsyncGenerator<TakenRecord> {
+    for (let to = seq; to > 0; ) {
+      const seqs = await this.#list({ from: 0, to, reverse: true }).catch(ifDamaged<number[]>([]))
+      const records = await Promise.all(seqs.map((each) => this.#read(each).catch(ifDamaged(null))))
+      yield* records.filter((record) => record !== null)
+      to = (seqs.at(-1) ?? 0) - 1
+    }
+  }
+
+  async #read(seq: number): Promise<TakenRecord | null> {
+    const bytes = await this.#db.get(KEYS.taken(seq))
+    return bytes && decodeTakenRecord(bytes)
+  }
+
+  async #list(range: { from: number; to: number; reverse?: boolean }): Promise<number[]> {
+    const seqs: number[] = []
+    for await (const seq of this.#db.seqs(KEYS.allTaken, { ...range, limit: AT_ONCE })) seqs.push(seq)
+    return seqs
+  }
+}
+
+function ifDamaged<T>(value: T): (error: unknown) => T {
+  return (error) => {
+    if (isDamage(error) || error instanceof CodecError) return value
+    throw error
+  }
+}

@@ -1,0 +1,143 @@
+import type { Logger } from 'pino'
+import {
+  CodecError,
+  decodeCanonical,
+  decodeTakenRecord,
+  encodeTakenRecord,
+  TAKEN_RECORD_BYTES
+} from '../../codec/index.js'
+import * as pb from '../../codec/pb/sync.js'
+import { findMissing, firstSeqOf, isLinkedBy, knowsLiveBatches, recordsOf } from '../../consensus/taken-log.js'
+import type { LedgerStore } from '../../ledger/index.js'
+import type { Ledger, PublicKey, TakenRecord } from '../../model/index.js'
+import type { Network } from '../../network/index.js'
+import type { LedgerFollower } from '../driver/chain.js'
+import type { ConsensusDriver } from '../driver/consensus-driver.js'
+import type { Lifecycle } from '../lifecycle.js'
+import { readRequest } from '../read-request.js'
+import { Demotions, Fetch, optionsOf } from '../requests/fetch.js'
+import type { Turn } from '../requests/race.js'
+
+/** The name of the request protocol; protocols/requests.md specifies it. */
+export const TAKEN_SERVICE = 'taken'
+
+const REQUEST_BYTES = 64
+/** An answer ends once it has this size. The requester then asks for the next piece. */
+const PIECE_BYTES = 1024 * 1024
+const RETRY_MS = 1000
+
+export interface TakenKeeperOptions {
+  network: Network
+  ledgers: Pick<LedgerStore, 'taken'>
+  driver: Pick<ConsensusDriver, 'tip' | 'addTakenRecords' | 'silenceCauses'>
+  peers: { at(seq: number): PublicKey[] }
+  lifecycle: Pick<Lifecycle, 'signal' | 'fail' | 'restart'>
+  log: Logger
+}
+
+/** Serves the log of taken batches, fetches the live records that this node lacks, and drops expired ones from the store. */
+export class TakenKeeper implements LedgerFollower {
+  readonly #options: TakenKeeperOptions
+  readonly #demotions = new Demotions()
+  #fetching: Promise<void> | null = null
+  #timer: NodeJS.Timeout | undefined
+  /** Null until the store's first clean-up. */
+  #droppedBefore: number | null = null
+
+  constructor(options: TakenKeeperOptions) {
+    this.#options = options
+  }
+
+  async start(): Promise<void> {
+    const { network, driver, log } = this.#options
+    const limits = { maxRequestBytes: REQUEST_BYTES, maxResponseBytes: TAKEN_RECORD_BYTES }
+    const parallel = { perPeer: 1, observers: 4 }
+    await network.handle(TAKEN_SERVICE, 1, { ...limits, parallel }, (request) => this.#serve(request))
+    if (knowsLiveBatches(driver.tip)) return
+    log.info('this node takes no signed requests until it has learnt from a peer which were taken lately')
+    network.on('peer:ready', () => this.#fetchSoon())
+    this.#fetchSoon()
+  }
+
+  async stop(): Promise<void> {
+    await this.#fetching
+    clearTimeout(this.#timer)
+  }
+
+  async ledgerClosed({ header: { seq } }: Ledger): Promise<void> {
+    const { driver, ledgers } = this.#options
+    const { taken } = driver.tip
+    // A tip that is ahead of the store may have dropped records that a restart still needs.
+    if (taken.link === undefined || driver.tip.seq !== seq || this.#fetching !== null) return
+    const first = firstSeqOf(taken) ?? Number.POSITIVE_INFINITY
+    if (first === this.#droppedBefore) return
+    this.#droppedBefore = first
+    await ledgers.taken.dropBefore(Math.min(first, seq + 1))
+  }
+
+  async *#serve(request: Uint8Array): AsyncGenerator<Uint8Array> {
+    const options = { maxBytes: REQUEST_BYTES, name: 'request for taken batches' }
+    const { seq, afterMs } = readRequest(() => decodeCanonical(pb.TakenRequest, request, options))
+    let room = PIECE_BYTES
+    for (const record of recordsOf(this.#options.driver.tip.taken)) {
+      if (record.seq > seq) continue
+      if (record.untilMs <= afterMs || room <= 0) return
+      const bytes = encodeTakenRecord(record)
+      room -= bytes.length
+      yield bytes
+    }
+  }
+
+  #fetchSoon(): void {
+    const { driver, lifecycle } = this.#options
+    if (this.#fetching !== null || lifecycle.signal.aborted || knowsLiveBatches(driver.tip)) return
+    clearTimeout(this.#timer)
+    this.#fetching = this.#fetch()
+      .catch((error: unknown) => lifecycle.fail(error))
+      .finally(() => {
+        this.#fetching = null
+        this.#timer = setTimeout(() => this.#fetchSoon(), RETRY_MS)
+      })
+  }
+
+  async #fetch(): Promise<void> {
+    const { network, ledgers, driver, peers, lifecycle, log } = this.#options
+    const fetch = new Fetch({
+      sources: () => peers.at(0),
+      log,
+      demotions: this.#demotions,
+      onWrongAnswer: (peer, { message }) => network.report(peer, 'wrong-answer', message)
+    })
+    while (!knowsLiveBatches(driver.tip)) {
+      const records = await fetch.get('the taken batches', (turn) => this.#ask(turn), lifecycle.signal)
+      if (records === null || lifecycle.signal.aborted) return
+      await ledgers.taken.put(records)
+      await driver.addTakenRecords(records)
+    }
+    log.info('this node has learnt which signed requests were taken lately')
+    if (driver.silenceCauses.includes('lock-unreadable')) {
+      lifecycle.restart('the node could not rebuild the ledger that it is locked on, and now can: it starts anew')
+    }
+  }
+
+  /** A peer that lacks the missing record, or is on another branch, answers with none or with others. That is no lie. */
+  async #ask(turn: Turn): Promise<TakenRecord[] | null> {
+    const { network, driver } = this.#options
+    const { taken, seq, timeMs } = driver.tip
+    const request = pb.TakenRequest.encode({ seq: (firstSeqOf(taken) ?? seq + 1) - 1, afterMs: timeMs })
+    const options = optionsOf(turn, TAKEN_RECORD_BYTES, { firstByteMs: 3000 })
+    const records: TakenRecord[] = []
+    let missing = findMissing(taken)
+    for await (const bytes of network.requestStream(turn.source, TAKEN_SERVICE, request, options)) {
+      const record = decodeTakenRecord(bytes)
+      if (!isLinkedBy(record, missing)) {
+        if (records.length === 0) return null
+        throw new CodecError('malformed', `a record of taken batches that ledger ${record.seq} did not add`)
+      }
+      records.push(record)
+      missing = record.before
+      if (missing === undefined || missing.untilMs <= timeMs) break
+    }
+    return records.length === 0 ? null : records
+  }
+}

@@ -1,0 +1,213 @@
+import type { Logger } from 'pino'
+import { Emitter } from '../../base/collections/index.js'
+import { addressGroupOf } from '../../base/rates/address.js'
+import { CodecError, openBatch, REQUEST_BATCH } from '../../codec/index.js'
+import { type BatchInput, findObstacle } from '../../consensus/request-batches.js'
+import { coversExpiry, findTaken, knowsLiveBatches, type TakenLog } from '../../consensus/taken-log.js'
+import type { Hash, Ledger, PublicKey } from '../../model/index.js'
+import type { PendingInputs } from '../../users/index.js'
+import { OriginShares } from './origin-shares.js'
+
+/** A batch that expires too late for this many ledgers is dropped: this node's clock is then ahead of the network's. */
+const PREMATURE_LEDGERS = 16
+
+export type RefusalCode =
+  | 'malformed'
+  | 'other_network'
+  | 'bad_signature'
+  | 'expiry_too_far'
+  | 'too_large'
+  | 'not_updated'
+  | 'catching_up'
+  | 'busy'
+  | 'stopping'
+
+/** What this node knows of a batch. */
+export type BatchFate =
+  /** Ledger `seq` took it, and is stored here unless it was pruned or skipped. */
+  | { status: 'taken'; seq: number }
+  /** No ledger took it, and none will. */
+  | { status: 'expired' }
+  /** No ledger up to the last one here took it, and a later one may. */
+  | { status: 'open' }
+  /** A ledger whose record is not here may have taken it. */
+  | { status: 'unknown' }
+
+export type OfferVerdict =
+  /** One of the three events will follow. A batch that is offered again while it waits is not queued twice. */
+  | { status: 'queued'; id: Hash }
+  | (Exclude<BatchFate, { status: 'open' }> & { id: Hash })
+  | { status: 'refused'; code: RefusalCode; reason: string }
+
+/** Each queued batch ends with one of these. */
+export interface BatchEvents {
+  /** The ledger is stored, and its execution has not begun. */
+  taken: { id: Hash; seq: number }
+  /** No ledger took it, and none will. */
+  expired: { id: Hash }
+  /** This node carries it no further. A ledger may still take it from another node. */
+  dropped: { id: Hash; reason: string }
+}
+
+export interface BatchIntakeOptions {
+  networkId: Hash
+  pending: PendingInputs
+  /** The last ledger at the start. */
+  tip: { seq: number; timeMs: number }
+  /** Whether the wire version in force has batches. */
+  isSupported: () => boolean
+  /** The largest input that this node takes. */
+  inputBytes: () => number
+  onQueued: () => void
+  log: Logger
+}
+
+/** The parts that are built after the intake. */
+export interface BatchPartners {
+  /** Its tip is ahead of the store while a ledger is being written. */
+  driver: { readonly tip: { taken: TakenLog } }
+  proofs: { isAuthentic(input: BatchInput): boolean }
+}
+
+interface Waiting {
+  input: BatchInput
+  origin: string
+  /** The last ledger when it came. */
+  sinceSeq: number
+}
+
+/** Checks and queues batches of signed requests, and tells what became of each. */
+export class BatchIntake {
+  readonly events = new Emitter<BatchEvents>((err, name) =>
+    this.#options.log.error({ err }, `a listener for ${name} batches failed`)
+  )
+  readonly #options: BatchIntakeOptions
+  readonly #waiting = new Map<Hash, Waiting>()
+  readonly #shares = new OriginShares()
+  #partners!: BatchPartners
+  /** The last stored ledger. */
+  #last: { seq: number; timeMs: number }
+
+  constructor(options: BatchIntakeOptions) {
+    this.#options = options
+    this.#last = { seq: options.tip.seq, timeMs: options.tip.timeMs }
+  }
+
+  /** Must be called before the first batch and the first ledger. */
+  connect(partners: BatchPartners): void {
+    this.#partners = partners
+  }
+
+  /** The likely time of the next ledger, from which a batch's life counts. The last ledger's time may be long past. */
+  get nowMs(): number {
+    return Math.max(this.#last.timeMs + 1, Date.now())
+  }
+
+  /**
+   * Keeps `content` and `signature` without a copy. Every verdict but a refusal proves that the user signed the batch.
+   *
+   * @param address where the batch came from
+   */
+  offer(user: PublicKey, content: Uint8Array, signature: Uint8Array, address: string): OfferVerdict {
+    const origin = addressGroupOf(address)
+    let input: BatchInput
+    try {
+      input = { user, content, untilSeq: 0, ...openBatch(user, content, signature) }
+    } catch (error) {
+      if (error instanceof CodecError) return refuse('malformed', error.message)
+      throw error
+    }
+    const { id, batch } = input
+    const { networkId } = this.#options
+    if (batch.networkId !== networkId) {
+      return refuse('other_network', `the batch is signed for the network ${batch.networkId}, and this is ${networkId}`)
+    }
+    const fate = this.takenIn(id, batch.expiryMs)
+    const isOver = fate.status === 'taken' || batch.expiryMs <= this.#last.timeMs
+    const isNew = !isOver && !this.#waiting.has(id)
+    const refusal = isNew ? this.#findRefusal(input, origin) : null
+    if (refusal !== null) return refusal
+    if (!this.#partners.proofs.isAuthentic(input)) {
+      return refuse('bad_signature', `the signature is not that of ${user} over exactly these bytes`)
+    }
+    if (isNew) return this.#queue(input, origin)
+    return fate.status === 'open' ? { status: 'queued', id } : { ...fate, id }
+  }
+
+  /** Looks a batch up in the stored ledgers. The answer `expired` holds only if `expiryMs` is really the batch's. */
+  takenIn(id: Hash, expiryMs: number): BatchFate {
+    const { taken } = this.#partners.driver.tip
+    const seq = findTaken(taken, id)
+    if (seq !== undefined) return seq <= this.#last.seq ? { status: 'taken', seq } : { status: 'open' }
+    if (!coversExpiry(taken, expiryMs)) return { status: 'unknown' }
+    return { status: expiryMs <= this.#last.timeMs ? 'expired' : 'open' }
+  }
+
+  /** Call this after the ledger's inputs, and those that a new config forbids, have left `PendingInputs`. */
+  ledgerClosed({ header: { seq, timeMs }, inputs }: Ledger): void {
+    this.#last = { seq, timeMs }
+    for (const { id } of inputs) if (this.#release(id)) this.events.emit('taken', { id, seq })
+    for (const [id, { input, sinceSeq }] of this.#waiting) {
+      const { expiryMs } = input.batch
+      if (expiryMs <= timeMs) {
+        this.#release(id)
+        this.events.emit('expired', { id })
+      } else if (!this.#options.pending.has(id)) this.#drop(id, 'the batch is larger than this node takes now')
+      else if (expiryMs > timeMs + REQUEST_BATCH.lifeMs && seq >= sinceSeq + PREMATURE_LEDGERS) {
+        this.#drop(id, `the batch expires more than ${REQUEST_BATCH.lifeMs} ms after the ledgers' time, ${timeMs}`)
+      }
+    }
+  }
+
+  /** Reports the batches that a stop has taken out of `PendingInputs`. */
+  reportDropped(reason: string): void {
+    for (const id of this.#waiting.keys()) if (!this.#options.pending.has(id)) this.#drop(id, reason)
+  }
+
+  #findRefusal(input: BatchInput, origin: string): OfferVerdict | null {
+    const { networkId, pending, isSupported, inputBytes } = this.#options
+    const { taken } = this.#partners.driver.tip
+    const { length } = input.content
+    if (!isSupported()) return refuse('not_updated', 'signed requests must wait until all validators are updated')
+    if (pending.isClosed) return refuse('stopping', 'the node is stopping: send the batch to another node')
+    if (length > inputBytes()) return refuse('too_large', `a batch may have at most ${inputBytes()} bytes`)
+    if (!knowsLiveBatches({ taken, timeMs: this.#last.timeMs })) {
+      return refuse('catching_up', 'this node does not know yet which batches were taken: try again, or try another')
+    }
+    const { nowMs } = this
+    if (findObstacle({ networkId, taken }, nowMs, input) === 'premature') {
+      const reason = `a batch may expire at most ${REQUEST_BATCH.lifeMs} ms from now, and it is ${nowMs} here: check the clock`
+      return refuse('expiry_too_far', reason)
+    }
+    return this.#shares.hasRoom(origin, length) ? null : refuse('busy', 'too many batches of this address wait here')
+  }
+
+  #queue(input: BatchInput, origin: string): OfferVerdict {
+    const { user, id, content, batch } = input
+    const verdict = this.#options.pending.addInput({ user, ordinal: 0, id, content, batch }, null)
+    if (!verdict.taken) return refuse('busy', verdict.reason)
+    this.#waiting.set(id, { input, origin, sinceSeq: this.#last.seq })
+    this.#shares.count(origin, content.length, 1)
+    this.#options.onQueued()
+    return { status: 'queued', id }
+  }
+
+  #drop(id: Hash, reason: string): void {
+    this.#release(id)
+    this.events.emit('dropped', { id, reason })
+  }
+
+  /** @returns false if the batch did not wait here */
+  #release(id: Hash): boolean {
+    const waiting = this.#waiting.get(id)
+    if (waiting === undefined) return false
+    this.#waiting.delete(id)
+    this.#options.pending.drop(id)
+    this.#shares.count(waiting.origin, waiting.input.content.length, -1)
+    return true
+  }
+}
+
+function refuse(code: RefusalCode, reason: string): OfferVerdict {
+  return { status: 'refused', code, reason }
+}

@@ -1,0 +1,38 @@
+import { DEFAULT_PENDING_LIMITS } from '../../users/limits.js'
+
+interface Load {
+  batches: number
+  bytes: number
+}
+
+/** Batches leave a quarter of the node's queue to other inputs. */
+const ROOM: Load = { batches: 0.75 * DEFAULT_PENDING_LIMITS.inputs, bytes: 0.75 * DEFAULT_PENDING_LIMITS.bytes }
+const NO_LOAD: Load = { batches: 0, bytes: 0 }
+
+/**
+ * Shares the room for waiting batches among origins, because keys cost nothing. An origin may hold as much as is still
+ * free. One origin thus gets half of the room, and n origins together leave 1 / (n + 1) of it once their batches flow.
+ */
+export class OriginShares {
+  readonly #room: Load
+  readonly #loads = new Map<string, Load>()
+  #all = NO_LOAD
+
+  constructor(room = ROOM) {
+    this.#room = room
+  }
+
+  hasRoom(origin: string, bytes: number): boolean {
+    const own = this.#loads.get(origin) ?? NO_LOAD
+    const [room, all] = [this.#room, this.#all]
+    return own.batches < room.batches - all.batches && own.bytes + bytes <= room.bytes - all.bytes
+  }
+
+  count(origin: string, bytes: number, sign: 1 | -1): void {
+    const add = (load: Load): Load => ({ batches: load.batches + sign, bytes: load.bytes + sign * bytes })
+    const own = add(this.#loads.get(origin) ?? NO_LOAD)
+    if (own.batches === 0) this.#loads.delete(origin)
+    else this.#loads.set(origin, own)
+    this.#all = add(this.#all)
+  }
+}
