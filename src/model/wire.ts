@@ -18,6 +18,7 @@ export const WIRE = {
   ownSigkill: 6,
   pythonVariables: 6,
   recovery: 6,
+  events: 6,
   requestBatches: 6
 } as const
 

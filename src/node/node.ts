@@ -11,6 +11,7 @@ import { contractPaths, type NodeConfig } from '../config/index.js'
 import { Signer } from '../crypto/index.js'
 import { wireOf } from '../model/wire.js'
 import { DEFAULT_LIMITS as NETWORK_LIMITS, openNetwork } from '../network/index.js'
+import { createSubscribeCalls } from '../users/events/by-web-socket.js'
 import { CloseTimes } from './close-times.js'
 import { openPrograms } from './deploy/index.js'
 import { Differences } from './differences/differences.js'
@@ -19,6 +20,7 @@ import { ConsensusDriver } from './driver/consensus-driver.js'
 import { createJournalTrust } from './driver/journal-note.js'
 import { ProposalPool } from './driver/proposal-pool.js'
 import { diskFullError } from './errors.js'
+import { Events } from './events/events.js'
 import { Answers } from './execution/answers.js'
 import { Backlog } from './execution/backlog.js'
 import { connectContractPeers } from './execution/contract-peers.js'
@@ -39,6 +41,7 @@ import { prepareHpPort } from './hotpocket/index.js'
 import { OutputProofs } from './hotpocket/output-proofs.js'
 import { createHttpService } from './http/index.js'
 import { drainInputs } from './inputs/drain.js'
+import { LeftOutListeners } from './inputs/left-out-listeners.js'
 import { ProposalSource } from './inputs/proposal-source.js'
 import { UserInputs } from './inputs/user-inputs.js'
 import { serveJoining } from './join/join-services.js'
@@ -148,7 +151,8 @@ async function assemble(config: NodeConfig, log: Logger, lifecycle: Lifecycle): 
 
   // Execution
   const proofs = new OutputProofs(baseFor('proofs'))
-  const answers = new Answers({ users, proofs, chain }, ledgers.executions, delivered)
+  const events = await Events.open(baseFor('events'))
+  const answers = new Answers({ users, proofs, events, chain }, ledgers.executions, delivered)
   const passedOver = new PassedOver({ ...baseFor('execution'), answers })
   const backlog = new Backlog(catchUp, signal)
   const stateRepair = new StateRepair(baseFor('state'))
@@ -173,6 +177,7 @@ async function assemble(config: NodeConfig, log: Logger, lifecycle: Lifecycle): 
   lifecycle.onStop('party line', () => partyLine.stop())
 
   const hpPort = await prepareHpPort({ ...baseFor('users'), genesis, driver, executor, catchUp, closes, proofs, reads })
+  const subscriptions = events.serve(reads)
   const http = createHttpService({ ...baseFor('users'), reads, programs, agreedState })
 
   handicaps.connect({ network, driver, executor, programs, backlog })
@@ -187,6 +192,8 @@ async function assemble(config: NodeConfig, log: Logger, lifecycle: Lifecycle): 
     peers,
     proofs,
     executor,
+    events,
+    new LeftOutListeners(baseFor('users')),
     wishes,
     invitations,
     taken,
@@ -207,8 +214,9 @@ async function assemble(config: NodeConfig, log: Logger, lifecycle: Lifecycle): 
   await serveJoining(network, config, ledgers, log)
 
   // Peers are admitted this late because their traffic would slow down every step above.
-  await users.listen(source, reads, hpPort, http)
+  await users.listen(source, reads, hpPort, http, [createSubscribeCalls(subscriptions)])
   lifecycle.onStop('user server', () => users.stop())
+  lifecycle.onStop('subscriptions', () => events.hub.stop())
   lifecycle.onDrain(() => drainInputs({ ...baseFor('users'), proofs, driver }))
   await network.start()
   executor.start().catch((error: unknown) => lifecycle.fail(error))

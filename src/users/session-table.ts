@@ -80,3 +80,31 @@ export class SessionTable<T extends { connection: Connection }> {
 function entryOf(key: PublicKey, { connection }: { connection: Connection }): ProposalUser {
   return { key, proof: connection.proof! }
 }
+
+/** All users, and among them the listeners: those whom the ledgers should name even when they send nothing. */
+export class UserTable<T extends { connection: Connection }> extends SessionTable<T> {
+  readonly #listening = new SessionTable<T>()
+
+  /** A new connection listens. */
+  override add(user: PublicKey, session: T): boolean {
+    const hasChanged = super.add(user, session)
+    return this.#listening.add(user, session) || hasChanged
+  }
+
+  override remove(user: PublicKey, session: T): boolean {
+    const hasChanged = super.remove(user, session)
+    return this.#listening.remove(user, session) || hasChanged
+  }
+
+  /** True when the listeners changed. */
+  setListening(session: T, isListening: boolean): boolean {
+    const { user, isClosing } = session.connection
+    if (user === null || isClosing) return false
+    return isListening ? this.#listening.add(user, session) : this.#listening.remove(user, session)
+  }
+
+  /** Like `list`. */
+  listeners(): ProposalUser[] {
+    return this.#listening.list()
+  }
+}

@@ -42,6 +42,8 @@ export interface ProtocolLink {
   rest(ms: number): void
   /** Lets the user's next message follow at once. It would otherwise wait for the next turn of the event loop. */
   hurry(): void
+  /** Says whether the ledgers should name the user even without an input, as they do for a new connection. */
+  setListening(isListening: boolean): void
   /**
    * Sends one WebSocket message; false when the connection is closed or was closed now as a slow reader.
    *

@@ -16,7 +16,7 @@ import { Port, type TlsFiles } from './port.js'
 import { challengeOf, NONCE_BYTES, verifyUserProof } from './proof.js'
 import { prototypeProtocol } from './prototype/protocol.js'
 import { ReadBatching } from './read-batching.js'
-import { SessionTable } from './session-table.js'
+import { UserTable } from './session-table.js'
 import type { InputVerdict, UserServerOptions, UserServerStatus } from './types.js'
 import type { InputHandler, ProtocolSession, UserNotice, UserProtocol } from './user-protocol.js'
 import type { UserWebSocket } from './web-socket.js'
@@ -39,7 +39,7 @@ export class UserServer {
   readonly #ports: Port[]
   readonly #listener: Listener
   readonly #http: HttpFront | undefined
-  readonly #table = new SessionTable<Session>()
+  readonly #table = new UserTable<Session>()
   readonly #admission: UserAdmission
   readonly #pacer: InputPacer
   /** Users whose connections are paused by backpressure. */
@@ -135,6 +135,11 @@ export class UserServer {
   /** Every connected user once, ascending by key, each with a proof; the same array until a change. */
   users(): ProposalUser[] {
     return this.#table.list()
+  }
+
+  /** Like `users`, without those who only subscribe to events. */
+  listeners(): ProposalUser[] {
+    return this.#table.listeners()
   }
 
   /** Sends an output to each connection of the user; returns to how many. */
@@ -236,6 +241,7 @@ export class UserServer {
         count: () => this.#pacer.count(connection),
         rest: (ms) => connection.rest(ms),
         hurry: () => connection.hurry(),
+        setListening: (isOn) => void (this.#table.setListening(session, isOn) && this.#options.onUsersChanged?.()),
         send: (data, binary, sent) => connection.send(data, binary, sent),
         close: (code, reason) => this.#close(connection, code, reason)
       })

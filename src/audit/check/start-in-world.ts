@@ -78,9 +78,11 @@ function withEnvironment(spec: StartSpec, { locale, timeZone }: World): StartSpe
   return { ...spec, agreedEnv: { ...varied, ...spec.agreedEnv } }
 }
 
-/** Renumbers the users' descriptors on standard input. Returns null if there are none, as for post_exec.sh. */
+/** Renumbers the descriptors of the users and the events on standard input. Returns null if there are none, as for post_exec.sh. */
 function shiftUsers(stdin: string): { stdin: string; first: number } | null {
-  const list = JSON.parse(stdin || '{}') as Partial<Record<'user' | 'users', Record<string, unknown[]>>>
+  const list = JSON.parse(stdin || '{}') as Partial<Record<'user' | 'users', Record<string, unknown[]>>> & {
+    events?: number
+  }
   let first = Number.POSITIVE_INFINITY
   for (const entry of Object.values(list.user ?? list.users ?? {})) {
     for (const [index, fd] of entry.entries()) {
@@ -89,6 +91,7 @@ function shiftUsers(stdin: string): { stdin: string; first: number } | null {
       entry[index] = fd + SHIFT
     }
   }
+  if (list.events !== undefined) list.events += SHIFT
   // Some `fdlist` contracts rely on the indentation.
   return Number.isFinite(first) ? { stdin: JSON.stringify(list, null, list.user ? 1 : 0), first } : null
 }

@@ -1,6 +1,8 @@
-import { constants, openSync } from 'node:fs'
+import { constants, fstatSync, openSync } from 'node:fs'
+import { EVENT_LIMITS, TOO_MANY_EVENT_BYTES } from '../../codec/events/list.js'
 import type { PublicKey, UserOutput } from '../../model/index.js'
 import type { ContractLimits } from '../limits.js'
+import { takesEvents, withEvents } from '../run/events.js'
 import { closeQuietly, readWhole, type TempFiles } from '../temp-files.js'
 import type { Execution, ExecutionUser } from '../types.js'
 import type { OutputFile, OutputFiles } from './output-files.js'
@@ -26,13 +28,14 @@ const FULL_LOOK_EVERY = 16
 export class FdListChannels {
   /** The descriptors that every contract gets, indexed by their number in the contract. */
   readonly common: readonly number[]
-  /** An input and an output for each user. They follow the common descriptors. */
+  /** An input and an output for each user. They follow the common descriptors, and that of the events comes last. */
   readonly users: number[] = []
   readonly #options: ChannelOptions
   readonly #keys: PublicKey[] = []
   readonly #outputs: OutputFile[] = []
   #list: number | null = null
   #empty: number | null = null
+  #events: number | undefined
   /** The used bytes of the file system before the contract ran. */
   #usedBefore: number | null = null
   #looks = 0
@@ -61,7 +64,8 @@ export class FdListChannels {
       users.set(user.key, [fd, fd + 1])
       this.#openUser(user)
     }
-    const list = encodeFdList(execution, publicKey, [NPL_READ_FD, NPL_WRITE_FD], users, isReadOnly)
+    const events = takesEvents(execution, isReadOnly) ? this.#openEvents() : undefined
+    const list = encodeFdList(execution, publicKey, [NPL_READ_FD, NPL_WRITE_FD], users, isReadOnly, events)
     const file = this.#list
     // `fill` closes the file even if it fails. Closing it again could hit a reused descriptor.
     this.#list = null
@@ -84,13 +88,13 @@ export class FdListChannels {
     const { files, outputs, limits } = this.#options
     const isDue = this.#looks++ % FULL_LOOK_EVERY === FULL_LOOK_EVERY - 1
     const grown = (files.usedBytes() ?? Number.POSITIVE_INFINITY) - (this.#usedBefore ?? 0)
-    if (!isDue && grown <= Math.min(limits.userOutputBytes, limits.ledgerOutputBytes)) return null
+    if (!isDue && grown <= Math.min(limits.userOutputBytes, limits.ledgerOutputBytes, EVENT_LIMITS.bytes)) return null
     return this.#measure((output) => outputs.measure(output)).reason
   }
 
   /** Returns the outputs of an ended contract, sorted by user key, or the limit that they exceed. */
   collect(): { outputs: UserOutput[]; reason: string | null } {
-    const { sizes, reason } = this.#measure((output) => this.#options.outputs.finish(output))
+    const { sizes, eventBytes, reason } = this.#measure((output) => this.#options.outputs.finish(output))
     if (reason !== null) return { outputs: [], reason }
     const outputs: UserOutput[] = []
     for (const [index, { fd }] of this.#outputs.entries()) {
@@ -98,8 +102,7 @@ export class FdListChannels {
       const user = this.#keys[index]
       if (size > 0 && user) outputs.push({ user, content: readWhole(fd, size) })
     }
-    outputs.sort((a, b) => (a.user < b.user ? -1 : 1))
-    return { outputs, reason: null }
+    return withEvents(outputs, eventBytes === 0 ? new Uint8Array() : readWhole(this.#events as number, eventBytes))
   }
 
   /**
@@ -110,6 +113,8 @@ export class FdListChannels {
   close(isOver: boolean): void {
     this.closeGiven()
     this.#closeList()
+    if (this.#events !== undefined) closeQuietly(this.#events)
+    this.#events = undefined
     this.#options.outputs.giveBack(this.#outputs.splice(0), isOver)
   }
 
@@ -122,6 +127,12 @@ export class FdListChannels {
     this.#outputs.push(output)
     this.#keys.push(key)
     this.users.push(input, output.fd)
+  }
+
+  /** Returns its number in the contract. The launcher resets no reused file in this place, so the file is always new. */
+  #openEvents(): number {
+    this.#events = this.#options.files.openAppend()
+    return this.common.length + this.users.push(this.#events) - 1
   }
 
   #openEmpty(): number {
@@ -139,17 +150,21 @@ export class FdListChannels {
     this.#list = null
   }
 
-  #measure(sizeOf: (output: OutputFile) => number): { sizes: number[]; reason: string | null } {
+  #measure(sizeOf: (output: OutputFile) => number): { sizes: number[]; eventBytes: number; reason: string | null } {
     const { userOutputBytes, ledgerOutputBytes } = this.#options.limits
-    let total = 0
+    const eventBytes = this.#events === undefined ? 0 : fstatSync(this.#events).size
     const sizes: number[] = []
+    const verdict = (reason: string | null) => ({ sizes, eventBytes, reason })
+    const tooMuch = `output limit of ${ledgerOutputBytes} bytes for a ledger`
+    if (eventBytes > EVENT_LIMITS.bytes) return verdict(TOO_MANY_EVENT_BYTES)
+    let total = eventBytes
     for (const output of this.#outputs) {
       const size = sizeOf(output)
-      if (size > userOutputBytes) return { sizes, reason: `output limit of ${userOutputBytes} bytes for a user` }
+      if (size > userOutputBytes) return verdict(`output limit of ${userOutputBytes} bytes for a user`)
       total += size
-      if (total > ledgerOutputBytes) return { sizes, reason: `output limit of ${ledgerOutputBytes} bytes for a ledger` }
+      if (total > ledgerOutputBytes) break
       sizes.push(size)
     }
-    return { sizes, reason: null }
+    return verdict(total > ledgerOutputBytes ? tooMuch : null)
   }
 }

@@ -13,9 +13,11 @@ export function encodeFdList(
   publicKey: PublicKey,
   npl: FdPair,
   users: Map<PublicKey, FdPair>,
-  isReadOnly = false
+  isReadOnly = false,
+  events?: number
 ): Uint8Array {
   const list = {
+    events,
     hotpocket: 0.1,
     lcl: execution.lcl,
     mver: 1,

@@ -36,6 +36,8 @@ export interface AnswersOptions {
   }
   /** The way to those who wait for signed requests. It hears of a ledger as often as `give` does. */
   requests?: { settled(settlement: Settlement, answers: RecordedAnswers | null): void }
+  /** The way to the subscribers, which also hears of a ledger as often as `give` does. */
+  events?: { settled(settlement: Settlement): void }
   chain: Pick<Chain, 'agreed'>
 }
 
@@ -70,9 +72,10 @@ export class Answers {
     const { ledger } = settlement
     const { timeMs } = ledger.header
     this.#options.proofs.settled(resultOf(settlement))
-    const { chain, requests } = this.#options
+    const { chain, requests, events } = this.#options
     const recorded = settlement.status === 'ok' ? RecordedAnswers.open(ledger, chain.agreed, settlement.outputs) : null
     requests?.settled(settlement, recorded)
+    events?.settled(settlement)
     if (ledger.inputs.length === 0 && outputsOf(settlement).length === 0) return
     // An earlier process may have answered this ledger, even if damage has taken its record.
     if (timeMs <= this.#markAtStartMs) return

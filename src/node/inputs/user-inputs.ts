@@ -14,6 +14,7 @@ import {
   readCertificate,
   UserServer
 } from '../../users/index.js'
+import type { CallService } from '../../users/prototype/calls.js'
 import type { Chain } from '../driver/chain.js'
 import { BatchIntake } from './batch-intake.js'
 import { type ChainAtStart, SignedInputs } from './signed-inputs.js'
@@ -89,11 +90,18 @@ export class UserInputs {
     return this.pending.size > 0 || this.#unanswered.size > 0
   }
 
+  /** The connected users whom the ledgers should name even without an input. */
   connected(): ProposalUser[] {
-    return this.server?.users() ?? []
+    return this.server?.listeners() ?? []
   }
 
-  async listen(sink: InputSink, reads?: Reads, hotPocket?: HotPocketPort, http?: HttpService): Promise<void> {
+  async listen(
+    sink: InputSink,
+    reads?: Reads,
+    hotPocket?: HotPocketPort,
+    http?: HttpService,
+    calls?: CallService[]
+  ): Promise<void> {
     const { config, networkId, log } = this.#options
     const { host, port, limits, tls } = config.users
     this.#sink = sink
@@ -110,7 +118,7 @@ export class UserInputs {
       recoveries: config.recoveries,
       limits: { ...DEFAULT_USER_LIMITS, ...limits },
       log: log.child({ part: 'users' }),
-      protocol: createPrototypeProtocol(reads),
+      protocol: createPrototypeProtocol(reads, calls),
       onInput: (source, content) => {
         if (this.#options.chain.agreed.signedOnly) return { taken: false, reason: SIGNED_ONLY }
         const verdict = this.pending.add(source, content)

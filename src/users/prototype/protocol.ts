@@ -14,7 +14,15 @@ const HEX_TAG = /^[0-9a-f]{32}$/i
 /** A connection is told to use only a part of its user's reads, since the user may have more connections. */
 const READS_PER_CONNECTION = READS_PER_USER / 4
 /** The prototype's clients do not know these notices, and would take them for outputs. */
-const NOTICES_ON_REQUEST = new Set(['inputs_settled', 'inputs_unread', 'input_rate', 'standstill', 'requests_settled'])
+const NOTICES_ON_REQUEST = new Set([
+  'inputs_settled',
+  'inputs_unread',
+  'input_rate',
+  'standstill',
+  'requests_settled',
+  'not_listening',
+  'listening'
+])
 /** The first byte of a request; see protocols/messages.md. */
 const FRAME_START = 0x1e
 /** A turn of the event loop for each input costs more than the input. All connections share this time for bursts. */

@@ -80,6 +80,10 @@ export class SimUserServer implements Pick<UserServer, keyof UserServer> {
   }
 
   /** One entry for each user, ascending by key; the same array until a change. */
+  listeners(): ProposalUser[] {
+    return this.users()
+  }
+
   users(): ProposalUser[] {
     this.#list ??= [...this.#sessions]
       .map(([key, { proof }]) => ({ key, proof }))

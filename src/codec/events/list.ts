@@ -1,0 +1,41 @@
+/** The events of one execution: a line `<topic> <JSON>` for each. See protocols/events.md. */
+import { isUtf8 } from 'node:buffer'
+import { fitsJsonBounds, isJson } from '../../base/json.js'
+
+/** These bounds decide the result of an execution, so only a new wire version may change them. */
+export const EVENT_LIMITS = { count: 65_536, lineBytes: 65_536, bytes: 4 * 1024 * 1024, depth: 128 } as const
+
+export const TOO_MANY_EVENT_BYTES = `limit of ${EVENT_LIMITS.bytes} bytes of events`
+
+const HEAD = /^[\w./:-]{1,200} /
+const VALUE_BOUNDS = { structure: EVENT_LIMITS.lineBytes, depth: EVENT_LIMITS.depth }
+
+/** Returns the lines without their ends, in latin1 strings: one character for each byte. */
+export function splitEvents(list: Uint8Array): string[] {
+  const text = Buffer.from(list.buffer, list.byteOffset, list.length).toString('latin1')
+  return text.split('\n', EVENT_LIMITS.count + 2).slice(0, -1)
+}
+
+/** Returns why an execution that has written these bytes fails, or null. */
+export function findEventsFault(list: Uint8Array): string | null {
+  if (list.length > EVENT_LIMITS.bytes) return TOO_MANY_EVENT_BYTES
+  const lines = splitEvents(list)
+  if (lines.length > EVENT_LIMITS.count) return `limit of ${EVENT_LIMITS.count} events`
+  if (list.length > 0 && list.at(-1) !== 0x0a) return 'its last event lacks the line end'
+  if (!isUtf8(list)) return 'its events are not UTF-8'
+  for (const [index, line] of lines.entries()) {
+    const fault = findLineFault(line)
+    if (fault !== null) return `its event ${index + 1} ${fault}`
+  }
+  return null
+}
+
+function findLineFault(line: string): string | null {
+  if (line.length >= EVENT_LIMITS.lineBytes) return `has more than ${EVENT_LIMITS.lineBytes} bytes`
+  if (!HEAD.test(line)) return 'does not begin with a topic and a space'
+  // In server-sent events, a carriage return would end the line.
+  if (line.includes('\r')) return 'holds a carriage return'
+  const value = line.slice(line.indexOf(' ') + 1)
+  if (!isJson(value)) return 'has a value that is not JSON'
+  return fitsJsonBounds(value, VALUE_BOUNDS) ? null : `is nested more than ${EVENT_LIMITS.depth} deep`
+}

@@ -1,0 +1,72 @@
+import { EMPTY_OUTPUTS_ROOT } from '../../codec/index.js'
+import type { NodeConfig } from '../../config/index.js'
+import type { Ledger } from '../../model/index.js'
+import { EventLog } from '../../users/events/event-log.js'
+import { EventHub } from '../../users/events/hub.js'
+import type { EventService, Head } from '../../users/events/types.js'
+import { DEFAULT_USER_LIMITS } from '../../users/index.js'
+import type { Chain, LedgerFollower } from '../driver/chain.js'
+import type { Settlement } from '../execution/answers.js'
+import type { ContractReads } from '../reads/contract-reads.js'
+import { agreedRootOf, eventsIn, StoredEvents, type StoredEventsOptions } from './archive.js'
+
+/** In an idle network the newest result is up to two rounds old. A node whose result is this much older is behind. */
+const LAG_MS = 15_000
+
+export interface EventsOptions extends StoredEventsOptions {
+  config: NodeConfig
+  chain: Pick<Chain, 'agreed'>
+  users: { readonly isBusy: boolean }
+}
+
+/** Hands the events of each final result to the subscribers' hub. */
+export class Events implements LedgerFollower {
+  readonly hub: EventHub
+  readonly #log: EventLog
+  /** The last closed ledger. */
+  #tip: { seq: number; timeMs: number }
+
+  private constructor(options: EventsOptions, archive: StoredEvents, head: Head) {
+    const { config, chain, ledgers, users, log } = options
+    const isBusy = (): boolean => users.isBusy
+    const findLag = ({ seq, timeMs }: Head): string | null => {
+      const ageMs = Date.now() - (timeMs ?? 0)
+      if (ageMs <= LAG_MS + 2 * chain.agreed.roundtimeMs || seq === 0) return null
+      const age = timeMs === null ? '' : `, which is ${Math.round(ageMs / 1000)} s old`
+      return `this node has no result after ledger ${seq}${age}: it catches up or is cut off, or the network stands still`
+    }
+    this.#tip = ledgers.tipLink().header
+    this.#log = new EventLog(archive, head, isBusy)
+    const limits = { ...DEFAULT_USER_LIMITS, ...config.users.limits }
+    this.hub = new EventHub({ eventLog: this.#log, limits, isBusy, findLag, log })
+  }
+
+  static async open(options: EventsOptions): Promise<Events> {
+    const { ledgers } = options
+    const archive = new StoredEvents(options)
+    // No ledger has agreed on the result of the tip yet. A store that begins after its tip will never have that result.
+    const seq = Math.max(ledgers.tip().seq, ledgers.first()) - 1
+    return new Events(options, archive, { seq, timeMs: await archive.timeOf(seq) })
+  }
+
+  /** What the WebSocket and HTTP need to serve subscribers. */
+  serve(_reads: ContractReads): EventService {
+    return {
+      subscribe: (subscriber) => this.hub.subscribe(subscriber),
+      readState: async () => ({ code: 'off', reason: 'this node runs no reads for subscribers', isFinal: false })
+    }
+  }
+
+  /** The result is agreed or certain. A ledger may come again, and late. */
+  settled(settlement: Settlement): void {
+    const { seq, timeMs } = settlement.ledger.header
+    this.#log.settled(seq, timeMs, eventsIn(settlement.status === 'ok' ? settlement.outputs : []))
+  }
+
+  /** The executor settles no ledger that it skips, so a ledger without outputs is known from the next one. */
+  ledgerClosed({ header }: Ledger): void {
+    const { seq, timeMs } = this.#tip
+    this.#tip = header
+    if (header.seq === seq + 1 && agreedRootOf(header.result) === EMPTY_OUTPUTS_ROOT) this.#log.foundEmpty(seq, timeMs)
+  }
+}

@@ -1,0 +1,77 @@
+/** Subscriptions as server-sent events. See protocols/events.md. */
+import type { HttpCalls } from '../http/api/calls.js'
+import { badRequest, HttpError } from '../http/errors.js'
+import type { Exchange } from '../http/exchange.js'
+import { API_PREFIX, type HttpRoute } from '../http/types.js'
+import { encodeStatus } from './chunks.js'
+import { checkRequest, type SubscriptionRequest } from './request.js'
+import type { EventService, Refusal, StreamFormat } from './types.js'
+
+const CONTENT_TYPE = 'text/event-stream'
+/** The second header keeps nginx from collecting events in its buffer. */
+const HEADERS = { 'Content-Type': `${CONTENT_TYPE}; charset=utf-8`, 'X-Accel-Buffering': 'no' }
+/** Browsers return after a time in this range, so that they do not all come at once. */
+const RETRY_MS = { least: 1000, spread: 3000 }
+
+/** Events have no name, so that `onmessage` gets them and nothing else. */
+export const SERVER_SENT: StreamFormat = {
+  name: 'sse',
+  encode: (type, cursor, json) =>
+    `${type === 'event' ? '' : `event: ${type}\n`}${cursor === undefined ? '' : `id: ${cursor}\n`}data: ${json}\n\n`
+}
+
+/** Returns the request, or what is wrong with it. */
+export function parseParameters(parameters: Exchange['parameters'], lastEventId = ''): SubscriptionRequest | string {
+  const topics = (parameters.get('topics')?.toString() ?? '*').split(',')
+  // A browser returns to the same URL, with the cursor that it has reached since.
+  const cursor = lastEventId || parameters.get('cursor')?.toString()
+  return checkRequest(topics, cursor, parameters.get('read') ?? null)
+}
+
+export function createEventsRoute(events: EventService, calls: Pick<HttpCalls, 'nobodyOf'>): HttpRoute {
+  return {
+    path: `${API_PREFIX}events`,
+    methods: ['GET'],
+    parameters: ['topics', 'cursor', 'read'],
+    handle: async (exchange) => {
+      const request = parseParameters(exchange.parameters, exchange.header('last-event-id'))
+      if (typeof request === 'string') throw badRequest(request)
+      if (exchange.method === 'HEAD') return exchange.begin(200, HEADERS)
+      const { read } = request
+      const { address, signal } = exchange
+      const readState = read === null ? undefined : () => events.readState(calls.nobodyOf(exchange), read, signal)
+      const refusal = await new Promise<Refusal | null>((end) => {
+        signal.addEventListener('abort', () => end(null))
+        const write = (bytes: Buffer, sent: () => void): void => void send(exchange, bytes).then(sent)
+        const refused = events.subscribe({
+          ...request,
+          address,
+          format: SERVER_SENT,
+          signal,
+          readState,
+          write,
+          refuse: end
+        })
+        if (refused !== null || signal.aborted) end(refused)
+      })
+      if (refusal !== null) await refuse(exchange, refusal)
+      else if (exchange.status === null) await send(exchange, Buffer.alloc(0))
+    }
+  }
+}
+
+function send(exchange: Exchange, bytes: Buffer): Promise<boolean> {
+  if (exchange.status !== null) return exchange.write(bytes)
+  exchange.begin(200, HEADERS)
+  const retryMs = RETRY_MS.least + Math.floor(Math.random() * RETRY_MS.spread)
+  return exchange.write(Buffer.concat([Buffer.from(`retry: ${retryMs}\n\n`), bytes]))
+}
+
+/** A browser gives up for good at any other status than 200, so it hears of a passing trouble within the stream. */
+async function refuse(exchange: Exchange, refusal: Refusal): Promise<void> {
+  const { code, reason, isFinal } = refusal
+  const isInStream = exchange.status !== null || (!isFinal && exchange.header('accept')?.includes(CONTENT_TYPE))
+  if (!isInStream)
+    throw isFinal ? new HttpError(422, code, reason) : new HttpError(503, code, reason, { retryAfterMs: 1000 })
+  await send(exchange, encodeStatus({ type: 'refused', ...refusal }, SERVER_SENT))
+}

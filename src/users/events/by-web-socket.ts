@@ -1,0 +1,43 @@
+/** Subscriptions as calls on a user's WebSocket. See protocols/events.md. */
+import { tryParseJson } from '../../base/json.js'
+import type { Call, CallService } from '../prototype/calls.js'
+import { checkRequest, type SubscriptionRequest } from './request.js'
+import type { EventService, Refusal, StreamFormat } from './types.js'
+
+const BODY_BYTES_MAX = 16 * 1024
+
+const JSON_LINES: StreamFormat = { name: 'lines', encode: (_type, _cursor, json) => `${json}\n` }
+
+/** Returns the request, or what is wrong with it. */
+export function parseCallBody(body: Buffer): (SubscriptionRequest & { listens: boolean }) | string {
+  if (body.length > BODY_BYTES_MAX) return `a subscription may have ${BODY_BYTES_MAX} bytes`
+  const end = body.includes(0x0a) ? body.indexOf(0x0a) : body.length
+  const fields = tryParseJson(body.toString('utf8', 0, end))
+  if (typeof fields !== 'object' || fields === null) return 'a subscription must begin with a JSON object on one line'
+  const { topics, cursor, listens } = fields as Record<string, unknown>
+  const request = checkRequest(topics, cursor, end < body.length ? body.subarray(end + 1) : null)
+  return typeof request === 'string' ? request : { ...request, listens: listens === true }
+}
+
+export function createSubscribeCalls(events: EventService): CallService {
+  const serve = (call: Call, body: Buffer): void => {
+    const refuse = ({ code, reason, isFinal }: Refusal): void => call.refuse(code, reason, { isFinal })
+    const request = parseCallBody(body)
+    if (typeof request === 'string') return void refuse({ code: 'bad_request', reason: request, isFinal: true })
+    const { patterns, cursor, read, listens } = request
+    const { link, user, signal } = call
+    const refusal = events.subscribe({
+      address: link.address,
+      patterns,
+      cursor,
+      format: JSON_LINES,
+      signal,
+      readState: read === null ? undefined : () => events.readState(user, read, signal),
+      write: (bytes, sent) => void call.sendPart(bytes, sent),
+      refuse
+    })
+    if (refusal === null) link.setListening(listens)
+    else refuse(refusal)
+  }
+  return { kind: 2, name: 'subscribe', serve }
+}

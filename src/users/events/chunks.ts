@@ -1,0 +1,65 @@
+import { BoundedMap } from '../../base/collections/bounded-map.js'
+import { type Cursor, formatCursor } from '../../codec/events/cursor.js'
+import type { LedgerEvents } from './ledger-events.js'
+import type { Status, StreamFormat } from './types.js'
+
+/** A subscriber gets about this much at a time, which bounds what a slow one holds. */
+export const CHUNK_BYTES = 16 * 1024
+const SHARED_CHUNKS = 1024
+const SHARED_BYTES = 8 * 1024 * 1024
+
+export interface Chunk {
+  bytes: Buffer
+  /** Where its reader stands afterwards. */
+  cursor: Cursor
+}
+
+/** What decides the bytes that a subscriber gets. */
+export interface Choice {
+  patterns: readonly string[]
+  format: StreamFormat
+  /** Equal for equal choices. */
+  key: string
+}
+
+/** Writes events as messages, once for all subscribers who have made the same choice. */
+export class Chunks {
+  readonly #shared = new BoundedMap<string, Chunk>(SHARED_CHUNKS, {
+    max: SHARED_BYTES,
+    of: ({ bytes }) => bytes.length
+  })
+
+  /** The next chosen events of a ledger, from the index `from` on. */
+  next(ledger: LedgerEvents, from: number, choice: Choice): Chunk {
+    const key = `${ledger.seq} ${from} ${choice.key}`
+    const shared = this.#shared.get(key)
+    if (shared !== undefined) return shared
+    const chunk = encodeChunk(ledger, from, choice)
+    this.#shared.set(key, chunk)
+    return chunk
+  }
+}
+
+function encodeChunk(ledger: LedgerEvents, from: number, { patterns, format }: Choice): Chunk {
+  const { seq, timeMs, lines } = ledger
+  let [text, count]: [string, number | null] = ['', null]
+  for (const index of ledger.select(patterns, from)) {
+    const line = lines[index] as string
+    const space = line.indexOf(' ')
+    const after = index + 1 < lines.length ? index + 1 : null
+    const cursor = formatCursor({ seq, timeMs, count: after })
+    // A topic needs no escapes, and the execution would have failed had the value not been JSON.
+    const event = `"topic":"${line.slice(0, space)}","value":${line.slice(space + 1)}`
+    const place = `"seq":${seq},"index":${index},"timeMs":${timeMs},"cursor":"${cursor}"`
+    text += format.encode('event', cursor, `{"type":"event",${event},${place}}`)
+    if (text.length < CHUNK_BYTES) continue
+    count = after
+    break
+  }
+  return { bytes: Buffer.from(text, 'latin1'), cursor: { seq, timeMs, count } }
+}
+
+export function encodeStatus(status: Status, format: StreamFormat): Buffer {
+  const json = Buffer.from(JSON.stringify(status)).toString('latin1')
+  return Buffer.from(format.encode(status.type, 'cursor' in status ? status.cursor : undefined, json), 'latin1')
+}

@@ -1,0 +1,153 @@
+import { BoundedMap } from '../../base/collections/bounded-map.js'
+import { JobLine } from './job-line.js'
+import { LedgerEvents } from './ledger-events.js'
+import { HORIZON_LEDGERS, Summaries } from './summaries.js'
+import type { EventArchive, Head } from './types.js'
+
+const CACHED_LEDGERS = 1024
+const CACHED_BYTES = 32 * 1024 * 1024
+/** Ledgers without outputs are known before the executor reaches them. This many wait for the ledgers before them. */
+const EARLY_MAX = 1024
+/** One turn at the store ends after any of these. */
+const TURN = { ms: 10, ledgers: 256, bytes: 1024 * 1024 }
+/** Peers are asked this often for a ledger's outputs, since a node that has just started may have no peers yet. */
+const FETCH_TRIES = 10
+const FETCH_RETRY_MS = 1000
+/** Outputs that no peer has count as missing for this long. Meanwhile, those of other ledgers get only one try. */
+const MISSING_MS = 60_000
+
+/** Somebody who waits for the store. */
+export interface Reader {
+  address: string
+  masks: readonly number[]
+  signal: AbortSignal
+}
+
+/** The events of the ledgers with a final result: the newest from memory, and older ones from the store or from peers. */
+export class EventLog {
+  readonly summaries = new Summaries()
+  onAdvance = (): void => {}
+  readonly #archive: EventArchive
+  readonly #cache = new BoundedMap<number, LedgerEvents>(CACHED_LEDGERS, {
+    max: CACHED_BYTES,
+    of: ({ heldBytes }) => heldBytes
+  })
+  readonly #early = new Map<number, LedgerEvents>()
+  /** The time until which a ledger counts as missing. */
+  readonly #missing = new BoundedMap<number, number>(CACHED_LEDGERS)
+  readonly #store: JobLine
+  readonly #peers: JobLine
+  #head: Head
+  #impatientUntilMs = 0
+
+  /** @param isBusy true while users wait for answers. Reads of old events then get a quarter of the time, else half. */
+  constructor(archive: EventArchive, head: Head, isBusy: () => boolean) {
+    this.#archive = archive
+    this.#head = head
+    this.#store = new JobLine((tookMs) => sleep(tookMs * (isBusy() ? 3 : 1)))
+    this.#peers = new JobLine(() => sleep(0))
+  }
+
+  /** The newest ledger that subscribers may get. */
+  get head(): Head {
+    return this.#head
+  }
+
+  /** The oldest ledger that can be read. */
+  get first(): number {
+    return Math.max(this.#archive.first(), this.#head.seq - HORIZON_LEDGERS + 1)
+  }
+
+  /** Takes the final events of a ledger that the executor has reached. It has passed over any earlier ledger that lacks. */
+  settled(seq: number, timeMs: number, list: Uint8Array): void {
+    if (this.summaries.timeOf(seq) !== null) return
+    const ledger = new LedgerEvents(seq, timeMs, list)
+    this.#remember(ledger)
+    this.#advance(ledger)
+  }
+
+  /** The next ledger has agreed that this one has no outputs. */
+  foundEmpty(seq: number, timeMs: number): void {
+    if (seq <= this.#head.seq) return
+    const ledger = new LedgerEvents(seq, timeMs, new Uint8Array())
+    this.#early.set(seq, ledger)
+    this.#advance(this.#early.size > EARLY_MAX ? ledger : this.#head)
+  }
+
+  /** Returns undefined if the ledger needs a `load`. */
+  find(seq: number): LedgerEvents | 'pruned' | 'missing' | undefined {
+    // The head's result may be certain before a ledger has agreed on it, and then the store cannot give it.
+    if (this.#head.seq === seq && this.#head instanceof LedgerEvents) return this.#head
+    const cached = this.#cache.get(seq)
+    if (cached !== undefined) return cached
+    if (seq < this.first) return 'pruned'
+    return (this.#missing.get(seq) ?? 0) > performance.now() ? 'missing' : undefined
+  }
+
+  /** Reads a ledger for `find`, and some that the reader will need next. */
+  async load(seq: number, reader: Reader): Promise<void> {
+    const isHere = await this.#store.run(reader.address, () => this.#readFrom(seq, reader))
+    if (!isHere) await this.#peers.run(reader.address, () => this.#fetch(seq, reader))
+  }
+
+  /** Null for a ledger that is gone. */
+  readTime(seq: number, { address, signal }: Reader): Promise<number | null> {
+    return this.#store.run(address, async () => (signal.aborted ? null : await this.#archive.timeOf(seq)))
+  }
+
+  /** Resolves when nothing reads any more. All readers must have ended. */
+  async idle(): Promise<void> {
+    await this.#store.idle()
+    await this.#peers.idle()
+  }
+
+  /** Moves the head at least to `least`, and on through the ledgers that came early. */
+  #advance(least: Head): void {
+    const before = this.#head
+    if (least.seq > before.seq) this.#head = least
+    for (const early of this.#early.values()) {
+      if (early.seq > this.#head.seq + 1) break
+      this.#early.delete(early.seq)
+      this.#remember(early)
+      if (early.seq > this.#head.seq) this.#head = early
+    }
+    if (this.#head !== before) this.onAdvance()
+  }
+
+  #remember(ledger: LedgerEvents): void {
+    this.summaries.add(ledger.seq, ledger.timeMs, ledger.summary)
+    if (ledger.lines.length > 0) this.#cache.set(ledger.seq, ledger)
+  }
+
+  /** Returns false if the first ledger's outputs are not in the store. */
+  async #readFrom(first: number, { masks, signal }: Reader): Promise<boolean> {
+    const endMs = performance.now() + TURN.ms
+    const last = Math.min(this.#head.seq, first + TURN.ledgers)
+    for (let seq = first, bytes = 0; seq <= last && bytes < TURN.bytes && !signal.aborted; seq++) {
+      if (this.summaries.rulesOut(seq, masks) || this.find(seq) !== undefined) continue
+      const found = await this.#archive.read(seq)
+      if (found === null) return seq > first
+      this.#remember(new LedgerEvents(seq, found.timeMs, found.list))
+      bytes += found.list.length
+      if (performance.now() >= endMs) break
+    }
+    return true
+  }
+
+  async #fetch(seq: number, { masks, signal }: Reader): Promise<void> {
+    for (let tries = 1; !signal.aborted; tries++) {
+      if (this.summaries.rulesOut(seq, masks) || this.find(seq) !== undefined) return
+      const found = (await this.#archive.fetch(seq)) ? await this.#archive.read(seq) : null
+      if (found !== null) return this.#remember(new LedgerEvents(seq, found.timeMs, found.list))
+      if (tries === FETCH_TRIES || performance.now() < this.#impatientUntilMs) {
+        this.#impatientUntilMs = performance.now() + MISSING_MS
+        return void this.#missing.set(seq, this.#impatientUntilMs)
+      }
+      await sleep(FETCH_RETRY_MS)
+    }
+  }
+}
+
+function sleep(ms: number): Promise<void> {
+  return new Promise((resolve) => setTimeout(resolve, ms))
+}

@@ -1,0 +1,191 @@
+import type { Logger } from 'pino'
+import { FairQueue } from '../../base/collections/fair-queue.js'
+import type { UserLimits } from '../limits.js'
+import { Chunks } from './chunks.js'
+import type { EventLog } from './event-log.js'
+import { Subscription, type Surroundings } from './subscription.js'
+import { TopicIndex } from './topic-index.js'
+import type { Head, Refusal, Subscriber } from './types.js'
+
+/** Subscribers are served for this long at a time. While users wait for answers, a rest of equal length follows. */
+const SLICE_MS = 4
+const TICK_MS = 1000
+/** A subscription takes a place for each of this many topics. There are this many places for each allowed connection. */
+const TOPICS_PER_PLACE = 4
+const PLACES_PER_CONNECTION = 4
+
+const STOPPING: Refusal = { code: 'stopping', reason: 'the node is stopping: ask another node', isFinal: false }
+
+export interface EventHubOptions {
+  eventLog: EventLog
+  limits: Pick<UserLimits, 'connections' | 'connectionsPerAddress'>
+  /** True while users wait for answers. */
+  isBusy(): boolean
+  /** Says why a node with this head seems to lack recent ledgers, or returns null. */
+  findLag(head: Head): string | null
+  log: Logger
+}
+
+/** Admits subscriptions, wakes them for their topics, and gives them turns. It never runs within a ledger's own work. */
+export class EventHub implements Surroundings {
+  readonly log: EventLog
+  readonly chunks = new Chunks()
+  head: Head
+  lag: string | null = null
+  readonly #options: EventHubOptions
+  /** Each subscription with the function that forgets it. */
+  readonly #open = new Map<Subscription, () => void>()
+  readonly #index = new TopicIndex<Subscription>()
+  /** The subscriptions whose cursors are beyond the head, by ledger. */
+  readonly #ahead = new Map<number, Set<Subscription>>()
+  readonly #turns = new FairQueue<string, Subscription>()
+  readonly #scheduled = new Set<Subscription>()
+  readonly #placesOf = new Map<string, number>()
+  #places = 0
+  #isWorking = false
+  #isStopped = false
+  #ticker: NodeJS.Timeout | undefined
+
+  constructor(options: EventHubOptions) {
+    this.#options = options
+    this.log = options.eventLog
+    this.head = this.log.head
+    this.log.onAdvance = () => {
+      if (this.#open.size === 0) this.head = this.log.head
+      else this.#workSoon()
+    }
+  }
+
+  get size(): number {
+    return this.#open.size
+  }
+
+  /** Returns a refusal, or null if the subscription is open. */
+  subscribe(subscriber: Subscriber): Refusal | null {
+    const { address, patterns, signal } = subscriber
+    const places = Math.ceil(patterns.length / TOPICS_PER_PLACE)
+    const refusal = this.#findRefusal(address, places)
+    if (refusal !== null || signal.aborted) return refusal
+    if (this.#open.size === 0) {
+      this.lag = this.#options.findLag(this.head)
+      this.#ticker = setInterval(() => this.#tick(), TICK_MS).unref()
+    }
+    const ending = new AbortController()
+    const subscription = new Subscription(subscriber, this, ending.signal)
+    const forget = (): void => {
+      signal.removeEventListener('abort', forget)
+      ending.abort(null)
+      this.#forget(subscription)
+      this.#countPlaces(address, -places)
+    }
+    signal.addEventListener('abort', forget)
+    this.#countPlaces(address, places)
+    this.#open.set(subscription, forget)
+    this.#index.add(patterns, subscription)
+    this.schedule(subscription)
+    return null
+  }
+
+  async stop(): Promise<void> {
+    this.#isStopped = true
+    for (const subscription of this.#open.keys()) this.end(subscription, STOPPING)
+    await this.log.idle()
+  }
+
+  schedule(subscription: Subscription): void {
+    if (this.#scheduled.has(subscription) || !this.#open.has(subscription)) return
+    this.#scheduled.add(subscription)
+    this.#turns.push(subscription.subscriber.address, subscription)
+    this.#workSoon()
+  }
+
+  wakeAt(seq: number, subscription: Subscription): void {
+    this.#ahead.set(seq, (this.#ahead.get(seq) ?? new Set()).add(subscription))
+  }
+
+  end(subscription: Subscription, refusal: Refusal): void {
+    const forget = this.#open.get(subscription)
+    if (forget === undefined) return
+    forget()
+    subscription.subscriber.refuse(refusal)
+  }
+
+  fail(subscription: Subscription, error: unknown): void {
+    this.#options.log.error({ err: error }, 'A subscriber could not be served.')
+    const reason = 'the node failed, and its log says why: ask another node'
+    this.end(subscription, { code: 'internal', reason, isFinal: false })
+  }
+
+  #findRefusal(address: string, places: number): Refusal | null {
+    const { connections, connectionsPerAddress } = this.#options.limits
+    const busy = (reason: string): Refusal => ({ code: 'busy', reason, isFinal: false })
+    if (this.#isStopped) return STOPPING
+    if ((this.#placesOf.get(address) ?? 0) + places > PLACES_PER_CONNECTION * connectionsPerAddress)
+      return busy('this address has too many subscriptions: end some')
+    if (this.#places + places > PLACES_PER_CONNECTION * connections)
+      return busy('this node has too many subscriptions: try another node or later')
+    return null
+  }
+
+  #countPlaces(address: string, change: number): void {
+    const places = (this.#placesOf.get(address) ?? 0) + change
+    this.#places += change
+    if (places === 0) this.#placesOf.delete(address)
+    else this.#placesOf.set(address, places)
+  }
+
+  #forget(subscription: Subscription): void {
+    this.#open.delete(subscription)
+    this.#index.delete(subscription.subscriber.patterns, subscription)
+    if (this.#open.size > 0) return
+    clearInterval(this.#ticker)
+    this.#ahead.clear()
+  }
+
+  #tick(): void {
+    const nowMs = performance.now()
+    this.lag = this.#options.findLag(this.head)
+    // Those that still wait for their ledger enter again, and those that have ended drop out.
+    for (const waiting of this.#ahead.values()) for (const subscription of waiting) subscription.wake()
+    this.#ahead.clear()
+    for (const subscription of this.#open.keys()) subscription.tick(nowMs)
+  }
+
+  #workSoon(restMs = 0): void {
+    if (this.#isWorking) return
+    this.#isWorking = true
+    if (restMs > 0) setTimeout(() => this.#work(), restMs)
+    else setImmediate(() => this.#work())
+  }
+
+  #work(): void {
+    const startMs = performance.now()
+    const hasTime = (): boolean => performance.now() - startMs < SLICE_MS
+    while (this.head.seq < this.log.head.seq && hasTime()) this.#moveHead()
+    do {
+      const subscription = this.#turns.shift()
+      if (subscription === undefined) break
+      this.#scheduled.delete(subscription)
+      subscription.step()
+    } while (hasTime())
+    this.#isWorking = false
+    if (this.#turns.size === 0 && this.head.seq === this.log.head.seq) return
+    this.#workSoon(this.#options.isBusy() ? performance.now() - startMs : 0)
+  }
+
+  /** Wakes those who want the next ledger. If that is not in memory, all must look for themselves. */
+  #moveHead(): void {
+    const seq = this.head.seq + 1
+    const timeMs = this.log.summaries.timeOf(seq)
+    const ledger = this.log.summaries.isEmpty(seq) ? null : this.log.find(seq)
+    if (timeMs === null || ledger === undefined || typeof ledger === 'string') {
+      for (const subscription of this.#open.keys()) subscription.wake()
+      this.head = this.log.head
+      return
+    }
+    this.#index.forEachMatch(ledger?.topics ?? [], (subscription) => subscription.wake())
+    for (const subscription of this.#ahead.get(seq) ?? []) subscription.wake()
+    this.#ahead.delete(seq)
+    this.head = { seq, timeMs }
+  }
+}

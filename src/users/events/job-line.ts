@@ -1,0 +1,30 @@
+import { FairQueue } from '../../base/collections/fair-queue.js'
+
+/** Runs one job at a time, and rests after each. Addresses take turns. */
+export class JobLine {
+  readonly #queue = new FairQueue<string, () => Promise<void>>()
+  #working: Promise<void> | null = null
+
+  /** @param rest gets the time that the last job took */
+  constructor(private readonly rest: (tookMs: number) => Promise<void>) {}
+
+  run<Result>(address: string, job: () => Promise<Result>): Promise<Result> {
+    return new Promise((resolve, reject) => {
+      this.#queue.push(address, () => job().then(resolve, reject))
+      this.#working ??= this.#work()
+    })
+  }
+
+  async idle(): Promise<void> {
+    await this.#working
+  }
+
+  async #work(): Promise<void> {
+    for (let job = this.#queue.shift(); job !== undefined; job = this.#queue.shift()) {
+      const startMs = performance.now()
+      await job()
+      await this.rest(performance.now() - startMs)
+    }
+    this.#working = null
+  }
+}

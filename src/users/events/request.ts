@@ -1,0 +1,24 @@
+/** What a subscriber asks for, by WebSocket or by HTTP. See protocols/events.md. */
+import { BAD_CURSOR, type Cursor, parseCursor } from '../../codec/events/cursor.js'
+import { findPatternsFault } from '../../codec/events/topics.js'
+
+/** A read is kept for as long as its subscription. */
+export const READ_BYTES_MAX = 1024
+
+export interface SubscriptionRequest {
+  /** Sorted and distinct. */
+  patterns: string[]
+  cursor: Cursor | null
+  read: Uint8Array | null
+}
+
+/** Returns the request, or what is wrong with it. */
+export function checkRequest(topics: unknown, given: unknown, read: Uint8Array | null): SubscriptionRequest | string {
+  const fault = findPatternsFault(topics)
+  if (fault !== null) return fault
+  const cursor = typeof given === 'string' ? parseCursor(given) : null
+  if (cursor === null && (given ?? null) !== null) return BAD_CURSOR
+  if (read !== null && read.length > READ_BYTES_MAX) return `a subscription's read may have ${READ_BYTES_MAX} bytes`
+  // A view would keep a larger buffer alive.
+  return { patterns: [...new Set(topics as string[])].sort(), cursor, read: read && new Uint8Array(read) }
+}

@@ -1,0 +1,264 @@
+import { type Cursor, formatCursor } from '../../codec/events/cursor.js'
+import { CHUNK_BYTES, type Choice, type Chunks, encodeStatus } from './chunks.js'
+import type { EventLog, Reader } from './event-log.js'
+import { masksOf } from './summaries.js'
+import type { GapCode, Head, ReadState, Refusal, Status, Subscriber } from './types.js'
+
+/** One step passes at most this many ledgers by their summaries, and looks into this many. */
+const STEP = { passed: 4096, opened: 32 }
+/** A subscriber hears from its node at least this often. */
+export const HEARTBEAT_MS = 15_000
+/** While ledgers close fast, a cursor is renewed sooner, since other nodes prune by the number of ledgers. */
+const RENEWAL = { ms: 5000, ledgers: 64 }
+/** Nodes are often a ledger apart, so a cursor may be ahead of this node for this long without a word. */
+const AHEAD_MS = 1000
+
+const FORKED =
+  'the cursor is not of this history: it is of another network, or a recovery or a restore has undone its ledger'
+
+/** What all subscriptions share. */
+export interface Surroundings {
+  readonly log: EventLog
+  readonly chunks: Chunks
+  /** The newest ledger for which the sleeping subscriptions have been looked through. */
+  readonly head: Head
+  /** Why this node seems to lack recent ledgers, or null. */
+  readonly lag: string | null
+  /** Calls `step` soon. */
+  schedule(subscription: Subscription): void
+  /** Calls `wake` when the head has reached `seq`. */
+  wakeAt(seq: number, subscription: Subscription): void
+  end(subscription: Subscription, refusal: Refusal): void
+  fail(subscription: Subscription, error: unknown): void
+}
+
+/**
+ * One subscriber's way through the events. It has no queue, only a cursor: it takes its next events when the last have
+ * left. A slow subscriber thus holds one chunk, and falls behind alone.
+ */
+export class Subscription {
+  readonly subscriber: Subscriber
+  readonly #hub: Surroundings
+  readonly #choice: Choice
+  readonly #reader: Reader
+  #cursor: Cursor
+  /** False until the cursor's ledger is known to be of this history. */
+  #isChecked: boolean
+  #needsState: boolean
+  /** While it sleeps, the cursor is the head, whatever `#cursor` says. */
+  #isAsleep = false
+  #isSending = false
+  #isWaiting = false
+  #wasLive = false
+  #isProgressDue = true
+  #isBehindDue = false
+  /** Lost ledgers that the subscriber has not been told of. */
+  #gap: { code: GapCode; from: number; to: number } | null = null
+  #told = { seq: 0, atMs: performance.now() }
+  #behindToldMs = Number.NEGATIVE_INFINITY
+  #aheadSinceMs: number | null = null
+  #out: Buffer[] = []
+  #outBytes = 0
+
+  constructor(subscriber: Subscriber, hub: Surroundings, signal: AbortSignal) {
+    const { address, patterns, format, cursor, readState } = subscriber
+    this.subscriber = subscriber
+    this.#hub = hub
+    this.#choice = { patterns, format, key: `${format.name} ${patterns}` }
+    this.#reader = { address, masks: masksOf(patterns), signal }
+    this.#cursor = cursor ?? after(hub.head)
+    this.#isChecked = cursor === null
+    this.#needsState = cursor === null && readState !== undefined
+  }
+
+  /** The hub calls this before it moves the head past anything that the subscriber may want. */
+  wake(): void {
+    if (this.#isAsleep) this.#cursor = after(this.#hub.head)
+    this.#isAsleep = false
+    this.#hub.schedule(this)
+  }
+
+  /** The hub calls this every second. */
+  tick(nowMs: number): void {
+    const { head, lag } = this.#hub
+    const silentMs = nowMs - this.#told.atMs
+    const hasMoved = head.seq - this.#told.seq >= RENEWAL.ledgers
+    const isAhead = this.#aheadSinceMs !== null && nowMs - this.#aheadSinceMs >= AHEAD_MS
+    if (silentMs >= HEARTBEAT_MS || (silentMs >= RENEWAL.ms && hasMoved)) this.#isProgressDue = true
+    if ((isAhead || lag !== null) && nowMs - this.#behindToldMs >= HEARTBEAT_MS) this.#isBehindDue = true
+    if (this.#isProgressDue || this.#isBehindDue) this.wake()
+  }
+
+  step(): void {
+    if (this.#isSending || this.#isAsleep || this.#reader.signal.aborted) return
+    const isLive = !this.#isWaiting && this.#advance()
+    const isCurrent = isLive && this.#hub.lag === null
+    if (this.#isBehindDue) this.#tellBehind()
+    if (isLive || this.#isProgressDue) this.#tellGap()
+    // A cursor must not pass a gap before the state that makes up for it.
+    if (!this.#needsState && (this.#isProgressDue || (isCurrent && !this.#wasLive))) {
+      this.#tell({ type: 'progress', isLive: isCurrent, cursor: formatCursor(this.#cursor) })
+      this.#wasLive = isCurrent
+    }
+    this.#isAsleep = isLive
+    this.#send()
+  }
+
+  /** Gathers the next messages. Returns true if there is nothing more up to the head. */
+  #advance(): boolean {
+    const { log, chunks, head } = this.#hub
+    for (let passed = 0, opened = 0; passed < STEP.passed && opened < STEP.opened; passed++) {
+      if (this.#needsState) return this.#waitFor(this.#readState())
+      if (!this.#isChecked && !this.#check()) return false
+      if (this.#needsState) continue
+      const { count } = this.#cursor
+      const seq = count === null ? this.#cursor.seq + 1 : this.#cursor.seq
+      if (seq > head.seq) return true
+      if (this.#outBytes >= CHUNK_BYTES) break
+      if (log.summaries.rulesOut(seq, this.#reader.masks)) {
+        this.#moveTo(seq)
+        continue
+      }
+      const ledger = log.find(seq)
+      if (ledger === undefined) return this.#waitFor(log.load(seq, this.#reader))
+      if (typeof ledger === 'string') {
+        this.#lose(ledger, seq, ledger === 'pruned' ? Math.min(head.seq, log.first - 1) : seq)
+        continue
+      }
+      this.#tellGap()
+      const { bytes, cursor } = chunks.next(ledger, count ?? 0, this.#choice)
+      this.#cursor = cursor
+      if (bytes.length > 0) this.#add(bytes)
+      opened++
+    }
+    this.#hub.schedule(this)
+    return false
+  }
+
+  /** Compares the cursor with this node's ledgers. Returns false if that has to wait. */
+  #check(): boolean {
+    const { log, head } = this.#hub
+    const { seq, timeMs } = this.#cursor
+    // Times rise with the ledgers. So an earlier ledger that is no older than the cursor's is of another history.
+    const isOvertaken = timeMs !== null && head.timeMs !== null && head.timeMs >= timeMs
+    if (seq > head.seq && !isOvertaken) {
+      this.#aheadSinceMs ??= performance.now()
+      this.#hub.wakeAt(seq, this)
+      return false
+    }
+    this.#aheadSinceMs = null
+    if (seq > head.seq) {
+      this.#isChecked = true
+      this.#lose('forked', seq, head.seq)
+      return true
+    }
+    const ownMs = log.summaries.timeOf(seq)
+    if (ownMs === null && timeMs !== null && seq >= log.first - 1) {
+      return this.#waitFor(log.readTime(seq, this.#reader).then((readMs) => this.#compare(readMs)))
+    }
+    this.#compare(ownMs)
+    return true
+  }
+
+  /** @param ownMs the time of this node's ledger with the cursor's number, or null if that is gone */
+  #compare(ownMs: number | null): void {
+    const { seq, timeMs } = this.#cursor
+    this.#isChecked = true
+    if (timeMs === null) this.#moveTo(seq)
+    else if (ownMs !== null && ownMs !== timeMs) this.#lose('forked', seq, this.#hub.head.seq)
+  }
+
+  #moveTo(seq: number): void {
+    this.#cursor = { seq, timeMs: this.#hub.log.summaries.timeOf(seq), count: null }
+  }
+
+  /** Goes on after the ledger `to`. A run of missing ledgers is told as one gap. */
+  #lose(code: GapCode, from: number, to: number): void {
+    if (this.#gap?.code !== code) this.#tellGap()
+    this.#gap = { code, from: this.#gap?.from ?? from, to }
+    this.#moveTo(to)
+    this.#needsState = this.subscriber.readState !== undefined
+    if (code !== 'missing' || this.#needsState) this.#tellGap()
+  }
+
+  #tellGap(): void {
+    if (this.#gap === null) return
+    const { code, from, to } = this.#gap
+    this.#gap = null
+    const events = `the events of ${from === to ? `ledger ${from}` : `the ledgers ${from} to ${to}`}`
+    const reasons = {
+      pruned: `this node does not keep ${events}`,
+      missing: `neither this node nor its peers have ${events}`,
+      forked: FORKED
+    }
+    const cursor = this.#needsState ? {} : { cursor: formatCursor(this.#cursor) }
+    this.#tell({ type: 'gap', code, reason: reasons[code], ...cursor })
+  }
+
+  #tellBehind(): void {
+    const { head, lag } = this.#hub
+    const isAhead = this.#aheadSinceMs !== null
+    const reason = isAhead ? `this node is at ledger ${head.seq}, and the cursor at ledger ${this.#cursor.seq}` : lag
+    this.#isBehindDue = false
+    this.#behindToldMs = performance.now()
+    if (reason === null) return
+    this.#wasLive = false
+    this.#out.push(encodeStatus({ type: 'behind', reason }, this.subscriber.format))
+  }
+
+  async #readState(): Promise<void> {
+    const { readState, format } = this.subscriber
+    const state = (await readState?.()) as ReadState | Refusal
+    if ('code' in state) return this.#hub.end(this, state)
+    const { log } = this.#hub
+    const timeMs = log.summaries.timeOf(state.seq) ?? (await log.readTime(state.seq, this.#reader))
+    this.#cursor = after({ seq: state.seq, timeMs })
+    // The state may be newer than the head, which the check waits for.
+    this.#isChecked = false
+    this.#needsState = false
+    const cursor = formatCursor(this.#cursor)
+    const json = `{"type":"state",${state.members},"cursor":"${cursor}"}`
+    this.#add(Buffer.from(format.encode('state', cursor, json), 'latin1'))
+  }
+
+  #waitFor(work: Promise<void>): false {
+    this.#isWaiting = true
+    work.then(
+      () => {
+        this.#isWaiting = false
+        this.#hub.schedule(this)
+      },
+      (error: unknown) => this.#hub.fail(this, error)
+    )
+    return false
+  }
+
+  #tell(status: Status): void {
+    this.#add(encodeStatus(status, this.subscriber.format))
+  }
+
+  /** Adds a message that renews the subscriber's cursor. */
+  #add(bytes: Buffer): void {
+    this.#out.push(bytes)
+    this.#outBytes += bytes.length
+    this.#told = { seq: this.#cursor.seq, atMs: performance.now() }
+    this.#isProgressDue = false
+  }
+
+  #send(): void {
+    const [first, second] = this.#out
+    if (first === undefined) return
+    const bytes = second === undefined ? first : Buffer.concat(this.#out)
+    this.#out = []
+    this.#outBytes = 0
+    this.#isSending = true
+    this.subscriber.write(bytes, () => {
+      this.#isSending = false
+      if (!this.#isAsleep) this.#hub.schedule(this)
+    })
+  }
+}
+
+function after({ seq, timeMs }: Head): Cursor {
+  return { seq, timeMs, count: null }
+}

@@ -1,0 +1,70 @@
+import type { Cursor } from '../../codec/events/cursor.js'
+import type { PublicKey } from '../../model/index.js'
+
+/** A ledger whose result is final. Its time is null only while the node has not read it. */
+export type Head = Pick<Cursor, 'seq' | 'timeMs'>
+
+/** The agreed events that a node has stored. No call rejects. */
+export interface EventArchive {
+  /** The oldest ledger that is not pruned. */
+  first(): number
+  /** Null for a ledger that is pruned or damaged. */
+  timeOf(seq: number): Promise<number | null>
+  /** Null if the ledger's outputs are not here. The ledger after it must be closed. */
+  read(seq: number): Promise<{ timeMs: number; list: Uint8Array } | null>
+  /** Asks the peers for a ledger's outputs, and stores them. Returns false if none has them now. */
+  fetch(seq: number): Promise<boolean>
+}
+
+export type GapCode = 'pruned' | 'missing' | 'forked'
+
+/** What a subscriber is told besides events and states. */
+export type Status =
+  | { type: 'progress'; isLive: boolean; cursor: string }
+  | { type: 'gap'; code: GapCode; reason: string; cursor?: string }
+  | { type: 'behind'; reason: string }
+  | ({ type: 'refused' } & Refusal)
+
+export interface Refusal {
+  code: string
+  reason: string
+  /** True if the same subscription would fail again, at any node. */
+  isFinal: boolean
+}
+
+/** A read's answer as the members of a JSON object, in a latin1 string, and the last ledger that its state includes. */
+export interface ReadState {
+  members: string
+  seq: number
+}
+
+/** How messages are written for one kind of connection. */
+export interface StreamFormat {
+  name: string
+  /** Both the JSON and the result are latin1 strings. */
+  encode(type: string, cursor: string | undefined, json: string): string
+}
+
+/** One subscription, as the part that serves its connection asks for it. */
+export interface Subscriber {
+  /** The IPv4 address or IPv6 /64, by which turns and places are shared. */
+  address: string
+  patterns: readonly string[]
+  /** Null begins with the newest ledger, or with the state. */
+  cursor: Cursor | null
+  format: StreamFormat
+  /** Ends the subscription. */
+  signal: AbortSignal
+  readState?: (() => Promise<ReadState | Refusal>) | undefined
+  /** Nothing more is written until `sent` has run. */
+  write(bytes: Buffer, sent: () => void): void
+  /** The node ends the subscription. */
+  refuse(refusal: Refusal): void
+}
+
+/** What the parts that serve connections need. */
+export interface EventService {
+  /** Returns a refusal, or null if the subscription is open. */
+  subscribe(subscriber: Subscriber): Refusal | null
+  readState(user: PublicKey, message: Uint8Array, signal: AbortSignal): Promise<ReadState | Refusal>
+}
