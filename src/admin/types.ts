@@ -98,6 +98,8 @@ export interface NodeStatus {
   peers: number
   /** Connections of users to this node. */
   users: number
+  /** HTTP on the users' port. It is absent where that is off. */
+  http?: { connections: number; open: number; answeredByStatus: Record<string, number> }
   pendingInputs: number
   pace: PaceStatus
   lastExecution: ExecutionStatus | null

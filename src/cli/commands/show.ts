@@ -35,6 +35,11 @@ async function runId(dir: string, options: JsonOption): Promise<void> {
   ])
 }
 
+function formatHttp({ connections, open, answeredByStatus }: NonNullable<NodeStatus['http']>): string {
+  const answered = Object.values(answeredByStatus).reduce((sum, count) => sum + count, 0)
+  return `${formatCount(connections, 'connection')}, ${formatCount(open, 'request')} open, ${answered} answered`
+}
+
 function formatExecution(status: NodeStatus): string {
   const last = status.lastExecution
   if (last === null) return '-'
@@ -68,6 +73,7 @@ function formatStatus(status: NodeStatus, names: NodeNames): string {
     ['slow', (status.slow ?? []).flatMap(formatFinding)],
     ['peers', String(status.peers)],
     ['users', `${status.users} connected, ${formatCount(status.pendingInputs, 'input')} waiting`],
+    ['HTTP', status.http === undefined ? [] : formatHttp(status.http)],
     ['pace', `${pace.ledgersPerMinute.toFixed(1)} ledgers a minute, the last in ${formatMs(pace.lastLedgerMs)}`],
     ['round time', `${pace.minRoundtimeMs} to ${pace.roundtimeMs} ms`],
     ['execution', formatExecution(status)],

@@ -81,6 +81,7 @@ function statusOf(node: NodeView): NodeStatus {
     slow: findSlow(node, notVoting),
     peers: network.peers().filter((peer) => peer.connected).length,
     users: served?.connections ?? 0,
+    ...(served?.http && { http: served.http }),
     pendingInputs: node.users.pending.size,
     pace: {
       roundtimeMs: consensus.roundtimeMs,

@@ -132,7 +132,7 @@ function readPeers({ network }: NodeView): Reading[] {
 function readUsers({ users: { server, pending } }: NodeView): Reading[] {
   const status = server?.status()
   if (status === undefined) return []
-  const { inputsTaken: taken, inputsRefused: refused } = status
+  const { inputsTaken: taken, inputsRefused: refused, http } = status
   return [
     ['users', 'Users connected to this node.', status.users],
     ['users_held', 'Users paused by backpressure.', status.heldUsers],
@@ -142,6 +142,9 @@ function readUsers({ users: { server, pending } }: NodeView): Reading[] {
     ['user_buffered_bytes', 'Unsent outputs and incomplete messages.', status.bufferedBytes],
     ['user_inputs_total', "Inputs of this node's users.", by('result', { taken, refused })],
     ['user_outputs_total', "Outputs sent to this node's users.", status.outputsSent],
+    ['http_connections', "Connections that speak HTTP on the users' port.", http?.connections ?? 0],
+    ['http_open_requests', 'HTTP requests that are being read, served or streamed.', http?.open ?? 0],
+    ['http_responses_total', "HTTP responses on the users' port.", by('status', http?.answeredByStatus ?? {})],
     ['pending_inputs', 'Inputs that wait for a ledger.', pending.size],
     ['pending_input_bytes', 'Bytes of the inputs that wait for a ledger.', pending.bytes]
   ]
