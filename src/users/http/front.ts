@@ -41,7 +41,7 @@ export class HttpFront {
   /** The sockets without a request, oldest first. */
   readonly #idle = new Set<Socket>()
   /** An exchange stays until its handler ends, even if its caller has gone. */
-  readonly #open = new Map<Exchange, Promise<void>>()
+  readonly #open = new Set<Exchange>()
   readonly #openOf = new Tally()
   readonly #answered: Record<string, number> = {}
   #isAccepting = true
@@ -54,7 +54,7 @@ export class HttpFront {
   }
 
   get exchanges(): Iterable<Exchange> {
-    return this.#open.keys()
+    return this.#open
   }
 
   status(): HttpStatus {
@@ -70,6 +70,7 @@ export class HttpFront {
     const exchange = new Exchange(request, response, address, this.#context)
     this.#idle.delete(socket)
     line.exchanges.add(exchange)
+    this.#open.add(exchange)
     this.#openOf.add(address, 1)
     line.last = line.last.then(async () => {
       await this.#serve(exchange, isOneTooMany).catch((error: unknown) => this.#refuse(exchange, error))
@@ -81,7 +82,6 @@ export class HttpFront {
       line.exchanges.delete(exchange)
       if (line.exchanges.size === 0 && this.#lines.has(socket)) this.#idle.add(socket)
     })
-    this.#open.set(exchange, line.last)
   }
 
   /** Gives up a socket that asks for an upgrade. Returns false if it still waits for an answer. */
@@ -113,7 +113,7 @@ export class HttpFront {
   async stop(): Promise<void> {
     this.stopAccepting()
     for (const exchange of this.exchanges) exchange.interrupt(stopping())
-    await within(this.#options.limits.closeMs, Promise.all(this.#open.values()))
+    await within(this.#options.limits.closeMs, Promise.all([...this.#lines.values()].map(({ last }) => last)))
   }
 
   get #isFull(): boolean {

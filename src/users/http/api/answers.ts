@@ -1,7 +1,9 @@
 import { isUtf8 } from 'node:buffer'
-import type { AnswerKind, ReceiptBytes, RequestAnswer } from '../../../model/index.js'
+import { buildReceipts, toReceiptBytes } from '../../../codec/receipts/receipt.js'
+import type { AnswerKind, RequestAnswer } from '../../../model/index.js'
 import { HttpError } from '../errors.js'
 import type { Exchange } from '../exchange.js'
+import type { AnsweredBatch } from './calls.js'
 import type { ApiNode } from './types.js'
 
 /** A contract chooses among these three types only, and a browser runs none of them. */
@@ -37,8 +39,18 @@ export function readAnswerOf(output: Uint8Array, { answerOfRead }: ApiNode): Req
   return output[0] === FRAME_START && isAnswerKind(kind) ? { kind, payload } : plainAnswer(output)
 }
 
-export function toJsonAnswer(answer: RequestAnswer | null): (ReceiptBytes & { kind: AnswerKind }) | null {
-  if (answer === null) return null
-  const bytes = toBuffer(answer.payload)
-  return { kind: answer.kind, ...(isUtf8(bytes) ? { text: bytes.toString() } : { base64: bytes.toString('base64') }) }
+/** An unsigned request gets its receipt alone, so that the body is a file for `hp-p2p verify`. */
+export async function sendReceipt(exchange: Exchange, { proof, ...answered }: AnsweredBatch): Promise<void> {
+  if (proof !== undefined) return await exchange.sendJson(200, buildReceipts({ ...answered, proof })[0])
+  const remedy = "repeat it with this response's Idempotency-Key, here or at another node"
+  const reason = `the request has run, but has no receipt yet (${answered.noProof}): ${remedy}`
+  throw new HttpError(504, 'no_receipt', reason, { effect: 'executed', retryAfterMs: 1000 })
+}
+
+/** Sends the answers to a signed batch. */
+export function sendAnswers(exchange: Exchange, { proof, ...answered }: AnsweredBatch): Promise<void> {
+  const { seq, answers, noProof } = answered
+  const receipts = proof && buildReceipts({ ...answered, proof })
+  const spelled = answers.map((answer) => answer && { kind: answer.kind, ...toReceiptBytes(answer.payload) })
+  return exchange.sendJson(200, { seq, answers: spelled, receipts, noReceipts: noProof })
 }

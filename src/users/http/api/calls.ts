@@ -5,7 +5,7 @@ import { createKeyPair, toHex } from '../../../crypto/index.js'
 import type { PublicKey } from '../../../model/index.js'
 import { ReadError } from '../../reads.js'
 import type { Answered } from '../../requests/types.js'
-import { HttpError } from '../errors.js'
+import { badRequest, HttpError } from '../errors.js'
 import type { Exchange } from '../exchange.js'
 import { type Credentials, checkSignature } from './credentials.js'
 import { createRetryKey, type RetryKey, type SignedBatch, signOnce } from './one-time.js'
@@ -14,6 +14,8 @@ import type { ApiNode } from './types.js'
 
 /** Proxies commonly give up after a minute, and their error would not say how to go on. */
 export const ANSWER_WAIT_MS = 30_000
+/** Each receipt repeats its ledger's proof, so a small batch could ask for a huge response. */
+export const RECEIPTS_MAX = 32
 const REMEMBERED = 65_536
 
 export interface RequestOptions {
@@ -64,6 +66,8 @@ export class HttpCalls {
     wantsReceipts: boolean
   ): Promise<AnsweredBatch> {
     const { messages, expiryMs, networkId } = openBody(content)
+    if (wantsReceipts && messages.length > RECEIPTS_MAX)
+      throw badRequest(`a batch with receipts may have ${RECEIPTS_MAX} messages: sign smaller batches`)
     checkSignature(credentials, content, 'the body')
     exchange.shares.countUser(exchange.address, credentials.user)
     // Anybody who has seen a batch can send it again, and must not use up its user's rate that way.

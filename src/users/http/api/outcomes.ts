@@ -8,6 +8,7 @@ const RETRY = { retryAfterMs: 1000 }
 const STATUS_OF_REFUSAL: Record<string, number> = {
   malformed: 400,
   other_network: 400,
+  expiry_too_far: 400,
   bad_signature: 401,
   too_large: 413
 }

@@ -1,10 +1,13 @@
 /** The routes for requests and reads, as protocols/http.md specifies them. */
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { PACKAGE_DIR } from '../../../base/package.js'
 import { REQUEST_BATCH } from '../../../codec/request-batch.js'
 import { badRequest } from '../errors.js'
 import type { Exchange } from '../exchange.js'
 import { isSwitchedOn } from '../target.js'
 import type { HttpRoute } from '../types.js'
-import { plainAnswer, readAnswerOf, sendAnswer, toJsonAnswer } from './answers.js'
+import { plainAnswer, readAnswerOf, sendAnswer, sendAnswers, sendReceipt } from './answers.js'
 import { ANSWER_WAIT_MS, type HttpCalls } from './calls.js'
 import { type Credentials, checkSignature, encodeSignedRead, parseCredentials, parseReadExpiry } from './credentials.js'
 import { createRetryKey, parseRetryKey, type RetryKey } from './one-time.js'
@@ -17,11 +20,14 @@ export function createApiRoutes(node: ApiNode, calls: HttpCalls): HttpRoute[] {
   return [
     { path: '/v1/request', methods: ['POST'], parameters: ['receipt', 'raw'], handle: (each) => api.request(each) },
     { path: '/v1/read', methods: ['GET', 'POST'], parameters: ['message', 'raw'], handle: (each) => api.read(each) },
-    { path: '/v1/info', methods: ['GET'], parameters: [], handle: (each) => api.info(each) }
+    { path: '/v1/info', methods: ['GET'], parameters: [], handle: (each) => api.info(each) },
+    { path: '/v1/openapi.json', methods: ['GET'], parameters: [], handle: (each) => api.describe(each) }
   ]
 }
 
 class Api {
+  #description: Buffer | undefined
+
   constructor(
     private readonly node: ApiNode,
     private readonly calls: HttpCalls
@@ -38,6 +44,7 @@ class Api {
       throw badRequest("the body is empty: send the message as the body, as in --data-binary 'add 5'")
     const message = key.isLine && body.at(-1) !== LINE_END[0] ? Buffer.concat([body, LINE_END]) : body
     const answered = await this.calls.request(exchange, message, { isRaw, wantsReceipts, key })
+    if (wantsReceipts) return await sendReceipt(exchange, answered)
     const [answer = null] = answered.answers
     await sendAnswer(exchange, isRaw ? plainAnswer(answer?.payload) : answer)
   }
@@ -83,10 +90,15 @@ class Api {
     })
   }
 
+  describe(exchange: Exchange): Promise<void> {
+    this.#description ??= readFileSync(join(PACKAGE_DIR, 'protocols/openapi.json'))
+    return exchange.send(200, { 'Content-Type': 'application/json' }, this.#description)
+  }
+
   async #requestSigned(exchange: Exchange, credentials: Credentials, wantsReceipts: boolean): Promise<void> {
     if (exchange.parameters.has('raw')) throw badRequest('a batch says in its flags whether it is raw: leave out ?raw')
     const answered = await this.calls.requestSigned(exchange, credentials, await exchange.body(), wantsReceipts)
-    await exchange.sendJson(200, { seq: answered.seq, answers: answered.answers.map(toJsonAnswer) })
+    await sendAnswers(exchange, answered)
   }
 
   /**

@@ -24,6 +24,6 @@ export interface ApiNode {
   readsFrames(): Promise<boolean>
   /** Finds the answer in a read's output. */
   answerOfRead(output: Uint8Array): { kind: string; payload: Uint8Array }
-  /** The wall clock, ms. */
+  /** The likely time of the next ledger, from which expiries count, ms. */
   now(): number
 }
