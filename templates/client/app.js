@@ -22,8 +22,8 @@ async function showAnswer(message, pending) {
 }
 
 async function start() {
-  // `hp-p2p dev` answers with its own nodes. For a real network, list its nodes in that file.
-  const nodes = await (await fetch('nodes.json')).json()
+  // The node that served this page. Add other nodes to the list, and the client moves on when one is down.
+  const nodes = [new URL('.', location.href).href.replace(/^http/, 'ws')]
   const client = await HotPocketClient.connect(nodes, { keyPair: await loadOrCreateStoredKey(), maxDelayMs: 2000 })
   client.on('open', ({ url }) => showStatus(`Connected to ${url} as ${client.publicKey.slice(0, 8)}`))
   client.on('close', ({ willReconnect }) => showStatus(willReconnect ? 'Connecting again…' : 'Disconnected'))

@@ -5,6 +5,7 @@ import { loadOrCreateKeyFile } from '../../client/node.js'
 import { Cluster, runCluster } from '../devnet/cluster.js'
 import { contractOf } from '../devnet/contract.js'
 import { ContractOutput } from '../devnet/contract-output.js'
+import { describeHttp } from '../devnet/http-lines.js'
 import { type Network, openNetwork } from '../devnet/network.js'
 import { userUrls } from '../devnet/ports.js'
 import { CliError, usageError } from '../errors.js'
@@ -22,6 +23,7 @@ import { installProgram } from './install.js'
 import { MergedOutput } from './merged-output.js'
 import { servePage } from './page-server.js'
 import { Project } from './project.js'
+import { hasPage } from './public-folder.js'
 import { watchProject } from './watch.js'
 
 export interface DevOptions extends DevNetworkOptions {
@@ -30,7 +32,7 @@ export interface DevOptions extends DevNetworkOptions {
 }
 
 const RESET = '/reset'
-/** The page takes the last of the first node's ten ports. */
+/** A page in client/ takes the last of the first node's ten ports. */
 const PAGE_PORT_OFFSET = 9
 
 /** A traceback names its node's copy of a file. With the project's file instead, it is the same on all nodes. */
@@ -143,10 +145,12 @@ class DevRun {
     hintOnSilence(conversation.session.client, settings, this.#show)
     if (adapterOf(settings) === 'http') printLine(describeSite(userUrls(network)))
     const pageDir = join(project.folder, 'client')
-    const page = existsSync(join(pageDir, 'index.html'))
-      ? await servePage(pageDir, userUrls(network), network.basePort + PAGE_PORT_OFFSET)
-      : null
+    const page =
+      !hasPage(project.program.manifest) && existsSync(join(pageDir, 'index.html'))
+        ? await servePage(pageDir, userUrls(network), network.basePort + PAGE_PORT_OFFSET)
+        : null
     if (page !== null) printLine(`The page is at ${page.url}`)
+    for (const line of describeHttp(network, hasPage(project.program.manifest))) printLine(line)
     printLine(`The state is ${network.isNew ? 'new' : 'that of the last run'}. Saved edits go to all nodes.`)
     const leaving = new AbortController()
     const watching = watchProject({ project, cluster, output: this.#output, show: this.#show }, leaving.signal)

@@ -23,6 +23,7 @@ import { findLikeSecrets, findPackagesBehind } from './advice.js'
 import { buildProject, EXAMPLES, MissingToolError } from './build.js'
 import { CONTRACT_JSON, type ContractJson, nameOfFile, readContractJson } from './contract-json.js'
 import { type FirstState, listFirstState, writeFirstState } from './first-state.js'
+import { withPage } from './public-folder.js'
 import {
   applyOptions,
   type CommandOptions,
@@ -160,7 +161,8 @@ async function prepareProject(folder: string, options: PrepareOptions): Promise<
       `package.json names ${listSome(behind)}, and nodes get only bin/: install what the contract imports with \`npm install --prefix bin <name>\``
     )
   const firstState = isDeploy ? null : await findFirstState(root, json, notes)
-  return { name, description, sample, ...assemble(...(await adapt(adapter, command, listing)), firstState, notes) }
+  const whole = await withPage(listing, root, (page) => list(page, [root, folder], options.signal))
+  return { name, description, sample, ...assemble(...(await adapt(adapter, command, whole)), firstState, notes) }
 }
 
 const isInside = (path: string, folder: string): boolean => `${path}/`.startsWith(join(folder, '/'))

@@ -7,6 +7,7 @@ import type { AdapterFlags } from './adapters/choice.js'
 import { CONTRACT_JSON, readContractJson } from './contract-json.js'
 import { Fingerprint, findChanged, type Snapshot } from './fingerprint.js'
 import { listSome, type Program, prepareProgram, writeBin } from './prepare.js'
+import { PUBLIC } from './public-folder.js'
 import { Sources } from './sources.js'
 
 /** A folder with a contract.json, whose edits `dev` follows. */
@@ -24,7 +25,7 @@ export class Project {
   ) {
     this.#sources = new Sources(folder)
     this.#bin = new Fingerprint(folder, (path) =>
-      path.includes('/') ? findOmission(path) !== 'litter' : path === 'bin' || path === CONTRACT_JSON
+      path.includes('/') ? findOmission(path) !== 'litter' : ['bin', PUBLIC, CONTRACT_JSON].includes(path)
     )
   }
 

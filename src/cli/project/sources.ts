@@ -2,7 +2,7 @@ import { basename } from 'node:path'
 import { Fingerprint, findChanged, type Snapshot } from './fingerprint.js'
 
 /** These folders hold a build's results and dependencies, or the page. */
-const NOT_SOURCES = ['bin', 'client', 'node_modules', 'target']
+const NOT_SOURCES = ['bin', 'client', 'node_modules', 'public', 'target']
 /** Editors, version control and interpreters write these beside the sources. */
 const LITTER = /^[.#]|~$|\.log$|^__pycache__$/
 /** How often a build is repeated for files that change under it: for any file, and for one that the author edits. */

@@ -64,9 +64,9 @@ export const TEMPLATES = {
 
 export type TemplateName = keyof typeof TEMPLATES
 
-const CLIENT_COPIES = { 'client/hp-client.js': 'dist/program/hp-client.js' }
+const CLIENT_COPIES = { 'public/hp-client.js': 'dist/program/hp-client.js' }
 const CLIENT_WORDS =
-  '\n`dev` also serves the page in `client/`, and prints its address. `client/app.js` talks to the contract.\n'
+  '\nEvery node serves `public/` as a web page, and `dev` prints its address. `public/app.js` talks to the contract.\n'
 
 /** Returns the text of each file of a new project, by its path. */
 export async function renderProject(
@@ -96,7 +96,7 @@ export async function renderProject(
   }
   await addFolder('common', '.')
   await addFolder(language, '.')
-  if (withClient) await addFolder('client', 'client')
+  if (withClient) await addFolder('client', 'public')
   for (const [path, from] of Object.entries({ ...copies, ...(withClient ? CLIENT_COPIES : {}) })) {
     files.set(path, (await readFile(join(PACKAGE_DIR, from), 'utf8')).replace(/^\/\/# sourceMappingURL=.*/m, ''))
   }

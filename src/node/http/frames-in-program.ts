@@ -3,12 +3,13 @@ import { join } from 'node:path'
 import { Pacer } from '../../state/disk/pacer.js'
 import { listBelow, readPart } from '../program/files.js'
 import { PIECE_BYTES } from '../program/manifest.js'
+import { PAGE_FOLDER } from '../program/page.js'
 
 /** protocols/messages.md gives every library this error. The text survives compilers, bundlers and minifiers. */
 const MARK = Buffer.from('malformed frame')
 const SEARCHED_BYTES_MAX = 256 * 1024 * 1024
 /** Other people's packages may have those words for frames of their own. */
-const FOREIGN = /(^|\/)node_modules\/(?!hp-p2p\/)|^hp-public\//
+const FOREIGN = new RegExp(`(^|/)node_modules/(?!hp-p2p/)|^${PAGE_FOLDER}/`)
 
 /**
  * True if the program in `bin` holds a contract library. A library that is missed here, as in an archive, gets plain

@@ -5,15 +5,17 @@ import { WIRE, wireOf } from '../../model/wire.js'
 import { HttpCalls } from '../../users/http/api/calls.js'
 import { createApiRoutes } from '../../users/http/api/routes.js'
 import type { ApiNode } from '../../users/http/api/types.js'
+import { createPageFallback } from '../../users/http/pages.js'
 import type { HttpFallback, HttpRoute, HttpService } from '../../users/http/types.js'
 import type { Reads } from '../../users/index.js'
 import type { Requests } from '../../users/requests/types.js'
 import type { UserInputs } from '../inputs/user-inputs.js'
+import { PageFiles } from './page-files.js'
 import { ProgramInForce, type ProgramParts } from './program-in-force.js'
 
 export interface HttpParts extends ProgramParts {
   networkId: Hash
-  users: Pick<UserInputs, 'inputBytes'>
+  users: Pick<UserInputs, 'inputBytes' | 'batches'>
   requests?: Requests
   reads: Reads
 }
@@ -42,10 +44,11 @@ export function createHttpService(parts: HttpParts): HttpService {
     },
     readsFrames: () => program.readsFrames(),
     answerOfRead,
-    now: Date.now
+    now: () => users.batches.nowMs
   }
   const calls = new HttpCalls(node)
   const routes: HttpRoute[] = [...createApiRoutes(node, calls)]
-  const fallbacks: HttpFallback[] = []
+  const page = new PageFiles()
+  const fallbacks: HttpFallback[] = [createPageFallback((names) => program.use((bin) => page.find(bin, names)))]
   return { routes, fallbacks }
 }

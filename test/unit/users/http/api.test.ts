@@ -1,0 +1,225 @@
+import { describe, expect, it } from 'vitest'
+import { decodeRequestBatch } from '../../../../src/codec/request-batch.js'
+import { createKeyPair, Signer, toHex, verifySignature } from '../../../../src/crypto/index.js'
+import type { AnswerKind } from '../../../../src/model/index.js'
+import { ReadError } from '../../../../src/users/index.js'
+import type { Outcome, Submission } from '../../../../src/users/requests/types.js'
+import { NETWORK_ID, RawUser } from '../helpers.js'
+import { faultOf, NOW_MS, signedAsk, startHttp } from './helpers.js'
+
+const ADD = { body: 'add 5' }
+const withKey = (key: unknown, body = 'add 5') => ({ body, headers: { 'Idempotency-Key': String(key) } })
+const batchOf = ({ user, content }: Submission) => `${user} ${toHex(content)}`
+
+function formOf({ content }: Submission): string {
+  const { isRaw, messages } = decodeRequestBatch(content)
+  return `${isRaw ? 'raw' : 'framed'} ${Buffer.concat(messages)}`
+}
+
+describe('an unsigned request', () => {
+  it('is the batch of a new user each time', async () => {
+    const { ask, node } = await startHttp()
+    expect(await ask('/v1/request', ADD)).toMatchObject({ status: 200, text: 'add 5', headers: { 'hp-ledger': '7' } })
+    await ask('/v1/request', ADD)
+    const [one, other] = node.submitted as [Submission, Submission]
+    expect(verifySignature(one.user, one.content, one.signature)).toBe(true)
+    expect(decodeRequestBatch(one.content)).toMatchObject({ networkId: NETWORK_ID, isRaw: false })
+    expect(one.user).not.toBe(other.user)
+  })
+
+  it('is the same batch at any node and any time, with the same key and message', async () => {
+    const [first, second] = [await startHttp(), await startHttp()]
+    const key = (await first.ask('/v1/request', ADD)).headers['idempotency-key']
+    second.node.now = () => NOW_MS + 50_000
+    await second.ask('/v1/request', withKey(key))
+    await second.ask('/v1/request', withKey(key, 'add 6'))
+    const [original, repeated, other] = [...first.node.submitted, ...second.node.submitted]
+    expect(batchOf(repeated!)).toBe(batchOf(original!))
+    expect(other!.user).not.toBe(original!.user)
+    expect(faultOf(await first.ask('/v1/request', withKey('no-time-in-this-long-key')))).toBe('400 bad_request refused')
+  })
+
+  it('is a line for a contract without a library, and keeps its form across a deploy', async () => {
+    const { ask, node } = await startHttp()
+    const framedKey = (await ask('/v1/request', ADD)).headers['idempotency-key']
+    node.hasLibrary = false
+    const lineKey = (await ask('/v1/request', ADD)).headers['idempotency-key']
+    await ask('/v1/request?raw', ADD)
+    await ask('/v1/request?raw=false', ADD)
+    expect(node.submitted.map(formOf)).toEqual(['framed add 5', 'raw add 5\n', 'raw add 5', 'framed add 5'])
+    expect((await ask('/v1/request', withKey(framedKey))).status).toBe(400)
+    node.hasLibrary = true
+    await ask('/v1/request', withKey(lineKey))
+    expect(node.submitted.slice(4).map(batchOf)).toEqual([batchOf(node.submitted[1]!)])
+  })
+
+  it('is refused where the network takes only signed ones', async () => {
+    const { ask, node } = await startHttp()
+    node.changedFacts = { signedOnly: true }
+    expect(faultOf(await ask('/v1/request', ADD))).toBe('403 signed_only refused')
+    expect(node.submitted).toEqual([])
+    expect((await ask('/v1/request', signedAsk(['a']))).status).toBe(200)
+  })
+
+  it('is never answered with something that a browser runs', async () => {
+    const { ask, node } = await startHttp()
+    const types: Record<AnswerKind, string> = {
+      text: 'text/plain; charset=utf-8',
+      json: 'application/json',
+      bytes: 'application/octet-stream',
+      error: 'application/json'
+    }
+    for (const [kind, type] of Object.entries(types) as [AnswerKind, string][]) {
+      node.decide = async () => ({ status: 'answered', seq: 1, answers: [{ kind, payload: Buffer.from('<script>') }] })
+      expect((await ask('/v1/request', { ...ADD, headers: { Accept: 'text/html' } })).headers).toMatchObject({
+        'content-type': type,
+        'x-content-type-options': 'nosniff',
+        'content-security-policy': "default-src 'none'; sandbox"
+      })
+    }
+  })
+
+  it('has a status that tells whether it may have run', async () => {
+    const { ask, node } = await startHttp()
+    const reason = 'why'
+    const cases: [Outcome, string][] = [
+      [{ status: 'answered', seq: 1, answers: [{ kind: 'error', payload: Buffer.of() }] }, '422 contract_error none'],
+      [{ status: 'not_executed', code: 'expired', reason }, '410 expired none'],
+      [{ status: 'not_executed', code: 'failed', reason, seq: 3 }, '409 failed none'],
+      [{ status: 'refused', code: 'busy', reason }, '503 busy refused'],
+      [{ status: 'refused', code: 'other_network', reason }, '400 other_network refused'],
+      [{ status: 'unknown', code: 'dropped', reason }, '504 dropped unknown']
+    ]
+    for (const [outcome, fault] of cases) {
+      node.decide = async () => outcome
+      expect(faultOf(await ask('/v1/request', ADD))).toBe(fault)
+    }
+    const { text, headers } = await ask('/v1/request', ADD)
+    expect(text).toContain(`Idempotency-Key: ${headers['idempotency-key']}`)
+    node.decide = () => Promise.reject(new Error('/a/local/path'))
+    const failed = await ask('/v1/request', ADD)
+    expect([faultOf(failed), failed.text.includes('local')]).toEqual(['500 internal unknown', false])
+    node.decide = async () => ({ status: 'answered', seq: 1, answers: [null] })
+    expect((await ask('/v1/request', ADD)).status).toBe(204)
+  })
+})
+
+describe('a signed request', () => {
+  it('gets an answer for each message', async () => {
+    const { ask } = await startHttp()
+    const answers = [
+      { kind: 'text', text: 'a' },
+      { kind: 'text', base64: '/w==' }
+    ]
+    expect(JSON.parse((await ask('/v1/request', signedAsk(['a', '\xff']))).text)).toEqual({ seq: 7, answers })
+  })
+
+  it('never passes for an unsigned one when its proof is wrong', async () => {
+    const { ask, node } = await startHttp()
+    const { body, headers } = signedAsk(['a'])
+    const faults = [
+      await ask('/v1/request', { body: signedAsk(['b']).body, headers }),
+      await ask('/v1/request', { body, headers: { 'HP-User': headers['HP-User'] } }),
+      await ask('/v1/request', { body, headers: { 'HP-Signature': headers['HP-Signature'] } }),
+      await ask('/v1/request', { ...ADD, headers })
+    ]
+    expect(faults.map(({ status }) => status)).toEqual([401, 400, 400, 400])
+    expect(node.submitted).toEqual([])
+  })
+})
+
+describe('a read', () => {
+  it('takes its message from the query or the body, and is asked by nobody', async () => {
+    const { ask, node } = await startHttp({ proxies: ['127.0.0.1'] })
+    const reply = await ask('/v1/read?message=a+b%2B%ff')
+    expect(reply).toMatchObject({ text: '{"a":1}', headers: { 'content-type': 'application/json' } })
+    expect((await ask('/v1/read?raw', { body: 'get' })).text).toBe('\x1e- json {"a":1}\n')
+    await ask('/v1/read?message=', { headers: { 'X-Forwarded-For': '10.0.0.1' } })
+    expect(node.readers.map(({ input }) => input)).toEqual(['a b+\xff\n', 'get', '\n'])
+    // The queue of reads serves users in turns, so an address must be one user.
+    expect(node.readers.map(({ user }) => user === node.readers[0]?.user)).toEqual([true, true, false])
+  })
+
+  it('names a user only with a fresh signature over this message and network', async () => {
+    const { ask, node } = await startHttp()
+    const signer = new Signer(createKeyPair())
+    const proofOf = (message: string, expiryMs = NOW_MS + 1000, network = NETWORK_ID) => {
+      const hex = `${toHex(Buffer.from('hp-p2p/read/1'))}ff${network}${expiryMs.toString(16).padStart(16, '0')}`
+      const signature = signer.sign(Buffer.concat([Buffer.from(hex, 'hex'), Buffer.from(message)]))
+      return { 'HP-User': signer.publicKey, 'HP-Signature': toHex(signature), 'HP-Expiry': expiryMs }
+    }
+    const proofs = [
+      proofOf('get'),
+      proofOf('other'),
+      proofOf('get', NOW_MS + 1000, '0e'.repeat(32)),
+      { ...proofOf('get'), 'HP-Expiry': NOW_MS + 2000 },
+      proofOf('get', NOW_MS - 1),
+      proofOf('get', NOW_MS + 300_001),
+      { 'HP-User': signer.publicKey }
+    ]
+    const replies = await Promise.all(proofs.map((headers) => ask('/v1/read?message=get', { headers })))
+    expect(replies.map(({ status }) => status)).toEqual([200, 401, 401, 401, 400, 400, 400])
+    expect(node.readers.map(({ user }) => user)).toEqual([signer.publicKey])
+  })
+
+  it('says why it has no answer', async () => {
+    const { ask, node } = await startHttp()
+    for (const [code, status] of [['off', 501] as const, ['busy', 503] as const, ['failed', 502] as const]) {
+      node.readOutput = () => Promise.reject(new ReadError(code, 'why'))
+      expect(faultOf(await ask('/v1/read?message=a'))).toBe(`${status} read_${code} refused`)
+    }
+  })
+})
+
+it('refuses what it does not understand, and runs nothing', async () => {
+  const { ask, node } = await startHttp()
+  const replies = [
+    await ask('/v1/request'),
+    await ask('/v1/request', { body: '' }),
+    await ask('/v1/request?reciept', ADD),
+    await ask('/v1/request?raw&raw', ADD),
+    await ask('/v1/request?raw=maybe', ADD),
+    await ask('/v1/request', { ...ADD, headers: { 'Content-Encoding': 'gzip' } }),
+    await ask('/v1/read'),
+    await ask('/v1/read?message=a', ADD),
+    await ask('/v1/other'),
+    await ask('/')
+  ]
+  expect(replies.map(({ status }) => status)).toEqual([405, 400, 400, 400, 400, 415, 400, 400, 404, 426])
+  expect(replies[0]?.headers.allow).toBe('POST, OPTIONS')
+  expect([node.submitted, node.readers]).toEqual([[], []])
+})
+
+describe('web pages', () => {
+  const from = (Origin: string) => ({ ...ADD, headers: { Origin } })
+
+  it('of any origin may use a public node, without credentials', async () => {
+    const { ask } = await startHttp({ proxies: ['127.0.0.1'] })
+    const preflight = await ask('/v1/request', { method: 'OPTIONS', headers: { Origin: 'https://app.example' } })
+    expect(preflight).toMatchObject({ status: 204, headers: { 'access-control-allow-headers': '*' } })
+    const [answer, error] = [await ask('/v1/request', from('https://app.example')), await ask('/v1/request')]
+    expect(answer.status).toBe(200)
+    for (const { headers } of [preflight, answer, error]) {
+      expect(headers['access-control-allow-origin']).toBe('*')
+      expect(headers['access-control-allow-credentials']).toBeUndefined()
+    }
+  })
+
+  it('of other machines cannot use a node on the loopback, also not by a name of their own', async () => {
+    const { ask, node } = await startHttp()
+    for (const origin of ['https://app.example', 'null', 'http://localhost.app.example', 'http://127.0.0.1.example'])
+      expect(faultOf(await ask('/v1/request', from(origin)))).toBe('403 foreign_origin refused')
+    expect(faultOf(await ask('/v1/info', { headers: { Host: 'app.example' } }))).toBe('403 foreign_host refused')
+    expect(node.submitted).toEqual([])
+    expect((await ask('/v1/request', from('http://localhost:5173'))).status).toBe(200)
+  })
+
+  it('need an origin of puborigins, if that is set, for WebSockets too', async () => {
+    const { ask, url } = await startHttp({ origins: ['https://app.example'] })
+    expect((await ask('/v1/request', from('https://app.example'))).status).toBe(200)
+    expect((await ask('/v1/request', from('https://other.example'))).status).toBe(403)
+    expect((await ask('/v1/request', ADD)).status).toBe(200)
+    await RawUser.join(url, undefined, { origin: 'https://app.example' })
+    await expect(RawUser.join(url, undefined, { origin: 'https://other.example' })).rejects.toThrow('closed')
+  })
+})

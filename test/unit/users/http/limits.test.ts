@@ -1,0 +1,191 @@
+import { describe, expect, it } from 'vitest'
+import { createKeyPair, Signer } from '../../../../src/crypto/index.js'
+import type { HttpFallback } from '../../../../src/users/http/types.js'
+import { needs } from '../../../helpers/needs.js'
+import { waitUntil } from '../../../helpers/wait.js'
+import { createCertificate, hasOpenssl, RawUser } from '../helpers.js'
+import { faultOf, head, NOW_MS, signedAsk, startHttp } from './helpers.js'
+
+const ADD = { body: 'add 5' }
+const INFO = head('GET /v1/info')
+const post = (body: string, ...headers: string[]) =>
+  head('POST /v1/request', `Content-Length: ${body.length}`, ...headers) + body
+const statusesIn = (text: string) => [...text.matchAll(/HTTP\/1\.1 (\d+)/g)].map(([, status]) => Number(status))
+const from = (address: string) => ({ ...ADD, headers: { 'X-Forwarded-For': address } })
+
+describe('shares', () => {
+  it('count the one-time users of an address as one user, also behind a proxy', async () => {
+    const { ask } = await startHttp({ proxies: ['127.0.0.1'], limits: { messagesPerMinute: 2 } })
+    for (const address of ['2001:db8::1', '2001:db8::2'])
+      expect((await ask('/v1/request', from(address))).status).toBe(200)
+    const refused = await ask('/v1/request', from('10.0.0.9, 2001:db8::3'))
+    expect([faultOf(refused), refused.headers['retry-after']]).toEqual(['429 too_many refused', '30'])
+    expect((await ask('/v1/request', from('10.0.0.1'))).status).toBe(200)
+  })
+
+  it('give a key one rate for HTTP and WebSocket, which repeating its batches does not use up', async () => {
+    const { ask, url, taken } = await startHttp({ limits: { messagesPerMinute: 3 } })
+    const keyPair = createKeyPair()
+    const signer = new Signer(keyPair)
+    ;(await RawUser.join(url, keyPair)).ws.send('a')
+    await waitUntil('the input', () => taken.length === 1)
+    const [seen, expired] = [signedAsk(['b'], signer), signedAsk(['old'], signer, NOW_MS - 1)]
+    const statuses: number[] = []
+    for (const each of [seen, seen, expired, signedAsk(['c'], signer), signedAsk(['d'], signer)])
+      statuses.push((await ask('/v1/request', each)).status)
+    expect(statuses).toEqual([200, 200, 200, 200, 429])
+  })
+
+  it('count a new key as a new connection', async () => {
+    const limits = { connectionsPerAddress: 2, addressConnectionsPerSecond: 1 }
+    const { ask } = await startHttp({ proxies: ['127.0.0.1'], limits })
+    const signer = new Signer(createKeyPair())
+    const statuses: number[] = []
+    for (const each of [signedAsk(['a'], signer), signedAsk(['a']), signedAsk(['a']), signedAsk(['b'], signer)])
+      statuses.push((await ask('/v1/request', each)).status)
+    expect(statuses).toEqual([200, 200, 429, 200])
+  })
+
+  it('bound the requests on a connection that stays alive', async () => {
+    const { open } = await startHttp({ limits: { connectionsPerAddress: 1, addressConnectionsPerSecond: 1 } })
+    const { socket, hear } = open()
+    for (let count = 1; count <= 22; count++) {
+      const answered = new Promise((resolve) => socket.once('data', resolve))
+      socket.write(head('HEAD /v1/info'))
+      await answered
+    }
+    expect(statusesIn(await hear(/ 429 /))).toEqual([...Array(21).fill(200), 429])
+  })
+
+  it('keep the place of a caller who hangs up while the request waits', async () => {
+    const { ask, open, node, server } = await startHttp({ limits: { connectionsPerUser: 1, closeMs: 1 } })
+    node.stall()
+    const { socket } = open(post('a'))
+    await waitUntil('the request', () => node.submitted.length === 1)
+    socket.destroy()
+    await waitUntil('the close', () => server.status().http?.connections === 0)
+    node.decide = async () => ({ status: 'answered', seq: 1, answers: [null] })
+    expect((await ask('/v1/request', ADD)).status).toBe(429)
+  })
+
+  it('let a WebSocket take the place of an HTTP connection, and never the reverse', async () => {
+    const { ask, open, url, server } = await startHttp({ limits: { connections: 1 } })
+    const stalled = open(head('POST /v1/request', 'Content-Length: 5', 'Expect: 100-continue'))
+    await stalled.hear(/100 Continue/)
+    await RawUser.join(url)
+    await stalled.closed
+    await waitUntil('the user', () => server.status().users === 1)
+    expect(faultOf(await ask('/v1/info'))).toBe('503 busy refused')
+    expect(server.status().users).toBe(1)
+  })
+})
+
+describe('a body', () => {
+  it('may come in chunks, and is asked for only if it is wanted', async () => {
+    const { open } = await startHttp({ limits: { messageBytes: 100 } })
+    const caller = open(head('POST /v1/request', 'Transfer-Encoding: chunked', 'Expect: 100-continue'))
+    await caller.hear(/100 Continue/)
+    caller.socket.write('2\r\nad\r\n3\r\nd 5\r\n0\r\n\r\n')
+    await caller.hear(/\r\n\r\nadd 5$/)
+    caller.socket.write(head('POST /v1/request', 'Content-Length: 101', 'Expect: 100-continue'))
+    expect(statusesIn(await caller.hear(/too_large/))).toEqual([100, 200, 413])
+  })
+
+  it('is refused when its chunks are too large or too many, and the sender hears why', async () => {
+    const { open, ask, node } = await startHttp({ limits: { messageBytes: 2000 } })
+    const chunked = head('POST /v1/request', 'Transfer-Encoding: chunked')
+    await open(`${chunked}7d1\r\n${'a'.repeat(2001)}\r\n`).hear(/^HTTP\/1.1 413/)
+    await open(chunked + '1\r\na\r\n'.repeat(1100)).hear(/too many chunks/)
+    expect((await ask('/v1/request', { body: Buffer.alloc(4_000_000) })).status).toBe(413)
+    expect(node.submitted).toEqual([])
+  })
+
+  it('that stalls or breaks off runs nothing, and frees its memory', async () => {
+    const { open, opened, node, server } = await startHttp({ limits: { pingMs: 20, closeMs: 20 } })
+    expect(await open(post('add 5').slice(0, -1)).closed).toMatch(/^HTTP\/1.1 408/)
+    const broken = open()
+    broken.socket.end(post('add 5').slice(0, -1))
+    await broken.closed
+    await opened(0)
+    expect([node.submitted, server.status().bufferedBytes]).toEqual([[], 0])
+  })
+
+  it('counts against the cap on memory, which closes the heaviest address first', async () => {
+    const { open, server } = await startHttp({ proxies: ['127.0.0.1'], limits: { totalBufferedBytes: 50_000 } })
+    const light = open(post('add 5', 'X-Forwarded-For: 10.0.0.1').slice(0, -1))
+    await waitUntil('the light body', () => server.status().bufferedBytes > 0)
+    expect(await open(post('a'.repeat(60_000), 'X-Forwarded-For: 10.0.0.2').slice(0, -1)).closed).toBe('')
+    light.socket.write('5')
+    await light.hear(/add 5$/)
+  })
+})
+
+describe('a connection', () => {
+  it('serves requests in their order, HEAD without a body, and then a WebSocket', async () => {
+    const { open, node, server } = await startHttp()
+    const caller = open(post('one') + head('HEAD /v1/info') + post('two'))
+    const text = await caller.hear(/two$/)
+    expect([statusesIn(text), text.includes('network'), node.submitted.length]).toEqual([[200, 200, 200], false, 2])
+    const key = 'Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ=='
+    caller.socket.write(head('GET /', 'Connection: Upgrade', 'Upgrade: websocket', 'Sec-WebSocket-Version: 13', key))
+    await caller.hear(/public_challenge/)
+    expect(server.status().http).toEqual({ connections: 0, open: 0, answeredByStatus: { 200: 3 } })
+  })
+
+  it('is closed if it sends too far ahead', async () => {
+    const { open, node } = await startHttp()
+    node.stall()
+    expect(await open(post('a').repeat(17)).closed).toBe('')
+    expect(node.submitted.length).toBeLessThan(2)
+  })
+
+  it('is closed when its reader stalls', async () => {
+    const endless: HttpFallback = async (exchange) => {
+      exchange.begin(200, {})
+      while (await exchange.write(Buffer.alloc(1_000_000)));
+      return true
+    }
+    const { open, server } = await startHttp({ limits: { pingMs: 20 } }, [endless])
+    open(head('GET /endless')).socket.pause()
+    await waitUntil('the end', () => server.status().http?.answeredByStatus[200] === 1)
+    expect(server.status()).toMatchObject({ bufferedBytes: 0, http: { connections: 0, open: 0 } })
+  })
+
+  const H2C = { ...ADD, headers: { Connection: 'Upgrade, HTTP2-Settings', Upgrade: 'h2c', 'HTTP2-Settings': 'AA' } }
+
+  it('that offers HTTP/2 is served with HTTP/1.1', async () => {
+    const { ask, open } = await startHttp()
+    expect((await ask('/v1/request', H2C)).text).toBe('add 5')
+    const caller = open(post('one', 'Connection: Upgrade', 'Upgrade: h2c'))
+    await caller.hear(/one$/)
+    caller.socket.write(post('two', 'Connection: Upgrade', 'Upgrade: h2c'))
+    await caller.hear(/two$/)
+  })
+
+  it('may use TLS', needs('openssl', hasOpenssl), async () => {
+    const { ask } = await startHttp({ tls: createCertificate() })
+    for (const each of [ADD, H2C]) expect((await ask('/v1/request', each)).text).toBe('add 5')
+  })
+})
+
+it('a stop answers what it has taken, and says of the rest that it may have run', async () => {
+  const { ask, open, node, server } = await startHttp({ limits: { closeMs: 60_000 } })
+  const idle = open(INFO)
+  await idle.hear(/limits/)
+  let answer = (): void => {}
+  node.decide = () =>
+    new Promise((resolve) => {
+      answer = () => resolve({ status: 'answered', seq: 1, answers: [null] })
+    })
+  const taken = ask('/v1/request', ADD)
+  await waitUntil('the first request', () => node.submitted.length === 1)
+  node.stall()
+  const stalled = ask('/v1/request', ADD)
+  await waitUntil('the second request', () => node.submitted.length === 2)
+  server.stopAccepting()
+  await idle.closed
+  answer()
+  expect((await taken).status).toBe(204)
+  await server.stop()
+  expect(faultOf(await stalled)).toBe('504 cancelled unknown')
+})
