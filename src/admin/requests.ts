@@ -65,14 +65,20 @@ export function parseBody<S extends v.GenericSchema>(schema: S, body: unknown): 
   throw new AdminError('bad-request', `${where === null ? 'the request' : where}: ${issue.message}`)
 }
 
-/** @param signal aborted when nobody waits for the answer any more */
-type Operation = (source: AdminSource, body: unknown, signal: AbortSignal) => unknown
+interface Operation {
+  /** One sentence for the reference. */
+  doc: string
+  fields: v.ObjectEntries
+  /** @param signal aborted when nobody waits for the answer any more */
+  run(source: AdminSource, body: unknown, signal: AbortSignal): unknown
+}
 
-function operation<S extends v.GenericSchema>(
+function operation<S extends v.GenericSchema & { entries: v.ObjectEntries }>(
+  doc: string,
   schema: S,
   run: (source: AdminSource, body: v.InferOutput<S>, signal: AbortSignal) => unknown
 ): Operation {
-  return (source, body, signal) => run(source, parseBody(schema, body), signal)
+  return { doc, fields: schema.entries, run: (source, body, signal) => run(source, parseBody(schema, body), signal) }
 }
 
 function linkToConsole(source: AdminSource, { port }: v.InferOutput<typeof CONSOLE>): unknown {
@@ -80,19 +86,55 @@ function linkToConsole(source: AdminSource, { port }: v.InferOutput<typeof CONSO
   return source.consoleLink(port)
 }
 
-const OPERATIONS = new Map<string, Operation>([
-  ['/v1/console', operation(CONSOLE, linkToConsole)],
-  ['/v1/wishes', operation(WISH, (source, request) => source.wish(request))],
-  ['/v1/programs/describe', operation(PROGRAM, (source, body, signal) => source.describeProgram(body.hash, signal))],
-  ['/v1/invitations', operation(INVITATION, (source, request) => source.approveInvitation(request))],
-  ['/v1/invitations/revoke', operation(v.strictObject({}), (source) => source.revokeInvitations())],
-  ['/v1/peers/connect', operation(CONNECT, (source, { address }) => source.connectPeer(address))],
-  ['/v1/peers/ban', operation(BAN, (source, request) => source.banPeer(request))],
-  ['/v1/peers/unban', operation(UNBAN, (source, request) => source.unbanPeer(request.peer))],
-  ['/v1/ping', operation(PING, (source, request) => source.ping(request.peer, request.count))],
-  ['/v1/backup', operation(BACKUP, (source, request, signal) => source.backup(request, signal))],
-  ['/v1/export', operation(EXPORT, (source, request, signal) => source.exportLedgers(request, signal))],
-  ['/v1/state/diff', operation(STATE_DIFF, (source, request) => source.stateDiff(request))]
+export const OPERATIONS: ReadonlyMap<string, Operation> = new Map<string, Operation>([
+  ['/v1/console', operation('Issues a link that signs in to the console.', CONSOLE, linkToConsole)],
+  [
+    '/v1/wishes',
+    operation('Approves a change of the validators, a setting or the program.', WISH, (source, request) =>
+      source.wish(request)
+    )
+  ],
+  [
+    '/v1/programs/describe',
+    operation('Describes a program, and fetches it from peers if necessary.', PROGRAM, (source, body, signal) =>
+      source.describeProgram(body.hash, signal)
+    )
+  ],
+  [
+    '/v1/invitations',
+    operation('Approves the holder of an invitation as a validator.', INVITATION, (source, request) =>
+      source.approveInvitation(request)
+    )
+  ],
+  [
+    '/v1/invitations/revoke',
+    operation('Takes the approvals of all invitations back.', v.strictObject({}), (source) =>
+      source.revokeInvitations()
+    )
+  ],
+  ['/v1/peers/connect', operation('Dials a peer.', CONNECT, (source, { address }) => source.connectPeer(address))],
+  ['/v1/peers/ban', operation('Disconnects a peer and refuses it.', BAN, (source, request) => source.banPeer(request))],
+  ['/v1/peers/unban', operation('Lifts a ban.', UNBAN, (source, request) => source.unbanPeer(request.peer))],
+  [
+    '/v1/ping',
+    operation('Measures round trips to a peer.', PING, (source, request) => source.ping(request.peer, request.count))
+  ],
+  [
+    '/v1/backup',
+    operation('Writes the ledgers and the state into a file.', BACKUP, (source, request, signal) =>
+      source.backup(request, signal)
+    )
+  ],
+  [
+    '/v1/export',
+    operation('Writes ledgers with their proofs into a file.', EXPORT, (source, request, signal) =>
+      source.exportLedgers(request, signal)
+    )
+  ],
+  [
+    '/v1/state/diff',
+    operation('Compares the state with that of a peer.', STATE_DIFF, (source, request) => source.stateDiff(request))
+  ]
 ])
 
 export function isOperation(path: string): boolean {
@@ -108,5 +150,5 @@ export async function answerOperation(
 ): Promise<unknown> {
   const found = OPERATIONS.get(path)
   if (found === undefined) throw new AdminError('not-found', 'there is nothing to be done at this path')
-  return found(source, body, signal)
+  return found.run(source, body, signal)
 }

@@ -56,25 +56,52 @@ function getVerify(source: AdminSource): Promise<unknown> {
   return share(verifying, source, source.verify.bind(source))
 }
 
+interface Read {
+  /** One sentence for the reference. */
+  doc: string
+  /** What a path must be, if it ends with a name in braces. */
+  name?: RegExp
+  answer(source: AdminSource, name: string, query: URLSearchParams): unknown
+}
+
+export const READS: ReadonlyMap<string, Read> = new Map<string, Read>([
+  ['/v1/id', { doc: 'The public key, peer id, addresses and network id.', answer: (source) => source.id() }],
+  ['/v1/status', { doc: 'What `status --json` prints.', answer: (source) => source.status() }],
+  ['/v1/peers', { doc: 'The peers that the node knows.', answer: (source) => source.peers() }],
+  ['/v1/unl', { doc: 'The validators, and the changes that are approved.', answer: (source) => source.unl() }],
+  ['/v1/config', { doc: 'The settings in force.', answer: (source) => source.config() }],
+  ['/v1/programs', { doc: 'The programs that are deployed or approved.', answer: (source) => source.deployments() }],
+  ['/v1/doctor', { doc: 'The findings of `doctor`, after a few seconds.', answer: getDoctor }],
+  ['/v1/verify', { doc: 'Verifies the whole chain, which may take long.', answer: getVerify }],
+  ['/v1/state', { doc: 'The root of the state.', answer: (source) => source.state() }],
+  [
+    '/v1/state/roots/{root}',
+    {
+      doc: 'The newest ledger that agrees on this state root.',
+      name: /^[0-9a-f]{64}$/,
+      answer: (source, root) => source.stateRoot(root)
+    }
+  ],
+  [
+    '/v1/ledgers',
+    {
+      doc: `The newest ${DEFAULT_LEDGERS} ledgers. \`?from=N&count=N\` selects up to ${MAX_LEDGERS} others.`,
+      answer: (source, _, query) => getLedgers(source, query)
+    }
+  ],
+  ['/v1/ledgers/{ledger}', { doc: 'One ledger, by number, hash or `latest`.', name: /^.{1,80}$/, answer: getLedger }]
+])
+
 /** Answers a GET request. Throws `AdminError` 'not-found' or 'bad-request'. */
 export async function answerRequest(source: AdminSource, target: string): Promise<unknown> {
   if (!URL.canParse(target, 'http://node')) throw new AdminError('bad-request', 'the path of the request is malformed')
   const { pathname, searchParams } = new URL(target, 'http://node')
   if (isProbe(pathname)) return answerProbe(source, pathname)
-  if (pathname === '/v1/id') return source.id()
-  if (pathname === '/v1/status') return source.status()
-  if (pathname === '/v1/peers') return source.peers()
-  if (pathname === '/v1/ledgers') return getLedgers(source, searchParams)
-  if (pathname === '/v1/verify') return getVerify(source)
-  if (pathname === '/v1/unl') return source.unl()
-  if (pathname === '/v1/config') return source.config()
-  if (pathname === '/v1/programs') return source.deployments()
-  if (pathname === '/v1/state') return source.state()
-  if (pathname === '/v1/doctor') return getDoctor(source)
-  const root = /^\/v1\/state\/roots\/([0-9a-f]{64})$/.exec(pathname)
-  if (root !== null) return source.stateRoot(root[1] as string)
-  const ledger = /^\/v1\/ledgers\/([^/]{1,80})$/.exec(pathname)
-  if (ledger !== null) return getLedger(source, ledger[1] as string)
+  const last = pathname.slice(pathname.lastIndexOf('/') + 1)
+  for (const [path, { name, answer }] of READS) {
+    const fits = name === undefined ? path === pathname : name.test(last) && path.split('{')[0] + last === pathname
+    if (fits) return answer(source, last, searchParams)
+  }
   if (isOperation(pathname)) throw new AdminError('bad-request', 'this path takes a POST request with a JSON body')
   throw new AdminError('not-found', 'there is no such path')
 }
