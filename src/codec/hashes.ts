@@ -9,10 +9,13 @@ import type {
   PublicKey,
   UserOutput
 } from '../model/index.js'
+import { ANSWERS_KEY } from '../model/reserved-keys.js'
 import { checkHex, checkInteger, HASH_BYTES, hexToBytes, KEY_BYTES, writeHash } from './canonical.js'
 import { encodeConsensusConfig, encodeGenesis } from './genesis.js'
-import { encodeLedgerHeader } from './header.js'
+import { encodeLedgerHeader, RESULT_STATUSES } from './header.js'
 import { sortOutputs } from './outputs.js'
+import { AnswersRecord } from './receipts/answers-record.js'
+import { encodeSummary, SUMMARY_DOMAIN } from './receipts/header-summary.js'
 
 /** Domain of each hash; a zero byte and the hashed bytes follow. */
 const HASH_DOMAINS = {
@@ -36,12 +39,27 @@ export function configHashOf(config: ConsensusConfig): Hash {
 
 /** @throws CodecError */
 export function ledgerHashOf(header: LedgerHeader): Hash {
-  return ledgerHashOfBytes(encodeLedgerHeader(header))
+  return ledgerHashOfBytes(encodeLedgerHeader(header), header)
 }
 
-/** Hash of a ledger from the exact bytes of its header. */
-export function ledgerHashOfBytes(headerBytes: Uint8Array): Hash {
-  return taggedHash(HASH_DOMAINS.ledger, headerBytes)
+/** Hash of a ledger from the exact bytes of its header, and what they decode to. */
+export function ledgerHashOfBytes(bytes: Uint8Array, header: LedgerHeader): Hash {
+  return taggedHash(header.taken === undefined ? HASH_DOMAINS.ledger : SUMMARY_DOMAIN, hashedHeaderOf(header, bytes))
+}
+
+/** The bytes of which a ledger's hash is made. From a network's first signed request on, they are the header's summary. */
+export function hashedHeaderOf(header: LedgerHeader, bytes = encodeLedgerHeader(header)): Uint8Array {
+  if (header.taken === undefined) return bytes
+  const { networkId, seq, result, proposals } = header
+  const summary = {
+    networkId: Buffer.from(networkId, 'hex'),
+    seq,
+    status: RESULT_STATUSES.indexOf(result.status),
+    outputsRoot: Buffer.from(result.outputsRoot, 'hex'),
+    configHash: Buffer.from(result.configHash, 'hex'),
+    proposals: proposals.length
+  }
+  return encodeSummary(summary, Buffer.from(taggedHash(HASH_DOMAINS.ledger, bytes), 'hex'))
 }
 
 /** The last user list is cached, because consecutive ledgers share it and each hashes it several times. */
@@ -113,8 +131,15 @@ export function inputsHashOf(inputs: readonly LedgerInput[]): Hash {
   return hash
 }
 
-/** Hash of the outputs in the order of the user keys; users without output do not count. @throws CodecError */
+/** The root that a ledger agrees on. With a record of answers, each answer can be proven apart from all else. @throws CodecError */
 export function outputsRootOf(outputs: readonly UserOutput[]): Hash {
+  const plain = plainOutputsRootOf(outputs)
+  const entry = outputs.find(({ user }) => user === ANSWERS_KEY)
+  return (entry && AnswersRecord.open(entry.content)?.rootWith(plain)) ?? plain
+}
+
+/** Hash of the outputs in the order of the user keys; users without output do not count. @throws CodecError */
+export function plainOutputsRootOf(outputs: readonly UserOutput[]): Hash {
   const fields = sortOutputs(outputs).map(
     ({ user, content }) => checkHex(user, KEY_BYTES, 'user key') + contentHashOf(content)
   )

@@ -17,7 +17,8 @@ import { fromPbTakenLink, toPbTakenLink } from './taken-record.js'
 /** Version of the ledger header. */
 const LEDGER_VERSION = 3
 
-const RESULT_STATUSES: readonly AgreedResult['status'][] = ['ok', 'failed', 'void', 'state-only']
+/** The index of a status is its number in a header. */
+export const RESULT_STATUSES: readonly AgreedResult['status'][] = ['ok', 'failed', 'void', 'state-only']
 
 function checkHeader(header: LedgerHeader): void {
   checkInteger(header.seq, 0, Number.MAX_SAFE_INTEGER, 'ledger header: seq')

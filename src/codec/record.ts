@@ -255,7 +255,7 @@ export function parseLedgerRecord(bytes: Uint8Array): ParsedRecord {
   if (message === undefined) throw new CodecError('malformed', 'ledger record: it has no certificate')
   const header = decodeLedgerHeader(parts.header)
   const config: ConsensusConfig | null = parts.config.length === 0 ? null : decodeConsensusConfig(parts.config)
-  const ledger = { header, hash: ledgerHashOfBytes(parts.header), ...decodeLedgerBody(parts.body), config }
+  const ledger = { header, hash: ledgerHashOfBytes(parts.header, header), ...decodeLedgerBody(parts.body), config }
   return { ledger, certificate: (unl) => certificateFromPb(message, unl) }
 }
 

@@ -33,6 +33,7 @@ import {
 } from '../../../src/codec/index.js'
 import * as pb from '../../../src/codec/pb/ledger.js'
 import type { LedgerHeader } from '../../../src/model/index.js'
+import { RESERVED_KEYS } from '../../../src/model/reserved-keys.js'
 import * as arbitrary from './arbitraries.js'
 
 vi.setConfig({ testTimeout: 60_000 })
@@ -176,7 +177,8 @@ describe('hostile bytes', () => {
     const empty = Buffer.alloc(2 * (LIMITS.usersPerLedger + 1))
     for (let at = 0; at < empty.length; at += 2) empty[at] = 0x0a
     expect(outcome('body', empty)).toBe('too-large')
-    expect(outcome('outputs', empty)).toBe('too-large')
+    const reserved = empty.subarray(0, 2 * RESERVED_KEYS.length)
+    expect(outcome('outputs', Buffer.concat([empty, reserved]))).toBe('too-large')
     expect(outcome('config', empty.subarray(0, 2 * 129))).toBe('too-large')
     expect(outcome('header', Buffer.alloc(LIMITS.headerBytes + 1))).toBe('too-large')
     expect(outcome('record', Buffer.alloc(LIMITS.recordBytes + 1))).toBe('too-large')
