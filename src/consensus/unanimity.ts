@@ -14,7 +14,7 @@ import { quorumOf, safeFaults } from './quorum.js'
  */
 export function mayCloseUnanimously(
   { proposals }: { proposals: { length: number } },
-  config: ConsensusConfig,
+  config: Pick<ConsensusConfig, 'unl' | 'threshold'>,
   wire: number
 ): boolean {
   const n = config.unl.length

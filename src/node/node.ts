@@ -12,6 +12,7 @@ import { Signer } from '../crypto/index.js'
 import { wireOf } from '../model/wire.js'
 import { DEFAULT_LIMITS as NETWORK_LIMITS, openNetwork } from '../network/index.js'
 import { createSubscribeCalls } from '../users/events/by-web-socket.js'
+import type { Requests } from '../users/requests/types.js'
 import { CloseTimes } from './close-times.js'
 import { openPrograms } from './deploy/index.js'
 import { Differences } from './differences/differences.js'
@@ -57,6 +58,7 @@ import { ProposalFetcher } from './requests/proposal-fetcher.js'
 import { serve } from './requests/services.js'
 import { serveState } from './requests/state-copy.js'
 import { serveVotedUntil, VotedUntilPoll } from './requests/voted-until.js'
+import { createSignedRequests } from './signed-requests/index.js'
 
 /** The parts of a running node. */
 export interface HotPocketNode extends NodeView {
@@ -64,6 +66,7 @@ export interface HotPocketNode extends NodeView {
   readonly admin: AdminSource
   readonly forwarding: Forwarding
   readonly partyLine: NplBridge
+  readonly requests: Requests
 }
 
 /** Starts a node. When a part cannot start, this closes the parts before it and rejects. */
@@ -152,9 +155,11 @@ async function assemble(config: NodeConfig, log: Logger, lifecycle: Lifecycle): 
   // Execution
   const proofs = new OutputProofs(baseFor('proofs'))
   const events = await Events.open(baseFor('events'))
-  const answers = new Answers({ users, proofs, events, chain }, ledgers.executions, delivered)
-  const passedOver = new PassedOver({ ...baseFor('execution'), answers })
   const backlog = new Backlog(catchUp, signal)
+  const signed = createSignedRequests({ ...baseFor('requests'), driver, backlog })
+  const { requests, results } = signed
+  const answers = new Answers({ users, proofs, events, requests: results, chain }, ledgers.executions, delivered)
+  const passedOver = new PassedOver({ ...baseFor('execution'), answers })
   const stateRepair = new StateRepair(baseFor('state'))
   const differences = new Differences(baseFor('differences'))
   const checkpoints = new Checkpoints(baseFor('state'))
@@ -178,7 +183,7 @@ async function assemble(config: NodeConfig, log: Logger, lifecycle: Lifecycle): 
 
   const hpPort = await prepareHpPort({ ...baseFor('users'), genesis, driver, executor, catchUp, closes, proofs, reads })
   const subscriptions = events.serve(reads)
-  const http = createHttpService({ ...baseFor('users'), reads, programs, agreedState })
+  const http = createHttpService({ ...baseFor('users'), requests, reads, programs, agreedState })
 
   handicaps.connect({ network, driver, executor, programs, backlog })
 
@@ -192,6 +197,7 @@ async function assemble(config: NodeConfig, log: Logger, lifecycle: Lifecycle): 
     peers,
     proofs,
     executor,
+    signed,
     events,
     new LeftOutListeners(baseFor('users')),
     wishes,
@@ -207,6 +213,7 @@ async function assemble(config: NodeConfig, log: Logger, lifecycle: Lifecycle): 
   await forwarding.start()
   await proofs.start()
   await taken.start()
+  await signed.serve()
   await serve(network, pool, ledgers)
   await serveState(network, state, (peer) => chain.isValidator(peer))
   await differences.serve()
@@ -244,5 +251,5 @@ async function assemble(config: NodeConfig, log: Logger, lifecycle: Lifecycle): 
     scrub,
     closes
   }
-  return { ...view, forwarding, partyLine, admin: await serveOperator(view, disk.lock, lifecycle) }
+  return { ...view, forwarding, partyLine, requests, admin: await serveOperator(view, disk.lock, lifecycle) }
 }

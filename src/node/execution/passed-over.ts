@@ -129,7 +129,7 @@ export class PassedOver {
         await this.#options.answers.give(settlement)
     }
     const learn = async (seq: number) => {
-      const settlement = await this.#learn(seq, fetching.signal)
+      const settlement = await learnSettlement(this.#options, seq, fetching.signal)
       // A late answer has no order to keep, and must not wait for a slow peer.
       if (isLate) await answer(settlement)
       return settlement
@@ -141,28 +141,33 @@ export class PassedOver {
     if (!isLate) for (const settlement of found) await answer(settlement)
     return seqs.filter((_, index) => found[index] === 'missing')
   }
+}
 
-  /** @returns null when the ledger is pruned or damaged */
-  async #learn(seq: number, signal: AbortSignal): Promise<Settlement | 'missing' | null> {
-    const { ledgers, peers, log } = this.#options
-    try {
-      const ledger = await readToExecute(ledgers, seq)
-      const agreed = (await ledgers.header(seq + 1))?.result
-      if (this.#signal.aborted || ledger === null || agreed === undefined) return null
-      const { status, outputsRoot } = agreed
-      if (status === 'void') return { status, ledger }
-      if (status === 'state-only') return { status, ledger, stateRoot: agreed.stateRoot }
-      if (status === 'failed') return { status, ledger, reason: 'failed on most nodes' }
-      const recorded = await ledgers.executions.outputs(seq, outputsRoot)
-      const outputs = recorded ?? (await peers.fetchOutputs(seq, outputsRoot, signal))
-      if (outputs === null) return 'missing'
-      if (recorded === null) await ledgers.putOutputs(seq, outputs)
-      return { status, ledger, outputs, stateRoot: agreed.stateRoot }
-    } catch (error) {
-      if (!isDamage(error)) throw error
-      log.warn(`outputs of ledger ${seq}, which was passed over, are not fetched: ${error.message}`)
-      return null
-    }
+export type SettlementSources = Omit<PassedOverOptions, 'answers'>
+
+/** Reads the outcome of a ledger below the tip, with outputs from peers if need be. @returns null when the ledger is pruned or damaged */
+export async function learnSettlement(
+  { ledgers, peers, lifecycle, log }: SettlementSources,
+  seq: number,
+  signal: AbortSignal
+): Promise<Settlement | 'missing' | null> {
+  try {
+    const ledger = await readToExecute(ledgers, seq)
+    const agreed = (await ledgers.header(seq + 1))?.result
+    if (lifecycle.signal.aborted || ledger === null || agreed === undefined) return null
+    const { status, outputsRoot } = agreed
+    if (status === 'void') return { status, ledger }
+    if (status === 'state-only') return { status, ledger, stateRoot: agreed.stateRoot }
+    if (status === 'failed') return { status, ledger, reason: 'failed on most nodes' }
+    const recorded = await ledgers.executions.outputs(seq, outputsRoot)
+    const outputs = recorded ?? (await peers.fetchOutputs(seq, outputsRoot, signal))
+    if (outputs === null) return 'missing'
+    if (recorded === null) await ledgers.putOutputs(seq, outputs)
+    return { status, ledger, outputs, stateRoot: agreed.stateRoot }
+  } catch (error) {
+    if (!isDamage(error)) throw error
+    log.warn(`outputs of ledger ${seq}, which was passed over, are not fetched: ${error.message}`)
+    return null
   }
 }
 
