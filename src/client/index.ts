@@ -1,10 +1,19 @@
 /** The user client library for browsers, and for any environment with WebSocket and WebCrypto. */
+
+export type { Receipt } from '../model/index.js'
 export { type ClientEvents, type ClientOptions, HotPocketClient, type Output } from './client.js'
 export { type ClientErrorCode, HotPocketClientError } from './errors.js'
 export type { Message } from './frames.js'
 export { type KeyPair, type KeyTools, webKeyTools } from './keys.js'
 export type { Notice } from './messages.js'
 export { QuorumClient, type QuorumOptions } from './quorum-client.js'
+export {
+  type Proven,
+  ReceiptError,
+  type ReceiptErrorCode,
+  type VerifyOptions,
+  verifyReceipt
+} from './receipts/verify.js'
 export { loadOrCreateStoredKey } from './stored-key.js'
 export type { CallOptions } from './waiting.js'
 export type { OpenWebSocket, WebSocketLike } from './web-socket.js'

@@ -8,6 +8,7 @@ import type { KeyTools } from './keys.js'
 import { type QuorumOptions, QuorumClient as WebQuorumClient } from './quorum-client.js'
 import type { OpenWebSocket } from './web-socket.js'
 
+export type { Receipt } from '../model/index.js'
 export type { ClientEvents, ClientOptions, Output } from './client.js'
 export { type ClientErrorCode, HotPocketClientError } from './errors.js'
 export type { Message } from './frames.js'
@@ -15,6 +16,13 @@ export { loadOrCreateKeyFile } from './key-file.js'
 export { type KeyPair, type KeyTools, webKeyTools } from './keys.js'
 export type { Notice } from './messages.js'
 export type { QuorumOptions } from './quorum-client.js'
+export {
+  type Proven,
+  ReceiptError,
+  type ReceiptErrorCode,
+  type VerifyOptions,
+  verifyReceipt
+} from './receipts/verify.js'
 export type { CallOptions } from './waiting.js'
 export type { OpenWebSocket, WebSocketLike } from './web-socket.js'
 

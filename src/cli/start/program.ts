@@ -23,6 +23,7 @@ import { addShowCommands } from '../commands/show.js'
 import { addStateCommands } from '../commands/state.js'
 import { addStopCommand } from '../commands/stop.js'
 import { addUnlCommands } from '../commands/unl.js'
+import { addVerifyCommand } from '../receipts/verify-command.js'
 import { createRootCommand } from './root-command.js'
 
 export function createProgram(): Command {
@@ -32,6 +33,7 @@ export function createProgram(): Command {
   addDevCommand(program)
   addDevnetCommand(program)
   addClientCommand(program)
+  addVerifyCommand(program)
   addCheckCommand(program)
   addReplayCommand(program)
   program.commandsGroup('Run a node:')

@@ -45,6 +45,7 @@ const COMMANDS = [
   'ledger verify',
   'check',
   'replay',
+  'verify',
   'client',
   'devnet'
 ]

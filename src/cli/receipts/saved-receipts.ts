@@ -1,0 +1,107 @@
+/** Finds the receipts in a file, in the forms in which people save them. */
+import { createReadStream } from 'node:fs'
+import { formatBytes } from '../../base/format.js'
+import { tryParseJson } from '../../base/json.js'
+import { errorCodeOf, messageOf } from '../../base/thrown.js'
+import { CliError } from '../errors.js'
+
+/** The largest request and the largest answer fit, in base64. */
+const FILE_BYTES_MAX = 192 * 1024 * 1024
+/** The receipts of a whole batch fit, also if they are indented. */
+const BOUNDS = { structure: 8 * 1024 * 1024, depth: 1024 }
+const LINES_MAX = 10_000
+
+/** @param path `-` for standard input @throws CliError */
+export async function readSavedReceipts(path: string): Promise<unknown[]> {
+  const name = path === '-' ? 'the standard input' : path
+  const text = decode(await readBounded(path, name))
+  const receipts = findReceipts(text)
+  if (typeof receipts === 'string') throw new CliError(`${name} ${receipts}`)
+  return receipts
+}
+
+async function readBounded(path: string, name: string): Promise<Buffer> {
+  const chunks: Buffer[] = []
+  let size = 0
+  try {
+    for await (const chunk of path === '-' ? process.stdin : createReadStream(path)) {
+      size += (chunk as Buffer).length
+      if (size > FILE_BYTES_MAX)
+        throw new Error(`it is larger than any receipt: more than ${formatBytes(FILE_BYTES_MAX)}`)
+      chunks.push(chunk as Buffer)
+    }
+  } catch (error) {
+    const reasons: Record<string, string> = { ENOENT: 'there is no such file', EISDIR: 'it is a folder' }
+    throw new CliError(`${name} cannot be read: ${reasons[errorCodeOf(error) ?? ''] ?? messageOf(error)}`)
+  }
+  return Buffer.concat(chunks)
+}
+
+/** Windows' editors and shells write a byte order mark, or UTF-16. */
+export function decode(bytes: Buffer): string {
+  const mark = bytes.toString('hex', 0, 2)
+  const even = bytes.subarray(0, bytes.length & ~1)
+  if (mark === 'feff') return Buffer.from(even).swap16().toString('utf16le', 2)
+  return mark === 'fffe' ? even.toString('utf16le', 2) : bytes.toString().replace(/^\ufeff/, '')
+}
+
+/** Returns at least one value to verify, or else the rest of a sentence that says what is wrong with the file. */
+export function findReceipts(saved: string): unknown[] | string {
+  const text = withoutWrapping(saved)
+  if (text === '') return 'is empty'
+  const whole = tryParseJson(text, BOUNDS)
+  const values = whole === undefined ? parseLines(text) : [whole]
+  if (values === null) return explainSyntax(text)
+  const receipts = values.flatMap((value) => unpack(value, 3))
+  if (receipts.length > 0 && !receipts.includes(undefined)) return receipts
+  return 'holds something that is no receipt: ask for one with `{ receipt: true }` in the client library, or `?receipt` over HTTP'
+}
+
+/** Removes the heads that `curl -i` prints, and the fence of a code block. */
+function withoutWrapping(saved: string): string {
+  let text = saved.trim()
+  while (text.startsWith('HTTP/')) {
+    const end = /\r?\n\r?\n/.exec(text)
+    text = end === null ? '' : text.slice(end.index).trimStart()
+  }
+  const isFenced = text.startsWith('```') && text.endsWith('```')
+  return isFenced ? text.slice(text.indexOf('\n') + 1, -3).trim() : text
+}
+
+/** A log has one JSON value in each line. */
+function parseLines(text: string): unknown[] | null {
+  const lines = text.split('\n', LINES_MAX + 1)
+  if (lines.length > LINES_MAX) return null
+  // The lines share the bound of a file.
+  const bounds = { ...BOUNDS, structure: Math.max(4096, BOUNDS.structure / lines.length) }
+  const values = lines.filter((line) => line.trim() !== '').map((line) => tryParseJson(line, bounds))
+  return values.includes(undefined) ? null : values
+}
+
+/** Opens lists, answers that carry receipts, and JSON that was encoded twice. Anything else becomes undefined. */
+function unpack(value: unknown, levels: number): unknown[] {
+  if (levels === 0 || value === null) return [undefined]
+  if (typeof value === 'string') return unpack(tryParseJson(value, BOUNDS), levels - 1)
+  if (Array.isArray(value)) return value.flatMap((element) => unpack(element, levels - 1))
+  if (typeof value !== 'object') return [undefined]
+  if ('format' in value) return [value]
+  if ('receipt' in value) return unpack(value.receipt, levels)
+  return 'receipts' in value ? unpack(value.receipts, levels) : [undefined]
+}
+
+function explainSyntax(text: string): string {
+  const remedy = 'save `JSON.stringify(receipt)`'
+  if (text === 'undefined' || text.startsWith('[object '))
+    return `holds no receipt, but JavaScript's name for a value: ${remedy}`
+  if (text.startsWith('<')) return 'holds a web page, and no receipt'
+  if (/\bformat: '/.test(text))
+    return `holds what console.log prints, which is not JSON and leaves parts out: ${remedy}`
+  if (text.includes("'format': '")) return 'holds a Python dictionary, which is not JSON: save `json.dumps(receipt)`'
+  if (/[\u201c\u201d]format[\u201c\u201d]/.test(text))
+    return 'has typographic quotes, as a word processor sets them: save the receipt as plain text'
+  if (!text.includes('hp-p2p/receipt/')) return 'is not JSON, and holds no receipt'
+  if (!/^[[{]/.test(text)) return 'has other text before the receipt: remove that'
+  return /[\]}]$/.test(text)
+    ? 'is not valid JSON: it was edited, or a mail has broken its lines'
+    : 'is cut off, or has other text after the receipt'
+}

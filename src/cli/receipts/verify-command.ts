@@ -1,0 +1,125 @@
+import { type Command, InvalidArgumentError } from 'commander'
+import { formatCount } from '../../base/format.js'
+import { type Proven, ReceiptError, verifyReceipt } from '../../client/receipts/verify.js'
+import { toReceiptBytes } from '../../codec/receipts/receipt.js'
+import { CliError, usageError } from '../errors.js'
+import type { JsonOption } from '../options.js'
+import { formatFields, formatJson, formatTime, printLine, printValue } from '../terminal/output.js'
+import { readHex32 } from '../terminal/pasted.js'
+import { readSavedReceipts } from './saved-receipts.js'
+
+interface Options extends JsonOption {
+  network?: string
+  recovery?: string[]
+  validators?: string[]
+}
+
+/** A longer request or answer is shown in full only with --json. */
+const SHOWN_CHARS_MAX = 2000
+
+const HELP = `
+It asks no node. It ends with exit code 1 unless every receipt in the file is proven.
+
+Example:
+  hp-p2p verify receipt.json --network 5c1f…`
+
+function readId(text: string): string {
+  const id = readHex32(text)
+  if (id === null) throw new InvalidArgumentError('It must be 64 hex digits.')
+  return id
+}
+
+function collectRecovery(text: string, previous: string[] = []): string[] {
+  const [, seq = '', hash = ''] = /^(\d{1,15}:)?(.*)$/s.exec(text.trim()) ?? []
+  return [...previous, seq + readId(hash)]
+}
+
+const collectKeys = (text: string, previous: string[] = []): string[] => [...previous, ...text.split(',').map(readId)]
+
+/** Quotes and escapes keep a user's text on its one line, where it cannot pass for a part of the verdict. */
+function formatContent(content: string | Uint8Array): string {
+  const text = typeof content === 'string' ? content : Buffer.from(content).toString('hex')
+  const shown = text.slice(0, SHOWN_CHARS_MAX)
+  const cut = shown === text ? '' : ' (cut: --json prints all)'
+  if (typeof content !== 'string') return `${formatCount(content.length, 'byte')} in hex: ${shown}${cut}`
+  return formatJson(shown).replace(/\p{Cf}/gu, (hidden) => `\\u{${hidden.codePointAt(0)?.toString(16)}}`) + cut
+}
+
+function formatAnswer({ answer }: Proven): [string, string] {
+  if (answer === null) return ['answer', 'none: the request ran, and the contract did not answer it']
+  return [answer.kind === 'error' ? 'refusal' : 'answer', formatContent(answer.payload)]
+}
+
+function formatProven(proven: Proven, hasValidators: boolean): string {
+  const { answer, validators, signers, formerValidators, recovery } = proven
+  const verdict =
+    answer?.kind === 'error'
+      ? 'Proven: the network ran this signed request, and the contract REFUSED it.'
+      : 'Proven: the network ran this signed request, and agreed on its answer.'
+  const signed = `${signers.length} of ${formatCount(validators.length, 'validator')}`
+  const fields: [string, string | string[]][] = [
+    ['network', proven.network],
+    ['contract', formatContent(proven.contractId)],
+    ['program', proven.program ?? 'the one that the network began with'],
+    ['ledger', `${proven.seq}, ${formatTime(proven.timeMs)}`],
+    ['user', proven.user],
+    ['request id', proven.id],
+    ['request', formatContent(proven.request)],
+    formatAnswer(proven),
+    ['signed by', signers.length === 0 ? 'nobody: the recovery agreed on the answer' : [signed, ...signers]]
+  ]
+  if (recovery !== null) fields.push(['recovery', `${recovery.hash} at ledger ${recovery.seq}`])
+  const notes = [
+    proven.isRaw && 'The request was raw: its answer is all that the contract wrote to this user in that ledger.',
+    formerValidators.length > 0 &&
+      !hasValidators &&
+      `The proof also trusts the keys of ${formatCount(formerValidators.length, 'former validator')}. With --validators it does not.`
+  ].filter((note) => note !== false)
+  // Wrapped lines of a user's text could look like fields.
+  return [verdict, formatFields(fields, null), ...notes].join('\n')
+}
+
+function toJson({ request, answer, ...facts }: Proven): object {
+  const spell = (content: string | Uint8Array) =>
+    typeof content === 'string' ? { text: content } : toReceiptBytes(content)
+  return { ...facts, request: spell(request), answer: answer && { kind: answer.kind, ...spell(answer.payload) } }
+}
+
+async function runVerify(file: string, { network, recovery, validators, json }: Options): Promise<void> {
+  if (network === undefined) {
+    throw usageError(
+      "--network is missing: get the network's id from its operators (`hp-p2p status` shows it), and not from the receipt, since anybody can make a network"
+    )
+  }
+  const receipts = await readSavedReceipts(file)
+  const proven = receipts.map((receipt, index) => {
+    try {
+      return verifyReceipt(receipt, { network, recoveries: recovery, validators })
+    } catch (error) {
+      if (!(error instanceof ReceiptError)) throw error
+      const which = receipts.length === 1 ? 'the receipt' : `receipt ${index + 1} of ${receipts.length}`
+      if (json) printValue({ proven: false, code: error.code, reason: error.message, index })
+      throw new CliError(
+        `${which} proves nothing: ${error.message}${error.code === 'recovery' ? ', with --recovery' : ''}`
+      )
+    }
+  })
+  if (json) printValue({ proven: true, receipts: proven.map(toJson) })
+  else printLine(proven.map((one) => formatProven(one, validators !== undefined)).join('\n\n'))
+}
+
+export function addVerifyCommand(program: Command): void {
+  program
+    .command('verify <file>')
+    .description('Check a receipt offline, and show what it proves; the file "-" is the standard input.')
+    .option('--network <id>', 'the id of the network that you trust; required', readId)
+    .option('--validators <keys>', 'accept only validators among these keys, with commas between them', collectKeys)
+    .option(
+      '--recovery <hash>',
+      'accept this recovery; as SEQ:HASH, also refuse what it gave up; repeatable',
+      collectRecovery
+    )
+    .option('--json', 'print JSON')
+    .addHelpText('after', HELP)
+    .action(runVerify)
+}
