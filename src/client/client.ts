@@ -1,5 +1,7 @@
 import { Emitter } from '../base/collections/emitter.js'
+import { ReconnectBackoff } from './backoff.js'
 import { CallLine } from './calls/line.js'
+import type { ClientEvents, Output } from './client-events.js'
 import { HotPocketClientError } from './errors.js'
 import {
   answerOfRead,
@@ -21,33 +23,8 @@ import { PendingRequests, sendRequest } from './requests.js'
 import { type CallOptions, Waiters, withDeadline } from './waiting.js'
 import { OPEN } from './web-socket.js'
 
-export type { ClientOptions }
+export type { ClientEvents, ClientOptions, Output }
 
-export interface Output {
-  bytes: Uint8Array
-  /** The output as text when the node sent it as text, else null. */
-  text: string | null
-}
-
-export interface ClientEvents {
-  /** Connected, and the challenge is answered: inputs may be sent. */
-  open: { url: string; challenge: string }
-  /** All that the contract wrote to this user in one ledger, byte for byte. */
-  output: Output
-  /** A value that the contract's library sent to this user unasked. */
-  message: unknown
-  /** Why an input is in no ledger, or what became of a ledger. */
-  notice: Notice
-  /** A connection ended. Its unanswered inputs may or may not be in a ledger. */
-  close: { url: string; code: number; reason: string; willReconnect: boolean }
-  /** An attempt to connect failed, the client gave up, or the contract sent an error that names no request. */
-  error: HotPocketClientError
-}
-
-/** A connection that lasts this long resets the backoff. */
-const GOOD_CONNECTION_MS = 5_000
-/** The factor by which the reconnect delay grows. */
-const DELAY_GROWTH = 1.5
 /** Requests and reads rely on these notices. Listeners get an optional notice only if `notices` names it. */
 const OWN_NOTICES = ['input_rate', 'inputs_unread', 'requests_settled']
 const OPTIONAL_NOTICES = new Set(['input_rate', 'inputs_unread', 'inputs_settled', 'reads', 'calls'])
@@ -70,13 +47,12 @@ export class HotPocketClient {
   readonly #line = new CallLine((reason) => this.#leave(reason))
   /** The calls that wait for the next connection. */
   readonly #unsent = new Waiters<object, null, null>()
+  readonly #backoff: ReconnectBackoff
   readonly #detachSignal: () => void
   readonly on: Emitter<ClientEvents>['on']
   readonly off: Emitter<ClientEvents>['off']
   #connection: OpenConnection | null = null
   #urlIndex = 0
-  #attempts = 0
-  #openedAtMs = 0
   #sent = 0
   #isEnded = false
   #onClosed: (() => void) | null = null
@@ -86,6 +62,7 @@ export class HotPocketClient {
     this.#keyPair = keyPair
     this.publicKey = keyPair.publicKey
     this.#options = withDefaults(options)
+    this.#backoff = new ReconnectBackoff(this.#options)
     this.on = this.#emitter.on.bind(this.#emitter)
     this.off = this.#emitter.off.bind(this.#emitter)
     const { signal } = options
@@ -245,7 +222,7 @@ export class HotPocketClient {
     }
     this.#connection = connection
     this.#sent = 0
-    this.#openedAtMs = Date.now()
+    this.#backoff.opened()
     const { socket } = connection
     socket.onmessage = (event: { data: unknown }) => this.#receive(connection, event.data)
     socket.onerror = () => {}
@@ -299,7 +276,7 @@ export class HotPocketClient {
   }
 
   #lose(url: string, code: number, reason: string): void {
-    if (Date.now() - this.#openedAtMs >= GOOD_CONNECTION_MS) this.#attempts = 0
+    this.#backoff.lost()
     const error = closedError(url, code, reason)
     this.#requests.lose(error)
     this.#connection?.reads.lose(error)
@@ -325,7 +302,7 @@ export class HotPocketClient {
 
   async #reconnect(): Promise<void> {
     while (!this.#abort.signal.aborted) {
-      await this.#wait(this.#nextDelayMs())
+      await this.#backoff.wait(this.#abort.signal)
       if (this.#abort.signal.aborted) return
       try {
         this.#emitOpen(await this.#open())
@@ -335,30 +312,6 @@ export class HotPocketClient {
         this.#emitter.emit('error', error as HotPocketClientError)
       }
     }
-  }
-
-  /**
-   * Exponential backoff, which adds about a third to a node's downtime. Half of each delay is jitter, so that users do
-   * not all return at once.
-   */
-  #nextDelayMs(): number {
-    const { minDelayMs, maxDelayMs } = this.#options
-    const delayMs = Math.min(maxDelayMs, minDelayMs * DELAY_GROWTH ** Math.min(this.#attempts, 40))
-    this.#attempts += 1
-    return delayMs / 2 + (Math.random() * delayMs) / 2
-  }
-
-  #wait(delayMs: number): Promise<void> {
-    const { signal } = this.#abort
-    return new Promise((resolve) => {
-      const finish = (): void => {
-        clearTimeout(timer)
-        signal.removeEventListener('abort', finish)
-        resolve()
-      }
-      const timer = setTimeout(finish, delayMs)
-      signal.addEventListener('abort', finish)
-    })
   }
 }
 

@@ -1,0 +1,39 @@
+/** A connection that lasts this long resets the backoff. */
+const GOOD_CONNECTION_MS = 5_000
+/** The factor by which the reconnect delay grows. */
+const DELAY_GROWTH = 1.5
+
+/**
+ * Exponential backoff, which adds about a third to a node's downtime. Half of each delay is jitter, so that users do
+ * not all return at once.
+ */
+export class ReconnectBackoff {
+  #attempts = 0
+  #openedAtMs = 0
+
+  constructor(private readonly delays: { minDelayMs: number; maxDelayMs: number }) {}
+
+  opened(): void {
+    this.#openedAtMs = Date.now()
+  }
+
+  lost(): void {
+    if (Date.now() - this.#openedAtMs >= GOOD_CONNECTION_MS) this.#attempts = 0
+  }
+
+  /** Resolves after the next delay, or at the abort. */
+  wait(signal: AbortSignal): Promise<void> {
+    const { minDelayMs, maxDelayMs } = this.delays
+    const delayMs = Math.min(maxDelayMs, minDelayMs * DELAY_GROWTH ** Math.min(this.#attempts, 40))
+    this.#attempts += 1
+    return new Promise((resolve) => {
+      const finish = (): void => {
+        clearTimeout(timer)
+        signal.removeEventListener('abort', finish)
+        resolve()
+      }
+      const timer = setTimeout(finish, delayMs / 2 + (Math.random() * delayMs) / 2)
+      signal.addEventListener('abort', finish)
+    })
+  }
+}
