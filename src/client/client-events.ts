@@ -1,4 +1,6 @@
+import { Emitter } from '../base/collections/emitter.js'
 import type { HotPocketClientError } from './errors.js'
+import { decodeAnswer, isFrame, NO_ID, splitFrames } from './frames.js'
 import type { Notice } from './messages.js'
 
 export interface Output {
@@ -10,7 +12,7 @@ export interface Output {
 export interface ClientEvents {
   /** Connected, and the challenge is answered: inputs may be sent. */
   open: { url: string; challenge: string }
-  /** All that the contract wrote to this user in one ledger, byte for byte. */
+  /** All that the contract wrote to this user in one ledger, byte for byte, but for the answers to signed requests. */
   output: Output
   /** A value that the contract's library sent to this user unasked. */
   message: unknown
@@ -20,4 +22,46 @@ export interface ClientEvents {
   close: { url: string; code: number; reason: string; willReconnect: boolean }
   /** An attempt to connect failed, the client gave up, or the contract sent an error that names no request. */
   error: HotPocketClientError
+}
+
+/** Listeners get these notices only if the option `notices` names them. */
+const OPTIONAL_NOTICES = new Set(['input_rate', 'inputs_unread', 'inputs_settled', 'reads', 'calls'])
+
+/** Tells a client's listeners what they have asked for. */
+export class ClientEmitter extends Emitter<ClientEvents> {
+  /** The last ledger that was reported as void or failed. */
+  #lostSeq: number | undefined
+
+  constructor(private readonly notices: readonly string[]) {
+    super(reportUncaught)
+  }
+
+  emitNotice(notice: Notice): void {
+    if (notice.notice === 'ledger_void' || notice.notice === 'execution_failed') {
+      // Each batch of such a ledger reports it, and the node does so for unsigned inputs.
+      if (notice.seq !== undefined && notice.seq === this.#lostSeq) return
+      this.#lostSeq = notice.seq
+    }
+    if (!OPTIONAL_NOTICES.has(notice.notice) || this.notices.includes(notice.notice)) this.emit('notice', notice)
+  }
+
+  emitOutput(output: Output): void {
+    // A large value takes far more memory than its text, so it is built only for somebody who listens.
+    const isHeard = this.hasListeners('message') || this.hasListeners('error')
+    const frames = isHeard ? splitFrames(output.bytes).filter(isFrame) : []
+    this.emit('output', output)
+    for (const frame of frames) {
+      try {
+        if (frame.id === NO_ID) this.emit('message', decodeAnswer(frame))
+      } catch (error) {
+        this.emit('error', error as HotPocketClientError)
+      }
+    }
+  }
+}
+
+function reportUncaught(error: unknown): void {
+  queueMicrotask(() => {
+    throw error
+  })
 }

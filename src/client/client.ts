@@ -1,37 +1,45 @@
-import { Emitter } from '../base/collections/emitter.js'
+import type { RequestAnswer } from '../model/index.js'
 import { ReconnectBackoff } from './backoff.js'
-import { CallLine } from './calls/line.js'
-import type { ClientEvents, Output } from './client-events.js'
+import { CallLine, LINES } from './calls/line.js'
+import { ClientEmitter, type ClientEvents, type Output } from './client-events.js'
 import { HotPocketClientError } from './errors.js'
 import {
   answerOfRead,
+  copyMessage,
   decodeAnswer,
   encodeLine,
   encodeMessage,
-  type Frame,
   isFrame,
   type Message,
-  NO_ID,
   splitFrames,
   tryDecodeText
 } from './frames.js'
 import { closedError, discard, type OpenConnection, openConnection } from './handshake.js'
 import { type KeyPair, webKeyTools } from './keys.js'
-import { type Notice, readNotice } from './messages.js'
-import { type ClientOptions, checkKeyPair, checkUrls, withDefaults } from './options.js'
+import { readNotice } from './messages.js'
+import { type ClientOptions, checkKeyPair, checkUrls, type Settings, withDefaults } from './options.js'
 import { PendingRequests, sendRequest } from './requests.js'
-import { type CallOptions, Waiters, withDeadline } from './waiting.js'
+import { BatchMaker, type Executed } from './signed/batch.js'
+import { Outbox } from './signed/outbox.js'
+import {
+  lifeOf,
+  type RawAnswer,
+  type RequestOptions,
+  rawResultOf,
+  resultOf,
+  type WithReceipt
+} from './signed/request.js'
+import { type CallOptions, type Ending, Waiters, withDeadline } from './waiting.js'
 import { OPEN } from './web-socket.js'
 
 export type { ClientEvents, ClientOptions, Output }
 
-/** Requests and reads rely on these notices. Listeners get an optional notice only if `notices` names it. */
+/** Requests and reads rely on these notices. */
 const OWN_NOTICES = ['input_rate', 'inputs_unread', 'requests_settled']
-const OPTIONAL_NOTICES = new Set(['input_rate', 'inputs_unread', 'inputs_settled', 'reads', 'calls'])
 
 /**
  * A user of a Hot Pocket network. The client connects to one of several nodes, and fails over to the next node. It
- * never resends an input, because only the contract knows whether an input on a lost connection reached a ledger.
+ * resends signed requests, which run once however often they are sent. It never resends an unsigned input.
  *
  * In Node.js, a connection counts as lost after half a minute of silence. Browsers hide pings, and may need minutes to
  * notice a frozen node. Send an occasional input if that matters.
@@ -40,17 +48,18 @@ export class HotPocketClient {
   readonly publicKey: string
   readonly #urls: string[]
   readonly #keyPair: KeyPair
-  readonly #options: Required<Omit<ClientOptions, 'keyPair' | 'signal'>>
-  readonly #emitter = new Emitter<ClientEvents>(reportUncaught)
+  readonly #options: Settings
+  readonly #emitter: ClientEmitter
   readonly #abort = new AbortController()
   readonly #requests = new PendingRequests()
   readonly #line = new CallLine((reason) => this.#leave(reason))
   /** The calls that wait for the next connection. */
   readonly #unsent = new Waiters<object, null, null>()
+  readonly #outbox: Outbox
   readonly #backoff: ReconnectBackoff
   readonly #detachSignal: () => void
-  readonly on: Emitter<ClientEvents>['on']
-  readonly off: Emitter<ClientEvents>['off']
+  readonly on: ClientEmitter['on']
+  readonly off: ClientEmitter['off']
   #connection: OpenConnection | null = null
   #urlIndex = 0
   #sent = 0
@@ -62,7 +71,17 @@ export class HotPocketClient {
     this.#keyPair = keyPair
     this.publicKey = keyPair.publicKey
     this.#options = withDefaults(options)
+    this.#emitter = new ClientEmitter(this.#options.notices)
     this.#backoff = new ReconnectBackoff(this.#options)
+    const { reconnect, patienceMs, maxUnsentBytes } = this.#options
+    this.#outbox = new Outbox(this.#line, {
+      maker: new BatchMaker(keyPair, this.#options),
+      nodes: reconnect ? urls.length : 1,
+      patienceMs,
+      maxUnsentBytes,
+      lostLedger: (notice) => this.#emitter.emitNotice(notice)
+    })
+    LINES.set(this, this.#line)
     this.on = this.#emitter.on.bind(this.#emitter)
     this.off = this.#emitter.off.bind(this.#emitter)
     const { signal } = options
@@ -113,15 +132,43 @@ export class HotPocketClient {
   }
 
   /**
-   * Sends a request to a contract that uses a contract library, and resolves with the agreed answer. A request waits
-   * for a connection, but is never sent twice.
+   * Sends a request to a contract that uses a contract library, and resolves with the agreed answer. It is signed
+   * wherever the network can, and then outlasts lost connections. An unsigned request is never sent twice.
    */
-  request<Answer = unknown>(message: Message, options: CallOptions = {}): Promise<Answer> {
+  request<Answer = unknown>(message: Message, options: RequestOptions & { receipt: true }): Promise<WithReceipt<Answer>>
+  request<Answer = unknown>(message: Message, options?: RequestOptions): Promise<Answer>
+  request(message: Message, options: RequestOptions = {}): Promise<unknown> {
     return withDeadline(options, async (signal) => {
-      const payload = encodeMessage(message)
-      while (this.#connection?.socket.readyState !== OPEN) await this.#waitForConnection(signal)
-      return decodeAnswer(await this.#requests.wait(sendRequest(this, 'request', payload), signal)) as Answer
+      const payload = copyMessage(message)
+      const { sign } = this.#options
+      const isSigned = sign === true || options.receipt === true
+      const unsigned = isSigned ? null : () => this.#sendUnsigned(payload, signal)
+      const executed = sign === false ? unsigned?.() : undefined
+      return resultOf(await (executed ?? this.#post(payload, false, unsigned, options, signal)), options)
     })
+  }
+
+  /** A signed request for any contract. The input passes byte for byte, and has a signature of its own. */
+  requestRaw(input: string | Uint8Array, options: RequestOptions = {}): Promise<RawAnswer> {
+    return withDeadline(options, async (signal) =>
+      rawResultOf(await this.#post(copyMessage(input), true, null, options, signal), options)
+    )
+  }
+
+  #post(
+    payload: Uint8Array,
+    isRaw: boolean,
+    sendUnsigned: (() => Promise<Executed>) | null,
+    options: RequestOptions,
+    signal: Ending
+  ): Promise<Executed> {
+    const wantsReceipt = options.receipt === true || this.#options.network !== undefined
+    return this.#outbox.add({ payload, isRaw, wantsReceipt, lifeMs: lifeOf(options), sendUnsigned }, signal)
+  }
+
+  async #sendUnsigned(payload: Uint8Array, signal: Ending): Promise<Executed> {
+    while (this.#connection?.socket.readyState !== OPEN) await this.#waitForConnection(signal)
+    return { answer: (await this.#requests.wait(sendRequest(this, 'request', payload), signal)) as RequestAnswer }
   }
 
   /**
@@ -149,7 +196,7 @@ export class HotPocketClient {
     })
   }
 
-  async #waitForConnection(signal: AbortSignal): Promise<void> {
+  async #waitForConnection(signal: Ending): Promise<void> {
     if (this.#isEnded) throw new HotPocketClientError('not_connected', 'the client has ended: connect again')
     await this.#unsent.wait({}, null, signal)
   }
@@ -166,6 +213,10 @@ export class HotPocketClient {
    * Repeated calls are safe.
    */
   async close(): Promise<void> {
+    const open = this.#connection
+    if (open !== null && this.#outbox.hasUnsent) {
+      await this.#outbox.flush(this.#options.connectTimeoutMs, () => this.#connection === open)
+    }
     this.#end(new HotPocketClientError('aborted', 'the client was closed'))
     this.#abort.abort()
     const connection = this.#connection
@@ -206,13 +257,14 @@ export class HotPocketClient {
   async #open(): Promise<OpenConnection> {
     const url = this.#urls[this.#urlIndex % this.#urls.length] as string
     this.#urlIndex += 1
-    const { keyTools, openWebSocket, connectTimeoutMs, notices, recoveries } = this.#options
+    const { keyTools, openWebSocket, connectTimeoutMs, notices, recoveries, network } = this.#options
     const connection = await openConnection(url, {
       keyPair: this.#keyPair,
       keyTools,
       openWebSocket,
       notices: [...new Set([...notices, ...OWN_NOTICES])],
       recoveries,
+      network,
       timeoutMs: connectTimeoutMs,
       signal: this.#abort.signal
     })
@@ -223,8 +275,15 @@ export class HotPocketClient {
     this.#connection = connection
     this.#sent = 0
     this.#backoff.opened()
-    const { socket } = connection
-    socket.onmessage = (event: { data: unknown }) => this.#receive(connection, event.data)
+    const { socket, backlog } = connection
+    const listen = (): void => {
+      if (this.#connection !== connection) return
+      socket.onmessage = (event: { data: unknown }) => this.#receive(connection, event.data)
+      for (const data of backlog.splice(0)) this.#receive(connection, data)
+    }
+    // The backlog waits until the caller of `connect` has added its listeners.
+    if (backlog.length === 0) listen()
+    else setTimeout(listen)
     socket.onerror = () => {}
     socket.onclose = (event: { code: number; reason: string }) => this.#lose(url, event.code, event.reason)
     for (const call of this.#unsent.values()) call.resolve(null)
@@ -245,34 +304,22 @@ export class HotPocketClient {
       reads.takeNotice(notice)
       if (calls.takeNotice(notice)) this.#line.raise(calls)
       this.#requests.takeNotice(notice, challenge)
-      const isWanted = !OPTIONAL_NOTICES.has(notice.notice) || this.#options.notices.includes(notice.notice)
-      if (isWanted) this.#emitter.emit('notice', notice)
+      this.#emitter.emitNotice(notice)
     }
   }
 
   #takeOutput(output: Output): void {
-    const frames = splitFrames(output.bytes).filter(isFrame)
-    this.#requests.takeFrames(frames)
-    this.#emitter.emit('output', output)
-    for (const frame of frames) if (frame.id === NO_ID) this.#emitMessage(frame)
-  }
-
-  #emitMessage(frame: Frame): void {
-    // A large value takes far more memory than its text, so it is built only for somebody who listens.
-    if (!this.#emitter.hasListeners('message') && !this.#emitter.hasListeners('error')) return
-    try {
-      this.#emitter.emit('message', decodeAnswer(frame))
-    } catch (error) {
-      this.#emitter.emit('error', error as HotPocketClientError)
-    }
+    if (this.#requests.size > 0) this.#requests.takeFrames(splitFrames(output.bytes).filter(isFrame))
+    this.#emitter.emitOutput(output)
   }
 
   /** Gives up a node that does not serve. Its answer to the close is not awaited, since it may never come. */
-  #leave(reason: string): void {
+  #leave(reason: string): boolean {
     const connection = this.#connection
-    if (connection === null || this.#isEnded || !this.#options.reconnect) return
+    if (connection === null || this.#isEnded || !this.#options.reconnect) return false
     discard(connection.socket)
     this.#lose(connection.url, 1006, reason)
+    return true
   }
 
   #lose(url: string, code: number, reason: string): void {
@@ -313,10 +360,4 @@ export class HotPocketClient {
       }
     }
   }
-}
-
-function reportUncaught(error: unknown): void {
-  queueMicrotask(() => {
-    throw error
-  })
 }

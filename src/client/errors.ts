@@ -1,3 +1,5 @@
+import type { Receipt } from '../model/index.js'
+
 export type ClientErrorCode =
   /** No URL could be reached. */
   | 'connect_failed'
@@ -19,19 +21,19 @@ export type ClientErrorCode =
   | 'aborted'
   /** A key or key file is not usable. */
   | 'bad_key'
-  /** This environment lacks something: a WebSocket, WebCrypto. Or the node serves no reads. */
+  /** This environment lacks something: a WebSocket, WebCrypto. Or the node serves no reads, or no signed requests. */
   | 'unsupported'
   /** The contract answered with an error, whose text is the message. */
   | 'contract_error'
   /** The node did not take the request, which is in no ledger. */
   | 'input_refused'
-  /** The request's ledger failed or was void. The request may be sent again. */
+  /** The request's ledger failed or was void, or no ledger took it in its life. The request may be sent again. */
   | 'no_effect'
   /** The request was executed, but the nodes did not agree on the outputs of its ledger. Sending it again repeats it. */
   | 'answer_dropped'
   /** The contract ran, but wrote no answer that names the request. */
   | 'no_answer'
-  /** The answer is malformed, or belongs to an altered request. */
+  /** The answer is malformed, or belongs to an altered request, or its receipt is false. */
   | 'bad_answer'
   /** The node cannot run a read just now. */
   | 'busy'
@@ -39,6 +41,12 @@ export type ClientErrorCode =
   | 'read_failed'
   /** Too few nodes gave a QuorumClient the same answer. */
   | 'no_agreement'
+  /** The node belongs to another network than the option `network` names. */
+  | 'wrong_network'
+  /** This machine's clock is so far behind that the request expired. It had no effect. */
+  | 'wrong_clock'
+  /** No node could tell, or prove, what became of a signed request. It may have been executed. */
+  | 'unknown_outcome'
 
 export interface ClientErrorDetails {
   url?: string
@@ -46,6 +54,7 @@ export interface ClientErrorDetails {
   closeCode?: number
   closeReason?: string
   cause?: unknown
+  receipt?: Receipt | undefined
 }
 
 /** Every error of the client library. */
@@ -55,6 +64,8 @@ export class HotPocketClientError extends Error {
   readonly url: string | undefined
   readonly closeCode: number | undefined
   readonly closeReason: string | undefined
+  /** Proves a `contract_error` or `no_answer`, if a receipt was asked for. */
+  readonly receipt: Receipt | undefined
 
   constructor(code: ClientErrorCode, message: string, details: ClientErrorDetails = {}) {
     super(message, details.cause === undefined ? undefined : { cause: details.cause })
@@ -62,5 +73,6 @@ export class HotPocketClientError extends Error {
     this.url = details.url
     this.closeCode = details.closeCode
     this.closeReason = details.closeReason
+    this.receipt = details.receipt
   }
 }

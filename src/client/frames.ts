@@ -1,5 +1,6 @@
 /** Whole messages within a user's stream of inputs and outputs, as protocols/messages.md specifies them. */
 import { type JsonBounds, JsonBoundsError, parseJson } from '../base/json.js'
+import type { RequestAnswer } from '../model/index.js'
 import { HotPocketClientError } from './errors.js'
 
 /** Text and bytes are sent as they are, and anything else as JSON. */
@@ -47,6 +48,12 @@ export function encodeMessage(message: Message): Uint8Array {
   const text: string | undefined = typeof message === 'string' ? message : JSON.stringify(message)
   if (text === undefined) throw new TypeError('a message must be text, bytes or a JSON value')
   return encoder.encode(text)
+}
+
+/** A copy that the caller cannot change while it waits to be sent. */
+export function copyMessage(message: Message): Uint8Array {
+  const bytes = encodeMessage(message)
+  return ArrayBuffer.isView(message) || message instanceof ArrayBuffer ? bytes.slice() : bytes
 }
 
 export function encodeLine(message: Message): Uint8Array {
@@ -110,8 +117,9 @@ export function splitFrames(output: Uint8Array): (Frame | Uint8Array)[] {
 export const isFrame = (part: Frame | Uint8Array): part is Frame => 'kind' in part
 
 /** Returns the value that the contract gave, or throws its error. */
-export function decodeAnswer({ kind, payload }: Frame): unknown {
-  if (kind === 'bytes') return payload
+export function decodeAnswer({ kind, payload }: Frame | RequestAnswer): unknown {
+  // A view would keep the node's whole message alive, and show it through `buffer`.
+  if (kind === 'bytes') return payload.length === payload.buffer.byteLength ? payload : payload.slice()
   const text = decodeText(payload)
   if (kind === 'error') throw new HotPocketClientError('contract_error', text)
   try {

@@ -3,8 +3,9 @@ import { messageOf } from '../base/thrown.js'
 import { CALL_TAG_BYTES, Calls } from './calls/calls.js'
 import { HotPocketClientError } from './errors.js'
 import type { KeyPair, KeyTools } from './keys.js'
-import { encodeHelo, readChallenge } from './messages.js'
+import { encodeHelo, readChallenge, readNotice } from './messages.js'
 import { PendingReads, READ_TAG_BYTES } from './reads.js'
+import { cannotSign, checkNetwork } from './signed/terms.js'
 import { OPEN, type OpenWebSocket, type WebSocketLike } from './web-socket.js'
 
 export interface HandshakeOptions {
@@ -13,6 +14,8 @@ export interface HandshakeOptions {
   openWebSocket: OpenWebSocket
   notices: readonly string[]
   recoveries?: readonly string[] | undefined
+  /** If given, the connection is open only once the node has named this network. */
+  network?: string | undefined
   timeoutMs: number
   signal: AbortSignal
 }
@@ -24,6 +27,8 @@ export interface OpenConnection {
   challenge: string
   reads: PendingReads
   calls: Calls
+  /** The messages that have come since the helo. It grows until the socket gets another handler. */
+  backlog: unknown[]
 }
 
 export function closedError(url: string, closeCode: number, closeReason: string): HotPocketClientError {
@@ -41,7 +46,9 @@ export async function openConnection(url: string, options: HandshakeOptions): Pr
   const socket = await openSocket(url, openWebSocket)
   socket.binaryType = 'arraybuffer'
   try {
-    const challenge = await receiveChallenge(socket, url, options)
+    const challenge = await receive(socket, url, options, 'send its challenge', (data) =>
+      readChallenge(data, url, options.recoveries)
+    )
     const signature = await keyTools.sign(new TextEncoder().encode(challenge), keyPair)
     if (signal.aborted) throw new HotPocketClientError('aborted', 'connecting was aborted', { url })
     if (socket.readyState !== OPEN) throw closedError(url, 1006, 'before the challenge was answered')
@@ -50,7 +57,9 @@ export async function openConnection(url: string, options: HandshakeOptions): Pr
     const callTag = randomBytes(CALL_TAG_BYTES)
     const tags = [bytesToHex(readTag), bytesToHex(callTag)] as const
     socket.send(encodeHelo(challenge, keyPair.publicKey, timestampS, bytesToHex(signature), options.notices, ...tags))
-    return { socket, url, challenge, reads: new PendingReads(socket, readTag), calls: new Calls(url, socket, callTag) }
+    const backlog = options.network === undefined ? [] : await awaitNetwork(socket, url, options, options.network)
+    const reads = new PendingReads(socket, readTag)
+    return { socket, url, challenge, reads, calls: new Calls(url, socket, callTag), backlog }
   } catch (error) {
     discard(socket)
     if (error instanceof HotPocketClientError) throw error
@@ -70,18 +79,44 @@ async function openSocket(url: string, openWebSocket: OpenWebSocket): Promise<We
   }
 }
 
-function receiveChallenge(socket: WebSocketLike, url: string, options: HandshakeOptions): Promise<string> {
-  const { timeoutMs, signal, recoveries } = options
-  return new Promise<string>((resolve, reject) => {
+/** A node names its network in its second notice at the latest. Returns the messages that have come so far. */
+function awaitNetwork(
+  socket: WebSocketLike,
+  url: string,
+  options: HandshakeOptions,
+  network: string
+): Promise<unknown[]> {
+  const backlog: unknown[] = []
+  return receive(socket, url, options, 'name its network', (data) => {
+    backlog.push(data)
+    const notice = typeof data === 'string' ? readNotice(data) : null
+    if (notice?.notice === 'reads' && backlog.length === 1) return null
+    if (notice?.notice !== 'calls') throw cannotSign(url)
+    checkNetwork(notice, network, url)
+    socket.onmessage = (event: { data: unknown }) => backlog.push(event.data)
+    return backlog
+  })
+}
+
+/** Hands the node's messages to `take`, until that throws or returns something other than null. */
+function receive<Result>(
+  socket: WebSocketLike,
+  url: string,
+  options: HandshakeOptions,
+  duty: string,
+  take: (data: unknown) => Result | null
+): Promise<Result> {
+  const { timeoutMs, signal } = options
+  return new Promise<Result>((resolve, reject) => {
     let problem: unknown
     const finish = (settle: () => void): void => {
       clearTimeout(timer)
       signal.removeEventListener('abort', abort)
-      socket.onmessage = null
+      if (socket.onmessage === hear) socket.onmessage = null
       settle()
     }
     const timer = setTimeout(() => {
-      const message = `${url} did not send its challenge within ${timeoutMs} ms`
+      const message = `${url} did not ${duty} within ${timeoutMs} ms`
       finish(() => reject(new HotPocketClientError('timeout', message, { url })))
     }, timeoutMs)
     const abort = (): void =>
@@ -92,14 +127,15 @@ function receiveChallenge(socket: WebSocketLike, url: string, options: Handshake
     }
     socket.onclose = (event: { code: number; reason: string }) =>
       finish(() => reject(describeEarlyClose(url, event.code, event.reason, problem)))
-    socket.onmessage = (event: { data: unknown }) =>
-      finish(() => {
-        try {
-          resolve(readChallenge(event.data, url, recoveries))
-        } catch (error) {
-          reject(error)
-        }
-      })
+    const hear = (event: { data: unknown }): void => {
+      try {
+        const result = take(event.data)
+        if (result !== null) finish(() => resolve(result))
+      } catch (error) {
+        finish(() => reject(error))
+      }
+    }
+    socket.onmessage = hear
   })
 }
 

@@ -1,5 +1,5 @@
 import { keygenAsync, signAsync } from '@noble/ed25519'
-import { bytesToHex } from '@noble/hashes/utils.js'
+import { bytesToHex, hexToBytes } from '@noble/hashes/utils.js'
 import { HotPocketClientError } from './errors.js'
 
 /** A user's ed25519 keys. */
@@ -25,6 +25,17 @@ function requireWebCrypto(): void {
   }
 }
 
+/** The DER prefix of an ed25519 private key (RFC 8410). */
+const PKCS8_PREFIX = hexToBytes('302e020100300506032b657004220420')
+
+/** A browser's own ed25519 is many times quicker than one in JavaScript. Gives null in a browser that has none. */
+const importSeed = (seed: Uint8Array) =>
+  crypto.subtle
+    .importKey('pkcs8', Uint8Array.of(...PKCS8_PREFIX, ...seed), 'Ed25519', false, ['sign'])
+    .catch(() => null)
+
+const nativeKeys = new WeakMap<KeyPair, ReturnType<typeof importSeed>>()
+
 /** Keys for every environment with WebCrypto. */
 export const webKeyTools: KeyTools = {
   async createKeyPair() {
@@ -37,6 +48,10 @@ export const webKeyTools: KeyTools = {
   },
   async sign(data, keyPair) {
     requireWebCrypto()
-    return signAsync(data, keyPair.secretKey.subarray(0, 32))
+    const seed = keyPair.secretKey.subarray(0, 32)
+    if (!nativeKeys.has(keyPair)) nativeKeys.set(keyPair, importSeed(seed))
+    const key = await nativeKeys.get(keyPair)
+    if (key === null || key === undefined) return signAsync(data, seed)
+    return new Uint8Array(await crypto.subtle.sign('Ed25519', key, data as Uint8Array<ArrayBuffer>))
   }
 }

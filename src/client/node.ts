@@ -4,7 +4,7 @@ import type { Socket } from 'node:net'
 import { type ClientOptions as SocketOptions, WebSocket } from 'ws'
 import { createKeyPair, Signer } from '../crypto/keys.js'
 import { type ClientOptions, HotPocketClient as WebClient } from './client.js'
-import type { KeyTools } from './keys.js'
+import type { KeyPair, KeyTools } from './keys.js'
 import { type QuorumOptions, QuorumClient as WebQuorumClient } from './quorum-client.js'
 import type { OpenWebSocket } from './web-socket.js'
 
@@ -23,13 +23,21 @@ export {
   type VerifyOptions,
   verifyReceipt
 } from './receipts/verify.js'
+export type { RawAnswer, RequestOptions, WithReceipt } from './signed/request.js'
 export type { CallOptions } from './waiting.js'
 export type { OpenWebSocket, WebSocketLike } from './web-socket.js'
+
+/** Making a signer costs more than a signature. */
+const signers = new WeakMap<KeyPair, Signer>()
 
 /** Keys by node:crypto. */
 export const nodeKeyTools: KeyTools = {
   createKeyPair: () => createKeyPair(),
-  sign: (data, keyPair) => new Signer(keyPair).sign(data)
+  sign: (data, keyPair) => {
+    const signer = signers.get(keyPair) ?? new Signer(keyPair)
+    signers.set(keyPair, signer)
+    return signer.sign(data)
+  }
 }
 
 /** Largest output that a client takes, bytes. */

@@ -1,5 +1,6 @@
 import { HotPocketClientError } from './errors.js'
 import { type KeyPair, type KeyTools, webKeyTools } from './keys.js'
+import { isNetworkId } from './signed/terms.js'
 import { type OpenWebSocket, openGlobalWebSocket } from './web-socket.js'
 
 export interface ClientOptions {
@@ -23,25 +24,46 @@ export interface ClientOptions {
   notices?: readonly string[]
   /** The hashes of the recoveries to accept. A node that does not name exactly these is refused. Default: none. */
   recoveries?: readonly string[] | undefined
+  /**
+   * The network's id. The client then signs every request, and accepts only an answer whose receipt it has verified.
+   * Reads, outputs, events and errors that say "no effect" remain the node's word.
+   */
+  network?: string | undefined
+  /** With these keys, a receipt counts only if all its validators are among them. Removed validators then cannot forge one. */
+  validators?: readonly string[] | undefined
+  /** True: a request fails where it cannot be signed. False: never sign. By default, sign wherever the network can. */
+  sign?: boolean | undefined
+  /** The client moves to the next node when a signed request has had no outcome for this long, ms. Default 10,000. */
+  patienceMs?: number
   openWebSocket?: OpenWebSocket
   keyTools?: KeyTools
 }
 
-const CLIENT_DEFAULTS: Required<Omit<ClientOptions, 'keyPair' | 'signal'>> = {
+/** These options have no default. */
+type Unset = 'network' | 'validators' | 'sign'
+export type Settings = Required<Omit<ClientOptions, 'keyPair' | 'signal' | Unset>> & Pick<ClientOptions, Unset>
+
+const CLIENT_DEFAULTS: Settings = {
   reconnect: true,
   minDelayMs: 250,
   maxDelayMs: 30_000,
   connectTimeoutMs: 10_000,
   maxUnsentBytes: 64 * 1024 * 1024,
+  patienceMs: 10_000,
   notices: [],
   recoveries: [],
   openWebSocket: openGlobalWebSocket,
   keyTools: webKeyTools
 }
 
-export function withDefaults(options: ClientOptions): typeof CLIENT_DEFAULTS {
+export function withDefaults(options: ClientOptions): Settings {
   const given = Object.entries(options).filter(([, value]) => value !== undefined)
-  return { ...CLIENT_DEFAULTS, ...Object.fromEntries(given) }
+  const settings: Settings = { ...CLIENT_DEFAULTS, ...Object.fromEntries(given) }
+  if (settings.network === undefined) return settings
+  const network = String(settings.network).toLowerCase()
+  if (!isNetworkId(network)) throw new HotPocketClientError('wrong_network', 'a network id has 64 hex digits')
+  if (settings.sign === false) throw new TypeError('`network` needs signed requests: leave out `sign: false`')
+  return { ...settings, network, sign: true }
 }
 
 export function checkUrls(urls: string | string[]): string[] {

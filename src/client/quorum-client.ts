@@ -1,20 +1,16 @@
+import type { RequestAnswer } from '../model/index.js'
 import { HotPocketClientError } from './errors.js'
-import {
-  answerOfRead,
-  decodeAnswer,
-  encodeLine,
-  encodeMessage,
-  type Frame,
-  isSameBytes,
-  type Message
-} from './frames.js'
+import { answerOfRead, copyMessage, encodeLine, type Frame, isSameBytes, type Message } from './frames.js'
 import { webKeyTools } from './keys.js'
-import { type ClientOptions, checkUrls } from './options.js'
+import { type ClientOptions, checkUrls, withDefaults } from './options.js'
 import { sendRequest } from './requests.js'
-import { type CallOptions, forkSignal, withDeadline } from './waiting.js'
+import type { Executed } from './signed/batch.js'
+import { QuorumSigner } from './signed/quorum-signer.js'
+import { lifeOf, type RequestOptions, resultOf, type WithReceipt } from './signed/request.js'
+import { type CallOptions, type Ending, forkSignal, withDeadline } from './waiting.js'
 import { type Witness, Witnesses } from './witnesses.js'
 
-export interface QuorumOptions extends Omit<ClientOptions, 'notices' | 'reconnect' | 'maxDelayMs'> {
+export interface QuorumOptions extends Omit<ClientOptions, 'notices' | 'reconnect' | 'maxDelayMs' | 'patienceMs'> {
   /** How many nodes must give the same answer. The default is more than half of them. */
   agree?: number
 }
@@ -31,14 +27,15 @@ const REFUSING_CLOSE_CODES = [1009, 4008]
 const delay = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms))
 
 /**
- * A user who trusts no single node. A request enters the network once, through one node. Its answer counts only when
- * `agree` nodes have delivered the same bytes, together with the request as the contract got it.
+ * A user who trusts no single node. An answer or an error counts only when `agree` nodes have given it. A signed request
+ * goes to all nodes, and runs once. An unsigned one goes through one node, and the contract repeats it with its answer.
  */
 export class QuorumClient {
   private constructor(
     readonly publicKey: string,
     readonly agree: number,
-    private readonly witnesses: Witnesses
+    private readonly witnesses: Witnesses,
+    private readonly signer: QuorumSigner
   ) {}
 
   /** Connects to all nodes as one user. Rejects if fewer than `agree` can be reached. */
@@ -52,6 +49,7 @@ export class QuorumClient {
       throw new HotPocketClientError('connect_failed', `agree must be a whole number from 1 to ${list.length}`)
     }
     const keyPair = options.keyPair ?? (await (options.keyTools ?? webKeyTools).createKeyPair())
+    const signer = new QuorumSigner(keyPair, withDefaults(options), agree)
     const witnesses = new Witnesses(list, { ...options, keyPair })
     try {
       await witnesses.gather(agree, new AbortController().signal)
@@ -60,28 +58,41 @@ export class QuorumClient {
       throw error
     }
     await withDeadline({ timeoutMs: STRAGGLER_MS }, (signal) => witnesses.waitForDials(signal)).catch(() => {})
-    return new QuorumClient(keyPair.publicKey, agree, witnesses)
+    return new QuorumClient(keyPair.publicKey, agree, witnesses, signer)
   }
 
   /** Like `HotPocketClient.request`. Rejects with `no_agreement` once `agree` equal answers are out of reach. */
-  request<Answer = unknown>(message: Message, options: CallOptions = {}): Promise<Answer> {
+  request<Answer = unknown>(message: Message, options: RequestOptions & { receipt: true }): Promise<WithReceipt<Answer>>
+  request<Answer = unknown>(message: Message, options?: RequestOptions): Promise<Answer>
+  request(message: Message, options: RequestOptions = {}): Promise<unknown> {
     return withDeadline(options, async (signal) => {
-      const payload = encodeMessage(message).slice()
+      const payload = copyMessage(message)
       const witnesses = await this.witnesses.gather(this.agree, signal)
-      const carrier = witnesses[0] as Witness
-      const request = sendRequest(carrier.client, 'confirm', payload)
-      const fork = forkSignal(signal)
-      const answers = witnesses.map(({ requests }) => requests.wait(request, fork()))
-      const agreed = new Promise<Frame>((resolve, reject) => {
-        this.#count(answers, signal).then(resolve, reject)
-        // The other nodes never hear of a request that the carrier refuses.
-        answers[0]?.catch((error: HotPocketClientError | null) => {
-          if (error?.code === 'input_refused' || REFUSING_CLOSE_CODES.includes(error?.closeCode ?? 0)) reject(error)
-        })
-      })
-      agreed.catch(() => this.witnesses.demote(carrier))
-      return decodeAnswer(await agreed) as Answer
+      const request = { payload, lifeMs: lifeOf(options), wantsReceipt: options.receipt === true }
+      const outcomes = this.signer.submit(request, witnesses, signal)
+      if (outcomes === null) return resultOf(await this.#sendUnsigned(payload, witnesses, signal), options)
+      const agreed = this.#count(outcomes, signal)
+      if (!this.signer.knowsNetwork) return resultOf(await agreed, options)
+      // One verified receipt is proof enough, whatever the other nodes say.
+      const proven = Promise.any(outcomes).catch(() => agreed)
+      const denied = agreed.catch((error) => (error?.code === 'no_agreement' ? proven : Promise.reject(error)))
+      return resultOf(await Promise.race([proven, denied]), options)
     })
+  }
+
+  #sendUnsigned(payload: Uint8Array, witnesses: Witness[], signal: Ending): Promise<Executed> {
+    const carrier = witnesses[0] as Witness
+    const request = sendRequest(carrier.client, 'confirm', payload)
+    const answers = witnesses.map(({ requests }) => requests.wait(request, signal).then(asExecuted))
+    const agreed = new Promise<Executed>((resolve, reject) => {
+      this.#count(answers, signal).then(resolve, reject)
+      // The other nodes never hear of a request that the carrier refuses.
+      answers[0]?.catch((error: HotPocketClientError | null) => {
+        if (error?.code === 'input_refused' || REFUSING_CLOSE_CODES.includes(error?.closeCode ?? 0)) reject(error)
+      })
+    })
+    agreed.catch(() => this.witnesses.demote(carrier))
+    return agreed
   }
 
   /** Like `HotPocketClient.read`, but every connected node runs the read. */
@@ -90,12 +101,11 @@ export class QuorumClient {
       const line = encodeLine(message)
       const fork = forkSignal(signal)
       const ask = async ({ client }: Witness) =>
-        answerOfRead((await client.readRaw(line, { ...options, signal: fork() })).bytes)
+        asExecuted(answerOfRead((await client.readRaw(line, { ...options, signal: fork() })).bytes))
       for (let attempt = 1; ; attempt++) {
         try {
-          return decodeAnswer(
-            await this.#count((await this.witnesses.gather(this.agree, signal)).map(ask), signal)
-          ) as Answer
+          const witnesses = await this.witnesses.gather(this.agree, signal)
+          return resultOf(await this.#count(witnesses.map(ask), signal), {}) as Answer
         } catch (error) {
           signal.throwIfAborted()
           if (attempt === READ_ATTEMPTS || (error as HotPocketClientError).code !== 'no_agreement') throw error
@@ -110,7 +120,7 @@ export class QuorumClient {
   }
 
   /** Settles with the first answer or error that `agree` nodes give. */
-  #count(answers: Promise<Frame>[], signal: AbortSignal): Promise<Frame> {
+  #count(answers: Promise<Executed>[], signal: Ending): Promise<Executed> {
     const votes: Vote[] = []
     let most = 0
     return new Promise((resolve, reject) => {
@@ -129,9 +139,13 @@ export class QuorumClient {
   }
 }
 
-type Vote = Frame | HotPocketClientError
+type Vote = Executed | HotPocketClientError
+
+const asExecuted = (frame: Frame): Executed => ({ answer: frame as RequestAnswer })
 
 function isSameVote(one: Vote, other: Vote): boolean {
   if (one instanceof Error) return other instanceof Error && one.code === other.code
-  return !(other instanceof Error) && one.kind === other.kind && isSameBytes(one.payload, other.payload)
+  if (other instanceof Error) return false
+  if (one.answer === null || other.answer === null) return one.answer === other.answer
+  return one.answer.kind === other.answer.kind && isSameBytes(one.answer.payload, other.answer.payload)
 }

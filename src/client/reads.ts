@@ -1,9 +1,9 @@
-import { concatBytes } from '@noble/hashes/utils.js'
 import { parseJson } from '../base/json.js'
+import { isTagged } from './calls/calls.js'
 import { HotPocketClientError } from './errors.js'
-import { decodeText, isSameBytes } from './frames.js'
+import { decodeText } from './frames.js'
 import type { Notice } from './messages.js'
-import { Waiters } from './waiting.js'
+import { type Ending, Waiters } from './waiting.js'
 import type { WebSocketLike } from './web-socket.js'
 
 export const READ_TAG_BYTES = 16
@@ -16,6 +16,8 @@ export class PendingReads {
   readonly #waiters = new Waiters<number, Uint8Array, Uint8Array>()
   /** An abandoned read stays here until its answer comes, because the node still counts it. */
   readonly #sent = new Set<number>()
+  /** The first read that may be unsent. Reads are sent in the order of their ids. */
+  #nextUnsent = 0
   /** Null until the node has announced its limit, and 0 for a node without reads. */
   #concurrent: number | null = null
   #nextId = 0
@@ -25,7 +27,7 @@ export class PendingReads {
     private readonly tag: Uint8Array
   ) {}
 
-  read(content: Uint8Array, signal: AbortSignal): Promise<Uint8Array> {
+  read(content: Uint8Array, signal: Ending): Promise<Uint8Array> {
     const output = this.#waiters.wait(this.#nextId++ >>> 0, content, signal)
     this.#sendWaiting()
     return output
@@ -41,7 +43,7 @@ export class PendingReads {
 
   /** Returns false if the message is an ordinary output. */
   takeAnswer(message: Uint8Array): boolean {
-    if (message.length <= HEAD_BYTES || !isSameBytes(message.subarray(0, READ_TAG_BYTES), this.tag)) return false
+    if (!isTagged(message, this.tag)) return false
     const id = viewOf(message).getUint32(READ_TAG_BYTES)
     const waiter = this.#sent.delete(id) ? this.#waiters.get(id) : undefined
     const rest = message.subarray(HEAD_BYTES + 1)
@@ -64,13 +66,16 @@ export class PendingReads {
     if (this.#concurrent === 0) {
       this.lose(new HotPocketClientError('unsupported', 'this node serves no reads: update it, or send a request'))
     }
-    for (const [id, { data }] of this.#waiters) {
-      if (this.#sent.size >= this.#concurrent) return
-      if (this.#sent.has(id)) continue
-      const message = concatBytes(this.tag, new Uint8Array(4), data)
+    while (this.#nextUnsent < this.#nextId && this.#sent.size < this.#concurrent) {
+      const id = this.#nextUnsent++ >>> 0
+      const content = this.#waiters.get(id)?.data
+      if (content === undefined) continue
+      const message = new Uint8Array(HEAD_BYTES + content.length)
+      message.set(this.tag)
+      message.set(content, HEAD_BYTES)
       viewOf(message).setUint32(READ_TAG_BYTES, id)
       this.#sent.add(id)
-      this.socket.send(message as Uint8Array<ArrayBuffer>)
+      this.socket.send(message)
     }
   }
 }

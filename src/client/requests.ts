@@ -3,7 +3,7 @@ import { bytesToHex, concatBytes, hexToBytes, randomBytes, utf8ToBytes } from '@
 import { HotPocketClientError } from './errors.js'
 import { encodeFrame, type Frame, isSameBytes, tryDecodeText } from './frames.js'
 import type { Notice } from './messages.js'
-import { Waiters } from './waiting.js'
+import { type Ending, Waiters } from './waiting.js'
 
 const LOSSES = ['execution_failed', 'ledger_void', 'outputs_dropped']
 
@@ -52,7 +52,11 @@ export class PendingRequests {
   /** Requests can still be sent between `inputs_unread` and the close, so the notice is applied again at the close. */
   #rejectUnread = (): void => {}
 
-  wait(request: SentRequest, signal: AbortSignal): Promise<Frame> {
+  get size(): number {
+    return this.#waiters.size
+  }
+
+  wait(request: SentRequest, signal: Ending): Promise<Frame> {
     return this.#waiters.wait(request.id, request, signal)
   }
 

@@ -4,7 +4,7 @@ import { isFrame, splitFrames } from './frames.js'
 import { closedError } from './handshake.js'
 import { type ClientOptions, withDefaults } from './options.js'
 import { PendingRequests } from './requests.js'
-import { Waiters } from './waiting.js'
+import { type Ending, Waiters } from './waiting.js'
 
 /** A node that has accepted the user, and thus delivers the user's outputs. */
 export interface Witness {
@@ -31,7 +31,7 @@ export class Witnesses {
   }
 
   /** Waits until at least `count` nodes are connected, and returns all that are, in the order of preference. */
-  async gather(count: number, signal: AbortSignal): Promise<Witness[]> {
+  async gather(count: number, signal: Ending): Promise<Witness[]> {
     if (this.#isClosed) throw new HotPocketClientError('aborted', 'the client was closed')
     for (const url of this.urls) {
       if (this.#connected.has(url) || this.#dials.has(url)) continue
@@ -48,7 +48,7 @@ export class Witnesses {
     return this.urls.flatMap((url) => this.#connected.get(url) ?? [])
   }
 
-  async waitForDials(signal: AbortSignal): Promise<void> {
+  async waitForDials(signal: Ending): Promise<void> {
     while (this.#dials.size > 0) await this.#dialEnds.wait({}, null, signal)
   }
 

@@ -29,8 +29,10 @@ export interface CallListener {
 export class Calls {
   /** The node's notice `calls`. It is null for a node without calls. */
   offer: Notice | null = null
+  /** The node's notice `input_rate`. It follows the offer, and shows that the node has accepted the user. */
+  rate: Notice | null = null
   readonly #listeners = new Map<number, CallListener>()
-  #isKnown = false
+  #loss: HotPocketClientError | null = null
   #nextId = 0
 
   constructor(
@@ -38,10 +40,6 @@ export class Calls {
     private readonly socket: WebSocketLike,
     private readonly tag: Uint8Array
   ) {}
-
-  get openCount(): number {
-    return this.#listeners.size
-  }
 
   /** An older node would execute a call as an input, so nobody calls without asking this first. */
   serves(name: string): boolean {
@@ -53,7 +51,9 @@ export class Calls {
   open(kind: number, body: Uint8Array, listener: CallListener): () => void {
     const id = this.#nextId++ >>> 0
     this.#listeners.set(id, listener)
-    this.#send(id, kind, body)
+    const loss = this.#loss
+    if (loss === null) this.#send(id, kind, body)
+    else queueMicrotask(() => this.lose(loss))
     return () => {
       if (this.#listeners.delete(id)) this.#send(id, CANCEL, new Uint8Array())
     }
@@ -61,11 +61,11 @@ export class Calls {
 
   /** Returns true for the notice that settles which calls the node serves. */
   takeNotice(notice: Notice): boolean {
-    // A node announces its calls before its input rate.
-    if (this.#isKnown || (notice.notice !== 'calls' && notice.notice !== 'input_rate')) return false
+    // Later notices of these names are outputs of a contract.
+    if (this.rate !== null) return false
     if (notice.notice === 'calls') this.offer = notice
-    this.#isKnown = true
-    return true
+    else if (notice.notice === 'input_rate') this.rate = notice
+    return this.rate !== null
   }
 
   /** Returns false if the message is no reply. */
@@ -83,6 +83,7 @@ export class Calls {
   }
 
   lose(error: HotPocketClientError): void {
+    this.#loss = error
     const listeners = [...this.#listeners.values()]
     this.#listeners.clear()
     for (const listener of listeners) listener.loss(error)

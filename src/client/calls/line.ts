@@ -9,6 +9,9 @@ export interface LineFollower {
   ended(error: HotPocketClientError): void
 }
 
+/** Each client's line, for the parts of this library that hold a client. */
+export const LINES = new WeakMap<object, CallLine>()
+
 /** The calls of a client's successive connections. */
 export class CallLine {
   /** Null while there is no connection, or its node has not yet said what it serves. */
@@ -16,8 +19,8 @@ export class CallLine {
   readonly #followers = new Set<LineFollower>()
   #ending: HotPocketClientError | null = null
 
-  /** @param leave gives the present node up, so that the client connects to the next. It may have no effect. */
-  constructor(readonly leave: (reason: string) => void) {}
+  /** @param leave gives the present node up, so that the client connects to the next. It returns false if it did not. */
+  constructor(readonly leave: (reason: string) => boolean) {}
 
   /** The follower hears at once if the line is up or has ended. Returns the function that stops following. */
   follow(follower: LineFollower): () => void {

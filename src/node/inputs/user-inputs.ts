@@ -11,6 +11,7 @@ import {
   type HotPocketPort,
   PendingInputs,
   type Reads,
+  type RequestTerms,
   readCertificate,
   UserServer
 } from '../../users/index.js'
@@ -26,7 +27,8 @@ const BURST_MS = 2
 /** An answer that has not come after this many ledgers is no longer awaited at a stop. */
 const AWAITED_LEDGERS = 256
 const STOPPING = 'the node is stopping: send the input to another node'
-const SIGNED_ONLY = "this network takes only signed inputs: connect to the node's hpport"
+const SIGNED_ONLY =
+  "this network takes only signed inputs: use `request` of a client of release 0.3 or later, or the node's hpport"
 
 /** The next step on the way of an input: the ProposalSource. */
 interface InputSink {
@@ -88,6 +90,20 @@ export class UserInputs {
   /** True while an input that this node has taken waits for its ledger or its answer. */
   get owesAnswers(): boolean {
     return this.pending.size > 0 || this.#unanswered.size > 0
+  }
+
+  get requestTerms(): RequestTerms {
+    const { networkId, chain, config } = this.#options
+    const { messageBytes, messagesPerMinute } = { ...DEFAULT_USER_LIMITS, ...config.users.limits }
+    return {
+      networkId,
+      timeMs: this.batches.nowMs,
+      takesRequests: wireOf(chain.agreed) >= WIRE.requestBatches,
+      signedOnly: chain.agreed.signedOnly === true,
+      inputBytes: this.inputBytes,
+      messageBytes,
+      messagesPerMinute
+    }
   }
 
   /** The connected users whom the ledgers should name even without an input. */

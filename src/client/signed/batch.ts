@@ -1,0 +1,156 @@
+import { randomBytes } from '@noble/hashes/utils.js'
+import { messageOf } from '../../base/thrown.js'
+import { buildReceipts } from '../../codec/receipts/receipt.js'
+import { encodeRequestBatch, REQUEST_BATCH } from '../../codec/request-batch.js'
+import type { Receipt, RequestAnswer } from '../../model/index.js'
+import type { Calls } from '../calls/calls.js'
+import { HotPocketClientError } from '../errors.js'
+import type { KeyPair } from '../keys.js'
+import type { Settings } from '../options.js'
+import { verifyReceipt } from '../receipts/verify.js'
+import { type Answers, decodeAnswers, type NoAnswers, type Reply, readRefusal } from './outcome.js'
+import { Terms } from './terms.js'
+
+const REQUEST_CALL = 1
+/** The flags and the signature precede the batch in a call. */
+const BATCH_AT = 65
+
+/** What the network made of one request. */
+export interface Executed {
+  answer: RequestAnswer | null
+  /** The ledger. An unsigned request does not learn it. */
+  seq?: number
+  receipt?: Receipt | undefined
+}
+
+export interface BatchParts {
+  network: string
+  /** The time of the node that will get the batch. */
+  nodeMs: number
+  lifeMs: number
+  isRaw: boolean
+  wantsReceipts: boolean
+  messages: Uint8Array[]
+}
+
+export const batchBytesOf = (message: Uint8Array): number =>
+  REQUEST_BATCH.headBytes + REQUEST_BATCH.lengthBytes + message.length
+
+/** Makes the batches of one client. Their nonces rise, so a ledger runs them in the order in which they were made. */
+export class BatchMaker {
+  readonly #nonce = randomBytes(REQUEST_BATCH.nonceBytes).fill(0, 8)
+  #count = 0n
+
+  constructor(
+    private readonly keyPair: KeyPair,
+    private readonly settings: Settings
+  ) {}
+
+  make(parts: BatchParts): SignedBatch {
+    new DataView(this.#nonce.buffer).setBigUint64(8, this.#count++)
+    return new SignedBatch(this.keyPair.publicKey, parts, this.#nonce, this.settings)
+  }
+
+  async sign(batch: SignedBatch): Promise<void> {
+    batch.setSignature(await this.settings.keyTools.sign(batch.content, this.keyPair))
+  }
+}
+
+/** The bytes of a batch never change, so it runs once however many nodes get it. It is never signed anew. */
+export class SignedBatch {
+  readonly content: Uint8Array
+  readonly #call: Uint8Array
+  /** How far this machine's clock was behind the node's. */
+  readonly #lagMs: number
+  /** On the steady clock. */
+  readonly #madeMs = performance.now()
+  isSigned = false
+
+  constructor(
+    private readonly user: string,
+    private readonly parts: BatchParts,
+    nonce: Uint8Array,
+    private readonly trust: Pick<Settings, 'recoveries' | 'validators'>
+  ) {
+    const { network: networkId, nodeMs, lifeMs, isRaw, messages } = parts
+    const ownMs = Date.now()
+    // The earlier clock counts: a node cannot lengthen the life, and a machine whose clock is ahead still works.
+    const expiryMs = Math.min(ownMs, nodeMs) + lifeMs
+    this.#lagMs = nodeMs - ownMs
+    const content = encodeRequestBatch({ networkId, expiryMs, nonce, isRaw, messages })
+    this.#call = new Uint8Array(BATCH_AT + content.length)
+    this.#call[0] = Number(parts.wantsReceipts)
+    this.#call.set(content, BATCH_AT)
+    this.content = this.#call.subarray(BATCH_AT)
+  }
+
+  get lifeLeftMs(): number {
+    return this.#madeMs + this.parts.lifeMs - performance.now()
+  }
+
+  setSignature(signature: Uint8Array): void {
+    this.#call.set(signature, 1)
+    this.isSigned = true
+  }
+
+  /** Gives the batch to a node. Returns the function that ends the wait. */
+  submit(calls: Calls, take: (reply: Reply) => void, loss: (error: HotPocketClientError) => void): () => void {
+    return calls.open(REQUEST_CALL, this.#call, {
+      answer: (body) => take(decodeAnswers(body, this.parts.messages.length)),
+      refusal: (refusal) => {
+        Terms.of(calls)?.hearTime(refusal.timeMs)
+        take(readRefusal(refusal))
+      },
+      loss
+    })
+  }
+
+  /** Returns each request's result, with its verified receipt if receipts are wanted, or why the reply does not count. */
+  check({ seq, answers, proof, noProof }: Answers): Executed[] | NoAnswers {
+    if (!this.parts.wantsReceipts) return answers.map((answer) => ({ answer, seq }))
+    if (proof === null) return { status: 'unknown', code: 'no_receipt', reason: noProof ?? 'it sent no receipt', seq }
+    const { user, content } = this
+    const { recoveries, validators } = this.trust
+    try {
+      return buildReceipts({ user, content, answers, proof }).map((receipt, index) => {
+        verifyReceipt(receipt, {
+          network: this.parts.network,
+          recoveries,
+          validators,
+          expect: { user, content, index }
+        })
+        return { answer: answers[index] ?? null, seq: receipt.ledger.seq, receipt }
+      })
+    } catch (error) {
+      return { status: 'unknown', code: 'bad_answer', reason: `its receipt is false: ${messageOf(error)}`, seq: null }
+    }
+  }
+
+  /** The error for a reply that ends the batch without answers. */
+  explain({ status, code, reason, seq }: NoAnswers, url: string): HotPocketClientError {
+    const fail = (own: HotPocketClientError['code'], message: string) => new HotPocketClientError(own, message, { url })
+    // A network may have forgotten the time in which a batch from a very slow clock would have lived.
+    const isExpired = code === 'expired' || (code === 'forgotten' && this.#lagMs > this.parts.lifeMs)
+    if (isExpired && this.#lagMs > this.parts.lifeMs / 2) {
+      const lag = `this machine's clock is ${Math.round(this.#lagMs / 1000)} s behind that of ${url}`
+      return fail('wrong_clock', `the request expired without effect, because ${lag}: set the clock`)
+    }
+    if (status === 'refused' && code === 'not_updated') return fail('unsupported', reason)
+    if (status === 'refused') return fail('input_refused', `the node refused the request: ${reason}`)
+    if (status === 'not_executed') {
+      return fail('no_effect', `the request had no effect${seq === null ? '' : ` in ledger ${seq}`}: ${reason}`)
+    }
+    if (code === 'answers_dropped') {
+      return fail('answer_dropped', `ledger ${seq} executed the request, but the nodes did not agree on the outputs`)
+    }
+    const message = `the request may or may not be executed; ${url} could not show its outcome: ${reason}`
+    return fail(code === 'bad_answer' ? code : 'unknown_outcome', message)
+  }
+}
+
+/** The answer, which a request must have unless it is raw. */
+export function answerOf({ answer, seq, receipt }: Executed): RequestAnswer {
+  if (answer !== null) return answer
+  const remedy = 'use `requestRaw` or `send` for a contract that has no contract library'
+  throw new HotPocketClientError('no_answer', `ledger ${seq} gave no answer to the request: ${remedy}`, { receipt })
+}

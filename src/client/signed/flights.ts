@@ -1,0 +1,206 @@
+import type { Calls } from '../calls/calls.js'
+import type { CallLine } from '../calls/line.js'
+import { HotPocketClientError } from '../errors.js'
+import type { Notice } from '../messages.js'
+import type { SignedBatch } from './batch.js'
+import type { NoAnswers, Reply } from './outcome.js'
+import type { Ticket } from './request-queue.js'
+import { Terms } from './terms.js'
+
+/** After these codes the same node may do better a moment later. */
+const PASSING = new Set(['busy', 'stopping', 'dropped', 'cancelled', 'catching_up'])
+const RETRY_MS = { first: 100, most: 2000 }
+
+/** A batch from its signing until its outcome. */
+export interface Flight {
+  readonly batch: SignedBatch
+  readonly tickets: Ticket[]
+  /** Set while a node has the batch and has not replied. */
+  cancel: (() => void) | null
+  sends: number
+  /** True once a node has got the batch without refusing it. */
+  mayRun: boolean
+  /** The last reply, if it has left the batch outside every ledger. */
+  setback: NoAnswers | null
+  /** True if later batches need not wait: a ledger has this one, or it is only asked about after its expiry. */
+  isAside: boolean
+  /** On the steady clock. */
+  notBeforeMs: number
+  /** How often a node was unable to tell the outcome. */
+  deadEnds: number
+}
+
+export interface FlightEvents {
+  /** A batch has ended, or wants to be sent again. */
+  changed(): void
+  /** A ledger with a batch was void or failed. */
+  lostLedger(notice: Notice): void
+}
+
+/**
+ * The batches under way, oldest first. Each is sent again until its outcome is known.
+ *
+ * A node takes a connection's batches in order, but may turn one away and take the next. Two rules keep the order all
+ * the same. Nothing follows a batch that is sent again, until it has an outcome. A batch that was turned away goes
+ * again only if all later ones were turned away too.
+ */
+export class Flights {
+  readonly #flights = new Set<Flight>()
+
+  /** @param nodes how many nodes the client can move between */
+  constructor(
+    private readonly line: CallLine,
+    private readonly nodes: number,
+    private readonly events: FlightEvents
+  ) {}
+
+  get size(): number {
+    return this.#flights.size
+  }
+
+  get oldest(): Flight | undefined {
+    return this.#flights.values().next().value
+  }
+
+  add(batch: SignedBatch, tickets: Ticket[]): Flight {
+    const flight: Flight = {
+      batch,
+      tickets,
+      cancel: null,
+      sends: 0,
+      mayRun: false,
+      setback: null,
+      isAside: false,
+      notBeforeMs: 0,
+      deadEnds: 0
+    }
+    this.#flights.add(flight)
+    return flight
+  }
+
+  /** Sends what is due. Returns whether a new batch may follow, and the time until more is due. */
+  send(calls: Calls): { isClear: boolean; waitMs: number } {
+    let waitMs = Number.POSITIVE_INFINITY
+    for (const flight of this.#flights) {
+      if (flight.cancel === null && flight.batch.isSigned && !this.#awaitsLater(flight)) {
+        const restMs = flight.notBeforeMs - performance.now()
+        if (restMs > 0) waitMs = Math.min(waitMs, restMs)
+        else this.#submit(flight, calls)
+      }
+      const isUnsure = flight.cancel === null || flight.sends > 1
+      if (isUnsure && !flight.isAside) return { isClear: false, waitMs }
+    }
+    return { isClear: true, waitMs }
+  }
+
+  /** Another node need not wait for the pause that the last one has caused. */
+  hurry(): void {
+    for (const flight of this.#flights) if (flight.setback !== null) flight.notBeforeMs = 0
+  }
+
+  /** Forgets the batches whose callers have all stopped waiting. */
+  dropUnwanted(): void {
+    for (const flight of this.#flights) {
+      if (flight.tickets.some(({ isWanted }) => isWanted)) continue
+      this.#flights.delete(flight)
+      flight.cancel?.()
+    }
+  }
+
+  fail(flight: Flight, error: unknown): void {
+    this.#flights.delete(flight)
+    for (const ticket of flight.tickets) ticket.reject(error)
+  }
+
+  /** No connection will follow. Batches that a node still has may yet be answered, or lost with their connection. */
+  end(error: HotPocketClientError): void {
+    const { message, url, closeCode, closeReason } = error
+    for (const flight of this.#flights) {
+      if (flight.cancel !== null) continue
+      const unknown = `${message}; the request may or may not be executed`
+      if (flight.mayRun) this.fail(flight, new HotPocketClientError('closed', unknown, { url, closeCode, closeReason }))
+      else this.fail(flight, flight.setback === null ? error : flight.batch.explain(flight.setback, url ?? 'the node'))
+    }
+  }
+
+  #awaitsLater(flight: Flight): boolean {
+    if (flight.setback === null) return false
+    const all = [...this.#flights]
+    return all.slice(all.indexOf(flight) + 1).some(({ cancel }) => cancel !== null)
+  }
+
+  #submit(flight: Flight, calls: Calls): void {
+    const take = (reply: Reply): void => {
+      flight.cancel = null
+      this.#take(flight, reply, calls.url)
+      this.events.changed()
+    }
+    const lose = (): void => {
+      flight.cancel = null
+      flight.mayRun = true
+      this.#overtake(flight, calls.url)
+      this.events.changed()
+    }
+    flight.sends++
+    flight.setback = null
+    if (flight.batch.content.length <= (Terms.of(calls)?.batchBytes ?? 0)) {
+      flight.cancel = flight.batch.submit(calls, take, lose)
+      return
+    }
+    // This node would close the connection, or take the call for an input.
+    const refuse = () => take({ status: 'refused', code: 'too_large', reason: 'it takes no such batch', seq: null })
+    const timer = setTimeout(refuse)
+    flight.cancel = () => clearTimeout(timer)
+  }
+
+  #take(flight: Flight, reply: Reply, url: string): void {
+    const results = reply.status === 'answered' ? flight.batch.check(reply) : reply
+    if (Array.isArray(results)) {
+      this.#overtake(flight, url)
+      this.#flights.delete(flight)
+      for (const [index, result] of results.entries()) flight.tickets[index]?.resolve(result)
+      return
+    }
+    if (results.status !== 'refused') flight.mayRun = true
+    if (results.seq !== null) this.#overtake(flight, url)
+    if (results.status === 'not_executed' && results.seq !== null) {
+      const { code, seq, reason } = results
+      this.events.lostLedger({ notice: code === 'void' ? 'ledger_void' : 'execution_failed', seq, reason })
+    }
+    if (this.#isFinal(flight, results)) this.#giveUp(flight, results, url)
+    else this.#retry(flight, results)
+  }
+
+  #isFinal(flight: Flight, { status, code }: NoAnswers): boolean {
+    if (status === 'not_executed' || code === 'answers_dropped') return true
+    if (PASSING.has(code)) return false
+    return !flight.mayRun || ++flight.deadEnds > this.nodes
+  }
+
+  #retry(flight: Flight, reply: NoAnswers): void {
+    if (reply.seq !== null) flight.isAside = true
+    else if (!flight.isAside) flight.setback = reply
+    flight.notBeforeMs = performance.now() + Math.min(RETRY_MS.first * 2 ** (flight.sends - 1), RETRY_MS.most)
+    const isOtherBetter = !PASSING.has(reply.code) || reply.code === 'catching_up'
+    if (isOtherBetter && this.nodes > 1) this.line.leave(`it gave no outcome of a request: ${reply.reason}`)
+  }
+
+  #giveUp(flight: Flight, reply: NoAnswers, url: string): void {
+    // One node's refusal says nothing of the node that had the batch before.
+    const status = reply.status === 'refused' && flight.mayRun ? 'unknown' : reply.status
+    this.fail(flight, flight.batch.explain({ ...reply, status }, url))
+  }
+
+  /** A batch may have run, so earlier ones that were turned away must not run any more. */
+  #overtake(later: Flight, url: string): void {
+    for (const flight of this.#flights) {
+      if (flight === later) return
+      const { setback } = flight
+      if (setback === null) continue
+      flight.setback = null
+      flight.isAside = true
+      flight.notBeforeMs = performance.now() + flight.batch.lifeLeftMs
+      if (!flight.mayRun) this.#giveUp(flight, setback, url)
+    }
+  }
+}

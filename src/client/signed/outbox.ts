@@ -1,0 +1,202 @@
+import { Changes } from '../../base/collections/changes.js'
+import type { Calls } from '../calls/calls.js'
+import type { CallLine } from '../calls/line.js'
+import { HotPocketClientError } from '../errors.js'
+import type { Notice } from '../messages.js'
+import { type Ending, TIMER_MS_MAX } from '../waiting.js'
+import { type BatchMaker, batchBytesOf, type Executed } from './batch.js'
+import { type Flight, Flights } from './flights.js'
+import { type Outgoing, RequestQueue, type Ticket } from './request-queue.js'
+import { cannotSign, Terms } from './terms.js'
+
+/** Further requests wait, and then share a batch. */
+const FLIGHTS_MAX = 64
+/** Each batch under way holds the next one back by this long, so a lone request leaves at once and a stream gathers. */
+const GATHER_MS = 2
+/** With one address, a new connection helps only if the old one is dead. That is rarer than a slow ledger. */
+const LONE_PATIENCE_FACTOR = 2
+
+export interface OutboxOptions {
+  maker: BatchMaker
+  /** How many nodes the client can move between. */
+  nodes: number
+  patienceMs: number
+  maxUnsentBytes: number
+  lostLedger(notice: Notice): void
+}
+
+/** A client's requests, from the call until the outcome. It signs them in batches, wherever the node takes those. */
+export class Outbox {
+  readonly #queue = new RequestQueue()
+  readonly #flights: Flights
+  readonly #changes = new Changes()
+  #ending: HotPocketClientError | null = null
+  #isPumpDue = false
+  #hasUnwanted = false
+  #isFlushing = false
+  #signing = 0
+  #sealedMs = 0
+  #timer: ReturnType<typeof setTimeout> | undefined
+  #patience: ReturnType<typeof setTimeout> | undefined
+  /** The oldest batch under way, and how many nodes were left on its account. */
+  #watched: Flight | undefined
+  #leaves = 0
+
+  constructor(
+    private readonly line: CallLine,
+    private readonly options: OutboxOptions
+  ) {
+    this.#flights = new Flights(line, options.nodes, {
+      lostLedger: options.lostLedger,
+      changed: () => this.#pumpSoon()
+    })
+    line.follow({
+      up: (calls) => {
+        Terms.of(calls)
+        this.#queue.setRate(this.#isFlushing ? null : calls.rate)
+        this.#flights.hurry()
+        this.#renewPatience(this.#leaves)
+        this.#pump()
+      },
+      ended: (error) => {
+        this.#ending = error
+        this.#pump()
+      }
+    })
+  }
+
+  /** True while a request has not been handed to the connection. */
+  get hasUnsent(): boolean {
+    return this.#signing > 0 || this.#queue.head !== undefined
+  }
+
+  add(request: Outgoing, ending: Ending): Promise<Executed> {
+    if (this.#ending !== null || this.#isFlushing) {
+      throw new HotPocketClientError('not_connected', 'the client has ended: connect again')
+    }
+    const { calls } = this.line
+    const isPlain = calls !== null && Terms.of(calls)?.takesRequests !== true && this.#flights.size === 0
+    if (isPlain && request.sendUnsigned !== null && !this.hasUnsent) return request.sendUnsigned()
+    if (calls !== null && this.#queue.bytes > this.options.maxUnsentBytes) {
+      throw new HotPocketClientError('too_much_unsent', `${this.#queue.bytes} bytes wait to be sent: slow down`)
+    }
+    return new Promise((resolve, reject) => {
+      const ticket: Ticket = { request, isWanted: true, resolve, reject }
+      ending.addEventListener('abort', () => {
+        // A call that has its result ends with the reason null.
+        if (ending.reason === null) return
+        ticket.isWanted = false
+        this.#hasUnwanted = true
+        reject(ending.reason)
+        this.#pumpSoon()
+      })
+      this.#queue.push(ticket)
+      this.#pumpSoon()
+    })
+  }
+
+  /** Before a close: takes no more requests, and hands the waiting ones over, if that is possible within `timeoutMs`. */
+  async flush(timeoutMs: number, isConnected: () => boolean): Promise<void> {
+    this.#isFlushing = true
+    this.#queue.setRate(null)
+    this.#pump()
+    const endMs = performance.now() + timeoutMs
+    while (this.hasUnsent && isConnected() && performance.now() < endMs) await this.#changes.next(endMs)
+  }
+
+  /** The requests that are made in one go are all in the queue when this runs. */
+  #pumpSoon(): void {
+    if (this.#isPumpDue) return
+    this.#isPumpDue = true
+    queueMicrotask(() => {
+      this.#isPumpDue = false
+      this.#pump()
+    })
+  }
+
+  #pump(): void {
+    clearTimeout(this.#timer)
+    if (this.#hasUnwanted) this.#flights.dropUnwanted()
+    this.#hasUnwanted = false
+    const { calls } = this.line
+    if (this.#ending !== null) {
+      while (this.#queue.head !== undefined) this.#queue.shift().reject(this.#ending)
+      this.#flights.end(this.#ending)
+    } else if (calls !== null) {
+      const { isClear, waitMs } = this.#flights.send(calls)
+      const dueMs = Math.min(waitMs, isClear ? this.#sendQueued(calls) : waitMs)
+      if (Number.isFinite(dueMs)) this.#timer = setTimeout(() => this.#pump(), dueMs)
+    }
+    this.#watchNode()
+    this.#changes.notify()
+  }
+
+  /** Makes the next batch. Returns how long that has to wait, if only time holds it back. */
+  #sendQueued(calls: Calls): number {
+    const terms = Terms.of(calls)
+    for (let head = this.#queue.head; head !== undefined; head = this.#queue.head) {
+      const { payload, sendUnsigned } = head.request
+      if (terms?.takesRequests !== true && sendUnsigned !== null) this.#queue.shift().resolve(sendUnsigned())
+      else if (terms === null) this.#queue.shift().reject(cannotSign(calls.url))
+      else if (batchBytesOf(payload) > terms.batchBytes) this.#queue.shift().reject(tooLarge(payload, terms, calls.url))
+      else {
+        if (this.#flights.size >= FLIGHTS_MAX) break
+        const gatherMs = head.request.isRaw || this.#isFlushing ? 0 : this.#flights.size * GATHER_MS
+        const waitMs = Math.max(this.#queue.waitMs, this.#sealedMs + gatherMs - performance.now())
+        if (waitMs > 0) return waitMs
+        void this.#seal(terms)
+        break
+      }
+    }
+    return Number.POSITIVE_INFINITY
+  }
+
+  async #seal(terms: Terms): Promise<void> {
+    const tickets = this.#queue.takeBatch(terms)
+    const { isRaw, lifeMs, wantsReceipt: wantsReceipts } = (tickets[0] as Ticket).request
+    const messages = tickets.map(({ request }) => request.payload)
+    const { maker } = this.options
+    const batch = maker.make({ network: terms.network, nodeMs: terms.nodeMs, lifeMs, isRaw, wantsReceipts, messages })
+    const flight = this.#flights.add(batch, tickets)
+    this.#sealedMs = performance.now()
+    this.#signing++
+    try {
+      await maker.sign(batch)
+    } catch (error) {
+      this.#flights.fail(flight, error)
+    }
+    this.#signing--
+    this.#pump()
+  }
+
+  /** Leaves a node that owes an outcome for too long. The patience doubles each time, as the network may just be slow. */
+  #watchNode(): void {
+    const isOwed = this.#flights.size > 0 || (this.line.calls === null && this.hasUnsent)
+    if (!isOwed || this.#ending !== null) return void this.#renewPatience(0)
+    if (this.#watched !== this.#flights.oldest) this.#renewPatience(0)
+    this.#watched = this.#flights.oldest
+    if (this.#patience !== undefined) return
+    const { patienceMs, nodes } = this.options
+    const waitMs = patienceMs * (nodes > 1 ? 1 : LONE_PATIENCE_FACTOR) * 2 ** Math.floor(this.#leaves / nodes)
+    this.#patience = setTimeout(
+      () => {
+        const hasLeft = this.line.leave(`it gave no outcome of a request within ${waitMs} ms`)
+        this.#renewPatience(this.#leaves + Number(hasLeft))
+        this.#watchNode()
+      },
+      Math.min(waitMs, TIMER_MS_MAX)
+    )
+  }
+
+  #renewPatience(leaves: number): void {
+    clearTimeout(this.#patience)
+    this.#patience = undefined
+    this.#leaves = leaves
+  }
+}
+
+function tooLarge(payload: Uint8Array, terms: Terms, url: string): HotPocketClientError {
+  const most = Math.max(0, terms.batchBytes - batchBytesOf(payload) + payload.length)
+  const message = `the request has ${payload.length} bytes, and this node takes at most ${most}`
+  return new HotPocketClientError('input_refused', message, { url })
+}

@@ -1,0 +1,55 @@
+/** What a node replies to a batch; see protocols/users.md, "Signed requests". */
+import { type JsonBounds, parseJson } from '../../base/json.js'
+import type { AnswerKind, BatchProof, RequestAnswer } from '../../model/index.js'
+import type { Refusal } from '../calls/calls.js'
+import { decodeText } from '../frames.js'
+
+const ANSWER_KINDS: (AnswerKind | null)[] = [null, 'text', 'json', 'bytes', 'error']
+/** The paths of the largest batch fit many times. */
+const PROOF_BOUNDS: JsonBounds = { structure: 1024 * 1024, depth: 8 }
+
+export interface Answers {
+  status: 'answered'
+  seq: number
+  answers: (RequestAnswer | null)[]
+  /** Its shape is unchecked until a receipt of it has been verified. */
+  proof: BatchProof | null
+  noProof: string | null
+}
+
+export interface NoAnswers {
+  status: 'not_executed' | 'refused' | 'unknown'
+  code: string
+  reason: string
+  /** The ledger that took the batch, if the node names one. */
+  seq: number | null
+}
+
+export type Reply = Answers | NoAnswers
+
+/** Never throws: a malformed reply says nothing about the batch. Payloads share memory with `body`. */
+export function decodeAnswers(body: Uint8Array, count: number): Reply {
+  try {
+    const view = new DataView(body.buffer, body.byteOffset, body.length)
+    const answers: (RequestAnswer | null)[] = []
+    let at = 8
+    while (answers.length < count) {
+      const kind = ANSWER_KINDS[view.getUint8(at)]
+      const end = at + 5 + view.getUint32(at + 1)
+      if (kind === undefined || end > body.length) throw new RangeError('a malformed answer')
+      answers.push(kind === null ? null : { kind, payload: body.subarray(at + 5, end) })
+      at = end
+    }
+    const rest = at === body.length ? {} : parseJson(decodeText(body.subarray(at)), PROOF_BOUNDS)
+    const { proof = null, noProof } = rest as { proof?: BatchProof; noProof?: unknown }
+    const seq = Number(view.getBigUint64(0))
+    return { status: 'answered', seq, answers, proof, noProof: typeof noProof === 'string' ? noProof : null }
+  } catch {
+    return { status: 'unknown', code: 'bad_answer', reason: 'its answer is malformed', seq: null }
+  }
+}
+
+export function readRefusal({ status = 'refused', code, reason, seq }: Refusal): NoAnswers {
+  const own = status === 'not_executed' || status === 'refused' ? status : 'unknown'
+  return { status: own, code, reason, seq: Number.isSafeInteger(seq) ? (seq as number) : null }
+}

@@ -1,0 +1,124 @@
+import type { Calls } from '../calls/calls.js'
+import { LINES } from '../calls/line.js'
+import { HotPocketClientError } from '../errors.js'
+import type { KeyPair } from '../keys.js'
+import type { Settings } from '../options.js'
+import { type Ending, Waiters } from '../waiting.js'
+import { BatchMaker, type Executed, type SignedBatch } from './batch.js'
+import type { Reply } from './outcome.js'
+import type { Outgoing } from './request-queue.js'
+import { Terms } from './terms.js'
+
+interface Carrier {
+  calls: Calls
+  terms: Terms
+}
+
+/** A node lets a connection have 256 calls open. Further requests wait here. */
+const OPEN_MAX = 128
+
+/** Signs a QuorumClient's request once, and gives it to every node. No single node can then drop or deny it. */
+export class QuorumSigner {
+  readonly #maker: BatchMaker
+  /** Requests leave in the order of their calls, although signing may take any time. */
+  #last: Promise<unknown> = Promise.resolve()
+  readonly #open = new Set<Ending>()
+  readonly #room = new Waiters<object, null, null>()
+
+  constructor(
+    keyPair: KeyPair,
+    private readonly settings: Settings,
+    private readonly agree: number
+  ) {
+    this.#maker = new BatchMaker(keyPair, settings)
+  }
+
+  get knowsNetwork(): boolean {
+    return this.settings.network !== undefined
+  }
+
+  /** Returns each node's outcome, or null if the request is to go unsigned. */
+  submit(
+    request: Pick<Outgoing, 'payload' | 'lifeMs' | 'wantsReceipt'>,
+    witnesses: { client: object }[],
+    ending: Ending
+  ): Promise<Executed>[] | null {
+    const { sign } = this.settings
+    if (sign === false && !request.wantsReceipt) return null
+    const carriers = this.#findCarriers(witnesses)
+    if (carriers.length < this.agree) {
+      if (sign !== true && !request.wantsReceipt) return null
+      throw new HotPocketClientError(
+        'unsupported',
+        `fewer than ${this.agree} nodes of one network take signed requests`
+      )
+    }
+    const signed = this.#last.then(async () => {
+      await this.#takeRoom(ending)
+      // At least one honest node has reached this time, and slow clocks of the others cannot shorten the life.
+      const nodeMs = carriers.map(({ terms }) => terms.nodeMs).sort((a, b) => b - a)[this.agree - 1] as number
+      const { network } = (carriers[0] as Carrier).terms
+      const { payload, lifeMs, wantsReceipt } = request
+      const wantsReceipts = wantsReceipt || this.knowsNetwork
+      const batch = this.#maker.make({ network, nodeMs, lifeMs, isRaw: false, wantsReceipts, messages: [payload] })
+      await this.#maker.sign(batch)
+      return batch
+    })
+    this.#last = signed.catch(() => {})
+    return doubtRefusals(carriers.map((carrier) => signed.then((batch) => carry(batch, carrier, ending))))
+  }
+
+  /** The largest group of nodes that take signed requests for one network. */
+  #findCarriers(witnesses: { client: object }[]): Carrier[] {
+    const all = witnesses.flatMap(({ client }) => {
+      const calls = LINES.get(client)?.calls
+      const terms = calls ? Terms.of(calls) : null
+      return calls && terms?.takesRequests ? [{ calls, terms }] : []
+    })
+    const groups = all.map(({ terms }) => all.filter((other) => other.terms.network === terms.network))
+    return groups.sort((a, b) => b.length - a.length)[0] ?? []
+  }
+
+  async #takeRoom(ending: Ending): Promise<void> {
+    while (this.#open.size >= OPEN_MAX) await this.#room.wait({}, null, ending)
+    ending.throwIfAborted()
+    this.#open.add(ending)
+    ending.addEventListener('abort', () => {
+      this.#open.delete(ending)
+      for (const waiter of this.#room.values()) waiter.resolve(null)
+    })
+  }
+}
+
+/** A refusal shows that the request had no effect only if no node at all has taken it. */
+function doubtRefusals(outcomes: Promise<Executed>[]): Promise<Executed>[] {
+  const isRefusal = (error: unknown): error is HotPocketClientError =>
+    error instanceof HotPocketClientError && (error.code === 'input_refused' || error.code === 'unsupported')
+  return outcomes.map((outcome) =>
+    outcome.catch(async (error: unknown) => {
+      if (!isRefusal(error)) throw error
+      const all = await Promise.allSettled(outcomes)
+      if (all.every((each) => each.status === 'rejected' && isRefusal(each.reason))) throw error
+      throw new HotPocketClientError('unknown_outcome', `${error.message}; another node may have taken it`)
+    })
+  )
+}
+
+function carry(batch: SignedBatch, { calls, terms }: Carrier, ending: Ending): Promise<Executed> {
+  return new Promise((resolve, reject) => {
+    ending.throwIfAborted()
+    const take = (reply: Reply): void => {
+      const results = reply.status === 'answered' ? batch.check(reply) : reply
+      if (Array.isArray(results)) resolve(results[0] as Executed)
+      else reject(batch.explain(results, calls.url))
+    }
+    if (batch.content.length > terms.batchBytes) {
+      return take({ status: 'refused', code: 'too_large', reason: 'it is too large', seq: null })
+    }
+    const cancel = batch.submit(calls, take, reject)
+    ending.addEventListener('abort', () => {
+      cancel()
+      reject(ending.reason)
+    })
+  })
+}

@@ -1,0 +1,56 @@
+import type { Receipt } from '../../model/index.js'
+import type { Output } from '../client-events.js'
+import { HotPocketClientError } from '../errors.js'
+import { decodeAnswer, tryDecodeText } from '../frames.js'
+import { type CallOptions, TIMEOUT_MS } from '../waiting.js'
+import { answerOf, type Executed } from './batch.js'
+
+export interface RequestOptions extends CallOptions {
+  /**
+   * A signed request runs within this time or never. The default is 45,000, or 15 s less than a longer `timeoutMs`. The
+   * most is 240,000.
+   */
+  lifeMs?: number
+  /** True: resolve with the answer and its receipt. This takes one more ledger. */
+  receipt?: boolean
+}
+
+export interface WithReceipt<Answer> {
+  answer: Answer
+  receipt: Receipt
+}
+
+/** All that the contract wrote to the user in the ledger that ran a raw request. It may be empty. */
+export interface RawAnswer extends Output {
+  seq: number
+  receipt?: Receipt
+}
+
+/** By default a request expires before its call times out, so that the caller hears a certain outcome. */
+const VERDICT_MS = 15_000
+/** The most leaves a minute of what a ledger allows to clocks that differ. */
+const LIFE_MS = { usual: TIMEOUT_MS - VERDICT_MS, most: 240_000 }
+
+export function lifeOf({ lifeMs, timeoutMs = TIMEOUT_MS }: RequestOptions): number {
+  if (lifeMs === undefined)
+    return Math.min(Math.max(Math.floor(timeoutMs - VERDICT_MS) || 0, LIFE_MS.usual), LIFE_MS.most)
+  if (Number.isInteger(lifeMs) && lifeMs >= 1 && lifeMs <= LIFE_MS.most) return lifeMs
+  throw new RangeError(`lifeMs must be a whole number from 1 to ${LIFE_MS.most}`)
+}
+
+/** What `request` resolves with. An error of the contract is an answer too, and carries the receipt. */
+export function resultOf(executed: Executed, options: RequestOptions): unknown {
+  const { receipt } = executed
+  try {
+    const answer = decodeAnswer(answerOf(executed))
+    return options.receipt === true ? { answer, receipt } : answer
+  } catch (error) {
+    if (receipt === undefined || !(error instanceof HotPocketClientError)) throw error
+    throw new HotPocketClientError(error.code, error.message, { receipt, cause: error.cause })
+  }
+}
+
+export function rawResultOf({ answer, seq = 0, receipt }: Executed, options: RequestOptions): RawAnswer {
+  const bytes = answer?.payload.slice() ?? new Uint8Array()
+  return { bytes, text: tryDecodeText(bytes), seq, ...(options.receipt === true ? { receipt } : {}) }
+}

@@ -1,0 +1,68 @@
+import { REQUEST_BATCH } from '../../codec/request-batch.js'
+import type { Calls } from '../calls/calls.js'
+import { HotPocketClientError } from '../errors.js'
+import type { Notice } from '../messages.js'
+
+const NETWORK_ID = /^[0-9a-f]{64}$/
+
+const isWhole = (value: unknown): value is number => Number.isSafeInteger(value) && (value as number) >= 0
+
+/** What one node has said about signed requests on one connection. All of it is that node's word. */
+export class Terms {
+  static readonly #known = new WeakMap<Calls, Terms | null>()
+  readonly network: string
+  /** False until the network has changed to a wire version with signed requests. */
+  readonly takesRequests: boolean
+  readonly signedOnly: boolean
+  readonly batchBytes: number
+  readonly batchMessages: number
+  #heard = { nodeMs: 0, wallMs: 0, steadyMs: 0 }
+
+  private constructor({ network, timeMs, takesRequests, signedOnly, batchBytes, batchMessages }: Notice) {
+    this.network = network as string
+    this.takesRequests = takesRequests === true
+    this.signedOnly = signedOnly === true
+    this.batchBytes = batchBytes as number
+    this.batchMessages = Math.max(1, Math.min(batchMessages as number, REQUEST_BATCH.messages))
+    this.hearTime(timeMs)
+  }
+
+  /** Null for a node that knows no signed requests. The first call must follow the node's notice at once. */
+  static of(calls: Calls): Terms | null {
+    if (!Terms.#known.has(calls)) Terms.#known.set(calls, Terms.#read(calls))
+    return Terms.#known.get(calls) ?? null
+  }
+
+  static #read(calls: Calls): Terms | null {
+    const { offer } = calls
+    if (offer === null || !calls.serves('request')) return null
+    const isSound = isNetworkId(offer.network) && [offer.timeMs, offer.batchBytes, offer.batchMessages].every(isWhole)
+    return isSound ? new Terms(offer) : null
+  }
+
+  /** The node's time now. */
+  get nodeMs(): number {
+    const { nodeMs, wallMs, steadyMs } = this.#heard
+    // The steady clock stands still while the machine sleeps, and the wall clock may be set back.
+    return Math.floor(nodeMs + Math.max(Date.now() - wallMs, performance.now() - steadyMs))
+  }
+
+  hearTime(nodeMs: unknown): void {
+    if (isWhole(nodeMs)) this.#heard = { nodeMs, wallMs: Date.now(), steadyMs: performance.now() }
+  }
+}
+
+export const isNetworkId = (value: unknown): value is string => typeof value === 'string' && NETWORK_ID.test(value)
+
+/** Throws unless the node says that it belongs to this network. Only a receipt proves that it does. */
+export function checkNetwork(offer: Notice, network: string, url: string): void {
+  if (!isNetworkId(offer.network)) throw cannotSign(url)
+  if (offer.network === network) return
+  const message = `${url} is a node of the network ${offer.network}, not of ${network}: check the address and the id`
+  throw new HotPocketClientError('wrong_network', message, { url })
+}
+
+export function cannotSign(url: string): HotPocketClientError {
+  const message = `${url} takes no signed requests: use the pubport of a node of release 0.3 or later, in a network whose validators are all updated`
+  return new HotPocketClientError('unsupported', message, { url })
+}

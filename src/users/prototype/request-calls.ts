@@ -1,0 +1,104 @@
+/** Batches of signed requests as calls of a connection. See protocols/users.md, "Signed requests". */
+import { CodecError } from '../../codec/error.js'
+import { decodeRequestBatch, REQUEST_BATCH } from '../../codec/request-batch.js'
+import type { Hash } from '../../model/index.js'
+import type { Answered, Outcome, Requests } from '../requests/types.js'
+import type { Call, CallService } from './calls.js'
+
+const WANTS_RECEIPTS = 1
+/** The flags and the signature precede the batch. */
+const BATCH_AT = 65
+/** With its tag, id and kind, a call is this much larger than its batch. */
+const CALL_OVERHEAD_BYTES = 21 + BATCH_AT
+const ANSWER_KINDS = { text: 1, json: 2, bytes: 3, error: 4 }
+
+/** What a client must know before it signs. All of it may change while the node runs. */
+export interface RequestTerms {
+  networkId: Hash
+  /** The time that a ledger would have now, as far as this node knows. */
+  timeMs: number
+  takesRequests: boolean
+  signedOnly: boolean
+  /** The largest input, and the largest WebSocket message. */
+  inputBytes: number
+  messageBytes: number
+  messagesPerMinute: number
+}
+
+export class RequestCalls implements CallService {
+  readonly kind = 1
+  readonly name = 'request'
+
+  constructor(
+    private readonly requests: Requests,
+    private readonly terms: () => RequestTerms
+  ) {}
+
+  describe() {
+    const { networkId, timeMs, takesRequests, signedOnly, inputBytes, messageBytes, messagesPerMinute } = this.terms()
+    return {
+      network: networkId,
+      timeMs,
+      takesRequests,
+      signedOnly,
+      batchBytes: Math.max(0, Math.min(inputBytes, messageBytes - CALL_OVERHEAD_BYTES)),
+      // A batch is taken on credit, so a larger one would let a new key exceed a whole minute's rate.
+      batchMessages: Math.min(REQUEST_BATCH.messages, messagesPerMinute)
+    }
+  }
+
+  serve(call: Call, body: Buffer): void {
+    const problem = this.#count(call, body)
+    if (problem !== null) return void this.#reply(call, { status: 'refused', ...problem })
+    const own = new Uint8Array(body)
+    const submission = {
+      user: call.user,
+      content: own.subarray(BATCH_AT),
+      signature: own.subarray(1, BATCH_AT),
+      wantsReceipts: own[0] === WANTS_RECEIPTS,
+      origin: call.link.address,
+      signal: call.signal
+    }
+    void this.requests.submit(submission).then((outcome) => this.#reply(call, outcome))
+  }
+
+  /** Counts each request against the user's rate. Returns what is wrong with the call, if anything. */
+  #count(call: Call, body: Buffer): { code: string; reason: string } | null {
+    const flags = body[0] ?? 0
+    if (flags > WANTS_RECEIPTS) return { code: 'malformed', reason: `the flags ${flags} of a call are not known` }
+    let count: number
+    try {
+      count = decodeRequestBatch(body.subarray(BATCH_AT)).messages.length
+    } catch (error) {
+      if (!(error instanceof CodecError)) throw error
+      return { code: 'malformed', reason: error.message }
+    }
+    const most = this.terms().messagesPerMinute
+    if (count > most) return { code: 'too_large', reason: `a batch may have at most ${most} requests at this node` }
+    // The call itself has been counted.
+    for (let counted = 1; counted < count; counted++) call.link.count()
+    return null
+  }
+
+  #reply(call: Call, outcome: Outcome): void {
+    if (outcome.status === 'answered') return void call.answer(encodeAnswers(outcome))
+    const { code, reason, ...details } = outcome
+    call.refuse(code, reason, { ...details, timeMs: this.terms().timeMs })
+  }
+}
+
+export function encodeAnswers({ seq, answers, proof, noProof }: Answered): Buffer {
+  const json = proof === undefined && noProof === undefined ? '' : JSON.stringify({ proof, noProof })
+  const answerBytes = answers.reduce((sum, answer) => sum + 5 + (answer?.payload.length ?? 0), 0)
+  const bytes = Buffer.allocUnsafe(8 + answerBytes + Buffer.byteLength(json))
+  let at = bytes.writeBigUInt64BE(BigInt(seq))
+  for (const answer of answers) {
+    bytes[at] = answer === null ? 0 : ANSWER_KINDS[answer.kind]
+    at = bytes.writeUInt32BE(answer?.payload.length ?? 0, at + 1)
+    if (answer === null) continue
+    bytes.set(answer.payload, at)
+    at += answer.payload.length
+  }
+  bytes.write(json, at)
+  return bytes
+}
