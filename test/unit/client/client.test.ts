@@ -330,7 +330,12 @@ it('the browser entry imports nothing of Node', () => {
   }
   visit(new URL('../../../src/client/index.ts', import.meta.url).href)
   expect(seen.size).toBeGreaterThan(5)
-  expect([...outside].sort()).toEqual(['@noble/ed25519', '@noble/hashes/blake3.js', '@noble/hashes/utils.js'])
+  expect([...outside].sort()).toEqual([
+    '@noble/ed25519',
+    '@noble/hashes/blake3.js',
+    '@noble/hashes/sha2.js',
+    '@noble/hashes/utils.js'
+  ])
 })
 
 describe('a socket of the client', () => {
