@@ -3,14 +3,15 @@
  * and copies between two processes on this machine. Figures depend on the machine and on what else it does; the ratio of
  * the first root to reading and hashing is taken within one run. `npm run bench state one-file` measures only the large file.
  */
+import { randomBytes } from 'node:crypto'
 import fs from 'node:fs'
 import { cpus, loadavg, tmpdir } from 'node:os'
 import path from 'node:path'
 import Table from 'cli-table3'
 import { pino } from 'pino'
-import { ContractRunner, DEFAULT_LIMITS } from '../../src/contract/index.js'
 import { blake3 } from '../../src/crypto/index.js'
 import { StateStore } from '../../src/state/index.js'
+import { writeParts } from '../../src/system/file-writes.js'
 import { parseOptions } from '../options.js'
 import { measureCopy, measureUpdate } from './state-copy.js'
 import { type Figure, fillFiles } from './state-files.js'
@@ -187,23 +188,29 @@ async function benchManyFiles(dirs: number): Promise<void> {
   fs.rmSync(path.join(base, 'many'), { recursive: true })
 }
 
-/** A sandboxed `dd` seeks and writes. The time includes its execution. */
-async function benchLoggedWrites(store: StateStore): Promise<void> {
-  const dir = path.dirname(store.stateDir)
-  const key = '1'.repeat(64)
-  const runner = new ContractRunner({
-    ...{ dir, logDir: path.join(dir, 'log'), publicKey: key, log, binary: 'dd' },
-    args: ['if=/dev/urandom', 'of=state/d0/file0', 'bs=64', 'count=1', 'seek=5000', 'conv=notrunc', 'status=none'],
-    limits: DEFAULT_LIMITS
-  })
+/** The node writes, as it does for a resident program. */
+async function benchOwnWrites(store: StateStore): Promise<void> {
+  const name = 'database'
+  fs.renameSync(path.join(store.stateDir, 'd0/file0'), path.join(store.stateDir, name))
+  await scanAndCommit(store)
+  const { size } = fs.statSync(path.join(store.stateDir, name))
   const work = async () => {
-    const writes = store.requestWrites()
-    const { reason } = await runner.execute({ seq: 1, lcl: key, timeMs: 0, unl: [key], users: [], writes })
-    if (reason !== null) throw new Error(reason)
-    await closeLedger(store)
+    const written = await writeParts(store.stateDir, {
+      name,
+      size,
+      parts: [{ offset: 320_000, bytes: randomBytes(4096) }]
+    })
+    const { root } = await store.scan(written === null ? [] : [written])
+    await store.preserve()
+    await store.commit(root)
   }
-  const name = `one file of ${megabytes} MB, 64 bytes changed by a contract, tracewrites: execution + ledger`
-  await repeat(name, '< 25 ms', 31, () => undefined, work).finally(() => runner.stop())
+  await repeat(
+    `one file of ${megabytes} MB, 4 KB changed by a frame "write": ledger`,
+    '< 25 ms',
+    31,
+    () => undefined,
+    work
+  )
 }
 
 async function benchOneFile(): Promise<void> {
@@ -213,7 +220,7 @@ async function benchOneFile(): Promise<void> {
   const change = (i: number) => patch(path.join(store.stateDir, 'd0/file0'), i, i * 500_000)
   const name = `one file of ${megabytes} MB, 4 KB changed from outside: scan + commit`
   await repeat(name, '', 5, change, () => scanAndCommit(store))
-  await benchLoggedWrites(store)
+  await benchOwnWrites(store)
   await store.close()
   fs.rmSync(path.join(base, 'one'), { recursive: true })
 }

@@ -73,10 +73,10 @@ export class ScratchNode {
     runner.setLimits({ ...contractLimits(config, execution.config ?? config.consensus), ...limits })
     const continues = this.#leftRoot === state.committedRoot
     const outcome = await runner
-      .execute({ continues, ...execution, writes: config.contract.tracesWrites ? state.requestWrites() : undefined })
+      .execute({ continues, ...execution })
       .finally(() => signal.removeEventListener('abort', kill))
     signal.throwIfAborted()
-    const failure = outcome.reason ?? (await this.#scan())
+    const failure = outcome.reason ?? (await this.#scan(outcome))
     const before = state.committedTree
     const recorded = () => (ledger ? recordAnswers(ledger, execution.config ?? {}, outcome.outputs) : outcome.outputs)
     const effects =
@@ -111,9 +111,9 @@ export class ScratchNode {
   }
 
   /** Returns the reason if the contract has left something that is no state. */
-  async #scan(): Promise<string | null> {
+  async #scan({ written }: ExecutionOutcome): Promise<string | null> {
     try {
-      await this.state.scan()
+      await this.state.scan(written)
       return null
     } catch (error) {
       if (!isStateError(error, 'unsupported-entry', 'limit', 'changing')) throw error

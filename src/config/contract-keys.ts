@@ -80,7 +80,7 @@ export const contractKeys = {
   }),
   tracewrites: switchKey({
     fallback: false,
-    doc: 'Hash only the written blocks of large state files. Slows system calls: see protocols/contract.md.'
+    doc: 'Has no effect. For large files, see docs/data.md.'
   }),
   contractlogbytes: integerKey({
     min: 4 * KIB,

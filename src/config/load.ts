@@ -237,7 +237,6 @@ function normalise(raw: RawConfig, dir: string, warnings: string[]): NodeConfig 
       sandbox: { mode: raw.sandbox, network: raw.sandboxnetwork, paths: raw.sandboxpaths },
       ...(!raw.startahead && { startsAhead: false }),
       ...(!raw.keepresident && { keepsResident: false }),
-      ...(raw.tracewrites && { tracesWrites: true }),
       ...(raw.contractkey && { getsKey: true }),
       ...(raw.contractpeers && { choosesPeers: true })
     },

@@ -71,8 +71,6 @@ export interface ContractConfig {
   startsAhead?: boolean
   /** A resident program stays alive between executions unless this is false. */
   keepsResident?: boolean
-  /** The sandbox logs where the contract writes in large files. */
-  tracesWrites?: boolean
   /** A `hotpocket` contract gets the node's secret key. */
   getsKey?: boolean
   /** A `hotpocket` contract may name peers to dial. */

@@ -279,7 +279,6 @@ export class ContractRunner {
     return new Supervisor({
       dir,
       intercept,
-      writes: execution.writes,
       tools: this.#tools,
       disk: this.#disk,
       devices: this.#devices,

@@ -1,5 +1,6 @@
 import type { Logger } from 'pino'
 import type { ConsensusConfig, Hash, PublicKey, UserOutput } from '../model/index.js'
+import type { WrittenFile } from '../system/file-writes.js'
 import type { BoundLibc } from '../system/libc.js'
 import type { ContractLimits } from './limits.js'
 import type { SandboxOptions } from './sandbox/types.js'
@@ -59,19 +60,7 @@ export interface DeployedProgram {
   settings?: string[]
 }
 
-/** Asks where an execution writes in some files. Only a standing sandbox answers, and only if the contract ends by itself. */
-export interface WriteLog {
-  files: readonly { dev: bigint; ino: bigint }[]
-  /**
-   * @param ranges the bytes that the sandbox's init process wrote for the contract, by index in `files`. An empty range says
-   *   that the contract opened the file for writing. Null says that it may have written without any event of the kernel.
-   * @param stops how often the contract had to wait for the log
-   */
-  report(ranges: { file: number; start: number; end: number }[] | null, stops: number): void
-}
-
 export interface Execution {
-  writes?: WriteLog | undefined
   program?: DeployedProgram
   /** A resident program may keep its memory: its last execution was agreed and left this state, or this is a read. */
   continues?: boolean
@@ -102,6 +91,8 @@ export interface ExecutionOutcome {
   following?: UserOutput[][]
   /** The whole config that the contract asks for through patch.cfg. Absent if it asks for no change. */
   config?: ConsensusConfig
+  /** What the node has written for a resident program. The scan of the state needs to read nothing else of these files. */
+  written?: WrittenFile[]
   durationMs: number
   /** Party line messages and bytes that our contract sent. */
   nplMessages: number

@@ -468,7 +468,7 @@ class State:
         self._tree.apply(sorted(key + data for key, data in self._changes.items()))
 
 
-def _connect(read_only: bool, seconds: int, is_migrating: bool) -> sqlite3.Connection:
+def _connect(read_only: bool, seconds: int) -> sqlite3.Connection:
     import sqlite3
 
     class Connection(sqlite3.Connection):
@@ -488,6 +488,8 @@ def _connect(read_only: bool, seconds: int, is_migrating: bool) -> sqlite3.Conne
             return self
 
         def __exit__(self, error: object, *_: object) -> None:
+            if error is not None and not self.in_transaction:
+                return
             if error is not None:
                 self.execute("ROLLBACK TO hp_block")
             self.execute("RELEASE hp_block")
@@ -507,29 +509,113 @@ def _connect(read_only: bool, seconds: int, is_migrating: bool) -> sqlite3.Conne
     db = sqlite3.connect(":memory:" if is_empty else name, uri=True, isolation_level=None, factory=Connection)
     for function, form in (("current_date", "%Y-%m-%d"), ("current_time", "%H:%M:%S"), ("current_timestamp", "%Y-%m-%d %H:%M:%S")):
         db.create_function(function, 0, lambda form=form: time.strftime(form, time.gmtime(seconds)))
-    begin = f"{_Transaction.SETTINGS}; PRAGMA foreign_keys = {'OFF' if is_migrating else 'ON'}; BEGIN; SAVEPOINT hp_request"
-    db.executescript("PRAGMA temp_store = MEMORY;" + ("PRAGMA query_only = ON" if read_only else begin))
+    db.executescript("PRAGMA temp_store = MEMORY;" + ("PRAGMA query_only = ON" if read_only else _Transaction.SETTINGS))
     return db
+
+
+class _WriteAheadLog:
+    """Collects a ledger's changes of a large database. The node then writes those pages, and has to read nothing else."""
+
+    # A smaller file is read whole in less time than a log takes.
+    FILE_BYTES_MIN = 1 << 20
+    # A larger log would exceed the limits of the frame `write`.
+    BYTES_MAX, PAGES_MAX = 60 << 20, 65000
+    HEAD_BYTES, FRAME_HEAD_BYTES = 32, 24
+
+    def __init__(self, database: str, header: bytes) -> None:
+        self._database, self._header = database, header
+        # SQLite uses a log that it finds, whatever the header says, so the file at rest needs no WAL mode.
+        with open(f"{database}-wal", "wb") as file:
+            file.write(bytes(self.HEAD_BYTES))
+
+    @classmethod
+    def begin(cls, database: str) -> _WriteAheadLog | None:
+        if not os.path.exists(database) or os.path.getsize(database) < cls.FILE_BYTES_MIN:
+            return None
+        with open(database, "rb", buffering=0) as file:
+            header = file.read(100)
+        is_in_wal_mode = header[18] == 2
+        has_journal = os.path.exists(f"{database}-wal") or os.path.exists(f"{database}-journal")
+        return None if is_in_wal_mode or has_journal else cls(database, header)
+
+    def read(self) -> tuple[int, list[tuple[int, bytes | memoryview]]] | None:
+        """The file's new size and the last committed version of each page, or None if there are too many."""
+        if os.path.getsize(f"{self._database}-wal") > self.BYTES_MAX:
+            return None
+        with open(f"{self._database}-wal", "rb", buffering=0) as file:
+            log = memoryview(file.read())
+        page_bytes, page_count, pages, pending = int.from_bytes(log[8:12], "big"), 0, {}, {}
+        step = self.FRAME_HEAD_BYTES + page_bytes
+        # Frames with another salt are older than the log. Those after the last commit were rolled back.
+        for at in range(self.HEAD_BYTES, len(log) - step + 1, step):
+            if log[at + 8 : at + 16] != log[16:24]:
+                break
+            pending[int.from_bytes(log[at : at + 4], "big")] = log[at + self.FRAME_HEAD_BYTES : at + step]
+            if count := int.from_bytes(log[at + 4 : at + 8], "big"):
+                pages.update(pending)
+                page_count, pending = count, {}
+        parts = [((number - 1) * page_bytes, page) for number, page in pages.items() if number <= page_count]
+        return None if len(parts) > self.PAGES_MAX else (page_count * page_bytes, parts)
+
+    def stamps(self) -> list[tuple[int, bytes]]:
+        """With a log, SQLite does not count every change in the header. Readers rely on that count to drop their caches."""
+        counter = ((int.from_bytes(self._header[24:28], "big") + 1) % 2**32).to_bytes(4, "big")
+        return [(24, counter), (92, counter), (_Transaction.VERSION_OFFSET, _Transaction.FIXED_VERSION)]
+
+    def remove(self) -> None:
+        for path in (f"{self._database}-wal", f"{self._database}-shm"):
+            if os.path.exists(path):
+                os.remove(path)
 
 
 class _Transaction:
     """One transaction, with a savepoint for each request. It begins when the contract first asks for the database."""
 
-    FILE = "state/db.sqlite"
+    NAME = "db.sqlite"
+    FILE = f"state/{NAME}"
     # The node makes the state durable and undoes failed executions, so SQLite needs no journal file and no sync.
-    SETTINGS = "PRAGMA page_size = 4096; PRAGMA journal_mode = MEMORY; PRAGMA synchronous = OFF; PRAGMA secure_delete = ON"
+    SETTINGS = "PRAGMA page_size = 4096; PRAGMA synchronous = OFF; PRAGMA secure_delete = ON"
     # SQLite writes its own version into the header here.
     VERSION_OFFSET, FIXED_VERSION = 96, (3000000).to_bytes(4, "big")
+    # Such a schema lets a request roll back the transaction, or keep it from committing.
+    FIND_RISK = "SELECT 1 FROM sqlite_master WHERE sql LIKE '%rollback%' OR sql LIKE '%deferred%'"
+    ENDED_EARLY = (
+        "the ledger's transaction has ended early: a contract must not run COMMIT or ROLLBACK on ledger.db,"
+        " nor write on after a trigger or a conflict has rolled it back"
+    )
 
     def __init__(self, read_only: bool, seconds: int) -> None:
         self._read_only, self._seconds = read_only, seconds
         self._db: sqlite3.Connection | None = None
+        # A second connection tells whether anything was committed, and keeps the first from emptying the log at its close.
+        self._observer: sqlite3.Connection | None = None
+        self._seen_version: object = None
+        self._log: _WriteAheadLog | None = None
+        # True if each request is committed by itself, so that it cannot take others with it.
+        self._commits_each = False
         self._is_migrating = False
 
     def open(self) -> sqlite3.Connection:
         if self._db is None:
-            self._db = _connect(self._read_only, self._seconds, self._is_migrating)
+            self._db = _connect(True, self._seconds) if self._read_only else self._begin()
         return self._db
+
+    def _begin(self) -> sqlite3.Connection:
+        import sqlite3
+
+        self._log = _WriteAheadLog.begin(self.FILE)
+        db = _connect(False, self._seconds)
+        db.execute("PRAGMA wal_autocheckpoint = 0" if self._log else "PRAGMA journal_mode = MEMORY")
+        db.execute(f"PRAGMA foreign_keys = {'OFF' if self._is_migrating else 'ON'}")
+        self._commits_each = not self._is_migrating and bool(db.execute(self.FIND_RISK).fetchall())
+        self._observer = sqlite3.connect(f"file:{self.FILE}?mode=ro", uri=True) if self._commits_each or self._log else None
+        self._seen_version = self._read_version()
+        db.execute("BEGIN")
+        db.execute("SAVEPOINT hp_request")
+        return db
+
+    def _read_version(self) -> object:
+        return self._observer and self._observer.execute("PRAGMA data_version").fetchall()
 
     def migrate(self, steps: Callable[[], None]) -> None:
         """Foreign keys are only checked afterwards. Rebuilding a table would otherwise delete the rows that refer to it."""
@@ -539,31 +625,72 @@ class _Transaction:
             self._db.row_factory = None
             for table, _, parent, _ in self._db.execute("PRAGMA foreign_key_check"):
                 sys.exit(f"the migrations leave a row of {table} without its {parent}")
-        self.commit()
-        self._db, self._is_migrating = None, False
+        self.commit(False)
+        self._is_migrating = False
+
+    def confirm_request(self) -> None:
+        """The last step of a request that has gone well. Raises an error if SQLite does not keep the request's changes."""
+        if self._commits_each:
+            for statement in ("RELEASE hp_request", "SAVEPOINT hp_request", "COMMIT"):
+                self._db.execute(statement)
 
     def end_request(self, is_kept: bool) -> None:
         if self._db is None or self._read_only:
             return
         try:
-            if not is_kept:
-                self._db.rollback()
-            self._db.execute("RELEASE hp_request")
+            if self._commits_each:
+                self._begin_anew(is_kept)
+            else:
+                if not is_kept:
+                    self._db.rollback()
+                self._db.execute("RELEASE hp_request")
             self._db.execute("SAVEPOINT hp_request")
         except self._db.Error as error:
-            remedy = "a contract must not run COMMIT or ROLLBACK on ledger.db, not even in a trigger or on a conflict"
-            raise RuntimeError(f"the ledger's transaction has ended early: {remedy}") from error
+            raise RuntimeError(self.ENDED_EARLY) from error
 
-    def commit(self) -> None:
-        if self._db is None:
-            return
+    def _begin_anew(self, is_kept: bool) -> None:
+        if self._db.in_transaction:
+            self._db.execute("ROLLBACK")
+        seen, self._seen_version = self._seen_version, self._read_version()
+        if not is_kept and seen != self._seen_version:
+            raise RuntimeError(self.ENDED_EARLY)
+        self._db.execute("BEGIN")
+
+    def commit(self, node_writes: bool) -> bytes:
+        """Returns the bytes of a frame `write`, if the node accepts one and there is something to leave to it."""
+        db, log, self._db = self._db, self._log, None
+        if db is None:
+            return b""
         if not self._read_only:
-            self._db.execute("COMMIT")
-        super(type(self._db), self._db).close()
-        if not self._read_only:
-            with open(self.FILE, "r+b", buffering=0) as file:
-                if os.pread(file.fileno(), 4, self.VERSION_OFFSET) not in (b"", self.FIXED_VERSION):
-                    os.pwrite(file.fileno(), self.FIXED_VERSION, self.VERSION_OFFSET)
+            db.execute("COMMIT")
+        pages = log.read() if log and node_writes else None
+        has_changed = log and (pages[1] if pages else self._empty_log(db))
+        super(type(db), db).close()
+        if self._observer:
+            self._observer.close()
+        if log:
+            log.remove()
+        if has_changed and pages:
+            parts = (offset.to_bytes(8, "big") + len(data).to_bytes(4, "big") + data for offset, data in pages[1] + log.stamps())
+            return b"".join((f"{pages[0]} {self.NAME}\n".encode(), *parts))
+        if has_changed or not (log or self._read_only):
+            self._stamp(log.stamps() if log else [(self.VERSION_OFFSET, self.FIXED_VERSION)])
+        return b""
+
+    @staticmethod
+    def _empty_log(db: sqlite3.Connection) -> bool:
+        """Lets SQLite write the log into the file. Returns False if the log held no change."""
+        db.row_factory = None
+        [(is_busy, frames, _)] = db.execute("PRAGMA wal_checkpoint(FULL)")
+        if is_busy:
+            sys.exit("another connection to ledger.db is still in use: close it before the ledger ends")
+        return frames > 0
+
+    def _stamp(self, stamps: list[tuple[int, bytes]]) -> None:
+        with open(self.FILE, "r+b", buffering=0) as file:
+            for offset, data in stamps:
+                if os.pread(file.fileno(), len(data), offset) not in (b"", data):
+                    os.pwrite(file.fileno(), data, offset)
 
 
 class _DescriptorLine:
@@ -951,6 +1078,8 @@ class Ledger:
         self.users: list[str] = users  # The users who sent something or listen.
         self._raw = raw
         self._transaction = _Transaction(self._read_only, self.time)
+        # What the node is to write into the database, if it offers that.
+        self._node_writes, self._file_writes = facts.get("writes") is True, b""
         self._is_in_request = False
         self._draws = self._output_bytes = 0
         # Outputs are held back, so that the writes of a failed request can be withdrawn.
@@ -1033,6 +1162,7 @@ class Ledger:
         self._is_in_request = True
         try:
             work()
+            self._transaction.confirm_request()
         # Parsers such as argparse raise SystemExit on a user's bad input.
         except (Exception, SystemExit) as error:
             self._output_bytes, self._event_count = output_bytes, event_count
@@ -1091,7 +1221,7 @@ def _execute(ledger: Ledger, input_of: Callable[[str], bytes], handle: Callable,
         if on_ledger and (refusal := ledger._transact(lambda: _refuse_coroutine(on_ledger(ledger)))):
             print(f"on_ledger: {refusal}", file=sys.stderr)
         ledger.state._save()
-    ledger._transaction.commit()
+    ledger._file_writes = ledger._transaction.commit(ledger._node_writes)
 
 
 def _serve_once(fdlist: dict, raw: bool, execute: Callable) -> None:
@@ -1122,6 +1252,7 @@ def _serve_resident(channel: _Channel, raw: bool, execute: Callable) -> None:
         execute(ledger, lambda user: inputs.get(user, b""))
         sys.stdout.flush()
         frames = [("output", user, output) for user, output in ledger._outputs.items()] + [("events", "-", ledger._events)]
+        frames.append(("write", "-", ledger._file_writes))
         channel.write([frame for frame in frames if frame[2]] + [("done", "-", b"")])
 
 

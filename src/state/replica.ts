@@ -48,6 +48,11 @@ export function roomForReplicas(store: StateStore): number {
   return freeBytes - Math.min(RESERVE_BYTES, totalBytes * RESERVE_PART)
 }
 
+/** What a new replica has to write, in bytes. */
+export function costOfCopy({ committedSize }: StateStore): number {
+  return committedSize.bytes + ENTRY_BYTES * committedSize.entries
+}
+
 /**
  * A disposable copy of the state, on which programs can run while the store moves on. It shares no inode with the
  * store, and is never synced. Calls run one at a time, and while no program uses the copy.
@@ -175,7 +180,7 @@ export class Replica {
       if (pacer.due()) await pacer.pause()
       bytes += ENTRY_BYTES + (change.kind === 'file' ? changedBytes(change.node, change.base) : 0)
     }
-    // As much again stays free, because a commit copies large files whole.
+    // As much again stays free, because a commit copies rewritten files whole.
     if (2 * bytes > roomForReplicas(this.#store)) {
       throw new StateError('disk-full', `the disk has too little room to copy ${bytes} bytes of the state for reads`)
     }

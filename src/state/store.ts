@@ -3,7 +3,7 @@ import type { Logger } from 'pino'
 import { SetAside } from '../base/set-aside.js'
 import type { Hash } from '../model/index.js'
 import { isOnLocalDisk } from '../system/file-system-kind.js'
-import { isNotifying } from '../system/inotify.js'
+import type { WrittenFile } from '../system/file-writes.js'
 import { findClockRewind, type Moment, readClocks } from './disk/clocks.js'
 import { isUnreadable, StateError, toStateError } from './disk/errors.js'
 import { describeLacks, FILE_SYSTEM_ADVICE, findLacks } from './disk/file-system.js'
@@ -14,10 +14,10 @@ import { adoptTree } from './scan/adopt.js'
 import { hasTrueTimes, UNTRUE_TIMES } from './scan/file-times.js'
 import { IndexCache } from './scan/index-cache.js'
 import type { ScanIndex } from './scan/index-file.js'
+import { OwnWrites } from './scan/own-writes.js'
 import { Scanner, type ScanOptions, type ScanStats } from './scan/scanner.js'
-import { changedPaths, type TrackedDir } from './scan/tracked.js'
+import { changedPaths, distrust, type TrackedDir } from './scan/tracked.js'
 import { Watcher } from './scan/watcher.js'
-import { type WriteRequest, WriteTracker } from './scan/write-tracker.js'
 import { SnapshotReader } from './serve/reader.js'
 import { findLackOfRoom } from './snapshot/disk-space.js'
 import { restoreChanges } from './snapshot/restore.js'
@@ -34,8 +34,6 @@ export interface StateStoreOptions {
   metaDir: string
   log: Logger
   limits?: Partial<StateLimits>
-  /** From this size on, which must exceed one block, the writes to a file are worth logging. */
-  largeFileBytes?: number
 }
 
 export interface ScanResult extends ScanStats {
@@ -62,7 +60,8 @@ export class StateStore {
   readonly #snapshot: Snapshot
   readonly #indexCache: IndexCache
   readonly #watcher: Watcher | undefined
-  readonly #writes: WriteTracker | undefined
+  /** The files of which scans have read only the written blocks. */
+  readonly #partlyRead = new Set<string>()
   readonly #times: Pick<ScanOptions, 'hasTrueTimes' | 'hasTrueDirTimes'>
   /** The state directory as last scanned. `#scannedRoot` is set only if that scan was complete. */
   #tracked: TrackedDir | undefined
@@ -71,7 +70,7 @@ export class StateStore {
   #scannedAt: Moment | undefined
   /** The tree that is known to be durable, if any. */
   #preserved: TrackedDir | undefined
-  /** At least the size of the files that the last scan read, in whole or in part. */
+  /** What the last scan read, which bounds what has changed. */
   #readBytes = 0
   #queue: Promise<unknown> = Promise.resolve()
   #closed = false
@@ -91,7 +90,6 @@ export class StateStore {
     this.#indexCache = indexCache
     // Events cannot be matched to entries on a file system that alters names.
     this.#watcher = lacks.length === 0 ? new Watcher(this.stateDir, options.log) : undefined
-    this.#writes = isNotifying(this.stateDir) ? new WriteTracker(options.largeFileBytes) : undefined
     this.hasTrueTimes = hasTrueTimes(snapshot.scratchDir)
     this.#times = { hasTrueTimes: this.hasTrueTimes, hasTrueDirTimes: isOnLocalDisk(this.stateDir) }
     this.reader = new SnapshotReader(snapshot, this.metaDir)
@@ -126,6 +124,15 @@ export class StateStore {
     return this.#snapshot.tree
   }
 
+  get committedSize(): { entries: number; bytes: number } {
+    return this.#snapshot.tracked
+  }
+
+  /** The snapshot's files have not changed between two looks that give the same number. Null while they are no state. */
+  get snapshotRevision(): number | null {
+    return this.#snapshot.revision
+  }
+
   /** False if the snapshot was damaged from outside. `recover` or a copy from peers repairs it. */
   get isIntact(): boolean {
     return this.#snapshot.isIntact
@@ -136,18 +143,15 @@ export class StateStore {
     return this.#scannedRoot === undefined ? undefined : this.#tracked?.node
   }
 
-  /** Call this before an execution. If the sandbox answers the request, the next scan reads only the written parts of large files. */
-  requestWrites(): WriteRequest | undefined {
-    return this.#writes?.request()
-  }
-
   /**
    * Computes the root of the state directory, and reads only files that changed since the last scan. Permissions and
    * hard links are normalised as protocols/state.md describes. Throws StateError 'unsupported-entry', 'limit' or
    * 'changing'.
+   *
+   * @param written what the node has written for the last execution. Of these files, only those parts are read.
    */
-  scan(): Promise<ScanResult> {
-    return this.#run('scanning the state', () => this.#scan())
+  scan(written: readonly WrittenFile[] = []): Promise<ScanResult> {
+    return this.#run('scanning the state', () => this.#scan(written))
   }
 
   /** Why there is no room to commit what the last scan found, or null. */
@@ -268,7 +272,7 @@ export class StateStore {
     } catch (error) {
       this.#log.warn({ err: error }, 'the snapshot of the state could not be put on the disk: the next start does it')
     }
-    await Promise.all([this.#indexCache.save(this.#index), this.#watcher?.close(), this.#writes?.close()])
+    await Promise.all([this.#indexCache.save(this.#index), this.#watcher?.close()])
     await this.reader.close()
     this.#snapshot.close()
   }
@@ -278,7 +282,6 @@ export class StateStore {
     const result = this.#queue.then(work).catch((error: unknown) => {
       // The watcher may have noted entries as checked whose results are now lost.
       this.#watcher?.reset()
-      this.#writes?.forget()
       throw toStateError(error, doing)
     })
     this.#queue = result.catch(() => undefined)
@@ -287,44 +290,44 @@ export class StateStore {
 
   /** Brings `#tracked` up to date with the state directory. */
   async #track(
-    options: Pick<ScanOptions, 'unsupported' | 'limits' | 'wanted' | 'onUnreadable'>
+    options: Pick<ScanOptions, 'unsupported' | 'limits' | 'wanted' | 'onUnreadable' | 'writes'>
   ): Promise<[TrackedDir, ScanStats]> {
     this.#scannedRoot = undefined
     const putBackToMs = findClockRewind(this.#scannedAt)
     const scannedAt = readClocks()
     if (putBackToMs !== undefined) this.#watcher?.reset()
-    this.#writes?.beginScan()
     const scanner = new Scanner({
       putBackToMs,
       dir: this.stateDir,
       scratchDir: this.#snapshot.scratchDir,
       last: this.#tracked,
       watch: this.#watcher?.beginScan(this.#tracked?.entries ?? 0),
-      writes: this.#writes,
       ...this.#times,
       normalise: 'all',
       ...options
     })
     this.#tracked = await scanner.run()
-    this.#writes?.endScan(this.#tracked, scanner.stats.hashedBytes)
     this.#scannedAt = scannedAt
     return [this.#tracked, scanner.stats]
   }
 
-  async #scan(): Promise<ScanResult> {
+  async #scan(written: readonly WrittenFile[] = []): Promise<ScanResult> {
     const startMs = performance.now()
-    const [{ node }, stats] = await this.#track({ unsupported: 'throw', limits: this.#limits })
+    const writes = written.length > 0 ? await OwnWrites.of(written, this.#snapshot.scratchDir) : undefined
+    for (const { name } of written) this.#partlyRead.add(name)
+    const [{ node }, stats] = await this.#track({ unsupported: 'throw', limits: this.#limits, writes })
     const root = rootOf(node)
     this.#scannedRoot = root
-    this.#readBytes = stats.hashedBytes + (this.#writes?.bytes ?? 0)
+    this.#readBytes = stats.hashedBytes
     await this.#indexCache.saveIfStale(this.#index, stats)
     return { ...stats, root, changed: root !== this.committedRoot, durationMs: performance.now() - startMs }
   }
 
-  /** Checks every entry, whatever the kernel has reported. */
+  /** Checks every entry, whatever the kernel has reported or the node has written. */
   async #scanAll(): Promise<Hash> {
     this.#watcher?.reset()
-    this.#writes?.forget()
+    for (const name of this.#partlyRead) this.#tracked &&= await distrust(this.#tracked, [name])
+    this.#partlyRead.clear()
     return (await this.#scan()).root
   }
 
@@ -382,7 +385,6 @@ export class StateStore {
       files: duplicates
     })
     this.#tracked = await adoptTree(this.stateDir, tree, found, nowMs)
-    this.#writes?.restored(this.#tracked)
     this.#scannedRoot = rootOf(tree)
   }
 

@@ -6,6 +6,7 @@ import { MACHINE_MUTANTS } from './machine-mutants.js'
 import { OPERATOR_MUTANTS } from './operator-mutants.js'
 import { OUTPUT_UNIT_MUTANTS } from './output-mutants.js'
 import { OUTSIDER_MUTANTS } from './outsider-mutants.js'
+import { PAGES_MUTANTS } from './pages-mutants.js'
 import { PATCH_MUTANTS } from './patch-mutants.js'
 import { PORTABLE_MUTANTS } from './portable-mutants.js'
 import { PROCESS_MUTANTS } from './process-mutants.js'
@@ -40,6 +41,7 @@ export const UNIT_MUTANTS: UnitMutant[] = [
   ...SERVICE_MUTANTS,
   ...TRUST_MUTANTS,
   ...STORAGE_MUTANTS,
+  ...PAGES_MUTANTS,
   ...PROGRESS_MUTANTS,
   ...OUTSIDER_MUTANTS,
   ...FETCH_MUTANTS,
@@ -222,49 +224,6 @@ export const UNIT_MUTANTS: UnitMutant[] = [
       { file: 'state/scan/dir-watch.ts', from: ' && hasSameStat(file, fs.fstatSync(fd, { bigint: true }))', to: '' }
     ],
     test: 'test/unit/state/watcher.test.ts'
-  },
-  {
-    name: 'write log: a second writer is overlooked',
-    replacements: [
-      {
-        file: 'state/scan/followed-file.ts',
-        from: 'writers?.modified === Math.min(1, written.length)',
-        to: 'writers !== undefined'
-      }
-    ],
-    test: 'test/unit/state/write-log.test.ts'
-  },
-  {
-    name: 'write log: a mapping of another process is overlooked',
-    replacements: [
-      { file: 'state/scan/followed-file.ts', from: ' && writers.closed <= Math.min(1, logged.length)', to: '' }
-    ],
-    test: 'test/unit/state/write-log.test.ts'
-  },
-  {
-    name: 'write log: a writer that is still there is overlooked',
-    replacements: [{ file: 'state/scan/followed-file.ts', from: '= hasNoWriter(fd)', to: '= true' }],
-    test: 'test/unit/state/write-log.test.ts'
-  },
-  {
-    name: 'write log: a writer during the scan is overlooked',
-    replacements: [{ file: 'state/scan/followed-file.ts', from: ' || late.modified + late.closed > 0', to: '' }],
-    test: 'test/unit/state/write-log.test.ts'
-  },
-  {
-    name: 'write log: a writer during a rollback is overlooked',
-    replacements: [{ file: 'state/scan/followed-file.ts', from: 'isOnlyWriter && ', to: '' }],
-    test: 'test/unit/state/write-log.test.ts'
-  },
-  {
-    name: 'write log: a hole at the old end is not hashed',
-    replacements: [{ file: 'state/scan/hash-file.ts', from: '[...written, ...resized]', to: 'written' }],
-    test: 'test/unit/state/write-log.test.ts'
-  },
-  {
-    name: 'write log: an incomplete log is believed',
-    replacements: [{ file: 'contract/launcher/write-log.ts', from: 'last.start === 1 ? ranges : null', to: 'ranges' }],
-    test: 'test/unit/state/write-log.test.ts'
   },
   {
     name: 'an overflow of the inotify queue is ignored',

@@ -21,10 +21,8 @@ import type { FilterPart } from '../sandbox/seccomp.js'
 import type { InterpreterStart } from '../start/interpreter.js'
 import type { RecordProcess, RunningContract, StartSpec, StartTools } from '../start/types.js'
 import { closeQuietly, readWhole } from '../temp-files.js'
-import type { WriteLog } from '../types.js'
 import { type ConnectionCalls, LauncherConnection } from './connection.js'
 import { encodeSetup, type LauncherMode, type Order, PROGRAM_FD, type Report } from './protocol.js'
-import { beginWriteLog, finishWriteLog } from './write-log.js'
 
 /** A launcher answers within milliseconds, so only a stuck machine reaches this timeout. */
 const START_TIMEOUT_MS = 10_000
@@ -47,8 +45,8 @@ export interface LauncherOptions extends StartTools {
   program: number
   mode: LauncherMode
   spec: StartSpec
-  /** Lets the init process of a standing sandbox trace the contract, to log its writes or to start this interpreter ahead. */
-  tracing?: { interpreter: InterpreterStart | null } | undefined
+  /** The init process of a standing sandbox may trace this interpreter, to start it ahead. */
+  interpreter?: InterpreterStart | null
 }
 
 /**
@@ -62,7 +60,6 @@ export class Launcher {
   readonly #connection: LauncherConnection
   /** This file holds what the shell and bwrap say if they fail. */
   readonly #stderr: number = -1
-  readonly #writeLog: number | null = null
   readonly #launch: SandboxLaunch | null = null
   readonly #child: StartedProcess
   /** The launcher and all its descendants. */
@@ -84,8 +81,7 @@ export class Launcher {
     try {
       this.#stderr = files.openAppend()
       given.push(files.openContent(this.#encodeSetup()))
-      if (this.mayTrace) this.#writeLog = files.openAppend()
-      const stdio = [this.#writeLog ?? this.#stderr, this.#stderr, this.#stderr, ...given, options.program]
+      const stdio = [this.#stderr, this.#stderr, this.#stderr, ...given, options.program]
       const program = {
         file: `/proc/self/fd/${PROGRAM_FD}`,
         args: [...(spec.wrapper ?? []), spec.binary, ...spec.args]
@@ -108,12 +104,8 @@ export class Launcher {
       this.#launch === null ? new ProcessGroup(pid, null, libc) : new SandboxProcesses(pid, this.#launch, libc, group)
   }
 
-  get mayTrace(): boolean {
-    return this.#options.tracing !== undefined
-  }
-
   get hasInterpreter(): boolean {
-    return Boolean(this.#options.tracing?.interpreter)
+    return Boolean(this.#options.interpreter)
   }
 
   /** Returns why an execution of `spec` would differ from that in a new launcher, or null. */
@@ -151,7 +143,7 @@ export class Launcher {
   }
 
   /** Starts an execution. If this throws, no code of the contract has run, and the launcher is closed. */
-  async start(fds: readonly number[], record: RecordProcess, writes?: WriteLog): Promise<RunningContract> {
+  async start(fds: readonly number[], record: RecordProcess): Promise<RunningContract> {
     const { spec, group, libc } = this.#options
     const timer = setTimeout(() => this.#kill(), Math.max(START_TIMEOUT_MS, spec.limits.execTimeoutMs))
     this.#state = 'busy'
@@ -159,17 +151,12 @@ export class Launcher {
       const pid = this.#launch === null ? await this.#expect('waiting') : this.#child.pid
       if (pid !== this.#recorded) record(pid)
       this.#recorded = pid
-      const logsWrites =
-        writes !== undefined && this.#writeLog !== null && beginWriteLog(this.#writeLog, writes, spec.limits)
       const fdCount = fds.length
       const restMs = Math.round(Math.max(REST_MS.min, Math.min(REST_MS.max, (performance.now() - this.#endedMs) / 2)))
-      await this.#order(
-        { fdCount, openFilesLimit: openFilesLimit(spec.limits, fdCount), logsWrites, isAhead: false, restMs },
-        fds
-      )
+      await this.#order({ fdCount, openFilesLimit: openFilesLimit(spec.limits, fdCount), isAhead: false, restMs }, fds)
       this.wasAhead = (await this.#expect('started')) === 1
       const unconfined = this.#launch === null ? new ProcessGroup(pid, group, libc, this.#child.pid) : null
-      return this.#follow(unconfined, logsWrites ? writes : undefined)
+      return this.#follow(unconfined)
     } catch (error) {
       await this.close()
       throw error
@@ -190,7 +177,7 @@ export class Launcher {
   }
 
   #encodeSetup(): Uint8Array[] {
-    const { mode, sandbox, spec, tracing } = this.#options
+    const { mode, sandbox, spec, interpreter = null } = this.#options
     const filter = (part: FilterPart) => sandbox?.filter(part) ?? NO_FILTER
     const tasks = mode === 'unconfined' ? undefined : sandbox?.taskLimit(spec.limits, mode)
     return encodeSetup({
@@ -198,10 +185,10 @@ export class Launcher {
       env: spec.agreedEnv ?? spec.env,
       mode,
       hasOwnNetwork: sandbox?.hasOwnNetwork ?? false,
-      filters: this.mayTrace
+      filters: this.hasInterpreter
         ? [filter('inherited-by-tracer'), filter('rest'), filter('tracing')]
         : [filter('inherited'), filter('rest'), NO_FILTER],
-      interpreter: tracing?.interpreter ?? null,
+      interpreter,
       limits: resourceLimits(spec.limits, { tasks }),
       tmpBytes: spec.limits.tmpBytes
     })
@@ -218,7 +205,7 @@ export class Launcher {
   }
 
   /** @param unconfined the contract's processes if there is no sandbox */
-  #follow(unconfined: ProcessGroup | null, writes: WriteLog | undefined): RunningContract {
+  #follow(unconfined: ProcessGroup | null): RunningContract {
     return {
       looseGroup: unconfined?.leader,
       isStale: () => this.#findChangedPath() !== null,
@@ -233,13 +220,13 @@ export class Launcher {
         await unconfined?.clear()
         return true
       },
-      whenEnded: () => this.#whenEnded(writes),
+      whenEnded: () => this.#whenEnded(),
       // An unconfined contract can pass its descriptors to any process of the machine.
       canReuseOutputs: () => unconfined === null && this.#state === 'idle'
     }
   }
 
-  async #whenEnded(writes: WriteLog | undefined): Promise<Exit | Error> {
+  async #whenEnded(): Promise<Exit | Error> {
     const report = await this.#connection.next()
     this.#endedMs = performance.now()
     if (report?.kind === 'failed') {
@@ -248,8 +235,6 @@ export class Launcher {
     }
     if (report?.kind !== 'ended' && report?.kind !== 'ended-with-strays') return KILLED
     if (report.kind === 'ended' && this.#state === 'busy') this.#state = 'idle'
-    if (writes !== undefined && this.#writeLog !== null && this.#state === 'idle')
-      finishWriteLog(this.#writeLog, writes)
     // Every sandbox must tell the same exit, and bwrap without a launcher knows only a shell's code.
     return this.#launch === null ? readStatus(report.value) : readShellCode(toShellCode(report.value))
   }
@@ -277,6 +262,5 @@ export class Launcher {
     this.#connection.close()
     this.#launch?.close()
     closeQuietly(this.#stderr)
-    if (this.#writeLog !== null) closeQuietly(this.#writeLog)
   }
 }

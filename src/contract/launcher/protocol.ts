@@ -32,7 +32,6 @@ export interface Setup {
 export interface Order {
   fdCount: number
   openFilesLimit: number
-  logsWrites: boolean
   isAhead: boolean
   restMs: number
 }
@@ -61,13 +60,12 @@ export function encodeSetup(setup: Setup): Uint8Array[] {
   ]
 }
 
-export function encodeOrder({ fdCount, openFilesLimit, logsWrites, isAhead, restMs }: Order): Uint8Array {
-  const order = Buffer.allocUnsafe(20)
+export function encodeOrder({ fdCount, openFilesLimit, isAhead, restMs }: Order): Uint8Array {
+  const order = Buffer.allocUnsafe(16)
   order.writeUInt32LE(fdCount, 0)
   order.writeUInt32LE(openFilesLimit, 4)
-  order.writeUInt32LE(Number(logsWrites), 8)
-  order.writeUInt32LE(Number(isAhead), 12)
-  order.writeUInt32LE(restMs, 16)
+  order.writeUInt32LE(Number(isAhead), 8)
+  order.writeUInt32LE(restMs, 12)
   return order
 }
 

@@ -2,8 +2,9 @@
 import type { PublicKey, UserOutput } from '../../model/index.js'
 import type { ContractLimits } from '../limits.js'
 import type { Execution } from '../types.js'
+import { WRITE_LIMITS } from './writes.js'
 
-const HEAD = /^(?:output ([0-9a-f]{64})|(party|done) -) (0|[1-9]\d{0,14})\n/
+const HEAD = /^(?:output ([0-9a-f]{64})|(party|write|done) -) (0|[1-9]\d{0,14})\n/
 /** No head that fits the pattern is longer. */
 const HEAD_BYTES = 96
 const NOTHING = Buffer.alloc(0)
@@ -21,8 +22,8 @@ export function encodeExecution(execution: Execution, pubkey: PublicKey, isRead:
     if (bytes > 0) parts.push(Buffer.from(headOf('input', key, bytes)), Buffer.concat(inputs))
   }
   const time = String(Math.floor(timeMs / 1000))
-  const ofRead = isRead && { readonly: true, state: stateRoot }
-  const ledger = JSON.stringify({ lcl, pubkey, ...ofRead, time, unl, users: users.map(({ key }) => key).sort() })
+  const ofKind = isRead ? { readonly: true, state: stateRoot } : { writes: true }
+  const ledger = JSON.stringify({ lcl, pubkey, ...ofKind, time, unl, users: users.map(({ key }) => key).sort() })
   return Buffer.concat([...parts, Buffer.from(headOf('ledger', '-', ledger.length) + ledger)])
 }
 
@@ -52,7 +53,9 @@ export class AnswerReader {
   readonly #users: ReadonlySet<PublicKey>
   readonly #onParty: ((message: Uint8Array) => void) | null
   readonly #outputs = new Map<PublicKey, Bytes>()
+  readonly #writes: Bytes[] = []
   #outputBytes = 0
+  #writeBytes = 0
   #partialHead: Buffer = NOTHING
   #body: { into: Bytes; missing: number; isParty: boolean } | null = null
 
@@ -67,6 +70,11 @@ export class AnswerReader {
   get outputs(): UserOutput[] {
     const outputs = [...this.#outputs].flatMap(([user, { content }]) => (content.length > 0 ? { user, content } : []))
     return outputs.sort((a, b) => (a.user < b.user ? -1 : 1))
+  }
+
+  /** The bytes of each frame `write`. */
+  get writes(): Buffer[] {
+    return this.#writes.map(({ content }) => content)
   }
 
   /** Returns the number of bytes that followed `done`. @throws FrameFault */
@@ -88,6 +96,7 @@ export class AnswerReader {
     const missing = Number(digits)
     if (user !== undefined) this.#body = { into: this.#admitOutput(user, missing), missing, isParty: false }
     else if (kind === 'party') this.#body = { into: this.#admitParty(missing), missing, isParty: true }
+    else if (kind === 'write') this.#body = { into: this.#admitWrite(missing), missing, isParty: false }
     else if (missing === 0) this.isDone = true
     else throw new FrameFault('it wrote a malformed frame')
     return bytes.subarray(head.length)
@@ -117,6 +126,15 @@ export class AnswerReader {
     if (this.#outputBytes > ledgerOutputBytes)
       throw new FrameFault(`output limit of ${ledgerOutputBytes} bytes for a ledger`)
     return output
+  }
+
+  #admitWrite(bytes: number): Bytes {
+    if (this.#onParty === null) throw new FrameFault('it asked for a write in a read')
+    const body = new Bytes()
+    this.#writeBytes += bytes
+    if (this.#writes.push(body) > WRITE_LIMITS.frames || this.#writeBytes > WRITE_LIMITS.bytes)
+      throw new FrameFault(`limit of ${WRITE_LIMITS.frames} frames "write" with ${WRITE_LIMITS.bytes} bytes`)
+    return body
   }
 
   #admitParty(bytes: number): Bytes {

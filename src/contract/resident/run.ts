@@ -1,11 +1,13 @@
 import { Writable } from 'node:stream'
 import { isDeepStrictEqual } from 'node:util'
+import type { WrittenFile } from '../../system/file-writes.js'
 import { findFailure, specOf } from '../fdlist/run.js'
 import type { Exit } from '../process/start.js'
 import type { RunContext, RunResult } from '../run/types.js'
 import type { RunningContract, StartSpec } from '../start/types.js'
 import { AnswerReader, encodeExecution, FrameFault, headOf } from './frames.js'
 import { ResidentProcess } from './process.js'
+import { applyWrites } from './writes.js'
 
 /**
  * All nodes start the program anew when the ledgers' time passes a multiple of this. Nodes whose programs remember
@@ -31,9 +33,16 @@ export class ResidentInterface {
     const jobs = [execution, ...(execution.following ?? []).map((user) => ({ ...execution, users: [user] }))]
     const readers = jobs.map((job) => new AnswerReader(job, spec.limits, onParty))
     const last = readers.at(-1) as AnswerReader
+    let written: WrittenFile[] = []
+    const write = async (): Promise<void> => {
+      if (!last.isDone || supervisor.failure !== null) return
+      const result = await applyWrites(last.writes, spec.dir, spec.limits.fileBytes)
+      if (typeof result === 'string') supervisor.kill(result)
+      else written = result
+    }
     let exit: Exit | undefined
     try {
-      exit = await supervisor.attend(asExecution(process, readers, context), spec.limits, {
+      exit = await supervisor.attend(asExecution(process, readers, context, write), spec.limits, {
         onStarted: () => {
           process.resume()
           process.toContract.write(Buffer.concat(jobs.map((job) => encodeExecution(job, options.publicKey, isRead))))
@@ -45,7 +54,7 @@ export class ResidentInterface {
       const reason = supervisor.failure ?? (last.isDone ? null : (findFailure(exit, spec.binary) ?? EARLY_EXIT))
       if (reason !== null) return { ...exit, reason, outputs: [] }
       const [outputs = [], ...following] = readers.map((reader) => reader.outputs)
-      return { ...exit, reason, outputs, following }
+      return { ...exit, reason, outputs, following, written }
     } finally {
       supervisor.settleLogs(process.logs, exit)
       if (!last.isDone || supervisor.failure !== null || options.keepsResident === false) await this.stop()
@@ -79,11 +88,16 @@ export class ResidentInterface {
   }
 }
 
-/** To the supervisor, one execution looks like a program that exits with 0 at its last `done`. */
+/**
+ * To the supervisor, one execution looks like a program that exits with 0 at its last `done`.
+ *
+ * @param write runs once the program stands still, and before its use of the disk is checked
+ */
 function asExecution(
   process: ResidentProcess,
   readers: readonly AnswerReader[],
-  { supervisor, options }: RunContext
+  { supervisor, options }: RunContext,
+  write: () => Promise<void>
 ): RunningContract {
   const ended = new Promise<Exit | Error>((resolve) => {
     process.onEnded = resolve
@@ -115,6 +129,7 @@ function asExecution(
       if (options.intercept === undefined) process.rest()
       // A program that is being killed may still write.
       if (process.isOver) await process.ended
+      await write()
       return process.isOver
     },
     canReuseOutputs: () => false

@@ -7,7 +7,6 @@ import { type Exit, KILLED, readShellCode } from '../process/start.js'
 import { Watchdog } from '../process/watchdog.js'
 import type { DeviceGuard } from '../sandbox/devices.js'
 import type { Intercept, RecordProcess, RunningContract, StartSpec } from '../start/types.js'
-import type { WriteLog } from '../types.js'
 import { LogPipe } from './log-pipe.js'
 import type { RunTools } from './tools.js'
 
@@ -32,8 +31,6 @@ export interface SupervisorOptions {
   disk: DiskUsage | null
   devices: DeviceGuard
   record: RecordProcess
-  /** This covers the execution's first program. */
-  writes?: WriteLog | undefined
   intercept?: Intercept | undefined
   /** A program has printed more than its log takes. */
   onLogCut: () => void
@@ -75,12 +72,11 @@ export class Supervisor {
 
   /** Runs a program until none of its processes is left. Throws ContractError 'start-failed'. */
   async run(spec: StartSpec, channels: Channels): Promise<Exit> {
-    const writes = this.#firstSpec === null ? this.#options.writes : undefined
     this.#firstSpec ??= spec
     const pipes: LogPipe[] = []
     let exit: Exit | undefined
     try {
-      const contract = await this.start(spec, this.#pipeLogs(channels.fds, spec.limits, pipes), writes)
+      const contract = await this.start(spec, this.#pipeLogs(channels.fds, spec.limits, pipes))
       exit = await this.attend(contract, spec.limits, channels)
       return exit
     } finally {
@@ -90,9 +86,9 @@ export class Supervisor {
   }
 
   /** The first step of `run`. Throws ContractError 'start-failed'. */
-  start(spec: StartSpec, given: readonly number[], writes?: WriteLog): Promise<RunningContract> {
+  start(spec: StartSpec, given: readonly number[]): Promise<RunningContract> {
     const { tools, record, intercept } = this.#options
-    const start = (asked: StartSpec, fds: readonly number[]) => tools.starter.start(asked, fds, record, writes)
+    const start = (asked: StartSpec, fds: readonly number[]) => tools.starter.start(asked, fds, record)
     return (intercept ?? start)(spec, given, start).catch((error: unknown) => {
       throw startError(error)
     })

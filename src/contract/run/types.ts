@@ -20,4 +20,7 @@ export interface RunContext {
 }
 
 /** The part of an outcome that depends on the interface. An execution with a `reason` has failed. */
-export type RunResult = Pick<ExecutionOutcome, 'exitCode' | 'signal' | 'reason' | 'outputs' | 'following' | 'config'>
+export type RunResult = Pick<
+  ExecutionOutcome,
+  'exitCode' | 'signal' | 'reason' | 'outputs' | 'following' | 'config' | 'written'
+>

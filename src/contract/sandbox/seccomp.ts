@@ -124,7 +124,7 @@ const OPENS: [name: string, flags: number, mode: number][] = [
 /** The launcher needs these calls for each execution, so it cannot forbid them to itself. */
 const LAUNCHER_CALLS = new Set(['clone', 'unshare', 'mount'])
 /** An init process needs these calls to trace its contract. */
-const TRACER_CALLS = new Set([...TRACING, 'pidfd_getfd', 'kcmp'])
+const TRACER_CALLS = new Set(TRACING)
 
 /**
  * The kernel takes 0.4 ms to compile the `whole` filter. The launcher therefore installs the large `inherited` part once,

@@ -9,7 +9,6 @@ import { explainFailure } from '../sandbox/bwrap.js'
 import type { Sandbox } from '../sandbox/sandbox.js'
 import type { StartMethod } from '../sandbox/types.js'
 import { closeQuietly, readWhole } from '../temp-files.js'
-import type { WriteLog } from '../types.js'
 import { AheadPolicy, hasIdleCore } from './ahead-policy.js'
 import { startDirectly } from './direct.js'
 import { findInterpreterStart } from './interpreter.js'
@@ -74,33 +73,25 @@ export class Starter {
   }
 
   /** Starts a contract whose descriptors are `fds`, from 0 on. Throws a system error. */
-  async start(
-    spec: StartSpec,
-    fds: readonly number[],
-    record: RecordProcess,
-    writes?: WriteLog
-  ): Promise<RunningContract> {
+  async start(spec: StartSpec, fds: readonly number[], record: RecordProcess): Promise<RunningContract> {
     clearTimeout(this.#prepareTimer)
     await this.#preparing
     const difference = this.#launcher?.findDifference(spec) ?? null
     if (difference !== null) await this.#discard(difference)
-    const logsWrites = writes !== undefined && this.#canTrace
-    if (logsWrites && this.#launcher?.mayTrace === false)
-      await this.#discard('writes to large files are logged from now on')
     for (let attempt = 1; ; attempt++) {
       const isNew = this.#launcher === null
-      this.#launcher ??= this.#openLauncher(spec, logsWrites)
+      this.#launcher ??= this.#openLauncher(spec)
       if (this.#launcher === null) return await startDirectly(this.#tools, spec, fds, record)
       const launcher = this.#launcher
       try {
-        const contract = await launcher.start(fds, record, writes)
+        const contract = await launcher.start(fds, record)
         this.ahead.executed(launcher.wasAhead)
         return contract
       } catch (error) {
         const isStale = error instanceof StaleSandbox
         await this.#discard((error as Error).message)
         // A security policy may kill an init process that tries to trace. Other faults come with a system error.
-        if (isNew && !isStale && launcher.mayTrace && errorCodeOf(error) === undefined)
+        if (isNew && !isStale && launcher.hasInterpreter && errorCodeOf(error) === undefined)
           this.#traceFromMs = performance.now() + TRACE_RETRY_MS
         else if ((isNew && !isStale) || attempt >= ATTEMPTS_MAX) throw error
       }
@@ -112,7 +103,7 @@ export class Starter {
     if (this.facts.method === 'single-use') {
       this.#prepareLater(PREPARE_DELAY_MS, async () => {
         await this.#closeLauncher()
-        this.#launcher = this.#openLauncher(spec, false)
+        this.#launcher = this.#openLauncher(spec)
       })
     } else if (this.#launcher?.hasInterpreter && this.ahead.isWanted) {
       this.#prepareLater(AHEAD_DELAY_MS, async () => {
@@ -153,19 +144,18 @@ export class Starter {
   }
 
   /** Returns null if contracts start without a launcher. */
-  #openLauncher(spec: StartSpec, logsWrites: boolean): Launcher | null {
+  #openLauncher(spec: StartSpec): Launcher | null {
     const { method } = this.facts
     const { libc, sandbox } = this.#tools
     const program = this.#program
     if (method === 'direct' || program === null || !hasCalls(libc, ...LAUNCHER_CALLS)) return null
     const interpreter = this.#canTrace && this.#options.startsAhead ? findInterpreterStart(spec) : null
-    const tracing = interpreter !== null || (logsWrites && this.#canTrace) ? { interpreter } : undefined
     return new Launcher({
       ...this.#tools,
       libc,
       program,
       spec,
-      tracing,
+      interpreter,
       mode: sandbox === null ? 'unconfined' : method
     })
   }

@@ -80,11 +80,7 @@ static int run_contract(void) {
   if (setup->mode == UNCONFINED) report(REPORTS, WAITING, contract);
   if (may_trace()) start_traced();
   int status;
-  for (;;) {
-    long task = check(SYS(wait4, -1, &status, __WALL));
-    if (WIFSTOPPED(status) && order.logs_writes) on_stop(task, status);
-    else if (task == contract) break;
-  }
+  while (check(SYS(wait4, -1, &status, __WALL)) != contract) {}
   if (!has_started) end(1);
   return status;
 }
@@ -122,7 +118,6 @@ _Noreturn static void serve_as_init(void) {
     SYS(kill, -1, SIGKILL);
     if (!reap_all(0)) end(1);
   }
-  if (order.logs_writes) close_write_log();
   report(REPORTS, ENDED, status);
   struct pollfd next_order = {ORDERS, POLLIN, 0};
   SYS(ppoll, &next_order, 1, &(struct timespec){.tv_nsec = order.rest_ms * 1000000L});

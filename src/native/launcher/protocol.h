@@ -4,7 +4,7 @@
 #include <sys/resource.h>
 
 /* The launcher starts with these descriptors. The contract's process inherits none from OWN_FDS on. */
-enum { WRITE_LOG, ORDERS = 3, REPORTS, SETUP, PROGRAM, OWN_FDS = 8 };
+enum { ORDERS = 3, REPORTS, SETUP, PROGRAM, OWN_FDS = 8 };
 
 enum mode { UNCONFINED, STANDING_SANDBOX, SINGLE_USE_SANDBOX };
 
@@ -24,31 +24,12 @@ struct setup {
 
 /* Each message on ORDERS repeats the order, and carries the next descriptors of the contract (SCM_RIGHTS). */
 struct order {
-  unsigned fd_count, open_files_limit, logs_writes;
+  unsigned fd_count, open_files_limit;
   /* Such an order predicts the next one. It carries placeholders for the three standard descriptors, and gets no report. */
   unsigned is_ahead;
   /* The namespaces are replaced this long after the execution, which is less than a second, or at the next order. */
   unsigned rest_ms;
 };
-
-/* WRITE_LOG begins with the node's list of files. */
-struct logged_files {
-  /* The log is given up after this many stops of the contract. */
-  long stops_max;
-  unsigned long count;
-  struct {
-    unsigned long device, inode;
-  } files[16];
-};
-
-/*
- * The init process appends the written ranges to WRITE_LOG. An empty range says that the file was opened for writing. The last
- * entry holds LAST_RANGE, whether the log is complete, and how often the contract was stopped.
- */
-struct range {
-  long file, start, end;
-};
-enum { LAST_RANGE = -1, RANGES_MAX = 65536 };
 
 enum report {
   /* The next contract will have this pid. A sandbox does not report it. */

@@ -1,4 +1,4 @@
-/* Traces the contract from its init process, if the order asks for a start ahead or for a log of writes. */
+/* Traces the contract from its init process, if the order asks for a start ahead. */
 #pragma once
 
 /* The contract's process calls this, and goes on once its init process has decided whether to trace it. */
@@ -6,8 +6,3 @@ void await_tracer(void);
 
 /* Returns once the contract is on its way. */
 void start_traced(void);
-
-/* Handles any stop of a traced task, and lets the task go on. */
-void on_stop(long task, int status);
-
-void close_write_log(void);

@@ -21,7 +21,7 @@ export async function executeUncut(parts: Parts, execution: Execution): Promise<
     // The node may hear of the contract's end before it handles its own signal.
     await pause(0, lifecycle.signal)
     if (!lifecycle.isDraining || lifecycle.signal.aborted || !(await stateRepair.rollBack())) return outcome
-    return await runner.execute({ ...execution, writes: undefined, continues: false })
+    return await runner.execute({ ...execution, continues: false })
   } catch (error) {
     if (error instanceof ContractError) return error
     throw error

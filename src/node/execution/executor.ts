@@ -234,10 +234,9 @@ export class Executor implements LedgerFollower {
     const startMs = performance.now()
     this.#signal.throwIfAborted()
     runner.setLimits(contractLimits(config, agreed))
-    const writes = config.contract.tracesWrites ? state.requestWrites() : undefined
     const continues = this.#agreedRun === ledger.header.result.stateRoot
     this.#agreedRun = null
-    const execution = { ...executionOf(ledger, agreed), ...installed, writes, continues }
+    const execution = { ...executionOf(ledger, agreed), ...installed, continues }
     const outcome = await executeUncut(this.#options, execution)
     // The outcome says nothing about the contract when the directory has moved, or when a stop has killed the contract.
     lifecycle.directory.check()
@@ -250,7 +249,7 @@ export class Executor implements LedgerFollower {
     if (status === 'failed') return await this.#undo(ledger, reason ?? 'failed', durationMs)
     let stateRoot: Hash
     try {
-      stateRoot = (await state.scan()).root
+      stateRoot = (await state.scan(outcome.written)).root
     } catch (error) {
       // Other errors are faults of this machine, and no result. The disk can fill when hard links become files.
       if (!isStateError(error, 'unsupported-entry', 'limit', 'changing', 'disk-full')) throw error

@@ -16,6 +16,8 @@ export interface Facts {
   unl: string[]
   pubkey: string
   readonly?: boolean
+  /** The node takes the frame `write`. */
+  writes?: boolean
   /** Present if the node takes events: their descriptor, or true for a resident program. */
   events?: number | true
 }
@@ -27,6 +29,8 @@ export interface Job {
   inputOf: (user: string) => string
   /** Null in a read. */
   line: Line | null
+  /** Takes the bytes of a frame `write`. */
+  leaveToNode?: ((writes: Buffer) => void) | undefined
 }
 
 export interface Contract extends ServeOptions {
@@ -114,7 +118,7 @@ export class Execution {
       if (refusal !== null) console.error(`onLedger: ${refusal.message}`)
       this.#state.save()
     }
-    this.#transaction.commit()
+    this.#transaction.commit(this.#job.leaveToNode)
     return this.#outputs.byUser()
   }
 
@@ -169,6 +173,7 @@ export class Execution {
       const result = origin.run(this.#request, work)
       const value = isPromise(result) ? await settled(result) : result
       finish?.(value)
+      this.#transaction.confirmRequest()
     } catch (error) {
       this.#outputs.withdraw(written)
       refusal = this.#refusalOf(error)

@@ -60,6 +60,11 @@ class Channel implements Line {
     this.write(frameOf('party', '-', message.toString('latin1')))
   }
 
+  sendWrites(writes: Buffer): void {
+    this.write(`write - ${writes.length}\n`)
+    fs.writeFileSync(this.#target, writes)
+  }
+
   listen(listener: Listener): void {
     this.#listener = listener
     for (const { kind, key, body } of this.#frames.splice(0)) if (kind === 'party') listener(key, body)
@@ -103,8 +108,9 @@ export async function serveResident(fds: [number, number], contract: Contract): 
     if (facts.state !== seen) contract.tree.refresh()
     seen = facts.state
     const inputOf = (user: string): string => inputs.get(user) ?? ''
+    const leaveToNode = facts.writes ? (writes: Buffer) => channel.sendWrites(writes) : undefined
     const execution = new Execution(
-      { facts, users: facts.users, inputOf, line: facts.readonly ? null : channel },
+      { facts, users: facts.users, inputOf, line: facts.readonly ? null : channel, leaveToNode },
       contract
     )
     watch.begin()

@@ -1,16 +1,16 @@
 import fs, { type BigIntStats } from 'node:fs'
 import { open } from 'node:fs/promises'
 import { blake3 } from '../../crypto/index.js'
+import type { ByteRange } from '../../system/file-writes.js'
 import { StateError } from '../disk/errors.js'
-import { readAt, readAtSync } from '../disk/file-io.js'
+import { readAtSync } from '../disk/file-io.js'
 import { OPEN_READ } from '../disk/files.js'
 import { BLOCK_BYTES } from '../disk/limits.js'
 import type { Pacer } from '../disk/pacer.js'
 import { ZERO_BLOCK, ZERO_BLOCK_HASH } from '../tree/changes.js'
 import { blockCount, type FileNode, HASH_BYTES, makeFile } from '../tree/tree.js'
-import type { ByteRange } from './followed-file.js'
+import type { OwnWrites } from './own-writes.js'
 import { hasSameStat, type TrackedFile, trustAt } from './tracked.js'
-import type { WriteTracker } from './write-tracker.js'
 
 /** The size of one read, which must be a whole number of blocks. */
 const CHUNK_BYTES = 16 * BLOCK_BYTES
@@ -42,7 +42,7 @@ export async function hashFile(
   rel: string,
   pacer: Pacer,
   last?: TrackedFile,
-  writes?: WriteTracker
+  writes?: OwnWrites
 ): Promise<HashedFile> {
   for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
     const nowMs = Date.now()
@@ -51,17 +51,16 @@ export async function hashFile(
       const stat = fs.fstatSync(fd, { bigint: true })
       if (!stat.isFile()) continue
       const size = Number(stat.size)
-      const followed = writes?.follow(rel, fd, stat, last)
-      const written = followed?.takeWritten(fd, stat, last)
-      let hashed = written && last?.node.kind === 'file' ? await hashWritten(fd, size, last.node, written) : undefined
+      const written = writes?.rangesOf(rel, stat, last)
+      let hashed =
+        written && last?.node.kind === 'file' ? await hashWritten(fd, size, last.node, written, pacer) : undefined
       hashed ??= size <= CHUNK_BYTES ? hashSmall(fd, size) : await hashLarge(file, stat, last)
       if (hashed === undefined) continue
       const { blocks, readBytes = size, racyBytes } = hashed
       const after = fs.fstatSync(fd, { bigint: true })
       if (after.size !== stat.size || after.mtimeNs !== stat.mtimeNs || after.ctimeNs !== stat.ctimeNs) continue
-      pacer.due(size >> 12)
+      pacer.due(readBytes >> 12)
       const node = makeFile((stat.mode & 0o100n) !== 0n, size, blocks)
-      followed?.hashed(node)
       return { node, stat, nowMs, readBytes, racyBytes }
     } finally {
       fs.closeSync(fd)
@@ -96,28 +95,28 @@ function hashSmall(fd: number, size: number): HashedBlocks | undefined {
   return { blocks: hashes }
 }
 
-/** Reads only the blocks that may differ from `base`. Returns undefined if the file is better read whole. */
+/** Reads only the blocks that may differ from `base`. Returns undefined if the file has become shorter than `size`. */
 async function hashWritten(
   fd: number,
   size: number,
   base: FileNode,
-  written: ByteRange[]
+  written: ByteRange[],
+  pacer: Pacer
 ): Promise<HashedBlocks | undefined> {
-  if (written.some(({ start, end }) => start === 0 && end >= size)) return undefined
   const isStale = new Uint8Array(blockCount(size))
   const resized = size === base.size ? [] : [{ start: Math.min(size, base.size), end: size }]
   for (const { start, end } of [...written, ...resized])
     isStale.fill(1, Math.floor(start / BLOCK_BYTES), blockCount(end))
   const hashes = new Uint8Array(isStale.length * HASH_BYTES)
   hashes.set(base.blocks.subarray(0, hashes.length))
-  const buffer = Buffer.allocUnsafeSlow(CHUNK_BYTES)
   let readBytes = 0
   for (let first = isStale.indexOf(1); first >= 0; ) {
+    if (pacer.due(16)) await pacer.pause()
     let next = first + 1
     while (isStale[next] === 1 && (next - first) * BLOCK_BYTES < CHUNK_BYTES) next++
-    const bytes = buffer.subarray(0, Math.min(size, next * BLOCK_BYTES) - first * BLOCK_BYTES)
-    // The first blocks are read on the main thread, like a small file.
-    if ((await readAt(fd, bytes, first * BLOCK_BYTES, CHUNK_BYTES - readBytes)) < bytes.length) return undefined
+    const bytes = SMALL_BUFFER.subarray(0, Math.min(size, next * BLOCK_BYTES) - first * BLOCK_BYTES)
+    // The program has just used these blocks, so they are in memory and need no other thread.
+    if (readAtSync(fd, bytes, first * BLOCK_BYTES) < bytes.length) return undefined
     hashBlocks(bytes, hashes, first)
     readBytes += bytes.length
     first = isStale.indexOf(1, next)

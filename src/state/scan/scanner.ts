@@ -19,6 +19,7 @@ import {
 } from '../tree/tree.js'
 import type { DirWatch } from './dir-watch.js'
 import { hashFile } from './hash-file.js'
+import type { OwnWrites } from './own-writes.js'
 import {
   asDir,
   asFile,
@@ -35,7 +36,6 @@ import {
   trustAt,
   updateTracked
 } from './tracked.js'
-import type { WriteTracker } from './write-tracker.js'
 
 export interface ScanOptions {
   dir: string
@@ -47,7 +47,7 @@ export interface ScanOptions {
   /** Tells which entries may differ from `last`. Without it, every entry is checked. */
   watch?: DirWatch | undefined
   /** Tells which parts of large files may differ from `last`. Without it, a changed file is read whole. */
-  writes?: WriteTracker | undefined
+  writes?: OwnWrites | undefined
   /** False if a file can change without its timestamps, in which case every file is read. Defaults to true. */
   hasTrueTimes?: boolean
   /** True if every change of a name is known to update its directory's ctime. */
@@ -260,6 +260,7 @@ export class Scanner {
     this.#countBytes(hashed.node.size - Number(stat.size))
     const node = last !== undefined && sameNode(last.node, hashed.node) ? last.node : hashed.node
     const tracked = trackFile(node, hashed.stat, hashed.nowMs)
+    if (this.#options.writes?.isSettled(rel, hashed.stat) === true) return { ...tracked, trust: 'always' }
     return hashed.racyBytes === undefined ? tracked : { ...tracked, racyBytes: hashed.racyBytes }
   }
 

@@ -11,6 +11,7 @@ import { Scanner } from '../scan/scanner.js'
 import { changedPaths, distrust, NOTHING_TRACKED, type TrackedDir } from '../scan/tracked.js'
 import { type BlockReader, type Change, operationsOf, planChanges } from '../tree/changes.js'
 import { type DirNode, EMPTY_ROOT, rootOf, sameNode } from '../tree/tree.js'
+import { narrowToPages } from './changed-pages.js'
 import { isJournalTooLarge } from './disk-space.js'
 import { SnapshotJournal } from './journal.js'
 import { changedSinceScan, stageLargeFiles } from './large-files.js'
@@ -61,6 +62,8 @@ export class Snapshot {
   /** True while a committed group of changes is not fully applied, as after an I/O error. */
   #behind = false
   #damaged = false
+  /** Counts the starts and the ends of writing, so it is odd in between. */
+  #writeMarks = 0
   /** Files to be read at the next check. */
   readonly #suspects = new Set<string>()
   readonly #unreadable: UnreadableFiles
@@ -119,6 +122,11 @@ export class Snapshot {
   /** False when the tree is not that of the last committed root. Single files may be damaged nevertheless. */
   get isReadable(): boolean {
     return !this.#damaged && !this.#behind
+  }
+
+  /** Null while the files are written or damaged. */
+  get revision(): number | null {
+    return this.isIntact && this.#writeMarks % 2 === 0 ? this.#writeMarks : null
   }
 
   /** Resolves once the files hold the root that is being written, or could not be written. */
@@ -351,6 +359,7 @@ export class Snapshot {
   async #replay(start: number | undefined, repeat: boolean): Promise<void> {
     const fetchedDir = stagingDir(this.#options.metaDir)
     const writer = new TreeWriter({ dir: this.dir, scratchDir: this.scratchDir, fetchedDir, repeat })
+    this.#writeMarks++
     try {
       for await (const operation of this.#journal.operations(start)) {
         if (!this.#unreadable.isEmpty && replacesEntry(operation)) await this.#unreadable.setAside(operation.path)
@@ -359,6 +368,7 @@ export class Snapshot {
     } catch (error) {
       throw toStateError(error, 'writing the snapshot of the state')
     } finally {
+      this.#writeMarks++
       writer.close()
     }
   }
@@ -372,7 +382,8 @@ export class Snapshot {
     try {
       for (const change of changes) {
         const name = change.kind === 'file' ? staged.get(change.path) : undefined
-        for await (const operation of operationsOf(change, readBlock, name)) await this.#journal.append(operation)
+        const operations = narrowToPages(operationsOf(change, readBlock, name), this.dir)
+        for await (const operation of operations) await this.#journal.append(operation)
       }
       await this.#journal.commit(root)
     } catch (error) {

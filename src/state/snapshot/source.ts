@@ -45,17 +45,19 @@ export class BlockSource {
     return readAtSync(this.#fd, bytes, 0) === size ? bytes : undefined
   }
 
-  /** Blocks that are asked for in order are read many at once. */
+  /** Each further read in order takes one block more, so scattered changes cost little beyond their own blocks. */
   async #readAhead(node: FileNode, index: number): Promise<Uint8Array | undefined> {
     const start = index * BLOCK_BYTES
     const length = blockLength(node.size, index)
     if (start < this.#aheadStart || start + length > this.#aheadEnd) {
-      const isInOrder = start === this.#aheadEnd || index === 0
-      const wanted = isInOrder ? Math.min(AHEAD_BYTES, node.size - start) : length
-      this.#ahead ??= Buffer.allocUnsafeSlow(AHEAD_BYTES)
+      const isInOrder = start === this.#aheadEnd
+      const wanted = isInOrder
+        ? Math.min(AHEAD_BYTES, node.size - start, length + this.#aheadEnd - this.#aheadStart)
+        : length
+      if (this.#ahead === undefined || this.#ahead.length < wanted) this.#ahead = Buffer.allocUnsafeSlow(wanted)
       this.#aheadStart = start
       this.#aheadEnd = start
-      this.#aheadEnd += await readAt(this.#fd, this.#ahead.subarray(0, wanted), start)
+      this.#aheadEnd += await readAt(this.#fd, this.#ahead.subarray(0, wanted), start, 2 * BLOCK_BYTES)
     }
     if (start + length > this.#aheadEnd) return undefined
     return this.#ahead?.subarray(start - this.#aheadStart, start - this.#aheadStart + length)

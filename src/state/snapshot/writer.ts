@@ -45,7 +45,7 @@ export class TreeWriter {
 
   async apply(operation: Operation): Promise<void> {
     if (operation.kind === 'block') {
-      await this.#writeBlock(operation.index, operation.data)
+      await this.#writeAt(operation.index * BLOCK_BYTES + (operation.offset ?? 0), operation.data)
       if (this.#pacer.due(4)) await this.#pacer.pause()
       return
     }
@@ -135,10 +135,10 @@ export class TreeWriter {
     this.#fileSize = operation.size
   }
 
-  async #writeBlock(index: number, data: Uint8Array): Promise<void> {
+  async #writeAt(position: number, data: Uint8Array): Promise<void> {
     const fd = this.#fd
     if (fd === undefined) throw new StateError('io', 'a block without a file')
-    // Writes to a large file may wait for the disk, so they leave the main thread.
-    await writeAt(fd, data, index * BLOCK_BYTES, this.#fileSize <= BLOCK_BYTES ? BLOCK_BYTES : 0)
+    // Writes to a large file may wait for the disk, so they leave the main thread. That would cost more than a few pages.
+    await writeAt(fd, data, position, this.#fileSize <= BLOCK_BYTES ? BLOCK_BYTES : BLOCK_BYTES / 4)
   }
 }

@@ -40,7 +40,8 @@ export type Operation =
       /** Name of the prepared file. */
       staged?: string
     }
-  | { kind: 'block'; index: number; data: Uint8Array }
+  /** The data begin `offset` bytes into the block, or at its start. */
+  | { kind: 'block'; index: number; offset?: number; data: Uint8Array }
 
 /** Steps that make a tree `from` equal to `to`, parents before children. */
 export async function planChanges(from: DirNode, to: DirNode): Promise<Change[]> {
@@ -114,7 +115,7 @@ export function changedBytes(node: FileNode, base: FileNode | undefined): number
   return bytes
 }
 
-/** Content that goes through the journal in one commit. */
+/** Content of new or mostly rewritten files that goes through the journal in one commit. */
 const INLINE_BYTES_MAX = 8 * 1024 * 1024
 
 export type FileChange = Extract<Change, { kind: 'file' }>
@@ -125,6 +126,8 @@ export function largeChanges(changes: readonly Change[]): FileChange[] {
   return changes.filter((change): change is FileChange => {
     if (change.kind !== 'file') return false
     const bytes = changedBytes(change.node, change.base)
+    // The journal writes a change twice, which is still less than a copy of a file that has mostly stayed the same.
+    if (change.base !== undefined && 2 * bytes < change.node.size) return false
     if (inlineBytes + bytes > INLINE_BYTES_MAX) return true
     inlineBytes += bytes
     return false

@@ -1,7 +1,7 @@
 import { existsSync, mkdirSync, readFileSync, readlinkSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
-import { describe, expect, it, vi } from 'vitest'
+import { describe, expect, it } from 'vitest'
 import { DEFAULT_LIMITS, type Execution } from '../../../src/contract/index.js'
 import { listDescendants } from '../../../src/contract/process/process-tree.js'
 import { AheadPolicy } from '../../../src/contract/start/ahead-policy.js'
@@ -101,23 +101,6 @@ describe('an interpreter that starts ahead', skipFor(lack), () => {
     const fresh = await view('fresh')
     await whenHeld(dir)
     expect(await view('ahead')).toEqual(fresh)
-    expect(runner.startsAhead).toBe(1)
-  })
-
-  it('has the writes of its threads logged', async () => {
-    const { dir, runner, run } = open(
-      `#!/usr/bin/env node\nrequire('fs').promises.open('state/big', 'r+').then((file) => file.write('abc', 5))`
-    )
-    writeFileSync(join(dir, 'state/big'), '')
-    const writes = { files: [statSync(join(dir, 'state/big'), { bigint: true })], report: vi.fn() }
-    await run([], { writes })
-    await whenHeld(dir)
-    await run([], { writes })
-    const ranges = [
-      { file: 0, start: 0, end: 0 },
-      { file: 0, start: 5, end: 8 }
-    ]
-    expect(writes.report.mock.calls.map(([logged]) => logged)).toEqual([ranges, ranges])
     expect(runner.startsAhead).toBe(1)
   })
 

@@ -10,11 +10,3 @@ void await_tracer(void) {
 void start_traced(void) {
   end(1);
 }
-
-void on_stop(long, int) {
-  end(1);
-}
-
-void close_write_log(void) {
-  end(1);
-}

@@ -34,9 +34,7 @@ _Noreturn void discard(void) {
 /* Waits for the next stop of the interpreter's main thread, and returns its event. */
 static int await_stop(void) {
   int status;
-  for (long task; (task = check(SYS(wait4, -1, &status, __WALL))) != CONTRACT;) {
-    if (WIFSTOPPED(status)) on_stop(task, status);
-  }
+  while (check(SYS(wait4, -1, &status, __WALL)) != CONTRACT) {}
   if (!WIFSTOPPED(status) || (EVENT_OF(status) == 0 && WSTOPSIG(status) != SYSCALL_STOP)) end(1);
   char program[SEEN_PATH_MAX];
   if (EVENT_OF(status) == PTRACE_EVENT_EXEC && !(leads_to_system("/proc/2/exe", program) && remember(program))) discard();

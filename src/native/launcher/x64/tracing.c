@@ -9,7 +9,6 @@
 #include "launcher/x64/ahead.h"
 #include "launcher/x64/seen-files.h"
 #include "launcher/x64/tracee.h"
-#include "launcher/x64/write-log.h"
 #include "system/system.h"
 
 /* The contract's process waits for this, because it must be traced before it executes anything. */
@@ -31,7 +30,6 @@ static void await_order(struct order *next) {
 /* Returns false where a security policy forbids tracing. */
 static int seize(void) {
   long options = PTRACE_O_TRACESYSGOOD | PTRACE_O_TRACEEXEC;
-  if (order.logs_writes) options |= PTRACE_O_TRACECLONE | PTRACE_O_TRACEFORK | PTRACE_O_TRACEVFORK;
   /* The waiting process shares this flag with us. No code of the contract exists yet that could use the moment. */
   check(SYS(prctl, PR_SET_DUMPABLE, 1));
   long result = SYS(ptrace, PTRACE_SEIZE, CONTRACT, 0, options);
@@ -65,11 +63,9 @@ static void start_ahead(void) {
   check_mounts();
   replace_placeholders(&held);
   SYS(close, handover[0]);
-  if (order.logs_writes) open_write_log();
   report(REPORTS, STARTED, 1);
   has_started = 1;
-  if (order.logs_writes) on_stop(CONTRACT, W_STOPCODE(SYSCALL_STOP));
-  else SYS(ptrace, PTRACE_DETACH, CONTRACT);
+  SYS(ptrace, PTRACE_DETACH, CONTRACT);
 }
 
 void start_traced(void) {
@@ -77,7 +73,5 @@ void start_traced(void) {
   await_order(&order);
   if (order.is_ahead) return start_ahead();
   SYS(close, handover[0]);
-  if (order.logs_writes && seize()) open_write_log();
-  else order.logs_writes = 0;
   proceed();
 }

@@ -1,0 +1,59 @@
+/** Lets a scan read only what the node has written for a program. docs/development/storage.md explains why no change is missed. */
+import fs, { type BigIntStats } from 'node:fs'
+import { setTimeout as delay } from 'node:timers/promises'
+import type { ByteRange, WrittenFile } from '../../system/file-writes.js'
+import { hasSameStat, isTrusted, type TrackedFile } from './tracked.js'
+
+/** Timestamps come from a clock that ticks at least every 10 ms. */
+const TICK_MS_MAX = 12
+
+/** What one scan knows about the files that were written just before it. */
+export class OwnWrites {
+  readonly #files: ReadonlyMap<string, WrittenFile>
+  /** Any change from now on gets at least this ctime. */
+  readonly #nowNs: bigint
+
+  private constructor(files: readonly WrittenFile[], nowNs: bigint) {
+    this.#files = new Map(files.map((file) => [file.name, file]))
+    this.#nowNs = nowNs
+  }
+
+  /** @param scratchDir a directory of the node on the files' file system */
+  static async of(files: readonly WrittenFile[], scratchDir: string): Promise<OwnWrites> {
+    let latestNs = 0n
+    for (const { after } of files) if (after.ctimeNs > latestNs) latestNs = after.ctimeNs
+    return new OwnWrites(files, await awaitTimeAfter(latestNs, scratchDir))
+  }
+
+  /** Returns where the file may differ from `last`, or undefined if somebody else may have changed it. */
+  rangesOf(path: string, stat: BigIntStats, last: TrackedFile | undefined): ByteRange[] | undefined {
+    const file = this.#files.get(path)
+    if (file === undefined || last === undefined || !isTrusted(last)) return undefined
+    return hasSameStat(last, file.before) && isSameStat(file.after, stat) ? file.ranges : undefined
+  }
+
+  /** True if every later change of the file will show in its ctime, however soon it comes. */
+  isSettled(path: string, stat: BigIntStats): boolean {
+    return this.#files.has(path) && stat.ctimeNs < this.#nowNs
+  }
+}
+
+function isSameStat(a: BigIntStats, b: BigIntStats): boolean {
+  return a.ino === b.ino && a.size === b.size && a.mtimeNs === b.mtimeNs && a.ctimeNs === b.ctimeNs
+}
+
+/** Waits briefly for the file system's clock to pass `timeNs`, and returns its time. */
+async function awaitTimeAfter(timeNs: bigint, dir: string): Promise<bigint> {
+  const readClock = (): bigint => {
+    fs.utimesSync(dir, new Date(), new Date())
+    return fs.lstatSync(dir, { bigint: true }).ctimeNs
+  }
+  // Since Linux 6.13, an entry whose times were read gets an exact time at its next change, so nobody waits.
+  fs.lstatSync(dir)
+  let nowNs = readClock()
+  for (let waitedMs = 0; nowNs <= timeNs && waitedMs < TICK_MS_MAX; waitedMs++) {
+    await delay(1)
+    nowNs = readClock()
+  }
+  return nowNs
+}

@@ -1,0 +1,59 @@
+/** Writes that the node makes for a program. Since it makes them itself, it knows for certain what they changed. */
+import fs, { type BigIntStats } from 'node:fs'
+import { setImmediate as yieldToEvents } from 'node:timers/promises'
+
+const { O_DIRECTORY, O_NOFOLLOW, O_NONBLOCK, O_RDONLY, O_WRONLY } = fs.constants
+/** This many writes take about a millisecond. */
+const WRITES_PER_TURN = 256
+
+/** The parts are written in turn, and the file then gets its size. */
+export interface FileWrites {
+  /** A single name, without a slash. */
+  name: string
+  size: number
+  parts: { offset: number; bytes: Uint8Array }[]
+}
+
+/** The bytes from `start` up to `end`. */
+export interface ByteRange {
+  start: number
+  end: number
+}
+
+/** Between the two stat data, only the file's size and these ranges were written. */
+export interface WrittenFile {
+  name: string
+  before: BigIntStats
+  after: BigIntStats
+  ranges: ByteRange[]
+}
+
+/** Changes a regular file that exists in `dir`. Throws a system error, or returns null if the name is no such file. */
+export async function writeParts(dir: string, { name, size, parts }: FileWrites): Promise<WrittenFile | null> {
+  const fd = openWithin(dir, name)
+  try {
+    const before = fs.fstatSync(fd, { bigint: true })
+    if (!before.isFile() || before.nlink !== 1n) return null
+    for (const [index, { offset, bytes }] of parts.entries()) {
+      if ((index + 1) % WRITES_PER_TURN === 0) await yieldToEvents()
+      for (let done = 0; done < bytes.length; ) done += fs.writeSync(fd, bytes, done, undefined, offset + done)
+    }
+    if (BigInt(size) !== before.size) fs.ftruncateSync(fd, size)
+    const ranges = parts.map(({ offset, bytes }) => ({ start: offset, end: offset + bytes.length }))
+    return { name, before, after: fs.fstatSync(fd, { bigint: true }), ranges }
+  } finally {
+    fs.closeSync(fd)
+  }
+}
+
+/** A sandboxed program may replace the file or `dir` itself by a symlink at any moment, so neither is looked up twice. */
+function openWithin(dir: string, name: string): number {
+  const parent = fs.openSync(dir, O_RDONLY | O_DIRECTORY | O_NOFOLLOW)
+  try {
+    // Other systems have neither such a path nor a sandbox.
+    const within = process.platform === 'linux' ? `/proc/self/fd/${parent}` : dir
+    return fs.openSync(`${within}/${name}`, O_WRONLY | O_NOFOLLOW | O_NONBLOCK)
+  } finally {
+    fs.closeSync(parent)
+  }
+}

@@ -1,0 +1,106 @@
+import { execFileSync } from 'node:child_process'
+import fs from 'node:fs'
+import { join } from 'node:path'
+import { describe, expect, it, onTestFinished } from 'vitest'
+import { BLOCK_BYTES, hashState } from '../../src/state/index.js'
+import { ContractDriver, installLibrarySuite, LIBRARIES } from '../helpers/library-suite.js'
+import { NEEDS_LINUX, NEEDS_PYTHON, needs } from '../helpers/needs.js'
+import { needsLanguage } from '../helpers/projects.js'
+import { makeExecution, makeRunner } from '../unit/contract/helpers.js'
+import { DISK_DIR, Sandbox } from '../unit/state/helpers.js'
+
+const programs = await installLibrarySuite()
+const FAILED = '! the contract failed on this request'
+const HAS_SQLITE = Number.parseInt(process.versions.node, 10) >= 24
+
+const sql = (...statements: string[]) => statements.map((statement) => ['sql', statement])
+const addRows = (count: number) =>
+  `insert into big(note) with recursive n(i) as (select 1 union all select i + 1 from n where i < ${count}) select printf('%1000d', i) from n`
+const LARGE = sql('create table big(id integer primary key, note)', addRows(3000))
+
+for (const { language, interpreter, program } of LIBRARIES.filter(({ language }) => language !== 'go')) {
+  const wanted = language === 'node' ? needs('node:sqlite', HAS_SQLITE) : needsLanguage(language)
+  describe(`ledger.db of the library for ${language}`, wanted, () => {
+    const argv = [...interpreter, join(programs, program)]
+    function makeBox() {
+      const box = new Sandbox(DISK_DIR)
+      onTestFinished(() => box.destroy())
+      fs.mkdirSync(box.stateDir)
+      return box
+    }
+
+    it('costs the pages that changed, and ends with the bytes that SQLite itself writes', NEEDS_LINUX, async () => {
+      const [box, twinBox] = [makeBox(), makeBox()]
+      const store = await box.open()
+      const [binary = '', ...args] = argv
+      const env = { PATH: process.env.PATH ?? '' }
+      const runner = makeRunner(binary, { dir: box.dir, args, env, settings: ['resident=true'] })
+      const twin = new ContractDriver(twinBox.dir, argv, true)
+      const run = async (requests: unknown[]): Promise<number> => {
+        const inputs = requests.map((request) => `\x1ea request ${JSON.stringify(request)}\n`)
+        const { reason, written } = await runner.execute({ ...makeExecution([inputs]), continues: true })
+        expect(reason).toBeNull()
+        const { root, hashedBytes } = await store.scan(written)
+        expect(await twin.run(requests)).not.toContain(FAILED)
+        expect(fs.readdirSync(box.stateDir)).toEqual(['db.sqlite'])
+        expect([(await hashState(box.stateDir)).root, (await hashState(twinBox.stateDir)).root]).toEqual([root, root])
+        return hashedBytes
+      }
+      const header = () => fs.readFileSync(box.path('db.sqlite')).subarray(0, 100)
+      await run(LARGE)
+      await run(sql("update big set note = 'first' where id = 1"))
+      const counter = header().readUInt32BE(24)
+      expect(await run(sql("update big set note = 'x' where id = 2000"))).toBe(2 * BLOCK_BYTES)
+      expect([header()[18], header().readUInt32BE(24)]).toEqual([1, counter + 1])
+      // This request outgrows SQLite's cache, so its pages reach the log before it is undone.
+      await run([['sql', 'update big set note = upper(note) || 1', 'refuse']])
+      expect(await run(sql('select count(*) from big'))).toBe(0)
+      // SQLite's rollback journal would not name the free pages that the second ledger uses again.
+      await run(sql('delete from big where id between 1000 and 1200'))
+      expect(await run(sql(addRows(300)))).toBeLessThan(12 * BLOCK_BYTES)
+      expect(header().readUInt32BE(96)).toBe(3_000_000)
+      expect(await twin.run(sql('select * from pragma_integrity_check', 'select count(*) from big'))).toEqual([
+        [['ok']],
+        [[3099]]
+      ])
+    })
+
+    it.each(['small', 'large'])('lets a rollback or a deferred key of a %s database cost one request', async (size) => {
+      const contract = new ContractDriver(makeBox().dir, argv, true)
+      await contract.run([
+        ...(size === 'large' ? LARGE : []),
+        ...sql(
+          'create table t(id integer primary key on conflict rollback, parent references t deferrable initially deferred)',
+          "create trigger guard before insert on t when new.id = 13 begin select raise(rollback, 'no'); end"
+        )
+      ])
+      const add = (id: number, parent = 'null') => `insert into t values (${id}, ${parent})`
+      const answers = await contract.run([
+        ...sql(add(1), add(1), add(2), add(13), add(3, '99')),
+        ['each', [add(5, '4'), add(4)]],
+        ['each', [add(6), add(13)]],
+        ['sql', add(7), 'refuse']
+      ])
+      expect(answers).toEqual([null, FAILED, null, FAILED, FAILED, null, FAILED, '! no'])
+      expect(await contract.run(sql('select id from t order by id'))).toEqual([[[1], [2], [4], [5]]])
+      // Half of this request would stay.
+      await expect(contract.run([['each', [add(8), add(13), add(9)]]])).rejects.toThrow('has ended early')
+    })
+
+    it('reads an initial database in WAL mode without a trace, and writes it', NEEDS_PYTHON, async () => {
+      const box = makeBox()
+      const script = 'pragma journal_mode = wal; create table t(a); insert into t values (zeroblob(2000000))'
+      const create = `import sqlite3; db = sqlite3.connect('db.sqlite'); db.executescript('${script}'); db.close()`
+      execFileSync('/usr/bin/python3', ['-c', create], { cwd: box.stateDir })
+      const { root } = await hashState(box.stateDir)
+      const count = sql('select count(*) from t')
+      const reader = new ContractDriver(box.dir, argv, true)
+      expect(await reader.run(count, true)).toEqual([[[1]]])
+      expect((await hashState(box.stateDir)).root).toBe(root)
+      const writer = new ContractDriver(box.dir, argv, true)
+      for (const value of [2, 3]) await writer.run(sql(`insert into t values (${value})`))
+      expect(await reader.run(count, true)).toEqual([[[3]]])
+      expect(fs.readdirSync(box.stateDir)).toEqual(['db.sqlite'])
+    })
+  })
+}

@@ -1,0 +1,74 @@
+import fs from 'node:fs'
+import { join } from 'node:path'
+import fc from 'fast-check'
+import { describe, expect, it } from 'vitest'
+import { DEFAULT_LIMITS } from '../../../src/contract/limits.js'
+import { AnswerReader } from '../../../src/contract/resident/frames.js'
+import { applyWrites, parseWrites, WRITE_LIMITS } from '../../../src/contract/resident/writes.js'
+import { encodeWrites } from '../../../src/sdk/node/write-ahead-log.js'
+import { fixture, makeDir, makeExecution, makeRunner } from './helpers.js'
+
+const bodyOf = (name: string, size = 6, offset = 2) =>
+  encodeWrites(name, { size, parts: [[offset, Buffer.from('new')]] })
+
+function makeState() {
+  const dir = makeDir()
+  for (const folder of ['state', 'cfg']) {
+    fs.mkdirSync(join(dir, folder))
+    fs.writeFileSync(join(dir, folder, 'db'), 'old bytes')
+  }
+  return { dir, read: (path: string) => fs.readFileSync(join(dir, path), 'utf8') }
+}
+
+describe('the frame "write"', () => {
+  it('is carried out only if its execution ends well', async () => {
+    const { dir, read } = makeState()
+    const runner = makeRunner(process.execPath, { dir, args: [fixture('resident.cjs')], settings: ['resident=true'] })
+    const run = (name: string, rest = '') =>
+      runner.execute(makeExecution([[`write('write', '-', ${JSON.stringify(String(bodyOf(name)))}); ${rest}`]]))
+    expect((await run('db', 'process.exit(3)')).reason).toBe('exit code 3')
+    expect(read('state/db')).toBe('old bytes')
+    expect(await run('db')).toMatchObject({ reason: null, written: [{ name: 'db', ranges: [{ start: 2, end: 5 }] }] })
+    expect(read('state/db')).toBe('olnewy')
+    expect(await run('none')).toMatchObject({ reason: 'state/none could not be written for it: ENOENT', outputs: [] })
+  })
+
+  it('changes nothing outside the state', async () => {
+    const { dir, read } = makeState()
+    const apply = (name: string) => applyWrites([bodyOf(name)], dir, 100)
+    expect(await apply('../cfg/db')).toContain('malformed')
+    fs.symlinkSync('../cfg/db', join(dir, 'state/soft'))
+    fs.linkSync(join(dir, 'cfg/db'), join(dir, 'state/hard'))
+    for (const name of ['soft', 'hard']) expect(await apply(name)).toContain('could not be written')
+    fs.renameSync(join(dir, 'state'), join(dir, 'moved'))
+    fs.rmSync(join(dir, 'moved/hard'))
+    fs.symlinkSync('cfg', join(dir, 'state'))
+    expect(await apply('db')).toContain('could not be written')
+    expect(read('cfg/db')).toBe('old bytes')
+  })
+
+  it('keeps to its limits, and is refused in a read', () => {
+    expect(parseWrites([bodyOf('db', 101)], 100)).toBe('limit of 100 bytes for a file')
+    expect(parseWrites([bodyOf('db', 6, 4)], 100)).toContain('malformed')
+    const empties = Buffer.concat([Buffer.from('0 db\n'), Buffer.alloc(12 * (WRITE_LIMITS.parts + 1))])
+    expect(parseWrites([empties], 100)).toContain('parts')
+    const take = (text: string, onParty: (() => void) | null) => () =>
+      new AnswerReader(makeExecution([]), DEFAULT_LIMITS, onParty).take(Buffer.from(text))
+    expect(take('write - 1\n', null)).toThrow('in a read')
+    expect(take(`write - ${WRITE_LIMITS.bytes + 1}\n`, () => {})).toThrow('limit')
+    expect(take('write - 1\nx'.repeat(WRITE_LIMITS.frames + 1), () => {})).toThrow('limit')
+  })
+
+  it('gives a reason or parts within the file, whatever its bytes are', () => {
+    const good = bodyOf('db')
+    fc.assert(
+      fc.property(fc.nat(good.length), fc.nat(255), fc.nat(good.length), (at, byte, cut) => {
+        const body = Buffer.from(good)
+        body[at] = byte
+        const files = parseWrites([body.subarray(0, good.length - cut)], 100)
+        if (typeof files === 'string') return true
+        return files.every(({ size, parts }) => parts.every(({ offset, bytes }) => offset + bytes.length <= size))
+      })
+    )
+  })
+})
