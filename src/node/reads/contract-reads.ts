@@ -18,8 +18,9 @@ import type { AgreedState, Position } from '../execution/agreed-state.js'
 import type { DeliveredMark } from '../execution/delivered.js'
 import { FirstLedgers } from './first-ledger.js'
 import { GROUP_LIMITS, GroupSize } from './group-size.js'
+import type { Lease } from './lease.js'
 import { ReadQueue, type Turn } from './read-queue.js'
-import { type Lease, ReplicaPool } from './replica-pool.js'
+import { ReplicaPool } from './replica-pool.js'
 import { RunnerPool } from './runner-pool.js'
 
 /** Reads alternate between replicas while the state changes, and find their runners again. */
@@ -150,6 +151,7 @@ export class ContractReads implements Reads {
     // The answer of a contract that believes in its own writes would mislead the user.
     if (!(await lease.release()))
       throw new ReadError('failed', 'the contract wrote to the state, which a read may not do')
+    if (lease.isOvertaken === true) return await this.#serve(users, needed, turn)
     if (result instanceof ReadError) throw result
     return result ?? (await this.#serve(users, { ...needed, seq: lease.version.seq + 1 }, turn))
   }

@@ -1,10 +1,12 @@
 import type { Logger } from 'pino'
 import { messageOf } from '../../base/thrown.js'
-import { Replica, removeReplicas, roomForReplicas, type StateStore } from '../../state/index.js'
+import { costOfCopy, Replica, removeReplicas, roomForReplicas, type StateStore } from '../../state/index.js'
 import { ReadError } from '../../users/index.js'
 import type { AgreedState, Position, StateVersion } from '../execution/agreed-state.js'
 import { isStateError } from '../execution/state-repair.js'
 import { pause } from '../pause.js'
+import type { Lease } from './lease.js'
+import { SnapshotLender } from './snapshot-lender.js'
 
 /** A read waits at least this long for a replica in use before another is made. */
 const GROW_AFTER_MS = 25
@@ -16,6 +18,8 @@ const IDLE_MS = 10 * 60_000
 /** A replica that took long to make is kept for this many times as long. */
 const IDLE_PER_BUILD = 1000
 const SWEEP_MS = 1000
+/** A smaller state is copied in less time than its program takes to start a second time. */
+const LARGE_STATE_BYTES = 16 * 1024 * 1024
 
 export interface ReplicaPoolOptions {
   state: StateStore
@@ -28,14 +32,6 @@ export interface ReplicaPoolOptions {
   /** Ends whatever still refers to a replica's directory. */
   beforeRemoval(stateDir: string): Promise<void>
   log: Logger
-}
-
-/** A directory that holds `version` until it is released. */
-export interface Lease {
-  stateDir: string
-  version: StateVersion
-  /** @returns false if the read has changed the files */
-  release(): Promise<boolean>
 }
 
 interface Entry {
@@ -66,6 +62,7 @@ export class ReplicaPool {
   readonly #tasks = new Set<Promise<void>>()
   readonly #stopping = new AbortController()
   readonly #cleared: Promise<void>
+  readonly #snapshot: SnapshotLender
   #made = 0
   /** How long the last replica took to make. */
   #buildMs = 0
@@ -75,6 +72,7 @@ export class ReplicaPool {
 
   constructor(options: ReplicaPoolOptions) {
     this.#options = options
+    this.#snapshot = new SnapshotLender(options.state, options.beforeRemoval, () => this.#serve())
     this.#cleared = this.#track(Promise.resolve(options.orphansEnded).finally(() => removeReplicas(options.state)))
     options.agreedState.onChange = () => this.#serve()
   }
@@ -107,6 +105,7 @@ export class ReplicaPool {
     clearInterval(this.#sweepTimer)
     await Promise.all(this.#tasks)
     for (const entry of this.#entries) this.#remove(entry)
+    void this.#track(this.#snapshot.rest())
     await Promise.all(this.#tasks)
   }
 
@@ -132,8 +131,22 @@ export class ReplicaPool {
     // An update is soon over, but a first copy may take minutes.
     if (updating.some((entry) => !entry.isNew)) return
     const idle = entries.find(isIdle)
-    if (idle !== undefined) void this.#track(this.#update(idle))
-    else if (updating.length === 0) this.#grow(unserved)
+    if (idle !== undefined) return void this.#track(this.#update(idle))
+    if (updating.length === 0) this.#grow(unserved)
+    if (this.#isFirstCopyLong) this.#lendSnapshot(current)
+  }
+
+  get #isFirstCopyLong(): boolean {
+    const isCopying = [...this.#entries].some(({ isNew }) => isNew)
+    return isCopying && costOfCopy(this.#options.state) >= LARGE_STATE_BYTES
+  }
+
+  #lendSnapshot(current: StateVersion): void {
+    if (this.#options.isWritable) return
+    for (const waiter of this.#waiters) {
+      const lease = reaches(current, waiter.needed) ? this.#snapshot.lend(current) : null
+      if (lease !== null) waiter.settle(lease)
+    }
   }
 
   #lend(entry: Entry): Lease {
@@ -207,6 +220,7 @@ export class ReplicaPool {
 
   /** Removes the replicas that nobody needs, and all replicas when the ledgers need their space. */
   async #sweep(): Promise<void> {
+    if (!this.#isFirstCopyLong) void this.#track(this.#snapshot.rest())
     if (this.#entries.size === 0) return
     const isTight = roomForReplicas(this.#options.state) < 0
     const unusedSinceMs = performance.now() - Math.max(IDLE_MS, IDLE_PER_BUILD * this.#buildMs)
