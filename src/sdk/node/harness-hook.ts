@@ -9,13 +9,13 @@ export type Execute = (job: Job, instead?: Partial<Parts>) => Promise<Map<string
 
 /** The harness sets this global while it imports a contract. */
 export interface HarnessGlobals {
-  hpTestHarness?: (execute: Execute, isRaw: boolean) => void
+  hpTestHarness?: (execute: Execute, parts: Parts) => void
 }
 
 /** Returns false outside of a test. */
 export function offerToHarness(parts: Parts): boolean {
   const { hpTestHarness } = globalThis as HarnessGlobals
   const execute: Execute = (job, instead) => new Execution(job, { ...parts, ...instead, tree: new Tree() }).run()
-  hpTestHarness?.(execute, parts.raw === true)
+  hpTestHarness?.(execute, parts)
   return hpTestHarness !== undefined
 }

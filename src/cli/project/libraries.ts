@@ -1,0 +1,77 @@
+/** The files of this package that projects hold as copies. A copy needs no registry, and is the same on every node. */
+import { mkdir, readFile, rm, writeFile } from 'node:fs/promises'
+import { dirname, join } from 'node:path'
+import { exists } from '../../base/files.js'
+import { PACKAGE_DIR } from '../../base/package.js'
+
+/** Each file's text, by its place in the project. */
+export type ProjectFiles = Map<string, string>
+
+/** The place of the npm package `hp-p2p` in a project, whose package.json names it as `file:` and this path. */
+export const VENDORED = 'vendor/hp-p2p'
+const TYPES = 'dist/library/types'
+
+/** Files of this package by their place in the project. The first one shows that a project has this library. */
+const COPIES = {
+  node: {
+    'bin/hp-contract.mjs': 'dist/sdk/contract.js',
+    'bin/hp-contract.d.mts': 'dist/sdk/contract.d.ts',
+    'hp-testing.mjs': 'dist/sdk/testing.js',
+    'hp-testing.d.mts': 'dist/sdk/testing.d.ts'
+  },
+  python: { 'bin/hp_contract.py': 'src/sdk/hp_contract.py', 'hp_testing.py': 'src/sdk/hp_testing.py' },
+  go: { 'hp/hp.go': 'src/sdk/hp.go' },
+  page: { 'public/hp-client.js': 'dist/program/hp-client.js' }
+}
+
+export type LibraryName = keyof typeof COPIES | 'package'
+
+const readOwn = async (path: string): Promise<string> =>
+  (await readFile(join(PACKAGE_DIR, path), 'utf8')).replace(/^\/\/# sourceMappingURL=.*/m, '')
+
+/** This package without the node: its exports for contracts, tests and clients. */
+async function renderPackage(): Promise<ProjectFiles> {
+  const { name, version, license, type, exports } = JSON.parse(await readOwn('package.json'))
+  const kept = Object.fromEntries(['./contract', './testing', './client'].map((entry) => [entry, exports[entry]]))
+  const manifest = JSON.stringify({ name, version, license, type, exports: kept }, null, 2)
+  const files = new Map([[`${VENDORED}/package.json`, `${manifest}\n`]])
+  // The loop also visits the paths that it adds.
+  const paths = new Set(['LICENSE', ...(manifest.match(/dist\/[^"]+/g) ?? [])])
+  for (const path of paths) {
+    const text = await readOwn(path)
+    files.set(`${VENDORED}/${path}`, text)
+    for (const [, from] of path.startsWith(TYPES) ? text.matchAll(/(?:from |import\()['"](\.[^'"]+)\.js/g) : [])
+      paths.add(join(dirname(path), `${from}.d.ts`))
+  }
+  return files
+}
+
+export async function renderLibraries(names: readonly LibraryName[]): Promise<ProjectFiles> {
+  const files = names.includes('package') ? await renderPackage() : new Map<string, string>()
+  for (const name of names) {
+    for (const [path, from] of Object.entries(name === 'package' ? {} : COPIES[name]))
+      files.set(path, await readOwn(from))
+  }
+  return files
+}
+
+export async function findLibraries(project: string): Promise<LibraryName[]> {
+  const manifest = await readFile(join(project, 'package.json'), 'utf8').catch(() => '')
+  const names: LibraryName[] = manifest.includes(`"file:${VENDORED}"`) ? ['package'] : []
+  for (const [name, copies] of Object.entries(COPIES)) {
+    if (await exists(join(project, Object.keys(copies)[0] as string))) names.push(name as LibraryName)
+  }
+  return names
+}
+
+/** Gives a project this release's copies of the libraries that it uses. Returns their paths. */
+export async function updateLibraries(project: string): Promise<string[]> {
+  const files = await renderLibraries(await findLibraries(project))
+  for (const [path, text] of files) {
+    await mkdir(dirname(join(project, path)), { recursive: true })
+    // Writing would follow a link, and change a file outside of the project.
+    await rm(join(project, path), { force: true })
+    await writeFile(join(project, path), text)
+  }
+  return [...files.keys()]
+}

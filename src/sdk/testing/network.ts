@@ -1,0 +1,204 @@
+import { createHash } from 'node:crypto'
+import { existsSync } from 'node:fs'
+import { join } from 'node:path'
+import { isDeepStrictEqual } from 'node:util'
+import type { Ledger } from '../node/api.js'
+import type { Facts } from '../node/execution.js'
+import type { Parts } from '../node/harness-hook.js'
+import { EVENTS } from '../node/outputs.js'
+import type { Line } from '../node/party.js'
+import type { TestNetwork, TestOptions, TestUser, TestValidator } from './api.js'
+import { type Files, inFolders, inTurn, readFiles } from './folders.js'
+import { type Answer, bytesOfMessage, frameRequest, parseAnswers, parseEvents, valueOrRefusal } from './messages.js'
+import { loadProgram, type Program, pathOf, placeOf } from './program.js'
+import { perform } from './stage.js'
+
+const START_OF_2030 = 1_893_456_000
+/** A failed comparison shows this much of each output. */
+const SHOWN_BYTES = 200
+
+const hashOf = (text: string): string => createHash('sha256').update(text).digest('hex')
+
+interface Outcome {
+  outputs: Map<string, string>
+  state: Files
+}
+
+function describeDifference(one: Outcome, other: Outcome): string | null {
+  const findIn = (a: Map<string, unknown>, b: Map<string, unknown>) =>
+    [...a.keys(), ...b.keys()].find((key) => !isDeepStrictEqual(a.get(key), b.get(key)))
+  const [user, path] = [findIn(one.outputs, other.outputs), findIn(one.state, other.state)]
+  if (user === undefined) return path === undefined ? null : `state/${path}`
+  const shown = [one, other].map(({ outputs }) => JSON.stringify(outputs.get(user)?.slice(0, SHOWN_BYTES) ?? ''))
+  return `${user === EVENTS ? 'the events' : 'an output'}: ${shown.join(' and ')}`
+}
+
+/** Runs a function of the test in a handler's place. The library would only log what it throws. */
+async function borrowLedger<Value>(
+  use: (ledger: Ledger) => Value,
+  run: (handler: (ledger: Ledger) => unknown) => Promise<unknown>
+): Promise<Awaited<Value>> {
+  let result: Promise<Value> | undefined
+  await run(async (ledger) => {
+    result = (async () => use(ledger))()
+    await result.catch(() => {})
+  })
+  return await (result as Promise<Value>)
+}
+
+export class SimulatedNetwork implements TestNetwork {
+  time: number
+  running = 0
+  readonly events: TestNetwork['events'] = []
+  readonly validators: TestValidator[]
+  readonly #users = new Map<string, TestUser>()
+  #program: Program
+  #state: Files
+  #seq = 0
+  #requests = 0
+  /** The ledger that takes the requests of this turn of the event loop. */
+  #open: { inputs: Map<string, string>; answers: Promise<Map<string, Answer[]>> } | null = null
+
+  static async start(contract: string | URL, options: TestOptions): Promise<SimulatedNetwork> {
+    const place = placeOf(contract)
+    const folder = options.folder === undefined ? join(place.bin, '../state') : pathOf(options.folder)
+    const state: Files = options.folder !== undefined || existsSync(folder) ? readFiles(folder) : new Map()
+    const network = new SimulatedNetwork(await inTurn(() => loadProgram(place, state)), state, options)
+    await inTurn(() => network.#seed(options))
+    await network.advance()
+    return network
+  }
+
+  private constructor(program: Program, state: Files, { time = START_OF_2030, validators = 1 }: TestOptions) {
+    if (!Number.isInteger(validators) || validators < 1) throw new RangeError('validators must be 1 or more')
+    this.#program = program
+    this.#state = state
+    this.time = time
+    const keys = Array.from({ length: validators }, (_, index) => hashOf(`validator ${index}`))
+    this.validators = keys.sort().map((key) => ({ key, isDown: false }))
+  }
+
+  user(name: string): TestUser {
+    const key = hashOf(`user ${name}`)
+    const user: TestUser = this.#users.get(key) ?? {
+      key,
+      messages: [],
+      request: async <Value>(message: unknown) => (await this.#request(key, bytesOfMessage(message))) as Value,
+      read: async <Value>(message: unknown) => {
+        const isRaw = this.#program.parts.raw === true
+        const output = await this.#read(key, bytesOfMessage(message) + (isRaw ? '' : '\n'))
+        return valueOrRefusal(parseAnswers(output, isRaw)[0]) as Value
+      }
+    }
+    this.#users.set(key, user)
+    return user
+  }
+
+  async advance(seconds = 0): Promise<void> {
+    this.time += seconds
+    await inTurn(() => this.#runLedger(new Map()))
+  }
+
+  inspect<Value>(look: (ledger: Ledger) => Value): Promise<Awaited<Value>> {
+    return borrowLedger(look, (handler) =>
+      this.#read(hashOf('inspector'), '', { handle: (_, ledger) => handler(ledger), migrations: [] })
+    )
+  }
+
+  async deploy(contract: string | URL): Promise<void> {
+    const place = placeOf(contract)
+    this.#program = await inTurn(() => loadProgram(place, this.#state))
+    await this.advance()
+  }
+
+  async #seed({ state = {}, seed, seedAfter }: TestOptions): Promise<void> {
+    const fill = (use: (ledger: Ledger) => unknown, count: number | undefined) => {
+      const migrations = this.#program.parts.migrations?.slice(0, count) ?? []
+      return borrowLedger(use, (onLedger) => this.#runLedger(new Map(), { migrations, onLedger }))
+    }
+    const values = Object.entries(state)
+    if (values.length > 0) await fill((ledger) => values.map(([key, value]) => ledger.state.set(key, value)), 0)
+    if (seed !== undefined) await fill(seed, seedAfter)
+  }
+
+  async #request(key: string, bytes: string): Promise<unknown> {
+    if (this.#open === null) {
+      const inputs = new Map<string, string>()
+      const answers = inTurn(() => {
+        this.#open = null
+        return this.#runLedger(inputs)
+      })
+      this.#open = { inputs, answers }
+    }
+    const { inputs, answers } = this.#open
+    const isRaw = this.#program.parts.raw === true
+    const id = isRaw ? '-' : `${++this.#requests}`
+    inputs.set(key, (inputs.get(key) ?? '') + (isRaw ? bytes : frameRequest(id, bytes)))
+    const answer = (await answers).get(key)?.find((each) => each.id === id)
+    if (answer === undefined && !isRaw) throw new Error('the contract gave no answer: the ledger was over its limits')
+    return valueOrRefusal(answer)
+  }
+
+  #factsOf(index: number): Facts {
+    const unl = this.validators.map(({ key }) => key)
+    return { lcl: hashOf(`ledger ${this.#seq}`), time: `${Math.floor(this.time)}`, unl, pubkey: unl[index] as string }
+  }
+
+  #read(key: string, input: string, instead?: Partial<Parts>): Promise<string> {
+    return inTurn(async () => {
+      this.running = 0
+      const job = { facts: { ...this.#factsOf(0), readonly: true }, users: [key], inputOf: () => input, line: null }
+      const outputs = await inFolders(this.#program, this.#state, 1, () => this.#program.execute(job, instead))
+      return outputs.get(key) ?? ''
+    })
+  }
+
+  /** A ledger that fails changes nothing. */
+  async #runLedger(inputs: Map<string, string>, instead?: Partial<Parts>): Promise<Map<string, Answer[]>> {
+    this.#seq++
+    const [agreed, ...others] = await this.#executeAll(inputs, instead)
+    if (agreed === undefined) throw new Error('no honest validator is up')
+    for (const other of others) {
+      const difference = describeDifference(agreed, other)
+      if (difference !== null) throw new Error(`the contract is not deterministic: validators differ in ${difference}`)
+    }
+    this.#state = agreed.state
+    for (const event of parseEvents(agreed.outputs.get(EVENTS) ?? '')) this.events.push(event)
+    const answers = new Map<string, Answer[]>()
+    const isRaw = this.#program.parts.raw === true
+    for (const [key, user] of this.#users) {
+      const all = parseAnswers(agreed.outputs.get(key) ?? '', isRaw)
+      answers.set(key, all)
+      for (const { id, value } of all) if (id === '-' && !(isRaw && inputs.has(key))) user.messages.push(value)
+    }
+    return answers
+  }
+
+  /** Returns the outcomes of the honest validators. */
+  #executeAll(inputs: Map<string, string>, instead: Partial<Parts> | undefined): Promise<Outcome[]> {
+    const users = [...this.#users.keys()].sort()
+    const inputOf = (user: string): string => inputs.get(user) ?? ''
+    return inFolders(this.#program, this.#state, this.validators.length, async (folders) => {
+      const all = folders.map((folder, index) => ({
+        index,
+        enter: () => {
+          this.running = index
+          process.chdir(folder)
+        },
+        run: async (line: Line): Promise<Outcome> => {
+          const facts: Facts = { ...this.#factsOf(index), events: true }
+          const outputs = await this.#program.execute({ facts, users, inputOf, line }, instead)
+          return { outputs, state: readFiles(join(folder, 'state')) }
+        }
+      }))
+      const parts = all.filter(({ index }) => !this.validators[index]?.isDown)
+      const ends = await perform(this.validators, parts)
+      return parts.flatMap(({ index }, place) => {
+        const end = ends[place] as PromiseSettledResult<Outcome>
+        if (this.validators[index]?.lie !== undefined) return []
+        if (end.status === 'rejected') throw end.reason
+        return [end.value]
+      })
+    })
+  }
+}

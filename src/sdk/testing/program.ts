@@ -1,0 +1,37 @@
+import { existsSync } from 'node:fs'
+import { dirname, resolve } from 'node:path'
+import { fileURLToPath, pathToFileURL } from 'node:url'
+import type { Execute, HarnessGlobals, Parts } from '../node/harness-hook.js'
+import { type Files, inFolders, type Place } from './folders.js'
+
+export interface Program extends Place {
+  execute: Execute
+  parts: Parts
+}
+
+/** A contract whose `serve` stands in a module that it imports calls it only once in a process. */
+const served = new Map<string, Program>()
+let imports = 0
+
+export const pathOf = (named: string | URL): string =>
+  named instanceof URL || named.startsWith('file:') ? fileURLToPath(named) : resolve(named)
+
+export function placeOf(contract: string | URL): Place {
+  const path = pathOf(contract)
+  if (!existsSync(path)) throw new Error(`there is no contract at ${path}: correct the path, or build it first`)
+  return { path, bin: /^.*\/bin(?=\/)/.exec(path)?.[0] ?? dirname(path) }
+}
+
+/** Imports the contract anew, and takes what it gives to `serve`. */
+export async function loadProgram(place: Place, state: Files): Promise<Program> {
+  const globals = globalThis as HarnessGlobals
+  globals.hpTestHarness = (execute, parts) => served.set(place.path, { ...place, execute, parts })
+  try {
+    await inFolders(place, state, 1, () => import(`${pathToFileURL(place.path)}?${++imports}`))
+  } finally {
+    delete globals.hpTestHarness
+  }
+  const program = served.get(place.path)
+  if (program === undefined) throw new Error(`${place.path} does not call serve when it is imported`)
+  return program
+}

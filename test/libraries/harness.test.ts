@@ -1,0 +1,108 @@
+import { spawnSync } from 'node:child_process'
+import { cpSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import { PACKAGE_DIR } from '../../src/base/package.js'
+import { renderLibraries } from '../../src/cli/project/libraries.js'
+import { makeTempDir } from '../helpers/cluster.js'
+import { needsLanguage } from '../helpers/projects.js'
+
+const project = await makeTempDir()
+cpSync(join(PACKAGE_DIR, 'test/fixtures/harness'), join(project, 'bin'), { recursive: true })
+const write = (path: string, text: string): string => {
+  mkdirSync(dirname(join(project, path)), { recursive: true })
+  writeFileSync(join(project, path), text)
+  return join(project, path)
+}
+for (const [path, text] of await renderLibraries(['node', 'python'])) write(path, text)
+const CONTRACT = join(project, 'bin/contract.mjs')
+const { startNetwork }: typeof import('../../src/sdk/testing.js') = await import(
+  join(PACKAGE_DIR, 'dist/sdk/testing.js')
+)
+
+describe('the test harness for Node.js', () => {
+  it('lets users share a ledger, and fail alone', async () => {
+    const cwd = process.cwd()
+    const network = await startNetwork(CONTRACT)
+    const [alice, bob] = [network.user('alice'), network.user('bob')]
+    const bytes = Buffer.from(Array.from({ length: 256 }, (_, byte) => byte))
+    const [first, ...others] = await Promise.all([
+      alice.request(['ledger']),
+      bob.request(['ledger']),
+      bob.request(['fail']).catch(({ code, message }) => [code, message]),
+      bob.request(bytes)
+    ])
+    expect(others).toEqual([first, ['contract_error', 'no'], bytes])
+    expect(await alice.request(['ledger'])).not.toBe(first)
+    expect(await bob.read(['get', 'spoilt'])).toBeNull()
+    await expect(bob.read(['alarm', 1])).rejects.toThrow('a read cannot change the state')
+    await alice.request(['greet', bob.key])
+    expect([alice.messages, bob.messages, network.events, process.cwd()]).toEqual([[], ['hello'], [], cwd])
+  })
+
+  it('moves the clock only when told', async () => {
+    const network = await startNetwork(CONTRACT, { time: 1000 })
+    await network.user('alice').request(['alarm', 60])
+    await network.advance(59)
+    expect(network.events).toEqual([])
+    await network.advance(1)
+    expect(network.events).toEqual([{ topic: 'alarm', value: 1060 }])
+  })
+
+  it('lets migrations meet the seeded state', async () => {
+    const doubledAfter = async (options: Parameters<typeof startNetwork>[1]) =>
+      (await startNetwork(CONTRACT, options)).inspect(({ state }) => state.get('doubled'))
+    const folder = dirname(dirname(write('first/kv/euros.json', '4')))
+    expect(await doubledAfter({ state: { euros: 3 } })).toBe(600)
+    expect(await doubledAfter({ folder })).toBe(800)
+    expect(await doubledAfter({ seed: ({ state }) => state.set('cents', 7), seedAfter: 1 })).toBe(14)
+    expect(await doubledAfter({ seed: ({ state }) => state.set('cents', 7) })).toBe(0)
+    await expect(doubledAfter({ state: { euros: -1 } })).rejects.toThrow('migration 2 failed')
+    await expect(doubledAfter({ seed: () => expect.fail('its own') })).rejects.toThrow('its own')
+  })
+
+  it('keeps the state over a deploy, and apart from other networks', async () => {
+    const networks = await Promise.all([1, 2].map((times) => startNetwork(CONTRACT, { state: { times } })))
+    const code = `import { serve } from './hp-contract.mjs'
+      serve(({ text }, { state }) => text.repeat(state.get('times')), { raw: true })`
+    await Promise.all(networks.map((network) => network.deploy(write('bin/raw.mjs', code))))
+    const answers = await Promise.all(networks.map((network) => network.user('alice').request('x\n')))
+    expect(answers.map(String)).toEqual(['x\n', 'x\nx\n'])
+    await expect(startNetwork(write('bin/empty.mjs', ''))).rejects.toThrow('does not call serve')
+    await expect(startNetwork('nowhere.mjs')).rejects.toThrow('there is no contract')
+  })
+
+  it('fails a ledger whose validators differ, which then changes nothing', async () => {
+    const network = await startNetwork(CONTRACT, { validators: 2 })
+    const alice = network.user('alice')
+    await alice.request(['note', 'once'])
+    await expect(alice.request(['leak'])).rejects.toThrow('validators differ in an output')
+    await expect(alice.request(['note', 'node'])).rejects.toThrow('validators differ in state/notes')
+    expect(await network.inspect(() => readFileSync('state/notes', 'utf8'))).toBe('once')
+  })
+
+  it('has dead and lying validators on the party line', async () => {
+    const network = await startNetwork(CONTRACT, { validators: 4 })
+    const alice = network.user('alice')
+    const turn = () => new Promise((resolve) => setTimeout(resolve))
+    vi.stubGlobal('fetchPrice', () => turn().then(() => [5, 101, 102, 103][network.running]))
+    onTestFinished(() => void vi.unstubAllGlobals())
+    expect(await alice.request(['everybody', 1])).toEqual([1, 1, 1, 1])
+    expect(await alice.request(['prices', 0.25])).toEqual([0.25, 0.5])
+    expect(await alice.request(['price'])).toBe(101)
+    const lie = (vote: unknown, to: number) => (vote as unknown[]).with(2, to === 1 ? 1e9 : -1e9)
+    Object.assign(network.validators[0] as object, { lie })
+    expect([101, 102, 103]).toContain(await alice.request(['price']))
+    Object.assign(network.validators[0] as object, { isDown: true })
+    expect(await alice.request(['price'])).toBe(102)
+    await expect(alice.request(['everybody', 1])).rejects.toThrow('not every validator')
+    Object.assign(network.validators[1] as object, { isDown: true })
+    await expect(alice.request(['price'])).rejects.toThrow('agreed on no number')
+  })
+})
+
+it('the test harness for Python passes its tests', needsLanguage('python'), () => {
+  const { status, stderr } = spawnSync('python3', ['-B', '-m', 'unittest', 'bin/test_harness.py'], { cwd: project })
+  expect(String(stderr)).toMatch(/Ran 6 tests.*OK/s)
+  expect(status).toBe(0)
+})
