@@ -1,13 +1,18 @@
 import assert from 'node:assert/strict'
-import { execFileSync } from 'node:child_process'
 import { test } from 'node:test'
+import { startNetwork } from './hp-testing.mjs'
 
-/** Sends the messages to a new network of four nodes, and returns the agreed answers. */
-function run(...messages) {
-  const options = { cwd: import.meta.dirname, input: messages.join('\n'), encoding: 'utf8' }
-  return execFileSync('hp-p2p', ['dev', '--once'], options).trimEnd().split('\n')
-}
+const CONTRACT = new URL('bin/contract.mjs', import.meta.url)
 
-test('the counter adds numbers and refuses anything else', () => {
-  assert.deepEqual(run('add 2', 'add 3', 'add many', 'get'), ['2', '5', 'error: send "add <1 to 1000>" or "get"', '5'])
+test('all users add to one counter', async () => {
+  const network = await startNetwork(CONTRACT)
+  assert.equal(await network.user('alice').request('add 2'), 2)
+  assert.equal(await network.user('bob').request('add 3'), 5)
+  assert.equal(await network.user('alice').read('get'), 5)
+})
+
+test('anything else is refused, and changes nothing', async () => {
+  const network = await startNetwork(CONTRACT, { state: { total: 7 } })
+  await assert.rejects(network.user('alice').request('add many'), { message: 'send "add <1 to 1000>" or "get"' })
+  assert.equal(await network.inspect((ledger) => ledger.state.get('total')), 7)
 })

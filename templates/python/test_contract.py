@@ -1,15 +1,20 @@
-import subprocess
 import unittest
 from pathlib import Path
 
+from hp_testing import Network, Refused
 
-def run(*messages):
-    """Sends the messages to a new network of four nodes, and returns the agreed answers."""
-    command = ["hp-p2p", "dev", "--once"]
-    return subprocess.check_output(command, cwd=Path(__file__).parent, input="\n".join(messages), text=True).splitlines()
+CONTRACT = Path(__file__).parent / "bin/contract.py"
 
 
 class Counter(unittest.TestCase):
-    def test_adds_numbers_and_refuses_anything_else(self):
-        answers = run("add 2", "add 3", "add many", "get")
-        self.assertEqual(answers, ["2", "5", 'error: send "add <1 to 1000>" or "get"', "5"])
+    def test_all_users_add_to_one_counter(self):
+        network = Network(CONTRACT)
+        self.assertEqual(network.user("alice").request("add 2"), 2)
+        self.assertEqual(network.user("bob").request("add 3"), 5)
+        self.assertEqual(network.user("alice").read("get"), 5)
+
+    def test_anything_else_is_refused_and_changes_nothing(self):
+        network = Network(CONTRACT, state={"total": 7})
+        with self.assertRaisesRegex(Refused, "add <1 to 1000>"):
+            network.user("alice").request("add many")
+        self.assertEqual(network.inspect(lambda ledger: ledger.state.get("total")), 7)

@@ -1,4 +1,4 @@
-import { mkdir, readdir, writeFile } from 'node:fs/promises'
+import { cp, mkdir, readdir, writeFile } from 'node:fs/promises'
 import { basename, dirname, join, resolve } from 'node:path'
 import { type Command, Option } from 'commander'
 import { removeAll } from '../../base/files.js'
@@ -7,12 +7,17 @@ import { shellWord } from '../../base/shell-word.js'
 import { errorCodeOf } from '../../base/thrown.js'
 import { findInPath } from '../../config/index.js'
 import { CliError } from '../errors.js'
+import { EXAMPLES } from '../project/build.js'
+import { updateLibraries } from '../project/libraries.js'
+import { listSome } from '../project/prepare.js'
 import { renderProject, TEMPLATES, type TemplateName } from '../project/templates.js'
 import { printable, printLine, printNote, printValue } from '../terminal/output.js'
 
 interface InitOptions {
   template: TemplateName
   withClient?: boolean
+  example?: string
+  libraries?: boolean
   json?: boolean
 }
 
@@ -25,34 +30,65 @@ function nameOf(dir: string): string {
 }
 
 /** Writes all files or none. Other files, such as those of a new repository, may be there already. */
-async function writeProject(dir: string, files: Map<string, string>): Promise<void> {
+async function writeProject(dir: string, paths: string[], write: () => Promise<unknown>): Promise<void> {
   await mkdir(dir, { recursive: true }).catch((error: unknown) => {
     const why = errorCodeOf(error) === 'EEXIST' ? 'there is a file of that name' : errorCodeOf(error)
     throw new CliError(`${dir} cannot be made (${why}): choose another directory`)
   })
-  const names = new Set([...files.keys()].map((path) => path.split('/')[0] as string))
+  const names = new Set(paths.map((path) => path.split('/')[0] as string))
   const taken = (await readdir(dir)).filter((name) => names.has(name))
   if (taken.length > 0) throw new CliError(`${dir} already has ${taken.join(', ')}: choose a new directory`)
   try {
-    for (const [path, text] of files) {
-      await mkdir(dirname(join(dir, path)), { recursive: true })
-      await writeFile(join(dir, path), text, { flag: 'wx' })
-    }
+    await write()
   } catch (error) {
     for (const name of names) await removeAll(join(dir, name))
     throw error
   }
 }
 
-async function runInit(dir: string, { template, withClient = false, json }: InitOptions): Promise<void> {
+async function copyExample(dir: string, example: string, json: boolean): Promise<void> {
+  const examples = (await readdir(EXAMPLES)).filter((name) => !name.includes('.'))
+  if (!examples.includes(example)) throw new CliError(`--example ${example}: the examples are ${examples.join(', ')}`)
+  // npm leaves a .gitignore out of a package, so an example spells the dot as an underscore.
+  const placeOf = (name: string) => name.replace(/^_/, '.')
+  const names = (await readdir(join(EXAMPLES, example))).filter((name) => !name.startsWith('.'))
+  await writeProject(dir, names.map(placeOf), async () => {
+    for (const name of names) await cp(join(EXAMPLES, example, name), join(dir, placeOf(name)), { recursive: true })
+    await updateLibraries(dir)
+  })
+  if (json) return printValue({ dir: resolve(dir), example })
+  printLine(`Copied the example ${example}. Next:\n`)
+  if (resolve(dir) !== process.cwd()) printLine(`  cd ${printable(shellWord(dir))}`)
+  printLine('  hp-p2p dev')
+}
+
+async function renewLibraries(dir: string, json: boolean): Promise<void> {
+  const files = await updateLibraries(dir)
+  if (files.length === 0)
+    throw new CliError(`${dir} has no library where \`init\` puts one: copy it by hand from a new project`)
+  if (json) return printValue({ dir: resolve(dir), files: files.sort() })
+  printLine(`Wrote this release's ${listSome([...new Set(files.map((path) => path.split('/', 2).join('/')))])}.`)
+}
+
+async function runInit(dir: string, options: InitOptions): Promise<void> {
+  const { template, withClient = false, example, libraries, json = false } = options
+  if (libraries) return await renewLibraries(dir, json)
+  if (example !== undefined) return await copyExample(dir, example, json)
   const files = await renderProject(nameOf(dir), template, withClient)
-  await writeProject(dir, files)
+  await writeProject(dir, [...files.keys()], async () => {
+    for (const [path, text] of files) {
+      await mkdir(dirname(join(dir, path)), { recursive: true })
+      await writeFile(join(dir, path), text, { flag: 'wx' })
+    }
+  })
   const { source, test, tools, needs } = TEMPLATES[template]
   if (json) {
     printValue({ dir: resolve(dir), template, files: [...files.keys()].sort() })
   } else {
     printLine(`Made a ${template} project. Its contract is ${printable(join(dir, source))}. Next:\n`)
     if (resolve(dir) !== process.cwd()) printLine(`  cd ${printable(shellWord(dir))}`)
+    if (template === 'typescript')
+      printLine(`  ${'npm install'.padEnd(22)}# the packages, which a first build would install too`)
     printLine(`  ${'hp-p2p dev'.padEnd(22)}# four nodes that follow your edits\n  ${test.padEnd(22)}# the test`)
   }
   for (const tool of tools) {
@@ -67,6 +103,15 @@ export function addInitCommand(program: Command): void {
     .description('Make a project for a new contract, with a test and a README.')
     .addOption(new Option('-t, --template <language>', 'the language').choices(Object.keys(TEMPLATES)).default('node'))
     .option('--with-client', 'add a browser page that talks to the contract')
+    .addOption(
+      new Option('--example <name>', 'copy an example instead, such as market').conflicts(['template', 'withClient'])
+    )
+    .addOption(
+      new Option(
+        '--libraries',
+        "only replace an existing project's copies of the libraries by this release's"
+      ).conflicts(['template', 'withClient', 'example'])
+    )
     .option('--json', 'print JSON')
     .addHelpText('after', '\nExample:\n  hp-p2p init counter --template python --with-client')
     .action(runInit)

@@ -1,10 +1,12 @@
 /** Notes on a program that every node would take, and that its author has probably not meant. */
-import { readFile } from 'node:fs/promises'
+import { readFile, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { tryParseJson } from '../../base/json.js'
 import { isJsonObject } from '../../config/index.js'
+import { UPDATE_LIBRARY } from '../../contract/run/hints.js'
 import { NO_NETWORK } from '../../contract/sandbox/hidden.js'
-import { type ContractFile, hasBelow } from '../../node/program/manifest.js'
+import type { Listing } from '../../node/program/listing.js'
+import { type ContractFile, hasBelow, type ProgramCommand } from '../../node/program/manifest.js'
 
 /** A program may need a file of such a name, so it is not left out as a hidden one is. */
 const LIKE_SECRET =
@@ -26,6 +28,45 @@ export async function findPackagesBehind(project: string, files: ContractFile[])
   if (!isJsonObject(json) || !isJsonObject(json.dependencies)) return []
   const isThere = (path: string) => paths.includes(path) || hasBelow(paths, path)
   return Object.keys(json.dependencies).filter((name) => !isThere(`bin/node_modules/${name}`))
+}
+
+/** pip takes names as equal that differ only in case and punctuation. */
+const pipNameOf = (name: string): string => name.toLowerCase().replace(/[-_.]+/g, '_')
+
+/**
+ * Lists the packages of the project's requirements.txt that the program lacks. Python finds them among this machine's
+ * packages, which other nodes may not have. A line with a condition may be meant for another system.
+ */
+export async function findRequirementsBehind(project: string, files: ContractFile[]): Promise<string[]> {
+  if (!files.some(({ path }) => path.endsWith('.py'))) return []
+  const text = await readFile(join(project, 'requirements.txt'), 'utf8').catch(() => '')
+  const installed = new Set(files.map(({ path }) => pipNameOf(/([^/-]+)-[^/]+\.dist-info\//.exec(path)?.[1] ?? '')))
+  const names = text.match(/^[a-z0-9][\w.-]*(?=$|[\s[=<>~!@])(?![^#\n]*;)/gim) ?? []
+  return names.filter((name) => !installed.has(pipNameOf(name)))
+}
+
+/** Every library has the first text, also in a bundle or compiled. Those that can be resident have the second one too. */
+const [OF_ANY_LIBRARY, OF_RESIDENT_LIBRARY] = ['must start this contract: try', 'the state is not migrated yet']
+const LIBRARY_FILE = /\/(hp-contract\.mjs|hp_contract\.py|hp-p2p\/dist\/sdk\/contract\.js)$/
+const SEARCHED_BYTES = 64 * 1024 * 1024
+
+/** A resident program with an older library fails every ledger, and a deploy should not be what shows it. */
+export async function adviseOnLibrary(command: ProgramCommand, { files, sources }: Listing): Promise<string | null> {
+  if (!command.settings?.includes('resident=true')) return null
+  let old: string | null = null
+  for (const { path, link } of files) {
+    const isNamed = [command.binary, ...command.args].includes(path) || LIBRARY_FILE.test(path)
+    if (!isNamed || link !== undefined) continue
+    const source = sources.get(path) as string
+    if ((await stat(source)).size > SEARCHED_BYTES) continue
+    const bytes = await readFile(source)
+    if (bytes.includes(OF_RESIDENT_LIBRARY)) return null
+    if (!bytes.includes(OF_ANY_LIBRARY)) continue
+    old = bytes.includes('fdlist interface must')
+      ? `${path} has the library of release 0.2, which cannot be resident: ${UPDATE_LIBRARY}`
+      : `${path} comes from a template that cannot be resident: remove "resident" from contract.json`
+  }
+  return old
 }
 
 /** The node explains only an execution that fails. A library catches a handler's error, so the execution succeeds. */

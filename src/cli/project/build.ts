@@ -8,6 +8,7 @@ import { PACKAGE_DIR } from '../../base/package.js'
 import { errorCodeOf } from '../../base/thrown.js'
 import { CliError } from '../errors.js'
 import { printableLines } from '../terminal/output.js'
+import { updateLibraries } from './libraries.js'
 
 export const EXAMPLES = join(PACKAGE_DIR, 'examples')
 /** `dev` keeps its nodes, with their secret keys and sockets, in this folder of a project. */
@@ -66,9 +67,12 @@ function run([tool = '', ...args]: string[], cwd: string, signal?: AbortSignal):
   })
 }
 
+const isExample = async (folder: string): Promise<boolean> =>
+  folder.startsWith(`${await realpath(EXAMPLES).catch(() => EXAMPLES)}/`)
+
 /** Says why a project must be built in a copy, or returns null. */
 async function findWhyCopied(folder: string): Promise<string | null> {
-  if (folder.startsWith(`${await realpath(EXAMPLES).catch(() => EXAMPLES)}/`)) return 'it is an example'
+  if (await isExample(folder)) return 'it is an example'
   const isWritable = await access(folder, constants.W_OK).then(
     () => true,
     () => false
@@ -84,6 +88,8 @@ async function copyProject(folder: string, workDir: string): Promise<string> {
   const copy = join(workDir, basename(folder))
   await removeAll(copy)
   await cp(folder, copy, { recursive: true, verbatimSymlinks: true, filter })
+  // An example comes without copies of the libraries.
+  if (await isExample(folder)) await updateLibraries(copy)
   return await realpath(copy)
 }
 

@@ -19,7 +19,7 @@ import { printNote } from '../terminal/output.js'
 import { isAdapter } from './adapters/choice.js'
 import { findLoneProgram } from './adapters/lone-program.js'
 import { type Adapter, mergeListings, unwrap, wrap } from './adapters/wrap.js'
-import { findLikeSecrets, findPackagesBehind } from './advice.js'
+import { adviseOnLibrary, findLikeSecrets, findPackagesBehind, findRequirementsBehind } from './advice.js'
 import { buildProject, EXAMPLES, MissingToolError } from './build.js'
 import { CONTRACT_JSON, type ContractJson, nameOfFile, readContractJson } from './contract-json.js'
 import { type FirstState, listFirstState, writeFirstState } from './first-state.js'
@@ -160,6 +160,13 @@ async function prepareProject(folder: string, options: PrepareOptions): Promise<
     notes.push(
       `package.json names ${listSome(behind)}, and nodes get only bin/: install what the contract imports with \`npm install --prefix bin <name>\``
     )
+  const required = await findRequirementsBehind(root, listing.files)
+  if (required.length > 0)
+    notes.push(
+      `requirements.txt names ${listSome(required)}, and nodes get only bin/: run \`pip install --target bin -r requirements.txt\``
+    )
+  const outdated = await adviseOnLibrary(command, listing)
+  if (outdated !== null) notes.push(outdated)
   const firstState = isDeploy ? null : await findFirstState(root, json, notes)
   const whole = await withPage(listing, root, (page) => list(page, [root, folder], options.signal))
   return { name, description, sample, ...assemble(...(await adapt(adapter, command, whole)), firstState, notes) }

@@ -1,6 +1,7 @@
 import { readdir, readFile, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { PACKAGE_DIR } from '../../base/package.js'
+import { type LibraryName, type ProjectFiles, renderLibraries, VENDORED } from './libraries.js'
 
 interface Template {
   /** The programs that build and run the contract. `needs` describes them to the user. */
@@ -10,8 +11,9 @@ interface Template {
   library: string
   test: string
   ignored: string[]
-  /** Files of this package by their place in the project. A copy needs no registry, and is the same on every node. */
-  copies: Record<string, string>
+  libraries: LibraryName[]
+  /** A paragraph of the README. */
+  packages?: string
 }
 
 export const TEMPLATES = {
@@ -22,7 +24,20 @@ export const TEMPLATES = {
     library: 'bin/hp-contract.mjs',
     test: 'npm test',
     ignored: ['node_modules/'],
-    copies: { 'bin/hp-contract.mjs': 'dist/sdk/contract.js', 'bin/hp-contract.d.mts': 'dist/sdk/contract.d.ts' }
+    libraries: ['node'],
+    packages: 'To use a package, run `npm install --prefix bin <name>`.'
+  },
+  typescript: {
+    tools: ['node', 'npm'],
+    needs: 'Node.js 20.19 or later with npm',
+    source: 'src/contract.ts',
+    library: `${VENDORED}/`,
+    test: 'npm test',
+    ignored: ['node_modules/', '/bin/'],
+    libraries: ['package'],
+    packages:
+      'The first build runs `npm install`. To use a package, run `npm install <name>` and import it: `build.mjs` bundles it into `bin/`.\n' +
+      'The build does not check types, but the test does.'
   },
   python: {
     tools: ['python3'],
@@ -31,7 +46,9 @@ export const TEMPLATES = {
     library: 'bin/hp_contract.py',
     test: 'python3 -m unittest',
     ignored: ['__pycache__/'],
-    copies: { 'bin/hp_contract.py': 'src/sdk/hp_contract.py' }
+    libraries: ['python'],
+    packages:
+      'To use packages, list them in `requirements.txt`, and run `pip install --target bin -r requirements.txt`.'
   },
   go: {
     tools: ['go'],
@@ -40,7 +57,7 @@ export const TEMPLATES = {
     library: 'hp/hp.go',
     test: 'go test',
     ignored: ['/bin/'],
-    copies: { 'hp/hp.go': 'src/sdk/hp.go' }
+    libraries: ['go']
   },
   rust: {
     tools: ['cargo'],
@@ -49,7 +66,7 @@ export const TEMPLATES = {
     library: 'src/hp.rs',
     test: 'cargo test',
     ignored: ['/bin/', '/target/'],
-    copies: {}
+    libraries: []
   },
   c: {
     tools: ['cc', 'make'],
@@ -58,23 +75,18 @@ export const TEMPLATES = {
     library: 'hp.c',
     test: 'make test',
     ignored: ['/bin/'],
-    copies: {}
+    libraries: []
   }
 } satisfies Record<string, Template>
 
 export type TemplateName = keyof typeof TEMPLATES
 
-const CLIENT_COPIES = { 'public/hp-client.js': 'dist/program/hp-client.js' }
 const CLIENT_WORDS =
   '\nEvery node serves `public/` as a web page, and `dev` prints its address. `public/app.js` talks to the contract.\n'
 
 /** Returns the text of each file of a new project, by its path. */
-export async function renderProject(
-  name: string,
-  language: TemplateName,
-  withClient: boolean
-): Promise<Map<string, string>> {
-  const { needs, source, library, test, ignored, copies }: Template = TEMPLATES[language]
+export async function renderProject(name: string, language: TemplateName, withClient: boolean): Promise<ProjectFiles> {
+  const { needs, source, library, test, ignored, libraries, packages }: Template = TEMPLATES[language]
   const words: Record<string, string> = {
     name,
     needs,
@@ -82,9 +94,10 @@ export async function renderProject(
     library,
     test,
     ignored: `${ignored.join('\n')}\n`,
+    packages: packages === undefined ? '' : `\n${packages}\n`,
     client: withClient ? CLIENT_WORDS : ''
   }
-  const files = new Map<string, string>()
+  const files = await renderLibraries(withClient ? [...libraries, 'page'] : libraries)
   const addFolder = async (folder: string, place: string) => {
     const root = join(PACKAGE_DIR, 'templates', folder)
     for (const path of await readdir(root, { recursive: true })) {
@@ -97,8 +110,5 @@ export async function renderProject(
   await addFolder('common', '.')
   await addFolder(language, '.')
   if (withClient) await addFolder('client', 'public')
-  for (const [path, from] of Object.entries({ ...copies, ...(withClient ? CLIENT_COPIES : {}) })) {
-    files.set(path, (await readFile(join(PACKAGE_DIR, from), 'utf8')).replace(/^\/\/# sourceMappingURL=.*/m, ''))
-  }
   return files
 }

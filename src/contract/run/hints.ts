@@ -1,0 +1,28 @@
+/** Tells from a contract's last words what its program lacks. The names are repeated in the log, so their form is strict. */
+
+const NPM_PACKAGE = /Cannot find (?:package|module) '((?:@[\w.-]{1,100}\/)?\w[\w.-]{0,99})(?:\/[^']*)?'/
+const PYTHON_MODULE = /No module named '(\w{1,100})[\w.]*'/
+const FOREIGN_ADDON = /NODE_MODULE_VERSION \d+|Could not locate the bindings file|\.node: (invalid ELF|wrong ELF)/
+/** A library says this when it does not understand its standard input. */
+const OLD_LIBRARY = /a node with the fdlist interface must start this contract/
+const NO_LIBRARY = /a node must start this contract/
+
+export const UPDATE_LIBRARY =
+  'run `hp-p2p init . --libraries` in the project, or remove "resident" from its contract.json'
+
+/** Returns a sentence for the program's author, or null. */
+export function explainProgram(stderr: string): string | null {
+  const npmName = NPM_PACKAGE.exec(stderr)?.[1]
+  if (npmName !== undefined)
+    return `Nodes get only bin/, and ${npmName} is not there: bundle it, or run \`npm install --prefix bin ${npmName}\` in the project.`
+  const pythonName = PYTHON_MODULE.exec(stderr)?.[1]
+  if (pythonName !== undefined)
+    return `Nodes get only bin/. If ${pythonName} belongs to a package, run \`pip install --target bin <package>\` in the project, for this node's version of Python.`
+  if (FOREIGN_ADDON.test(stderr))
+    return "A package's compiled part is missing, or was built for another system or version of Node.js: install it with those of the nodes."
+  if (OLD_LIBRARY.test(stderr))
+    return `The library does not know this way of starting. One of release 0.2 cannot be resident: ${UPDATE_LIBRARY}.`
+  if (NO_LIBRARY.test(stderr))
+    return 'The library does not know this way of starting. Those for Rust and C cannot be resident: remove "resident" from contract.json.'
+  return null
+}

@@ -1,0 +1,79 @@
+import { mkdir, readdir, readFile, symlink, writeFile } from 'node:fs/promises'
+import { dirname, join } from 'node:path'
+import { describe, expect, it } from 'vitest'
+import { PACKAGE_DIR } from '../../../src/base/package.js'
+import { prepareProgram } from '../../../src/cli/project/prepare.js'
+import { callCli } from '../../helpers/call-cli.js'
+import { makeTempDir } from '../../helpers/cluster.js'
+
+/** What every library of release 0.2 says when it is started as a resident program. */
+const OLD_LIBRARY = 'a node with the fdlist interface must start this contract: try `hp-p2p dev`'
+
+async function makeProject(files: Record<string, string>, resident = true): Promise<string> {
+  const dir = await makeTempDir()
+  const json = JSON.stringify({ binary: '/bin/sh', binargs: ['bin/main'], resident })
+  for (const [path, text] of Object.entries({ 'contract.json': json, 'bin/main': '', ...files })) {
+    await mkdir(dirname(join(dir, path)), { recursive: true })
+    await writeFile(join(dir, path), text)
+  }
+  return dir
+}
+
+const notesOf = async (dir: string) => (await prepareProgram(dir, { workDir: dir })).notes
+
+describe('a program gets a note', () => {
+  it('for each requirement that is not in bin/', async () => {
+    const dir = await makeProject({
+      'requirements.txt':
+        '# pins\nTyping.Extensions==4\nmsgpack>=1 # a;b\r\npywin32; os_name == "nt"\n-r more.txt\nattrs',
+      'bin/main.py': '',
+      'bin/typing_extensions-4.0.0.dist-info/METADATA': ''
+    })
+    expect(await notesOf(dir)).toEqual([
+      expect.stringMatching(/^requirements.txt names msgpack, attrs, and .*pip install/)
+    ])
+  })
+
+  it.each(['bin/hp-contract.mjs', 'bin/hp_contract.py', 'bin/main'])(
+    'if it is resident with an old %s',
+    async (path) => {
+      expect(await notesOf(await makeProject({ [path]: OLD_LIBRARY }))).toEqual([
+        expect.stringContaining(`${path} has the library of release 0.2`)
+      ])
+      expect(await notesOf(await makeProject({ [path]: OLD_LIBRARY }, false))).toEqual([])
+    }
+  )
+
+  it('if it is resident in C or Rust, and none with a current library', async () => {
+    const notesWith = async (source: string) =>
+      notesOf(await makeProject({ 'bin/main': await readFile(join(PACKAGE_DIR, source), 'utf8') }))
+    for (const source of ['templates/c/hp.c', 'templates/rust/src/hp.rs'])
+      expect(await notesWith(source)).toEqual([expect.stringContaining('a template that cannot be resident')])
+    for (const source of ['src/sdk/hp.go', 'src/sdk/hp_contract.py', 'dist/sdk/contract.js'])
+      expect(await notesWith(source)).toEqual([])
+  })
+})
+
+describe('init', () => {
+  it('--libraries renews the copies that a project has, and nothing behind a link', async () => {
+    const dir = await makeProject({ shared: OLD_LIBRARY })
+    expect(await callCli(['init', dir, '--libraries'])).toMatchObject({
+      code: 1,
+      stderr: expect.stringContaining('has no library')
+    })
+    await symlink('../shared', join(dir, 'bin/hp_contract.py'))
+    expect(await callCli(['init', dir, '--libraries'])).toMatchObject({ code: 0 })
+    expect(await notesOf(dir)).toEqual([])
+    expect(await readdir(dir)).toEqual(['bin', 'contract.json', 'hp_testing.py', 'shared'])
+    expect(await readFile(join(dir, 'shared'), 'utf8')).toBe(OLD_LIBRARY)
+  })
+
+  it('--example copies only an example, and overwrites nothing', async () => {
+    const dir = await makeTempDir()
+    const copy = async (example: string) => (await callCli(['init', dir, '--example', example])).stderr
+    expect(await copy('../templates')).toContain('the examples are counter')
+    expect(await copy('counter')).toBe('')
+    expect((await prepareProgram(dir, { workDir: dir })).name).toBe('counter')
+    expect(await copy('counter')).toContain('already has bin, contract.json')
+  })
+})
