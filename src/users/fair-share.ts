@@ -1,4 +1,3 @@
-import type { PublicKey } from '../model/index.js'
 import type { PendingInput } from './types.js'
 
 /**
@@ -21,12 +20,12 @@ export const FAIR_SHARE: Readonly<FairShare> = {
 
 /** Returns a filter that passes each user's first input, and further inputs within `factor` times the share. */
 export function createShareFilter(share: FairShare, factor: number): (input: PendingInput) => boolean {
-  const taken = new Map<PublicKey, { inputs: number; bytes: number }>()
+  const taken = new Map<string, { inputs: number; bytes: number }>()
   const all = { inputs: 0, bytes: 0 }
-  return ({ user, content, signed, batch }) => {
+  return ({ user, account = user, content, signed, batch }) => {
     // A signed input would expire while it waits for its share.
     if (signed !== undefined) return true
-    const own = taken.get(user)
+    const own = taken.get(account)
     const requests = batch?.requests ?? 1
     const inputs = (own?.inputs ?? 0) + requests
     const bytes = (own?.bytes ?? 0) + content.length
@@ -36,7 +35,7 @@ export function createShareFilter(share: FairShare, factor: number): (input: Pen
       all.inputs < factor * share.inputs &&
       all.bytes + content.length <= factor * share.bytes
     if (own !== undefined && !isWithin) return false
-    taken.set(user, { inputs, bytes })
+    taken.set(account, { inputs, bytes })
     all.inputs += requests
     all.bytes += content.length
     return true

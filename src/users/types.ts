@@ -82,6 +82,8 @@ export interface PendingInput {
   readonly content: Uint8Array
   readonly signed?: InputSignature
   readonly batch?: BatchSignature
+  /** Whose share of a proposal it takes, if not its user's. This never leaves the node. */
+  readonly account?: string
 }
 
 export type PendingVerdict = { taken: true; id: Hash } | { taken: false; reason: string }

@@ -107,8 +107,9 @@ export class BatchIntake {
    * Keeps `content` and `signature` without a copy. Every verdict but a refusal proves that the user signed the batch.
    *
    * @param address where the batch came from
+   * @param isOneTime the batch takes its origin's share of a proposal, because its key cost the caller nothing
    */
-  offer(user: PublicKey, content: Uint8Array, signature: Uint8Array, address: string): OfferVerdict {
+  offer(user: PublicKey, content: Uint8Array, signature: Uint8Array, address: string, isOneTime = false): OfferVerdict {
     const origin = addressGroupOf(address)
     let input: BatchInput
     try {
@@ -130,7 +131,7 @@ export class BatchIntake {
     if (!this.#partners.proofs.isAuthentic(input)) {
       return refuse('bad_signature', `the signature is not that of ${user} over exactly these bytes`)
     }
-    if (isNew) return this.#queue(input, origin)
+    if (isNew) return this.#queue(input, origin, isOneTime)
     return fate.status === 'open' ? { status: 'queued', id } : { ...fate, id }
   }
 
@@ -182,9 +183,10 @@ export class BatchIntake {
     return this.#shares.hasRoom(origin, length) ? null : refuse('busy', 'too many batches of this address wait here')
   }
 
-  #queue(input: BatchInput, origin: string): OfferVerdict {
+  #queue(input: BatchInput, origin: string, isOneTime: boolean): OfferVerdict {
     const { user, id, content, batch } = input
-    const verdict = this.#options.pending.addInput({ user, ordinal: 0, id, content, batch }, null)
+    const pending = { user, ordinal: 0, id, content, batch, ...(isOneTime && { account: origin }) }
+    const verdict = this.#options.pending.addInput(pending, null)
     if (!verdict.taken) return refuse('busy', verdict.reason)
     this.#waiting.set(id, { input, origin, sinceSeq: this.#last.seq })
     this.#shares.count(origin, content.length, 1)

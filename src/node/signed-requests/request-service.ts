@@ -91,9 +91,11 @@ export class RequestService implements Requests, LedgerFollower {
     })
   }
 
-  submit({ user, content, signature, wantsReceipts, origin: address, signal }: Submission): Promise<Outcome> {
+  submit(submission: Submission): Promise<Outcome> {
+    const { user, content, signature, wantsReceipts, origin: address, isOneTime, signal } = submission
     const origin = addressGroupOf(address)
-    const verdict = this.#findRefusal(origin) ?? this.#options.intake.offer(user, content, signature, address)
+    const verdict =
+      this.#findRefusal(origin) ?? this.#options.intake.offer(user, content, signature, address, isOneTime)
     if (verdict.status === 'refused') return Promise.resolve(verdict)
     if (verdict.status === 'expired') return Promise.resolve(EXPIRED)
     if (verdict.status === 'unknown') return Promise.resolve(FORGOTTEN)

@@ -9,6 +9,8 @@ export interface Submission {
   wantsReceipts: boolean
   /** The address that the batch came from. The node shares its room fairly among origins. */
   origin: string
+  /** The node made the user's key for this batch. The one-time users of an origin have one user's share of a proposal. */
+  isOneTime?: boolean
   /** Ends the wait, with the outcome `unknown`. The batch may still run. */
   signal: AbortSignal
 }

@@ -10,7 +10,7 @@ import { badRequest } from '../errors.js'
 export const ONE_TIME_LIFE_MS = 120_000
 const KEY = /^(\d{10})-[\w-]{16,100}(\.line)?$/
 
-export type SignedBatch = Pick<Submission, 'user' | 'content' | 'signature'>
+export type SignedBatch = Pick<Submission, 'user' | 'content' | 'signature' | 'isOneTime'>
 
 /** All that a one-time batch needs beside its message. Every node therefore makes the same batch of the same request. */
 export interface RetryKey {
@@ -41,5 +41,5 @@ export function signOnce(networkId: Hash, key: RetryKey, message: Uint8Array, is
   const content = encodeRequestBatch({ networkId, expiryMs: key.expiryMs, nonce, isRaw, messages: [message] })
   const seed = createHash('sha256').update(`hp-p2p/one-time/1 ${key.text} `).update(content).digest()
   const signer = new Signer(createKeyPair(seed))
-  return { user: signer.publicKey, content, signature: signer.sign(content) }
+  return { user: signer.publicKey, content, signature: signer.sign(content), isOneTime: true }
 }

@@ -23,7 +23,8 @@ export function errorOfOutcome(outcome: Exclude<Outcome, Answered>, repeat: stri
   }
   const headers = outcome.seq === undefined ? {} : { 'HP-Ledger': outcome.seq }
   if (outcome.status === 'not_executed') {
-    const remedy = 'It never will run: send it as a new request'
+    const check = code === 'expired' ? 'check your clock, and ' : ''
+    const remedy = `It had no effect: ${check}send it as a new request`
     return new HttpError(code === 'expired' ? 410 : 409, code, `${reason}. ${remedy}`, { effect: 'none', headers })
   }
   return new HttpError(504, code, `${reason}. It may have run: ${repeat}`, { effect: 'unknown', headers, ...RETRY })

@@ -1,6 +1,10 @@
+import { pino } from 'pino'
 import { describe, expect, it } from 'vitest'
+import { takenLogAt } from '../../../../src/consensus/taken-log.js'
 import { createKeyPair, Signer } from '../../../../src/crypto/index.js'
+import { BatchIntake } from '../../../../src/node/inputs/batch-intake.js'
 import type { HttpFallback } from '../../../../src/users/http/types.js'
+import { FAIR_SHARE, PendingInputs } from '../../../../src/users/index.js'
 import { needs } from '../../../helpers/needs.js'
 import { waitUntil } from '../../../helpers/wait.js'
 import { createCertificate, hasOpenssl, RawUser } from '../helpers.js'
@@ -21,6 +25,27 @@ describe('shares', () => {
     const refused = await ask('/v1/request', from('10.0.0.9, 2001:db8::3'))
     expect([faultOf(refused), refused.headers['retry-after']]).toEqual(['429 too_many refused', '30'])
     expect((await ask('/v1/request', from('10.0.0.1'))).status).toBe(200)
+  })
+
+  it("give the one-time users of an address one user's share of a proposal", async () => {
+    const { ask, node } = await startHttp()
+    for (let count = 0; count < 3; count++) await ask('/v1/request', { body: Buffer.alloc(FAIR_SHARE.userBytes) })
+    await ask('/v1/request', signedAsk(['a'.repeat(FAIR_SHARE.userBytes)]))
+    const pending = new PendingInputs()
+    const intake = new BatchIntake({
+      networkId: node.networkId,
+      pending,
+      tip: { seq: 0, timeMs: NOW_MS },
+      isSupported: () => true,
+      inputBytes: () => 65_536,
+      onQueued: () => {},
+      log: pino({ level: 'silent' })
+    })
+    intake.connect({ driver: { tip: { taken: takenLogAt(undefined) } }, proofs: { isAuthentic: () => true } })
+    for (const { user, content, signature, origin, isOneTime } of node.submitted)
+      expect(intake.offer(user, content, signature, origin, isOneTime).status).toBe('queued')
+    const selected = pending.select(1e6, []).inputs.map(({ user }) => user)
+    expect(selected).toEqual([node.submitted[0]?.user, node.submitted[3]?.user])
   })
 
   it('give a key one rate for HTTP and WebSocket, which repeating its batches does not use up', async () => {
@@ -148,7 +173,8 @@ describe('a connection', () => {
     const { open, server } = await startHttp({ limits: { pingMs: 20 } }, [endless])
     open(head('GET /endless')).socket.pause()
     await waitUntil('the end', () => server.status().http?.answeredByStatus[200] === 1)
-    expect(server.status()).toMatchObject({ bufferedBytes: 0, http: { connections: 0, open: 0 } })
+    await waitUntil('the close', () => server.status().http?.connections === 0)
+    expect(server.status()).toMatchObject({ bufferedBytes: 0, http: { open: 0 } })
   })
 
   const H2C = { ...ADD, headers: { Connection: 'Upgrade, HTTP2-Settings', Upgrade: 'h2c', 'HTTP2-Settings': 'AA' } }
