@@ -6,6 +6,7 @@ import { contractTargets } from './contract.js'
 import { differenceTargets } from './differences.js'
 import { gossipTargets } from './gossip.js'
 import { hotPocketUserTargets } from './hotpocket-users.js'
+import { httpTargets } from './http.js'
 import { interfaceTargets } from './interfaces.js'
 import { ledgerTargets } from './ledger.js'
 import { networkTargets } from './network.js'
@@ -27,6 +28,7 @@ export const TARGETS: readonly TargetEntry[] = [
   ...gossipTargets,
   ...contractTargets,
   ...userTargets,
+  ...httpTargets,
   ...hotPocketUserTargets,
   ...configTargets,
   ...interfaceTargets

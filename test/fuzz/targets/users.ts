@@ -32,7 +32,7 @@ const UPGRADE = [
   ''
 ].join('\r\n')
 
-const LIMITS = {
+export const LIMITS = {
   ...DEFAULT_USER_LIMITS,
   handshakeMs: 2000,
   messageBytes: 4096,
@@ -60,7 +60,7 @@ async function openServer(): Promise<{ server: UserServer; port: number; taken: 
 }
 
 /** Sends the bytes as they are, ends, and resolves with what came back once the server has closed. */
-function exchange(port: number, bytes: Uint8Array): Promise<Buffer> {
+export function exchange(port: number, bytes: Uint8Array): Promise<Buffer> {
   return new Promise((resolve) => {
     const socket = connect(port, '127.0.0.1')
     const answer: Buffer[] = []
