@@ -7,6 +7,7 @@ import { type Exit, KILLED, readShellCode } from '../process/start.js'
 import { Watchdog } from '../process/watchdog.js'
 import type { DeviceGuard } from '../sandbox/devices.js'
 import type { Intercept, RecordProcess, RunningContract, StartSpec } from '../start/types.js'
+import { explainProgram } from './hints.js'
 import { LogPipe } from './log-pipe.js'
 import type { RunTools } from './tools.js'
 
@@ -109,8 +110,10 @@ export class Supervisor {
     if (pipes.map((pipe) => pipe.settle()).includes(true)) onLogCut()
     // The explanation is for the operator. A failure's reason also goes to the users, and is the same on every node.
     const [, stderr] = pipes
-    const hidden = exit?.exitCode && stderr !== undefined ? tools.sandbox.explainFailure(stderr.tail) : null
-    if (hidden !== null) stderr?.note(hidden)
+    const tail = stderr?.tail ?? ''
+    // A library catches a handler's error, so an execution that lacks a package may succeed.
+    for (const hint of [explainProgram(tail), exit?.exitCode ? tools.sandbox.explainFailure(tail) : null])
+      if (hint !== null) stderr?.note(hint)
   }
 
   /** Returns `fds` with pipes in place of the logs, and adds each pipe to `pipes`. */

@@ -63,6 +63,21 @@ describe.for(WAYS)('a resident program, by $name', ({ name, needs, options, lack
     expect(await run('for (;;);')).toBe('wall time limit of 200 ms')
   })
 
+  it('gets a hint in its log at what the program lacks, also if it goes on', needs, async () => {
+    const { runner, run } = makeResident()
+    const print = (text: string) => `fs.writeSync(2, ${JSON.stringify(text)})`
+    await run(`try { require('@hp-nowhere/dates/format') } catch (error) { fs.writeSync(2, error.message) }`)
+    await run(print("ModuleNotFoundError: No module named 'numpy.linalg'"))
+    await run(print("Cannot find module './own.js'; Cannot find package '\x1b[2J'; Cannot find module '/usr/a'"))
+    await run(print('was compiled against a different Node.js version using NODE_MODULE_VERSION 115'))
+    await run(`${print('a node with the fdlist interface must start this contract')}; process.exit(1)`)
+    expect(readFileSync(join(runner.dir, 'log/contract.stderr.log'), 'utf8').match(/^\[hp-p2p\].*/gm)).toEqual(
+      ['`npm install --prefix bin @hp-nowhere/dates`', 'If numpy belongs', 'compiled part', 'init . --libraries'].map(
+        (words) => expect.stringContaining(words)
+      )
+    )
+  })
+
   it('has the CPU time limit for each execution', lacksPs ? skipFor('needs ps') : needs, async () => {
     const { run } = makeResident({ limits: { cpuSeconds: 2 } })
     const burn =
