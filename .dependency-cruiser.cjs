@@ -139,6 +139,7 @@ module.exports = {
       [
         'crypto',
         'codec/(error|request-batch)',
+        'codec/events/(cursor|topics)',
         'codec/receipts/(answer-hashes|header-summary|receipt)',
         'consensus/(quorum|unanimity)'
       ],

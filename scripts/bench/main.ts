@@ -5,11 +5,13 @@
  * `npm run bench slow` measures what a slow or dead validator costs the others.
  * `npm run bench signed` compares the two user protocols, and `npm run bench rival` hp-p2p with CometBFT.
  * `npm run bench bank` compares an application on each library with CometBFT.
+ * `npm run bench events` measures 10,000 subscribers on one node.
  */
 const BENCHES: Record<string, () => Promise<unknown>> = {
   absence: () => import('./absence.js'),
   attack: () => import('./attack.js'),
   bank: () => import('./bank/index.js'),
+  events: () => import('./events.js'),
   reads: () => import('./reads.js'),
   restart: () => import('./restart.js'),
   rival: () => import('./rival/index.js'),

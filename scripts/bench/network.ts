@@ -39,11 +39,15 @@ async function copyWriter(dir: string): Promise<string> {
   return folder
 }
 
-/** A network of real processes on loopback, with an echo in C; `settings` go into every hp.cfg. */
+/**
+ * A network of real processes on loopback; `settings` go into every hp.cfg.
+ *
+ * @param contractName `echo` or `writer`, which are echoes in C, or the path of a program
+ */
 export async function startNetwork(
   count: number,
   settings: Record<string, unknown> | ((index: number) => object) = {},
-  contractName: 'echo' | 'writer' = 'echo'
+  contractName = 'echo'
 ): Promise<BenchNetwork> {
   const dir = await mkdtemp(join(tmpdir(), 'hp-p2p-bench-'))
   const contract = contractName === 'writer' ? await copyWriter(dir) : contractName

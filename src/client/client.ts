@@ -3,6 +3,8 @@ import { ReconnectBackoff } from './backoff.js'
 import { CallLine, LINES } from './calls/line.js'
 import { ClientEmitter, type ClientEvents, type Output } from './client-events.js'
 import { HotPocketClientError } from './errors.js'
+import type { SubscribeOptions, Subscription } from './events/subscription.js'
+import { Subscriptions } from './events/subscriptions.js'
 import {
   answerOfRead,
   copyMessage,
@@ -35,7 +37,7 @@ import { OPEN } from './web-socket.js'
 export type { ClientEvents, ClientOptions, Output }
 
 /** Requests and reads rely on these notices. */
-const OWN_NOTICES = ['input_rate', 'inputs_unread', 'requests_settled']
+const OWN_NOTICES = ['input_rate', 'inputs_unread', 'requests_settled', 'not_listening', 'listening']
 
 /**
  * A user of a Hot Pocket network. The client connects to one of several nodes, and fails over to the next node. It
@@ -56,6 +58,7 @@ export class HotPocketClient {
   /** The calls that wait for the next connection. */
   readonly #unsent = new Waiters<object, null, null>()
   readonly #outbox: Outbox
+  readonly #subscriptions: Subscriptions
   readonly #backoff: ReconnectBackoff
   readonly #detachSignal: () => void
   readonly on: ClientEmitter['on']
@@ -82,7 +85,13 @@ export class HotPocketClient {
       lostLedger: (notice) => this.#emitter.emitNotice(notice)
     })
     LINES.set(this, this.#line)
-    this.on = this.#emitter.on.bind(this.#emitter)
+    const listens = () => this.#emitter.hasListeners('message') || this.#emitter.hasListeners('output')
+    this.#subscriptions = new Subscriptions({ line: this.#line, otherNodes: reconnect ? urls.length - 1 : 0, listens })
+    this.on = (name, listener) => {
+      const off = this.#emitter.on(name, listener)
+      this.#subscriptions.listenerAdded()
+      return off
+    }
     this.off = this.#emitter.off.bind(this.#emitter)
     const { signal } = options
     const end = (): void => void this.close()
@@ -194,6 +203,17 @@ export class HotPocketClient {
         }
       }
     })
+  }
+
+  /**
+   * Follows the contract's events on these topics; one that ends with `*` is a prefix. From the moment that this resolves,
+   * each event comes once, across reconnects and nodes.
+   */
+  subscribe<Value = unknown, State = unknown>(
+    topics: string | readonly string[],
+    options: SubscribeOptions<State> = {}
+  ): Promise<Subscription<Value>> {
+    return this.#subscriptions.open(topics, options)
   }
 
   async #waitForConnection(signal: Ending): Promise<void> {

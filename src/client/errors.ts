@@ -37,6 +37,8 @@ export type ClientErrorCode =
   | 'bad_answer'
   /** The node cannot run a read just now. */
   | 'busy'
+  /** A subscription has lost events, and has no callback for that. */
+  | 'gap'
   /** The contract failed in a read. */
   | 'read_failed'
   /** Too few nodes gave a QuorumClient the same answer. */

@@ -3,6 +3,8 @@
 export type { Receipt } from '../model/index.js'
 export { type ClientEvents, type ClientOptions, HotPocketClient, type Output } from './client.js'
 export { type ClientErrorCode, HotPocketClientError } from './errors.js'
+export type { ContractEvent, Gap } from './events/messages.js'
+export type { SubscribeOptions, Subscription } from './events/subscription.js'
 export type { Message } from './frames.js'
 export { type KeyPair, type KeyTools, webKeyTools } from './keys.js'
 export type { Notice } from './messages.js'

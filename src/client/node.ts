@@ -11,6 +11,8 @@ import type { OpenWebSocket } from './web-socket.js'
 export type { Receipt } from '../model/index.js'
 export type { ClientEvents, ClientOptions, Output } from './client.js'
 export { type ClientErrorCode, HotPocketClientError } from './errors.js'
+export type { ContractEvent, Gap } from './events/messages.js'
+export type { SubscribeOptions, Subscription } from './events/subscription.js'
 export type { Message } from './frames.js'
 export { loadOrCreateKeyFile } from './key-file.js'
 export { type KeyPair, type KeyTools, webKeyTools } from './keys.js'
@@ -101,7 +103,7 @@ class PatientWebSocket extends WebSocket {
  * silence.
  */
 export function wsOpener(
-  tls: { ca?: string | Buffer; rejectUnauthorized?: boolean } = {},
+  tls: { ca?: string | Buffer; rejectUnauthorized?: boolean; localAddress?: string } = {},
   silentMs = SILENT_MS,
   closingMs = CLOSING_SILENT_MS
 ): OpenWebSocket {

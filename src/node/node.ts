@@ -184,7 +184,7 @@ async function assemble(config: NodeConfig, log: Logger, lifecycle: Lifecycle): 
 
   const hpPort = await prepareHpPort({ ...baseFor('users'), genesis, driver, executor, catchUp, closes, proofs, reads })
   const subscriptions = events.serve(reads)
-  const http = createHttpService({ ...baseFor('users'), requests, reads, programs, agreedState })
+  const http = createHttpService({ ...baseFor('users'), requests, reads, subscriptions, programs, agreedState })
 
   handicaps.connect({ network, driver, executor, programs, backlog })
 

@@ -4,14 +4,15 @@ import type { Message } from '../../client/frames.js'
 import { type HotPocketClient, HotPocketClientError, loadOrCreateKeyFile } from '../../client/node.js'
 import { CliError, EXIT, usageError } from '../errors.js'
 import { type RecoveryOption, recoveryOption } from '../operator/recovery-option.js'
-import { collect, seconds } from '../options.js'
+import { collect, seconds, wholeNumber } from '../options.js'
 import { openInteractiveSession, sendLines, sendOneByOne, showPlain } from '../terminal/lines.js'
 import { formatJson, printable, printLine, printNote } from '../terminal/output.js'
 import { readUrl } from '../terminal/pasted.js'
 import { connectUser } from '../user/connect.js'
 import { type Answer, answerOf, SESSION_NOTICES, UserSession } from '../user/session.js'
+import { checkSubscribeFlags, printEvents, type SubscribeFlags } from '../user/subscribe.js'
 
-interface ClientOptions extends RecoveryOption {
+interface ClientOptions extends RecoveryOption, SubscribeFlags {
   key?: string
   send?: string[]
   request?: string[]
@@ -97,9 +98,17 @@ async function runInteractive(url: string, options: ClientOptions): Promise<void
   if (failure !== null) throw new CliError(failure.message)
 }
 
+async function runSubscription(url: string, options: ClientOptions): Promise<void> {
+  const client = await connect(url, options, true)
+  await printEvents(client, options).finally(() => void client.close())
+}
+
 async function runClient(url: string, options: ClientOptions): Promise<void> {
-  const [one, other] = (['send', 'lines', 'request', 'read'] as const).filter((name) => options[name] !== undefined)
+  const modes = ['send', 'lines', 'request', options.subscribe === undefined ? 'read' : 'subscribe'] as const
+  const [one, other] = modes.filter((name) => options[name] !== undefined)
   if (other !== undefined) throw usageError(`--${one} and --${other} exclude each other`)
+  checkSubscribeFlags(options)
+  if (options.subscribe !== undefined) return runSubscription(url, options)
   if (options.request !== undefined) return runCalls(url, 'request', options.request, options)
   if (options.read !== undefined) return runCalls(url, 'read', options.read, options)
   const scripted = options.send !== undefined || options.lines || process.stdin.isTTY !== true
@@ -120,6 +129,13 @@ export function addClientCommand(program: Command): void {
       collect
     )
     .option('--read <text>', 'ask this node alone, without a ledger; the state cannot change', collect)
+    .option(
+      '--subscribe <topic>',
+      'print the events of a topic or prefix*, after the answer to --read; repeatable',
+      collect
+    )
+    .option('--cursor <cursor>', 'with --subscribe: begin after this cursor or ledger (default: now)')
+    .option('--count <events>', 'with --subscribe: end after this many events', wholeNumber(1, Number.MAX_SAFE_INTEGER))
     .option('--lines', 'send each line of stdin, print each output, end when all are executed')
     .option('--timeout <seconds>', 'how long to wait while nothing is executed', seconds, 10)
     .addOption(recoveryOption())

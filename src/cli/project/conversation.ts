@@ -3,13 +3,17 @@ import { HotPocketClient, HotPocketClientError, type KeyPair } from '../../clien
 import type { Cluster } from '../devnet/cluster.js'
 import { userUrls } from '../devnet/ports.js'
 import { type Answer, answerOf, SESSION_NOTICES, UserSession } from '../user/session.js'
+import { ShownEvents } from './shown-events.js'
 
 const TIMEOUT_MS = 60_000
 const READ = /^\/read(?: |$)/
 
 /** The developer as a user of the contract. */
 export class Conversation {
-  private constructor(readonly session: UserSession) {}
+  private constructor(
+    readonly session: UserSession,
+    private readonly events: ShownEvents
+  ) {}
 
   static async open(
     cluster: Cluster,
@@ -17,7 +21,8 @@ export class Conversation {
     show: (answer: Answer) => void
   ): Promise<Conversation> {
     const options = { keyPair, notices: SESSION_NOTICES, signal: cluster.signal }
-    return new Conversation(new UserSession(await HotPocketClient.connect(userUrls(cluster.network), options), show))
+    const client = await HotPocketClient.connect(userUrls(cluster.network), options)
+    return new Conversation(new UserSession(client, show), await ShownEvents.open(client, show))
   }
 
   /** Sends a line, as a read if it begins with `/read`, and waits until it is answered. */
@@ -35,7 +40,8 @@ export class Conversation {
     session.show(answerOf(answer))
   }
 
-  close(): Promise<void> {
-    return this.session.client.close()
+  async close(): Promise<void> {
+    await this.events.flush()
+    await this.session.client.close()
   }
 }

@@ -1,10 +1,12 @@
 /** The frames between the node and a resident program. protocols/resident.md specifies them. */
+import { EVENT_LIMITS, findEventsFault, TOO_MANY_EVENT_BYTES } from '../../codec/events/list.js'
 import type { PublicKey, UserOutput } from '../../model/index.js'
 import type { ContractLimits } from '../limits.js'
+import { takesEvents, withEvents } from '../run/events.js'
 import type { Execution } from '../types.js'
 import { WRITE_LIMITS } from './writes.js'
 
-const HEAD = /^(?:output ([0-9a-f]{64})|(party|write|done) -) (0|[1-9]\d{0,14})\n/
+const HEAD = /^(?:output ([0-9a-f]{64})|(party|write|events|done) -) (0|[1-9]\d{0,14})\n/
 /** No head that fits the pattern is longer. */
 const HEAD_BYTES = 96
 const NOTHING = Buffer.alloc(0)
@@ -23,7 +25,16 @@ export function encodeExecution(execution: Execution, pubkey: PublicKey, isRead:
   }
   const time = String(Math.floor(timeMs / 1000))
   const ofKind = isRead ? { readonly: true, state: stateRoot } : { writes: true }
-  const ledger = JSON.stringify({ lcl, pubkey, ...ofKind, time, unl, users: users.map(({ key }) => key).sort() })
+  const events = takesEvents(execution, isRead) || undefined
+  const ledger = JSON.stringify({
+    events,
+    lcl,
+    pubkey,
+    ...ofKind,
+    time,
+    unl,
+    users: users.map(({ key }) => key).sort()
+  })
   return Buffer.concat([...parts, Buffer.from(headOf('ledger', '-', ledger.length) + ledger)])
 }
 
@@ -54,22 +65,25 @@ export class AnswerReader {
   readonly #onParty: ((message: Uint8Array) => void) | null
   readonly #outputs = new Map<PublicKey, Bytes>()
   readonly #writes: Bytes[] = []
+  /** Null where the program may emit none. */
+  readonly #events: Bytes | null
   #outputBytes = 0
   #writeBytes = 0
   #partialHead: Buffer = NOTHING
   #body: { into: Bytes; missing: number; isParty: boolean } | null = null
 
   /** @param onParty null in a read */
-  constructor({ users }: Execution, limits: ContractLimits, onParty: ((message: Uint8Array) => void) | null) {
+  constructor(execution: Execution, limits: ContractLimits, onParty: ((message: Uint8Array) => void) | null) {
     this.#limits = limits
-    this.#users = new Set(users.map(({ key }) => key))
+    this.#users = new Set(execution.users.map(({ key }) => key))
+    this.#events = takesEvents(execution, onParty === null) ? new Bytes() : null
     this.#onParty = onParty
   }
 
-  /** The non-empty outputs, sorted by user key. */
+  /** The non-empty outputs and the events, sorted by key. */
   get outputs(): UserOutput[] {
     const outputs = [...this.#outputs].flatMap(([user, { content }]) => (content.length > 0 ? { user, content } : []))
-    return outputs.sort((a, b) => (a.user < b.user ? -1 : 1))
+    return withEvents(outputs, this.#events?.content ?? NOTHING)
   }
 
   /** The bytes of each frame `write`. */
@@ -97,7 +111,8 @@ export class AnswerReader {
     if (user !== undefined) this.#body = { into: this.#admitOutput(user, missing), missing, isParty: false }
     else if (kind === 'party') this.#body = { into: this.#admitParty(missing), missing, isParty: true }
     else if (kind === 'write') this.#body = { into: this.#admitWrite(missing), missing, isParty: false }
-    else if (missing === 0) this.isDone = true
+    else if (kind === 'events') this.#body = { into: this.#admitEvents(missing), missing, isParty: false }
+    else if (missing === 0) this.#finish()
     else throw new FrameFault('it wrote a malformed frame')
     return bytes.subarray(head.length)
   }
@@ -115,17 +130,35 @@ export class AnswerReader {
     return bytes.subarray(part.length)
   }
 
+  #finish(): void {
+    const fault = this.#events === null ? null : findEventsFault(this.#events.content)
+    if (fault !== null) throw new FrameFault(fault)
+    this.isDone = true
+  }
+
   #admitOutput(user: PublicKey, bytes: number): Bytes {
-    const { userOutputBytes, ledgerOutputBytes } = this.#limits
+    const { userOutputBytes } = this.#limits
     if (!this.#users.has(user)) throw new FrameFault('it wrote to a user whom the ledger does not list')
     const output = this.#outputs.get(user) ?? new Bytes()
     this.#outputs.set(user, output)
-    this.#outputBytes += bytes
     if (output.length + bytes > userOutputBytes)
       throw new FrameFault(`output limit of ${userOutputBytes} bytes for a user`)
+    this.#countOutput(bytes)
+    return output
+  }
+
+  #admitEvents(bytes: number): Bytes {
+    if (this.#events === null) throw new FrameFault('it wrote a malformed frame')
+    if (this.#events.length + bytes > EVENT_LIMITS.bytes) throw new FrameFault(TOO_MANY_EVENT_BYTES)
+    this.#countOutput(bytes)
+    return this.#events
+  }
+
+  #countOutput(bytes: number): void {
+    const { ledgerOutputBytes } = this.#limits
+    this.#outputBytes += bytes
     if (this.#outputBytes > ledgerOutputBytes)
       throw new FrameFault(`output limit of ${ledgerOutputBytes} bytes for a ledger`)
-    return output
   }
 
   #admitWrite(bytes: number): Bytes {

@@ -1,4 +1,3 @@
-import { findEventsFault } from '../../codec/events/list.js'
 import type { UserOutput } from '../../model/index.js'
 import { EVENTS_KEY } from '../../model/reserved-keys.js'
 import { WIRE, wireOf } from '../../model/wire.js'
@@ -9,10 +8,8 @@ export function takesEvents({ config }: Execution, isRead: boolean): boolean {
   return !isRead && config !== undefined && wireOf(config) >= WIRE.events
 }
 
-/** Adds an execution's events to its outputs, and sorts them by key. Malformed events fail the execution. */
-export function withEvents(users: UserOutput[], events: Uint8Array): { outputs: UserOutput[]; reason: string | null } {
-  const reason = findEventsFault(events)
-  if (reason !== null) return { outputs: [], reason }
+/** Adds an execution's events to its outputs, and sorts them by key. */
+export function withEvents(users: UserOutput[], events: Uint8Array): UserOutput[] {
   const outputs = events.length === 0 ? users : [...users, { user: EVENTS_KEY, content: events }]
-  return { outputs: outputs.sort((a, b) => (a.user < b.user ? -1 : 1)), reason }
+  return outputs.sort((a, b) => (a.user < b.user ? -1 : 1))
 }

@@ -9,9 +9,10 @@ import type { Chain, LedgerFollower } from '../driver/chain.js'
 import type { Settlement } from '../execution/answers.js'
 import type { ContractReads } from '../reads/contract-reads.js'
 import { agreedRootOf, eventsIn, StoredEvents, type StoredEventsOptions } from './archive.js'
+import { readState } from './read-state.js'
 
-/** In an idle network the newest result is up to two rounds old. A node whose result is this much older is behind. */
-const LAG_MS = 15_000
+/** The newest result may be as old as two rounds and an execution. A node whose result is this much older is behind. */
+const LAG_MS = 5000
 
 export interface EventsOptions extends StoredEventsOptions {
   config: NodeConfig
@@ -31,7 +32,8 @@ export class Events implements LedgerFollower {
     const isBusy = (): boolean => users.isBusy
     const findLag = ({ seq, timeMs }: Head): string | null => {
       const ageMs = Date.now() - (timeMs ?? 0)
-      if (ageMs <= LAG_MS + 2 * chain.agreed.roundtimeMs || seq === 0) return null
+      const { roundtimeMs, execTimeoutMs } = chain.agreed
+      if (ageMs <= 2 * roundtimeMs + execTimeoutMs + LAG_MS || seq === 0) return null
       const age = timeMs === null ? '' : `, which is ${Math.round(ageMs / 1000)} s old`
       return `this node has no result after ledger ${seq}${age}: it catches up or is cut off, or the network stands still`
     }
@@ -50,10 +52,10 @@ export class Events implements LedgerFollower {
   }
 
   /** What the WebSocket and HTTP need to serve subscribers. */
-  serve(_reads: ContractReads): EventService {
+  serve(reads: ContractReads): EventService {
     return {
       subscribe: (subscriber) => this.hub.subscribe(subscriber),
-      readState: async () => ({ code: 'off', reason: 'this node runs no reads for subscribers', isFinal: false })
+      readState: (user, message, signal) => readState(reads, user, message, signal)
     }
   }
 

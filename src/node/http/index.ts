@@ -2,6 +2,8 @@
 import { answerOfRead } from '../../client/frames.js'
 import type { Hash } from '../../model/index.js'
 import { WIRE, wireOf } from '../../model/wire.js'
+import { createEventsRoute } from '../../users/events/by-http.js'
+import type { EventService } from '../../users/events/types.js'
 import { HttpCalls } from '../../users/http/api/calls.js'
 import { createApiRoutes } from '../../users/http/api/routes.js'
 import type { ApiNode } from '../../users/http/api/types.js'
@@ -18,6 +20,7 @@ export interface HttpParts extends ProgramParts {
   users: Pick<UserInputs, 'inputBytes' | 'batches'>
   requests?: Requests
   reads: Reads
+  subscriptions: EventService
 }
 
 const NO_REQUESTS: Requests = {
@@ -47,7 +50,7 @@ export function createHttpService(parts: HttpParts): HttpService {
     now: () => users.batches.nowMs
   }
   const calls = new HttpCalls(node)
-  const routes: HttpRoute[] = [...createApiRoutes(node, calls)]
+  const routes: HttpRoute[] = [...createApiRoutes(node, calls), createEventsRoute(parts.subscriptions, calls)]
   const page = new PageFiles()
   const fallbacks: HttpFallback[] = [createPageFallback((names) => program.use((bin) => page.find(bin, names)))]
   return { routes, fallbacks }

@@ -51,8 +51,12 @@ interface Job {
   needed: Position
 }
 
-/** The contract's messages. */
-type Answer = Uint8Array[]
+interface Answer {
+  /** The contract's messages. */
+  outputs: Uint8Array[]
+  /** The last ledger whose execution the state includes. */
+  seq: number
+}
 
 /** A read waits for its turn, borrows a replica of the agreed state, and runs the contract there. */
 export class ContractReads implements Reads {
@@ -107,7 +111,11 @@ export class ContractReads implements Reads {
     return this.#whyOff === null
   }
 
-  read(user: PublicKey, content: Uint8Array, signal: AbortSignal): Promise<Uint8Array[]> {
+  async read(user: PublicKey, content: Uint8Array, signal: AbortSignal): Promise<Uint8Array[]> {
+    return (await this.readWithSeq(user, content, signal)).outputs
+  }
+
+  readWithSeq(user: PublicKey, content: Uint8Array, signal: AbortSignal): Promise<Answer> {
     if (this.#whyOff !== null) return Promise.reject(new ReadError('off', this.#whyOff))
     // A view would keep the socket's whole buffer alive while the read waits.
     const job = { user: { key: user, inputs: [new Uint8Array(content)] }, needed: this.#findNeeded() }
@@ -179,7 +187,10 @@ export class ContractReads implements Reads {
     const { outputs, following, durationMs } = outcome
     if (following === undefined) this.#groupSize.reset()
     else this.#groupSize.succeeded(users.length, durationMs)
-    return [outputs, ...(following ?? [])].map((own) => own.flatMap(({ content }) => splitOutput(content, config)))
+    return [outputs, ...(following ?? [])].map((own) => ({
+      outputs: own.flatMap(({ content }) => splitOutput(content, config)),
+      seq: version.seq
+    }))
   }
 
   /** @returns null if the read was cancelled before its start */

@@ -6,7 +6,7 @@ import type { EventService, Refusal, StreamFormat } from './types.js'
 
 const BODY_BYTES_MAX = 16 * 1024
 
-const JSON_LINES: StreamFormat = { name: 'lines', encode: (_type, _cursor, json) => `${json}\n` }
+export const JSON_LINES: StreamFormat = { name: 'lines', encode: (_type, _cursor, json) => `${json}\n` }
 
 /** Returns the request, or what is wrong with it. */
 export function parseCallBody(body: Buffer): (SubscriptionRequest & { listens: boolean }) | string {

@@ -1,0 +1,55 @@
+import type { ContractEvent, HotPocketClient, SubscribeOptions } from '../../client/node.js'
+import { BAD_CURSOR, parseCursor } from '../../codec/events/cursor.js'
+import { findPatternsFault } from '../../codec/events/topics.js'
+import { usageError } from '../errors.js'
+import { formatJson, printable, printLine, printNote } from '../terminal/output.js'
+
+export interface SubscribeFlags {
+  subscribe?: string[]
+  cursor?: string
+  count?: number
+  read?: string[]
+  timeout: number
+  json?: boolean
+}
+
+export function formatEvent({ topic, value }: ContractEvent): string {
+  return `${printable(topic)} ${formatJson(value)}`
+}
+
+/** Throws a usage error. */
+export function checkSubscribeFlags({ subscribe, cursor, count, read = [] }: SubscribeFlags): void {
+  if (subscribe === undefined) {
+    if (cursor !== undefined || count !== undefined) throw usageError('--cursor and --count need --subscribe')
+    return
+  }
+  const fault = findPatternsFault(subscribe) ?? (parseCursor(cursor ?? '0') === null ? BAD_CURSOR : null)
+  if (fault !== null) throw usageError(fault)
+  if (read.length > 1) throw usageError('--subscribe takes only one --read')
+}
+
+/** Prints events until there are `count`. Without `json`, all else goes to standard error, but for the state. */
+export async function printEvents(client: HotPocketClient, flags: SubscribeFlags): Promise<void> {
+  const { subscribe = [], cursor, read, timeout, json } = flags
+  const note = (type: string, fields: { reason: string }): void =>
+    json ? printLine(formatJson({ type, ...fields })) : printNote(`hp-p2p: ${type}: ${printable(fields.reason)}`)
+  const options: SubscribeOptions = {
+    cursor,
+    timeoutMs: timeout * 1000,
+    onGap: (gap) => note('gap', gap),
+    onBehind: (reason) => note('behind', { reason })
+  }
+  if (read !== undefined) {
+    options.read = read[0]
+    options.onState = (state) => {
+      const content = state instanceof Uint8Array ? { bytes: Buffer.from(state).toString('base64') } : { value: state }
+      printLine(formatJson(json ? { type: 'state', ...content } : (content.bytes ?? state)))
+    }
+  }
+  client.on('close', ({ willReconnect }) => willReconnect && printNote('hp-p2p: disconnected, connecting again'))
+  let left = flags.count ?? Number.POSITIVE_INFINITY
+  for await (const event of await client.subscribe(subscribe, options)) {
+    printLine(json ? formatJson({ type: 'event', ...event }) : formatEvent(event))
+    if (--left === 0) return
+  }
+}

@@ -1,0 +1,153 @@
+import { type Cursor, isBefore, parseCursor } from '../../codec/events/cursor.js'
+import type { Refusal } from '../calls/calls.js'
+import type { CallLine } from '../calls/line.js'
+import { type ClientErrorCode, HotPocketClientError } from '../errors.js'
+import { encodeMessage } from '../frames.js'
+import { decodeMessages, type StreamMessage } from './messages.js'
+
+const SUBSCRIBE = 2
+/** A node speaks every 15 seconds. Browsers hide pings, and would otherwise need minutes to notice a frozen node. */
+const SILENCE_MS = 45_000
+const RETRY_MS = { least: 500, spread: 1500 }
+
+const ERROR_CODES = new Map<string, ClientErrorCode>([
+  ['contract_error', 'contract_error'],
+  ['failed', 'read_failed'],
+  ['off', 'unsupported']
+])
+
+/** What a subscription needs of its client. */
+export interface FeedHost {
+  line: CallLine
+  /** How many other nodes the client can move to. */
+  otherNodes: number
+  /** True if the client wants what the contract sends to it unasked, for which the ledgers must name its user. */
+  listens(): boolean
+}
+
+export interface FeedOptions {
+  topics: readonly string[]
+  cursor: string | null
+  read: Uint8Array | null
+  /** @param bytes the size of the part that held the messages */
+  take(messages: StreamMessage[], bytes: number): void
+  fail(error: HotPocketClientError): void
+}
+
+/** Keeps one subscription open from connection to connection, and passes each message on once. */
+export class Feed {
+  readonly #host: FeedHost
+  readonly #options: FeedOptions
+  /** The place after the last message that was passed on. */
+  #cursor: string | null
+  #cancel: (() => void) | null = null
+  #unfollow = (): void => {}
+  #timer: ReturnType<typeof setTimeout> | undefined
+  #isPaused = false
+  #isEnded = false
+  /** The nodes that were left since the subscription was last up to date. */
+  #nodesLeft = 0
+
+  constructor(host: FeedHost, options: FeedOptions) {
+    this.#host = host
+    this.#options = options
+    this.#cursor = options.cursor
+  }
+
+  start(): void {
+    this.#unfollow = this.#host.line.follow({ up: () => this.reopen(), ended: (error) => this.#options.fail(error) })
+    if (this.#isEnded) this.#unfollow()
+  }
+
+  /** While the feed is paused, the node keeps the events. */
+  setPaused(isPaused: boolean): void {
+    if (isPaused === this.#isPaused) return
+    this.#isPaused = isPaused
+    this.reopen()
+  }
+
+  end(): void {
+    this.#isEnded = true
+    this.#unfollow()
+    this.#close()
+  }
+
+  /** Subscribes anew from the cursor. */
+  reopen(): void {
+    this.#close()
+    const { calls } = this.#host.line
+    if (calls === null || this.#isPaused || this.#isEnded) return
+    if (!calls.serves('subscribe')) {
+      return void this.#refused({ code: 'off', reason: 'the node serves no events: it runs an older release' })
+    }
+    const { topics, read } = this.#options
+    const head = encodeMessage(JSON.stringify({ topics, cursor: this.#cursor, listens: this.#host.listens() }))
+    this.#cancel = calls.open(SUBSCRIBE, read === null ? head : Uint8Array.of(...head, 0x0a, ...read), {
+      part: (part) => this.#takePart(part),
+      answer: () => this.#retry('the node has ended a subscription'),
+      refusal: (refusal) => this.#refused(refusal),
+      loss: () => this.#close()
+    })
+    this.#watchSilence()
+  }
+
+  #takePart(part: Uint8Array): void {
+    const messages = decodeMessages(part)
+    if (messages === null) return void this.#retry('the node has sent a malformed event')
+    this.#watchSilence()
+    const taken: StreamMessage[] = []
+    let leaving: string | null = null
+    for (const message of messages) {
+      // Another node may have what this one lacks.
+      if ((message.type === 'gap' || message.type === 'behind') && this.#nodesLeft < this.#host.otherNodes) {
+        leaving = message.reason
+        break
+      }
+      if (this.#accept(message)) taken.push(message)
+    }
+    if (taken.length > 0) this.#options.take(taken, part.length)
+    if (leaving !== null && !this.#isEnded) this.#retry(leaving)
+  }
+
+  /** Moves the cursor. Returns false for an event that was passed on before. */
+  #accept(message: StreamMessage): boolean {
+    const { type, cursor } = message
+    if (type === 'event' && this.#cursor !== null) {
+      if (!isBefore(parseCursor(this.#cursor) as Cursor, parseCursor(cursor) as Cursor)) return false
+    }
+    if (type === 'progress' && message.isLive) this.#nodesLeft = 0
+    // After a gap without a cursor comes a state. A subscription without a cursor begins with one too.
+    this.#cursor = cursor ?? (type === 'gap' ? null : this.#cursor)
+    return true
+  }
+
+  #refused({ code, reason, isFinal }: Refusal): void {
+    // A node that serves no reads or events will not change its mind.
+    const isHopeless = isFinal === true || (code === 'off' && this.#nodesLeft >= this.#host.otherNodes)
+    if (isHopeless) this.#options.fail(new HotPocketClientError(ERROR_CODES.get(code) ?? 'refused', reason))
+    else this.#retry(reason)
+  }
+
+  /** Moves to the next node while one is untried, and otherwise asks this one again. */
+  #retry(reason: string): void {
+    this.#close()
+    this.#timer = setTimeout(() => this.reopen(), RETRY_MS.least + Math.random() * RETRY_MS.spread)
+    if (this.#nodesLeft >= this.#host.otherNodes) return
+    this.#nodesLeft++
+    this.#host.line.leave(reason)
+  }
+
+  #watchSilence(): void {
+    clearTimeout(this.#timer)
+    this.#timer = setTimeout(() => {
+      this.#host.line.leave(`the node has been silent for ${SILENCE_MS / 1000} s`)
+      this.reopen()
+    }, SILENCE_MS)
+  }
+
+  #close(): void {
+    clearTimeout(this.#timer)
+    this.#cancel?.()
+    this.#cancel = null
+  }
+}

@@ -1,0 +1,73 @@
+/** The messages of a subscription; see protocols/events.md. */
+import { type JsonBounds, tryParseJson } from '../../base/json.js'
+import { parseCursor } from '../../codec/events/cursor.js'
+import { decodeText } from '../frames.js'
+
+export interface ContractEvent<Value = unknown> {
+  topic: string
+  value: Value
+  /** The ledger whose execution emitted it. */
+  seq: number
+  /** Its place among all events of that ledger, from 0. */
+  index: number
+  /** That ledger's time, in ms since 1970. */
+  timeMs: number
+  /** A subscription with this cursor begins after this event. */
+  cursor: string
+}
+
+/** Events are lost. */
+export interface Gap {
+  /** After `forked`, events that came before are undone too. */
+  code: 'pruned' | 'missing' | 'forked'
+  reason: string
+}
+
+export type StreamMessage =
+  | ({ type: 'event' } & ContractEvent)
+  | ({ type: 'gap'; cursor?: string } & Gap)
+  | { type: 'state'; value: unknown; cursor: string }
+  | { type: 'progress'; isLive: boolean; cursor: string }
+  | { type: 'behind'; reason: string; cursor?: undefined }
+
+/** A state is the largest message. */
+const BOUNDS: JsonBounds = { structure: 16 * 1024 * 1024, depth: 1000 }
+
+/** The members that each type must have. */
+const MEMBERS = new Map<unknown, Record<string, string>>([
+  ['event', { topic: 'string', seq: 'number', index: 'number', timeMs: 'number', cursor: 'string' }],
+  ['gap', { code: 'string', reason: 'string' }],
+  ['state', { cursor: 'string' }],
+  ['progress', { isLive: 'boolean', cursor: 'string' }],
+  ['behind', { reason: 'string' }]
+])
+
+/** Leaves out messages of unknown types. Returns null if any is malformed. */
+export function decodeMessages(part: Uint8Array): StreamMessage[] | null {
+  const messages: StreamMessage[] = []
+  const lines = decodeText(part).split('\n')
+  if (lines.pop() !== '') return null
+  for (const line of lines) {
+    const fields = tryParseJson(line, BOUNDS) as Record<string, unknown> | null | undefined
+    if (typeof fields?.type !== 'string') return null
+    const members = MEMBERS.get(fields.type)
+    if (members === undefined) continue
+    const { cursor, bytes } = fields
+    if (Object.entries(members).some(([name, type]) => typeof fields[name] !== type)) return null
+    if (cursor !== undefined && (typeof cursor !== 'string' || parseCursor(cursor) === null)) return null
+    if (fields.type === 'state' && bytes !== undefined) {
+      fields.value = decodeBase64(bytes)
+      if (fields.value === null) return null
+    }
+    messages.push(fields as StreamMessage)
+  }
+  return messages
+}
+
+function decodeBase64(text: unknown): Uint8Array | null {
+  try {
+    return typeof text === 'string' ? Uint8Array.from(atob(text), (character) => character.charCodeAt(0)) : null
+  } catch {
+    return null
+  }
+}

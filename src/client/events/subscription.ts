@@ -1,0 +1,144 @@
+import { BAD_CURSOR, parseCursor } from '../../codec/events/cursor.js'
+import { findPatternsFault } from '../../codec/events/topics.js'
+import { HotPocketClientError } from '../errors.js'
+import { encodeMessage, type Message } from '../frames.js'
+import { type CallOptions, type Ending, withDeadline } from '../waiting.js'
+import { Feed, type FeedHost } from './feed.js'
+import type { ContractEvent, Gap, StreamMessage } from './messages.js'
+
+/** With this much unread, the client stops taking events until the application has caught up. */
+const UNREAD_BYTES_MAX = 4 * 1024 * 1024
+
+/** The callbacks run within the loop over the events, in their place among them. A promise that they return is awaited. */
+export interface SubscribeOptions<State = unknown> {
+  /** Begins after this cursor, or after the ledger with this number. By default, only new events come. */
+  cursor?: string | number | null
+  /** A read whose answer goes to `onState`. The events that follow are exactly those after the state that it saw. */
+  read?: Message
+  /** Runs before the first event unless there is a `cursor`, and after each gap. */
+  onState?(state: State): unknown
+  /** Runs where events are lost. Without this callback and without `read`, the loop throws the error `gap` there. */
+  onGap?(gap: Gap): unknown
+  /** Runs when the node lacks recent ledgers, and no other node is left to try. Nothing is lost by that. */
+  onBehind?(reason: string): unknown
+  /** How long to wait for the node's first word. The default is 60,000. */
+  timeoutMs?: CallOptions['timeoutMs']
+  /** Closes the subscription. */
+  signal?: AbortSignal
+}
+
+/** The events of some topics, in the agreed order, each once. Read them with `for await`. */
+export class Subscription<Value = unknown> implements AsyncIterable<ContractEvent<Value>> {
+  readonly #options: SubscribeOptions
+  readonly #feed: Feed
+  readonly #onEnd: () => void
+  readonly #unread: { messages: StreamMessage[]; bytes: number }[] = []
+  #unreadBytes = 0
+  #cursor: string | null
+  /** The error is null after `close`. */
+  #ending: { error: unknown } | null = null
+  #hasReader = false
+  #wake = (): void => {}
+
+  /** @internal */
+  constructor(host: FeedHost, topics: readonly string[], options: SubscribeOptions, onEnd: () => void) {
+    const { cursor = null, read, onState } = options
+    this.#cursor = cursor === null ? null : String(cursor)
+    const fault = findPatternsFault(topics) ?? (parseCursor(this.#cursor ?? '0') === null ? BAD_CURSOR : null)
+    if (fault !== null) throw new TypeError(fault)
+    if ((read === undefined) !== (onState === undefined)) throw new TypeError('give both read and onState, or neither')
+    this.#options = options
+    this.#onEnd = onEnd
+    this.#feed = new Feed(host, {
+      topics: [...topics],
+      cursor: this.#cursor,
+      read: read === undefined ? null : encodeMessage(read),
+      take: (messages, bytes) => this.#take(messages, bytes),
+      fail: (error) => this.#end(error)
+    })
+  }
+
+  /** The place after all that the loop has given out. It also advances while the topics are quiet. */
+  get cursor(): string | null {
+    return this.#cursor
+  }
+
+  /** Ends the loop. Leaving the loop, or closing the client, does the same. */
+  readonly close = (): void => this.#end(null)
+
+  /** @internal Resolves at the node's first word, from which on nothing is missed. */
+  async open(): Promise<void> {
+    const { signal, timeoutMs } = this.#options
+    signal?.addEventListener('abort', this.close)
+    const opening = (deadline: Ending) =>
+      new Promise<void>((resolve, reject) => {
+        deadline.addEventListener('abort', () => reject(deadline.reason))
+        const aborted = () => new HotPocketClientError('aborted', 'subscribing was aborted')
+        this.#wake = () => (this.#unread.length > 0 ? resolve() : reject(this.#ending?.error ?? aborted()))
+        this.#feed.start()
+      })
+    await withDeadline({ signal, timeoutMs }, opening).catch((error: unknown) => {
+      this.close()
+      throw error
+    })
+  }
+
+  /** @internal */
+  reopen(): void {
+    this.#feed.reopen()
+  }
+
+  async *[Symbol.asyncIterator](): AsyncGenerator<ContractEvent<Value>, void> {
+    if (this.#hasReader) throw new TypeError('a subscription has only one loop: subscribe again for another')
+    this.#hasReader = true
+    try {
+      for (let messages = await this.#next(); messages !== null; messages = await this.#next()) {
+        for (const message of messages) {
+          if (this.#ending?.error === null) return
+          if (message.type !== 'event' && message.type !== 'progress') await this.#report(message)
+          this.#cursor = message.cursor ?? this.#cursor
+          if (message.type !== 'event') continue
+          const { topic, value, seq, index, timeMs, cursor } = message
+          yield { topic, value: value as Value, seq, index, timeMs, cursor }
+        }
+      }
+    } finally {
+      this.close()
+    }
+  }
+
+  async #report(message: Exclude<StreamMessage, { type: 'event' | 'progress' }>): Promise<void> {
+    const { onState, onGap, onBehind } = this.#options
+    if (message.type === 'state') await onState?.(message.value)
+    else if (message.type === 'behind') await onBehind?.(message.reason)
+    else if (onGap !== undefined) await onGap({ code: message.code, reason: message.reason })
+    else if (onState === undefined) throw new HotPocketClientError('gap', `events are lost: ${message.reason}`)
+  }
+
+  /** Returns null after the end. What came before an error is given out first. */
+  async #next(): Promise<StreamMessage[] | null> {
+    while (this.#unread.length === 0 && this.#ending === null) await new Promise<void>((wake) => (this.#wake = wake))
+    const part = this.#unread.shift()
+    if (part === undefined && this.#ending?.error !== null) throw this.#ending?.error
+    this.#unreadBytes -= part?.bytes ?? 0
+    if (this.#unreadBytes <= UNREAD_BYTES_MAX / 2) this.#feed.setPaused(false)
+    return part?.messages ?? null
+  }
+
+  #take(messages: StreamMessage[], bytes: number): void {
+    this.#unread.push({ messages, bytes })
+    this.#unreadBytes += bytes
+    if (this.#unreadBytes > UNREAD_BYTES_MAX) this.#feed.setPaused(true)
+    this.#wake()
+  }
+
+  #end(error: HotPocketClientError | null): void {
+    if (this.#ending !== null) return
+    // A client that is closed has not failed.
+    this.#ending = { error: error?.code === 'aborted' ? null : error }
+    this.#options.signal?.removeEventListener('abort', this.close)
+    this.#feed.end()
+    this.#onEnd()
+    this.#wake()
+  }
+}

@@ -1,0 +1,28 @@
+import type { FeedHost } from './feed.js'
+import { type SubscribeOptions, Subscription } from './subscription.js'
+
+/** The open subscriptions of one client. */
+export class Subscriptions {
+  readonly #open = new Set<Pick<Subscription, 'reopen'>>()
+  /** What the node was last told. Null before the first subscription. */
+  #listens: boolean | null = null
+
+  constructor(private readonly host: FeedHost) {}
+
+  async open<Value>(topics: string | readonly string[], options: SubscribeOptions): Promise<Subscription<Value>> {
+    const list = typeof topics === 'string' ? [topics] : topics
+    const subscription = new Subscription<Value>(this.host, list, options, () => this.#open.delete(subscription))
+    this.#listens = this.host.listens()
+    this.#open.add(subscription)
+    await subscription.open()
+    return subscription
+  }
+
+  /** A subscriber is in no ledger unless it listens. Any of its subscriptions tells the node that it does now. */
+  listenerAdded(): void {
+    if (this.#listens !== false || !this.host.listens()) return
+    this.#listens = true
+    const [first] = this.#open
+    first?.reopen()
+  }
+}

@@ -1,0 +1,33 @@
+import { isUtf8 } from 'node:buffer'
+import { fitsJsonBounds, isJson } from '../../base/json.js'
+import { answerOfRead, encodeLine } from '../../client/frames.js'
+import type { PublicKey } from '../../model/index.js'
+import type { ReadState, Refusal } from '../../users/events/types.js'
+import type { ReadError } from '../../users/index.js'
+import type { ContractReads } from '../reads/contract-reads.js'
+
+/** Within these bounds, the client library parses the message that carries the state. */
+const STATE_BOUNDS = { structure: 8 * 1024 * 1024, depth: 900 }
+
+/** Runs a subscriber's read, and says which ledgers its state includes. */
+export async function readState(
+  reads: Pick<ContractReads, 'readWithSeq'>,
+  user: PublicKey,
+  message: Uint8Array,
+  signal: AbortSignal
+): Promise<ReadState | Refusal> {
+  const answer = await reads.readWithSeq(user, encodeLine(message), signal).catch((error: ReadError) => error)
+  if (answer instanceof Error) return { code: answer.code, reason: answer.message, isFinal: answer.code === 'failed' }
+  const { kind, payload } = answerOfRead(Buffer.concat(answer.outputs))
+  const bytes = Buffer.from(payload.buffer, payload.byteOffset, payload.length)
+  if (kind === 'error') return { code: 'contract_error', reason: bytes.toString(), isFinal: true }
+  return { members: membersOf(kind, bytes), seq: answer.seq }
+}
+
+/** What a contract marks as JSON goes into the message as it is only if it is JSON, or it could forge other messages. */
+function membersOf(kind: string, bytes: Buffer): string {
+  if (kind === 'bytes' || !isUtf8(bytes)) return `"bytes":"${bytes.toString('base64')}"`
+  const text = bytes.toString('latin1')
+  const isValue = kind === 'json' && fitsJsonBounds(text, STATE_BOUNDS) && isJson(text)
+  return `"value":${isValue ? text.replace(/[\r\n]/g, ' ') : JSON.stringify(text)}`
+}
