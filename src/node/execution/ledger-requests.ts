@@ -125,7 +125,7 @@ function groupByUser<Batch extends BatchPlace>(batches: Iterable<Batch>): Map<Pu
 function withoutFrames(output: Uint8Array, frames: { start: number; end: number }[]): Uint8Array {
   const parts: Uint8Array[] = []
   let taken = 0
-  for (const { start, end } of frames.sort((a, b) => a.start - b.start)) {
+  for (const { start, end } of frames.filter(({ end }) => end > 0).sort((a, b) => a.start - b.start)) {
     if (start > taken) parts.push(output.subarray(taken, start))
     taken = end
   }

@@ -247,7 +247,7 @@ function interrupt(waiter: Waiter, code: Unknown['code'], reason: string): void 
   waiter.end(answered ? { ...answered, noProof: reason } : { status: 'unknown', code, reason, ...(seq && { seq }) })
 }
 
-function pathsOf({ record }: RecordedAnswers, { first, count }: BatchPlace, secret: Uint8Array): AnswerPath[] {
+export function pathsOf({ record }: RecordedAnswers, { first, count }: BatchPlace, secret: Uint8Array): AnswerPath[] {
   const isRaw = record.row(first).form >= RAW_MARK
   return Array.from({ length: count }, (_, index) => ({
     id: toHex(answerHashes.id(secret, index)),
