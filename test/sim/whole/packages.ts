@@ -14,6 +14,10 @@ export const PACKAGES: ReadonlyMap<string, unknown> = new Map<string, unknown>([
   ['it-pipe', { ...itPipe }],
   // A simulated disk has no kernel to report its changes, so the state store falls back to full scans.
   ['koffi', {}],
+  // Only HTTP needs these three, and no simulated user speaks it.
+  ['fresh', {}],
+  ['mrmime', {}],
+  ['range-parser', {}],
   ['snappyjs', { ...snappyjs }],
   ['uint8arraylist', { ...uint8arraylist }],
   ['valibot', { ...valibot }]
