@@ -65,6 +65,16 @@ export function encodeRequestBatch({ networkId, expiryMs, nonce, isRaw, messages
 
 /** A batch has one encoding. The result shares memory with `bytes`. @throws CodecError */
 export function decodeRequestBatch(bytes: Uint8Array): RequestBatch {
+  const messages: Uint8Array[] = []
+  const { count: _, ...head } = scanRequestBatch(bytes, (start, end) => messages.push(bytes.subarray(start, end)))
+  return { ...head, messages }
+}
+
+/** Checks a batch and counts its messages. It builds none, since a proposal has room for millions. @throws CodecError */
+export function scanRequestBatch(
+  bytes: Uint8Array,
+  onMessage?: (start: number, end: number) => void
+): Omit<RequestBatch, 'messages'> & { count: number } {
   const { headBytes, lengthBytes } = REQUEST_BATCH
   if (!isRequestBatch(bytes)) throw malformed('it does not begin with "hp-p2p/request/1" and the byte FF')
   if (bytes.length < headBytes) throw malformed(`it ends within its first ${headBytes} bytes`)
@@ -74,17 +84,17 @@ export function decodeRequestBatch(bytes: Uint8Array): RequestBatch {
   const isRaw = flags === RAW_FLAG
   const expiryMs = Number(view.getBigUint64(AT.expiryMs))
   checkExpiry(expiryMs)
-  const messages: Uint8Array[] = []
-  for (let at: number = headBytes; at < bytes.length && messages.length <= REQUEST_BATCH.messages; ) {
+  let count = 0
+  for (let at: number = headBytes; at < bytes.length && count <= REQUEST_BATCH.messages; count++) {
     const start = at + lengthBytes
     at = start > bytes.length ? start : start + view.getUint32(at)
-    if (at > bytes.length) throw malformed(`it ends within message ${messages.length + 1}`)
-    messages.push(bytes.subarray(start, at))
+    if (at > bytes.length) throw malformed(`it ends within message ${count + 1}`)
+    onMessage?.(start, at)
   }
-  checkMessageCount(messages.length, isRaw)
+  checkMessageCount(count, isRaw)
   let networkId = ''
   for (let at = AT.networkId; at < AT.expiryMs; at += 4) networkId += view.getUint32(at).toString(16).padStart(8, '0')
-  return { networkId, expiryMs, nonce: bytes.subarray(AT.nonce, AT.flags), isRaw, messages }
+  return { networkId, expiryMs, nonce: bytes.subarray(AT.nonce, AT.flags), isRaw, count }
 }
 
 function checkExpiry(expiryMs: number): void {

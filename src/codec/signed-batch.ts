@@ -3,7 +3,7 @@ import { toHex } from '../crypto/hex.js'
 import { taggedHash } from '../crypto/index.js'
 import type { BatchSignature, Hash, PublicKey } from '../model/index.js'
 import { checkLength, hexToBytes, KEY_BYTES, SIGNATURE_BYTES } from './canonical.js'
-import { decodeRequestBatch } from './request-batch.js'
+import { scanRequestBatch } from './request-batch.js'
 
 const ID_DOMAIN = 'hp-p2p/request-id/1'
 
@@ -19,7 +19,7 @@ export function openBatch(
   signature: Uint8Array
 ): { id: Hash; batch: BatchSignature } {
   checkLength(signature, SIGNATURE_BYTES, 'request batch: signature')
-  const { networkId, expiryMs, nonce, messages } = decodeRequestBatch(content)
-  const batch = { signature, networkId, expiryMs, nonce: toHex(nonce), requests: messages.length }
+  const { networkId, expiryMs, nonce, count } = scanRequestBatch(content)
+  const batch = { signature, networkId, expiryMs, nonce: toHex(nonce), requests: count }
   return { id: batchIdOf(user, content), batch }
 }
