@@ -3,7 +3,7 @@ import { isForged, LIMITS, REQUEST_BATCH } from '../codec/index.js'
 import { advanceNonces, isPremature, isStale, NO_NONCES } from '../consensus/nonces.js'
 import { type BatchObstacle, compareBatches, findObstacle, isBatch } from '../consensus/request-batches.js'
 import { advanceTaken, linkAfter, type TakenLog, takenLogAt } from '../consensus/taken-log.js'
-import type { ConsensusConfig, Ledger, LedgerHeader, LedgerInput } from '../model/index.js'
+import type { ConsensusConfig, Ledger, LedgerInput } from '../model/index.js'
 import { WIRE, wireOf } from '../model/wire.js'
 
 /** A running node verifies its chain too, and must keep voting meanwhile. */
@@ -21,9 +21,9 @@ export class InputAudit {
   #nonces = NO_NONCES
   #taken: TakenLog
 
-  /** @param base the header before the first ledger. Repeats of what it and earlier ledgers took are not found. */
-  constructor(base?: Pick<LedgerHeader, 'taken'>) {
-    this.#taken = takenLogAt(base?.taken)
+  /** @param taken the log before the first ledger. A repeat of a batch whose record it lacks is not found. */
+  constructor(taken = takenLogAt(undefined)) {
+    this.#taken = taken
   }
 
   /** Why no honest validator would have closed the ledger under `config`, or null. */

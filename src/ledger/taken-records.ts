@@ -40,13 +40,13 @@ export class TakenRecords {
     return extendTaken(takenLogAt(taken), records)
   }
 
-  /** Stores records that came from a peer. */
+  /** Durably stores records that came from a peer. A restart needs them to rebuild a ledger that the node is locked on. */
   async put(records: readonly TakenRecord[]): Promise<void> {
     for (let at = 0; at < records.length; at += AT_ONCE) {
       const ops = records
         .slice(at, at + AT_ONCE)
         .map((record): WriteOp => ({ type: 'put', key: KEYS.taken(record.seq), value: encodeTakenRecord(record) }))
-      await this.#exclusive(() => this.#db.write(ops, { sync: false }))
+      await this.#exclusive(() => this.#db.write(ops, { sync: at + AT_ONCE >= records.length }))
     }
   }
 

@@ -101,7 +101,7 @@ class Verification {
     const report = this.#report
     try {
       const base = await this.#checkBase()
-      this.#inputs = new InputAudit(base.header)
+      this.#inputs = new InputAudit(await this.#store.taken.readLog(base.header))
       await this.#checkLedgers(base)
       const { recoveries } = this.#trust
       return recoveries.length === 0 ? report : { ...report, recoveries }

@@ -1,5 +1,5 @@
-import { EMPTY_OUTPUTS_ROOT, inputMessageOf, splitOutput } from '../codec/index.js'
-import type { Hash, Ledger, PublicKey } from '../model/index.js'
+import { decodeRequestBatch, EMPTY_OUTPUTS_ROOT, inputMessageOf, splitOutput } from '../codec/index.js'
+import type { Hash, Ledger, LedgerInput, PublicKey } from '../model/index.js'
 import { usersOutputsOf } from '../model/reserved-keys.js'
 import type { StoredLedger } from './reader.js'
 import type { LedgerStore } from './store.js'
@@ -32,6 +32,8 @@ export interface ContentView {
 
 export interface InputView extends ContentView {
   id: Hash
+  /** Present for a batch of signed requests. The content is then its first request. The expiry is in ISO 8601. */
+  batch?: { requests: number; expiry: string }
 }
 
 /** `ledger show`; plain JSON of bounded size, whatever the ledger holds. */
@@ -131,8 +133,15 @@ function listUsers({ users, inputs }: Ledger): LedgerView['userList'] {
     key,
     inputs: own.length,
     inputBytes: sumBytes(own),
-    firstInputs: own.slice(0, INPUTS_LISTED).map((input) => ({ id: input.id, ...viewContent(inputMessageOf(input)) }))
+    firstInputs: own.slice(0, INPUTS_LISTED).map(viewInput)
   }))
+}
+
+function viewInput(input: LedgerInput): InputView {
+  const { id, content, batch } = input
+  if (batch === undefined) return { id, ...viewContent(inputMessageOf(input)) }
+  const first = decodeRequestBatch(content).messages[0] as Uint8Array
+  return { id, ...viewContent(first), batch: { requests: batch.requests, expiry: isoTime(batch.expiryMs) } }
 }
 
 async function viewOutputs(store: LedgerStore, seq: number): Promise<LedgerView['outputs']> {

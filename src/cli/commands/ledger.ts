@@ -88,10 +88,16 @@ function formatContent(content: ContentView): string {
   return `${content.bytes} bytes  ${shown}${cut}`
 }
 
+function formatBatch({ batch }: LedgerView['userList'][number]['firstInputs'][number]): string {
+  if (batch === undefined) return ''
+  const place = batch.requests === 1 ? 'a signed request' : `the first of ${batch.requests} signed requests`
+  return `  ${place}, valid until ${formatIso(batch.expiry)}`
+}
+
 function formatUsers(ledger: LedgerView): string[] {
   const lines = ledger.userList.flatMap((user) => [
     `${user.key}  ${formatCount(user.inputs, 'input')}, ${user.inputBytes} bytes`,
-    ...user.firstInputs.map((input) => `  ${formatContent(input)}`)
+    ...user.firstInputs.map((input) => `  ${formatContent(input)}${formatBatch(input)}`)
   ])
   return ledger.usersNotListed === 0 ? lines : [...lines, `and ${ledger.usersNotListed} more`]
 }
