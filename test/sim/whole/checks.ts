@@ -3,13 +3,14 @@ import {
   decodeConsensusMessage,
   decodeProposalPayload,
   decodeVotePayload,
-  inputMessageOf,
   outputsRootOf,
   splitOutput
 } from '../../../src/codec/index.js'
 import { decodeSeq, KEYS } from '../../../src/ledger/keys.js'
 import type { ConsensusConfig, Hash, Ledger, PublicKey, UserOutput } from '../../../src/model/index.js'
+import { recordAnswers, usersOf } from '../../../src/node/execution/ledger-requests.js'
 import type { UserNotice } from '../../../src/users/index.js'
+import { BatchHistory } from '../batch-history.js'
 import { mayDropOutputs } from '../own-outputs.js'
 import { expectedQuorum } from '../profile.js'
 import { SignedHistory } from '../signed-history.js'
@@ -25,6 +26,7 @@ export type WholeViolationKind =
   | 'input-twice'
   | 'input-foreign'
   | 'signed-input'
+  | 'batch'
   | 'config'
   | 'program'
   | 'wire'
@@ -70,6 +72,7 @@ export class WholeChecks {
   /** Whether the nodes may answer a ledger in their own words. Its first execution decides. */
   readonly ownOutputs = new Map<number, boolean>()
   readonly #signed = new SignedHistory()
+  readonly #batches = new BatchHistory()
   readonly #early = new Map<number, { node: WholeNode; ledger: Ledger }>()
   readonly #executed = new Map<number, Executed>()
   readonly #sent = new Map<Hash, PublicKey>()
@@ -135,6 +138,12 @@ export class WholeChecks {
     if (!isTrue) this.fail('false-notice', `${node.name} says that ledger ${seq} has taken input ${id}`)
   }
 
+  /** @param seq the ledger that the node names; null if it says that the batch will never run */
+  fateTold(node: WholeNode, id: Hash, seq: number | null): void {
+    const problem = this.#batches.tell(id, seq)
+    if (problem !== null) this.fail('batch', `${node.name}: ${problem}`)
+  }
+
   wasTaken(id: Hash): boolean {
     return this.#taken.has(id)
   }
@@ -170,6 +179,8 @@ export class WholeChecks {
     }
     const problem = this.#signed.add(ledger)
     if (problem !== null) this.fail('signed-input', problem)
+    const batchProblem = this.#batches.add(ledger)
+    if (batchProblem !== null) this.fail('batch', batchProblem)
     if (seq > 1) this.#checkResult(seq - 1, ledger)
     const next = this.#early.get(seq + 1)
     this.#early.delete(seq + 1)
@@ -182,7 +193,7 @@ export class WholeChecks {
     const before = this.#executed.get(seq - 1)?.files ?? new Map<string, Buffer>()
     const files = new ModelFiles(before)
     const config = this.configAt(seq + 1)
-    const execution = { seq, lcl: ledger.hash, timeMs: 0, unl: config.unl, config, users: usersOf(ledger) }
+    const execution = { seq, lcl: ledger.hash, timeMs: 0, unl: config.unl, config, users: usersOf(ledger, config) }
     const steps = runContract(files, execution)
     let step = steps.next()
     while (step.done !== true) step = steps.next()
@@ -190,7 +201,7 @@ export class WholeChecks {
     const agreed = next.header.result
     const failed = result.status === 'failed'
     const isStateOnly = agreed.status === 'state-only'
-    const outputs = failed || isStateOnly ? [] : result.outputs
+    const outputs = failed || isStateOnly ? [] : recordAnswers(ledger, config, result.outputs)
     const mayDrop = !failed && mayDropOutputs(config) && this.ownOutputs.get(seq) === true
     if (agreed.status === 'void') this.voids++
     if (agreed.status === 'failed') this.fails++
@@ -294,10 +305,4 @@ export class WholeChecks {
   filesAfter(seq: number): ReadonlyMap<string, Buffer> | undefined {
     return seq === 0 ? new Map() : this.#executed.get(seq)?.files
   }
-}
-
-function usersOf(ledger: Ledger) {
-  const users = new Map(ledger.users.map((key) => [key, { key, inputs: [] as Uint8Array[] }]))
-  for (const input of ledger.inputs) users.get(input.user)?.inputs.push(inputMessageOf(input))
-  return [...users.values()]
 }

@@ -22,6 +22,7 @@ const MOST: Record<string, number | ((scale: Scale) => number)> = {
   'AttemptVotes.precommit': perMember,
   'AttemptVotes.prevote': perMember,
   'BatchBook.known': 2048,
+  'BatchIntake.waiting': ({ users }) => 1024 * users,
   'CandidateBook.byAttempt': 41,
   'CatchUp.claims': perMember,
   'OwnMessages.inJournal': looked,
@@ -77,8 +78,11 @@ const MOST: Record<string, number | ((scale: Scale) => number)> = {
 const MOST_OF_OTHERS = 32
 
 /** Says which collection of a node holds more than it may; null when none does. */
-export function findOverflow({ node }: WholeNode, { byzantine, users }: WholeProfile, members: number): string | null {
+export function findOverflow({ node }: WholeNode, profile: WholeProfile, members: number): string | null {
   if (node === null) return null
+  const { byzantine } = profile
+  // One user of batches never connects.
+  const users = profile.users + Number(profile.batchEveryMs > 0)
   const scale: Scale = { members, liars: byzantine, users: users + byzantine, attempt: node.driver.attempt }
   const sizes = collectionSizes({ debugCollections: () => node })
   if (!('ConsensusDriver.queue' in sizes)) return 'its collections where the simulator cannot count them'

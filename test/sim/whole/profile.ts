@@ -1,10 +1,11 @@
 import { expectedQuorum } from '../profile.js'
 import type { Random } from '../random.js'
+import { type BatchProfile, NO_BATCHES } from './batch-profile.js'
 import type { LinkFaults } from './hub.js'
 import { NO_ROLLOUT, type RolloutProfile } from './rollout-profile.js'
 
 /** What one seed draws. */
-export interface WholeProfile extends LinkFaults, RolloutProfile {
+export interface WholeProfile extends LinkFaults, RolloutProfile, BatchProfile {
   /** Another course of the same faults; 0 is the one of the seed. */
   turn: number
   n: number
@@ -289,6 +290,7 @@ function drawAny(random: Random): WholeProfile {
   const isOdd = random.chance(0.05) && n > 1 && byzantine === 0
   return {
     ...NO_ROLLOUT,
+    ...NO_BATCHES,
     turn: 0,
     n,
     threshold,

@@ -17,7 +17,7 @@ export interface Stage {
   readonly nodes: readonly WholeNode[]
   /** Nodes that take part after the faults; null while there are faults. */
   readonly healed: readonly WholeNode[] | null
-  /** What is left of the updates and deploys that must end after the faults, or null. */
+  /** What is left of the updates, deploys and batches that must end after the faults, or null. */
   readonly openRollout: string | null
   /** It is Byzantine. */
   isLiar(node: WholeNode): boolean

@@ -1,5 +1,7 @@
 import { seedsToTry } from '../killers.js'
 import { Random } from '../random.js'
+import { BATCH_MUTANTS } from './batch-mutants.js'
+import { NO_BATCHES } from './batch-profile.js'
 import { DISK_MUTANTS } from './disk-mutants.js'
 import type { WholeMutant } from './mutant-profiles.js'
 import { OUTPUT_MUTANTS } from './output-mutants.js'
@@ -13,16 +15,17 @@ import { simulateWhole, type WholeOutcome } from './whole-world.js'
 
 export type { WholeMutant } from './mutant-profiles.js'
 
-/** Dropped outputs, resident contracts, updates and deploys would hide many of the other faults, so only a mutant that asks for them gets them. */
+/** Dropped outputs, resident contracts, batches, updates and deploys would hide many of the other faults, so only a mutant that asks for them gets them. */
 export const WHOLE_MUTANTS: WholeMutant[] = [
   ...DISK_MUTANTS,
   ...PEER_MUTANTS,
   ...OUTPUT_MUTANTS,
   ...ROLLOUT_MUTANTS,
-  ...RESIDENT_MUTANTS
+  ...RESIDENT_MUTANTS,
+  ...BATCH_MUTANTS
 ].map((mutant) => ({
   ...mutant,
-  override: { ownOutputsRate: 0, isResident: false, ...NO_ROLLOUT, ...mutant.override }
+  override: { ownOutputsRate: 0, isResident: false, ...NO_ROLLOUT, ...NO_BATCHES, ...mutant.override }
 }))
 
 /** Seeds that are tried for one mutant. */

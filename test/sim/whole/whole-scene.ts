@@ -18,11 +18,13 @@ import {
   voteBytes
 } from '../../../src/codec/index.js'
 import { closeLedger, type LedgerTip, tipOf } from '../../../src/consensus/close-ledger.js'
+import { advanceTaken, type TakenLog, takenLogAt } from '../../../src/consensus/taken-log.js'
 import type { Signer } from '../../../src/crypto/index.js'
 import type {
   Candidate,
   ConsensusConfig,
   Hash,
+  Ledger,
   Proposal,
   ProposalInput,
   ProposalUser,
@@ -56,8 +58,13 @@ export class WholeScene implements Scene {
   readonly #messages = new Map<Hash, { seq: number; message: ProposalMessage }>()
   readonly #ordinals = new Map<Hash, number>()
   readonly #batchOf = new Map<Hash, Batch>()
+  readonly #requestLies: () => ProposalInput[]
+  /** The log of taken batches after each ledger. */
+  readonly #logs = [takenLogAt(undefined)]
 
-  constructor(stage: Stage, liars: ReadonlySet<number>) {
+  /** @param requestLies gives batches of requests for a proposal */
+  constructor(stage: Stage, liars: ReadonlySet<number>, requestLies: () => ProposalInput[]) {
+    this.#requestLies = requestLies
     this.#stage = stage
     this.#liars = liars
     for (const { index, keys } of stage.nodes)
@@ -170,14 +177,15 @@ export class WholeScene implements Scene {
 
   signProposal(unsigned: Omit<Proposal, 'hash'>): Proposal {
     const own = unsigned.inputs.filter(({ untilSeq }) => untilSeq === 0)
-    const batches = [...new Set(unsigned.inputs.flatMap(({ id }) => this.#batchOf.get(id) ?? []))]
+    const forwarded = unsigned.inputs.filter(({ untilSeq }) => untilSeq > 0)
+    const batches = [...new Set(forwarded.flatMap(({ id }) => this.#batchOf.get(id) ?? []))]
     const users = encodeUserList(unsigned.users)
     const index = new Map(unsigned.users.map(({ key }, position) => [key, position]))
-    const list = own.map(({ user, id, content }) => ({
-      user: index.get(user) as number,
-      ordinal: this.#ordinals.get(id) as number,
-      content
-    }))
+    const list = own.map(({ user, id, content, batch }) =>
+      batch === undefined
+        ? { user: index.get(user) as number, ordinal: this.#ordinals.get(id) as number, content }
+        : { user: 0, ordinal: 0, content, signature: batch.signature, key: Buffer.from(user, 'hex') }
+    )
     const inputs = encodeInputList(list)
     const { seq, lcl, timeMs, result, wishes } = unsigned
     const payload = encodeProposalPayload({
@@ -221,7 +229,10 @@ export class WholeScene implements Scene {
       return { user, id, content, untilSeq: 0 }
     })
     this.#stage.checks.liesBy(user)
-    return { users: [{ key: user, proof: { expiryMs: 0, nonce: NONCE, signature } }], inputs }
+    return {
+      users: [{ key: user, proof: { expiryMs: 0, nonce: NONCE, signature } }],
+      inputs: [...inputs, ...this.#requestLies()]
+    }
   }
 
   closeLedger(tip: LedgerTip, proposals: Proposal[], config: ConsensusConfig) {
@@ -237,10 +248,16 @@ export class WholeScene implements Scene {
     const ledger = chain.get(seq)
     if (ledger === undefined) return null
     const before = Array.from({ length: LIMITS.forwardLedgers }, (_, back) => chain.get(seq - 1 - back))
-    return tipOf(
-      ledger,
-      before.filter((one) => one !== undefined)
-    )
+    const kept = before.filter((one) => one !== undefined)
+    return { ...tipOf(ledger, kept), taken: this.#logAt(seq) }
+  }
+
+  #logAt(seq: number): TakenLog {
+    const logs = this.#logs
+    while (logs.length <= seq) {
+      logs.push(advanceTaken(logs.at(-1) as TakenLog, this.#stage.checks.chain.get(logs.length) as Ledger))
+    }
+    return logs[seq] as TakenLog
   }
 
   /** Ledgers are forged from what the software answers. */

@@ -8,6 +8,8 @@ import { deriveRandom } from '../own-outputs.js'
 import { Random } from '../random.js'
 import { Trace } from '../trace.js'
 import { Audit } from './audit.js'
+import { drawBatches } from './batch-profile.js'
+import { BatchUsers } from './batch-users.js'
 import { WholeChecks, type WholeViolation } from './checks.js'
 import { Conducts } from './conducts.js'
 import { Crowd } from './crowd.js'
@@ -96,6 +98,7 @@ class WholeWorld implements Stage {
   readonly #faults: Faults
   readonly #conducts: Conducts
   readonly #crowd: Crowd
+  readonly #batches: BatchUsers
   readonly #audit: Audit
   readonly #operators: Operators
   readonly #updates: Updates
@@ -114,6 +117,7 @@ class WholeWorld implements Stage {
       isResident: seed % 3 !== 0,
       ownOutputsRate: deriveRandom(seed, 0).pick([0, 0, 0.3, 1]),
       ...drawRollout(seed),
+      ...drawBatches(seed),
       ...others
     }
     this.random = this.profile.turn > 0 ? new Random(seed + this.profile.turn * 2 ** 32) : drawn
@@ -165,6 +169,7 @@ class WholeWorld implements Stage {
         if (name === 'proposals') this.marks.add('proposals fetched')
         if (name === 'outputs') this.marks.add('outputs fetched')
         if (name === 'program') this.marks.add('program fetched')
+        if (name === 'taken') this.marks.add('taken batches fetched')
         if (name === 'forward') this.marks.add('input forwarded by an observer')
       }
     })
@@ -183,6 +188,7 @@ class WholeWorld implements Stage {
     this.#faults = new Faults(this)
     this.#conducts = new Conducts(this, seed, this.#faults, this.#operators.patches)
     this.#crowd = new Crowd(this, users)
+    this.#batches = new BatchUsers(this, rolloutRandom(seed, 'batches'), users)
     this.#audit = new Audit(this, clean)
     if (n === 1) this.marks.add('one validator')
   }
@@ -193,7 +199,7 @@ class WholeWorld implements Stage {
     if (byzantine === 0) return
     this.marks.add(colludes ? 'collusion on a false result' : 'Byzantine validators')
     const chosen = this.random.shuffle(this.nodes.slice(0, n)).slice(0, byzantine)
-    const scene = new WholeScene(this, new Set(chosen.map(({ index }) => index)))
+    const scene = new WholeScene(this, new Set(chosen.map(({ index }) => index)), () => this.#batches.lies())
     const plot = new Plot()
     for (const node of chosen) {
       const { index, publicKey } = node
@@ -208,7 +214,7 @@ class WholeWorld implements Stage {
   }
 
   get openRollout(): string | null {
-    return this.#updates.open ?? this.#deploys.open
+    return this.#updates.open ?? this.#deploys.open ?? this.#batches.open
   }
 
   isLiar(node: WholeNode): boolean {
@@ -263,6 +269,7 @@ class WholeWorld implements Stage {
     for (const node of this.nodes) this.clock.schedule(this.random.between(0, 300), () => node.start())
     this.#faults.plan()
     this.#crowd.begin()
+    this.#batches.begin()
     this.#operators.begin()
     this.#updates.begin()
     this.#deploys.begin()
@@ -349,6 +356,7 @@ class WholeWorld implements Stage {
     const { seq } = node.ledgers.tip()
     this.note(`${of.name} is up at ledger ${seq}`)
     this.#operators.tell(of)
+    this.#batches.onUp(of)
     if (seq === 0 || this.checks.chain.has(seq)) return
     // It was killed when this ledger was on its disk and before it could say so.
     void node.ledgers.get(seq).then((stored) => {

@@ -2,6 +2,7 @@ import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
 import { describe, expect, test } from 'vitest'
 import { importBundled, ROOT } from '../bundle.js'
+import { FORGETTING, LYING } from './batch-mutants.js'
 import type { WholeMark } from './marks.js'
 import { QUIET, type WholeMutant } from './mutant-profiles.js'
 
@@ -24,6 +25,7 @@ const MARKS: WholeMark[] = [
   'state restored at start',
   'input forwarded by an observer',
   'signed input accepted',
+  'batch sent again after it ran',
   'config changed by the contract',
   'closed unanimously',
   'resident contract continued',
@@ -93,6 +95,18 @@ describe('whole nodes on simulated machines', () => {
       if (reached.has('began anew with a mended ledger')) return
     }
     expect.fail('no seed restarts a validator for a repaired ledger')
+  })
+
+  test.each([
+    ['loses the records of taken batches', FORGETTING, 'taken batches fetched'],
+    ['repeats and falsifies batches', LYING, 'batch falsified by a liar']
+  ] as const)('each batch runs once although a validator %s', { timeout: 120_000 }, async (_, override, mark) => {
+    for (let seed = 1; seed <= WHOLE_SEEDS_MAX; seed++) {
+      const { violation, marks: reached } = await simulateWhole(program, seed, { override })
+      expect(violation).toBeNull()
+      if (reached.has(mark)) return
+    }
+    expect.fail(`no seed reaches "${mark}"`)
   })
 
   test('a failing run is cut down to one that fails in the same way with less', { timeout: 120_000 }, async () => {
