@@ -1,0 +1,21 @@
+import { encodeRequestBatch, openBatch } from '../../src/codec/index.js'
+import type { BatchInput } from '../../src/consensus/request-batches.js'
+import type { Signer } from '../../src/crypto/index.js'
+import type { Hash } from '../../src/model/index.js'
+
+export interface BatchParts {
+  networkId: Hash
+  expiryMs: number
+  nonce?: number
+  messages?: string[]
+}
+
+/** A signed batch of requests, as a ledger has it. */
+export function signRequests(signer: Signer, { nonce = 0, messages = ['pay 1'], ...rest }: BatchParts): BatchInput {
+  const counter = Buffer.alloc(16)
+  counter.writeUInt32BE(nonce, 12)
+  const texts = messages.map((text) => Buffer.from(text))
+  const content = encodeRequestBatch({ ...rest, nonce: counter, isRaw: false, messages: texts })
+  const user = signer.publicKey
+  return { user, content, untilSeq: 0, ...openBatch(user, content, signer.sign(content)) }
+}
