@@ -16,6 +16,7 @@ import {
   integerKey,
   type KeySpec,
   networksKey,
+  originsKey,
   peersKey,
   portKey,
   publicKeysKey,
@@ -76,7 +77,7 @@ const prototypeKeys = {
     scope: 'network',
     doc: 'Time between idle ledgers, ms.'
   }),
-  pubport: portKey({ fallback: 8080, doc: 'WebSocket port for users; 0 or null for off.' }),
+  pubport: portKey({ fallback: 8080, doc: 'Port for users, WebSocket and HTTP; 0 or null for off.' }),
   pubmaxsize: integerKey({
     min: 1,
     max: 64 * MIB,
@@ -268,12 +269,17 @@ const nodeKeys = {
     what: 'a path',
     max: 4096,
     fallback: null,
-    doc: 'Certificate chain (PEM) that enables wss. Renewals are loaded within a minute.'
+    doc: 'Certificate chain (PEM) that enables wss and https. Renewals are loaded within a minute.'
   }),
   pubkeyfile: textKey({ what: 'a path', max: 4096, fallback: null, doc: 'Private key (PEM) of `pubcert`.' }),
   pubproxies: networksKey({
     max: 256,
     doc: 'Addresses or networks of the proxies whose `X-Forwarded-For` names a user’s address.'
+  }),
+  pubhttp: switchKey({ fallback: true, doc: 'Serve the HTTP API and the program’s page on `pubport`.' }),
+  puborigins: originsKey({
+    max: 256,
+    doc: 'The only origins whose web pages may use the users’ ports. If empty, all may, but a node on the loopback serves HTTP only to local pages.'
   }),
   pubmaxconns: integerKey({
     min: 1,

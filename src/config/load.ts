@@ -130,6 +130,8 @@ function usersOf(raw: RawConfig, dir: string): UsersConfig {
     port: raw.pubport,
     hpPort: raw.hpport,
     ...(raw.pubproxies.length > 0 && { proxies: raw.pubproxies }),
+    ...(raw.puborigins.length > 0 && { origins: raw.puborigins }),
+    ...(!raw.pubhttp && { isHttpOff: true }),
     limits: {
       messageBytes: raw.pubmaxsize,
       messagesPerMinute: unlessZero(raw.pubmaxcpm),

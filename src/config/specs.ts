@@ -179,6 +179,15 @@ export function networksKey(options: ListOptions): KeySpec<string[]> {
   })
 }
 
+/** The origins of web pages, as browsers spell them. */
+export function originsKey(options: ListOptions): KeySpec<string[]> {
+  return listKey(options, 'origins', { minLength: 1, maxLength: 300 }, (item) => {
+    const isUrl = typeof item === 'string' && item.length <= 300 && URL.canParse(item)
+    if (item === '*' || (isUrl && new URL(item).origin === item)) return item
+    throw wrong('"*", or an origin such as "https://app.example.org", in lower case and without a path', item)
+  })
+}
+
 /** The version of the file format: "0.1", or the number 0.1. */
 export function versionKey(options: KeyOptions): KeySpec<'0.1'> {
   return spec<'0.1'>(options, { enum: ['0.1', 0.1] }, '0.1', (value) => {

@@ -51,6 +51,10 @@ export interface UsersConfig {
   hpPort?: number | null
   /** The addresses and networks of the trusted proxies; absent if there are none. */
   proxies?: string[]
+  /** The origins of the pages that may use the ports; absent if the operator has listed none. */
+  origins?: string[]
+  /** `port` serves only WebSockets. */
+  isHttpOff?: boolean
   limits: UserLimitsConfig
   /** Absolute paths of PEM files; null for plain ws. */
   tls: { certPath: string; keyPath: string } | null

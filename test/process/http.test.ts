@@ -1,4 +1,4 @@
-import { mkdir, writeFile } from 'node:fs/promises'
+import { mkdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import { verifyReceipt } from '../../src/client/index.js'
@@ -64,4 +64,17 @@ it('HTTP serves a plain contract, then a deployed project with its page, also at
   expect(signed.answers).toMatchObject([{ kind: 'json', text: String(before + 3) }, { kind: 'error' }])
   expect(verifyReceipt(signed.receipts[1], { network }).user).toBe(signer.publicKey)
   expect((await cluster.statuses())[1]?.http?.answeredByStatus).toMatchObject({ 422: 1 })
+
+  const restartWith = async (keys: object) => {
+    const file = join(second.dir, 'cfg/hp.cfg')
+    await second.stop()
+    await writeFile(file, JSON.stringify({ ...JSON.parse(await readFile(file, 'utf8')), ...keys }))
+    await second.start()
+    await second.waitFor('its port', ({ userUrls }) => userUrls.length > 0)
+  }
+  await restartWith({ puborigins: ['https://app.example'] })
+  const from = async (Origin: string) => (await call(second, '/v1/info', { headers: { Origin } })).status
+  expect([await from('https://app.example'), await from('http://localhost')]).toEqual([200, 403])
+  await restartWith({ pubhttp: false })
+  expect(await from('https://app.example')).toBe(426)
 }, 600_000)
