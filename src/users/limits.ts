@@ -82,6 +82,11 @@ export function fitToOpenFiles(limits: UserLimits, files: number): UserLimits {
   }
 }
 
+/** The default has a reserve beyond 10,000 users. Losing only that is no reason for a warning. */
+export function lacksConnections(allowed: number, configured: number): boolean {
+  return allowed < (configured === DEFAULT_USER_LIMITS.connections ? 10_000 : configured)
+}
+
 /** How much may wait for a ledger. Whole numbers of at least 1. */
 export interface PendingLimits {
   /** Bytes of one input. */

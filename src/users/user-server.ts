@@ -10,7 +10,7 @@ import { Connection, limitHandshakeBytes } from './connection.js'
 import { HttpFront } from './http/front.js'
 import { Origins } from './http/origins.js'
 import { InputPacer } from './input-pacer.js'
-import { checkUserLimits, fitToOpenFiles, type UserLimits } from './limits.js'
+import { checkUserLimits, fitToOpenFiles, lacksConnections, type UserLimits } from './limits.js'
 import { Listener } from './listener.js'
 import { Port, type TlsFiles } from './port.js'
 import { challengeOf, NONCE_BYTES, verifyUserProof } from './proof.js'
@@ -95,7 +95,7 @@ export class UserServer {
     if (this.#stopping !== null) throw new Error('a user server that was stopped cannot be started again')
     await this.#listener.start()
     const { connections } = this.#limits
-    if (connections < this.#options.limits.connections) {
+    if (lacksConnections(connections, this.#options.limits.connections)) {
       this.#log.warn(
         `this process may have ${openFilesMax()} files open: users get ${connections} connections, not ${this.#options.limits.connections}; raise the limit before the start (ulimit -n, LimitNOFILE=)`
       )

@@ -37,6 +37,9 @@ it("an observer's subscribers get each agreed event once, also across its crash,
   const moving = await follow([observer.userUrl, validator.userUrl])
   await sender.ask(count(1))
   await Promise.all([patient.until(1), moving.until(1)])
+  await waitUntil('a ledger with the sender alone', async () => {
+    return (await adminRequest(validator.dir, '/v1/ledgers/latest')).users === 1
+  })
   await observer.kill()
   await sender.ask(count(2))
   sender.send(count(99, 'exit 1;'))
@@ -48,9 +51,6 @@ it("an observer's subscribers get each agreed event once, also across its crash,
     [1, 2, 3, 4],
     [1, 2, 3, 4]
   ])
-  await waitUntil('a ledger with the sender alone', async () => {
-    return (await adminRequest(validator.dir, '/v1/ledgers/latest')).users === 1
-  })
 })
 
 it('a subscription goes on from the state that its read saw, while ledgers close', async () => {
