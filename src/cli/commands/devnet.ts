@@ -152,10 +152,10 @@ function parseLogs(text: string): Logs {
 }
 
 /** Returns the directories of the nodes whose contract output is shown. */
-function chooseLogs(network: Network, options: DevnetOptions, isAdapted: boolean): string[] {
+function chooseLogs(network: Network, options: DevnetOptions, showsErrors: boolean): string[] {
   const isShown = interfaceOf(network) === 'hotpocket' && !options.json
   // An unmodified program says on standard error what is wrong with a message.
-  const usual = isAdapted && !options.json ? 1 : 'none'
+  const usual = showsErrors && !options.json ? 1 : 'none'
   const logs = options.logs ?? (isShown ? (devkitNumber('HP_DEFAULT_NODE', network.nodes) ?? 'all') : usual)
   if (typeof logs === 'string') return logs === 'all' ? network.nodeDirs : []
   if (logs > network.nodes) throw usageError(`--logs ${logs}: this network has ${formatCount(network.nodes, 'node')}`)
@@ -193,7 +193,7 @@ async function runIn(dir: string, options: DevnetOptions): Promise<void> {
   if (network.note !== null) printNote(network.note)
   const adapter = adapterOf(await settingsOf(network))
   if (adapter === 'http' && !options.json) printLine(describeSite(userUrls(network)))
-  const output = new ContractOutput(chooseLogs(network, options, adapter !== undefined), printNote)
+  const output = new ContractOutput(chooseLogs(network, options, adapter === 'stdio'), printNote)
   const cluster = new Cluster(network)
   await runCluster(cluster, options, () => serve(cluster, output, options)).finally(() => output.stop())
 }
@@ -222,7 +222,7 @@ export function addDevnetCommand(program: Command): void {
     )
     .option(
       '--logs <node>',
-      'show what the contract prints: all, none, or a number (default none; 1 with an adapter; all for hotpocket)',
+      'show what the contract prints: all, none, or a number (default none; 1 with the stdio adapter; all for hotpocket)',
       parseLogs
     )
     .option('--once', 'send the sample of the contract, print the answers, stop')

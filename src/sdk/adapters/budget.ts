@@ -1,5 +1,5 @@
 import { isUtf8 } from 'node:buffer'
-import { limits, Refusal } from '../contract.js'
+import { limits } from '../contract.js'
 
 /** The most that a program may answer to one request. */
 export const ANSWER_BYTES_MAX = 4 * 1024 * 1024
@@ -23,13 +23,18 @@ export class LedgerBudget {
     this.#requestsMax = requestsMax
   }
 
-  /** Returns the request's number in the ledger, from 1. @throws Refusal if it must not run in this ledger */
-  admit(user: string): number {
-    if (this.#timedOut.has(user))
-      throw new Refusal('not run, because an earlier request of yours in this ledger took too long: send it again')
-    if (this.#timedOut.size >= TIMEOUTS_MAX || ++this.#requests > this.#requestsMax)
-      throw new Refusal('not run, because this ledger has no time left: send it again')
+  /** The number of the last admitted request, from 1. */
+  get requests(): number {
     return this.#requests
+  }
+
+  /** Says why the user's next request must not run in this ledger, or returns null. */
+  admit(user: string): string | null {
+    if (this.#timedOut.has(user))
+      return 'not run, because an earlier request of yours in this ledger took too long: send it again'
+    if (this.#timedOut.size >= TIMEOUTS_MAX || ++this.#requests > this.#requestsMax)
+      return 'not run, because this ledger has no time left: send it again'
+    return null
   }
 
   noteTimeout(user: string): void {

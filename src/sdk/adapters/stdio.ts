@@ -49,7 +49,9 @@ export class StdioAdapter {
   async handle(request: Pick<Request, 'user' | 'bytes' | 'readOnly'>, ledger: Pick<Ledger, 'time' | 'hash'>) {
     const { user, readOnly } = request
     if (!readOnly) this.#budget ??= new LedgerBudget(this.#options.requests)
-    const number = String(this.#budget?.admit(user) ?? 0)
+    const refusal = this.#budget?.admit(user) ?? null
+    if (refusal !== null) throw new Refusal(refusal)
+    const number = String(this.#budget?.requests ?? 0)
     const before = readOnly ? null : new UndoPoint(this.#stateDir)
     const time = String(ledger.time)
     const env = { HP_USER: user, HP_TIME: time, SOURCE_DATE_EPOCH: time, HP_LEDGER: ledger.hash, HP_REQUEST: number }

@@ -48,11 +48,15 @@ export class HttpAdapter {
       const agreed: Header[] = [['hp-user', user], ['hp-time', String(ledger.time)], ['hp-ledger', ledger.hash], last]
       return { ...given, headers: headersForServer(given.headers, agreed) }
     }
-    if (readOnly && given.method !== 'GET' && given.method !== 'HEAD')
-      return toAnswer(ownResponse(405, 'a read cannot change the state: send a request', ['allow', 'GET, HEAD']))
+    if (readOnly && !['GET', 'HEAD', 'OPTIONS'].includes(given.method))
+      return toAnswer(
+        ownResponse(405, 'a read cannot change the state: send a request', ['allow', 'GET, HEAD, OPTIONS'])
+      )
     if (readOnly) return toAnswer(await this.#reader.serve(requestWith(['hp-readonly', '1']), ledger.hash))
     this.#budget ??= new LedgerBudget(this.#requestsMax)
-    const request = requestWith(['hp-request', String(this.#budget.admit(user))])
+    const refusal = this.#budget.admit(user)
+    if (refusal !== null) return toAnswer(ownResponse(503, refusal, ['retry-after', '1']))
+    const request = requestWith(['hp-request', String(this.#budget.requests)])
     return toAnswer(await this.#writer.serve(request, user, this.#budget))
   }
 

@@ -10,6 +10,8 @@ const NOT_FROM_CALLERS = /^(hp-|x-forwarded-)|^(forwarded|x-real-ip|proxy|accept
 const OF_ONE_NODE =
   /^(date|server|last-modified|age|server-timing|x-runtime|x-response-time|x-process-time|x-request-id|hp-adapter)$/
 
+export const isFromCallers = (name: string): boolean => !NOT_FROM_CALLERS.test(name)
+
 const headerOf = (headers: Header[], wanted: string): string | undefined =>
   headers.find(([name]) => name === wanted)?.[1]
 
@@ -17,7 +19,7 @@ export const hostOf = (headers: Header[]): string => headerOf(headers, 'host') |
 
 /** @param agreed what the ledger says about the request */
 export function headersForServer(given: Header[], agreed: Header[]): Header[] {
-  const kept = given.filter(([name]) => name !== 'host' && !NOT_FROM_CALLERS.test(name))
+  const kept = given.filter(([name]) => name !== 'host' && isFromCallers(name))
   return [['host', hostOf(given)], ...kept, ...agreed]
 }
 

@@ -29,7 +29,9 @@ export const HEADERS_MAX = 100
 /** With this header, a reader asks to be asked again. */
 export const STARTING: Header = ['hp-adapter', 'starting']
 
-const REQUEST_LINE = /^(GET|HEAD|POST|PUT|PATCH|DELETE|OPTIONS) (\/[!-~]*)(?: |\r?$)/
+export const METHODS = ['GET', 'HEAD', 'POST', 'PUT', 'PATCH', 'DELETE', 'OPTIONS']
+
+const REQUEST_LINE = new RegExp(`^(${METHODS.join('|')}) (/[!-~]*)(?: |\r?$)`)
 const STATUS_LINE = /^HTTP ([2-5]\d\d)\r?$/
 const HEADER_LINE = /^([\w!#$%&'*+.^`|~-]+):([\t -~\x80-\xff]*)\r?$/
 const LF = 0x0a

@@ -15,6 +15,8 @@ const START_WAIT_MS = 3000
 const TIME_STEP_MS = 10
 /** A file takes at least this much room. */
 const BLOCK_BYTES = 4096
+/** A larger copy would not be made within the time of a read. */
+const COPY_BYTES_MAX = 256 * 1024 * 1024
 
 /** SQLite makes these files even to read a database in WAL mode. */
 function isMadeByReading(path: string, now: Entries): boolean {
@@ -96,7 +98,7 @@ export class ReadServer {
   #fits(entries: Entries): boolean {
     const { bavail, bsize } = fs.statfsSync(this.copyDir)
     const room = bavail * bsize + bytesOfFiles(this.#copied ?? new Map())
-    return bytesOfFiles(entries) + entries.size * BLOCK_BYTES <= room / 2
+    return bytesOfFiles(entries) + entries.size * BLOCK_BYTES <= Math.min(room / 2, COPY_BYTES_MAX)
   }
 
   #start(): WebServer {

@@ -9,7 +9,7 @@ import { PRELOADS } from './preloads.js'
 const POLL_MS = 10
 /** A look at all processes costs more than a try of the socket. */
 const POLLS_PER_SEARCH = 4
-/** The server may read this port. It is the same on all nodes, and is bound only in a network of the contract's own. */
+/** The server may read this port, so it is the same on all nodes. */
 const PORT = '8000'
 
 const SHARED_NETWORK =
