@@ -78,7 +78,8 @@ describe('check', () => {
     expect(await check(folder)).toMatchObject({ ok: true, notes: lacks })
   })
 
-  it.each(readdirSync('examples').filter((name) => !/\.|multisig/.test(name)))(
+  // The examples of the adapters need further programs, and have tests of their own.
+  it.each(readdirSync('examples').filter((name) => !/\.|multisig|^(sql|notes)$/.test(name)))(
     'passes the example %s',
     async (name) => {
       expect(await check(name)).toMatchObject({ ok: true, leaks: [], notes: lacks })
