@@ -1,3 +1,4 @@
+import { ADAPTER_MUTANTS } from './adapter-mutants.js'
 import { CONSOLE_MUTANTS } from './console-mutants.js'
 import { FETCH_MUTANTS } from './fetch-mutants.js'
 import { GOSSIP_MUTANTS } from './gossip-mutants.js'
@@ -32,6 +33,7 @@ export const UNIT_MUTANTS: UnitMutant[] = [
   ...OPERATOR_MUTANTS,
   ...PROCESS_MUTANTS,
   ...PROGRAM_MUTANTS,
+  ...ADAPTER_MUTANTS,
   ...SANDBOX_MUTANTS,
   ...MACHINE_MUTANTS,
   ...LIBRARY_MUTANTS,

@@ -1,4 +1,5 @@
 import type { TargetEntry } from '../engine/target.js'
+import { adapterTargets } from './adapters.js'
 import { backupTargets } from './backup.js'
 import { codecTargets } from './codec.js'
 import { configTargets } from './config.js'
@@ -31,5 +32,6 @@ export const TARGETS: readonly TargetEntry[] = [
   ...httpTargets,
   ...hotPocketUserTargets,
   ...configTargets,
+  ...adapterTargets,
   ...interfaceTargets
 ]

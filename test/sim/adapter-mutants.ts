@@ -1,0 +1,46 @@
+import type { UnitMutant } from './unit-mutants.js'
+
+const mutantIn =
+  (test: string) =>
+  (name: string, file: string, from: string, to: string): UnitMutant => ({
+    name: `adapter: ${name}`,
+    replacements: [{ file, from, to }],
+    test: `test/unit/adapters/${test}.test.ts`
+  })
+
+const [parsed, piped, served, routed] = [
+  mutantIn('messages'),
+  mutantIn('stdio'),
+  mutantIn('servers'),
+  mutantIn('route')
+]
+
+const STDIO = 'sdk/adapters/stdio.ts'
+const BUDGET = 'sdk/adapters/budget.ts'
+const HEADERS = 'sdk/adapters/http/headers.ts'
+const WRITER = 'sdk/adapters/http/writer.ts'
+const READER = 'sdk/adapters/http/reader.ts'
+const ROUTE = 'node/http/web-adapter.ts'
+
+/** Faults of the adapters, and of the route to them. */
+export const ADAPTER_MUTANTS: UnitMutant[] = [
+  parsed('a caller names a user', HEADERS, '/^(hp-|x-forwarded-)', '/^(x-forwarded-)'),
+  parsed('a caller names a user with an underscore', HEADERS, '|[^a-z0-9-]/', '/'),
+  parsed("a node's clock reaches a response", HEADERS, '^(date|server', '^(server'),
+  parsed('a header says where a message ends', 'sdk/adapters/http/message.ts', '|content-length|', '|'),
+  piped('a failed request keeps its writes', STDIO, 'before.restore()', 'true'),
+  piped('a torn state is agreed', STDIO, '!isUndone && run.cut !== null', 'false'),
+  piped('standard error reaches a refusal', STDIO, 'this.#options.stderr && ', ''),
+  piped('one user hangs again and again', BUDGET, 'this.#timedOut.has(user)', 'false'),
+  piped('hanging requests use up the ledger', BUDGET, 'this.#timedOut.size >= TIMEOUTS_MAX', 'false'),
+  mutantIn('wal')('an open transaction is kept', 'sdk/adapters/wal.ts', 'if (countAtCommit === 0) continue', ''),
+  served("a crashed request's writes stay", WRITER, 'await this.#undo(before, text)', 'await this.stop()'),
+  served('a server whose start writes is kept', WRITER, '!before.isUnchanged()', 'false'),
+  served('a write-ahead log is agreed', WRITER, 'listLogged().forEach(checkpoint)', ''),
+  served('a server listens for everybody', 'sdk/adapters/http/server.ts', '!hasOwnNetwork()', 'false'),
+  served("a read sees an earlier read's writes", READER, 'written.length > 0 || typeof', 'typeof'),
+  served('a reader keeps a stale server', READER, '} else await this.stop()', '}'),
+  routed("a program commands the operator's proxy", ROUTE, '!NOT_FROM_PROGRAMS.test(name)', 'true'),
+  routed("a caller's address enters the ledger", ROUTE, 'isFromCallers(name) && ', ''),
+  routed('a signed message goes to any path', ROUTE, ' || target !== targetOf(exchange)', '')
+]

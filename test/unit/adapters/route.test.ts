@@ -1,0 +1,83 @@
+import { describe, expect, it } from 'vitest'
+import { encodeRequestBatch } from '../../../src/codec/request-batch.js'
+import { createKeyPair, Signer, toHex } from '../../../src/crypto/index.js'
+import { createAdapterFallback } from '../../../src/node/http/web-adapter.js'
+import type { HttpCalls } from '../../../src/users/http/api/calls.js'
+import { encodeSignedRead } from '../../../src/users/http/api/credentials.js'
+import type { ApiNode } from '../../../src/users/http/api/types.js'
+import type { Exchange } from '../../../src/users/http/exchange.js'
+
+const networkId = 'a'.repeat(64)
+const signer = new Signer(createKeyPair())
+const NODE = { networkId, now: () => 0, answerOfRead: (payload) => ({ kind: 'text', payload }) } as ApiNode
+
+interface Call {
+  headers?: Record<string, string>
+  body?: Uint8Array
+  /** What the program answers, one after another. */
+  answers?: string[]
+}
+
+/** Serves one exchange, and returns what reached the program and the caller. */
+async function call(line: string, { headers = {}, body = Buffer.of(), answers = ['HTTP 200'] }: Call = {}) {
+  const [method, path] = line.split(' ')
+  const [given, sent]: [string[], unknown[]] = [[], []]
+  const answer = (kind: string, message: Uint8Array) => {
+    given.push(`${kind} ${Buffer.from(message)}`)
+    return Buffer.from(answers.shift() ?? '')
+  }
+  const answered = (payload: Buffer) => ({ answers: [{ kind: 'text', payload }] })
+  const calls = {
+    read: async (_: Exchange, message: Uint8Array, user = 'nobody') => [answer(`read of ${user}`, message)],
+    request: async (_: Exchange, message: Uint8Array) => answered(answer('request', message)),
+    requestSigned: async () => answered(answer('signed', Buffer.of()))
+  }
+  const exchange = {
+    ...{ method, path, query: '', request: { rawHeaders: Object.entries(headers).flat() } },
+    shares: { countUser: () => {} },
+    header: (name: string) => headers[name],
+    body: async () => body,
+    send: async (...response: unknown[]) => sent.push(...response)
+  }
+  await createAdapterFallback(NODE, calls as unknown as HttpCalls, async () => true)(exchange as unknown as Exchange)
+  return { given, sent }
+}
+
+const signed = (bytes: Uint8Array) => ({ 'hp-user': signer.publicKey, 'hp-signature': toHex(signer.sign(bytes)) })
+
+describe('the route to the http adapter', () => {
+  it('makes GET and HEAD reads, and keeps addresses and its own key out of the ledger', async () => {
+    expect((await call('HEAD /a')).given).toEqual(['read of nobody GET /a HTTP/1.1\n\n\n'])
+    const headers = { host: 'h', 'x-forwarded-for': '1.2.3.4', 'idempotency-key': `1700000000-${'k'.repeat(16)}` }
+    expect((await call('PUT /a', { headers, body: Buffer.from('x') })).given).toEqual([
+      'request PUT /a HTTP/1.1\nhost: h\n\nx'
+    ])
+    expect((await call('PUT /a', { headers: { 'idempotency-key': 'own' } })).given[0]).toContain('idempotency-key: own')
+    await expect(call('TRACE /a')).rejects.toMatchObject({ status: 405 })
+  })
+
+  it('frames a response itself, and lets no program speak for the node or to its proxy', async () => {
+    const head = 'HTTP 200\nContent-Length: 0\nHP-Ledger: 1\nX-Accel-Redirect: /etc\nSet-Cookie: a\nSet-Cookie: b\n\n'
+    expect((await call('POST /', { answers: [`${head}HTTP/1.1 200`] })).sent).toEqual([
+      200,
+      { 'set-cookie': ['a', 'b'], 'content-type': 'application/octet-stream', 'x-content-type-options': 'nosniff' },
+      Buffer.from('HTTP/1.1 200')
+    ])
+    await expect(call('POST /', { answers: ['<script>'] })).rejects.toMatchObject({ status: 502 })
+  })
+
+  it('reads again while the server starts', async () => {
+    const { sent } = await call('GET /', { answers: ['HTTP 503\nhp-adapter: starting', 'HTTP 204'] })
+    expect(sent[0]).toBe(204)
+  })
+
+  it('takes a signature only for the path that it covers', async () => {
+    const messages = [Buffer.from('POST /a x')]
+    const body = encodeRequestBatch({ networkId, expiryMs: 1, nonce: new Uint8Array(16), isRaw: false, messages })
+    expect((await call('POST /a', { headers: signed(body), body })).given).toEqual(['signed '])
+    await expect(call('POST /b', { headers: signed(body), body })).rejects.toMatchObject({ status: 400 })
+    const headers = { ...signed(encodeSignedRead(networkId, 1, Buffer.from('GET /a'))), 'hp-expiry': '1' }
+    expect((await call('GET /a', { headers })).given).toEqual([`read of ${signer.publicKey} GET /a HTTP/1.1\n\n\n`])
+    await expect(call('GET /b', { headers })).rejects.toMatchObject({ status: 401 })
+  })
+})

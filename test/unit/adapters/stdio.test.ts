@@ -1,0 +1,99 @@
+import { existsSync, readdirSync, readFileSync, readlinkSync, symlinkSync, truncateSync } from 'node:fs'
+import { join } from 'node:path'
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
+import { ANSWER_BYTES_MAX, LedgerBudget } from '../../../src/sdk/adapters/budget.js'
+import { type AdapterOptions, DEFAULT_OPTIONS } from '../../../src/sdk/adapters/options.js'
+import { StdioAdapter } from '../../../src/sdk/adapters/stdio.js'
+import { UNDO } from '../../../src/sdk/adapters/undo.js'
+import { makeTempDir } from '../../helpers/cluster.js'
+import { writeTree } from '../../helpers/trees.js'
+
+const LEDGER = { time: 1234, hash: 'abcd' }
+const DAMAGE = 'echo changed > a; rm folder/b link; rmdir folder; mkdir new; echo > new/c; echo > folder;'
+
+/** The adapted program is a shell, so each message is a script. */
+async function open(options: Partial<AdapterOptions> = {}, words = ['sh']) {
+  const state = writeTree(join(await makeTempDir(), 'state'), { a: 'first', 'folder/b': 'second' })
+  symlinkSync('a', join(state, 'link'))
+  const adapter = new StdioAdapter(words, { ...DEFAULT_OPTIONS, timeout: 600, ...options }, state)
+  const ask = (message: string | Buffer, user = 'ann', readOnly = false) =>
+    adapter.handle({ user, bytes: Buffer.from(message), readOnly }, LEDGER)
+  return { state, adapter, ask }
+}
+
+function expectUntouched(state: string): void {
+  expect(readdirSync(state, { recursive: true }).sort()).toEqual(['a', 'folder', 'folder/b', 'link'])
+  expect(['a', 'folder/b'].map((path) => readFileSync(join(state, path), 'utf8'))).toEqual(['first', 'second'])
+  expect(readlinkSync(join(state, 'link'))).toBe('a')
+}
+
+beforeEach(() => void vi.spyOn(console, 'error').mockImplementation(() => {}))
+afterEach(() => void vi.restoreAllMocks())
+
+describe('the stdio adapter', () => {
+  it('runs the program in the state, and tells it user and time', async () => {
+    const { ask } = await open()
+    const script = 'cat a; echo " $HP_USER $HP_TIME $HP_LEDGER $HP_REQUEST $HP_READONLY"; echo private >&2'
+    expect(await ask(script, 'bob', true)).toBe('first bob 1234 abcd 0 1')
+    expect(await ask(script)).toBe('first ann 1234 abcd 1 ')
+  })
+
+  it('ends a text with a line end, and leaves other bytes alone', async () => {
+    expect(await (await open({}, ['wc', '-c'])).ask('abc')).toMatch(/^ *4$/)
+    expect(await (await open({}, ['cat'])).ask(Buffer.of(255, 10))).toEqual(Buffer.of(255, 10))
+  })
+
+  it.each([
+    ['exit 3', 'the program exited with 3'],
+    ['kill -9 $$', 'the program was killed by SIGKILL'],
+    ['yes', `the program wrote more than ${ANSWER_BYTES_MAX} bytes`]
+  ])('undoes a request that ends in `%s`, and serves the next', async (end, message) => {
+    const { state, ask } = await open()
+    await expect(ask(`${DAMAGE} echo private >&2; ${end}`)).rejects.toMatchObject({ name: 'Refusal', message })
+    expectUntouched(state)
+    expect(await ask('cat a')).toBe('first')
+  })
+
+  it('ends a hanging program with its children, and the rest of its user’s ledger', async () => {
+    const { state, adapter, ask } = await open({ timeout: 0.2 })
+    await expect(ask(`${DAMAGE} sleep 1000 & sleep 1000`)).rejects.toThrow('took more than')
+    expectUntouched(state)
+    await expect(ask('sleep 1000')).rejects.toThrow('an earlier request of yours')
+    await adapter.endLedger()
+    await expect(ask('sleep 1000')).rejects.toThrow('took more than')
+  })
+
+  it('shows standard error if the program asks for that', async () => {
+    const { ask } = await open({ stderr: true })
+    expect(await ask('echo out; echo err >&2')).toBe('out\nerr')
+    await expect(ask('echo why >&2; exit 1')).rejects.toThrow('the program exited with 1: why')
+  })
+
+  it('says that a large state keeps the writes of a failure, and fails the ledger after a cut', async () => {
+    const { state, ask } = await open()
+    truncateSync(join(state, 'a'), UNDO.bytes + 1)
+    await expect(ask('echo > kept; exit 1')).rejects.toThrow('what it wrote stays')
+    expect(existsSync(join(state, 'kept'))).toBe(true)
+    await expect(ask('yes')).rejects.toThrow('wrote more than')
+    vi.spyOn(process, 'exit').mockImplementation(() => {
+      throw new Error('the ledger fails')
+    })
+    await expect(ask('echo > torn; yes')).rejects.toThrow('the ledger fails')
+  })
+})
+
+describe('the budget of a ledger', () => {
+  it('ends after its requests, and after three timeouts', () => {
+    const counted = new LedgerBudget(2)
+    expect(['a', 'b', 'c'].map((user) => counted.admit(user))).toEqual([null, null, expect.stringContaining('not run')])
+    const timed = new LedgerBudget(100)
+    for (const user of ['a', 'b', 'c']) timed.noteTimeout(user)
+    expect(timed.admit('d')).toContain('no time left')
+  })
+
+  it('counts the escapes of an answer, and leaves room for other users', () => {
+    const budget = new LedgerBudget(100)
+    const lines = Buffer.alloc(ANSWER_BYTES_MAX / 2, '\n')
+    expect(['a', 'a', 'b'].map((user) => budget.book(user, lines))).toEqual([true, false, true])
+  })
+})
