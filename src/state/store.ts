@@ -72,6 +72,8 @@ export class StateStore {
   #preserved: TrackedDir | undefined
   /** What the last scan read, which bounds what has changed. */
   #readBytes = 0
+  /** What the last scan knew of the node's own writes. */
+  #writes: OwnWrites | undefined
   #queue: Promise<unknown> = Promise.resolve()
   #closed = false
 
@@ -293,6 +295,7 @@ export class StateStore {
     options: Pick<ScanOptions, 'unsupported' | 'limits' | 'wanted' | 'onUnreadable' | 'writes'>
   ): Promise<[TrackedDir, ScanStats]> {
     this.#scannedRoot = undefined
+    this.#writes = options.writes
     const putBackToMs = findClockRewind(this.#scannedAt)
     const scannedAt = readClocks()
     if (putBackToMs !== undefined) this.#watcher?.reset()
@@ -364,7 +367,7 @@ export class StateStore {
         `commit of ${root}, but the last scan found ${this.#scannedRoot ?? 'nothing'}`
       )
     }
-    await this.#snapshot.advance(this.#tracked, this.stateDir)
+    await this.#snapshot.advance(this.#tracked, this.stateDir, this.#writes?.mostlyUnchanged)
   }
 
   /**

@@ -22,6 +22,12 @@ export const PAGES_MUTANTS: UnitMutant[] = [
   scan('pages: a file is settled within its own tick', OWN_WRITES, 'stat.ctimeNs < this', 'stat.ctimeNs <= this'),
   scan('pages: the old end is not hashed', 'state/scan/hash-file.ts', '[...written, ...resized]', 'written'),
   scan('pages: a state in doubt is not read again', 'state/store.ts', 'this.#partlyRead.add(name)', '{}'),
+  scan(
+    'pages: a patched file is copied whole',
+    'state/snapshot/snapshot.ts',
+    'stageLargeFiles(others',
+    'stageLargeFiles(changes'
+  ),
   scan('pages: a page lands at the start of its block', 'state/snapshot/writer.ts', ' + (operation.offset ?? 0)'),
   frame('pages: a symlink to a file is followed', 'system/file-writes.ts', 'O_WRONLY | O_NOFOLLOW', 'O_WRONLY'),
   frame('pages: a linked state is followed', 'system/file-writes.ts', 'O_DIRECTORY | O_NOFOLLOW', 'O_DIRECTORY'),

@@ -9,6 +9,8 @@ const TICK_MS_MAX = 12
 
 /** What one scan knows about the files that were written just before it. */
 export class OwnWrites {
+  /** The files that are known to be mostly unchanged, in however many blocks their changes lie. */
+  readonly mostlyUnchanged = new Set<string>()
   readonly #files: ReadonlyMap<string, WrittenFile>
   /** Any change from now on gets at least this ctime. */
   readonly #nowNs: bigint
@@ -29,7 +31,10 @@ export class OwnWrites {
   rangesOf(path: string, stat: BigIntStats, last: TrackedFile | undefined): ByteRange[] | undefined {
     const file = this.#files.get(path)
     if (file === undefined || last === undefined || !isTrusted(last)) return undefined
-    return hasSameStat(last, file.before) && isSameStat(file.after, stat) ? file.ranges : undefined
+    if (!(hasSameStat(last, file.before) && isSameStat(file.after, stat))) return undefined
+    const bytes = file.ranges.reduce((sum, { start, end }) => sum + end - start, 0)
+    if (2 * bytes < stat.size && stat.size < 2n * file.before.size) this.mostlyUnchanged.add(path)
+    return file.ranges
   }
 
   /** True if every later change of the file will show in its ctime, however soon it comes. */

@@ -136,14 +136,15 @@ export class Snapshot {
 
   /**
    * Durably makes the snapshot equal to `next`, whose files are in `sourceDir`. An error before the commit point leaves
-   * the old root. After a later error, the next call finishes the commit.
+   * the old root. After a later error, the next call finishes the commit. The files in `patched` are never copied whole.
    */
-  async advance(next: TrackedDir, sourceDir: string): Promise<void> {
+  async advance(next: TrackedDir, sourceDir: string, patched?: ReadonlySet<string>): Promise<void> {
     await this.catchUp()
     if (this.#suspects.size > 0) await this.check()
     if (await this.accept(rootOf(next.node))) return
     const changes = await planChanges(this.tree, next.node)
-    const staged = await stageLargeFiles(changes, next, sourceDir, this.scratchDir)
+    const others = changes.filter((change) => patched?.has(change.path) !== true)
+    const staged = await stageLargeFiles(others, next, sourceDir, this.scratchDir)
     const source = new BlockSource(sourceDir)
     try {
       await this.#apply(next.node, changes, staged, async (file, node, index) => {

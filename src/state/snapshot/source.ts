@@ -7,6 +7,8 @@ import { BLOCK_BYTES } from '../disk/limits.js'
 import { blockHash, blockLength, type FileNode } from '../tree/tree.js'
 
 const AHEAD_BYTES = 16 * BLOCK_BYTES
+/** Scattered changes often lie in a few neighbouring blocks. */
+const READS_BEFORE_AHEAD = 4
 
 /** Reads blocks out of the files of a directory; the last file stays open, as blocks are mostly read in order. */
 export class BlockSource {
@@ -17,6 +19,7 @@ export class BlockSource {
   #ahead: Buffer | undefined
   #aheadStart = 0
   #aheadEnd = 0
+  #readsInOrder = 0
 
   constructor(dir: string) {
     this.#dir = dir
@@ -45,19 +48,17 @@ export class BlockSource {
     return readAtSync(this.#fd, bytes, 0) === size ? bytes : undefined
   }
 
-  /** Each further read in order takes one block more, so scattered changes cost little beyond their own blocks. */
+  /** Blocks that are asked for in order are read many at once. */
   async #readAhead(node: FileNode, index: number): Promise<Uint8Array | undefined> {
     const start = index * BLOCK_BYTES
     const length = blockLength(node.size, index)
     if (start < this.#aheadStart || start + length > this.#aheadEnd) {
-      const isInOrder = start === this.#aheadEnd
-      const wanted = isInOrder
-        ? Math.min(AHEAD_BYTES, node.size - start, length + this.#aheadEnd - this.#aheadStart)
-        : length
+      this.#readsInOrder = start === this.#aheadEnd ? this.#readsInOrder + 1 : 0
+      const wanted = this.#readsInOrder >= READS_BEFORE_AHEAD ? Math.min(AHEAD_BYTES, node.size - start) : length
       if (this.#ahead === undefined || this.#ahead.length < wanted) this.#ahead = Buffer.allocUnsafeSlow(wanted)
       this.#aheadStart = start
       this.#aheadEnd = start
-      this.#aheadEnd += await readAt(this.#fd, this.#ahead.subarray(0, wanted), start, 2 * BLOCK_BYTES)
+      this.#aheadEnd += await readAt(this.#fd, this.#ahead.subarray(0, wanted), start, BLOCK_BYTES)
     }
     if (start + length > this.#aheadEnd) return undefined
     return this.#ahead?.subarray(start - this.#aheadStart, start - this.#aheadStart + length)
@@ -69,6 +70,7 @@ export class BlockSource {
     this.#path = undefined
     this.#aheadStart = 0
     this.#aheadEnd = 0
+    this.#readsInOrder = 0
   }
 
   #open(path: string): void {

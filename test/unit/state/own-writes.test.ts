@@ -126,6 +126,17 @@ describe('a commit of a large file', () => {
     expect(fs.readFileSync(path.join(reopened.snapshotDir, 'db')).equals(fs.readFileSync(box.path('db')))).toBe(true)
   })
 
+  it('does not copy it when the node has written a little into every block', NEEDS_LINUX, async () => {
+    const { store, write } = await open()
+    const blocks = 160
+    await store.commit((await store.scan(await write([], blocks * BLOCK_BYTES))).root)
+    const inodeOf = () => fs.statSync(path.join(store.snapshotDir, 'db')).ino
+    const before = inodeOf()
+    const written = await write(Array.from({ length: blocks }, (_, index) => index * BLOCK_BYTES))
+    await store.commit((await store.scan(written)).root)
+    expect([inodeOf(), (await hashState(store.snapshotDir)).root]).toEqual([before, store.committedRoot])
+  })
+
   it('copies it whole only if most of it has changed', () => {
     const size = 1000 * BLOCK_BYTES
     const withChanged = (blocks: number) =>
