@@ -49,7 +49,19 @@ export async function compareResults(first: Result, second: Result): Promise<Com
     const difference = await compareItem(name, first, second)
     if (difference !== null) differences.push(difference)
   }
+  if (shown.some(isDatabase)) differences.push(...(await compareSqlite(first, second)))
   return { differences, more: names.length - shown.length }
+}
+
+const isDatabase = (name: string): boolean => /\.(sqlite3?|db)$/.test(name)
+
+/** Returns nothing unless both programs have named their versions, and these differ. */
+async function compareSqlite(first: Result, second: Result): Promise<Difference[]> {
+  const blocks: Pair<Uint8Array | null> = [await first.block(ITEMS.sqlite, 0), await second.block(ITEMS.sqlite, 0)]
+  const values = both(blocks, (block) => escapeText(Buffer.from(block ?? []).toString('latin1')))
+  if (values.includes('') || values[0] === values[1]) return []
+  const what = 'the version of SQLite, which decides how pages are arranged and must be the same on all validators,'
+  return [{ what, offset: null, line: null, values, looksLike: null }]
 }
 
 const KIND_NAMES: Record<Item['kind'], string> = {
@@ -87,7 +99,7 @@ async function compareItem(name: string, first: Result, second: Result): Promise
 }
 
 function guessFromShape(name: string, x: Uint8Array, y: Uint8Array): Cause | null {
-  if (/\.(sqlite3?|db)$/.test(name)) return 'sqlite'
+  if (isDatabase(name)) return 'sqlite'
   return isReordered(x, y) ? 'map-order' : null
 }
 

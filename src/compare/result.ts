@@ -14,8 +14,8 @@ const SAVED_BYTES_MAX = 4 * 1024 * 1024
 const SECRET_START_BYTES = 8
 const NO_BYTES = new Uint8Array(0)
 
-/** An item of a result is named `output/<user>`, `state/<path>` or `config`. */
-export const ITEMS = { output: 'output/', state: 'state/', config: 'config' } as const
+/** An item of a result is named `output/<user>`, `state/<path>` or `config`. The item `sqlite` is the version that the program has named. */
+export const ITEMS = { output: 'output/', state: 'state/', config: 'config', sqlite: 'sqlite' } as const
 export const ITEM_KINDS = ['nothing', 'data', 'executable', 'directory', 'symlink'] as const
 
 export interface Item {
@@ -44,6 +44,7 @@ export interface ResultParts {
   outputs: readonly UserOutput[]
   /** The config that the contract asked for. */
   config?: ConsensusConfig | undefined
+  sqliteVersion?: string | undefined
   before: DirNode
   after: DirNode
   /** Files are read from here, for as long as they have the content that `after` names. */
@@ -129,7 +130,9 @@ export class LocalResult implements Result {
 
   /** A name is looked up in the tree and never on the disk, so a peer cannot reach any other file. */
   #find(name: string): { kind: Item['kind']; content: Uint8Array | FileNode } {
-    const { outputs, config, after } = this.parts
+    const { outputs, config, sqliteVersion, after } = this.parts
+    if (name === ITEMS.sqlite && sqliteVersion !== undefined)
+      return { kind: 'data', content: Buffer.from(sqliteVersion) }
     if (name === ITEMS.config && config !== undefined) {
       return { kind: 'data', content: Buffer.from(JSON.stringify(config, Object.keys(config).sort())) }
     }

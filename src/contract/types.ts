@@ -93,6 +93,8 @@ export interface ExecutionOutcome {
   config?: ConsensusConfig
   /** What the node has written for a resident program. The scan of the state needs to read nothing else of these files. */
   written?: WrittenFile[]
+  /** The version that a resident program has named. It only explains differences between nodes. */
+  sqliteVersion?: string | undefined
   durationMs: number
   /** Party line messages and bytes that our contract sent. */
   nplMessages: number

@@ -589,10 +589,12 @@ class _Transaction:
         self._db: sqlite3.Connection | None = None
         # A second connection tells whether anything was committed, and keeps the first from emptying the log at its close.
         self._observer: sqlite3.Connection | None = None
-        self._seen_version: object = None
+        self._commit_mark: object = None
         self._log: _WriteAheadLog | None = None
         # True if each request is committed by itself, so that it cannot take others with it.
         self._commits_each = False
+        # The version of SQLite, once it has opened the database for a ledger.
+        self.version = b""
         self._is_migrating = False
 
     def open(self) -> sqlite3.Connection:
@@ -603,18 +605,18 @@ class _Transaction:
     def _begin(self) -> sqlite3.Connection:
         import sqlite3
 
-        self._log = _WriteAheadLog.begin(self.FILE)
+        self.version, self._log = sqlite3.sqlite_version.encode(), _WriteAheadLog.begin(self.FILE)
         db = _connect(False, self._seconds)
         db.execute("PRAGMA wal_autocheckpoint = 0" if self._log else "PRAGMA journal_mode = MEMORY")
         db.execute(f"PRAGMA foreign_keys = {'OFF' if self._is_migrating else 'ON'}")
         self._commits_each = not self._is_migrating and bool(db.execute(self.FIND_RISK).fetchall())
         self._observer = sqlite3.connect(f"file:{self.FILE}?mode=ro", uri=True) if self._commits_each or self._log else None
-        self._seen_version = self._read_version()
+        self._commit_mark = self._read_commit_mark()
         db.execute("BEGIN")
         db.execute("SAVEPOINT hp_request")
         return db
 
-    def _read_version(self) -> object:
+    def _read_commit_mark(self) -> object:
         return self._observer and self._observer.execute("PRAGMA data_version").fetchall()
 
     def migrate(self, steps: Callable[[], None]) -> None:
@@ -651,8 +653,8 @@ class _Transaction:
     def _begin_anew(self, is_kept: bool) -> None:
         if self._db.in_transaction:
             self._db.execute("ROLLBACK")
-        seen, self._seen_version = self._seen_version, self._read_version()
-        if not is_kept and seen != self._seen_version:
+        seen, self._commit_mark = self._commit_mark, self._read_commit_mark()
+        if not is_kept and seen != self._commit_mark:
             raise RuntimeError(self.ENDED_EARLY)
         self._db.execute("BEGIN")
 
@@ -1252,7 +1254,7 @@ def _serve_resident(channel: _Channel, raw: bool, execute: Callable) -> None:
         execute(ledger, lambda user: inputs.get(user, b""))
         sys.stdout.flush()
         frames = [("output", user, output) for user, output in ledger._outputs.items()] + [("events", "-", ledger._events)]
-        frames.append(("write", "-", ledger._file_writes))
+        frames += [("write", "-", ledger._file_writes), ("sqlite", "-", ledger._transaction.version)]
         channel.write([frame for frame in frames if frame[2]] + [("done", "-", b"")])
 
 

@@ -115,7 +115,7 @@ export class ContractDriver {
       target?.on('data', (chunk) => {
         text += chunk
         if (!text.endsWith('done - 0\n')) return
-        const bodies = { output: '', events: '', party: '', done: '' }
+        const bodies = { output: '', events: '', party: '', sqlite: '', done: '' }
         for (let rest = Buffer.from(text); rest.length > 0; ) {
           const start = rest.indexOf(10) + 1
           const [kind, , length] = rest.toString('latin1', 0, start).split(' ')

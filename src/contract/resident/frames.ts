@@ -6,9 +6,10 @@ import { takesEvents, withEvents } from '../run/events.js'
 import type { Execution } from '../types.js'
 import { WRITE_LIMITS } from './writes.js'
 
-const HEAD = /^(?:output ([0-9a-f]{64})|(party|write|events|done) -) (0|[1-9]\d{0,14})\n/
+const HEAD = /^(?:output ([0-9a-f]{64})|(party|write|sqlite|events|done) -) (0|[1-9]\d{0,14})\n/
 /** No head that fits the pattern is longer. */
 const HEAD_BYTES = 96
+const VERSION_BYTES_MAX = 32
 const NOTHING = Buffer.alloc(0)
 
 export const STANDARD_INPUT = Buffer.from('{"hotpocket": 0.1, "mver": 1, "resident": [3, 4], "type": "binexec"}\n')
@@ -69,6 +70,7 @@ export class AnswerReader {
   readonly #events: Bytes | null
   #outputBytes = 0
   #writeBytes = 0
+  #sqliteVersion: Bytes | undefined
   #partialHead: Buffer = NOTHING
   #body: { into: Bytes; missing: number; isParty: boolean } | null = null
 
@@ -84,6 +86,10 @@ export class AnswerReader {
   get outputs(): UserOutput[] {
     const outputs = [...this.#outputs].flatMap(([user, { content }]) => (content.length > 0 ? { user, content } : []))
     return withEvents(outputs, this.#events?.content ?? NOTHING)
+  }
+
+  get sqliteVersion(): string | undefined {
+    return this.#sqliteVersion?.content.toString('latin1')
   }
 
   /** The bytes of each frame `write`. */
@@ -112,6 +118,7 @@ export class AnswerReader {
     else if (kind === 'party') this.#body = { into: this.#admitParty(missing), missing, isParty: true }
     else if (kind === 'write') this.#body = { into: this.#admitWrite(missing), missing, isParty: false }
     else if (kind === 'events') this.#body = { into: this.#admitEvents(missing), missing, isParty: false }
+    else if (kind === 'sqlite') this.#body = { into: this.#admitVersion(missing), missing, isParty: false }
     else if (missing === 0) this.#finish()
     else throw new FrameFault('it wrote a malformed frame')
     return bytes.subarray(head.length)
@@ -159,6 +166,12 @@ export class AnswerReader {
     this.#outputBytes += bytes
     if (this.#outputBytes > ledgerOutputBytes)
       throw new FrameFault(`output limit of ${ledgerOutputBytes} bytes for a ledger`)
+  }
+
+  #admitVersion(bytes: number): Bytes {
+    if (bytes > VERSION_BYTES_MAX) throw new FrameFault('it wrote a malformed frame')
+    this.#sqliteVersion = new Bytes()
+    return this.#sqliteVersion
   }
 
   #admitWrite(bytes: number): Bytes {

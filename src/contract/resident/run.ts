@@ -54,7 +54,7 @@ export class ResidentInterface {
       const reason = supervisor.failure ?? (last.isDone ? null : (findFailure(exit, spec.binary) ?? EARLY_EXIT))
       if (reason !== null) return { ...exit, reason, outputs: [] }
       const [outputs = [], ...following] = readers.map((reader) => reader.outputs)
-      return { ...exit, reason, outputs, following, written }
+      return { ...exit, reason, outputs, following, written, sqliteVersion: last.sqliteVersion }
     } finally {
       supervisor.settleLogs(process.logs, exit)
       if (!last.isDone || supervisor.failure !== null || options.keepsResident === false) await this.stop()

@@ -90,6 +90,7 @@ export class Differences {
       // Agreed outputs are in the ledger store, and need no memory here.
       outputs: isAgreed ? [] : run.outputs,
       config: run.result.config,
+      sqliteVersion: run.sqliteVersion,
       before,
       after: state.scannedTree ?? before,
       dir: state.snapshotDir

@@ -22,6 +22,7 @@ export interface Run {
   isSkipped: boolean
   /** The run was read back after a restart, when the next ledger had discarded its outputs. */
   lacksOutputs?: true
+  sqliteVersion?: string | undefined
 }
 
 export function skippedRun(ledger: Ledger): Run {
@@ -48,7 +49,7 @@ export function completedRun(ledger: Ledger, agreed: ConsensusConfig, outcome: E
     configHash: ledger.header.result.configHash
   }
   const result = config === undefined ? effects : { ...effects, configHash: configHashOf(config), config }
-  return { ledger, result, outputs, reason: null, isSkipped: false }
+  return { ledger, result, outputs, reason: null, isSkipped: false, sqliteVersion: outcome.sqliteVersion }
 }
 
 /**

@@ -67,12 +67,14 @@ function connect(use: 'write' | 'read' | 'observe'): Connection {
 
 /** One transaction, with a savepoint for each request. It begins when the contract first asks for the database. */
 export class Transaction {
+  /** The version of SQLite, once it has opened the database for a ledger. */
+  version: string | undefined
   readonly #readOnly: boolean
   readonly #time: number
   #connection: Connection | undefined
   /** A second connection tells whether anything was committed, and keeps the first from emptying the log at its close. */
   #observer: Connection | undefined
-  #seenVersion: unknown
+  #commitMark: unknown
   /** The file's header, if the changes go to a log. */
   #header: Buffer | null = null
   /** True if each request is committed by itself, so that it cannot take others with it. */
@@ -104,11 +106,12 @@ export class Transaction {
     connection.exec(`PRAGMA temp_store = MEMORY; ${SETTINGS}; PRAGMA ${journal}; PRAGMA ${foreignKeys}`)
     this.#commitsEach = !this.#isMigrating && connection.prepare(FIND_RISK).get() !== undefined
     this.#observer = this.#commitsEach || this.#header !== null ? connect('observe') : undefined
-    this.#seenVersion = this.#readVersion()
+    this.#commitMark = this.#readCommitMark()
+    this.version = String(connection.prepare('SELECT sqlite_version() AS version').get()?.version)
     connection.exec(BEGIN)
   }
 
-  #readVersion(): unknown {
+  #readCommitMark(): unknown {
     return this.#observer?.prepare('PRAGMA data_version').get()?.data_version
   }
 
@@ -139,9 +142,9 @@ export class Transaction {
       }
       // The savepoint begins a transaction if SQLite has rolled back the request's own.
       if (!isKept) connection.exec('SAVEPOINT hp_request; ROLLBACK')
-      const version = this.#readVersion()
-      if (!isKept && version !== this.#seenVersion) throw new Error('a part of a failed request is committed')
-      this.#seenVersion = version
+      const mark = this.#readCommitMark()
+      if (!isKept && mark !== this.#commitMark) throw new Error('a part of a failed request is committed')
+      this.#commitMark = mark
       connection.exec(BEGIN)
     } catch (cause) {
       throw new Error(ENDED_EARLY, { cause })

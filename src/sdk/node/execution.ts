@@ -108,6 +108,10 @@ export class Execution {
     Object.defineProperty(this.#ledger, 'db', { enumerable: false })
   }
 
+  get sqliteVersion(): string | undefined {
+    return this.#transaction.version
+  }
+
   /** Serves all requests and saves the state. Returns each user's output, and the events under `EVENTS`, in latin1 strings. */
   async run(): Promise<Map<string, string>> {
     const isMigrated = await this.#migrate()

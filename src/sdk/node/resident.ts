@@ -122,6 +122,7 @@ export async function serveResident(fds: [number, number], contract: Contract): 
       const frames = Array.from(outputs, ([user, data]) =>
         user === EVENTS ? frameOf('events', '-', data) : frameOf('output', user, data)
       )
+      if (execution.sqliteVersion !== undefined) frames.push(frameOf('sqlite', '-', execution.sqliteVersion))
       channel.write(frames.join('') + frameOf('done', '-', ''))
     })
   }
