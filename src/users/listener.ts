@@ -97,7 +97,11 @@ export class Listener {
       for (const port of this.#options.ports) {
         await port.listen(this.#socketsMax, {
           connection: (socket) => this.#admit(socket),
-          upgrade: (request, socket, head) => this.#upgrade(port, request, socket, head),
+          upgrade: (request, socket, head, decline) => {
+            const upgrade = () => this.#upgrade(port, request, socket, head)
+            if (port !== http?.port) return upgrade()
+            http.front.handOver(socket, /websocket/i.test(request.headers.upgrade ?? '') ? upgrade : decline)
+          },
           request:
             port === http?.port
               ? (request, response) =>
@@ -179,7 +183,6 @@ export class Listener {
   #upgrade(port: Port, request: IncomingMessage, socket: Socket, head: Buffer): void {
     const address = socket.remoteAddress ?? ''
     const group = this.#groupOf(request)
-    if (this.#options.http?.front.release(socket) === false) return void socket.destroy()
     if (this.#proxies?.has(address) && !this.#countFor(group, socket)) return void socket.destroy()
     // The socket has no other error listener until the upgrade is done.
     const ignore = (): void => {}

@@ -24,7 +24,8 @@ export interface PortOptions {
 export interface PortEvents {
   /** Receives each new socket, and may destroy it. */
   connection(socket: Socket): void
-  upgrade(request: IncomingMessage, socket: Socket, head: Buffer): void
+  /** @param decline has the request served as if it offered no upgrade. No earlier response may be under way. */
+  upgrade(request: IncomingMessage, socket: Socket, head: Buffer, decline: () => void): void
   /** Without it, the port serves only WebSockets. It must bound the time of a body itself. */
   request?: RequestListener | undefined
 }
@@ -92,12 +93,10 @@ export class Port {
       http.maxHeadersCount = 0
       http.on('upgrade', (request: IncomingMessage, socket: Socket, head: Buffer) => {
         clearTimeout(this.#deadlines.get(nameOf(socket)))
-        const isOtherProtocol = !/websocket/i.test(request.headers.upgrade ?? '')
-        if (isOtherProtocol && events.request !== undefined) declineUpgrade(http, request, socket, head)
-        else events.upgrade(request, socket, head)
+        events.upgrade(request, socket, head, () => declineUpgrade(http, request, socket, head))
       })
-      // Node.js would otherwise ask for every body, also one that is going to be refused.
-      if (events.request !== undefined) http.on('checkContinue', events.request)
+      // Node.js would otherwise answer `Expect` by itself, outside all limits, and ask for bodies that will be refused.
+      if (events.request !== undefined) http.on('checkContinue', events.request).on('checkExpectation', events.request)
     }
     this.#server = server
     await new Promise<void>((resolve, reject) => {

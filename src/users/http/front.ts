@@ -73,7 +73,9 @@ export class HttpFront {
     this.#open.add(exchange)
     this.#openOf.add(address, 1)
     line.last = line.last.then(async () => {
-      await this.#serve(exchange, isOneTooMany).catch((error: unknown) => this.#refuse(exchange, error))
+      await this.#serve(exchange, isOneTooMany)
+        .catch((error: unknown) => this.#refuse(exchange, error))
+        .catch(() => exchange.terminate())
       await exchange.end()
       const { status } = exchange
       if (status !== null) this.#answered[status] = (this.#answered[status] ?? 0) + 1
@@ -84,12 +86,21 @@ export class HttpFront {
     })
   }
 
-  /** Gives up a socket that asks for an upgrade. Returns false if it still waits for an answer. */
-  release(socket: Socket): boolean {
+  /**
+   * Gives up a socket that asks for an upgrade, once its earlier requests are answered. Node.js has let go of the socket
+   * at once, and would never send a response that met an earlier one on it.
+   */
+  handOver(socket: Socket, next: () => void): void {
     const line = this.#lines.get(socket)
-    if (line !== undefined && [...line.exchanges].some(({ status }) => status === null)) return false
-    line?.forget()
-    return true
+    if (line === undefined) return void next()
+    const ignore = (): void => {}
+    socket.on('error', ignore)
+    void within(this.#options.limits.closeMs, line.last).then(() => {
+      if (socket.destroyed || line.exchanges.size > 0) return this.#close(socket)
+      socket.off('error', ignore)
+      line.forget()
+      next()
+    })
   }
 
   /** Closes a connection if a new WebSocket needs its place: an idle one, or else one of the address that has most. */
@@ -154,6 +165,8 @@ export class HttpFront {
     exchange.signal.throwIfAborted()
     this.#context.shares.countCall(exchange.address)
     this.#options.origins.check(exchange.header('origin'), exchange.header('host'))
+    if (!/^(100-continue)?$/i.test(exchange.header('expect') ?? ''))
+      throw new HttpError(417, 'bad_request', 'the node knows only "Expect: 100-continue": leave the header out')
     await route(this.#options.service, exchange)
   }
 

@@ -59,7 +59,10 @@ export class HttpShares {
 
   /** Counts any HTTP request, because a connection that stays alive is counted only once. */
   countCall(address: string): void {
-    if (!this.#calls.take(address)) throw tooMany('too many HTTP requests from one address: send them more slowly')
+    if (this.#calls.take(address)) return
+    // A flood must connect again, and then meets the rates of connections, whose refusals cost next to nothing.
+    const details = { retryAfterMs: 1000, headers: { Connection: 'close' } }
+    throw new HttpError(429, 'too_many', 'too many HTTP requests from one address: send them more slowly', details)
   }
 
   noteBody(bytes: number): void {

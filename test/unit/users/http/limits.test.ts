@@ -1,3 +1,4 @@
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import { pino } from 'pino'
 import { describe, expect, it } from 'vitest'
 import { takenLogAt } from '../../../../src/consensus/taken-log.js'
@@ -73,13 +74,13 @@ describe('shares', () => {
 
   it('bound the requests on a connection that stays alive', async () => {
     const { open } = await startHttp({ limits: { connectionsPerAddress: 1, addressConnectionsPerSecond: 1 } })
-    const { socket, hear } = open()
+    const { socket, closed } = open()
     for (let count = 1; count <= 22; count++) {
       const answered = new Promise((resolve) => socket.once('data', resolve))
-      socket.write(head('HEAD /v1/info'))
+      socket.write(head('HEAD /v1/info', ...(count === 1 ? ['Expect: more'] : [])))
       await answered
     }
-    expect(statusesIn(await hear(/ 429 /))).toEqual([...Array(21).fill(200), 429])
+    expect(statusesIn(await closed)).toEqual([417, ...Array(20).fill(200), 429])
   })
 
   it('keep the place of a caller who hangs up while the request waits', async () => {
@@ -186,6 +187,27 @@ describe('a connection', () => {
     await caller.hear(/one$/)
     caller.socket.write(post('two', 'Connection: Upgrade', 'Upgrade: h2c'))
     await caller.hear(/two$/)
+  })
+
+  it('that offers an upgrade behind an open request is served in order', async () => {
+    const { open, node } = await startHttp({ limits: { closeMs: 60_000 } })
+    const { decide } = node
+    node.decide = (submission) => nextTurn().then(() => decide(submission))
+    const offer = ['Connection: Upgrade', 'Upgrade: h2c']
+    const caller = open(post('one') + post('two', ...offer) + post('three', ...offer))
+    expect(await caller.hear(/three$/)).toMatch(/one.*two.*three/s)
+    const warnings: Error[] = []
+    const note = (warning: Error) => warnings.push(warning)
+    process.on('warning', note)
+    await open(post('a', ...offer).repeat(30) + post('last')).hear(/last$/)
+    process.off('warning', note)
+    expect(warnings).toEqual([])
+  })
+
+  it('is closed if it says nothing, or never ends its headers', async () => {
+    const { open } = await startHttp({ limits: { handshakeMs: 20 } })
+    const heard = await Promise.all([open().closed, open(INFO.slice(0, -2)).closed])
+    expect(heard.flatMap(statusesIn)).toEqual([408, 408])
   })
 
   it('may use TLS', needs('openssl', hasOpenssl), async () => {
