@@ -18,21 +18,18 @@ import { ProgramInForce, type ProgramParts } from './program-in-force.js'
 export interface HttpParts extends ProgramParts {
   networkId: Hash
   users: Pick<UserInputs, 'inputBytes' | 'batches'>
-  requests?: Requests
+  requests: Requests
   reads: Reads
   subscriptions: EventService
 }
 
-const NO_REQUESTS: Requests = {
-  submit: async () => ({ status: 'refused', code: 'unavailable', reason: 'this node takes no batches: ask another' })
-}
-
 export function createHttpService(parts: HttpParts): HttpService {
-  const { config, networkId, ledgers, chain, users, requests = NO_REQUESTS, reads } = parts
+  const { config, networkId, ledgers, chain, users, requests, reads } = parts
   const program = new ProgramInForce(parts)
   const node: ApiNode = {
     networkId,
     nodeKey: config.keys.publicKey,
+    recoveries: config.recoveries ?? [],
     requests,
     reads,
     facts: () => {

@@ -30,6 +30,7 @@ async function openServer(faults: string[]): Promise<UserServer> {
   const node: ApiNode = {
     networkId: NETWORK_ID,
     nodeKey: UNL[0]!,
+    recoveries: [],
     requests: {
       submit: async ({ user, content, signature }) => {
         if (!verifySignature(user, content, signature)) faults.push('a batch without its signature was submitted')
@@ -133,6 +134,7 @@ export const httpTargets = [
           ask('POST /v1/read', ['Transfer-Encoding: chunked', 'Expect: 100-continue'], '3\r\n<p>\r\n0\r\n\r\n'),
           ask('GET /v1/read?message=a', [`HP-Expiry: ${NOW_MS}`, ...proof]),
           ask('GET /v1/info', ['Connection: Upgrade', 'Upgrade: h2c'], ask('HEAD /a')),
+          ask('GET /a', [], ask('GET /v1/info', ['Connection: Upgrade', 'Upgrade: h2c'])),
           ask('GET /a', ['Range: bytes=2-4', 'If-Range: "ab"', 'If-None-Match: W/"cd", "ef"'])
         ],
         run: async (input) => {

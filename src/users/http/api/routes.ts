@@ -68,7 +68,7 @@ class Api {
   }
 
   info(exchange: Exchange): Promise<void> {
-    const { networkId, nodeKey, reads, now } = this.node
+    const { networkId, nodeKey, recoveries, reads, now } = this.node
     const { inputBytes, ...facts } = this.node.facts()
     const { messagesPerMinute, connectionsPerUser } = exchange.limits
     const limits = {
@@ -83,6 +83,7 @@ class Api {
     return exchange.sendJson(200, {
       network: networkId,
       node: nodeKey,
+      recoveries,
       timeMs,
       ...facts,
       reads: reads.isEnabled,

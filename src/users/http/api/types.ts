@@ -17,6 +17,8 @@ export interface NetworkFacts {
 export interface ApiNode {
   networkId: Hash
   nodeKey: PublicKey
+  /** The recoveries that the node accepts, as its WebSocket's challenge names them. */
+  recoveries: readonly Hash[]
   requests: Requests
   reads: Reads
   facts(): NetworkFacts

@@ -32,6 +32,7 @@ export interface Ask {
 export class FakeNode implements ApiNode {
   networkId = NETWORK_ID
   nodeKey = '0a'.repeat(32)
+  recoveries = []
   submitted: Submission[] = []
   readers: { user: string; input: string }[] = []
   hasLibrary = true
