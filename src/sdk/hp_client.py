@@ -1,0 +1,483 @@
+"""A user of a Hot Pocket network, over a node's HTTP routes. It needs Python 3.8, and no package.
+
+    client = Client("http://127.0.0.1:8080", key=Key.load_or_create("user.key"))
+    client.request("add 5")                  # signed, agreed, and run exactly once
+    client.read("get")                       # one node's word
+    for event in client.subscribe("orders/*"):
+        print(event.topic, event.value)
+
+This file verifies no receipts, so an answer is the node's word until `hp-p2p verify` has checked its receipt.
+"""
+
+import base64
+import collections
+import functools
+import hashlib
+import http.client
+import itertools
+import json
+import os
+import struct
+import tempfile
+import threading
+import time
+import urllib.parse
+
+__all__ = ["Client", "ClientError", "Event", "Key", "Subscription"]
+
+_BODY_BYTES_MAX = 256 * 1024 * 1024
+_BATCH_MESSAGES_MAX = 1024
+_LIFE_USUAL, _LIFE_MOST = 45, 240
+# A node speaks at least every 15 s in a stream of events.
+_STREAM_SILENCE = 45
+_NETWORK_ERRORS = (OSError, http.client.HTTPException)
+# What parsing a node's malformed reply can raise.
+_MALFORMED = (ValueError, TypeError, LookupError, AttributeError, RecursionError, OverflowError, struct.error)
+
+Event = collections.namedtuple("Event", "topic value seq index time_ms cursor")
+_Info = collections.namedtuple("_Info", "network lead_ms takes_requests batch_bytes until")
+
+
+class ClientError(Exception):
+    """`code` is one of those in docs/clients.md. `receipt` proves a contract's error, if one was asked for."""
+
+    def __init__(self, code, message, receipt=None):
+        super().__init__(message)
+        self.code, self.receipt = code, receipt
+
+
+class Key:
+    """An ed25519 key. It is new, unless its seed of 32 bytes is given."""
+
+    def __init__(self, seed=None):
+        self.seed = os.urandom(32) if seed is None else bytes(seed)
+        if len(self.seed) != 32:
+            raise ClientError("bad_key", "a seed has 32 bytes")
+        public, self.sign = _make_signer(self.seed)
+        self.public_key = public.hex()
+
+    @classmethod
+    def load_or_create(cls, path):
+        """Uses the key files of `hp-p2p client --key`, and makes one that only its owner can read if it is missing."""
+        try:
+            if not os.path.exists(path):
+                cls()._save(path)
+            with open(path, encoding="utf-8") as file:
+                if os.name == "posix" and os.fstat(file.fileno()).st_mode & 0o077:
+                    raise ValueError(f"others can read it: run chmod 600 {path}")
+                fields = json.loads(file.read(4096))
+            key = cls(bytes.fromhex(fields["seckey"])[:32])
+            if fields["keytype"] != "ed25519" or fields["pubkey"].lower() != key.public_key:
+                raise ValueError("its keys do not belong together")
+            return key
+        except (OSError, *_MALFORMED) as error:
+            raise ClientError("bad_key", f"key file {path} is not usable: {error}") from error
+
+    def _save(self, path):
+        fields = {"keytype": "ed25519", "pubkey": self.public_key, "seckey": self.seed.hex() + self.public_key}
+        with tempfile.NamedTemporaryFile("w", dir=os.path.dirname(os.path.abspath(path))) as file:
+            file.write(json.dumps(fields, indent=2) + "\n")
+            file.flush()
+            os.fsync(file.fileno())
+            try:
+                os.link(file.name, path)
+            except FileExistsError:
+                pass  # Another process has just made the file, and its key counts.
+
+
+class Client:
+    """One user of one or more nodes. With `network`, it signs only for that network. Times are in seconds.
+
+    A request moves to the next node after `patience`. Threads may share a client: each has its own connection.
+    """
+
+    def __init__(self, urls, key=None, network=None, timeout=60, patience=10, ssl_context=None):
+        self.key = key or Key()
+        self.network = network and network.lower()
+        self.timeout, self.patience = timeout, patience
+        self._nodes = collections.deque(_Node(url, ssl_context) for url in ([urls] if isinstance(urls, str) else urls))
+        if not self._nodes:
+            raise ClientError("connect_failed", "no URL to connect to")
+        self._nonce, self._counter = os.urandom(8), itertools.count()
+
+    def request(self, message, receipt=False, life=None):
+        """Returns the agreed answer, or (answer, receipt). The request runs once within `life`, or never."""
+        return _or_raise(self.request_many([message], receipt, life)[0])
+
+    def request_many(self, messages, receipt=False, life=None):
+        """Runs messages in order under one signature. A message that fails has its ClientError in the returned list."""
+        return self._run([_encode(message) for message in messages], False, receipt, life)
+
+    def request_raw(self, message, receipt=False, life=None):
+        """For a contract without a library: returns the bytes that it wrote to this user in that ledger."""
+        return _or_raise(self._run([_encode(message)], True, receipt, life)[0])
+
+    def read(self, message, raw=False):
+        """Asks one node, as this user, without a ledger."""
+        body = _encode(message)
+
+        def attempt(node, wait):
+            info = node.info(self.network, wait)
+            expiry = _expiry_of(node, info, _LIFE_USUAL)
+            headers = self._sign(b"hp-p2p/read/1\xff" + info.network + struct.pack(">Q", expiry) + body)
+            status, kind, reply = node.call("/v1/read" + "?raw" * raw, body, {**headers, "HP-Expiry": expiry}, wait)
+            if status in (200, 204):
+                kind = {"application/json": "json", "text/plain": "text"}.get(kind, "bytes") if reply else "text"
+                return _decode("bytes" if raw else kind, reply)
+            code, _, reason = _parse_error(reply)
+            if status in (429, 503):
+                raise _Retry(ClientError("busy", reason))
+            raise ClientError({"contract_error": code, "read_off": "unsupported"}.get(code, "read_failed"), reason)
+
+        return self._try_nodes(attempt, lambda: False)
+
+    def subscribe(self, topics="*", cursor=None, on_gap=None, read=None, on_state=None):
+        """Returns the events after `cursor`, or from now on, to be read with `for`. docs/events.md has the options."""
+        return Subscription(self, [topics] if isinstance(topics, str) else topics, cursor, on_gap, read, on_state)
+
+    def close(self):
+        """Closes this thread's connections."""
+        for node in list(self._nodes):
+            node.hang_up()
+
+    def _sign(self, data):
+        return {"HP-User": self.key.public_key, "HP-Signature": self.key.sign(data).hex()}
+
+    def _run(self, messages, is_raw, wants_receipts, life):
+        life = min(max(self.timeout - 15, _LIFE_USUAL), _LIFE_MOST) if life is None else life
+        if not 0 < life <= _LIFE_MOST or not 0 < len(messages) <= _BATCH_MESSAGES_MAX:
+            raise ValueError(f"a batch has 1 to {_BATCH_MESSAGES_MAX} messages, and lives at most {_LIFE_MOST} s")
+        rest = self._nonce + struct.pack(">QB", next(self._counter), is_raw)
+        rest += b"".join(struct.pack(">I", len(message)) + message for message in messages)
+        # The batch is signed once. With another expiry it would be another request, which could run as well.
+        signed, may_run = None, False
+
+        def attempt(node, wait):
+            nonlocal signed, may_run
+            info = node.info(self.network, wait)
+            if not info.takes_requests:
+                raise _Retry(ClientError("unsupported", f"the validators of {node.url} are not all updated"), False)
+            if signed is None:
+                body = b"hp-p2p/request/1\xff" + info.network + struct.pack(">Q", _expiry_of(node, info, life)) + rest
+                signed = body, self._sign(body)
+            if len(signed[0]) > info.batch_bytes:
+                raise _Retry(ClientError("input_refused", f"{node.url} takes at most {info.batch_bytes} bytes"), False)
+            node.connect(wait)
+            could_run, may_run = may_run, True
+            status, _, reply = node.call("/v1/request" + "?receipt" * wants_receipts, *signed, wait)
+            if status == 200:
+                return _parse_answers(reply, len(messages), is_raw, wants_receipts)
+            code, effect, reason = _parse_error(reply)
+            if effect == "none" or code == "answers_dropped":
+                raise ClientError("no_effect" if effect == "none" else "answer_dropped", reason)
+            may_run = could_run or effect != "refused"
+            raise _Retry(ClientError("input_refused", reason), status == 429 or status >= 500)
+
+        return self._try_nodes(attempt, lambda: may_run)
+
+    def _try_nodes(self, attempt, may_run):
+        """Goes round the nodes until one gives a result. After a round, it goes on only if there is hope or doubt."""
+        end, error = time.monotonic() + self.timeout, None
+        for turn in itertools.count():
+            is_passing = False
+            for node in list(self._nodes):
+                wait = min(self.patience * 2 ** min(turn, 8), end - time.monotonic())
+                if wait <= 0:
+                    doubt = "; the request may or may not be executed" * may_run()
+                    raise ClientError("timeout", f"no answer came within {self.timeout} s: {error}{doubt}")
+                try:
+                    return attempt(node, wait)
+                except _Retry as retry:
+                    error, is_passing = retry.error, is_passing or retry.is_passing
+                except _NETWORK_ERRORS as cause:
+                    error = ClientError("connect_failed", f"cannot reach {node.url}: {cause}")
+                except _MALFORMED as cause:
+                    error = ClientError("bad_answer", f"{node.url} sent a malformed reply: {cause!r:.200}")
+                node.forget()
+                if self._nodes[0] is node:
+                    self._nodes.rotate(-1)
+            if not is_passing and not may_run():
+                raise error
+            time.sleep(max(0, min(0.1 * 2 ** min(turn, 4), end - time.monotonic())))
+
+
+class Subscription:
+    """Events in the agreed order, each once, across lost connections. `cursor` is the place after the last one."""
+
+    def __init__(self, client, topics, cursor, on_gap, read, on_state):
+        if (read is None) != (on_state is None):
+            raise ValueError("give both read and on_state, or neither")
+        self.cursor = None if cursor is None else str(cursor)
+        self._client, self._on_gap, self._on_state = client, on_gap, on_state
+        self._query = {"topics": ",".join(topics), **({} if read is None else {"read": _encode(read)})}
+        self._stream, self._is_closed = None, False
+        # From the node's first word on, nothing is missed, even if the loop begins later.
+        self._unread = self._open()
+        if self._unread["type"] == "progress":
+            self.cursor = self._unread["cursor"]
+
+    def __iter__(self):
+        return self
+
+    def __next__(self):
+        while not self._is_closed:
+            message, self._unread = self._unread or self._receive(), None
+            kind = message["type"]
+            if kind == "state":
+                self._on_state(message["value"])
+            elif kind == "gap" and self._on_gap is not None:
+                self._on_gap(message["reason"])
+            elif kind == "gap" and self._on_state is None:
+                self.close()
+                raise ClientError("gap", f"events are lost: {message['reason']}")
+            self.cursor = message["cursor"] or self.cursor
+            if kind == "event":
+                return message["event"]
+        raise StopIteration
+
+    def close(self):
+        self._is_closed = True
+        self._stream.close()
+
+    def _receive(self):
+        while True:
+            try:
+                return self._read_message()
+            except (_Retry, *_NETWORK_ERRORS, *_MALFORMED):
+                time.sleep(0.1 + os.urandom(1)[0] / 256)
+            if self._is_closed:
+                raise StopIteration
+            try:
+                return self._open()
+            except ClientError as error:
+                if error.code not in ("connect_failed", "timeout", "bad_answer"):
+                    raise
+
+    def _open(self):
+        def attempt(node, wait):
+            node.info(self._client.network, wait)
+            if self._stream is not None:
+                self._stream.close()
+            query = {**self._query, **({} if self.cursor is None else {"cursor": self.cursor})}
+            path = "/v1/events?" + urllib.parse.urlencode(query, quote_via=urllib.parse.quote)
+            self._stream = node.stream(path, wait)
+            if self._stream.status == 200:
+                return self._read_message()
+            error = ClientError("refused", _parse_error(self._stream.read(65536))[2])
+            raise _Retry(error) if self._stream.status in (429, 503) else error
+
+        return self._client._try_nodes(attempt, lambda: False)
+
+    def _read_message(self):
+        while True:
+            line = self._stream.readline(_BODY_BYTES_MAX)
+            if not line.endswith(b"\n"):
+                raise ConnectionError("the stream of events has ended")
+            message = _parse_message(line[5:]) if line.startswith(b"data:") else None
+            if message is not None:
+                return message
+
+
+class _Retry(Exception):
+    """This node gave no result. `is_passing` says whether it may do better a moment later."""
+
+    def __init__(self, error, is_passing=True):
+        super().__init__(error)
+        self.error, self.is_passing = error, is_passing
+
+
+class _Node:
+    def __init__(self, url, ssl_context):
+        parts = urllib.parse.urlsplit(url)
+        if parts.scheme not in ("http", "https", "ws", "wss") or not parts.hostname:
+            raise ClientError("connect_failed", f'"{url}" is not an http:// or https:// URL')
+        secure = functools.partial(http.client.HTTPSConnection, context=ssl_context)
+        kind = secure if parts.scheme in ("https", "wss") else http.client.HTTPConnection
+        self._dial = functools.partial(kind, parts.netloc)
+        self.url, self._prefix, self._own, self._info = url, parts.path.rstrip("/"), threading.local(), None
+
+    def connect(self, wait):
+        # A node closes an idle connection after some seconds, and a request on it would leave a needless doubt.
+        if time.monotonic() - getattr(self._own, "used", 0) > 2:
+            self.hang_up()
+        if getattr(self._own, "connection", None) is None or self._own.connection.sock is None:
+            self._own.connection, self._own.used = self._dial(timeout=wait), time.monotonic()
+            self._own.connection.connect()
+        self._own.connection.sock.settimeout(wait)
+        return self._own.connection
+
+    def hang_up(self):
+        connection, self._own.connection = getattr(self._own, "connection", None), None
+        if connection is not None:
+            connection.close()
+
+    def forget(self):
+        self._info = None
+        self.hang_up()
+
+    def call(self, path, body, headers, wait):
+        """Returns the status, the media type and the body."""
+        end, connection, reply = time.monotonic() + wait, self.connect(wait), bytearray()
+        self._own.used = 0
+        connection.request("GET" if body is None else "POST", self._prefix + path, body, headers)
+        with connection.getresponse() as response:
+            for chunk in iter(lambda: response.read1(65536), b""):
+                reply += chunk
+                if len(reply) > _BODY_BYTES_MAX or (time.monotonic() > end and len(chunk) < 1024):
+                    raise ConnectionError("its reply is too large, or comes too slowly")
+            if response.length:
+                raise ConnectionError("its reply was cut off")
+        self._own.used = time.monotonic()
+        return response.status, response.headers.get_content_type(), bytes(reply)
+
+    def stream(self, path, wait):
+        connection = self._dial(timeout=wait)
+        connection.request("GET", self._prefix + path, headers={"Connection": "close"})
+        socket, response = connection.sock, connection.getresponse()
+        socket.settimeout(_STREAM_SILENCE)
+        return response
+
+    def info(self, network, wait):
+        info = self._info
+        if info is None or time.monotonic() > info.until:
+            status, _, reply = self.call("/v1/info", None, {}, wait)
+            if status != 200:
+                is_busy = status == 429 or status >= 500
+                words = "is busy" if is_busy else "has no HTTP routes: use a pubport of release 0.3 or later"
+                raise _Retry(ClientError("busy" if is_busy else "unsupported", f"{self.url} {words}"), is_busy)
+            info = self._info = _parse_info(reply)
+        if network is not None and network != info.network.hex():
+            message = f"{self.url} is a node of the network {info.network.hex()}, not of {network}"
+            raise _Retry(ClientError("wrong_network", message), False)
+        return info
+
+
+def _expiry_of(node, info, life):
+    """The earlier clock counts: a node cannot lengthen the life, and a machine whose clock is ahead still works."""
+    if info.lead_ms > life * 1000:
+        message = f"this machine's clock is {info.lead_ms // 1000} s behind that of {node.url}: set the clock"
+        raise _Retry(ClientError("wrong_clock", message), False)
+    return int((time.time() + life) * 1000) + min(0, info.lead_ms)
+
+
+def _encode(message):
+    if isinstance(message, (bytes, bytearray, memoryview)):
+        return bytes(message)
+    text = message if isinstance(message, str) else json.dumps(message, separators=(",", ":"), allow_nan=False)
+    return text.encode()
+
+
+def _decode(kind, payload):
+    return payload if kind == "bytes" else json.loads(payload) if kind == "json" else payload.decode(errors="replace")
+
+
+def _or_raise(result):
+    if isinstance(result, ClientError):
+        raise result
+    return result
+
+
+def _parse_info(reply):
+    fields = json.loads(reply)
+    (network,) = struct.unpack("32s", bytes.fromhex(fields["network"]))
+    lead_ms, batch_bytes = int(fields["timeMs"] - time.time() * 1000), int(fields["limits"]["batchBytes"])
+    return _Info(network, lead_ms, fields["takesRequests"] is True, batch_bytes, time.monotonic() + 10)
+
+
+def _parse_error(reply):
+    fields = json.loads(reply)
+    return str(fields["error"]), str(fields["effect"]), str(fields["reason"])
+
+
+def _parse_answers(reply, count, is_raw, wants_receipts):
+    fields = json.loads(reply)
+    if wants_receipts and "receipts" not in fields:
+        raise _Retry(ClientError("unknown_outcome", f"the node has no receipt: {fields['noReceipts']}"))
+    receipts, results = fields["receipts"] if wants_receipts else [None] * count, []
+    if len(fields["answers"]) != count or len(receipts) != count:
+        raise ValueError("the answers do not match the requests")
+    for answer, receipt in zip(fields["answers"], receipts):
+        spelled = answer or {"kind": None, "text": ""}
+        payload = spelled["text"].encode() if "text" in spelled else base64.b64decode(spelled["base64"], validate=True)
+        if not is_raw and answer is None:
+            results.append(ClientError("no_answer", "no answer: without a library, use request_raw", receipt))
+        elif not is_raw and spelled["kind"] == "error":
+            results.append(ClientError("contract_error", _decode("text", payload), receipt))
+        else:
+            value = _decode("bytes" if is_raw else spelled["kind"], payload)
+            results.append((value, receipt) if wants_receipts else value)
+    return results
+
+
+def _parse_message(data):
+    """Returns None for a kind that this client does not know."""
+    fields = json.loads(data)
+    kind, cursor = fields["type"], fields.get("cursor")
+    message = {"type": kind, "cursor": cursor and str(cursor), "reason": str(fields.get("reason"))}
+    if kind == "refused" and fields["isFinal"]:
+        raise ClientError("refused", message["reason"])
+    if kind in ("refused", "behind"):
+        raise _Retry(ClientError("busy", message["reason"]))
+    if kind == "event":
+        message["event"] = Event(*(fields[name] for name in ("topic", "value", "seq", "index", "timeMs", "cursor")))
+    elif kind == "state":
+        message["value"] = base64.b64decode(fields["bytes"]) if "bytes" in fields else fields["value"]
+    return message if kind in ("event", "state", "gap", "progress") else None
+
+
+def _make_signer(seed):
+    """Returns the public key and a function that signs. An installed library is quicker, and takes constant time."""
+    try:
+        from cryptography.hazmat.primitives import serialization
+        from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
+
+        key = Ed25519PrivateKey.from_private_bytes(seed)
+        return key.public_key().public_bytes(serialization.Encoding.Raw, serialization.PublicFormat.Raw), key.sign
+    except ImportError:
+        pass
+    try:
+        from nacl.signing import SigningKey
+
+        key = SigningKey(seed)
+        return bytes(key.verify_key), lambda data: key.sign(data).signature
+    except ImportError:
+        return _make_plain_signer(seed)
+
+
+# Ed25519 as RFC 8032 defines it. Points have the coordinates (X, Y, Z, T), with x = X/Z, y = Y/Z and xy = T/Z.
+_PRIME, _ORDER = 2**255 - 19, 2**252 + 27742317777372353535851937790883648493
+_TWICE_D = 2 * -121665 * pow(121666, -1, _PRIME) % _PRIME
+_BASE = 15112221349535400772501151409588531511454012693041857206046113283949847762202, 4 * pow(5, -1, _PRIME) % _PRIME
+
+
+def _add_points(one, other):
+    minus, plus = (one[1] - one[0]) * (other[1] - other[0]), (one[1] + one[0]) * (other[1] + other[0])
+    ts, zs = _TWICE_D * one[3] * other[3], 2 * one[2] * other[2]
+    e, f, g, h = ((term % _PRIME) for term in (plus - minus, zs - ts, zs + ts, plus + minus))
+    return e * f % _PRIME, g * h % _PRIME, f * g % _PRIME, e * h % _PRIME
+
+
+def _times_base(scalar):
+    """Does the same additions for every scalar, and returns the encoded point."""
+    total, power = (0, 1, 1, 0), (*_BASE, 1, _BASE[0] * _BASE[1] % _PRIME)
+    for bit in range(255):
+        total, power = (total, _add_points(total, power))[scalar >> bit & 1], _add_points(power, power)
+    inverse = pow(total[2], _PRIME - 2, _PRIME)
+    return (total[1] * inverse % _PRIME | (total[0] * inverse % _PRIME & 1) << 255).to_bytes(32, "little")
+
+
+def _make_plain_signer(seed):
+    def hash_to_scalar(data):
+        return int.from_bytes(hashlib.sha512(data).digest(), "little") % _ORDER
+
+    digest = hashlib.sha512(seed).digest()
+    secret = int.from_bytes(digest[:32], "little") & (2**254 - 8) | 2**254
+    public = _times_base(secret)
+
+    def sign(data):
+        nonce = hash_to_scalar(digest[32:] + data)
+        commitment = _times_base(nonce)
+        proof = (nonce + hash_to_scalar(commitment + public + data) * secret) % _ORDER
+        return commitment + proof.to_bytes(32, "little")
+
+    return public, sign
