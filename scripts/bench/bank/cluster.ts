@@ -20,16 +20,16 @@ export async function createBankCluster(site: Site, { name, accounts, window }: 
   const clients: HotPocketClient[] = []
   let opened: Promise<void> | undefined
 
-  const connectClient = async (node: number): Promise<HotPocketClient> => {
-    const client = await HotPocketClient.connect(urlOf(node), { reconnect: false })
+  const connectClient = async (node: number, sign = false): Promise<HotPocketClient> => {
+    const client = await HotPocketClient.connect(urlOf(node), { reconnect: false, sign })
     clients.push(client)
     // The first user opens the accounts, and nobody is let in before that is done.
     opened ??= books.open(client).catch(site.fail)
     await opened
     return client
   }
-  const connect = async (node: number, action: 'pay' | 'read' = 'pay'): Promise<User> => {
-    const client = await connectClient(node)
+  const connect = async (node: number, action: 'pay' | 'read' = 'pay', sign = false): Promise<User> => {
+    const client = await connectClient(node, sign)
     const user: User = {
       send: () => void books[action](client).then(() => user.onAnswers(1), site.fail),
       onAnswers: () => {},
@@ -42,6 +42,7 @@ export async function createBankCluster(site: Site, { name, accounts, window }: 
     window,
     connect,
     connectCrowd: (count) => Promise.all(Array.from({ length: count }, (_, index) => connect(index))),
+    connectSigners: (count) => Promise.all(Array.from({ length: count }, (_, index) => connect(index, 'pay', true))),
     connectReader: () => connect(0, 'read'),
     audit: async () => books.audit(await connectClient(0)),
     stop: async () => {

@@ -7,12 +7,15 @@ import type { Labels } from '../rival/table.js'
 import { createBankCluster } from './cluster.js'
 
 const NAMES = [...BANK_NAMES, 'cometbft'] as const
-const ROWS = ['next', 'paused', 'rate', 'read', 'reads'] as const
+const ROWS = ['next', 'paused', 'rate', 'signed', 'read', 'reads'] as const
 const LABELS: Labels = {
   nextP50Ms: 'answer, next at once, p50, ms',
   nextP99Ms: 'answer, next at once, p99, ms',
   pausedP50Ms: 'answer, with pauses, p50, ms',
   inputsPerS: 'transfers/s',
+  signedP50Ms: 'signed answer, next at once, p50, ms',
+  signedPerS: 'signed transfers/s',
+  signedShare: 'signed / unsigned transfers/s',
   readP50Ms: 'a read, p50, ms',
   readCpuMs: 'CPU of all nodes for one read, ms',
   readsPerS: 'reads/s'

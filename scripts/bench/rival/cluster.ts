@@ -29,6 +29,8 @@ export interface Cluster {
   /** Connects a user who sends one input at a time. Rejects while the node is not ready for that. */
   connect(node: number): Promise<User>
   connectCrowd(count: number): Promise<User[]>
+  /** Connects users who sign each input, in turn to all nodes. */
+  connectSigners?(count: number): Promise<User[]>
   /** Connects a user to the first node whose every `send` is a read, which needs no ledger. */
   connectReader?(): Promise<User>
   /** Rejects unless the state is what the answered inputs must have made of it. */

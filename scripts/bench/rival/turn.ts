@@ -2,12 +2,12 @@ import { once } from 'node:events'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import type { Cluster, System } from './cluster.js'
+import type { Cluster, System, User } from './cluster.js'
 import { Loads } from './loads.js'
 import type { Figures } from './table.js'
 
 export type Row =
-  'ready' | 'idle' | 'next' | 'paused' | 'read' | 'reads' | 'rate' | 'half' | 'steady' | 'first' | 'restart'
+  'ready' | 'idle' | 'next' | 'paused' | 'read' | 'reads' | 'rate' | 'signed' | 'half' | 'steady' | 'first' | 'restart'
 
 const CROWD = 50
 /** Both systems can keep this rate, so their latencies compare under the same load. */
@@ -44,14 +44,14 @@ async function measureRunning(turn: Turn, cluster: Cluster, loads: Loads): Promi
   report({ readyS: await loads.start() })
   const user = await cluster.connect(0)
   if (wants('idle')) report(await loads.idle(3000 * scale, 5000 * scale))
-  if (wants('next', 'paused', 'rate', 'half', 'steady')) await loads.oneByOne(user, 6000 * scale)
+  if (wants('next', 'paused', 'rate', 'signed', 'half', 'steady')) await loads.oneByOne(user, 6000 * scale)
   if (wants('next')) {
     const { p50Ms, p99Ms, cpuMs } = await loads.oneByOne(user, 7000 * scale)
     report({ nextP50Ms: p50Ms, nextP99Ms: p99Ms, cpuMs })
   }
   if (wants('paused')) report({ pausedP50Ms: (await loads.oneByOne(user, 7000 * scale, PAUSE_MS)).p50Ms })
   if (wants('read', 'reads')) await measureReads(turn, cluster, loads)
-  if (wants('rate', 'half', 'steady')) await measureCrowd(turn, cluster, loads)
+  if (wants('rate', 'signed', 'half', 'steady')) await measureCrowd(turn, cluster, loads)
   await cluster.audit?.()
 }
 
@@ -83,6 +83,13 @@ async function measureCrowd({ rows, scale, report }: Turn, cluster: Cluster, loa
     const { p50Ms, p99Ms } = await loads.steady(crowd, STEADY_PER_S, 6000 * scale)
     report({ steadyP50Ms: p50Ms, steadyP99Ms: p99Ms })
   }
+  if (!rows.includes('signed') || cluster.connectSigners === undefined) return
+  for (const user of crowd) user.close()
+  const signers = await cluster.connectSigners(CROWD)
+  const signedPerS = await loads.saturate(signers, 3000 * scale, 8000 * scale)
+  report({ signedPerS, signedShare: signedPerS / inputsPerS })
+  for (const user of signers.slice(1)) user.close()
+  report({ signedP50Ms: (await loads.oneByOne(signers[0] as User, 4000 * scale)).p50Ms })
 }
 
 async function measureStarting({ rows, scale, report }: Turn, cluster: Cluster, loads: Loads): Promise<void> {
