@@ -56,6 +56,7 @@ export interface ClientErrorDetails {
   closeCode?: number
   closeReason?: string
   cause?: unknown
+  seq?: number | undefined
   receipt?: Receipt | undefined
 }
 
@@ -66,6 +67,8 @@ export class HotPocketClientError extends Error {
   readonly url: string | undefined
   readonly closeCode: number | undefined
   readonly closeReason: string | undefined
+  /** The ledger that took a signed request, if the node has named it. */
+  readonly seq: number | undefined
   /** Proves a `contract_error` or `no_answer`, if a receipt was asked for. */
   readonly receipt: Receipt | undefined
 
@@ -75,6 +78,7 @@ export class HotPocketClientError extends Error {
     this.url = details.url
     this.closeCode = details.closeCode
     this.closeReason = details.closeReason
+    this.seq = details.seq
     this.receipt = details.receipt
   }
 }

@@ -24,7 +24,9 @@ async function showAnswer(message, pending) {
 async function start() {
   // The node that served this page. Add other nodes to the list, and the client moves on when one is down.
   const nodes = [new URL('.', location.href).href.replace(/^http/, 'ws')]
-  const client = await HotPocketClient.connect(nodes, { keyPair: await loadOrCreateStoredKey(), maxDelayMs: 2000 })
+  const keyPair = await loadOrCreateStoredKey()
+  // Each request is signed, and runs exactly once. Add `network: 'ID'`, and the page also verifies each answer.
+  const client = await HotPocketClient.connect(nodes, { keyPair, sign: true, maxDelayMs: 2000 })
   client.on('open', ({ url }) => showStatus(`Connected to ${url} as ${client.publicKey.slice(0, 8)}`))
   client.on('close', ({ willReconnect }) => showStatus(willReconnect ? 'Connecting again…' : 'Disconnected'))
   client.on('message', (value) => showAnswer('(unasked)', value))

@@ -1,4 +1,7 @@
-import type { Command } from 'commander'
+import { readFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { type Command, InvalidArgumentError } from 'commander'
+import { PACKAGE_DIR } from '../../base/package.js'
 import { errorCodeOf } from '../../base/thrown.js'
 import type { Message } from '../../client/frames.js'
 import { type HotPocketClient, HotPocketClientError, loadOrCreateKeyFile } from '../../client/node.js'
@@ -7,9 +10,10 @@ import { type RecoveryOption, recoveryOption } from '../operator/recovery-option
 import { collect, seconds, wholeNumber } from '../options.js'
 import { openInteractiveSession, sendLines, sendOneByOne, showPlain } from '../terminal/lines.js'
 import { formatJson, printable, printLine, printNote } from '../terminal/output.js'
-import { readUrl } from '../terminal/pasted.js'
+import { readHex32, readUrl } from '../terminal/pasted.js'
 import { connectUser } from '../user/connect.js'
-import { type Answer, answerOf, SESSION_NOTICES, UserSession } from '../user/session.js'
+import { ReceiptFile } from '../user/receipt-file.js'
+import { type Answer, answerOf, SESSION_NOTICES, type Signing, UserSession } from '../user/session.js'
 import { checkSubscribeFlags, printEvents, type SubscribeFlags } from '../user/subscribe.js'
 
 interface ClientOptions extends RecoveryOption, SubscribeFlags {
@@ -18,19 +22,36 @@ interface ClientOptions extends RecoveryOption, SubscribeFlags {
   request?: string[]
   read?: string[]
   lines?: boolean
+  network?: string
+  receipt?: string
+  python?: boolean
   timeout: number
   json?: boolean
 }
 
+const HELP = `
+Examples:
+  hp-p2p client ws://localhost:8080 --key user.key --send hello
+  hp-p2p client ws://localhost:8080 --network ID --request 'add 5' --receipt receipt.json
+  hp-p2p client --python > hp_client.py`
+
+function readNetwork(text: string): string {
+  const id = readHex32(text)
+  if (id === null) throw new InvalidArgumentError('It must be 64 hex digits, as `hp-p2p status` shows them.')
+  return id
+}
+
+const signingOf = ({ network }: ClientOptions): Signing => (network === undefined ? 'if-needed' : 'always')
+
 async function connect(
   url: string,
-  { key: keyFile, recovery }: ClientOptions,
+  { key: keyFile, recovery, network }: ClientOptions,
   reconnect: boolean
 ): Promise<HotPocketClient> {
   if (!/^wss?:\/\/./.test(url) || !URL.canParse(url)) throw usageError(`"${url}" is not a ws:// or wss:// URL`)
   const keyPair = keyFile === undefined ? undefined : await loadOrCreateKeyFile(keyFile)
   try {
-    return await connectUser(url, { reconnect, notices: SESSION_NOTICES, keyPair, recoveries: recovery })
+    return await connectUser(url, { reconnect, notices: SESSION_NOTICES, keyPair, recoveries: recovery, network })
   } catch (error) {
     if (!(error instanceof HotPocketClientError)) throw error
     const isAway = error.code === 'connect_failed' || error.code === 'timeout'
@@ -49,7 +70,7 @@ function showJson(answer: Answer): void {
 
 async function runScripted(url: string, options: ClientOptions): Promise<void> {
   const client = await connect(url, options, false)
-  const session = new UserSession(client, options.json ? showJson : showPlain)
+  const session = new UserSession(client, options.json ? showJson : showPlain, '\n', signingOf(options))
   try {
     const timeoutMs = options.timeout * 1000
     await session.learnRate()
@@ -70,21 +91,51 @@ async function runCalls(
   messages: string[],
   options: ClientOptions
 ): Promise<void> {
-  const client = await connect(url, options, false)
+  // A signed request outlasts a lost connection.
+  const client = await connect(url, options, call === 'request')
   const show = options.json ? showJson : showPlain
+  const timeoutMs = options.timeout * 1000
+  let receipts: ReceiptFile | undefined
+  let loss = ''
+  client.on('close', ({ code, reason }) => {
+    loss = `; the connection was lost: ${reason || code}`
+  })
   try {
+    if (options.receipt !== undefined) receipts = await ReceiptFile.open(options.receipt)
     for (const message of messages) {
-      show(answerOf(await client[call]<Message>(message, { timeoutMs: options.timeout * 1000 })))
+      if (receipts === undefined) show(answerOf(await client[call]<Message>(message, { timeoutMs })))
+      else show(answerOf(await requestWithReceipt(client, message, timeoutMs, receipts)))
     }
+  } catch (error) {
+    const isTimeout = error instanceof HotPocketClientError && error.code === 'timeout'
+    throw isTimeout && loss !== '' ? new CliError(error.message + loss) : error
   } finally {
     void client.close()
+    await receipts?.close()
   }
+}
+
+/** A contract's error has a receipt too. */
+async function requestWithReceipt(
+  client: HotPocketClient,
+  message: string,
+  timeoutMs: number,
+  file: ReceiptFile
+): Promise<Message> {
+  const { answer, receipt } = await client
+    .request<Message>(message, { timeoutMs, receipt: true })
+    .catch(async (error: unknown) => {
+      if (error instanceof HotPocketClientError && error.receipt !== undefined) await file.add(error.receipt)
+      throw error
+    })
+  await file.add(receipt)
+  return answer
 }
 
 async function runInteractive(url: string, options: ClientOptions): Promise<void> {
   const client = await connect(url, options, true)
   printNote(`connected to ${url} as ${client.publicKey}; type a line to send it, Ctrl-D ends`)
-  const { prompt, session } = openInteractiveSession(client)
+  const { prompt, session } = openInteractiveSession(client, '\n', signingOf(options))
   client.on('close', ({ reason, willReconnect }) => {
     prompt.show(
       `(disconnected${reason === '' ? '' : `: ${printable(reason)}`}${willReconnect ? ', connecting again' : ''})`
@@ -103,7 +154,13 @@ async function runSubscription(url: string, options: ClientOptions): Promise<voi
   await printEvents(client, options).finally(() => void client.close())
 }
 
-async function runClient(url: string, options: ClientOptions): Promise<void> {
+async function runClient(url: string | undefined, options: ClientOptions): Promise<void> {
+  if (options.python) {
+    if (url !== undefined) throw usageError('--python connects to no node: leave the address out')
+    return void process.stdout.write(await readFile(join(PACKAGE_DIR, 'src/sdk/hp_client.py')))
+  }
+  if (url === undefined) throw usageError("missing required argument 'url', such as ws://localhost:8080")
+  if (options.receipt !== undefined && options.request === undefined) throw usageError('--receipt needs --request')
   const modes = ['send', 'lines', 'request', options.subscribe === undefined ? 'read' : 'subscribe'] as const
   const [one, other] = modes.filter((name) => options[name] !== undefined)
   if (other !== undefined) throw usageError(`--${one} and --${other} exclude each other`)
@@ -119,13 +176,13 @@ async function runClient(url: string, options: ClientOptions): Promise<void> {
 export function addClientCommand(program: Command): void {
   program
     .command('client')
-    .argument('<url>', '', readUrl)
+    .argument('[url]', '', readUrl)
     .description('Connect as a user, send lines to a contract, and print its outputs.')
     .option('--key <file>', 'the user\u2019s key file, created with mode 0600 if missing (default: a new user)')
     .option('--send <text>', 'send this and wait until it is executed; repeatable', collect)
     .option(
       '--request <text>',
-      'ask a contract that uses a contract library; fails if it answers with an error',
+      'sign and ask a contract that uses a contract library; fails if it answers with an error',
       collect
     )
     .option('--read <text>', 'ask this node alone, without a ledger; the state cannot change', collect)
@@ -137,9 +194,16 @@ export function addClientCommand(program: Command): void {
     .option('--cursor <cursor>', 'with --subscribe: begin after this cursor or ledger (default: now)')
     .option('--count <events>', 'with --subscribe: end after this many events', wholeNumber(1, Number.MAX_SAFE_INTEGER))
     .option('--lines', 'send each line of stdin, print each output, end when all are executed')
+    .option(
+      '--network <id>',
+      'sign all inputs for this network, and accept only answers that a receipt proves',
+      readNetwork
+    )
+    .option('--receipt <file>', 'with --request: write the receipts to this file, for `hp-p2p verify`')
     .option('--timeout <seconds>', 'how long to wait while nothing is executed', seconds, 10)
     .addOption(recoveryOption())
     .option('--json', 'print each output and notice as a JSON line')
-    .addHelpText('after', '\nExample:\n  hp-p2p client ws://localhost:8080 --key user.key --send hello')
+    .option('--python', 'print the client library for Python, which is one file')
+    .addHelpText('after', HELP)
     .action(runClient)
 }

@@ -22,7 +22,9 @@ export class Conversation {
   ): Promise<Conversation> {
     const options = { keyPair, notices: SESSION_NOTICES, signal: cluster.signal }
     const client = await HotPocketClient.connect(userUrls(cluster.network), options)
-    return new Conversation(new UserSession(client, show), await ShownEvents.open(client, show))
+    const session = new UserSession(client, show, '\n', 'if-possible')
+    await session.learnRate()
+    return new Conversation(session, await ShownEvents.open(client, show))
   }
 
   /** Sends a line, as a read if it begins with `/read`, and waits until it is answered. */

@@ -67,7 +67,7 @@ class DevRun {
     }
     await this.#withCluster(open, async (cluster) => {
       const conversation = await Conversation.open(cluster, undefined, showPlain)
-      hintOnSilence(conversation.session.client, this.project.program.manifest.settings, this.#show)
+      hintOnSilence(conversation.session.events, this.project.program.manifest.settings, this.#show)
       const sayAll = async () => {
         let isEmpty = true
         for await (const line of process.stdin.isTTY === true ? [] : this.#piped) {
@@ -142,7 +142,7 @@ class DevRun {
       this.#prompt === null ? showPlain(answer) : this.#show(formatAnswer(answer))
     )
     const { settings } = project.program.manifest
-    hintOnSilence(conversation.session.client, settings, this.#show)
+    hintOnSilence(conversation.session.events, settings, this.#show)
     if (adapterOf(settings) === 'http') printLine(describeSite(userUrls(network)))
     const pageDir = join(project.folder, 'client')
     const page =

@@ -1,7 +1,7 @@
 import { createInterface } from 'node:readline'
 import { messageOf } from '../../base/thrown.js'
 import type { HotPocketClient } from '../../client/node.js'
-import { type Answer, UserSession } from '../user/session.js'
+import { type Answer, type Signing, UserSession } from '../user/session.js'
 import { printable, printableLines } from './output.js'
 
 /** The longest line that is read from a pipe. No node accepts a longer input. */
@@ -102,7 +102,8 @@ export function openPrompt(onLine: (line: string) => void): Prompt {
 /** Sends each typed line to the contract, and shows the answers above the prompt. */
 export function openInteractiveSession(
   client: HotPocketClient,
-  lineEnd?: string
+  lineEnd?: string,
+  signing?: Signing
 ): { prompt: Prompt; session: UserSession } {
   const prompt = openPrompt((line) => {
     try {
@@ -111,6 +112,6 @@ export function openInteractiveSession(
       prompt.show(messageOf(error))
     }
   })
-  const session = new UserSession(client, (answer) => prompt.show(formatAnswer(answer)), lineEnd)
+  const session = new UserSession(client, (answer) => prompt.show(formatAnswer(answer)), lineEnd, signing)
   return { prompt, session }
 }

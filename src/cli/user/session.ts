@@ -1,9 +1,12 @@
-import { Changes } from '../../base/collections/index.js'
+import { Changes, Emitter } from '../../base/collections/index.js'
 import { formatCount } from '../../base/format.js'
 import { TokenBucket } from '../../base/rates/token-bucket.js'
+import { messageOf } from '../../base/thrown.js'
+import { LINES } from '../../client/calls/line.js'
 import { encodeMessage, type Frame, isFrame, splitFrames, tryDecodeText } from '../../client/frames.js'
 import type { Message } from '../../client/index.js'
-import type { HotPocketClient, Notice, Output } from '../../client/node.js'
+import type { ClientEvents, HotPocketClient, HotPocketClientError, Notice, Output } from '../../client/node.js'
+import { Terms } from '../../client/signed/terms.js'
 import { inputIdOf } from '../../users/proof.js'
 import { CliError } from '../errors.js'
 
@@ -18,6 +21,10 @@ const RATE_SHARE = 0.99
 const LATE_SHARE = 0.1
 /** The interval at which a throttled session checks its rate limit. */
 const TURN_MS = 50
+const WITHOUT_EFFECT = new Set(['no_effect', 'input_refused', 'wrong_clock', 'unsupported', 'not_connected'])
+
+/** When a session signs its lines: only if the network takes no others, if the network can, or without fail. */
+export type Signing = 'if-needed' | 'if-possible' | 'always'
 
 export interface Answer {
   kind: 'output' | 'notice'
@@ -72,14 +79,23 @@ export class UserSession {
   #failure: Error | null = null
   /** The node's rate limit, or null until the node has announced it. */
   #rate: TokenBucket | null = null
+  /** The last ledger whose output came as the answer to a signed line. All lines of a ledger get the same. */
+  #answeredSeq = 0
   readonly #changes = new Changes()
+  /** The client's outputs and notices, and the same events for signed lines. */
+  readonly events = new Emitter<Pick<ClientEvents, 'output' | 'notice'>>((error) => this.#fail(error as Error))
 
   constructor(
     readonly client: HotPocketClient,
     readonly show: (answer: Answer) => void,
-    private readonly lineEnd = '\n'
+    private readonly lineEnd = '\n',
+    private readonly signing: Signing = 'if-needed'
   ) {
-    client.on('output', (output) => show({ kind: 'output', text: textOf(output), bytes: output.bytes.length }))
+    client.on('output', (output) => {
+      // Whoever names a network expects that all on the standard output is proven.
+      if (signing === 'always') show({ kind: 'notice', text: `sent without proof: ${textOf(output)}`, bytes: 0 })
+      else this.#output(output)
+    })
     client.on('notice', (notice) => this.#notice(notice))
     // The 'error' event is not final: it fires for each failed reconnect, and the next attempt may succeed.
     client.on('close', ({ reason, code, willReconnect }) => {
@@ -96,6 +112,7 @@ export class UserSession {
   sendLine(line: string): void {
     if (this.#failure !== null) throw this.#failure
     const content = Buffer.from(line + this.lineEnd)
+    if (this.#signs) return void this.#sendSigned(content)
     const { challenge, publicKey } = this.client
     const ordinal = this.client.send(content.toString())
     this.#sent++
@@ -132,7 +149,39 @@ export class UserSession {
     if (this.#lost > 0) throw new CliError(`${partOf(this.#lost, this.#sent)} had no effect`)
   }
 
+  get #signs(): boolean {
+    const calls = LINES.get(this.client)?.calls
+    const terms = calls ? Terms.of(calls) : null
+    if (this.signing === 'always' || terms === null) return this.signing === 'always'
+    return terms.takesRequests && (this.signing === 'if-possible' || terms.signedOnly)
+  }
+
+  async #sendSigned(content: Uint8Array): Promise<void> {
+    const id = `signed ${this.#sent++}`
+    this.#open.set(id, id)
+    try {
+      // The session has its own timeout, which begins anew whenever an input is settled.
+      const { seq, ...output } = await this.client.requestRaw(content, { timeoutMs: Number.POSITIVE_INFINITY })
+      if (seq !== this.#answeredSeq && output.bytes.length > 0) this.#output(output)
+      this.#answeredSeq = seq
+      this.#notice({ notice: 'inputs_settled', seq, status: 'ok', ids: [id] })
+    } catch (error) {
+      const { code, seq } = error as HotPocketClientError
+      // A failed or void ledger has been shown as a notice, and a closed connection is the session's failure.
+      const isShown = (code === 'no_effect' && seq !== undefined) || code === 'closed' || code === 'aborted'
+      if (!isShown) this.show({ kind: 'notice', text: messageOf(error), bytes: 0 })
+      if (code === 'answer_dropped' || WITHOUT_EFFECT.has(code)) this.#settle(id, code === 'answer_dropped')
+      this.#changes.notify()
+    }
+  }
+
+  #output(output: Output): void {
+    this.show({ kind: 'output', text: textOf(output), bytes: output.bytes.length })
+    this.events.emit('output', output)
+  }
+
   #notice(notice: Notice): void {
+    this.events.emit('notice', notice)
     if (notice.notice === 'inputs_settled') {
       for (const id of notice.ids ?? []) this.#settle(id, notice.status === 'ok')
     } else if (notice.notice === 'input_rate') {

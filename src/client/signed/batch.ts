@@ -128,7 +128,8 @@ export class SignedBatch {
 
   /** The error for a reply that ends the batch without answers. */
   explain({ status, code, reason, seq }: NoAnswers, url: string): HotPocketClientError {
-    const fail = (own: HotPocketClientError['code'], message: string) => new HotPocketClientError(own, message, { url })
+    const fail = (own: HotPocketClientError['code'], message: string) =>
+      new HotPocketClientError(own, message, { url, seq: seq ?? undefined })
     // A network may have forgotten the time in which a batch from a very slow clock would have lived.
     const isExpired = code === 'expired' || (code === 'forgotten' && this.#lagMs > this.parts.lifeMs)
     if (isExpired && this.#lagMs > this.parts.lifeMs / 2) {
@@ -152,5 +153,8 @@ export class SignedBatch {
 export function answerOf({ answer, seq, receipt }: Executed): RequestAnswer {
   if (answer !== null) return answer
   const remedy = 'use `requestRaw` or `send` for a contract that has no contract library'
-  throw new HotPocketClientError('no_answer', `ledger ${seq} gave no answer to the request: ${remedy}`, { receipt })
+  throw new HotPocketClientError('no_answer', `ledger ${seq} gave no answer to the request: ${remedy}`, {
+    seq,
+    receipt
+  })
 }

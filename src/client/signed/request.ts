@@ -40,13 +40,13 @@ export function lifeOf({ lifeMs, timeoutMs = TIMEOUT_MS }: RequestOptions): numb
 
 /** What `request` resolves with. An error of the contract is an answer too, and carries the receipt. */
 export function resultOf(executed: Executed, options: RequestOptions): unknown {
-  const { receipt } = executed
+  const { seq, receipt } = executed
   try {
     const answer = decodeAnswer(answerOf(executed))
     return options.receipt === true ? { answer, receipt } : answer
   } catch (error) {
     if (receipt === undefined || !(error instanceof HotPocketClientError)) throw error
-    throw new HotPocketClientError(error.code, error.message, { receipt, cause: error.cause })
+    throw new HotPocketClientError(error.code, error.message, { seq, receipt, cause: error.cause })
   }
 }
 

@@ -1,6 +1,6 @@
 /** What the commands say about adapters. */
 
-import type { HotPocketClient } from '../../../client/node.js'
+import type { Notice } from '../../../client/node.js'
 import type { Cause } from '../../../compare/causes.js'
 import { ADAPTER_NAMES, type AdapterName } from '../../../sdk/adapters/options.js'
 
@@ -18,8 +18,14 @@ export const describeSite = ([url = '']: string[]): string =>
 export const mayNeedAdapter = (settings: unknown): boolean =>
   !(Array.isArray(settings) && settings.includes('resident=true'))
 
+/** A client, or the events of a session. */
+interface Listenable {
+  on(name: 'output', listener: () => void): unknown
+  on(name: 'notice', listener: (notice: Notice) => void): unknown
+}
+
 /** Gives the hint once, if the first inputs are settled and no output has come. */
-export function hintOnSilence(client: HotPocketClient, settings: unknown, show: (text: string) => void): void {
+export function hintOnSilence(client: Listenable, settings: unknown, show: (text: string) => void): void {
   let isDue = mayNeedAdapter(settings)
   client.on('output', () => {
     isDue = false

@@ -1,0 +1,37 @@
+import { type FileHandle, open } from 'node:fs/promises'
+import { messageOf } from '../../base/thrown.js'
+import type { Receipt } from '../../client/node.js'
+import { CliError } from '../errors.js'
+
+/** The file of `client --receipt`, with one receipt in each line. What it held before stays until the first receipt. */
+export class ReceiptFile {
+  #isEmptied = false
+
+  private constructor(
+    private readonly path: string,
+    private readonly file: FileHandle
+  ) {}
+
+  /** Opens the file before any request is sent, so that a wrong path costs no receipt. */
+  static async open(path: string): Promise<ReceiptFile> {
+    try {
+      return new ReceiptFile(path, await open(path, 'a', 0o600))
+    } catch (error) {
+      throw new CliError(`nothing was sent, because ${path} cannot be written: ${messageOf(error)}`)
+    }
+  }
+
+  async add(receipt: Receipt): Promise<void> {
+    try {
+      if (!this.#isEmptied && (await this.file.stat()).isFile()) await this.file.truncate()
+      this.#isEmptied = true
+      await this.file.appendFile(`${JSON.stringify(receipt)}\n`)
+    } catch (error) {
+      throw new CliError(`the request has run, but its receipt cannot be written to ${this.path}: ${messageOf(error)}`)
+    }
+  }
+
+  close(): Promise<void> {
+    return this.file.close()
+  }
+}
