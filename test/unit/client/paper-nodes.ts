@@ -1,0 +1,67 @@
+/** Real user ports in front of a network on paper, in which each new batch gets a ledger of its own. */
+import { onTestFinished } from 'vitest'
+import { type ClientOptions, HotPocketClient } from '../../../src/client/node.js'
+import { openBatch } from '../../../src/codec/index.js'
+import { answerHashes } from '../../../src/codec/receipts/answers-record.js'
+import { decodeRequestBatch } from '../../../src/codec/request-batch.js'
+import { verifySignature } from '../../../src/crypto/index.js'
+import { LedgerProofs } from '../../../src/node/signed-requests/ledger-proofs.js'
+import { pathsOf } from '../../../src/node/signed-requests/request-service.js'
+import { createPrototypeProtocol, RequestCalls, type RequestTerms } from '../../../src/users/index.js'
+import type { Answered, Outcome, Submission } from '../../../src/users/requests/types.js'
+import { PaperNetwork, type Ran } from '../receipts/rig.js'
+import { startServer, type TestServer } from '../users/helpers.js'
+
+export type Carry = (submission: Submission) => Outcome | Promise<Outcome>
+
+export const silence = (): Promise<never> => new Promise(() => {})
+export const BUSY: Outcome = { status: 'refused', code: 'busy', reason: 'it is full' }
+
+export const textsOf = ({ content }: Submission): string[] =>
+  decodeRequestBatch(content).messages.map((message) => Buffer.from(message).toString())
+
+export class PaperNodes {
+  readonly network = new PaperNetwork()
+  /** The messages of each batch that has run. */
+  readonly executed: string[][] = []
+  readonly #ran = new Map<string, Ran>()
+
+  /** What an honest node does. */
+  readonly run = async (submission: Submission): Promise<Answered> => {
+    const { user, content, signature, wantsReceipts } = submission
+    if (!verifySignature(user, content, signature)) throw new Error('the signature is false')
+    const input = { user, content, untilSeq: 0, ...openBatch(user, content, signature) }
+    if (!this.#ran.has(input.id)) {
+      this.#ran.set(input.id, this.network.run([input]))
+      this.network.close()
+      this.executed.push(textsOf(submission))
+    }
+    const { ledger, answers } = this.#ran.get(input.id)!
+    const place = answers.batches.get(input.id)!
+    const answered: Answered = { status: 'answered', seq: ledger.header.seq, answers: answers.answersOf(place) }
+    if (!wantsReceipts) return answered
+    const paths = pathsOf(answers, place, answerHashes.secret(Buffer.from(user, 'hex'), content))
+    return { ...answered, proof: { ledger: await new LedgerProofs(this.network).prove(answers), paths } }
+  }
+
+  async start(carry: Carry = this.run, terms: Partial<RequestTerms> = {}): Promise<TestServer & { got: Submission[] }> {
+    const got: Submission[] = []
+    const submit = async (submission: Submission) => {
+      got.push(submission)
+      return carry(submission)
+    }
+    const limits = { messageBytes: 65_536, messagesPerMinute: terms.messagesPerMinute ?? 100_000 }
+    const usual = { networkId: this.network.id, takesRequests: true, signedOnly: false, inputBytes: 65_536, ...limits }
+    const calls = new RequestCalls({ submit }, () => ({ ...usual, timeMs: Date.now(), ...terms }))
+    const node = await startServer({ limits, protocol: createPrototypeProtocol(undefined, [calls]) })
+    onTestFinished(() => node.server.stop())
+    return { ...node, got }
+  }
+}
+
+export async function connect(nodes: { url: string }[], options: ClientOptions = {}): Promise<HotPocketClient> {
+  const urls = nodes.map(({ url }) => url)
+  const client = await HotPocketClient.connect(urls, { minDelayMs: 1, patienceMs: 600_000, ...options })
+  onTestFinished(() => client.close())
+  return client
+}
