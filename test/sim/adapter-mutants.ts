@@ -36,6 +36,7 @@ export const ADAPTER_MUTANTS: UnitMutant[] = [
   mutantIn('wal')('an open transaction is kept', 'sdk/adapters/wal.ts', 'if (countAtCommit === 0) continue', ''),
   served("a crashed request's writes stay", WRITER, 'await this.#undo(before, text)', 'await this.stop()'),
   served('a server whose start writes is kept', WRITER, '!before.isUnchanged()', 'false'),
+  served('a server that only listens is ready', 'sdk/adapters/http/server.ts', 'probe.end()', 'probe.destroy()'),
   served('a write-ahead log is agreed', WRITER, 'listLogged().forEach(checkpoint)', ''),
   served('a server listens for everybody', 'sdk/adapters/http/server.ts', '!hasOwnNetwork()', 'false'),
   served("a read sees an earlier read's writes", READER, 'written.length > 0 || typeof', 'typeof'),

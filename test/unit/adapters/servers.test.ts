@@ -81,6 +81,18 @@ describe('the server of the ledgers', () => {
     expect(fileOf('starts')).toBe('xx')
   })
 
+  it('counts as started only when it takes connections', NEEDS_PYTHON, async () => {
+    const late = `server = http.server.HTTPServer(("", 1), Handler)
+import time; time.sleep(0.3); open("starts", "a", buffering=1).write("x\\n"); server.serve_forever()`
+    const script = PYTHON_SERVER.replace('journal_mode=WAL', 'page_size=4096').replace(/.*$/, late)
+    const { ask, writer, fileOf } = await open(['/usr/bin/python3', '-c', script])
+    for (let ledger = 0; ledger < 3; ledger++) {
+      await ask('GET /')
+      await writer.endLedger()
+    }
+    expect(fileOf('starts')).toBe('x\nx\nx\n')
+  })
+
   it('leaves nothing of a start that fails', async () => {
     const { ask, state } = await open(['sh', '-c', 'echo > half; exit 3'])
     expect(await ask('GET /')).toMatchObject({ status: 503, text: expect.stringContaining('ended with 3') })

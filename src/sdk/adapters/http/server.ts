@@ -1,6 +1,6 @@
 import type { ChildProcess } from 'node:child_process'
-import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
-import { connect, type NetConnectOpts } from 'node:net'
+import { existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
+import { connect, type NetConnectOpts, type Socket } from 'node:net'
 import { setTimeout as delay } from 'node:timers/promises'
 import { killQuietly, NOT_FOUND, startProgram } from '../program.js'
 import { birthOf, findTcpListeners, hasOwnNetwork, isAlive, withDescendants } from './machine.js'
@@ -18,21 +18,16 @@ const SHARED_NETWORK =
 /** The server will not serve. The message is the same on all nodes, and meant for users. */
 export class StartFailure extends Error {}
 
-function canConnect(address: NetConnectOpts): Promise<boolean> {
-  return new Promise((resolve) => {
-    const socket = connect(address, () => resolve(Boolean(socket.destroy()))).on('error', () => resolve(false))
-  })
-}
-
 /** One start of the web server. It stays in the contract's process group, so the node stops and ends it with the adapter. */
 export class WebServer {
-  /** Null until it listens. */
+  /** Null until it takes connections. */
   address: NetConnectOpts | null = null
   readonly #child: ChildProcess
   readonly #socketPath: string
   /** Workers are remembered with their births, because a crash of their parent hides them. */
   readonly #family = new Map<number, string>()
   #exit: string | null = null
+  #probe: Socket | null = null
 
   /** @param folder a private folder, whose `server` is replaced */
   constructor(words: readonly string[], stateDir: string, folder: string) {
@@ -63,25 +58,42 @@ export class WebServer {
     return this.#exit !== null
   }
 
-  /**
-   * Returns false if the server does not listen within this time. The waits are counted, since clocks run on while the
-   * contract stands still.
-   *
-   * @throws StartFailure
-   */
+  /** Returns false if the server takes no connection within this time. @throws StartFailure */
   async waitUntilListening(ms: number): Promise<boolean> {
+    const endMs = performance.now() + ms
     for (let poll = 0; this.address === null; poll++) {
       if (this.#exit !== null)
         throw new StartFailure(`the server ${this.#exit} before it listened: see the contract's log`)
-      if (poll * POLL_MS >= ms) return false
-      const isOnSocket = await canConnect({ path: this.#socketPath })
-      const listeners = isOnSocket || poll % POLLS_PER_SEARCH === 1 ? findTcpListeners(this.#findFamily()) : []
-      if (listeners.length > 0 && !hasOwnNetwork()) throw new StartFailure(SHARED_NETWORK)
-      const listener = listeners.find(({ port }) => port === Number(PORT)) ?? listeners[0]
-      this.address = isOnSocket ? { path: this.#socketPath } : (listener ?? null)
-      if (this.address === null) await delay(POLL_MS)
+      if (performance.now() >= endMs) return false
+      if (this.#probe === null) this.#search(poll % POLLS_PER_SEARCH === 1)
+      await delay(POLL_MS)
     }
     return true
+  }
+
+  #search(isDue: boolean): void {
+    const isOnSocket = existsSync(this.#socketPath)
+    const listeners = isOnSocket || isDue ? findTcpListeners(this.#findFamily()) : []
+    if (listeners.length > 0 && !hasOwnNetwork()) throw new StartFailure(SHARED_NETWORK)
+    const listener = listeners.find(({ port }) => port === Number(PORT)) ?? listeners[0]
+    const address = isOnSocket ? { path: this.#socketPath } : listener
+    if (address !== undefined) this.#try(address)
+  }
+
+  /**
+   * Servers such as gunicorn listen before they have loaded the application, whose time and writes belong to the start.
+   * A server is ready when it closes a connection that has ended without a request, which no application sees.
+   */
+  #try(address: NetConnectOpts): void {
+    const probe = connect(address, () => probe.end())
+    this.#probe = probe.resume().unref()
+    probe.on('error', () => {})
+    probe.on('close', (hadError) => {
+      this.#probe = null
+      if (hadError) return
+      this.#findFamily()
+      this.address = address
+    })
   }
 
   /** Kills all its processes, and waits until they can write no more. What a shutdown wrote would differ between nodes. */
