@@ -14,6 +14,7 @@ import type { Requests } from '../../users/requests/types.js'
 import type { UserInputs } from '../inputs/user-inputs.js'
 import { PageFiles } from './page-files.js'
 import { ProgramInForce, type ProgramParts } from './program-in-force.js'
+import { createAdapterFallback } from './web-adapter.js'
 
 export interface HttpParts extends ProgramParts {
   networkId: Hash
@@ -49,6 +50,13 @@ export function createHttpService(parts: HttpParts): HttpService {
   const calls = new HttpCalls(node)
   const routes: HttpRoute[] = [...createApiRoutes(node, calls), createEventsRoute(parts.subscriptions, calls)]
   const page = new PageFiles()
-  const fallbacks: HttpFallback[] = [createPageFallback((names) => program.use((bin) => page.find(bin, names)))]
+  const hasAdapter = () =>
+    program.use(
+      async (_, installed) => (installed.program ?? config.contract).settings?.includes('adapter=http') === true
+    )
+  const fallbacks: HttpFallback[] = [
+    createPageFallback((names) => program.use((bin) => page.find(bin, names))),
+    createAdapterFallback(node, calls, hasAdapter)
+  ]
   return { routes, fallbacks }
 }

@@ -1,0 +1,126 @@
+import { execFileSync, spawn, spawnSync } from 'node:child_process'
+import { once } from 'node:events'
+import { cpSync } from 'node:fs'
+import { join, resolve } from 'node:path'
+import { createInterface } from 'node:readline'
+import { describe, expect, it, onTestFinished } from 'vitest'
+import { encodeRequestBatch } from '../../src/codec/request-batch.js'
+import { createKeyPair, Signer, toHex } from '../../src/crypto/index.js'
+import { runCli } from '../helpers/cli.js'
+import { makeTempDir } from '../helpers/cluster.js'
+import { ONLY_LONG } from '../helpers/long.js'
+import { needs } from '../helpers/needs.js'
+import { MAIN } from '../helpers/node-process.js'
+import { writeTree } from '../helpers/trees.js'
+
+const installed = (name: string) => needs(name, spawnSync('sh', ['-c', `command -v ${name}`]).status === 0)
+const onlyLong = (name: string) => (ONLY_LONG.skip ? ONLY_LONG : installed(name))
+const SERVER = resolve('test/fixtures/web-server.cjs')
+
+/** Sends lines to a devnet, and returns the answers. */
+async function talk(args: string[], lines: string[], nodes = 1): Promise<string[]> {
+  const command = ['devnet', '-n', String(nodes), '--timeout', '120', '--contract', ...args]
+  const { code, stdout, stderr } = await runCli(command, 300_000, `${lines.join('\n')}\n`)
+  expect(code, stderr).toBe(0)
+  return (stdout.split('node.log\n').at(-1) as string).split('\n').slice(0, -1)
+}
+
+describe('the stdio adapter', () => {
+  it('runs bc', installed('bc'), async () => {
+    expect(await talk(['bc', '--adapter', 'stdio'], ['2^70'])).toEqual(['1180591620717411303424'])
+  })
+
+  it('runs the example with sqlite3, and undoes a message that fails', installed('sqlite3'), async () => {
+    const lines = ['CREATE TABLE t(a)', 'INSERT INTO t VALUES (1); oops', '.shell id', 'SELECT count(*) AS n FROM t']
+    const failed = 'error: the program exited with 1'
+    expect(await talk(['sql'], lines)).toEqual(['', failed, failed, '[{"n":0}]'])
+  })
+
+  it('runs jq with arguments', onlyLong('jq'), async () => {
+    const args = ['jq', '--adapter', 'stdio', '--binargs', `-c '{sum: add, key: (env.HP_USER | length)}'`]
+    expect(await talk(args, ['[1, 2]'])).toEqual(['{"sum":3,"key":64}'])
+  })
+
+  it('runs a jar', onlyLong('javac'), async () => {
+    const main = 'public static void main(String[] args) throws Exception { System.in.transferTo(System.out); }'
+    const cwd = writeTree(await makeTempDir(), { 'Echo.java': `public class Echo { ${main} }` })
+    execFileSync('sh', ['-c', 'javac Echo.java && jar cfe echo.jar Echo Echo.class'], { cwd })
+    expect(await talk([join(cwd, 'echo.jar'), '--adapter', 'stdio'], ['hello'])).toEqual(['hello'])
+  })
+
+  it('runs a WASI module, with files, time and random numbers that two nodes agree on', onlyLong('go'), async () => {
+    const source = `package main
+      import ("fmt"; "math/rand"; "os"; "time")
+      func main() {
+        old, _ := os.ReadFile("log")
+        os.WriteFile("log", append(old, 'x'), 0644)
+        fmt.Println(len(old), time.Now().UnixNano(), rand.Int())
+      }`
+    const cwd = writeTree(await makeTempDir(), { 'main.go': source })
+    execFileSync('sh', ['-c', 'GOOS=wasip1 GOARCH=wasm go build -o app.wasm main.go'], { cwd })
+    const answers = await talk([join(cwd, 'app.wasm'), '--adapter', 'stdio'], ['a', 'b'], 2)
+    expect(answers).toEqual([0, 1].map((count) => expect.stringMatching(`^${count} \\d{19} \\d+$`)))
+  })
+
+  it('is suggested for a program that answers nothing', async () => {
+    const folder = writeTree(await makeTempDir(), { mute: '#!/bin/sh\n' })
+    expect((await runCli(['check', join(folder, 'mute'), '--rounds', '1'])).stderr).toContain('`--adapter stdio`')
+    const { stderr } = await runCli(['devnet', '-n', '1', '--once', '--contract', join(folder, 'mute')])
+    expect(stderr).toContain('`--adapter stdio`')
+  })
+})
+
+describe('the http adapter', () => {
+  it('replicates a web server, and serves it at the port of each node', async () => {
+    const json = { adapter: 'http', adapteroptions: { timeout: 20 }, binary: 'node', binargs: ['bin/server.cjs'] }
+    const project = writeTree(await makeTempDir(), { 'contract.json': JSON.stringify(json) })
+    cpSync(SERVER, join(project, 'bin/server.cjs'))
+    const devnet = spawn(process.execPath, [MAIN, 'devnet', '-n', '2', '--json', '--contract', project])
+    onTestFinished(async () => void (devnet.kill() && (await once(devnet, 'close'))))
+    let printed = ''
+    for await (const line of createInterface(devnet.stdout)) {
+      printed += line
+      if (/^\S*}$/.test(line)) break
+    }
+    const nodes: { userUrl: string }[] = JSON.parse(printed).nodes
+    const [one, other] = nodes.map(({ userUrl }) => userUrl.replace('ws', 'http'))
+    const seenBy = async (response: Response) =>
+      (await response.json()) as { notes: string; headers: Record<string, string> }
+
+    const posted = await fetch(`${one}/notes`, {
+      method: 'POST',
+      body: 'one',
+      headers: { 'Hp-Time': '1', Hp_User: 'x' }
+    })
+    expect(posted.headers.getSetCookie()).toEqual(['a=1', 'b=2'])
+    const { headers } = await seenBy(posted)
+    expect(headers).toMatchObject({ 'hp-user': expect.stringMatching(/^\w{64}$/), 'hp-request': '1' })
+    expect([headers['hp-time']?.length, headers.hp_user]).toEqual([10, undefined])
+    expect((await fetch(`${one}/crash`, { method: 'POST', body: 'lost' })).status).toBe(502)
+    expect((await seenBy(await fetch(`${one}/`))).notes).toBe('one')
+
+    const { network, timeMs } = (await (await fetch(`${other}/v1/info`)).json()) as { network: string; timeMs: number }
+    const batch = { networkId: network, expiryMs: timeMs + 120_000, nonce: new Uint8Array(16), isRaw: false }
+    const body = encodeRequestBatch({ ...batch, messages: [Buffer.from('PUT /notes two')] })
+    const signer = new Signer(createKeyPair())
+    const credentials = { 'HP-User': signer.publicKey, 'HP-Signature': toHex(signer.sign(body)) }
+    for (const url of [other, one]) {
+      const seen = await seenBy(
+        await fetch(`${url}/notes`, { method: 'PUT', body: Buffer.from(body), headers: credentials })
+      )
+      expect(seen).toMatchObject({ notes: 'onetwo', headers: { 'hp-user': signer.publicKey } })
+    }
+    const read = await seenBy(await fetch(`${other}/`))
+    expect(read).toMatchObject({ notes: 'onetwo', headers: { 'hp-readonly': '1' } })
+  })
+
+  it('has a remedy for a server that counts in memory', ONLY_LONG, async () => {
+    const args = [SERVER, '--adapter', 'http', '--rounds', '1', '--input', 'GET /served', '--input', 'GET /served']
+    expect((await runCli(['check', ...args], 600_000)).stdout).toContain('a node restarts the server at any time')
+  })
+
+  it('runs the example with Flask', onlyLong('pip3'), async () => {
+    const answers = await talk(['notes'], ['POST /notes {"text": "milk"}', 'GET /notes'], 2)
+    expect(answers.join('\n')).toMatch(/^HTTP 201.*HTTP 200.*"text":"milk"/s)
+  })
+})
