@@ -74,13 +74,13 @@ export const BATCH_MUTANTS: WholeMutant[] = [
   mutant(
     'records are not stored with their ledgers',
     ['ledger/writing.ts', 'if (taken !== null) ops.push', 'if (false) ops.push'],
-    ['no-progress'],
-    { ...SENDING, n: 1, quorum: 1, crashEveryMs: 500, downMs: 10 }
+    ['batch'],
+    { ...SENDING, n: 1, quorum: 1, roundtimeMs: 1000, crashEveryMs: 500, downMs: 10 }
   ),
   mutant(
     'a node that has skipped ledgers fetches no records',
     ['node/history/taken-keeper.ts', 'if (knowsLiveBatches(driver.tip)) return\n', 'return\n'],
-    ['no-progress'],
+    ['batch'],
     SKIPPING
   ),
   mutant(

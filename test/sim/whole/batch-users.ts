@@ -3,7 +3,7 @@ import type { BatchInput } from '../../../src/consensus/request-batches.js'
 import type { Signer } from '../../../src/crypto/index.js'
 import type { Hash } from '../../../src/model/index.js'
 import { WIRE, wireOf } from '../../../src/model/wire.js'
-import type { BatchFate } from '../../../src/node/inputs/batch-intake.js'
+import type { BatchFate, OfferVerdict } from '../../../src/node/inputs/batch-intake.js'
 import type { Random } from '../random.js'
 import { keyPairOf, SimSigner } from './quick-keys.js'
 import type { SimUser } from './sim-users.js'
@@ -14,6 +14,8 @@ const LIVES_MS = [50, 1000, 10_000, REQUEST_BATCH.lifeMs, REQUEST_BATCH.lifeMs]
 const OTHER_NETWORK = 'ee'.repeat(32)
 /** With clocks further apart, a node may rightly find every batch expired or valid for too long. */
 const SKEW_MS_MAX = 5000
+/** After the faults, a node may refuse this many probes, one a second, for lack of records. */
+const LACKING_PROBES_MAX = 20
 
 /** Users who sign batches of requests, and send each to any node again and again, also long after it has run. */
 export class BatchUsers {
@@ -23,6 +25,7 @@ export class BatchUsers {
   readonly #sent: BatchInput[] = []
   /** What each node must get into a ledger after the faults. Null once it has. */
   readonly #probes = new Map<WholeNode, BatchInput | null>()
+  readonly #refusals = new Map<WholeNode, number>()
 
   /** @param users they sign batches beside their other inputs, and so does a user who never connects */
   constructor(stage: Stage, random: Random, users: readonly SimUser[]) {
@@ -129,7 +132,11 @@ export class BatchUsers {
       const input = this.#probes.get(node) ?? this.#signAt(node, REQUEST_BATCH.lifeMs - 4 * SKEW_MS_MAX)
       if (input === null) continue
       this.#probes.set(node, input)
-      this.#offer(node, input)
+      const verdict = this.#offer(node, input)
+      const isLacking = verdict?.status === 'refused' && verdict.code === 'catching_up'
+      const refusals = (this.#refusals.get(node) ?? 0) + Number(isLacking)
+      this.#refusals.set(node, refusals)
+      if (refusals > LACKING_PROBES_MAX) this.#stage.checks.fail('batch', `${node.name} still lacks live records`)
     }
   }
 
@@ -137,12 +144,12 @@ export class BatchUsers {
     return node.isUp && !node.isStopping && !this.#stage.isLiar(node)
   }
 
-  #offer(to: WholeNode, { user, content, batch }: BatchInput): void {
-    if (!this.#isOpen(to)) return
+  #offer(to: WholeNode, { user, content, batch }: BatchInput): OfferVerdict | undefined {
+    if (!this.#isOpen(to)) return undefined
     const verdict = to.run(() => to.node?.users.batches.offer(user, content, batch.signature, 'origin'))
-    if (verdict?.status !== 'taken' && verdict?.status !== 'expired') return
-    if (verdict.status === 'taken') this.#stage.marks.add('batch sent again after it ran')
-    this.#hear(to, verdict.id, verdict)
+    if (verdict?.status === 'taken') this.#stage.marks.add('batch sent again after it ran')
+    if (verdict?.status === 'taken' || verdict?.status === 'expired') this.#hear(to, verdict.id, verdict)
+    return verdict
   }
 
   #hear(node: WholeNode, id: Hash, fate: Extract<BatchFate, { status: 'taken' | 'expired' }>): void {
