@@ -16,6 +16,7 @@ import { EarlyMessages } from './early.js'
 import {
   type ConsensusEffect,
   type ConsensusEvent,
+  type ConsensusOptions,
   DEFAULT_TIMEOUTS,
   type Journaled,
   type Timeouts,
@@ -30,24 +31,6 @@ import { Silence, type SilenceReason } from './silence.js'
 import { extendTaken, knowsLiveBatches } from './taken-log.js'
 import { Tempo } from './tempo.js'
 import { Timers } from './timers.js'
-
-export interface ConsensusOptions {
-  /** The wire version that a config puts in force. By default all nodes speak the newest. */
-  wireOf?: ((config: ConsensusConfig) => number) | undefined
-  /** This node's key. A node outside the UNL is an observer, which follows without voting. */
-  self: PublicKey
-  /** The config in force for the next ledger. */
-  config: ConsensusConfig
-  /** The last closed ledger. */
-  tip: LedgerTip
-  /** This validator's journaled messages for tip.seq + 1 or later. */
-  journaled?: Journaled | null
-  /** What this validator does not know at its start. */
-  silenceReasons?: readonly SilenceReason[]
-  /** The initial value of the 'clock' event. */
-  latestMs?: number
-  timeouts?: Timeouts
-}
 
 /**
  * The consensus core of one node: leaderless proposals in front of Tendermint's prevote, precommit and lock (Buchman,

@@ -2,6 +2,7 @@ import type {
   Attestation,
   Candidate,
   Certificate,
+  ConsensusConfig,
   ExecutionResult,
   Hash,
   Ledger,
@@ -12,6 +13,26 @@ import type {
   VoteKind,
   VoteSet
 } from '../model/index.js'
+import type { LedgerTip } from './close-ledger.js'
+import type { SilenceReason } from './silence.js'
+
+export interface ConsensusOptions {
+  /** The wire version that a config puts in force. By default all nodes speak the newest. */
+  wireOf?: ((config: ConsensusConfig) => number) | undefined
+  /** This node's key. A node outside the UNL is an observer, which follows without voting. */
+  self: PublicKey
+  /** The config in force for the next ledger. */
+  config: ConsensusConfig
+  /** The last closed ledger. */
+  tip: LedgerTip
+  /** This validator's journaled messages for tip.seq + 1 or later. */
+  journaled?: Journaled | null
+  /** What this validator does not know at its start. */
+  silenceReasons?: readonly SilenceReason[]
+  /** The initial value of the 'clock' event. */
+  latestMs?: number
+  timeouts?: Timeouts
+}
 
 /** 'attest' ends the wait for the others' attestations. 'confirm' makes the ledger after an attestation due. */
 export type PaceTimerKind = 'min-pace' | 'idle-pace' | 'attest' | 'confirm'
