@@ -208,7 +208,7 @@ export class ConsensusDriver {
     this.#isStarted = true
     void this.#run(this.#core.start())
     // Gossip passes on no proposal that the pool holds, so the core must get all that the journal has put there.
-    for (const proposal of this.#options.pool.held()) this.#push({ type: 'proposal', proposal })
+    this.#pushHeld()
     for (const event of this.#own.events()) this.#push(event)
   }
 
@@ -259,13 +259,17 @@ export class ConsensusDriver {
   /** Extends the log of taken batches into the past. The proposals that the core had to ignore then count. */
   async addTakenRecords(records: readonly TakenRecord[]): Promise<void> {
     this.#push({ type: 'taken-records', records })
-    for (const proposal of this.#options.pool.held()) this.#push({ type: 'proposal', proposal })
+    this.#pushHeld()
     await this.#settled()
   }
 
   /** A message from gossip: checked, and queued for the core. */
   onGossip(bytes: Uint8Array, from: PublicKey): Verdict {
     return this.#stopped ? 'ignore' : this.#intake.receive(bytes, from)
+  }
+
+  #pushHeld(): void {
+    for (const proposal of this.#options.pool.held()) this.#push({ type: 'proposal', proposal })
   }
 
   #push(event: ConsensusEvent): void {

@@ -98,13 +98,18 @@ export class ProposalPool {
   #oldest = 0
   /** Batches that have travelled with an own proposal, with the last ledger that may take each. */
   readonly #batchesSent = new Map<Hash, number>()
-  readonly proofs: UserProofs
+  readonly #proofs: UserProofs
   readonly batches: BatchBook
 
   constructor(options: ProposalPoolOptions) {
     this.#options = options
-    this.proofs = new UserProofs(options.networkId)
-    this.batches = new BatchBook(options.networkId, this.proofs)
+    this.#proofs = new UserProofs(options.networkId)
+    this.batches = new BatchBook(options.networkId, this.#proofs)
+  }
+
+  /** Whoever else checks inputs' signatures shares these, so that none is checked twice. */
+  get proofs(): Pick<UserProofs, 'isAuthentic'> {
+    return this.#proofs
   }
 
   /** Makes and signs a proposal. */
@@ -352,14 +357,14 @@ export class ProposalPool {
     if (all.length < names.length) throw INCOMPLETE
     const [usersPart, inputsPart, ...batchParts] = all as [Uint8Array, Uint8Array, ...Uint8Array[]]
     const users = known?.users ?? decodeUserList(usersPart)
-    if (known === undefined) await this.proofs.check(validator, users)
+    if (known === undefined) await this.#proofs.check(validator, users)
     this.#rememberUsers(validator, { hash: payload.usersHash, part: usersPart, users })
     const inputBytes = Math.min(this.#options.inputBytes(), LIMITS.inputBytesPerLedger)
     const listed = decodeInputList(inputsPart, users.length)
     if (contentBytesOf(listed) > inputBytes)
       throw new CodecError('too-large', `more than ${inputBytes} bytes of inputs`)
     const inputs = identifyInputs(this.#options.networkId, validator, { users, inputs: listed, untilSeq: 0 })
-    await this.proofs.checkInputs(inputs)
+    await this.#proofs.checkInputs(inputs)
     const forwards = await checkForwards(this.batches, payload, inputs, batchParts, inputBytes)
     // Proposals share one copy of each batch.
     const whole = { signed: message.signed, parts: [usersPart, inputsPart, ...forwards.map(({ part }) => part)] }

@@ -65,6 +65,7 @@ export class UserProofs {
 }
 
 /** Covers user, content and signature. A container's id stands for the last, and a batch's id for the first two. */
-function nameOf({ user, id, content, batch }: ProposalInput): string {
-  return batch === undefined ? user + id + blake3Hex(content) : id + toHex(batch.signature)
+function nameOf(input: ProposalInput): string {
+  const { user, id, batch } = input
+  return batch === undefined ? user + id + blake3Hex(input.content) : id + toHex(batch.signature)
 }
