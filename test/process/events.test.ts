@@ -3,6 +3,7 @@ import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
 import { adminRequest } from '../../src/admin/index.js'
 import { HotPocketClient, type SubscribeOptions } from '../../src/client/node.js'
+import { callCli } from '../helpers/call-cli.js'
 import { runCli } from '../helpers/cli.js'
 import { Cluster, makeTempDir } from '../helpers/cluster.js'
 import { readSample } from '../helpers/samples.js'
@@ -91,4 +92,12 @@ it("`dev` shows the events of the manual's contract", async () => {
     stdout: '1\n1\n',
     stderr: expect.stringMatching(/event counter\/added \{"by":"\w{64}","total":1\}/)
   })
+})
+
+it("`check` finds events that differ, in the protocol's sample with a clock", async () => {
+  const program = join(await makeTempDir(), 'tick.sh')
+  const sample = await readSample('protocols/events.md', 'Emitting')
+  await writeFile(program, sample.replace('bash"}', `'$(date +%s%N)'"}`), { mode: 0o755 })
+  const { stdout } = await callCli(['check', program, '--rounds', '1', '--input', 'a', '--json'])
+  expect(JSON.parse(stdout).leaks[0].differences[0].what).toBe('the list of events')
 })

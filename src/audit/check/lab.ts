@@ -3,6 +3,7 @@ import { type CreateOptions, createContractDir, loadConfig } from '../../config/
 import type { Execution, SandboxFact } from '../../contract/index.js'
 import { listOwnFiles } from '../../contract/run/own-files.js'
 import type { ConsensusConfig } from '../../model/index.js'
+import { WIRE } from '../../model/wire.js'
 import { removeTree } from '../../state/disk/files.js'
 import { ScratchNode, type ScratchRun } from '../scratch-node.js'
 import { keysOf, type Step } from './scenario.js'
@@ -55,6 +56,8 @@ export class Lab {
       this.sandbox = first.runner.sandbox
       connect(nodes)
       let config: ConsensusConfig = first.config.consensus
+      // A network moves to the newest wire version by itself, and its contract can then emit events.
+      if (config.interface !== 'hotpocket') config = { ...config, wireVersion: WIRE.newest }
       for (const step of steps) {
         this.#step = step
         const pending = participants.map((participant) =>

@@ -74,7 +74,8 @@ function withEnvironment(spec: StartSpec, { locale, timeZone }: World): StartSpe
     ...(locale !== null && { LANG: locale }),
     ...(timeZone !== null && { TZ: timeZone })
   }
-  if (spec.agreedEnv === undefined) return { ...spec, env: { ...spec.env, ...varied } }
+  const { PYTHONHASHSEED: _, ...env } = spec.env
+  if (spec.agreedEnv === undefined) return { ...spec, env: { ...env, ...varied } }
   return { ...spec, agreedEnv: { ...varied, ...spec.agreedEnv } }
 }
 

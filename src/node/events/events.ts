@@ -17,7 +17,7 @@ const LAG_MS = 5000
 export interface EventsOptions extends StoredEventsOptions {
   config: NodeConfig
   chain: Pick<Chain, 'agreed'>
-  users: { readonly isBusy: boolean }
+  users: { readonly isBusy: boolean; readonly owesAnswers: boolean }
 }
 
 /** Hands the events of each final result to the subscribers' hub. */
@@ -29,7 +29,8 @@ export class Events implements LedgerFollower {
 
   private constructor(options: EventsOptions, archive: StoredEvents, head: Head) {
     const { config, chain, ledgers, users, log } = options
-    const isBusy = (): boolean => users.isBusy
+    // The node counts as busy for a second after each input, which is the very time in which its events go out.
+    const isBusy = (): boolean => users.owesAnswers || ledgers.tip().seq > this.#log.head.seq + 1
     const findLag = ({ seq, timeMs }: Head): string | null => {
       const ageMs = Date.now() - (timeMs ?? 0)
       const { roundtimeMs, execTimeoutMs } = chain.agreed
@@ -38,7 +39,7 @@ export class Events implements LedgerFollower {
       return `this node has no result after ledger ${seq}${age}: it catches up or is cut off, or the network stands still`
     }
     this.#tip = ledgers.tipLink().header
-    this.#log = new EventLog(archive, head, isBusy)
+    this.#log = new EventLog(archive, head, () => users.isBusy)
     const limits = { ...DEFAULT_USER_LIMITS, ...config.users.limits }
     this.hub = new EventHub({ eventLog: this.#log, limits, isBusy, findLag, log })
   }

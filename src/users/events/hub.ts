@@ -7,8 +7,8 @@ import { Subscription, type Surroundings } from './subscription.js'
 import { TopicIndex } from './topic-index.js'
 import type { Head, Refusal, Subscriber } from './types.js'
 
-/** Subscribers are served for this long at a time. While users wait for answers, a rest of equal length follows. */
-const SLICE_MS = 4
+/** Subscribers are served for this long at a time. While the node is busy, a rest of equal length follows. */
+const SLICE_MS = 2
 const TICK_MS = 1000
 /** A subscription takes a place for each of this many topics. There are this many places for each allowed connection. */
 const TOPICS_PER_PLACE = 4
@@ -19,7 +19,7 @@ const STOPPING: Refusal = { code: 'stopping', reason: 'the node is stopping: ask
 export interface EventHubOptions {
   eventLog: EventLog
   limits: Pick<UserLimits, 'connections' | 'connectionsPerAddress'>
-  /** True while users wait for answers. */
+  /** True while this node's users wait for answers, or ledgers for their execution. */
   isBusy(): boolean
   /** Says why a node with this head seems to lack recent ledgers, or returns null. */
   findLag(head: Head): string | null
