@@ -2,10 +2,11 @@
 import { setMaxListeners } from 'node:events'
 import type { Socket } from 'node:net'
 import { type ClientOptions as SocketOptions, WebSocket } from 'ws'
-import { createKeyPair, Signer } from '../crypto/keys.js'
+import { createKeyPair, Signer, verifySignature } from '../crypto/keys.js'
 import { type ClientOptions, HotPocketClient as WebClient } from './client.js'
 import type { KeyPair, KeyTools } from './keys.js'
 import { type QuorumOptions, QuorumClient as WebQuorumClient } from './quorum-client.js'
+import { checkSignaturesWith } from './receipts/ledgers.js'
 import type { OpenWebSocket } from './web-socket.js'
 
 export type { Receipt } from '../model/index.js'
@@ -31,6 +32,8 @@ export type { OpenWebSocket, WebSocketLike } from './web-socket.js'
 
 /** Making a signer costs more than a signature. */
 const signers = new WeakMap<KeyPair, Signer>()
+
+checkSignaturesWith(verifySignature)
 
 /** Keys by node:crypto. */
 export const nodeKeyTools: KeyTools = {

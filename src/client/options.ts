@@ -29,7 +29,7 @@ export interface ClientOptions {
    * Reads, outputs, events and errors that say "no effect" remain the node's word.
    */
   network?: string | undefined
-  /** With these keys, a receipt counts only if all its validators are among them. Removed validators then cannot forge one. */
+  /** The validators that you know. A receipt counts only if enough of them have signed it, so former validators can forge none. */
   validators?: readonly string[] | undefined
   /** True: a request fails where it cannot be signed. False: never sign. By default, sign wherever the network can. */
   sign?: boolean | undefined

@@ -51,7 +51,7 @@ function formatAnswer({ answer }: Proven): [string, string] {
 }
 
 function formatProven(proven: Proven, hasValidators: boolean): string {
-  const { answer, validators, signers, formerValidators, recovery } = proven
+  const { answer, validators, signers, recovery } = proven
   const verdict =
     answer?.kind === 'error'
       ? 'Proven: the network ran this signed request, and the contract REFUSED it.'
@@ -71,9 +71,8 @@ function formatProven(proven: Proven, hasValidators: boolean): string {
   if (recovery !== null) fields.push(['recovery', `${recovery.hash} at ledger ${recovery.seq}`])
   const notes = [
     proven.isRaw && 'The request was raw: its answer is all that the contract wrote to this user in that ledger.',
-    formerValidators.length > 0 &&
-      !hasValidators &&
-      `The proof also trusts the keys of ${formatCount(formerValidators.length, 'former validator')}. With --validators it does not.`
+    !hasValidators &&
+      'This trusts the keys of every quorum that the network ever had; --validators names those that you trust.'
   ].filter((note) => note !== false)
   // Wrapped lines of a user's text could look like fields.
   return [verdict, formatFields(fields, null), ...notes].join('\n')
@@ -113,7 +112,11 @@ export function addVerifyCommand(program: Command): void {
     .command('verify <file>')
     .description('Check a receipt offline, and show what it proves; the file "-" is the standard input.')
     .option('--network <id>', 'the id of the network that you trust; required', readId)
-    .option('--validators <keys>', 'accept only validators among these keys, with commas between them', collectKeys)
+    .option(
+      '--validators <keys>',
+      'the validators that you know, with commas between them; enough of them must have signed',
+      collectKeys
+    )
     .option(
       '--recovery <hash>',
       'accept this recovery; as SEQ:HASH, also refuse what it gave up; repeatable',

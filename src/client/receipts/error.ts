@@ -5,7 +5,7 @@
  * - `unsigned`: a ledger in it lacks the valid signatures of a quorum.
  * - `recovery`: it rests on a recovery that was not named.
  * - `abandoned`: it is of the ledgers that a named recovery gave up.
- * - `other_validators`: it was signed under validators that were not named.
+ * - `other_validators`: too few of the named validators have signed it.
  * - `other_request`: it is not the receipt of the expected request.
  */
 export type ReceiptErrorCode =

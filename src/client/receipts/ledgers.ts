@@ -19,8 +19,6 @@ interface Lineage {
   config: Config
   /** The number of the last milestone, or 0. */
   seq: number
-  /** Keys that were validators on the way, and are none at its end. */
-  formerValidators: PublicKey[]
   recovery: { seq: number; hash: Hash } | null
 }
 
@@ -65,7 +63,6 @@ function followMilestones({ genesis, milestones }: LedgerProof, network: Hash, r
   let { config } = first
   let seq = 0
   let recovery: Lineage['recovery'] = null
-  const keys = new Set(config.unl)
   for (const milestone of milestones) {
     const header = readOwnHeader(milestone, network)
     if (header.seq <= seq) throw malformed('its milestones are not in order')
@@ -73,17 +70,12 @@ function followMilestones({ genesis, milestones }: LedgerProof, network: Hash, r
     const next = readConfig(milestone.config)
     if (next.hash !== bytesToHex(header.configHash))
       throw new ReceiptError('altered', `the config of ledger ${seq} is not the one in its header`)
-    if (next.recoveredAt === seq) {
-      recovery = checkRecovery(milestone, header, recoveries)
-      // Trust begins anew with the operators' word.
-      keys.clear()
-    } else if (next.recoveredAt !== config.recoveredAt) throw malformed(`it leaves out a recovery before ledger ${seq}`)
+    if (next.recoveredAt === seq) recovery = checkRecovery(milestone, header, recoveries)
+    else if (next.recoveredAt !== config.recoveredAt) throw malformed(`it leaves out a recovery before ledger ${seq}`)
     else checkSignatures(milestone, header, config, network)
     config = next
-    for (const key of config.unl) keys.add(key)
   }
-  const formerValidators = [...keys].filter((key) => !config.unl.includes(key))
-  return { contractId: first.contractId, config, seq, formerValidators, recovery }
+  return { contractId: first.contractId, config, seq, recovery }
 }
 
 function proveNext(proof: LedgerProof, lineage: Lineage, network: Hash, recoveries: Hash[]): ProvenLedger {
@@ -143,7 +135,12 @@ function checkSignatures(link: ReceiptLink, header: Header, { unl, threshold }: 
   return signers
 }
 
-function isSignedBy(key: PublicKey, data: Uint8Array, signature: Uint8Array): boolean {
+let isSignedBy = (key: PublicKey, data: Uint8Array, signature: Uint8Array): boolean => {
   hashes.sha512 ??= sha512
   return isPublicKey(key) && verify(signature, data, hexToBytes(key), { zip215: false })
+}
+
+/** Node.js has a check that is ten times as fast, which matters to a client that verifies every ledger. */
+export function checkSignaturesWith(check: typeof isSignedBy): void {
+  isSignedBy = check
 }

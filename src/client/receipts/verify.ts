@@ -1,6 +1,7 @@
 import { bytesToHex, hexToBytes } from '@noble/hashes/utils.js'
 import { AnswerHashes, formOf, NO_PAYLOAD } from '../../codec/receipts/answer-hashes.js'
 import { toReceiptBytes } from '../../codec/receipts/receipt.js'
+import { quorumOf, safeFaults } from '../../consensus/quorum.js'
 import type { AnswerKind, Hash, PublicKey } from '../../model/index.js'
 import { ReceiptError } from './error.js'
 import { type ProvenLedger, proveLedger } from './ledgers.js'
@@ -17,7 +18,7 @@ export interface VerifyOptions {
    * a recovery also refuses the receipts of the ledgers that it gave up.
    */
   recoveries?: readonly string[] | undefined
-  /** Accepts only a receipt whose validators are all among these keys. Removed validators can then forge none. */
+  /** The validators that you know. Enough of them must have signed to include an honest one, so that former validators can forge nothing. */
   validators?: readonly string[] | undefined
   /** Accepts only the receipt of one request: the one at `index` of the batch `content`, which `user` signed. */
   expect?: { user: string; content: Uint8Array; index: number } | undefined
@@ -44,11 +45,11 @@ export interface Proven {
   validators: string[]
   /** The validators whose signatures the receipt holds. There are none if a recovery agreed on the answer. */
   signers: string[]
-  /** Earlier validators through whom the receipt leads. Their keys must have stayed secret. */
-  formerValidators: string[]
   /** The recovery that the receipt rests on. */
   recovery: { seq: number; hash: string } | null
 }
+
+const USUAL_THRESHOLD = 67
 
 const hashes = /* @__PURE__ */ new AnswerHashes(taggedHash)
 
@@ -75,9 +76,7 @@ export function verifyReceipt(receipt: unknown, options: VerifyOptions): Proven 
   const passed = recoveries.find((known) => known.seq <= seq + 1 && known.seq > (ledger.recovery?.seq ?? 0))
   if (passed !== undefined)
     throw new ReceiptError('abandoned', `it is of the ledgers that the recovery at ledger ${passed.seq} gave up`)
-  const stranger = trusted && ledger.config.unl.find((key) => !trusted.includes(key))
-  if (stranger !== undefined)
-    throw new ReceiptError('other_validators', `its validator ${stranger} is not among the given keys`)
+  if (trusted !== undefined) checkSigners(ledger.signers, new Set(trusted))
   if (options.expect !== undefined && !isExpected(parsed, options.expect))
     throw new ReceiptError('other_request', 'it is the receipt of another request')
   const { user, id, request, isRaw, answer } = parsed
@@ -97,9 +96,16 @@ export function verifyReceipt(receipt: unknown, options: VerifyOptions): Proven 
     },
     validators: [...ledger.config.unl],
     signers: [...ledger.signers],
-    formerValidators: [...ledger.formerValidators],
     recovery: ledger.recovery && { ...ledger.recovery }
   }
+}
+
+/** More of these keys must have signed than a UNL of them tolerates liars. A forger could choose a UNL of fewer. */
+function checkSigners(signers: PublicKey[], trusted: Set<PublicKey>): void {
+  const needed = Math.max(0, safeFaults(trusted.size, quorumOf(trusted.size, USUAL_THRESHOLD))) + 1
+  const count = signers.filter((key) => trusted.has(key)).length
+  if (count < needed)
+    throw new ReceiptError('other_validators', `${count} of the given validators have signed it, and ${needed} must`)
 }
 
 /** The root covers the config, so a receipt cannot choose the validators that it is checked under. */

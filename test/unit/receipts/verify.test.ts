@@ -1,4 +1,5 @@
 // Slow: checks thousands of altered receipts, many with signatures.
+import { readFileSync } from 'node:fs'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { ReceiptError, type VerifyOptions, verifyReceipt } from '../../../src/client/receipts/verify.js'
@@ -149,6 +150,12 @@ describe('in random histories', () => {
 })
 
 describe('a receipt', () => {
+  it('of this format verifies for good', () => {
+    const receipt = readFileSync(new URL('../../fixtures/receipt.json', import.meta.url), 'utf8')
+    const proven = verifyReceipt(receipt, { network: new PaperNetwork().id })
+    expect(proven).toMatchObject({ request: 'pay 5', answer: { payload: 'PAY 5' } })
+  })
+
   it('says what it proves, also from its JSON', async () => {
     const network = new PaperNetwork()
     network.close({ config: { ...network.config, program: PROGRAM } })
@@ -167,7 +174,6 @@ describe('a receipt', () => {
       answer: { kind: 'text', payload: 'PAY 5' },
       validators: network.config.unl,
       signers: configOf(SIGNERS.slice(2, 5)).unl,
-      formerValidators: [SIGNERS[0]?.publicKey],
       recovery: null
     })
     expect(() => verifyReceipt(receipt, {} as VerifyOptions)).toThrow(/network, the id/)
@@ -328,6 +334,20 @@ describe('a forged receipt', () => {
     expect(verdictOf(receipt, { network: real.id })).toBe('proven')
     expect(verdictOf(receipt, options)).toBe('other_validators')
     expect(verdictOf(await real.receiptOf(ALICE, 'pay 5'), options)).toBe('proven')
+  })
+
+  it('fails if the founder, who is still among the named validators, signs alone', async () => {
+    const [real, forged] = [
+      new PaperNetwork(configOf(SIGNERS.slice(0, 1))),
+      new PaperNetwork(configOf(SIGNERS.slice(0, 1)))
+    ]
+    real.close({ config: configOf(SIGNERS.slice(0, 4)) })
+    const options = { network: real.id, validators: real.config.unl }
+    const receipt = await forged.receiptOf(ALICE, 'never sent')
+    expect(verdictOf(receipt, options)).toBe('other_validators')
+    expect(verdictOf(receipt, { ...options, validators: [] })).toBe('other_validators')
+    real.close({ config: configOf(SIGNERS) })
+    expect(verdictOf(await real.receiptOf(ALICE, 'after the UNL has grown'), options)).toBe('proven')
   })
 })
 
