@@ -12,6 +12,7 @@ import { PATCH_MUTANTS } from './patch-mutants.js'
 import { PORTABLE_MUTANTS } from './portable-mutants.js'
 import { PROCESS_MUTANTS } from './process-mutants.js'
 import { PROGRAM_MUTANTS } from './program-mutants.js'
+import { RECEIPT_MUTANTS } from './receipt-mutants.js'
 import type { Replacement } from './replacements.js'
 import { SANDBOX_MUTANTS } from './sandbox-mutants.js'
 import { PROGRESS_MUTANTS } from './scenes/mutants.js'
@@ -42,6 +43,7 @@ export const UNIT_MUTANTS: UnitMutant[] = [
   ...CONSOLE_MUTANTS,
   ...SERVICE_MUTANTS,
   ...TRUST_MUTANTS,
+  ...RECEIPT_MUTANTS,
   ...STORAGE_MUTANTS,
   ...PAGES_MUTANTS,
   ...PROGRESS_MUTANTS,

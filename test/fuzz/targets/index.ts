@@ -12,6 +12,7 @@ import { interfaceTargets } from './interfaces.js'
 import { ledgerTargets } from './ledger.js'
 import { networkTargets } from './network.js'
 import { nodeTargets } from './node.js'
+import { receiptTargets } from './receipts.js'
 import { rolloutTargets } from './rollout.js'
 import { stateTargets } from './state.js'
 import { userTargets } from './users.js'
@@ -22,6 +23,7 @@ export const TARGETS: readonly TargetEntry[] = [
   ...nodeTargets,
   ...differenceTargets,
   ...rolloutTargets,
+  ...receiptTargets,
   ...ledgerTargets,
   ...backupTargets,
   ...stateTargets,

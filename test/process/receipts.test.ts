@@ -1,0 +1,85 @@
+import { randomBytes } from 'node:crypto'
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { expect, it } from 'vitest'
+import { verifyReceipt } from '../../src/client/node.js'
+import { encodeRequestBatch } from '../../src/codec/request-batch.js'
+import { createKeyPair, Signer, toHex } from '../../src/crypto/index.js'
+import type { Receipt } from '../../src/model/index.js'
+import { runCli } from '../helpers/cli.js'
+import { Cluster } from '../helpers/cluster.js'
+import type { NodeProcess } from '../helpers/node-process.js'
+
+const user = new Signer(createKeyPair())
+
+interface Reply {
+  seq: number
+  answers: unknown[]
+  receipts: Receipt[]
+}
+
+it('gives each resend the same answers, with receipts that hold across a change of the UNL', {
+  timeout: 300_000
+}, async () => {
+  const cluster = await Cluster.start({ nodes: 2, observers: 1, contract: 'directory', config: { roundtime: 200 } })
+  const [first, second, observer] = cluster.nodes as [NodeProcess, NodeProcess, NodeProcess]
+  const network = (await first.waitFor('its status', () => true)).networkId as string
+  const batchOf = (...texts: string[]) => {
+    const messages = texts.map((text) => Buffer.from(text))
+    return encodeRequestBatch({
+      networkId: network,
+      expiryMs: Date.now() + 280_000,
+      nonce: randomBytes(16),
+      isRaw: false,
+      messages
+    })
+  }
+  /** A node that has just started may not know the batch's fate yet, and says so. */
+  const send = (node: NodeProcess, content: Uint8Array) =>
+    cluster.waitUntil('an answer', async () => {
+      const headers = { 'HP-User': user.publicKey, 'HP-Signature': toHex(user.sign(content)) }
+      const response = await fetch(`${node.userUrl.replace('ws', 'http')}/v1/request?receipt`, {
+        method: 'POST',
+        headers,
+        body: Buffer.from(content)
+      })
+      const reply = (await response.json()) as Reply
+      return reply.receipts === undefined ? null : reply
+    })
+  const prove = (content: Uint8Array, { receipts }: Reply) =>
+    receipts.map((receipt, index) =>
+      verifyReceipt(receipt, { network, expect: { user: user.publicKey, content, index } })
+    )
+
+  const early = batchOf('one\ntwo', 'three')
+  const reply = await send(observer, early)
+  const proven = prove(early, reply)
+  expect(proven).toMatchObject([
+    { request: 'one\ntwo', seq: reply.seq, answer: expect.any(Object) },
+    { request: 'three' }
+  ])
+
+  await observer.stop()
+  const missed = batchOf('while the observer is away')
+  const missedReply = await send(first, missed)
+  await observer.start()
+  await cluster.waitUntilReady()
+  expect(await send(observer, early)).toMatchObject({ seq: reply.seq, answers: reply.answers })
+  expect(prove(missed, await send(observer, missed))).toMatchObject([{ seq: missedReply.seq }])
+
+  for (const { dir } of [first, second]) expect((await runCli(['unl', 'add', dir, observer.publicKey])).code).toBe(0)
+  await observer.waitFor('its place in the UNL', ({ role }) => role === 'validator')
+  const late = batchOf('four')
+  const lateReply = await send(observer, late)
+  expect(prove(late, lateReply)[0]?.validators).toHaveLength(3)
+  expect(prove(early, await send(second, early))).toEqual(proven)
+
+  await cluster.stopAll()
+  const file = join(cluster.dir, 'receipts.json')
+  writeFileSync(file, JSON.stringify([...reply.receipts, ...lateReply.receipts]))
+  const verified = await runCli(['verify', file, '--network', network])
+  expect([verified.code, verified.stdout.match(/^Proven/gm)?.length]).toEqual([0, 3])
+  expect((await runCli(['ledger', 'verify', first.dir])).code).toBe(0)
+  const replayed = await runCli(['replay', first.dir, '--from', `${reply.seq}`, '--to', `${reply.seq}`, '--json'])
+  expect(JSON.parse(replayed.stdout)).toMatchObject({ ok: true, counts: { same: 1 } })
+})
