@@ -53,6 +53,10 @@ export class LedgerResults {
     options.signal.addEventListener('abort', () => clearTimeout(this.#timer))
   }
 
+  debugCollections(): Record<string, unknown> {
+    return { kept: this.#kept, listeners: this.#listeners, loading: this.#loading }
+  }
+
   /** Calls the listener once, at once if the result is in memory. */
   listen(seq: number, listener: ResultListener): void {
     const kept = this.#kept.get(seq)

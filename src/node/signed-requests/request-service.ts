@@ -109,6 +109,15 @@ export class RequestService implements Requests, LedgerFollower {
     return outcome
   }
 
+  debugCollections(): Record<string, unknown> {
+    return {
+      waiters: this.#waiters,
+      queued: this.#queued,
+      afterLedger: this.#afterLedger,
+      results: this.#options.results
+    }
+  }
+
   ledgerClosed(): void {
     const actions = [...this.#afterLedger]
     this.#afterLedger.clear()

@@ -27,6 +27,12 @@ function mutant(
 /** Faults in taking each batch of signed requests exactly once. */
 export const BATCH_MUTANTS: WholeMutant[] = [
   mutant(
+    'a failed ledger passes for a void one',
+    ['node/signed-requests/ledger-results.ts', "code: 'failed'", "code: 'void'"],
+    ['batch'],
+    SENDING
+  ),
+  mutant(
     'a taken batch is taken again',
     [RULES, "findTaken(taken, id) === undefined ? null : 'taken'", 'null'],
     ['input-twice'],

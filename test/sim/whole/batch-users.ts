@@ -5,6 +5,7 @@ import type { Hash } from '../../../src/model/index.js'
 import { WIRE, wireOf } from '../../../src/model/wire.js'
 import type { BatchFate, OfferVerdict } from '../../../src/node/inputs/batch-intake.js'
 import type { Random } from '../random.js'
+import { BatchOutcomes } from './batch-outcomes.js'
 import { keyPairOf, SimSigner } from './quick-keys.js'
 import type { SimUser } from './sim-users.js'
 import type { Stage } from './stage.js'
@@ -22,6 +23,7 @@ export class BatchUsers {
   readonly #stage: Stage
   readonly #random: Random
   readonly #signers: Signer[]
+  readonly #outcomes: BatchOutcomes
   readonly #sent: BatchInput[] = []
   /** What each node must get into a ledger after the faults. Null once it has. */
   readonly #probes = new Map<WholeNode, BatchInput | null>()
@@ -31,6 +33,7 @@ export class BatchUsers {
   constructor(stage: Stage, random: Random, users: readonly SimUser[]) {
     this.#stage = stage
     this.#random = random
+    this.#outcomes = new BatchOutcomes(stage)
     this.#signers = [...users.map(({ signer }) => signer), new SimSigner(keyPairOf(150))]
   }
 
@@ -144,11 +147,13 @@ export class BatchUsers {
     return node.isUp && !node.isStopping && !this.#stage.isLiar(node)
   }
 
-  #offer(to: WholeNode, { user, content, batch }: BatchInput): OfferVerdict | undefined {
+  #offer(to: WholeNode, input: BatchInput): OfferVerdict | undefined {
+    const { user, content, batch } = input
     if (!this.#isOpen(to)) return undefined
     const verdict = to.run(() => to.node?.users.batches.offer(user, content, batch.signature, 'origin'))
     if (verdict?.status === 'taken') this.#stage.marks.add('batch sent again after it ran')
     if (verdict?.status === 'taken' || verdict?.status === 'expired') this.#hear(to, verdict.id, verdict)
+    if (verdict?.status !== 'refused') this.#outcomes.await(to, input)
     return verdict
   }
 

@@ -301,6 +301,11 @@ export class WholeChecks {
     this.fail('false-notice', `${node.name} tells a user that ledger ${seq} is ${notice}, it is ${agreed}`)
   }
 
+  /** The agreed outputs of ledger `seq`; undefined when they are not known. */
+  outputsAfter(seq: number): UserOutput[] | undefined {
+    return this.#executed.get(seq)?.outputs
+  }
+
   /** Files after the execution of ledger `seq`, as they are agreed; undefined when it is not known. */
   filesAfter(seq: number): ReadonlyMap<string, Buffer> | undefined {
     return seq === 0 ? new Map() : this.#executed.get(seq)?.files

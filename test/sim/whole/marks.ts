@@ -29,6 +29,8 @@ export const WHOLE_MARKS = [
   'signed input accepted',
   'batch taken',
   'batch expired',
+  'batch answered',
+  'batch answered with receipts',
   'batch sent again after it ran',
   'batch repeated by a liar',
   'batch falsified by a liar',

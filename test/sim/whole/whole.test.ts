@@ -26,6 +26,7 @@ const MARKS: WholeMark[] = [
   'input forwarded by an observer',
   'signed input accepted',
   'batch sent again after it ran',
+  'batch answered with receipts',
   'config changed by the contract',
   'closed unanimously',
   'resident contract continued',

@@ -117,38 +117,6 @@ async function play(
   return { early, late: await ask(), options: { network: network.id, recoveries } }
 }
 
-describe('in random histories', () => {
-  it('every receipt verifies, and none that is altered or has a part of another', {
-    timeout: IS_LONG ? 600_000 : 120_000
-  }, async () => {
-    const property = fc.asyncProperty(history, async (drawn) => {
-      const { early, late, options } = await play(drawn, 'ours')
-      const foreign = await play(drawn, 'theirs')
-      const honest = [...early, ...late]
-      for (const receipt of honest) expect(verdictOf(receipt, options)).toBe('proven')
-      expect(new Set(honest.map(({ id }) => id)).size).toBe(honest.length)
-      const index = drawn.spot % late.length
-      const receipt = late[index] as Receipt
-      const donors = [early[index], late[(index + 1) % late.length], foreign.late[index]]
-      const genuine = JSON.stringify(receipt)
-      for (const place of placesIn(receipt)) {
-        const values = [
-          undefined,
-          ...neighboursOf(valueAt(receipt, place), drawn.spot),
-          ...donors.map((donor) => valueAt(donor, place))
-        ]
-        for (const value of values) {
-          const altered = withValue(receipt, place, value)
-          if (JSON.stringify(altered) !== genuine)
-            expect(verdictOf(altered, options), `${place.join('.')} = ${JSON.stringify(value)}`).not.toBe('proven')
-        }
-      }
-      expect(verdictOf({ ...foreign.late[index], network: options.network }, options)).toBe('other_network')
-    })
-    await fc.assert(property, { seed: 35, numRuns: IS_LONG ? 200 : 8, endOnFailure: true })
-  })
-})
-
 describe('a receipt', () => {
   it('of this format verifies for good', () => {
     const receipt = readFileSync(new URL('../../fixtures/receipt.json', import.meta.url), 'utf8')
@@ -382,5 +350,37 @@ describe('a recovery', () => {
     const ledger = { ...receipt.ledger, milestones: receipt.ledger.milestones.slice(1) }
     expect(verdictOf(receipt, { network: network.id, recoveries: [hash] })).toBe('proven')
     expect(verdictOf({ ...receipt, ledger }, { network: network.id })).toBe('malformed')
+  })
+})
+
+describe('in random histories', () => {
+  it('every receipt verifies, and none that is altered or has a part of another', {
+    timeout: IS_LONG ? 600_000 : 120_000
+  }, async () => {
+    const property = fc.asyncProperty(history, async (drawn) => {
+      const { early, late, options } = await play(drawn, 'ours')
+      const foreign = await play(drawn, 'theirs')
+      const honest = [...early, ...late]
+      for (const receipt of honest) expect(verdictOf(receipt, options)).toBe('proven')
+      expect(new Set(honest.map(({ id }) => id)).size).toBe(honest.length)
+      const index = drawn.spot % late.length
+      const receipt = late[index] as Receipt
+      const donors = [early[index], late[(index + 1) % late.length], foreign.late[index]]
+      const genuine = JSON.stringify(receipt)
+      for (const place of placesIn(receipt)) {
+        const values = [
+          undefined,
+          ...neighboursOf(valueAt(receipt, place), drawn.spot),
+          ...donors.map((donor) => valueAt(donor, place))
+        ]
+        for (const value of values) {
+          const altered = withValue(receipt, place, value)
+          if (JSON.stringify(altered) !== genuine)
+            expect(verdictOf(altered, options), `${place.join('.')} = ${JSON.stringify(value)}`).not.toBe('proven')
+        }
+      }
+      expect(verdictOf({ ...foreign.late[index], network: options.network }, options)).toBe('other_network')
+    })
+    await fc.assert(property, { seed: 35, numRuns: IS_LONG ? 200 : 8, endOnFailure: true })
   })
 })
