@@ -109,7 +109,7 @@ export class PendingRequests {
       return new HotPocketClientError('answer_dropped', `ledger ${seq} executed the request, but ${cause}`)
     }
     if (status === 'ok') {
-      const remedy = 'use `send` for a contract that has no contract library'
+      const remedy = 'use `send` for a contract that has no contract library, or give it an adapter'
       return new HotPocketClientError('no_answer', `ledger ${seq} gave no answer to the request: ${remedy}`)
     }
     return new HotPocketClientError(

@@ -39,7 +39,7 @@ async function listExamples(): Promise<string> {
 export function contractOf(program: Program): Contract {
   const { name, description, sample, notes, manifest } = program
   const needs = manifest.settings?.filter(isNeed) ?? []
-  const granted = `granted here, as contract.json asks: ${needs.join(', ')}; in a real network, each operator decides`
+  const granted = `granted here, as the program asks: ${needs.join(', ')}; in a real network, each operator decides`
   return {
     name,
     description,

@@ -152,7 +152,7 @@ export class SignedBatch {
 /** The answer, which a request must have unless it is raw. */
 export function answerOf({ answer, seq, receipt }: Executed): RequestAnswer {
   if (answer !== null) return answer
-  const remedy = 'use `requestRaw` or `send` for a contract that has no contract library'
+  const remedy = 'use `requestRaw` or `send` for a contract that has no contract library, or give it an adapter'
   throw new HotPocketClientError('no_answer', `ledger ${seq} gave no answer to the request: ${remedy}`, {
     seq,
     receipt
