@@ -2,6 +2,7 @@ import { ADAPTER_MUTANTS } from './adapter-mutants.js'
 import { CONSOLE_MUTANTS } from './console-mutants.js'
 import { FETCH_MUTANTS } from './fetch-mutants.js'
 import { GOSSIP_MUTANTS } from './gossip-mutants.js'
+import { HTTP_MUTANTS } from './http-mutants.js'
 import { LIBRARY_MUTANTS } from './library-mutants.js'
 import { MACHINE_MUTANTS } from './machine-mutants.js'
 import { OPERATOR_MUTANTS } from './operator-mutants.js'
@@ -42,6 +43,7 @@ export const UNIT_MUTANTS: UnitMutant[] = [
   ...STANDING_STILL_MUTANTS,
   ...CONSOLE_MUTANTS,
   ...SERVICE_MUTANTS,
+  ...HTTP_MUTANTS,
   ...TRUST_MUTANTS,
   ...RECEIPT_MUTANTS,
   ...STORAGE_MUTANTS,

@@ -113,6 +113,8 @@ class Api {
     const isLine = !exchange.parameters.has('raw') && !(await this.node.readsFrames())
     if (given === undefined) return createRetryKey(this.node.now(), isLine)
     if (!isLine) return given
-    throw badRequest('this contract has no library, so it gets plain lines: end your Idempotency-Key with ".line"')
+    throw badRequest(
+      'this contract has no library, so it gets plain lines: end a new Idempotency-Key with ".line". To repeat a request to an earlier program, add ?raw=false'
+    )
   }
 }

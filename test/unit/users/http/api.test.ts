@@ -48,9 +48,11 @@ describe('an unsigned request', () => {
     await ask('/v1/request?raw=false', ADD)
     expect(node.submitted.map(formOf)).toEqual(['framed add 5', 'raw add 5\n', 'raw add 5', 'framed add 5'])
     expect((await ask('/v1/request', withKey(framedKey))).status).toBe(400)
+    await ask('/v1/request?raw=false', withKey(framedKey))
+    await ask('/v1/request', withKey(lineKey))
     node.hasLibrary = true
     await ask('/v1/request', withKey(lineKey))
-    expect(node.submitted.slice(4).map(batchOf)).toEqual([batchOf(node.submitted[1]!)])
+    expect(node.submitted.slice(4).map(batchOf)).toEqual([0, 1, 1].map((index) => batchOf(node.submitted[index]!)))
   })
 
   it('is refused where the network takes only signed ones', async () => {
