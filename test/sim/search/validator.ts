@@ -1,5 +1,12 @@
-import type { Consensus, ConsensusOptions } from '../../../src/consensus/consensus.js'
-import type { ConsensusEffect, ConsensusEvent, Journaled, Lock, Timer } from '../../../src/consensus/events.js'
+import type { Consensus } from '../../../src/consensus/consensus.js'
+import type {
+  ConsensusEffect,
+  ConsensusEvent,
+  ConsensusOptions,
+  Journaled,
+  Lock,
+  Timer
+} from '../../../src/consensus/events.js'
 import type { Candidate, Hash, Proposal, PublicKey, Vote } from '../../../src/model/index.js'
 import { RESULT } from '../../unit/consensus/helpers.js'
 import type { Clock } from '../clock.js'
