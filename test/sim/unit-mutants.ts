@@ -1,4 +1,5 @@
 import { ADAPTER_MUTANTS } from './adapter-mutants.js'
+import { BATCH_UNIT_MUTANTS } from './batch-mutants.js'
 import { CONSOLE_MUTANTS } from './console-mutants.js'
 import { FETCH_MUTANTS } from './fetch-mutants.js'
 import { GOSSIP_MUTANTS } from './gossip-mutants.js'
@@ -39,6 +40,7 @@ export const UNIT_MUTANTS: UnitMutant[] = [
   ...SANDBOX_MUTANTS,
   ...MACHINE_MUTANTS,
   ...LIBRARY_MUTANTS,
+  ...BATCH_UNIT_MUTANTS,
   ...PORTABLE_MUTANTS,
   ...STANDING_STILL_MUTANTS,
   ...CONSOLE_MUTANTS,

@@ -37,6 +37,7 @@ const MOST: Record<string, number | ((scale: Scale) => number)> = {
   'EarlyMessages.candidates': perMember,
   'EarlyMessages.proposals': perMember,
   'EarlyMessages.votes': ({ members }) => 8 * members,
+  'EventLog.early': 1024,
   'ForwardInbox.missing': ({ users }) => 1024 * users,
   'ForwardInbox.observers': perMember,
   'GossipIntake.equivocators': perMember,
