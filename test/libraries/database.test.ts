@@ -58,6 +58,9 @@ for (const { language, interpreter, program } of LIBRARIES.filter(({ language })
       // SQLite's rollback journal would not name the free pages that the second ledger uses again.
       await run(sql('delete from big where id between 1000 and 1200'))
       expect(await run(sql(addRows(300)))).toBeLessThan(12 * BLOCK_BYTES)
+      // With such a schema, the undone pages stay in the log after its last commit.
+      await run(sql('create table risky(id primary key on conflict rollback)'))
+      await run([...sql('insert into risky values (1)'), ['sql', "update big set note = note || 'undone'", 'refuse']])
       expect(header().readUInt32BE(96)).toBe(3_000_000)
       expect(await twin.run(sql('select * from pragma_integrity_check', 'select count(*) from big'))).toEqual([
         [['ok']],
