@@ -12,6 +12,7 @@ const scan = mutantIn('test/unit/state/own-writes.test.ts')
 const frame = mutantIn('test/unit/contract/writes.test.ts')
 const read = mutantIn('test/unit/node/snapshot-reads.test.ts')
 const OWN_WRITES = 'state/scan/own-writes.ts'
+const PAGES = 'state/snapshot/changed-pages.ts'
 const LENDER = 'node/reads/snapshot-lender.ts'
 
 /** Faults in reading only what the node has written, and in reads that run on the snapshot. */
@@ -22,6 +23,13 @@ export const PAGES_MUTANTS: UnitMutant[] = [
   scan('pages: a file is settled within its own tick', OWN_WRITES, 'stat.ctimeNs < this', 'stat.ctimeNs <= this'),
   scan('pages: the old end is not hashed', 'state/scan/hash-file.ts', '[...written, ...resized]', 'written'),
   scan('pages: a state in doubt is not read again', 'state/store.ts', 'this.#partlyRead.add(name)', '{}'),
+  scan('pages: a commit skips an earlier scan', PAGES, ' || !sameNode(known.base, change.base)'),
+  scan(
+    'pages: a commit takes a later write',
+    PAGES,
+    '!isSameStat(file.after, fs.fstatSync(fd, { bigint: true }))',
+    'false'
+  ),
   scan(
     'pages: a patched file is copied whole',
     'state/snapshot/snapshot.ts',

@@ -2,15 +2,22 @@
 import fs, { type BigIntStats } from 'node:fs'
 import { setTimeout as delay } from 'node:timers/promises'
 import type { ByteRange, WrittenFile } from '../../system/file-writes.js'
+import type { TreeNode } from '../tree/tree.js'
 import { hasSameStat, isTrusted, type TrackedFile } from './tracked.js'
 
 /** Timestamps come from a clock that ticks at least every 10 ms. */
 const TICK_MS_MAX = 12
 
+/** The file differs from `base` only in its size and its ranges, for as long as it has the stat data `after`. */
+export interface KnownChange {
+  base: TreeNode
+  file: WrittenFile
+}
+
 /** What one scan knows about the files that were written just before it. */
 export class OwnWrites {
-  /** The files that are known to be mostly unchanged, in however many blocks their changes lie. */
-  readonly mostlyUnchanged = new Set<string>()
+  /** The files that the scan has found mostly unchanged, in however many blocks their changes lie. */
+  readonly mostlyUnchanged = new Map<string, KnownChange>()
   readonly #files: ReadonlyMap<string, WrittenFile>
   /** Any change from now on gets at least this ctime. */
   readonly #nowNs: bigint
@@ -33,7 +40,8 @@ export class OwnWrites {
     if (file === undefined || last === undefined || !isTrusted(last)) return undefined
     if (!(hasSameStat(last, file.before) && isSameStat(file.after, stat))) return undefined
     const bytes = file.ranges.reduce((sum, { start, end }) => sum + end - start, 0)
-    if (2 * bytes < stat.size && stat.size < 2n * file.before.size) this.mostlyUnchanged.add(path)
+    if (2 * bytes < stat.size && stat.size < 2n * file.before.size)
+      this.mostlyUnchanged.set(path, { base: last.node, file })
     return file.ranges
   }
 
@@ -43,7 +51,7 @@ export class OwnWrites {
   }
 }
 
-function isSameStat(a: BigIntStats, b: BigIntStats): boolean {
+export function isSameStat(a: BigIntStats, b: BigIntStats): boolean {
   return a.ino === b.ino && a.size === b.size && a.mtimeNs === b.mtimeNs && a.ctimeNs === b.ctimeNs
 }
 

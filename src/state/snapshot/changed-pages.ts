@@ -5,15 +5,58 @@ import { readAtSync } from '../disk/file-io.js'
 import { OPEN_READ } from '../disk/files.js'
 import { BLOCK_BYTES } from '../disk/limits.js'
 import { Pacer } from '../disk/pacer.js'
-import type { Operation } from '../tree/changes.js'
+import { isSameStat, type KnownChange } from '../scan/own-writes.js'
+import { type BlockReader, type Change, type FileChange, type Operation, operationsOf } from '../tree/changes.js'
+import { sameNode } from '../tree/tree.js'
+import { changedSinceScan } from './large-files.js'
 
 const PAGE_BYTES = 4096
 /** A smaller file costs little either way. */
 const FILE_BYTES_MIN = 16 * BLOCK_BYTES
 const OLD_BLOCK = Buffer.allocUnsafeSlow(BLOCK_BYTES)
 
+/** Returns the operations of a change whose ranges are known, which need no whole block. Otherwise it returns undefined. */
+export function findKnownPages(
+  change: Change,
+  known: KnownChange | undefined,
+  sourceDir: string
+): AsyncGenerator<Operation> | undefined {
+  if (change.kind !== 'file' || known === undefined || !sameNode(known.base, change.base)) return undefined
+  return readRanges(change, known, sourceDir)
+}
+
+async function* readRanges({ path, node }: FileChange, { file }: KnownChange, dir: string): AsyncGenerator<Operation> {
+  const pacer = new Pacer()
+  const fd = unlessDamaged(() => fs.openSync(`${dir}/${path}`, OPEN_READ))
+  if (fd === undefined) throw changedSinceScan(path)
+  try {
+    yield { kind: 'file', path, executable: node.executable, size: node.size, base: 'patch' }
+    for (const range of file.ranges) {
+      for (let at = range.start, end = Math.min(range.end, node.size); at < end; ) {
+        const offset = at % BLOCK_BYTES
+        const data = Buffer.allocUnsafe(Math.min(end - at, BLOCK_BYTES - offset))
+        if (readAtSync(fd, data, at) < data.length) throw changedSinceScan(path)
+        yield { kind: 'block', index: (at - offset) / BLOCK_BYTES, offset, data }
+        at += data.length
+        if (pacer.due(4)) await pacer.pause()
+      }
+    }
+    if (!isSameStat(file.after, fs.fstatSync(fd, { bigint: true }))) throw changedSinceScan(path)
+  } finally {
+    fs.closeSync(fd)
+  }
+}
+
+/** Gives the operations of a change, for the journal. */
+export type Describe = (change: Change) => AsyncIterable<Operation>
+
+/** @param staged the prepared files, by path */
+export function describeChanges(dir: string, staged: ReadonlyMap<string, string>, readBlock: BlockReader): Describe {
+  return (change) => narrowToPages(operationsOf(change, readBlock, staged.get(change.path)), dir)
+}
+
 /** Passes on the operations of one change, without the pages that the file in `dir` has already. */
-export async function* narrowToPages(operations: AsyncIterable<Operation>, dir: string): AsyncGenerator<Operation> {
+async function* narrowToPages(operations: AsyncIterable<Operation>, dir: string): AsyncGenerator<Operation> {
   const pacer = new Pacer()
   let fd: number | undefined
   try {

@@ -7,11 +7,12 @@ import { StateError, toStateError } from '../disk/errors.js'
 import { removeTree, syncPaths } from '../disk/files.js'
 import { NO_LIMITS } from '../disk/limits.js'
 import { adoptTree } from '../scan/adopt.js'
+import type { KnownChange } from '../scan/own-writes.js'
 import { Scanner } from '../scan/scanner.js'
 import { changedPaths, distrust, NOTHING_TRACKED, type TrackedDir } from '../scan/tracked.js'
-import { type BlockReader, type Change, operationsOf, planChanges } from '../tree/changes.js'
+import { type BlockReader, type Change, planChanges } from '../tree/changes.js'
 import { type DirNode, EMPTY_ROOT, rootOf, sameNode } from '../tree/tree.js'
-import { narrowToPages } from './changed-pages.js'
+import { type Describe, describeChanges, findKnownPages } from './changed-pages.js'
 import { isJournalTooLarge } from './disk-space.js'
 import { SnapshotJournal } from './journal.js'
 import { changedSinceScan, stageLargeFiles } from './large-files.js'
@@ -136,22 +137,24 @@ export class Snapshot {
 
   /**
    * Durably makes the snapshot equal to `next`, whose files are in `sourceDir`. An error before the commit point leaves
-   * the old root. After a later error, the next call finishes the commit. The files in `patched` are never copied whole.
+   * the old root. After a later error, the next call finishes the commit.
    */
-  async advance(next: TrackedDir, sourceDir: string, patched?: ReadonlySet<string>): Promise<void> {
+  async advance(next: TrackedDir, sourceDir: string, known?: ReadonlyMap<string, KnownChange>): Promise<void> {
     await this.catchUp()
     if (this.#suspects.size > 0) await this.check()
     if (await this.accept(rootOf(next.node))) return
     const changes = await planChanges(this.tree, next.node)
-    const others = changes.filter((change) => patched?.has(change.path) !== true)
+    const pagesOf = (change: Change) => findKnownPages(change, known?.get(change.path), sourceDir)
+    const others = changes.filter((change) => pagesOf(change) === undefined)
     const staged = await stageLargeFiles(others, next, sourceDir, this.scratchDir)
     const source = new BlockSource(sourceDir)
+    const describe = describeChanges(this.dir, staged, async (file, node, index) => {
+      const block = await source.read(file, node, index)
+      if (block === undefined) throw changedSinceScan(file)
+      return block
+    })
     try {
-      await this.#apply(next.node, changes, staged, async (file, node, index) => {
-        const block = await source.read(file, node, index)
-        if (block === undefined) throw changedSinceScan(file)
-        return block
-      })
+      await this.#apply(next.node, changes, staged, (change) => pagesOf(change) ?? describe(change))
     } finally {
       source.close()
     }
@@ -163,16 +166,16 @@ export class Snapshot {
     if (this.#suspects.size > 0) await this.check()
     if (await this.accept(rootOf(next))) return
     if (!sameNode(this.tree, plan.from)) throw new StateError('changing', 'the state changed while another was copied')
-    await this.#apply(next, plan.changes, plan.staged, plan.readBlock)
+    await this.#apply(next, plan.changes, plan.staged, describeChanges(this.dir, plan.staged, plan.readBlock))
   }
 
   async #apply(
     next: DirNode,
     changes: readonly Change[],
     staged: ReadonlyMap<string, string>,
-    readBlock: BlockReader
+    describe: Describe
   ): Promise<void> {
-    const start = await this.#prepare(changes, staged, rootOf(next), readBlock)
+    const start = await this.#prepare(changes, staged, rootOf(next), describe)
     for (const change of changes) this.#touch(change.path)
     this.#behind = true
     const writing = this.#write(next, changes, start)
@@ -193,7 +196,7 @@ export class Snapshot {
     changes: readonly Change[],
     staged: ReadonlyMap<string, string>,
     root: Hash,
-    readBlock: BlockReader
+    describe: Describe
   ): Promise<number> {
     try {
       // Older groups must not be replayed before this one in two cases. A prepared file can be moved only once, and
@@ -203,7 +206,7 @@ export class Snapshot {
         await this.#restartJournal(this.#journal.root, new Set(staged.values()))
       }
       const start = this.#journal.end
-      await this.#record(changes, staged, root, readBlock)
+      await this.#record(changes, root, describe)
       return start
     } catch (error) {
       // Fetched files stay for the next attempt. Local copies would only waste space.
@@ -374,18 +377,10 @@ export class Snapshot {
     }
   }
 
-  async #record(
-    changes: readonly Change[],
-    staged: ReadonlyMap<string, string>,
-    root: Hash,
-    readBlock: BlockReader
-  ): Promise<void> {
+  async #record(changes: readonly Change[], root: Hash, describe: Describe): Promise<void> {
     try {
-      for (const change of changes) {
-        const name = change.kind === 'file' ? staged.get(change.path) : undefined
-        const operations = narrowToPages(operationsOf(change, readBlock, name), this.dir)
-        for await (const operation of operations) await this.#journal.append(operation)
-      }
+      for (const change of changes)
+        for await (const operation of describe(change)) await this.#journal.append(operation)
       await this.#journal.commit(root)
     } catch (error) {
       this.#journal.abort()

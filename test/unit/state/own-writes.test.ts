@@ -119,7 +119,8 @@ describe('a commit of a large file', () => {
     await store.close()
     const old = fs.readFileSync(box.path('db'))
     const reopened = await box.open()
-    await reopened.commit((await reopened.scan(await write([10, 5 * BLOCK_BYTES + 8190, FILE_BYTES - 64]))).root)
+    await write([10, 5 * BLOCK_BYTES + 8190, FILE_BYTES - 64])
+    await reopened.commit((await reopened.scan()).root)
     expect(fs.statSync(path.join(box.metaDir, 'journal')).size).toBeLessThan(4 * 4096)
     fs.writeFileSync(path.join(reopened.snapshotDir, 'db'), old)
     await reopened.examine()
@@ -135,6 +136,16 @@ describe('a commit of a large file', () => {
     const written = await write(Array.from({ length: blocks }, (_, index) => index * BLOCK_BYTES))
     await store.commit((await store.scan(written)).root)
     expect([inodeOf(), (await hashState(store.snapshotDir)).root]).toEqual([before, store.committedRoot])
+  })
+
+  it('takes all changes since the last commit, and none that came after the scan', NEEDS_LINUX, async () => {
+    const { store, write, writeOutside, scan } = await open()
+    await scan(await write([3 * BLOCK_BYTES]))
+    await store.commit((await scan(await write([0]))).root)
+    expect((await hashState(store.snapshotDir)).root).toBe(store.committedRoot)
+    const { root } = await scan(await write([0]))
+    writeOutside(0)
+    await expect(store.commit(root)).rejects.toThrow('changed after the state was scanned')
   })
 
   it('copies it whole only if most of it has changed', () => {
