@@ -1,0 +1,137 @@
+import { isDeepStrictEqual } from 'node:util'
+import { Calls } from '../../../src/client/calls/calls.js'
+import { HotPocketClientError } from '../../../src/client/errors.js'
+import { readNotice } from '../../../src/client/messages.js'
+import { SignedBatch } from '../../../src/client/signed/batch.js'
+import { decodeAnswers, type Reply } from '../../../src/client/signed/outcome.js'
+import { Terms } from '../../../src/client/signed/terms.js'
+import type { WebSocketLike } from '../../../src/client/web-socket.js'
+import { openBatch } from '../../../src/codec/index.js'
+import { answerHashes } from '../../../src/codec/receipts/answers-record.js'
+import { decodeRequestBatch, encodeRequestBatch, REQUEST_BATCH } from '../../../src/codec/request-batch.js'
+import { LedgerProofs } from '../../../src/node/signed-requests/ledger-proofs.js'
+import { pathsOf } from '../../../src/node/signed-requests/request-service.js'
+import { type ProtocolLink, RequestCalls } from '../../../src/users/index.js'
+import { OpenCalls } from '../../../src/users/prototype/calls.js'
+import { encodeNotice } from '../../../src/users/prototype/protocol.js'
+import { encodeAnswers } from '../../../src/users/prototype/request-calls.js'
+import type { Submission } from '../../../src/users/requests/types.js'
+import { PaperNetwork } from '../../unit/receipts/rig.js'
+import { claim, target } from '../engine/target.js'
+import { NETWORK_ID } from './codec.js'
+import { textOf, USERS, utf8 } from './shared.js'
+
+const TAG = Buffer.alloc(16, 0xc4)
+const ID = new Uint8Array(4)
+const USER = USERS[0] as string
+const MESSAGES = ['add 5', 'no'].map(utf8)
+const SOCKET = { send: () => {} } as unknown as WebSocketLike
+const TERMS = { networkId: NETWORK_ID, timeMs: 1, takesRequests: true, signedOnly: false }
+const LIMITS = { inputBytes: 4096, messageBytes: 4096, messagesPerMinute: 8 }
+
+function openCalls(link: Partial<ProtocolLink>, submit: (submission: Submission) => void): OpenCalls {
+  const requests = { submit: (submission: Submission) => new Promise<never>(() => submit(submission)) }
+  const service = new RequestCalls(requests, () => ({ ...TERMS, ...LIMITS }))
+  return new OpenCalls(link as ProtocolLink, [service], USER, TAG)
+}
+
+/** A batch of the client, and the true reply to it with its proof. */
+async function answerBatch(): Promise<{ batch: SignedBatch; reply: Buffer; truth: unknown }> {
+  const network = new PaperNetwork()
+  const parts = { network: network.id, nodeMs: 0, lifeMs: 1, isRaw: false, wantsReceipts: true, messages: MESSAGES }
+  const batch = new SignedBatch(USER, parts, new Uint8Array(16), { recoveries: [] })
+  const { content } = batch
+  const input = { user: USER, content, untilSeq: 0, ...openBatch(USER, content, new Uint8Array(64)) }
+  const { ledger, answers: record } = network.run([input])
+  network.close()
+  const place = record.batches.get(input.id)!
+  const paths = pathsOf(record, place, answerHashes.secret(Buffer.from(USER, 'hex'), content))
+  const proof = { ledger: await new LedgerProofs(network).prove(record), paths }
+  const answers = record.answersOf(place)
+  const truth = answers.map((answer) => [answer?.kind, textOf(answer!.payload), ledger.header.seq])
+  return { batch, reply: encodeAnswers({ status: 'answered', seq: ledger.header.seq, answers, proof }), truth }
+}
+
+export const callTargets = [
+  target('user-calls', 'a call is refused or submitted, and each of its requests is counted', () => {
+    const batch = { networkId: NETWORK_ID, expiryMs: 1, nonce: new Uint8Array(16), isRaw: false, messages: MESSAGES }
+    const call = Buffer.concat([ID, Uint8Array.of(1, 1), new Uint8Array(64), encodeRequestBatch(batch)])
+    return {
+      shape: 'bytes',
+      errors: [],
+      seeds: [call, Uint8Array.of(...ID, 0), Uint8Array.of(...ID, 2), ID],
+      run: (input) => {
+        const seen = { counted: 0, requests: 0, ends: [] as string[] }
+        const link: Partial<ProtocolLink> = {
+          signal: new AbortController().signal,
+          count: () => void seen.counted++,
+          send: (reply) => seen.ends.push(JSON.parse(textOf(reply.subarray(21))).code) > 0,
+          close: (_, reason) => void seen.ends.push(reason)
+        }
+        const calls = openCalls(link, ({ content, signature }) => {
+          claim(signature.length === 64, 'a signature of another length was submitted')
+          seen.requests = decodeRequestBatch(content).messages.length
+          seen.ends.push('submitted')
+        })
+        claim(calls.take(Buffer.concat([TAG, input])), 'a tagged message was left to be an input')
+        claim(seen.ends.length === (input[4] === 0 ? 0 : 1), `a call ended ${seen.ends.length} times`)
+        claim(input.length <= 4 || seen.counted === Math.max(1, seen.requests), 'a request was not counted')
+        return seen.ends[0]
+      }
+    }
+  }),
+  target('client-replies', 'whatever a node replies to a batch, only the true answers pass for proven', async () => {
+    const { batch, reply, truth } = await answerBatch()
+    const refusal = { code: 'void', reason: 'why', status: 'not_executed', seq: 2, timeMs: 5 }
+    const answers = [null, { kind: 'json' as const, payload: utf8('5') }]
+    const unproven = encodeAnswers({ status: 'answered', seq: 1, answers, noProof: 'why' })
+    return {
+      shape: 'bytes',
+      errors: [],
+      maxBytes: 8192,
+      words: ['refused', 'unknown', 'expired', 'forgotten', 'answers_dropped', 'null', '[]', '{}'],
+      seeds: [
+        Buffer.concat([Uint8Array.of(0), reply]),
+        Buffer.concat([Uint8Array.of(0), unproven]),
+        utf8(`\x01${JSON.stringify(refusal)}`)
+      ],
+      run: (input) => {
+        const calls = new Calls('ws://node', SOCKET, TAG)
+        const replies: Reply[] = []
+        batch.submit(calls, (each) => replies.push(each), () => {})
+        calls.takeReply(Buffer.concat([TAG, ID, input]))
+        const [taken] = replies
+        if (taken === undefined) return 'nothing'
+        const results = taken.status === 'answered' ? batch.check(taken) : taken
+        if (!Array.isArray(results)) {
+          const error = batch.explain(results, 'ws://node')
+          claim(error instanceof HotPocketClientError, 'a reply has no error')
+          return error.code
+        }
+        const told = results.map(({ answer, seq }) => [answer?.kind, answer && textOf(answer.payload), seq])
+        claim(isDeepStrictEqual(told, truth), 'a false answer was taken for proven')
+        claim(decodeAnswers(input.subarray(1), MESSAGES.length).status === 'answered', 'a reply decodes in two ways')
+        return 'proven'
+      }
+    }
+  }),
+  target('client-terms', "a node's notice of its calls is ignored, or gives terms under which a batch can be made", () => ({
+    shape: 'json',
+    errors: [],
+    words: ['kinds', 'request', 'network', 'timeMs', 'batchBytes', 'batchMessages'],
+    seeds: [encodeNotice(openCalls({}, () => {}).notice)],
+    run: (input) => {
+      const notice = readNotice(Buffer.from(input).toString())
+      const calls = new Calls('ws://node', SOCKET, TAG)
+      if (notice !== null) calls.takeNotice(notice)
+      const terms = Terms.of(calls)
+      if (terms === null) return 'none'
+      const { network, nodeMs, batchMessages } = terms
+      claim(batchMessages >= 1 && batchMessages <= REQUEST_BATCH.messages, `a batch may have ${batchMessages} messages`)
+      const parts = { network, nodeMs, lifeMs: 1000, isRaw: false, wantsReceipts: false, messages: MESSAGES }
+      const { expiryMs } = decodeRequestBatch(new SignedBatch(USER, parts, new Uint8Array(16), { recoveries: [] }).content)
+      claim(expiryMs <= Date.now() + 1000, 'a node has made a request live longer')
+      return 'terms'
+    }
+  }))
+]
