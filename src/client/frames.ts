@@ -31,7 +31,27 @@ const ANSWER_TOO_COMPLEX = `the answer has more than ${ANSWER_BOUNDS.depth} leve
 const encoder = new TextEncoder()
 const decoder = new TextDecoder('utf-8', { ignoreBOM: true })
 
-export const decodeText = (bytes: Uint8Array): string => decoder.decode(bytes)
+/** A call of the runtime's encoder or decoder costs more than a loop over this many ASCII characters. */
+const SHORT_MAX = 64
+
+export function decodeText(bytes: Uint8Array): string {
+  const isPlain = bytes.length <= SHORT_MAX && bytes.every(isAscii)
+  return isPlain ? String.fromCharCode.apply(null, bytes as unknown as number[]) : decoder.decode(bytes)
+}
+
+function encodeText(text: string): Uint8Array {
+  if (text.length > SHORT_MAX) return encoder.encode(text)
+  const bytes = new Uint8Array(text.length)
+  for (let at = 0; at < text.length; at++) {
+    const code = text.charCodeAt(at)
+    if (!isAscii(code)) return encoder.encode(text)
+    bytes[at] = code
+  }
+  return bytes
+}
+
+const isAscii = (code: number): boolean => code < 0x80
+const needsEscape = (byte: number): boolean => byte === START || byte === END || byte === ESCAPE
 
 export const isSameBytes = (one: Uint8Array, other: Uint8Array): boolean =>
   one.length === other.length && one.every((byte, index) => byte === other[index])
@@ -47,7 +67,7 @@ export function encodeMessage(message: Message): Uint8Array {
   if (message instanceof ArrayBuffer) return new Uint8Array(message)
   const text: string | undefined = typeof message === 'string' ? message : JSON.stringify(message)
   if (text === undefined) throw new TypeError('a message must be text, bytes or a JSON value')
-  return encoder.encode(text)
+  return encodeText(text)
 }
 
 /** A copy that the caller cannot change while it waits to be sent. */
@@ -64,16 +84,18 @@ export function encodeLine(message: Message): Uint8Array {
 }
 
 export function encodeFrame({ id, kind, payload }: Frame): Uint8Array {
-  const head = encoder.encode(`\x1e${id} ${kind} `)
-  const frame = new Uint8Array(head.length + 2 * payload.length + 1)
+  const head = encodeText(`\x1e${id} ${kind} `)
+  let escapes = 0
+  for (const byte of payload) if (needsEscape(byte)) escapes++
+  const frame = new Uint8Array(head.length + payload.length + escapes + 1)
   frame.set(head)
   let length = head.length
   for (const byte of payload) {
-    if (byte === START || byte === END || byte === ESCAPE) frame[length++] = ESCAPE
+    if (needsEscape(byte)) frame[length++] = ESCAPE
     frame[length++] = byte === START ? ESCAPED_START : byte === END ? ESCAPED_END : byte
   }
-  frame[length++] = END
-  return frame.slice(0, length)
+  frame[length] = END
+  return frame
 }
 
 function decodeFrame(body: Uint8Array): Frame | null {
@@ -91,7 +113,11 @@ function decodeFrame(body: Uint8Array): Frame | null {
     }
     payload[length++] = byte
   }
-  return { id: head[1] as string, kind: head[2] as FrameKind, payload: payload.slice(0, length) }
+  return {
+    id: head[1] as string,
+    kind: head[2] as FrameKind,
+    payload: length === payload.length ? payload : payload.slice(0, length)
+  }
 }
 
 /** Cuts an output into its frames and the unframed bytes between them. */

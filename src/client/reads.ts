@@ -82,8 +82,9 @@ export class PendingReads {
 
 /** A `hotpocket` contract may write several messages. They are joined by line ends, since a read has one answer. */
 function joinOutputs(list: Uint8Array): Uint8Array {
-  const joined = new Uint8Array(list.length)
   const view = viewOf(list)
+  if (list.length >= 4 && view.getUint32(0) === list.length - 4) return list.slice(4)
+  const joined = new Uint8Array(list.length)
   let length = 0
   for (let at = 0; at < list.length; ) {
     const end = at + 4 + view.getUint32(at)

@@ -7,6 +7,18 @@ import { type Ending, Waiters } from './waiting.js'
 
 const LOSSES = ['execution_failed', 'ledger_void', 'outputs_dropped']
 
+const ID_DIGITS = 24
+/** Asking the system for random bytes costs the same for one id as for many. */
+const IDS_AT_ONCE = 256
+let spareDigits = ''
+
+function takeId(): string {
+  if (spareDigits === '') spareDigits = bytesToHex(randomBytes((IDS_AT_ONCE * ID_DIGITS) / 2))
+  const id = spareDigits.slice(0, ID_DIGITS)
+  spareDigits = spareDigits.slice(ID_DIGITS)
+  return id
+}
+
 interface Sender {
   readonly publicKey: string
   readonly challenge: string | null
@@ -17,31 +29,30 @@ export interface SentRequest extends Frame {
   /** The connection's challenge and the input's number on it, by which a refusal names the input. */
   challenge: string
   ordinal: number
-  inputId(): string
+  user: string
+  content: Uint8Array
+  /** Most requests are answered before a notice names any input, so the hash is computed on demand. */
+  inputId: string | null
 }
 
 /** Sends a request. Its id is random, because every connection of a key gets all of that key's outputs. */
 export function sendRequest(sender: Sender, kind: 'request' | 'confirm', payload: Uint8Array): SentRequest {
-  const frame = { id: bytesToHex(randomBytes(12)), kind, payload }
-  const content = encodeFrame(frame)
+  const id = takeId()
+  const content = encodeFrame({ id, kind, payload })
   // A binary input would make the node send the connection's later outputs as binary too.
   const ordinal = sender.send(tryDecodeText(content) ?? content)
   const challenge = sender.challenge as string
-  let id: string | undefined
-  // Most requests are answered before a notice names any input, so the hash is computed on demand.
-  return {
-    ...frame,
-    challenge,
-    ordinal,
-    inputId: () => (id ??= inputIdOf(sender.publicKey, challenge, ordinal, content))
-  }
+  return { id, kind, payload, challenge, ordinal, user: sender.publicKey, content, inputId: null }
 }
 
 /** See protocols/users.md, "Input ids". The node's own hash is machine code, which browsers cannot load. */
-function inputIdOf(user: string, challenge: string, ordinal: number, content: Uint8Array): string {
+function inputIdOf(request: SentRequest): string {
+  if (request.inputId !== null) return request.inputId
+  const { user, challenge, ordinal, content } = request
   const position = hexToBytes(ordinal.toString(16).padStart(16, '0'))
   const domain = utf8ToBytes('hp-p2p/input/1\0')
-  return bytesToHex(blake3(concatBytes(domain, hexToBytes(user), utf8ToBytes(challenge), position, content)))
+  request.inputId = bytesToHex(blake3(concatBytes(domain, hexToBytes(user), utf8ToBytes(challenge), position, content)))
+  return request.inputId
 }
 
 /** Matches what one node sends to the requests that wait for an answer. */
@@ -82,11 +93,11 @@ export class PendingRequests {
         this.#reject((request) => request.challenge === challenge && request.ordinal >= first, refusal)
       this.#rejectUnread()
     } else if (notice.notice === 'input_dropped') {
-      this.#reject((request) => request.inputId() === notice.id, refusal)
+      this.#reject((request) => inputIdOf(request) === notice.id, refusal)
     } else if (notice.notice === 'inputs_settled' && Array.isArray(notice.ids) && this.#waiters.size > 0) {
       const ids = new Set(notice.ids)
       this.#reject(
-        (request) => ids.has(request.inputId()),
+        (request) => ids.has(inputIdOf(request)),
         () => this.#explainSilence(notice)
       )
     }

@@ -34,6 +34,11 @@ class CallEnding implements Ending {
     for (const listener of this.#listeners) listener()
   }
 
+  /** The caller's signal calls this. */
+  handleEvent(): void {
+    this.abort(new HotPocketClientError('aborted', 'the wait for the answer was aborted'))
+  }
+
   throwIfAborted(): void {
     if (this.aborted) throw this.reason
   }
@@ -47,21 +52,23 @@ class CallEnding implements Ending {
   }
 }
 
+function expire(ending: CallEnding, timeoutMs: number): void {
+  ending.abort(new HotPocketClientError('timeout', `no answer came within ${timeoutMs} ms`))
+}
+
 /** Gives `work` a signal that aborts at the timeout, with the caller's signal, and with null when `work` has ended. */
 export async function withDeadline<T>(options: CallOptions, work: (signal: Ending) => Promise<T>): Promise<T> {
   const { timeoutMs = TIMEOUT_MS, signal } = options
   const ending = new CallEnding()
-  const abort = () => ending.abort(new HotPocketClientError('aborted', 'the wait for the answer was aborted'))
-  const expire = () => ending.abort(new HotPocketClientError('timeout', `no answer came within ${timeoutMs} ms`))
-  const timer = setTimeout(expire, Math.min(timeoutMs, TIMER_MS_MAX))
-  signal?.addEventListener('abort', abort)
-  if (signal?.aborted) abort()
+  const timer = setTimeout(expire, Math.min(timeoutMs, TIMER_MS_MAX), ending, timeoutMs)
+  signal?.addEventListener('abort', ending)
+  if (signal?.aborted) ending.handleEvent()
   try {
     ending.throwIfAborted()
     return await work(ending)
   } finally {
     clearTimeout(timer)
-    signal?.removeEventListener('abort', abort)
+    signal?.removeEventListener('abort', ending)
     ending.abort(null)
   }
 }
@@ -85,21 +92,43 @@ export interface Waiter<Data, Result> {
   reject(error: unknown): void
 }
 
+class Entry<Key, Data, Result> implements Waiter<Data, Result> {
+  readonly #onAbort: () => void
+
+  constructor(
+    private readonly entries: Map<Key, unknown>,
+    private readonly key: Key,
+    readonly data: Data,
+    private readonly signal: Ending,
+    private readonly fulfil: (result: Result) => void,
+    private readonly fail: (error: unknown) => void
+  ) {
+    this.#onAbort = () => this.reject(signal.reason)
+    signal.addEventListener('abort', this.#onAbort)
+  }
+
+  resolve(result: Result): void {
+    this.#leave()
+    this.fulfil(result)
+  }
+
+  reject(error: unknown): void {
+    this.#leave()
+    this.fail(error)
+  }
+
+  #leave(): void {
+    this.entries.delete(this.key)
+    this.signal.removeEventListener('abort', this.#onAbort)
+  }
+}
+
 /** Unsettled promises by key, in the order of their start. An entry leaves when it settles or its signal aborts. */
 export class Waiters<Key, Data, Result> extends Map<Key, Waiter<Data, Result>> {
   wait(key: Key, data: Data, signal: Ending): Promise<Result> {
     return new Promise((resolve, reject) => {
       signal.throwIfAborted()
-      const leaving =
-        <Value>(settle: (value: Value) => void) =>
-        (value: Value) => {
-          this.delete(key)
-          signal.removeEventListener('abort', abort)
-          settle(value)
-        }
-      const abort = () => leaving(reject)(signal.reason)
-      signal.addEventListener('abort', abort)
-      this.set(key, { data, resolve: leaving(resolve), reject: leaving(reject) })
+      this.set(key, new Entry(this, key, data, signal, resolve, reject))
     })
   }
 

@@ -83,6 +83,7 @@ export class Call {
 export class OpenCalls {
   readonly #calls = new Map<number, Call>()
   #isWatching = false
+  #freeCancels = 0
 
   constructor(
     private readonly link: ProtocolLink,
@@ -109,9 +110,10 @@ export class OpenCalls {
     const id = message.readUInt32BE(TAG_BYTES)
     const open = this.#calls.get(id)
     if (message[HEAD_BYTES] === CANCEL) {
-      // The call itself was counted, so only a flood of empty cancellations needs a bound.
-      if (open === undefined) this.link.count()
-      else open.cancel()
+      // A cancellation may cross the answer, so each counted call pays for one.
+      if (this.#freeCancels > 0) this.#freeCancels--
+      else this.link.count()
+      open?.cancel()
     } else if (open !== undefined) {
       this.link.close(CloseCode.malformedHelo, 'a call has the id of another that is still open')
     } else {
@@ -123,6 +125,7 @@ export class OpenCalls {
   #open(id: number, message: Buffer): void {
     this.#cancelAtClose()
     this.link.count()
+    this.#freeCancels = Math.min(this.#freeCancels + 1, CALLS_PER_CONNECTION)
     // A view would keep the socket's whole buffer alive while the call is open.
     const head = new Uint8Array(message.subarray(0, HEAD_BYTES))
     const call = new Call(this.link, this.user, head, () => this.#calls.delete(id))

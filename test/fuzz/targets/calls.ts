@@ -98,7 +98,11 @@ export const callTargets = [
       run: (input) => {
         const calls = new Calls('ws://node', SOCKET, TAG)
         const replies: Reply[] = []
-        batch.submit(calls, (each) => replies.push(each), () => {})
+        batch.submit(
+          calls,
+          (each) => replies.push(each),
+          () => {}
+        )
         calls.takeReply(Buffer.concat([TAG, ID, input]))
         const [taken] = replies
         if (taken === undefined) return 'nothing'
@@ -115,23 +119,32 @@ export const callTargets = [
       }
     }
   }),
-  target('client-terms', "a node's notice of its calls is ignored, or gives terms under which a batch can be made", () => ({
-    shape: 'json',
-    errors: [],
-    words: ['kinds', 'request', 'network', 'timeMs', 'batchBytes', 'batchMessages'],
-    seeds: [encodeNotice(openCalls({}, () => {}).notice)],
-    run: (input) => {
-      const notice = readNotice(Buffer.from(input).toString())
-      const calls = new Calls('ws://node', SOCKET, TAG)
-      if (notice !== null) calls.takeNotice(notice)
-      const terms = Terms.of(calls)
-      if (terms === null) return 'none'
-      const { network, nodeMs, batchMessages } = terms
-      claim(batchMessages >= 1 && batchMessages <= REQUEST_BATCH.messages, `a batch may have ${batchMessages} messages`)
-      const parts = { network, nodeMs, lifeMs: 1000, isRaw: false, wantsReceipts: false, messages: MESSAGES }
-      const { expiryMs } = decodeRequestBatch(new SignedBatch(USER, parts, new Uint8Array(16), { recoveries: [] }).content)
-      claim(expiryMs <= Date.now() + 1000, 'a node has made a request live longer')
-      return 'terms'
-    }
-  }))
+  target(
+    'client-terms',
+    "a node's notice of its calls is ignored, or gives terms under which a batch can be made",
+    () => ({
+      shape: 'json',
+      errors: [],
+      words: ['kinds', 'request', 'network', 'timeMs', 'batchBytes', 'batchMessages'],
+      seeds: [encodeNotice(openCalls({}, () => {}).notice)],
+      run: (input) => {
+        const notice = readNotice(Buffer.from(input).toString())
+        const calls = new Calls('ws://node', SOCKET, TAG)
+        if (notice !== null) calls.takeNotice(notice)
+        const terms = Terms.of(calls)
+        if (terms === null) return 'none'
+        const { network, nodeMs, batchMessages } = terms
+        claim(
+          batchMessages >= 1 && batchMessages <= REQUEST_BATCH.messages,
+          `a batch may have ${batchMessages} messages`
+        )
+        const parts = { network, nodeMs, lifeMs: 1000, isRaw: false, wantsReceipts: false, messages: MESSAGES }
+        const { expiryMs } = decodeRequestBatch(
+          new SignedBatch(USER, parts, new Uint8Array(16), { recoveries: [] }).content
+        )
+        claim(expiryMs <= Date.now() + 1000, 'a node has made a request live longer')
+        return 'terms'
+      }
+    })
+  )
 ]

@@ -43,7 +43,9 @@ it('answers a batch in the bytes of the protocol, and counts each of its request
 
 it('refuses and counts calls that are malformed, unknown, or beyond a whole minute of the rate', () => {
   const { link, got, call, refusals } = connect()
-  for (const hex of ['01', `0102${batchOf(1)}`, `0100${batchOf(1)}00`, '09', `0100${batchOf(4)}`, '00']) call(1, hex)
+  for (const hex of ['01', `0102${batchOf(1)}`, `0100${batchOf(1)}00`, '09', `0100${batchOf(4)}`]) call(1, hex)
+  // Only the sixth cancellation lacks a call that has paid for it.
+  for (let left = 6; left > 0; left--) call(1, '00')
   expect(refusals()).toEqual(['malformed', 'malformed', 'malformed', 'unknown_kind', 'too_large'])
   expect([got.length, link.count.mock.calls.length]).toEqual([0, 6])
 })
