@@ -60,6 +60,8 @@ export class PendingRequests {
   readonly #waiters = new Waiters<string, SentRequest, Frame>()
   /** The notice that says why a ledger has no outputs precedes the notice that names the inputs. */
   #lastLoss: Notice | null = null
+  /** The requests that were answered since the last `inputs_settled`. */
+  #answered = 0
   /** Requests can still be sent between `inputs_unread` and the close, so the notice is applied again at the close. */
   #rejectUnread = (): void => {}
 
@@ -76,6 +78,7 @@ export class PendingRequests {
     for (const [index, frame] of frames.entries()) {
       const waiter = this.#waiters.get(frame.id)
       if (waiter === undefined || frame.kind === 'request' || frame.kind === 'confirm') continue
+      this.#answered++
       if (waiter.data.kind === 'request' || isQuote(frames[index - 1], waiter.data)) waiter.resolve(frame)
       else waiter.reject(new HotPocketClientError('bad_answer', 'the contract did not get the request as it was sent'))
     }
@@ -94,7 +97,11 @@ export class PendingRequests {
       this.#rejectUnread()
     } else if (notice.notice === 'input_dropped') {
       this.#reject((request) => inputIdOf(request) === notice.id, refusal)
-    } else if (notice.notice === 'inputs_settled' && Array.isArray(notice.ids) && this.#waiters.size > 0) {
+    } else if (notice.notice === 'inputs_settled' && Array.isArray(notice.ids)) {
+      // As a rule all these inputs were answered just now, and the ids of those that still wait need not be computed.
+      const areAnswered = notice.status === 'ok' && notice.ids.length === this.#answered
+      this.#answered = 0
+      if (areAnswered || this.#waiters.size === 0) return
       const ids = new Set(notice.ids)
       this.#reject(
         (request) => ids.has(inputIdOf(request)),
