@@ -1,5 +1,6 @@
 import { ADAPTER_MUTANTS } from './adapter-mutants.js'
 import { BATCH_UNIT_MUTANTS } from './batch-mutants.js'
+import { CLIENT_MUTANTS } from './client-mutants.js'
 import { CONSOLE_MUTANTS } from './console-mutants.js'
 import { FETCH_MUTANTS } from './fetch-mutants.js'
 import { GOSSIP_MUTANTS } from './gossip-mutants.js'
@@ -45,6 +46,7 @@ export const UNIT_MUTANTS: UnitMutant[] = [
   ...STANDING_STILL_MUTANTS,
   ...CONSOLE_MUTANTS,
   ...SERVICE_MUTANTS,
+  ...CLIENT_MUTANTS,
   ...HTTP_MUTANTS,
   ...TRUST_MUTANTS,
   ...RECEIPT_MUTANTS,

@@ -1,6 +1,7 @@
 import type { TargetEntry } from '../engine/target.js'
 import { adapterTargets } from './adapters.js'
 import { backupTargets } from './backup.js'
+import { callTargets } from './calls.js'
 import { codecTargets } from './codec.js'
 import { configTargets } from './config.js'
 import { contractTargets } from './contract.js'
@@ -31,6 +32,7 @@ export const TARGETS: readonly TargetEntry[] = [
   ...gossipTargets,
   ...contractTargets,
   ...userTargets,
+  ...callTargets,
   ...httpTargets,
   ...hotPocketUserTargets,
   ...configTargets,

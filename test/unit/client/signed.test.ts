@@ -1,4 +1,5 @@
 import { describe, expect, it, onTestFinished } from 'vitest'
+import { WebSocket } from 'ws'
 import { QuorumClient, type QuorumOptions, verifyReceipt, webKeyTools } from '../../../src/client/node.js'
 import { decodeRequestBatch } from '../../../src/codec/request-batch.js'
 import type { Answered, Outcome, Submission } from '../../../src/users/requests/types.js'
@@ -61,7 +62,7 @@ describe('signed requests', () => {
     const client = await connect([mute, await nodes.start()], { patienceMs: 200 })
     let answer: unknown
     void client.request('a').then((result) => (answer = result))
-    await until(() => mute.got.length === 1)
+    await until(() => mute.got.length > 0 || answer !== undefined)
     while (answer === undefined) await client.request('b')
     expect([answer, nodes.executed.flat().filter((text) => text === 'a')]).toEqual(['A', ['a']])
   })
@@ -230,8 +231,15 @@ it.each([
 describe('a QuorumClient', () => {
   async function connectTo(nodes: PaperNodes, carries: Carry[], options: QuorumOptions = {}) {
     const urls = await Promise.all(carries.map(async (carry) => (await nodes.start(carry)).url))
-    const client = await QuorumClient.connect(urls, { agree: 2, ...options })
+    let accepted = 0
+    const openWebSocket = (url: string) =>
+      new WebSocket(url).on('message', (data, isBinary) => {
+        if (!isBinary && String(data).includes('input_rate')) accepted++
+      })
+    const client = await QuorumClient.connect(urls, { agree: 2, openWebSocket, ...options })
     onTestFinished(() => client.close())
+    await until(() => accepted === urls.length)
+    await new Promise((resolve) => setTimeout(resolve, 1))
     return client
   }
 
