@@ -136,6 +136,7 @@ describe('a commit of a large file', () => {
     const written = await write(Array.from({ length: blocks }, (_, index) => index * BLOCK_BYTES))
     await store.commit((await store.scan(written)).root)
     expect([inodeOf(), (await hashState(store.snapshotDir)).root]).toEqual([before, store.committedRoot])
+    expect(fs.readdirSync(path.join(store.metaDir, 'scratch'))).toEqual([])
   })
 
   it('takes all changes since the last commit, and none that came after the scan', NEEDS_LINUX, async () => {
