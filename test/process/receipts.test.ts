@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto'
-import { writeFileSync } from 'node:fs'
+import { copyFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import { verifyReceipt } from '../../src/client/node.js'
@@ -21,7 +21,13 @@ interface Reply {
 it('gives each resend the same answers, with receipts that hold across a change of the UNL', {
   timeout: 300_000
 }, async () => {
-  const cluster = await Cluster.start({ nodes: 2, observers: 1, contract: 'directory', config: { roundtime: 200 } })
+  const cluster = await Cluster.create({ nodes: 2, observers: 1, contract: 'switch.sh', config: { roundtime: 200 } })
+  for (const { dir } of cluster.nodes) {
+    copyFileSync(new URL('../../templates/node/bin/contract.mjs', import.meta.url), join(dir, 'bin/contract.mjs'))
+    copyFileSync(new URL('../../dist/sdk/contract.js', import.meta.url), join(dir, 'bin/hp-contract.mjs'))
+    writeFileSync(join(dir, 'bin/command'), 'exec node bin/contract.mjs\n')
+  }
+  await cluster.startAll()
   const [first, second, observer] = cluster.nodes as [NodeProcess, NodeProcess, NodeProcess]
   const network = (await first.waitFor('its status', () => true)).networkId as string
   const batchOf = (...texts: string[]) => {
@@ -51,27 +57,29 @@ it('gives each resend the same answers, with receipts that hold across a change 
       verifyReceipt(receipt, { network, expect: { user: user.publicKey, content, index } })
     )
 
-  const early = batchOf('one\ntwo', 'three')
+  const early = batchOf('add 5', 'two\nlines')
   const reply = await send(observer, early)
   const proven = prove(early, reply)
   expect(proven).toMatchObject([
-    { request: 'one\ntwo', seq: reply.seq, answer: expect.any(Object) },
-    { request: 'three' }
+    { request: 'add 5', seq: reply.seq, answer: { kind: 'json', payload: '5' } },
+    { request: 'two\nlines', answer: { kind: 'error' } }
   ])
 
   await observer.stop()
-  const missed = batchOf('while the observer is away')
+  const missed = batchOf('add 2')
   const missedReply = await send(first, missed)
   await observer.start()
   await cluster.waitUntilReady()
   expect(await send(observer, early)).toMatchObject({ seq: reply.seq, answers: reply.answers })
-  expect(prove(missed, await send(observer, missed))).toMatchObject([{ seq: missedReply.seq }])
+  expect(prove(missed, await send(observer, missed))).toMatchObject([
+    { seq: missedReply.seq, answer: { payload: '7' } }
+  ])
 
   for (const { dir } of [first, second]) expect((await runCli(['unl', 'add', dir, observer.publicKey])).code).toBe(0)
   await observer.waitFor('its place in the UNL', ({ role }) => role === 'validator')
-  const late = batchOf('four')
+  const late = batchOf('get')
   const lateReply = await send(observer, late)
-  expect(prove(late, lateReply)[0]?.validators).toHaveLength(3)
+  expect(prove(late, lateReply)).toMatchObject([{ answer: { payload: '7' }, validators: { length: 3 } }])
   expect(prove(early, await send(second, early))).toEqual(proven)
 
   await cluster.stopAll()
