@@ -1,5 +1,5 @@
 import { isUtf8 } from 'node:buffer'
-import { ANSWERS_KEY, EVENTS_KEY } from '../model/reserved-keys.js'
+import { EVENTS_KEY } from '../model/reserved-keys.js'
 import { BLOCK_BYTES } from '../state/disk/limits.js'
 import { CAUSES, type Cause, guessCause } from './causes.js'
 import { ITEMS, type Item, type Result } from './result.js'
@@ -105,7 +105,6 @@ function guessFromShape(name: string, x: Uint8Array, y: Uint8Array): Cause | nul
 
 export function describeItem(name: string): string {
   if (name === ITEMS.config) return 'the requested config'
-  if (name === ITEMS.output + ANSWERS_KEY) return 'the record of the answers to signed requests'
   if (name === ITEMS.output + EVENTS_KEY) return 'the list of events'
   return escapeText(name.startsWith(ITEMS.output) ? `the output for user ${name.slice(ITEMS.output.length)}` : name)
 }

@@ -1,5 +1,6 @@
 import { blake3Hex } from '../crypto/index.js'
 import type { ConsensusConfig, Hash, UserOutput } from '../model/index.js'
+import { ANSWERS_KEY } from '../model/reserved-keys.js'
 import { BLOCK_BYTES } from '../state/disk/limits.js'
 import { BlockSource } from '../state/snapshot/source.js'
 import { changedBlocks, planChanges } from '../state/tree/changes.js'
@@ -117,7 +118,11 @@ export class LocalResult implements Result {
   async #summarize(): Promise<Summary> {
     const { failure, outputs, config, before, after } = this.parts
     const names = [
-      ...outputs.slice(0, CHANGES_MAX).map(({ user }) => ITEMS.output + user),
+      // The record of answers follows from the outputs, which show a difference in the contract's own words.
+      ...outputs
+        .filter(({ user }) => user !== ANSWERS_KEY)
+        .slice(0, CHANGES_MAX)
+        .map(({ user }) => ITEMS.output + user),
       ...(await planChanges(before, after)).slice(0, CHANGES_MAX).map(({ path }) => ITEMS.state + path),
       ...(config === undefined ? [] : [ITEMS.config])
     ]

@@ -10,10 +10,13 @@ import {
   plainOutputsRootOf
 } from '../../../src/codec/index.js'
 import { AnswersRecord } from '../../../src/codec/receipts/answers-record.js'
+import { compareResults } from '../../../src/compare/compare.js'
+import { LocalResult } from '../../../src/compare/result.js'
 import type { Ledger, UserOutput } from '../../../src/model/index.js'
 import { ANSWERS_KEY, EVENTS_KEY } from '../../../src/model/reserved-keys.js'
 import { recordAnswers, usersOf } from '../../../src/node/execution/ledger-requests.js'
 import { RequestFrames } from '../../../src/node/execution/request-frames.js'
+import { EMPTY_DIR } from '../../../src/state/tree/tree.js'
 import { input, SIGNERS, USERS } from '../ledger/chain.js'
 import { configOf, PaperNetwork, type Ran, shout, utf8 } from './rig.js'
 
@@ -152,6 +155,16 @@ describe('the record of answers', () => {
         expect(outputsRootOf(list.with(index, { user, content: altered }))).not.toBe(root)
       }
     }
+  })
+
+  it('adds nothing to the report of a difference', async () => {
+    const resultOf = (word: string) => {
+      const network = new PaperNetwork()
+      const { outputs } = network.run([network.batch(ALICE, [word])])
+      return new LocalResult({ failure: null, outputs, before: EMPTY_DIR, after: EMPTY_DIR, dir: '' })
+    }
+    const { differences } = await compareResults(resultOf('a'), resultOf('b'))
+    expect(differences.map(({ what }) => what)).toEqual([`the output for user ${ALICE}`])
   })
 
   it('fits into an output list beside the most users and the most output', () => {
