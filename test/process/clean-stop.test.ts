@@ -37,7 +37,7 @@ it('without a quorum, a stopping node refuses what it has not proposed or not re
   const cluster = await Cluster.start({ contract: 'echo', nodes: 2, config: { pubmaxcpm: 2 } })
   const node = cluster.node(0)
   await cluster.node(1).stop()
-  const client = await HotPocketClient.connect(node.userUrl, { notices: ['standstill'] })
+  const client = await HotPocketClient.connect(node.userUrl, { notices: ['standstill'], sign: false })
   // The standstill shows that the node has made its proposal.
   await new Promise<void>((resolve) => client.on('notice', ({ notice }) => notice === 'standstill' && resolve()))
   const unproposed = client.request('never proposed').catch((error: unknown) => error)

@@ -3,7 +3,7 @@ import { tryParseJson } from '../../base/json.js'
 import type { HotPocketClientError } from '../errors.js'
 import { decodeText } from '../frames.js'
 import type { Notice } from '../messages.js'
-import type { WebSocketLike } from '../web-socket.js'
+import { OPEN, type WebSocketLike } from '../web-socket.js'
 
 export const CALL_TAG_BYTES = 16
 const HEAD_BYTES = CALL_TAG_BYTES + 4
@@ -40,6 +40,11 @@ export class Calls {
     private readonly socket: WebSocketLike,
     private readonly tag: Uint8Array
   ) {}
+
+  /** False once the connection has begun to close, from when on it drops what is sent. */
+  get isOpen(): boolean {
+    return this.socket.readyState === OPEN
+  }
 
   /** An older node would execute a call as an input, so nobody calls without asking this first. */
   serves(name: string): boolean {

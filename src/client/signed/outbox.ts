@@ -122,7 +122,7 @@ export class Outbox {
     if (this.#ending !== null) {
       while (this.#queue.head !== undefined) this.#queue.shift().reject(this.#ending)
       this.#flights.end(this.#ending)
-    } else if (calls !== null) {
+    } else if (calls?.isOpen) {
       const { isClear, waitMs } = this.#flights.send(calls)
       const dueMs = Math.min(waitMs, isClear ? this.#sendQueued(calls) : waitMs)
       if (Number.isFinite(dueMs)) this.#timer = setTimeout(() => this.#pump(), dueMs)

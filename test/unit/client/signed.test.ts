@@ -1,7 +1,10 @@
+import { once } from 'node:events'
+import type { AddressInfo } from 'node:net'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { WebSocket } from 'ws'
+import { WebSocket, WebSocketServer } from 'ws'
 import { QuorumClient, type QuorumOptions, verifyReceipt, webKeyTools } from '../../../src/client/node.js'
 import { decodeRequestBatch } from '../../../src/codec/request-batch.js'
+import { encodeChallenge } from '../../../src/users/prototype/protocol.js'
 import type { Answered, Outcome, Submission } from '../../../src/users/requests/types.js'
 import { waitUntil } from '../../helpers/wait.js'
 import { startServer } from '../users/helpers.js'
@@ -94,6 +97,25 @@ describe('signed requests', () => {
     const call = codeOf(client.request('a'))
     await client.close()
     expect([await call, node.got.length, await codeOf(client.request('b'))]).toEqual(['closed', 1, 'not_connected'])
+  })
+
+  it('count as never sent if they are made while the connection closes', async () => {
+    const node = await new PaperNodes().start()
+    let socket!: WebSocket
+    const client = await connect([node], { reconnect: false, openWebSocket: (url) => (socket = new WebSocket(url)) })
+    await client.request('a')
+    socket.close()
+    expect(await codeOf(client.request('b'))).toBe('not_connected')
+  })
+
+  it('move on from a node that sends its challenge and nothing more', async () => {
+    const mute = new WebSocketServer({ host: '127.0.0.1', port: 0 })
+    onTestFinished(() => mute.close())
+    mute.on('connection', (socket) => socket.send(encodeChallenge('ab'.repeat(32)).toString()))
+    await once(mute, 'listening')
+    const url = `ws://127.0.0.1:${(mute.address() as AddressInfo).port}`
+    const client = await connect([{ url }, await new PaperNodes().start()], { patienceMs: 50 })
+    expect(await client.request('a')).toBe('A')
   })
 
   it('are not sent again once nobody waits for them', async () => {
