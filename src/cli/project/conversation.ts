@@ -43,7 +43,7 @@ export class Conversation {
   }
 
   async close(): Promise<void> {
-    await this.events.flush()
+    await this.events.flush(this.session.settledSeq)
     await this.session.client.close()
   }
 }

@@ -9,22 +9,16 @@ const FLUSH = { tries: 100, pauseMs: 50 }
 /** Shows the developer all events of the contract. */
 export class ShownEvents {
   readonly #events: Subscription
-  /** The last ledger with an input of the developer. */
-  #settledSeq = 0
   #isOver = false
 
   private constructor(events: Subscription) {
     this.#events = events
   }
 
-  /** The client must ask for the notice `inputs_settled`. */
   static async open(client: HotPocketClient, show: (answer: Answer) => void): Promise<ShownEvents> {
     const note = (text: string): void => show({ kind: 'notice', text, bytes: 0 })
     const events = await client.subscribe('*', { onGap: ({ reason }) => note(`events are lost: ${reason}`) })
     const shown = new ShownEvents(events)
-    client.on('notice', ({ notice, seq }) => {
-      if (notice === 'inputs_settled') shown.#settledSeq = Number(seq)
-    })
     const showAll = async (): Promise<void> => {
       for await (const event of events) note(`event ${formatEvent(event)}`)
     }
@@ -37,11 +31,11 @@ export class ShownEvents {
     return shown
   }
 
-  /** Waits for the events of the developer's inputs, which come a moment after the answers. */
-  async flush(): Promise<void> {
+  /** Waits for the events up to a ledger, which come a moment after its answers. */
+  async flush(lastSeq: number): Promise<void> {
     for (let tries = 0; tries < FLUSH.tries && !this.#isOver; tries++) {
       const { seq = 0, count = null } = parseCursor(this.#events.cursor ?? '') ?? {}
-      if (seq > this.#settledSeq || (seq === this.#settledSeq && count === null)) return
+      if (seq > lastSeq || (seq === lastSeq && count === null)) return
       // A node tells a new subscription at once how far it is, even if no event comes.
       if (tries % 10 === 0) this.#events.reopen()
       await delay(FLUSH.pauseMs)

@@ -74,6 +74,8 @@ export class UserSession {
   readonly #open = new Map<string, string>()
   #sent = 0
   #lost = 0
+  /** The last ledger that has settled an input. */
+  settledSeq = 0
   /** When an input was last settled. */
   #settledMs = 0
   #failure: Error | null = null
@@ -183,6 +185,7 @@ export class UserSession {
   #notice(notice: Notice): void {
     this.events.emit('notice', notice)
     if (notice.notice === 'inputs_settled') {
+      this.settledSeq = notice.seq ?? this.settledSeq
       for (const id of notice.ids ?? []) this.#settle(id, notice.status === 'ok')
     } else if (notice.notice === 'input_rate') {
       const [perMinute, left] = [Number(notice.perMinute), Number(notice.left)]
