@@ -2,6 +2,7 @@ import { ADAPTER_MUTANTS } from './adapter-mutants.js'
 import { BATCH_UNIT_MUTANTS } from './batch-mutants.js'
 import { CLIENT_MUTANTS } from './client-mutants.js'
 import { CONSOLE_MUTANTS } from './console-mutants.js'
+import { EVENT_MUTANTS } from './event-mutants.js'
 import { FETCH_MUTANTS } from './fetch-mutants.js'
 import { GOSSIP_MUTANTS } from './gossip-mutants.js'
 import { HTTP_MUTANTS } from './http-mutants.js'
@@ -55,6 +56,7 @@ export const UNIT_MUTANTS: UnitMutant[] = [
   ...PROGRESS_MUTANTS,
   ...OUTSIDER_MUTANTS,
   ...FETCH_MUTANTS,
+  ...EVENT_MUTANTS,
   ...GOSSIP_MUTANTS,
   ...PATCH_MUTANTS,
   ...OUTPUT_UNIT_MUTANTS,

@@ -6,6 +6,7 @@ import { codecTargets } from './codec.js'
 import { configTargets } from './config.js'
 import { contractTargets } from './contract.js'
 import { differenceTargets } from './differences.js'
+import { eventTargets } from './events.js'
 import { gossipTargets } from './gossip.js'
 import { hotPocketUserTargets } from './hotpocket-users.js'
 import { httpTargets } from './http.js'
@@ -32,6 +33,7 @@ export const TARGETS: readonly TargetEntry[] = [
   ...gossipTargets,
   ...contractTargets,
   ...userTargets,
+  ...eventTargets,
   ...callTargets,
   ...httpTargets,
   ...hotPocketUserTargets,
