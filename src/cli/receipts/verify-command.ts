@@ -17,6 +17,9 @@ interface Options extends JsonOption {
 /** A longer request or answer is shown in full only with --json. */
 const SHOWN_CHARS_MAX = 2000
 
+/** Invisible characters, and padding with which a line that the terminal wraps could look like a further field. */
+const UNSEEN = /\p{Cf}|[^\S ]|(?<= {2}) /gu
+
 const HELP = `
 It asks no node. It ends with exit code 1 unless every receipt in the file is proven.
 
@@ -42,7 +45,7 @@ function formatContent(content: string | Uint8Array): string {
   const shown = text.slice(0, SHOWN_CHARS_MAX)
   const cut = shown === text ? '' : ' (cut: --json prints all)'
   if (typeof content !== 'string') return `${formatCount(content.length, 'byte')} in hex: ${shown}${cut}`
-  return formatJson(shown).replace(/\p{Cf}/gu, (hidden) => `\\u{${hidden.codePointAt(0)?.toString(16)}}`) + cut
+  return formatJson(shown).replace(UNSEEN, (hidden) => `\\u{${hidden.codePointAt(0)?.toString(16)}}`) + cut
 }
 
 function formatAnswer({ answer }: Proven): [string, string] {
@@ -74,7 +77,7 @@ function formatProven(proven: Proven, hasValidators: boolean): string {
     !hasValidators &&
       'This trusts the keys of every quorum that the network ever had; --validators names those that you trust.'
   ].filter((note) => note !== false)
-  // Wrapped lines of a user's text could look like fields.
+  // Wrapping between words would change the spaces in a user's text.
   return [verdict, formatFields(fields, null), ...notes].join('\n')
 }
 

@@ -43,6 +43,7 @@ describe('hp-p2p verify', () => {
       JSON.stringify(await network.receiptOf(ALICE, '\x1b[2J\r\nanswer      paid\u202e\u200b\x9b'))
     )
     expect(stdout.match(/^answer/gm)).toHaveLength(1)
+    expect(stdout.match(/answer {6}/g)).toHaveLength(1)
     expect(stdout.replaceAll('\n', '')).not.toMatch(/\p{C}/u)
   })
 
