@@ -14,7 +14,7 @@ export const CLIENT_MUTANTS: UnitMutant[] = [
   ...caughtBy('test/unit/client/signed.test.ts', [
     ['a node sets the life of a request', BATCH, 'Math.min(ownMs, nodeMs)', 'nodeMs'],
     ['a clock that is ahead sets the life of a request', BATCH, 'Math.min(ownMs, nodeMs)', 'ownMs'],
-    ['the receipt of another request counts', BATCH, ', expect: { user, content, index }', ''],
+    ['the receipt of another request counts', BATCH, 'expect: { user, content, index }', ''],
     ['an answer counts without its receipt', BATCH, 'if (!this.parts.wantsReceipts)', 'if (proof === null)'],
     ['a lost batch counts as refused', FLIGHTS, 'flight.mayRun = true\n      this.#overtake', 'this.#overtake'],
     ['batches follow one that is sent again', FLIGHTS, ' || flight.sends > 1', ''],
