@@ -4,6 +4,7 @@ import { listenersPerValidator } from '../../consensus/close-ledger.js'
 import type { Ledger, ProposalUser } from '../../model/index.js'
 import type { UserServer } from '../../users/index.js'
 import type { Chain, LedgerFollower } from '../driver/chain.js'
+import { observerPlaces } from '../forwarding/composer.js'
 
 /** Looking through thousands of users in every ledger would slow the ledgers down. */
 const LOOK_MS = 500
@@ -44,6 +45,8 @@ export class LeftOutListeners implements LedgerFollower {
     const named = new Set(users)
     // A ledger names every sender, which says nothing of the next ledger.
     const senders = new Set(inputs.map(({ user }) => user))
+    // Old ledgers, which a node fetches when it catches up, leave users out too. But few users never exhaust a share.
+    const isCrowded = users.length >= observerPlaces(this.#share)
     let told = 0
     for (const user of server.listeners()) {
       if (senders.has(user.key)) continue
@@ -53,6 +56,7 @@ export class LeftOutListeners implements LedgerFollower {
         this.#absences.delete(user)
         continue
       }
+      if (!isCrowded) continue
       this.#absences.set(user, absence)
       if (++absence.looks < PATIENCE.looks || nowMs - absence.sinceMs < PATIENCE.ms) continue
       if (absence.toldMs !== null && nowMs - absence.toldMs < REPEAT_MS) continue
@@ -65,10 +69,14 @@ export class LeftOutListeners implements LedgerFollower {
     this.#options.log.warn(`the ledgers leave out ${formatCount(told, 'connected user')}: ${this.#explain()}`)
   }
 
-  #explain(): string {
+  get #share(): number {
     const { listeners, unl } = this.#options.chain.agreed
-    const share = listenersPerValidator(listeners, unl.length)
-    return `they name at most ${share} users without input for each validator ("listeners" is ${listeners}), and the contract can send nothing to the others; events reach any number of users`
+    return listenersPerValidator(listeners, unl.length)
+  }
+
+  #explain(): string {
+    const { listeners } = this.#options.chain.agreed
+    return `they name at most ${this.#share} users without input for each validator ("listeners" is ${listeners}), and the contract can send nothing to the others; events reach any number of users`
   }
 }
 

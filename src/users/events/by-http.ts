@@ -40,9 +40,12 @@ export function createEventsRoute(events: EventService, calls: Pick<HttpCalls, '
       const { read } = request
       const { address, signal } = exchange
       const readState = read === null ? undefined : () => events.readState(calls.nobodyOf(exchange), read, signal)
+      let written: Promise<unknown> | undefined
       const refusal = await new Promise<Refusal | null>((end) => {
         signal.addEventListener('abort', () => end(null))
-        const write = (bytes: Buffer, sent: () => void): void => void send(exchange, bytes).then(sent)
+        const write = (bytes: Buffer, sent: () => void): void => {
+          written = send(exchange, bytes).then(sent)
+        }
         const refused = events.subscribe({
           ...request,
           address,
@@ -54,6 +57,8 @@ export function createEventsRoute(events: EventService, calls: Pick<HttpCalls, '
         })
         if (refused !== null || signal.aborted) end(refused)
       })
+      // A large message leaves in pieces, and a refusal between them would take over its id.
+      await written
       if (refusal !== null) await refuse(exchange, refusal)
       else if (exchange.status === null) await send(exchange, Buffer.alloc(0))
     }

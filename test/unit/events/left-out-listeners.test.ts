@@ -21,6 +21,8 @@ it('a user is told when the ledgers keep leaving them out, and when that is over
     vi.advanceTimersByTime(1000)
     return told.splice(0)
   }
+  // Ledgers with room to spare lack users for other reasons.
+  expect([close([]), close([]), close([]), close([])].flat()).toEqual([])
   expect([close(['in']), close(['in']), close(['in', 'late'])]).toEqual([[], [], []])
   expect([close(['in']), close(['in', 'late'])]).toEqual([['out not_listening'], []])
   expect(close(['in', 'late', 'out'], ['out'])).toEqual([])
