@@ -35,9 +35,13 @@ const RESET = '/reset'
 /** A page in client/ takes the last of the first node's ten ports. */
 const PAGE_PORT_OFFSET = 9
 
+/** A bundle's source map names the folders beside bin/ too. */
+const CODE_FOLDERS = ['bin', 'src', 'vendor', 'node_modules']
+
 /** A traceback names its node's copy of a file. With the project's file instead, it is the same on all nodes. */
 function withProjectPaths(line: string, { nodeDirs }: Network, folder: string): string {
-  const replace = (text: string, from: string, to: string) => text.split(`${from}/bin/`).join(`${to}/bin/`)
+  const replace = (text: string, from: string, to: string) =>
+    CODE_FOLDERS.reduce((each, name) => each.split(`${from}/${name}/`).join(`${to}/${name}/`), text)
   return nodeDirs.reduce((text, dir) => replace(replace(text, dir, folder), encodeURI(dir), encodeURI(folder)), line)
 }
 
