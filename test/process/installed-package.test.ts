@@ -5,8 +5,8 @@ import { promisify } from 'node:util'
 import { beforeAll, describe, expect, it } from 'vitest'
 import { PACKAGE_DIR } from '../../src/base/package.js'
 import { makeTempDir } from '../helpers/cluster.js'
-import { needs } from '../helpers/needs.js'
 import { findFreeRow } from '../helpers/ports.js'
+import { NEEDS_REGISTRY } from '../helpers/registry.js'
 import { readSurface } from '../helpers/surface.js'
 
 type Lock = { packages: Record<string, { version: string; inBundle?: boolean }> }
@@ -37,10 +37,8 @@ async function pack(): Promise<string> {
   return join(root, (await run(root, 'npm', 'pack', '--silent', copy)).trim())
 }
 
-const hasRegistry = await run(root, 'npm', 'view', '--fetch-retries=0', 'koffi', 'name').then(Boolean, () => false)
-
 describe('the package, installed from its tarball', {
-  ...needs("npm's registry", hasRegistry),
+  ...NEEDS_REGISTRY,
   timeout: 300_000
 }, () => {
   const hp = (...args: string[]) => run(app, join(app, 'node_modules/.bin/hp-p2p'), ...args)

@@ -12,6 +12,7 @@ import { makeTempDir, onCleanup } from '../helpers/cluster.js'
 import { IS_LONG } from '../helpers/long.js'
 import { findFreeRow } from '../helpers/ports.js'
 import { executeOnce, needsLanguage } from '../helpers/projects.js'
+import { NEEDS_REGISTRY } from '../helpers/registry.js'
 import { readSample } from '../helpers/samples.js'
 import { PATIENCE_MS, waitUntil } from '../helpers/wait.js'
 
@@ -88,7 +89,8 @@ async function save(path: string, text: string): Promise<void> {
 
 describe('a project from the packed package', { timeout: 600_000 }, () => {
   for (const language of Object.keys(TEMPLATES) as TemplateName[]) {
-    it(`in ${language} passes its own commands, and frames alike`, needsLanguage(language), async () => {
+    const needed = { ...needsLanguage(language), ...(language === 'typescript' ? NEEDS_REGISTRY : {}) }
+    it(`in ${language} passes its own commands, and frames alike`, needed, async () => {
       const project = join(root, `My ${language}`)
       await shell(`hp-p2p init 'My ${language}' --template ${language}`)
       const read = (name: string) => readFile(join(project, name), 'utf8')
