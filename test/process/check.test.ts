@@ -78,8 +78,8 @@ describe('check', () => {
     expect(await check(folder)).toMatchObject({ ok: true, notes: lacks })
   })
 
-  // The examples of the adapters need further programs, and have tests of their own.
-  it.each(readdirSync('examples').filter((name) => !/\.|multisig|^(sql|notes)$/.test(name)))(
+  // The market and the examples of the adapters need further programs, and have tests of their own.
+  it.each(readdirSync('examples').filter((name) => !/\.|multisig|^(market|sql|notes)$/.test(name)))(
     'passes the example %s',
     async (name) => {
       expect(await check(name)).toMatchObject({ ok: true, leaks: [], notes: lacks })

@@ -1,0 +1,130 @@
+/** The market's rules. A Refusal undoes all that its request has done, events included, so no step needs to clean up. */
+import { type Database, type Ledger, Refusal } from 'hp-p2p/contract'
+import {
+  type Account,
+  type Activity,
+  type Change,
+  LIMITS,
+  type Lot,
+  leastBidOf,
+  type Order,
+  type View
+} from '../types.js'
+
+type Details = Partial<Pick<Activity, 'whom' | 'coins' | 'text'>>
+
+export class Market {
+  readonly #ledger: Ledger
+  readonly #db: Database
+
+  constructor(ledger: Ledger) {
+    this.#ledger = ledger
+    this.#db = ledger.db
+  }
+
+  view(user: string): View {
+    const { traders, closedLots, activity } = LIMITS.shown
+    const all = <Row>(sql: string, ...values: unknown[]) => this.#db.prepare<Row>(sql).all(...values)
+    return {
+      accounts: [
+        ...all<Account>('SELECT * FROM account WHERE key = ?', user),
+        ...all<Account>('SELECT * FROM account WHERE key != ? ORDER BY rowid DESC LIMIT ?', user, traders)
+      ],
+      lots: [
+        ...all<Lot>('SELECT * FROM lot WHERE isClosed = 0 ORDER BY closes, id'),
+        ...all<Lot>('SELECT * FROM lot WHERE isClosed = 1 ORDER BY closes DESC, id DESC LIMIT ?', closedLots)
+      ],
+      activity: all<Activity>('SELECT * FROM activity ORDER BY id DESC LIMIT ?', activity)
+    }
+  }
+
+  carryOut(user: string, order: Order): Change {
+    const account = this.#db.prepare<Account>('SELECT * FROM account WHERE key = ?').get(user)
+    if (order.do === 'join') {
+      if (account !== undefined) throw new Refusal(`You have joined already, as ${account.name}`)
+      return this.#join(user, order.name)
+    }
+    if (account === undefined) throw new Refusal('Join the market first')
+    if (order.do === 'pay') return this.#pay(account, order)
+    return order.do === 'sell' ? this.#sell(account, order) : this.#bid(account, order)
+  }
+
+  /** The ledger's time decides, so all nodes close a lot in the same ledger. */
+  closeDueLots(): void {
+    const due = this.#db.prepare<Lot>('SELECT * FROM lot WHERE isClosed = 0 AND closes <= ? ORDER BY closes, id')
+    for (const open of due.all(this.#ledger.time)) {
+      const lot = this.#changeLot('UPDATE lot SET isClosed = 1 WHERE id = ?', open.id)
+      const { seller, bidder, price, title } = lot
+      if (bidder === null) this.#publish('unsold', seller, { text: title }, [], lot)
+      else this.#publish('won', bidder, { whom: seller, coins: price, text: title }, [this.#credit(seller, price)], lot)
+    }
+  }
+
+  #join(key: string, name: string): Change {
+    if (this.#find(name) !== undefined) throw new Refusal(`The name ${name} is taken`)
+    const account = { key, name, coins: LIMITS.firstCoins }
+    this.#db.prepare('INSERT INTO account VALUES (?, ?, ?)').run(key, name, account.coins)
+    return this.#publish('joined', name, {}, [account])
+  }
+
+  #pay(payer: Account, { to, coins, note }: Extract<Order, { do: 'pay' }>): Change {
+    const payee = this.#find(to)
+    if (payee === undefined) throw new Refusal(`Nobody is called ${to}`)
+    if (payee.key === payer.key) throw new Refusal('You cannot pay yourself')
+    const accounts = [this.#debit(payer.name, coins), this.#credit(payee.name, coins)]
+    return this.#publish('paid', payer.name, { whom: payee.name, coins, text: note }, accounts)
+  }
+
+  #sell({ name }: Account, { title, price, seconds }: Extract<Order, { do: 'sell' }>): Change {
+    const open = this.#db.prepare<Pick<Lot, 'seller'>>('SELECT seller FROM lot WHERE isClosed = 0').all()
+    if (open.length >= LIMITS.openLots) throw new Refusal('The market is full until an auction closes')
+    if (open.filter(({ seller }) => seller === name).length >= LIMITS.lotsOfSeller)
+      throw new Refusal(`You can run ${LIMITS.lotsOfSeller} auctions at a time`)
+    const insert = 'INSERT INTO lot (title, seller, price, closes) VALUES (?, ?, ?, ?)'
+    const lot = this.#changeLot(insert, title, name, price, this.#ledger.time + seconds)
+    return this.#publish('offered', name, { coins: price, text: title }, [], lot)
+  }
+
+  #bid({ name }: Account, { lot: id, coins }: Extract<Order, { do: 'bid' }>): Change {
+    const before = this.#db.prepare<Lot>('SELECT * FROM lot WHERE id = ?').get(id)
+    if (before === undefined) throw new Refusal('There is no such lot')
+    // Lots close after a ledger's requests, so one that is still open may be over.
+    if (before.closes <= this.#ledger.time) throw new Refusal('This auction is over')
+    if (before.seller === name) throw new Refusal('You cannot bid on your own lot')
+    if (coins < leastBidOf(before)) throw new Refusal(`Bid at least ${leastBidOf(before)}`)
+    // The market holds the leading bid, so a winner can always pay.
+    const refunded = before.bidder === null ? [] : [this.#credit(before.bidder, before.price)]
+    const accounts = [this.#debit(name, coins), ...refunded.filter((account) => account.name !== name)]
+    const lot = this.#changeLot('UPDATE lot SET bidder = ?, price = ?, bids = bids + 1 WHERE id = ?', name, coins, id)
+    return this.#publish('bid', name, { coins, text: lot.title }, accounts, lot)
+  }
+
+  #find(name: string): Account | undefined {
+    return this.#db.prepare<Account>('SELECT * FROM account WHERE name = ?').get(name)
+  }
+
+  #debit(name: string, coins: number): Account {
+    const owned = this.#find(name)?.coins ?? 0
+    if (owned < coins) throw new Refusal(`You have only ${owned} coins`)
+    return this.#credit(name, -coins)
+  }
+
+  #credit(name: string, coins: number): Account {
+    return this.#db
+      .prepare<Account>('UPDATE account SET coins = coins + ? WHERE name = ? RETURNING *')
+      .get(coins, name) as Account
+  }
+
+  #changeLot(sql: string, ...values: unknown[]): Lot {
+    return this.#db.prepare<Lot>(`${sql} RETURNING *`).get(...values) as Lot
+  }
+
+  #publish(kind: Activity['kind'], who: string, details: Details, accounts: Account[], lot: Lot | null = null): Change {
+    const { whom = null, coins = null, text = null } = details
+    const insert = 'INSERT INTO activity (time, kind, who, whom, coins, text) VALUES (?, ?, ?, ?, ?, ?) RETURNING *'
+    const activity = this.#db.prepare<Activity>(insert).get(this.#ledger.time, kind, who, whom, coins, text) as Activity
+    const change = { activity, accounts, lot }
+    this.#ledger.emit(`market/${kind}`, change)
+    return change
+  }
+}

@@ -1,0 +1,87 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { startNetwork, type TestUser } from 'hp-p2p/testing'
+import type { Change, View } from './types.js'
+
+const CONTRACT = new URL('../bin/contract.mjs', import.meta.url)
+const LAMP = { do: 'sell', title: 'Lamp', price: 10, seconds: 60 }
+
+/** With two validators, each ledger also shows that the contract is deterministic. */
+async function openMarket() {
+  const network = await startNetwork(CONTRACT, { validators: 2 })
+  const [ada, bob, cy] = [network.user('Ada'), network.user('Bob'), network.user('Cy')]
+  await Promise.all(
+    Object.entries({ Ada: ada, Bob: bob, Cy: cy }).map(([name, user]) => user.request({ do: 'join', name }))
+  )
+  return { network, ada, bob, cy }
+}
+
+const coinsOf = (...users: TestUser[]) =>
+  Promise.all(users.map(async (user) => (await user.read<View>('view')).accounts[0]?.coins))
+
+test('a payment moves coins, and no coin is spent twice', async () => {
+  const { network, ada, bob, cy } = await openMarket()
+  const payments = await Promise.allSettled(['bob', 'Cy'].map((to) => ada.request({ do: 'pay', to, coins: 600 })))
+  assert.deepEqual(
+    payments.map(({ status }) => status),
+    ['fulfilled', 'rejected']
+  )
+  assert.deepEqual(await coinsOf(ada, bob, cy), [400, 1600, 1000])
+  assert.equal(network.events.filter(({ topic }) => topic === 'market/paid').length, 1)
+})
+
+test('an auction holds the leading bid, and closes on time', async () => {
+  const { network, ada, bob, cy } = await openMarket()
+  const lot = (await ada.request<Change>(LAMP)).lot?.id
+  await bob.request({ do: 'bid', lot, coins: 10 })
+  await assert.rejects(cy.request({ do: 'bid', lot, coins: 10 }), { message: 'Bid at least 11' })
+  await assert.rejects(cy.request({ do: 'bid', lot, coins: 1001 }), { message: 'You have only 1000 coins' })
+  assert.deepEqual(await coinsOf(ada, bob, cy), [1000, 990, 1000])
+  await network.advance(59)
+  await cy.request({ do: 'bid', lot, coins: 600 })
+  await cy.request({ do: 'bid', lot, coins: 700 })
+  network.time += 1
+  await assert.rejects(bob.request({ do: 'bid', lot, coins: 800 }), { message: 'This auction is over' })
+  assert.equal(network.events.at(-1)?.topic, 'market/won')
+  await network.advance(1)
+  assert.deepEqual(await coinsOf(ada, bob, cy), [1700, 1000, 300])
+})
+
+test('a lot without bids closes while nobody sends anything', async () => {
+  const { network, ada } = await openMarket()
+  await Promise.all([1, 2, 3, 4, 5].map(() => ada.request(LAMP)))
+  await assert.rejects(ada.request(LAMP), { message: 'You can run 5 auctions at a time' })
+  await network.advance(60)
+  assert.equal(network.events.filter(({ topic }) => topic === 'market/unsold').length, 5)
+})
+
+test('bad orders are refused with a reason', async () => {
+  const { network, ada } = await openMarket()
+  const stranger = network.user('Dan')
+  const refusals: [TestUser, unknown, RegExp][] = [
+    [stranger, LAMP, /Join the market first/],
+    [stranger, { do: 'join', name: ' ADA ' }, /is taken/],
+    [stranger, { do: 'join', name: 'A\u200bda' }, /visible characters/],
+    [stranger, { do: 'join', name: '\ud800' }, /visible characters/],
+    [ada, { do: 'join', name: 'Eve' }, /joined already/],
+    [ada, { do: 'pay', to: 'Bob', coins: -5 }, /whole number/],
+    [ada, { do: 'pay', to: 'Bob', coins: 0.5 }, /whole number/],
+    [ada, { do: 'pay', to: 'Bob' }, /lacks "coins"/],
+    [ada, { do: 'pay', to: "' OR 1 --", coins: 1 }, /Nobody is called/],
+    [ada, { do: 'bid', lot: 7, coins: 1 }, /no such lot/],
+    [ada, null, /join, pay, sell or bid/]
+  ]
+  await Promise.all(refusals.map(([user, order, message]) => assert.rejects(user.request(order), { message })))
+})
+
+test('the second migration keeps what a running market has', async () => {
+  const network = await startNetwork(CONTRACT, {
+    seedAfter: 1,
+    seed: ({ db }) =>
+      db.exec(`INSERT INTO account VALUES ('a', 'Ada', 1020), ('b', 'Bob', 980);
+               INSERT INTO lot VALUES (1, 'Lamp', 'Ada', 'Bob', 20, 1000, 1)`)
+  })
+  const { lots, activity } = await network.user('Cy').read<View>('view')
+  assert.equal(lots[0]?.bids, 1)
+  assert.deepEqual(activity, [{ id: 1, time: 1000, kind: 'won', who: 'Bob', whom: 'Ada', coins: 20, text: 'Lamp' }])
+})

@@ -1,0 +1,57 @@
+import { HotPocketClient, loadOrCreateStoredKey } from 'hp-p2p/client'
+import { type Change, LIMITS, type View } from '../types.js'
+
+export interface Connection {
+  client: HotPocketClient
+  /** The network's id. */
+  network: string
+  /** The node's time in seconds, since this device's clock may be wrong. */
+  now(): number
+}
+
+async function fetchJson<Value>(path: string): Promise<Value> {
+  const response = await fetch(path)
+  if (!response.ok) throw new Error(`${path} could not be loaded (${response.status})`)
+  return await response.json()
+}
+
+export async function connect(): Promise<Connection> {
+  if (!isSecureContext) throw new Error('Browsers sign only on localhost or over HTTPS.')
+  const [given, info] = await Promise.all([
+    fetchJson<{ id: string | null; nodes: string[] }>('network.json'),
+    fetchJson<{ network: string; timeMs: number }>('v1/info')
+  ])
+  const loadedMs = performance.now()
+  const network = given.id ?? info.network
+  const ownNode = new URL('.', location.href).href.replace(/^http/, 'ws')
+  const others = given.nodes.filter((url) => new URL(url).href !== ownNode)
+  // With the network's id, the client signs every request, and resends it to another node if this one goes down.
+  const client = await HotPocketClient.connect([ownNode, ...others], {
+    network,
+    keyPair: await loadOrCreateStoredKey(),
+    maxDelayMs: 3000
+  })
+  return { client, network, now: () => (info.timeMs + performance.now() - loadedMs) / 1000 }
+}
+
+function apply(view: View, { activity, accounts, lot }: Change): View {
+  const lots = lot === null ? view.lots : [lot, ...view.lots.filter(({ id }) => id !== lot.id)]
+  const open = lots.filter(({ isClosed }) => !isClosed).sort((a, b) => a.closes - b.closes || a.id - b.id)
+  const closed = lots.filter(({ isClosed }) => isClosed).slice(0, LIMITS.shown.closedLots)
+  return {
+    accounts: [...accounts, ...view.accounts.filter(({ key }) => !accounts.some((other) => other.key === key))],
+    lots: [...open, ...closed],
+    activity: [activity, ...view.activity].slice(0, LIMITS.shown.activity)
+  }
+}
+
+/** Reads the market once, and then follows exactly the events after that state, also across nodes. */
+export async function follow({ client }: Connection, show: (view: View) => void): Promise<void> {
+  let view: View = { accounts: [], lots: [], activity: [] }
+  const update = (next: View) => {
+    view = next
+    show(view)
+  }
+  const events = await client.subscribe('market/*', { read: 'view', onState: (state) => update(state as View) })
+  for await (const { value } of events) update(apply(view, value as Change))
+}

@@ -1,0 +1,94 @@
+import { render } from 'preact'
+import { useEffect, useState } from 'preact/hooks'
+import type { View } from '../types.js'
+import { Feed } from './activity.js'
+import { type Connection, connect, follow } from './connection.js'
+import { Join, messageOf, Pay, Sell, type Send } from './forms.js'
+import { LotCard } from './lots.js'
+import { Receipts, useReceipts } from './receipts.js'
+
+const Brand = () => (
+  <h1>
+    <img src="icon.svg" alt="" width="30" height="30" /> Pocket Market
+  </h1>
+)
+
+function Status({ client }: Connection) {
+  const [url, setUrl] = useState(client.url)
+  useEffect(() => {
+    client.on('open', (opened) => setUrl(opened.url))
+    client.on('close', () => setUrl(null))
+    setUrl(client.url)
+  }, [client])
+  return (
+    <p role="status" class={url === null ? 'status' : 'status live'}>
+      {url === null ? 'Reconnecting…' : `Live from ${new URL(url).host}`}
+    </p>
+  )
+}
+
+function Market({ connection, view }: { connection: Connection; view: View }) {
+  const { client, network, now } = connection
+  const [receipts, addReceipt] = useReceipts(network)
+  const me = view.accounts.find(({ key }) => key === client.publicKey)
+  // The answer is not applied to the view: the order's event does that, in the same order for all users.
+  const send: Send = async (order) => addReceipt((await client.request(order, { receipt: true })).receipt)
+  return (
+    <>
+      <header>
+        <Brand />
+        <Status {...connection} />
+        {me !== undefined && (
+          <p class="wallet">
+            <bdi>{me.name}</bdi>
+            <output class="coins" aria-label="Your coins">
+              {me.coins.toLocaleString('en')}
+            </output>
+          </p>
+        )}
+      </header>
+      <main>
+        <div class="column">
+          {me === undefined && <Join send={send} />}
+          <section aria-label="Auctions" class="lots">
+            {view.lots.length === 0 && <p class="empty quiet">No auctions yet. Be the first to sell something.</p>}
+            {view.lots.map((lot) => (
+              <LotCard key={lot.id} lot={lot} me={me?.name} now={now} send={send} />
+            ))}
+          </section>
+          {me !== undefined && (
+            <div class="pair">
+              <Sell send={send} />
+              <Pay send={send} others={view.accounts.filter((account) => account !== me)} />
+            </div>
+          )}
+        </div>
+        <div class="column">
+          <Receipts receipts={receipts} network={network} />
+          <Feed activity={view.activity} />
+        </div>
+      </main>
+      <footer class="quiet">
+        Check a receipt without this page: <code>hp-p2p verify receipt.json --network {network}</code>
+      </footer>
+    </>
+  )
+}
+
+function showMessage(text: string, isProblem = false): void {
+  const message = (
+    <header>
+      <Brand />
+      <p role={isProblem ? 'alert' : 'status'}>{text}</p>
+    </header>
+  )
+  render(message, document.body)
+}
+
+try {
+  showMessage('Connecting…')
+  const connection = await connect()
+  await follow(connection, (view) => render(<Market connection={connection} view={view} />, document.body))
+} catch (error) {
+  showMessage(`The market cannot be shown: ${messageOf(error)}`, true)
+}
