@@ -25,6 +25,24 @@ export const BATCH_UNIT_MUTANTS: UnitMutant[] = [
     '!knowsLiveBatches(this.#tip) && proposal.inputs.some(isBatch)',
     'false'
   ]),
+  ofRules([
+    'a ledger takes one of another network',
+    'consensus/request-batches.ts',
+    'batch.networkId !== networkId',
+    'false'
+  ]),
+  ofIntake([
+    'peers may bring one of another network',
+    'node/driver/batches.ts',
+    'opened.batch.networkId !== networkId',
+    'false'
+  ]),
+  ofIntake([
+    'peers may bring a forged one',
+    'node/driver/user-proofs.ts',
+    ' && input.batch === undefined) continue',
+    ') continue'
+  ]),
   ofRules(['they count before wire version 6', 'model/wire-needs.ts', 'batch !== undefined', 'false']),
   ofRules(['any record extends the log', LOG, 'if (!isLinkedBy(record, missing)) continue', '']),
   ofRules(['expired records crowd the log', LOG, 'return live >= TAKEN_LIMITS.crowdedIds', 'return true']),

@@ -15,6 +15,7 @@ import { ledgerTargets } from './ledger.js'
 import { networkTargets } from './network.js'
 import { nodeTargets } from './node.js'
 import { receiptTargets } from './receipts.js'
+import { requestBatchTargets } from './request-batches.js'
 import { rolloutTargets } from './rollout.js'
 import { stateTargets } from './state.js'
 import { userTargets } from './users.js'
@@ -22,6 +23,7 @@ import { userTargets } from './users.js'
 /** Every target. docs/development/fuzzing.md says how to add one. */
 export const TARGETS: readonly TargetEntry[] = [
   ...codecTargets,
+  ...requestBatchTargets,
   ...nodeTargets,
   ...differenceTargets,
   ...rolloutTargets,

@@ -46,25 +46,6 @@ export const BATCH_MUTANTS: WholeMutant[] = [
     LYING
   ),
   mutant('they run as they came', [RULES, 'batches.sort(compareBatches)', 'batches'], ['batch'], LYING),
-  {
-    name: 'batches: one of another network is taken',
-    replacements: [
-      { file: RULES, from: 'batch.networkId !== networkId', to: 'false' },
-      { file: 'node/driver/batches.ts', from: 'opened.batch.networkId !== networkId', to: 'false' }
-    ],
-    expected: ['input-foreign'],
-    override: LYING
-  },
-  mutant(
-    'signatures in proposals are not checked',
-    [
-      'node/driver/user-proofs.ts',
-      'input.signed === undefined && input.batch === undefined',
-      'input.signed === undefined'
-    ],
-    ['input-foreign'],
-    LYING
-  ),
   mutant(
     'a record expires with its own batches, before older records',
     [LOG, 'let untilMs = before?.untilMs ?? 0', 'let untilMs = 0'],
