@@ -470,9 +470,32 @@ class State:
 
 def _connect(read_only: bool, seconds: int) -> sqlite3.Connection:
     import sqlite3
+    from weakref import ref
+
+    handles: set = set()
+    new_cursor, forget = sqlite3.Connection.cursor, handles.discard
+
+    def track(handle):
+        handles.add(ref(handle, forget))
+        return handle
 
     class Connection(sqlite3.Connection):
         """Leaves the ledger's transaction open, which the usual habits of Python's sqlite3 would end."""
+
+        def cursor(self, *args: object, **named: object) -> sqlite3.Cursor:
+            return track(new_cursor(self, *args, **named))
+
+        def execute(self, sql: str, values: object = ()) -> sqlite3.Cursor:
+            return track(new_cursor(self)).execute(sql, values)
+
+        def blobopen(self, *args: object, **named: object) -> object:
+            return track(super().blobopen(*args, **named))
+
+        def _close_handles(self) -> None:
+            """A half-read cursor would hold its statement, and even the connection, until the garbage collector finds it."""
+            while handles:
+                if (handle := handles.pop()()) is not None:
+                    handle.close()
 
         def commit(self) -> None:
             pass
@@ -579,6 +602,7 @@ class _Transaction:
     VERSION_OFFSET, FIXED_VERSION = 96, (3000000).to_bytes(4, "big")
     # Such a schema lets a request roll back the transaction, or keep it from committing.
     FIND_RISK = "SELECT 1 FROM sqlite_master WHERE sql LIKE '%rollback%' OR sql LIKE '%deferred%'"
+    STILL_OPEN = "another connection to ledger.db is still open: close it before the ledger ends"
     ENDED_EARLY = (
         "the ledger's transaction has ended early: a contract must not run COMMIT or ROLLBACK on ledger.db,"
         " nor write on after a trigger or a conflict has rolled it back"
@@ -632,11 +656,15 @@ class _Transaction:
 
     def confirm_request(self) -> None:
         """The last step of a request that has gone well. Raises an error if SQLite does not keep the request's changes."""
+        if self._db is not None:
+            self._db._close_handles()
         if self._commits_each:
             for statement in ("RELEASE hp_request", "SAVEPOINT hp_request", "COMMIT"):
                 self._db.execute(statement)
 
     def end_request(self, is_kept: bool) -> None:
+        if self._db is not None and not is_kept:
+            self._db._close_handles()
         if self._db is None or self._read_only:
             return
         try:
@@ -672,6 +700,7 @@ class _Transaction:
             self._observer.close()
         if log:
             log.remove()
+            self._check_unused()
         if has_changed and pages:
             parts = (offset.to_bytes(8, "big") + len(data).to_bytes(4, "big") + data for offset, data in pages[1] + log.stamps())
             return b"".join((f"{pages[0]} {self.NAME}\n".encode(), *parts))
@@ -685,8 +714,32 @@ class _Transaction:
         db.row_factory = None
         [(is_busy, frames, _)] = db.execute("PRAGMA wal_checkpoint(FULL)")
         if is_busy:
-            sys.exit("another connection to ledger.db is still in use: close it before the ledger ends")
+            sys.exit(_Transaction.STILL_OPEN)
         return frames > 0
+
+    def _check_unused(self) -> None:
+        """A connection that outlives the log keeps its index. Later ledgers would trust that index, and lose their changes."""
+        if self._is_locked():
+            import gc
+
+            # A connection that the contract has dropped is closed only by the garbage collector.
+            gc.collect()
+            if self._is_locked():
+                sys.exit(self.STILL_OPEN)
+
+    def _is_locked(self) -> bool:
+        import sqlite3
+
+        probe = sqlite3.connect(self.FILE, timeout=0, isolation_level=None)
+        try:
+            probe.execute("BEGIN EXCLUSIVE")
+            return False
+        except sqlite3.OperationalError as error:
+            if "locked" not in str(error):
+                raise
+            return True
+        finally:
+            probe.close()
 
     def _stamp(self, stamps: list[tuple[int, bytes]]) -> None:
         with open(self.FILE, "r+b", buffering=0) as file:

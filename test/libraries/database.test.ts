@@ -90,6 +90,29 @@ for (const { language, interpreter, program } of LIBRARIES.filter(({ language })
       await expect(contract.run([['each', [add(8), add(13), add(9)]]])).rejects.toThrow('has ended early')
     })
 
+    it('ends a half-read query with its request, and loses no later change', async () => {
+      const contract = new ContractDriver(makeBox().dir, argv, true)
+      await contract.run(LARGE)
+      const mark = (id: number) => `update big set note = 'marked' where id in (${id}, ${id + 1}) returning id`
+      const halfRead = [
+        ['keep', mark(1)],
+        ['keep', mark(3), 'refuse'],
+        ['keep', 'select id from big']
+      ]
+      expect(await contract.run(halfRead)).toEqual([null, '! no', null])
+      await contract.run(sql(mark(2000)))
+      expect(await contract.run(sql("select id from big where note = 'marked'"))).toEqual([[[1], [2], [2000], [2001]]])
+    })
+
+    it('fails a ledger that leaves a connection of its own open, instead of losing later changes', async () => {
+      const contract = new ContractDriver(makeBox().dir, argv, true)
+      await contract.run(LARGE)
+      const remove = (id: number) => sql(`delete from big where id = ${id}`)
+      for (const id of [1, 2000]) await contract.run([...remove(id), ['connect', 'drop']])
+      expect(await contract.run(sql('select count(*) from big'))).toEqual([[[2998]]])
+      await expect(contract.run([...remove(2), ['connect', 'keep']])).rejects.toThrow('is still open: close it')
+    })
+
     it('reads an initial database in WAL mode without a trace, and writes it', NEEDS_PYTHON, async () => {
       const box = makeBox()
       const script = 'pragma journal_mode = wal; create table t(a); insert into t values (zeroblob(2000000))'

@@ -1,6 +1,6 @@
 /** The SQLite database of one execution. protocols/key-value.md says what keeps its bytes equal on all nodes. */
 import { createRequire } from 'node:module'
-import type { Database } from './api.js'
+import type { Database, Statement } from './api.js'
 import { fs, loadBuiltin } from './builtins.js'
 import { beginLog, encodeWrites, isInWalMode, type Part, readHeader, readLog, removeLog } from './write-ahead-log.js'
 
@@ -19,6 +19,7 @@ const BEGIN = 'BEGIN; SAVEPOINT hp_request'
 const FIND_RISK = "SELECT 1 FROM sqlite_master WHERE sql LIKE '%rollback%' OR sql LIKE '%deferred%'"
 const ENDED_EARLY =
   "the ledger's transaction has ended early: a contract must not commit, roll back or close ledger.db, nor write on after a trigger or a conflict has rolled it back"
+const STILL_OPEN = 'another connection to ledger.db is still open: close it before the ledger ends'
 
 interface Connection extends Database {
   function(name: string, compute: () => string): unknown
@@ -65,6 +66,22 @@ function connect(use: 'write' | 'read' | 'observe'): Connection {
   return new builtin.DatabaseSync(FILE, { readOnly: use === 'observe' })
 }
 
+/** Lets `open` collect the iterators of the connection's statements. */
+function trackIterators(connection: Connection, open: Iterator<unknown>[]): void {
+  const prepare = connection.prepare.bind(connection)
+  connection.prepare = <Row>(...args: [string]) => {
+    const statement: Statement<Row> & { iterate?(...values: unknown[]): Iterator<Row> } = prepare<Row>(...args)
+    const { iterate } = statement
+    if (iterate === undefined) return statement
+    statement.iterate = (...values) => {
+      const iterator = iterate.apply(statement, values)
+      open.push(iterator)
+      return iterator
+    }
+    return statement
+  }
+}
+
 /** One transaction, with a savepoint for each request. It begins when the contract first asks for the database. */
 export class Transaction {
   /** The version of SQLite, once it has opened the database for a ledger. */
@@ -80,6 +97,8 @@ export class Transaction {
   /** True if each request is committed by itself, so that it cannot take others with it. */
   #commitsEach = false
   #isMigrating = false
+  /** A half-read iterator would keep SQLite from ending its request. */
+  readonly #iterators: Iterator<unknown>[] = []
 
   constructor(readOnly: boolean, time: number) {
     this.#readOnly = readOnly
@@ -95,6 +114,7 @@ export class Transaction {
     connection.function('current_timestamp', () => `${date} ${time}`)
     if (this.#readOnly) connection.exec('PRAGMA temp_store = MEMORY; PRAGMA query_only = ON')
     else this.#begin(connection)
+    trackIterators(connection, this.#iterators)
     this.#connection = connection
     return connection
   }
@@ -128,12 +148,14 @@ export class Transaction {
 
   /** The last step of a request that has gone well. Throws if SQLite does not keep the request's changes. */
   confirmRequest(): void {
+    this.#closeIterators()
     if (this.#commitsEach) this.#connection?.exec('RELEASE hp_request; SAVEPOINT hp_request; COMMIT')
   }
 
   /** Keeps or undoes the changes of the current request. */
   endRequest(isKept: boolean): void {
     const connection = this.#connection
+    this.#closeIterators()
     if (this.#readOnly || connection === undefined) return
     try {
       if (!this.#commitsEach) {
@@ -151,6 +173,10 @@ export class Transaction {
     }
   }
 
+  #closeIterators(): void {
+    while (this.#iterators.length > 0) this.#iterators.pop()?.return?.()
+  }
+
   /** @param leaveToNode takes the bytes of a frame `write`, if the node accepts one */
   commit(leaveToNode?: (writes: Buffer) => void): void {
     const [connection, header] = [this.#connection, this.#header]
@@ -162,8 +188,9 @@ export class Transaction {
     const hasChanged = header !== null && (pages === null ? emptyLog(connection) : pages.parts.length > 0)
     connection.close()
     this.#observer?.close()
-    if (header === null) fixVersion()
-    else removeLog(FILE)
+    if (header === null) return void fixVersion()
+    removeLog(FILE)
+    checkUnused()
     if (!hasChanged) return
     if (pages === null) writeParts(stampsOf(header))
     else leaveToNode?.(encodeWrites(NAME, { size: pages.size, parts: [...pages.parts, ...stampsOf(header)] }))
@@ -173,9 +200,20 @@ export class Transaction {
 /** Lets SQLite write the log into the file. Returns false if the log held no change. */
 function emptyLog(connection: Connection): boolean {
   const { busy, log } = connection.prepare('PRAGMA wal_checkpoint(FULL)').get() ?? {}
-  if (Number(busy) !== 0)
-    throw new Error('another connection to ledger.db is still in use: close it before the ledger ends')
+  if (Number(busy) !== 0) throw new Error(STILL_OPEN)
   return Number(log) > 0
+}
+
+/** A connection that outlives the log keeps its index. Later ledgers would trust that index, and lose their changes. */
+function checkUnused(): void {
+  const probe = connect('write')
+  try {
+    probe.exec('PRAGMA busy_timeout = 0; BEGIN EXCLUSIVE')
+  } catch (cause) {
+    throw String(cause).includes('locked') ? new Error(STILL_OPEN, { cause }) : cause
+  } finally {
+    probe.close()
+  }
 }
 
 function encodeNumber(value: number): Buffer {
