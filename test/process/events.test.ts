@@ -83,6 +83,14 @@ it('the command line and HTTP give the same events from a cursor', async () => {
   expect(text).toContain('"topic":"count","value":30,')
 })
 
+it("an observer's users are told when `listeners` has no place for them", async () => {
+  const users = await Promise.all(Array.from({ length: 5 }, () => cluster.connect(1)))
+  await waitUntil('a notice', () =>
+    users.some(({ notices }) => notices.some(({ notice }) => notice === 'not_listening'))
+  )
+  await Promise.all(users.map((user) => user.close()))
+})
+
 it("`dev` shows the events of the manual's contract", async () => {
   const dir = await makeTempDir()
   await runCli(['init', dir])
