@@ -146,6 +146,8 @@ function describeEarlyClose(url: string, code: number, reason: string, problem: 
   return new HotPocketClientError('connect_failed', `cannot connect to ${url}${why}`, { url, cause: problem })
 }
 
+const DISCARD_MS = 1000
+
 /** Closes a socket that nobody listens to any more. */
 export function discard(socket: WebSocketLike): void {
   socket.onmessage = null
@@ -157,4 +159,6 @@ export function discard(socket: WebSocketLike): void {
   } catch {
     // The socket was never open.
   }
+  // A frozen node never answers the close, and its socket would keep the process from ending.
+  if (socket.terminate !== undefined) setTimeout(() => socket.terminate?.(), DISCARD_MS).unref?.()
 }

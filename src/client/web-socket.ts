@@ -11,6 +11,8 @@ export interface WebSocketLike {
   onclose: ((event: never) => void) | null
   send(data: string | Uint8Array<ArrayBuffer>): void
   close(code?: number, reason?: string): void
+  /** Cuts the connection without waiting for the other side. Only `ws` has it. */
+  terminate?(): void
 }
 
 export type OpenWebSocket = (url: string) => WebSocketLike | Promise<WebSocketLike>

@@ -52,4 +52,8 @@ class EitherSocket implements WebSocketLike {
   close(code?: number, reason?: string): void {
     this.#socket.close(code, reason)
   }
+
+  terminate(): void {
+    this.#socket.terminate?.()
+  }
 }

@@ -1,8 +1,16 @@
+// Slow: it waits out pauses between resends, and verifies receipts.
 import { once } from 'node:events'
 import type { AddressInfo } from 'node:net'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { WebSocket, WebSocketServer } from 'ws'
-import { QuorumClient, type QuorumOptions, verifyReceipt, webKeyTools } from '../../../src/client/node.js'
+import {
+  QuorumClient,
+  type QuorumOptions,
+  verifyReceipt,
+  type WebSocketLike,
+  webKeyTools,
+  wsOpener
+} from '../../../src/client/node.js'
 import { decodeRequestBatch } from '../../../src/codec/request-batch.js'
 import { encodeChallenge } from '../../../src/users/prototype/protocol.js'
 import type { Answered, Outcome, Submission } from '../../../src/users/requests/types.js'
@@ -108,14 +116,21 @@ describe('signed requests', () => {
     expect(await codeOf(client.request('b'))).toBe('not_connected')
   })
 
-  it('move on from a node that sends its challenge and nothing more', async () => {
+  it('move on from a node that freezes after its challenge, and cut it off', async () => {
     const mute = new WebSocketServer({ host: '127.0.0.1', port: 0 })
     onTestFinished(() => mute.close())
-    mute.on('connection', (socket) => socket.send(encodeChallenge('ab'.repeat(32)).toString()))
+    onTestFinished(() => {
+      for (const socket of mute.clients) socket.terminate()
+    })
+    mute.on('connection', (socket) => socket.send(encodeChallenge('ab'.repeat(32)).toString(), () => socket.pause()))
     await once(mute, 'listening')
     const url = `ws://127.0.0.1:${(mute.address() as AddressInfo).port}`
-    const client = await connect([{ url }, await new PaperNodes().start()], { patienceMs: 50 })
+    const sockets: WebSocketLike[] = []
+    const open = wsOpener({}, HOUR_MS, HOUR_MS)
+    const openWebSocket = (to: string) => sockets[sockets.push(open(to) as WebSocketLike) - 1]!
+    const client = await connect([{ url }, await new PaperNodes().start()], { patienceMs: 50, openWebSocket })
     expect(await client.request('a')).toBe('A')
+    await waitUntil('the end of the first socket', () => sockets[0]?.readyState === WebSocket.CLOSED)
   })
 
   it('are not sent again once nobody waits for them', async () => {
