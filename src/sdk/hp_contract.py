@@ -686,11 +686,11 @@ class _Transaction:
             raise RuntimeError(self.ENDED_EARLY)
         self._db.execute("BEGIN")
 
-    def commit(self, node_writes: bool) -> bytes:
-        """Returns the bytes of a frame `write`, if the node accepts one and there is something to leave to it."""
+    def commit(self, node_writes: bool) -> list[bytes | memoryview]:
+        """Returns the pieces of a frame `write`, if the node accepts one and there is something to leave to it."""
         db, log, self._db = self._db, self._log, None
         if db is None:
-            return b""
+            return []
         if not self._read_only:
             db.execute("COMMIT")
         pages = log.read() if log and node_writes else None
@@ -702,11 +702,13 @@ class _Transaction:
             log.remove()
             self._check_unused()
         if has_changed and pages:
-            parts = (offset.to_bytes(8, "big") + len(data).to_bytes(4, "big") + data for offset, data in pages[1] + log.stamps())
-            return b"".join((f"{pages[0]} {self.NAME}\n".encode(), *parts))
+            pieces = [f"{pages[0]} {self.NAME}\n".encode()]
+            for offset, data in pages[1] + log.stamps():
+                pieces += offset.to_bytes(8, "big") + len(data).to_bytes(4, "big"), data
+            return pieces
         if has_changed or not (log or self._read_only):
             self._stamp(log.stamps() if log else [(self.VERSION_OFFSET, self.FIXED_VERSION)])
-        return b""
+        return []
 
     @staticmethod
     def _empty_log(db: sqlite3.Connection) -> bool:
@@ -790,7 +792,7 @@ class _Channel:
     """Carries the frames of a resident program. protocols/resident.md of hp-p2p describes them."""
 
     def __init__(self, source: int, target: int) -> None:
-        self._source, self._target, self._unparsed = source, open(target, "wb"), bytearray()
+        self._source, self._target, self._unparsed = source, open(target, "wb", 1 << 16), bytearray()
 
     def next_job(self) -> tuple[dict, dict[str, bytes]] | None:
         """What the node says about the next ledger or read, and its inputs. None when the node has no more work."""
@@ -816,6 +818,11 @@ class _Channel:
     def write(self, frames: list[tuple[str, str, bytes]]) -> None:
         self._target.write(b"".join(f"{kind} {key} {len(body)}\n".encode() + body for kind, key, body in frames))
         self._target.flush()
+
+    def write_pieces(self, kind: str, pieces: list[bytes | memoryview]) -> None:
+        """Begins a large frame without joining it first. The next `write` flushes its end."""
+        self._target.write(f"{kind} - {sum(map(len, pieces))}\n".encode())
+        self._target.writelines(pieces)
 
     def _read(self, end: float | None) -> tuple[str, str, bytes] | None:
         while True:
@@ -1134,7 +1141,7 @@ class Ledger:
         self._raw = raw
         self._transaction = _Transaction(self._read_only, self.time)
         # What the node is to write into the database, if it offers that.
-        self._node_writes, self._file_writes = facts.get("writes") is True, b""
+        self._node_writes, self._file_writes = facts.get("writes") is True, []
         self._is_in_request = False
         self._draws = self._output_bytes = 0
         # Outputs are held back, so that the writes of a failed request can be withdrawn.
@@ -1307,7 +1314,10 @@ def _serve_resident(channel: _Channel, raw: bool, execute: Callable) -> None:
         execute(ledger, lambda user: inputs.get(user, b""))
         sys.stdout.flush()
         frames = [("output", user, output) for user, output in ledger._outputs.items()] + [("events", "-", ledger._events)]
-        frames += [("write", "-", ledger._file_writes), ("sqlite", "-", ledger._transaction.version)]
+        frames.append(("sqlite", "-", ledger._transaction.version))
+        if ledger._file_writes:
+            channel.write_pieces("write", ledger._file_writes)
+            ledger._file_writes = []
         channel.write([frame for frame in frames if frame[2]] + [("done", "-", b"")])
 
 

@@ -44,8 +44,13 @@ export class FrameFault extends Error {}
 
 /** Collects bytes in one buffer, so that many tiny frames take no more memory than one large frame. */
 class Bytes {
-  #buffer = NOTHING
+  #buffer: Buffer
   length = 0
+
+  /** @param expected spares the copies of a growing buffer */
+  constructor(expected = 0) {
+    this.#buffer = expected === 0 ? NOTHING : Buffer.allocUnsafe(expected)
+  }
 
   add(chunk: Buffer): void {
     const needed = this.length + chunk.length
@@ -176,10 +181,11 @@ export class AnswerReader {
 
   #admitWrite(bytes: number): Bytes {
     if (this.#onParty === null) throw new FrameFault('it asked for a write in a read')
-    const body = new Bytes()
     this.#writeBytes += bytes
-    if (this.#writes.push(body) > WRITE_LIMITS.frames || this.#writeBytes > WRITE_LIMITS.bytes)
+    if (this.#writes.length === WRITE_LIMITS.frames || this.#writeBytes > WRITE_LIMITS.bytes)
       throw new FrameFault(`limit of ${WRITE_LIMITS.frames} frames "write" with ${WRITE_LIMITS.bytes} bytes`)
+    const body = new Bytes(bytes)
+    this.#writes.push(body)
     return body
   }
 

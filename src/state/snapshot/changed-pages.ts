@@ -25,8 +25,10 @@ export function findKnownPages(
   return readRanges(change, known, sourceDir)
 }
 
+/** An operation's data are only good until the next operation. */
 async function* readRanges({ path, node }: FileChange, { file }: KnownChange, dir: string): AsyncGenerator<Operation> {
   const pacer = new Pacer()
+  const block = Buffer.allocUnsafe(BLOCK_BYTES)
   const fd = unlessDamaged(() => fs.openSync(`${dir}/${path}`, OPEN_READ))
   if (fd === undefined) throw changedSinceScan(path)
   try {
@@ -34,7 +36,7 @@ async function* readRanges({ path, node }: FileChange, { file }: KnownChange, di
     for (const range of file.ranges) {
       for (let at = range.start, end = Math.min(range.end, node.size); at < end; ) {
         const offset = at % BLOCK_BYTES
-        const data = Buffer.allocUnsafe(Math.min(end - at, BLOCK_BYTES - offset))
+        const data = block.subarray(0, Math.min(end - at, BLOCK_BYTES - offset))
         if (readAtSync(fd, data, at) < data.length) throw changedSinceScan(path)
         yield { kind: 'block', index: (at - offset) / BLOCK_BYTES, offset, data }
         at += data.length

@@ -22,6 +22,8 @@ const HEADER_BYTES = MAGIC.length + SALT_BYTES + 32 + SUM_BYTES
 const FRAME_HEAD_BYTES = 4 + SUM_BYTES
 const FRAME_BYTES_MAX = BLOCK_BYTES + 6 * (PATH_BYTES_MAX + LINK_BYTES_MAX) + 1024
 const WRITE_BYTES = 1024 * 1024
+/** Frames are read and written many at once, because a buffer and a system call for each cost more than its bytes. */
+const READ_BYTES = 256 * 1024
 
 /** Ends a group of operations: from here on the snapshot stands for `root`. */
 interface CommitMark {
@@ -44,7 +46,7 @@ export class SnapshotJournal {
   #end: number
   /** Where the next frame of the open group goes. */
   #at: number
-  #pending: Buffer[] = []
+  readonly #pending = Buffer.allocUnsafeSlow(WRITE_BYTES + FRAME_HEAD_BYTES + FRAME_BYTES_MAX)
   #pendingBytes = 0
   /** The end of the last readable frame when the file was opened. Frames of an unfinished group count too. */
   #readUntil = HEADER_BYTES
@@ -129,12 +131,11 @@ export class SnapshotJournal {
 
   /** Adds an operation to the open group. */
   async append(operation: Operation | CommitMark): Promise<void> {
-    const payload = encodeOperation(operation)
-    const head = Buffer.alloc(FRAME_HEAD_BYTES)
-    head.writeUInt32BE(payload.length, 0)
-    this.#checksum(this.#at + this.#pendingBytes, payload).copy(head, 4)
-    this.#pending.push(head, payload)
-    this.#pendingBytes += head.length + payload.length
+    const start = this.#pendingBytes
+    const payload = encodeOperation(operation, this.#pending.subarray(start + FRAME_HEAD_BYTES))
+    this.#pending.writeUInt32BE(payload.length, start)
+    this.#checksum(this.#at + start, payload).copy(this.#pending, start + 4)
+    this.#pendingBytes += FRAME_HEAD_BYTES + payload.length
     if (this.#pendingBytes >= WRITE_BYTES) await this.#flush()
   }
 
@@ -154,7 +155,6 @@ export class SnapshotJournal {
 
   /** Drops the open group, and whatever a crash or damage has left of others. */
   abort(): void {
-    this.#pending = []
     this.#pendingBytes = 0
     this.#at = this.#end
     fs.ftruncateSync(this.#fd, this.#end)
@@ -170,7 +170,7 @@ export class SnapshotJournal {
 
   /** True if damaged groups that led to `root` follow the last complete group. */
   hasLost(root: Hash): boolean {
-    const mark = encodeOperation({ kind: 'commit', root })
+    const mark = encodeOperation({ kind: 'commit', root }, Buffer.alloc(FRAME_BYTES_MAX))
     const rootAt = mark.indexOf(root)
     // Matching half of the root is enough, because the damage may lie in the other half.
     const halves = [rootAt, rootAt + 32].map((start) => ({ start, name: mark.subarray(start, start + 32) }))
@@ -242,8 +242,7 @@ export class SnapshotJournal {
   }
 
   async #flush(): Promise<void> {
-    const bytes = Buffer.concat(this.#pending)
-    this.#pending = []
+    const bytes = this.#pending.subarray(0, this.#pendingBytes)
     this.#pendingBytes = 0
     await writeAt(this.#fd, bytes, this.#at, BLOCK_BYTES)
     this.#at += bytes.length
@@ -251,14 +250,15 @@ export class SnapshotJournal {
 
   /** Frames in order until one is incomplete or damaged. */
   async *#frames(start: number): AsyncGenerator<{ operation: Operation | CommitMark; end: number }> {
-    const head = Buffer.alloc(FRAME_HEAD_BYTES)
+    const read = readAhead(this.#fd)
     const pacer = new Pacer()
     for (let at = start; ; ) {
-      if (!readFully(this.#fd, head, at)) return
+      const head = read(at, FRAME_HEAD_BYTES)
+      if (head === undefined) return
       const length = head.readUInt32BE(0)
       if (length === 0 || length > FRAME_BYTES_MAX) return
-      const payload = Buffer.alloc(length)
-      if (!readFully(this.#fd, payload, at + FRAME_HEAD_BYTES)) return
+      const payload = read(at + FRAME_HEAD_BYTES, length)
+      if (payload === undefined) return
       if (!this.#checksum(at, payload).equals(head.subarray(4))) return
       at += FRAME_HEAD_BYTES + length
       if (pacer.due(4)) await pacer.pause()
@@ -289,14 +289,28 @@ function readFully(fd: number, buffer: Buffer, at: number): boolean {
   return readAtSync(fd, buffer, at) === buffer.length
 }
 
-/** Length of the head, the operation without its data as JSON, the data. */
-function encodeOperation(operation: Operation | CommitMark): Buffer {
+/** Returns a reader for rising positions. It gives undefined where the file has too few bytes. */
+function readAhead(fd: number): (at: number, length: number) => Buffer | undefined {
+  const { size } = fs.fstatSync(fd)
+  let [chunk, start] = [Buffer.alloc(0), 0]
+  return (at, length) => {
+    if (at + length > start + chunk.length) {
+      const buffer = Buffer.allocUnsafe(Math.max(length, Math.min(READ_BYTES, size - at)))
+      chunk = buffer.subarray(0, readAtSync(fd, buffer, at))
+      start = at
+    }
+    return at + length > start + chunk.length ? undefined : chunk.subarray(at - start, at - start + length)
+  }
+}
+
+/** Length of the head, the operation without its data as JSON, the data. Returns the part of `into` that holds them. */
+function encodeOperation(operation: Operation | CommitMark, into: Buffer): Buffer {
   const data = operation.kind === 'block' ? operation.data : undefined
   const json = data === undefined ? JSON.stringify(operation) : JSON.stringify({ ...operation, data: undefined })
-  const head = Buffer.from(json)
-  const length = Buffer.alloc(2)
-  length.writeUInt16BE(head.length)
-  return data === undefined ? Buffer.concat([length, head]) : Buffer.concat([length, head, data])
+  const headEnd = 2 + into.write(json, 2)
+  into.writeUInt16BE(headEnd - 2)
+  if (data !== undefined) into.set(data, headEnd)
+  return into.subarray(0, headEnd + (data?.length ?? 0))
 }
 
 /** The payload is not validated, because its checksum shows that the journal wrote it. */
