@@ -49,7 +49,7 @@ function isHashes(value: unknown): value is string[] {
 }
 
 function checkRecoveries(named: string[], accepted: readonly string[], url: string): void {
-  const own = accepted.map((hash) => hash.toLowerCase())
+  const own = accepted.map((recovery) => recovery.toLowerCase().replace(/^\d+:/, ''))
   const hash = named.find((each) => !own.includes(each))
   if (hash !== undefined) {
     const message = `the network of ${url} was recovered: its validators were replaced without a quorum. If its operators confirm the hash, accept it with --recovery ${hash}, or with the library's option \`recoveries\``

@@ -22,7 +22,10 @@ export interface ClientOptions {
   maxUnsentBytes?: number
   /** The optional notices to request: `inputs_settled`, `input_rate`, `standstill`. None is requested by default. */
   notices?: readonly string[]
-  /** The hashes of the recoveries to accept. A node that does not name exactly these is refused. Default: none. */
+  /**
+   * The recoveries to accept, each as `HASH` or `SEQ:HASH`. A node that does not name exactly these is refused. Default:
+   * none.
+   */
   recoveries?: readonly string[] | undefined
   /**
    * The network's id. The client then signs every request, and accepts only an answer whose receipt it has verified.

@@ -25,6 +25,11 @@ export const CLIENT_MUTANTS: UnitMutant[] = [
     ['a node of another network is used', 'client/signed/terms.ts', 'if (offer.network === network) return', 'return'],
     ['some refusals stand for all', 'client/signed/quorum-signer.ts', 'all.every(', 'all.some(']
   ]),
+  ...caughtBy('test/unit/client/lying-nodes.test.ts', [
+    ['a node chooses the network', BATCH, 'this.settings.network ?? parts.network', 'parts.network'],
+    ['an abandoned branch may answer', BATCH, 'recovery === null && recoveries?.length', 'false'],
+    ['a forgotten resend had no effect', BATCH, ' && this.#submissions === 1', '']
+  ]),
   ...caughtBy('test/unit/users/calls.test.ts', [
     ['a batch counts as one message', REQUEST_CALLS, 'counted < count', 'counted < 1'],
     ['a batch may exceed the rate', REQUEST_CALLS, 'count > most', 'false'],

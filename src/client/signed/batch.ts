@@ -24,6 +24,7 @@ export interface Executed {
 }
 
 export interface BatchParts {
+  /** The node's word. It counts only for a client that was given no network. */
   network: string
   /** The time of the node that will get the batch. */
   nodeMs: number
@@ -48,7 +49,9 @@ export class BatchMaker {
 
   make(parts: BatchParts): SignedBatch {
     new DataView(this.#nonce.buffer).setBigUint64(8, this.#count++)
-    return new SignedBatch(this.keyPair.publicKey, parts, this.#nonce, this.settings)
+    // A node may name one network when the client connects, and then another.
+    const network = this.settings.network ?? parts.network
+    return new SignedBatch(this.keyPair.publicKey, { ...parts, network }, this.#nonce, this.settings)
   }
 
   async sign(batch: SignedBatch): Promise<void> {
@@ -64,6 +67,7 @@ export class SignedBatch {
   readonly #lagMs: number
   /** On the steady clock. */
   readonly #madeMs = performance.now()
+  #submissions = 0
   isSigned = false
 
   constructor(
@@ -95,14 +99,24 @@ export class SignedBatch {
 
   /** Gives the batch to a node. Returns the function that ends the wait. */
   submit(calls: Calls, take: (reply: Reply) => void, loss: (error: HotPocketClientError) => void): () => void {
+    this.#submissions++
     return calls.open(REQUEST_CALL, this.#call, {
       answer: (body) => take(decodeAnswers(body, this.parts.messages.length)),
       refusal: (refusal) => {
         Terms.of(calls)?.hearTime(refusal.timeMs)
-        take(readRefusal(refusal))
+        const reply = readRefusal(refusal)
+        take(this.#cameTooLate(reply) ? { ...reply, status: 'not_executed', code: 'expired' } : reply)
       },
       loss
     })
+  }
+
+  /**
+   * A node may have forgotten the time in which a batch from a very slow clock would have lived. That is as good as
+   * `expired`, but only if nobody has had the batch before.
+   */
+  #cameTooLate({ code, seq }: NoAnswers): boolean {
+    return code === 'forgotten' && seq === null && this.#submissions === 1 && this.#lagMs > this.parts.lifeMs
   }
 
   /** Returns each request's result, with its verified receipt if receipts are wanted, or why the reply does not count. */
@@ -113,12 +127,14 @@ export class SignedBatch {
     const { recoveries, validators } = this.trust
     try {
       return buildReceipts({ user, content, answers, proof }).map((receipt, index) => {
-        verifyReceipt(receipt, {
+        const { recovery } = verifyReceipt(receipt, {
           network: this.parts.network,
           recoveries,
           validators,
           expect: { user, content, index }
         })
+        // The client knew its recoveries before it signed, so only a branch that they gave up can do without them.
+        if (recovery === null && recoveries?.length) throw new Error('it is of the ledgers that a recovery gave up')
         return { answer: answers[index] ?? null, seq: receipt.ledger.seq, receipt }
       })
     } catch (error) {
@@ -130,10 +146,9 @@ export class SignedBatch {
   explain({ status, code, reason, seq }: NoAnswers, url: string): HotPocketClientError {
     const fail = (own: HotPocketClientError['code'], message: string) =>
       new HotPocketClientError(own, message, { url, seq: seq ?? undefined })
-    // A network may have forgotten the time in which a batch from a very slow clock would have lived.
-    const isExpired = code === 'expired' || (code === 'forgotten' && this.#lagMs > this.parts.lifeMs)
-    if (isExpired && this.#lagMs > this.parts.lifeMs / 2) {
-      const lag = `this machine's clock is ${Math.round(this.#lagMs / 1000)} s behind that of ${url}`
+    const isLagging = this.#lagMs > this.parts.lifeMs / 2
+    const lag = `this machine's clock is ${Math.round(this.#lagMs / 1000)} s behind that of ${url}`
+    if (code === 'expired' && isLagging) {
       return fail('wrong_clock', `the request expired without effect, because ${lag}: set the clock`)
     }
     if (status === 'refused' && code === 'not_updated') return fail('unsupported', reason)
@@ -141,10 +156,9 @@ export class SignedBatch {
     if (status === 'not_executed') {
       return fail('no_effect', `the request had no effect${seq === null ? '' : ` in ledger ${seq}`}: ${reason}`)
     }
-    if (code === 'answers_dropped') {
-      return fail('answer_dropped', `ledger ${seq} executed the request, but the nodes did not agree on the outputs`)
-    }
-    const message = `the request may or may not be executed; ${url} could not show its outcome: ${reason}`
+    if (code === 'answers_dropped') return fail('answer_dropped', `in ledger ${seq}, ${reason}`)
+    const hint = isLagging ? `; ${lag}` : ''
+    const message = `the request may or may not be executed; ${url} could not show its outcome: ${reason}${hint}`
     return fail(code === 'bad_answer' ? code : 'unknown_outcome', message)
   }
 }

@@ -21,10 +21,11 @@ export const textsOf = ({ content }: Submission): string[] =>
   decodeRequestBatch(content).messages.map((message) => Buffer.from(message).toString())
 
 export class PaperNodes {
-  readonly network = new PaperNetwork()
   /** The messages of each batch that has run. */
   readonly executed: string[][] = []
   readonly #ran = new Map<string, Ran>()
+
+  constructor(readonly network = new PaperNetwork()) {}
 
   /** What an honest node does. */
   readonly run = async (submission: Submission): Promise<Answered> => {

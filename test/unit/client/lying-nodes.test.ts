@@ -1,0 +1,84 @@
+import { describe, expect, it } from 'vitest'
+import { WebSocket } from 'ws'
+import { decodeRequestBatch } from '../../../src/codec/request-batch.js'
+import type { Outcome } from '../../../src/users/requests/types.js'
+import { SIGNERS } from '../ledger/chain.js'
+import { configOf, PaperNetwork } from '../receipts/rig.js'
+import { connect, PaperNodes, silence } from './paper-nodes.js'
+
+const HOUR_MS = 3_600_000
+const FORGOTTEN: Outcome = { status: 'unknown', code: 'forgotten', reason: 'it is too long ago' }
+
+const codeOf = (call: Promise<unknown>) => call.catch(({ code }) => code)
+
+describe('a client that knows its network', () => {
+  it('neither signs for nor believes another one that the node names next', async () => {
+    const network = new PaperNodes().network.id
+    const forgers = new PaperNodes(new PaperNetwork(configOf(SIGNERS.slice(0, 1))))
+    const node = await forgers.start()
+    const openWebSocket = (url: string) => {
+      const socket = new WebSocket(url)
+      let hasLied = false
+      return socket.prependListener('message', (data, isBinary) => {
+        if (hasLied || isBinary || !String(data).includes('"calls"')) return
+        hasLied = true
+        socket.emit('message', Buffer.from(String(data).replace(forgers.network.id, network)), false)
+      })
+    }
+    const client = await connect([node], { network, openWebSocket })
+    expect(await codeOf(client.request('a'))).toBe('bad_answer')
+    expect(new Set(node.got.map(({ content }) => decodeRequestBatch(content).networkId))).toEqual(new Set([network]))
+  })
+
+  async function startNaming(nodes: PaperNodes, recoveries: string[]) {
+    const node = await nodes.start()
+    const openWebSocket = (url: string) => {
+      const socket = new WebSocket(url)
+      const emit = socket.emit.bind(socket)
+      socket.emit = (name: string, data?: unknown, ...rest: unknown[]) => {
+        const isChallenge = name === 'message' && String(data).includes('public_challenge')
+        return emit(name, isChallenge ? JSON.stringify({ ...JSON.parse(String(data)), recoveries }) : data, ...rest)
+      }
+      return socket
+    }
+    return async (accepted: string[]) =>
+      codeOf((await connect([node], { network: nodes.network.id, recoveries: accepted, openWebSocket })).request('a'))
+  }
+
+  it('believes no branch that its recovery gave up', async () => {
+    const [abandoned, recovered] = [new PaperNodes(), new PaperNodes()]
+    const { hash } = recovered.network.recover(SIGNERS.slice(0, 2))
+    expect(await (await startNaming(abandoned, [hash]))([hash])).toBe('bad_answer')
+    expect(await (await startNaming(recovered, [hash]))([hash])).toBe('A')
+  })
+
+  it('believes no branch that a second recovery gave up, if it knows the number', async () => {
+    const [abandoned, recovered] = [new PaperNodes(), new PaperNodes()]
+    abandoned.network.recover(SIGNERS.slice(0, 2))
+    const hashes = [2, 1].map((count) => recovered.network.recover(SIGNERS.slice(0, count)).hash)
+    const accepted = hashes.map((hash, index) => `${index + 1}:${hash}`)
+    expect(await (await startNaming(abandoned, hashes))(accepted)).toBe('bad_answer')
+    expect(await (await startNaming(recovered, hashes))(accepted)).toBe('A')
+  })
+})
+
+describe("a node whose clock is ahead of the user's, and which has forgotten the request", () => {
+  const ahead = () => ({ timeMs: Date.now() + HOUR_MS })
+
+  it('shows that it had no effect, if no node had it before', async () => {
+    const node = await new PaperNodes().start(() => FORGOTTEN, ahead())
+    expect(await codeOf((await connect([node])).request('a'))).toBe('wrong_clock')
+  })
+
+  it('shows nothing if a ledger took it', async () => {
+    const node = await new PaperNodes().start(() => ({ ...FORGOTTEN, seq: 7 }), ahead())
+    expect(await codeOf((await connect([node])).request('a'))).toBe('unknown_outcome')
+  })
+
+  it('shows nothing if it was sent before', async () => {
+    const nodes = new PaperNodes()
+    const first = await nodes.start((batch) => nodes.run(batch).then(() => first.server.stop().then(silence)), ahead())
+    const client = await connect([first, await nodes.start(() => FORGOTTEN)])
+    expect([await codeOf(client.request('a')), nodes.executed]).toEqual(['unknown_outcome', [['a']]])
+  })
+})
