@@ -63,6 +63,9 @@ export const RECEIPT_MUTANTS: UnitMutant[] = [
   service('an unknown fate passes for "not executed"', 'Promise.resolve(FORGOTTEN)', 'Promise.resolve(EXPIRED)'),
   service('waiters are not bounded', 'own < Math.min(', 'true || own < Math.min('),
   service('resends are not metered', 'waiter.isResend && this.#timeOf(waiter).isSpent', 'false'),
+  service('sending an answer again is free', 'this.#spendOn(waiter, bytesOf(result))', 'void 0'),
+  service('raw requests share an answer for free', 'given.has(place.user)', 'false'),
+  service('a batch gets any number of copies', '> WAITER_LIMITS.copiedBytes', '< 0'),
   service('a receipt waits for the pace', 'nextLedger.want(seq)', 'void nextLedger'),
   results('an answer comes before the state', 'seq + 1 < (backlog.next ?? 0) && ', ''),
   results('a missing answer is final', 'isFinal && fits', 'fits')

@@ -7,7 +7,7 @@ import { RAW_MARK } from '../../codec/receipts/answer-hashes.js'
 import { answerHashes } from '../../codec/receipts/answers-record.js'
 import { toHex } from '../../crypto/index.js'
 import type { LedgerStore } from '../../ledger/index.js'
-import type { AnswerPath, Hash, LedgerProof } from '../../model/index.js'
+import type { AnswerPath, Hash, LedgerProof, PublicKey } from '../../model/index.js'
 import type { Answered, Outcome, Requests, Submission, Unknown } from '../../users/requests/types.js'
 import type { LedgerFollower } from '../driver/chain.js'
 import type { BatchPlace, RecordedAnswers } from '../execution/ledger-requests.js'
@@ -22,8 +22,10 @@ export const WAITER_LIMITS = {
   /** The share of the node's time that one origin may spend on the answers to resends, and on receipts for them. */
   resendShare: 0.1,
   resendBurstMs: 1000,
-  /** Reading and hashing a stored ledger is counted at this speed. */
+  /** Reading and hashing a stored ledger is counted at this speed, and so is sending its answers. */
   loadedBytesPerMs: 100_000,
+  /** Each raw request of a batch gets its user's whole output. All copies but the first may have this size. */
+  copiedBytes: 8 * 1024 * 1024,
   origins: 4096
 }
 
@@ -45,7 +47,7 @@ interface Waiter {
   origin: string
   /** The receipts' ids derive from this. It is null if no receipts are wanted. */
   secret: Uint8Array | null
-  /** Its batch was known when it came, so it costs the node time without waiting for a ledger of its own. */
+  /** It costs the node time that no ledger bounds: its batch was known when it came, or its raw answer was given before. */
   isResend: boolean
   seq?: number
   /** Set while only the receipts are awaited. */
@@ -72,6 +74,8 @@ export class RequestService implements Requests, LedgerFollower {
   readonly #queued = new Map<Hash, Set<Waiter>>()
   /** What is to be done once the next ledger has closed. */
   readonly #afterLedger = new Set<() => void>()
+  /** The users whose whole output of a ledger has been given as the answer to a raw request. */
+  readonly #givenRaw = new WeakMap<RecordedAnswers, Set<PublicKey>>()
   readonly #resendTimes = new BoundedMap<string, TimeShare>(WAITER_LIMITS.origins)
 
   constructor(options: RequestServiceOptions) {
@@ -147,6 +151,7 @@ export class RequestService implements Requests, LedgerFollower {
         this.#count(waiter.origin, -1)
         signal.removeEventListener('abort', cancel)
         waiter.leave()
+        if (waiter.isResend && result.status === 'answered') this.#spendOn(waiter, bytesOf(result))
         resolve(result)
       }
     }
@@ -185,7 +190,7 @@ export class RequestService implements Requests, LedgerFollower {
     const listener: ResultListener = (result, loadedBytes) => {
       if (result.status === 'ran') this.#metered(waiter, () => this.#answer(waiter, result))
       else waiter.end(result)
-      if (loadedBytes > 0) this.#timeOf(waiter).spend(loadedBytes / WAITER_LIMITS.loadedBytesPerMs)
+      if (loadedBytes > 0) this.#spendOn(waiter, loadedBytes)
     }
     waiter.leave = () => results.forget(seq, listener)
     results.listen(seq, listener)
@@ -199,6 +204,7 @@ export class RequestService implements Requests, LedgerFollower {
       return
     }
     const answered: Answered = { status: 'answered', seq, answers: answers.answersOf(place) }
+    if (isRaw(answers, place) && this.#endIfCopiedTooOften(waiter, answered, answers, place)) return
     const { secret } = waiter
     if (secret === null) {
       waiter.end(answered)
@@ -216,6 +222,23 @@ export class RequestService implements Requests, LedgerFollower {
       this.#afterLedger.add(prove)
       waiter.leave = () => this.#afterLedger.delete(prove)
     }
+  }
+
+  /** All raw requests of a user in one ledger have the same answer, so small requests could ask for gigabytes. */
+  #endIfCopiedTooOften(
+    waiter: Waiter,
+    { seq, answers }: Answered,
+    ledger: RecordedAnswers,
+    place: BatchPlace
+  ): boolean {
+    if ((place.count - 1) * (answers[0]?.payload.length ?? 0) > WAITER_LIMITS.copiedBytes) {
+      waiter.end({ status: 'unknown', code: 'answers_dropped', reason: TOO_MANY_COPIES, seq })
+      return true
+    }
+    const given = this.#givenRaw.get(ledger) ?? new Set<PublicKey>()
+    if (given.has(place.user)) waiter.isResend = true
+    this.#givenRaw.set(ledger, given.add(place.user))
+    return this.#endIfOverdrawn(waiter)
   }
 
   /** Resolves to the reason if there is no proof. A failure is not remembered, because damage gets repaired. */
@@ -239,8 +262,12 @@ export class RequestService implements Requests, LedgerFollower {
 
   #endIfOverdrawn(waiter: Waiter): boolean {
     const isOverdrawn = waiter.isResend && this.#timeOf(waiter).isSpent
-    if (isOverdrawn) interrupt(waiter, 'busy', 'this address has asked for too many recorded answers: try again soon')
+    if (isOverdrawn) waiter.end({ status: 'unknown', code: 'busy', reason: OVERDRAWN, seq: waiter.seq })
     return isOverdrawn
+  }
+
+  #spendOn(waiter: Waiter, bytes: number): void {
+    this.#timeOf(waiter).spend(bytes / WAITER_LIMITS.loadedBytesPerMs)
   }
 
   #timeOf({ origin }: Waiter): TimeShare {
@@ -249,6 +276,14 @@ export class RequestService implements Requests, LedgerFollower {
 }
 
 const CANCELLED = 'the wait was ended'
+const OVERDRAWN = 'this address has asked for too many recorded answers: try again soon'
+const TOO_MANY_COPIES =
+  "the request took effect, but its batch is too large for each request to get the user's whole output: await each answer"
+
+const bytesOf = ({ answers }: Answered): number =>
+  answers.reduce((sum, answer) => sum + (answer?.payload.length ?? 0), 0)
+
+const isRaw = ({ record }: RecordedAnswers, { first }: BatchPlace): boolean => record.row(first).form >= RAW_MARK
 
 /** Answers that are known are given, even if their receipts are not. */
 function interrupt(waiter: Waiter, code: Unknown['code'], reason: string): void {
@@ -256,11 +291,11 @@ function interrupt(waiter: Waiter, code: Unknown['code'], reason: string): void 
   waiter.end(answered ? { ...answered, noProof: reason } : { status: 'unknown', code, reason, ...(seq && { seq }) })
 }
 
-export function pathsOf({ record }: RecordedAnswers, { first, count }: BatchPlace, secret: Uint8Array): AnswerPath[] {
-  const isRaw = record.row(first).form >= RAW_MARK
-  return Array.from({ length: count }, (_, index) => ({
+export function pathsOf(answers: RecordedAnswers, place: BatchPlace, secret: Uint8Array): AnswerPath[] {
+  const raw = isRaw(answers, place)
+  return Array.from({ length: place.count }, (_, index) => ({
     id: toHex(answerHashes.id(secret, index)),
-    ...(isRaw && { raw: true }),
-    path: record.path(first + index)
+    ...(raw && { raw }),
+    path: answers.record.path(place.first + index)
   }))
 }

@@ -81,6 +81,8 @@ export class RequestCalls implements CallService {
   }
 
   #reply(call: Call, outcome: Outcome): void {
+    // Answers may be large, and a connection that has closed may have had many calls open.
+    if (call.signal.aborted) return
     if (outcome.status === 'answered') return void call.answer(encodeAnswers(outcome))
     const { code, reason, ...details } = outcome
     call.refuse(code, reason, { ...details, timeMs: this.terms().timeMs })

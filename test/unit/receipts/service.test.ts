@@ -231,6 +231,42 @@ describe('a resend', () => {
   })
 })
 
+describe('one large answer', () => {
+  const LARGE = { length: 64 * 1024 * 1024 } as Uint8Array
+  const codesOf = async (outcomes: Promise<Outcome>[]) =>
+    (await Promise.all(outcomes)).map((outcome) => ('code' in outcome ? outcome.code : outcome.status))
+
+  function answerLarge(...batches: LedgerInput[]): void {
+    const ran = node.take(...batches)
+    ran.answers.answersOf = ({ count }) => Array.from({ length: count }, () => ({ kind: 'bytes', payload: LARGE }))
+    node.answer(ran)
+    node.close()
+  }
+
+  it.each([
+    ['resends', false, () => batch],
+    ['resends that want receipts', true, () => batch],
+    ['the raw requests of its user', false, () => node.network.batch(ALICE, ['a'], true)]
+  ])("goes to %s only within their origin's time", async (_, wantsReceipts, make) => {
+    batch = node.network.batch(ALICE, ['a'])
+    const batches = Array.from({ length: 5 }, make)
+    const outcomes = batches.map((each) => node.submit(each, { wantsReceipts }))
+    answerLarge(...new Set(batches))
+    expect(await codesOf(outcomes)).toEqual(['answered', 'answered', 'answered', 'busy', 'busy'])
+  })
+
+  it('is not copied for each request of a batch under the interface hotpocket', async () => {
+    node.network.config = { ...node.network.config, interface: 'hotpocket' }
+    const batches = [batch, node.network.batch(ALICE, ['alone'])]
+    const outcomes = batches.map((each) => node.submit(each))
+    const ran = node.network.run(batches, {}, () => [])
+    for (const { id } of batches) node.events.emit('taken', { id, seq: 1 })
+    ran.answers.answersOf = ({ count }) => Array.from({ length: count }, () => ({ kind: 'bytes', payload: LARGE }))
+    node.answer(ran)
+    expect(await codesOf(outcomes)).toEqual(['answers_dropped', 'answered'])
+  })
+})
+
 it('bounds the waiters of an origin, and frees the places of those who leave', async () => {
   const leaving = Array.from({ length: WAITER_LIMITS.ofOrigin / 64 }, () => new AbortController())
   setMaxListeners(0, ...leaving.map(({ signal }) => signal))
