@@ -3,7 +3,7 @@
  * remembers it for at least as long. No batch is therefore taken twice. protocols/requests.md has the argument.
  */
 import { REQUEST_BATCH } from '../codec/request-batch.js'
-import type { BatchSignature, Hash, LedgerInput, Proposal } from '../model/index.js'
+import type { BatchSignature, Hash, LedgerInput, Proposal, PublicKey } from '../model/index.js'
 import { findTaken, isCrowded, type TakenLog } from './taken-log.js'
 
 export type BatchInput = LedgerInput & { batch: BatchSignature }
@@ -39,6 +39,16 @@ export function roomForBatches(tip: Pick<Tip, 'timeMs' | 'taken'>, timeMs: numbe
   return isCrowded(tip.taken, timeMs) ? timeMs - tip.timeMs : Number.POSITIVE_INFINITY
 }
 
+/** A batch that is not valid yet holds back its user's later ones in the same proposal, which may have shorter lives. */
+function withoutObstacles<T extends BatchInput>(tip: Tip, timeMs: number, batches: T[]): T[] {
+  const waiting = new Set<PublicKey>()
+  return batches.filter((input) => {
+    const obstacle = findObstacle(tip, timeMs, input)
+    if (obstacle === 'premature') waiting.add(input.user)
+    return obstacle === null && !waiting.has(input.user)
+  })
+}
+
 /**
  * Returns the ids of the candidate's batches that the ledger may take. Scarce room goes in turn to each proposal's own
  * and forwarded batches, so a crowd of keys at one node gets only that node's share.
@@ -46,7 +56,7 @@ export function roomForBatches(tip: Pick<Tip, 'timeMs' | 'taken'>, timeMs: numbe
 export function admitBatches(tip: Tip, timeMs: number, candidate: readonly Proposal[]): ReadonlySet<Hash> {
   const admitted = new Set<Hash>()
   let lanes = candidate
-    .map(({ inputs }) => inputs.filter(isBatch).filter((input) => findObstacle(tip, timeMs, input) === null))
+    .map(({ inputs }) => withoutObstacles(tip, timeMs, inputs.filter(isBatch)))
     .flatMap((all) => [all.filter(({ untilSeq }) => untilSeq === 0), all.filter(({ untilSeq }) => untilSeq > 0)])
     .filter((lane) => lane.length > 0)
   if (lanes.length === 0) return admitted

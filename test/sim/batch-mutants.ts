@@ -47,6 +47,7 @@ export const BATCH_UNIT_MUTANTS: UnitMutant[] = [
   ofRules(['any record extends the log', LOG, 'if (!isLinkedBy(record, missing)) continue', '']),
   ofRules(['expired records crowd the log', LOG, 'return live >= TAKEN_LIMITS.crowdedIds', 'return true']),
   ofRules(['a crowded log grows freely', 'consensus/request-batches.ts', 'admitted.size >= room', 'false']),
+  ofRules(['a short life overtakes a long one', 'consensus/request-batches.ts', ' && !waiting.has(input.user)', '']),
   ofRules(["a user's requests are not counted", 'consensus/close-ledger.ts', 'queue.requestsLeft -= requests', '']),
   ofIntake([
     'a resend needs no signature',

@@ -59,6 +59,15 @@ describe('a ledger', () => {
     expect(close(TIP, 2000, lists, { ...CONFIG, signedOnly: true }).inputs).toEqual([first, second, third])
   })
 
+  it('lets no batch overtake one of its user that is not valid yet', () => {
+    const long = batch('long', { user: 'u', nonce: '1', expiryMs: 2001 + LIFE })
+    const [short, other] = [batch('short', { user: 'u', nonce: '2' }), batch('other')]
+    expect(close(TIP, 2000, [[long, short, other]]).inputs).toEqual([other])
+    expect(close(TIP, 2001, [[long, short]]).inputs).toEqual([long, short])
+    // One validator cannot hold back what another proposes.
+    expect(close(TIP, 2000, [[long], [short]]).inputs).toEqual([short])
+  })
+
   it('counts each request against the limits of a user and of the ledger', () => {
     const own = ['1', '2', '3', '4', '5'].map((nonce) => batch(nonce, { user: 'u', nonce, requests: 1024 }))
     expect(close(TIP, 2000, [own]).inputs).toEqual(own.slice(0, 4))
