@@ -43,6 +43,14 @@ export const HTTP_MUTANTS: UnitMutant[] = [
     ['an upgrade overtakes a response', FRONT, 'if (line === undefined) return void next()', 'return void next()'],
     ['a stop cuts requests off', 'users/port.ts', 'closeIdleConnections', 'closeAllConnections']
   ]),
+  ...caughtBy('form', [
+    [
+      'a word in a file decides the form',
+      'node/http/program-in-force.ts',
+      'await answersInFrames(this.#parts.reads)',
+      'null'
+    ]
+  ]),
   ...caughtBy('pages', [
     ['a link leads out of the page', PAGE_FILES, ' && isShown(relative(root, place).split(sep))', ''],
     [

@@ -1,6 +1,9 @@
 import fs from 'node:fs'
 import { join } from 'node:path'
+import { createKeyPair } from '../../crypto/index.js'
+import { withDeadline } from '../../network/index.js'
 import { Pacer } from '../../state/disk/pacer.js'
+import { ReadError, type Reads } from '../../users/index.js'
 import { listBelow, readPart } from '../program/files.js'
 import { PIECE_BYTES } from '../program/manifest.js'
 import { PAGE_FOLDER } from '../program/page.js'
@@ -10,10 +13,30 @@ const MARK = Buffer.from('malformed frame')
 const SEARCHED_BYTES_MAX = 256 * 1024 * 1024
 /** Other people's packages may have those words for frames of their own. */
 const FOREIGN = new RegExp(`(^|/)node_modules/(?!hp-p2p/)|^${PAGE_FOLDER}/`)
+/** A library answers every read with this one frame, whatever its handler does, unless it is in raw mode. */
+// biome-ignore lint/suspicious/noControlCharactersInRegex: RS begins a frame.
+const ANSWER_OF_READ = /^\x1e- (text|json|bytes|error) [^\x1e\n]*\n$/
+const ASKING_MS = 20_000
 
 /**
- * True if the program in `bin` holds a contract library. A library that is missed here, as in an archive, gets plain
- * lines, which it answers too.
+ * Lets the program show whether it speaks frames, by an empty read. Returns null if it never will, because this node
+ * serves no reads or the program fails in them. Rejects if it may later.
+ */
+export async function answersInFrames(reads: Pick<Reads, 'read'>): Promise<boolean | null> {
+  try {
+    const output = await withDeadline(ASKING_MS, undefined, (signal) =>
+      reads.read(createKeyPair().publicKey, Buffer.from('\n'), signal)
+    )
+    return ANSWER_OF_READ.test(Buffer.concat(output).toString('latin1'))
+  } catch (error) {
+    if (error instanceof ReadError && (error.code === 'off' || error.code === 'failed')) return null
+    throw error
+  }
+}
+
+/**
+ * Guesses whether the program in `bin` holds a contract library, where no read can tell. A library that is missed here,
+ * as in an archive, gets plain lines, which it answers too.
  */
 export async function holdsLibrary(bin: string): Promise<boolean> {
   const { files } = await listBelow(bin).catch(() => ({ files: [] }))

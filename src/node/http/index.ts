@@ -9,7 +9,6 @@ import { createApiRoutes } from '../../users/http/api/routes.js'
 import type { ApiNode } from '../../users/http/api/types.js'
 import { createPageFallback } from '../../users/http/pages.js'
 import type { HttpFallback, HttpRoute, HttpService } from '../../users/http/types.js'
-import type { Reads } from '../../users/index.js'
 import type { Requests } from '../../users/requests/types.js'
 import type { UserInputs } from '../inputs/user-inputs.js'
 import { PageFiles } from './page-files.js'
@@ -20,7 +19,6 @@ export interface HttpParts extends ProgramParts {
   networkId: Hash
   users: Pick<UserInputs, 'inputBytes' | 'batches'>
   requests: Requests
-  reads: Reads
   subscriptions: EventService
 }
 

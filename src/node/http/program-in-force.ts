@@ -2,12 +2,13 @@ import { contractPaths, type NodeConfig } from '../../config/index.js'
 import type { LedgerStore } from '../../ledger/index.js'
 import type { Hash } from '../../model/index.js'
 import { HttpError } from '../../users/http/errors.js'
+import type { Reads } from '../../users/index.js'
 import type { Installed, Programs } from '../deploy/programs.js'
 import type { Chain } from '../driver/chain.js'
 import { readConfig } from '../driver/read-chain.js'
 import { NodeError } from '../errors.js'
 import type { AgreedState } from '../execution/agreed-state.js'
-import { holdsLibrary } from './frames-in-program.js'
+import { answersInFrames, holdsLibrary } from './frames-in-program.js'
 
 export interface ProgramParts {
   config: NodeConfig
@@ -15,6 +16,7 @@ export interface ProgramParts {
   chain: Pick<Chain, 'agreed'>
   programs: Pick<Programs, 'use'>
   agreedState: AgreedState
+  reads: Reads
 }
 
 const notReady = () =>
@@ -22,12 +24,15 @@ const notReady = () =>
     retryAfterMs: 1000
   })
 
+const FORM_UNKNOWN =
+  'this node cannot ask the program just now whether it has a library: try again, or add ?raw=false if it has, and ?raw if not'
+
 /** The program that this node's executions have reached. Its methods reject with an HttpError while there is none. */
 export class ProgramInForce {
   readonly #parts: ProgramParts
   readonly #bin: string
   #agreed: { configHash: Hash; program: Hash | undefined } | null = null
-  #searched: { hash: Hash | undefined; holdsLibrary: Promise<boolean> } | null = null
+  #form: { hash: Hash | undefined; isFramed: Promise<boolean> } | null = null
 
   constructor(parts: ProgramParts) {
     this.#parts = parts
@@ -52,12 +57,20 @@ export class ProgramInForce {
     const { chain, config } = this.#parts
     // This interface keeps messages apart itself, and the node gives them without frames.
     if (chain.agreed.interface === 'hotpocket') return true
-    return await this.use(async (bin, { program }) => {
-      const settings = (program ?? config.contract).settings ?? []
-      if (settings.some((setting) => setting === 'resident=true' || setting.startsWith('adapter='))) return true
-      if (this.#searched === null || this.#searched.hash !== program?.hash)
-        this.#searched = { hash: program?.hash, holdsLibrary: holdsLibrary(bin) }
-      return await this.#searched.holdsLibrary
+    const { program } = await this.use(async (_, installed) => installed)
+    const settings = (program ?? config.contract).settings ?? []
+    if (settings.some((setting) => setting.startsWith('adapter='))) return true
+    if (this.#form === null || this.#form.hash !== program?.hash)
+      this.#form = { hash: program?.hash, isFramed: this.#findForm(settings.includes('resident=true')) }
+    const form = this.#form
+    return await form.isFramed.catch(() => {
+      if (this.#form === form) this.#form = null
+      throw new HttpError(503, 'not_ready', FORM_UNKNOWN, { retryAfterMs: 1000 })
     })
+  }
+
+  /** The read must run outside `use`, because it may wait for a deploy. */
+  async #findForm(isResident: boolean): Promise<boolean> {
+    return (await answersInFrames(this.#parts.reads)) ?? (isResident || (await this.use(holdsLibrary)))
   }
 }

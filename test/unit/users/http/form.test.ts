@@ -1,0 +1,42 @@
+import { join } from 'node:path'
+import { describe, expect, it } from 'vitest'
+import { ProgramInForce, type ProgramParts } from '../../../../src/node/http/program-in-force.js'
+import { ReadError } from '../../../../src/users/index.js'
+import { makeTempDir } from '../../../helpers/cluster.js'
+import { writeTree } from '../../../helpers/trees.js'
+
+const LIBRARY = 'malformed frame'
+
+/** A program of one file, whose reads have these results, one after another. */
+async function programWith(text: string, ...results: (string | ReadError)[]) {
+  const dir = await makeTempDir()
+  writeTree(join(dir, 'bin'), { program: text })
+  const read = async () => {
+    const result = results.shift() ?? new Error('one read too many')
+    if (typeof result !== 'string') throw result
+    return [Buffer.from(result)]
+  }
+  const parts = { config: { dir, contract: {} }, chain: { agreed: {} }, reads: { read } }
+  const program = new ProgramInForce(parts as unknown as ProgramParts)
+  program.use = (work) => work(join(dir, 'bin'), {} as never)
+  return program
+}
+
+describe('the form of an unsigned request', () => {
+  it("follows the program's answer to one read, whatever its files hold", async () => {
+    const packed = await programWith('', '\x1e- error unknown command\n')
+    expect([await packed.readsFrames(), await packed.readsFrames()]).toEqual([true, true])
+    for (const output of ['', 'raw', '\n']) expect(await (await programWith(LIBRARY, output)).readsFrames()).toBe(false)
+  })
+
+  it('follows the files only where no read can tell', async () => {
+    expect(await (await programWith(LIBRARY, new ReadError('off', ''))).readsFrames()).toBe(true)
+    expect(await (await programWith('', new ReadError('failed', ''))).readsFrames()).toBe(false)
+  })
+
+  it('is not guessed while reads are busy', async () => {
+    const program = await programWith(LIBRARY, new ReadError('busy', ''), 'raw')
+    await expect(program.readsFrames()).rejects.toMatchObject({ status: 503 })
+    expect(await program.readsFrames()).toBe(false)
+  })
+})
