@@ -5,6 +5,8 @@ import { limits } from '../contract.js'
 export const ANSWER_BYTES_MAX = 4 * 1024 * 1024
 /** After this many requests have run out of time, the rest of the ledger is refused, before it runs out of time too. */
 const TIMEOUTS_MAX = 3
+/** One message can hold thousands of requests, so this share of a ledger is kept for users who have had none. */
+const FIRST_REQUESTS_SHARE = 1 / 4
 /** The library refuses answers beyond 7/8 of the limits, but would leave the program's writes in place. */
 const OUTPUT_SHARE = 3 / 4
 const FRAME_HEAD_BYTES = 128
@@ -16,6 +18,7 @@ export class LedgerBudget {
   readonly #requestsMax: number
   readonly #outputBytes = new Map<string, number>()
   readonly #timedOut = new Set<string>()
+  readonly #served = new Set<string>()
   #requests = 0
   #totalBytes = 0
 
@@ -31,9 +34,12 @@ export class LedgerBudget {
   /** Says why the user's next request must not run in this ledger, or returns null. */
   admit(user: string): string | null {
     if (this.#timedOut.has(user))
-      return 'not run, because an earlier request of yours in this ledger took too long: send it again'
-    if (this.#timedOut.size >= TIMEOUTS_MAX || ++this.#requests > this.#requestsMax)
-      return 'not run, because this ledger has no time left: send it again'
+      return 'not run, because an earlier request of yours in this ledger took too long: send it as a new request'
+    const kept = this.#served.has(user) ? Math.floor(FIRST_REQUESTS_SHARE * this.#requestsMax) : 0
+    if (this.#timedOut.size >= TIMEOUTS_MAX || this.#requests >= this.#requestsMax - kept)
+      return 'not run, because this ledger has no time left: send it as a new request'
+    this.#served.add(user)
+    this.#requests++
     return null
   }
 
@@ -53,7 +59,7 @@ export class LedgerBudget {
   }
 }
 
-export const NO_ROOM = 'the answers of this ledger are too large together: send it again'
+export const NO_ROOM = 'the answers of this ledger are too large together: send it as a new request'
 
 /** Users get text where the bytes are text. */
 export const toAnswer = (bytes: Buffer): string | Buffer => (isUtf8(bytes) ? bytes.toString() : bytes)

@@ -91,6 +91,12 @@ describe('the budget of a ledger', () => {
     expect(timed.admit('d')).toContain('no time left')
   })
 
+  it('keeps places for other users when one sends too many requests', () => {
+    const budget = new LedgerBudget(8)
+    const admitted = [...'aaaaaaaaabcd'].filter((user) => budget.admit(user) === null)
+    expect(admitted.join('')).toBe('aaaaaabc')
+  })
+
   it('counts the escapes of an answer, and leaves room for other users', () => {
     const budget = new LedgerBudget(100)
     const lines = Buffer.alloc(ANSWER_BYTES_MAX / 2, '\n')
