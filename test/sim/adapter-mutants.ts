@@ -33,6 +33,7 @@ export const ADAPTER_MUTANTS: UnitMutant[] = [
   piped('standard error reaches a refusal', STDIO, 'this.#options.stderr && ', ''),
   piped('one user hangs again and again', BUDGET, 'this.#timedOut.has(user)', 'false'),
   piped('hanging requests use up the ledger', BUDGET, 'this.#timedOut.size >= TIMEOUTS_MAX', 'false'),
+  piped('one user takes a whole ledger', BUDGET, 'this.#served.has(user)', 'false'),
   mutantIn('wal')('an open transaction is kept', 'sdk/adapters/wal.ts', 'if (countAtCommit === 0) continue', ''),
   served("a crashed request's writes stay", WRITER, 'await this.#undo(before, text)', 'await this.stop()'),
   served('a server whose start writes is kept', WRITER, '!before.isUnchanged()', 'false'),
@@ -43,5 +44,7 @@ export const ADAPTER_MUTANTS: UnitMutant[] = [
   served('a reader keeps a stale server', READER, '} else await this.stop()', '}'),
   routed("a program commands the operator's proxy", ROUTE, '!NOT_FROM_PROGRAMS.test(name)', 'true'),
   routed("a caller's address enters the ledger", ROUTE, 'isFromCallers(name) && ', ''),
+  routed("a proxy's mark makes a repetition a new request", HEADERS, ' && !OF_PROXIES.test(name)', ''),
+  routed("the node's key replaces the application's", ROUTE, '{ remedy: OWN_KEY_REMEDY }', '{}'),
   routed('a signed message goes to any path', ROUTE, ' || target !== targetOf(exchange)', '')
 ]

@@ -35,13 +35,15 @@ import type { HttpFallback } from '../../users/http/types.js'
 const READS_FOR_A_START = 8
 const START_PAUSE_MS = 100
 const NOTHING = Buffer.alloc(0)
+const OWN_KEY_REMEDY =
+  "your Idempotency-Key is not in the node's form, so repeat it only if the application honours that key"
 
 /**
  * The node sets the first three itself. The others command the operator's proxy, or bind the operator's host name beyond
  * this program's time.
  */
 const NOT_FROM_PROGRAMS =
-  /^(hp-|x-accel-)|^(date|idempotency-key|x-sendfile|x-lighttpd-send-file|alt-svc|strict-transport-security|public-key-pins)$/
+  /^(hp-|x-accel-)|^(date|idempotency-key|x-sendfile2?|x-lighttpd-send-file|x-litespeed-location|x-reproxy-url|alt-svc|strict-transport-security|public-key-pins)$/
 
 type Calls = Pick<HttpCalls, 'request' | 'requestSigned' | 'read'>
 
@@ -118,6 +120,9 @@ function findRetryKey(exchange: Exchange): RetryKey | undefined {
 async function request(calls: Calls, exchange: Exchange): Promise<RequestAnswer | null> {
   const key = findRetryKey(exchange)
   const message = toMessage(exchange, exchange.method, await exchange.body(), key && 'idempotency-key')
+  // The node's key would take the place of the application's, and so make another request.
+  if (key === undefined && exchange.header('idempotency-key') !== undefined)
+    return (await calls.request(exchange, message, { remedy: OWN_KEY_REMEDY })).answers[0] ?? null
   const { answers } = await calls.request(exchange, message, key && { key }).catch((error: unknown) => {
     if (!(error instanceof HttpError) || error.details.effect !== 'unknown') throw error
     const reason = `${error.message}, and with the same Host and other headers, or it is a new request`

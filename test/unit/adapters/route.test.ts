@@ -2,10 +2,12 @@ import { describe, expect, it } from 'vitest'
 import { encodeRequestBatch } from '../../../src/codec/request-batch.js'
 import { createKeyPair, Signer, toHex } from '../../../src/crypto/index.js'
 import { createAdapterFallback } from '../../../src/node/http/web-adapter.js'
-import type { HttpCalls } from '../../../src/users/http/api/calls.js'
+import { HttpCalls } from '../../../src/users/http/api/calls.js'
 import { encodeSignedRead } from '../../../src/users/http/api/credentials.js'
 import type { ApiNode } from '../../../src/users/http/api/types.js'
 import type { Exchange } from '../../../src/users/http/exchange.js'
+import type { HttpFallback } from '../../../src/users/http/types.js'
+import { startHttp } from '../users/http/helpers.js'
 
 const networkId = 'a'.repeat(64)
 const signer = new Signer(createKeyPair())
@@ -54,6 +56,24 @@ describe('the route to the http adapter', () => {
     ])
     expect((await call('PUT /a', { headers: { 'idempotency-key': 'own' } })).given[0]).toContain('idempotency-key: own')
     await expect(call('TRACE /a')).rejects.toMatchObject({ status: 405 })
+  })
+
+  it('makes the same request of two attempts that a proxy has marked', async () => {
+    const attempt = async (mark: string) => {
+      const headers = { 'x-request-id': mark, traceparent: mark, via: mark, 'cf-connecting-ip': mark }
+      return (await call('POST /a', { headers })).given
+    }
+    expect(await attempt('1')).toEqual(await attempt('2'))
+  })
+
+  it("offers no key for a repetition that would replace the application's own", async () => {
+    const fallbacks: HttpFallback[] = []
+    const { node, ask } = await startHttp({}, fallbacks)
+    fallbacks.push(createAdapterFallback(node, new HttpCalls(node), async () => true))
+    node.decide = async () => ({ status: 'unknown', code: 'dropped', reason: 'lost' })
+    const own = await ask('/a', { body: 'x', headers: { 'Idempotency-Key': 'own' } })
+    expect([own.headers['idempotency-key'], own.text]).toEqual([undefined, expect.stringContaining('only if')])
+    expect((await ask('/a', { body: 'x' })).headers).toHaveProperty('idempotency-key')
   })
 
   it('frames a response itself, and lets no program speak for the node or to its proxy', async () => {

@@ -6,11 +6,14 @@ import { type Header, isOfConnection } from './message.js'
  * dot too, so a name may have neither. Compressed bytes differ between versions of zlib.
  */
 const NOT_FROM_CALLERS = /^(hp-|x-forwarded-)|^(forwarded|x-real-ip|proxy|accept-encoding)$|[^a-z0-9-]/
+/** Proxies add these. They differ between the attempts of one request, which would then run again, or name its caller. */
+const OF_PROXIES =
+  /^(cf-|x-envoy-|x-b3-)|^(via|cdn-loop|x-request-id|traceparent|tracestate|x-amzn-trace-id|x-cloud-trace-context|true-client-ip|x-client-ip|x-original-forwarded-for)$/
 /** These tell of one node's clock or software. */
 const OF_ONE_NODE =
   /^(date|server|last-modified|age|server-timing|x-runtime|x-response-time|x-process-time|x-request-id|hp-adapter)$/
 
-export const isFromCallers = (name: string): boolean => !NOT_FROM_CALLERS.test(name)
+export const isFromCallers = (name: string): boolean => !NOT_FROM_CALLERS.test(name) && !OF_PROXIES.test(name)
 
 const headerOf = (headers: Header[], wanted: string): string | undefined =>
   headers.find(([name]) => name === wanted)?.[1]

@@ -24,6 +24,8 @@ export interface RequestOptions {
   wantsReceipts?: boolean
   /** Without it, the request is a new one. */
   key?: RetryKey
+  /** Set if the caller cannot repeat the request with the node's key. It says what to do instead. */
+  remedy?: string
 }
 
 export type AnsweredBatch = Answered & SignedBatch
@@ -50,9 +52,9 @@ export class HttpCalls {
     const most = inputBytes - REQUEST_BATCH.headBytes - REQUEST_BATCH.lengthBytes
     if (message.length > most)
       throw new HttpError(413, 'too_large', `a message may have at most ${most} bytes at this node: send less`)
-    const { isRaw = false, wantsReceipts = false, key = createRetryKey(now(), false) } = options
-    exchange.setHeader('Idempotency-Key', key.text)
-    const repeat = `repeat it, here or at another node, with the header "Idempotency-Key: ${key.text}"`
+    const { isRaw = false, wantsReceipts = false, remedy, key = createRetryKey(now(), false) } = options
+    if (remedy === undefined) exchange.setHeader('Idempotency-Key', key.text)
+    const repeat = remedy ?? `repeat it, here or at another node, with the header "Idempotency-Key: ${key.text}"`
     return await exchange.shares.withPlace(exchange.address, 1, () =>
       this.#submit(exchange, signOnce(networkId, key, message, isRaw), wantsReceipts, repeat)
     )
