@@ -31,6 +31,8 @@ import {
   resultOf,
   type WithReceipt
 } from './signed/request.js'
+import { SignedSends } from './signed/sends.js'
+import { checkSlips } from './slips.js'
 import { type CallOptions, type Ending, Waiters, withDeadline } from './waiting.js'
 import { OPEN } from './web-socket.js'
 
@@ -58,6 +60,7 @@ export class HotPocketClient {
   /** The calls that wait for the next connection. */
   readonly #unsent = new Waiters<object, null, null>()
   readonly #outbox: Outbox
+  readonly #sends: SignedSends
   readonly #subscriptions: Subscriptions
   readonly #backoff: ReconnectBackoff
   readonly #detachSignal: () => void
@@ -84,6 +87,7 @@ export class HotPocketClient {
       maxUnsentBytes,
       lostLedger: (notice) => this.#emitter.emitNotice(notice)
     })
+    this.#sends = new SignedSends(this.#line, this.#emitter, (input) => this.requestRaw(input))
     LINES.set(this, this.#line)
     const listens = () => this.#emitter.hasListeners('message') || this.#emitter.hasListeners('output')
     this.#subscriptions = new Subscriptions({ line: this.#line, otherNodes: reconnect ? urls.length - 1 : 0, listens })
@@ -106,6 +110,7 @@ export class HotPocketClient {
    */
   static async connect(urls: string | string[], options: ClientOptions = {}): Promise<HotPocketClient> {
     const list = checkUrls(urls)
+    checkSlips(options)
     if (options.signal?.aborted) throw new HotPocketClientError('aborted', 'connecting was aborted')
     const keyPair = options.keyPair ?? (await (options.keyTools ?? webKeyTools).createKeyPair())
     checkKeyPair(keyPair)
@@ -126,7 +131,7 @@ export class HotPocketClient {
 
   /**
    * Sends an input. Returns its number on this connection, by which a notice names it. Throws `not_connected` or
-   * `too_much_unsent`; nothing is kept for later.
+   * `too_much_unsent`; nothing is kept for later. It is signed only in a network that takes no unsigned inputs.
    */
   send(input: string | Uint8Array): number {
     const socket = this.#connection?.socket
@@ -136,7 +141,8 @@ export class HotPocketClient {
     if (socket.bufferedAmount > this.#options.maxUnsentBytes) {
       throw new HotPocketClientError('too_much_unsent', `${socket.bufferedAmount} bytes wait to be sent: slow down`)
     }
-    socket.send(typeof input === 'string' ? input : (input as Uint8Array<ArrayBuffer>))
+    const isSigned = this.#options.sign !== false && this.#sends.take(input, this.#sent)
+    if (!isSigned) socket.send(typeof input === 'string' ? input : (input as Uint8Array<ArrayBuffer>))
     return this.#sent++
   }
 
@@ -294,6 +300,7 @@ export class HotPocketClient {
     }
     this.#connection = connection
     this.#sent = 0
+    this.#sends.reset()
     this.#backoff.opened()
     const { socket, backlog } = connection
     const listen = (): void => {
@@ -321,6 +328,7 @@ export class HotPocketClient {
     } else if (typeof data === 'string') {
       const notice = readNotice(data)
       if (notice === null) return void this.#takeOutput({ bytes: encodeMessage(data), text: data })
+      if (this.#sends.isOutdated(notice)) return
       reads.takeNotice(notice)
       if (calls.takeNotice(notice)) this.#line.raise(calls)
       this.#requests.takeNotice(notice, challenge)

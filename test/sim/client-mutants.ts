@@ -30,6 +30,10 @@ export const CLIENT_MUTANTS: UnitMutant[] = [
     ['an abandoned branch may answer', BATCH, 'recovery === null && recoveries?.length', 'false'],
     ['a forgotten resend had no effect', BATCH, ' && this.#submissions === 1', '']
   ]),
+  ...caughtBy('test/unit/client/sends.test.ts', [
+    ['send signs in every network', 'client/signed/sends.ts', 'terms?.signedOnly === true', 'terms !== null'],
+    ['send never signs', 'client/signed/sends.ts', 'if (this.#isNeeded) {', 'if (false) {']
+  ]),
   ...caughtBy('test/unit/users/calls.test.ts', [
     ['a batch counts as one message', REQUEST_CALLS, 'counted < count', 'counted < 1'],
     ['a batch may exceed the rate', REQUEST_CALLS, 'count > most', 'false'],

@@ -10,6 +10,10 @@ export class Subscriptions {
   constructor(private readonly host: FeedHost) {}
 
   async open<Value>(topics: string | readonly string[], options: SubscribeOptions): Promise<Subscription<Value>> {
+    if (typeof options === 'function')
+      throw new TypeError(
+        'subscribe takes no callback: use `for await (const event of await client.subscribe(topics))`'
+      )
     const list = typeof topics === 'string' ? [topics] : topics
     const subscription = new Subscription<Value>(this.host, list, options, () => this.#open.delete(subscription))
     this.#listens = this.host.listens()
