@@ -92,8 +92,12 @@ class Client:
     """
 
     def __init__(self, urls, key=None, network=None, timeout=60, patience=10, ssl_context=None):
+        if isinstance(key, (str, bytes, os.PathLike)):
+            raise TypeError("key must be a Key: for a file, use Key.load_or_create(path)")
+        if network is not None and not str(network).strip():
+            raise ClientError("wrong_network", "a network id has 64 hex digits")
         self.key = key or Key()
-        self.network = network and network.lower()
+        self.network = network and network.strip().lower()
         self.timeout, self.patience = timeout, patience
         self._nodes = collections.deque(_Node(url, ssl_context) for url in ([urls] if isinstance(urls, str) else urls))
         if not self._nodes:
@@ -106,6 +110,8 @@ class Client:
 
     def request_many(self, messages, receipt=False, life=None):
         """Runs messages in order under one signature. A message that fails has its ClientError in the returned list."""
+        if isinstance(messages, (str, bytes, bytearray, dict)):
+            raise TypeError("request_many takes a list of messages: for one message, use request")
         return self._run([_encode(message) for message in messages], False, receipt, life)
 
     def request_raw(self, message, receipt=False, life=None):

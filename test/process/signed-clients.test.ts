@@ -79,7 +79,8 @@ it('the Python client signs, reads and subscribes without any package', {
     users: [publicKey, publicKey, publicKey],
     bytes: ['00ff', '00ff'],
     raw: `${totals[2]}\n`,
-    errors: ['contract_error', 'no_effect', 'wrong_network', 'connect_failed']
+    errors: ['contract_error', 'no_effect', 'wrong_network', 'connect_failed'],
+    slips: ['TypeError', 'TypeError', 'wrong_network']
   })
   expect(verifyReceipt(facts.receipt, { network })).toMatchObject({ user: publicKey, request: 'add' })
 })
