@@ -45,7 +45,10 @@ function formatContent(content: string | Uint8Array): string {
   const shown = text.slice(0, SHOWN_CHARS_MAX)
   const cut = shown === text ? '' : ' (cut: --json prints all)'
   if (typeof content !== 'string') return `${formatCount(content.length, 'byte')} in hex: ${shown}${cut}`
-  return formatJson(shown).replace(UNSEEN, (hidden) => `\\u{${hidden.codePointAt(0)?.toString(16)}}`) + cut
+  const quoted = formatJson(shown)
+  // JSON is hard to read with each quote escaped. It stands bare if nothing else in it needs an escape.
+  const isBare = /^(\{.*\}|\[.*\])$/.test(shown) && quoted === `"${shown.replaceAll('"', '\\"')}"`
+  return (isBare ? shown : quoted).replace(UNSEEN, (hidden) => `\\u{${hidden.codePointAt(0)?.toString(16)}}`) + cut
 }
 
 function formatAnswer({ answer }: Proven): [string, string] {

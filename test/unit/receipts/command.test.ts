@@ -39,6 +39,13 @@ describe('hp-p2p verify', () => {
     )
   })
 
+  it('shows JSON without escaped quotes, unless it hides something', async () => {
+    const show = async (text: string) => (await verify(JSON.stringify(await network.receiptOf(ALICE, text)))).stdout
+    expect(await show('{"pay":5}')).toMatch(/\nrequest +\{"pay":5\}\n/)
+    expect(await show('{"pay":\n5}')).toContain('"{\\"pay\\":\\n5}"')
+    expect(await show('{"pay":"\u202e\x9b"}')).not.toMatch(/[\u202e\x9b]/)
+  })
+
   it("keeps a user's text on its line, and out of the terminal's controls", async () => {
     const { stdout } = await verify(
       JSON.stringify(await network.receiptOf(ALICE, '\x1b[2J\r\nanswer      paid\u202e\u200b\x9b'))
