@@ -1,10 +1,13 @@
 import { stat } from 'node:fs/promises'
 import { isIP } from 'node:net'
+import { join } from 'node:path'
 import { type Command, InvalidArgumentError, Option } from 'commander'
 import { closedError } from '../admin/index.js'
+import { shellWord } from '../base/shell-word.js'
 import { errorCodeOf } from '../base/thrown.js'
 import { contractPaths, isContractDir, peerToMultiaddr } from '../config/index.js'
 import { CliError, usageError } from './errors.js'
+import { DEV_NETWORK } from './project/build.js'
 import { unwrap } from './terminal/pasted.js'
 
 export interface JsonOption {
@@ -74,5 +77,10 @@ export async function requireContractDir(dir: string): Promise<void> {
   await stat(contractPaths(dir).config).catch(async (error: unknown) => {
     if (errorCodeOf(error) === 'EACCES') throw await closedError(dir)
   })
+  const devNode = join(dir, DEV_NETWORK, 'node1')
+  if (await isContractDir(devNode))
+    throw new CliError(
+      `${dir} is a project, and no node: name one of the nodes of \`dev\`, such as ${shellWord(devNode)}`
+    )
   throw new CliError(`${dir} is not a contract directory (it has no cfg/hp.cfg): \`hp-p2p new\` makes one`)
 }

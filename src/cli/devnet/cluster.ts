@@ -1,5 +1,6 @@
 import { once } from 'node:events'
 import { formatCount } from '../../base/format.js'
+import { shellWord } from '../../base/shell-word.js'
 import { CliError } from '../errors.js'
 import { onStopSignal, URGENT_SIGNALS } from '../signals.js'
 import { printLine, printNote } from '../terminal/output.js'
@@ -39,6 +40,7 @@ export class Cluster {
     if (node.isStopping) return
     this.#died ??= `the node in ${node.dir} ended (${how})`
     this.show(`the node in ${node.dir} ended (${how}); its log ends with:\n${node.tail()}`)
+    this.show(`To start it again, run \`hp-p2p run ${shellWord(node.dir)}\` in another terminal.`)
   }
 
   interrupt(): void {
