@@ -112,7 +112,7 @@ const networkKeys = {
     words: ['auto', 'on', 'off'],
     fallback: 'auto',
     scope: 'network',
-    doc: 'Accept unsigned inputs: `on`, `off`, or `auto` (only for `fdlist`).'
+    doc: 'Accept unsigned inputs: `on`, `off`, or `auto` (only for `fdlist`). It cannot change after the first start.'
   }),
   wireversion: integerKey({
     min: WIRE.oldest,

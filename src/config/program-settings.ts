@@ -29,6 +29,10 @@ export const NEED_KEYS = Object.keys(NEEDS) as (keyof typeof NEEDS)[]
 export const SETTING_KEYS: ReadonlyMap<string, KeySpec<unknown>> = new Map<string, KeySpec<unknown>>([
   ...NEED_KEYS.map((key) => [key, contractKeys[key]] as const),
   ['resident', switchKey({ fallback: false, doc: 'The program stays alive from ledger to ledger.' })],
+  [
+    'onetimeusers',
+    switchKey({ fallback: false, doc: 'Serve unsigned HTTP requests also where inputs must be signed.' })
+  ],
   ['adapter', wordKey({ words: ['none', 'stdio', 'http'], fallback: 'none', doc: 'The adapter around the program.' })]
 ])
 

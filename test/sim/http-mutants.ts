@@ -25,7 +25,8 @@ export const HTTP_MUTANTS: UnitMutant[] = [
       'if (!isLine) return createRetryKey(0, false)'
     ],
     ['a line cannot be repeated', ROUTES, 'if (given?.isLine) return given', ''],
-    ['a node signs for callers on a signed network', CALLS, 'if (signedOnly)', 'if (false)'],
+    ['a node signs for callers on a signed network', CALLS, 'if (signedOnly && ', 'if (false && '],
+    ['invited one-time users are refused', CALLS, ' && !this.#node.invitesOneTimeUsers()', ''],
     ['an unknown fate looks like a refusal', 'users/http/api/outcomes.ts', 'HttpError(504', 'HttpError(503'],
     ['a browser may run an answer', 'users/http/router.ts', '...INERT_HEADERS, ...CORS', '...CORS'],
     ['a foreign page posts to a local node', ORIGINS, 'isForeign || ', ''],

@@ -6,6 +6,7 @@ import { AdminError, withCommandLock } from '../../admin/index.js'
 import { removeAll } from '../../base/files.js'
 import { shellWord } from '../../base/shell-word.js'
 import { CONFIG_KEY_NAMES, CONFIG_KEYS, contractPaths, createContractDir, loadConfig } from '../../config/index.js'
+import { WIRE } from '../../model/wire.js'
 import { hasSecretName } from '../../node/program/left-out.js'
 import { readDevkitFolder } from '../devnet/devkit.js'
 import { CliError, usageError } from '../errors.js'
@@ -16,6 +17,7 @@ import { loadNode } from '../operator/node-api.js'
 import { findContract } from '../operator/own-program.js'
 import { addPortOptions, type JsonOption, type PortOptions, requireContractDir } from '../options.js'
 import { type AdapterChoice, adapterOption, isAdapter } from '../project/adapters/choice.js'
+import { readContractJson } from '../project/contract-json.js'
 import { addGrantOptions, decideOnNeeds, type GrantOptions } from '../project/grants.js'
 import { listSome, type PrepareOptions, prepareProgram, writeProgram } from '../project/prepare.js'
 import { printable, printFields, printLine, printNote, printValue } from '../terminal/output.js'
@@ -90,6 +92,12 @@ async function createWithProgram(
   )
 }
 
+/** The agreed keys that a project chooses. Without unsigned inputs, users need signed requests from the first ledger on. */
+async function foundingKeysOf(project: string): Promise<object> {
+  const { unsignedinputs } = await readContractJson(project)
+  return unsignedinputs === 'off' ? { unsignedinputs, wireversion: WIRE.requestBatches } : {}
+}
+
 async function runNew(dir: string, options: NewOptions): Promise<void> {
   const project = options.binary && existsSync(join(options.binary, 'contract.json')) ? options.binary : null
   if (project !== null && options.binargs !== undefined)
@@ -97,7 +105,10 @@ async function runNew(dir: string, options: NewOptions): Promise<void> {
   if (isAdapter(options.adapter) && options.binary === undefined) throw usageError('--adapter needs --binary')
   const whole = project ?? (isAdapter(options.adapter) ? (options.binary as string) : null)
   const { program, ...contract } = await findContract(whole === null ? options.binary : undefined, options.binargs)
-  const extra = options.contractid === undefined ? {} : { contractid: options.contractid }
+  const extra = {
+    ...(project !== null && (await foundingKeysOf(project))),
+    ...(options.contractid !== undefined && { contractid: options.contractid })
+  }
   if (whole !== null) await createWithProgram(dir, whole, options, extra)
   else if (program !== null) {
     const command = { binary: contract.binary as string, args: CONFIG_KEYS.binargs.read(contract.binargs ?? []) }
@@ -120,7 +131,8 @@ async function runNew(dir: string, options: NewOptions): Promise<void> {
     ['directory', dir],
     ['public key', id.publicKey],
     ['peer id', id.peerId],
-    ['contract', copied ?? built ?? [binary, ...config.contract.args].join(' ')]
+    ['contract', copied ?? built ?? [binary, ...config.contract.args].join(' ')],
+    ['inputs', config.consensus.signedOnly ? 'signed only' : 'signed or unsigned']
   ])
   for (const warning of config.warnings) printNote(`note: ${warning}`)
   const missing = ready === null ? ` put the contract's program, executable, at ${binary}, then` : ''

@@ -31,6 +31,8 @@ export interface ContractJson extends Record<string, unknown> {
   build?: string[]
   fallback?: string
   state?: string
+  /** For hp.cfg of a network that `new` founds. */
+  unsignedinputs?: 'auto' | 'on' | 'off'
   adapter?: AdapterChoice
   adapteroptions?: Partial<AdapterOptions>
 }
@@ -69,6 +71,7 @@ const KEYS = new Map<string, Read>([
       (value) => isList(value, 1000) && value.every((line) => isText(line))
     )
   ],
+  ['unsignedinputs', CONFIG_KEYS.unsignedinputs.read],
   ['adapteroptions', readAdapterOptions],
   ...[...SETTING_KEYS].map(([key, { read }]): [string, Read] => [key, read])
 ])

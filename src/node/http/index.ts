@@ -10,6 +10,7 @@ import type { ApiNode } from '../../users/http/api/types.js'
 import { createPageFallback } from '../../users/http/pages.js'
 import type { HttpFallback, HttpRoute, HttpService } from '../../users/http/types.js'
 import type { Requests } from '../../users/requests/types.js'
+import type { Programs } from '../deploy/programs.js'
 import type { UserInputs } from '../inputs/user-inputs.js'
 import { PageFiles } from './page-files.js'
 import { ProgramInForce, type ProgramParts } from './program-in-force.js'
@@ -17,6 +18,7 @@ import { createAdapterFallback } from './web-adapter.js'
 
 export interface HttpParts extends ProgramParts {
   networkId: Hash
+  programs: Pick<Programs, 'use' | 'settingsOr'>
   users: Pick<UserInputs, 'inputBytes' | 'batches'>
   requests: Requests
   subscriptions: EventService
@@ -41,6 +43,7 @@ export function createHttpService(parts: HttpParts): HttpService {
         inputBytes: users.inputBytes
       }
     },
+    invitesOneTimeUsers: () => parts.programs.settingsOr(config.contract.settings).includes('onetimeusers=true'),
     readsFrames: () => program.readsFrames(),
     answerOfRead,
     now: () => users.batches.nowMs

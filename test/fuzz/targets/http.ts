@@ -51,6 +51,7 @@ async function openServer(faults: string[]): Promise<UserServer> {
       signedOnly: false,
       inputBytes: LIMITS.messageBytes
     }),
+    invitesOneTimeUsers: () => false,
     readsFrames: async () => true,
     answerOfRead,
     now: () => NOW_MS

@@ -45,8 +45,9 @@ export class HttpCalls {
   async request(exchange: Exchange, message: Uint8Array, options: RequestOptions = {}): Promise<AnsweredBatch> {
     const { networkId, now } = this.#node
     const { signedOnly, inputBytes } = this.#node.facts()
-    if (signedOnly) {
-      const reason = 'this network takes only signed requests: send a batch with HP-User and HP-Signature'
+    if (signedOnly && !this.#node.invitesOneTimeUsers()) {
+      const reason =
+        'this network takes only signed requests: use a client library or `hp-p2p client --request`, or send a batch with HP-User and HP-Signature'
       throw new HttpError(403, 'signed_only', reason)
     }
     const most = inputBytes - REQUEST_BATCH.headBytes - REQUEST_BATCH.lengthBytes

@@ -26,7 +26,7 @@ export function parseRetryKey(header: string): RetryKey {
   const [, seconds, line] = KEY.exec(text) ?? []
   if (seconds === undefined)
     throw badRequest(
-      'Idempotency-Key must be the time in seconds, a dash, and 16 to 100 random letters, digits or dashes: use "$(date +%s)-$(uuidgen)"'
+      'Idempotency-Key must be the time in seconds, a dash, and 16 to 100 random letters, digits or dashes: use "$(date +%s)-$(openssl rand -hex 16)"'
     )
   return { text, expiryMs: Number(seconds) * 1000 + ONE_TIME_LIFE_MS, isLine: line !== undefined }
 }

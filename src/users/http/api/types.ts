@@ -22,6 +22,8 @@ export interface ApiNode {
   requests: Requests
   reads: Reads
   facts(): NetworkFacts
+  /** True if the program in force asks for unsigned HTTP requests also where the network takes only signed inputs. */
+  invitesOneTimeUsers(): boolean
   /** True if the program in force reads frames, as the contract libraries do. Rejects with an HttpError. */
   readsFrames(): Promise<boolean>
   /** Finds the answer in a read's output. */

@@ -63,6 +63,13 @@ describe('an unsigned request', () => {
     expect((await ask('/v1/request', signedAsk(['a']))).status).toBe(200)
   })
 
+  it('is served in such a network if the program invites one-time users', async () => {
+    const { ask, node } = await startHttp()
+    node.changedFacts = { signedOnly: true }
+    node.invitesOneTimeUsers = () => true
+    expect((await ask('/v1/request', ADD)).status).toBe(200)
+  })
+
   it('is never answered with something that a browser runs', async () => {
     const { ask, node } = await startHttp()
     const types: Record<AnswerKind, string> = {

@@ -57,6 +57,7 @@ export class FakeNode implements ApiNode {
       return this.readOutput()
     }
   }
+  invitesOneTimeUsers = () => false
   readsFrames = async () => this.hasLibrary
   facts = (): NetworkFacts => ({
     ledger: { seq: 6, timeMs: NOW_MS },
