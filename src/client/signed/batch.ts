@@ -149,7 +149,10 @@ export class SignedBatch {
     const isLagging = this.#lagMs > this.parts.lifeMs / 2
     const lag = `this machine's clock is ${Math.round(this.#lagMs / 1000)} s behind that of ${url}`
     if (code === 'expired' && isLagging) {
-      return fail('wrong_clock', `the request expired without effect, because ${lag}: set the clock`)
+      return fail(
+        'wrong_clock',
+        `the request expired without effect, because ${lag}: set the clock, or tell the operators if it is right`
+      )
     }
     if (status === 'refused' && code === 'not_updated') return fail('unsupported', reason)
     if (status === 'refused') return fail('input_refused', `the node refused the request: ${reason}`)
