@@ -1,6 +1,12 @@
+import { delimiter, join } from 'node:path'
+import { isDeepStrictEqual } from 'node:util'
 import type { ProgramView } from '../../admin/index.js'
+import { isFile } from '../../base/files.js'
 import { formatBytes, formatCount } from '../../base/format.js'
 import { shellWord } from '../../base/shell-word.js'
+import { isNeed } from '../../config/index.js'
+import { CONTRACT_PATH } from '../../contract/process/command.js'
+import { findDeployedBinary } from '../../node/program/command.js'
 
 const LISTED_MAX = 40
 
@@ -24,25 +30,42 @@ export function findChanges(from: ProgramView, to: ProgramView): FileChange[] {
 
 const formatCommand = ({ binary, args }: ProgramView): string => [binary, ...args].map(shellWord).join(' ')
 
-function describeSettings(
-  { settings: before = [] }: ProgramView,
-  { settings = [] }: ProgramView
-): [string, string[]][] {
-  const lines = [
-    ...settings.map((setting) => (before.includes(setting) ? setting : `${setting} (new)`)),
-    ...before.filter((setting) => !settings.includes(setting)).map((setting) => `no longer ${setting}`)
-  ]
-  return lines.length === 0 ? [] : [['asks for', lines]]
+/** The original program's binary is known by its path, and a deployed one's by the name in its contract.json. */
+async function locate(program: ProgramView): Promise<string> {
+  const binary = await findDeployedBinary(program)
+  if (binary.includes('/')) return binary
+  const places = CONTRACT_PATH.split(delimiter).map((folder) => join(folder, binary))
+  for (const place of places) if (await isFile(place)) return place
+  return binary
+}
+
+async function describeCommand(from: ProgramView, to: ProgramView): Promise<string> {
+  const [before, after] = [formatCommand(from), formatCommand(to)]
+  if (from.binary === '') return after
+  const isSame = isDeepStrictEqual(from.args, to.args) && (await locate(from)) === (await locate(to))
+  return isSame ? after : `${after} (was ${before})`
+}
+
+/** Only needs are the operator's to grant, so the other settings are shown apart from them. */
+function describeSettings(from: ProgramView, to: ProgramView): [string, string[]][] {
+  const describe = (label: string, isShown: (setting: string) => boolean): [string, string[]][] => {
+    const [before, after] = [(from.settings ?? []).filter(isShown), (to.settings ?? []).filter(isShown)]
+    const lines = [
+      ...after.map((setting) => (before.includes(setting) ? setting : `${setting} (new)`)),
+      ...before.filter((setting) => !after.includes(setting)).map((setting) => `no longer ${setting}`)
+    ]
+    return lines.length === 0 ? [] : [[label, lines]]
+  }
+  return [...describe('runs with', (setting) => !isNeed(setting)), ...describe('asks for', isNeed)]
 }
 
 /** Describes the step from one program to another, as fields for `printFields`. */
-export function describeChanges(from: ProgramView, to: ProgramView): [string, string | string[]][] {
-  const [before, after] = [formatCommand(from), formatCommand(to)]
+export async function describeChanges(from: ProgramView, to: ProgramView): Promise<[string, string | string[]][]> {
   const lines = findChanges(from, to).map(({ kind, path }) => `${kind.padEnd(7)} ${path}`)
   const more = lines.length > LISTED_MAX ? [`and ${lines.length - LISTED_MAX} more: --dry-run --json lists all`] : []
   const bytes = to.files.reduce((sum, file) => sum + file.bytes, 0)
   return [
-    ['command', before === after || from.binary === '' ? after : `${after} (was ${before})`],
+    ['command', await describeCommand(from, to)],
     ...describeSettings(from, to),
     ['size', `${formatCount(to.files.length, 'file')}, ${formatBytes(bytes)}`],
     ['changes', lines.length === 0 ? 'no file differs' : [...lines.slice(0, LISTED_MAX), ...more]]

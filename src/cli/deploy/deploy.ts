@@ -80,7 +80,7 @@ export async function deploy(dirs: string[], named: string, options: DeployOptio
         known === null
           ? await prepare(named, { ...options, replaces: current, workDir, signal }, wireVersion)
           : { hash: known, program: await describeProgram(dir, known, signal) }
-      show(target, inForce, current, options)
+      await show(target, inForce, current, options)
       // Naming the program in force takes an approval back, which must always be possible.
       if (target.hash !== inForce) for (const each of dirs) await requireDecision(each, target.program, options)
       for (const each of options.dryRun ? [] : dirs) {
@@ -95,12 +95,12 @@ export async function deploy(dirs: string[], named: string, options: DeployOptio
   if (options.wait !== undefined) await awaitFirstRun(dirs, waitMsOf(options))
 }
 
-function show({ hash, program }: Target, inForce: Hash, current: ProgramView, options: DeployOptions): void {
+async function show({ hash, program }: Target, inForce: Hash, current: ProgramView, options: DeployOptions) {
   if (!options.json)
     printFields([
       ['program', nameProgram(hash)],
       ['in force', nameProgram(inForce)],
-      ...describeChanges(current, program)
+      ...(await describeChanges(current, program))
     ])
   else if (options.dryRun) printValue({ hash, replaces: inForce, ...program, changes: findChanges(current, program) })
 }
