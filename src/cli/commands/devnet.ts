@@ -9,13 +9,14 @@ import { loadConfig } from '../../config/index.js'
 import { Cluster, runCluster } from '../devnet/cluster.js'
 import { ContractOutput } from '../devnet/contract-output.js'
 import { devkitNumber } from '../devnet/devkit.js'
+import { describeHttp, hasInstalledPage } from '../devnet/http-lines.js'
 import { type ContractInterface, interfaceOf, type Network, openNetwork } from '../devnet/network.js'
 import type { NodeProcess } from '../devnet/node-process.js'
 import { DEFAULT_NODES, NODES_MAX, userUrls } from '../devnet/ports.js'
 import { CliError, usageError } from '../errors.js'
 import { untilSignal } from '../operator/long-task.js'
 import { interfaceOption, portNumber, seconds, wholeNumber } from '../options.js'
-import { ADAPTER_HINT, adapterOf, describeSite, hintOnSilence, mayNeedAdapter } from '../project/adapters/advice.js'
+import { ADAPTER_HINT, adapterOf, hintOnSilence, mayNeedAdapter } from '../project/adapters/advice.js'
 import { type AdapterFlags, adapterOption, binargsOption, isAdapter } from '../project/adapters/choice.js'
 import { openInteractiveSession, sendLines, showPlain } from '../terminal/lines.js'
 import { printable, printLine, printNote, printValue } from '../terminal/output.js'
@@ -141,8 +142,11 @@ async function serve(cluster: Cluster, output: ContractOutput, options: DevnetOp
   if (options.once) return playSample(cluster, options)
   if (options.json) printValue(describeNetwork(cluster))
   if (options.json) return cluster.waitForInterrupt()
-  if (process.stdin.isTTY === true) return talk(cluster, output)
-  return hasPipedInput() ? pipe(cluster, options) : cluster.waitForInterrupt()
+  if (hasPipedInput()) return pipe(cluster, options)
+  const { network } = cluster
+  const hasPage = hasInstalledPage(network.nodeDirs[0] as string)
+  for (const line of describeHttp(network, hasPage, await settingsOf(network))) printLine(line)
+  return process.stdin.isTTY === true ? talk(cluster, output) : cluster.waitForInterrupt()
 }
 
 function parseLogs(text: string): Logs {
@@ -154,7 +158,7 @@ function parseLogs(text: string): Logs {
 /** Returns the directories of the nodes whose contract output is shown. */
 function chooseLogs(network: Network, options: DevnetOptions, showsErrors: boolean): string[] {
   const isShown = interfaceOf(network) === 'hotpocket' && !options.json
-  // An unmodified program says on standard error what is wrong with a message.
+  // An unmodified program says on standard error what is wrong with a message, or why it does not start.
   const usual = showsErrors && !options.json ? 1 : 'none'
   const logs = options.logs ?? (isShown ? (devkitNumber('HP_DEFAULT_NODE', network.nodes) ?? 'all') : usual)
   if (typeof logs === 'string') return logs === 'all' ? network.nodeDirs : []
@@ -189,11 +193,11 @@ async function runIn(dir: string, options: DevnetOptions): Promise<void> {
   const what = `${formatCount(network.nodes, 'node')} in ${dir}, ports from ${network.basePort}`
   const history = network.isNew ? '' : ', with their ledgers'
   const kept = options.dir === undefined ? ', removed at the end (--dir keeps a network)' : history
-  if (!options.json) printLine(`${what}${kept}\ncontract ${network.contract}: ${printable(network.description)}`)
+  const about = network.description === '' ? '' : `: ${printable(network.description)}`
+  if (!options.json) printLine(`${what}${kept}\ncontract ${network.contract}${about}`)
   if (network.note !== null) printNote(network.note)
   const adapter = adapterOf(await settingsOf(network))
-  if (adapter === 'http' && !options.json) printLine(describeSite(userUrls(network)))
-  const output = new ContractOutput(chooseLogs(network, options, adapter === 'stdio'), printNote)
+  const output = new ContractOutput(chooseLogs(network, options, adapter !== undefined), printNote)
   const cluster = new Cluster(network)
   await runCluster(cluster, options, () => serve(cluster, output, options)).finally(() => output.stop())
 }
@@ -222,7 +226,7 @@ export function addDevnetCommand(program: Command): void {
     )
     .option(
       '--logs <node>',
-      'show what the contract prints: all, none, or a number (default none; 1 with the stdio adapter; all for hotpocket)',
+      'show what the contract prints: all, none, or a number (default none; 1 with an adapter; all for hotpocket)',
       parseLogs
     )
     .option('--once', 'send the sample of the contract, print the answers, stop')

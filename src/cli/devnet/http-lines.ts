@@ -1,14 +1,32 @@
+import { existsSync } from 'node:fs'
+import { join } from 'node:path'
 import { shellWord } from '../../base/shell-word.js'
+import { PAGE_FOLDER } from '../../node/program/page.js'
+import { adapterOf } from '../project/adapters/advice.js'
 import { printable } from '../terminal/output.js'
 import type { Network } from './network.js'
 import { HOST } from './ports.js'
 
+type Served = Pick<Network, 'basePort' | 'peerBasePort' | 'sample'>
+
+export const hasInstalledPage = (nodeDir: string): boolean =>
+  existsSync(join(nodeDir, 'bin', PAGE_FOLDER, 'index.html'))
+
+const curl = (...words: string[]): string => `From another terminal: curl ${printable(words.map(shellWord).join(' '))}`
+
 /** Tells an author where the page is, and how curl reaches the contract. HotPocket's ports serve no HTTP. */
-export function describeHttp({ basePort, peerBasePort, sample }: Network, hasPage: boolean): string[] {
+export function describeHttp(
+  { basePort, peerBasePort, sample }: Served,
+  hasPage: boolean,
+  settings: unknown
+): string[] {
   if (peerBasePort !== undefined) return []
-  const url = `http://${HOST}:${basePort}/`
+  const origin = `http://${HOST}:${basePort}`
+  if (adapterOf(settings) === 'http') {
+    const path = sample.map((each) => /^GET (\/\S*)$/.exec(each)?.[1]).find(Boolean) ?? '/'
+    return [`The web server answers at ${origin}/, and at the port of each other node.`, curl(origin + path)]
+  }
   // curl takes a body that begins with @ for a file's name.
   const message = sample.find((each) => !each.startsWith('@')) ?? 'hello'
-  const curl = `From another terminal: curl --data-binary ${printable(shellWord(message))} ${url}v1/request`
-  return [...(hasPage ? [`The page is at ${url}`] : []), curl]
+  return [...(hasPage ? [`The page is at ${origin}/`] : []), curl('--data-binary', message, `${origin}/v1/request`)]
 }

@@ -13,7 +13,7 @@ import { untilSignal } from '../operator/long-task.js'
 import { formatAnswer, openPrompt, type Prompt, readLines, showPlain } from '../terminal/lines.js'
 import { printable, printLine, printNote } from '../terminal/output.js'
 import { inWorkFolder } from '../work-folder.js'
-import { adapterOf, describeSite, hintOnSilence } from './adapters/advice.js'
+import { hintOnSilence } from './adapters/advice.js'
 import type { AdapterChoice } from './adapters/choice.js'
 import { adviseOnPrinted } from './advice.js'
 import { awaitColdNode } from './cold-node.js'
@@ -147,14 +147,13 @@ class DevRun {
     )
     const { settings } = project.program.manifest
     hintOnSilence(conversation.session.events, settings, this.#show)
-    if (adapterOf(settings) === 'http') printLine(describeSite(userUrls(network)))
     const pageDir = join(project.folder, 'client')
     const page =
       !hasPage(project.program.manifest) && existsSync(join(pageDir, 'index.html'))
         ? await servePage(pageDir, userUrls(network), network.basePort + PAGE_PORT_OFFSET)
         : null
     if (page !== null) printLine(`The page is at ${page.url}`)
-    for (const line of describeHttp(network, hasPage(project.program.manifest))) printLine(line)
+    for (const line of describeHttp(network, hasPage(project.program.manifest), settings)) printLine(line)
     printLine(`The state is ${network.isNew ? 'new' : 'that of the last run'}. Saved edits go to all nodes.`)
     const leaving = new AbortController()
     const watching = watchProject({ project, cluster, output: this.#output, show: this.#show }, leaving.signal)

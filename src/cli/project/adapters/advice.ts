@@ -11,9 +11,6 @@ export function adapterOf(settings: unknown): AdapterName | undefined {
   return ADAPTER_NAMES.find((name) => Array.isArray(settings) && settings.includes(`adapter=${name}`))
 }
 
-export const describeSite = ([url = '']: string[]): string =>
-  `The web server answers at ${url.replace(/^ws/, 'http')}/, and at the port of each other node.`
-
 /** Only a program that was written for us can be resident, so that one needs no hint. */
 export const mayNeedAdapter = (settings: unknown): boolean =>
   !(Array.isArray(settings) && settings.includes('resident=true'))
