@@ -62,6 +62,34 @@ describe('the stdio adapter', () => {
     expect(answers).toEqual([0, 1].map((count) => expect.stringMatching(`^${count} \\d{19} \\d+$`)))
   })
 
+  it('is reached by the curl line of devnet', async () => {
+    const args = [MAIN, 'devnet', '-n', '1', '--adapter', 'stdio', '--contract', 'cat']
+    const devnet = spawn(process.execPath, args, { stdio: ['ignore', 'pipe', 'ignore'] })
+    const ended = once(devnet, 'exit')
+    try {
+      let printed = ''
+      for await (const chunk of devnet.stdout.iterator({ destroyOnReturn: false })) {
+        printed += chunk
+        if (printed.includes('/v1/request')) break
+      }
+      const [, body = '', url = ''] = /curl --data-binary (\S+) (\S+)/.exec(printed) ?? []
+      expect(await (await fetch(url, { method: 'POST', body })).text()).toBe('hello')
+    } finally {
+      devnet.kill()
+      await ended
+    }
+  })
+
+  it('gets the hints of a check that passes, and short lines of one that fails', async () => {
+    const folder = writeTree(await makeTempDir(), {
+      lenient: `#!/bin/sh\necho "No module named 'humanize'" >&2\n`,
+      minified: `#!/bin/sh\necho ${'x'.repeat(2000)} >&2\nexit 1\n`
+    })
+    const check = (name: string) => runCli(['check', join(folder, name), '--rounds', '1'])
+    expect(await check('lenient')).toMatchObject({ code: 0, stderr: expect.stringContaining('pip install') })
+    expect((await check('minified')).stdout).toMatch(/^ +x{400}…$/m)
+  })
+
   it('is suggested for a program that answers nothing', async () => {
     const folder = writeTree(await makeTempDir(), { mute: '#!/bin/sh\n' })
     expect((await runCli(['check', join(folder, 'mute'), '--rounds', '1'])).stderr).toContain('`--adapter stdio`')

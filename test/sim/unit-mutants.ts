@@ -1,4 +1,5 @@
 import { ADAPTER_MUTANTS } from './adapter-mutants.js'
+import { ADVICE_MUTANTS } from './advice-mutants.js'
 import { BATCH_UNIT_MUTANTS } from './batch-mutants.js'
 import { CLIENT_MUTANTS } from './client-mutants.js'
 import { CONSOLE_MUTANTS } from './console-mutants.js'
@@ -39,6 +40,7 @@ export const UNIT_MUTANTS: UnitMutant[] = [
   ...PROCESS_MUTANTS,
   ...PROGRAM_MUTANTS,
   ...ADAPTER_MUTANTS,
+  ...ADVICE_MUTANTS,
   ...SANDBOX_MUTANTS,
   ...MACHINE_MUTANTS,
   ...LIBRARY_MUTANTS,

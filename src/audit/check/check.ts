@@ -2,11 +2,14 @@ import { configHashOf } from '../../codec/index.js'
 import type { Comparison } from '../../compare/compare.js'
 import { compareResults } from '../../compare/compare.js'
 import { describeExit } from '../../contract/process/start.js'
+import { explainProgram } from '../../contract/run/hints.js'
+import type { UserOutput } from '../../model/index.js'
 import type { ScratchRun } from '../scratch-node.js'
 import { findLeaks, type Leak } from './attribute.js'
 import { Lab, type Subject } from './lab.js'
 import { planScenario, type Step } from './scenario.js'
 import { Tracer } from './start-in-world.js'
+import { describeUnchecked } from './web-notes.js'
 import { FIRST_WORLD, SECOND_WORLD } from './world.js'
 
 const ADAPTER_COMPLAINT = /^\[adapter\] (.*)$/m
@@ -18,7 +21,7 @@ export interface CheckReport {
   leaks: Leak[]
   /** False if the contract wrote no output and no file. */
   hasEffect: boolean
-  /** What this check could not show. */
+  /** What this check could not show, and hints at what the contract has printed. */
   notes: string[]
 }
 
@@ -38,12 +41,17 @@ export async function checkContract(
   const tracer = await Tracer.install(workDir)
   const steps = planScenario(inputs)
   for (let round = 0; ; round++) {
-    const report = await checkOnce(new Lab(subject, workDir, tracer, round, signal), steps)
+    const lab = new Lab(subject, workDir, tracer, round, signal)
+    const report = await checkOnce(lab, steps, isWebServer(subject) ? inputs : null)
     if (!report.ok || round + 1 >= rounds) return report
   }
 }
 
-async function checkOnce(lab: Lab, steps: Step[]): Promise<CheckReport> {
+const isWebServer = ({ extra }: Subject): boolean => [extra?.binsettings].flat().includes('adapter=http')
+
+async function checkOnce(lab: Lab, steps: Step[], webRequests: readonly Uint8Array[] | null): Promise<CheckReport> {
+  const hints = new Set<string>()
+  const answers: (UserOutput | undefined)[] = []
   const ledgers: CheckedLedger[] = []
   let found: Comparison | null = null
   let usesPartyLine = false
@@ -53,6 +61,9 @@ async function checkOnce(lab: Lab, steps: Step[]): Promise<CheckReport> {
     // An adapter outlives its program, but a program that never ran has not been checked.
     const reason = failureOf(first) ?? ADAPTER_COMPLAINT.exec(printed)?.[1] ?? null
     ledgers.push({ seq: step.seq, about: step.about, failure: reason === null ? null : { reason, printed } })
+    if (webRequests !== null) answers.push(first.result.parts.outputs[0])
+    const hint = explainProgram(printed)
+    if (hint !== null) hints.add(hint)
     usesPartyLine ||= runs.some(({ outcome }) => outcome.nplMessages > 0)
     hasEffect ||= (await first.result.summary()).changes.size > 0
     if (fingerprintOf(first) === fingerprintOf(second)) continue
@@ -63,6 +74,9 @@ async function checkOnce(lab: Lab, steps: Step[]): Promise<CheckReport> {
   const ok = leaks.length === 0 && ledgers.every(({ failure }) => failure === null)
   const notes = describeLimits(lab)
   if (ok && !hasEffect) notes.push('the contract wrote no output and no file: give it inputs that it understands')
+  // A failure shows what the contract has printed, and the hints with it.
+  if (ok) notes.push(...hints)
+  if (ok && webRequests !== null) notes.push(...describeUnchecked(webRequests, answers))
   return { ok, ledgers, leaks, hasEffect, notes }
 }
 

@@ -27,6 +27,7 @@ interface CheckOptions extends AdapterFlags {
 
 /** A Go map of two entries has the same order in three of four comparisons, so one round could miss it. */
 const ROUNDS = 4
+const PRINTED_LINE_MAX = 400
 
 async function readInputFile(path: string): Promise<string[]> {
   let text: string
@@ -58,13 +59,19 @@ async function prepare(
   }
 }
 
+/** Node.js prints the line that has thrown, which in a minified package fills screens. */
+function shorten(line: string): string {
+  const text = line.trimEnd()
+  return text.length > PRINTED_LINE_MAX ? `${text.slice(0, PRINTED_LINE_MAX)}…` : text
+}
+
 function formatReport({ ok, ledgers, leaks }: CheckReport, settings: unknown): string[] {
   if (ok) return [`nothing leaked: ${formatCount(ledgers.length, 'ledger')} gave the same results in both worlds`]
   const indent = (lines: string[]) => lines.map((line) => `  ${line}`)
   const failed = ledgers.flatMap(({ seq, about, failure }) => (failure === null ? [] : [{ seq, about, ...failure }]))
   const lines = failed.flatMap(({ seq, about, reason, printed }, index) => [
     `ledger ${seq} (${about}) failed: ${reason}`,
-    ...(index === 0 && printed !== '' ? indent(printed.split('\n')) : [])
+    ...(index === 0 && printed !== '' ? indent(printed.split('\n').map(shorten)) : [])
   ])
   const last = ledgers.at(-1)
   if (leaks.length > 0) lines.push(`ledger ${last?.seq} (${last?.about}) gave different results`)

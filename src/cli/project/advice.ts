@@ -30,6 +30,14 @@ export async function findPackagesBehind(project: string, files: ContractFile[])
   return Object.keys(json.dependencies).filter((name) => !isThere(`bin/node_modules/${name}`))
 }
 
+/** A command does not start in bin/, so it finds no file there by its bare name. One that mentions bin may change to it. */
+export function adviseOnBareName({ binary, args }: ProgramCommand, files: ContractFile[]): string[] {
+  if ([binary, ...args].some((word) => /(^|[\s='"])(\.\/)?bin\b/.test(word))) return []
+  const name = args.find((word) => word.includes('.') && files.some(({ path }) => path === join('bin', word)))
+  if (name === undefined) return []
+  return [`contract.json names ${name}, but the program does not start in bin/: write ${join('bin', name)}`]
+}
+
 /** pip takes names as equal that differ only in case and punctuation. */
 const pipNameOf = (name: string): string => name.toLowerCase().replace(/[-_.]+/g, '_')
 

@@ -18,8 +18,15 @@ import { CliError } from '../errors.js'
 import { printNote } from '../terminal/output.js'
 import { isAdapter } from './adapters/choice.js'
 import { findLoneProgram } from './adapters/lone-program.js'
+import { adviseOnFolder, adviseOnNeighbours } from './adapters/own-folder.js'
 import { type Adapter, mergeListings, unwrap, wrap } from './adapters/wrap.js'
-import { adviseOnLibrary, findLikeSecrets, findPackagesBehind, findRequirementsBehind } from './advice.js'
+import {
+  adviseOnBareName,
+  adviseOnLibrary,
+  findLikeSecrets,
+  findPackagesBehind,
+  findRequirementsBehind
+} from './advice.js'
 import { buildProject, EXAMPLES, MissingToolError } from './build.js'
 import { CONTRACT_JSON, type ContractJson, nameOfFile, readContractJson } from './contract-json.js'
 import { type FirstState, listFirstState, writeFirstState } from './first-state.js'
@@ -75,8 +82,11 @@ export async function prepareProgram(named: string, options: PrepareOptions): Pr
   const isSingle = await isFile(path)
   if (isAdapter(options.adapter) && options.binary === undefined && (await statOrNull(path))?.isDirectory() !== true)
     return await prepareLone(named, { name: options.adapter, options: {} }, options)
-  if (!isSingle && (options.replaces === undefined || (await exists(join(path, CONTRACT_JSON)))))
+  const isProject = !isSingle && (await exists(join(path, CONTRACT_JSON)))
+  if (isProject || (!isSingle && options.replaces === undefined)) {
+    if (!isProject && isAdapter(options.adapter)) throw new CliError(await adviseOnFolder(options.adapter, path))
     return await prepareProject(await realpath(path), options)
+  }
   const listing = await list(isSingle ? path : await findBin(path), [await realpath(path)], options.signal)
   const kept = unwrap(options.replaces ?? NO_COMMAND)
   const name = options.adapter ?? kept.adapter?.name ?? 'none'
@@ -104,6 +114,8 @@ async function prepareLone(named: string, adapter: Adapter, { binargs, signal }:
   const brought = files.filter((file) => file !== resolve(named))
   const notes =
     brought.length > 0 ? [`the program gets a read-only copy of ${listSome(brought)}, which every peer can fetch`] : []
+  const main = files.find((file) => file === resolve(named)) ?? files[0]
+  if (main !== undefined) notes.push(...(await adviseOnNeighbours(adapter.name, main)))
   return { ...describeFile(named, adapter), ...assemble(...(await wrap(adapter, command, listing)), null, notes) }
 }
 
@@ -165,6 +177,7 @@ async function prepareProject(folder: string, options: PrepareOptions): Promise<
     notes.push(
       `requirements.txt names ${listSome(required)}, and nodes get only bin/: run \`pip install --target bin -r requirements.txt\``
     )
+  notes.push(...adviseOnBareName(command, listing.files))
   const outdated = await adviseOnLibrary(command, listing)
   if (outdated !== null) notes.push(outdated)
   const firstState = isDeploy ? null : await findFirstState(root, json, notes)

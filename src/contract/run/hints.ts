@@ -1,8 +1,12 @@
-/** Tells from a contract's last words what its program lacks. The names are repeated in the log, so their form is strict. */
+/** Tells from a contract's last words what its program lacks, or does wrong. The names are repeated in the log, so their form is strict. */
 
 const NPM_PACKAGE = /Cannot find (?:package|module) '((?:@[\w.-]{1,100}\/)?\w[\w.-]{0,99})(?:\/[^']*)?'/
 const PYTHON_MODULE = /No module named '(\w{1,100})[\w.]*'/
 const FOREIGN_ADDON = /NODE_MODULE_VERSION \d+|Could not locate the bindings file|\.node: (invalid ELF|wrong ELF)/
+/** SQLite's drivers give no reason, and some no path. */
+const NO_DATABASE = /unable to open database file|Could not open the database/
+const WRITE_IN_BIN = /(?:Read-only file system|EROFS).{0,300}\bbin\//i
+const FLASK_DEBUGGER = /\* Debugger is active!/
 /** A library says this when it does not understand its standard input. */
 const OLD_LIBRARY = /a node with the fdlist interface must start this contract/
 const NO_LIBRARY = /a node must start this contract/
@@ -24,5 +28,9 @@ export function explainProgram(stderr: string): string | null {
     return `The library does not know this way of starting. One of release 0.2 cannot be resident: ${UPDATE_LIBRARY}.`
   if (NO_LIBRARY.test(stderr))
     return 'The library does not know this way of starting. Those for Rust and C cannot be resident: remove "resident" from contract.json.'
+  if (NO_DATABASE.test(stderr) || WRITE_IN_BIN.test(stderr))
+    return 'If the program keeps data beside its own files, as with __dirname or __file__: those are read-only. Keep data in the state, which is the working directory under an adapter, and otherwise state/.'
+  if (FLASK_DEBUGGER.test(stderr))
+    return "Turn Flask's debug mode off. Its error pages differ between nodes, which makes ledgers void, and its console runs users' code."
   return null
 }

@@ -49,7 +49,7 @@ export function explainHidden(stderr: string, sight: Sight): string | null {
         return `The sandbox does not show ${hidden}. If it exists and the contract needs it, add it or its folder to "sandboxpaths" in hp.cfg.`
     }
     if (NO_LIBRARY.test(line))
-      return 'The sandbox shows only the libraries of the system and of the runtime itself. If this one is installed elsewhere, add its folder to "sandboxpaths" in hp.cfg.'
+      return 'The sandbox shows only the libraries of the system and of the runtime itself. If this one is installed elsewhere, put it into bin/, or add its folder to "sandboxpaths" in hp.cfg.'
     if (!hasNetwork && NO_NETWORK.test(line))
       return 'The sandbox has no network. If the contract needs one, set "sandboxnetwork": "host" in hp.cfg.'
     if (READ_ONLY.test(line))

@@ -10,7 +10,7 @@ import { checkProgram, isInstalled } from '../../operator/own-program.js'
 import { splitWords } from './choice.js'
 
 /** What starts a file that cannot start by itself. The adapter runs a WASI module. */
-const RUNNERS: Record<string, string[]> = {
+export const RUNNERS: Record<string, string[]> = {
   '.jar': ['java', '-jar'],
   '.wasm': [],
   '.py': ['python3'],
