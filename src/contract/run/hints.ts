@@ -6,6 +6,7 @@ const FOREIGN_ADDON = /NODE_MODULE_VERSION \d+|Could not locate the bindings fil
 /** SQLite's drivers give no reason, and some no path. */
 const NO_DATABASE = /unable to open database file|Could not open the database/
 const WRITE_IN_BIN = /(?:Read-only file system|EROFS).{0,300}\bbin\//i
+const NO_SERVER = /\[adapter\] the server ended with 0 before/
 const FLASK_DEBUGGER = /\* Debugger is active!/
 /** A library says this when it does not understand its standard input. */
 const OLD_LIBRARY = /a node with the fdlist interface must start this contract/
@@ -30,6 +31,8 @@ export function explainProgram(stderr: string): string | null {
     return 'The library does not know this way of starting. Those for Rust and C cannot be resident: remove "resident" from contract.json.'
   if (NO_DATABASE.test(stderr) || WRITE_IN_BIN.test(stderr))
     return 'If the program keeps data beside its own files, as with __dirname or __file__: those are read-only. Keep data in the state, which is the working directory under an adapter, and otherwise state/.'
+  if (NO_SERVER.test(stderr))
+    return 'The command must start a server and stay in the foreground. A Flask application without app.run() needs "binargs": ["-m", "flask", "--app", "app", "run"].'
   if (FLASK_DEBUGGER.test(stderr))
     return "Turn Flask's debug mode off. Its error pages differ between nodes, which makes ledgers void, and its console runs users' code."
   return null
