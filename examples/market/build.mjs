@@ -1,6 +1,7 @@
 // Bundles the contract into bin/, and the page's script into public/. Nodes get these two folders.
-import { execFileSync } from 'node:child_process'
+import { spawnSync } from 'node:child_process'
 import { cpSync, existsSync, readFileSync, rmSync } from 'node:fs'
+import { resolve } from 'node:path'
 
 /** Packages with compiled parts or files of their own cannot be bundled. Those that are installed are copied instead. */
 const COPIED = ['better-sqlite3']
@@ -10,8 +11,16 @@ const LEFT_OUT = /(^|\/)(prebuild-install|obj|obj\.target|\.deps)$|\.(c|cpp|h|hp
 process.chdir(import.meta.dirname)
 const readPackage = (folder) => JSON.parse(readFileSync(`${folder}/package.json`, 'utf8'))
 
-const install = (...more) =>
-  execFileSync('npm', ['install', '--include=dev', '--no-audit', '--no-fund', ...more], { stdio: 'inherit' })
+function install(...more) {
+  // With the headers that came with Node.js, a package compiles although nodejs.org is out of reach.
+  const prefix = resolve(process.execPath, '../..')
+  const headers = existsSync(`${prefix}/include/node/node.h`) ? { npm_config_nodedir: prefix } : {}
+  const options = { stdio: 'inherit', env: { ...headers, ...process.env } }
+  const { status, error } = spawnSync('npm', ['install', '--include=dev', '--no-audit', '--no-fund', ...more], options)
+  if (status === 0) return
+  console.error(`npm install failed: ${error?.message ?? 'see its words above'}`)
+  process.exit(1)
+}
 
 if (!existsSync('vendor/hp-p2p')) {
   console.error('vendor/hp-p2p is missing: run `hp-p2p init . --libraries`')
