@@ -131,9 +131,10 @@ async function runNew(dir: string, options: NewOptions): Promise<void> {
     ['directory', dir],
     ['public key', id.publicKey],
     ['peer id', id.peerId],
-    ['contract', copied ?? built ?? [binary, ...config.contract.args].join(' ')],
-    ['inputs', config.consensus.signedOnly ? 'signed only' : 'signed or unsigned']
+    ['contract', copied ?? built ?? [binary, ...config.contract.args].join(' ')]
   ])
+  if (project !== null && config.consensus.signedOnly)
+    printLine('The network takes only signed inputs, as contract.json says. That cannot change after the first start.')
   for (const warning of config.warnings) printNote(`note: ${warning}`)
   const missing = ready === null ? ` put the contract's program, executable, at ${binary}, then` : ''
   printLine(
