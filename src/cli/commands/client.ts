@@ -30,7 +30,7 @@ interface ClientOptions extends RecoveryOption, SubscribeFlags {
 }
 
 const HELP = `
-Examples:
+Example:
   hp-p2p client ws://localhost:8080 --key user.key --send hello
   hp-p2p client ws://localhost:8080 --network ID --request 'add 5' --receipt receipt.json
   hp-p2p client --python > hp_client.py`
