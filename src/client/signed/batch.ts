@@ -74,10 +74,11 @@ export class SignedBatch {
     private readonly user: string,
     private readonly parts: BatchParts,
     nonce: Uint8Array,
-    private readonly trust: Pick<Settings, 'recoveries' | 'validators'>
+    private readonly trust: Pick<Settings, 'recoveries' | 'validators' | 'sign'>
   ) {
     const { network: networkId, nodeMs, lifeMs, isRaw, messages } = parts
-    const ownMs = Date.now()
+    // Programs that do not insist on signatures worked with any clock before requests were signed, and must go on.
+    const ownMs = trust.sign === true ? Date.now() : nodeMs
     // The earlier clock counts: a node cannot lengthen the life, and a machine whose clock is ahead still works.
     const expiryMs = Math.min(ownMs, nodeMs) + lifeMs
     this.#lagMs = nodeMs - ownMs

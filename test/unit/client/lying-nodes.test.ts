@@ -67,18 +67,18 @@ describe("a node whose clock is ahead of the user's, and which has forgotten the
 
   it('shows that it had no effect, if no node had it before', async () => {
     const node = await new PaperNodes().start(() => FORGOTTEN, ahead())
-    expect(await codeOf((await connect([node])).request('a'))).toBe('wrong_clock')
+    expect(await codeOf((await connect([node], { sign: true })).request('a'))).toBe('wrong_clock')
   })
 
   it('shows nothing if a ledger took it', async () => {
     const node = await new PaperNodes().start(() => ({ ...FORGOTTEN, seq: 7 }), ahead())
-    expect(await codeOf((await connect([node])).request('a'))).toBe('unknown_outcome')
+    expect(await codeOf((await connect([node], { sign: true })).request('a'))).toBe('unknown_outcome')
   })
 
   it('shows nothing if it was sent before', async () => {
     const nodes = new PaperNodes()
     const first = await nodes.start((batch) => nodes.run(batch).then(() => first.server.stop().then(silence)), ahead())
-    const client = await connect([first, await nodes.start(() => FORGOTTEN)])
+    const client = await connect([first, await nodes.start(() => FORGOTTEN)], { sign: true })
     expect([await codeOf(client.request('a')), nodes.executed]).toEqual(['unknown_outcome', [['a']]])
   })
 })

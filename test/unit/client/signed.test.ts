@@ -193,16 +193,26 @@ describe('the life of a request', () => {
       await nodes.start(undefined, { timeMs: Date.now() + HOUR_MS }),
       await nodes.start(undefined, { timeMs: pastMs })
     ]
-    await (await connect([ahead])).request('a', { lifeMs: 5000 })
+    await (await connect([ahead], { sign: true })).request('a', { lifeMs: 5000 })
     expect(expiryOf(ahead.got[0]!)).toBeLessThanOrEqual(Date.now() + 5000)
-    await (await connect([behind])).request('a')
+    await (await connect([behind], { sign: true })).request('a')
     expect(expiryOf(behind.got[0]!) - pastMs).toSatisfy((lifeMs: number) => lifeMs >= 45_000 && lifeMs < HOUR_MS / 2)
+  })
+
+  it("counts from the node's clock unless the user insists on signatures", async () => {
+    const timeMs = Date.now() + HOUR_MS
+    const node = await new PaperNodes().start(undefined, { timeMs })
+    expect(await (await connect([node])).request('a')).toBe('A')
+    expect(expiryOf(node.got[0]!)).toBeGreaterThanOrEqual(timeMs + 45_000)
   })
 
   it('ends with a word on the clock if that is far behind', async () => {
     const node = await new PaperNodes().start(() => EXPIRED, { timeMs: Date.now() + HOUR_MS })
     const message = expect.stringMatching(/clock is \d+ s behind/)
-    await expect((await connect([node])).request('a')).rejects.toMatchObject({ code: 'wrong_clock', message })
+    await expect((await connect([node], { sign: true })).request('a')).rejects.toMatchObject({
+      code: 'wrong_clock',
+      message
+    })
   })
 })
 
