@@ -31,7 +31,7 @@ export interface UserLimits {
 export const DEFAULT_USER_LIMITS: Readonly<UserLimits> = {
   messageBytes: 1024 * 1024,
   messagesPerMinute: 600,
-  connections: 12_000,
+  connections: 10_000,
   connectionsPerAddress: 2_048,
   connectionsPerSecond: 250,
   addressConnectionsPerSecond: 50,
