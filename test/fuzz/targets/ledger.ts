@@ -10,6 +10,7 @@ import { emptyDamagedBlocks } from '../../../src/ledger/leveldb/sstable-repair.j
 import { LedgerReader } from '../../../src/ledger/reader.js'
 import { LedgerTable } from '../../../src/ledger/records.js'
 import { loadChain } from '../../../src/ledger/start.js'
+import { TakenRecords } from '../../../src/ledger/taken-records.js'
 import type { Random } from '../../sim/random.js'
 import { GENESIS, makeChain } from '../../unit/ledger/chain.js'
 import { mutateBytes } from '../engine/mutate/bytes.js'
@@ -155,11 +156,13 @@ export const ledgerTargets = [
         seeds: names.map((name, index) => encodeEdit(index, template.get(name) as Uint8Array)),
         mutate: mutateEdit,
         run: async (input) => {
-          const reader = await Reader.open(applyEdits(template, names, input))
+          const db = applyEdits(template, names, input)
+          const reader = await Reader.open(db)
           if (reader.getGenesis() === null) return 'no genesis'
           const { seq: tip } = reader.tip()
           claim(tip <= LENGTH, `a tip at ${tip}, which was never written`)
-          const store = reader as unknown as LedgerStore
+          const taken = new TakenRecords(db, (write) => write())
+          const store = Object.assign(reader, { taken }) as unknown as LedgerStore
           const report = await verifyChain(store)
           for (let seq = reader.first(); seq <= tip; seq++) {
             try {

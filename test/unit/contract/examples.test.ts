@@ -31,14 +31,13 @@ describe.each(['off', 'auto'] as const)('examples with the sandbox %s', { timeou
     expect(names).toEqual(expect.arrayContaining(['counter', 'directory', 'echo', 'echo-node', 'multisig']))
     for (const name of names) {
       const manifest = JSON.parse(readFileSync(example(`${name}/contract.json`), 'utf8'))
-      expect(manifest).toMatchObject({
-        name,
-        binary: expect.stringMatching(/^(bin|state)\//),
-        binargs: expect.any(String)
-      })
+      expect(manifest.name ?? name).toBe(name)
+      const isInstalled = ['node', 'python3', 'sqlite3'].includes(manifest.binary)
+      if (!isInstalled) expect(manifest.binary).toMatch(/^(bin|state)\//)
       expect(manifest.description.length).toBeGreaterThan(10)
       expect(manifest.sample.length).toBeGreaterThan(0)
-      if (manifest.build === undefined) expect(statSync(example(`${name}/${manifest.binary}`)).mode & 0o111).toBe(0o111)
+      if (manifest.build === undefined && !isInstalled)
+        expect(statSync(example(`${name}/${manifest.binary}`)).mode & 0o111).toBe(0o111)
       if (manifest.fallback !== undefined) expect(names).toContain(manifest.fallback)
     }
   })

@@ -38,8 +38,12 @@ export interface TestOptions extends Partial<Omit<RunnerOptions, 'limits'>> {
 /** How the runner keeps the contract in when a test does not say: one file's tests are run both ways. */
 let sandbox: SandboxMode = 'off'
 
+/** Holds for the current test alone, because the worker's next file gets this same module. */
 export function setSandbox(mode: SandboxMode): void {
   sandbox = mode
+  onTestFinished(() => {
+    sandbox = 'off'
+  })
 }
 
 /** A runner in a fresh directory; slow machines get more wall time than the default. */
