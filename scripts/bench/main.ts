@@ -6,6 +6,7 @@
  * `npm run bench signed` compares the two user protocols, and `npm run bench rival` hp-p2p with CometBFT.
  * `npm run bench bank` compares an application on each library with CometBFT.
  * `npm run bench events` measures 10,000 subscribers on one node.
+ * `npm run bench store` measures the disk, a restart and a join with a million accounts.
  */
 const BENCHES: Record<string, () => Promise<unknown>> = {
   absence: () => import('./absence.js'),
@@ -19,7 +20,8 @@ const BENCHES: Record<string, () => Promise<unknown>> = {
   scale: () => import('./scale.js'),
   signed: () => import('./signed.js'),
   slow: () => import('./slow.js'),
-  state: () => import('./state.js')
+  state: () => import('./state.js'),
+  store: () => import('./store.js')
 }
 
 const bench = BENCHES[process.argv[2] ?? '']
