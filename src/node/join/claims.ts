@@ -11,6 +11,7 @@ import { JOIN_SERVICES } from './join-services.js'
 
 export const CLAIM_BYTES = 128
 const META = 'claim'
+const ATTEMPTS = 3
 const TIMEOUTS = { firstByteMs: 10_000, totalMs: 15_000 }
 
 /** `check` changes nothing. `take` binds the invitation to the sender. `ready` also says that the sender could vote now. */
@@ -56,16 +57,23 @@ export function openClaim(
   throw new RequestError('refused', 'the claim is not valid')
 }
 
-/** @throws RequestError with the validator's reason */
+/** A claim may be repeated, so one that got no answer is. @throws RequestError with the validator's reason */
 export async function sendClaim(
-  network: Network,
+  network: Pick<Network, 'request'>,
   peer: PublicKey,
   claim: Claim,
   stage: ClaimStage,
   signal: AbortSignal
 ): Promise<void> {
   const options = { maxResponseBytes: 1024, timeouts: TIMEOUTS, signal }
-  await network.request(peer, JOIN_SERVICES.claim, encodeClaim(claim, stage), options)
+  for (let attempt = 1; ; attempt++) {
+    try {
+      await network.request(peer, JOIN_SERVICES.claim, encodeClaim(claim, stage), options)
+      return
+    } catch (error) {
+      if (attempt === ATTEMPTS || !(error instanceof RequestError) || error.code !== 'timeout') throw error
+    }
+  }
 }
 
 export const loadClaim = (store: MetaStore): Promise<Claim | null> => readStored(store, META, CLAIM)

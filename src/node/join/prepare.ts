@@ -205,6 +205,8 @@ async function presentClaim({ network, peer, claim }: Parts, stage: ClaimStage, 
   } catch (error) {
     signal.throwIfAborted()
     if (!(error instanceof RequestError)) throw error
+    if (error.code === 'timeout')
+      throw new NodeError(`the inviting node does not answer (${error.message}): check it, and repeat the command`)
     throw new NodeError(`the invitation is not accepted (${error.message}): \`hp-p2p invite\` makes a new one`)
   }
 }
