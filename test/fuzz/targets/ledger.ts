@@ -105,6 +105,8 @@ interface SeqRange {
 }
 
 class Reader extends LedgerReader {
+  readonly taken = new TakenRecords(this.db, (write) => write())
+
   static async open(entries: Entries): Promise<Reader> {
     const db = new MemoryDb(entries) as unknown as LedgerDb
     const reader = new Reader(db, new LedgerTable(db))
@@ -156,13 +158,11 @@ export const ledgerTargets = [
         seeds: names.map((name, index) => encodeEdit(index, template.get(name) as Uint8Array)),
         mutate: mutateEdit,
         run: async (input) => {
-          const db = applyEdits(template, names, input)
-          const reader = await Reader.open(db)
+          const reader = await Reader.open(applyEdits(template, names, input))
           if (reader.getGenesis() === null) return 'no genesis'
           const { seq: tip } = reader.tip()
           claim(tip <= LENGTH, `a tip at ${tip}, which was never written`)
-          const taken = new TakenRecords(db, (write) => write())
-          const store = Object.assign(reader, { taken }) as unknown as LedgerStore
+          const store = reader as unknown as LedgerStore
           const report = await verifyChain(store)
           for (let seq = reader.first(); seq <= tip; seq++) {
             try {
