@@ -1,3 +1,4 @@
+import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
 import { outputsRootOf } from '../../../src/codec/index.js'
 import type { NodeConfig } from '../../../src/config/index.js'
@@ -12,7 +13,7 @@ import { certify, GENESIS, log, makeLedger } from '../ledger/chain.js'
 const outputsOf = (lines: string): UserOutput[] => [{ user: EVENTS_KEY, content: Buffer.from(lines) }]
 
 async function openStore() {
-  const ledgers = await LedgerStore.open(await makeTempDir(), { log })
+  const ledgers = await LedgerStore.open(join(await makeTempDir(), 'ledgers'), { log })
   onTestFinished(() => ledgers.close())
   await ledgers.putGenesis(GENESIS)
   /** Appends a ledger that agrees on these outputs of the ledger before it. */
