@@ -56,7 +56,11 @@ function run([tool = '', ...args]: string[], cwd: string, signal?: AbortSignal):
     }
     child.stdout.on('data', take)
     child.stderr.on('data', take)
-    child.once('error', (error) => done(errorCodeOf(error) === 'ENOENT' ? 'missing' : { how: error.message, printed }))
+    // A search of the PATH ends with EACCES if the tool is nowhere and one of the folders is closed to this user.
+    const missing = tool.includes('/') ? ['ENOENT'] : ['ENOENT', 'EACCES']
+    child.once('error', (error) =>
+      done(missing.includes(errorCodeOf(error) ?? '') ? 'missing' : { how: error.message, printed })
+    )
     // An aborted build is awaited too, because it may write into the folder until it exits.
     child.once('close', (code, killer) => {
       clearTimeout(timer)
