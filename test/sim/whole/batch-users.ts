@@ -134,7 +134,10 @@ export class BatchUsers {
       if (this.#probes.get(node) === null) continue
       const input = this.#probes.get(node) ?? this.#signAt(node, REQUEST_BATCH.lifeMs - 4 * SKEW_MS_MAX)
       if (input === null) continue
-      this.#probes.set(node, input)
+      // Operators may have set `ledgerbytes` below the size of any batch.
+      const fits = input.content.length <= this.#stage.checks.config.ledgerInputBytes
+      this.#probes.set(node, fits ? input : null)
+      if (!fits) continue
       const verdict = this.#offer(node, input)
       const isLacking = verdict?.status === 'refused' && verdict.code === 'catching_up'
       const refusals = (this.#refusals.get(node) ?? 0) + Number(isLacking)
