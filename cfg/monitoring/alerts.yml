@@ -1,4 +1,4 @@
-# Alert rules for Prometheus: docs/operation.md, "Metrics".
+# Alert rules for Prometheus: docs/monitoring.md, "Metrics".
 groups:
   - name: hp-p2p
     rules:

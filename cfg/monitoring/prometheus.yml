@@ -1,4 +1,4 @@
-# A Prometheus for one node on this machine: docs/operation.md, "Metrics".
+# A Prometheus for one node on this machine: docs/monitoring.md, "Metrics".
 global:
   scrape_interval: 15s
   evaluation_interval: 15s

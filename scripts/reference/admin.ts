@@ -15,7 +15,7 @@ A running node answers HTTP with JSON on a Unix socket, which only the owner of 
 
 In Node.js, \`adminRequest\` of the package [does the same](../operation.md#embed-a-node), and its types describe each answer.
 An error has the status 400, 404, 409 (refused) or 503 (not ready). The optional \`adminport\` serves only
-[health checks, metrics and the console](../operation.md#monitoring).
+[health checks, metrics and the console](../monitoring.md).
 
 ## GET
 

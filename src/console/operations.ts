@@ -1,5 +1,5 @@
 /**
- * Everything that a signed-in operator can do, as docs/operation.md promises it in "Who may see what". No path or body
+ * Everything that a signed-in operator can do, as docs/monitoring.md promises it in "Who may see what". No path or body
  * is passed on to the admin API, so a route or an option that is added there does not appear here.
  */
 import * as v from 'valibot'

@@ -6,14 +6,18 @@ import type { CliResult } from './cli.js'
 /** What stands for the words of a printed command. A list repeats the command's directory, as several operators would. */
 export type Words = Record<string, string | string[]>
 
+const PAGES = ['docs/operation.md', 'docs/recovery.md']
+
 /** A section of the manual. A test takes its steps through this, so that it fails when the manual says something else. */
 export class Section {
   readonly #text: string
 
-  constructor(heading: string, page = 'docs/operation.md') {
-    const sections = readFileSync(new URL(`../../${page}`, import.meta.url), 'utf8').split(/^## /m)
+  constructor(heading: string) {
+    const sections = PAGES.flatMap((page) =>
+      readFileSync(new URL(`../../${page}`, import.meta.url), 'utf8').split(/^## /m)
+    )
     const text = sections.find((section) => section.startsWith(`${heading}\n`))
-    if (text === undefined) throw new Error(`${page} has no section "${heading}"`)
+    if (text === undefined) throw new Error(`The manual has no section "${heading}"`)
     this.#text = text
   }
 
