@@ -1,22 +1,16 @@
 import { fileURLToPath } from 'node:url'
 import ts from 'typescript'
+import { arrange, blocks, fenced, type Groups, table } from './markdown.js'
 
-interface Export {
-  name: string
-  isValue: boolean
-  text: string
+/** Returns the sections for the exports of built modules. If two modules export a name, the first counts. */
+export function describeExports(declarations: string[], groups: Groups): string {
+  const entries = new Map<string, string>()
+  for (const [name, nodes] of declarations.flatMap(exportsOf))
+    if (!entries.has(name)) entries.set(name, blocks(`### ${name}`, describe(name, nodes)))
+  return arrange(entries, groups)
 }
 
-/** Returns a section for each export of built modules, with its declaration and comments. The first module with a name counts. */
-export function describeExports(...declarations: string[]): string {
-  const exported = declarations
-    .flatMap(exportsOf)
-    .filter(({ name }, at, all) => all.findIndex((each) => each.name === name) === at)
-  exported.sort((a, b) => Number(b.isValue) - Number(a.isValue) || a.name.localeCompare(b.name, 'en'))
-  return exported.map(({ name, text }) => `## ${name}\n\n\`\`\`ts\n${text}\n\`\`\`\n`).join('\n')
-}
-
-function exportsOf(declarations: string): Export[] {
+function exportsOf(declarations: string): [string, ts.Node[]][] {
   const path = fileURLToPath(new URL(`../../dist/${declarations}`, import.meta.url))
   const program = ts.createProgram([path], { noLib: true, types: [], module: ts.ModuleKind.NodeNext })
   const checker = program.getTypeChecker()
@@ -24,16 +18,82 @@ function exportsOf(declarations: string): Export[] {
   const module = file && checker.getSymbolAtLocation(file)
   if (module === undefined) throw new Error(`${path} is missing: run \`npm run build\``)
   return checker.getExportsOfModule(module).map((symbol) => {
-    const target = symbol.flags & ts.SymbolFlags.Alias ? checker.getAliasedSymbol(symbol) : symbol
-    return { name: symbol.name, isValue: (target.flags & ts.SymbolFlags.Value) !== 0, text: textOf(target) }
+    const { declarations = [] } = symbol.flags & ts.SymbolFlags.Alias ? checker.getAliasedSymbol(symbol) : symbol
+    return [symbol.name, declarations.map((node) => (ts.isVariableDeclaration(node) ? node.parent.parent : node))]
   })
 }
 
-function textOf({ declarations = [] }: ts.Symbol): string {
-  return declarations
-    .map((node) => (ts.isVariableDeclaration(node) ? node.parent.parent : node))
-    .map((node) => node.getSourceFile().text.slice(node.getStart(undefined, true), node.end))
+/** Turns a doc comment into Markdown. */
+function proseOf(comment = ''): string {
+  return comment
+    .replace(/^\s*\/\*\*|\*\/\s*$/g, '')
+    .replace(/^ *\* ?/gm, '')
+    .replace(/@param (\w+)/g, '\n`$1`:')
+    .replace(/@throws/g, '\nThrows')
+    .replace(/\n{3,}/g, '\n\n')
+    .trim()
+}
+
+const commentOf = (node: ts.Node): string =>
+  node.getSourceFile().text.slice(node.getStart(undefined, true), node.getStart())
+
+const docOf = (...nodes: ts.Node[]): string => blocks(...nodes.map((node) => proseOf(commentOf(node))))
+
+/** The compiler spreads each object type over several lines, which only long ones need. */
+function codeOf(...nodes: ts.Node[]): string {
+  return nodes
+    .map((node) => node.getText().replace(/^(export )?(declare )?|;$/g, ''))
+    .map((text) => (text.includes('/**') ? text : text.replace(/;?\n *\}/g, ' }').replace(/\n */g, ' ')))
     .join('\n')
-    .replace(/^(export )?(declare )?/gm, '')
-    .replace(/^ +(#private|private .*);\n/gm, '')
+}
+
+function describe(name: string, nodes: ts.Node[]): string {
+  const [node] = nodes
+  const doc = docOf(...nodes)
+  if (node !== undefined && (ts.isClassDeclaration(node) || ts.isInterfaceDeclaration(node)))
+    return blocks(doc, describeBases(node), describeMembers(name, node))
+  const values = node !== undefined && ts.isTypeAliasDeclaration(node) ? describeValues(node) : ''
+  return values === '' ? blocks(fenced('ts', codeOf(...nodes)), doc) : blocks(doc, values)
+}
+
+function describeBases({ heritageClauses }: ts.ClassDeclaration | ts.InterfaceDeclaration): string {
+  const bases = heritageClauses?.find(({ token }) => token === ts.SyntaxKind.ExtendsKeyword)?.types ?? []
+  return bases.length === 0 ? '' : `It extends ${bases.map((base) => `\`${codeOf(base)}\``).join(' and ')}.`
+}
+
+/** A union of texts becomes a table, if a comment stands before each. */
+function describeValues(node: ts.TypeAliasDeclaration): string {
+  const values = [...node.getText().matchAll(/(\/\*\*.*?\*\/)\s*\|?\s*'([^']*)'/gs)]
+  if (!ts.isUnionTypeNode(node.type) || values.length !== node.type.types.length) return ''
+  const rows = values.map(([, comment, value]) => [`\`${value}\``, proseOf(comment)])
+  return table(['Value', 'Meaning'], rows)
+}
+
+/** Properties become a table, and each method gets a heading. Constructors and private members are left out. */
+function describeMembers(owner: string, node: ts.ClassDeclaration | ts.InterfaceDeclaration): string {
+  const rows: string[][] = []
+  const methods = new Map<string, ts.Node[]>()
+  for (const member of node.members) {
+    const name = member.name?.getText() ?? (ts.isConstructorDeclaration(member) ? '#constructor' : '[key]')
+    const isPrivate = /^(#|\[Symbol)/.test(name) || ts.getCombinedModifierFlags(member) & ts.ModifierFlags.Private
+    if (isPrivate || commentOf(member).includes('@internal')) continue
+    const { type, questionToken } = member as ts.PropertySignature
+    if (ts.isMethodDeclaration(member) || ts.isMethodSignature(member))
+      methods.set(name, [...(methods.get(name) ?? []), member])
+    else if (type !== undefined)
+      rows.push([
+        `\`${name}${questionToken ? '?' : ''}\``,
+        `\`${shortTypeOf(type, questionToken !== undefined)}\``,
+        docOf(member)
+      ])
+  }
+  const sections = [...methods].map(([name, overloads]) =>
+    blocks(`#### ${owner}.${name}`, fenced('ts', codeOf(...overloads)), docOf(...overloads))
+  )
+  return blocks(table(['Property', 'Type', 'Meaning'], rows), ...sections)
+}
+
+function shortTypeOf(type: ts.TypeNode, isOptional: boolean): string {
+  const text = codeOf(type).replace(/\/\*\*.*?\*\//gs, '')
+  return isOptional ? text.replace(/ \| undefined$/, '') : text
 }

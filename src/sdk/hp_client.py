@@ -2,11 +2,11 @@
 
     client = Client("http://127.0.0.1:8080", key=Key.load_or_create("user.key"))
     client.request("add 5")                  # signed, agreed, and run exactly once
-    client.read("get")                       # one node's word
+    client.read("get")                       # answered by one node
     for event in client.subscribe("orders/*"):
         print(event.topic, event.value)
 
-This file verifies no receipts, so an answer is the node's word until `hp-p2p verify` has checked its receipt.
+This file verifies no receipts, so you trust the node for an answer until `hp-p2p verify` has checked its receipt.
 """
 
 import base64
@@ -34,12 +34,27 @@ _NETWORK_ERRORS = (OSError, http.client.HTTPException)
 # What parsing a node's malformed reply can raise.
 _MALFORMED = (ValueError, TypeError, LookupError, AttributeError, RecursionError, OverflowError, struct.error)
 
-Event = collections.namedtuple("Event", "topic value seq index time_ms cursor")
 _Info = collections.namedtuple("_Info", "network lead_ms takes_requests batch_bytes until")
 
 
+class Event(collections.namedtuple("Event", "topic value seq index time_ms cursor")):
+    """An event that the contract has emitted, as a named tuple.
+
+    - `topic` and `value` are what the contract gave to `emit`.
+    - `seq` is the ledger's number, and `time_ms` is the ledger's time in ms since the epoch.
+    - `index` counts all events of that ledger from 0.
+    - `cursor` is the position after this event. Pass it to `subscribe` to resume there.
+    """
+
+    __slots__ = ()
+
+
 class ClientError(Exception):
-    """`code` is one of those in docs/clients.md. `receipt` proves a contract's error, if one was asked for."""
+    """A call has failed.
+
+    - `code` says why. The codes are the same as in the JavaScript library.
+    - `receipt` proves that the contract refused the request or gave no answer, if you asked for a receipt.
+    """
 
     def __init__(self, code, message, receipt=None):
         super().__init__(message)
@@ -47,18 +62,21 @@ class ClientError(Exception):
 
 
 class Key:
-    """An ed25519 key. It is new, unless its seed of 32 bytes is given."""
+    """A user's ed25519 key. `Key()` makes a new one, and `Key(seed)` restores one from its `seed` of 32 bytes.
+
+    `public_key` is the user as the contract sees it, in 64 hex digits.
+    """
 
     def __init__(self, seed=None):
         self.seed = os.urandom(32) if seed is None else bytes(seed)
         if len(self.seed) != 32:
-            raise ClientError("bad_key", "a seed has 32 bytes")
+            raise ClientError("bad_key", "a seed must have 32 bytes")
         public, self.sign = _make_signer(self.seed)
         self.public_key = public.hex()
 
     @classmethod
     def load_or_create(cls, path):
-        """Uses the key files of `hp-p2p client --key`, and makes one that only its owner can read if it is missing."""
+        """Loads a key file, such as `hp-p2p client --key` makes. Creates a missing file, which only you can read."""
         try:
             if not os.path.exists(path):
                 cls()._save(path)
@@ -86,16 +104,21 @@ class Key:
 
 
 class Client:
-    """One user of one or more nodes. With `network`, it signs only for that network. Times are in seconds.
+    """Sends one user's requests and reads to a network. Threads may share a client: each has its own connection.
 
-    A request moves to the next node after `patience`. Threads may share a client: each has its own connection.
+    - `urls` is the address of a node, or a list of addresses.
+    - `key` is the user's `Key`. By default, the client makes a new one.
+    - `network` is the network's id. If you give it, the client signs for no other network.
+    - `timeout` is how long a call may take, in seconds.
+    - `patience` is how long the client waits for one node before it tries the next, in seconds.
+    - `ssl_context` is an `ssl.SSLContext` for https:// addresses.
     """
 
     def __init__(self, urls, key=None, network=None, timeout=60, patience=10, ssl_context=None):
         if isinstance(key, (str, bytes, os.PathLike)):
             raise TypeError("key must be a Key: for a file, use Key.load_or_create(path)")
         if network is not None and not str(network).strip():
-            raise ClientError("wrong_network", "a network id has 64 hex digits")
+            raise ClientError("wrong_network", "a network id has 64 hex digits: `hp-p2p status` shows it")
         self.key = key or Key()
         self.network = network and network.strip().lower()
         self.timeout, self.patience = timeout, patience
@@ -105,21 +128,28 @@ class Client:
         self._nonce, self._counter = os.urandom(8), itertools.count()
 
     def request(self, message, receipt=False, life=None):
-        """Returns the agreed answer, or (answer, receipt). The request runs once within `life`, or never."""
+        """Signs a request and returns the agreed answer. With `receipt=True`, it returns `(answer, receipt)`.
+
+        Messages and answers are text, bytes or JSON values. The request runs once within `life` seconds, or never.
+        `life` is at most 240. Its default is 45, or 15 less than `timeout` if that is longer.
+        """
         return _or_raise(self.request_many([message], receipt, life)[0])
 
     def request_many(self, messages, receipt=False, life=None):
-        """Runs messages in order under one signature. A message that fails has its ClientError in the returned list."""
+        """Runs up to 1,024 messages in order under one signature, or up to 32 with receipts.
+
+        Returns a list of the answers. A message that the contract refused has a `ClientError` in its place.
+        """
         if isinstance(messages, (str, bytes, bytearray, dict)):
             raise TypeError("request_many takes a list of messages: for one message, use request")
         return self._run([_encode(message) for message in messages], False, receipt, life)
 
     def request_raw(self, message, receipt=False, life=None):
-        """For a contract without a library: returns the bytes that it wrote to this user in that ledger."""
+        """Sends a request to a contract without a library. Returns all bytes it wrote to this user in that ledger."""
         return _or_raise(self._run([_encode(message)], True, receipt, life)[0])
 
     def read(self, message, raw=False):
-        """Asks one node, as this user, without a ledger."""
+        """Asks one node, as this user, and changes nothing. With `raw=True`, message and answer pass unchanged."""
         body = _encode(message)
 
         def attempt(node, wait):
@@ -138,7 +168,14 @@ class Client:
         return self._try_nodes(attempt, lambda: False)
 
     def subscribe(self, topics="*", cursor=None, on_gap=None, read=None, on_state=None):
-        """Returns the events after `cursor`, or from now on, to be read with `for`. docs/events.md has the options."""
+        """Follows the contract's events, and returns a `Subscription`.
+
+        - `topics` is a topic or a list of topics. A topic that ends with `*` is a prefix.
+        - `cursor` resumes after an earlier event. By default, only new events come.
+        - `on_gap(reason)` is called if events are lost. Without it and without `read`, the loop raises the error `gap`.
+        - `read` is a message whose answer goes to `on_state(answer)`: first, unless there is a `cursor`, and after each
+          gap. The events that follow are exactly those that happened after this read.
+        """
         return Subscription(self, [topics] if isinstance(topics, str) else topics, cursor, on_gap, read, on_state)
 
     def close(self):
@@ -152,7 +189,7 @@ class Client:
     def _run(self, messages, is_raw, wants_receipts, life):
         life = min(max(self.timeout - 15, _LIFE_USUAL), _LIFE_MOST) if life is None else life
         if not 0 < life <= _LIFE_MOST or not 0 < len(messages) <= _BATCH_MESSAGES_MAX:
-            raise ValueError(f"a batch has 1 to {_BATCH_MESSAGES_MAX} messages, and lives at most {_LIFE_MOST} s")
+            raise ValueError(f"send 1 to {_BATCH_MESSAGES_MAX} messages, with a life of at most {_LIFE_MOST} s")
         rest = self._nonce + struct.pack(">QB", next(self._counter), is_raw)
         rest += b"".join(struct.pack(">I", len(message)) + message for message in messages)
         # The batch is signed once. With another expiry it would be another request, which could run as well.
@@ -208,7 +245,10 @@ class Client:
 
 
 class Subscription:
-    """Events in the agreed order, each once, across lost connections. `cursor` is the place after the last one."""
+    """Yields each `Event` once, in the agreed order, when you loop over it with `for`. It reconnects by itself.
+
+    `cursor` is the position after the last event. Store it to resume later.
+    """
 
     def __init__(self, client, topics, cursor, on_gap, read, on_state):
         if (read is None) != (on_state is None):
@@ -242,6 +282,7 @@ class Subscription:
         raise StopIteration
 
     def close(self):
+        """Ends the subscription."""
         self._is_closed = True
         self._stream.close()
 
@@ -406,7 +447,8 @@ def _parse_answers(reply, count, is_raw, wants_receipts):
         spelled = answer or {"kind": None, "text": ""}
         payload = spelled["text"].encode() if "text" in spelled else base64.b64decode(spelled["base64"], validate=True)
         if not is_raw and answer is None:
-            results.append(ClientError("no_answer", "no answer: without a library, use request_raw", receipt))
+            reason = "the contract gave no answer: if it has no contract library, use request_raw"
+            results.append(ClientError("no_answer", reason, receipt))
         elif not is_raw and spelled["kind"] == "error":
             results.append(ClientError("contract_error", _decode("text", payload), receipt))
         else:

@@ -1,0 +1,44 @@
+import { describeExports } from './exports.js'
+import { describePython } from './python.js'
+
+const GROUPS = {
+  'Connect, request and read': ['HotPocketClient', 'ClientOptions', 'Message', 'CallOptions', 'RequestOptions'],
+  Errors: ['HotPocketClientError', 'ClientErrorCode'],
+  Keys: ['loadOrCreateKeyFile', 'loadOrCreateStoredKey', 'KeyPair'],
+  Events: ['Subscription', 'ContractEvent', 'SubscribeOptions', 'Gap'],
+  Receipts: ['WithReceipt', 'verifyReceipt', 'VerifyOptions', 'Proven', 'ReceiptError', 'ReceiptErrorCode', 'Receipt'],
+  'Several nodes': ['QuorumClient', 'QuorumOptions'],
+  'Connections and raw outputs': ['ClientEvents', 'Notice', 'Output', 'RawAnswer'],
+  'Your own sockets or signer': [
+    'wsOpener',
+    'OpenWebSocket',
+    'WebSocketLike',
+    'KeyTools',
+    'nodeKeyTools',
+    'webKeyTools'
+  ]
+}
+
+export function describeClient(): string {
+  return `# The client library
+
+\`hp-p2p/client\` connects a user to a network, in Node.js and in browsers. [Clients](../clients.md) shows how to use it, and this page lists its exports.
+
+\`\`\`js
+import { HotPocketClient } from 'hp-p2p/client'
+\`\`\`
+
+\`loadOrCreateKeyFile\`, \`nodeKeyTools\` and \`wsOpener\` exist only in Node.js, and \`loadOrCreateStoredKey\` only in browsers. A property with \`?\` is optional.
+
+${describeExports(['client/index.d.ts', 'client/node.d.ts'], GROUPS)}`
+}
+
+export function describePythonClient(): string {
+  const groups = { 'Connect, request and read': ['Client', 'Key', 'ClientError'], Events: ['Subscription', 'Event'] }
+  return `# The Python client
+
+\`hp-p2p client --python > hp_client.py\` writes the client, which is one file for Python 3.8 or later.
+[Clients](../clients.md#python) shows how to use it, and the JavaScript library's page explains the [error codes](client-library.md#clienterrorcode).
+
+${describePython('hp_client.py', groups, ['Client', 'Key'])}`
+}

@@ -1,0 +1,28 @@
+export const fenced = (language: string, code: string): string => `\`\`\`${language}\n${code}\n\`\`\``
+
+/** Joins the blocks that are not empty. */
+export const blocks = (...parts: string[]): string => parts.filter((part) => part !== '').join('\n\n')
+
+export function table(head: string[], rows: string[][]): string {
+  if (rows.length === 0) return ''
+  const line = (cells: string[]) =>
+    `| ${cells.map((cell) => cell.replace(/\s+/g, ' ').replaceAll('|', '\\|')).join(' | ')} |`
+  return [line(head), `|${'---|'.repeat(head.length)}`, ...rows.map(line)].join('\n')
+}
+
+/** The titles of a page's sections, each with the names that it describes, in their order. */
+export type Groups = Record<string, readonly string[]>
+
+/** Returns the sections. Throws unless the groups name exactly the entries, so that a new export cannot be forgotten. */
+export function arrange(entries: ReadonlyMap<string, string>, groups: Groups): string {
+  const named = Object.values(groups).flat()
+  const odd = [
+    ...named.filter((name) => !entries.has(name)),
+    ...[...entries.keys()].filter((name) => !named.includes(name))
+  ]
+  if (odd.length > 0) throw new Error(`the groups in scripts/reference and the source differ in ${odd.join(', ')}`)
+  const sections = Object.entries(groups).map(([title, names]) =>
+    blocks(`## ${title}`, ...names.map((name) => entries.get(name) ?? ''))
+  )
+  return `${blocks(...sections)}\n`
+}
