@@ -31,7 +31,8 @@ const USAGE = `usage: npm run bench bank -- [options]
   --rows LIST      of ${ROWS.join()} (default: all)
   --window N       transfers that each of the 50 users keeps under way (default: 64)
   --pairs N        turns of each system (default: 3)
-  --scale X        multiplies all durations (default: 1)`
+  --scale X        multiplies all durations (default: 1)
+  --save FILE      writes the figures of every turn there, for npm run bench chart`
 
 const { values } = parseOptions(USAGE, {
   args: process.argv.slice(3),
@@ -43,7 +44,8 @@ const { values } = parseOptions(USAGE, {
     rows: { type: 'string' },
     window: { type: 'string', default: '64' },
     pairs: { type: 'string', default: '3' },
-    scale: { type: 'string', default: '1' }
+    scale: { type: 'string', default: '1' },
+    save: { type: 'string' }
   }
 })
 
@@ -59,6 +61,7 @@ await runSeries({
   pairs: readCount(values.pairs, 'pairs', 1),
   scale: readScale(values.scale),
   labels: LABELS,
+  save: values.save,
   remarks: `${rival}; --accounts ${accounts} --window ${window}`,
   turnOf: (name, size) => ({
     rows,

@@ -1,5 +1,6 @@
 /** What the benchmarks against CometBFT share: their options, the order of turns, and the report. */
 import { spawnSync } from 'node:child_process'
+import { appendFileSync, writeFileSync } from 'node:fs'
 import { cpus } from 'node:os'
 import { refuse } from '../../options.js'
 import { type Figures, formatTable, type Labels, type Sample } from './table.js'
@@ -37,7 +38,13 @@ export interface Series<Name extends string> {
   labels: Labels
   /** Follows the machine's description in the report. */
   remarks: string
+  /** A file that gets the figures of every turn, as lines of JSON. */
+  save?: string | undefined
   turnOf(name: Name, size: number): Pick<Turn, 'system' | 'rows' | 'setupMs'>
+}
+
+function formatSample(sample: Sample): string {
+  return JSON.stringify(sample, (_, value) => (typeof value === 'number' ? Number(value.toFixed(3)) : value))
 }
 
 /** Measures the systems in turns, and prints the table, also after an interruption. */
@@ -48,6 +55,7 @@ export async function runSeries<Name extends string>(series: Series<Name>): Prom
   const interruption = new AbortController()
   for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => interruption.abort(new Error('interrupted')))
   const samples: Sample[] = []
+  if (series.save !== undefined) writeFileSync(series.save, '')
 
   const measure = async (name: Name, size: number): Promise<void> => {
     const interrupted = interruption.signal
@@ -55,9 +63,8 @@ export async function runSeries<Name extends string>(series: Series<Name>): Prom
     const report = (figures: Figures): void => {
       const sample = { system: name, nodes: size, ...figures }
       samples.push(sample)
-      console.error(
-        JSON.stringify(sample, (_, value) => (typeof value === 'number' ? Number(value.toFixed(2)) : value))
-      )
+      console.error(formatSample(sample))
+      if (series.save !== undefined) appendFileSync(series.save, `${formatSample(sample)}\n`)
     }
     try {
       await runTurn({ ...series.turnOf(name, size), size, scale, interrupted, report })
