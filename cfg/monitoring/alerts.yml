@@ -8,7 +8,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.instance }} does not answer"
-          description: "Read `hp-p2p logs`, and start the node."
+          description: "Prometheus cannot reach the node's adminport. If the node has stopped, `hp-p2p logs` says why; then start it again."
 
       - alert: HpNoLedgers
         expr: max without (state) (hp_p2p_sync_state{state=~"stalled|waiting-for-quorum"}) == 1
@@ -16,54 +16,54 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.instance }} closes no ledgers"
-          description: "`hp-p2p status` names the validators that do not vote, and the remedies."
+          description: "`hp-p2p status` names the validators that do not vote, and says what to do about each."
 
       - alert: HpDiverged
         expr: hp_p2p_sync_state{state="diverged"} == 1
         for: 5m
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.instance }} lacks the agreed state"
-          description: "`hp-p2p doctor` says why the state cannot be copied."
+          summary: "{{ $labels.instance }} has a contract state that differs from the network's"
+          description: "The node has not managed to copy the agreed state from its peers. `hp-p2p doctor` says why."
 
       - alert: HpEquivocation
         expr: hp_p2p_validators_equivocating > 0
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.instance }} saw a validator sign two proposals for one ledger"
-          description: "`hp-p2p status` names the key. It runs twice or has leaked."
+          description: "Two nodes run with that validator's key, or the key was stolen. `hp-p2p status` names the validator."
 
       - alert: HpBehind
         expr: hp_p2p_sync_state{state="catching-up"} == 1
         for: 15m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} does not catch up"
-          description: "Compare its processor, disk and link with those of the other nodes."
+          summary: "{{ $labels.instance }} has been behind the network for 15 minutes"
+          description: "The node may be too slow. Check whether its CPU, disk or network connection is slower than on the other nodes."
 
       - alert: HpQuorumAtRisk
         expr: hp_p2p_validators_present == hp_p2p_validators_needed < hp_p2p_validators
         for: 2m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} cannot lose another validator"
-          description: "Start the validators that `hp-p2p status` misses."
+          summary: "{{ $labels.instance }} is connected to just enough validators to close ledgers"
+          description: "If one more validator fails, the network halts. Start or reconnect the validators that `hp-p2p status` lists as missing."
 
       - alert: HpValidatorAbsent
         expr: hp_p2p_validator_connected == 0
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} has no link to validator {{ $labels.validator }}"
-          description: "`hp-p2p peers` shows the last error."
+          summary: "{{ $labels.instance }} is not connected to validator {{ $labels.validator }}"
+          description: "Check that the validator runs. `hp-p2p peers` shows why the last connection failed."
 
       - alert: HpValidatorSilent
         expr: hp_p2p_validator_not_voting == 1 and hp_p2p_validator_connected == 1
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} gets no votes of the connected validator {{ $labels.validator }}"
-          description: "`hp-p2p status` says why."
+          summary: "{{ $labels.instance }} is connected to validator {{ $labels.validator }}, but gets no votes from it"
+          description: "`hp-p2p status` says why the validator does not vote."
 
       - alert: HpValidatorLate
         expr: |
@@ -73,7 +73,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} closes most ledgers without the proposal of {{ $labels.validator }}"
-          description: "Run `hp-p2p doctor` on that validator."
+          description: "That validator's proposals arrive too late. Run `hp-p2p doctor` on its machine."
 
       - alert: HpContractFails
         expr: |
@@ -82,8 +82,8 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} sees more than a tenth of the executions fail"
-          description: "Read `hp-p2p logs`."
+          summary: "{{ $labels.instance }} sees the contract fail in more than 10 % of its executions"
+          description: "`hp-p2p logs` shows why the executions failed, and what the contract printed."
 
       - alert: HpResultsDiffer
         expr: |
@@ -102,24 +102,24 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} needs more than half of the time limit for an average execution"
-          description: "Speed up the contract, or raise exectimeout."
+          summary: "{{ $labels.instance }} needs more than half of exectimeout for an average execution"
+          description: "An execution that exceeds exectimeout fails. Speed up the contract, or raise the setting with `hp-p2p config set`."
 
       - alert: HpInputsRefused
         expr: rate(hp_p2p_user_inputs_total{result="refused"}[5m]) > 1
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} keeps refusing inputs"
-          description: "Users send invalid inputs, or more than the limits allow."
+          summary: "{{ $labels.instance }} refuses more than one input per second"
+          description: "Users send invalid inputs, or more inputs than the limits allow."
 
       - alert: HpClockOff
         expr: abs(hp_p2p_clock_offset_seconds) > 2
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} has a clock that differs from the other validators' clocks"
-          description: "Run NTP on every node."
+          summary: "{{ $labels.instance }} has a clock that is more than 2 s off the other validators' clocks"
+          description: "Synchronize the clock of every node with NTP."
 
       - alert: HpDiskLow
         expr: hp_p2p_disk_free_bytes < 2^30 or hp_p2p_disk_free_bytes / hp_p2p_disk_size_bytes < 0.05
@@ -127,4 +127,4 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} is running out of disk space"
-          description: "Make room, or keep fewer ledgers with `history` in hp.cfg."
+          description: "Less than 1 GiB or 5 % is free. Free some space, or set `history` in hp.cfg to keep fewer ledgers."

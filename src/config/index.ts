@@ -32,7 +32,7 @@ export {
   SETTINGS_MAX,
   toSettings
 } from './program-settings.js'
-export { parseConfigText, readConfigText } from './read.js'
+export { parseConfigText, readConfigText, readNodeNames } from './read.js'
 export { readRecoveries, writeRecoveries } from './recoveries.js'
 export { HISTORY_MIN, isJsonObject, peerToMultiaddr } from './specs.js'
 export type { LogLevel, NodeConfig } from './types.js'

@@ -1,4 +1,4 @@
-/** The operator's names for nodes. Only commands read them, so a change needs no restart. */
+/** The operator's names for nodes. Commands and the console read them from the file, so a change needs no restart. */
 import type { PublicKey } from '../model/index.js'
 import { isJsonObject, type KeySpec, showValue, WrongValue } from './specs.js'
 
@@ -32,6 +32,6 @@ export const namesKey: KeySpec<NodeNames> = {
     additionalProperties: { type: 'string', pattern: NAME.source }
   },
   fallback: {},
-  doc: 'Names of nodes by public key, for `peers` and `status`. `hp-p2p peers name` writes them.',
+  doc: 'Names of nodes by public key, for `peers`, `status` and the console. `hp-p2p peers name` writes them.',
   scope: 'node'
 }

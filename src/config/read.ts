@@ -6,6 +6,7 @@ import type { Report } from './errors.js'
 import { ConfigError, ConfigProblems, configError } from './errors.js'
 import { findJsonProblem } from './json.js'
 import { CONFIG_KEY_NAMES, CONFIG_KEYS, type ConfigKey, DEFAULT_HP_PORT, type RawConfig } from './keys.js'
+import { type NodeNames, namesKey } from './names.js'
 import { nearestWord } from './nearest.js'
 import { contractPaths } from './paths.js'
 import { isJsonObject, showValue, WrongValue } from './specs.js'
@@ -131,4 +132,9 @@ export function checkConfigShape(value: Record<string, unknown>): RawConfig {
   problems.throwIfAny()
   if (value.interface === 'hotpocket' && value.hpport === undefined) raw.hpport = DEFAULT_HP_PORT
   return raw as RawConfig
+}
+
+/** Reads `names` alone, so that a mistake in another key does not hide them. */
+export async function readNodeNames(dir: string): Promise<NodeNames> {
+  return namesKey.read(parseConfigText((await readConfigText(dir)).text).names ?? {})
 }

@@ -37,7 +37,10 @@ export class ConsoleApi {
   /** @param path the part after /api */
   async answer(request: IncomingMessage, path: string): Promise<unknown> {
     if (isFromOtherOrigin(request.headers)) {
-      throw new HttpError(403, 'other sites may not use the console; its own proxy should set X-Forwarded-Host')
+      throw new HttpError(
+        403,
+        'the console refuses requests from other sites; if it is behind your own proxy, let the proxy set X-Forwarded-Host'
+      )
     }
     const token = /^Bearer (\S+)$/.exec(request.headers.authorization ?? '')?.[1] ?? ''
     const isOperator = this.sessions.has(token)
@@ -55,7 +58,7 @@ export class ConsoleApi {
 
   #signIn(link: string, request: IncomingMessage): { session: string } {
     if (!this.links.revoke(link)) {
-      throw new HttpError(401, 'this link was used already or has expired: `hp-p2p console` prints a new one')
+      throw new HttpError(401, 'this link was used already or has expired: run `hp-p2p console` for a new one')
     }
     this.#log.info(`an operator signed in from ${request.socket.remoteAddress}`)
     return { session: this.sessions.issue() }

@@ -17,7 +17,7 @@ const WISH = v.strictObject({
     [...VALIDATOR_WISHES, SETTING_WISH],
     'the console changes only validators and settings; `hp-p2p deploy` changes the program'
   ),
-  force: v.optional(v.never('the console forces nothing: use --force on the command line'))
+  force: v.optional(v.never('the console cannot force a change: use --force on the command line'))
 })
 const ADDRESS = v.strictObject({ address: FIELDS.address })
 const PEER = v.strictObject({ peer: FIELDS.peer })

@@ -74,6 +74,8 @@ export interface Details {
   checks: DoctorCheck[]
   warnings: string[]
   peers: PeerRow[]
+  /** The operator's names for nodes. */
+  names: Record<PublicKey, string>
   userUrls: string[]
   /** The first of the connected users, of whom there are `userCount`. */
   users: PublicKey[]

@@ -31,6 +31,7 @@ const base = `http://${HOST}:${adminport}/`
 const configPath = join(watched.dir, 'cfg', 'hp.cfg')
 writeFileSync(configPath, JSON.stringify({ ...JSON.parse(readFileSync(configPath, 'utf8')), adminport, adminip: HOST }))
 await cluster.startAll()
+await callCli(['peers', 'name', watched.dir, plain.publicKey, 'lisbon'])
 const user = await cluster.connect(0)
 
 /** Unlike `fetch`, this can send any Host header. */
@@ -169,7 +170,8 @@ describe('the port', () => {
   it('shows a reader nothing private, and lets a reader change nothing', async () => {
     const seen = (await ask('api/snapshot')).body + (await ask('metrics')).body
     expect(seen).toContain(plain.publicKey)
-    for (const secret of [cluster.dir, HOST, user.keyPair.publicKey, 'hello']) expect(seen).not.toContain(secret)
+    for (const secret of [cluster.dir, HOST, user.keyPair.publicKey, 'hello', 'lisbon'])
+      expect(seen).not.toContain(secret)
     for (const path of ['logs/stdout', 'v1/ledgers/1', 'v1/doctor']) expect(await statusOf(`api/${path}`)).toBe(401)
     for (const path of ['sign-in', 'v1/wishes', 'v1/peers/ban'])
       expect(await statusOf(`api/${path}`, bearer('guess'), '{}')).toBe(401)
@@ -236,6 +238,7 @@ it('operators watch and steer their network in a browser', needs('Chromium', HAS
   const press = (name: string | RegExp) => page.getByRole('button', { name }).first().click()
   const see = (words: string) => page.getByText(words).filter({ visible: true }).first().waitFor()
   const other = page.getByRole('row', { name: plain.publicKey.slice(0, 8) })
+  const named = page.getByRole('row', { name: 'lisbon' })
 
   await page.goto(base)
   await see('<u>shop</u>')
@@ -246,6 +249,7 @@ it('operators watch and steer their network in a browser', needs('Chromium', HAS
   await page.goto(await linkTo(watched.dir))
   await see('Sign out')
   expect(page.url()).toBe(base)
+  await named.getByText('voting').waitFor()
   await user.ask(`note ${MARKUP}\n`)
   await open('Ledgers')
   await press('Hide idle')
@@ -266,18 +270,18 @@ it('operators watch and steer their network in a browser', needs('Chromium', HAS
   await see('are sound')
 
   await open('Settings')
-  await see('The original program is in force')
+  await see('the program with which it was created')
   await press('Change roundtime')
   await page.getByLabel('New value').fill('900')
-  await press('Ask for it')
-  await see('It needs 1 more')
+  await press('Approve')
+  await see('It needs 1 more approval.')
   await page.goto(await linkTo(plain.dir))
-  await press('Support')
+  await press('Approve')
   await waitForMetric('roundtime_seconds', (value) => value === 0.9)
 
   await page.goto(base)
   await plain.stop()
-  await other.getByText('absent').waitFor()
+  await named.getByText('absent').waitFor()
   await see('start the missing validators')
   await page.setViewportSize({ width: 360, height: 700 })
   expect(await page.evaluate(() => document.documentElement.scrollWidth)).toBeLessThanOrEqual(360)

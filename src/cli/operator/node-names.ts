@@ -1,7 +1,7 @@
 import { writeConfig } from '../../config/create.js'
 import { ConfigError } from '../../config/index.js'
 import { type NodeNames, namesKey } from '../../config/names.js'
-import { parseConfigText, readConfigText } from '../../config/read.js'
+import { parseConfigText, readConfigText, readNodeNames } from '../../config/read.js'
 import { WrongValue } from '../../config/specs.js'
 import type { PublicKey } from '../../model/index.js'
 import { CliError } from '../errors.js'
@@ -12,7 +12,7 @@ const readKeys = async (dir: string) => parseConfigText((await readConfigText(di
 /** A mistake in hp.cfg must not hide a running node from its operator. */
 export async function loadNames(dir: string): Promise<NodeNames> {
   try {
-    return namesKey.read((await readKeys(dir)).names ?? {})
+    return await readNodeNames(dir)
   } catch (error) {
     if (error instanceof WrongValue) printNote(`hp.cfg: names ${error.message}`)
     else if (!(error instanceof ConfigError)) throw error

@@ -41,14 +41,14 @@ export function Health({ overview, details }: Snapshot) {
   if (details === null)
     return (
       <Card title="Doctor">
-        <SignInHint to="read findings and remedies" />
+        <SignInHint to="see what each check found, and what to do about it" />
         <Checks checks={overview.checks} />
       </Card>
     )
   const examine = async (): Promise<string> => {
     const { checks } = await request<DoctorReport>('v1/doctor')
     setFull(checks.filter(({ name }) => !details.checks.some((live) => live.name === name)))
-    return `Ledgers, journal and disk speed were checked at ${formatClock(Date.now())}.`
+    return `The stored ledgers, the journal of votes and the disk’s speed were checked at ${formatClock(Date.now())}.`
   }
   return (
     <>

@@ -2,6 +2,7 @@ import { useEffect, useState } from 'preact/hooks'
 import type { ContentView, LedgerView } from '../../admin/index.js'
 import { formatBytes } from '../../base/format.js'
 import type { LedgerRow, Overview, Snapshot } from '../types.js'
+import { type NameOf, namerOf } from './members.js'
 import {
   Badge,
   Card,
@@ -20,17 +21,20 @@ import {
 } from './parts.js'
 import { request } from './requests.js'
 
+/** The other results, `ok` and `failed`, need no translation. */
+const RESULT_WORDS: Record<string, string> = { void: 'discarded (void)', 'state-only': 'outputs dropped' }
+
 function Result({ result, differed }: LedgerRow) {
   if (result === null) return <Badge tone="plain">pending</Badge>
-  const words = result === 'state-only' ? 'outputs dropped' : result
-  if (differed) return <Badge tone="warn">{words}, differed here</Badge>
+  const words = RESULT_WORDS[result] ?? result
+  if (differed) return <Badge tone="warn">{words}; this node’s result differed</Badge>
   if (result === 'state-only') return <Badge tone="warn">{words}</Badge>
   return <Badge tone={result === 'ok' ? 'good' : 'bad'}>{words}</Badge>
 }
 
 function explainNoOutputs(outputs: LedgerView['outputs']): string {
-  if (outputs === null) return 'The outputs are not agreed yet, or no longer kept.'
-  return outputs.areDropped ? 'The inputs took effect, but the nodes did not agree on the outputs.' : 'No outputs.'
+  if (outputs === null) return 'The validators have not agreed on the outputs yet, or this node no longer stores them.'
+  return outputs.areDropped ? 'The inputs took effect, but the validators did not agree on the outputs.' : 'No outputs.'
 }
 
 function Messages({ title, rows, empty }: { title: string; rows: (ContentView & { user: string })[]; empty: string }) {
@@ -52,7 +56,7 @@ function Messages({ title, rows, empty }: { title: string; rows: (ContentView & 
   )
 }
 
-function LedgerContent({ name, isSettled }: { name: string; isSettled: boolean }) {
+function LedgerContent({ name, isSettled, nameOf }: { name: string; isSettled: boolean; nameOf: NameOf }) {
   const [ledger, setLedger] = useState<LedgerView | Error | null>(null)
   // The ledger is read again once its outputs are agreed.
   useEffect(
@@ -69,8 +73,8 @@ function LedgerContent({ name, isSettled }: { name: string; isSettled: boolean }
         of={{
           Hash: hash,
           'Agreed time': time,
-          'Signed by': certificate?.signers.map((key) => key.slice(0, 8)).join(', '),
-          'State before': result.stateRoot,
+          'Signed by': certificate?.signers.map(nameOf).join(', '),
+          'Hash of the state before': result.stateRoot,
           Inputs: inputs.length < ledger.inputs ? `${ledger.inputs}, of which ${inputs.length} are shown` : null
         }}
       />
@@ -89,7 +93,7 @@ export function Ledgers({ overview, details }: Snapshot) {
     <>
       <Toggle label="Hide idle" isOn={hidesIdle} set={setHidesIdle} />
       <Toggle label="Pause" isOn={paused !== null} set={(isOn) => setPaused(isOn ? overview : null)} />
-      {details !== null && <Prompt label="Number or hash" button="Show" onSubmit={choose} />}
+      {details !== null && <Prompt label="Ledger number or hash" button="Show" onSubmit={choose} />}
     </>
   )
   return (
@@ -97,7 +101,7 @@ export function Ledgers({ overview, details }: Snapshot) {
       <Table
         rows={hidesIdle ? eventful : ledgers}
         keyOf={({ seq }) => seq}
-        empty={hidesIdle ? 'No recent ledger had inputs or failed.' : 'No ledger has closed yet.'}
+        empty={hidesIdle ? 'No recent ledger had inputs or went wrong.' : 'No ledger has closed yet.'}
         columns={[
           [
             'Ledger',
@@ -109,10 +113,10 @@ export function Ledgers({ overview, details }: Snapshot) {
           ],
           ['Time', ({ timeMs }) => formatClock(timeMs)],
           ['Hash', ({ hash }) => <ShortKey of={hash} />, 'wide'],
-          ['Result', Result],
+          ['Execution', Result],
           ['Users', ({ users }) => formatNumber(users), 'number wide'],
           ['Inputs', ({ inputs }) => formatNumber(inputs || null), 'number'],
-          ['Size', ({ inputs, inputBytes }) => (inputs === 0 ? '–' : formatBytes(inputBytes)), 'number wide'],
+          ['Input size', ({ inputs, inputBytes }) => (inputs === 0 ? '–' : formatBytes(inputBytes)), 'number wide'],
           ['Run time', ({ durationMs }) => formatDuration(durationMs), 'number wide']
         ]}
       />
@@ -121,7 +125,7 @@ export function Ledgers({ overview, details }: Snapshot) {
           {details === null ? (
             <SignInHint to="read inputs and outputs" />
           ) : (
-            <LedgerContent name={chosen} isSettled={overview.seq > Number(chosen) + 1} />
+            <LedgerContent nameOf={namerOf(details)} name={chosen} isSettled={overview.seq > Number(chosen) + 1} />
           )}
         </Dialog>
       )}

@@ -1,5 +1,5 @@
 import type { Member } from '../types.js'
-import { describeLink, statusOf } from './members.js'
+import { describeLink, type NameOf, statusOf } from './members.js'
 
 const RADIUS = 100
 const LABELLED_MAX = 12
@@ -7,7 +7,7 @@ const DRAWN_MAX = 64
 const CENTRE = { x: 0, y: 0 }
 
 /** Draws this node with its peers around it. A relayed link starts at its relay. */
-export function LinkMap({ members, isHalted }: { members: Member[]; isHalted: boolean }) {
+export function LinkMap({ members, isHalted, nameOf }: { members: Member[]; isHalted: boolean; nameOf: NameOf }) {
   const peers = members.filter(({ isSelf }) => !isSelf).slice(0, DRAWN_MAX)
   const isLabelled = peers.length <= LABELLED_MAX
   const placeOf = (key: string | null) => {
@@ -39,9 +39,10 @@ export function LinkMap({ members, isHalted }: { members: Member[]; isHalted: bo
         const { tone, word } = statusOf(member, isHalted)
         return (
           <g key={publicKey} class={isSelf ? 'self' : tone} transform={`translate(${x} ${y})`}>
-            <title>{`${publicKey.slice(0, 8)}: ${word}; link: ${describeLink(member)}`}</title>
+            <title>{`${nameOf(publicKey)}: ${word}; link: ${describeLink(member, nameOf)}`}</title>
             <circle r={isSelf ? 13 : isLabelled ? 9 : 4} />
-            {isLabelled && <text y={y < -1 ? -17 : 27}>{isSelf ? 'this node' : publicKey.slice(0, 8)}</text>}
+            {/* No link runs straight up, so this node's label stands above it. */}
+            {isLabelled && <text y={isSelf ? -23 : y < -1 ? -17 : 27}>{isSelf ? 'this node' : nameOf(publicKey)}</text>}
           </g>
         )
       })}

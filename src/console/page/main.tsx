@@ -6,6 +6,7 @@ import type { Overview, Snapshot } from '../types.js'
 import { Health, needsAttention } from './health.js'
 import { Ledgers } from './ledgers.js'
 import { Logs } from './logs.js'
+import { namerOf } from './members.js'
 import { Network } from './network.js'
 import { Badge, Card, formatDuration, formatNumber, Notice, ShortKey, SignInHint, type Tone, visible } from './parts.js'
 import { signIn, signOut, usePolled } from './requests.js'
@@ -31,18 +32,18 @@ const SYNC_TONES: Record<SyncState, Tone> = {
 function Figures({ seq, silenceMs, quorum, pace, users, pendingInputs, state }: Overview) {
   const figures = [
     [
-      'Ledger',
+      'Last ledger',
       formatNumber(seq),
       silenceMs < 2000
-        ? `${formatNumber(pace.ledgersPerMinute)} in the last minute`
-        : `none for ${formatDuration(silenceMs)}`
+        ? `${formatNumber(pace.ledgersPerMinute)} closed in the last minute`
+        : `no new ledger for ${formatDuration(silenceMs)}`
     ],
-    ['Validators in touch', `${quorum.present} of ${quorum.validators}`, `a ledger needs ${quorum.needed}`],
-    ['User connections', formatNumber(users), `${formatCount(pendingInputs, 'input')} waiting`],
+    ['Validators connected', `${quorum.present} of ${quorum.validators}`, `${quorum.needed} needed to close a ledger`],
+    ['User connections', formatNumber(users), `${formatCount(pendingInputs, 'input')} waiting for a ledger`],
     [
-      'State',
+      'Contract state',
       state.bytes === null ? '–' : formatBytes(state.bytes),
-      state.files === null ? 'not scanned yet' : formatCount(state.files, 'file')
+      state.files === null ? 'not measured yet' : formatCount(state.files, 'file')
     ]
   ]
   return (
@@ -61,9 +62,10 @@ function Figures({ seq, silenceMs, quorum, pace, users, pendingInputs, state }: 
 function Masthead({ overview, details, isLive }: Snapshot & { isLive: boolean }) {
   const state = isLive ? overview.sync.replaceAll('-', ' ') : 'offline'
   const { publicKey, contractId, role, version, uptimeS } = overview
+  const name = namerOf(details)(publicKey)
   useEffect(() => {
-    document.title = `${publicKey.slice(0, 8)} ${state} · hp-p2p`
-  }, [publicKey, state])
+    document.title = `${name} ${state} · hp-p2p`
+  }, [name, state])
   return (
     <div class="masthead">
       <img src="icon.svg" alt="" width="36" height="36" />
@@ -72,7 +74,7 @@ function Masthead({ overview, details, isLive }: Snapshot & { isLive: boolean })
           {visible(contractId)} <Badge tone={isLive ? SYNC_TONES[overview.sync] : 'bad'}>{state}</Badge>
         </h1>
         <p>
-          {role} <ShortKey of={publicKey} />
+          {role} {details?.names[publicKey]} <ShortKey of={publicKey} />
           <span class="wide">
             {' '}
             · hp-p2p {version} · up {formatDuration(uptimeS * 1000)}
@@ -124,7 +126,7 @@ function App({ hash, refusal }: { hash: string; refusal: string | null }) {
         {error && (
           <Notice
             tone="bad"
-            text={`This view is out of date: ${error.message}. After a restart, run \`hp-p2p console\` again.`}
+            text={`This view is out of date: ${error.message}. If the node was restarted, sign in with \`hp-p2p console\` again.`}
           />
         )}
         {View === Network && <Figures {...snapshot.overview} />}

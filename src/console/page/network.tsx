@@ -3,7 +3,7 @@ import { formatBytes } from '../../base/format.js'
 import type { Member, Snapshot } from '../types.js'
 import { Checks, needsAttention } from './health.js'
 import { LinkMap } from './link-map.js'
-import { describeLink, statusOf } from './members.js'
+import { describeLink, namerOf, statusOf } from './members.js'
 import {
   Badge,
   Card,
@@ -23,7 +23,7 @@ import { request } from './requests.js'
 import { PendingChanges, sendWish } from './settings.js'
 
 function Strip({ participation }: Member) {
-  const label = `took part in ${participation.filter((part) => part === 'included').length} of ${participation.length} ledgers`
+  const label = `${participation.filter((part) => part === 'included').length} of the last ${participation.length} ledgers include this validator’s proposal`
   return (
     <span class="strip" role="img" aria-label={label} title={label}>
       {participation.map((part, index) => (
@@ -50,26 +50,28 @@ function NodeDialog({ overview, details, publicKey, onClose }: Snapshot & { publ
   const [outcome, run] = useAction()
   const member = overview.members.find((each) => each.publicKey === publicKey)
   const peer = details?.peers.find((each) => each.publicKey === publicKey)
-  const name = publicKey.slice(0, 8)
-  const change = member?.isValidator ? 'Remove from the validators' : 'Add to the validators'
+  const nameOf = namerOf(details)
+  const name = nameOf(publicKey)
+  const change = member?.isValidator ? 'Approve removing this validator' : 'Approve adding this node as a validator'
+  const question = `${member?.isValidator ? 'Approve removing the validator' : 'Approve adding the validator'} ${publicKey}?`
   const wish = () => sendWish({ kind: member?.isValidator ? 'remove-validator' : 'add-validator', key: publicKey })
-  const ban = () => request('v1/peers/ban', { body: { peer: publicKey } }).then(() => 'Banned for a day.')
+  const ban = () => request('v1/peers/ban', { body: { peer: publicKey } }).then(() => `${name} is banned for a day.`)
   const unban = () => request('v1/peers/unban', { body: { peer: publicKey } }).then(() => 'The ban is lifted.')
-  const risk = member?.isValidator ? ' The quorum may need this validator.' : ''
+  const risk = member?.isValidator ? ' Without this validator’s votes, this node may close no more ledgers.' : ''
   return (
     <Dialog title={`Node ${name}`} onClose={onClose}>
       <Facts
         of={{
           'Public key': publicKey,
-          Link: member && describeLink(member),
-          Ledger: member?.seq?.toString(),
-          'Cannot reach': member?.unreached.map((key) => key.slice(0, 8)).join(', '),
+          Link: member && describeLink(member, nameOf),
+          'Reported ledger': member?.seq?.toString(),
+          'Has no link to': member?.unreached.map(nameOf).join(', '),
           Address: peer?.address,
           Software: peer?.agent,
           'Clock offset': peer && formatDuration(peer.clockOffsetMs),
           Traffic: peer && `${formatBytes(peer.bytesIn)} in, ${formatBytes(peer.bytesOut)} out`,
           'Last error': peer?.lastError,
-          Banned: peer?.banReason
+          'Banned because': peer?.banReason
         }}
       />
       {outcome}
@@ -78,7 +80,7 @@ function NodeDialog({ overview, details, publicKey, onClose }: Snapshot & { publ
       ) : (
         <footer>
           {overview.role === 'validator' && (
-            <button type="button" onClick={() => run(wish, `${change}: ${publicKey}?`)}>
+            <button type="button" onClick={() => run(wish, question)}>
               {change}
             </button>
           )}
@@ -108,17 +110,19 @@ export function Network(snapshot: Snapshot) {
   const refused = details?.peers.filter((peer) => !members.some(({ publicKey }) => publicKey === peer.publicKey)) ?? []
   const connect = (address: string) =>
     run(() => request('v1/peers/connect', { body: { address } }).then(() => 'Connected.'))
+  const nameOf = namerOf(details)
+  const link = (member: Member) => describeLink(member, nameOf)
   const keyOf = ({ publicKey }: { publicKey: string | null }) => publicKey
   const node: Column<{ publicKey: string | null }> = [
     'Node',
     ({ publicKey }) => (
       <button type="button" class="link" onClick={() => choose(publicKey)}>
-        <ShortKey of={publicKey ?? ''} />
+        {details?.names[publicKey ?? ''] ?? <ShortKey of={publicKey ?? ''} />}
       </button>
     )
   ]
   const state: Column<Member> = [
-    'State',
+    'Status',
     (member) => {
       const { tone, word } = statusOf(member, isHalted)
       return <Badge tone={tone}>{word}</Badge>
@@ -136,14 +140,14 @@ export function Network(snapshot: Snapshot) {
             <Table
               rows={members.filter(({ isValidator }) => isValidator)}
               keyOf={keyOf}
-              columns={[node, state, ['Recent proposals', Strip], ['Link', describeLink, 'wide'], ...figures]}
+              columns={[node, state, ['Proposals in recent ledgers', Strip], ['Link', link, 'wide'], ...figures]}
             />
           </Card>
           <Card title="Observers">
             <Table
               rows={members.filter(({ isValidator }) => !isValidator)}
               keyOf={keyOf}
-              columns={[node, state, ['Link', describeLink], ...figures]}
+              columns={[node, state, ['Link', link], ...figures]}
               empty="No observer is connected."
             />
           </Card>
@@ -158,7 +162,7 @@ export function Network(snapshot: Snapshot) {
           )}
         </div>
         <Card title="Links" tools={<Legend names={['direct', 'relayed']} />}>
-          <LinkMap members={members} isHalted={isHalted} />
+          <LinkMap members={members} isHalted={isHalted} nameOf={nameOf} />
           {outcome}
           {details !== null && (
             <footer>

@@ -1,5 +1,6 @@
 import { useState } from 'preact/hooks'
 import type { ConfigView, PendingChangeView, WishResult } from '../../admin/index.js'
+import { formatCount } from '../../base/format.js'
 import type { ConfigWish } from '../../model/index.js'
 import type { Overview, Snapshot } from '../types.js'
 import { Card, Dialog, formatNumber, Prompt, Prose, SignInHint, Table, useAction } from './parts.js'
@@ -7,17 +8,17 @@ import { request } from './requests.js'
 
 type Setting = Overview['settings'][number]
 
-/** Asks for a change in this validator's name, and describes the outcome. */
+/** Approves a change in this validator's name, and describes the outcome. */
 export async function sendWish(wish: ConfigWish): Promise<string> {
   const { outcome, change } = await request<WishResult>('v1/wishes', { body: { wish } })
-  if (outcome === 'not-counted') throw new Error('This node is an observer. Only validators can ask for changes.')
-  if (outcome === 'taken-back') return 'This node no longer asks for the change.'
-  if (change === null) return 'This is in force.'
-  if (change.heldBack !== undefined) return `This node holds the change back, because ${change.heldBack}.`
+  if (outcome === 'not-counted') throw new Error('This node is an observer. Only validators can approve changes.')
+  if (outcome === 'taken-back') return 'This node has withdrawn its approval.'
+  if (change === null) return 'The change is in force.'
+  if (change.heldBack !== undefined) return `This node holds its approval back, because ${change.heldBack}.`
   const lacking = change.needed - change.supporters.length
   return lacking > 0
-    ? `This node asks for the change. It needs ${lacking} more of the validators.`
-    : 'A quorum asks for the change. One of the next ledgers puts it in force.'
+    ? `This node has approved the change. It needs ${formatCount(lacking, 'more approval')}.`
+    : 'Enough validators have approved the change. It takes effect within the next few ledgers.'
 }
 
 /** A wish for what is in force withdraws a wish. A change without that `opposite` is only shown here. */
@@ -32,9 +33,11 @@ function explain(wish: ConfigWish, settings: Setting[]): { text: string; opposit
       return { text: `Set ${key} to ${wish.value}`, opposite: { ...wish, value } }
     }
     case 'program':
-      return { text: `Change the program: \`hp-p2p deploy <dir> ${/^0+$/.test(wish.hash) ? 'original' : wish.hash}\`` }
+      return {
+        text: `Deploy another program. To approve, run \`hp-p2p deploy <dir> ${/^0+$/.test(wish.hash) ? 'original' : wish.hash}\``
+      }
     case 'wire':
-      return { text: `Use wire version ${wish.version}` }
+      return { text: `Switch the protocol between nodes to wire version ${wish.version}` }
   }
 }
 
@@ -49,11 +52,12 @@ export function PendingChanges({ overview: { pending, settings, role }, details 
   const [outcome, run] = useAction()
   if (pending.length === 0) return null
   const describe = ({ wish, heldBack }: PendingChangeView): string =>
-    explain(wish, settings).text + (heldBack === undefined ? '' : `. This node holds it back, because ${heldBack}.`)
+    explain(wish, settings).text +
+    (heldBack === undefined ? '' : `. This node holds its approval back, because ${heldBack}.`)
   const action = ({ wish, own }: PendingChangeView) => {
     const { text, opposite } = explain(wish, settings)
     if (details === null || role !== 'validator' || opposite === undefined) return null
-    const verb = own ? 'Withdraw' : 'Support'
+    const verb = own ? 'Withdraw approval' : 'Approve'
     return (
       <button
         type="button"
@@ -70,7 +74,7 @@ export function PendingChanges({ overview: { pending, settings, role }, details 
         keyOf={({ wish }) => JSON.stringify(wish)}
         columns={[
           ['Change', (change) => <Prose text={describe(change)} />, 'text'],
-          ['Support', ({ supporters, needed }) => `${supporters.length} of ${needed}`],
+          ['Approvals', ({ supporters, needed }) => `${supporters.length} of ${needed} needed`],
           ['', action, 'number']
         ]}
       />
@@ -85,19 +89,22 @@ function SettingDialog({ setting: { name, key, doc }, onClose }: { setting: Sett
   return (
     <Dialog title={`Change ${key}`} onClose={onClose}>
       <p class="empty">
-        <Prose text={doc} /> It changes once a quorum of validators asks for the same value.
+        <Prose text={doc} /> The setting changes once a quorum of the validators has approved the same value.
       </p>
       {outcome}
       <footer>
-        <Prompt label="New value" button="Ask for it" pattern=" *[0-9]+ *" onSubmit={ask} />
+        <Prompt label="New value" button="Approve" pattern=" *[0-9]+ *" onSubmit={ask} />
       </footer>
     </Dialog>
   )
 }
 
 function Program({ program, interface: kind }: Overview) {
-  const name = program === null ? 'The original program' : `Program \`${program}\``
-  const text = kind === 'hotpocket' ? 'A HotPocket 0.6 contract runs from the state.' : `${name} is in force.`
+  const name = program === null ? 'the program with which it was created' : `the deployed program \`${program}\``
+  const text =
+    kind === 'hotpocket'
+      ? 'The network runs a HotPocket 0.6 contract, whose program is part of its state.'
+      : `The network runs ${name}.`
   return (
     <Card title="Contract">
       <p class="empty text">
@@ -115,13 +122,13 @@ export function Settings(snapshot: Snapshot) {
     <>
       <PendingChanges {...snapshot} />
       <Program {...overview} />
-      <Card title="Agreed by the network">
+      <Card title="Settings that all nodes share">
         <Table
           rows={overview.settings}
           keyOf={({ key }) => key}
           columns={[
             ['Setting', ({ key }) => <span class="mono">{key}</span>],
-            ['In force', ({ value }) => formatNumber(value), 'number'],
+            ['Value', ({ value }) => formatNumber(value), 'number'],
             ['Meaning', ({ doc }) => <Prose text={doc} />, 'text wide'],
             [
               '',
@@ -140,7 +147,7 @@ export function Settings(snapshot: Snapshot) {
             ]
           ]}
         />
-        {details === null && <SignInHint to="ask for a change" />}
+        {details === null && <SignInHint to="approve a change" />}
       </Card>
       {chosen !== null && <SettingDialog setting={chosen} onClose={() => choose(null)} />}
     </>

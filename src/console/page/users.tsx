@@ -7,10 +7,10 @@ export function Users({ overview, details }: Snapshot) {
     <Card title="Users of this node">
       <Facts
         of={{
-          Address: details && (details.userUrls.join(', ') || 'none: pubport is off'),
+          Address: details && (details.userUrls.join(', ') || 'none: this node takes no users, because pubport is off'),
           Users: details && formatNumber(details.userCount),
           Connections: formatNumber(overview.users),
-          'Inputs waiting': formatNumber(overview.pendingInputs)
+          'Inputs waiting for a ledger': formatNumber(overview.pendingInputs)
         }}
       />
       {details === null ? (

@@ -50,17 +50,25 @@ function addReading(registry: Registry, [name, help, value]: Reading): void {
 }
 
 function countLedgers(registry: Registry, activity: Activity): void {
-  const closed = counter(registry, 'ledgers_closed_total', 'Ledgers closed or fetched.')
+  const closed = counter(registry, 'ledgers_closed_total', 'Ledgers that this node closed, or fetched from its peers.')
   const inputs = counter(registry, 'ledger_inputs_total', 'Inputs in ledgers, from the users of all nodes.')
   const bytes = counter(registry, 'ledger_input_bytes_total', 'Bytes of the inputs in ledgers.')
-  const retries = counter(registry, 'consensus_retries_total', 'Voting attempts beyond the first of each ledger.')
+  const retries = counter(
+    registry,
+    'consensus_retries_total',
+    'Extra rounds of voting, held because the first round on a ledger did not close it.'
+  )
   const results = counter(
     registry,
     'ledger_results_total',
-    'Agreed results; void means no agreement, and state-only none on the outputs.',
+    'Executions by their agreed result. void: the validators did not agree, and discarded the execution. state-only: they agreed on the state, and dropped the outputs.',
     'result'
   )
-  const duration = histogram(registry, 'consensus_duration_seconds', 'Time from first proposal to stored ledger.')
+  const duration = histogram(
+    registry,
+    'consensus_duration_seconds',
+    'Time from the first proposal for a ledger until this node has stored the ledger.'
+  )
   // A series must exist at zero, or `increase` misses its first event.
   for (const result of ['ok', 'failed', 'void', 'state-only']) results.inc({ result }, 0)
   activity.on('closed', ({ header }, row, { attempt }) => {
@@ -76,10 +84,20 @@ function countLedgers(registry: Registry, activity: Activity): void {
 function countVotes(registry: Registry, activity: Activity): void {
   const each = (name: string, help: string, ...labels: string[]) =>
     counter(registry, `validator_${name}_total`, help, 'validator', ...labels)
-  const votes = each('votes', 'Votes in certificates, which may hold only the first quorum to arrive.')
-  const ledgers = each('ledgers', "Ledgers by the fate of the validator's proposal.", 'proposal')
-  const proposals = each('proposals', 'Proposals that arrived.')
-  const delays = each('proposal_delay_seconds', 'Summed delay of the proposals behind the first of their ledger.')
+  const votes = each(
+    'votes',
+    "The validator's votes in the certificates of ledgers. A certificate may omit votes that arrived after the quorum."
+  )
+  const ledgers = each(
+    'ledgers',
+    "Ledgers by the validator's proposal. included: it is in the ledger. late: it is not, although the validator was connected. absent: the validator was not connected.",
+    'proposal'
+  )
+  const proposals = each('proposals', 'Proposals that this node received from the validator.')
+  const delays = each(
+    'proposal_delay_seconds',
+    "How long after the first proposal for the same ledger the validator's proposals arrived, in total."
+  )
   const fates = ['included', 'late', 'absent']
   const known = new Set<string>()
   activity.on('closed', (_ledger, _row, { signatures }) => {
@@ -104,9 +122,13 @@ function countVotes(registry: Registry, activity: Activity): void {
 }
 
 function countExecutions(registry: Registry, activity: Activity): void {
-  const runs = counter(registry, 'executions_total', 'Runs of the contract on this node.', 'result')
-  const differences = counter(registry, 'execution_differences_total', 'Own results that were not the agreed ones.')
-  const duration = histogram(registry, 'execution_duration_seconds', 'Run time of the contract.')
+  const runs = counter(registry, 'executions_total', 'Executions of the contract on this node.', 'result')
+  const differences = counter(
+    registry,
+    'execution_differences_total',
+    'Executions whose result on this node was not the agreed result.'
+  )
+  const duration = histogram(registry, 'execution_duration_seconds', 'Run time of an execution of the contract.')
   for (const result of ['ok', 'failed']) runs.inc({ result }, 0)
   activity.on('executed', ({ status, durationMs }) => {
     runs.inc({ result: status })
@@ -117,7 +139,11 @@ function countExecutions(registry: Registry, activity: Activity): void {
 
 function countReads(registry: Registry, { reads }: NodeView): void {
   const unanswered = counter(registry, 'reads_unanswered_total', 'Reads that were refused, failed or were cancelled.')
-  const duration = histogram(registry, 'read_duration_seconds', 'Time to answer a read, including its wait.')
+  const duration = histogram(
+    registry,
+    'read_duration_seconds',
+    'Time to answer a read, including the time in the queue.'
+  )
   reads.observer = (answer) => {
     const end = duration.startTimer()
     answer.then(

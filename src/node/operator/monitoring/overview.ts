@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import type { AdminSource, DoctorCheck, NodeStatus } from '../../../admin/index.js'
-import { AGREED_KEYS, AGREED_NUMBERS, CONFIG_KEYS, contractPaths } from '../../../config/index.js'
+import { AGREED_KEYS, AGREED_NUMBERS, CONFIG_KEYS, contractPaths, readNodeNames } from '../../../config/index.js'
 import type { ConsoleSource, Details, Member, Overview } from '../../../console/index.js'
 import { LOG_FILES, readLastLines, toLogEntry } from '../../../logs/index.js'
 import { examineNode } from '../doctor/running.js'
@@ -17,6 +17,8 @@ const LOG_BYTES = 64 * 1024
 /** Collects what the console shows. */
 export function createConsoleSource(node: NodeView, admin: AdminSource, activity: Activity): ConsoleSource {
   const checks = cached(CHECKS_MS, async () => (await examineNode(node, admin.status(), { quick: true })).checks)
+  // `peers name` changes hp.cfg while the node runs. A mistake in the file only costs the names.
+  const names = cached(CHECKS_MS, () => readNodeNames(node.config.dir).catch(() => ({})))
   let loading: Promise<void> | undefined
   return {
     admin,
@@ -27,7 +29,7 @@ export function createConsoleSource(node: NodeView, admin: AdminSource, activity
       await loading
       return viewOverview(node, admin, activity, await checks())
     }),
-    details: cached(OVERVIEW_MS, async () => viewDetails(node, admin, await checks())),
+    details: cached(OVERVIEW_MS, async () => viewDetails(node, admin, await checks(), await names())),
     log: async (source) => {
       const path = join(contractPaths(node.config.dir).log, LOG_FILES[source])
       const lines = await readLastLines(path, LOG_LINES, LOG_BYTES)
@@ -75,9 +77,9 @@ function listMembers(node: NodeView, admin: AdminSource, activity: Activity, sta
   })
 }
 
-function viewDetails(node: NodeView, admin: AdminSource, checks: DoctorCheck[]): Details {
+function viewDetails(node: NodeView, admin: AdminSource, checks: DoctorCheck[], names: Details['names']): Details {
   const { warnings, userUrls } = admin.status()
   const all = node.users.server?.users() ?? []
   const users = all.slice(0, USERS_LISTED).map(({ key }) => key)
-  return { checks, warnings, userUrls, peers: admin.peers(), users, userCount: all.length }
+  return { checks, warnings, userUrls, peers: admin.peers(), names, users, userCount: all.length }
 }

@@ -63,17 +63,33 @@ function readProgress(node: NodeView, status: NodeStatus): Reading[] {
   const identity = { version, role, public_key: node.publicKey, network_id: node.networkId }
   return [
     ['node_info', 'The identity of this node; always 1.', [[identity, 1]]],
-    ['sync_state', '1 for the state that `status` shows.', STATES.map((state) => [{ state }, state === sync])],
-    ['warnings', 'Warnings that `status` shows.', status.warnings.length],
+    [
+      'sync_state',
+      '1 for the current state of this node, as `hp-p2p status` shows it; 0 for the other states.',
+      STATES.map((state) => [{ state }, state === sync])
+    ],
+    ['warnings', 'Number of warnings that `hp-p2p status` shows.', status.warnings.length],
     ['sandboxed', '1 if the contract runs in a sandbox.', node.runner.sandbox.active],
     ['ledger_sequence', 'Number of the last closed ledger.', seq],
     ['ledger_timestamp_seconds', 'Agreed time of the last closed ledger.', toSeconds(status.lclTimeMs)],
-    ['roundtime_seconds', 'Agreed time between the ledgers of an idle network.', toSeconds(status.pace.roundtimeMs)],
-    ['execution_timeout_seconds', 'Agreed time limit of a run.', toSeconds(node.chain.agreed.execTimeoutMs)],
-    ['pending_changes', 'Changes of the config that wait for a quorum.', status.pendingChanges.length],
+    [
+      'roundtime_seconds',
+      'Agreed time between the ledgers of an idle network (roundtime).',
+      toSeconds(status.pace.roundtimeMs)
+    ],
+    [
+      'execution_timeout_seconds',
+      'Agreed time limit of an execution (exectimeout).',
+      toSeconds(node.chain.agreed.execTimeoutMs)
+    ],
+    [
+      'pending_changes',
+      'Changes of the validators, settings or program that wait for approvals.',
+      status.pendingChanges.length
+    ],
     [
       'queued_ledgers',
-      'Ledgers that wait to be fetched, to be executed, or for their outputs.',
+      'Ledgers that this node has yet to fetch or to execute, or whose agreed outputs it waits for.',
       by('queue', {
         fetch: Math.max(0, node.catchUp.target - seq),
         execute: node.backlog.size,
@@ -93,17 +109,33 @@ function readValidators(node: NodeView, { quorum, notVoting = [], slow = [] }: N
   const oldestSynced = node.closes.oldestSynced(node.driver.tip.seq)
   const offsets = others.flatMap(({ clockOffsetMs }) => clockOffsetMs ?? []).sort((a, b) => a - b)
   return [
-    ['validators', 'Size of the UNL.', quorum.validators],
-    ['validators_present', 'Validators in touch, including this node.', quorum.present],
-    ['validators_needed', 'Votes that close a ledger.', quorum.needed],
-    ['validators_equivocating', 'Validators caught signing two proposals.', node.driver.equivocators.length],
+    ['validators', 'Number of validators on the validator list (UNL).', quorum.validators],
+    [
+      'validators_present',
+      'Validators that are connected to this node, including this node if it is a validator.',
+      quorum.present
+    ],
+    ['validators_needed', 'Votes needed to close a ledger (the quorum).', quorum.needed],
+    [
+      'validators_equivocating',
+      'Validators that signed two different proposals for one ledger.',
+      node.driver.equivocators.length
+    ],
     ['validator_connected', '1 if the validator is connected.', each(({ connected }) => connected)],
-    ['validator_not_voting', '1 if the validator does not vote; `status` says why.', named(notVoting)],
-    ['validator_slow', '1 if ledgers do not wait for the validator, which may be this node.', named(slow)],
-    ['validator_round_trip_seconds', 'Round trip to the validator.', each(({ latencyMs }) => toSeconds(latencyMs))],
+    ['validator_not_voting', '1 if the validator does not vote; `hp-p2p status` says why.', named(notVoting)],
+    [
+      'validator_slow',
+      '1 if the validator is so slow that the others close ledgers without waiting for it. This node is listed too.',
+      named(slow)
+    ],
+    [
+      'validator_round_trip_seconds',
+      'Round-trip time to the validator.',
+      each(({ latencyMs }) => toSeconds(latencyMs))
+    ],
     [
       'validator_lag_ledgers',
-      'Ledgers that the validator is behind, allowing for the age of its report.',
+      'How many ledgers the validator is behind this node. Ledgers that may have closed since its last report do not count.',
       each(({ seq }) => (seq === null ? null : Math.max(0, oldestSynced - seq)))
     ],
     [
@@ -125,7 +157,11 @@ function readPeers({ network }: NodeView): Reading[] {
     ['peers', 'Connected peers.', connected.length],
     ['peer_links', 'Connected peers by the kind of their connection.', kinds],
     ['peers_banned', 'Banned peers.', known.filter(({ bannedUntil }) => bannedUntil !== null).length],
-    ['peer_traffic_bytes_total', "Gossip and requests, without libp2p's overhead.", by('direction', network.traffic())]
+    [
+      'peer_traffic_bytes_total',
+      "Bytes of messages exchanged with peers, without libp2p's overhead.",
+      by('direction', network.traffic())
+    ]
   ]
 }
 
@@ -135,14 +171,26 @@ function readUsers({ users: { server, pending } }: NodeView): Reading[] {
   const { inputsTaken: taken, inputsRefused: refused, http } = status
   return [
     ['users', 'Users connected to this node.', status.users],
-    ['users_held', 'Users paused by backpressure.', status.heldUsers],
+    [
+      'users_held',
+      'Users from whom this node has paused reading, until it has room for more inputs.',
+      status.heldUsers
+    ],
     ['user_connections', 'Authenticated connections of users.', status.connections],
     ['user_handshakes', 'Connections that have not authenticated yet.', status.pendingHandshakes],
     ['user_connections_refused_total', 'Connections refused by rate limits.', status.connectionsRefused],
-    ['user_buffered_bytes', 'Unsent outputs and incomplete messages.', status.bufferedBytes],
-    ['user_inputs_total', "Inputs of this node's users.", by('result', { taken, refused })],
+    [
+      'user_buffered_bytes',
+      'Bytes of outputs not yet sent to users, and of their messages not yet fully received.',
+      status.bufferedBytes
+    ],
+    [
+      'user_inputs_total',
+      "Inputs from this node's users, by whether the node took or refused them.",
+      by('result', { taken, refused })
+    ],
     ['user_outputs_total', "Outputs sent to this node's users.", status.outputsSent],
-    ['http_connections', "Connections that speak HTTP on the users' port.", http?.connections ?? 0],
+    ['http_connections', "HTTP connections on the users' port.", http?.connections ?? 0],
     ['http_open_requests', 'HTTP requests that are being read, served or streamed.', http?.open ?? 0],
     ['http_responses_total', "HTTP responses on the users' port.", by('status', http?.answeredByStatus ?? {})],
     ['pending_inputs', 'Inputs that wait for a ledger.', pending.size],
