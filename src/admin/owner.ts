@@ -9,7 +9,7 @@ import { AdminError } from './errors.js'
 function belongsTo(dir: string, uid: number | null): AdminError {
   const words =
     uid === null
-      ? 'belongs to another user: run the command as that one'
+      ? 'belongs to another user: run the command as that user'
       : `belongs to user ${uid}: \`sudo -u '#${uid}' hp-p2p ...\``
   return new AdminError('not-reachable', `${resolve(dir)} ${words}`)
 }

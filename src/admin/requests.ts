@@ -108,9 +108,7 @@ export const OPERATIONS: ReadonlyMap<string, Operation> = new Map<string, Operat
   ],
   [
     '/v1/invitations/revoke',
-    operation('Takes the approvals of all invitations back.', v.strictObject({}), (source) =>
-      source.revokeInvitations()
-    )
+    operation('Withdraws the approvals of all invitations.', v.strictObject({}), (source) => source.revokeInvitations())
   ],
   ['/v1/peers/connect', operation('Dials a peer.', CONNECT, (source, { address }) => source.connectPeer(address))],
   ['/v1/peers/ban', operation('Disconnects a peer and refuses it.', BAN, (source, request) => source.banPeer(request))],

@@ -112,7 +112,7 @@ export class EntryWriter {
 
   async write(entry: Entry): Promise<void> {
     if (!this.#dirs.has(dirname(entry.path))) {
-      throw this.archive.damaged(`${showPath(entry.path)} stands in no directory of the backup`)
+      throw this.archive.damaged(`${showPath(entry.path)} is in no directory of the backup`)
     }
     const place = join(this.dir, entry.path)
     try {

@@ -181,7 +181,7 @@ async function openChain(store: LedgerStore, frames: LedgerFrames, path: string)
 async function checkSame(store: LedgerStore, seq: number, hash: Hash, path: string): Promise<void> {
   const link = seq === 0 ? genesisLedger(store.getGenesis() as Genesis) : await store.link(seq)
   if (link === null || link.hash === hash) return
-  const message = `ledger ${seq} of ${path} has hash ${hash}, here it has ${link.hash}: two chains of one network, which its validators must never make; ask who runs them before you go on with either`
+  const message = `ledger ${seq} of ${path} has hash ${hash}, here it has ${link.hash}: the network has forked, which its validators must never allow; ask their operators before you use either chain`
   throw new ArchiveError('no-fit', message)
 }
 

@@ -197,7 +197,7 @@ export class LedgerFrames {
   async *start(): AsyncGenerator<Uint8Array> {
     const base = this.#baseEntry
     for await (const payload of this.#frames.takeAll(LEDGER_FRAMES.milestone)) {
-      const name = `the milestone after ledger ${this.#trust.seq}`
+      const name = `the change of the config after ledger ${this.#trust.seq}`
       if (base === null) throw this.#refuse(name, 'there is no ledger after it')
       const entry = this.#decode(name, () => decodeLinkRecord(payload))
       this.#check(entry.header.seq, () => this.#trust.advance(entry))

@@ -164,11 +164,11 @@ class Restore {
 
   async #readManifest(): Promise<Manifest> {
     const frame = await this.#frames.take(BACKUP_FRAMES.manifest)
-    if (frame === null) throw this.#archive.damaged('it does not say what it is')
+    if (frame === null) throw this.#archive.damaged('its description is missing')
     const { version, networkId, seq, stateRoot, keys } = readJson(this.#archive, frame.payload)
     const isHash = (value: unknown): value is Hash => typeof value === 'string' && /^[0-9a-f]{64}$/.test(value)
     if (!isHash(networkId) || !isHash(stateRoot) || !Number.isSafeInteger(seq) || (seq as number) < 0) {
-      throw this.#archive.damaged('what it says of itself cannot be')
+      throw this.#archive.damaged('its description is invalid')
     }
     return { version: String(version), networkId, seq: seq as number, stateRoot, keys: keys === true }
   }

@@ -80,7 +80,7 @@ export async function requireContractDir(dir: string): Promise<void> {
   const devNode = join(dir, DEV_NETWORK, 'node1')
   if (await isContractDir(devNode))
     throw new CliError(
-      `${dir} is a project, and no node: name one of the nodes of \`dev\`, such as ${shellWord(devNode)}`
+      `${dir} is a project, not a node: name one of the nodes of \`dev\`, such as ${shellWord(devNode)}`
     )
   throw new CliError(`${dir} is not a contract directory (it has no cfg/hp.cfg): \`hp-p2p new\` makes one`)
 }

@@ -28,12 +28,12 @@ export async function describeAgainstAgreed(
   if (failure !== null || parts.failure !== null) return lines
   if (agreedOutputs === null && outputsRootOf([...parts.outputs]) !== agreed.outputsRoot) {
     lines.push(
-      `the outputs differ, and the agreed ones are not at hand; ${side} wrote ${await listChanges(own, ITEMS.output)}`
+      `the outputs differ, and the agreed ones are not on this node; ${side} wrote ${await listChanges(own, ITEMS.output)}`
     )
   }
   if (state === null && rootOf(parts.after) !== agreed.stateRoot) {
     lines.push(
-      `the state differs, and the agreed files are not at hand; ${side} changed ${await listChanges(own, ITEMS.state)}`
+      `the state differs, and the agreed files are not on this node; ${side} changed ${await listChanges(own, ITEMS.state)}`
     )
   }
   return lines

@@ -28,7 +28,7 @@ const BLANK = /[ \t\r\n]*/y
 const COMMON_MISTAKES: [pattern: RegExp, reason: string][] = [
   [/\/[/*]|#/y, 'JSON has no comments: remove this one'],
   [/```/y, 'the ``` of a copied text does not belong to it: remove the line'],
-  [/['`\u2018-\u201f\u00ab\u00bb]/y, 'keys and texts stand in plain double quotes: "'],
+  [/['`\u2018-\u201f\u00ab\u00bb]/y, 'keys and texts need plain double quotes: "'],
   [/[^\S \t\r\n]/y, 'a space of a kind that JSON does not know, as in text copied from a web page: type a plain one'],
   [/,/y, 'there is a comma too many'],
   [/(?:true|false)\b/iy, 'true and false are written in small letters']

@@ -186,7 +186,7 @@ function findLikelyMistakes(text: string, given: Record<string, unknown>): strin
   for (const name of CONFIG_KEY_NAMES) {
     const { fallback } = CONFIG_KEYS[name]
     if (given[name] !== null || fallback === null) continue
-    warnings.push(`${name} is null, which turns it off: 0 says so plainly; without the key it is ${fallback}`)
+    warnings.push(`${name} is null, which turns it off: write 0 if you mean that, or remove the key to get ${fallback}`)
   }
   if (text.includes('\uFFFD')) {
     warnings.push('hp.cfg holds letters that are not UTF-8, each read as \uFFFD: save it as UTF-8')

@@ -19,16 +19,17 @@ type Position = 'spare' | 'needed' | 'alone'
  * A lone validator stays silent where it may have lost a ledger that added other validators.
  */
 const RULES: Record<SilenceReason['cause'], { silentWhen: Position[]; words: string }> = {
-  'journal-lost': { silentWhen: ['spare', 'alone'], words: 'it does not know what it has said, its journal is gone' },
+  'journal-lost': { silentWhen: ['spare', 'alone'], words: 'its journal is gone, so it does not know how it voted' },
   'ledgers-lost': { silentWhen: ['spare', 'alone'], words: 'its ledgers are older than its journal' },
-  'parent-replaced': { silentWhen: ['spare'], words: 'it has voted on top of a ledger that was lost and replaced' },
+  'parent-replaced': { silentWhen: ['spare'], words: 'its last votes build on a ledger that was lost and replaced' },
   'history-incomplete': {
     silentWhen: ['spare'],
-    words: 'a recent ledger is missing or damaged here, and hides which forwarded inputs were taken'
+    words:
+      'a recent ledger is missing or damaged here, so it cannot tell which inputs from observers are in a ledger already'
   },
   'lock-unreadable': {
     silentWhen: ['spare', 'needed', 'alone'],
-    words: 'it is locked on a ledger that it cannot rebuild until a damaged ledger is repaired'
+    words: 'it has voted for a ledger that it cannot rebuild until an earlier, damaged ledger is repaired'
   }
 }
 
@@ -49,15 +50,15 @@ export function explainSilence(cause: SilenceCause): string {
 }
 
 const ALONE_ADVICE =
-  'by its ledgers this is the only validator, and others may have later ones, in which more were added: it waits for these; if there are none, stop it, run `hp-p2p forget-votes`, and start it again'
+  'Its ledgers show it as the only validator, but other nodes may have later ledgers that add more, so it waits for those ledgers. If there are none, stop it, run `hp-p2p forget-votes`, and start it again'
 
 /** Says why a validator is silent and for how long, for `status` and the log. */
 export function describeSilence(reason: SilenceReason, validators: number, isTimeAhead: boolean): string {
   const { words } = RULES[reason.cause]
-  if (validators === 1) return `this validator does not vote: ${words}: ${ALONE_ADVICE}`
+  if (validators === 1) return `this validator does not vote: ${words}. ${ALONE_ADVICE}`
   if (reason.cause !== 'journal-lost')
     return `this validator does not vote before ledger ${reason.speaksFrom}: ${words}`
-  const until = isTimeAhead ? 'until the others have said how far they had voted' : 'for about a minute'
+  const until = isTimeAhead ? 'until a quorum of the others has reported its latest votes' : 'for about a minute'
   return `this validator does not vote ${until}: ${words}`
 }
 

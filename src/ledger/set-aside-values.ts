@@ -23,7 +23,7 @@ export async function setAsideValues(
   try {
     await db.aside.copy(kind, prepend(first.value, lines), why)
   } catch (error) {
-    const message = `The ledger store ${db.path} needs a repair, and its old data cannot be set aside: ${messageOf(error)}. Make room on that disk, or look after it, and start again.`
+    const message = `The ledger store ${db.path} needs a repair, and its old data cannot be set aside: ${messageOf(error)}. Make room on that disk, or check it for faults, and start again.`
     throw new LedgerStoreError('io', message, { cause: error })
   }
 }

@@ -113,7 +113,7 @@ function boundsOps({ header, hash }: LedgerEntry): WriteOp[] {
 }
 
 function readMilestone(bytes: Uint8Array, trust: TrustChain, base: LedgerEntry): LedgerEntry {
-  const entry = readLink(bytes, `the milestone after ledger ${trust.seq}`)
+  const entry = readLink(bytes, `the change of the config after ledger ${trust.seq}`)
   const { seq } = entry.header
   if (seq > base.header.seq) throw notProven(`ledger ${seq}`, `it is behind the base, ledger ${base.header.seq}`)
   return entry

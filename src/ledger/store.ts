@@ -124,7 +124,7 @@ export class LedgerStore extends LedgerReader {
   async putGenesis(genesis: Genesis): Promise<void> {
     const weak = this.chain === null ? findWeakValidator(genesis.config) : null
     if (weak !== null) {
-      const message = `The network begins with the validator ${weak.key}, whose key ${weak.fault}: no new node takes part in it. Begin a network without this key, with the state of the old one where there is one.`
+      const message = `The network begins with the validator ${weak.key}, whose key ${weak.fault}: no new node takes part in it. Begin a network without this key, from the old network's state if you have it.`
       throw new LedgerStoreError('weak-key', message)
     }
     await this.#begin(genesis)

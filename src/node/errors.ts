@@ -16,6 +16,6 @@ export class NodeError extends Error {
 export function diskFullError(dir: string, error: unknown): NodeError {
   const reason = messageOf(error).split('\n')[0]
   return new NodeError(
-    `${explainNoRoom(error, dir)} and start the node again, nothing that was agreed is lost (${reason})`
+    `${explainNoRoom(error, dir)} and start the node again; nothing that was agreed is lost (${reason})`
   )
 }

@@ -90,7 +90,7 @@ export class Lifecycle {
       try {
         await close()
       } catch (error) {
-        this.#log.warn({ err: error }, `${name} did not stop in order`)
+        this.#log.warn({ err: error }, `${name} did not stop cleanly`)
       }
     }
     this.#resolveStopped(null)

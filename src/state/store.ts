@@ -345,7 +345,7 @@ export class StateStore {
     } catch (error) {
       if (!(error instanceof StateError) || (error.code === 'io' && !isUnreadable(error))) throw error
       if (error.code === 'disk-full' && !isSpare) throw error
-      this.#log.warn({ reason: error.message }, 'what is in the state directory is not a state')
+      this.#log.warn({ reason: error.message }, 'the state directory holds something that a state may not contain')
       return undefined
     }
   }

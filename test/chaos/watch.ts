@@ -78,7 +78,7 @@ export class Watch {
       this.expectDown(index)
       const how = await node.stop()
       if (how !== 'exit code 0') throw new Error(`node ${index} did not stop in order: ${how}: ${node.tail(5)}`)
-      const fault = node.log().find(({ msg }) => msg === 'an error that nothing handles')
+      const fault = node.log().find(({ msg }) => msg === 'the node stops after an unexpected error')
       if (fault !== undefined) throw new Error(`node ${index}: ${JSON.stringify(fault)}`)
     }
   }

@@ -44,7 +44,7 @@ describe('check names the cause', { ...skipFor(lacks.join('; ') || null), timeou
   it('in a contract that uses the party line, with both values and a remedy', async () => {
     const { code, stdout } = await runCli(['check', LEAKY, '--input', 'party host-name'])
     expect(code).toBe(1)
-    expect(stdout).toMatch(/leaked: the host name\n.*byte 5, line 1\n.*"host-1\\n"\n.*"host-2\\n"\n +remedy: .*\n$/)
+    expect(stdout).toMatch(/depends on: the host name\n.*byte 5, line 1\n.*"host-1\\n"\n.*"host-2\\n"\n +remedy: .*\n$/)
   })
 
   it('in a HotPocket contract, and passes it without that input', async () => {

@@ -138,7 +138,7 @@ describe('a network that loses its quorum', async () => {
     })
     user.send('note during the freeze\n')
     const keys = [cluster.node(2), cluster.node(3)].map(({ publicKey }) => publicKey).sort()
-    const cause = `3 of 4 validators are needed to close one; in touch, but silent: ${keys.join(', ')}`
+    const cause = `3 of 4 validators are needed to close one; in touch, but not voting: ${keys.join(', ')}`
     const { warnings } = await cluster
       .node(0)
       .waitFor('a warning', (status) => status.sync === 'stalled' && status.warnings.join().includes(cause))

@@ -135,7 +135,7 @@ describe('a network that grows and shrinks', () => {
     const users = [await connect(0), await connect(1)] as const
     // The second user is one of an observer at first, of a validator next, of an observer in the end.
     for (const user of users) talk(user)
-    await expectRefused(['unl', 'add', second.dir, second.publicKey], /only the wishes of validators count/)
+    await expectRefused(['unl', 'add', second.dir, second.publicKey], /only the approvals of validators count/)
     await network.growTo(2)
     await network.growTo(4)
     const seven = await runJson<WishAnswer>([
@@ -181,7 +181,7 @@ describe('a network that grows and shrinks', () => {
     const taken = await runCli(['config', 'set', first.dir, 'threshold', '70'])
     expect(taken).toMatchObject({
       code: 0,
-      stdout: expect.stringMatching(/and this node no longer asks to change it/)
+      stdout: expect.stringMatching(/and this node has withdrawn its approval of a change/)
     })
     await network.shrinkTo(1)
 

@@ -90,7 +90,7 @@ it('dropped outputs are put into words, patch.cfg still changes, and the ledger 
   const seq = Number(new RegExp(`outputs dropped in ledger (\\d+): ${WORDS}`).exec(sent.stderr)?.[1])
   const show = async (at: number) => (await callCli(['ledger', 'show', first.dir, String(at)])).stdout
   expect(await show(seq)).toContain(`dropped: ${WORDS}`)
-  expect(await show(seq + 1)).toContain('state-only (the outputs were dropped), carried by 2/2')
+  expect(await show(seq + 1)).toContain('state-only (the outputs were dropped), named in 2/2')
   expect(first.hasLogged(new RegExp(`the outputs of ledger ${seq} are dropped`))).toBe(true)
   const { lastDifference } = await second.waitFor('a report', (status) => status.lastDifference !== null)
   expect(lastDifference?.lines[0]).toMatch(/outputs of ledger \d+ differ, so they are dropped; its state is kept/)

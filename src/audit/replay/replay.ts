@@ -17,7 +17,7 @@ export const VERDICTS = {
   stateOnly: { passes: true, words: 'gave the agreed state; the network dropped the outputs' },
   failed: { passes: true, words: 'failed, as agreed' },
   skipped: { passes: true, words: 'started no contract' },
-  void: { passes: true, words: 'had no agreed result to compare (void)' },
+  void: { passes: true, words: 'had no agreed result to compare: the execution was discarded (void)' },
   differs: { passes: false, words: 'gave another result than the agreed one' },
   partyLine: { passes: false, words: 'cannot be confirmed without the party line messages, which are not kept' },
   notFailed: { passes: false, words: 'failed on the network but not here, perhaps through a limit' },
@@ -173,7 +173,9 @@ class Replay {
     const asked = agreed.status === 'ok' || agreed.status === 'state-only' ? run.result.parts.config : undefined
     const configs = compareConfigs(config, asked ?? config, nextConfig)
     if (configs.hasOtherChanges && seq >= from) {
-      this.note("validators or limits changed without the contract's request, which counts as the operators' wish")
+      this.note(
+        "validators or limits changed without the contract's request, so the replay assumes that the operators approved the change"
+      )
     }
     const verdict = verdictOf(run, agreed, configs)
     const isReported = seq >= from ? isSingle || !VERDICTS[verdict].passes : run.stateRoot !== agreed.stateRoot

@@ -26,7 +26,7 @@ async function runBackup(dir: string, file: string, options: JsonOption & { keys
     ['ledger', String(result.seq)],
     ['state root', result.stateRoot]
   ])
-  if (options.keys) printNote('The secret key is in it: whoever reads the file can vote as this node.')
+  if (options.keys) printNote('The backup contains the secret key: whoever reads the file can vote as this node.')
 }
 
 /** What an operator must know before the restored node runs. */
@@ -37,7 +37,7 @@ function adviceOf(report: RestoreReport): string[] {
     ]
   }
   const lines = [
-    'Never run it beside the node that the backup is of: two nodes with one key break the rules of the vote.'
+    'Never run this node and the original at the same time: two nodes with one key can cast conflicting votes.'
   ]
   if (!report.isValidator) return lines
   lines.push(
@@ -69,14 +69,14 @@ async function runRestore(file: string, dir: string, options: JsonOption): Promi
 export function addBackupCommands(program: Command): void {
   program
     .command('backup <dir> <file>')
-    .description('Write a node, running or not, into one new file: hp.cfg, contract, ledgers, agreed state.')
+    .description('Back up a running or stopped node into one new file: hp.cfg, contract, ledgers and agreed state.')
     .option('--no-keys', 'leave the key pair out: the restored node gets a new one')
     .option('--json', 'print JSON')
     .addHelpText('after', '\nExample:\n  hp-p2p backup ./node1 ./node1.hpb')
     .action(runBackup)
   program
     .command('restore <file> <dir>')
-    .description('Make a contract directory from a backup; all of it is verified before it is put in its place.')
+    .description('Verify a backup, and make a contract directory from it.')
     .option('--json', 'print JSON')
     .addHelpText('after', '\nExample:\n  hp-p2p restore ./node1.hpb ./node1')
     .action(runRestore)

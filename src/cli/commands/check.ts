@@ -66,7 +66,8 @@ function shorten(line: string): string {
 }
 
 function formatReport({ ok, ledgers, leaks }: CheckReport, settings: unknown): string[] {
-  if (ok) return [`nothing leaked: ${formatCount(ledgers.length, 'ledger')} gave the same results in both worlds`]
+  if (ok)
+    return [`no difference found: ${formatCount(ledgers.length, 'ledger')} gave the same results in both environments`]
   const indent = (lines: string[]) => lines.map((line) => `  ${line}`)
   const failed = ledgers.flatMap(({ seq, about, failure }) => (failure === null ? [] : [{ seq, about, ...failure }]))
   const lines = failed.flatMap(({ seq, about, reason, printed }, index) => [
@@ -78,7 +79,7 @@ function formatReport({ ok, ledgers, leaks }: CheckReport, settings: unknown): s
   for (const leak of leaks) {
     const [name, usual] = leak.cause === null ? ['an unknown cause', `look for ${USUAL_CAUSES}`] : CAUSES[leak.cause]
     const remedy = (leak.cause && remedyUnder(settings, leak.cause)) ?? usual
-    lines.push(`leaked: ${name}`, ...indent([...describeComparison(leak, ['one', 'other']), `remedy: ${remedy}`]))
+    lines.push(`depends on: ${name}`, ...indent([...describeComparison(leak, ['one', 'other']), `remedy: ${remedy}`]))
   }
   return lines
 }
@@ -117,13 +118,20 @@ export function addCheckCommand(program: Command): void {
   program
     .command('check')
     .argument('<program>', 'an executable, a project folder, a folder as for hpdevkit, or an example')
-    .description('Run a contract in two different worlds, and say what makes its results differ.')
+    .description(
+      'Check that a contract is deterministic: run it in two different environments, and name what makes its results differ.'
+    )
     .option('--input <text>', "an input; may be repeated (default: the project's sample, or hello)", collect)
     .option('--inputs <file>', 'a file with one input on each line')
-    .addOption(interfaceOption('default: hotpocket for a folder with hp.cfg.override'))
+    .addOption(interfaceOption("the contract's interface; default: hotpocket for a folder with hp.cfg.override"))
     .addOption(adapterOption())
     .addOption(binargsOption())
-    .option('--rounds <n>', 'how often to run it all, with other random bytes', wholeNumber(1, 100), ROUNDS)
+    .option(
+      '--rounds <n>',
+      'how often to run the check, each time with other random bytes',
+      wholeNumber(1, 100),
+      ROUNDS
+    )
     .option('--json', 'print JSON')
     .addHelpText('after', "\nExample:\n  hp-p2p check ./count.py --input 'add 2' --input get")
     .action(runCheck)

@@ -182,7 +182,7 @@ export function addClientCommand(program: Command): void {
     .option('--send <text>', 'send this and wait until it is executed; repeatable', collect)
     .option(
       '--request <text>',
-      'sign and ask a contract that uses a contract library; fails if it answers with an error',
+      'send a signed request to a contract that uses a contract library; fails if the answer is an error',
       collect
     )
     .option('--read <text>', 'ask this node alone, without a ledger; the state cannot change', collect)
@@ -200,7 +200,7 @@ export function addClientCommand(program: Command): void {
       readNetwork
     )
     .option('--receipt <file>', 'with --request: write the receipts to this file, for `hp-p2p verify`')
-    .option('--timeout <seconds>', 'how long to wait while nothing is executed', seconds, 10)
+    .option('--timeout <seconds>', 'give up when nothing has been executed for this long', seconds, 10)
     .addOption(recoveryOption())
     .option('--json', 'print each output and notice as a JSON line')
     .option('--python', 'print the client library for Python, which is one file')

@@ -122,17 +122,17 @@ export function addConfigCommands(program: Command): void {
     .addHelpText('after', '\nExample:\n  hp-p2p config ls ./node1')
   config
     .command('ls <dir>')
-    .description('Agreed values in force, changes that are wished for, and the settings of this node.')
+    .description('List the agreed settings, the changes that wait for approvals, and the settings of this node.')
     .option('--json', 'print JSON')
     .addHelpText('after', '\nExample:\n  hp-p2p config ls ./node1')
     .action(runList)
   addWishOptions(config.command('set'))
     .argument('<dir...>', 'contract directories, then the name as in hp.cfg, then the number')
     .usage('[options] <dir...> <name> <value>')
-    .description('Wish for another value of a number that the network agrees on.')
+    .description('Approve a new value for a setting that the network agrees on.')
     .addHelpText(
       'after',
-      `\nNames: ${Object.values(AGREED_KEYS).join(', ')}.\nIt is changed once a quorum of validators wishes for the same; wishing for what is in force takes a wish back.\n\nExample:\n  hp-p2p config set ./node1 roundtime 500 --wait\n  hp-p2p config set net/node* threshold 80`
+      `\nNames: ${Object.values(AGREED_KEYS).join(', ')}.\nThe setting changes once a quorum of validators has approved the same value.\nTo withdraw an approval, set the current value again.\n\nExample:\n  hp-p2p config set ./node1 roundtime 500 --wait\n  hp-p2p config set net/node* threshold 80`
     )
     .action(runSet)
 }

@@ -53,7 +53,7 @@ export function addConsoleCommand(program: Command): void {
   program
     .command('console <dir>')
     .description('Open the web page of a running node, with a one-time link that signs you in.')
-    .option('--port <port>', 'the loopback port of a node without `adminport`; a free one unless given', portNumber)
+    .option('--port <port>', 'the loopback port to use if hp.cfg has no `adminport` (default: a free one)', portNumber)
     .option('--no-open', 'only print the link')
     .option('--json', 'only print JSON')
     .addHelpText('after', '\nExample:\n  hp-p2p console ./node1')

@@ -25,7 +25,7 @@ async function runDeploy(
 
 const ABOUT = `
 <program> is a file, a folder, the hash of a program that a peer has, "previous" or "original". It replaces bin/ on every
-node once a quorum of validators has approved it. The state stays. Naming the program in force takes an approval back.
+node once a quorum of validators has approved it. The state stays. To withdraw an approval, deploy the current program.
 --wait succeeds only once the program has been executed without a failure.
 
 Example:

@@ -19,10 +19,10 @@ export function addDevCommand(program: Command): void {
     .option('--reset', 'discard the state and ledgers of earlier runs')
     .option(
       '--once',
-      'for tests: send the lines of stdin, or else the sample, to a temporary network; print the answers'
+      'for tests: send the lines of stdin, or else the sample inputs, to a temporary network; print the answers'
     )
     .option('-n, --nodes <n>', `how many nodes (default ${DEFAULT_NODES})`, wholeNumber(1, NODES_MAX))
-    .option('--base-port <port>', 'first of the ports, ten for each node (default 8080, or free ones)', portNumber)
+    .option('--base-port <port>', 'the first port; each node takes ten (default 8080, or free ones)', portNumber)
     .addOption(adapterOption())
     .addHelpText('after', ABOUT)
     .action(async (project: string, options: DevOptions) =>

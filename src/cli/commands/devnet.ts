@@ -207,7 +207,10 @@ export function addDevnetCommand(program: Command): void {
     .command('devnet')
     .description('Run a whole network on this machine, a process for each node; your lines go to its contract.')
     .option('-n, --nodes <n>', `how many nodes (default ${DEFAULT_NODES}; 3 for hotpocket)`, wholeNumber(1, NODES_MAX))
-    .option('--dir <dir>', 'where the network lies, new or stopped before; a temporary directory when not given')
+    .option(
+      '--dir <dir>',
+      'keep the network in this directory, or start the one that is there (default: a temporary directory)'
+    )
     .option(
       '--contract <name>',
       'an example, an executable, or a folder with a contract.json (default echo, or what the network has)'
@@ -216,7 +219,7 @@ export function addDevnetCommand(program: Command): void {
     .addOption(binargsOption())
     .option(
       '--base-port <port>',
-      'first of the ports, ten for each node; free ones are searched when not given; for hotpocket two for each node, default 8081',
+      'the first port; each node takes ten, or two with hotpocket (default: free ones; 8081 with hotpocket)',
       portNumber
     )
     .addOption(
@@ -226,11 +229,11 @@ export function addDevnetCommand(program: Command): void {
     )
     .option(
       '--logs <node>',
-      'show what the contract prints: all, none, or a number (default none; 1 with an adapter; all for hotpocket)',
+      'show what the contract prints: all, none, or the number of a node (default none; 1 with an adapter; all for hotpocket)',
       parseLogs
     )
-    .option('--once', 'send the sample of the contract, print the answers, stop')
-    .option('--timeout <seconds>', 'how long to wait while nothing is executed', seconds, 30)
+    .option('--once', "send the contract's sample inputs, print the answers, and stop")
+    .option('--timeout <seconds>', 'give up when nothing has been executed for this long', seconds, 30)
     .option('--json', 'print JSON')
     .addHelpText(
       'after',

@@ -138,7 +138,7 @@ async function runNew(dir: string, options: NewOptions): Promise<void> {
   for (const warning of config.warnings) printNote(`note: ${warning}`)
   const missing = ready === null ? ` put the contract's program, executable, at ${binary}, then` : ''
   printLine(
-    `Next:${missing} \`hp-p2p run ${shellWord(dir)}\`; other nodes come with \`hp-p2p invite\` and \`hp-p2p join\`.`
+    `Next:${missing} \`hp-p2p run ${shellWord(dir)}\`; add other nodes with \`hp-p2p invite\` and \`hp-p2p join\`.`
   )
 }
 
@@ -217,7 +217,7 @@ export function addDirectoryCommands(program: Command): void {
     .addHelpText(
       'after',
       `
-Stop all validators that wait, make sure that each has the newest ledgers, and run this command on each of them.
+Stop all validators that abstain, make sure that each has the newest ledgers, and run this command on each of them.
 If only a few lost their journals, wait instead: they could contradict votes that other validators still know.
 
 Example:

@@ -87,8 +87,7 @@ async function runInit(dir: string, options: InitOptions): Promise<void> {
   } else {
     printLine(`Made a ${template} project. Its contract is ${printable(join(dir, source))}. Next:\n`)
     if (resolve(dir) !== process.cwd()) printLine(`  cd ${printable(shellWord(dir))}`)
-    if (template === 'typescript')
-      printLine(`  ${'npm install'.padEnd(22)}# the packages, which a first build would install too`)
+    if (template === 'typescript') printLine(`  ${'npm install'.padEnd(22)}# optional: the first build does it too`)
     printLine(`  ${'hp-p2p dev'.padEnd(22)}# four nodes that follow your edits\n  ${test.padEnd(22)}# the test`)
   }
   for (const tool of tools) {
@@ -107,10 +106,11 @@ export function addInitCommand(program: Command): void {
       new Option('--example <name>', 'copy an example instead, such as market').conflicts(['template', 'withClient'])
     )
     .addOption(
-      new Option(
-        '--libraries',
-        "only replace an existing project's copies of the libraries by this release's"
-      ).conflicts(['template', 'withClient', 'example'])
+      new Option('--libraries', 'only update the libraries in an existing project to this release').conflicts([
+        'template',
+        'withClient',
+        'example'
+      ])
     )
     .option('--json', 'print JSON')
     .addHelpText('after', '\nExample:\n  hp-p2p init counter --template python --with-client')

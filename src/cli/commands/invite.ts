@@ -46,7 +46,8 @@ function chooseAddresses({ addresses, peerId }: NodeStatus, given: string[] | un
     .filter((each) => !isLoopback(each))
     .sort((a, b) => SCOPES.indexOf(scopeOf(a)) - SCOPES.indexOf(scopeOf(b)))
   const chosen = given?.map(nodeAddress) ?? (outer.length > 0 ? outer : addresses).slice(0, ADDRESSES_MAX)
-  if (chosen.length === 0) throw new CliError('peers cannot dial this node: invite on another, or give --address')
+  if (chosen.length === 0)
+    throw new CliError('peers cannot dial this node: invite on another validator, or give --address')
   return chosen.map((address) => {
     const parsed = parseAddress(address)
     if ((parsed.peerId ?? peerId) !== peerId) throw usageError(`${address} is the address of another node`)
@@ -76,7 +77,7 @@ async function runInvite(dirs: string[], options: InviteOptions): Promise<void> 
   if (options.json) return printValue({ invitation: line, networkId, addresses, expiresMs, approvalsMissing })
   printLine(line)
   printNote(`\nThis line admits one validator, until ${formatTime(expiresMs)}. Keep it secret.`)
-  printNote(`It leads to ${addresses.join(', ')}; --address names another way.`)
+  printNote(`It leads to ${addresses.join(', ')}; use --address for another address.`)
   const scope = SCOPES.find((each) => addresses.some((address) => scopeOf(address) === each))
   if (scope !== 'everywhere' && options.address === undefined)
     printNote(
@@ -87,20 +88,25 @@ async function runInvite(dirs: string[], options: InviteOptions): Promise<void> 
   printNote(`On the new machine: hp-p2p join <new dir> <line>${flags}`)
   if (approvalsMissing > 0)
     printNote(
-      `On ${formatCount(approvalsMissing, 'more validator')}, before or after: hp-p2p unl add <dir> <line> --wait`
+      `On ${formatCount(approvalsMissing, 'more validator')}, before or after the join: hp-p2p unl add <dir> <line> --wait`
     )
 }
 
 export function addInviteCommand(program: Command): void {
   program
     .command('invite')
-    .argument('<dir...>', 'directories of running validators, which all consent; the new node dials the first')
-    .description('Print a line with which one new node joins, and becomes a validator once a quorum consents.')
+    .argument(
+      '<dir...>',
+      'directories of running validators, each of which approves the new node; the new node dials the first'
+    )
+    .description(
+      'Print an invitation for one new node, which joins with it and becomes a validator once a quorum approves.'
+    )
     .option('--address <address>', 'where the new node reaches this one, such as host:port; repeatable', collect)
     .addOption(
       new Option('--expires <time>', 'how long the line is valid').argParser(readDuration).default(DAY_MS, '24h')
     )
-    .option('--revoke', 'withdraw the consent to all open invitations')
+    .option('--revoke', 'withdraw the approval of all open invitations')
     .option('--json', 'print JSON')
     .addHelpText('after', '\nExample:\n  hp-p2p invite ./node1 --address node1.example:22860')
     .action(runInvite)

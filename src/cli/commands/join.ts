@@ -153,7 +153,7 @@ async function runJoin(dir: string, given: string, options: JoinCommandOptions):
   ])
   if (network === null) {
     printNote(
-      `The network is what ${addresses[0]} says it is. Compare network id and contract with another member, or pin them: --network ${joined.networkId}`
+      `Only ${addresses[0]} vouches for this network. Compare the network id and the contract with another operator. To make join check the id, add: --network ${joined.networkId}`
     )
   }
   const goal = invitation === undefined ? 'follows as an observer' : 'asks to become a validator'
@@ -178,9 +178,9 @@ export function addJoinCommand(program: Command): void {
   const join = program
     .command('join <dir> <address>')
     .description(
-      'Make a node of a running network from one peer: network, config, contract, ledgers, state; then run it.'
+      'Join a running network: fetch its settings, contract, ledgers and state into a new directory, and run the node.'
     )
-    .option('--network <id>', 'the network that is expected; another one is refused', networkId)
+    .option('--network <id>', 'the id of the network that you expect; any other network is refused', networkId)
     .addOption(recoveryOption())
     .option(
       '--history <ledgers>',

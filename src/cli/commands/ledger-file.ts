@@ -98,7 +98,7 @@ export function addLedgerFileCommands(ledger: Command): void {
     .action(runExport)
   ledger
     .command('import <dir> <file>')
-    .description('Verify a file of exported ledgers and take what is new of it; the node must not run.')
+    .description('Verify a file of exported ledgers, and add those that the node lacks; the node must not run.')
     .option('--json', 'print JSON')
     .addHelpText('after', '\nExample:\n  hp-p2p ledger import ./node2 ./ledgers.hpl')
     .action(runImport)

@@ -117,7 +117,7 @@ function formatLedger(ledger: LedgerView): string {
     ['previous', ledger.prevHash],
     ['network id', ledger.networkId],
     ['time', formatIso(ledger.time)],
-    ['result before', `${status}, carried by ${ledger.support} proposals`],
+    ['result before', `${status}, named in ${ledger.support} proposals`],
     ['state root', result.stateRoot],
     ['outputs root', result.outputsRoot],
     ['config hash', result.configHash],
@@ -126,7 +126,7 @@ function formatLedger(ledger: LedgerView): string {
     ['users', formatUsers(ledger)],
     ['outputs', formatOutputs(ledger.outputs)],
     ['proposals', ledger.proposals],
-    ['attempt', certificate === null ? '-' : String(certificate.attempt)],
+    ['round', certificate === null ? '-' : String(certificate.attempt)],
     ['closed by', certificate?.signers.length === 0 ? 'a recovery, without votes' : (certificate?.votes ?? '-')],
     ['signed by', certificate === null ? [] : certificate.signers]
   ])
@@ -206,7 +206,7 @@ export function addLedgerCommands(program: Command): void {
     .addHelpText('after', '\nExample:\n  hp-p2p ledger ls ./node1')
   ledger
     .command('ls <dir>')
-    .description('The newest ledgers, or those from a number on.')
+    .description('List the newest ledgers, or the ledgers from a given number on.')
     .option('--from <seq>', 'first ledger to show', wholeNumber(0, MAX_SEQ))
     .option('--count <n>', 'how many', wholeNumber(1, MAX_LEDGERS), DEFAULT_LEDGERS)
     .option('--json', 'print JSON')
@@ -216,7 +216,7 @@ export function addLedgerCommands(program: Command): void {
     .command('show')
     .argument('<seq or hash>', 'the ledger: its number, its hash or "latest"', unwrap)
     .argument('<dir>', 'the contract directory')
-    .description('One ledger with its users, inputs and certificate.')
+    .description('Show one ledger with its users, inputs and certificate.')
     .option('--json', 'print JSON')
     .addHelpText('after', '\nExample:\n  hp-p2p ledger show latest ./node1')
     .action(runShow)

@@ -97,7 +97,7 @@ async function runLogs(dir: string, options: LogsOptions): Promise<void> {
 export function addLogsCommand(program: Command): void {
   program
     .command('logs <dir>')
-    .description('The log of a node, running or not, and the stdout and stderr of its contract.')
+    .description('Show the log of a running or stopped node, and the stdout and stderr of its contract.')
     .option('-f, --follow', 'keep printing new lines')
     .option('-n, --lines <n>', 'how many last lines of each log', wholeNumber(0, LINES_MAX), 20)
     .option('--node', "only the node's log")

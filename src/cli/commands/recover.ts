@@ -76,7 +76,7 @@ async function runAccept(dir: string, accepted: Hash[], options: RecoverOptions)
   if (options.json) return printValue({ dir, ...report })
   printLine(formatFields([['accepted', report.recoveries]]))
   const { awaited, discardedSeq } = report
-  if (discardedSeq !== null) printLine(`The ledgers up to ${discardedSeq} are set aside, and are fetched anew.`)
+  if (discardedSeq !== null) printLine(`The ledgers up to ${discardedSeq} are set aside, and will be fetched again.`)
   const fetches = awaited.length === 0 ? '' : '; it fetches the recovery from its peers'
   printLine(`Next: \`hp-p2p run ${shellWord(dir)}\`${fetches}.`)
 }
@@ -93,7 +93,11 @@ export function addRecoverCommand(program: Command): void {
   program
     .command('recover <dir>')
     .description('Continue the chain with new validators when the quorum is lost for good; the node must not run.')
-    .option('--unl <keys>', 'the new validators, split by commas; alone, it only shows the recovery', collectKeys)
+    .option(
+      '--unl <keys>',
+      'the new validators, split by commas; without --accept, the recovery is only shown',
+      collectKeys
+    )
     .option('--accept <hash>', 'accept this recovery; with --unl, also write it; repeatable', collectRecovery)
     .addOption(discard.conflicts('unl'))
     .option('--json', 'print JSON')

@@ -87,7 +87,8 @@ async function runReplay(dir: string, options: ReplayCommandOptions): Promise<vo
   const { replayLedgers, VERDICTS } = await import('../../audit/replay/replay.js')
   const { startDebugger } = await import('../../audit/replay/debugger.js')
   const onStart = (folder: string): void => {
-    if (shell) printNote(`This shell stands before ledger ${seq}, in ${folder}, without a sandbox.\n${SHELL_HELP}`)
+    if (shell)
+      printNote(`This shell has the state from before ledger ${seq}, in ${folder}, without a sandbox.\n${SHELL_HELP}`)
   }
   const debug = shell || exec !== undefined ? startDebugger({ command: exec ?? null, onStart }) : undefined
   // The progress line is hidden for a debugger, just as for JSON.
@@ -108,7 +109,9 @@ export function addReplayCommand(program: Command): void {
     .command('replay <dir>')
     .description('Execute agreed ledgers again in a copy, and compare state and outputs; the node may run.')
     .addOption(
-      new Option('--seq <n>', 'one ledger, with what the contract prints').argParser(seq).conflicts(['from', 'to'])
+      new Option('--seq <n>', 'replay only this ledger, and show what the contract prints')
+        .argParser(seq)
+        .conflicts(['from', 'to'])
     )
     .option('--from <seq>', 'first ledger; default: the oldest whose state is kept', seq)
     .option('--to <seq>', 'last ledger; default: the newest with an agreed result', seq)

@@ -28,7 +28,7 @@ function waitForStop(log: Logger): Promise<string> {
         exitNow(1)
       }
       isUrged = true
-      stop(name, '; the same again stops at once')
+      stop(name, '; a second signal stops the node at once')
     }, NODE_STOP_SIGNALS)
     // Writing this line also makes the node let go of a log that was renamed.
     for (const name of NODE_IGNORES) process.on(name, () => log.info(`going on after ${name}`))
@@ -40,7 +40,7 @@ function waitForStop(log: Logger): Promise<string> {
 function waitForFault(log: Logger): Promise<Error> {
   return new Promise((resolve) => {
     const fail = (error: unknown) => {
-      log.fatal({ err: error }, 'an error that nothing handles')
+      log.fatal({ err: error }, 'the node stops after an unexpected error')
       resolve(toError(error))
     }
     process.on('uncaughtException', fail)
@@ -120,7 +120,7 @@ export function addRunCommand(program: Command): void {
   program
     .command('run <dir>')
     .description('Run the node of a contract directory in the foreground; SIGINT or SIGTERM stops it.')
-    .addOption(new Option('--loglevel <level>', 'what to log instead of the configured level').choices(LOG_LEVELS))
+    .addOption(new Option('--loglevel <level>', 'the log level, instead of the one in hp.cfg').choices(LOG_LEVELS))
     .addOption(
       new Option('--logformat <format>', 'auto is text in a terminal or the journal, else JSON')
         .choices(LOG_FORMATS)
@@ -129,7 +129,7 @@ export function addRunCommand(program: Command): void {
     .option('--no-logfile', 'do not also write log/node.log, which `logs` and the console read')
     .option(
       '--adminport <[ip:]port>',
-      'serve metrics and the console here; on the loopback without an ip',
+      'serve metrics and the console on this port; without an ip, only on the loopback',
       listenAddress
     )
     .addHelpText('after', '\nExample:\n  hp-p2p run ./node1')

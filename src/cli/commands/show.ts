@@ -60,11 +60,11 @@ function formatStatus(status: NodeStatus, names: NodeNames): string {
   return formatFields([
     ['state', `${status.sync}, ${status.role}`],
     ['ledger', `${status.seq}, closed ${formatTime(status.lclTimeMs)}`],
-    ['lcl', status.lcl],
+    ['ledger hash', status.lcl],
     [
       'quorum',
       [
-        `${quorum.present} of ${quorum.validators} validators in touch, ${quorum.needed} close a ledger`,
+        `${quorum.present} of ${quorum.validators} validators in touch, ${quorum.needed} needed to close a ledger`,
         // Older nodes do not send this field.
         ...(quorum.missing ?? []).map((key) => `missing: ${label(key)}${formatReason(status.whyMissing?.[key])}`)
       ]
@@ -111,13 +111,13 @@ async function runHealth(dir: string, { ready }: { ready?: boolean }): Promise<v
 export function addShowCommands(program: Command): void {
   program
     .command('id <dir>')
-    .description('Public key, peer id, multiaddrs and network id; works without a running node.')
+    .description('Show the public key, peer id, multiaddrs and network id; works without a running node.')
     .option('--json', 'print JSON')
     .addHelpText('after', '\nExample:\n  hp-p2p id ./node1')
     .action(runId)
   program
     .command('status <dir>')
-    .description('Last ledger, sync state, quorum, users, pace and last execution of a running node.')
+    .description('Show the last ledger, sync state, quorum, users, pace and last execution of a running node.')
     .option('--json', 'print JSON')
     .addHelpText('after', '\nExample:\n  hp-p2p status ./node1 --json')
     .action(runStatus)

@@ -67,7 +67,7 @@ async function readHash(dir: string, options: { files?: boolean }): Promise<Stat
 
 /** Says which ledger agrees on a root. */
 function describeRoot({ ledger, from, to }: StateRootView): string {
-  if (ledger === null) return `no root that ledgers ${from} to ${to} agree on`
+  if (ledger === null) return `none of the ledgers ${from} to ${to} agrees on this root`
   return ledger === to ? `agreed on by ledger ${ledger}, the last one here` : `agreed on by ledger ${ledger} of ${to}`
 }
 
@@ -101,7 +101,7 @@ function describeEntry(entry: StateEntryView | null): string {
 
 function adviceOf({ isEqual, local, remote }: StateDiffView): string {
   if (isEqual) return 'The states are the same.'
-  if (local.ledger === null) return 'What is here is no state that the network agreed on.'
+  if (local.ledger === null) return 'The network has not agreed on the state of this node.'
   if (remote.ledger === null) {
     return 'The peer\u2019s state is one that no ledger here agrees on: it is newer than the last ledger here, or the peer has diverged. Try again.'
   }

@@ -22,7 +22,7 @@ function formatUnl(unl: UnlView): string {
     { title: 'ledger', value: (row) => (row.seq === null ? '-' : String(row.seq)), right: true },
     { title: 'change', value: (row) => (row.change === null ? '-' : row.change) }
   ])
-  const quorum = `${formatCount(validators, 'validator')}, ${present} in touch, ${needed} close a ledger (threshold ${unl.threshold} %)`
+  const quorum = `${formatCount(validators, 'validator')}, ${present} in touch, ${needed} needed to close a ledger (threshold ${unl.threshold} %)`
   return [table, quorum, ...unl.pending.map(describePending)].join('\n')
 }
 
@@ -71,31 +71,31 @@ async function runAdd(words: string[], options: WishOptions): Promise<void> {
 }
 
 const ABOUT = `
-Each <dir> is the directory of a running validator on this machine. A validator speaks for its own operator: a change
-is made once a quorum of validators wishes for the same. Wishing for what is in force takes a wish back.
+Each <dir> is the directory of a running validator on this machine. The change is made once a quorum of
+validators has approved it. To withdraw an approval, give the opposite command: \`remove\` after \`add\`, or the reverse.
 `
 
 export function addUnlCommands(program: Command): void {
   const unl = program
     .command('unl')
-    .description('The validators of the running network, and changing them.')
+    .description('Show or change the validator list (UNL) of a running network.')
     .addHelpText('after', '\nExample:\n  hp-p2p unl ls ./node1')
   unl
     .command('ls <dir>')
-    .description('Validators and observers, and what is wished to be changed.')
+    .description('List the validators, the observers, and the changes that wait for approvals.')
     .option('--json', 'print JSON')
     .addHelpText('after', '\nExample:\n  hp-p2p unl ls ./node1')
     .action(runList)
   addWishOptions(unl.command('add'))
     .argument('<dir...>', 'contract directories, then a public key or an invitation')
     .usage('[options] <dir...> <key|invitation>')
-    .description('Wish for an observer, connected and in sync, to become a validator.')
+    .description('Approve an observer as a new validator; it must be connected and in sync.')
     .addHelpText('after', `${ABOUT}\nExample:\n  hp-p2p unl add ./node1 KEY --wait\n  hp-p2p unl add net/node* KEY`)
     .action(runAdd)
   addWishOptions(unl.command('remove'))
     .argument('<dir...>', 'contract directories, then the public key')
     .usage('[options] <dir...> <key>')
-    .description('Wish for a validator to go on as an observer.')
+    .description('Approve the removal of a validator, which goes on as an observer.')
     .addHelpText('after', `${ABOUT}\nExample:\n  hp-p2p unl remove ./node1 KEY --wait`)
     .action((words: string[], options: WishOptions) => runChange('remove-validator', words, options))
 }

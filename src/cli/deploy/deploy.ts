@@ -129,7 +129,7 @@ function findHash(named: string, deployments: Deployment[]): Hash | null {
 async function prepare(path: string, options: PrepareOptions, wireVersion: number): Promise<Target> {
   const found = await stat(path).catch((error: unknown) => {
     if (errorCodeOf(error) === 'EACCES')
-      throw new CliError(`${path} is closed to this user: put it where the node's user may read`)
+      throw new CliError(`${path} cannot be read by this user: put it where the node's user may read`)
     return null
   })
   const mayBeInstalled = isAdapter(options.adapter) && options.binary === undefined

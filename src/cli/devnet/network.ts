@@ -95,7 +95,7 @@ async function readRecord(dir: string): Promise<NetworkRecord | null> {
   try {
     return v.parse(RECORD, JSON.parse(text))
   } catch {
-    throw new CliError(`${path} is damaged: remove ${dir} and start anew`)
+    throw new CliError(`${path} is damaged: remove ${dir} and start again`)
   }
 }
 
@@ -247,7 +247,7 @@ async function redeploy(dir: string, plan: PortPlan, named: string): Promise<Net
       await rename(nodeDir(aside, index), path)
     }
   })
-  const emptied = 'the old ledgers and state are replaced; without --contract a network goes on with them'
+  const emptied = 'the old ledgers and state are replaced; leave out --contract to keep them'
   return await recordNew(dir, plan, { ...contract, note: [emptied, contract.note ?? []].flat().join('\n') })
 }
 

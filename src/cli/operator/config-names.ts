@@ -6,11 +6,11 @@ import { CliError, usageError } from '../errors.js'
 /** Explains how to change a key of hp.cfg that `config set` does not handle. */
 function otherWay(name: string): string | null {
   if (name === 'unl') return 'unl is changed by `hp-p2p unl add` and `hp-p2p unl remove`'
-  if (name === 'contractid') return 'contractid names the network for good: another one is another network'
+  if (name === 'contractid') return 'contractid cannot change: another contractid would make another network'
   if (name === 'wireversion')
     return 'wireversion rises by itself once all validators run a release that speaks a newer one'
   const isKnown = CONFIG_KEY_NAMES.some((key) => key === name)
-  return isKnown ? `${name} is of this node alone: set it in cfg/hp.cfg and start the node again` : null
+  return isKnown ? `${name} is a setting of this node alone: set it in cfg/hp.cfg and start the node again` : null
 }
 
 /** Parses the arguments of `config set`. Throws a CliError that names the valid choices. */

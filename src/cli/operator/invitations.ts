@@ -29,7 +29,7 @@ export async function addInvited(dirs: string[], invitation: Invitation, options
   let holder = await approveOn(dirs, invitation)
   if (!options.json)
     printLine(
-      `approved until ${formatTime(invitation.expiresMs)}: the invited node gets this vote once it has caught up`
+      `approved until ${formatTime(invitation.expiresMs)}: the approval counts once the invited node has caught up`
     )
   let obstacle = await findObstacle(dirs, holder)
   while (obstacle !== null && Date.now() < endMs) {

@@ -14,7 +14,7 @@ export async function readAgreed(dir: string): Promise<ConsensusConfig | null> {
 function adviseBeforeStart(oldKey: string | null, listed: unknown[]): string[] {
   if (listed.length === 1) {
     return [
-      'The new key is alone in `unl`: this node begins a network of its own. For one of several nodes, name all their keys in `unl` of each.'
+      'The new key is alone in `unl`: this node begins a network of its own. For a network of several nodes, list all their keys in `unl` on each node.'
     ]
   }
   const lines = ['The new key is in `unl` of this directory; add it to `unl` of every other node.']
@@ -33,7 +33,7 @@ export function adviseOnKey(
   if (agreed === null) return adviseBeforeStart(oldKey, listed)
   const { unl, threshold } = agreed
   const lines = [
-    'This directory has ledgers: the UNL that they agree on holds, and does not name the new key. The node follows as an observer.',
+    'This directory has ledgers, and their validator list does not name the new key. The node follows as an observer.',
     `To make it a validator once it runs, on the nodes of a quorum: hp-p2p unl add <dir> ${newKey} --wait`
   ]
   if (oldKey === null || !unl.includes(oldKey)) return lines

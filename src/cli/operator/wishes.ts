@@ -64,7 +64,7 @@ function countSupport({ supporters, needed, heldBack }: PendingChangeView): stri
 export function describeSupport(change: PendingChangeView): string {
   const { supporters, missing, needed } = change
   const count = countSupport(change)
-  return supporters.length >= needed || missing.length === 0 ? count : `${count}; not yet ${missing.join(', ')}`
+  return supporters.length >= needed || missing.length === 0 ? count : `${count}; not yet from ${missing.join(', ')}`
 }
 
 export function describePending(change: PendingChangeView): string {
@@ -82,7 +82,7 @@ export function addWaitOption(command: Command): Command {
 
 export function addWishOptions(command: Command): Command {
   return addWaitOption(command)
-    .option('--force', 'although it may leave the network without a quorum')
+    .option('--force', 'approve even if the change may leave the network without a quorum')
     .option('--json', 'print JSON')
 }
 
@@ -133,7 +133,8 @@ function isFinal({ message }: AdminError): boolean {
   return /^(no validator would be left|there are \d+ validators|the shortest time)/.test(message)
 }
 
-const NOT_COUNTED = 'this node is an observer: only the wishes of validators count, give this command on their nodes'
+const NOT_COUNTED =
+  'this node is an observer: only the approvals of validators count, so run this command on their nodes'
 
 function describeAnswer(wish: ConfigWish, answer: NodeAnswer, isOneOfMany: boolean): string {
   const what = describeWish(wish)
@@ -141,7 +142,7 @@ function describeAnswer(wish: ConfigWish, answer: NodeAnswer, isOneOfMany: boole
     case 'in-force':
       return `${what}: in force already, nothing to change`
     case 'taken-back':
-      return `${what}: in force, and this node no longer asks to change it`
+      return `${what}: in force, and this node has withdrawn its approval of a change`
     case 'pending': {
       const { change } = answer
       if (change === null) return `${what}: in force`
@@ -178,7 +179,7 @@ async function waitInForce(dirs: string[], wish: ConfigWish, timeoutMs: number):
 
 function describeLate(wish: ConfigWish, view: ConfigView, timeoutMs: number): string {
   const change = view.pending.find((pending) => JSON.stringify(pending.wish) === JSON.stringify(wish))
-  const who = change === undefined ? 'nobody wishes for it' : describeSupport(change)
+  const who = change === undefined ? 'no validator approves it' : describeSupport(change)
   const { needed, present } = view.quorum
   const stuck = present < needed ? `; no ledger closes: ${present} of ${needed} needed validators are in touch` : ''
   return `${describeWish(wish)}: not in force after ${timeoutMs / 1000} s, ${who}${stuck}`

@@ -21,7 +21,7 @@ export interface GrantOptions {
 }
 
 const READS_NOTE =
-  'note: a contract with the network serves no reads, until hp.cfg has "reads": "on"; set that if it obeys "readonly", as the libraries do'
+  'note: a contract with network access serves no reads until hp.cfg has "reads": "on"; set that if the contract obeys "readonly", as the libraries do'
 
 /** The keys of hp.cfg for a node on the author's own machine. */
 export function grantAll(settings: string[] | undefined): Record<string, unknown> {

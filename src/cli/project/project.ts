@@ -49,7 +49,7 @@ export class Project {
       this.#lastBin = this.#bin.take()
       const outputs = this.#sources.endBuild()
       if (outputs.length > 0)
-        show(printable(`the build itself writes ${listSome(outputs)}: that starts no further build`))
+        show(printable(`the build itself writes ${listSome(outputs)}: changes there do not start another build`))
     }
     const workDir = join(this.workDir, 'build')
     const isBuilt = !isEdited

@@ -44,7 +44,7 @@ export async function watchProject({ project, cluster, output, show }: Workbench
       show(`the new program runs on all nodes from ledger ${seq}`)
       firstSeq = seq
       failure = null
-    } else if (problem !== null) show('the program is again the one that runs')
+    } else if (problem !== null) show('the program is again the same as the one that runs')
     problem = null
   }
   while (await delay(pauseMs, true, { signal }).catch(() => false)) {

@@ -125,7 +125,7 @@ export function addVerifyCommand(program: Command): void {
     )
     .option(
       '--recovery <hash>',
-      'accept this recovery; as SEQ:HASH, also refuse what it gave up; repeatable',
+      'accept this recovery; as SEQ:HASH, also refuse receipts from the ledgers that it abandoned; repeatable',
       collectRecovery
     )
     .option('--json', 'print JSON')

@@ -97,6 +97,6 @@ export function formatTable<T>(rows: T[], columns: Column<T>[], terminal = termi
   if (terminal === null) return plainTable(columns.map((column) => layOut(rows, column, false)))
   const { shown, left } = chooseColumns(rows, columns, terminal)
   if (left.length === 0) return drawTable(shown)
-  const note = `Not shown for want of width: ${left.join(', ')}. A wider terminal has them, or a pipe: | less -S`
+  const note = `Columns that do not fit: ${left.join(', ')}. Widen the terminal, or use a pipe: | less -S`
   return [drawTable(shown), ...wrapText(note, terminal)].join('\n')
 }

@@ -89,7 +89,7 @@ export class HotPocketInterface {
     if (exit.exitCode !== 0 && exit.signal !== 'SIGINT' && exit.signal !== 'SIGKILL')
       log.warn(
         { seq },
-        `The contract ended badly (${describeExit(exit)}), and its changes count: see contract.stderr.log.`
+        `The contract failed (${describeExit(exit)}), but its changes are kept: see contract.stderr.log.`
       )
     if (channels.outputs.isCut)
       log.warn({ seq }, `Outputs beyond the limit of ${spec.limits.userOutputBytes} bytes for a user were dropped.`)

@@ -185,7 +185,7 @@ export class Starter {
     }
     const { method } = this.facts
     if (method !== 'standing')
-      log.info({ method }, 'No launcher can stand on this machine: contracts start more slowly.')
+      log.info({ method }, 'The launcher process cannot stay running on this machine, so contracts start more slowly.')
     Object.assign(this.facts, { replaced: 0, lastReason: null })
   }
 

@@ -82,7 +82,7 @@ export class LedgerDb {
     // The folder may also be left from a repair that was interrupted.
     if (await exists(join(path, LOST))) {
       const why =
-        'Files of the ledger store were damaged: look after the disk. The store goes on with what could be read'
+        'Files of the ledger store were damaged: check the disk for faults. The store goes on with what could be read'
       await aside.move('ledger-files', join(path, LOST), why).catch(fail)
     }
     return new LedgerDb(path, level, isDamaged, aside)
@@ -193,7 +193,7 @@ async function writeError(error: LedgerStoreError, path: string): Promise<Ledger
   } catch {
     return error
   }
-  const message = `The ledger store ${path} has a damaged file and takes no more ledgers; the next start mends it. Look after the disk.`
+  const message = `The ledger store ${path} has a damaged file and takes no more ledgers; the next start repairs it. Check the disk for faults.`
   return new LedgerStoreError('unmerged', message, { cause: error })
 }
 
@@ -220,7 +220,7 @@ async function checkRoom(path: string): Promise<void> {
   const room = `${Math.ceil(needed / 2 ** 20)} MiB`
   throw new LedgerStoreError(
     'io',
-    `The ledger store ${path} is damaged. It takes ${room} on that disk to mend it: make room and start again.`
+    `The ledger store ${path} is damaged. It takes ${room} on that disk to repair it: make room and start again.`
   )
 }
 

@@ -106,7 +106,7 @@ export class Liveness {
       if (nowMs < dueMs) continue
       this.#logMs.set(key, nowMs + LOG_MISSING_MS)
       const reason = (peers.notes.lastError(key) ?? dialer.lastError(key))?.text ?? 'it was not dialled yet'
-      log.info({ peer: key, reason }, `a member of the UNL is not connected: ${reason}`)
+      log.info({ peer: key, reason }, `a validator is not connected: ${reason}`)
     }
   }
 

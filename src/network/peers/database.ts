@@ -28,7 +28,7 @@ export async function openPeerStore(store: LevelDatastore, log: Logger): Promise
     if (damage === null) return
     await level.close()
     await requireUnused(path)
-    const why = `the peer store was damaged and is begun anew: known addresses and bans are lost (${damage})`
+    const why = `the peer store was damaged and has been reset: known addresses and bans are lost (${damage})`
     await new SetAside(path, log).move('peers', path, why)
     await level.open()
   } catch (error) {

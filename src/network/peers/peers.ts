@@ -136,7 +136,7 @@ export class Peers {
       if (local === null || !isGone(local)) continue
       this.#parts.log.info(
         { peer: link.publicKey, local },
-        'this machine has lost the address of a connection; it is cut'
+        'this machine has lost the address of a connection, which is closed'
       )
       this.notes.remember(link.publicKey, 'the address of this machine has changed')
       this.cut(link, new Error('the address of this machine has changed'))
@@ -159,7 +159,7 @@ export class Peers {
     const link = createLink(connection, publicKey)
     link.cancelTimer = setActiveTimeout(() => {
       this.notes.remember(publicKey, 'the peer did not complete hello in time')
-      this.#parts.log.info({ peer: publicKey }, 'a peer did not complete hello in time; cut')
+      this.#parts.log.info({ peer: publicKey }, 'a peer did not complete the handshake in time, and is disconnected')
       this.cut(link, new Error('no hello in time'))
     }, this.#parts.limits.helloTimeoutMs)
     this.#links.set(connection.id, link)
@@ -191,7 +191,10 @@ export class Peers {
     log.debug({ peer: publicKey, rule, detail, score: scores.get(publicKey) }, 'a peer misbehaved')
     if (!cut) return
     const reason = `banned: ${rule} (${detail})`.slice(0, 200)
-    log.warn({ peer: publicKey, rule, detail }, 'a peer broke the rules too often; it is cut and banned for a while')
+    log.warn(
+      { peer: publicKey, rule, detail },
+      'a peer broke the rules too often; it is disconnected and banned for a while'
+    )
     this.disconnectBanned(publicKey, reason, this.#parts.limits.banMs)
   }
 

@@ -236,7 +236,7 @@ export class Greeter {
     this.#parts.peers.notes.remember(link.publicKey, `hello failed: ${words}`)
     if (link.connection.status !== 'open') return
     const { publicKey: peer } = link
-    const line = `hello with peer ${short(peer)} failed: ${words}; the connection is closed`
+    const line = `the handshake with peer ${short(peer)} failed: ${words}; the connection is closed`
     // An incompatible version needs the operator's attention, so it gets one warning.
     if (
       error instanceof Error &&

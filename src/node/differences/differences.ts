@@ -147,7 +147,7 @@ export class Differences {
       (isVoid || isDropped ? await describeOwn(own) : await this.#describeOutvoted(seq, own, agreed))
     if (signal.aborted) return
     let headline = `${OWN_SIDE} was outvoted on ledger ${seq}`
-    if (isVoid) headline = `the results of ledger ${seq} differ, so it is void`
+    if (isVoid) headline = `the results of ledger ${seq} differ, so it is void: its changes and outputs are discarded`
     if (isDropped) headline = `the outputs of ledger ${seq} differ, so they are dropped; its state is kept`
     const lines = [
       headline,

@@ -55,7 +55,7 @@ export function checkOwner(record: JournalRecord, networkId: Hash, key: PublicKe
   const { owner } = record
   if (owner === undefined || !isOurs(owner)) {
     throw new JournalError(
-      'the journal (hist/journal) is of another version of hp-p2p: move it away, on one validator after the other, since each gives no vote then before the network is a minute further'
+      'the journal (hist/journal) is of another version of hp-p2p: move it away. Do that on one validator at a time, because each then abstains for about a minute'
     )
   }
   // The key may have any length: a valid checksum does not prove that this program wrote it.
@@ -66,7 +66,7 @@ export function checkOwner(record: JournalRecord, networkId: Hash, key: PublicKe
   }
   if (Buffer.from(owner.networkId).toString('hex') !== networkId) {
     throw new JournalError(
-      'the journal (hist/journal) belongs to another network: restore the UNL and parameters of hp.cfg, or move hist/ away to begin anew'
+      'the journal (hist/journal) belongs to another network: restore the UNL and parameters of hp.cfg, or move hist/ away to begin a new network'
     )
   }
 }
@@ -90,7 +90,7 @@ export function parseJournal(bytes: Uint8Array): ParsedJournal {
     if (record === null) {
       if (!isTorn(buffer, offset, salt)) {
         throw new JournalError(
-          `the journal (hist/journal) is damaged at byte ${offset}: what this validator has said is not known; move hist/journal away: it gives no vote then before the network is a minute further`
+          `the journal (hist/journal) is damaged at byte ${offset}, so this validator does not know how it has voted: move hist/journal away and start it again; it then abstains for about a minute`
         )
       }
       break

@@ -108,7 +108,7 @@ export async function restoreJournaled(
 
 function damaged(what: string): JournalError {
   return new JournalError(
-    `the journal (hist/journal) is damaged: ${what}: what this validator has said is not known; move hist/journal away: it gives no vote then before the network is a minute further`
+    `the journal (hist/journal) is damaged: ${what}, so this validator does not know how it has voted: move hist/journal away and start it again; it then abstains for about a minute`
   )
 }
 

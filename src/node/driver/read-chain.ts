@@ -36,7 +36,7 @@ export async function readTip(ledgers: LedgerStore, log: Logger): Promise<{ tip:
   }
   if (damaged > 0) {
     log.warn(
-      `ledger ${damaged} is damaged: no vote is given before ledger ${damaged + LIMITS.forwardLedgers} where the others can close a ledger`
+      `ledger ${damaged} is damaged: a validator abstains until ledger ${damaged + LIMITS.forwardLedgers}, unless the others need its vote`
     )
   }
   const known = damaged > 0 ? damaged + 1 : first

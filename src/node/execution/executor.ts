@@ -317,7 +317,9 @@ export class Executor implements LedgerFollower {
     if (!run.isSkipped) this.isInAgreement = isConfirmed(result, agreed)
     if (agreed.status === 'void') {
       if (reason === null) this.failures.failed(seq, 'void: the nodes did not agree on a result')
-      log.warn(`execution of ledger ${seq} is void: no result had enough support`)
+      log.warn(
+        `execution of ledger ${seq} is void: too few validators had the same result, so its changes and outputs are discarded`
+      )
       await answers.give({ status: 'void', ledger })
       return await stateRepair.rollBack()
     }
@@ -391,7 +393,7 @@ export class Executor implements LedgerFollower {
     const ledger = await stateRepair.copyNewest(backlog)
     if (ledger === null) return false
     const { seq } = ledger.header
-    log.info(`the state of ledger ${seq} is in place: executions ${unanswered} to ${seq - 1} are passed over`)
+    log.info(`the state of ledger ${seq} is in place: this node does not execute ledgers ${unanswered} to ${seq - 1}`)
     this.#unsettled = null
     backlog.skipTo(seq)
     await passedOver.settle(unanswered, seq)

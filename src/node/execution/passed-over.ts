@@ -94,7 +94,8 @@ export class PassedOver {
   #fail(error: unknown): void {
     const { log, lifecycle } = this.#options
     this.#late = []
-    if (isDamage(error)) log.warn(`outputs of ledgers that were passed over are not fetched: ${error.message}`)
+    if (isDamage(error))
+      log.warn(`outputs of ledgers that this node did not execute could not be fetched: ${error.message}`)
     else lifecycle.fail(error)
   }
 
@@ -114,7 +115,9 @@ export class PassedOver {
   #giveUp(): void {
     const { length } = this.#late
     const [first, last] = [Math.min(...this.#late), Math.max(...this.#late)]
-    this.#options.log.warn(`outputs of ${length} ledgers from ${first} to ${last} are at no peer: they are given up`)
+    this.#options.log.warn(
+      `outputs of ${length} ledgers from ${first} to ${last} are at no peer: this node cannot deliver them to its users`
+    )
     this.#late = []
   }
 
@@ -166,7 +169,7 @@ export async function learnSettlement(
     return { status, ledger, outputs, stateRoot: agreed.stateRoot }
   } catch (error) {
     if (!isDamage(error)) throw error
-    log.warn(`outputs of ledger ${seq}, which was passed over, are not fetched: ${error.message}`)
+    log.warn(`outputs of ledger ${seq}, which this node did not execute, could not be fetched: ${error.message}`)
     return null
   }
 }

@@ -244,14 +244,15 @@ export class Forwarder {
       validators: () => this.#choice.ordered(this.#seq),
       send,
       onTaken: (validator) => {
-        if (this.#choice.noteTaken(validator)) log.info({ validator }, 'a validator takes what users of this node send')
+        if (this.#choice.noteTaken(validator))
+          log.info({ validator }, 'a validator accepts the inputs that this node forwards')
       },
       onSilent: (validator) => this.#choice.noteSilent(validator),
       onIdle: (validator) => {
         if (!this.#choice.noteIdle(validator, this.#seq)) return
         log.info(
           { validator },
-          'a validator took what users of this node send, and no ledger has it: others come first'
+          'a validator accepted forwarded inputs, but they are in no ledger: this node now prefers other validators'
         )
       }
     })

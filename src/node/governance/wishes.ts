@@ -44,7 +44,10 @@ async function readWishes(store: MetaStore, name: string, log?: Logger): Promise
   try {
     return bytes === null ? [] : decodeWishes(pb.Proposal.decode(bytes).wishes)
   } catch (error) {
-    log?.warn({ err: error }, 'the changes that were asked of this node are damaged and forgotten: ask for them again')
+    log?.warn(
+      { err: error },
+      'the stored approvals of this node are damaged and were dropped: repeat any `unl`, `config set` or `deploy` command that is still pending'
+    )
     await store.setAsideMeta?.(name)
     return []
   }

@@ -65,7 +65,9 @@ export function createScrub(parts: Parts & { backlog: Backlog; passedOver: Passe
     if (backlog.next !== null) passedOver.resume(backlog.next - 1)
     // A core that started without a damaged ledger's inputs builds other ledgers than its peers, and must start again.
     if (driver.seq < knownFrom && (await readTip(ledgers, log)).knownFrom < knownFrom) {
-      lifecycle.restart('one of the last ledgers was damaged when the node started, and is mended: it starts anew')
+      lifecycle.restart(
+        'one of the last ledgers was damaged when the node started, and is now repaired: the node restarts'
+      )
     }
   }
   return new Scrub({

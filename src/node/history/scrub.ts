@@ -170,7 +170,7 @@ export class Scrub {
       const words = count === 1 ? `ledger ${first.seq} was` : `${count} ledgers, the first ${first.seq}, were`
       log.warn(
         { seq: first.seq, part: first.part },
-        `${words} damaged on this disk and mended from peers: look after the disk`
+        `${words} damaged on this disk and repaired from peers: check the disk for faults`
       )
       onRepaired()
     }
@@ -180,7 +180,7 @@ export class Scrub {
       const name = problem.part === 'outputs' ? `the answers to ledger ${problem.seq}` : `ledger ${problem.seq}`
       log.warn(
         { seq: problem.seq, part: problem.part },
-        `damaged on this disk, and at no peer now: ${name}. The node goes on without, and asks again until a peer has it`
+        `damaged on this disk, and no peer has a copy now: ${name}. The node goes on, and keeps asking its peers`
       )
     }
   }

@@ -116,7 +116,7 @@ export class TakenKeeper implements LedgerFollower {
     }
     log.info('this node has learnt which signed requests were taken lately')
     if (driver.silenceCauses.includes('lock-unreadable')) {
-      lifecycle.restart('the node could not rebuild the ledger that it is locked on, and now can: it starts anew')
+      lifecycle.restart('the node can now rebuild the ledger that it has voted for, and restarts')
     }
   }
 

@@ -269,12 +269,10 @@ async function waitForPeer(network: Network, peer: PublicKey, signal: AbortSigna
     if (network.connected().includes(peer)) return
     const why = network.peers().find(({ publicKey }) => publicKey === peer)?.lastError ?? 'no answer'
     if (why.startsWith('refused by the peer')) {
-      throw new NodeError(
-        `the node does not take this one in: ${why}. The key of this attempt is ${network.publicKey}.`
-      )
+      throw new NodeError(`that node refuses the new node: ${why}. The new node's key was ${network.publicKey}.`)
     }
     if (performance.now() > endMs)
-      throw new NodeError(`the node was reached and did not complete the first words: ${why}`)
+      throw new NodeError(`the node was reached and did not complete the handshake: ${why}`)
   }
 }
 

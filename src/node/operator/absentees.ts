@@ -58,7 +58,7 @@ export function describeObstacle(obstacle: Obstacle): string {
       return 'is banned on this node'
     case 'refused': {
       const refusal = obstacle.by === 'us' ? 'this node refuses it' : 'it refuses this node'
-      return `runs, but ${refusal}${obstacle.isOverRecovery ? ' over a recovery' : ''}`
+      return `runs, but ${refusal}${obstacle.isOverRecovery ? ' because of a recovery' : ''}`
     }
     case 'frozen':
       return 'is connected, but has stopped answering'
@@ -67,19 +67,19 @@ export function describeObstacle(obstacle: Obstacle): string {
     case 'lagging':
       return `is not in sync yet${obstacle.seq === null ? '' : `: it is at ledger ${obstacle.seq} of ${obstacle.tip}`}`
     case 'unheard':
-      return `is connected, but sends no votes${obstacle.isOlderRelease ? ', and its release does not tell why' : ''}`
+      return `is connected, but sends no votes${obstacle.isOlderRelease ? ', and its release is too old to report why' : ''}`
     case 'untold':
-      return 'runs an older release, which does not tell whether it may vote; it counts after 70 s of connection'
+      return 'runs an older release, which does not report whether it may vote; it counts as voting once it has been connected for 70 s'
     case 'handicap':
       return describeHandicap(obstacle.handicap)
   }
 }
 
 function describeHandicap(handicap: Handicap): string {
-  if (isSilenceCause(handicap)) return `must be silent: ${explainSilence(handicap)}`
+  if (isSilenceCause(handicap)) return `abstains: ${explainSilence(handicap)}`
   return {
     'no-state': 'lacks the agreed state',
-    'no-program': 'lacks the program in force',
+    'no-program': 'lacks the deployed program',
     backlog: 'is far behind with its executions',
     other: 'does not vote, for a reason that only a newer release knows'
   }[handicap]
@@ -97,7 +97,7 @@ function adviseOn(obstacle: Obstacle, outlook: Outlook): string {
     case 'unreachable':
       return 'if it still runs, check firewalls and `restrict` between the two nodes; `hp-p2p peers connect` tries an address'
     case 'cut-off':
-      return `check firewalls between the validators; ${ASK_IT} names those that it misses`
+      return `check firewalls between the validators; ${ASK_IT} names the validators that it cannot reach`
     case 'banned':
       return '`hp-p2p peers` shows why, and `hp-p2p peers unban` lets it in again'
     case 'refused': {
@@ -124,10 +124,10 @@ function adviseOnHandicap(handicap: Handicap, outlook: Outlook): string {
     if (outlook === 'closes') return 'wait, and keep the other validators running: it votes again within about a minute'
     if (outlook === 'stands')
       return 'it votes again after ledgers have closed without it: bring back the other validators'
-    return 'too few validators remember their votes: once no node has newer ledgers, stop the silent ones, run `hp-p2p forget-votes` on each, and start them'
+    return 'too few validators remember their votes: once no node has newer ledgers, stop the validators that abstain, run `hp-p2p forget-votes` on each, and start them'
   }
   if (isSilenceCause(handicap))
-    return 'it repairs the ledger from peers; if none has it, stop it and `hp-p2p ledger import` an export'
+    return 'it repairs the ledger from peers; if no peer has that ledger, stop the node and give it an export with `hp-p2p ledger import`'
   if (handicap === 'backlog') return 'wait; if it stays behind, it needs a faster machine'
   return handicap === 'other' ? `run ${ASK_IT}` : `it fetches that from peers; if this lasts, ${ASK_IT} says why`
 }

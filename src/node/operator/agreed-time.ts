@@ -22,7 +22,7 @@ export function timeAheadMs({ driver, network }: View): number {
 /** Explains the consequences to the operator. */
 export function describeTimeAhead(aheadMs: number): string {
   const untilMs = Date.now() + aheadMs
-  return `agreed time is ${describeSpan(aheadMs)} ahead of the clocks, which ran ahead and were corrected: until they reach it, on ${new Date(untilMs).toISOString()}, it stands nearly still for contracts, 1 ms a ledger; ledgers close as ever, and a validator that loses its journal votes again once a quorum of the others has said how far it had voted`
+  return `agreed time is ${describeSpan(aheadMs)} ahead of the clocks, because they ran fast and were then corrected. Ledgers close as usual, but the time that contracts see advances by only 1 ms a ledger until ${new Date(untilMs).toISOString()}`
 }
 
 function describeSpan(ms: number): string {
@@ -50,6 +50,6 @@ export class TimeWatch {
     if (aheadMs > 0 === this.#isAhead) return
     this.#isAhead = aheadMs > 0
     if (this.#isAhead) this.#log.warn(describeTimeAhead(aheadMs))
-    else this.#log.info('the clocks have reached agreed time: it goes on with them')
+    else this.#log.info('the clocks have reached agreed time, which advances normally again')
   }
 }

@@ -25,7 +25,9 @@ export async function seekAdmission(node: NodeView, isSynced: () => boolean): Pr
   }
   if (signal.aborted) return
   if (!chain.isValidator(publicKey))
-    log.warn(`the invitation has expired: this node observes until a quorum runs \`hp-p2p unl add <dir> ${publicKey}\``)
+    log.warn(
+      `the invitation has expired: this node stays an observer until a quorum of validators runs \`hp-p2p unl add <dir> ${publicKey}\``
+    )
   await saveClaim(ledgers, null)
 }
 

@@ -19,7 +19,7 @@ import { readManifest } from '../program/published.js'
 import type { NodeView } from './node-view.js'
 
 const SELF_UPGRADING =
-  'a hotpocket contract lies in the agreed state and replaces itself: send it the new version as an input, and let it write the files, and bin_path in patch.cfg'
+  'a hotpocket contract is part of the agreed state and replaces itself: send it the new version as an input, and let it write the files, and bin_path in patch.cfg'
 
 function findRefusal({ chain, wire, wishes }: NodeView): string | null {
   if (chain.agreed.interface === 'hotpocket') return SELF_UPGRADING
@@ -72,11 +72,11 @@ export function describeUnmetNeeds({ programs, config: { contract } }: NodeView)
 /** Says how a failing program is replaced. An edit of bin/ reaches one node, and a start undoes it in a deployed program. */
 export function adviseOnProgram({ chain: { agreed }, config }: NodeView): string {
   if (agreed.interface === 'hotpocket')
-    return 'the program lies in the agreed state, and only it can replace itself: send it a mended version, if it takes one'
+    return 'the program lies in the agreed state, and only it can replace itself: send it a corrected version, if it accepts updates'
   const deploy = `hp-p2p deploy ${shellWord(config.dir)}`
-  if (agreed.program !== undefined) return `deploy a mended program, or go back with \`${deploy} previous\``
-  if (agreed.unl.length > 1) return `mend the program, and put it on all nodes with \`${deploy} <program>\``
-  return `mend the program in bin/, or replace it with \`${deploy} <program>\``
+  if (agreed.program !== undefined) return `deploy a corrected program, or go back with \`${deploy} previous\``
+  if (agreed.unl.length > 1) return `fix the program, and put it on all nodes with \`${deploy} <program>\``
+  return `fix the program in bin/, or replace it with \`${deploy} <program>\``
 }
 
 /** A node that cannot install the program in force executes nothing, so a quorum of such nodes would halt the contract. */

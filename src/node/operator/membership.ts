@@ -104,7 +104,7 @@ export async function wish(node: NodeView, { wish: wanted, force = false }: Wish
       await node.programs.prune()
       node.driver.inputsWaiting()
     }
-    node.log.info({ wish: wanted, force }, `the operator's wish is ${outcome.replace('-', ' ')}`)
+    node.log.info({ wish: wanted, force }, `the operator has approved a change: ${outcome.replace('-', ' ')}`)
     const change = node.wishes.pending(node.chain.agreed, node.publicKey).find((known) => isSame(known.wish, wanted))
     return { outcome, change: change === undefined ? null : viewChange(node, change), notes }
   } catch (error) {
@@ -121,7 +121,7 @@ export async function approveInvitation(
   if (node.config.network.restrict) {
     throw new AdminError(
       'refused',
-      'with "restrict" this node admits no unknown key: invite on another, then list the key in "observers" and `unl add` it'
+      'with "restrict" this node admits no unknown key: invite on another validator, then list the key in "observers" and `unl add` it'
     )
   }
   return { holder: await node.invitations.approve(request) }
@@ -133,7 +133,7 @@ function isSame(a: ConfigWish, b: ConfigWish): boolean {
 
 function checkPossible(node: NodeView, wanted: ConfigWish): void {
   const fault = wanted.kind === 'add-validator' ? findKeyFault(wanted.key) : null
-  if (fault !== null) throw new AdminError('bad-request', `that key can be no validator's: it ${fault}`)
+  if (fault !== null) throw new AdminError('bad-request', `that key cannot be a validator's: it ${fault}`)
   if (node.wishes.isPossible(wanted, node.chain.agreed)) return
   const { unl, minRoundtimeMs, roundtimeMs } = node.chain.agreed
   if (wanted.kind === 'remove-validator') {
@@ -144,7 +144,7 @@ function checkPossible(node: NodeView, wanted: ConfigWish): void {
   }
   if (wanted.kind !== 'set') return
   if (wanted.name === 'roundtimeMs' || wanted.name === 'minRoundtimeMs') {
-    const inForce = `in force are ${minRoundtimeMs} to ${roundtimeMs} ms`
+    const inForce = `they are now ${minRoundtimeMs} and ${roundtimeMs} ms`
     throw new AdminError('refused', `the shortest time between two ledgers would be above the longest (${inForce})`)
   }
   throw new AdminError('bad-request', `${wanted.name} cannot be ${wanted.value}`)

@@ -150,7 +150,7 @@ async function writeFile<T>(
   try {
     return await write(AbortSignal.any([node.signal, asking]))
   } catch (error) {
-    if (asking.aborted) node.log.info({ path }, 'the file is given up: who asked for it has gone')
+    if (asking.aborted) node.log.info({ path }, 'the file was not completed: the command that asked for it has ended')
     if (asking.aborted) throw asking.reason
     if (error instanceof ArchiveError) throw new AdminError('refused', `${error.message}${adviceOf(error)}`)
     if (node.signal.aborted) throw new AdminError('refused', 'the node stops')

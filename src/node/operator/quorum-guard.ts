@@ -88,5 +88,5 @@ function findLostQuorum(voters: Voters, { unl, threshold }: Unl): string | null 
   if (voting >= size.quorum) return null
   const more = absent.length > NAMED_MAX ? [`and ${absent.length - NAMED_MAX} more`] : []
   const names = [...absent.slice(0, NAMED_MAX), ...more].join('; ')
-  return `the network would stand still: of ${unl.length} validators then, ${size.quorum} are needed to close a ledger and ${voting} would vote (${names})`
+  return `the network would halt: it would need ${size.quorum} of ${unl.length} validators to close a ledger, and only ${voting} would vote (${names})`
 }

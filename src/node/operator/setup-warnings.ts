@@ -21,16 +21,16 @@ export function setupWarnings(
   const notes = describeWeakValidators(agreed)
   if (!isMember && isMistaken) {
     notes.push(
-      `\`unl\` in hp.cfg names this node, the UNL that the ledgers agree on does not: it is an observer and does not vote until a quorum of validators does \`hp-p2p unl add <dir> ${publicKey}\``
+      `\`unl\` in hp.cfg names this node, but the network's validator list does not: it is an observer and does not vote until a quorum of validators runs \`hp-p2p unl add <dir> ${publicKey}\``
     )
   }
   if (isMember && !hasOthers && peers.length > 0 && network.connected().length === 0) {
     notes.push(
-      'this node is the only validator of its network, though `peers` in hp.cfg names others, none of which is connected: if they are to validate with it, stop all of them, name all keys in `unl`, the same on every node, move hist/ away, put state/ back as it was, and start them again'
+      'this node is the only validator of its network, though `peers` in hp.cfg names others, none of which is connected. If they should form one network, stop all nodes. On each, list all their keys in `unl`, move hist/ away, and put the first state back into state/. Then start them again'
     )
   }
   if (hasOthers && peers.length === 0 && network.peers().every(({ address }) => address === null)) {
-    notes.push('`peers` in hp.cfg is empty, and no other node has been met: this node waits for others to dial it')
+    notes.push('`peers` in hp.cfg is empty, and no other node is known: this node waits for others to dial it')
   }
   return notes
 }
@@ -40,7 +40,7 @@ function describeWeakValidators(agreed: ConsensusConfig): string[] {
   const weak = findWeakValidator(agreed)
   if (weak === null) return []
   return [
-    `the validator ${weak.key} can be nobody: its key ${weak.fault}, and no vote of it counts: \`hp-p2p unl remove <dir> ${weak.key}\`; nobody can join a network that began with it`
+    `the validator ${weak.key} has a key that ${weak.fault}. Its votes do not count: remove it with \`hp-p2p unl remove <dir> ${weak.key}\`. If the network began with this key, no new node can join`
   ]
 }
 

@@ -4,7 +4,7 @@ import type { NodeView } from './node-view.js'
 
 type View = Pick<NodeView, 'driver' | 'network' | 'publicKey'>
 
-const TAKEN_BACK = 'it is taken back by itself once it keeps up'
+const TAKEN_BACK = 'the others wait for it again once it keeps up'
 
 /** Names the validators that ledgers do not wait for. One that is gone or silent has a better explanation already. */
 export function findSlow(node: View, notVoting: readonly Absentee[]): Finding[] {

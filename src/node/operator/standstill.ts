@@ -38,12 +38,16 @@ export function findStandstill(node: View): Standstill | null {
   return { silenceMs, needed: driver.quorum, validators: agreed.unl.length, missing, silent }
 }
 
+const FOR_OPERATORS = { silent: 'in touch, but not voting', noCause: 'all of them vote: read their logs' }
+/** The notice is part of the users' protocol, so its words are fixed. */
+const FOR_USERS = { silent: 'in touch, but silent', noCause: 'all speak: look at their logs' }
+
 /** Names the missing and the silent validators. */
-function describeCause({ needed, validators, missing, silent }: Standstill): string {
+function describeCause({ needed, validators, missing, silent }: Standstill, words = FOR_OPERATORS): string {
   const parts = [`${needed} of ${validators} validators are needed to close one`]
   if (missing.length > 0) parts.push(`not in touch: ${missing.join(', ')}`)
-  if (silent.length > 0) parts.push(`in touch, but silent: ${silent.join(', ')}`)
-  if (missing.length + silent.length === 0) parts.push('all speak: look at their logs')
+  if (silent.length > 0) parts.push(`${words.silent}: ${silent.join(', ')}`)
+  if (missing.length + silent.length === 0) parts.push(words.noCause)
   return parts.join('; ')
 }
 
@@ -53,7 +57,7 @@ export function describeStandstill(standstill: Standstill): string {
 
 function noticeOf(standstill: Standstill): UserNotice {
   const { needed, validators, missing, silent } = standstill
-  const reason = `no ledger closes: ${describeCause(standstill)}`
+  const reason = `no ledger closes: ${describeCause(standstill, FOR_USERS)}`
   return { notice: 'standstill', status: 'began', needed, validators, missing, silent, reason }
 }
 
@@ -96,7 +100,7 @@ export class StandstillWatch {
     this.#lastWarning = null
     const { seq } = this.#node.driver.tip
     const reason = `ledgers close again, after ${seconds} s`
-    this.#log.info(`${reason}: the network stands on ledger ${seq}`)
+    this.#log.info(`${reason}: the network is at ledger ${seq}`)
     this.#node.users.server?.announce({ notice: 'standstill', status: 'over', seq, reason }, false)
   }
 }

@@ -76,7 +76,7 @@ function toAdminError(error: unknown, node: NodeView, signal: AbortSignal): unkn
     return new AdminError('refused', 'the peer has gone on to another state and does not keep this one: try again')
   }
   if (error.code === 'changing') {
-    return new AdminError('refused', 'the contract writes its files just now: try again, or compare the agreed state')
+    return new AdminError('refused', 'the contract is writing its files: try again, or compare the agreed state')
   }
   return new AdminError('refused', error.message)
 }

@@ -111,7 +111,9 @@ function warningsOf(node: NodeView, standstill: Standstill | null): string[] {
   if (failures !== null) warnings.push(describeFailures(failures, contractPaths(node.config.dir).log))
   if (copy?.running) warnings.push(copyProgress(copy.progress))
   if (node.scrub.lost !== null) {
-    warnings.push(`ledger ${node.scrub.lost} is damaged on this disk, and no peer has it now: it is asked for again`)
+    warnings.push(
+      `ledger ${node.scrub.lost} is damaged on this disk, and no peer has it now: the node keeps asking for it`
+    )
   }
   for (const key of node.driver.equivocators) warnings.push(`validator ${key} signed two proposals for one ledger`)
   for (const key of node.network.duplicateKeys()) {
@@ -126,7 +128,7 @@ function warningsOf(node: NodeView, standstill: Standstill | null): string[] {
   if (sandbox === 'none') warnings.push(portable ?? 'the contract runs without a sandbox')
   if (processBound === 'watch' && portable === null) {
     warnings.push(
-      'nothing but a count every 50 ms bounds the processes of the contract: `hp-p2p doctor` says what helps'
+      'a contract that starts processes very fast can overload this machine: `hp-p2p doctor` says how to prevent that'
     )
   }
   if (node.programs.problem !== null) warnings.push(node.programs.problem)

@@ -158,7 +158,7 @@ class Lister {
     const refuse = (why: string) => this.options.onProblem(`the link ${place} ${why}`)
     const real = await realpath(place).catch(() => null)
     const info = real === null ? null : await statOrNull(real)
-    if (real === null || info === null) return refuse('is broken: mend or remove it')
+    if (real === null || info === null) return refuse('is broken: fix or remove it')
     const link = this.#findInProgram(real)
     if (link === 'bin' || (link === null && `${place}/`.startsWith(`${real}/`)))
       return refuse('leads to a folder around it: remove it')

@@ -11,7 +11,7 @@ import { trustAt } from './tracked.js'
 const LONG_AGO = new Date('2001-01-01T00:00:00Z')
 
 export const UNTRUE_TIMES =
-  'the file system of the state does not show every write in its timestamps, so each ledger reads the whole state; ext4, XFS and Btrfs do'
+  'the file system of the state does not show every write in its timestamps, so each ledger reads the whole state, which is slow: use ext4, XFS or Btrfs'
 
 /**
  * True if every write to a file in `dir` changes its timestamps, by this machine's clock. On tmpfs, and on whatever is

@@ -93,7 +93,7 @@ export function explainNoRoom(error: unknown, place = pathOf(error)): string {
     return `no inodes are left, so that there can be no more files: remove some ${where}, or move to one with more inodes`
   }
   if (found !== null && found.freeBytes <= PLENTY_BYTES) return `the disk is full: make room ${where}`
-  return `the system finds no room: make some ${where}, and look at \`df\`, \`df -i\` and what else may limit it`
+  return `the system finds no room: make some ${where}, and check \`df\`, \`df -i\` and any quota`
 }
 
 /** Returns the first of these paths whose file system is full. The error of a write does not name its file. */

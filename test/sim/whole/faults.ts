@@ -229,7 +229,7 @@ export class Faults {
     ) {
       this.#startLater(node)
     } else if ((error as { restart?: boolean }).restart === true) {
-      const isMended = error.message.includes('mended')
+      const isMended = error.message.includes('repaired')
       this.#stage.marks.add(isMended ? 'began anew with a mended ledger' : 'went on from a later ledger')
       this.#startLater(node)
     } else this.#stage.checks.fail('fatal', `${node.name} ends: ${error.stack ?? error.message}`)

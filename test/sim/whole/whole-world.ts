@@ -392,7 +392,7 @@ class WholeWorld implements Stage {
     if (message.includes('signed two proposals')) this.marks.add('evidence')
     if (message.includes('this validator does not vote')) this.marks.add('validator silent')
     if (message.includes('ledger files were damaged')) this.marks.add('ledger dropped at start')
-    if (message.includes('damaged on this disk and mended')) this.marks.add('old ledger mended')
+    if (message.includes('damaged on this disk and repaired')) this.marks.add('old ledger mended')
     if (message.includes('the state is not the agreed one: restoring')) this.marks.add('state restored at start')
     const [, seq] = /^execution of ledger (\d+) failed: this node ended in each/.exec(message) ?? []
     if (seq !== undefined) this.checks.givenUp(Number(seq))

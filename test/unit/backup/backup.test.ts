@@ -495,7 +495,7 @@ describe('a file that is no good backup', () => {
     const first = parts.findIndex(({ payload }) => payload.includes('"state/first"'))
     const config = parts.findIndex(({ payload }) => payload.includes('"cfg/hp.cfg"'))
     const cases: [Part[], string][] = [
-      [parts.slice(1), 'what it is'],
+      [parts.slice(1), 'its description is missing'],
       [[{ ...manifest, payload: Buffer.from('[') }, ...parts.slice(1)], 'JSON'],
       [[claim({ seq: 99 }), ...parts.slice(1)], 'did not agree'],
       [[claim({ stateRoot: '11'.repeat(32) }), ...parts.slice(1)], 'did not agree'],

@@ -178,7 +178,7 @@ describe('an export', () => {
     await exportLedgers(other, `${file}2`)
     await expect(importLedgers(forked, `${file}2`)).rejects.toMatchObject({
       code: 'no-fit',
-      message: expect.stringContaining('two chains of one network')
+      message: expect.stringContaining('the network has forked')
     })
     for (const store of [target, forked]) expect((await verifyChain(store)).ok).toBe(true)
     expect([target.tip().seq, forked.tip().seq, stranger.tip().seq]).toEqual([50, 120, 0])

@@ -65,7 +65,7 @@ describe('a wish by the command line', () => {
     const dir = await startNode('a', { wish })
     const { code, out, err } = await callCli([...SET, dir, 'roundtime', '500'])
     expect([code, err]).toEqual([0, ''])
-    expect(out).toBe(`roundtime 500: pending, 1 of 3 needed approvals; not yet ${HASH}, ${OTHER}\n`)
+    expect(out).toBe(`roundtime 500: pending, 1 of 3 needed approvals; not yet from ${HASH}, ${OTHER}\n`)
     await runCli(['unl', 'remove', dir, OTHER.toUpperCase(), '--force'])
     expect(asked).toEqual([
       { wish: { kind: 'set', name: 'roundtimeMs', value: 500 }, force: false },
@@ -75,7 +75,7 @@ describe('a wish by the command line', () => {
 
   it.each([
     ['in-force', /in force already, nothing to change/],
-    ['taken-back', /in force, and this node no longer asks to change it/]
+    ['taken-back', /in force, and this node has withdrawn its approval of a change/]
   ] as const)('%s', async (outcome, words) => {
     const dir = await startNode('a', answering({ outcome, change: null }))
     const { code, out } = await callCli([...SET, dir, 'roundtime', '500'])
@@ -91,16 +91,16 @@ describe('a wish by the command line', () => {
     expect([good.code, good.err]).toEqual([0, ''])
     expect(good.out.split('\n')).toEqual([
       `${first}: roundtime 500: pending, 1 of 3 needed approvals`,
-      expect.stringContaining(`${observer}: roundtime 500: this node is an observer: only the wishes of validators`),
+      expect.stringContaining(`${observer}: roundtime 500: this node is an observer: only the approvals of validators`),
       ''
     ])
     const refuse = async () => {
-      throw new AdminError('refused', 'the network would stand still')
+      throw new AdminError('refused', 'the network would halt')
     }
     const third = await startNode('c', { wish: refuse })
     const bad = await callCli([...SET, ...dirs, third, 'roundtime', '500', '--json'])
     expect(bad.code).toBe(1)
-    expect(bad.err).toBe('hp-p2p: the network would stand still (--force does it all the same)\n')
+    expect(bad.err).toBe('hp-p2p: the network would halt (--force does it all the same)\n')
     const { inForce, nodes } = JSON.parse(bad.out) as { inForce: boolean; nodes: { outcome: string }[] }
     expect([inForce, nodes.map(({ outcome }) => outcome)]).toEqual([false, ['pending', 'not-counted', 'failed']])
   })
@@ -109,13 +109,13 @@ describe('a wish by the command line', () => {
     const dir = await startNode('a', answering({ outcome: 'not-counted', change: null }))
     const { code, out, err } = await callCli(['unl', 'add', dir, OTHER])
     expect([code, out]).toEqual([1, ''])
-    expect(err).toMatch(/^hp-p2p: this node is an observer: only the wishes of validators count[^\n]+\n$/)
+    expect(err).toMatch(/^hp-p2p: this node is an observer: only the approvals of validators count[^\n]+\n$/)
   })
 
   it('tells what force has overridden', async () => {
-    const dir = await startNode('a', answering({ notes: ['the network would stand still'] }))
+    const dir = await startNode('a', answering({ notes: ['the network would halt'] }))
     const { code, err } = await callCli([...SET, dir, 'roundtime', '500', '--force'])
-    expect([code, err]).toEqual([0, 'forced, although the network would stand still\n'])
+    expect([code, err]).toEqual([0, 'forced, although the network would halt\n'])
   })
 
   it('waits until it is in force, or tells who has not wished for it', async () => {
@@ -133,7 +133,7 @@ describe('a wish by the command line', () => {
     const late = await runCli([...SET, dir, 'roundtime', '500', '--wait', '0.3'])
     expect(late.code).toBe(1)
     expect(late.err).toBe(
-      `hp-p2p: roundtime 500: not in force after 0.3 s, 1 of 3 needed approvals; not yet ${HASH}, ${OTHER}\n`
+      `hp-p2p: roundtime 500: not in force after 0.3 s, 1 of 3 needed approvals; not yet from ${HASH}, ${OTHER}\n`
     )
   })
 
@@ -167,8 +167,8 @@ describe('what is in force and pending', () => {
     expect(code).toBe(0)
     expect(out).toMatch(new RegExp(`^${KEY} +validator +this node +yes +30 +-$`, 'm'))
     expect(out).toMatch(new RegExp(`^${OTHER} +observer +yes +no +3 +add$`, 'm'))
-    expect(out).toContain('1 validator, 1 in touch, 1 close a ledger (threshold 67 %)')
-    expect(out).toContain(`pending: add validator ${OTHER}: 1 of 3 needed approvals; not yet ${HASH}, ${OTHER}\n`)
+    expect(out).toContain('1 validator, 1 in touch, 1 needed to close a ledger (threshold 67 %)')
+    expect(out).toContain(`pending: add validator ${OTHER}: 1 of 3 needed approvals; not yet from ${HASH}, ${OTHER}\n`)
     expect(JSON.parse((await callCli(['unl', 'ls', dir, '--json'])).out)).toEqual(unl)
   })
 

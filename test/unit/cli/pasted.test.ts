@@ -87,7 +87,7 @@ describe('`unl remove` without a quorum', { timeout: 60_000 }, () => {
   const config = () => ({ ...CONFIG, quorum: { ...CONFIG.quorum, present: 1, needed: 2 } })
 
   it('points to `recover`, and not to --force', async () => {
-    const wish = () => Promise.reject(new AdminError('refused', 'the network would stand still'))
+    const wish = () => Promise.reject(new AdminError('refused', 'the network would halt'))
     const { stderr } = await callCli(['unl', 'remove', await startNode({ config, wish }), HASH])
     expect(stderr).toContain('`hp-p2p recover`')
     expect(stderr).not.toContain('--force')

@@ -52,7 +52,7 @@ describe('a table', () => {
     const table = formatTable(ROWS, COLUMNS, terminal)
     expect(widthOf(table)).toBeLessThanOrEqual(terminal)
     expect(table).toContain('aaaaaa\u2026')
-    expect(table.includes('Not shown')).toBe(terminal < 40)
+    expect(table.includes('Columns that do not fit')).toBe(terminal < 40)
     // A long word is broken, and nothing of it is lost.
     const last = table.split('\n').map((line) => line.split('\u2502').at(-2)?.trim() ?? '')
     expect(last.join('')).toContain(ROWS[1]?.text)
@@ -107,7 +107,7 @@ describe('in a terminal of 80 columns', needs('the program script', hasScript), 
     expect(shown.split('\n').filter((line) => line.length > 80)).toEqual([])
     // A pipe gets at least as much, and every row in one line.
     const piped = await runCli([...command.split(' '), dir])
-    expect(piped.out).not.toMatch(/\u2502|Not shown/)
+    expect(piped.out).not.toMatch(/\u2502|Columns that do not fit/)
     expect(piped.out.split('\n').length).toBeLessThanOrEqual(shown.split('\n').length)
   })
 })

@@ -450,8 +450,8 @@ describe('a mistake in hp.cfg is one line that names the key and the remedy', ()
     ['{"a": 1 /* one */}', /line 1, column 9: JSON has no comments/],
     ['{"a": 1}\n// end', /line 2, column 1: JSON has no comments/],
     ['```json\n{}\n```', /line 1, column 1: the ``` of a copied text/],
-    ["{'a': 1}", /line 1, column 2: keys and texts stand in plain double quotes/],
-    ['{"a": \u201cb\u201d}', /line 1, column 7: keys and texts stand in plain double quotes/],
+    ["{'a': 1}", /line 1, column 2: keys and texts need plain double quotes/],
+    ['{"a": \u201cb\u201d}', /line 1, column 7: keys and texts need plain double quotes/],
     ['{\u00a0"a": 1}', /line 1, column 2: a space of a kind that JSON does not know/],
     ['{"a": True}', /line 1, column 7: true and false are written in small letters/],
     ['{\n  "a": 1\n  "b": 2\n}', /line 3, column 3: a comma or } is missing/],
@@ -486,7 +486,7 @@ describe('a mistake in hp.cfg is one line that names the key and the remedy', ()
     } else if (fallback !== null) {
       expect(doc).toMatch(/0 or null for off/)
       expect(result.warnings.join()).toContain(`${name} is null, which turns it off`)
-      expect(result.warnings.join()).toContain(`without the key it is ${fallback}`)
+      expect(result.warnings.join()).toContain(`remove the key to get ${fallback}`)
     }
   })
 

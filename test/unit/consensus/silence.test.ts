@@ -67,7 +67,7 @@ it.each([
   ['ledgers-lost', [true, false, true], /older than its journal/],
   ['parent-replaced', [true, false, false], /lost and replaced/],
   ['history-incomplete', [true, false, false], /missing or damaged/],
-  ['lock-unreadable', [true, true, true], /locked/]
+  ['lock-unreadable', [true, true, true], /cannot rebuild/]
 ] as const)('%s silences one of four, of three and of one validators: %j', (cause, expected, words) => {
   const reason = { cause, speaksFrom: 9 }
   const silence = new Silence([reason], CLOCK_MS, { seq: 4, timeMs: 0 })

@@ -113,7 +113,7 @@ describe('a damaged peer store', () => {
       await flipBit(path, name, at)
       const node = await startNode(createKeyPair(), { dataDir })
       await node.network.stop()
-      expect(warnings(node.lines())).toEqual([expect.stringMatching(/peer store was damaged and is begun anew/)])
+      expect(warnings(node.lines())).toEqual([expect.stringMatching(/peer store was damaged and has been reset/)])
       const again = await startNode(createKeyPair(), { dataDir })
       await again.network.stop()
       expect(warnings(again.lines())).toEqual([])

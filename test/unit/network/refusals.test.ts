@@ -17,8 +17,8 @@ it('both sides of a refusal know who refused, and over what', { timeout: 60_000 
 })
 
 it.each([
-  ['us', 'recovery', 'runs, but this node refuses it over a recovery', /stop that node .*recover --accept/],
-  ['peer', 'recovery', 'runs, but it refuses this node over a recovery', /stop this node .*recover --accept/],
+  ['us', 'recovery', 'runs, but this node refuses it because of a recovery', /stop that node .*recover --accept/],
+  ['peer', 'recovery', 'runs, but it refuses this node because of a recovery', /stop this node .*recover --accept/],
   ['peer', 'rm -rf /', 'runs, but it refuses this node', /^`hp-p2p peers` shows the reason$/]
 ] as const)('a validator refused by %s with the code "%s" is not called down', async (by, code, found, remedy) => {
   const rig = await createRig({ unl: unlOf(4), peers: synced(1, 2, 3) })

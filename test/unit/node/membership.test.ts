@@ -27,7 +27,7 @@ describe('a wish for a change', () => {
     const weak: ConfigWish = { kind: 'add-validator', key: `01${'00'.repeat(31)}` }
     await expect(wish(node, { wish: weak, force: true })).rejects.toMatchObject({
       code: 'bad-request',
-      message: expect.stringMatching(/can be no validator's: it is of small order/)
+      message: expect.stringMatching(/cannot be a validator's: it is of small order/)
     })
     expect(node.wishes.own).toEqual([])
   })
@@ -52,7 +52,7 @@ describe('a wish for a change', () => {
     await expectRefused(
       { unl: unlOf(4), peers: synced(1, 2) },
       remove(1),
-      /stand still: of 3 validators then, 3 are needed/
+      /would halt: it would need 3 of 3 validators/
     )
     const node = await createView({ unl: unlOf(4), peers: synced(1, 2) })
     expect(await wish(node, { wish: remove(3) })).toMatchObject({ outcome: 'pending', notes: [] })
@@ -60,7 +60,7 @@ describe('a wish for a change', () => {
     await expectRefused(
       { unl: unlOf(4), peers: synced(1, 2) },
       { kind: 'set', name: 'threshold', value: 100 },
-      /4 are needed to close a ledger and 3 would vote \(3333333333333333… is not connected/
+      /need 4 of 4 validators to close a ledger, and only 3 would vote \(3333333333333333… is not connected/
     )
   })
 
@@ -69,7 +69,7 @@ describe('a wish for a change', () => {
     await expectRefused(
       { unl: unlOf(1) },
       { kind: 'set', name: 'minRoundtimeMs', value: 1001 },
-      /shortest time between two ledgers would be above the longest \(in force are 0 to 1000 ms\)/,
+      /shortest time between two ledgers would be above the longest \(they are now 0 and 1000 ms\)/,
       true
     )
     const many = Array.from({ length: 127 }, (_, index) => (index + 16).toString(16).padStart(64, '0'))

@@ -12,7 +12,7 @@ describe('a change counts only validators that will vote', () => {
   it('a new validator must not be silent, unless it would be needed and speak', async () => {
     const four = await createRig({ unl: unlOf(4), peers: synced(1, 2, 3, 4) })
     four.facts[key(4)] = { handicaps: ['journal-lost'] }
-    await expect(ask(four.node, add(4))).rejects.toThrow(/4444… must be silent: .*journal is gone; wait until/)
+    await expect(ask(four.node, add(4))).rejects.toThrow(/4444… abstains: its journal is gone.*; wait until/)
     const one = await createRig({ unl: unlOf(1), peers: synced(4) })
     one.facts[key(4)] = { handicaps: ['journal-lost'] }
     expect(await ask(one.node, add(4))).toMatchObject({ outcome: 'pending', notes: [] })
@@ -20,8 +20,8 @@ describe('a change counts only validators that will vote', () => {
 
   it.each([
     [{ handicaps: ['no-state' as const] }, /lacks the agreed state/],
-    [{ handicaps: ['no-program' as const] }, /lacks the program/],
-    [{ handicaps: ['lock-unreadable' as const] }, /must be silent/],
+    [{ handicaps: ['no-program' as const] }, /lacks the deployed program/],
+    [{ handicaps: ['lock-unreadable' as const] }, /abstains: /],
     [{ handicaps: ['other' as const] }, /only a newer release knows/],
     [{ isResponsive: false }, /stopped answering/],
     [{ heardAgoMs: NEVER }, /sends no votes/],
@@ -51,7 +51,7 @@ describe('a change counts only validators that will vote', () => {
     const { node, facts, handicaps } = await createRig({ unl: unlOf(3), peers: synced(1, 2, 3) })
     facts[key(1)] = { handicaps: ['journal-lost'] }
     handicaps.current = ['ledgers-lost']
-    await expect(ask(node, add(3))).rejects.toThrow(/3 are needed to close a ledger and 2 would vote/)
+    await expect(ask(node, add(3))).rejects.toThrow(/need 3 of \d validators to close a ledger, and only 2 would vote/)
   })
 
   it('a validator without its journal is not left alone', async () => {
@@ -79,7 +79,7 @@ describe('nodes of a release that tells no handicaps', () => {
   it('a validator counts only if it was heard since it connected', async () => {
     const { node, facts } = await createRig({ unl: unlOf(4), peers: synced(1, 2, 3) })
     facts[key(3)] = old(1000, 3000)
-    await expect(ask(node, threshold(100))).rejects.toThrow(/its release does not tell why/)
+    await expect(ask(node, threshold(100))).rejects.toThrow(/its release is too old to report why/)
   })
 
   it('a needed validator proves nothing by speaking', async () => {

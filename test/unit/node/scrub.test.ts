@@ -161,8 +161,8 @@ describe('damaged ledgers below those that a start looks at', () => {
     const { warnings } = await look(network, ['gone', 'honest'], ({ warnings: told }) => told.length === 2)
     // Those that the last ones are proven by come first.
     expect(warnings).toEqual([
-      expect.stringMatching(/^2 ledgers, the first 20, .* mended from peers/),
-      expect.stringMatching(/ledgers, the first 1, .* mended from peers/)
+      expect.stringMatching(/^2 ledgers, the first 20, .* repaired from peers/),
+      expect.stringMatching(/ledgers, the first 1, .* repaired from peers/)
     ])
     expect(await verifyChain(store)).toMatchObject({ ok: true, checked: LENGTH, milestones: 3, outputsMissing: 0 })
     expect(blamed).toEqual([])
@@ -232,8 +232,8 @@ describe('a peer that lies', () => {
     const { network } = makeNetwork({ liar: lying(forge) })
     const { warnings, scrub } = await look(network, ['liar'], ({ warnings: told }) => told.length >= 2)
     expect(warnings).toEqual([
-      expect.stringContaining('at no peer now: the answers to ledger 35'),
-      expect.stringContaining('at no peer now: ledger 45')
+      expect.stringContaining('no peer has a copy now: the answers to ledger 35'),
+      expect.stringContaining('no peer has a copy now: ledger 45')
     ])
     expect(scrub.lost).toBe(35)
     await expect(store.getOutputs(35)).rejects.toMatchObject({ code: 'damaged' })
@@ -251,8 +251,8 @@ it('what nobody has is told once, not handed to others, and mended when somebody
     return warnings.length === 2
   }
   const { warnings, scrub } = await look(network, ['late'], isTried)
-  expect(warnings[0]).toContain('at no peer now')
-  expect(warnings[1]).toContain('mended')
+  expect(warnings[0]).toContain('no peer has a copy now')
+  expect(warnings[1]).toContain('repaired')
   expect(scrub.lost).toBeNull()
   expect(await verifyChain(store)).toMatchObject({ ok: true })
 })

@@ -43,7 +43,7 @@ it('is judged by the UNL that the ledgers agree on, not by hp.cfg', () => {
 })
 
 it('is odd for a node that is alone in its UNL although others were to be there', () => {
-  expect(warningsOf({})).toMatch(/the only validator of its network, though `peers` .* name all keys in `unl`/)
+  expect(warningsOf({})).toMatch(/the only validator of its network, though `peers` .* list all their keys in `unl`/)
   expect(warningsOf({ met: true })).toBe('')
   expect(warningsOf({ peers: [] })).toBe('')
 })
@@ -51,7 +51,7 @@ it('is odd for a node that is alone in its UNL although others were to be there'
 it('is odd where an earlier version has taken a validator that nobody can be', () => {
   const weak = '00'.repeat(32)
   expect(warningsOf({ began: [SELF, weak], met: true })).toMatch(
-    /^the validator 0+ can be nobody: .* small order.* unl remove <dir> 0+`/
+    /^the validator 0+ has a key that is of small order.* unl remove <dir> 0+`/
   )
 })
 

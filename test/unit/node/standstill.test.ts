@@ -41,7 +41,7 @@ it('names who is not in touch, who says nothing, and how many are needed', () =>
   const standstill = findStandstill(view)
   expect(standstill).toMatchObject({ needed: 3, validators: 4, missing: [AWAY], silent: [MUTE] })
   expect(standstill === null ? '' : describeStandstill(standstill)).toBe(
-    `no ledger has closed for 11 s: 3 of 4 validators are needed to close one; not in touch: ${AWAY}; in touch, but silent: ${MUTE}`
+    `no ledger has closed for 11 s: 3 of 4 validators are needed to close one; not in touch: ${AWAY}; in touch, but not voting: ${MUTE}`
   )
   // Its own silence is one of the causes.
   node.driver.silence = { cause: 'journal-lost' }
@@ -77,13 +77,14 @@ it('is told once to log and users, again when others are missing, and when it is
   pass(9000)
   expect(lines).toHaveLength(2)
   expect(told[1]).toMatchObject({ status: 'began', missing: [AWAY, MUTE], silent: [] })
+  expect(told[0]).toMatchObject({ reason: expect.stringContaining(`in touch, but silent: ${MUTE}`) })
   // The core has closed a ledger that is still being written.
   node.driver.tip.seq = 8
   pass(0)
   node.closes.silenceMs = -1000
   pass(1000)
   pass(1000)
-  expect(lines.slice(2)).toEqual(['ledgers close again, after 24 s: the network stands on ledger 8'])
+  expect(lines.slice(2)).toEqual(['ledgers close again, after 24 s: the network is at ledger 8'])
   expect(told.slice(2)).toMatchObject([{ notice: 'standstill', status: 'over', seq: 8, isLasting: false }])
 })
 

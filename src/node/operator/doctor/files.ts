@@ -23,7 +23,8 @@ export async function examineJournal(dir: string, networkId: Hash, key: PublicKe
     if (error instanceof JournalError) return check(name, 'problem', error.message)
     if (errorCodeOf(error) !== 'ENOENT')
       return check(name, 'problem', messageOf(error), adviseOnFiles(error, contractPaths(dir).hist))
-    const advice = 'nothing: a validator without it leaves the next ledger to the others, once'
+    const advice =
+      'no action is needed: a validator that starts without a journal may abstain for a while, and then votes again'
     return check(name, 'note', 'there is none yet', advice)
   }
 }
@@ -46,8 +47,10 @@ export async function examineSetAside(dir: string): Promise<DoctorCheck[]> {
   // Another check reports a directory that cannot be read.
   const names = await listIfThere(folder).catch(() => [])
   if (names.length === 0) return []
-  const found = `${folder} holds what ${formatCount(names.length, 'repair')} could not read`
-  return [check('repairs', 'note', found, 'look after the disk; delete the folder once `hp-p2p ledger verify` passes')]
+  const found = `${folder} holds damaged data from ${formatCount(names.length, 'repair')}`
+  return [
+    check('repairs', 'note', found, 'check the disk for faults; delete the folder once `hp-p2p ledger verify` passes')
+  ]
 }
 
 /** Others must not read the secret key. */
@@ -70,7 +73,14 @@ export async function examineLinks(dir: string): Promise<DoctorCheck[]> {
   const areLinks = await Promise.all(places.map(isLink))
   const links = places.filter((_, index) => areLinks[index]).map((path) => relative(top, path))
   if (links.length === 0) return []
-  const found = `symlinks: ${links.join(', ')}; in its sandbox the contract can make nothing new beside state/`
+  const found = `symlinks: ${links.join(', ')}; because of them, a sandboxed contract cannot create files next to state/`
   const hidden = links.includes('bin') ? '; it sees the target of bin only if `sandboxpaths` names that' : ''
-  return [check('directory', 'note', found + hidden, 'mount them there (`mount --bind`) if the contract needs to')]
+  return [
+    check(
+      'directory',
+      'note',
+      found + hidden,
+      'if the contract needs that, replace the symlinks with mounts (`mount --bind`)'
+    )
+  ]
 }

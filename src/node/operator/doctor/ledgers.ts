@@ -8,7 +8,7 @@ const CHECKED = 200
 export async function examineLedgers(store: LedgerStore): Promise<DoctorCheck> {
   const name = 'ledgers'
   const advice =
-    '`hp-p2p ledger verify` checks all of them; to fetch them anew from peers, stop the node and move hist/ledgers away'
+    '`hp-p2p ledger verify` checks all of them; to fetch them again from peers, stop the node and move hist/ledgers away'
   try {
     const { seq } = store.tip()
     const from = Math.max(store.first(), seq - CHECKED + 1)
@@ -21,7 +21,7 @@ export async function examineLedgers(store: LedgerStore): Promise<DoctorCheck> {
     const repaired = store.repaired()
     if (repaired === null) return check(name, 'ok', found)
     const repair = 'damaged ones were dropped at the start and fetched again'
-    return check(name, 'warning', `${found}; ${repair}`, `look after the disk; ${advice}`)
+    return check(name, 'warning', `${found}; ${repair}`, `check the disk for faults; ${advice}`)
   } catch (error) {
     if (!(error instanceof LedgerStoreError)) throw error
     return check(name, 'problem', error.message, advice)

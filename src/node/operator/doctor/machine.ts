@@ -53,7 +53,8 @@ function examineFiles(): DoctorCheck {
 function examineSpace(folder: string): DoctorCheck[] {
   try {
     const { freeBytes, totalBytes, freeInodes, inodes } = measureDisk(folder)
-    if (totalBytes === Infinity) return [check('disk space', 'note', 'not known: this file system states no size')]
+    if (totalBytes === Infinity)
+      return [check('disk space', 'note', 'not known: this file system does not report its size')]
     return [examineBytes(freeBytes, totalBytes), ...examineInodes(freeInodes, inodes)]
   } catch (error) {
     return [check('disk space', 'note', `not known (${messageOf(error)})`)]
@@ -83,7 +84,7 @@ async function examineSync(folder: string): Promise<DoctorCheck> {
     const median = times[Math.floor(times.length / 2)] as number
     const found = `a write is durable after ${median.toFixed(1)} ms (${times.length} tries, ${(times.at(-1) as number).toFixed(1)} ms at most)`
     if (median < SYNC_SLOW_MS) return check(name, 'ok', found)
-    const advice = 'each ledger waits for several of these: use an SSD, or a disk with a battery-backed cache'
+    const advice = 'each ledger waits for several such writes: use an SSD, or a disk with a battery-backed cache'
     return check(name, median < SYNC_TOO_SLOW_MS ? 'note' : 'warning', found, advice)
   } catch (error) {
     const found = `cannot write into ${folder} (${messageOf(error)})`

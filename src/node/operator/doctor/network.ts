@@ -34,7 +34,12 @@ function examinePorts({ config }: NodeView): DoctorCheck {
   const admin = config.admin === undefined ? '' : `; console and metrics ${config.admin.port} on ${config.admin.host}`
   const found = ports.length === 0 ? 'none are open' : `${ports.join(', ')} on ${host}${admin}`
   if (wsPort !== null || tcpPort !== null) return check('ports', 'ok', found)
-  return check('ports', 'warning', found, 'set peerport or tcpport, unless relays shall carry all that peers send')
+  return check(
+    'ports',
+    'warning',
+    found,
+    'set peerport or tcpport, unless all traffic with peers should go through relays'
+  )
 }
 
 function examineReach(reach: ReachabilityInfo, peers: PeerInfo[]): DoctorCheck {
@@ -44,7 +49,9 @@ function examineReach(reach: ReachabilityInfo, peers: PeerInfo[]): DoctorCheck {
   if (state === 'public') return check('reachable', 'ok', `by all, ${how}: ${at}`)
   if (state === 'unknown') {
     const isAlone = !peers.some(({ connected }) => connected)
-    const why = isAlone ? 'no peer is connected that could try' : 'peers have not tried yet'
+    const why = isAlone
+      ? 'no peer is connected that could try to dial this node'
+      : 'peers have not tried to dial this node yet'
     return check('reachable', 'note', `not known, ${why}: ${at}`, 'wait a minute, or set `reachability` or `announce`')
   }
   const mapping = portMappingError === null ? '' : `; the router forwards no port: ${portMappingError}`
@@ -70,8 +77,14 @@ function examineRelays({ state, relays, offersRelay }: ReachabilityInfo): Doctor
   const offer = offersRelay ? '; this node serves others as relay' : ''
   if (relays.length > 0) {
     const names = relays.map(({ publicKey }) => `${abbreviate(publicKey)}`).join(', ')
-    const one = relays.length === 1 ? 'a second relay keeps this node reachable when the first goes' : null
-    return check('relays', one === null ? 'ok' : 'note', `places at ${relays.length}: ${names}${offer}`, one)
+    const one =
+      relays.length === 1 ? 'add a second relay, so that this node stays reachable if the first one fails' : null
+    return check(
+      'relays',
+      one === null ? 'ok' : 'note',
+      `uses ${formatCount(relays.length, 'relay')}: ${names}${offer}`,
+      one
+    )
   }
   if (state !== 'private') return check('relays', 'ok', `none needed${offer}`)
   return check('relays', 'warning', 'none', 'connect to nodes that can be dialled and offer relaying, or set `relays`')
@@ -90,8 +103,8 @@ function examineValidators(peers: PeerInfo[]): DoctorCheck {
     return `${abbreviate(peer.publicKey)}: ${why}`
   })
   const more = absent.length > NAMED_MAX ? `; and ${absent.length - NAMED_MAX} more` : ''
-  const advice = 'see that they run and can be dialled; `hp-p2p peers connect` tries an address at once'
-  return check('validators', 'warning', `${found}; not ${named.join('; ')}${more}`, advice)
+  const advice = 'check that they run and can be dialled; `hp-p2p peers connect` tries an address at once'
+  return check('validators', 'warning', `${found}; missing ${named.join('; ')}${more}`, advice)
 }
 
 function examineBans(peers: PeerInfo[]): DoctorCheck {
@@ -110,7 +123,7 @@ function examineClock(peers: PeerInfo[]): DoctorCheck {
   const sorted = offsets.sort((a, b) => a - b)
   const middle = sorted[Math.floor(sorted.length / 2)] as number
   const [least, most] = [sorted[0] as number, sorted.at(-1) as number]
-  const found = `the median peer is ${Math.abs(middle)} ms ${middle < 0 ? 'behind' : 'ahead'} (${least} to ${most} ms, ${formatCount(sorted.length, 'peer')})`
+  const found = `the peers' median clock is ${Math.abs(middle)} ms ${middle < 0 ? 'behind' : 'ahead'} (${least} to ${most} ms, ${formatCount(sorted.length, 'peer')})`
   if (Math.abs(middle) < CLOCK_ODD_MS) return check('clock', 'ok', found)
   const advice = 'set the clock of this machine by NTP (`timedatectl set-ntp true`)'
   return check('clock', Math.abs(middle) < CLOCK_WRONG_MS ? 'warning' : 'problem', found, advice)

@@ -14,11 +14,11 @@ function countVoters({ quorum, notVoting = [] }: NodeStatus): DoctorCheck {
   const { needed, present, validators } = quorum
   const voting = validators - notVoting.length
   const only = voting < present ? `, but only ${voting} voting` : ''
-  const found = `${present} of ${validators} in touch${only}, ${needed} close a ledger`
+  const found = `${present} of ${validators} in touch${only}, ${needed} needed to close a ledger`
   const advice = notVoting.every(({ cause }) => cause === 'down')
     ? `start the missing validators: ${notVoting.map(({ publicKey }) => publicKey).join(', ')}`
     : 'see "not voting", and stop no other validator meanwhile'
   if (voting < needed) return check('quorum', 'problem', found, advice)
   if (voting === validators || voting > needed) return check('quorum', 'ok', found)
-  return check('quorum', 'warning', `${found}: without one more, nothing closes`, advice)
+  return check('quorum', 'warning', `${found}: if one more stops voting, the network halts`, advice)
 }

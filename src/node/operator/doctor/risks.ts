@@ -28,7 +28,7 @@ export function examineHistory(isOwnFull: boolean, peers: Keeper[]): DoctorCheck
   const advice =
     only === undefined
       ? 'keep a backup or `ledger export` that has the old ledgers, if you need them'
-      : 'add a node with `join --history full`, or make backups of that one'
+      : 'add a node with `join --history full`, or make backups of the node that has it'
   return [check('history', 'warning', found, advice)]
 }
 

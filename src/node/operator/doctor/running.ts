@@ -60,8 +60,8 @@ const SYNC_ADVICE: Record<NodeStatus['sync'], string | null> = {
   stopping: null,
   'catching-up': 'wait: `hp-p2p status` shows how far it is',
   'waiting-for-quorum': 'bring back the validators under "not voting", or make this node reach them (see "reachable")',
-  stalled: 'see "not voting"; if no validator is named there, read the logs of all',
-  diverged: 'see "state"; where it happens again and again, the contract is not deterministic'
+  stalled: 'see "not voting"; if no validator is named there, read the log of each validator',
+  diverged: 'see "state"; if this happens again and again, the contract is not deterministic'
 }
 
 function examineSync({ sync, role, seq, version }: NodeStatus): DoctorCheck {
@@ -73,7 +73,8 @@ function examineSync({ sync, role, seq, version }: NodeStatus): DoctorCheck {
 
 function examineTime({ timeAheadMs }: NodeStatus): DoctorCheck {
   if (timeAheadMs === 0) return check('agreed time', 'ok', 'in step with the clocks')
-  const advice = 'keep all clocks set by NTP; where contracts cannot wait for them, begin a new network with this state'
+  const advice =
+    'keep all clocks set by NTP; if the contract cannot wait that long, start a new network from this state'
   return check('agreed time', 'warning', describeTimeAhead(timeAheadMs), advice)
 }
 
@@ -87,7 +88,7 @@ function adviceOnState({ chain: { agreed }, publicKey, stateRepair }: NodeView):
     agreed.program === undefined
       ? 'if the program in bin/ was replaced, put the earlier one back and start the node again; else '
       : ''
-  return `this node is the only validator, so that hardly anybody else has that state: ${own}\`hp-p2p restore\` a backup`
+  return `this node is the only validator, so probably no peer has the agreed state: ${own}\`hp-p2p restore\` a backup`
 }
 
 function examineState(node: NodeView): DoctorCheck {
@@ -97,7 +98,12 @@ function examineState(node: NodeView): DoctorCheck {
   if (diverged !== null) return check('state', 'problem', diverged, adviceOnState(node))
   if (copy?.running) return check('state', 'note', `is being copied from peers: ${copy.progress.phase}`)
   if (!state.isIntact) {
-    return check('state', 'warning', 'the kept copy is damaged', 'look after the disk; the node mends it from peers')
+    return check(
+      'state',
+      'warning',
+      "the node's copy of the last agreed state is damaged",
+      'check the disk for faults; the node repairs the copy from peers'
+    )
   }
   return check('state', 'ok', `root ${abbreviate(state.committedRoot)}`)
 }
@@ -119,7 +125,7 @@ function examineContract(node: NodeView): DoctorCheck {
     const found = describeFailures(failures, contractPaths(config.dir).log)
     return check('contract', 'problem', found, describeUnmetNeeds(node) ?? adviseOnProgram(node))
   }
-  if (lastExecution === null) return check('contract', 'note', 'it has not run since the start')
+  if (lastExecution === null) return check('contract', 'note', 'it has not run since the node started')
   const { seq, status, reason } = lastExecution
   return check('contract', 'ok', `last run for ledger ${seq}: ${status}${reason === null ? '' : ` (${reason})`}`)
 }

@@ -5,7 +5,7 @@ import { check } from './check.js'
 /** Reports how the contract is isolated, and which features the machine lacks. */
 export function examineSurroundings({ sandbox, capabilities }: ContractRunner): DoctorCheck[] {
   const { processBound, portable, lacks } = capabilities
-  const advice = 'a newer release of this system, or another one, has it'
+  const advice = 'update the operating system, or use one whose C library has these functions'
   return [
     ...(portable === null
       ? [examineSandbox(sandbox), examineProcessBound(processBound)]
@@ -26,7 +26,12 @@ function examineSandbox({ mode, active, reason, version, leftOut }: SandboxFact)
   if (active) return check('sandbox', 'ok', `bubblewrap ${version ?? ''}`.trim())
   if (mode === 'off') {
     const advice = 'set `sandbox` to auto, unless the contract is as trusted as the node'
-    return check('sandbox', 'warning', 'it is off: the contract can read what the node can', advice)
+    return check(
+      'sandbox',
+      'warning',
+      'it is off: the contract can read every file that the node can, including the secret key',
+      advice
+    )
   }
   const advice = 'install bubblewrap (bwrap) and allow user namespaces'
   return check('sandbox', mode === 'on' ? 'problem' : 'warning', `none: ${reason ?? 'it does not work here'}`, advice)
@@ -34,9 +39,12 @@ function examineSandbox({ mode, active, reason, version, leftOut }: SandboxFact)
 
 /** Reports which mechanism bounds a fork bomb. */
 function examineProcessBound(bound: ProcessBound): DoctorCheck {
-  if (bound === 'cgroup') return check('processes', 'ok', 'a control group bounds those of the contract')
-  if (bound === 'rlimit') return check('processes', 'ok', 'RLIMIT_NPROC bounds those of the contract')
-  const found = 'those of the contract are counted every 50 ms, and nothing else bounds them'
+  if (bound === 'cgroup')
+    return check('processes', 'ok', 'a control group limits how many processes the contract can start')
+  if (bound === 'rlimit')
+    return check('processes', 'ok', 'RLIMIT_NPROC limits how many processes the contract can start')
+  const found =
+    'a contract that starts processes very fast can overload this machine: the kernel does not enforce `contractprocesses` here, and the node checks it only every 50 ms'
   const group = 'run the node in a systemd unit with Delegate=yes, as cfg/hp-p2p@.service does'
   const advice = process.getuid?.() === 0 ? group : `install bubblewrap, or ${group}`
   return check('processes', 'warning', found, advice)

@@ -57,7 +57,7 @@ function toChecks(name: string, error: unknown): DoctorCheck[] {
 async function examineConfig(dir: string, checks: DoctorCheck[]): Promise<NodeConfig | null> {
   try {
     const config = await loadConfig(dir)
-    checks.push(check('hp.cfg', 'ok', 'it is sound'))
+    checks.push(check('hp.cfg', 'ok', 'it is valid'))
     checks.push(...examineWarnings(config))
     if (config.users.tls !== null) checks.push(...examineCertificate(await readFile(config.users.tls.certPath)))
     return config
@@ -72,7 +72,7 @@ async function examineLocked(dir: string, config: NodeConfig | null, checks: Doc
   try {
     await withCommandLock(dir, async () => {
       checks.unshift(
-        check('node', 'note', 'it does not run', 'start it with `hp-p2p run`; it tells more while it runs')
+        check('node', 'note', 'it does not run', 'start it with `hp-p2p run`; `doctor` checks more on a running node')
       )
       await examineStores(dir, config, checks)
     })
@@ -81,7 +81,7 @@ async function examineLocked(dir: string, config: NodeConfig | null, checks: Doc
     if (!(error instanceof AdminError)) throw error
     const isRunning = error.code === 'already-running'
     const found = isRunning ? 'it runs and does not answer' : error.message
-    const advice = isRunning ? 'it may be starting: try again; else look at its log' : null
+    const advice = isRunning ? 'it may be starting: try again, and read its log if it still does not answer' : null
     checks.unshift(check('node', 'problem', found, advice))
     return isRunning
   }
@@ -98,7 +98,7 @@ async function examineStores(dir: string, config: NodeConfig | null, checks: Doc
 async function examinePorts(config: NodeConfig, checks: DoctorCheck[]): Promise<void> {
   try {
     await checkPorts(config)
-    checks.push(check('ports', 'ok', 'those of hp.cfg are free'))
+    checks.push(check('ports', 'ok', 'the ports in hp.cfg are free'))
   } catch (error) {
     checks.push(...toChecks('ports', error))
   }

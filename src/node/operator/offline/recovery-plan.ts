@@ -28,7 +28,7 @@ export async function planRecovery(dir: string, ledgers: LedgerStore, unl: reado
   const { newestSeq, isLocked } = await readVotes(dir, seq + 1)
   if (newestSeq > seq + 1) {
     throw new NodeError(
-      `the ledgers here end with ${seq}, but by its journal this validator had ledger ${newestSeq - 1}: recover on a survivor that has it; if none has, give it up with \`hp-p2p forget-votes ${shellWord(dir)}\``
+      `the ledgers here end with ${seq}, but its journal shows that this validator had ledger ${newestSeq - 1}: recover on a survivor that has it; if none has, give it up with \`hp-p2p forget-votes ${shellWord(dir)}\``
     )
   }
   const before = await readConfig(ledgers, agreed.configHash)
