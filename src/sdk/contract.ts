@@ -11,8 +11,8 @@ import { withoutExit } from './node/unfinished.js'
 export * from './node/api.js'
 
 /**
- * Calls `handle` for each message, in the agreed order. Its result is the answer: text, bytes or JSON. In a resident
- * program this goes on from ledger to ledger, so use `onLedger` for work that follows a ledger's requests.
+ * Runs the contract: calls `handle` for each message in the agreed order, and sends its result as the answer. In a resident
+ * program `serve` does not return, so use `onLedger` for work that follows a ledger's requests.
  */
 export async function serve(handle: Handler, options: ServeOptions = {}): Promise<void> {
   if (offerToHarness({ ...options, handle })) return

@@ -32,23 +32,36 @@ import (
 	"unicode/utf8"
 )
 
-// These are a network's default limits. A request that would exceed one fails alone, instead of the whole ledger.
+// The library keeps a ledger within these limits, so that only the request that would exceed one fails, and not the whole
+// ledger. They are a network's defaults. If your network has other limits, set the variables before you call Serve.
 var (
-	MaxUserMessages      = 4096
-	MaxUserOutputBytes   = 8 << 20
-	MaxOutputBytes       = 32 << 20
-	MaxEvents            = 65536
-	MaxEventBytes        = 65536
-	MaxAllEventBytes     = 4 << 20
-	MaxPartyMessages     = 4096
+	// The most messages of one user in a ledger. The user gets one error for the rest, which are dropped.
+	MaxUserMessages = 4096
+	// The most bytes that one user gets in a ledger. Answers may fill 7/8 of it, and Send 3/4.
+	MaxUserOutputBytes = 8 << 20
+	// The same for all users together, events included.
+	MaxOutputBytes = 32 << 20
+	// The most events in a ledger.
+	MaxEvents = 65536
+	// The most bytes of one event, with its topic.
+	MaxEventBytes = 65536
+	// The most bytes of all events in a ledger.
+	MaxAllEventBytes = 4 << 20
+	// The most messages that one node sends on the party line in a ledger.
+	MaxPartyMessages = 4096
+	// The most bytes of one message on the party line.
 	MaxPartyMessageBytes = 131072
-	MaxPartyBytes        = 4 << 20
-	MaxPartyWait         = 15 * time.Second // Half of the wall time.
+	// The most bytes that one node sends on the party line in a ledger.
+	MaxPartyBytes = 4 << 20
+	// How long a ledger may wait on the party line in all. This is half of the time that an execution may take.
+	MaxPartyWait = 15 * time.Second
 )
 
-// Refusal is an error for the user to read. Any other error is only logged, because its text may differ between nodes.
+// Refusal is the error to return if you want to fail a request and tell the user why. Any other error or a panic fails the
+// request too, but its text goes only to the contract's log, because the text may differ between nodes.
 type Refusal string
 
+// Error returns the text that the user sees.
 func (r Refusal) Error() string { return string(r) }
 
 func check(err error) {
@@ -129,15 +142,16 @@ func isTooDeep(data []byte) bool {
 	return depth > maxJSONDepth
 }
 
-// Request is one whole message of a user.
+// Request is one message of a user.
 type Request struct {
-	User     string // The user's public key.
-	Bytes    []byte
-	Text     string
-	ReadOnly bool // A read runs on one node and cannot change the state.
+	User     string // The user's public key, as 64 hex digits.
+	Bytes    []byte // The message as the user sent it.
+	Text     string // The same bytes as a string.
+	ReadOnly bool   // True in a read, which runs on one node and cannot change the state.
 }
 
-// JSON parses the message into target, or returns a Refusal.
+// JSON parses the message into target. It returns a Refusal if the message is not JSON, does not fit target, or is nested
+// more than 128 deep.
 func (r *Request) JSON(target any) error {
 	if isTooDeep(r.Bytes) {
 		return Refusal("the message is nested too deeply")
@@ -456,7 +470,8 @@ func keyOf(text string) string {
 	return storedKeyOf(text)
 }
 
-// State holds JSON values by key. A method that fails ends the request, which then changes nothing.
+// State holds JSON values by key. A key is text of at most 250 bytes. A request that fails changes nothing, and a read cannot
+// write. The methods return no errors: they panic, which fails only the current request.
 type State struct {
 	readOnly, isInRequest bool
 	tree                  *tree
@@ -480,13 +495,13 @@ func (s *State) Get(key string, target any) bool {
 	return value != ""
 }
 
-// Set stores a value as JSON.
+// Set stores a value as JSON, which holds only the exported fields of a struct.
 func (s *State) Set(key string, value any) { s.change("State.Set", key, string(toJSON(value))) }
 
 // Delete removes a key, if it exists.
 func (s *State) Delete(key string) { s.change("State.Delete", key, "") }
 
-// Keys returns the keys that begin with prefix, sorted by their bytes.
+// Keys returns all keys that begin with prefix, sorted by their bytes. If there can be many, use Range.
 func (s *State) Keys(prefix string) []string {
 	s.checkInTime("State.Keys")
 	keys := []string{}
@@ -497,19 +512,22 @@ func (s *State) Keys(prefix string) []string {
 	return keys
 }
 
-// Range chooses the keys that begin with Prefix, from From to before To. An empty To sets no end, and a Limit of 0 means 100.
+// Range chooses the keys of State.Range.
 type Range struct {
-	Prefix, From, To string
-	Limit            int
+	Prefix string // Only keys that begin with this text.
+	From   string // The range begins at this key.
+	To     string // The range ends before this key. If it is empty, the range has no end.
+	Limit  int    // The most entries in one page. 0 means 100.
 }
 
 // Entry is a key with its value.
 type Entry struct {
-	Key   string
-	Value json.RawMessage
+	Key   string          // The whole key, with its prefix.
+	Value json.RawMessage // Decode it with json.Unmarshal.
 }
 
-// Range returns a page of entries, sorted by the keys' bytes, and the next page's From. That is empty after the last page.
+// Range returns one page of entries, sorted by the keys' bytes. To get the next page, give next as From. On the last page,
+// next is empty.
 func (s *State) Range(keys Range) (entries []Entry, next string) {
 	s.checkInTime("State.Range")
 	if keys.Limit < 0 {
@@ -643,13 +661,14 @@ func (s *State) save() {
 
 // PartyMessage is a value that a validator sent.
 type PartyMessage struct {
-	Node  string
-	Value json.RawMessage
+	Node  string          // The validator's public key.
+	Value json.RawMessage // Decode it with json.Unmarshal.
 }
 
-// PartyLine carries JSON values between the nodes' contracts, within one request.
+// PartyLine exchanges JSON values between the nodes while they execute the same request. Every node must make the same
+// calls in the same order.
 type PartyLine struct {
-	Timeout time.Duration // The longest single wait. Each request begins with 5 seconds.
+	Timeout time.Duration // How long one call waits at most. It is set to 5 seconds before each request.
 
 	isRead bool
 	line   *line
@@ -662,15 +681,16 @@ type PartyLine struct {
 	waited                                  time.Duration
 }
 
-// Send sends a value to all nodes, this one included.
+// Send sends a value to all nodes, this one included. They get it from Receive.
 func (p *PartyLine) Send(value any) error { return p.say(fmt.Sprint(p.request, ".0"), value) }
 
-// Receive returns the next message, or nil after the timeout. The order differs between nodes.
+// Receive returns the next value that a validator gave to Send, or nil after the timeout. The order differs between nodes.
 func (p *PartyLine) Receive() *PartyMessage {
 	return p.next(fmt.Sprint(p.request, ".0"), time.Now().Add(p.Timeout))
 }
 
-// Everybody says a value, and returns every validator's value, sorted by key. It returns a Refusal if one is missing.
+// Everybody sends a value, and returns every validator's value, sorted by key. It returns a Refusal if any validator does
+// not answer.
 func (p *PartyLine) Everybody(value any) ([]*PartyMessage, error) {
 	var said []*PartyMessage
 	err := p.exchange(value, "not every validator answered in time", func(message *PartyMessage) bool {
@@ -684,7 +704,8 @@ func (p *PartyLine) Everybody(value any) ([]*PartyMessage, error) {
 	return said, nil
 }
 
-// Quorum says a value, and reads into target what over two thirds of the validators said. It returns a Refusal otherwise.
+// Quorum sends a value, and reads into target the value that over two thirds of the validators sent. It returns a Refusal
+// if there is none.
 func (p *PartyLine) Quorum(value, target any) error {
 	votes, last := map[string]int{}, ""
 	err := p.exchange(value, "no quorum of validators said the same", func(message *PartyMessage) bool {
@@ -701,8 +722,9 @@ func (p *PartyLine) Quorum(value, target any) error {
 // The timeout of a median holds this many of its shortest pauses.
 const medianUnits = 50
 
-// Median says a number that differs between nodes, such as a price, and returns one number on all of them. It lies between
-// the honest validators' numbers, even if under a third are down or lie. A node that has no number says math.NaN().
+// Median sends a number that differs between nodes, such as a price, and returns the same number on all of them. The result
+// lies between the honest validators' numbers, even if under a third of the validators are down or lie. A node that has no
+// number passes math.NaN(). Median returns a Refusal if the validators agree on no number in time.
 func (p *PartyLine) Median(value float64) (result float64, err error) {
 	p.round++
 	topic, start := fmt.Sprint(p.request, ".", p.round), time.Now()
@@ -1092,15 +1114,16 @@ func encode(id string, value any, raw bool) string {
 	return "\x1e" + id + " " + kind + " " + escaper.Replace(payload) + "\n"
 }
 
-// Ledger is what the nodes agreed on for this execution. Only one goroutine may use it.
+// Ledger is the ledger (block) that is being executed, and all that a contract can do in it. Use it from one goroutine, and
+// only until your handler ends.
 type Ledger struct {
-	State *State
-	Party *PartyLine
-	Time  time.Time // The agreed time, in whole seconds.
-	Hash  string
-	UNL   []string // The validators' keys.
-	Node  string   // This node's key, which must stay out of answers and state.
-	Users []string // The users who sent something or listen.
+	State *State     // JSON values by key.
+	Party *PartyLine // Exchanges values with the same contract on the other nodes. A read cannot use it.
+	Time  time.Time  // The ledger's time, in whole seconds. Use it in place of the clock.
+	Hash  string     // The ledger's hash, in hex.
+	UNL   []string   // The validators' public keys: the validator list.
+	Node  string     // This node's public key. It differs between nodes, so keep it out of answers and the state.
+	Users []string   // Whom Send can reach: all who have a message in this ledger, and some other connected users.
 
 	raw, mayEmit                   bool
 	draws, outputBytes, eventCount int
@@ -1109,7 +1132,7 @@ type Ledger struct {
 	outputs, before map[string][]byte
 }
 
-// Random returns a number from 0 to below 1, the same on all nodes. Validators can foresee and bias it.
+// Random returns a number from 0 to below 1, which is the same on all nodes. Validators can foresee and bias it.
 func (l *Ledger) Random() float64 {
 	digest := sha256.Sum256([]byte(fmt.Sprint(l.Hash, ":", l.draws)))
 	l.draws++
@@ -1119,7 +1142,8 @@ func (l *Ledger) Random() float64 {
 // Unasked messages leave room for answers, and answers leave room for errors.
 const sendEighths, answerEighths, errorEighths = 6, 7, 8
 
-// Send sends a value to one of Users. It returns false for anybody else, and for a user whose output is full.
+// Send sends a string, a []byte or a JSON value to a user. It returns false and sends nothing if the user is not in Users,
+// if the output is full, or in a read. A request that fails sends nothing.
 func (l *Ledger) Send(user string, value any) bool {
 	l.State.checkInTime("Ledger.Send")
 	return !l.State.readOnly && l.write(user, encode("-", value, l.raw), sendEighths)
@@ -1127,8 +1151,8 @@ func (l *Ledger) Send(user string, value any) bool {
 
 var topicPattern = regexp.MustCompile(`^[\w./:-]+$`)
 
-// Emit publishes a value as JSON to all who subscribe to the topic. Anybody may. If Emit fails, it ends the request, and a
-// request that fails emits nothing. protocols/events.md of hp-p2p has the format.
+// Emit publishes a value as an event, in JSON. Anybody can subscribe to the topic, which has 1 to 200 of the characters
+// A-Z a-z 0-9 _ . / : and -. A request that fails emits nothing. Emit fails the request in a read, and beyond the limits.
 func (l *Ledger) Emit(topic string, value any) {
 	l.State.checkInTime("Ledger.Emit")
 	switch {
@@ -1190,7 +1214,8 @@ func (l *Ledger) transact(work func()) (failure error) {
 	return nil
 }
 
-// Handler answers a request with a string, a []byte, or any other value as JSON.
+// Handler returns the answer to a request: a string, a []byte, or any other value as JSON. If it returns an error or
+// panics, the request's changes of the State are undone, and the ledger's other requests go on.
 type Handler func(request *Request, ledger *Ledger) (any, error)
 
 func (l *Ledger) serveUser(user, input string, handle Handler) {
@@ -1219,18 +1244,20 @@ func (l *Ledger) serveUser(user, input string, handle Handler) {
 	}
 }
 
-// Options are the choices of ServeWith.
+// Options are the options of ServeWith.
 type Options struct {
-	// Raw takes all of a user's input in a ledger as one message, and writes the answer without a frame or line end.
+	// Raw is for clients of the Hot Pocket prototype. It takes all of a user's input in a ledger as one message, and writes
+	// the answer without a frame or line end.
 	Raw bool
-	// OnLedger runs after the requests of each execution, even if there were none.
+	// OnLedger runs after the requests of each execution, even if there were none. If it fails, its changes are undone.
 	OnLedger func(ledger *Ledger) error
-	// Each of the Migrations runs once, before the requests of the first ledger whose program lists it. Only add to the end
-	// of the list. A migration that fails makes the ledger fail.
+	// Migrations set up or change your data. Each runs once, before the requests of the first ledger whose program lists it.
+	// Add new ones at the end, and never remove one. If a migration fails, the whole ledger fails.
 	Migrations []func(ledger *Ledger) error
 }
 
-// Serve calls handle for each message, in the agreed order. In a resident program this goes on from ledger to ledger.
+// Serve runs the contract: it calls handle for each message in the agreed order, and sends its result as the answer. In a
+// resident program Serve does not return, so use Options.OnLedger for work that follows a ledger's requests.
 func Serve(handle Handler) { ServeWith(handle, Options{}) }
 
 // facts is what the node says about a ledger or a read.

@@ -27,22 +27,28 @@ __all__ = ["Ledger", "Limits", "Refusal", "Request", "serve"]
 
 
 class Limits:
-    """These are a network's default limits. A request that would exceed one fails alone, instead of the whole ledger."""
+    """The library keeps a ledger within these limits, so that only the request that would exceed one fails.
 
-    user_messages = 4096
-    user_output_bytes = 8 << 20
-    output_bytes = 32 << 20
-    events = 65536
-    event_bytes = 65536
-    all_event_bytes = 4 << 20
-    party_messages = 4096
-    party_message_bytes = 131072
-    party_bytes = 4 << 20
-    party_wait_seconds = 15.0  # Half of the wall time.
+    They are a network's defaults. If your network has other limits, set the attributes before you call `serve`.
+    """
+
+    user_messages = 4096  # The most messages of one user in a ledger. The rest are dropped, with one error.
+    user_output_bytes = 8 << 20  # The most bytes that one user gets in a ledger. Answers may fill 7/8, and `send` 3/4.
+    output_bytes = 32 << 20  # The same for all users together, events included.
+    events = 65536  # The most events in a ledger.
+    event_bytes = 65536  # The most bytes of one event, with its topic.
+    all_event_bytes = 4 << 20  # The most bytes of all events in a ledger.
+    party_messages = 4096  # The most messages that one node sends on the party line in a ledger.
+    party_message_bytes = 131072  # The most bytes of one message on the party line.
+    party_bytes = 4 << 20  # The most bytes that one node sends on the party line in a ledger.
+    party_wait_seconds = 15.0  # How long a ledger may wait on the party line in all: half of an execution's time.
 
 
 class Refusal(Exception):
-    """An error for the user to read. Any other error is only logged, because its text may differ between nodes."""
+    """Raise a `Refusal` to fail a request and tell the user why.
+
+    Any other error fails the request too, but its text goes only to the contract's log, because it may differ between nodes.
+    """
 
 
 _ENCODER = json.JSONEncoder(sort_keys=True, separators=(",", ":"), ensure_ascii=False, allow_nan=False)
@@ -87,16 +93,16 @@ def _parse_json(data: bytes) -> object:
 
 
 class Request:
-    """One whole message of a user. A `read_only` request runs on one node and cannot change the state."""
+    """One message of a user."""
 
     def __init__(self, user: str, data: bytes, read_only: bool) -> None:
-        self.user = user
-        self.bytes = data
-        self.text = data.decode(errors="replace")
-        self.read_only = read_only
+        self.user: str = user  # The user's public key, as 64 hex digits.
+        self.bytes: bytes = data  # The message as the user sent it.
+        self.text: str = data.decode(errors="replace")  # The message, decoded as UTF-8.
+        self.read_only: bool = read_only  # True in a read, which runs on one node and cannot change the state.
 
     def json(self) -> object:
-        """Parses the message, and refuses it if it is not JSON."""
+        """Parses the message. Raises a `Refusal` if it is not JSON, or is nested more than 128 deep."""
         if _is_too_deep(self.bytes):
             raise Refusal("the message is nested too deeply")
         return _parse_json(self.bytes)
@@ -367,7 +373,7 @@ def _key_of(text: str) -> bytes:
 
 
 class State:
-    """JSON values by key. A request that fails changes nothing."""
+    """JSON values by key. A key is text of at most 250 bytes. A request that fails changes nothing, and a read cannot write."""
 
     _SCAN_STEP = 32
 
@@ -383,27 +389,34 @@ class State:
         self._unsorted_keys: set[bytes] = set()
 
     def get(self, key: str, fallback: object = None) -> object:
+        """Returns a copy of the key's value, or `fallback` if the key is missing. To keep a change of the copy, call `set`."""
         self._check_in_time("state.get")
         data = self._find(_key_of(key))
         return json.loads(data.decode()) if data else fallback
 
     def set(self, key: str, value: object) -> None:
+        """Stores a value. Raises an error if JSON cannot hold it, as with a set or NaN."""
         self._check_in_time("state.set")
         self._change(key, _to_json(value))
 
     def delete(self, key: str) -> None:
+        """Removes a key, if it exists."""
         self._check_in_time("state.delete")
         self._change(key, b"")
 
     def keys(self, prefix: str = "") -> list[str]:
-        """The keys that begin with `prefix`, sorted by their bytes."""
+        """Returns all keys that begin with `prefix`, sorted by their bytes. If there can be many, use `range`."""
         self._check_in_time("state.keys")
         return [_text_of_key(key) for key, _ in self._scan(prefix, "", None)]
 
     def range(
         self, prefix: str = "", *, start: str | None = None, end: str | None = None, limit: int = 100
     ) -> tuple[list[tuple[str, object]], str | None]:
-        """A page of (key, value) from `start` to before `end`, and the next page's `start`, or None after the last page."""
+        """Returns one page of (key, value) pairs, sorted by the keys' bytes, and the first key of the next page.
+
+        The page has up to `limit` keys that begin with `prefix`, from `start` to before `end`. To get the next page, give
+        the second result as `start`. That result is None on the last page.
+        """
         self._check_in_time("state.range")
         if not isinstance(limit, int) or limit < 1:
             raise Refusal("a limit must be a whole number above 0")
@@ -953,7 +966,10 @@ class _Median:
 
 
 class PartyLine:
-    """JSON values between the nodes' contracts, within one request. Timeouts are in seconds."""
+    """Exchanges JSON values between the nodes while they execute the same request.
+
+    Every node must make the same calls in the same order. A call waits at most `timeout` seconds.
+    """
 
     # The timeout of a median holds this many of its shortest pauses.
     _MEDIAN_UNITS = 50
@@ -970,23 +986,26 @@ class PartyLine:
         self._waited = 0.0
 
     def send(self, value: object) -> None:
-        """Sends a value to all nodes, this one included."""
+        """Sends a value to all nodes, this one included. They get it from `receive`."""
         self._say(b"%d.0" % self._request, value)
 
     def receive(self, timeout: float = 5) -> tuple[str, object] | None:
-        """The next (validator, value), or None after the timeout. The order differs between nodes."""
+        """Returns a validator's key and the next value that it gave to `send`, or None after the timeout.
+
+        The order differs between nodes.
+        """
         message = self._next(b"%d.0" % self._request, self._now() + timeout)
         return None if message is None else (message[0], _parse_json(message[1]))
 
     def everybody(self, value: object, timeout: float = 5) -> dict[str, object]:
-        """Says a value, and returns every validator's value, sorted by key. Refuses the request if one is missing."""
+        """Sends a value, and returns every validator's value by its key. Raises a `Refusal` if any validator does not answer."""
         said = dict(self._exchange(value, timeout))
         if len(said) < len(self._unl):
             raise Refusal("not every validator answered in time")
         return {node: _parse_json(said[node]) for node in sorted(said)}
 
     def quorum(self, value: object, timeout: float = 5) -> object:
-        """Says a value, and returns the value that over two thirds of the validators said. Refuses the request otherwise."""
+        """Sends a value, and returns the value that over two thirds of the validators sent. Raises a `Refusal` if there is none."""
         votes: Counter[bytes] = Counter()
         for _, data in self._exchange(value, timeout):
             votes[data] += 1
@@ -995,10 +1014,11 @@ class PartyLine:
         raise Refusal("no quorum of validators said the same")
 
     def median(self, value: float | None, timeout: float = 5) -> float:
-        """Says a number that differs between nodes, such as a price, and returns one number on all of them.
+        """Sends a number that differs between nodes, such as a price, and returns the same number on all of them.
 
-        It lies between the honest validators' numbers, even if under a third are down or lie. A whole result is an int.
-        A node that has no number says None or NaN.
+        The result lies between the honest validators' numbers, even if under a third of the validators are down or lie.
+        A whole result is an int. A node that has no number passes None or NaN.
+        Raises a `Refusal` if the validators agree on no number in time.
         """
         if value is not None and not hasattr(value, "__float__"):
             raise TypeError(f"a median needs a number or None, not a {type(value).__name__}")
@@ -1127,17 +1147,17 @@ _SEND_SHARE, _ANSWER_SHARE, _ERROR_SHARE = 3 / 4, 7 / 8, 1
 
 
 class Ledger:
-    """What the nodes agreed on for this execution."""
+    """The ledger (block) that is being executed, and all that a contract can do in it. Use it only until your handler ends."""
 
     def __init__(self, facts: dict, users: list[str], tree: _Tree, line: _DescriptorLine | _Channel | None, raw: bool) -> None:
         self._read_only = facts.get("readonly") is True
-        self.state = State(tree, self._read_only, self._check_in_time)
-        self.party = PartyLine(line, facts["unl"], facts["pubkey"])
-        self.time = int(facts["time"])  # Seconds since 1970.
-        self.hash: str = facts["lcl"]
-        self.unl: list[str] = facts["unl"]  # The validators' keys.
-        self.node: str = facts["pubkey"]  # This node's key, which must stay out of answers and state.
-        self.users: list[str] = users  # The users who sent something or listen.
+        self.state: State = State(tree, self._read_only, self._check_in_time)  # JSON values by key.
+        self.party: PartyLine = PartyLine(line, facts["unl"], facts["pubkey"])  # Talks to the other nodes, but not in a read.
+        self.time: int = int(facts["time"])  # The ledger's time in seconds since 1970. Use it in place of the clock.
+        self.hash: str = facts["lcl"]  # The ledger's hash, in hex.
+        self.unl: list[str] = facts["unl"]  # The validators' public keys: the validator list (UNL).
+        self.node: str = facts["pubkey"]  # This node's public key. Keep it out of answers and the state.
+        self.users: list[str] = users  # Whom `send` can reach: all with a message in this ledger, and some connected users.
         self._raw = raw
         self._transaction = _Transaction(self._read_only, self.time)
         # What the node is to write into the database, if it offers that.
@@ -1152,12 +1172,16 @@ class Ledger:
 
     @property
     def db(self) -> sqlite3.Connection:
-        """The SQLite database `state/db.sqlite`. A request that fails changes nothing in it, and a read cannot change it."""
+        """The SQLite database `state/db.sqlite`. A request that fails changes nothing in it, and a read cannot change it.
+
+        The library runs the transaction, so do not run BEGIN, COMMIT or ROLLBACK. `commit()` and `close()` do nothing, and
+        `rollback()` undoes only the current request's changes.
+        """
         self._check_in_time("ledger.db")
         return self._transaction.open()
 
     def random(self) -> float:
-        """A number from 0 to below 1, the same on all nodes. Validators can foresee and bias it."""
+        """Returns a number from 0 to below 1, which is the same on all nodes. Validators can foresee and bias it."""
         import hashlib
 
         digest = hashlib.sha256(f"{self.hash}:{self._draws}".encode()).digest()
@@ -1165,14 +1189,20 @@ class Ledger:
         return (int.from_bytes(digest[:8], "big") >> 11) / 2**53
 
     def send(self, user: str, value: object) -> bool:
-        """Sends a value to one of `users`. Returns False for anybody else, and for a user whose output is full."""
+        """Sends text, bytes or a JSON value to a user. A request that fails sends nothing.
+
+        Returns False and sends nothing if the user is not in `users`, if the output is full, or in a read.
+        """
         self._check_in_time("ledger.send")
         if self._read_only or user not in self._outputs:
             return False
         return self._write(user, _encode(b"-", value, self._raw), _SEND_SHARE)
 
     def emit(self, topic: str, value: object = None) -> None:
-        """Publishes a JSON value to all who subscribe to the topic. Anybody may. A request that fails emits nothing."""
+        """Publishes a JSON value as an event. A request that fails emits nothing, and a read cannot emit.
+
+        Anybody can subscribe to the topic, which has 1 to 200 of the characters `A-Z a-z 0-9 _ . / : -`.
+        """
         self._check_in_time("ledger.emit")
         if self._read_only:
             raise Refusal("a read cannot emit events")
@@ -1328,13 +1358,19 @@ def serve(
     on_ledger: Callable[[Ledger], object] | None = None,
     migrations: Sequence[str | Callable[[Ledger], object]] = (),
 ) -> None:
-    """Calls `handle` for each message, in the agreed order. Its result is the answer: text, bytes or JSON.
+    """Runs the contract: calls `handle(request, ledger)` for each message in the agreed order.
 
-    In a resident program this goes on from ledger to ledger, so use `on_ledger` for work that follows a ledger's requests.
-    `raw` takes all of a user's input in a ledger as one message, and writes the answer without a frame or line end.
-    `on_ledger` runs after the requests of each execution, even if there were none.
-    `migrations` are SQL scripts or functions. Each runs once, before the requests of the first ledger whose program lists
-    it. Only add to the end of the list. A migration that fails makes the ledger fail.
+    The handler returns the answer: text, bytes or a JSON value. It must not be `async`. If it raises an error, the request's
+    changes of `state` and `db` are undone, and the ledger's other requests go on.
+
+    `on_ledger(ledger)` runs after the requests of each execution, even if there were none. In a resident program `serve`
+    does not return, so use `on_ledger` for work that follows a ledger's requests.
+
+    `migrations` are SQL scripts or functions that set up or change your data. Each runs once, before the requests of the
+    first ledger whose program lists it. Add new ones at the end, and never remove one. If one fails, the whole ledger fails.
+
+    `raw` is for clients of the Hot Pocket prototype. It takes all of a user's input in a ledger as one message, and writes
+    the answer without a frame or line end.
     """
     try:
         given = {} if sys.stdin.isatty() else json.load(sys.stdin)

@@ -29,11 +29,11 @@ _UNESCAPED = {b"n": b"\n", b"s": b"\x1e", b"\\": b"\\"}
 
 
 class Refused(Exception):
-    """The contract has refused a request, with this text."""
+    """The contract has refused a request. The error's text is what the user would see."""
 
 
 class LedgerFailed(Exception):
-    """The whole ledger has failed, or the validators differ. It has changed nothing."""
+    """The whole ledger has failed, or the validators' results differ. The state stays as it was."""
 
 
 def _hash_of(text: str) -> str:
@@ -131,14 +131,16 @@ class _Program:
 
 
 class Validator:
-    """`lie(value, to)` makes it a liar, whose own result does not count.
+    """A validator that a test can stop, or make lie.
 
-    That function gets each value that it says on the party line, and returns what validator `to` hears, or None for nothing.
+    The function `lie(value, to)` gets each value that the validator sends on the party line. It returns what the validator
+    with the index `to` gets instead, or None for nothing. A liar's own result does not count.
     """
 
     def __init__(self, key: str) -> None:
-        self.key, self.is_down = key, False
-        self.lie: Callable[[object, int], object] | None = None
+        self.key: str = key  # The validator's public key.
+        self.is_down: bool = False  # While this is true, the validator runs nothing and sends nothing.
+        self.lie: Callable[[object, int], object] | None = None  # Set this to make the validator lie.
 
 
 class _Seat:
@@ -198,30 +200,42 @@ class _Stage:
 
 
 class User:
-    """A message is text, bytes or a JSON value. `messages` holds what `ledger.send` has sent to this user."""
+    """A user who sends messages: text, bytes or JSON values. `Network.user` makes one."""
 
     def __init__(self, network: Network, key: str) -> None:
-        self._network, self.key = network, key
-        self.messages: list[object] = []
+        self._network = network
+        self.key: str = key  # The user's public key, which the contract sees as `request.user`.
+        self.messages: list[object] = []  # What `ledger.send` has sent to this user.
 
     def request(self, message: object) -> object:
-        """Runs a ledger, and returns the answer or raises Refused. A raw contract answers with its whole output."""
+        """Runs a ledger with the message, and returns the answer or raises `Refused`.
+
+        With the option `raw` of `serve`, the answer is the user's whole output.
+        """
         return _value_or_refusal(self._network.together((self, message))[0])
 
     def read(self, message: object) -> object:
+        """Runs the message as a read, and returns the answer or raises `Refused`."""
         raw = self._network._program.parts["raw"]
         output = self._network._read(self.key, _bytes_of(message) + (b"" if raw else b"\n"), {})
         return _value_or_refusal(dict(_parse_answers(output, raw)).get(b"-"))
 
 
 class Network:
-    """Loads a contract, and runs its first ledger. While a ledger runs, the process's current folder is that of a node.
+    """A simulated network. It loads the file that calls `serve` into this process, and runs a first ledger.
 
-    `time` is that of the next ledger, in seconds since 1970. It moves only when the test moves it.
-    `validators` each run the contract on a state of their own, and a ledger fails if they differ.
+    `time` is the time of the first ledger in seconds since 1970, by default the start of 2030.
+
+    `validators` is their number. Each has its own state, and a ledger fails if their results differ.
+
     `folder` holds the first state. By default it is the `state` beside the contract's `bin`, if there is one.
+
     `state` has values of `ledger.state` that are there before the migrations.
-    `seed(ledger)` fills the state after `seed_after` migrations, all by default. The others meet the seeded data.
+
+    `seed(ledger)` fills the state or the database after `seed_after` migrations, all by default. The remaining migrations
+    run after it, so you can test them.
+
+    While a ledger runs, the harness changes the process's current folder to a simulated node's.
     """
 
     def __init__(
@@ -235,10 +249,11 @@ class Network:
         seed: Callable[..., object] | None = None,
         seed_after: int | None = None,
     ) -> None:
-        self.time = time
-        self.events: list[tuple[str, object]] = []  # All topics and values so far.
-        self.validators = [Validator(key) for key in sorted(_hash_of(f"validator {index}") for index in range(validators))]
-        self.running = 0  # The index of the validator whose contract runs now, by which a mock can give each its own price.
+        keys = sorted(_hash_of(f"validator {index}") for index in range(validators))
+        self.time: int = time  # The time of the next ledger. It moves only when the test moves it.
+        self.events: list[tuple[str, object]] = []  # The topic and value of each event so far.
+        self.validators: list[Validator] = [Validator(key) for key in keys]  # Sorted by key, as in `ledger.unl`.
+        self.running: int = 0  # The index of the running validator, so that a mock can answer each one differently.
         self._users: dict[str, User] = {}
         self._seq, self._program = 0, _Program(contract)
         if folder is not None and not Path(folder).is_dir():
@@ -252,17 +267,17 @@ class Network:
         self.advance()
 
     def user(self, name: str) -> User:
-        """The user with this name, who listens from now on. A name always gives the same key."""
+        """Returns the user with this name, whom `ledger.send` can reach from now on. A name always gives the same key."""
         key = _hash_of(f"user {name}")
         return self._users.setdefault(key, User(self, key))
 
     def advance(self, seconds: int = 0) -> None:
-        """Moves the clock, and runs a ledger."""
+        """Moves the clock forward, and runs a ledger without requests."""
         self.time += seconds
         self.together()
 
     def together(self, *requests: tuple[User, object]) -> list[object]:
-        """Runs pairs of user and message in one ledger. Returns the answers, with a Refused for each refusal."""
+        """Runs several (user, message) pairs in one ledger. Returns the answers, with a `Refused` for each refusal."""
         raw, inputs = self._program.parts["raw"], {}
         for index, (user, message) in enumerate(requests):
             data = _bytes_of(message)
@@ -278,12 +293,12 @@ class Network:
         return [answers.get((user.key, b"-" if raw else b"%d" % index), missing) for index, (user, _) in enumerate(requests)]
 
     def inspect(self, look: Callable[..., object]) -> object:
-        """Looks at the state as a read would, and returns the result of `look(ledger)`."""
+        """Calls `look(ledger)` with a ledger that cannot write, and returns its result. Use it to check the state."""
         instead = lambda handler: {"handle": lambda _, ledger: handler(ledger), "migrations": ()}
         return self._borrow_ledger(look, lambda handler: self._read(_hash_of("inspector"), b"", instead(handler)))
 
     def deploy(self, contract: str | os.PathLike) -> None:
-        """Puts another contract on the same state, and runs a ledger with its migrations."""
+        """Replaces the contract, keeps the state, and runs a ledger with the new migrations."""
         program = _Program(contract)
         program.load(self._state)
         self._program = program

@@ -5,8 +5,8 @@ import { SimulatedNetwork } from './testing/network.js'
 export type * from './testing/api.js'
 
 /**
- * Imports a contract, and runs its first ledger in this process. The contract's own copy of the library does the work, so
- * `contract` may be a bundle. While a ledger runs, the process's current folder is that of a node.
+ * Imports a contract into this process, and runs its first ledger. `contract` is the file that calls `serve`, and may be a
+ * bundle. While a ledger runs, the harness changes the process's current folder to a simulated node's.
  */
 export function startNetwork(contract: string | URL, options: TestOptions = {}): Promise<TestNetwork> {
   return SimulatedNetwork.start(contract, options)

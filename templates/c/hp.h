@@ -5,20 +5,26 @@
 #include <stdbool.h>
 #include <stddef.h>
 
+/* One message of a user. It is valid until the handler returns. */
 struct hp_request {
-  char user[65];        /* The user's public key. */
+  char user[65];        /* The user's public key, as 64 hex digits. */
   const char *text;     /* The message, followed by a zero byte. */
-  size_t length;
-  bool read_only;       /* A read runs on one node and cannot change the state. */
-  long long time;       /* The agreed time, in seconds since 1970. */
-  char ledger_hash[65]; /* This can seed agreed random numbers. */
+  size_t length;        /* The number of bytes in the message, which may itself hold zero bytes. */
+  bool read_only;       /* True in a read, which runs on one node. The handler must then write no file. */
+  long long time;       /* The ledger's time in seconds since 1970. Use it in place of the clock. */
+  char ledger_hash[65]; /* The ledger's hash, in hex. As a seed, it gives all nodes the same random numbers. */
 };
 
+/* A handler calls either hp_answer or hp_refuse, once. If it crashes, the whole ledger fails. */
 typedef void hp_handler(const struct hp_request *request);
 
-/* Calls the handler for each message of this ledger. The handler calls hp_answer or hp_refuse once. */
+/* Runs the contract: calls the handler for each message of this ledger in the agreed order, and then returns. */
 void hp_serve(hp_handler *handle);
+
+/* Answers the current request with a text, which is formatted as by printf. */
 void hp_answer(const char *format, ...) __attribute__((format(printf, 1, 2)));
+
+/* Fails the current request, and tells the user why. Files that the handler has written stay, so check before you write. */
 void hp_refuse(const char *reason);
 
 #endif

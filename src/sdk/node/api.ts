@@ -1,86 +1,127 @@
-/** What a contract sees of the library. */
+// What a contract sees of the library.
 
-/** These are a network's default limits. A request that would exceed one fails alone, instead of the whole ledger. */
+/**
+ * The library keeps a ledger within these limits, so that only the request that would exceed one fails, and not the whole
+ * ledger. They are a network's defaults. If your network has other limits, set the fields before you call `serve`.
+ */
 export const limits = {
+  /** The most messages of one user in a ledger. The user gets one error for the rest, which are dropped. */
   userMessages: 4096,
+  /** The most bytes that one user gets in a ledger. Answers may fill 7/8 of it, and `send` 3/4. */
   userOutputBytes: 8 * 1024 * 1024,
+  /** The same for all users together, events included. */
   outputBytes: 32 * 1024 * 1024,
+  /** The most events in a ledger. */
   events: 65_536,
+  /** The most bytes of one event, with its topic. */
   eventBytes: 65_536,
+  /** The most bytes of all events in a ledger. */
   allEventBytes: 4 * 1024 * 1024,
+  /** The most messages that one node sends on the party line in a ledger. */
   partyMessages: 4096,
+  /** The most bytes of one message on the party line. */
   partyMessageBytes: 131_072,
+  /** The most bytes that one node sends on the party line in a ledger. */
   partyBytes: 4 * 1024 * 1024,
-  /** Half of the wall time. */
+  /** How long a ledger may wait on the party line in all. This is half of the time that an execution may take. */
   partyWaitMs: 15_000
 }
 
-/** An error for the user to read. Any other error is only logged, because its text may differ between nodes. */
+/**
+ * Throw a `Refusal` to fail a request and tell the user why. Any other error fails the request too, but its text goes only to
+ * the contract's log, because the text may differ between nodes.
+ */
 export class Refusal extends Error {
   override readonly name = 'Refusal'
 }
 
-/** One whole message of a user. */
+/** One message of a user. */
 export interface Request {
-  /** The user's public key. */
+  /** The user's public key, as 64 hex digits. */
   user: string
+  /** The message as the user sent it. */
   bytes: Buffer
+  /** The message, decoded as UTF-8. */
   text: string
-  /** Parses the message, and refuses it if it is not JSON. */
+  /** Parses the message. Throws a `Refusal` if it is not JSON, or is nested more than 128 deep. */
   json<Value = unknown>(): Value
   /** True in a read, which runs on one node and cannot change the state. */
   readOnly: boolean
 }
 
+/** The ledger (block) that is being executed, and all that a contract can do in it. Use it only until your handler ends. */
 export interface Ledger {
+  /** JSON values by key. */
   state: State
   /** The SQLite database `state/db.sqlite`. A request that fails changes nothing in it, and a read cannot change it. */
   readonly db: Database
+  /** Exchanges values with the same contract on the other nodes. A read cannot use it. */
   party: PartyLine
-  /** The agreed time, in seconds since 1970. */
+  /** The ledger's time in seconds since 1970, which is the same on all nodes. Use it in place of the clock. */
   time: number
+  /** The ledger's hash, in hex. */
   hash: string
-  /** The validators' keys. */
+  /** The validators' public keys: the validator list (UNL). */
   unl: string[]
-  /** This node's key, which must stay out of answers and state. */
+  /** This node's public key. It differs between nodes, so keep it out of answers and the state. */
   node: string
-  /** The keys of the users who sent something or listen. */
+  /** The keys of the users whom `send` can reach: all who have a message in this ledger, and some other connected users. */
   users: string[]
-  /** A number from 0 to below 1, the same on all nodes. Validators can foresee and bias it. */
+  /** Returns a number from 0 to below 1, which is the same on all nodes. Validators can foresee and bias it. */
   random(): number
-  /** Sends a value to one of `users`. Returns false for anybody else, and for a user whose output is full. */
+  /**
+   * Sends text, bytes or a JSON value to a user. Returns false and sends nothing if the user is not in `users`, if the
+   * output is full, or in a read. A request that fails sends nothing.
+   */
   send(user: string, value: unknown): boolean
-  /** Publishes a JSON value to all who subscribe to the topic. Anybody may. A request that fails emits nothing. */
+  /**
+   * Publishes a JSON value as an event. Anybody can subscribe to its topic, which has 1 to 200 of the characters
+   * `A-Z a-z 0-9 _ . / : -`. A request that fails emits nothing, and a read cannot emit.
+   */
   emit(topic: string, value?: unknown): void
 }
 
+/**
+ * Returns the answer to a request: text, bytes or a JSON value, or a promise of one. If it throws, the request's changes of
+ * `state` and `db` are undone, and the ledger's other requests go on.
+ */
 export type Handler = (request: Request, ledger: Ledger) => unknown
 
+/** The options of `serve`. */
 export interface ServeOptions {
-  /** Takes all of a user's input in a ledger as one message, and writes the answer without a frame or line end. */
+  /**
+   * For clients of the Hot Pocket prototype: takes all of a user's input in a ledger as one message, and writes the answer
+   * without a frame or line end.
+   */
   raw?: boolean
-  /** Runs after the requests of each execution, even if there were none. */
+  /** Runs after the requests of each execution, even if there were none. If it throws, its changes are undone. */
   onLedger?: (ledger: Ledger) => unknown
   /**
-   * SQL scripts or functions. Each runs once, before the requests of the first ledger whose program lists it. Only add to
-   * the end of the list. A migration that fails makes the ledger fail.
+   * SQL scripts or functions that set up or change your data. Each runs once, before the requests of the first ledger whose
+   * program lists it. Add new ones at the end, and never remove one. If a migration fails, the whole ledger fails.
    */
   migrations?: readonly (string | ((ledger: Ledger) => unknown))[]
 }
 
-/** JSON values by key. A request that fails changes nothing. */
+/** JSON values by key. A key is text of at most 250 bytes. A request that fails changes nothing, and a read cannot write. */
 export interface State {
+  /** Returns a copy of the key's value, or undefined if the key is missing. To keep a change of the copy, call `set`. */
   get<Value = unknown>(key: string): Value | undefined
+  /** Returns a copy of the key's value, or `fallback` if the key is missing. */
   get<Value>(key: string, fallback: Value): Value
+  /** Stores a value. Throws if JSON cannot hold it, as with a `Map` or NaN. */
   set(key: string, value: unknown): void
+  /** Removes a key, if it exists. */
   delete(key: string): void
-  /** The keys that begin with `prefix`, sorted by their bytes. */
+  /** Returns all keys that begin with `prefix`, sorted by their bytes. If there can be many, use `range`. */
   keys(prefix?: string): string[]
-  /** Keys with their values, sorted by the keys' bytes. */
+  /** Returns one page of keys with their values, sorted by the keys' bytes. */
   range<Value = unknown>(options?: RangeOptions): Range<Value>
 }
 
+/** Chooses the keys of `state.range`. */
 export interface RangeOptions {
+  /** Only keys that begin with this text. */
   prefix?: string
   /** The range begins at this key. To get the next page, give the last page's `next`. */
   from?: string | null
@@ -90,37 +131,52 @@ export interface RangeOptions {
   limit?: number
 }
 
+/** One page of `state.range`. */
 export interface Range<Value> {
+  /** The keys with their values. */
   entries: [key: string, value: Value][]
   /** The first key of the next page, or null if this page is the last. */
   next: string | null
 }
 
-/** The calls that `node:sqlite` and the package better-sqlite3 have in common. */
+/**
+ * The calls that `node:sqlite` and the package better-sqlite3 have in common. The library runs the transaction, so do not run
+ * `BEGIN`, `COMMIT` or `ROLLBACK`.
+ */
 export interface Database {
+  /** Runs one or more statements that have no parameters. */
   exec(sql: string): unknown
+  /** Compiles one statement. Do not keep it for a later ledger. */
   prepare<Row = Record<string, unknown>>(sql: string): Statement<Row>
 }
 
+/** A compiled SQL statement. Each call takes the values of its parameters. */
 export interface Statement<Row> {
+  /** Runs the statement, and returns how many rows it changed and the id of the last inserted row. */
   run(...values: unknown[]): { changes: number | bigint; lastInsertRowid: number | bigint }
+  /** Returns the first row, or undefined if there is none. */
   get(...values: unknown[]): Row | undefined
+  /** Returns all rows. */
   all(...values: unknown[]): Row[]
 }
 
-/** JSON values between the nodes' contracts, within one request. Each wait lasts 5 seconds by default. */
+/**
+ * Exchanges JSON values between the nodes while they execute the same request. Every node must make the same calls in the
+ * same order. A call waits at most `timeoutMs`, which is 5 seconds by default.
+ */
 export interface PartyLine {
-  /** Sends a value to all nodes, this one included. */
+  /** Sends a value to all nodes, this one included. They get it from `receive`. */
   send(value: unknown): void
-  /** The next value that a validator sent, or null after the timeout. The order differs between nodes. */
+  /** Returns the next value that a validator gave to `send`, or null after the timeout. The order differs between nodes. */
   receive<Value = unknown>(timeoutMs?: number): Promise<{ node: string; value: Value } | null>
-  /** Says a value, and returns every validator's value, sorted by key. Refuses the request if one is missing. */
+  /** Sends a value, and returns every validator's value by its key. Throws a `Refusal` if any validator does not answer. */
   everybody<Value>(value: Value, timeoutMs?: number): Promise<Record<string, Value>>
-  /** Says a value, and returns the value that over two thirds of the validators said. Refuses the request otherwise. */
+  /** Sends a value, and returns the value that over two thirds of the validators sent. Throws a `Refusal` if there is none. */
   quorum<Value>(value: Value, timeoutMs?: number): Promise<Value>
   /**
-   * Says a number that differs between nodes, such as a price, and returns one number on all of them. It lies between the
-   * honest validators' numbers, even if under a third are down or lie. A node that has no number says null or NaN.
+   * Sends a number that differs between nodes, such as a price, and returns the same number on all of them. The result lies
+   * between the honest validators' numbers, even if under a third of the validators are down or lie. A node that has no
+   * number passes null or NaN. Throws a `Refusal` if the validators agree on no number in time.
    */
   median(value: number | null, timeoutMs?: number): Promise<number>
 }

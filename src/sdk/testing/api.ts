@@ -1,56 +1,69 @@
-/** What a test sees of the harness. */
+// What a test sees of the harness.
 import type { Ledger } from '../node/api.js'
 
+/** The options of `startNetwork`. */
 export interface TestOptions {
   /** The time of the first ledger, in seconds since 1970. By default it is the start of 2030. */
   time?: number
-  /** 1 by default. Each validator runs the contract on a state of its own, and a ledger fails if they differ. */
+  /** The number of validators, 1 by default. Each has its own state, and a ledger fails if their results differ. */
   validators?: number
   /** A folder with the first state. By default it is the `state` beside the contract's `bin`, if there is one. */
   folder?: string | URL
   /** Values of `ledger.state` that are there before the migrations. */
   state?: Record<string, unknown>
-  /** Fills the state before the first ledger. */
+  /** Fills the state or the database before the first ledger. */
   seed?: (ledger: Ledger) => unknown
-  /** How many migrations run before `seed`; all by default. With fewer, the others meet the seeded data. */
+  /** How many migrations run before `seed`; all by default. The remaining ones run after it, so you can test them. */
   seedAfter?: number
 }
 
+/** A simulated network. A call whose ledger fails as a whole rejects, and the state stays as it was. */
 export interface TestNetwork {
   /** The time of the next ledger, in seconds since 1970. It moves only when the test moves it. */
   time: number
-  /** All events so far. */
+  /** All events that the contract has emitted so far. */
   readonly events: { topic: string; value: unknown }[]
-  /** Sorted by key, as `ledger.unl` is. */
+  /** The validators, sorted by key as in `ledger.unl`. */
   readonly validators: TestValidator[]
-  /** The index of the validator whose contract runs now. A mock can give each one a price of its own by it. */
+  /** The index of the validator whose contract is running. With it, a mock can answer each validator differently. */
   readonly running: number
-  /** The user with this name, who listens from now on. A name always gives the same key. */
+  /** Returns the user with this name, whom `ledger.send` can reach from now on. A name always gives the same key. */
   user(name: string): TestUser
-  /** Moves the clock, and runs a ledger. */
+  /** Moves the clock forward, and runs a ledger without requests. */
   advance(seconds?: number): Promise<void>
-  /** Looks at the state as a read would, and returns the function's result. */
+  /** Calls `look` with a ledger that cannot write, and returns its result. Use it to check the state. */
   inspect<Value>(look: (ledger: Ledger) => Value): Promise<Awaited<Value>>
-  /** Puts another contract on the same state, and runs a ledger with its migrations. */
+  /** Replaces the contract, keeps the state, and runs a ledger with the new migrations. */
   deploy(contract: string | URL): Promise<void>
 }
 
-/** A message is text, bytes or a JSON value. A refusal rejects with its text, and with the code `contract_error`. */
+/**
+ * A user who sends messages: text, bytes or JSON values. If the contract refuses one, the call rejects with the refusal's
+ * text and the code `contract_error`.
+ */
 export interface TestUser {
+  /** The user's public key, which the contract sees as `request.user`. */
   readonly key: string
   /** What `ledger.send` has sent to this user. */
   readonly messages: unknown[]
-  /** Requests that are made together, as in `Promise.all`, share a ledger. A raw contract answers with its whole output. */
+  /**
+   * Runs a ledger with the message, and returns the answer. Requests that are made together, as in `Promise.all`, share a
+   * ledger. With the option `raw` of `serve`, the answer is the user's whole output.
+   */
   request<Answer = unknown>(message: unknown): Promise<Answer>
+  /** Runs the message as a read, and returns the answer. */
   read<Answer = unknown>(message: unknown): Promise<Answer>
 }
 
+/** A validator that a test can stop, or make lie. */
 export interface TestValidator {
+  /** The validator's public key. */
   readonly key: string
+  /** While this is true, the validator runs nothing and sends nothing on the party line. */
   isDown: boolean
   /**
-   * Makes this validator a liar, whose own result does not count. The function gets each value that it says on the party
-   * line, and returns what validator `to` hears instead, or undefined for nothing.
+   * Set this to make the validator lie. The function gets each value that the validator sends on the party line. It returns
+   * what the validator with the index `to` gets instead, or undefined for nothing. A liar's own result does not count.
    */
   lie?: ((value: unknown, to: number) => unknown) | undefined
 }

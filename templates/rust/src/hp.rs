@@ -11,16 +11,18 @@ const MAX_USER_MESSAGES: usize = 4096;
 const MAX_USER_OUTPUT: usize = 8 << 20;
 const MAX_OUTPUT: usize = 32 << 20;
 
+/// One message of a user.
 #[allow(dead_code)]
 pub struct Request<'a> {
-    /// The user's public key.
+    /// The user's public key, as 64 hex digits.
     pub user: &'a str,
+    /// The message as the user sent it.
     pub bytes: Vec<u8>,
-    /// A read runs on one node and cannot change the state.
+    /// True in a read, which runs on one node. The handler must then write no file.
     pub read_only: bool,
-    /// The agreed time, in seconds since 1970.
+    /// The ledger's time in seconds since 1970. Use it in place of the clock.
     pub time: u64,
-    /// The ledger's hash, which can seed agreed random numbers.
+    /// The ledger's hash, in hex. As a seed, it gives all nodes the same random numbers.
     pub ledger_hash: &'a str,
 }
 
@@ -128,7 +130,10 @@ fn encode(id: Option<&[u8]>, answer: Result<String, String>) -> Vec<u8> {
     .concat()
 }
 
-/// Calls `handle` for each message of this ledger. An `Err` or a panic fails only that request.
+/// Runs the contract: calls `handle` for each message of this ledger in the agreed order, and then returns.
+///
+/// The text of an `Ok` is the answer. An `Err` fails the request, and tells the user why. A panic also fails only its
+/// request. Files that a failed request has written stay, so check before you write.
 pub fn serve(mut handle: impl FnMut(&Request) -> Result<String, String>) -> io::Result<()> {
     let mut list = String::new();
     io::stdin().read_to_string(&mut list)?;
