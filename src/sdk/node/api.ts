@@ -5,25 +5,25 @@
  * ledger. They are a network's defaults. If your network has other limits, set the fields before you call `serve`.
  */
 export const limits = {
-  /** The most messages of one user in a ledger. The user gets one error for the rest, which are dropped. */
+  /** The most messages of one user in a ledger: 4,096. The user gets one error for the rest, which are dropped. */
   userMessages: 4096,
-  /** The most bytes that one user gets in a ledger. Answers may fill 7/8 of it, and `send` 3/4. */
+  /** The most bytes that one user gets in a ledger: 8 MiB. Answers may fill 7/8 of it, and `send` 3/4. */
   userOutputBytes: 8 * 1024 * 1024,
-  /** The same for all users together, events included. */
+  /** The same for all users together, events included: 32 MiB. */
   outputBytes: 32 * 1024 * 1024,
-  /** The most events in a ledger. */
+  /** The most events in a ledger: 65,536. */
   events: 65_536,
-  /** The most bytes of one event, with its topic. */
+  /** The most bytes of one event, with its topic: 64 KiB. */
   eventBytes: 65_536,
-  /** The most bytes of all events in a ledger. */
+  /** The most bytes of all events in a ledger: 4 MiB. */
   allEventBytes: 4 * 1024 * 1024,
-  /** The most messages that one node sends on the party line in a ledger. */
+  /** The most messages that one node sends on the party line in a ledger: 4,096. */
   partyMessages: 4096,
-  /** The most bytes of one message on the party line. */
+  /** The most bytes of one message on the party line: 128 KiB. */
   partyMessageBytes: 131_072,
-  /** The most bytes that one node sends on the party line in a ledger. */
+  /** The most bytes that one node sends on the party line in a ledger: 4 MiB. */
   partyBytes: 4 * 1024 * 1024,
-  /** How long a ledger may wait on the party line in all. This is half of the time that an execution may take. */
+  /** How long a ledger may wait on the party line in all: 15 s, which is half of the time that an execution may take. */
   partyWaitMs: 15_000
 }
 
@@ -107,7 +107,7 @@ export interface ServeOptions {
 export interface State {
   /** Returns a copy of the key's value, or undefined if the key is missing. To keep a change of the copy, call `set`. */
   get<Value = unknown>(key: string): Value | undefined
-  /** Returns a copy of the key's value, or `fallback` if the key is missing. */
+  /** With a `fallback`, returns that in place of undefined. */
   get<Value>(key: string, fallback: Value): Value
   /** Stores a value. Throws if JSON cannot hold it, as with a `Map` or NaN. */
   set(key: string, value: unknown): void

@@ -1,0 +1,49 @@
+/** Reads the exported names of a Go file by the layout that gofmt gives it, so that making the manual needs no Go. */
+import { type Declaration, type Field, unreadable } from './declarations.js'
+
+/** The comment, the keyword, the rest of the first line, and the indented lines that follow. */
+const TOP_LEVEL = /^((?:\/\/.*\n)*)(func|type|var|const) (.*)\n((?:(?:\t.*)?\n)*)/gm
+/** The same for one line of a struct or of a group in parentheses. */
+const MEMBER = /^((?:\t\/\/.*\n)*)\t([^\s/})].*?)(?: +\/\/ (.*))?$/gm
+
+const docOf = (comment: string): string => comment.replace(/^\t?\/\/ ?/gm, '').trim()
+const isExported = (name: string): boolean => /^\p{Lu}/u.test(name)
+
+/** Looks at all names of `a, B = 1, 2`, and at the last part of an embedded `*sync.Mutex`. */
+const exportsAny = (line: string): boolean =>
+  (/^[^\s,]+(, [^\s,]+)*/.exec(line)?.[0] ?? '').split(/, |[.*]/).some(isExported)
+
+function membersOf(body: string, form: RegExp): Field[] {
+  return [...body.matchAll(MEMBER)].flatMap(([, above = '', line = '', beside]) => {
+    if (!exportsAny(line)) return []
+    const [, name = '', code = ''] = form.exec(line) ?? unreadable(line)
+    return { name, code, doc: beside ?? docOf(above) }
+  })
+}
+
+function readFunction(head: string, doc: string): Declaration[] {
+  const [, owner, name = ''] = /^(?:\((?:\w+ )?\*?(\w+)[^)]*\) )?(\w+)[([]/.exec(head) ?? unreadable(head)
+  if (!isExported(name) || (owner !== undefined && !isExported(owner))) return []
+  const signature = /^(.*?) +\{([ }]|$)/.exec(head)?.[1] ?? unreadable(head)
+  return [{ name, owner, doc, code: `func ${signature}` }]
+}
+
+function readGroup(keyword: string, body: string, doc: string): Declaration[] {
+  const fields = membersOf(body, /^(\w+) += (.*[^{(,])$/)
+  if (fields.length === 0) return []
+  if (keyword === 'type') unreadable(body)
+  return [{ name: keyword === 'var' ? 'Variables' : 'Constants', code: '', doc, fields, columns: ['Name', 'Value'] }]
+}
+
+/** Returns the exported declarations, and throws at one whose form it does not know. */
+export function readGo(source: string): Declaration[] {
+  return [...source.matchAll(TOP_LEVEL)].flatMap(([, comment = '', keyword = '', head = '', body = '']) => {
+    const doc = docOf(comment)
+    if (keyword === 'func') return readFunction(head, doc)
+    if (head.startsWith('(')) return readGroup(keyword, body, doc)
+    if (!exportsAny(head)) return []
+    const [, name = '', rest = ''] = /^(\w+) (.*)/.exec(head) ?? unreadable(head)
+    if (rest === 'struct {') return { name, code: '', doc, fields: membersOf(body, /^(\w+) +(.*[^{(,])$/) }
+    return body.trim() === '' ? { name, code: `${keyword} ${head}`, doc } : unreadable(head)
+  })
+}

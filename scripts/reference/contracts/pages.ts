@@ -1,0 +1,126 @@
+/** The references of the contract libraries, one page for each language. */
+import { readFileSync } from 'node:fs'
+import { describeExports } from '../exports.js'
+import { blocks, fenced } from '../markdown.js'
+import { describePython } from '../python.js'
+import { readHeader } from './c.js'
+import { describeDeclarations } from './declarations.js'
+import { readGo } from './go.js'
+import { checkPythonNames } from './python.js'
+import { readRust } from './rust.js'
+
+const read = (path: string): string => readFileSync(new URL(`../../../${path}`, import.meta.url), 'utf8')
+
+const describeCheckedPython: typeof describePython = (file, ...rest) => {
+  checkPythonNames(read(`src/sdk/${file}`))
+  return describePython(file, ...rest)
+}
+
+interface Library {
+  title: string
+  /** The template of `init` that has this library, and the path of its contract. */
+  template: string
+  contract: string
+  fence: string
+  intro: string
+  describe(): string
+}
+
+const SMALL =
+  'It has only requests, answers and reads: keep your data in files under `state/`. Its programs cannot be resident.'
+
+const LIBRARIES: Record<string, Library> = {
+  'contract-library': {
+    title: 'Node.js',
+    template: 'node',
+    contract: 'bin/contract.mjs',
+    fence: 'js',
+    intro:
+      'A Node.js project imports the library from `bin/hp-contract.mjs`, and the test harness from `hp-testing.mjs`.\n' +
+      'A TypeScript project imports them from `hp-p2p/contract` and `hp-p2p/testing`.',
+    describe: () =>
+      describeExports(['sdk/contract.d.ts', 'sdk/testing.d.ts'], {
+        'Serve requests': ['serve', 'ServeOptions', 'Handler', 'Request', 'Refusal', 'Ledger'],
+        'Keep data': ['State', 'RangeOptions', 'Range', 'Database', 'Statement'],
+        'Talk to the other nodes': ['PartyLine'],
+        'Stay within limits': ['limits'],
+        'Test a contract': ['startNetwork', 'TestOptions', 'TestNetwork', 'TestUser', 'TestValidator']
+      })
+  },
+  'python-contract': {
+    title: 'Python',
+    template: 'python',
+    contract: 'bin/contract.py',
+    fence: 'python',
+    intro: 'The library is the module `hp_contract`, and the test harness is `hp_testing`.',
+    describe: () =>
+      [
+        describeCheckedPython('hp_contract.py', {
+          'Serve requests': ['serve', 'Request', 'Refusal', 'Ledger'],
+          'Keep data': ['State'],
+          'Talk to the other nodes': ['PartyLine'],
+          'Stay within limits': ['Limits']
+        }),
+        describeCheckedPython(
+          'hp_testing.py',
+          { 'Test a contract': ['Network', 'User', 'Validator', 'Refused', 'LedgerFailed'] },
+          ['Network']
+        )
+      ].join('\n')
+  },
+  'go-contract': {
+    title: 'Go',
+    template: 'go',
+    contract: 'contract.go',
+    fence: 'go',
+    intro: 'The library is the package `hp` in your project. It has no SQLite database and no test harness.',
+    describe: () =>
+      describeDeclarations('go', readGo(read('src/sdk/hp.go')), {
+        'Serve requests': ['Serve', 'ServeWith', 'Options', 'Handler', 'Request', 'Refusal', 'Ledger'],
+        'Keep data': ['State', 'Range', 'Entry'],
+        'Talk to the other nodes': ['PartyLine', 'PartyMessage'],
+        'Stay within limits': ['Variables']
+      })
+  },
+  'rust-contract': {
+    title: 'Rust',
+    template: 'rust',
+    contract: 'src/main.rs',
+    fence: 'rust',
+    intro: `The library is the module \`hp\` in your project.\n${SMALL}`,
+    describe: () =>
+      describeDeclarations('rust', readRust(read('templates/rust/src/hp.rs')), {
+        'Serve requests': ['serve', 'Request']
+      })
+  },
+  'c-contract': {
+    title: 'C',
+    template: 'c',
+    contract: 'contract.c',
+    fence: 'c',
+    intro: `The library is the files \`hp.h\` and \`hp.c\` in your project.\n${SMALL}`,
+    describe: () =>
+      describeDeclarations('c', readHeader(read('templates/c/hp.h')), {
+        'Serve requests': ['hp_serve', 'hp_handler', 'struct hp_request', 'hp_answer', 'hp_refuse']
+      })
+  }
+}
+
+function pageOf({ title, template, contract, fence, intro, describe }: Library): string {
+  const others = Object.entries(LIBRARIES)
+    .filter(([, other]) => other.title !== title)
+    .map(([name, other]) => `[${other.title}](${name}.md)`)
+  return blocks(
+    `# The contract library for ${title}`,
+    intro,
+    `[Write a contract](../contracts.md) is the manual. There are also libraries for ${new Intl.ListFormat('en-GB').format(others)}.`,
+    `\`hp-p2p init counter --template ${template}\` makes a project with this contract:`,
+    fenced(fence, read(`templates/${template}/${contract}`).trim()),
+    describe()
+  )
+}
+
+/** Returns each page's text by its name. */
+export function describeContractLibraries(): Record<string, string> {
+  return Object.fromEntries(Object.entries(LIBRARIES).map(([name, library]) => [name, pageOf(library)]))
+}
