@@ -21,7 +21,7 @@ describe('the contracts of the manual, as printed', () => {
   it('the first contract counts messages, in a project', async () => {
     const dir = await makeTempDir()
     await runCli(['init', dir, '--template', 'python'])
-    await writeFile(join(dir, 'bin/contract.py'), await readSample('docs/contracts.md', 'Write a contract'))
+    await writeFile(join(dir, 'bin/contract.py'), await readSample('docs/contracts.md', 'Write a handler'))
     expect(await runCli(['dev', dir, '--once', '--nodes', '1'], undefined, 'a\nb\n')).toMatchObject({
       code: 0,
       stdout: '1\n2\n'
