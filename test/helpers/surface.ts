@@ -1,3 +1,4 @@
+import { readFileSync } from 'node:fs'
 import type { Command } from 'commander'
 import { createProgram } from '../../src/cli/start/program.js'
 import * as client from '../../src/client/index.js'
@@ -5,6 +6,7 @@ import * as nodeClient from '../../src/client/node.js'
 import { createConfigSchema } from '../../src/config/index.js'
 import * as library from '../../src/index.js'
 import * as contract from '../../src/sdk/contract.js'
+import * as testing from '../../src/sdk/testing.js'
 
 /** The public interface, as test/fixtures/releases records it for each release. */
 export interface Surface {
@@ -15,6 +17,20 @@ export interface Surface {
   /** The JSON schema of hp.cfg. */
   config: ConfigSchema
   answers: RecordedAnswer[]
+  /** The HTTP routes of the users' port, such as 'GET /v1/info', with their parameters and headers. */
+  routes?: Record<string, string[]>
+  userAnswers?: (UserQuestion & { status: number; shape: Shape })[]
+}
+
+export interface UserQuestion {
+  method: 'GET' | 'POST'
+  path: string
+  body?: string
+}
+
+interface OpenApi {
+  paths: Record<string, Record<string, { parameters?: { name?: string; $ref?: string }[] }>>
+  components: { parameters: Record<string, { name: string }> }
 }
 
 interface CommandSurface {
@@ -64,16 +80,32 @@ function listCommands(command: Command, words: string[] = []): [string, CommandS
   return [[words.join(' '), describeCommand(command)], ...below]
 }
 
+function listRoutes(): Record<string, string[]> {
+  const file = new URL('../../protocols/openapi.json', import.meta.url)
+  const { paths, components } = JSON.parse(readFileSync(file, 'utf8')) as OpenApi
+  const routes: Record<string, string[]> = {}
+  for (const [path, methods] of Object.entries(paths)) {
+    for (const [method, { parameters = [] }] of Object.entries(methods)) {
+      routes[`${method.toUpperCase()} ${path}`] = parameters.map(
+        ({ name, $ref = '' }) => name ?? components.parameters[$ref.replace(/.*\//, '')]?.name ?? $ref
+      )
+    }
+  }
+  return routes
+}
+
 /** All but the answers, of this version. */
-export function readSurface(): Omit<Surface, 'answers'> {
+export function readSurface(): Omit<Surface, 'answers' | 'userAnswers'> {
   return {
     commands: Object.fromEntries(listCommands(createProgram())),
     exports: {
       '.': Object.keys(library).sort(),
       './client': Object.keys(nodeClient).sort(),
       './client in a browser': Object.keys(client).sort(),
-      './contract': Object.keys(contract).sort()
+      './contract': Object.keys(contract).sort(),
+      './testing': Object.keys(testing).sort()
     },
+    routes: listRoutes(),
     config: JSON.parse(JSON.stringify(createConfigSchema())) as ConfigSchema
   }
 }

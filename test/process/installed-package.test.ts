@@ -1,6 +1,7 @@
 import { execFile } from 'node:child_process'
+import { existsSync } from 'node:fs'
 import { cp, mkdir, readdir, readFile, stat, writeFile } from 'node:fs/promises'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { promisify } from 'node:util'
 import { beforeAll, describe, expect, it } from 'vitest'
 import { PACKAGE_DIR } from '../../src/base/package.js'
@@ -61,6 +62,19 @@ describe('the package, installed from its tarball', {
     expect(files.reduce((sum, { size }) => sum + size, 0)).toBeLessThan(35e6)
   })
 
+  it('has every file that its pages link to', async () => {
+    const dir = join(app, 'node_modules/hp-p2p')
+    const pages = (await readdir(dir, { recursive: true })).filter((path) => /^(?!node_modules).*\.md$/.test(path))
+    const links: { page: string; path: string }[] = []
+    for (const page of pages) {
+      const text = await readFile(join(dir, page), 'utf8')
+      for (const [, path = ''] of text.matchAll(/(?:\]\(|\b(?:src|srcset|href)=")(?!\w+:)([^)#"\s]+)/g))
+        links.push({ page, path })
+    }
+    expect(links.length).toBeGreaterThan(0)
+    expect(links.filter(({ page, path }) => !existsSync(join(dir, dirname(page), path)))).toEqual([])
+  })
+
   it('makes a project from every template, and runs one on a network', async () => {
     for (const template of ['node', 'python', 'go', 'rust', 'c'])
       await hp('init', template, '--template', template, '--with-client')
@@ -70,11 +84,11 @@ describe('the package, installed from its tarball', {
 
   it('has all exports, for import and require', async () => {
     const script = `const names = (module) => Object.keys(module).sort()
-      Promise.all([require('hp-p2p'), import('hp-p2p/client'), import('hp-p2p/contract')])
+      Promise.all([require('hp-p2p'), import('hp-p2p/client'), import('hp-p2p/contract'), import('hp-p2p/testing')])
         .then((modules) => console.log(JSON.stringify(modules.map(names))))`
     const { exports } = readSurface()
     const found = JSON.parse(await run(app, process.execPath, '--input-type=commonjs', '-e', script))
-    expect(found).toEqual([exports['.'], exports['./client'], exports['./contract']])
+    expect(found).toEqual([exports['.'], exports['./client'], exports['./contract'], exports['./testing']])
     const forBrowsers = manifest.exports['./client'].default
     const module = await import(join(app, 'node_modules/hp-p2p', forBrowsers))
     expect(Object.keys(module).sort()).toEqual(exports['./client in a browser'])
