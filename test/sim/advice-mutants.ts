@@ -19,5 +19,6 @@ export const ADVICE_MUTANTS: UnitMutant[] = [
     'audit/check/web-notes.ts',
     'Number(status) >= 400',
     'Number(status) >= 500'
-  )
+  ),
+  mutant('a Node.js without memory gets no hint', 'contract/run/hints.ts', 'NO_CODE_RANGE.test(stderr)', 'false')
 ]

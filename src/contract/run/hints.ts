@@ -3,6 +3,8 @@
 const NPM_PACKAGE = /Cannot find (?:package|module) '((?:@[\w.-]{1,100}\/)?\w[\w.-]{0,99})(?:\/[^']*)?'/
 const PYTHON_MODULE = /No module named '(\w{1,100})[\w.]*'/
 const FOREIGN_ADDON = /NODE_MODULE_VERSION \d+|Could not locate the bindings file|\.node: (invalid ELF|wrong ELF)/
+/** V8 maps the space for compiled code as writable, so all of it counts against RLIMIT_DATA. */
+const NO_CODE_RANGE = /Failed to reserve virtual memory for CodeRange/
 /** SQLite's drivers give no reason, and some no path. */
 const NO_DATABASE = /unable to open database file|Could not open the database/
 const WRITE_IN_BIN = /(?:Read-only file system|EROFS).{0,300}\bbin\//i
@@ -25,6 +27,8 @@ export function explainProgram(stderr: string): string | null {
     return `Nodes get only bin/. If ${pythonName} belongs to a package, run \`pip install --target bin <package>\` in the project, for this node's version of Python.`
   if (FOREIGN_ADDON.test(stderr))
     return "A package's compiled part is missing, or was built for another system or version of Node.js: install it with those of the nodes."
+  if (NO_CODE_RANGE.test(stderr))
+    return 'Node.js could not start within the memory limit. Version 24 reserves about 600 MiB, although it uses far less: set contractmemory in hp.cfg to 1073741824.'
   if (OLD_LIBRARY.test(stderr))
     return `The library does not know this way of starting. One of release 0.2 cannot be resident: ${UPDATE_LIBRARY}.`
   if (NO_LIBRARY.test(stderr))

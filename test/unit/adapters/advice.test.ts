@@ -49,6 +49,7 @@ describe('an existing application', () => {
     ["OSError: [Errno 30] Read-only file system: '/n/bin/instance'", 'Keep data in the state'],
     ["Error: EROFS: read-only file system, mkdir '../bin/uploads'", 'Keep data in the state'],
     ['[adapter] the server ended with 0 before it listened', 'must start a server'],
+    ['# Fatal process out of memory: Failed to reserve virtual memory for CodeRange', 'set contractmemory'],
     [' * Debugger is active!', 'debug mode off']
   ])('gets a hint for "%s"', (printed, hint) => {
     expect(explainProgram(printed)).toContain(hint)
