@@ -1,11 +1,11 @@
-import { execFile, spawn } from 'node:child_process'
-import { once } from 'node:events'
+import { execFile } from 'node:child_process'
 import { cp, readFile, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { describe, expect, it } from 'vitest'
 import { adminRequest, type LedgerSummary, type NodeStatus } from '../../src/admin/index.js'
 import { STORAGE_FORMAT } from '../../src/base/storage-format.js'
+import { type ContractEvent, HotPocketClient } from '../../src/client/node.js'
 import { WIRE, wireOf } from '../../src/model/wire.js'
 import { fillIn, readPlace, sendRequest } from '../helpers/admin-questions.js'
 import { callCli, callJson } from '../helpers/call-cli.js'
@@ -15,43 +15,21 @@ import { HotPocketUser } from '../helpers/hotpocket-user.js'
 import { MAIN } from '../helpers/node-process.js'
 import { findFreeRow } from '../helpers/ports.js'
 import { needsLanguage } from '../helpers/projects.js'
-import { listReleases, readReleaseSurface, unpackRelease } from '../helpers/release.js'
+import {
+  askOverHttp,
+  listReleases,
+  type RunningNetwork,
+  readReleaseSample,
+  readReleaseSurface,
+  startDevnet,
+  unpackRelease
+} from '../helpers/release.js'
 import { listSetAside } from '../helpers/set-aside.js'
 import { findMissing } from '../helpers/surface.js'
 import { User } from '../helpers/user.js'
 import { waitUntil } from '../helpers/wait.js'
 
-/** What the sample network of each release holds. */
-const SAMPLES: Record<string, { lastLedger: number; exported: number; answers: Record<string, string> }> = {
-  1: { lastLedger: 52, exported: 45, answers: { get: '36' } },
-  2: { lastLedger: 25, exported: 24, answers: { get: '42', log: '10,11' } }
-}
-
-interface RunningNetwork {
-  userUrls: string[]
-  stop(): Promise<void>
-}
-
-/** Runs `devnet --dir` until all nodes take inputs. */
-async function startNetwork(dir: string): Promise<RunningNetwork> {
-  const port = await findFreeRow(33)
-  const child = spawn(process.execPath, [MAIN, 'devnet', '--dir', dir, '--base-port', String(port), '--json'], {
-    stdio: ['ignore', 'pipe', 'inherit']
-  })
-  const ended = once(child, 'exit')
-  const stop = async (): Promise<void> => {
-    child.kill('SIGTERM')
-    await ended
-  }
-  onCleanup(stop)
-  let said = ''
-  for await (const chunk of child.stdout.iterator({ destroyOnReturn: false })) {
-    said += chunk
-    if (said.endsWith('\n}\n')) break
-  }
-  const { nodes } = JSON.parse(said) as { nodes: { userUrl: string }[] }
-  return { userUrls: nodes.map(({ userUrl }) => userUrl), stop }
-}
+const startNetwork = (dir: string) => startDevnet(['--dir', dir], onCleanup)
 
 /** Sends the inputs by way of each node, and compares the answers. */
 async function expectAnswers({ userUrls }: RunningNetwork, answers: Record<string, string>): Promise<void> {
@@ -65,6 +43,21 @@ async function expectAnswers({ userUrls }: RunningNetwork, answers: Record<strin
   }
   expect(userUrls).toHaveLength(4)
   await Promise.all(userUrls.map(ask))
+}
+
+/** A subscriber gets the stored events from the beginning, and the later ones from a cursor that it has saved. */
+async function expectEvents({ userUrls }: RunningNetwork, events: ContractEvent[]): Promise<void> {
+  const client = await HotPocketClient.connect(userUrls)
+  onCleanup(() => client.close())
+  for (const [cursor, wanted] of [
+    [0, events],
+    [events[0]?.cursor, events.slice(1)]
+  ] as const) {
+    const got: ContractEvent[] = []
+    for await (const event of await client.subscribe('*', { cursor })) if (got.push(event) === wanted.length) break
+    expect(got).toMatchObject(wanted)
+  }
+  await client.close()
 }
 
 const awaitNewestWire = (node: string) =>
@@ -83,9 +76,9 @@ async function expectSound(dir: string, nodes: number): Promise<void> {
 }
 
 describe.each(listReleases())('what release 0.%s has stored', (name) => {
-  const { lastLedger, exported, answers } = SAMPLES[name]!
+  const { lastLedger, exported, answers, events = [] } = readReleaseSample(name)
 
-  it('is a network that goes on, and answers its operators as before', async () => {
+  it('is a network that goes on, and answers its operators and users as before', async () => {
     const base = await makeTempDir()
     await unpackRelease(name, base)
     const dir = join(base, 'network')
@@ -100,8 +93,14 @@ describe.each(listReleases())('what release 0.%s has stored', (name) => {
     // Some answers describe agreed outputs, which come with the ledger after the last input.
     const { seq } = await callJson<NodeStatus>(['status', node])
     await waitUntil('the next ledger', async () => (await callJson<NodeStatus>(['status', node])).seq > seq)
-    const place = await readPlace(dir, base)
+    if (events.length > 0) await expectEvents(network, events)
     const faults: string[] = []
+    for (const { shape, status, ...question } of readReleaseSurface(name).userAnswers ?? []) {
+      const answer = await askOverHttp(network.userUrls[0] as string, question)
+      expect(answer.status, JSON.stringify([question, answer.value])).toBe(status)
+      faults.push(...findMissing(shape, answer.value, `${question.method} ${question.path}`))
+    }
+    const place = await readPlace(dir, base)
     for (const { shape, ...question } of readReleaseSurface(name).answers) {
       const answer = await sendRequest(node, fillIn(question, place))
       faults.push(...findMissing(shape, answer, `${question.method} ${question.path}`))
@@ -163,14 +162,31 @@ describe('what else release 0.2 has stored', () => {
     await network.stop()
     await expectSound(dir, 3)
   })
+})
 
-  for (const [project, language] of [
-    ['project', 'node'],
-    ['pyproject', 'python']
+describe('what else release 0.3 has stored', () => {
+  it('is a network with a database, which goes on', needsLanguage('python'), async () => {
+    const base = await makeTempDir()
+    await unpackRelease('3', base)
+    const dir = join(base, 'sqlite-network')
+    const network = await startNetwork(dir)
+    const client = await HotPocketClient.connect(network.userUrls)
+    onCleanup(() => client.close())
+    expect(await client.request('three')).toEqual(['one', 'two', 'three'])
+    await network.stop()
+    await expectSound(dir, 1)
+  })
+})
+
+describe('a project as init made it', () => {
+  for (const [release, project, language] of [
+    ['2', 'project', 'node'],
+    ['2', 'pyproject', 'python'],
+    ['3', 'project', 'node']
   ] as const) {
-    it(`is a ${language} project, which runs with its copy of the library`, needsLanguage(language), async () => {
+    it(`runs with the ${language} library of release 0.${release}`, needsLanguage(language), async () => {
       const base = await makeTempDir()
-      await unpackRelease('2', base)
+      await unpackRelease(release, base)
       const args = [MAIN, 'dev', '--once', '--nodes', '1', '--base-port', String(await findFreeRow(10))]
       const running = promisify(execFile)(process.execPath, args, { cwd: join(base, project) })
       running.child.stdin?.end('add 2\nadd 3\nadd many\nget')

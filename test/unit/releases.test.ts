@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest'
+import { verifyReceipt } from '../../src/client/node.js'
 import { CONFIG_KEYS, type ConfigKey } from '../../src/config/index.js'
-import { listReleases, readReleaseSurface } from '../helpers/release.js'
+import { listReleases, readReleaseFile, readReleaseSample, readReleaseSurface } from '../helpers/release.js'
 import { readSurface } from '../helpers/surface.js'
 
 const current = readSurface()
@@ -16,7 +17,8 @@ function valuesOf(fragment: Record<string, unknown>): unknown[] {
 }
 
 describe.each(listReleases())('what scripts of release 0.%s use is still there', (name) => {
-  const { commands, exports, config } = readReleaseSurface(name)
+  const { commands, exports, config, routes = {} } = readReleaseSurface(name)
+  const { receipt } = readReleaseSample(name)
 
   it.each(Object.entries(commands))('hp-p2p %s', (command, { arguments: words, options }) => {
     const found = current.commands[command]
@@ -34,6 +36,18 @@ describe.each(listReleases())('what scripts of release 0.%s use is still there',
   it.each(Object.entries(exports))('import from %s', (entry, names) => {
     expect(current.exports[entry]).toEqual(expect.arrayContaining(names))
   })
+
+  it.each(Object.entries(routes))('%s', (route, parameters) => {
+    expect(current.routes?.[route]).toEqual(expect.arrayContaining(parameters))
+  })
+
+  if (receipt !== undefined) {
+    it('a saved receipt', () => {
+      const { network, request, answer } = receipt
+      const proven = verifyReceipt(readReleaseFile(name, 'receipt.json'), { network })
+      expect(proven).toMatchObject({ request, answer: { payload: answer } })
+    })
+  }
 
   it.each(Object.entries(config.properties))('%s in hp.cfg', (key, property) => {
     expect(current.config.properties).toHaveProperty([key])
