@@ -314,7 +314,7 @@ describe('operations', () => {
         void vi.waitFor(() => expect(signal).not.toBeNull(), { timeout: 30_000 }).then(() => call.destroy())
       })
     })
-    expect(await ended).toMatchObject({ code: 'refused', message: expect.stringMatching(/asked for it has ended/) })
+    expect(await ended).toMatchObject({ code: 'refused', message: expect.stringMatching(/has gone/) })
     expect(await adminRequest(dir, '/v1/status')).toEqual(STATUS)
   })
 

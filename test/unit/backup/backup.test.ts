@@ -500,7 +500,7 @@ describe('a file that is no good backup', () => {
       [[claim({ seq: 99 }), ...parts.slice(1)], 'did not agree'],
       [[claim({ stateRoot: '11'.repeat(32) }), ...parts.slice(1)], 'did not agree'],
       [[claim({ networkId: '11'.repeat(32) }), ...parts.slice(1)], 'another network'],
-      [[claim({ seq: -1 }), ...parts.slice(1)], 'cannot be'],
+      [[claim({ seq: -1 }), ...parts.slice(1)], 'its description is invalid'],
       [parts.toSpliced(first, 2), 'its state has root'],
       [parts.toSpliced(first + 1, 1), 'has not'],
       [parts.toSpliced(config, 2), 'no hp.cfg'],
