@@ -2,6 +2,7 @@ import { describeAdminRoutes } from './admin.js'
 import { describeClient, describePythonClient } from './clients.js'
 import { describeCommands } from './commands.js'
 import { describeContractLibraries } from './contracts/pages.js'
+import { describeHttpRoutes } from './http.js'
 
 const MARK = '<!-- `npm run generate:docs` makes this page from the source. -->\n'
 
@@ -9,6 +10,7 @@ const MARK = '<!-- `npm run generate:docs` makes this page from the source. -->\
 export function makeReferences(): Record<string, string> {
   return {
     commands: MARK + describeCommands(),
+    'http-routes': MARK + describeHttpRoutes(),
     'admin-routes': MARK + describeAdminRoutes(),
     'client-library': MARK + describeClient(),
     'python-client': MARK + describePythonClient(),

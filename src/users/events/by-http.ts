@@ -72,11 +72,13 @@ function send(exchange: Exchange, bytes: Buffer): Promise<boolean> {
   return exchange.write(Buffer.concat([Buffer.from(`retry: ${retryMs}\n\n`), bytes]))
 }
 
+export function errorOfRefusal({ code, reason, isFinal }: Refusal): HttpError {
+  return isFinal ? new HttpError(422, code, reason) : new HttpError(503, code, reason, { retryAfterMs: 1000 })
+}
+
 /** A browser gives up for good at any other status than 200, so it hears of a passing trouble within the stream. */
 async function refuse(exchange: Exchange, refusal: Refusal): Promise<void> {
-  const { code, reason, isFinal } = refusal
-  const isInStream = exchange.status !== null || (!isFinal && exchange.header('accept')?.includes(CONTENT_TYPE))
-  if (!isInStream)
-    throw isFinal ? new HttpError(422, code, reason) : new HttpError(503, code, reason, { retryAfterMs: 1000 })
+  const isInStream = exchange.status !== null || (!refusal.isFinal && exchange.header('accept')?.includes(CONTENT_TYPE))
+  if (!isInStream) throw errorOfRefusal(refusal)
   await send(exchange, encodeStatus({ type: 'refused', ...refusal }, SERVER_SENT))
 }

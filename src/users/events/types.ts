@@ -1,5 +1,6 @@
 import type { Cursor } from '../../codec/events/cursor.js'
 import type { PublicKey } from '../../model/index.js'
+import type { ReadErrorCode } from '../reads.js'
 
 /** A ledger whose result is final. Its time is null only while the node has not read it. */
 export type Head = Pick<Cursor, 'seq' | 'timeMs'>
@@ -26,7 +27,7 @@ export type Status =
   | ({ type: 'refused' } & Refusal)
 
 export interface Refusal {
-  code: string
+  code: ReadErrorCode | 'bad_request' | 'contract_error' | 'stopping' | 'internal'
   reason: string
   /** True if the same subscription would fail again, at any node. */
   isFinal: boolean

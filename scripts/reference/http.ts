@@ -1,0 +1,115 @@
+/** Makes the page of the users' routes from protocols/openapi.json, which test/unit/users/http ties to the server. */
+import { readFileSync } from 'node:fs'
+import { blocks, table } from './markdown.js'
+
+interface Described {
+  $ref?: string
+  description?: string
+}
+
+interface Schema extends Described {
+  properties?: Record<string, Schema>
+}
+
+interface Parameter extends Described {
+  name: string
+  in: string
+  required?: boolean
+}
+
+interface Response extends Described {
+  headers?: Record<string, Described>
+  content?: Record<string, { schema?: Schema }>
+}
+
+interface Operation extends Described {
+  summary: string
+  parameters?: Parameter[]
+  requestBody?: Described
+  responses: Record<string, Response>
+}
+
+export interface ApiDescription {
+  paths: Record<string, Record<string, Operation>>
+  components: {
+    'x-errors': { status: number; error: string; effect: string; description: string }[]
+    parameters: Record<string, Parameter>
+    responses: Record<string, Response>
+    schemas: Record<string, Schema>
+  }
+}
+
+const API: ApiDescription = JSON.parse(readFileSync(new URL('../../protocols/openapi.json', import.meta.url), 'utf8'))
+
+const resolve = <Part extends Described>(part: Part, shared: Record<string, Part>): Part =>
+  shared[part.$ref?.split('/').at(-1) ?? ''] ?? part
+
+const textOf = ({ description = '' }: Described): string =>
+  description.replace(/protocols\/[\w-]+\.md/g, (page) => `[${page}](../../${page})`)
+
+function fieldsOf({ properties = {} }: Schema, prefix = ''): string[][] {
+  return Object.entries(properties).flatMap(([name, field]) =>
+    field.description === undefined ? fieldsOf(field, `${prefix}${name}.`) : [[`\`${prefix}${name}\``, textOf(field)]]
+  )
+}
+
+function describeResponse([status, response]: [string, Response]): string[] {
+  const headers = Object.entries(response.headers ?? {}).map(
+    ([name, header]) => `Header \`${name}\`: ${textOf(header)}`
+  )
+  return [status, [textOf(response), ...headers].join('<br>')]
+}
+
+function describeRoute(title: string, operation: Operation): string {
+  const { components } = API
+  const inputs = (operation.parameters ?? [])
+    .map((each) => resolve(each, components.parameters))
+    .map((each) => [`\`${each.name}\``, each.in + (each.required ? ', required' : ''), textOf(each)])
+  if (operation.requestBody !== undefined) inputs.unshift(['', 'body', textOf(operation.requestBody)])
+  const responses = Object.entries(operation.responses)
+  const errors = responses.map(([status]) => status).filter((status) => Number(status) >= 400)
+  const answer = operation.responses['200']?.content?.['application/json']?.schema ?? {}
+  return blocks(
+    `## ${title}`,
+    `${operation.summary}. ${textOf(operation)}`.trim(),
+    table(['Name', 'In', 'Meaning'], inputs),
+    table(
+      ['Status', 'Response'],
+      [
+        ...responses.filter(([status]) => !errors.includes(status)).map(describeResponse),
+        [errors.join(', '), 'An [error](#errors).']
+      ]
+    ),
+    table(['Field', 'Meaning'], fieldsOf(resolve(answer, components.schemas)))
+  )
+}
+
+export function describeHttpRoutes(): string {
+  const routes = Object.entries(API.paths).flatMap(([path, operations]) =>
+    Object.entries(operations).map(([method, operation]) => ({ title: `${method.toUpperCase()} ${path}`, operation }))
+  )
+  const anchorOf = (title: string) => title.toLowerCase().replace(' ', '-').replace(/[/.]/g, '')
+  const overview = routes.map(({ title, operation }) => [`[\`${title}\`](#${anchorOf(title)})`, operation.summary])
+  const errors = API.components['x-errors'].map((each) => [
+    String(each.status),
+    `\`${each.error}\``,
+    `\`${each.effect}\``,
+    textOf(each)
+  ])
+  return `# HTTP routes
+
+Every node serves these routes on its users' port (\`pubport\`). [HTTP](../http.md) shows how to use them.
+Paths outside \`/v1/\` belong to the program's [web page](../http.md#a-web-page).
+
+${table(['Route', 'Use'], overview)}
+
+${blocks(...routes.map(({ title, operation }) => describeRoute(title, operation)))}
+
+## Errors
+
+An error is JSON with a code in \`error\`, an \`effect\`, and a \`reason\` for people to read.
+The \`effect\` says [whether the request ran, and what to do](../http.md#errors).
+
+${table(['Status', '`error`', '`effect`', 'Meaning'], errors)}
+`
+}
