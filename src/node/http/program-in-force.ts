@@ -25,7 +25,7 @@ const notReady = () =>
   })
 
 const FORM_UNKNOWN =
-  'this node cannot ask the program just now whether it has a library: try again, or add ?raw=false if it has, and ?raw if not'
+  'this node cannot tell just now whether the contract uses a library: try again, or add ?raw=false if it does and ?raw if it does not'
 
 /** The program that this node's executions have reached. Its methods reject with an HttpError while there is none. */
 export class ProgramInForce {

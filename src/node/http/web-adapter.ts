@@ -36,7 +36,7 @@ const READS_FOR_A_START = 8
 const START_PAUSE_MS = 100
 const NOTHING = Buffer.alloc(0)
 const OWN_KEY_REMEDY =
-  "your Idempotency-Key is not in the node's form, so repeat it only if the application honours that key"
+  'the node does not know the format of your Idempotency-Key, so repeat the request only if the application itself honours that key'
 
 /**
  * The node sets the first three itself. The others command the operator's proxy, or bind the operator's host name beyond
@@ -136,7 +136,7 @@ async function requestSigned(calls: Calls, exchange: Exchange, credentials: Cred
   const body = await exchange.body()
   const { method, target } = readMessage(onlyMessageOf(body))
   if (method !== exchange.method || target !== targetOf(exchange))
-    throw badRequest('the signed message has another method or path than this request: send it to its own')
+    throw badRequest('the signed message has another method or path than this request: use the ones that you signed')
   return (await calls.requestSigned(exchange, credentials, body, false)).answers[0] ?? null
 }
 
@@ -147,7 +147,9 @@ function onlyMessageOf(body: Buffer): Uint8Array {
   } catch (error) {
     if (!(error instanceof CodecError)) throw error
   }
-  throw badRequest('a signed body is a batch of one message, which is not raw: /v1/request takes other batches')
+  throw badRequest(
+    'a signed batch for this path must have one message, and must not be raw: send other batches to /v1/request'
+  )
 }
 
 function toResponse(answer: RequestAnswer | null): HttpResponse {

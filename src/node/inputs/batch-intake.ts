@@ -129,7 +129,7 @@ export class BatchIntake {
     const refusal = isNew ? this.#findRefusal(input, origin) : null
     if (refusal !== null) return refusal
     if (!this.#partners.proofs.isAuthentic(input)) {
-      return refuse('bad_signature', `the signature is not that of ${user} over exactly these bytes`)
+      return refuse('bad_signature', `the signature does not match the user ${user} and these bytes`)
     }
     if (isNew) return this.#queue(input, origin, isOneTime)
     return fate.status === 'open' ? { status: 'queued', id } : { ...fate, id }
@@ -173,14 +173,16 @@ export class BatchIntake {
     if (pending.isClosed) return refuse('stopping', 'the node is stopping: send the batch to another node')
     if (length > inputBytes()) return refuse('too_large', `a batch may have at most ${inputBytes()} bytes`)
     if (!knowsLiveBatches({ taken, timeMs: this.#last.timeMs })) {
-      return refuse('catching_up', 'this node does not know yet which batches were taken: try again, or try another')
+      return refuse('catching_up', 'this node is still catching up: try again, or ask another node')
     }
     const { nowMs } = this
     if (findObstacle({ networkId, taken }, nowMs, input) === 'premature') {
       const reason = `a batch may expire at most ${REQUEST_BATCH.lifeMs} ms from now, and it is ${nowMs} here: check the clock`
       return refuse('expiry_too_far', reason)
     }
-    return this.#shares.hasRoom(origin, length) ? null : refuse('busy', 'too many batches of this address wait here')
+    return this.#shares.hasRoom(origin, length)
+      ? null
+      : refuse('busy', 'too many requests from this address wait at this node: wait for answers')
   }
 
   #queue(input: BatchInput, origin: string, isOneTime: boolean): OfferVerdict {

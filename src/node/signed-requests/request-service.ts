@@ -62,7 +62,7 @@ const EXPIRED: Outcome = { status: 'not_executed', code: 'expired', reason: 'no 
 const FORGOTTEN: Outcome = {
   status: 'unknown',
   code: 'forgotten',
-  reason: 'this node does not know the ledgers that could have taken it: ask another node'
+  reason: 'this node lacks the ledgers that could hold the request: ask another node'
 }
 
 /** Gives each submitted batch its outcome, whether it is new, waiting, or has run long ago. */
@@ -276,7 +276,7 @@ export class RequestService implements Requests, LedgerFollower {
 }
 
 const CANCELLED = 'the wait was ended'
-const OVERDRAWN = 'this address has asked for too many recorded answers: try again soon'
+const OVERDRAWN = 'this address has repeated too many requests that were already answered: try again soon'
 const TOO_MANY_COPIES =
   "the request took effect, but its batch is too large for each request to get the user's whole output: await each answer"
 

@@ -121,9 +121,9 @@ export class EventHub implements Surroundings {
     const busy = (reason: string): Refusal => ({ code: 'busy', reason, isFinal: false })
     if (this.#isStopped) return STOPPING
     if ((this.#placesOf.get(address) ?? 0) + places > PLACES_PER_CONNECTION * connectionsPerAddress)
-      return busy('this address has too many subscriptions: end some')
+      return busy('this address has too many subscriptions: close some')
     if (this.#places + places > PLACES_PER_CONNECTION * connections)
-      return busy('this node has too many subscriptions: try another node or later')
+      return busy('this node has too many subscriptions: try again, or ask another node')
     return null
   }
 

@@ -18,7 +18,8 @@ export function checkRequest(topics: unknown, given: unknown, read: Uint8Array |
   if (fault !== null) return fault
   const cursor = typeof given === 'string' ? parseCursor(given) : null
   if (cursor === null && (given ?? null) !== null) return BAD_CURSOR
-  if (read !== null && read.length > READ_BYTES_MAX) return `a subscription's read may have ${READ_BYTES_MAX} bytes`
+  if (read !== null && read.length > READ_BYTES_MAX)
+    return `a subscription's read may have at most ${READ_BYTES_MAX} bytes`
   // A view would keep a larger buffer alive.
   return { patterns: [...new Set(topics as string[])].sort(), cursor, read: read && new Uint8Array(read) }
 }

@@ -14,7 +14,7 @@ const RENEWAL = { ms: 5000, ledgers: 64 }
 const AHEAD_MS = 1000
 
 const FORKED =
-  'the cursor is not of this history: it is of another network, or a recovery or a restore has undone its ledger'
+  'the cursor does not fit the ledgers here: it is from another network, or a recovery or a restore has undone its ledger'
 
 /** What all subscriptions share. */
 export interface Surroundings {

@@ -37,7 +37,7 @@ export class Origins {
     }
     const isForeign = this.#isLocal && origin !== undefined && !LOCAL_HOST.test(origin.replace(/^https?:\/\//, ''))
     if (isForeign || !this.allowsWebSocket(origin)) {
-      const remedy = 'its operator can add that to puborigins in hp.cfg'
+      const remedy = 'its operator can add the origin to puborigins in hp.cfg'
       throw new HttpError(403, 'foreign_origin', `this node does not serve pages of this origin: ${remedy}`)
     }
   }

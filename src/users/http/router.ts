@@ -13,7 +13,7 @@ export const INERT_HEADERS = {
 /** The API knows no cookies, so a page gains nothing from the browser in which it runs. */
 const CORS_HEADERS = { 'Access-Control-Allow-Origin': '*', 'Access-Control-Expose-Headers': '*' }
 const PREFLIGHT_HEADERS = { 'Access-Control-Allow-Headers': '*', 'Access-Control-Max-Age': 7200 }
-const NO_PAGE = `this port speaks WebSocket, and the HTTP of ${API_PREFIX}openapi.json; its program has no page\n`
+const NO_PAGE = `the program has no web page; this port speaks WebSocket, and has the HTTP routes that ${API_PREFIX}openapi.json lists\n`
 
 /** Reads the target, and sets the headers that even a refusal of this request has. @throws HttpError */
 export function aim(exchange: Exchange): void {
@@ -39,7 +39,7 @@ async function serveRoute(route: HttpRoute, exchange: Exchange): Promise<void> {
   if (exchange.method === 'OPTIONS')
     return await exchange.send(204, { Allow: allow, 'Access-Control-Allow-Methods': allow, ...PREFLIGHT_HEADERS })
   if (!methods.includes(exchange.method)) {
-    const reason = `${route.path} takes no ${exchange.method}: use ${route.methods.join(' or ')}`
+    const reason = `${route.path} does not accept ${exchange.method}: use ${route.methods.join(' or ')}`
     throw new HttpError(405, 'wrong_method', reason, { headers: { Allow: allow } })
   }
   exchange.parameters = parseQuery(exchange.query, route.parameters)

@@ -81,9 +81,15 @@ export class HttpShares {
     const { connectionsPerUser, messagesPerMinute } = this.#limits
     const who = 'one user, or the unsigned callers of one address,'
     if (this.#waiting.of(account) >= connectionsPerUser)
-      throw tooMany(`${who} may have ${connectionsPerUser} unanswered requests: wait for answers, or sign batches`)
+      throw tooMany(
+        `${who} may have ${connectionsPerUser} unanswered requests (pubmaxuserconns): wait for answers, or send many messages in one signed batch`
+      )
     const waitMs = this.#shared.pacer.take(account, messages)
-    if (waitMs > 0) throw tooMany(`${who} may send ${messagesPerMinute} messages a minute (pubmaxcpm): wait`, waitMs)
+    if (waitMs > 0)
+      throw tooMany(
+        `${who} may send ${messagesPerMinute} messages a minute (pubmaxcpm): wait as long as Retry-After says`,
+        waitMs
+      )
     this.#waiting.add(account, 1)
     return await work().finally(() => this.#waiting.add(account, -1))
   }

@@ -40,5 +40,5 @@ export function isSwitchedOn(parameters: ReadonlyMap<string, Buffer>, name: stri
   const value = parameters.get(name)?.toString() ?? 'false'
   if (['', 'true', '1'].includes(value)) return true
   if (['false', '0'].includes(value)) return false
-  throw badRequest(`the parameter ${name} must be true, false, or stand alone`)
+  throw badRequest(`the parameter ${name} must be true or false, or have no value`)
 }

@@ -70,7 +70,7 @@ export class HttpCalls {
   ): Promise<AnsweredBatch> {
     const { messages, expiryMs, networkId } = openBody(content)
     if (wantsReceipts && messages.length > RECEIPTS_MAX)
-      throw badRequest(`a batch with receipts may have ${RECEIPTS_MAX} messages: sign smaller batches`)
+      throw badRequest(`a batch with receipts may have at most ${RECEIPTS_MAX} messages: sign smaller batches`)
     checkSignature(credentials, content, 'the body')
     exchange.shares.countUser(exchange.address, credentials.user)
     // Anybody who has seen a batch can send it again, and must not use up its user's rate that way.
@@ -134,6 +134,10 @@ function openBody(content: Uint8Array): RequestBatch {
     return decodeRequestBatch(content)
   } catch (error) {
     if (!(error instanceof CodecError)) throw error
-    throw new HttpError(400, 'malformed', `${error.message}: a signed body is a batch, as protocols/requests.md says`)
+    throw new HttpError(
+      400,
+      'malformed',
+      `${error.message}: a signed request needs a batch as its body (see protocols/requests.md)`
+    )
   }
 }

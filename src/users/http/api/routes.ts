@@ -54,7 +54,7 @@ class Api {
     const isRaw = isSwitchedOn(exchange.parameters, 'raw')
     const inQuery = exchange.parameters.get('message')
     if ((exchange.method === 'POST') === (inQuery !== undefined))
-      throw badRequest('a read has one message: use GET /v1/read?message=..., or POST it as the body')
+      throw badRequest('a read needs exactly one message: use GET /v1/read?message=..., or POST it as the body')
     const message = inQuery ?? (await exchange.body())
     if (credentials !== null) {
       const expiryMs = parseReadExpiry(exchange.header('hp-expiry'), this.node.now())
@@ -97,7 +97,8 @@ class Api {
   }
 
   async #requestSigned(exchange: Exchange, credentials: Credentials, wantsReceipts: boolean): Promise<void> {
-    if (exchange.parameters.has('raw')) throw badRequest('a batch says in its flags whether it is raw: leave out ?raw')
+    if (exchange.parameters.has('raw'))
+      throw badRequest('?raw is only for unsigned requests: leave out ?raw, and set the flag in the signed batch')
     const answered = await this.calls.requestSigned(exchange, credentials, await exchange.body(), wantsReceipts)
     await sendAnswers(exchange, answered)
   }
