@@ -1,34 +1,67 @@
 import { OPERATIONS } from '../../src/admin/requests.js'
 import { READS } from '../../src/admin/routes.js'
+import { blocks, table } from './markdown.js'
+
+/** A route stands in the first section whose pattern fits its path. */
+const SECTIONS: [title: string, paths: RegExp][] = [
+  ['See how the node is doing', /^\/v1\/(status|id|doctor|console)$/],
+  ['Peers', /^\/v1\/(peers|ping)/],
+  ['Ledgers, state and backups', /^\/v1\/(ledgers|state|verify|backup|export)/],
+  ['Validators, settings and programs', /./]
+]
 
 export function describeAdminRoutes(): string {
-  const reads = [...READS].map(([path, { doc }]) => `| \`${path}\` | ${doc} |`)
+  const reads = [...READS].map(([path, { doc }]) => ({ path, row: [`\`GET ${path}\``, '', doc] }))
   const operations = [...OPERATIONS].map(([path, { doc, fields }]) => {
     const names = Object.entries(fields).map(([name, { type }]) => `\`${name}${type === 'optional' ? '?' : ''}\``)
-    return `| \`${path}\` | ${names.join(', ')} | ${doc} |`
+    return { path, row: [`\`POST ${path}\``, names.join(', '), doc] }
+  })
+  const sections = SECTIONS.map((section) => {
+    const own = [...reads, ...operations].filter(
+      ({ path }) => SECTIONS.find(([, paths]) => paths.test(path)) === section
+    )
+    return blocks(
+      `## ${section[0]}`,
+      table(
+        ['Route', 'Body', 'What it returns or does'],
+        own.map(({ row }) => row)
+      )
+    )
   })
   return `# Admin routes
 
-A running node answers HTTP with JSON on a Unix socket, which only the owner of its directory and root can open. The commands use these routes:
+Use these routes to watch or control a running node from your own scripts. The \`hp-p2p\` commands use them too.
+The node serves them on a Unix socket, which only the owner of the node's directory and root can open:
 
-    curl --unix-socket mynode/hist/admin.sock http://node/v1/status
+    $ curl --unix-socket mynode/hist/admin.sock http://node/v1/state
+    {"root":"fc929ead…","isIntact":true,"files":1,"bytes":17,"copy":null}
 
-In Node.js, \`adminRequest\` of the package [does the same](../operation.md#embed-a-node), and its types describe each answer.
-An error has the status 400, 404, 409 (refused) or 503 (not ready). The optional \`adminport\` serves only
-[health checks, metrics and the console](../monitoring.md).
+A POST needs the header \`Content-Type: application/json\` and a JSON object as its body. Fields with \`?\` are optional.
+In Node.js, [\`adminRequest\`](../operation.md#embed-a-node) makes these calls, and has a type for each answer.
+The optional \`adminport\` does not serve these routes. It has only [health checks, metrics and the console](../monitoring.md).
 
-## GET
+${blocks(...sections)}
 
-| Path | Answer |
+The field \`wish\` names the change that this node approves:
+
+| Change | \`wish\` |
 |---|---|
-${reads.join('\n')}
+| Add a validator | \`{"kind": "add-validator", "key": PUBLIC_KEY}\` |
+| Remove a validator | \`{"kind": "remove-validator", "key": PUBLIC_KEY}\` |
+| Change a setting | \`{"kind": "set", "name": NAME, "value": NUMBER}\` |
+| Deploy a program | \`{"kind": "program", "hash": HASH}\` |
 
-## POST
+## Errors
 
-The body is a JSON object. Fields with \`?\` may be left out.
+    $ curl --unix-socket mynode/hist/admin.sock http://node/v1/ledgers/9999
+    {"error":{"code":"not-found","message":"there is no ledger 9999: ledgers 1 to 21 are kept here"}}
 
-| Path | Fields | Effect |
+| Status | \`code\` | Meaning |
 |---|---|---|
-${operations.join('\n')}
+| 400 | \`bad-request\` | A parameter or a field is wrong or missing. |
+| 404 | \`not-found\` | The node does not have this route, or the thing that you named. |
+| 409 | \`refused\` | The node refuses to do this, and \`message\` says why. |
+| 500 | \`failed\` | The node failed. |
+| 503 | \`not-ready\` | The node cannot serve users just now. |
 `
 }

@@ -30,7 +30,7 @@ import { HotPocketClient } from 'hp-p2p/client'
 
 \`loadOrCreateKeyFile\`, \`nodeKeyTools\` and \`wsOpener\` exist only in Node.js, and \`loadOrCreateStoredKey\` only in browsers. A property with \`?\` is optional.
 
-${describeExports(['client/index.d.ts', 'client/node.d.ts'], GROUPS)}`
+${describeExports(['client/index.d.ts', 'client/node.d.ts'], GROUPS, ['Receipt', 'WebSocketLike'])}`
 }
 
 export function describePythonClient(): string {
@@ -38,7 +38,7 @@ export function describePythonClient(): string {
   return `# The Python client
 
 \`hp-p2p client --python > hp_client.py\` writes the client, which is one file for Python 3.8 or later.
-[Clients](../clients.md#python) shows how to use it, and the JavaScript library's page explains the [error codes](client-library.md#clienterrorcode).
+[Clients](../clients.md#python) shows how to use it, and the JavaScript library's page explains the [error codes](../../docs/reference/client-library.md#clienterrorcode).
 
 ${describePython('hp_client.py', groups, ['Client', 'Key'])}`
 }

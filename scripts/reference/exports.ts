@@ -2,11 +2,19 @@ import { fileURLToPath } from 'node:url'
 import ts from 'typescript'
 import { arrange, blocks, fenced, type Groups, table } from './markdown.js'
 
-/** Returns the sections for the exports of built modules. If two modules export a name, the first counts. */
-export function describeExports(declarations: string[], groups: Groups): string {
+/** Most readers look for these methods, so they stand before the others. */
+const FIRST_METHODS = ['connect', 'request', 'read', 'subscribe']
+
+/**
+ * Returns the sections for the exports of built modules. If two modules export a name, the first counts.
+ *
+ * @param brief the exports whose members users do not need
+ */
+export function describeExports(declarations: string[], groups: Groups, brief: readonly string[] = []): string {
   const entries = new Map<string, string>()
   for (const [name, nodes] of declarations.flatMap(exportsOf))
-    if (!entries.has(name)) entries.set(name, blocks(`### ${name}`, describe(name, nodes)))
+    if (!entries.has(name))
+      entries.set(name, blocks(`### ${name}`, brief.includes(name) ? docOf(...nodes) : describe(name, nodes)))
   return arrange(entries, groups)
 }
 
@@ -69,12 +77,12 @@ function describeValues(node: ts.TypeAliasDeclaration): string {
   return table(['Value', 'Meaning'], rows)
 }
 
-/** Properties become a table, and each method gets a heading. Constructors and private members are left out. */
+/** Properties become a table, and each method gets a heading. Private members, and those without a name, are left out. */
 function describeMembers(owner: string, node: ts.ClassDeclaration | ts.InterfaceDeclaration): string {
   const rows: string[][] = []
   const methods = new Map<string, ts.Node[]>()
   for (const member of node.members) {
-    const name = member.name?.getText() ?? (ts.isConstructorDeclaration(member) ? '#constructor' : '[key]')
+    const name = member.name?.getText() ?? '#unnamed'
     const isPrivate = /^(#|\[Symbol)/.test(name) || ts.getCombinedModifierFlags(member) & ts.ModifierFlags.Private
     if (isPrivate || commentOf(member).includes('@internal')) continue
     const { type, questionToken } = member as ts.PropertySignature
@@ -87,9 +95,12 @@ function describeMembers(owner: string, node: ts.ClassDeclaration | ts.Interface
         docOf(member)
       ])
   }
-  const sections = [...methods].map(([name, overloads]) =>
-    blocks(`#### ${owner}.${name}`, fenced('ts', codeOf(...overloads)), docOf(...overloads))
-  )
+  const rank = (name: string) => [...FIRST_METHODS, name].indexOf(name)
+  const sections = [...methods]
+    .sort(([a], [b]) => rank(a) - rank(b))
+    .map(([name, overloads]) =>
+      blocks(`#### ${owner}.${name}`, fenced('ts', codeOf(...overloads)), docOf(...overloads))
+    )
   return blocks(table(['Property', 'Type', 'Meaning'], rows), ...sections)
 }
 

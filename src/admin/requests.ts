@@ -87,7 +87,7 @@ function linkToConsole(source: AdminSource, { port }: v.InferOutput<typeof CONSO
 }
 
 export const OPERATIONS: ReadonlyMap<string, Operation> = new Map<string, Operation>([
-  ['/v1/console', operation('Issues a link that signs in to the console.', CONSOLE, linkToConsole)],
+  ['/v1/console', operation('Returns a link that signs one browser in to the console.', CONSOLE, linkToConsole)],
   [
     '/v1/wishes',
     operation('Approves a change of the validators, a setting or the program.', WISH, (source, request) =>
@@ -96,8 +96,10 @@ export const OPERATIONS: ReadonlyMap<string, Operation> = new Map<string, Operat
   ],
   [
     '/v1/programs/describe',
-    operation('Describes a program, and fetches it from peers if necessary.', PROGRAM, (source, body, signal) =>
-      source.describeProgram(body.hash, signal)
+    operation(
+      'Describes the program with this hash, and fetches it from peers if necessary.',
+      PROGRAM,
+      (source, body, signal) => source.describeProgram(body.hash, signal)
     )
   ],
   [
@@ -108,30 +110,45 @@ export const OPERATIONS: ReadonlyMap<string, Operation> = new Map<string, Operat
   ],
   [
     '/v1/invitations/revoke',
-    operation('Withdraws the approvals of all invitations.', v.strictObject({}), (source) => source.revokeInvitations())
+    operation('Withdraws the approvals of all open invitations.', v.strictObject({}), (source) =>
+      source.revokeInvitations()
+    )
   ],
-  ['/v1/peers/connect', operation('Dials a peer.', CONNECT, (source, { address }) => source.connectPeer(address))],
-  ['/v1/peers/ban', operation('Disconnects a peer and refuses it.', BAN, (source, request) => source.banPeer(request))],
-  ['/v1/peers/unban', operation('Lifts a ban.', UNBAN, (source, request) => source.unbanPeer(request.peer))],
+  [
+    '/v1/peers/connect',
+    operation('Connects to the peer at this address.', CONNECT, (source, { address }) => source.connectPeer(address))
+  ],
+  [
+    '/v1/peers/ban',
+    operation('Disconnects a peer, and refuses its connections from then on.', BAN, (source, request) =>
+      source.banPeer(request)
+    )
+  ],
+  [
+    '/v1/peers/unban',
+    operation('Lets a banned peer connect again.', UNBAN, (source, request) => source.unbanPeer(request.peer))
+  ],
   [
     '/v1/ping',
-    operation('Measures round trips to a peer.', PING, (source, request) => source.ping(request.peer, request.count))
+    operation('Measures the round-trip time to a peer.', PING, (source, request) =>
+      source.ping(request.peer, request.count)
+    )
   ],
   [
     '/v1/backup',
-    operation('Writes the ledgers and the state into a file.', BACKUP, (source, request, signal) =>
+    operation('Writes a backup of the ledgers and the state to an absolute path.', BACKUP, (source, request, signal) =>
       source.backup(request, signal)
     )
   ],
   [
     '/v1/export',
-    operation('Writes ledgers with their proofs into a file.', EXPORT, (source, request, signal) =>
+    operation('Writes ledgers with their proofs to an absolute path.', EXPORT, (source, request, signal) =>
       source.exportLedgers(request, signal)
     )
   ],
   [
     '/v1/state/diff',
-    operation('Compares the state with that of a peer.', STATE_DIFF, (source, request) => source.stateDiff(request))
+    operation("Compares this node's state with a peer's.", STATE_DIFF, (source, request) => source.stateDiff(request))
   ]
 ])
 

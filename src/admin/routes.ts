@@ -65,19 +65,31 @@ interface Read {
 }
 
 export const READS: ReadonlyMap<string, Read> = new Map<string, Read>([
-  ['/v1/id', { doc: 'The public key, peer id, addresses and network id.', answer: (source) => source.id() }],
-  ['/v1/status', { doc: 'What `status --json` prints.', answer: (source) => source.status() }],
-  ['/v1/peers', { doc: 'The peers that the node knows.', answer: (source) => source.peers() }],
-  ['/v1/unl', { doc: 'The validators, and the changes that are approved.', answer: (source) => source.unl() }],
-  ['/v1/config', { doc: 'The settings in force.', answer: (source) => source.config() }],
+  [
+    '/v1/id',
+    { doc: "The node's public key, peer id and addresses, and the network's id.", answer: (source) => source.id() }
+  ],
+  [
+    '/v1/status',
+    { doc: 'How the node is doing, as `hp-p2p status --json` prints it.', answer: (source) => source.status() }
+  ],
+  [
+    '/v1/peers',
+    { doc: 'The peers that the node knows, and how it is connected to each.', answer: (source) => source.peers() }
+  ],
+  [
+    '/v1/unl',
+    { doc: 'The validator list (UNL), and the approvals of changes to it.', answer: (source) => source.unl() }
+  ],
+  ['/v1/config', { doc: "The network's current settings.", answer: (source) => source.config() }],
   ['/v1/programs', { doc: 'The programs that are deployed or approved.', answer: (source) => source.deployments() }],
-  ['/v1/doctor', { doc: 'The findings of `doctor`, after a few seconds.', answer: getDoctor }],
-  ['/v1/verify', { doc: 'Verifies the whole chain, which may take long.', answer: getVerify }],
-  ['/v1/state', { doc: 'The root of the state.', answer: (source) => source.state() }],
+  ['/v1/doctor', { doc: 'The findings of `hp-p2p doctor`. This takes a few seconds.', answer: getDoctor }],
+  ['/v1/verify', { doc: 'The result of checking all stored ledgers. This may take long.', answer: getVerify }],
+  ['/v1/state', { doc: "The hash (root) and size of the contract's state.", answer: (source) => source.state() }],
   [
     '/v1/state/roots/{root}',
     {
-      doc: 'The newest ledger that agrees on this state root.',
+      doc: 'The newest ledger whose agreed state has this hash.',
       name: /^[0-9a-f]{64}$/,
       answer: (source, root) => source.stateRoot(root)
     }
@@ -85,7 +97,7 @@ export const READS: ReadonlyMap<string, Read> = new Map<string, Read>([
   [
     '/v1/ledgers',
     {
-      doc: `The newest ${DEFAULT_LEDGERS} ledgers. \`?from=N&count=N\` selects up to ${MAX_LEDGERS} others.`,
+      doc: `The newest ${DEFAULT_LEDGERS} ledgers. \`?from=N&count=M\` lists up to ${MAX_LEDGERS}, from ledger N on.`,
       answer: (source, _, query) => getLedgers(source, query)
     }
   ],

@@ -3,20 +3,23 @@ import type { HotPocketClientError } from './errors.js'
 import { decodeAnswer, isFrame, NO_ID, splitFrames } from './frames.js'
 import type { Notice } from './messages.js'
 
+/** What the contract wrote to the user. */
 export interface Output {
+  /** The output, byte for byte. */
   bytes: Uint8Array
-  /** The output as text when the node sent it as text, else null. */
+  /** The output as text if the node sent it as text, and otherwise null. */
   text: string | null
 }
 
+/** The names that `client.on` takes, and what each listener gets. */
 export interface ClientEvents {
-  /** Connected, and the challenge is answered: inputs may be sent. */
+  /** The client has connected, and may send inputs. */
   open: { url: string; challenge: string }
-  /** All that the contract wrote to this user in one ledger, byte for byte, but for the answers to signed requests. */
+  /** All that the contract wrote to this user in one ledger, except the answers to signed requests. */
   output: Output
-  /** A value that the contract's library sent to this user unasked. */
+  /** A value that the contract sent to this user with `ledger.send`. */
   message: unknown
-  /** Why an input is in no ledger, or what became of a ledger. */
+  /** The node reports a refused input, or a failed execution. */
   notice: Notice
   /** A connection ended. Its unanswered inputs may or may not be in a ledger. */
   close: { url: string; code: number; reason: string; willReconnect: boolean }

@@ -42,13 +42,14 @@ export type { ClientEvents, ClientOptions, Output }
 const OWN_NOTICES = ['input_rate', 'inputs_unread', 'requests_settled', 'not_listening', 'listening']
 
 /**
- * A user of a Hot Pocket network. The client connects to one of several nodes, and fails over to the next node. It
- * resends signed requests, which run once however often they are sent. It never resends an unsigned input.
+ * One user's connection to a network. If the connection is lost, the client moves to the next node and sends its signed
+ * requests again. They still run only once. It never resends an unsigned input.
  *
- * In Node.js, a connection counts as lost after half a minute of silence. Browsers hide pings, and may need minutes to
- * notice a frozen node. Send an occasional input if that matters.
+ * In Node.js, a connection counts as lost after half a minute of silence. A browser may need minutes to notice a frozen
+ * node. Send an occasional input if that matters.
  */
 export class HotPocketClient {
+  /** The user as the contract sees it, in 64 hex digits. */
   readonly publicKey: string
   readonly #urls: string[]
   readonly #keyPair: KeyPair
@@ -64,7 +65,9 @@ export class HotPocketClient {
   readonly #subscriptions: Subscriptions
   readonly #backoff: ReconnectBackoff
   readonly #detachSignal: () => void
+  /** `on(name, listener)` listens for one of the `ClientEvents`. */
   readonly on: ClientEmitter['on']
+  /** `off(name, listener)` removes a listener. */
   readonly off: ClientEmitter['off']
   #connection: OpenConnection | null = null
   #urlIndex = 0
@@ -105,8 +108,8 @@ export class HotPocketClient {
   }
 
   /**
-   * Tries each URL once, in order, until a node sends a challenge. Rejects with a HotPocketClientError if no node does.
-   * A node that refuses the answer closes the connection later: see the `close` and `error` events.
+   * Connects to the first node that answers, and tries each URL once. Rejects if no node answers. A node that refuses
+   * this user closes the connection later, which the events `close` and `error` report.
    */
   static async connect(urls: string | string[], options: ClientOptions = {}): Promise<HotPocketClient> {
     const list = checkUrls(urls)
@@ -119,19 +122,19 @@ export class HotPocketClient {
     return client
   }
 
-  /** The node that the client is connected to, null while it is not. */
+  /** The address of the current node, or null while the client is disconnected. */
   get url(): string | null {
     return this.#connection?.url ?? null
   }
 
-  /** The current connection's challenge, which is part of its input ids. It is null while disconnected. */
+  /** The random text that the node sent for this connection, or null. It is part of the ids of unsigned inputs. */
   get challenge(): string | null {
     return this.#connection?.challenge ?? null
   }
 
   /**
-   * Sends an input. Returns its number on this connection, by which a notice names it. Throws `not_connected` or
-   * `too_much_unsent`; nothing is kept for later. It is signed only in a network that takes no unsigned inputs.
+   * Sends an input to any contract, and waits for no answer. Returns the number by which notices name the input. Throws
+   * `not_connected` or `too_much_unsent`. The input is signed only if the network takes no unsigned inputs.
    */
   send(input: string | Uint8Array): number {
     const socket = this.#connection?.socket
@@ -147,8 +150,8 @@ export class HotPocketClient {
   }
 
   /**
-   * Sends a request to a contract that uses a contract library, and resolves with the agreed answer. It is signed
-   * wherever the network can, and then outlasts lost connections. An unsigned request is never sent twice.
+   * Runs a request on all nodes, and resolves with the agreed answer. The contract needs a library or an adapter. The
+   * request is signed if the network supports that, and then survives a lost connection.
    */
   request<Answer = unknown>(message: Message, options: RequestOptions & { receipt: true }): Promise<WithReceipt<Answer>>
   request<Answer = unknown>(message: Message, options?: RequestOptions): Promise<Answer>
@@ -163,7 +166,7 @@ export class HotPocketClient {
     })
   }
 
-  /** A signed request for any contract. The input passes byte for byte, and has a signature of its own. */
+  /** Runs a signed request whose input and output pass byte for byte. It works with any contract. */
   requestRaw(input: string | Uint8Array, options: RequestOptions = {}): Promise<RawAnswer> {
     return withDeadline(options, async (signal) =>
       rawResultOf(await this.#post(copyMessage(input), true, null, options, signal), options)
@@ -187,14 +190,14 @@ export class HotPocketClient {
   }
 
   /**
-   * Asks the contract without a ledger: one node runs it on the last agreed state, which cannot change. A contract
-   * without a library gets the message as a line.
+   * Asks one node, which runs the contract on the last agreed state and changes nothing. A contract without a library
+   * gets the message as a line.
    */
   async read<Answer = unknown>(message: Message, options: CallOptions = {}): Promise<Answer> {
     return decodeAnswer(answerOfRead((await this.readRaw(encodeLine(message), options)).bytes)) as Answer
   }
 
-  /** A read whose input and output pass byte for byte. */
+  /** Like `read`, but input and output pass byte for byte. */
   readRaw(input: string | Uint8Array, options: CallOptions = {}): Promise<Output> {
     return withDeadline(options, async (signal) => {
       for (let isRepeated = false; ; isRepeated = true) {
@@ -212,8 +215,8 @@ export class HotPocketClient {
   }
 
   /**
-   * Follows the contract's events on these topics; one that ends with `*` is a prefix. From the moment that this resolves,
-   * each event comes once, across reconnects and nodes.
+   * Follows the contract's events on these topics. A topic that ends with `*` is a prefix. Once this has resolved, each
+   * event comes exactly once, also after a reconnect.
    */
   subscribe<Value = unknown, State = unknown>(
     topics: string | readonly string[],
@@ -235,8 +238,8 @@ export class HotPocketClient {
   }
 
   /**
-   * Ends the client, and waits until the connection is closed. Close code 1000 means that the node has read all inputs.
-   * Repeated calls are safe.
+   * Ends the client, and waits until the connection is closed. You may call it twice. The code 1000 in the event
+   * `close` means that the node has read all inputs.
    */
   async close(): Promise<void> {
     const open = this.#connection

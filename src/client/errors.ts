@@ -1,43 +1,47 @@
 import type { Receipt } from '../model/index.js'
 
+/** Why a call has failed. */
 export type ClientErrorCode =
-  /** No URL could be reached. */
+  /** No node could be reached. */
   | 'connect_failed'
-  /** The node did not send its challenge, or an answer, in time. */
+  /** The node did not answer in time. A request may still run. */
   | 'timeout'
-  /** The other side does not speak this protocol. */
+  /** The address does not belong to the users' port (`pubport`) of a node. */
   | 'bad_challenge'
   /** The node rejected this client, and a retry would fail too. */
   | 'refused'
-  /** The node and the option `recoveries` name different recoveries. */
+  /** The node has accepted other recoveries than the option `recoveries` names. */
   | 'unaccepted_recovery'
-  /** The node or the network closed the connection. */
+  /** The connection was closed. An unsigned request may still run. */
   | 'closed'
-  /** `send` without a connection. */
+  /** `send` was called without a connection, or the client has ended. */
   | 'not_connected'
-  /** `send` while too much waits to be sent. */
+  /** Too many bytes wait to be sent. Slow down. */
   | 'too_much_unsent'
   /** `signal` was aborted or `close` was called. */
   | 'aborted'
   /** A key or key file is not usable. */
   | 'bad_key'
-  /** This environment lacks something: a WebSocket, WebCrypto. Or the node serves no reads, or no signed requests. */
+  /** The node serves no reads or no signed requests, or this environment lacks WebSocket or WebCrypto. */
   | 'unsupported'
-  /** The contract answered with an error, whose text is the message. */
+  /** The contract refused the message. The error's `message` is the contract's text. */
   | 'contract_error'
-  /** The node did not take the request, which is in no ledger. */
+  /** The node refused the request, so it is in no ledger. */
   | 'input_refused'
-  /** The request's ledger failed or was void, or no ledger took it in its life. The request may be sent again. */
+  /** The request expired, or its execution failed or was discarded. You may send it again. */
   | 'no_effect'
-  /** The request was executed, but the nodes did not agree on the outputs of its ledger. Sending it again repeats it. */
+  /** The request ran, but the nodes did not agree on its answer. If you send it again, it runs twice. */
   | 'answer_dropped'
-  /** The contract ran, but wrote no answer that names the request. */
+  /** The request ran, but the contract did not answer it. */
   | 'no_answer'
-  /** The answer is malformed, or belongs to an altered request, or its receipt is false. */
+  /**
+   * The answer is malformed, belongs to an altered request, or has an invalid receipt. JSON counts as malformed if it
+   * has more than 1,000 levels, or 16 MiB outside its strings.
+   */
   | 'bad_answer'
   /** The node cannot run a read just now. */
   | 'busy'
-  /** A subscription has lost events, and has no callback for that. */
+  /** A subscription has lost events, and has neither `onGap` nor `onState`. */
   | 'gap'
   /** The contract failed in a read. */
   | 'read_failed'
@@ -47,7 +51,7 @@ export type ClientErrorCode =
   | 'wrong_network'
   /** This machine's clock is so far behind that the request expired. It had no effect. */
   | 'wrong_clock'
-  /** No node could tell, or prove, what became of a signed request. It may have been executed. */
+  /** No node could tell or prove what became of a signed request. It may have run. */
   | 'unknown_outcome'
 
 export interface ClientErrorDetails {
@@ -60,14 +64,18 @@ export interface ClientErrorDetails {
   receipt?: Receipt | undefined
 }
 
-/** Every error of the client library. */
+/** The error with which calls fail. Test its `code`, because its `message` is meant for people. */
 export class HotPocketClientError extends Error {
   override readonly name = 'HotPocketClientError'
+  /** Why the call has failed. */
   readonly code: ClientErrorCode
+  /** The node that caused the error, if it is known. */
   readonly url: string | undefined
+  /** The WebSocket's close code, if the connection was closed. */
   readonly closeCode: number | undefined
+  /** The node's reason for closing the connection. */
   readonly closeReason: string | undefined
-  /** The ledger that took a signed request, if the node has named it. */
+  /** The number of the ledger that took a signed request, if the node has named it. */
   readonly seq: number | undefined
   /** Proves a `contract_error` or `no_answer`, if a receipt was asked for. */
   readonly receipt: Receipt | undefined

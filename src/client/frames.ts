@@ -3,7 +3,7 @@ import { type JsonBounds, JsonBoundsError, parseJson } from '../base/json.js'
 import type { RequestAnswer } from '../model/index.js'
 import { HotPocketClientError } from './errors.js'
 
-/** Text and bytes are sent as they are, and anything else as JSON. */
+/** What you send to the contract. Text and bytes are sent as they are, and anything else as JSON. */
 export type Message = string | Uint8Array | number | boolean | object | null
 
 export type FrameKind = 'request' | 'confirm' | 'text' | 'json' | 'bytes' | 'error'

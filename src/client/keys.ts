@@ -4,16 +4,17 @@ import { HotPocketClientError } from './errors.js'
 
 /** A user's ed25519 keys. */
 export interface KeyPair {
-  /** 64 hex digits. */
+  /** The public key, in 64 hex digits. */
   publicKey: string
-  /** 32 bytes seed, then 32 bytes public key. */
+  /** The 32 bytes of the seed, followed by the 32 bytes of the public key. */
   secretKey: Uint8Array
 }
 
 /** Creates keys and signatures. Browsers use WebCrypto, and Node.js uses node:crypto. */
 export interface KeyTools {
+  /** Makes a new ed25519 key pair. */
   createKeyPair(): KeyPair | Promise<KeyPair>
-  /** ed25519 signature of the exact bytes, 64 bytes. */
+  /** Returns the 64 bytes of the ed25519 signature over exactly these bytes. */
   sign(data: Uint8Array, keyPair: KeyPair): Uint8Array | Promise<Uint8Array>
 }
 
@@ -36,7 +37,7 @@ const importSeed = (seed: Uint8Array) =>
 
 const nativeKeys = new WeakMap<KeyPair, ReturnType<typeof importSeed>>()
 
-/** Keys for every environment with WebCrypto. */
+/** Makes keys and signatures with WebCrypto. It is the default in browsers. */
 export const webKeyTools: KeyTools = {
   async createKeyPair() {
     requireWebCrypto()

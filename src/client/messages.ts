@@ -1,17 +1,19 @@
 import { type JsonBounds, parseJson, tryParseJson } from '../base/json.js'
 import { HotPocketClientError } from './errors.js'
 
-/** A message from the node that is not an output. `notice` names its kind. */
+/** A report from the node about inputs or ledgers. */
 export interface Notice {
+  /** The kind of notice, such as `input_refused`. */
   notice: string
-  /** `input_refused`: which input of this connection, as `send` returned it. `inputs_unread`: the first of them. */
+  /** For `input_refused`, the number that `send` returned. For `inputs_unread`, the first such number. */
   input?: number
-  /** `input_dropped`: the id of the input. */
+  /** For `input_dropped`, the id of the input. */
   id?: string
-  /** `inputs_settled`: the ids of the inputs. */
+  /** For `inputs_settled`, the ids of the inputs. */
   ids?: string[]
-  /** The ledger that it is about. */
+  /** The number of the ledger that the notice is about. */
   seq?: number
+  /** The cause, in words. */
   reason?: string
   [field: string]: unknown
 }

@@ -35,7 +35,7 @@ const signers = new WeakMap<KeyPair, Signer>()
 
 checkSignaturesWith(verifySignature)
 
-/** Keys by node:crypto. */
+/** Makes keys and signatures with node:crypto. It is the default in Node.js. */
 export const nodeKeyTools: KeyTools = {
   createKeyPair: () => createKeyPair(),
   sign: (data, keyPair) => {
@@ -101,9 +101,9 @@ class PatientWebSocket extends WebSocket {
 }
 
 /**
- * Opens `ws` sockets. `tls` adds options for wss://, such as `ca` for a self-signed certificate. A socket pings after
- * `silentMs` of silence, and ends if the silence lasts as long again. A closing socket ends after `closingMs` of
- * silence.
+ * Returns a value for the option `openWebSocket`. `tls` holds options for wss://, such as `ca` for a self-signed
+ * certificate. A socket pings after `silentMs` of silence, and ends if the silence lasts as long again. A closing
+ * socket ends after `closingMs` of silence.
  */
 export function wsOpener(
   tls: { ca?: string | Buffer; rejectUnauthorized?: boolean; localAddress?: string } = {},

@@ -3,42 +3,49 @@ import { type KeyPair, type KeyTools, webKeyTools } from './keys.js'
 import { isNetworkId } from './signed/terms.js'
 import { type OpenWebSocket, openGlobalWebSocket } from './web-socket.js'
 
+/** The options of `HotPocketClient.connect`. */
 export interface ClientOptions {
-  /** By default the client creates a new key pair. */
+  /** The user's keys. By default, the client makes new ones. */
   keyPair?: KeyPair
-  /** Ends the client when aborted. */
-  signal?: AbortSignal
-  /** False: the client ends with the first connection that is lost. Default true. */
-  reconnect?: boolean
   /**
-   * The first and the longest reconnect delay, in ms. The delay grows by half with each attempt. The defaults are 250
-   * and 30,000.
+   * The network's id. The client then signs every request, and verifies the receipt of every answer. You still have to
+   * trust the node for reads, outputs, events and errors that say "no effect".
    */
-  minDelayMs?: number
-  maxDelayMs?: number
-  /** Time for a node to send its challenge, ms. Default 10,000. */
-  connectTimeoutMs?: number
-  /** `send` refuses when more bytes than this wait to be sent. Default 64 MiB. */
-  maxUnsentBytes?: number
-  /** The optional notices to request: `inputs_settled`, `input_rate`, `standstill`. None is requested by default. */
-  notices?: readonly string[]
+  network?: string | undefined
   /**
-   * The recoveries to accept, each as `HASH` or `SEQ:HASH`. A node that does not name exactly these is refused. Default:
-   * none.
+   * Public keys of validators that you know. A receipt then needs enough of their signatures, so former validators
+   * cannot forge one.
+   */
+  validators?: readonly string[] | undefined
+  /**
+   * The recoveries that you accept, each as `HASH` or `SEQ:HASH`. The client refuses a node that names other ones. The
+   * default is none.
    */
   recoveries?: readonly string[] | undefined
   /**
-   * The network's id. The client then signs every request, and accepts only an answer whose receipt it has verified.
-   * Reads, outputs, events and errors that say "no effect" remain the node's word.
+   * With true, a request fails if it cannot be signed. With false, none is signed. By default, the client signs if the
+   * network supports it.
    */
-  network?: string | undefined
-  /** The validators that you know. A receipt counts only if enough of them have signed it, so former validators can forge none. */
-  validators?: readonly string[] | undefined
-  /** True: a request fails where it cannot be signed. False: never sign. By default, sign wherever the network can. */
   sign?: boolean | undefined
-  /** The client moves to the next node when a signed request has had no outcome for this long, ms. Default 10,000. */
+  /** Closes the client when it is aborted. */
+  signal?: AbortSignal
+  /** With false, the client ends when it loses its connection. The default is true. */
+  reconnect?: boolean
+  /** How long a signed request waits for one node before the client tries the next. The default is 10,000. */
   patienceMs?: number
+  /** How long a node may take to answer a new connection. The default is 10,000. */
+  connectTimeoutMs?: number
+  /** The first pause before a reconnect. It grows by half with each attempt. The default is 250. */
+  minDelayMs?: number
+  /** The longest pause before a reconnect. The default is 30,000. */
+  maxDelayMs?: number
+  /** `send` throws while more bytes than this wait to be sent. The default is 64 MiB. */
+  maxUnsentBytes?: number
+  /** Further notices to ask for: `inputs_settled`, `input_rate`, `standstill`. The default is none. */
+  notices?: readonly string[]
+  /** Opens the sockets, for example with your own TLS options. See `wsOpener`. */
   openWebSocket?: OpenWebSocket
+  /** Makes keys and signatures, if you want to do that yourself. */
   keyTools?: KeyTools
 }
 
@@ -64,7 +71,8 @@ export function withDefaults(options: ClientOptions): Settings {
   const settings: Settings = { ...CLIENT_DEFAULTS, ...Object.fromEntries(given) }
   if (settings.network === undefined) return settings
   const network = String(settings.network).toLowerCase()
-  if (!isNetworkId(network)) throw new HotPocketClientError('wrong_network', 'a network id has 64 hex digits')
+  if (!isNetworkId(network))
+    throw new HotPocketClientError('wrong_network', 'a network id has 64 hex digits: `hp-p2p status` shows it')
   if (settings.sign === false) throw new TypeError('`network` needs signed requests: leave out `sign: false`')
   return { ...settings, network, sign: true }
 }

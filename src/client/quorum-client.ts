@@ -10,6 +10,7 @@ import { lifeOf, type RequestOptions, resultOf, type WithReceipt } from './signe
 import { type CallOptions, type Ending, forkSignal, withDeadline } from './waiting.js'
 import { type Witness, Witnesses } from './witnesses.js'
 
+/** The options of `QuorumClient.connect`. */
 export interface QuorumOptions extends Omit<ClientOptions, 'notices' | 'reconnect' | 'maxDelayMs' | 'patienceMs'> {
   /** How many nodes must give the same answer. The default is more than half of them. */
   agree?: number
@@ -27,12 +28,14 @@ const REFUSING_CLOSE_CODES = [1009, 4008]
 const delay = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms))
 
 /**
- * A user who trusts no single node. An answer or an error counts only when `agree` nodes have given it. A signed request
- * goes to all nodes, and runs once. An unsigned one goes through one node, and the contract repeats it with its answer.
+ * A client that trusts no single node. An answer or an error counts only when `agree` nodes have given it. A signed
+ * request goes to all nodes, and runs once.
  */
 export class QuorumClient {
   private constructor(
+    /** The user as the contract sees it, in 64 hex digits. */
     readonly publicKey: string,
+    /** How many nodes must give the same answer. */
     readonly agree: number,
     private readonly witnesses: Witnesses,
     private readonly signer: QuorumSigner
@@ -61,7 +64,7 @@ export class QuorumClient {
     return new QuorumClient(keyPair.publicKey, agree, witnesses, signer)
   }
 
-  /** Like `HotPocketClient.request`. Rejects with `no_agreement` once `agree` equal answers are out of reach. */
+  /** Like `HotPocketClient.request`. Rejects with `no_agreement` if fewer than `agree` nodes give the same answer. */
   request<Answer = unknown>(message: Message, options: RequestOptions & { receipt: true }): Promise<WithReceipt<Answer>>
   request<Answer = unknown>(message: Message, options?: RequestOptions): Promise<Answer>
   request(message: Message, options: RequestOptions = {}): Promise<unknown> {
@@ -115,6 +118,7 @@ export class QuorumClient {
     })
   }
 
+  /** Closes all connections. */
   close(): Promise<void> {
     return this.witnesses.close()
   }

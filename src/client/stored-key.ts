@@ -2,7 +2,7 @@ import { bytesToHex, hexToBytes } from '@noble/hashes/utils.js'
 import { HotPocketClientError } from './errors.js'
 import { type KeyPair, webKeyTools } from './keys.js'
 
-/** Keeps a browser's user in `localStorage`. Every script of the page's origin can read the key there. */
+/** Loads a key pair from `localStorage`, and creates it if it is missing. Every script of the origin can read it. */
 export async function loadOrCreateStoredKey(name = 'hp-p2p-key'): Promise<KeyPair> {
   if (localStorage.getItem(name) === null) {
     const { secretKey } = await webKeyTools.createKeyPair()

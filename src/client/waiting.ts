@@ -1,9 +1,10 @@
 import { HotPocketClientError } from './errors.js'
 
+/** The options of `read` and `readRaw`. */
 export interface CallOptions {
-  /** How long to wait for the answer, a reconnect included. The default is 60,000. */
+  /** How long to wait for the answer, including any reconnect. The default is 60,000. */
   timeoutMs?: number
-  /** Ends the wait. A request that was sent may still be executed. */
+  /** Ends the wait when it is aborted. A request that was sent may still run. */
   signal?: AbortSignal
 }
 

@@ -15,6 +15,7 @@ export interface WebSocketLike {
   terminate?(): void
 }
 
+/** Opens a socket to a node. The option `openWebSocket` takes such a function. */
 export type OpenWebSocket = (url: string) => WebSocketLike | Promise<WebSocketLike>
 
 export const OPEN = 1

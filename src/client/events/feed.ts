@@ -78,7 +78,10 @@ export class Feed {
     const { calls } = this.#host.line
     if (calls === null || this.#isPaused || this.#isEnded) return
     if (!calls.serves('subscribe')) {
-      return void this.#refused({ code: 'off', reason: 'the node serves no events: it runs an older release' })
+      return void this.#refused({
+        code: 'off',
+        reason: 'the node serves no events, because it runs an older release: use another node'
+      })
     }
     const { topics, read } = this.#options
     const head = encodeMessage(JSON.stringify({ topics, cursor: this.#cursor, listens: this.#host.listens() }))

@@ -3,23 +3,27 @@ import { type JsonBounds, tryParseJson } from '../../base/json.js'
 import { parseCursor } from '../../codec/events/cursor.js'
 import { decodeText } from '../frames.js'
 
+/** An event that the contract has emitted. */
 export interface ContractEvent<Value = unknown> {
+  /** The topic that the contract gave to `emit`. */
   topic: string
+  /** The JSON value that the contract gave to `emit`. */
   value: Value
-  /** The ledger whose execution emitted it. */
+  /** The number of the ledger that emitted the event. */
   seq: number
-  /** Its place among all events of that ledger, from 0. */
+  /** The position among all events of that ledger, from 0. */
   index: number
   /** That ledger's time, in ms since 1970. */
   timeMs: number
-  /** A subscription with this cursor begins after this event. */
+  /** Pass it to `subscribe` to resume after this event. */
   cursor: string
 }
 
-/** Events are lost. */
+/** Says that events are lost. `onGap` gets it. */
 export interface Gap {
-  /** After `forked`, events that came before are undone too. */
+  /** The cause. After `forked`, events that you already got may have been undone. */
   code: 'pruned' | 'missing' | 'forked'
+  /** The cause, in words. */
   reason: string
 }
 

@@ -9,25 +9,31 @@ import type { ContractEvent, Gap, StreamMessage } from './messages.js'
 /** With this much unread, the client stops taking events until the application has caught up. */
 const UNREAD_BYTES_MAX = 4 * 1024 * 1024
 
-/** The callbacks run within the loop over the events, in their place among them. A promise that they return is awaited. */
+/**
+ * The options of `subscribe`. The callbacks run inside your loop, in order with the events. The loop waits for a
+ * promise that they return.
+ */
 export interface SubscribeOptions<State = unknown> {
   /** Begins after this cursor, or after the ledger with this number. By default, only new events come. */
   cursor?: string | number | null
-  /** A read whose answer goes to `onState`. The events that follow are exactly those after the state that it saw. */
+  /** A read whose answer goes to `onState`. The events that follow are exactly those that happened after this read. */
   read?: Message
-  /** Runs before the first event unless there is a `cursor`, and after each gap. */
+  /** Gets the answer of `read`: before the first event unless there is a `cursor`, and after each gap. */
   onState?(state: State): unknown
-  /** Runs where events are lost. Without this callback and without `read`, the loop throws the error `gap` there. */
+  /** Is called if events are lost. Without this callback and without `read`, the loop throws the error `gap`. */
   onGap?(gap: Gap): unknown
-  /** Runs when the node lacks recent ledgers, and no other node is left to try. Nothing is lost by that. */
+  /**
+   * Is called if the node lacks recent ledgers, and no other node is left to try. The events come late, but none is
+   * lost.
+   */
   onBehind?(reason: string): unknown
-  /** How long to wait for the node's first word. The default is 60,000. */
+  /** How long to wait until a node confirms the subscription. The default is 60,000. */
   timeoutMs?: CallOptions['timeoutMs']
   /** Closes the subscription. */
   signal?: AbortSignal
 }
 
-/** The events of some topics, in the agreed order, each once. Read them with `for await`. */
+/** What `subscribe` resolves with. Loop over it with `for await` to get each event once, in the agreed order. */
 export class Subscription<Value = unknown> implements AsyncIterable<ContractEvent<Value>> {
   readonly #options: SubscribeOptions
   readonly #feed: Feed
@@ -58,7 +64,7 @@ export class Subscription<Value = unknown> implements AsyncIterable<ContractEven
     })
   }
 
-  /** The place after all that the loop has given out. It also advances while the topics are quiet. */
+  /** The position after the last event of the loop. It also advances while your topics have no events. */
   get cursor(): string | null {
     return this.#cursor
   }

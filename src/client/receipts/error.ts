@@ -1,10 +1,12 @@
 /**
- * - `malformed`: it is no receipt, or a part of it cannot be read.
- * - `other_network`: it is not of the given network.
+ * Why a receipt was refused.
+ *
+ * - `malformed`: it is not a receipt, or a part of it cannot be read.
+ * - `other_network`: it belongs to another network.
  * - `altered`: the validators did not agree on this user, request and answer.
  * - `unsigned`: a ledger in it lacks the valid signatures of a quorum.
- * - `recovery`: it rests on a recovery that was not named.
- * - `abandoned`: it is of the ledgers that a named recovery gave up.
+ * - `recovery`: it depends on a recovery that `recoveries` does not name.
+ * - `abandoned`: its ledger was abandoned by a recovery that you named.
  * - `other_validators`: too few of the named validators have signed it.
  * - `other_request`: it is not the receipt of the expected request.
  */
@@ -18,9 +20,10 @@ export type ReceiptErrorCode =
   | 'other_validators'
   | 'other_request'
 
-/** Why a receipt proves nothing. The message never quotes the receipt's text. */
+/** Says why `verifyReceipt` has refused a receipt. The message never quotes the receipt's text. */
 export class ReceiptError extends Error {
   override readonly name = 'ReceiptError'
+  /** Why the receipt was refused. */
   readonly code: ReceiptErrorCode
 
   constructor(code: ReceiptErrorCode, message: string) {

@@ -59,13 +59,13 @@ export function proveLedger(proof: LedgerProof, network: Hash, recoveries: Hash[
 
 function followMilestones({ genesis, milestones }: LedgerProof, network: Hash, recoveries: Hash[]): Lineage {
   const first = readGenesis(genesis, network)
-  if (first === null) throw new ReceiptError('other_network', `its genesis is not that of the network ${network}`)
+  if (first === null) throw new ReceiptError('other_network', `its genesis does not belong to the network ${network}`)
   let { config } = first
   let seq = 0
   let recovery: Lineage['recovery'] = null
   for (const milestone of milestones) {
     const header = readOwnHeader(milestone, network)
-    if (header.seq <= seq) throw malformed('its milestones are not in order')
+    if (header.seq <= seq) throw malformed('the ledgers in its "milestones" are not in order')
     seq = header.seq
     const next = readConfig(milestone.config)
     if (next.hash !== bytesToHex(header.configHash))
@@ -82,12 +82,12 @@ function proveNext(proof: LedgerProof, lineage: Lineage, network: Hash, recoveri
   const header = readOwnHeader(proof.next, network)
   if (header.seq !== proof.seq + 1 || header.status !== STATUS_OK)
     throw new ReceiptError('altered', `its last ledger does not agree on the answers of ledger ${proof.seq}`)
-  if (header.seq <= lineage.seq) throw malformed('its milestones are not in order')
+  if (header.seq <= lineage.seq) throw malformed('the ledgers in its "milestones" are not in order')
   const config = proof.config === undefined ? lineage.config : readConfig(proof.config)
   const proven = { ...lineage, config, outputsRoot: bytesToHex(header.outputsRoot) }
   // A liar could leave milestones out, and so pass off a few of today's validators as the quorum of an earlier UNL.
   if (quorumRuleOf(config) !== quorumRuleOf(lineage.config))
-    throw new ReceiptError('unsigned', `its milestones do not lead to the validators of ledger ${header.seq}`)
+    throw new ReceiptError('unsigned', `it does not prove who the validators were at ledger ${header.seq}`)
   if (proof.next.signatures.length === 0)
     return { ...proven, signers: [], recovery: checkRecovery(proof.next, header, recoveries) }
   if (

@@ -10,15 +10,19 @@ import { type ParsedReceipt, parseReceipt } from './parse.js'
 
 export { ReceiptError, type ReceiptErrorCode } from './error.js'
 
+/** The options of `verifyReceipt`. */
 export interface VerifyOptions {
-  /** The network's id, from a source that you trust. Anybody can make a network, and receipts of it. */
+  /** The network's id, from a source that you trust. Anybody can start a network and make receipts in it. */
   network: string
   /**
-   * The recoveries that the network's operators have confirmed, each as `HASH` or `SEQ:HASH`. With its ledger's number,
-   * a recovery also refuses the receipts of the ledgers that it gave up.
+   * The recoveries that the network's operators have confirmed, each as `HASH` or `SEQ:HASH`. With `SEQ`, receipts from
+   * the ledgers that the recovery abandoned are refused.
    */
   recoveries?: readonly string[] | undefined
-  /** The validators that you know. Enough of them must have signed to include an honest one, so that former validators can forge nothing. */
+  /**
+   * Public keys of validators that you know. A receipt then needs enough of their signatures, so former validators
+   * cannot forge one.
+   */
   validators?: readonly string[] | undefined
   /** Accepts only the receipt of one request: the one at `index` of the batch `content`, which `user` signed. */
   expect?: { user: string; content: Uint8Array; index: number } | undefined
@@ -26,26 +30,34 @@ export interface VerifyOptions {
 
 /** What a receipt proves: in this ledger of this network, the user's signed request ran and got this answer. */
 export interface Proven {
+  /** The network's id. */
   network: string
+  /** The id of the network's contract. */
   contractId: string
   /** The hash of the deployed program that ran, or null for the one that the network began with. */
   program: string | null
+  /** The number of the ledger that ran the request. */
   seq: number
   /** The ledger's time, ms since the epoch. */
   timeMs: number
+  /** The public key that signed the request. */
   user: string
   /** All receipts of one request have the same id, and no other request has it. */
   id: string
-  /** Text if the bytes are UTF-8. */
+  /** The request: text if its bytes are UTF-8, and otherwise bytes. */
   request: string | Uint8Array
-  /** The answer is all that the user was sent in that ledger, apart from the answers to requests that were not raw. */
+  /**
+   * True for a raw request. Its answer is all that the user got in that ledger, except answers to other kinds of
+   * requests.
+   */
   isRaw: boolean
   /** Null if the contract gave no answer. With the kind `error`, the contract refused the request. */
   answer: { kind: AnswerKind; payload: string | Uint8Array } | null
+  /** The network's validators at that time. */
   validators: string[]
   /** The validators whose signatures the receipt holds. There are none if a recovery agreed on the answer. */
   signers: string[]
-  /** The recovery that the receipt rests on. */
+  /** The recovery that the proof depends on, or null. */
   recovery: { seq: number; hash: string } | null
 }
 
@@ -54,10 +66,10 @@ const USUAL_THRESHOLD = 67
 const hashes = /* @__PURE__ */ new AnswerHashes(taggedHash)
 
 /**
- * Checks a receipt without asking any node. Further receipts of one ledger are cheap, because its signatures are checked once.
+ * Checks a receipt, given as an object or as JSON, and returns what it proves. It asks no node. Further receipts of one
+ * ledger are cheap, because its signatures are checked once.
  *
- * @param receipt a receipt, or its JSON
- * @throws ReceiptError if the receipt proves nothing, and TypeError for wrong options
+ * @throws ReceiptError if the receipt proves nothing, and TypeError for wrong options.
  */
 export function verifyReceipt(receipt: unknown, options: VerifyOptions): Proven {
   const network = hexOption(options?.network, 'network, the id of the network that you trust,')
@@ -75,7 +87,7 @@ export function verifyReceipt(receipt: unknown, options: VerifyOptions): Proven 
   const { seq, timeMs } = parsed.ledger
   const passed = recoveries.find((known) => known.seq <= seq + 1 && known.seq > (ledger.recovery?.seq ?? 0))
   if (passed !== undefined)
-    throw new ReceiptError('abandoned', `it is of the ledgers that the recovery at ledger ${passed.seq} gave up`)
+    throw new ReceiptError('abandoned', `its ledger was abandoned by the recovery at ledger ${passed.seq}`)
   if (trusted !== undefined) checkSigners(ledger.signers, new Set(trusted))
   if (options.expect !== undefined && !isExpected(parsed, options.expect))
     throw new ReceiptError('other_request', 'it is the receipt of another request')
@@ -105,7 +117,10 @@ function checkSigners(signers: PublicKey[], trusted: Set<PublicKey>): void {
   const needed = Math.max(0, safeFaults(trusted.size, quorumOf(trusted.size, USUAL_THRESHOLD))) + 1
   const count = signers.filter((key) => trusted.has(key)).length
   if (count < needed)
-    throw new ReceiptError('other_validators', `${count} of the given validators have signed it, and ${needed} must`)
+    throw new ReceiptError(
+      'other_validators',
+      `${count} of the given validators have signed it, but ${needed} are needed`
+    )
 }
 
 /** The root covers the config, so a receipt cannot choose the validators that it is checked under. */

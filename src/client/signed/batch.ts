@@ -135,11 +135,11 @@ export class SignedBatch {
           expect: { user, content, index }
         })
         // The client knew its recoveries before it signed, so only a branch that they gave up can do without them.
-        if (recovery === null && recoveries?.length) throw new Error('it is of the ledgers that a recovery gave up')
+        if (recovery === null && recoveries?.length) throw new Error('its ledger was abandoned by a recovery')
         return { answer: answers[index] ?? null, seq: receipt.ledger.seq, receipt }
       })
     } catch (error) {
-      return { status: 'unknown', code: 'bad_answer', reason: `its receipt is false: ${messageOf(error)}`, seq: null }
+      return { status: 'unknown', code: 'bad_answer', reason: `its receipt is invalid: ${messageOf(error)}`, seq: null }
     }
   }
 

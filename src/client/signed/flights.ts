@@ -148,7 +148,8 @@ export class Flights {
       return
     }
     // This node would close the connection, or take the call for an input.
-    const refuse = () => take({ status: 'refused', code: 'too_large', reason: 'it takes no such batch', seq: null })
+    const refuse = () =>
+      take({ status: 'refused', code: 'too_large', reason: 'it is too large for this node', seq: null })
     const timer = setTimeout(refuse)
     flight.cancel = () => clearTimeout(timer)
   }
@@ -182,7 +183,7 @@ export class Flights {
     else if (!flight.isAside) flight.setback = reply
     flight.notBeforeMs = performance.now() + Math.min(RETRY_MS.first * 2 ** (flight.sends - 1), RETRY_MS.most)
     const isOtherBetter = !PASSING.has(reply.code) || reply.code === 'catching_up'
-    if (isOtherBetter && this.nodes > 1) this.line.leave(`it gave no outcome of a request: ${reply.reason}`)
+    if (isOtherBetter && this.nodes > 1) this.line.leave(`it could not say what became of a request: ${reply.reason}`)
   }
 
   #giveUp(flight: Flight, reply: NoAnswers, url: string): void {

@@ -180,7 +180,7 @@ export class Outbox {
     const waitMs = patienceMs * (nodes > 1 ? 1 : LONE_PATIENCE_FACTOR) * 2 ** Math.floor(this.#leaves / nodes)
     this.#patience = setTimeout(
       () => {
-        const hasLeft = this.line.leave(`it gave no outcome of a request within ${waitMs} ms`)
+        const hasLeft = this.line.leave(`it did not answer a request within ${waitMs} ms`)
         this.#renewPatience(this.#leaves + Number(hasLeft))
         this.#watchNode()
       },

@@ -5,24 +5,30 @@ import { decodeAnswer, tryDecodeText } from '../frames.js'
 import { type CallOptions, TIMEOUT_MS } from '../waiting.js'
 import { answerOf, type Executed } from './batch.js'
 
+/** The options of `request` and `requestRaw`. */
 export interface RequestOptions extends CallOptions {
   /**
-   * A signed request runs within this time or never. The default is 45,000, or 15 s less than a longer `timeoutMs`. The
-   * most is 240,000.
+   * A signed request runs within this time or never. The default is 45,000, or 15 s less than `timeoutMs` if that is
+   * longer. The maximum is 240,000.
    */
   lifeMs?: number
-  /** True: resolve with the answer and its receipt. This takes one more ledger. */
+  /** With true, the call resolves with the answer and its receipt. This takes one more ledger. */
   receipt?: boolean
 }
 
+/** What `request` resolves with if you pass `receipt: true`. */
 export interface WithReceipt<Answer> {
+  /** The contract's answer. */
   answer: Answer
+  /** The proof of the answer. Store it as JSON. */
   receipt: Receipt
 }
 
-/** All that the contract wrote to the user in the ledger that ran a raw request. It may be empty. */
+/** What `requestRaw` resolves with: all that the contract wrote to the user in that ledger. It may be empty. */
 export interface RawAnswer extends Output {
+  /** The number of the ledger that ran the request. */
   seq: number
+  /** The proof of the answer, if you asked for it. */
   receipt?: Receipt
 }
 
