@@ -41,5 +41,11 @@ export const PROGRAM_MUTANTS: UnitMutant[] = [
     ".replace(IN_PROGRAM_BIN, 'bin/')",
     ''
   ),
-  awaited('a deploy succeeds on an earlier execution', 'cli/deploy/first-run.ts', ' && run.seq >= seq', '')
+  awaited('a deploy succeeds on an earlier execution', 'cli/deploy/first-run.ts', ' && run.seq >= seq', ''),
+  awaited(
+    'a deploy succeeds on a void execution',
+    'cli/deploy/first-run.ts',
+    "result.status === 'ok'",
+    "result.status !== 'failed'"
+  )
 ]

@@ -26,7 +26,7 @@ async function runDeploy(
 const ABOUT = `
 <program> is a file, a folder, the hash of a program that a peer has, "previous" or "original". It replaces bin/ on every
 node once a quorum of validators has approved it. The state stays. To withdraw an approval, deploy the current program.
---wait succeeds only once the program has been executed without a failure.
+--wait succeeds only once the program has been executed without a failure, and the validators have agreed on the result.
 
 Example:
   hp-p2p deploy ./node1 ./contract --dry-run

@@ -1,12 +1,17 @@
 import { setTimeout as delay } from 'node:timers/promises'
-import { adminRequest, type Deployment } from '../../admin/index.js'
+import { adminRequest, type Deployment, type LedgerView } from '../../admin/index.js'
 import { shellWord } from '../../base/shell-word.js'
 import { CliError } from '../errors.js'
 import { nameProgram } from '../operator/wishes.js'
 
 const POLL_MS = 200
+/** A slow validator can cost one execution its agreement, whatever the program does. */
+const DISAGREEMENTS_MAX = 3
 
-/** Waits until each node has executed the program in force. Throws CliError if an execution fails, or none ends in time. */
+/**
+ * Waits until each node has executed the program in force, and the validators have agreed on that result.
+ * Throws CliError if an execution fails, if the results keep differing, or if the time runs out.
+ */
 export async function awaitFirstRun(dirs: string[], timeoutMs: number): Promise<void> {
   const { deployments } = await adminRequest(dirs[0] as string, '/v1/programs')
   const { seq } = deployments.at(-1) as Deployment
@@ -14,18 +19,33 @@ export async function awaitFirstRun(dirs: string[], timeoutMs: number): Promise<
   const command = `hp-p2p deploy ${dirs.map(shellWord).join(' ')}`
   const back = before === undefined ? '' : `: \`${command} ${nameProgram(before.hash)}\` goes back`
   const endMs = Date.now() + timeoutMs
+  const failure = (words: string) => new CliError(`the program is in force, and ${words}${back}`)
   for (const dir of dirs) {
+    /** The execution whose agreed result is awaited. The next ledger holds that result. */
+    let ranSeq: number | null = null
+    const discarded: number[] = []
     for (;;) {
-      const { lastExecution: run } = await adminRequest(dir, '/v1/status')
+      const { lastExecution: run, seq: tip } = await adminRequest(dir, '/v1/status')
       if (run !== null && run.seq >= seq) {
-        if (run.status === 'ok') break
-        throw new CliError(`the program is in force, and failed for ledger ${run.seq} (${run.reason})${back}`)
+        if (run.status !== 'ok') throw failure(`failed for ledger ${run.seq} (${run.reason})`)
+        if (!discarded.includes(run.seq)) ranSeq ??= run.seq
       }
-      if (Date.now() > endMs) {
+      if (ranSeq !== null && tip > ranSeq) {
+        const { result }: LedgerView = await adminRequest(dir, `/v1/ledgers/${ranSeq + 1}`)
+        if (result.status === 'ok') break
+        if (result.status === 'failed') throw failure(`failed for ledger ${ranSeq} on the other validators`)
+        discarded.push(ranSeq)
+        ranSeq = null
+      }
+      const isLate = Date.now() > endMs
+      if (discarded.length >= (isLate ? 1 : DISAGREEMENTS_MAX)) {
+        const why = `\`hp-p2p status ${shellWord(dir)}\` shows what differs`
+        throw failure(`the validators did not agree on its result for ledger ${discarded.join(', ')} (${why})`)
+      }
+      if (isLate) {
         const why = `it hangs, the network is idle, or \`hp-p2p status ${shellWord(dir)}\` names another cause`
-        throw new CliError(
-          `the program is in force, and no execution of it has ended in ${timeoutMs / 1000} s (${why})${back}`
-        )
+        const what = ranSeq === null ? 'no execution of it has ended' : 'no result of it was agreed'
+        throw failure(`${what} in ${timeoutMs / 1000} s (${why})`)
       }
       await delay(POLL_MS)
     }
