@@ -37,6 +37,7 @@ it("a new project's network takes only signed inputs, and serves one-time users 
 
   const file = join(project, 'contract.json')
   await writeFile(file, JSON.stringify({ ...JSON.parse(await readFile(file, 'utf8')), onetimeusers: false }))
-  expect(await callCli(['deploy', dir, project, '--wait', '200'])).toMatchObject({ code: 0 })
+  const { code, stderr } = await callCli(['deploy', dir, project, '--wait', '200'])
+  expect([code, stderr]).toEqual([0, expect.not.stringContaining('unsigned inputs')])
   await waitUntil('the refusal', async () => (await post('get')).status === 403)
 }, 300_000)

@@ -41,8 +41,9 @@ describe('the programs of a running network', { timeout: 600_000 }, () => {
 
   it('get only what each operator grants, at a deploy and at a join', async () => {
     const tree = { 'bin/run': script.replace('release=1', 'release=2'), ...pnpmTree('bin/node_modules') }
-    const project = projectOf('oracle', tree, { sandboxnetwork: 'host' })
+    const project = projectOf('oracle', tree, { sandboxnetwork: 'host', unsignedinputs: 'off' })
     const refused = await callCli(['deploy', dir, project, ...WAIT])
+    expect(refused.stderr).toContain('this network accepts unsigned inputs')
     expect(refused.stdout).toMatch(/asks for +sandboxnetwork=host \(new\)/)
     expect([refused.code, refused.stderr]).toEqual([1, expect.stringContaining('set "sandboxnetwork": "host" in')])
     expect(existsSync(join(dir, 'hist/programs'))).toBe(false)

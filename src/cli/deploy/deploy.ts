@@ -38,10 +38,15 @@ interface Target {
   program: ProgramView
   /** Puts the files into a node's store. A node fetches a program that is named by its hash. */
   store?: (dir: string) => Promise<void>
+  wantsSignedOnly?: boolean | undefined
 }
 
 /** A program in force that no node has any more must not block its replacement. */
 const LOST: ProgramView = { binary: '', args: [], files: [] }
+
+const TAKES_UNSIGNED =
+  'warning: contract.json sets "unsignedinputs": "off", but this network accepts unsigned inputs, and a deploy cannot change that. ' +
+  "A node to which a user has connected can add inputs in that user's name. To rule that out, start a new network from this project"
 
 function describeProgram(dir: string, hash: Hash, signal?: AbortSignal): Promise<ProgramView> {
   return adminPost(
@@ -81,6 +86,8 @@ export async function deploy(dirs: string[], named: string, options: DeployOptio
           ? await prepare(named, { ...options, replaces: current, workDir, signal }, wireVersion)
           : { hash: known, program: await describeProgram(dir, known, signal) }
       await show(target, inForce, current, options)
+      if (target.wantsSignedOnly && !(await adminRequest(dir, '/v1/config')).agreed.signedOnly)
+        printNote(TAKES_UNSIGNED)
       // Naming the program in force takes an approval back, which must always be possible.
       if (target.hash !== inForce) for (const each of dirs) await requireDecision(each, target.program, options)
       for (const each of options.dryRun ? [] : dirs) {
@@ -135,7 +142,7 @@ async function prepare(path: string, options: PrepareOptions, wireVersion: numbe
   const mayBeInstalled = isAdapter(options.adapter) && options.binary === undefined
   if (!found?.isFile() && !found?.isDirectory() && !mayBeInstalled)
     throw new CliError(`there is no file or folder ${path}: name one, or a hash of 64 digits, "previous" or "original"`)
-  const { manifest: whole, sourceOf, notes } = await prepareProgram(path, options)
+  const { manifest: whole, sourceOf, notes, wantsSignedOnly } = await prepareProgram(path, options)
   for (const note of notes) printNote(printable(note))
   const manifest = fitToWire(whole, wireVersion)
   const store = async (dir: string) => {
@@ -143,7 +150,7 @@ async function prepare(path: string, options: PrepareOptions, wireVersion: numbe
     await refuseNewerFormat(dir)
     await new ProgramStore(dir).add(manifest, (root) => copyFiles(manifest.files, sourceOf, root))
   }
-  return { hash: manifestHash(manifest), program: manifest, store }
+  return { hash: manifestHash(manifest), program: manifest, store, wantsSignedOnly }
 }
 
 /** While older releases are in the network, a program takes the form, and so the hash, that they give it. */

@@ -54,6 +54,8 @@ export interface Program {
   /** Where a file of the manifest lies on this machine. */
   sourceOf(path: string): string
   firstState: FirstState | null
+  /** True if contract.json turns unsigned inputs off, which only a new network can do. */
+  wantsSignedOnly?: boolean
   /** What the user should know. */
   notes: string[]
 }
@@ -182,7 +184,8 @@ async function prepareProject(folder: string, options: PrepareOptions): Promise<
   if (outdated !== null) notes.push(outdated)
   const firstState = isDeploy ? null : await findFirstState(root, json, notes)
   const whole = await withPage(listing, root, (page) => list(page, [root, folder], options.signal))
-  return { name, description, sample, ...assemble(...(await adapt(adapter, command, whole)), firstState, notes) }
+  const program = assemble(...(await adapt(adapter, command, whole)), firstState, notes)
+  return { name, description, sample, wantsSignedOnly: json.unsignedinputs === 'off', ...program }
 }
 
 const isInside = (path: string, folder: string): boolean => `${path}/`.startsWith(join(folder, '/'))
