@@ -73,7 +73,7 @@ it('the survivors of a lost quorum continue the chain, for those who name the re
   await expectTold(lost, `--accept ${recovery} --discard`)
   for (const node of [newest, behind]) await node.waitFor('ledgers', (now) => now.seq > lastSeq + 1)
   expect(await ask(behind, 'note refused', [])).toContain(`--recovery ${recovery}`)
-  expect(await ask(behind, 'note after', [recovery])).toBe('noted after\n')
+  expect(await ask(behind, 'note after', [`${lastSeq + 1}:${recovery}`])).toBe('noted after\n')
 
   await lost.stop()
   expect(await callCli(['ledger', 'verify', lost.dir, '--recovery', recovery])).toMatchObject(failsWith('abandoned'))

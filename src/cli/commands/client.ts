@@ -6,7 +6,7 @@ import { errorCodeOf } from '../../base/thrown.js'
 import type { Message } from '../../client/frames.js'
 import { type HotPocketClient, HotPocketClientError, loadOrCreateKeyFile } from '../../client/node.js'
 import { CliError, EXIT, usageError } from '../errors.js'
-import { type RecoveryOption, recoveryOption } from '../operator/recovery-option.js'
+import { collectNumberedRecovery, type RecoveryOption } from '../operator/recovery-option.js'
 import { collect, seconds, wholeNumber } from '../options.js'
 import { openInteractiveSession, sendLines, sendOneByOne, showPlain } from '../terminal/lines.js'
 import { formatJson, printable, printLine, printNote } from '../terminal/output.js'
@@ -201,7 +201,11 @@ export function addClientCommand(program: Command): void {
     )
     .option('--receipt <file>', 'with --request: write the receipts to this file, for `hp-p2p verify`')
     .option('--timeout <seconds>', 'give up when nothing has been executed for this long', seconds, 10)
-    .addOption(recoveryOption())
+    .option(
+      '--recovery <hash>',
+      'accept this recovery; with --network, SEQ:HASH also refuses answers from the ledgers that it abandoned; repeatable',
+      collectNumberedRecovery
+    )
     .option('--json', 'print each output and notice as a JSON line')
     .option('--python', 'print the client library for Python, which is one file')
     .addHelpText('after', HELP)

@@ -15,6 +15,12 @@ export function collectRecovery(text: string, previous: Hash[] = []): Hash[] {
   return [...new Set([...previous, hash])]
 }
 
+/** Collects recoveries as the client library takes them: `HASH`, or `SEQ:HASH` with the number of the recovery's ledger. */
+export function collectNumberedRecovery(text: string, previous: string[] = []): string[] {
+  const [, seq = '', hash = ''] = /^(\d{1,15}:)?(.*)$/s.exec(text.trim()) ?? []
+  return [...new Set([...previous, seq + collectRecovery(hash)[0]])]
+}
+
 export function recoveryOption(): Option {
   const description = 'accept this recovery, which replaced the validators without a quorum; repeatable'
   return new Option('--recovery <hash>', description).argParser(collectRecovery)

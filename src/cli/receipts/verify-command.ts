@@ -3,6 +3,7 @@ import { formatCount } from '../../base/format.js'
 import { type Proven, ReceiptError, verifyReceipt } from '../../client/receipts/verify.js'
 import { toReceiptBytes } from '../../codec/receipts/receipt.js'
 import { CliError, usageError } from '../errors.js'
+import { collectNumberedRecovery } from '../operator/recovery-option.js'
 import type { JsonOption } from '../options.js'
 import { formatFields, formatJson, formatTime, printLine, printValue } from '../terminal/output.js'
 import { readHex32 } from '../terminal/pasted.js'
@@ -30,11 +31,6 @@ function readId(text: string): string {
   const id = readHex32(text)
   if (id === null) throw new InvalidArgumentError('It must be 64 hex digits.')
   return id
-}
-
-function collectRecovery(text: string, previous: string[] = []): string[] {
-  const [, seq = '', hash = ''] = /^(\d{1,15}:)?(.*)$/s.exec(text.trim()) ?? []
-  return [...previous, seq + readId(hash)]
 }
 
 const collectKeys = (text: string, previous: string[] = []): string[] => [...previous, ...text.split(',').map(readId)]
@@ -126,7 +122,7 @@ export function addVerifyCommand(program: Command): void {
     .option(
       '--recovery <hash>',
       'accept this recovery; as SEQ:HASH, also refuse receipts from the ledgers that it abandoned; repeatable',
-      collectRecovery
+      collectNumberedRecovery
     )
     .option('--json', 'print JSON')
     .addHelpText('after', HELP)
