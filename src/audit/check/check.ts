@@ -1,3 +1,4 @@
+import { encodeFrame, encodeLine, isFrame, splitFrames } from '../../client/frames.js'
 import { configHashOf } from '../../codec/index.js'
 import type { Comparison } from '../../compare/compare.js'
 import { compareResults } from '../../compare/compare.js'
@@ -32,19 +33,44 @@ export interface CheckedLedger {
   failure: { reason: string; printed: string } | null
 }
 
-/** Executes the same ledgers in two worlds that differ in everything that may differ, and says what leaks. */
+/**
+ * Executes the same ledgers in two worlds that differ in everything that may differ, and says what leaks.
+ *
+ * @param inputs whole messages, without a line end or a frame
+ */
 export async function checkContract(
   subject: Subject,
   inputs: readonly Uint8Array[],
-  { rounds, workDir, signal }: { rounds: number; workDir: string; signal: AbortSignal }
+  {
+    rounds,
+    isHotPocket,
+    workDir,
+    signal
+  }: { rounds: number; isHotPocket: boolean; workDir: string; signal: AbortSignal }
 ): Promise<CheckReport> {
   const tracer = await Tracer.install(workDir)
-  const steps = planScenario(inputs)
+  const isFramed = !isHotPocket && (await answersFrames(new Lab(subject, workDir, tracer, 0, signal), inputs))
+  // HotPocket's inputs have their own lengths.
+  const steps = planScenario(isHotPocket ? inputs : inputs.map(isFramed ? toRequest : encodeLine))
   for (let round = 0; ; round++) {
     const lab = new Lab(subject, workDir, tracer, round, signal)
     const report = await checkOnce(lab, steps, isWebServer(subject) ? inputs : null)
     if (!report.ok || round + 1 >= rounds) return report
   }
+}
+
+const idOf = (index: number): string => `check-${index}`
+const toRequest = (payload: Uint8Array, index: number) => encodeFrame({ id: idOf(index), kind: 'request', payload })
+
+/** Clients frame their requests. Only a contract that does not answer a frame has users who send it plain lines. */
+async function answersFrames(lab: Lab, inputs: readonly Uint8Array[]): Promise<boolean> {
+  const first = planScenario(inputs.map(toRequest)).slice(0, 1)
+  // In one world alone, a contract would wait in vain on the party line.
+  for await (const { runs } of lab.run([FIRST_WORLD, SECOND_WORLD], first)) {
+    const parts = runs.flatMap(({ outcome }) => outcome.outputs).flatMap(({ content }) => splitFrames(content))
+    if (parts.filter(isFrame).some(({ id, kind }) => id === idOf(0) && kind !== 'request')) return true
+  }
+  return false
 }
 
 const isWebServer = ({ extra }: Subject): boolean => [extra?.binsettings].flat().includes('adapter=http')

@@ -101,9 +101,13 @@ async function runCheck(named: string, options: CheckOptions): Promise<void> {
       } = await prepare(named, isHotPocket, workDir, signal, options)
       settings = keys.binsettings
       if (note !== null) printNote(note)
-      // A line end delimits a message for the contract libraries. HotPocket's inputs have their own lengths.
-      const inputs = (given.length > 0 ? given : sample).map((text) => Buffer.from(isHotPocket ? text : `${text}\n`))
-      return await checkContract({ binary, binargs, extra: keys, install }, inputs, { ...options, workDir, signal })
+      const inputs = (given.length > 0 ? given : sample).map((text) => Buffer.from(text))
+      return await checkContract({ binary, binargs, extra: keys, install }, inputs, {
+        ...options,
+        isHotPocket,
+        workDir,
+        signal
+      })
     })
   )
   if (options.json) printValue(report)
@@ -133,6 +137,9 @@ export function addCheckCommand(program: Command): void {
       ROUNDS
     )
     .option('--json', 'print JSON')
-    .addHelpText('after', "\nExample:\n  hp-p2p check ./count.py --input 'add 2' --input get")
+    .addHelpText(
+      'after',
+      "\nInputs are sent as framed requests, as clients send them. A contract that does not answer a frame gets plain lines.\n\nExample:\n  hp-p2p check ./count.py --input 'add 2' --input get"
+    )
     .action(runCheck)
 }
