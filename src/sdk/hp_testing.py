@@ -15,10 +15,10 @@ import json
 import os
 import re
 import runpy
+import stat
 import sys
 import tempfile
 import threading
-from collections import deque
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
@@ -62,13 +62,42 @@ def _value_or_refusal(answer: object) -> object:
     return answer
 
 
-def _read_files(folder: Path) -> dict[str, bytes | None]:
-    """Each path's content, or None for a folder."""
-    return {str(path.relative_to(folder)): None if path.is_dir() else path.read_bytes() for path in sorted(folder.rglob("*"))}
+def _stays_inside(path: Path, target: str) -> bool:
+    """A link's target is relative, has `..` only at its start, and does not lead above the state."""
+    parts = Path(target).parts
+    ups = parts.count("..")
+    return not target.startswith("/") and ".." not in parts[ups:] and ups < len(path.parts)
+
+
+def _read_files(folder: Path, parent: Path = Path()) -> dict[str, tuple]:
+    """What a node keeps of each path: its kind, and a link's target or a file's content and mode."""
+    files: dict[str, tuple] = {}
+    for name in sorted(os.listdir(folder / parent)):
+        path, place = parent / name, folder / parent / name
+        mode = place.lstat().st_mode
+        if stat.S_ISDIR(mode):
+            files.update({str(path): ("folder",), **_read_files(folder, path)})
+        elif stat.S_ISREG(mode):
+            files[str(path)] = ("file", place.read_bytes(), 0o755 if mode & 0o100 else 0o644)
+        elif stat.S_ISLNK(mode) and _stays_inside(path, os.readlink(place)):
+            files[str(path)] = ("link", os.readlink(place))
+        else:
+            raise LedgerFailed(f"state/{path} cannot be part of the state, which holds only files, folders and relative links within it")
+    return files
+
+
+def _write_entry(place: Path, entry: tuple) -> None:
+    if entry[0] == "folder":
+        place.mkdir()
+    elif entry[0] == "link":
+        place.symlink_to(entry[1])
+    else:
+        place.write_bytes(entry[1])
+        place.chmod(entry[2])
 
 
 @contextlib.contextmanager
-def _in_folders(program: Path, state: dict[str, bytes | None], count: int) -> Iterator[list[Path]]:
+def _in_folders(program: Path, state: dict[str, tuple], count: int) -> Iterator[list[Path]]:
     """Goes to the first of `count` folders that look like a node's. The state lies there only while the contract runs."""
     before = os.getcwd()
     with tempfile.TemporaryDirectory(prefix="hp-test-") as root:
@@ -76,9 +105,8 @@ def _in_folders(program: Path, state: dict[str, bytes | None], count: int) -> It
         for folder in folders:
             (folder / "state").mkdir(parents=True)
             (folder / "bin").symlink_to(program)
-            for name, content in state.items():
-                path = folder / "state" / name
-                path.mkdir() if content is None else path.write_bytes(content)
+            for path, entry in state.items():
+                _write_entry(folder / "state" / path, entry)
         try:
             os.chdir(folders[0])
             yield folders
@@ -148,7 +176,7 @@ class _Seat:
 
     def __init__(self, stage: _Stage, index: int, validator: Validator) -> None:
         self.stage, self.index, self.validator = stage, index, validator
-        self.mail: deque[tuple[str, bytes]] = deque()
+        self.mail: list[tuple[str, bytes]] = []
         self.turn, self.wake, self.is_over = threading.Semaphore(0), 0.0, False
         self.result: object = None
 
@@ -168,7 +196,12 @@ class _Seat:
         if not self.mail:
             self.stage.rested.release()
             self.turn.acquire()
-        return self.mail.popleft() if self.mail else None
+        if not self.mail:
+            return None
+        # As on a network, each validator hears the senders in an order of its own, and itself first.
+        first = min(self.mail, key=lambda message: (message[0] < self.validator.key, message[0]))
+        self.mail.remove(first)
+        return first
 
     def play(self, run: Callable[[_Seat], object]) -> None:
         self.turn.acquire()
@@ -255,10 +288,11 @@ class Network:
         self.validators: list[Validator] = [Validator(key) for key in keys]  # Sorted by key, as in `ledger.unl`.
         self.running: int = 0  # The index of the running validator, so that a mock can answer each one differently.
         self._users: dict[str, User] = {}
-        self._seq, self._program = 0, _Program(contract)
+        self._seq, self._last_time, self._program = 0, 0, _Program(contract)
         if folder is not None and not Path(folder).is_dir():
             raise FileNotFoundError(f"there is no folder {folder}")
-        self._state = _read_files(Path(folder or self._program.bin.parent / "state"))
+        first = Path(folder or self._program.bin.parent / "state")
+        self._state = _read_files(first) if first.is_dir() else {}
         self._program.load(self._state)
         if state:
             self._seed(lambda ledger: [ledger.state.set(key, value) for key, value in state.items()], 0)
@@ -334,7 +368,9 @@ class Network:
             return self._program.execute({**self._facts_of(0), "readonly": True}, [key], {key: data}, None, instead)[key]
 
     def _run_ledger(self, inputs: dict[str, bytes], instead: dict) -> dict[str, bytes]:
-        self._seq += 1
+        if self.time < self._last_time:
+            raise ValueError(f"a network's time never goes back, and it was {self._last_time}")
+        self._seq, self._last_time = self._seq + 1, self.time
         stage = _Stage(self.validators)
         with _in_folders(self._program.bin, self._state, len(self.validators)) as folders:
 

@@ -1,5 +1,5 @@
 import { spawnSync } from 'node:child_process'
-import { cpSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { cpSync, mkdirSync, readFileSync, readlinkSync, statSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { PACKAGE_DIR } from '../../src/base/package.js'
@@ -47,6 +47,7 @@ describe('the test harness for Node.js', () => {
     expect(network.events).toEqual([])
     await network.advance(1)
     expect(network.events).toEqual([{ topic: 'alarm', value: 1060 }])
+    await expect(network.advance(-1)).rejects.toThrow('never goes back')
   })
 
   it('lets migrations meet the seeded state', async () => {
@@ -77,8 +78,20 @@ describe('the test harness for Node.js', () => {
     const alice = network.user('alice')
     await alice.request(['note', 'once'])
     await expect(alice.request(['leak'])).rejects.toThrow('validators differ in an output')
+    await expect(alice.request(['first'])).rejects.toThrow('validators differ in an output')
     await expect(alice.request(['note', 'node'])).rejects.toThrow('validators differ in state/notes')
     expect(await network.inspect(() => readFileSync('state/notes', 'utf8'))).toBe('once')
+  })
+
+  it('keeps links and executable files as a node does', async () => {
+    const network = await startNetwork(CONTRACT)
+    const alice = network.user('alice')
+    for (const target of [CONTRACT, '../bin', 'kv/../kv'])
+      await expect(alice.request(['link', target])).rejects.toThrow('state/link cannot be part of the state')
+    await alice.request(['link', 'nowhere'])
+    await alice.request(['script'])
+    const look = () => [readlinkSync('state/link'), statSync('state/script').mode & 0o100]
+    expect(await network.inspect(look)).toEqual(['nowhere', 0o100])
   })
 
   it('has dead and lying validators on the party line', async () => {
@@ -103,6 +116,6 @@ describe('the test harness for Node.js', () => {
 
 it('the test harness for Python passes its tests', needsLanguage('python'), () => {
   const { status, stderr } = spawnSync('python3', ['-B', '-m', 'unittest', 'bin/test_harness.py'], { cwd: project })
-  expect(String(stderr)).toMatch(/Ran 6 tests.*OK/s)
+  expect(String(stderr)).toMatch(/Ran 7 tests.*OK/s)
   expect(status).toBe(0)
 })

@@ -1,24 +1,60 @@
 /** A test's state lives in memory, and lies in a folder only while the contract runs. So no test has to clean up. */
 import {
+  lstatSync,
   mkdirSync,
   mkdtempSync,
   readdirSync,
   readFileSync,
+  readlinkSync,
   rmSync,
-  statSync,
   symlinkSync,
   writeFileSync
 } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 
-/** Each path's content, or null for a folder. A folder comes before what it holds. */
-export type Files = Map<string, Buffer | null>
+type Entry = { kind: 'folder' } | { kind: 'link'; target: string } | { kind: 'file'; content: Buffer; mode: number }
+
+/** What a node keeps of each path (protocols/state.md). A folder comes before what it holds. */
+export type Files = Map<string, Entry>
+
+/** A link's target is relative, has `..` only at its start, and does not lead above the state. */
+function staysInside(path: string, target: string): boolean {
+  const parts = target.split('/').filter((part) => part !== '' && part !== '.')
+  const ups = parts.filter((part) => part === '..').length
+  return !target.startsWith('/') && !parts.includes('..', ups) && ups < path.split('/').length
+}
+
+function readEntry(folder: string, path: string): Entry {
+  const place = join(folder, path)
+  const stat = lstatSync(place)
+  if (stat.isDirectory()) return { kind: 'folder' }
+  if (stat.isFile()) return { kind: 'file', content: readFileSync(place), mode: stat.mode & 0o100 ? 0o755 : 0o644 }
+  if (stat.isSymbolicLink() && staysInside(path, readlinkSync(place)))
+    return { kind: 'link', target: readlinkSync(place) }
+  throw new Error(
+    `state/${path} cannot be part of the state, which holds only files, folders and relative links within it`
+  )
+}
 
 export function readFiles(folder: string): Files {
-  const paths = readdirSync(folder, { recursive: true, encoding: 'utf8' }).sort()
-  const read = (path: string) => (statSync(path).isDirectory() ? null : readFileSync(path))
-  return new Map(paths.map((path) => [path, read(join(folder, path))]))
+  const files: Files = new Map()
+  const parents = ['']
+  for (const parent of parents) {
+    for (const name of readdirSync(join(folder, parent)).sort()) {
+      const path = join(parent, name)
+      const entry = readEntry(folder, path)
+      files.set(path, entry)
+      if (entry.kind === 'folder') parents.push(path)
+    }
+  }
+  return files
+}
+
+function writeEntry(place: string, entry: Entry): void {
+  if (entry.kind === 'folder') mkdirSync(place)
+  else if (entry.kind === 'link') symlinkSync(entry.target, place)
+  else writeFileSync(place, entry.content, { mode: entry.mode })
 }
 
 export interface Place {
@@ -50,10 +86,7 @@ export async function inFolders<Value>(
     for (const folder of folders) {
       mkdirSync(join(folder, 'state'), { recursive: true })
       symlinkSync(bin, join(folder, 'bin'))
-      for (const [name, content] of state) {
-        if (content === null) mkdirSync(join(folder, 'state', name))
-        else writeFileSync(join(folder, 'state', name), content)
-      }
+      for (const [path, entry] of state) writeEntry(join(folder, 'state', path), entry)
     }
     process.chdir(folders[0] as string)
     // The library looks for better-sqlite3 beside the program.

@@ -55,6 +55,7 @@ export class SimulatedNetwork implements TestNetwork {
   #program: Program
   #state: Files
   #seq = 0
+  #lastTime = 0
   #requests = 0
   /** The ledger that takes the requests of this turn of the event loop. */
   #open: { inputs: Map<string, string>; answers: Promise<Map<string, Answer[]>> } | null = null
@@ -155,6 +156,9 @@ export class SimulatedNetwork implements TestNetwork {
 
   /** A ledger that fails changes nothing. */
   async #runLedger(inputs: Map<string, string>, instead?: Partial<Parts>): Promise<Map<string, Answer[]>> {
+    if (!(this.time >= this.#lastTime))
+      throw new RangeError(`a network's time never goes back, and it was ${this.#lastTime}`)
+    this.#lastTime = this.time
     this.#seq++
     const [agreed, ...others] = await this.#executeAll(inputs, instead)
     if (agreed === undefined) throw new Error('no honest validator is up')

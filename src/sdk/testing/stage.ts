@@ -11,7 +11,7 @@ export interface Part<Result> {
 }
 
 class Seat {
-  readonly mail: [from: string, message: Buffer][] = []
+  readonly mail: [from: string, message: Buffer, distance: number][] = []
   readonly timers = new Set<{ atMs: number; wake: () => void }>()
   listener: Listener | undefined
   isOver = false
@@ -45,7 +45,7 @@ export async function perform<Result>(
       const { key, lie } = validators[index] as TestValidator
       for (const { part, seat: other } of seats) {
         const told = lie && other !== seat ? alter(message, (value) => lie(value, part.index)) : message
-        if (told !== null) other.mail.push([key, told])
+        if (told !== null) other.mail.push([key, told, (index - part.index + validators.length) % validators.length])
       }
     },
     listen: (listener) => {
@@ -79,7 +79,8 @@ export async function perform<Result>(
     for (const { part, seat } of seats) {
       if (!hasMail(seat) && seat.nextMs > nowMs) continue
       part.enter()
-      for (const [from, message] of seat.mail.splice(0)) seat.listener?.(from, message)
+      // As on a network, each validator hears the senders in an order of its own, and itself first.
+      for (const [from, message] of seat.mail.splice(0).sort((a, b) => a[2] - b[2])) seat.listener?.(from, message)
       for (const { atMs, wake } of seat.timers) if (atMs <= nowMs) wake()
       await seat.rest()
     }
