@@ -12,88 +12,88 @@ export const contractKeys = {
     max: 86_400,
     fallback: DEFAULT_CONTRACT_LIMITS.cpuSeconds,
     unit: 'a number of seconds',
-    doc: 'CPU seconds per execution.'
+    doc: 'Seconds of CPU time that one execution may use.'
   }),
   contractmemory: integerKey({
     min: MIB,
     max: 2 ** 48,
     fallback: DEFAULT_CONTRACT_LIMITS.memoryBytes,
     unit: 'a number of bytes',
-    doc: 'Memory bytes, including child processes. Small machines default to less; give all nodes one value.'
+    doc: 'Bytes of memory for the contract and its child processes. The default is lower on a small machine, so give all nodes the same value.'
   }),
   contractfiles: integerKey({
     min: 16,
     max: 1e6,
     fallback: DEFAULT_CONTRACT_LIMITS.openFiles,
     unit: 'a number of files',
-    doc: 'Open files per process, besides the given descriptors.'
+    doc: 'Files that each process of the contract may open, besides the descriptors that the node gives it.'
   }),
   contractprocesses: integerKey({
     min: 1,
     max: 100_000,
     fallback: DEFAULT_CONTRACT_LIMITS.processes,
     unit: 'a number of processes',
-    doc: 'Limit of simultaneous processes.'
+    doc: 'Processes that the contract may run at once.'
   }),
   contractfilebytes: integerKey({
     min: MIB,
     max: 2 ** 48,
     fallback: DEFAULT_CONTRACT_LIMITS.fileBytes,
     unit: 'a number of bytes',
-    doc: 'Bytes per file.'
+    doc: 'The largest file that the contract may write, in bytes.'
   }),
   contractstatebytes: integerKey({
     min: MIB,
     max: 2 ** 48,
     fallback: DEFAULT_CONTRACT_LIMITS.stateBytes,
     unit: 'a number of bytes',
-    doc: 'Disk bytes for the state and private files.'
+    doc: 'Bytes of disk for the state and the contract’s private files.'
   }),
   sandbox: wordKey({
     words: ['auto', 'on', 'off'],
     fallback: DEFAULT_SANDBOX.mode,
-    doc: 'Use bubblewrap: `on` (required), `off`, or `auto` (warns if unavailable).'
+    doc: 'Whether the contract runs in a bubblewrap sandbox: `on`, `off` or `auto`. If the machine has no working sandbox, `on` refuses to start, and `auto` warns and runs without one.'
   }),
   sandboxnetwork: wordKey({
     words: ['none', 'host'],
     fallback: DEFAULT_SANDBOX.network,
-    doc: 'Network in the sandbox: `none` or `host`.'
+    doc: 'The network that the contract has in the sandbox: `none`, or `host` for the machine’s own.'
   }),
   sandboxpaths: pathsKey({
     max: 64,
-    doc: 'Additional absolute paths readable in the sandbox.'
+    doc: 'Further absolute paths that the contract may read in the sandbox.'
   }),
   sandboxtmpbytes: integerKey({
     min: 64 * KIB,
     max: 1024 * 1024 * MIB,
     fallback: DEFAULT_CONTRACT_LIMITS.tmpBytes,
     unit: 'a number of bytes',
-    doc: 'Bytes of the sandbox’s in-memory /tmp.'
+    doc: 'The size of /tmp in the sandbox, in bytes. It is held in memory.'
   }),
   startahead: switchKey({
     fallback: true,
-    doc: 'Start sandboxed Node.js and Python before the ledger. Their uptime includes the wait.'
+    doc: 'Start a sandboxed Node.js or Python before its ledger closes, to answer sooner. The contract’s uptime then includes the wait.'
   }),
   keepresident: switchKey({
     fallback: true,
-    doc: 'Keep a resident program alive between executions. Without this it starts anew each time, which shows what it wrongly remembers.'
+    doc: 'Keep a resident program running between executions. Turn this off to find out whether its results depend on what it keeps in memory.'
   }),
   tracewrites: switchKey({
     fallback: false,
-    doc: 'Has no effect. For large files, see docs/data.md.'
+    doc: 'Is accepted and has no effect. For large files, see docs/data.md.'
   }),
   contractlogbytes: integerKey({
     min: 4 * KIB,
     max: 1024 * MIB,
     fallback: DEFAULT_CONTRACT_LIMITS.logBytes,
     unit: 'a number of bytes',
-    doc: 'Bytes at which a contract log rotates.'
+    doc: 'The size at which a log of the contract is rotated, in bytes.'
   }),
   contractlogfiles: integerKey({
     min: 1,
     max: 100,
     fallback: DEFAULT_CONTRACT_LIMITS.logFiles,
     unit: 'a number of files',
-    doc: 'Log files kept per stream, including the current one.'
+    doc: 'How many log files are kept for each of stdout and stderr, including the current one.'
   })
 }

@@ -4,14 +4,14 @@ import { objectKey, switchKey } from './specs.js'
 export const hotpocketKeys = {
   patch: objectKey({
     scope: 'network',
-    doc: 'For `hotpocket`: further fields of the first patch.cfg.'
+    doc: 'Under the interface `hotpocket`: further fields of the first patch.cfg.'
   }),
   contractkey: switchKey({
     fallback: false,
-    doc: 'Give a `hotpocket` contract this node’s secret key, and thus its vote.'
+    doc: 'Give a `hotpocket` contract this node’s secret key. The contract can then vote as this node.'
   }),
   contractpeers: switchKey({
     fallback: false,
-    doc: 'Dial the addresses that a `hotpocket` contract names with `updatePeers`.'
+    doc: 'Connect to the addresses that a `hotpocket` contract names with `updatePeers`.'
   })
 }

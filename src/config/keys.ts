@@ -45,52 +45,55 @@ function agreed(range: ConfigRange): { min: number; max: number; fallback: numbe
 }
 
 const prototypeKeys = {
-  hotpocket: versionKey({ doc: 'File format version.' }),
-  pubkey: hexKey({ bytes: 32, doc: 'The node’s public key.' }),
+  hotpocket: versionKey({ doc: 'Version of the file format. Leave it as it is.' }),
+  pubkey: hexKey({ bytes: 32, doc: 'The node’s public key, in hex.' }),
   seckey: hexKey({
     bytes: 64,
     secret: true,
-    doc: 'Secret key in hex: seed, then public key.'
+    doc: 'The node’s secret key, in hex: the seed, then the public key. Whoever has it can vote as this node.'
   }),
-  keytype: wordKey({ words: ['ed25519'], fallback: 'ed25519', doc: 'Signature algorithm.' }),
+  keytype: wordKey({ words: ['ed25519'], fallback: 'ed25519', doc: 'The signature algorithm. There is no other.' }),
   binary: textKey({
     what: 'a path',
     max: 4096,
     fallback: undefined,
-    doc: 'The executable: absolute, relative to the contract directory, or else a name on PATH. For `hotpocket` it is the first `bin_path`: agreed, and relative to state/.'
+    doc: 'The contract’s executable: an absolute path, a path relative to the contract directory, or a name on PATH. Under the interface `hotpocket` it is the first `bin_path`, which is agreed and relative to state/.'
   }),
-  binargs: argumentsKey({ doc: 'Arguments of `binary`: an array, or a string split on spaces.' }),
+  binargs: argumentsKey({ doc: 'The arguments of `binary`: an array, or a string that is split on spaces.' }),
   peers: peersKey({
     max: 1024,
-    doc: 'Addresses to dial. One reachable node is enough.'
+    doc: 'Addresses of nodes to connect to. One reachable node is enough, because it names the others.'
   }),
   unl: unlKey({
     max: LIMITS.validators,
     scope: 'network',
-    doc: 'Public keys of the initial validators, 1 to 128.'
+    doc: 'The public keys of the first validators, 1 to 128.'
   }),
-  ip: addressKey({ fallback: '0.0.0.0', doc: 'Bind address for peers and users; `::` for IPv6 and IPv4.' }),
-  peerport: portKey({ fallback: 22860, doc: 'WebSocket port for peers; 0 or null for off.' }),
+  ip: addressKey({
+    fallback: '0.0.0.0',
+    doc: 'The address on which the node listens for peers and users. `::` listens on IPv6 and IPv4.'
+  }),
+  peerport: portKey({ fallback: 22860, doc: 'The WebSocket port for peers. 0 or null closes it.' }),
   roundtime: integerKey({
     ...agreed(CONFIG_RANGES.roundtimeMs),
     unit: 'a number of milliseconds',
     scope: 'network',
-    doc: 'Time between idle ledgers, ms.'
+    doc: 'Time between ledgers while no user sends anything, in ms.'
   }),
-  pubport: portKey({ fallback: 8080, doc: 'Port for users, WebSocket and HTTP; 0 or null for off.' }),
+  pubport: portKey({ fallback: 8080, doc: 'The port for users, by WebSocket and HTTP. 0 or null closes it.' }),
   pubmaxsize: integerKey({
     min: 1,
     max: 64 * MIB,
     fallback: DEFAULT_USER_LIMITS.messageBytes,
     unit: 'a number of bytes',
-    doc: 'Bytes per message.'
+    doc: 'The largest message or HTTP body that a user may send, in bytes.'
   }),
   pubmaxcpm: integerKey({
     min: 0,
     max: INT32_MAX,
     fallback: DEFAULT_USER_LIMITS.messagesPerMinute,
     unit: 'a number of messages',
-    doc: 'Messages of one user a minute; more are slowed. 0 for no limit.'
+    doc: 'Messages that one user may send in a minute. The node slows down a user who sends more. 0 means no limit.'
   })
 }
 
@@ -100,19 +103,19 @@ const networkKeys = {
     max: LIMITS.contractIdBytes,
     fallback: DEFAULT_CONTRACT_ID,
     scope: 'network',
-    doc: 'A name that keeps otherwise identical networks from accepting each other’s ledgers.'
+    doc: 'A name for the network. Two networks that are otherwise identical need different names, or they accept each other’s ledgers.'
   }),
   interface: wordKey({
     words: ['fdlist', 'hotpocket'],
     fallback: 'fdlist',
     scope: 'network',
-    doc: '`fdlist`, or `hotpocket` for HotPocket 0.6 contracts.'
+    doc: 'How the node talks to the contract: `fdlist`, or `hotpocket` for a contract of HotPocket 0.6.'
   }),
   unsignedinputs: wordKey({
     words: ['auto', 'on', 'off'],
     fallback: 'auto',
     scope: 'network',
-    doc: 'Accept unsigned inputs: `on`, `off`, or `auto` (only for `fdlist`). It cannot change after the first start.'
+    doc: 'Whether the network takes unsigned inputs: `on`, `off` or `auto`, which is on for `fdlist` and off for `hotpocket`. It cannot change after the first start.'
   }),
   wireversion: integerKey({
     min: WIRE.oldest,
@@ -120,222 +123,234 @@ const networkKeys = {
     fallback: WIRE.oldest,
     unit: 'a wire version',
     scope: 'network',
-    doc: 'Initial wire version, which rises by itself.'
+    doc: 'The version of the protocol between nodes with which the network starts. It rises by itself once all validators speak a newer one.'
   }),
   minroundtime: integerKey({
     ...agreed(CONFIG_RANGES.minRoundtimeMs),
     unit: 'a number of milliseconds',
     scope: 'network',
-    doc: 'Shortest time between ledgers, ms; at most `roundtime`.'
+    doc: 'Shortest time between ledgers, in ms. It must not exceed `roundtime`.'
   }),
   threshold: integerKey({
     ...agreed(CONFIG_RANGES.threshold),
     unit: 'a percentage',
     scope: 'network',
-    doc: 'Percent of the UNL that closes a ledger, 67 to 100. Less would allow forks.'
+    doc: 'Percentage of the validators that must vote to close a ledger, 67 to 100.'
   }),
   ledgerbytes: integerKey({
     ...agreed(CONFIG_RANGES.ledgerInputBytes),
     unit: 'a number of bytes',
     scope: 'network',
-    doc: 'Input bytes per ledger; the rest waits.'
+    doc: 'Bytes of input that one ledger takes. Further inputs wait for the next ledger.'
   }),
   useroutputbytes: integerKey({
     ...agreed(CONFIG_RANGES.userOutputBytes),
     unit: 'a number of bytes',
     scope: 'network',
-    doc: 'Output bytes per user and execution.'
+    doc: 'Bytes that one execution may write to one user.'
   }),
   outputbytes: integerKey({
     ...agreed(CONFIG_RANGES.ledgerOutputBytes),
     unit: 'a number of bytes',
     scope: 'network',
-    doc: 'Total output bytes per execution.'
+    doc: 'Bytes that one execution may write to all users together.'
   }),
   nplbytes: integerKey({
     ...agreed(CONFIG_RANGES.nplBytes),
     unit: 'a number of bytes',
     scope: 'network',
-    doc: 'Party line bytes per node and execution.'
+    doc: 'Bytes that one node’s contract may send to the others in one execution, over the party line.'
   }),
   exectimeout: integerKey({
     ...agreed(CONFIG_RANGES.execTimeoutMs),
     unit: 'a number of milliseconds',
     scope: 'network',
-    doc: 'Wall time limit per execution, ms.'
+    doc: 'Time after which an execution is stopped and fails, in ms.'
   }),
   listeners: integerKey({
     ...agreed(CONFIG_RANGES.listeners),
     unit: 'a number of users',
     scope: 'network',
-    doc: 'Idle users that the contract can write to. Each adds work to every ledger.'
+    doc: 'How many connected users the contract can write to although they sent nothing. Each adds work to every ledger.'
   })
 }
 
 const nodeKeys = {
-  tcpport: portKey({ fallback: null, doc: 'Additional TCP port for peers.' }),
+  tcpport: portKey({ fallback: null, doc: 'A further port for peers, by plain TCP.' }),
   announce: peersKey({
     max: 64,
-    doc: 'Addresses to advertise instead of the bound ones.'
+    doc: 'The addresses that other nodes are told to connect to, such as a forwarded port. By default the node names those on which it listens.'
   }),
   peermaxconns: integerKey({
     min: 1,
     max: 65_536,
     fallback: DEFAULT_PEER_LIMITS.maxConnections,
     unit: 'a number of connections',
-    doc: 'Total peer connections.'
+    doc: 'Connections to peers, in total.'
   }),
   peermaxaddrconns: integerKey({
     min: 1,
     max: 65_536,
     fallback: DEFAULT_PEER_LIMITS.maxConnectionsPerAddress,
     unit: 'a number of connections',
-    doc: 'Peer connections per IP address.'
+    doc: 'Connections to peers from one IP address.'
   }),
   peermaxpending: integerKey({
     min: 1,
     max: 65_536,
     fallback: DEFAULT_PEER_LIMITS.maxPendingConnections,
     unit: 'a number of connections',
-    doc: 'Unfinished peer handshakes.'
+    doc: 'Connections to peers that may be in their handshake at once.'
   }),
   restrict: switchKey({
     fallback: false,
-    doc: 'Admit only validators and `observers`.'
+    doc: 'Refuse every node that is neither a validator nor listed in `observers`.'
   }),
   observers: publicKeysKey({
     max: 1024,
-    doc: 'Other public keys that `restrict` admits.'
+    doc: 'The public keys of the nodes that `restrict` admits besides the validators.'
   }),
   names: namesKey,
   reachability: wordKey({
     words: ['auto', 'public', 'private'],
     fallback: DEFAULT_REACH.reachability,
-    doc: '`public` (can be dialled), `private` (uses relays), or `auto` (asks peers).'
+    doc: 'Whether other nodes can connect to this one: `public`, `private` (it then uses relays) or `auto` (it asks its peers).'
   }),
   relay: wordKey({
     words: ['auto', 'on', 'off'],
     fallback: DEFAULT_REACH.relay,
-    doc: 'Relay for other nodes: `on`, `off`, or `auto` (when public).'
+    doc: 'Whether this node relays for nodes behind NAT: `on`, `off` or `auto`, which is on while the node is public.'
   }),
   relays: peersKey({
     max: 64,
-    doc: 'Relays to use when private; empty for any.'
+    doc: 'The relays that this node uses while it is private. If the list is empty, it uses any.'
   }),
   relaycount: integerKey({
     min: 0,
     max: 8,
     fallback: DEFAULT_REACH.relayCount,
     unit: 'a number of relays',
-    doc: 'Relays to use at once; 0 for none.'
+    doc: 'How many relays this node uses at once. 0 means none.'
   }),
   upnp: wordKey({
     words: ['auto', 'on', 'off'],
     fallback: 'auto',
-    doc: 'Map peer ports by UPnP or NAT-PMP: `on`, `off`, or `auto` (when private).'
+    doc: 'Whether to ask the router to forward the peer ports, by UPnP or NAT-PMP: `on`, `off` or `auto`, which is on while the node is private.'
   }),
-  mdns: switchKey({ fallback: false, doc: 'Discover peers on the local network.' }),
+  mdns: switchKey({ fallback: false, doc: 'Find peers on the local network by mDNS.' }),
   webrtc: switchKey({
     fallback: false,
-    doc: 'Connect across two NATs; needs `@libp2p/webrtc`.'
+    doc: 'Connect directly to nodes behind another NAT. This needs the package `@libp2p/webrtc`.'
   }),
   stun: stunKey({ max: 16, doc: 'STUN servers for WebRTC, as `host:port`.' }),
   history: historyKey({
-    doc: 'Ledgers to keep: `full`, or a number from 16. The newest 192 are always kept, for returning peers.'
+    doc: 'How many ledgers the node keeps: `full`, or a number from 16. It always keeps the newest 192, for peers that return.'
   }),
   recoveries: hashesKey({
     max: LIMITS.recoveries,
-    doc: 'Hashes of the recoveries that this node accepts. `hp-p2p recover` writes them.'
+    doc: 'The hashes of the recoveries that this node accepts. `hp-p2p recover` writes them.'
   }),
   historystate: integerKey({
     min: 0,
     max: 2 ** 48,
     fallback: 64 * MIB,
     unit: 'a number of bytes',
-    doc: 'Bytes for the earlier states that `replay` needs.'
+    doc: 'Bytes of disk for copies of earlier states, from which `hp-p2p replay` starts.'
   }),
   shareresults: switchKey({
     fallback: true,
-    doc: 'Let validators and `observers` compare recent results.'
+    doc: 'Let validators and the nodes in `observers` read this node’s recent results, to find out why theirs differ.'
   }),
-  adminport: portKey({ fallback: null, doc: 'HTTP port for metrics and console.' }),
-  adminip: addressKey({ fallback: '127.0.0.1', doc: 'Bind address of `adminport`, which is not encrypted.' }),
-  loglevel: wordKey({ words: LOG_LEVELS, fallback: 'info', doc: 'Lowest severity that is logged.' }),
+  adminport: portKey({ fallback: null, doc: 'The HTTP port for health checks, metrics and the console.' }),
+  adminip: addressKey({
+    fallback: '127.0.0.1',
+    doc: 'The address on which `adminport` listens. That port is not encrypted.'
+  }),
+  loglevel: wordKey({
+    words: LOG_LEVELS,
+    fallback: 'info',
+    doc: 'The lowest level that is logged: `trace`, `debug`, `info`, `warn`, `error` or `fatal`. `silent` logs nothing.'
+  }),
   hpport: portKey({
     fallback: null,
-    doc: `Port for HotPocket 0.6 clients, wss and ws; 0 for off. The default is ${DEFAULT_HP_PORT} under the interface hotpocket.`
+    doc: `The port for clients of HotPocket 0.6, by wss and ws. Under the interface hotpocket the default is ${DEFAULT_HP_PORT}. 0 closes it.`
   }),
   pubcert: textKey({
     what: 'a path',
     max: 4096,
     fallback: null,
-    doc: 'Certificate chain (PEM) that enables wss and https. Renewals are loaded within a minute.'
+    doc: 'A PEM file with a certificate chain, which turns on wss and https. The node loads a renewed file within a minute.'
   }),
-  pubkeyfile: textKey({ what: 'a path', max: 4096, fallback: null, doc: 'Private key (PEM) of `pubcert`.' }),
+  pubkeyfile: textKey({
+    what: 'a path',
+    max: 4096,
+    fallback: null,
+    doc: 'A PEM file with the private key of `pubcert`.'
+  }),
   pubproxies: networksKey({
     max: 256,
-    doc: 'Addresses or networks of the proxies whose `X-Forwarded-For` names a user’s address.'
+    doc: 'Addresses or networks of your reverse proxies. From these, the node takes a user’s address out of `X-Forwarded-For`.'
   }),
   pubhttp: switchKey({ fallback: true, doc: 'Serve the HTTP API and the program’s page on `pubport`.' }),
   puborigins: originsKey({
     max: 256,
-    doc: 'The only origins whose web pages may use the users’ ports. If empty, all may, but a node on the loopback serves HTTP only to local pages.'
+    doc: 'The origins whose web pages may use the users’ ports. If the list is empty, all may, except that a node on the loopback serves HTTP only to local pages.'
   }),
   pubmaxconns: integerKey({
     min: 1,
     max: 1e6,
     fallback: DEFAULT_USER_LIMITS.connections,
     unit: 'a number of connections',
-    doc: 'Total user connections.'
+    doc: 'Connections of users, in total.'
   }),
   pubmaxaddrconns: integerKey({
     min: 1,
     max: 1e6,
     fallback: DEFAULT_USER_LIMITS.connectionsPerAddress,
     unit: 'a number of connections',
-    doc: 'User connections per address.'
+    doc: 'Connections of users from one address.'
   }),
   pubmaxconnrate: integerKey({
     min: 0,
     max: 1e6,
     fallback: DEFAULT_USER_LIMITS.connectionsPerSecond,
     unit: 'a number of connections',
-    doc: 'New connections a second, after a burst of `pubmaxconns`; 0 for no limit.'
+    doc: 'New connections a second. As many as `pubmaxconns` may come at once before this applies. 0 means no limit.'
   }),
   pubmaxaddrconnrate: integerKey({
     min: 0,
     max: 1e6,
     fallback: DEFAULT_USER_LIMITS.addressConnectionsPerSecond,
     unit: 'a number of connections',
-    doc: 'New connections a second per address, after a burst of `pubmaxaddrconns`; 0 for no limit.'
+    doc: 'New connections a second from one address. As many as `pubmaxaddrconns` may come at once before this applies. 0 means no limit.'
   }),
   pubmaxhandshakes: integerKey({
     min: 1,
     max: 1e6,
     fallback: DEFAULT_USER_LIMITS.pendingHandshakes,
     unit: 'a number of connections',
-    doc: 'Unanswered challenges.'
+    doc: 'Connections whose user has not proved a key yet. One more closes the oldest.'
   }),
   pubmaxuserconns: integerKey({
     min: 1,
     max: 1e6,
     fallback: DEFAULT_USER_LIMITS.connectionsPerUser,
     unit: 'a number of connections',
-    doc: 'Connections per user.'
+    doc: 'Connections with one user’s key.'
   }),
   pubmaxbuffer: integerKey({
     min: 1,
     max: 1024 * MIB,
     fallback: DEFAULT_USER_LIMITS.bufferedBytes,
     unit: 'a number of bytes',
-    doc: 'Bytes queued for a slow reader before it is disconnected.'
+    doc: 'Bytes that may wait for a user who reads slowly. Beyond that, the node disconnects the user.'
   }),
   pubmaxallbuffers: integerKey({
     min: 1,
     max: 64 * 1024 * MIB,
     fallback: DEFAULT_USER_LIMITS.totalBufferedBytes,
     unit: 'a number of bytes',
-    doc: 'Bytes buffered for all users, in both directions, before the largest holders are disconnected.'
+    doc: 'Bytes that the node buffers for all users, in both directions. Beyond that, it closes the connections that hold the most.'
   })
 }
 

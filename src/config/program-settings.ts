@@ -107,6 +107,6 @@ export const binsettings: KeySpec<string[]> = {
   read: readSettings,
   json: { type: 'array', maxItems: SETTINGS_MAX, items: { type: 'string' } },
   fallback: [],
-  doc: 'What the contract.json of `binary` asks for, as `key=value`. Joining nodes are shown it. It grants nothing.',
+  doc: 'The settings from the first program’s contract.json, as `key=value`. `new` and `join` write them. They grant the program nothing.',
   scope: 'node'
 }

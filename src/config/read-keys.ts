@@ -6,20 +6,20 @@ export const readKeys = {
   reads: wordKey({
     words: ['auto', 'on', 'off'],
     fallback: DEFAULT_READS.mode,
-    doc: 'Serve reads: `on`, `off`, or `auto` (for `fdlist` contracts only in a sandbox without network).'
+    doc: 'Whether this node answers reads: `on`, `off` or `auto`. With `auto`, it runs an `fdlist` contract for a read only in a sandbox without network.'
   }),
   concurrentreads: integerKey({
     min: 1,
     max: 32,
     fallback: DEFAULT_READS.concurrency,
     unit: 'a number of reads',
-    doc: 'Simultaneous reads. Each has an execution’s limits, and may copy the state.'
+    doc: 'How many reads run at once. Each has the limits of an execution, and may need its own copy of the state.'
   }),
   readtimeout: integerKey({
     min: 100,
     max: 600_000,
     fallback: DEFAULT_READS.timeoutMs,
     unit: 'a number of milliseconds',
-    doc: 'Wall time limit per read, ms. `exectimeout` applies too.'
+    doc: 'Time after which a read is stopped, in ms. `exectimeout` applies too.'
   })
 }
