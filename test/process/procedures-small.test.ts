@@ -153,9 +153,10 @@ describe("the manual's procedures under load, where every validator is needed", 
       // On a starved machine the minute of silence may rightly be over by now.
       const { pendingChanges, quorum } = await other.waitFor(
         'the wish to be held back',
-        (status) => /must be silent/.test(status.pendingChanges[0]?.heldBack ?? '') || status.quorum.validators === 4
+        (status) => /abstains: /.test(status.pendingChanges[0]?.heldBack ?? '') || status.quorum.validators === 4
       )
-      if (quorum.validators === 3) expect(pendingChanges[0]?.heldBack).toMatch(/3 are needed .* and 2 would vote/)
+      if (quorum.validators === 3)
+        expect(pendingChanges[0]?.heldBack).toMatch(/would need 3 of .* and only 2 would vote/)
     })
   })
 

@@ -62,7 +62,7 @@ async function expectNamed(culprits: NodeProcess[], cause: Absentee['cause'], fo
 
 async function expectSilent(node: NodeProcess): Promise<void> {
   await a.waitFor('the silence to be known', ({ notVoting = [] }) =>
-    notVoting.some(({ publicKey, found }) => publicKey === node.publicKey && /must be silent/.test(found))
+    notVoting.some(({ publicKey, found }) => publicKey === node.publicKey && /abstains: /.test(found))
   )
   await net.expectProgress()
 }
@@ -144,7 +144,7 @@ describe("the manual's procedures under load, with four validators", { timeout: 
       await callJson(['config', 'set', a.dir, b.dir, 'threshold', '100'])
       await d.stop()
       for (const node of [a, b]) await node.waitFor('its doubt', (status) => !!status.pendingChanges[0]?.heldBack)
-      expect((await set('threshold', '100')).stderr).toMatch(/4 are needed to close a ledger and 3 would vote/)
+      expect((await set('threshold', '100')).stderr).toMatch(/need 4 of 4 .* and only 3 would vote/)
       await callJson(['config', 'set', c.dir, 'threshold', '100', '--force'])
       await net.expectProgress()
       expect((await callCli(['status', a.dir])).stdout).toMatch(/threshold 100: .*holds its approval back/)
@@ -213,7 +213,7 @@ describe("the manual's procedures under load, with four validators", { timeout: 
   })
 
   it('ledgers stand, validators and an observer name the culprits, and their remedy works', async () => {
-    new Section('Recovery').says('stop the silent validators, run `forget-votes` on each, and start them')
+    new Section('Recovery').says('stop the validators that abstain, run `forget-votes` on each, and start them')
     await net.underLoad(async () => {
       for (const node of [c, d]) await node.stop()
       for (const { dir } of [c, d]) await rm(join(dir, 'hist', 'journal'))
