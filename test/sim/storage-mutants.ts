@@ -19,6 +19,12 @@ export const STORAGE_MUTANTS: UnitMutant[] = [
     'this.#heardSeq === null ? 0 : WIRE.upgrades',
     '0'
   ),
+  mutantIn('test/unit/state/failed-sync.test.ts')(
+    'snapshot of the state changed before its journal is on disk',
+    'state/snapshot/journal.ts',
+    'await this.#flush()\n      await fdatasync(this.#fd)',
+    'await this.#flush()'
+  ),
   format('format: a write leaves the old mark', 'ledger/store.ts', 'db.addToNextWrite(FORMAT_MARK)', '{}'),
   format(
     'format: a reader sets the mark',

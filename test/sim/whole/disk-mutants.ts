@@ -250,19 +250,6 @@ export const DISK_MUTANTS: WholeMutant[] = [
     override: DIFFERING
   },
   {
-    name: 'snapshot of the state changed before its journal is on disk',
-    replacements: [
-      {
-        file: 'state/snapshot/journal.ts',
-        from: 'await this.#flush()\n      await fdatasync(this.#fd)',
-        to: 'await this.#flush()'
-      }
-    ],
-    firstSeed: 9,
-    expected: ['state', 'fatal', 'no-progress', 'false-result'],
-    override: { ...QUIET, crashEveryMs: 1000, powerShare: 1, allShare: 1, downMs: 10 }
-  },
-  {
     name: 'old ledgers are not looked at',
     replacements: [{ file: 'node/node.ts', from: 'scrub.start()', to: '' }],
     firstSeed: 11,

@@ -179,6 +179,29 @@ it('fetches a file again that the disk cannot read, and goes on with the others'
   }
 })
 
+it('changes the snapshot only once its journal is on disk', async () => {
+  const box = new Sandbox()
+  try {
+    const store = await box.open()
+    box.write('a', 'first')
+    await store.commit((await store.scan()).root)
+    box.write('a', 'second')
+    const { root } = await store.scan()
+    const readSnapshot = () => fs.readFileSync(path.join(store.snapshotDir, 'a'), 'utf8')
+    const seenAtSync: string[] = []
+    fdatasync.mockImplementationOnce((_, done) => {
+      seenAtSync.push(readSnapshot())
+      done(null)
+    })
+    await store.commit(root)
+    expect(seenAtSync).toEqual(['first'])
+    expect(readSnapshot()).toBe('second')
+  } finally {
+    fdatasync.mockReset()
+    await box.destroy()
+  }
+})
+
 it('does not take a journal for lost when its sync fails at a start', async () => {
   const box = new Sandbox()
   const file = path.join(box.dir, 'journal')
