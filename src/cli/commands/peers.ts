@@ -154,7 +154,7 @@ export function addPeersCommands(program: Command): void {
     .argument('<dir>', 'the contract directory')
     .argument('<peer>', PEER)
     .argument('[name]', "up to 16 letters, digits and . _ -; without it, the peer's name is removed")
-    .description('Give a node a name, which only the commands on this directory show and accept.')
+    .description('Give a node a name, which only this directory’s commands and console use.')
     .addHelpText('after', '\nExample:\n  hp-p2p peers name ./node1 3f1a9c paris')
     .action(runName)
   peers
