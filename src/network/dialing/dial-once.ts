@@ -1,5 +1,6 @@
 import type { Multiaddr } from '@multiformats/multiaddr'
 import type { PublicKey } from '../../model/index.js'
+import { isRelayed } from '../addresses/addresses.js'
 import { toPublicKey } from '../addresses/peer-id.js'
 import type { Context } from '../context.js'
 import type { Endpoint } from '../endpoint.js'
@@ -45,7 +46,9 @@ export async function dialOnce(
     return { key, connected, wrongNode: false, self: false }
   } catch (error) {
     const words = describeDialError(error)
-    target.lastError = { text: words, atMs: Date.now() }
+    // The error may name the relay's address, which an operator would take for the peer's.
+    const text = isRelayed(address.toString()) ? `through a relay: ${words}` : words
+    target.lastError = { text, atMs: Date.now() }
     return {
       key: null,
       connected,

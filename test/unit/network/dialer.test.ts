@@ -327,6 +327,16 @@ it('a member that is at a configured address, as far as we know, is missing for 
   await until('the cause is told', () => reason().includes(`ECONNREFUSED 127.0.0.1:${port}`))
 })
 
+it('says that a refused address is that of a relay, and not of the missing validator', async () => {
+  const [own, relay, missing] = createKeyPairs(3) as [KeyPair, KeyPair, KeyPair]
+  const port = await findFreePort()
+  const address = `/ip4/127.0.0.1/tcp/${port}/ws/p2p/${toPeerId(relay.publicKey)}/p2p-circuit/p2p/${toPeerId(missing.publicKey)}`
+  const { network } = await startNode(own, { validators: () => [own.publicKey, missing.publicKey], peers: [address] })
+  const reason = (): string => network.peer(missing.publicKey).lastError ?? ''
+  await until('the cause is told', () => reason().includes(`ECONNREFUSED 127.0.0.1:${port}`))
+  expect(reason()).toContain('through a relay: ')
+})
+
 it('a configured address leads to whoever answers there, also when that is a node with another key', async () => {
   const [own, old, present] = createKeyPairs(3) as [KeyPair, KeyPair, KeyPair]
   const port = await findFreePort()
