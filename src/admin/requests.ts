@@ -56,13 +56,19 @@ const BACKUP = v.strictObject({ path, keys: v.optional(v.boolean()) })
 const EXPORT = v.strictObject({ path, from: v.optional(seq), to: v.optional(seq) })
 const STATE_DIFF = v.strictObject({ peer, files: v.optional(v.boolean()) })
 
+/** Valibot calls both a missing and an unknown field an "invalid key", which reads like a fault in a public key. */
+function describeIssue({ type, path, expected, message }: v.BaseIssue<unknown>): string {
+  if (type !== 'strict_object' || path?.at(-1)?.origin !== 'key') return message
+  return expected === 'never' ? 'there is no such field' : 'this field is missing'
+}
+
 /** Throws `AdminError` 'bad-request', which names the first field that does not fit. */
 export function parseBody<S extends v.GenericSchema>(schema: S, body: unknown): v.InferOutput<S> {
   const parsed = v.safeParse(schema, body)
   if (parsed.success) return parsed.output
   const [issue] = parsed.issues
   const where = v.getDotPath(issue)
-  throw new AdminError('bad-request', `${where === null ? 'the request' : where}: ${issue.message}`)
+  throw new AdminError('bad-request', `${where === null ? 'the request' : where}: ${describeIssue(issue)}`)
 }
 
 interface Operation {

@@ -2,6 +2,7 @@ import { existsSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { Command, type ParseOptionsResult } from 'commander'
 import { contractPaths } from '../config/index.js'
+import { DEV_NETWORK } from './project/build.js'
 
 export const DEFAULT_DIR_HELP = '<dir> may be left out: it is then $HP_P2P_DIR, or the only contract directory here.'
 
@@ -10,6 +11,7 @@ const CREATING = new Set(['new', 'join', 'restore'])
 /** These commands cannot be undone, or do not work on a node's directory. */
 const WITHOUT_DEFAULT = new Set(['rekey', 'forget-votes', 'recover', 'init', 'dev'])
 const NAMED_MAX = 5
+const DEV_NODE = join(DEV_NETWORK, 'node1')
 
 const hasConfig = (dir: string): boolean => existsSync(contractPaths(dir).config)
 
@@ -24,11 +26,21 @@ function findDirsHere(): string[] {
   }
 }
 
+function hasDevNodeHere(): boolean {
+  try {
+    return hasConfig(join(process.cwd(), DEV_NODE))
+  } catch {
+    return false
+  }
+}
+
 /** Returns the directory for a command that names none, or ends the command with a usage error. */
 export function defaultDir(command: Command): string {
   if (process.env.HP_P2P_DIR) return process.env.HP_P2P_DIR
   const dirs = findDirsHere()
   if (dirs.length === 1) return dirs[0] as string
+  if (dirs.length === 0 && hasDevNodeHere())
+    return command.error(`this folder is a project, not a node: name one of the nodes of \`dev\`, such as ${DEV_NODE}`)
   const names = [...dirs.slice(0, NAMED_MAX), ...(dirs.length > NAMED_MAX ? ['…'] : [])].join(', ')
   const found = dirs.length === 0 ? 'none is here' : `several are here (${names})`
   const usage = `${command.name()} ${command.usage().replace(/\[(options|command)\] /g, '')}`

@@ -89,6 +89,12 @@ export function checkUrls(urls: string | string[]): string[] {
 }
 
 export function checkKeyPair({ publicKey, secretKey }: KeyPair): void {
+  if (publicKey === undefined) {
+    throw new HotPocketClientError(
+      'bad_key',
+      'keyPair is not a key pair: for a file, use `await loadOrCreateKeyFile(path)`'
+    )
+  }
   if (!/^[0-9a-f]{64}$/.test(publicKey)) {
     throw new HotPocketClientError('bad_key', 'publicKey must be 64 lower-case hex digits')
   }

@@ -27,6 +27,7 @@ type Fields = Record<string, unknown>
 
 /** @param receipt a receipt, or its JSON @throws ReceiptError */
 export function parseReceipt(receipt: unknown): ParsedReceipt {
+  if (receipt instanceof Uint8Array) throw malformed('it is bytes: give the receipt as text, or as an object')
   const value = typeof receipt === 'string' ? tryParseJson(receipt.replace(/^\ufeff/, ''), RECEIPT_BOUNDS) : receipt
   const format = (value as Fields | null | undefined)?.format
   if (typeof format !== 'string' || !format.startsWith('hp-p2p/receipt/'))

@@ -243,6 +243,9 @@ describe('operations', () => {
     expect(await adminPost(dir, '/v1/peers/ban', { peer: 'abc', seconds: 5 })).toMatchObject({ untilMs: 7 })
     expect(await adminPost(dir, '/v1/peers/unban', { peer: 'abc' })).toMatchObject({ wasBanned: false })
     expect(await adminPost(dir, '/v1/ping', { peer: 'abc' })).toMatchObject({ roundTripsMs: [null] })
+    await expect(adminPost(dir, '/v1/ping', {} as never)).rejects.toThrow('peer: this field is missing')
+    const misspelt = { peer: 'abc', cuont: 1 }
+    await expect(adminPost(dir, '/v1/ping', misspelt)).rejects.toThrow('cuont: there is no such field')
     expect(asked).toEqual([
       [{ wish: { kind: 'add-validator', key: HASH }, force: true }],
       ['/ip4/1.2.3.4'],

@@ -64,3 +64,10 @@ it('prefers the environment, then the working directory, and never chooses among
   vi.stubEnv('HP_P2P_DIR', '/srv/node')
   expect([parse('status'), parse('new')]).toEqual(['/srv/node', '/srv/node'])
 })
+
+it('names a node of `dev` in a project, but does not choose it', () => {
+  makeNode('.devnet/node1')
+  expect(parse('status')).toBe('one')
+  rmSync(join(base, 'one'), { recursive: true })
+  expect(() => parse('status')).toThrow(/is a project.* such as \.devnet\/node1/)
+})

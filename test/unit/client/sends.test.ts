@@ -49,6 +49,7 @@ describe('send', () => {
 describe('a slip that would pass silently', () => {
   it.each([
     [{ key: {} }, 'use "keyPair"'],
+    [{ keyPair: 'user.key' }, 'loadOrCreateKeyFile'],
     [{ networkId: 'ab'.repeat(32) }, 'use "network"'],
     [{ keyPair: webKeyTools.createKeyPair() }, 'await']
   ])('in the options %o is named', async (options, words) => {

@@ -180,6 +180,10 @@ describe('a receipt', () => {
     expect(verdict({ paid: true })).toBe('malformed')
   })
 
+  it('is refused as the bytes of a file, with a remedy', () => {
+    expect(() => verifyReceipt(Buffer.from('{}'), { network: PROGRAM })).toThrow('as text')
+  })
+
   it('holds nothing of others, and no hash that confirms a guess about them', async () => {
     const network = new PaperNetwork()
     const ran = network.run([
