@@ -57,6 +57,11 @@ function formatFrame({ kind, payload }: Frame): string {
 
 function describeNotice(notice: Notice): string {
   const { notice: what, reason, seq } = notice
+  if (what === 'ledger_void' && seq !== undefined) {
+    return `ledger ${seq} had no effect: the nodes did not agree on its result, so the execution was discarded (void)`
+  }
+  // The reason is a whole sentence, which also says whether the standstill has begun or is over.
+  if (what === 'standstill' && reason !== undefined) return reason
   const where = seq === undefined ? '' : ` in ledger ${seq}`
   return `${what.replaceAll('_', ' ')}${where}${reason === undefined ? '' : `: ${reason}`}`
 }

@@ -152,7 +152,7 @@ export class Differences {
     const lines = [
       headline,
       ...found,
-      `usual causes: ${USUAL_CAUSES}, another program; \`hp-p2p check\` finds what leaks`
+      `usual causes: ${USUAL_CAUSES}, another program; \`hp-p2p check\` names the cause`
     ]
     this.#last = { seq, isVoid, lines }
     for (const line of lines) log.warn({ seq }, line)

@@ -170,12 +170,21 @@ describe('a scripted user', () => {
     const sending = sendLines(session, Readable.from([bytes('a\nb\nc\n')]), MINUTE_MS)
     sending.catch(() => {})
     await expect.poll(() => client.sent.length).toBe(3)
-    client.emit('notice', { notice: 'ledger_void', seq: 4 })
+    client.emit('notice', { notice: 'ledger_void', seq: 4, reason: 'the nodes did not agree on a result of ledger 4' })
     client.settle(0, 2, 'void')
     client.answer('C')
     client.settle(2, 3)
     await expect(sending).rejects.toThrow('2 of 3 inputs had no effect')
-    expect(shown.map((answer) => answer.text)).toEqual(['ledger void in ledger 4', 'C'])
+    expect(shown.map((answer) => answer.text)).toEqual([
+      'ledger 4 had no effect: the nodes did not agree on its result, so the execution was discarded (void)',
+      'C'
+    ])
+  })
+
+  it('does not call the end of a standstill a standstill', () => {
+    const { client, shown } = open()
+    client.emit('notice', { notice: 'standstill', status: 'over', seq: 5, reason: 'ledgers close again, after 9 s' })
+    expect(shown.map((answer) => answer.text)).toEqual(['ledgers close again, after 9 s'])
   })
 
   it('ends with the connection, and says what is open', async () => {
