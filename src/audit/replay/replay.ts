@@ -111,7 +111,12 @@ function checkRange({ first, tip }: LedgerSource, from: number, to: number): voi
   const kept = `ledgers ${first} to ${tip - 1} are here with their agreed results`
   if (from < first) throw new AuditError(`ledger ${from} is no longer kept, see \`history\` in hp.cfg: ${kept}`)
   const last = Math.max(from, to)
-  if (last >= tip) throw new AuditError(`the result of ledger ${last} is not agreed yet: ${kept}`)
+  if (last > tip) throw new AuditError(`ledger ${last} is not here yet: ${kept}`)
+  if (last === tip) {
+    throw new AuditError(
+      `ledger ${last} is the newest, and only the next ledger records its result: run the network until that one has closed`
+    )
+  }
 }
 
 class Replay {
