@@ -9,6 +9,9 @@ const POLL_MS = 100
 /** A terminal could not keep up with more than this from one file in one poll. */
 const POLL_BYTES = 64 * 1024
 const LOGS = [LOG_FILES.stdout, LOG_FILES.stderr]
+/** Programs such as Flask colour their log even in a file. Escaped like other controls, the codes would clutter each line. */
+// biome-ignore lint/suspicious/noControlCharactersInRegex: colour codes begin with the escape character
+const COLOURS = /\x1b\[[\d;]*m/g
 
 /** Follows one log through its rotations. */
 class FollowedLog {
@@ -108,7 +111,7 @@ export class ContractOutput {
   }
 
   #pollFolder(folder: string, label: string, skipsOld: boolean): void {
-    const show = (line: string): void => this.show(`${label} | ${printable(line)}`)
+    const show = (line: string): void => this.show(`${label} | ${printable(line.replace(COLOURS, ''))}`)
     for (const path of LOGS.map((name) => join(folder, name))) {
       try {
         const log = this.#logs.get(path) ?? new FollowedLog(path, show, skipsOld)

@@ -128,7 +128,7 @@ it('shows new output of contracts by node, through a rotation, escaped and bound
   const { at, append } = await project({ [log]: 'of an earlier run\n' })
   const lines: string[] = []
   const output = new ContractOutput([at('node1'), at('node2')], (line) => lines.push(line))
-  append(log, 'one\x1b[2J\r\nno end')
+  append(log, '\x1b[1;31mone\x1b[0m\x1b[2J\r\nno end')
   fs.renameSync(at(log), at(`${log}.1`))
   append(log, 'two\n')
   append('node2/log/reads/1/contract.stderr.log', 'flooded\n'.repeat(100_000))
