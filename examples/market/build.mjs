@@ -33,6 +33,7 @@ if (!Object.keys({ ...dependencies, ...devDependencies }).every((name) => exists
 // Node.js has SQLite from version 22.15 on. Before that, `ledger.db` needs a package.
 const [major, minor] = process.versions.node.split('.').map(Number)
 if ((major < 22 || (major === 22 && minor < 15)) && !existsSync('node_modules/better-sqlite3')) {
+  console.error('Installing better-sqlite3. If npm has to compile it, that takes a few minutes, without any output.')
   install('--no-save', 'better-sqlite3@12.11.1')
 }
 
