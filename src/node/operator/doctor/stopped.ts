@@ -115,7 +115,7 @@ async function examineStore(dir: string, config: NodeConfig | null, checks: Doct
     return await withLedgerStore(dir, async (store) => {
       const genesis = store.getGenesis()
       if (genesis === null) checks.push(check('ledgers', 'note', 'there are none yet'))
-      else checks.push(await examineLedgers(store), ...(await examineRole(store, config)))
+      else checks.push(await examineChain(store, config), ...(await examineRole(store, config)))
       return genesis === null ? null : networkIdOf(genesis)
     })
   } catch (error) {
@@ -123,6 +123,18 @@ async function examineStore(dir: string, config: NodeConfig | null, checks: Doct
     checks.push(check('ledgers', 'problem', error.message))
     return null
   }
+}
+
+/** hp.cfg lists the accepted recoveries. Without that list a sound chain can look damaged, and must not be thrown away. */
+async function examineChain(store: LedgerStore, config: NodeConfig | null): Promise<DoctorCheck> {
+  const found = await examineLedgers(store)
+  if (config !== null || found.state !== 'problem') return found
+  return check(
+    'ledgers',
+    'note',
+    'they cannot be verified without a valid hp.cfg',
+    'correct hp.cfg, and run `doctor` again'
+  )
 }
 
 /** The ledgers decide the role, because `unl` in hp.cfg is only the initial UNL. */
