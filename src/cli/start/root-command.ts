@@ -29,9 +29,19 @@ export function reportMistakes(command: Command, argv: readonly string[]): void 
   for (const subcommand of command.commands) reportMistakes(subcommand, argv)
 }
 
+/** What operators of other services type. Commander goes by spelling, and would suggest `state` for `start`. */
+const INSTEAD: Record<string, string> = {
+  start: '`hp-p2p run` starts a node',
+  restart: 'use `hp-p2p stop`, and then `hp-p2p run`',
+  version: 'use `hp-p2p --version`'
+}
+
 /** Adds a pointer to the help if commander's message has none. */
 function withRemedy(text: string): string {
   const said = text.replace(/^error: /, '').trim()
+  for (const [word, remedy] of Object.entries(INSTEAD)) {
+    if (said.startsWith(`unknown command '${word}'`)) return `unknown command '${word}': ${remedy}`
+  }
   return /^(unknown|missing|too many)/.test(said) && !said.endsWith('?)')
     ? `${said.replace(/\.$/, '')}: see --help`
     : said

@@ -101,6 +101,8 @@ describe('wrong usage is one line and exit code 2', () => {
   it.each([
     [['frobnicate'], /unknown command 'frobnicate'/],
     [['stauts', 'x'], /unknown command 'stauts' \(Did you mean status\?\)/],
+    [['start', 'x'], /unknown command 'start': `hp-p2p run` starts a node/],
+    [['restart', 'x'], /unknown command 'restart': use `hp-p2p stop`, and then `hp-p2p run`/],
     [['new'], /missing required argument 'dir'/],
     [['new', 'a', 'b'], /too many arguments/],
     [['new', 'a', '--pubport', '80x'], /--pubport.*'80x' is invalid\. It must be a whole number from 0 to 65535/],
