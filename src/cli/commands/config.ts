@@ -10,10 +10,12 @@ import {
   parseConfigText,
   readConfigText
 } from '../../config/index.js'
+import type { NodeNames } from '../../config/names.js'
 import type { ConfigNumber } from '../../model/index.js'
 import { wireOf } from '../../model/wire.js'
 import { usageError } from '../errors.js'
 import { readSetWish } from '../operator/config-names.js'
+import { loadNames } from '../operator/node-names.js'
 import { addWishOptions, describePending, type WishOptions, wishOn } from '../operator/wishes.js'
 import { type JsonOption, requireContractDir } from '../options.js'
 import { printLine, printValue } from '../terminal/output.js'
@@ -66,7 +68,7 @@ function formatDefault(name: ConfigKey): string {
   return fallback === undefined ? '-' : formatValue(fallback)
 }
 
-function formatConfig(config: ConfigView, local: LocalSetting[]): string {
+function formatConfig(config: ConfigView, local: LocalSetting[], names: NodeNames): string {
   const agreed = formatTable(
     AGREED_NUMBERS.map((number) => rowOf(config, number)),
     [
@@ -78,7 +80,7 @@ function formatConfig(config: ConfigView, local: LocalSetting[]): string {
   )
   const { length } = config.agreed.unl
   const unl = `unl: ${formatCount(length, 'validator')} (\`hp-p2p unl ls\`)`
-  const pending = config.pending.map(describePending)
+  const pending = config.pending.map((change) => describePending(change, names))
   const own = formatTable(local, [
     { title: 'of this node', value: (row) => row.name },
     { title: 'in hp.cfg', value: (row) => (row.isDefault ? '-' : formatValue(row.value)), wraps: true },
@@ -106,7 +108,7 @@ async function runList(dir: string, options: JsonOption): Promise<void> {
       local: own
     })
   }
-  printLine(formatConfig(config, local))
+  printLine(formatConfig(config, local, await loadNames(dir)))
 }
 
 async function runSet(words: string[], options: WishOptions): Promise<void> {

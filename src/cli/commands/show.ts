@@ -78,7 +78,10 @@ function formatStatus(status: NodeStatus, names: NodeNames): string {
     ['round time', `${pace.minRoundtimeMs} to ${pace.roundtimeMs} ms`],
     ['execution', formatExecution(status)],
     ['difference', status.lastDifference?.lines ?? []],
-    ['changes', status.pendingChanges.map((change) => `${describeWish(change.wish)}: ${describeSupport(change)}`)],
+    [
+      'changes',
+      status.pendingChanges.map((change) => `${describeWish(change.wish)}: ${describeSupport(change, names)}`)
+    ],
     ['for users', status.userUrls],
     ['for peers', status.addresses],
     ['public key', status.publicKey],

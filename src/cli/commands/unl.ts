@@ -2,20 +2,22 @@ import type { Command } from 'commander'
 import { adminRequest, type UnlRow, type UnlView } from '../../admin/index.js'
 import { formatCount } from '../../base/format.js'
 import { isContractDir } from '../../config/index.js'
+import type { NodeNames } from '../../config/names.js'
 import { usageError } from '../errors.js'
 import { isInvitation, parseInvitation } from '../operator/invitation-line.js'
 import { addInvited } from '../operator/invitations.js'
+import { loadNames, resolveName, withName } from '../operator/node-names.js'
 import { addWishOptions, describePending, type WishOptions, wishOn } from '../operator/wishes.js'
 import { type JsonOption, requireContractDir } from '../options.js'
 import { formatYesNo, printLine, printValue } from '../terminal/output.js'
 import { readHex32 } from '../terminal/pasted.js'
 import { formatTable } from '../terminal/table.js'
 
-function formatUnl(unl: UnlView): string {
+function formatUnl(unl: UnlView, names: NodeNames): string {
   const { needed, present, validators } = unl.quorum
   const rows = [...unl.validators, ...unl.observers]
   const table = formatTable<UnlRow>(rows, [
-    { title: 'key', value: (row) => row.publicKey, wraps: true },
+    { title: 'key', value: (row) => withName(row.publicKey, names), wraps: true },
     { title: 'role', value: (row) => row.role },
     { title: 'connected', value: (row) => (row.self ? 'this node' : formatYesNo(row.connected)) },
     { title: 'in sync', value: (row) => formatYesNo(row.synced) },
@@ -23,31 +25,30 @@ function formatUnl(unl: UnlView): string {
     { title: 'change', value: (row) => (row.change === null ? '-' : row.change) }
   ])
   const quorum = `${formatCount(validators, 'validator')}, ${present} in touch, ${needed} needed to close a ledger (threshold ${unl.threshold} %)`
-  return [table, quorum, ...unl.pending.map(describePending)].join('\n')
+  return [table, quorum, ...unl.pending.map((change) => describePending(change, names))].join('\n')
 }
 
 async function runList(dir: string, options: JsonOption): Promise<void> {
   await requireContractDir(dir)
   const unl = await adminRequest(dir, '/v1/unl')
   if (options.json) return printValue(unl)
-  printLine(formatUnl(unl))
+  printLine(formatUnl(unl, await loadNames(dir)))
 }
 
-/** The last argument is the key; nothing that comes before can be mistaken for it. */
-function splitKey(words: string[]): { dirs: string[]; key: string } {
-  const key = readHex32(words.at(-1) ?? '')
+/** The last argument is the key, or the name that the first directory has for it. */
+async function splitKey(words: string[]): Promise<{ dirs: string[]; key: string }> {
+  const last = words.at(-1) ?? ''
   const dirs = words.slice(0, -1)
+  const key = readHex32(last) ?? (dirs[0] === undefined ? null : readHex32(await resolveName(dirs[0], last)))
   if (key === null) {
-    throw usageError(
-      `"${words.at(-1)}" is no public key (64 hex digits): \`hp-p2p id\` and \`hp-p2p unl ls\` show them`
-    )
+    throw usageError(`"${last}" is no public key (64 hex digits): \`hp-p2p id\` and \`hp-p2p unl ls\` show them`)
   }
   if (dirs.length === 0) throw usageError('the contract directory is missing: it comes before the key')
   return { dirs, key }
 }
 
 async function runChange(kind: 'add-validator' | 'remove-validator', words: string[], options: WishOptions) {
-  const { dirs, key } = splitKey(words)
+  const { dirs, key } = await splitKey(words)
   await wishOn(dirs, { kind, key }, options)
 }
 

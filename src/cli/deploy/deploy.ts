@@ -18,6 +18,7 @@ import { copyFiles } from '../../node/program/files.js'
 import { type ContractManifest, describeTooNew, manifestHash, withFilesForLinks } from '../../node/program/manifest.js'
 import { CliError, usageError } from '../errors.js'
 import { LONG_TASK_TIMEOUT_MS, untilSignal } from '../operator/long-task.js'
+import { loadNames } from '../operator/node-names.js'
 import { describePending, nameProgram, type WishOptions, waitMsOf, wishOn } from '../operator/wishes.js'
 import type { JsonOption } from '../options.js'
 import { isAdapter } from '../project/adapters/choice.js'
@@ -63,7 +64,8 @@ export async function listDeployments(dir: string, options: JsonOption): Promise
   if (options.json) return printValue({ deployments, pending })
   const mark = (index: number) => (index === deployments.length - 1 ? ' (in force)' : '')
   printFields(deployments.map(({ hash, seq }, index) => [`from ledger ${seq}`, nameProgram(hash) + mark(index)]))
-  for (const change of pending) printLine(describePending(change))
+  const names = await loadNames(dir)
+  for (const change of pending) printLine(describePending(change, names))
 }
 
 /** Approves a program on the nodes in `dirs`. `named` is a path, a hash, `previous` or `original`. */

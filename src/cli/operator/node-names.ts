@@ -20,6 +20,12 @@ export async function loadNames(dir: string): Promise<NodeNames> {
   }
 }
 
+/** Returns the whole key, followed by its name if it has one. */
+export function withName(key: PublicKey, names: NodeNames): string {
+  const name = names[key]
+  return name === undefined ? key : `${key} (${name})`
+}
+
 /** Returns the key that has this name. Any other word stays as it is. */
 export async function resolveName(dir: string, peer: string): Promise<string> {
   return Object.entries(await loadNames(dir)).find(([, name]) => name === peer)?.[0] ?? peer

@@ -10,12 +10,14 @@ import {
   type WishResult
 } from '../../admin/index.js'
 import { AGREED_KEYS } from '../../config/index.js'
+import type { NodeNames } from '../../config/names.js'
 import { isFulfilled, ORIGINAL_PROGRAM } from '../../consensus/wishes.js'
 import type { ConfigWish } from '../../model/index.js'
 import { CliError, EXIT } from '../errors.js'
 import { requireContractDir, seconds } from '../options.js'
 import { printable, printLine, printNote, printValue } from '../terminal/output.js'
 import { LONG_TASK_TIMEOUT_MS } from './long-task.js'
+import { loadNames, withName } from './node-names.js'
 
 const POLL_MS = 200
 const DEFAULT_WAIT_S = 60
@@ -61,14 +63,15 @@ function countSupport({ supporters, needed, heldBack }: PendingChangeView): stri
 }
 
 /** Also names the validators that do not support the change yet. */
-export function describeSupport(change: PendingChangeView): string {
+export function describeSupport(change: PendingChangeView, names: NodeNames = {}): string {
   const { supporters, missing, needed } = change
   const count = countSupport(change)
-  return supporters.length >= needed || missing.length === 0 ? count : `${count}; not yet from ${missing.join(', ')}`
+  if (supporters.length >= needed || missing.length === 0) return count
+  return `${count}; not yet from ${missing.map((key) => withName(key, names)).join(', ')}`
 }
 
-export function describePending(change: PendingChangeView): string {
-  return `pending: ${describeWish(change.wish)}: ${describeSupport(change)}`
+export function describePending(change: PendingChangeView, names: NodeNames): string {
+  return `pending: ${describeWish(change.wish)}: ${describeSupport(change, names)}`
 }
 
 /** Returns 0 without `--wait`. */
@@ -136,7 +139,7 @@ function isFinal({ message }: AdminError): boolean {
 const NOT_COUNTED =
   'this node is an observer: only the approvals of validators count, so run this command on their nodes'
 
-function describeAnswer(wish: ConfigWish, answer: NodeAnswer, isOneOfMany: boolean): string {
+function describeAnswer(wish: ConfigWish, answer: NodeAnswer, isOneOfMany: boolean, names: NodeNames): string {
   const what = describeWish(wish)
   switch (answer.outcome) {
     case 'in-force':
@@ -147,7 +150,7 @@ function describeAnswer(wish: ConfigWish, answer: NodeAnswer, isOneOfMany: boole
       const { change } = answer
       if (change === null) return `${what}: in force`
       const soon = change.supporters.length >= change.needed ? ', in force with one of the next ledgers' : ''
-      return `${what}: pending, ${isOneOfMany ? countSupport(change) : describeSupport(change)}${soon}`
+      return `${what}: pending, ${isOneOfMany ? countSupport(change) : describeSupport(change, names)}${soon}`
     }
     case 'not-counted':
       return `${what}: ${NOT_COUNTED}`
@@ -177,9 +180,9 @@ async function waitInForce(dirs: string[], wish: ConfigWish, timeoutMs: number):
   return null
 }
 
-function describeLate(wish: ConfigWish, view: ConfigView, timeoutMs: number): string {
+function describeLate(wish: ConfigWish, view: ConfigView, timeoutMs: number, names: NodeNames): string {
   const change = view.pending.find((pending) => JSON.stringify(pending.wish) === JSON.stringify(wish))
-  const who = change === undefined ? 'no validator approves it' : describeSupport(change)
+  const who = change === undefined ? 'no validator approves it' : describeSupport(change, names)
   const { needed, present } = view.quorum
   const stuck = present < needed ? `; no ledger closes: ${present} of ${needed} needed validators are in touch` : ''
   return `${describeWish(wish)}: not in force after ${timeoutMs / 1000} s, ${who}${stuck}`
@@ -188,12 +191,13 @@ function describeLate(wish: ConfigWish, view: ConfigView, timeoutMs: number): st
 /** Submits a wish to the nodes in `dirs`, and optionally waits until it is in force. */
 export async function wishOn(dirs: string[], wish: ConfigWish, options: WishOptions): Promise<void> {
   for (const dir of dirs) await requireContractDir(dir)
+  const names = await loadNames(dirs[0] as string)
   const answers: NodeAnswer[] = []
   const endMs = Date.now() + waitMsOf(options)
   for (const dir of dirs) {
     const answer = await askPatiently(dir, wish, options.force ?? false, endMs)
     answers.push(answer)
-    if (!options.json) printAnswer(wish, answer, dirs.length > 1)
+    if (!options.json) printAnswer(wish, answer, dirs.length > 1, names)
   }
   const taken = answers.filter(({ outcome }) => outcome !== 'failed' && outcome !== 'not-counted')
   const change = taken.at(-1)?.change
@@ -208,7 +212,7 @@ export async function wishOn(dirs: string[], wish: ConfigWish, options: WishOpti
     const timeoutMs = waitMsOf(options)
     const takenDirs = taken.map(({ dir }) => dir)
     const view = await waitInForce(takenDirs, wish, timeoutMs)
-    if (view !== null) late = describeLate(wish, view, timeoutMs)
+    if (view !== null) late = describeLate(wish, view, timeoutMs, names)
     else if (!options.json) printLine(`${describeWish(wish)}: in force`)
   }
   const inForce = isWaited ? late === null : taken.some(({ outcome }) => outcome !== 'pending')
@@ -216,11 +220,11 @@ export async function wishOn(dirs: string[], wish: ConfigWish, options: WishOpti
   finish(answers, late)
 }
 
-function printAnswer(wish: ConfigWish, answer: NodeAnswer, isOneOfMany: boolean): void {
+function printAnswer(wish: ConfigWish, answer: NodeAnswer, isOneOfMany: boolean, names: NodeNames): void {
   const prefix = isOneOfMany ? `${answer.dir}: ` : ''
   // The failure of a single node is reported at the end.
   const isTold = answer.outcome === 'failed' || answer.outcome === 'not-counted'
-  if (!isTold || isOneOfMany) printLine(`${prefix}${printable(describeAnswer(wish, answer, isOneOfMany))}`)
+  if (!isTold || isOneOfMany) printLine(`${prefix}${printable(describeAnswer(wish, answer, isOneOfMany, names))}`)
   for (const note of answer.notes) printNote(`${prefix}forced, although ${printable(note)}`)
 }
 

@@ -2,12 +2,12 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { pino } from 'pino'
 import { afterAll, expect, it } from 'vitest'
-import { createAdminServer, type PeerRow } from '../../../src/admin/index.js'
+import { createAdminServer, type PeerRow, type PendingChangeView } from '../../../src/admin/index.js'
 import { formatPeers } from '../../../src/cli/operator/peer-table.js'
 import { createContractDir, loadConfig } from '../../../src/config/index.js'
 import { callCli } from '../../helpers/call-cli.js'
 import { quickDir } from '../../helpers/quick-dir.js'
-import { ABSENT_PEER, createFakeSource, STATUS } from '../admin/fake-source.js'
+import { ABSENT_PEER, createFakeSource, STATUS, UNL } from '../admin/fake-source.js'
 
 const [ONE, TWO] = ['1a'.repeat(32), '2b'.repeat(32)]
 const LONGEST = 'sixteen-letters-'
@@ -29,13 +29,22 @@ const base = await mkdtemp(join(quickDir(), 'hp-names-'))
 const dir = join(base, 'node')
 await createContractDir(dir)
 const banned: string[] = []
+const REMOVAL: PendingChangeView = {
+  wish: { kind: 'remove-validator', key: ONE },
+  supporters: [],
+  missing: [ONE, TWO],
+  needed: 2,
+  own: false
+}
 const server = await createAdminServer({
   dir,
   log: pino({ level: 'silent' }),
   source: {
     ...createFakeSource(),
     peers: () => [ONE, TWO].map((publicKey) => ({ ...ABSENT_PEER, publicKey })),
-    status: () => ({ ...STATUS, quorum: { ...STATUS.quorum, missing: [ONE] } }),
+    status: () => ({ ...STATUS, quorum: { ...STATUS.quorum, missing: [ONE] }, pendingChanges: [REMOVAL] }),
+    unl: () => ({ ...UNL, validators: UNL.validators.map((row) => ({ ...row, publicKey: ONE })), pending: [REMOVAL] }),
+    wish: async () => ({ outcome: 'pending', change: REMOVAL, notes: [] }),
     banPeer: ({ peer }) => {
       banned.push(peer)
       return { publicKey: peer, untilMs: 0 }
@@ -61,6 +70,16 @@ it('a name is shown and accepted at once, and can be removed', async () => {
   expect((await callCli(['peers', 'name', dir, TWO, 'paris'])).stderr).toContain('two keys are named "paris"')
   await callCli(['peers', 'name', dir, 'paris'])
   expect((await callCli(['peers', dir])).stdout).not.toContain('paris')
+})
+
+it('a name stands for its key in `unl`, and shows whose approval is missing', async () => {
+  await callCli(['peers', 'name', dir, ONE, 'rome'])
+  const missing = `not yet from ${ONE} (rome), ${TWO}`
+  const { stdout } = await callCli(['unl', 'remove', dir, 'rome'])
+  expect(stdout).toBe(`remove validator ${ONE}: pending, 0 of 2 needed approvals; ${missing}\n`)
+  expect((await callCli(['status', dir])).stdout).toContain(missing)
+  expect((await callCli(['unl', 'ls', dir])).stdout).toContain(`${ONE} (rome)  validator`)
+  expect(await callCli(['unl', 'remove', dir, 'roma'])).toMatchObject({ code: 2 })
 })
 
 it.each([
