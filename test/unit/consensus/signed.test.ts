@@ -53,8 +53,10 @@ describe('the config that a contract asks for', () => {
 
   it('cannot be withheld by a validator that states only its hash', () => {
     const hashOnly = { ...RESULT, configHash: result.configHash }
-    const proposals = CONFIG.unl.map((key, index) => makeProposal(key, { result: index === 0 ? hashOnly : result }))
-    expect(closeLedger(TIP, proposals, CONFIG).config).toEqual(config)
+    for (const liar of CONFIG.unl) {
+      const proposals = CONFIG.unl.map((key) => makeProposal(key, { result: key === liar ? hashOnly : result }))
+      expect(closeLedger(TIP, proposals, CONFIG).config).toEqual(config)
+    }
   })
 
   it('counts neither after a failure nor under fdlist', () => {

@@ -64,7 +64,10 @@ describe('the client library', () => {
 
   it('drops events that a node repeats', async () => {
     const node = await serve(LEDGERS, (bytes) => (bytes.includes('"event"') ? Buffer.concat([bytes, bytes]) : bytes))
-    const all = collect(await (await connect(node.url)).subscribe('a', { cursor: 0 }), 4)
+    const seen: unknown[] = []
+    const all = collect(await (await connect(node.url)).subscribe('a', { cursor: 0 }), 4, seen)
+    // In one message with the others, the last event would come before their repetition.
+    await waitUntil('the stored events', () => seen.includes(3))
     node.close('a 4\n')
     expect(await all).toEqual([1, 2, 3, 4])
   })
