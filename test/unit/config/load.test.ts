@@ -484,7 +484,7 @@ describe('a mistake in hp.cfg is one line that names the key and the remedy', ()
     if (result instanceof ConfigError) {
       expect(result.message).toMatch(new RegExp(`^hp\\.cfg: ${name} must be .*(it is null|it has .*)$`))
     } else if (fallback !== null) {
-      expect(doc).toMatch(/0 or null for off/)
+      expect(doc).toMatch(/0 or null closes it/)
       expect(result.warnings.join()).toContain(`${name} is null, which turns it off`)
       expect(result.warnings.join()).toContain(`remove the key to get ${fallback}`)
     }

@@ -148,10 +148,10 @@ it('repeats its proposal to a validator that connects, but only once the proposa
 })
 
 it.each([
-  ['defers its attestation for validators without users, if it has none itself', 1, 1, [0, 2]],
-  ['does not defer it for a validator whose user only listens', 1, 0, [0, 2]],
-  ['defers nothing if it has users', 0, 1, []]
-])('%s', async (_name, withUser, inputCount, deferredFor) => {
+  ['defers its attestation for validators without users, if it has none itself', 1, null, [0, 2]],
+  ['does not defer it for a validator whose user only listens', 1, 2, [0]],
+  ['defers nothing if it has users', 0, null, []]
+])('%s', async (_name, withUser, withListener, deferredFor) => {
   const published: [string, readonly string[]][] = []
   const { driver, pool } = await startDriver(new MemoryFile(), {
     publish: (_, bytes, __, deferred = []) =>
@@ -159,10 +159,10 @@ it.each([
   })
   const [user] = makeUsers(1) as [ProposalUser]
   const input = { user: user.key, ordinal: 0, id: '04'.repeat(32), content: Buffer.from('input') }
-  const inputs = [input].slice(0, inputCount)
   const draft = { seq: 1, lcl: genesis.hash, timeMs: 1, result: UNCHANGED, wishes: [] }
   const proposals = [0, 1, 2].map((index) => {
-    const selection = index === withUser ? { users: [user], inputs } : { users: [], inputs: [] }
+    const users = index === withUser || index === withListener ? [user] : []
+    const selection = { users, inputs: index === withUser ? [input] : [] }
     const { proposal } = pool.create({ ...draft, timeMs: index + 1, selection })
     return Object.assign(proposal, { validator: SIGNERS[index]!.publicKey })
   })
