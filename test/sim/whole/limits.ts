@@ -71,6 +71,8 @@ const MOST: Record<string, number | ((scale: Scale) => number)> = {
   'ResultTally.counts': perMember,
   'SignedInputs.unreported': 4096,
   'SignedInputs.waiting': ({ users }) => users,
+  // AWAITED_LEDGERS: a node that executes far behind the last ledger owes an answer for each of them.
+  'UserInputs.unanswered': 256,
   'UserProofs.inputs': 16_384,
   'UserProofs.known': 8192,
   'VoteBook.attempts': 41,
