@@ -195,8 +195,15 @@ export class Faults {
     try {
       await node.start()
       await delay(holdMs + 5000)
-      const peers = await node.peers().catch(() => [])
-      const said = readFileSync(node.logPath).subarray(from).toString() + peers.map(({ lastError }) => lastError).join()
+      const listen = async () => {
+        const peers = await node.peers().catch(() => [])
+        const log = readFileSync(node.logPath).subarray(from).toString()
+        return { peers, said: log + peers.map(({ lastError }) => lastError).join() }
+      }
+      // The other version is not bundled, and on a busy machine it may still be starting.
+      const endMs = Date.now() + WORDS_MS
+      while (!version.says.test((await listen()).said) && Date.now() < endMs) await delay(200)
+      const { peers, said } = await listen()
       if (!version.says.test(said)) throw new Violation(`node ${index} does not say that its version differs: ${said}`)
       this.#tell(index, `says: ${version.says.exec(said)?.[0]}`)
       // Another one may speak the same other version just now.
