@@ -557,6 +557,8 @@ class _WriteAheadLog:
     # A larger log would exceed the limits of the frame `write`.
     BYTES_MAX, PAGES_MAX = 60 << 20, 65000
     HEAD_BYTES, FRAME_HEAD_BYTES = 32, 24
+    INDEX_VERSION, INDEX_BLOCK_BYTES = 3007000, 32768
+    UNPROVEN = "the write-ahead log of ledger.db does not hold what SQLite has committed: leave its files alone"
 
     def __init__(self, database: str, header: bytes) -> None:
         self._database, self._header = database, header
@@ -574,24 +576,43 @@ class _WriteAheadLog:
         has_journal = os.path.exists(f"{database}-wal") or os.path.exists(f"{database}-journal")
         return None if is_in_wal_mode or has_journal else cls(database, header)
 
-    def read(self) -> tuple[int, list[tuple[int, bytes | memoryview]]] | None:
-        """The file's new size and the last committed version of each page, or None if there are too many."""
+    def read(self, size: int) -> tuple[int, list[tuple[int, bytes | memoryview]]] | None:
+        """The last committed version of each page, or None if there are too many. `size` is what SQLite reports for the database."""
         if os.path.getsize(f"{self._database}-wal") > self.BYTES_MAX:
             return None
-        with open(f"{self._database}-wal", "rb", buffering=0) as file:
+        with open(f"{self._database}-wal", "rb", buffering=0) as file, open(f"{self._database}-shm", "rb", buffering=0) as index:
             log = memoryview(file.read())
-        page_bytes, page_count, pages, pending = int.from_bytes(log[8:12], "big"), 0, {}, {}
+            numbers = self._numbers_of_frames(index.read(), bytes(log[16:24]))
+        page_bytes = int.from_bytes(log[8:12], "big")
         step = self.FRAME_HEAD_BYTES + page_bytes
-        # Frames with another salt are older than the log. Those after the last commit were rolled back.
-        for at in range(self.HEAD_BYTES, len(log) - step + 1, step):
-            if log[at + 8 : at + 16] != log[16:24]:
-                break
-            pending[int.from_bytes(log[at : at + 4], "big")] = log[at + self.FRAME_HEAD_BYTES : at + step]
-            if count := int.from_bytes(log[at + 4 : at + 8], "big"):
-                pages.update(pending)
-                page_count, pending = count, {}
-        parts = [((number - 1) * page_bytes, page) for number, page in pages.items() if number <= page_count]
-        return None if len(parts) > self.PAGES_MAX else (page_count * page_bytes, parts)
+        end, pages = self.HEAD_BYTES + len(numbers) * step, {}
+        # The last frame is a commit, which names the size of the database.
+        if numbers and (end > len(log) or int.from_bytes(log[end - step + 4 : end - step + 8], "big") * page_bytes != size):
+            sys.exit(self.UNPROVEN)
+        for number, at in zip(numbers, range(self.HEAD_BYTES, end, step)):
+            if number == 0 or int.from_bytes(log[at : at + 4], "big") != number:
+                sys.exit(self.UNPROVEN)
+            if number * page_bytes <= size:
+                pages[(number - 1) * page_bytes] = log[at + self.FRAME_HEAD_BYTES : at + step]
+        return None if len(pages) > self.PAGES_MAX else (size, list(pages.items()))
+
+    @classmethod
+    def _numbers_of_frames(cls, index: bytes, salt: bytes) -> list[int]:
+        """The page number of each committed frame, by the log's index. sqlite.org/walformat.html has the format.
+
+        The log alone cannot tell where it ends. Before version 3.50.2, SQLite commits frames without their salt and checksum
+        once a savepoint with spilled pages has been rolled back.
+        """
+        words = memoryview(index[: len(index) // cls.INDEX_BLOCK_BYTES * cls.INDEX_BLOCK_BYTES]).cast("I")
+        # The index begins with two copies of its header. The first half of each block lists page numbers.
+        if not words or words[0] != cls.INDEX_VERSION or index[:48] != index[48:96] or (words[4] and index[32:40] != salt):
+            sys.exit(cls.UNPROVEN)
+        block, numbers = cls.INDEX_BLOCK_BYTES // 4, []
+        for start in range(0, len(words), block):
+            numbers += words[start or 34 : start + block // 2][: words[4] - len(numbers)].tolist()
+        if len(numbers) < words[4]:
+            sys.exit(cls.UNPROVEN)
+        return numbers
 
     def stamps(self) -> list[tuple[int, bytes]]:
         """With a log, SQLite does not count every change in the header. Readers rely on that count to drop their caches."""
@@ -706,7 +727,7 @@ class _Transaction:
             return []
         if not self._read_only:
             db.execute("COMMIT")
-        pages = log.read() if log and node_writes else None
+        pages = log.read(self._measure(db)) if log and node_writes else None
         has_changed = log and (pages[1] if pages else self._empty_log(db))
         super(type(db), db).close()
         if self._observer:
@@ -722,6 +743,12 @@ class _Transaction:
         if has_changed or not (log or self._read_only):
             self._stamp(log.stamps() if log else [(self.VERSION_OFFSET, self.FIXED_VERSION)])
         return []
+
+    @staticmethod
+    def _measure(db: sqlite3.Connection) -> int:
+        db.row_factory = None
+        [(count,)], [(size,)] = db.execute("PRAGMA main.page_count"), db.execute("PRAGMA main.page_size")
+        return count * size
 
     @staticmethod
     def _empty_log(db: sqlite3.Connection) -> bool:

@@ -55,6 +55,9 @@ for (const { language, interpreter, program } of LIBRARIES.filter(({ language })
       // This request outgrows SQLite's cache, so its pages reach the log before it is undone.
       await run([['sql', 'update big set note = upper(note) || 1', 'refuse']])
       expect(await run(sql('select count(*) from big'))).toBe(0)
+      // This one spills pages twice. SQLite before 3.50.2 then commits the next request in frames without a salt.
+      const twice = ['update big set note = lower(note) || 1', 'update big set note = upper(note) || 2 where id > 100']
+      await run([['each', twice, 'refuse'], ...sql("update big set note = 'kept' where id = 7")])
       // SQLite's rollback journal would not name the free pages that the second ledger uses again.
       await run(sql('delete from big where id between 1000 and 1200'))
       expect(await run(sql(addRows(300)))).toBeLessThan(12 * BLOCK_BYTES)

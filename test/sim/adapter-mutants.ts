@@ -34,7 +34,14 @@ export const ADAPTER_MUTANTS: UnitMutant[] = [
   piped('one user hangs again and again', BUDGET, 'this.#timedOut.has(user)', 'false'),
   piped('hanging requests use up the ledger', BUDGET, 'this.#timedOut.size >= TIMEOUTS_MAX', 'false'),
   piped('one user takes a whole ledger', BUDGET, 'this.#served.has(user)', 'false'),
-  mutantIn('wal')('an open transaction is kept', 'sdk/adapters/wal.ts', 'if (countAtCommit === 0) continue', ''),
+  mutantIn('wal')('the index of a log is ignored', 'sdk/adapters/wal.ts', 'indexed > 0 &&', 'false &&'),
+  mutantIn('wal')('a commit without its salt is dropped', 'sdk/adapters/wal.ts', ' || salt === 0n', ''),
+  mutantIn('wal')(
+    'an open transaction is kept',
+    'sdk/adapters/wal.ts',
+    'if (log.readUInt32BE(at + 4) === 0) continue',
+    ''
+  ),
   served("a crashed request's writes stay", WRITER, 'await this.#undo(before, text)', 'await this.stop()'),
   served('a server whose start writes is kept', WRITER, '!before.isUnchanged()', 'false'),
   served('a server that only listens is ready', 'sdk/adapters/http/server.ts', 'probe.end()', 'probe.destroy()'),

@@ -3,23 +3,24 @@
  * in it do not. The format is that of sqlite.org/fileformat2.html, section 4.
  */
 import * as fs from 'node:fs'
+import {
+  type Committed,
+  collectPages,
+  countIndexedFrames,
+  FRAME_HEAD_BYTES,
+  LOG_HEAD_BYTES,
+  pageBytesOf
+} from '../node/committed-pages.js'
 import type { Entries } from './files.js'
 
-const HEAD_BYTES = 32
-const FRAME_HEAD_BYTES = 24
 /** The lowest bit says that the checksums take words as big-endian. */
 const MAGIC = 0x377f0682
 const DATABASE_MARK = 'SQLite format 3\0'
 /** This byte of a database is 2 in WAL mode. */
 const WRITE_VERSION_AT = 18
 
-export interface Committed {
-  pageBytes: number
-  /** The size of the database after the last commit. */
-  pageCount: number
-  /** The newest content of each page, by its number from 1. */
-  pages: Map<number, Buffer>
-}
+/** A log may hold committed writes that cannot be told from rolled-back ones. */
+export class UnreadableLog extends Error {}
 
 type Sum = [number, number]
 
@@ -32,30 +33,43 @@ function addUp([first, second]: Sum, bytes: Buffer, isBigEndian: boolean): Sum {
   return [first, second]
 }
 
-/** Reads the committed transactions of a log, as SQLite does after a crash. Returns null if there are none. */
-export function readCommitted(log: Buffer): Committed | null {
-  if (log.length < HEAD_BYTES || log.readUInt32BE(0) >>> 1 !== MAGIC >>> 1) return null
-  const [isBigEndian, pageBytes] = [log.readUInt32BE(0) % 2 === 1, log.readUInt32BE(8)]
-  if (pageBytes < 512 || pageBytes > 65_536 || (pageBytes & (pageBytes - 1)) !== 0) return null
+/** Counts the frames that SQLite would recover after a crash. `isAll` is false if a commit follows that it would drop. */
+function countSummedFrames(log: Buffer): { frames: number; isAll: boolean } {
+  if (log.length <= LOG_HEAD_BYTES) return { frames: 0, isAll: true }
+  const [magic, pageBytes] = [log.readUInt32BE(0), pageBytesOf(log)]
+  const isBigEndian = magic % 2 === 1
   let sum = addUp([0, 0], log.subarray(0, 24), isBigEndian)
   const isSumAt = (at: number) => sum[0] === log.readUInt32BE(at) && sum[1] === log.readUInt32BE(at + 4)
-  if (!isSumAt(24)) return null
-  const pages = new Map<number, Buffer>()
-  const open: [number, Buffer][] = []
-  let pageCount = 0
-  for (let at = HEAD_BYTES; at + FRAME_HEAD_BYTES + pageBytes <= log.length; at += FRAME_HEAD_BYTES + pageBytes) {
-    const page = log.subarray(at + FRAME_HEAD_BYTES, at + FRAME_HEAD_BYTES + pageBytes)
-    const [number, countAtCommit] = [log.readUInt32BE(at), log.readUInt32BE(at + 4)]
-    sum = addUp(addUp(sum, log.subarray(at, at + 8), isBigEndian), page, isBigEndian)
+  if (magic >>> 1 !== MAGIC >>> 1 || pageBytes === null || !isSumAt(24)) return { frames: 0, isAll: false }
+  const step = FRAME_HEAD_BYTES + pageBytes
+  let [frames, isSound] = [0, true]
+  for (let at = LOG_HEAD_BYTES, count = 1; at + step <= log.length; at += step, count++) {
+    const salt = log.readBigUInt64BE(at + 8)
     // Frames with other salts are left from an earlier use of the file.
-    if (number === 0 || !log.subarray(at + 8, at + 16).equals(log.subarray(16, 24)) || !isSumAt(at + 16)) break
-    open.push([number, page])
-    if (countAtCommit === 0) continue
-    pageCount = countAtCommit
-    for (const entry of open.splice(0)) pages.set(...entry)
+    const isCurrent = salt === log.readBigUInt64BE(16)
+    const page = log.subarray(at + FRAME_HEAD_BYTES, at + step)
+    if (isSound) sum = addUp(addUp(sum, log.subarray(at, at + 8), isBigEndian), page, isBigEndian)
+    isSound &&= isCurrent && log.readUInt32BE(at) !== 0 && isSumAt(at + 16)
+    if (log.readUInt32BE(at + 4) === 0) continue
+    if (isSound) frames = count
+    else if (isCurrent || salt === 0n) return { frames, isAll: false }
   }
-  for (const number of pages.keys()) if (number > pageCount) pages.delete(number)
-  return pageCount === 0 ? null : { pageBytes, pageCount, pages }
+  return { frames, isAll: true }
+}
+
+/**
+ * Reads the committed transactions of a log. Returns null if there are none.
+ *
+ * @param index the file `-shm`. A program in exclusive locking mode has none, and one that came with a first state may be outdated.
+ * @throws UnreadableLog
+ */
+export function readCommitted(log: Buffer, index: Buffer = Buffer.alloc(0)): Committed | null {
+  const [summed, indexed] = [countSummedFrames(log), countIndexedFrames(log, index) ?? 0]
+  if (indexed > 0 && indexed >= summed.frames) return collectPages(log, indexed)
+  if (summed.isAll) return collectPages(log, summed.frames)
+  throw new UnreadableLog(
+    'a write-ahead log of SQLite has commits with wrong checksums: use SQLite 3.50.2 or later, or no exclusive locking mode'
+  )
 }
 
 /** The journal mode of an SQLite database, or null for another file. */
@@ -81,7 +95,9 @@ export function findLogged(root: string, entries: Entries): string[] {
 
 /** Does what SQLite does when its last connection closes. No process may have the database open. */
 export function checkpoint(database: string): void {
-  const committed = readCommitted(fs.readFileSync(`${database}-wal`))
+  const hasIndex = fs.statSync(`${database}-shm`, { throwIfNoEntry: false }) !== undefined
+  const index = hasIndex ? fs.readFileSync(`${database}-shm`) : undefined
+  const committed = readCommitted(fs.readFileSync(`${database}-wal`), index)
   if (committed !== null) {
     const { pageBytes, pageCount, pages } = committed
     const fd = fs.openSync(database, 'r+')

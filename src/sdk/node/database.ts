@@ -184,7 +184,7 @@ export class Transaction {
     this.#connection = undefined
     if (this.#readOnly) return void connection.close()
     connection.exec('COMMIT')
-    const pages = header !== null && leaveToNode !== undefined ? readLog(FILE) : null
+    const pages = header !== null && leaveToNode !== undefined ? readLog(FILE, measure(connection)) : null
     const hasChanged = header !== null && (pages === null ? emptyLog(connection) : pages.parts.length > 0)
     connection.close()
     this.#observer?.close()
@@ -195,6 +195,11 @@ export class Transaction {
     if (pages === null) writeParts(stampsOf(header))
     else leaveToNode?.(encodeWrites(NAME, { size: pages.size, parts: [...pages.parts, ...stampsOf(header)] }))
   }
+}
+
+function measure(connection: Connection): number {
+  const ask = (name: string) => Number(connection.prepare(`PRAGMA main.${name}`).get()?.[name])
+  return ask('page_count') * ask('page_size')
 }
 
 /** Lets SQLite write the log into the file. Returns false if the log held no change. */

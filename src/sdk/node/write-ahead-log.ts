@@ -3,14 +3,14 @@
  * file, and has to read nothing else. protocols/key-value.md has the steps.
  */
 import { fs } from './builtins.js'
+import { collectPages, countIndexedFrames, LOG_HEAD_BYTES } from './committed-pages.js'
 
 /** A smaller file is read whole in less time than a log takes. */
 const FILE_BYTES_MIN = 1024 * 1024
 /** A larger log would exceed the limits of the frame `write`. */
 const LOG_BYTES_MAX = 60 * 1024 * 1024
 const PAGES_MAX = 65_000
-const LOG_HEAD_BYTES = 32
-const FRAME_HEAD_BYTES = 24
+const UNPROVEN = 'the write-ahead log of ledger.db does not hold what SQLite has committed: leave its files alone'
 
 /** Bytes for a place in the file. */
 export type Part = [offset: number, bytes: Buffer]
@@ -44,27 +44,22 @@ export function beginLog(file: string): Buffer | null {
   return header
 }
 
-/** Returns the last committed version of each page, or null if there are too many. */
-export function readLog(file: string): Pages | null {
+/**
+ * Returns the last committed version of each page, or null if there are too many.
+ *
+ * @param bytes the size of the database, as SQLite reports it after the commit
+ */
+export function readLog(file: string, bytes: number): Pages | null {
   if (fs.statSync(`${file}-wal`).size > LOG_BYTES_MAX) return null
   const log = fs.readFileSync(`${file}-wal`)
-  const pageBytes = log.length > LOG_HEAD_BYTES ? log.readUInt32BE(8) : 0
-  const step = FRAME_HEAD_BYTES + pageBytes
-  let [end, pageCount] = [0, 0]
-  // Frames with another salt are older than the log. Those after the last commit were rolled back.
-  for (
-    let at = LOG_HEAD_BYTES;
-    at + step <= log.length && log.compare(log, 16, 24, at + 8, at + 16) === 0;
-    at += step
-  ) {
-    if (log.readUInt32BE(at + 4) > 0) [end, pageCount] = [at + step, log.readUInt32BE(at + 4)]
-  }
-  const pages = new Map<number, Buffer>()
-  for (let at = LOG_HEAD_BYTES; at < end; at += step) {
-    const number = log.readUInt32BE(at)
-    if (number <= pageCount) pages.set((number - 1) * pageBytes, log.subarray(at + FRAME_HEAD_BYTES, at + step))
-  }
-  return pages.size > PAGES_MAX ? null : { size: pageCount * pageBytes, parts: [...pages] }
+  const frames = countIndexedFrames(log, fs.readFileSync(`${file}-shm`))
+  if (frames === null) throw new Error(UNPROVEN)
+  const committed = collectPages(log, frames)
+  if (committed === null) return { size: bytes, parts: [] }
+  const { pageBytes, pageCount, pages } = committed
+  if (pageCount * pageBytes !== bytes) throw new Error(UNPROVEN)
+  if (pages.size > PAGES_MAX) return null
+  return { size: bytes, parts: Array.from(pages, ([number, page]) => [(number - 1) * pageBytes, page]) }
 }
 
 export function removeLog(file: string): void {

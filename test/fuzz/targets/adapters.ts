@@ -12,7 +12,7 @@ import {
   parseResponse
 } from '../../../src/sdk/adapters/http/message.js'
 import { parseArguments, toArguments } from '../../../src/sdk/adapters/options.js'
-import { readCommitted } from '../../../src/sdk/adapters/wal.js'
+import { readCommitted, UnreadableLog } from '../../../src/sdk/adapters/wal.js'
 import { claim, target } from '../engine/target.js'
 import { mustWork, textOf, utf8 } from './shared.js'
 
@@ -95,7 +95,7 @@ export const adapterTargets = [
   })),
   target('adapter-wal', "a write-ahead log gives only whole pages within the database's size", async () => ({
     shape: 'bytes',
-    errors: [],
+    errors: [UnreadableLog],
     seeds: [logOf(), logOf([1, 0], [2, 2], [3, 0]), logOf([5, 5], [1, 1])],
     run: (bytes) => {
       const committed = readCommitted(withSums(bytes))
