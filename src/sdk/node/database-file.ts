@@ -1,0 +1,99 @@
+/** The file of `ledger.db` during one execution. protocols/key-value.md says what keeps its bytes equal on all nodes. */
+import { fs } from './builtins.js'
+import { type Connection, connect, FILE, NAME } from './sqlite-driver.js'
+import { beginLog, encodeWrites, type Part, readHeader, readLog, removeLog } from './write-ahead-log.js'
+
+/** The header counts the file's changes in both places. */
+const COUNTER_OFFSETS = [24, 92] as const
+/** SQLite writes its own version into the header here. */
+const VERSION_OFFSET = 96
+const FIXED_VERSION = 3_000_000
+
+/** The node makes the state durable and undoes failed executions, so SQLite needs no journal file and no sync. */
+const SETTINGS =
+  'PRAGMA temp_store = MEMORY; PRAGMA page_size = 4096; PRAGMA synchronous = OFF; PRAGMA secure_delete = ON'
+const STILL_OPEN = 'another connection to ledger.db is still open: close it before the ledger ends'
+
+export class DatabaseFile {
+  /** The file's header, if the changes go to a log. */
+  readonly #header: Buffer | null
+  readonly connection: Connection
+  /** A second connection keeps the first from emptying the log at its close. */
+  readonly #observer: Connection | undefined
+
+  constructor() {
+    this.connection = connect('write')
+    this.#header = beginLog(FILE)
+    this.connection.exec(
+      `${SETTINGS}; PRAGMA ${this.#header === null ? 'journal_mode = MEMORY' : 'wal_autocheckpoint = 0'}`
+    )
+    this.#observer = this.#header === null ? undefined : connect('observe')
+    this.#observer?.exec('PRAGMA data_version')
+  }
+
+  /**
+   * Closes the connection, whose transaction must have been committed.
+   *
+   * @param leaveToNode takes the bytes of a frame `write`, if the node accepts one
+   */
+  close(leaveToNode?: (writes: Buffer) => void): void {
+    const [connection, header] = [this.connection, this.#header]
+    const pages = header !== null && leaveToNode !== undefined ? readLog(FILE, measure(connection)) : null
+    const hasChanged = header !== null && (pages === null ? emptyLog(connection) : pages.parts.length > 0)
+    connection.close()
+    this.#observer?.close()
+    if (header === null) return void fixVersion()
+    removeLog(FILE)
+    checkUnused()
+    if (!hasChanged) return
+    if (pages === null) writeParts(stampsOf(header))
+    else leaveToNode?.(encodeWrites(NAME, { size: pages.size, parts: [...pages.parts, ...stampsOf(header)] }))
+  }
+}
+
+function measure(connection: Connection): number {
+  const ask = (name: string) => Number(connection.prepare(`PRAGMA main.${name}`).get()?.[name])
+  return ask('page_count') * ask('page_size')
+}
+
+/** Lets SQLite write the log into the file. Returns false if the log held no change. */
+function emptyLog(connection: Connection): boolean {
+  const { busy, log } = connection.prepare('PRAGMA wal_checkpoint(FULL)').get() ?? {}
+  if (Number(busy) !== 0) throw new Error(STILL_OPEN)
+  return Number(log) > 0
+}
+
+/** A connection that outlives the log keeps its index. Later ledgers would trust that index, and lose their changes. */
+function checkUnused(): void {
+  const probe = connect('write')
+  try {
+    probe.exec('PRAGMA busy_timeout = 0; BEGIN EXCLUSIVE')
+  } catch (cause) {
+    throw String(cause).includes('locked') ? new Error(STILL_OPEN, { cause }) : cause
+  } finally {
+    probe.close()
+  }
+}
+
+function encodeNumber(value: number): Buffer {
+  const bytes = Buffer.alloc(4)
+  bytes.writeUInt32BE(value >>> 0)
+  return bytes
+}
+
+/** With a log, SQLite does not count every change. Readers rely on that count to drop their caches. */
+function stampsOf(oldHeader: Buffer): Part[] {
+  const counter = encodeNumber(oldHeader.readUInt32BE(COUNTER_OFFSETS[0]) + 1)
+  return [...COUNTER_OFFSETS.map((offset): Part => [offset, counter]), [VERSION_OFFSET, encodeNumber(FIXED_VERSION)]]
+}
+
+function fixVersion(): void {
+  const version = readHeader(FILE).readUInt32BE(VERSION_OFFSET)
+  if (version !== 0 && version !== FIXED_VERSION) writeParts([[VERSION_OFFSET, encodeNumber(FIXED_VERSION)]])
+}
+
+function writeParts(parts: Part[]): void {
+  const fd = fs.openSync(FILE, 'r+')
+  for (const [offset, bytes] of parts) fs.writeSync(fd, bytes, 0, bytes.length, offset)
+  fs.closeSync(fd)
+}

@@ -1,0 +1,53 @@
+/** Opens `ledger.db` with better-sqlite3 or `node:sqlite`. */
+import { createRequire } from 'node:module'
+import type { Database } from './api.js'
+import { fs, loadBuiltin } from './builtins.js'
+import { isInWalMode, readHeader } from './write-ahead-log.js'
+
+export const NAME = 'db.sqlite'
+export const FILE = `state/${NAME}`
+
+export interface Connection extends Database {
+  function(name: string, compute: () => string): unknown
+  close(): unknown
+}
+
+type Driver = new (file: string | Buffer, options: object) => Connection
+
+function tryLoading<T>(load: () => T): T | undefined {
+  try {
+    return load()
+  } catch (error) {
+    if (!/^(MODULE_NOT_FOUND|ERR_UNKNOWN_BUILTIN_MODULE)$/.test(String(Object(error).code))) throw error
+    return undefined
+  }
+}
+
+/**
+ * The project's own package comes first, because it gives all nodes the same SQLite.
+ *
+ * @param use an observer only reads, but sees what the writer commits
+ */
+export function connect(use: 'write' | 'read' | 'observe'): Connection {
+  const isEmpty = use === 'read' && !fs.existsSync(FILE)
+  // An immutable database opens in a read-only folder even in WAL mode.
+  const immutable = `file:${FILE}?immutable=1`
+  const Package = tryLoading(() => createRequire(process.argv[1] ?? '/')('better-sqlite3') as Driver)
+  if (Package !== undefined) {
+    if (isEmpty) return new Package(':memory:', {})
+    if (use !== 'read' || !isInWalMode(readHeader(FILE))) return new Package(FILE, { readonly: use !== 'write' })
+    // The package takes a URI only if it is told so before its first use. A copy in memory opens in any case.
+    process.env.SQLITE_USE_URI ??= '1'
+    try {
+      return new Package(immutable, { readonly: true })
+    } catch {
+      return new Package(fs.readFileSync(FILE).fill(1, 18, 20), { readonly: true })
+    }
+  }
+  const builtin = tryLoading(() => loadBuiltin('node:sqlite') as { DatabaseSync: Driver })
+  if (builtin === undefined) {
+    throw new Error('ledger.db needs Node.js 22.15 or later, or the package better-sqlite3 (version 12 on Node.js 20)')
+  }
+  if (use === 'read') return new builtin.DatabaseSync(isEmpty ? ':memory:' : immutable, {})
+  return new builtin.DatabaseSync(FILE, { readOnly: use === 'observe' })
+}
