@@ -77,12 +77,12 @@ function describe(definition: Definition, isConstructed: boolean): string {
 }
 
 /**
- * Returns the sections for the public definitions of a file in src/sdk.
+ * Returns the sections for the public definitions of a file of this package.
  *
  * @param constructed the classes that users call themselves. The library makes the others, so their parameters are left out.
  */
 export function describePython(file: string, groups: Groups, constructed: readonly string[] = []): string {
-  const definitions = readPython(readFileSync(new URL(`../../src/sdk/${file}`, import.meta.url), 'utf8'))
+  const definitions = readPython(readFileSync(new URL(`../../${file}`, import.meta.url), 'utf8'))
   return arrange(
     new Map(definitions.map((each) => [each.name, describe(each, constructed.includes(each.name))])),
     groups

@@ -20,7 +20,7 @@ export const LIBRARIES = [
 const COPIES = {
   'test/fixtures/sdk': '.',
   'dist/sdk/contract.js': 'hp-contract.mjs',
-  'src/sdk/hp_contract.py': 'hp_contract.py',
+  'dist/sdk/hp_contract.py': 'hp_contract.py',
   'src/sdk/hp.go': 'hp/hp.go',
   'templates/go/go.mod': 'go.mod'
 }

@@ -12,7 +12,7 @@ import { readRust } from './rust.js'
 const read = (path: string): string => readFileSync(new URL(`../../../${path}`, import.meta.url), 'utf8')
 
 const describeCheckedPython: typeof describePython = (file, ...rest) => {
-  checkPythonNames(read(`src/sdk/${file}`))
+  checkPythonNames(read(file))
   return describePython(file, ...rest)
 }
 
@@ -55,14 +55,14 @@ const LIBRARIES: Record<string, Library> = {
     intro: 'The library is the module `hp_contract`, and the test harness is `hp_testing`.',
     describe: () =>
       [
-        describeCheckedPython('hp_contract.py', {
+        describeCheckedPython('dist/sdk/hp_contract.py', {
           'Serve requests': ['serve', 'Request', 'Refusal', 'Ledger'],
           'Keep data': ['State'],
           'Talk to the other nodes': ['PartyLine'],
           'Stay within limits': ['Limits']
         }),
         describeCheckedPython(
-          'hp_testing.py',
+          'src/sdk/hp_testing.py',
           { 'Test a contract': ['Network', 'User', 'Validator', 'Refused', 'LedgerFailed'] },
           ['Network']
         )

@@ -1,0 +1,13 @@
+"""The hp-p2p contract library for Python 3.8 or later. This file has no dependencies and may be copied (MIT licence).
+
+    serve(lambda request, ledger: f"{request.text} at {ledger.time}")
+
+docs/contracts.md of hp-p2p is the manual, and protocols/messages.md has the formats.
+"""
+
+from .ledger import Ledger
+from .limits import Limits, Refusal
+from .request import Request
+from .serving import serve
+
+__all__ = ["Ledger", "Limits", "Refusal", "Request", "serve"]

@@ -1,0 +1,182 @@
+"""The file of `ledger.db` and its write-ahead log."""
+
+from __future__ import annotations
+
+import os
+import sys
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    import sqlite3
+
+
+_DATABASE_NAME = "db.sqlite"
+_DATABASE_FILE = f"state/{_DATABASE_NAME}"
+
+
+class _WriteAheadLog:
+    """Collects a ledger's changes of a large database. The node then writes those pages, and has to read nothing else."""
+
+    # A smaller file is read whole in less time than a log takes.
+    FILE_BYTES_MIN = 1 << 20
+    # A larger log would exceed the limits of the frame `write`.
+    BYTES_MAX, PAGES_MAX = 60 << 20, 65000
+    HEAD_BYTES, FRAME_HEAD_BYTES = 32, 24
+    INDEX_VERSION, INDEX_BLOCK_BYTES = 3007000, 32768
+    UNPROVEN = "the write-ahead log of ledger.db does not hold what SQLite has committed: leave its files alone"
+
+    def __init__(self, database: str, header: bytes) -> None:
+        self._database, self._header = database, header
+        # SQLite uses a log that it finds, whatever the header says, so the file at rest needs no WAL mode.
+        with open(f"{database}-wal", "wb") as file:
+            file.write(bytes(self.HEAD_BYTES))
+
+    @classmethod
+    def begin(cls, database: str) -> _WriteAheadLog | None:
+        if not os.path.exists(database) or os.path.getsize(database) < cls.FILE_BYTES_MIN:
+            return None
+        with open(database, "rb", buffering=0) as file:
+            header = file.read(100)
+        is_in_wal_mode = header[18] == 2
+        has_journal = os.path.exists(f"{database}-wal") or os.path.exists(f"{database}-journal")
+        return None if is_in_wal_mode or has_journal else cls(database, header)
+
+    def read(self, size: int) -> tuple[int, list[tuple[int, bytes | memoryview]]] | None:
+        """The last committed version of each page, or None if there are too many. `size` is what SQLite reports for the database."""
+        if os.path.getsize(f"{self._database}-wal") > self.BYTES_MAX:
+            return None
+        with open(f"{self._database}-wal", "rb", buffering=0) as file, open(f"{self._database}-shm", "rb", buffering=0) as index:
+            log = memoryview(file.read())
+            numbers = self._numbers_of_frames(index.read(), bytes(log[16:24]))
+        page_bytes = int.from_bytes(log[8:12], "big")
+        step = self.FRAME_HEAD_BYTES + page_bytes
+        end, pages = self.HEAD_BYTES + len(numbers) * step, {}
+        # The last frame is a commit, which names the size of the database.
+        if numbers and (end > len(log) or int.from_bytes(log[end - step + 4 : end - step + 8], "big") * page_bytes != size):
+            sys.exit(self.UNPROVEN)
+        for number, at in zip(numbers, range(self.HEAD_BYTES, end, step)):
+            if number == 0 or int.from_bytes(log[at : at + 4], "big") != number:
+                sys.exit(self.UNPROVEN)
+            if number * page_bytes <= size:
+                pages[(number - 1) * page_bytes] = log[at + self.FRAME_HEAD_BYTES : at + step]
+        return None if len(pages) > self.PAGES_MAX else (size, list(pages.items()))
+
+    @classmethod
+    def _numbers_of_frames(cls, index: bytes, salt: bytes) -> list[int]:
+        """The page number of each committed frame, by the log's index. sqlite.org/walformat.html has the format.
+
+        The log alone cannot tell where it ends. Before version 3.50.2, SQLite commits frames without their salt and checksum
+        once a savepoint with spilled pages has been rolled back.
+        """
+        words = memoryview(index[: len(index) // cls.INDEX_BLOCK_BYTES * cls.INDEX_BLOCK_BYTES]).cast("I")
+        # The index begins with two copies of its header. The first half of each block lists page numbers.
+        if not words or words[0] != cls.INDEX_VERSION or index[:48] != index[48:96] or (words[4] and index[32:40] != salt):
+            sys.exit(cls.UNPROVEN)
+        block, numbers = cls.INDEX_BLOCK_BYTES // 4, []
+        for start in range(0, len(words), block):
+            numbers += words[start or 34 : start + block // 2][: words[4] - len(numbers)].tolist()
+        if len(numbers) < words[4]:
+            sys.exit(cls.UNPROVEN)
+        return numbers
+
+    def stamps(self) -> list[tuple[int, bytes]]:
+        """With a log, SQLite does not count every change in the header. Readers rely on that count to drop their caches."""
+        counter = ((int.from_bytes(self._header[24:28], "big") + 1) % 2**32).to_bytes(4, "big")
+        return [(24, counter), (92, counter), (_DatabaseFile.VERSION_OFFSET, _DatabaseFile.FIXED_VERSION)]
+
+    def remove(self) -> None:
+        for path in (f"{self._database}-wal", f"{self._database}-shm"):
+            if os.path.exists(path):
+                os.remove(path)
+
+
+class _DatabaseFile:
+    """The file of `ledger.db` during one execution. protocols/key-value.md of hp-p2p says what keeps its bytes equal on all nodes."""
+
+    # The node makes the state durable and undoes failed executions, so SQLite needs no journal file and no sync.
+    SETTINGS = "PRAGMA page_size = 4096; PRAGMA synchronous = OFF; PRAGMA secure_delete = ON"
+    # SQLite writes its own version into the header here.
+    VERSION_OFFSET, FIXED_VERSION = 96, (3000000).to_bytes(4, "big")
+    STILL_OPEN = "another connection to ledger.db is still open: close it before the ledger ends"
+
+    def __init__(self, db: sqlite3.Connection) -> None:
+        """Takes a new connection, which has not yet read the file."""
+        import sqlite3
+
+        self._log = _WriteAheadLog.begin(_DATABASE_FILE)
+        for statement in (*self.SETTINGS.split(";"), "PRAGMA wal_autocheckpoint = 0" if self._log else "PRAGMA journal_mode = MEMORY"):
+            sqlite3.Connection.execute(db, statement)
+        # A second connection keeps the first from emptying the log at its close.
+        self._observer = sqlite3.connect(f"file:{_DATABASE_FILE}?mode=ro", uri=True) if self._log else None
+        if self._observer:
+            self._observer.execute("PRAGMA data_version").fetchall()
+
+    def close(self, db: sqlite3.Connection, node_writes: bool) -> list[bytes | memoryview]:
+        """Closes the connection, whose transaction must have been committed.
+
+        Returns the pieces of a frame `write`, if the node accepts one and there is something to leave to it.
+        """
+        import sqlite3
+
+        log = self._log
+        pages = log.read(self._measure(db)) if log and node_writes else None
+        has_changed = log and (pages[1] if pages else self._empty_log(db))
+        sqlite3.Connection.close(db)
+        if self._observer:
+            self._observer.close()
+        if log:
+            log.remove()
+            self._check_unused()
+        if has_changed and pages:
+            pieces = [f"{pages[0]} {_DATABASE_NAME}\n".encode()]
+            for offset, data in pages[1] + log.stamps():
+                pieces += offset.to_bytes(8, "big") + len(data).to_bytes(4, "big"), data
+            return pieces
+        if has_changed or not log:
+            self._stamp(log.stamps() if log else [(self.VERSION_OFFSET, self.FIXED_VERSION)])
+        return []
+
+    @staticmethod
+    def _measure(db: sqlite3.Connection) -> int:
+        db.row_factory = None
+        [(count,)], [(size,)] = db.execute("PRAGMA main.page_count"), db.execute("PRAGMA main.page_size")
+        return count * size
+
+    @staticmethod
+    def _empty_log(db: sqlite3.Connection) -> bool:
+        """Lets SQLite write the log into the file. Returns False if the log held no change."""
+        db.row_factory = None
+        [(is_busy, frames, _)] = db.execute("PRAGMA wal_checkpoint(FULL)")
+        if is_busy:
+            sys.exit(_DatabaseFile.STILL_OPEN)
+        return frames > 0
+
+    def _check_unused(self) -> None:
+        """A connection that outlives the log keeps its index. Later ledgers would trust that index, and lose their changes."""
+        if self._is_locked():
+            import gc
+
+            # A connection that the contract has dropped is closed only by the garbage collector.
+            gc.collect()
+            if self._is_locked():
+                sys.exit(self.STILL_OPEN)
+
+    def _is_locked(self) -> bool:
+        import sqlite3
+
+        probe = sqlite3.connect(_DATABASE_FILE, timeout=0, isolation_level=None)
+        try:
+            probe.execute("BEGIN EXCLUSIVE")
+            return False
+        except sqlite3.OperationalError as error:
+            if "locked" not in str(error):
+                raise
+            return True
+        finally:
+            probe.close()
+
+    def _stamp(self, stamps: list[tuple[int, bytes]]) -> None:
+        with open(_DATABASE_FILE, "r+b", buffering=0) as file:
+            for offset, data in stamps:
+                if os.pread(file.fileno(), len(data), offset) not in (b"", data):
+                    os.pwrite(file.fileno(), data, offset)

@@ -1,0 +1,67 @@
+"""Cuts a user's input into messages, and encodes answers and events."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+
+from .limits import Limits, Refusal
+from .values import _is_too_deep, _to_json
+
+
+_HEAD = re.compile(rb"\x1e([\w-]{1,64}) (request|confirm) ")
+_UNESCAPED = {b"\\n": b"\n", b"\\s": b"\x1e", b"\\\\": b"\\"}
+
+
+def _split_messages(data: bytes) -> Iterator[tuple[bytes | None, bytes | None, bytes]]:
+    """Yields the id (None for a plain line), the payload (None if malformed), and what to repeat before the answer."""
+    for match in re.finditer(rb"\x1e[^\x1e\n]*\n?|[^\x1e\n]+", data):
+        line = match[0]
+        head = _HEAD.match(line)
+        if not line.startswith(b"\x1e"):
+            yield None, line[:-1] if line.endswith(b"\r") else line, b""
+        elif not head or not line.endswith(b"\n"):
+            yield head[1] if head else b"-", None, b""
+        else:
+            try:
+                payload = line[head.end() : -1]
+                if b"\\" in payload:
+                    payload = re.sub(rb"\\.?", lambda pair: _UNESCAPED[pair[0]], payload)
+                yield head[1], payload, line if head[2] == b"confirm" else b""
+            except KeyError:
+                yield head[1], None, b""
+
+
+def _encode(request_id: bytes | None, value: object, raw: bool) -> bytes:
+    if isinstance(value, (Refusal, str)):
+        kind, payload = b"text" if isinstance(value, str) else b"error", str(value).encode(errors="replace")
+    elif isinstance(value, (bytes, bytearray, memoryview)):
+        kind, payload = b"bytes", bytes(value)
+    elif value is None and (raw or request_id is None):
+        return b""
+    else:
+        kind, payload = b"json", _to_json(value)
+    plain = b"error: " + payload if kind == b"error" else payload
+    if raw:
+        return plain
+    # A plain answer must not pass for several messages, a frame or a node's notice.
+    if request_id is None and b"\n" not in plain and b"\x1e" not in plain and not plain.startswith(b'{"hotpocket":'):
+        return plain + b"\n"
+    escaped = payload.replace(b"\\", b"\\\\").replace(b"\n", b"\\n").replace(b"\x1e", b"\\s")
+    return b"\x1e%s %s %s\n" % (request_id or b"-", kind, escaped)
+
+
+_TOPIC = re.compile(r"[A-Za-z0-9_./:-]{1,200}")
+
+
+def _encode_event(topic: str, value: object) -> bytes:
+    """protocols/events.md of hp-p2p has the format."""
+    if not isinstance(topic, str) or not _TOPIC.fullmatch(topic):
+        raise Refusal("a topic must be 1 to 200 of the characters A-Z a-z 0-9 _ . / : -")
+    data = _to_json(value)
+    if _is_too_deep(data):
+        raise Refusal("the event is nested too deeply")
+    line = b"%s %s\n" % (topic.encode(), data)
+    if len(line) > Limits.event_bytes:
+        raise Refusal("the event is too large")
+    return line

@@ -1,0 +1,176 @@
+"""One execution: its requests and their outputs."""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Callable, Sequence
+
+from .framing import _encode, _encode_event, _split_messages
+from .limits import Limits, Refusal
+from .lines import _Channel, _DescriptorLine
+from .party import PartyLine
+from .request import Request
+from .state import State
+from .transaction import _Transaction
+from .tree import _read_file, _Tree
+from .values import _refuse_coroutine
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    import sqlite3
+
+
+# Unasked messages leave room for answers, and answers leave room for errors.
+_SEND_SHARE, _ANSWER_SHARE, _ERROR_SHARE = 3 / 4, 7 / 8, 1
+
+
+class Ledger:
+    """The ledger (block) that is being executed, and all that a contract can do in it. Use it only until your handler ends."""
+
+    def __init__(self, facts: dict, users: list[str], tree: _Tree, line: _DescriptorLine | _Channel | None, raw: bool) -> None:
+        self._read_only = facts.get("readonly") is True
+        self.state: State = State(tree, self._read_only, self._check_in_time)  # JSON values by key.
+        self.party: PartyLine = PartyLine(line, facts["unl"], facts["pubkey"])  # Talks to the other nodes, but not in a read.
+        self.time: int = int(facts["time"])  # The ledger's time in seconds since 1970. Use it in place of the clock.
+        self.hash: str = facts["lcl"]  # The ledger's hash, in hex.
+        self.unl: list[str] = facts["unl"]  # The validators' public keys: the validator list (UNL).
+        self.node: str = facts["pubkey"]  # This node's public key. Keep it out of answers and the state.
+        self.users: list[str] = users  # Whom `send` can reach: all with a message in this ledger, and some connected users.
+        self._raw = raw
+        self._transaction = _Transaction(self._read_only, self.time)
+        # What the node is to write into the database, if it offers that.
+        self._node_writes, self._file_writes = facts.get("writes") is True, []
+        self._is_in_request = False
+        self._draws = self._output_bytes = 0
+        # Outputs are held back, so that the writes of a failed request can be withdrawn.
+        self._outputs = {user: bytearray() for user in self.users}
+        self._writes: list[tuple[str, int]] = []
+        self._may_emit = "events" in facts
+        self._events, self._event_count = bytearray(), 0
+
+    @property
+    def db(self) -> sqlite3.Connection:
+        """The SQLite database `state/db.sqlite`. A request that fails changes nothing in it, and a read cannot change it.
+
+        The library runs the transaction, so do not run BEGIN, COMMIT or ROLLBACK. `commit()` and `close()` do nothing, and
+        `rollback()` undoes only the current request's changes.
+        """
+        self._check_in_time("ledger.db")
+        return self._transaction.open()
+
+    def random(self) -> float:
+        """Returns a number from 0 to below 1, which is the same on all nodes. Validators can foresee and bias it."""
+        import hashlib
+
+        digest = hashlib.sha256(f"{self.hash}:{self._draws}".encode()).digest()
+        self._draws += 1
+        return (int.from_bytes(digest[:8], "big") >> 11) / 2**53
+
+    def send(self, user: str, value: object) -> bool:
+        """Sends text, bytes or a JSON value to a user. A request that fails sends nothing.
+
+        Returns False and sends nothing if the user is not in `users`, if the output is full, or in a read.
+        """
+        self._check_in_time("ledger.send")
+        if self._read_only or user not in self._outputs:
+            return False
+        return self._write(user, _encode(b"-", value, self._raw), _SEND_SHARE)
+
+    def emit(self, topic: str, value: object = None) -> None:
+        """Publishes a JSON value as an event. A request that fails emits nothing, and a read cannot emit.
+
+        Anybody can subscribe to the topic, which has 1 to 200 of the characters `A-Z a-z 0-9 _ . / : -`.
+        """
+        self._check_in_time("ledger.emit")
+        if self._read_only:
+            raise Refusal("a read cannot emit events")
+        if not self._may_emit:
+            raise Refusal("events need wire version 6: update all validators")
+        line = _encode_event(topic, value)
+        room = min(Limits.all_event_bytes - len(self._events), _SEND_SHARE * Limits.output_bytes - self._output_bytes)
+        if len(line) > room or self._event_count >= Limits.events:
+            raise Refusal("too many events in one ledger")
+        self._events += line
+        self._event_count += 1
+        self._output_bytes += len(line)
+
+    def _check_in_time(self, call: str) -> None:
+        if not self._is_in_request:
+            raise RuntimeError(f"{call} came after its request had ended: wait for everything that a handler starts")
+
+    def _migrate(self, migrations: Sequence) -> bool:
+        """Returns False in a read that comes before the migrations."""
+        done = int(_read_file(b"state/migrations.count") or 0) if migrations else 0
+        if self._read_only or done >= len(migrations):
+            return done >= len(migrations)
+
+        def run_steps() -> None:
+            for number, step in enumerate(migrations[done:], done + 1):
+                migrate = lambda: self.db.executescript(step) if isinstance(step, str) else _refuse_coroutine(step(self))
+                if refusal := self._transact(migrate):
+                    sys.exit(f"migration {number} failed, and the ledger with it: {refusal}")
+
+        self._transaction.migrate(run_steps)
+        with open("state/migrations.count", "w") as file:
+            print(len(migrations), file=file)
+        return True
+
+    def _write(self, user: str, data: bytes, share: float) -> bool:
+        output = self._outputs[user]
+        if len(data) > min(share * Limits.user_output_bytes - len(output), share * Limits.output_bytes - self._output_bytes):
+            return False
+        self._writes.append((user, len(output)))
+        self._output_bytes += len(data)
+        output += data
+        return True
+
+    def _transact(self, work: Callable[[], object]) -> Refusal | None:
+        """Runs one request, and undoes its effects if it fails."""
+        output_bytes, self._writes, refusal = self._output_bytes, [], None
+        event_bytes, event_count = len(self._events), self._event_count
+        self.party._request, self.party._round = self.party._request + 1, 0
+        self._is_in_request = True
+        try:
+            work()
+            self._transaction.confirm_request()
+        # Parsers such as argparse raise SystemExit on a user's bad input.
+        except (Exception, SystemExit) as error:
+            self._output_bytes, self._event_count = output_bytes, event_count
+            del self._events[event_bytes:]
+            for user, length in reversed(self._writes):
+                del self._outputs[user][length:]
+            refusal = self._refusal_of(error)
+        self._is_in_request = False
+        self.state._end_request(refusal is None)
+        self._transaction.end_request(refusal is None)
+        return refusal
+
+    def _refusal_of(self, error: BaseException) -> Refusal:
+        if isinstance(error, Refusal):
+            # The error's traceback would keep the handler's cursors open, and SQLite undoes nothing beside a half-read change.
+            return Refusal(str(error))
+        if self._read_only and error.args == ("attempt to write a readonly database",):
+            return Refusal("a read cannot change the state")
+        import traceback
+
+        traceback.print_exc()
+        return Refusal("the contract failed on this request")
+
+    def _serve_user(self, user: str, data: bytes, handle: Callable[[Request, Ledger], object]) -> None:
+        def answer() -> None:
+            if count > Limits.user_messages:
+                raise Refusal("too many messages in one ledger")
+            if payload is None:
+                raise Refusal("malformed frame")
+            value = _refuse_coroutine(handle(Request(user, payload, self._read_only), self))
+            if isinstance(value, Exception):
+                raise value
+            if not self._write(user, quote + _encode(request_id, value, self._raw), _ANSWER_SHARE):
+                raise Refusal("the answer is too large")
+
+        messages = _split_messages(data)
+        if self._raw or self._read_only:
+            messages = iter([(b"-", data[:-1] if data.endswith(b"\n") and not self._raw else data, b"")])
+        for count, (request_id, payload, quote) in zip(range(1, Limits.user_messages + 2), messages):
+            if refusal := self._transact(answer):
+                self._write(user, quote + _encode(request_id, refusal, self._raw), _ERROR_SHARE)

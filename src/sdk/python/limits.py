@@ -1,0 +1,28 @@
+"""The limits of a ledger, and the error that refuses a request."""
+
+from __future__ import annotations
+
+
+class Limits:
+    """The library keeps a ledger within these limits, so that only the request that would exceed one fails.
+
+    They are a network's defaults. If your network has other limits, set the attributes before you call `serve`.
+    """
+
+    user_messages = 4096  # The most messages of one user in a ledger. The rest are dropped, with one error.
+    user_output_bytes = 8 << 20  # The most bytes that one user gets in a ledger. Answers may fill 7/8, and `send` 3/4.
+    output_bytes = 32 << 20  # The same for all users together, events included.
+    events = 65536  # The most events in a ledger.
+    event_bytes = 65536  # The most bytes of one event, with its topic.
+    all_event_bytes = 4 << 20  # The most bytes of all events in a ledger.
+    party_messages = 4096  # The most messages that one node sends on the party line in a ledger.
+    party_message_bytes = 131072  # The most bytes of one message on the party line.
+    party_bytes = 4 << 20  # The most bytes that one node sends on the party line in a ledger.
+    party_wait_seconds = 15.0  # How long a ledger may wait on the party line in all: half of an execution's time.
+
+
+class Refusal(Exception):
+    """Raise a `Refusal` to fail a request and tell the user why.
+
+    Any other error fails the request too, but its text goes only to the contract's log, because it may differ between nodes.
+    """

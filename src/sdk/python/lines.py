@@ -1,0 +1,96 @@
+"""The two ways in which a program talks to its node."""
+
+from __future__ import annotations
+
+import errno
+import json
+import os
+import re
+import time
+
+
+class _DescriptorLine:
+    """Carries the party line's messages over the descriptors of one execution."""
+
+    def __init__(self, source: int, target: int) -> None:
+        self._source, self._target, self._unparsed = source, target, bytearray()
+
+    def send(self, message: bytes) -> None:
+        while True:
+            try:
+                os.write(self._target, message)
+                return
+            except OSError as error:
+                # Where Linux would block on a full queue, macOS fails.
+                if error.errno != errno.ENOBUFS:
+                    raise
+                time.sleep(0.001)
+
+    def receive(self, seconds: float) -> tuple[str, bytes] | None:
+        """The next sender and message, or None after the time."""
+        end = time.monotonic() + seconds
+        while True:
+            head = re.match(rb"Length: (\d+)\nPubkey: (\w+)\n\n", bytes(self._unparsed[:128]))
+            if head and len(self._unparsed) >= (size := head.end() + int(head[1])):
+                message = bytes(self._unparsed[head.end() : size])
+                del self._unparsed[:size]
+                return head[2].decode(), message
+            if not (chunk := _read_until(self._source, end)):
+                return None
+            self._unparsed += chunk
+
+
+def _read_until(fd: int, end: float) -> bytes:
+    """Returns no bytes if none come before the monotonic time `end`."""
+    import select
+
+    return os.read(fd, 1 << 16) if select.select([fd], [], [], max(0, end - time.monotonic()))[0] else b""
+
+
+class _Channel:
+    """Carries the frames of a resident program. protocols/resident.md of hp-p2p describes them."""
+
+    def __init__(self, source: int, target: int) -> None:
+        self._source, self._target, self._unparsed = source, open(target, "wb", 1 << 16), bytearray()
+
+    def next_job(self) -> tuple[dict, dict[str, bytes]] | None:
+        """What the node says about the next ledger or read, and its inputs. None when the node has no more work."""
+        inputs = {}
+        while frame := self._read(None):
+            kind, key, body = frame
+            if kind == "input":
+                inputs[key] = body
+            elif kind == "ledger":
+                return json.loads(body), inputs
+        return None
+
+    def receive(self, seconds: float) -> tuple[str, bytes] | None:
+        end = time.monotonic() + seconds
+        while frame := self._read(end):
+            if frame[0] == "party":
+                return frame[1:]
+        return None
+
+    def send(self, message: bytes) -> None:
+        self.write([("party", "-", message)])
+
+    def write(self, frames: list[tuple[str, str, bytes]]) -> None:
+        self._target.write(b"".join(f"{kind} {key} {len(body)}\n".encode() + body for kind, key, body in frames))
+        self._target.flush()
+
+    def write_pieces(self, kind: str, pieces: list[bytes | memoryview]) -> None:
+        """Begins a large frame without joining it first. The next `write` flushes its end."""
+        self._target.write(f"{kind} - {sum(map(len, pieces))}\n".encode())
+        self._target.writelines(pieces)
+
+    def _read(self, end: float | None) -> tuple[str, str, bytes] | None:
+        while True:
+            if start := self._unparsed.find(10) + 1:
+                kind, key, length = self._unparsed[:start].decode().split()
+                if len(self._unparsed) >= (size := start + int(length)):
+                    body = bytes(self._unparsed[start:size])
+                    del self._unparsed[:size]
+                    return kind, key, body
+            if not (chunk := os.read(self._source, 1 << 16) if end is None else _read_until(self._source, end)):
+                return None
+            self._unparsed += chunk

@@ -1,0 +1,131 @@
+"""`ledger.party`."""
+
+from __future__ import annotations
+
+import time
+from collections import Counter, defaultdict, deque
+from collections.abc import Callable, Iterator
+
+from .limits import Limits, Refusal
+from .lines import _Channel, _DescriptorLine
+from .median import _Median, _finite_of
+from .values import _parse_json, _to_json
+
+
+class PartyLine:
+    """Exchanges JSON values between the nodes while they execute the same request.
+
+    Every node must make the same calls in the same order. A call waits at most `timeout` seconds.
+    """
+
+    # The timeout of a median holds this many of its shortest pauses.
+    _MEDIAN_UNITS = 50
+
+    def __init__(self, line: _DescriptorLine | _Channel | None, unl: list[str], own: str) -> None:
+        self._line, self._unl, self._own = line, set(unl), own
+        # A test's line has a clock of its own, so that timeouts take no time.
+        self._now: Callable[[], float] = getattr(line, "now", time.monotonic)
+        # The validators that said nothing in the last median.
+        self._absent: set[str] = set()
+        # Unread messages by topic. A topic is the number of a request and of a round within it.
+        self._inbox: dict[bytes, deque[tuple[str, bytes]]] = defaultdict(deque)
+        self._request = self._round = self._sent_messages = self._sent_bytes = 0
+        self._waited = 0.0
+
+    def send(self, value: object) -> None:
+        """Sends a value to all nodes, this one included. They get it from `receive`."""
+        self._say(b"%d.0" % self._request, value)
+
+    def receive(self, timeout: float = 5) -> tuple[str, object] | None:
+        """Returns a validator's key and the next value that it gave to `send`, or None after the timeout.
+
+        The order differs between nodes.
+        """
+        message = self._next(b"%d.0" % self._request, self._now() + timeout)
+        return None if message is None else (message[0], _parse_json(message[1]))
+
+    def everybody(self, value: object, timeout: float = 5) -> dict[str, object]:
+        """Sends a value, and returns every validator's value by its key. Raises a `Refusal` if any validator does not answer."""
+        said = dict(self._exchange(value, timeout))
+        if len(said) < len(self._unl):
+            raise Refusal("not every validator answered in time")
+        return {node: _parse_json(said[node]) for node in sorted(said)}
+
+    def quorum(self, value: object, timeout: float = 5) -> object:
+        """Sends a value, and returns the value that over two thirds of the validators sent. Raises a `Refusal` if there is none."""
+        votes: Counter[bytes] = Counter()
+        for _, data in self._exchange(value, timeout):
+            votes[data] += 1
+            if 3 * votes[data] > 2 * len(self._unl):
+                return _parse_json(data)
+        raise Refusal("no quorum of validators said the same")
+
+    def median(self, value: float | None, timeout: float = 5) -> float:
+        """Sends a number that differs between nodes, such as a price, and returns the same number on all of them.
+
+        The result lies between the honest validators' numbers, even if under a third of the validators are down or lie.
+        A whole result is an int. A node that has no number passes None or NaN.
+        Raises a `Refusal` if the validators agree on no number in time.
+        """
+        if value is not None and not hasattr(value, "__float__"):
+            raise TypeError(f"a median needs a number or None, not a {type(value).__name__}")
+        self._round += 1
+        topic, end = b"%d.%d" % (self._request, self._round), self._now() + timeout
+        own = None if value is None else _finite_of(float(value))
+        say = lambda vote: self._say(topic, vote)
+        median, wake = _Median(own, sorted(self._unl), self._own, self._absent, timeout / self._MEDIAN_UNITS, say), end
+        while not median.is_over and self._now() < end and self._waited < Limits.party_wait_seconds:
+            message = self._next(topic, min(wake, end))
+            while message:
+                median.take(message[0], _parse_json(message[1]))
+                message = self._next(topic, 0)
+            wake = median.step(self._now())
+        self._absent = median.silent()
+        if median.result is None:
+            raise Refusal("the validators agreed on no number")
+        return int(median.result) if median.result.is_integer() else median.result
+
+    def _exchange(self, value: object, timeout: float) -> Iterator[tuple[str, bytes]]:
+        self._round += 1
+        topic, end, silent = b"%d.%d" % (self._request, self._round), self._now() + timeout, set(self._unl)
+        self._say(topic, value)
+        while silent and (message := self._next(topic, end)):
+            if message[0] in silent:
+                silent.remove(message[0])
+                yield message
+
+    def _open_line(self) -> _DescriptorLine | _Channel:
+        if self._line is None:
+            raise Refusal("a read has no party line")
+        return self._line
+
+    def _say(self, topic: bytes, value: object) -> None:
+        message = topic + b" " + _to_json(value)
+        room = min(Limits.party_message_bytes, Limits.party_bytes - self._sent_bytes)
+        if len(message) > room or self._sent_messages >= Limits.party_messages:
+            raise Refusal("too much for the party line")
+        self._open_line().send(message)
+        self._sent_bytes += len(message)
+        self._sent_messages += 1
+
+    def _next(self, topic: bytes, end: float) -> tuple[str, bytes] | None:
+        line = self._open_line()
+        while not self._inbox[topic]:
+            start = self._now()
+            left = min(end - start, Limits.party_wait_seconds - self._waited)
+            message = line.receive(left) if left > 0 else None
+            self._waited += self._now() - start
+            if message is None:
+                return None
+            self._take(*message)
+        return self._inbox[topic].popleft()
+
+    def _take(self, node: str, message: bytes) -> None:
+        topic, _, data = message.partition(b" ")
+        # An observer hears itself too, and a faulty validator may send anything.
+        try:
+            _parse_json(data)
+        except Refusal:
+            return
+        if node in self._unl:
+            self._inbox[topic].append((node, data))

@@ -1,0 +1,107 @@
+"""Serves ledgers and reads, once or as a resident program."""
+
+from __future__ import annotations
+
+import faulthandler
+import json
+import sys
+from collections.abc import Callable, Sequence
+
+from .ledger import Ledger
+from .limits import Refusal
+from .lines import _Channel, _DescriptorLine
+from .request import Request
+from .tree import _Tree
+from .values import _refuse_coroutine
+
+
+# An execution that takes this many seconds logs where it is, since the node's time limit would end it without a word.
+_STUCK_SECONDS = 5
+
+
+def _execute(ledger: Ledger, input_of: Callable[[str], bytes], handle: Callable, on_ledger: Callable | None, migrations: Sequence) -> None:
+    """Serves all requests and saves the state."""
+    if not ledger._migrate(migrations):
+        handle = lambda *_: Refusal("the state is not migrated yet: read again after the next ledger")
+    for user in ledger._outputs:
+        if (data := input_of(user)) or ledger._read_only:
+            ledger._serve_user(user, data, handle)
+    if not ledger._read_only:
+        if on_ledger and (refusal := ledger._transact(lambda: _refuse_coroutine(on_ledger(ledger)))):
+            print(f"on_ledger: {refusal}", file=sys.stderr)
+        ledger.state._save()
+    ledger._file_writes = ledger._transaction.commit(ledger._node_writes)
+
+
+def _serve_once(fdlist: dict, raw: bool, execute: Callable) -> None:
+    fds = fdlist["user"]
+
+    def input_of(user: str) -> bytes:
+        with open(fds[user][0], "rb", closefd=False) as file:
+            return file.read()
+
+    line = None if fdlist.get("readonly") else _DescriptorLine(*fdlist["npl"])
+    ledger = Ledger(fdlist, sorted(fds), _Tree(), line, raw)
+    execute(ledger, input_of)
+    outputs = [(fds[user][1], output) for user, output in ledger._outputs.items()]
+    for fd, output in [*outputs, (fdlist.get("events"), ledger._events)]:
+        if output:
+            with open(fd, "wb", closefd=False) as file:
+                file.write(output)
+
+
+def _serve_resident(channel: _Channel, raw: bool, execute: Callable) -> None:
+    tree, seen = _Tree(), None
+    while job := channel.next_job():
+        facts, inputs = job
+        if facts.get("state") != seen:
+            tree.refresh()
+        seen = facts.get("state")
+        ledger = Ledger(facts, facts["users"], tree, None if facts.get("readonly") else channel, raw)
+        execute(ledger, lambda user: inputs.get(user, b""))
+        sys.stdout.flush()
+        frames = [("output", user, output) for user, output in ledger._outputs.items()] + [("events", "-", ledger._events)]
+        frames.append(("sqlite", "-", ledger._transaction.version))
+        if ledger._file_writes:
+            channel.write_pieces("write", ledger._file_writes)
+            ledger._file_writes = []
+        channel.write([frame for frame in frames if frame[2]] + [("done", "-", b"")])
+
+
+def serve(
+    handle: Callable[[Request, Ledger], object],
+    *,
+    raw: bool = False,
+    on_ledger: Callable[[Ledger], object] | None = None,
+    migrations: Sequence[str | Callable[[Ledger], object]] = (),
+) -> None:
+    """Runs the contract: calls `handle(request, ledger)` for each message in the agreed order.
+
+    The handler returns the answer: text, bytes or a JSON value. It must not be `async`. If it raises an error, the request's
+    changes of `state` and `db` are undone, and the ledger's other requests go on.
+
+    `on_ledger(ledger)` runs after the requests of each execution, even if there were none. In a resident program `serve`
+    does not return, so use `on_ledger` for work that follows a ledger's requests.
+
+    `migrations` are SQL scripts or functions that set up or change your data. Each runs once, before the requests of the
+    first ledger whose program lists it. Add new ones at the end, and never remove one. If one fails, the whole ledger fails.
+
+    `raw` is for clients of the Hot Pocket prototype. It takes all of a user's input in a ledger as one message, and writes
+    the answer without a frame or line end.
+    """
+    try:
+        given = {} if sys.stdin.isatty() else json.load(sys.stdin)
+    except ValueError:
+        given = {}
+
+    def execute(ledger: Ledger, input_of: Callable[[str], bytes]) -> None:
+        faulthandler.dump_traceback_later(_STUCK_SECONDS, file=2)
+        _execute(ledger, input_of, handle, on_ledger, migrations)
+        faulthandler.cancel_dump_traceback_later()
+
+    if "resident" in given:
+        _serve_resident(_Channel(*given["resident"]), raw, execute)
+    elif "user" in given:
+        _serve_once(given, raw, execute)
+    else:
+        sys.exit("a node with the fdlist interface must start this contract: try `hp-p2p dev`")

@@ -1,0 +1,223 @@
+"""The files in which `ledger.state` keeps its keys."""
+
+from __future__ import annotations
+
+import os
+import re
+from bisect import bisect_left
+
+
+# The store consists of sorted lists of lines `<key>\t<value>`. A stored key ends with its tab, which sorts before every
+# byte of a key. protocols/key-value.md of hp-p2p has the format.
+_CONTROL = re.compile(rb"[\x00-\x1f]")
+
+
+def _stored_key_of(data: bytes) -> bytes:
+    """Control characters are escaped in a way that keeps the order of keys."""
+    if _CONTROL.search(data):
+        data = _CONTROL.sub(lambda match: bytes([0x1F, match[0][0] + 64]), data)
+    return data + b"\t"
+
+
+def _text_of_key(key: bytes) -> str:
+    if b"\x1f" in key:
+        key = re.sub(rb"\x1f(.)", lambda match: bytes([match[1][0] - 64]), key)
+    return key[:-1].decode()
+
+
+def _key_of_line(line: bytes) -> bytes:
+    return line[: line.index(9) + 1]
+
+
+def _bytes_of(lines: list[bytes]) -> int:
+    return len(lines) + sum(map(len, lines))
+
+
+def _merge(lines: list[bytes], changes: list[bytes]) -> list[bytes]:
+    """Each change replaces the line with its key, or is put in its place."""
+    merged: list[bytes] = []
+    start, count = 0, len(lines)
+    for change in changes:
+        key = change[: change.index(9) + 1]
+        end = bisect_left(lines, key, start)
+        merged += lines[start:end]
+        merged.append(change)
+        start = end + 1 if end < count and lines[end].startswith(key) else end
+    return merged + lines[start:]
+
+
+def _group(lines: list[bytes], children: list[bytes]) -> list[list[bytes]]:
+    """The lines that belong to each of the children."""
+    cuts = [0, *(bisect_left(lines, _key_of_line(child)) for child in children[1:]), len(lines)]
+    return [lines[start:end] for start, end in zip(cuts, cuts[1:])]
+
+
+def _divide_up(dividend: int, divisor: int) -> int:
+    return -(-dividend // divisor)
+
+
+class _Tree:
+    """A B-epsilon tree of small files: changes wait in inner nodes, and move down in batches.
+
+    A node is a pair of lists. The first has a line for each child, with its lowest key and the name of its file. The
+    second has the values, where a line that ends with a tab marks a deleted key.
+    """
+
+    DIR, ROOT, FORMAT = b"state/kv.tree/", b"state/kv.tree/root", b"kv1 "
+    BUFFER_BYTES, LEAF_BYTES, FANOUT = 65536, 131072, 16
+    # A deletion's mark has a tab for this many bytes of the value, so that marks move down soon where they free much.
+    BYTES_PER_MARK = 4
+    CACHE_BYTES, LINE_OVERHEAD, LOADS_PER_SWEEP = 96 << 20, 48, 32
+
+    def __init__(self) -> None:
+        # Only the root's file ever changes, and no name is used twice. So the cache stays true from ledger to ledger.
+        self._cache: dict[bytes, tuple[tuple, int]] = {}
+        self._cached_bytes = self._loads = self._next_name = 0
+        self._root: tuple | None = None
+
+    def refresh(self) -> None:
+        """Another process may have changed the tree."""
+        self._root = None
+
+    def get(self, key: bytes) -> bytes:
+        """Returns no bytes for a key that is missing."""
+        children, lines = self._root or self._read_root()
+        while True:
+            index = bisect_left(lines, key)
+            if index < len(lines) and lines[index].startswith(key):
+                return b"" if lines[index][-1] == 9 else lines[index][len(key) :]
+            if not children:
+                return b""
+            children, lines = self._load(children[bisect_left(children, key + b"~", 1) - 1])
+
+    def lists_at(self, key: bytes) -> tuple[list[list[bytes]], bytes | None]:
+        """The lists that may hold keys from `key` on, and the key from which on other lists are needed, if any."""
+        children, lines = self._root or self._read_root()
+        lists, end = [lines], None
+        while children:
+            index = bisect_left(children, key + b"~", 1)
+            if index < len(children):
+                end = _key_of_line(children[index])
+            children, lines = self._load(children[index - 1])
+            lists.append(lines)
+        return lists, end
+
+    def apply(self, changes: list[bytes]) -> None:
+        """Writes sorted changes to the files."""
+        changes = [change for line in changes if (change := self._mark_of(line) if line[-1] == 9 else line)]
+        if not changes:
+            return
+        os.makedirs(self.DIR, exist_ok=True)
+        nodes = self._update(self._root or self._read_root(), changes)
+        while len(nodes) > 1:
+            nodes = self._split_inner(self._store(nodes, b"\t"), [])
+        self._root = nodes[0] if nodes else ([], [])
+        # ext4 writes a file to the disk at once if it was emptied first, so the old text is overwritten instead.
+        with open(os.open(self.ROOT, os.O_WRONLY | os.O_CREAT, 0o644), "wb") as file:
+            file.write(b"%s%d\n%s" % (self.FORMAT, self._next_name, self._format(self._root)))
+            file.truncate()
+
+    def _mark_of(self, key: bytes) -> bytes:
+        """A key that is missing needs no mark."""
+        size = len(self.get(key))
+        return key + b"\t" * min(size // self.BYTES_PER_MARK, self.BUFFER_BYTES) if size else b""
+
+    def _update(self, node: tuple, changes: list[bytes]) -> list[tuple]:
+        """Returns the nodes that take the place of `node`."""
+        children, lines = node[0], _merge(node[1], changes)
+        if children and (excess := _bytes_of(lines) - self.BUFFER_BYTES) > 0:
+            groups, places = _group(lines, children), [[child] for child in children]
+            for size, index in sorted((-_bytes_of(group), index) for index, group in enumerate(groups)):
+                if excess <= 0:
+                    break
+                start, _, name = children[index].partition(b"\t")
+                nodes = self._update(self._load(children[index]), groups[index])
+                self._forget(name)
+                os.remove(self.DIR + name)
+                places[index], groups[index] = self._store(nodes, start + b"\t"), []
+                excess += size
+            children, lines = sum(places, []), sum(groups, [])
+        return self._split_inner(children, lines) if children else self._split_leaf([line for line in lines if line[-1] != 9])
+
+    def _split_inner(self, children: list[bytes], lines: list[bytes]) -> list[tuple]:
+        size = _divide_up(len(children), _divide_up(len(children), self.FANOUT))
+        groups = _group(lines, children[::size])
+        return [(children[index * size : (index + 1) * size], group) for index, group in enumerate(groups)]
+
+    def _split_leaf(self, lines: list[bytes]) -> list[tuple]:
+        total = _bytes_of(lines)
+        if total <= self.LEAF_BYTES:
+            return [([], lines)] if lines else []
+        leaves: list[tuple] = []
+        size = target = _divide_up(total, _divide_up(total, self.LEAF_BYTES))
+        for line in lines:
+            # A large value gets a file of its own, so that its neighbours change without it.
+            if size >= target or len(line) >= self.LEAF_BYTES:
+                leaves.append(([], []))
+                size = 0
+            leaves[-1][1].append(line)
+            size += len(line) + 1
+        return leaves
+
+    def _store(self, nodes: list[tuple], start: bytes) -> list[bytes]:
+        """Writes new files, and returns their lines for the parent. The first one begins at `start`."""
+        children: list[bytes] = []
+        for node in nodes:
+            name, data = b"%d" % self._next_name, self._format(node)
+            self._next_name += 1
+            with open(self.DIR + name, "wb") as file:
+                file.write(data)
+            self._remember(name, node, len(data))
+            children.append((_key_of_line((node[0] or node[1])[0]) if children else start) + name)
+        return children
+
+    @staticmethod
+    def _format(node: tuple) -> bytes:
+        return b"\n".join([b"%d" % len(node[0]), *node[0], *node[1], b""])
+
+    @staticmethod
+    def _parse(data: bytes) -> tuple:
+        lines = data.split(b"\n")
+        end = 1 + int(lines[0])
+        return lines[1:end], lines[end:-1]
+
+    def _read_root(self) -> tuple:
+        head, _, data = (_read_file(self.ROOT) or self.FORMAT + b"1\n0\n").partition(b"\n")
+        if not head.startswith(self.FORMAT):
+            raise RuntimeError("state/kv.tree/root is not of this library's format: use a newer library")
+        self._next_name, self._root = int(head[len(self.FORMAT) :]), self._parse(data)
+        return self._root
+
+    def _load(self, child: bytes) -> tuple:
+        name = child[child.index(9) + 1 :]
+        if cached := self._cache.get(name):
+            return cached[0]
+        # A process that only reads is not told which files the ledgers have replaced.
+        self._loads += 1
+        if self._loads % self.LOADS_PER_SWEEP == 0:
+            for old in [old for old in self._cache if not os.path.exists(self.DIR + old)]:
+                self._forget(old)
+        with open(self.DIR + name, "rb") as file:
+            data = file.read()
+        node = self._parse(data)
+        self._remember(name, node, len(data))
+        return node
+
+    def _remember(self, name: bytes, node: tuple, size: int) -> None:
+        size += self.LINE_OVERHEAD * len(node[1])
+        while self._cache and self._cached_bytes + size > self.CACHE_BYTES:
+            self._forget(next(iter(self._cache)))
+        self._cache[name] = node, size
+        self._cached_bytes += size
+
+    def _forget(self, name: bytes) -> None:
+        self._cached_bytes -= self._cache.pop(name, (None, 0))[1]
+
+
+def _read_file(path: bytes) -> bytes:
+    """Returns no bytes for a file that is missing."""
+    try:
+        with open(path, "rb") as file:
+            return file.read()
+    except FileNotFoundError:
+        return b""
