@@ -11,12 +11,14 @@ This file verifies no receipts, so you trust the node for an answer until `hp-p2
 
 import base64
 import collections
+import contextlib
 import functools
 import hashlib
 import http.client
 import itertools
 import json
 import os
+import socket
 import struct
 import tempfile
 import threading
@@ -30,11 +32,17 @@ _BATCH_MESSAGES_MAX = 1024
 _LIFE_USUAL, _LIFE_MOST = 45, 240
 # A node speaks at least every 15 s in a stream of events.
 _STREAM_SILENCE = 45
+# A node closes an idle connection after some seconds, and a request on it would leave a needless doubt.
+_IDLE_MOST = 2
+# A proxy gives these statuses in place of passing a call on. After any other, the node may have got the call.
+_PROXY_REFUSALS = (301, 302, 307, 308, 400, 401, 403, 404, 405, 407, 411, 413, 414, 415, 421, 426, 429, 431)
+_KINDS = {"application/json": "json", "text/plain": "text"}
 _NETWORK_ERRORS = (OSError, http.client.HTTPException)
 # What parsing a node's malformed reply can raise.
 _MALFORMED = (ValueError, TypeError, LookupError, AttributeError, RecursionError, OverflowError, struct.error)
 
 _Info = collections.namedtuple("_Info", "network lead_ms takes_requests batch_bytes until")
+_Reply = collections.namedtuple("_Reply", "status headers body")
 
 
 class Event(collections.namedtuple("Event", "topic value seq index time_ms cursor")):
@@ -54,11 +62,16 @@ class ClientError(Exception):
 
     - `code` says why. The codes are the same as in the JavaScript library.
     - `receipt` proves that the contract refused the request or gave no answer, if you asked for a receipt.
+    - `status` is the HTTP status if something other than a node has answered, such as a proxy. Otherwise it is None.
     """
 
-    def __init__(self, code, message, receipt=None):
+    def __init__(self, code, message, receipt=None, status=None):
         super().__init__(message)
-        self.code, self.receipt = code, receipt
+        self.code, self.receipt, self.status = code, receipt, status
+
+    def __reduce__(self):
+        # A pool of processes hangs or breaks on an error that it cannot unpickle.
+        return type(self), (self.code, str(self)), self.__dict__
 
 
 class Key:
@@ -73,6 +86,9 @@ class Key:
             raise ClientError("bad_key", "a seed must have 32 bytes")
         public, self.sign = _make_signer(self.seed)
         self.public_key = public.hex()
+
+    def __reduce__(self):
+        return type(self), (self.seed,)
 
     @classmethod
     def load_or_create(cls, path):
@@ -104,7 +120,9 @@ class Key:
 
 
 class Client:
-    """Sends one user's requests and reads to a network. Threads may share a client: each has its own connection.
+    """Sends one user's requests and reads to a network.
+
+    Threads may share a client, a forked process may go on with it, and a pool of processes may get it as an argument.
 
     - `urls` is the address of a node, or a list of addresses.
     - `key` is the user's `Key`. By default, the client makes a new one.
@@ -122,10 +140,10 @@ class Client:
         self.key = key or Key()
         self.network = network and network.strip().lower()
         self.timeout, self.patience = timeout, patience
-        self._nodes = collections.deque(_Node(url, ssl_context) for url in ([urls] if isinstance(urls, str) else urls))
+        self._nodes = [_Node(url, ssl_context) for url in ([urls] if isinstance(urls, str) else urls)]
         if not self._nodes:
             raise ClientError("connect_failed", "no URL to connect to")
-        self._nonce, self._counter = os.urandom(8), itertools.count()
+        self._first, self._count = 0, 0
 
     def request(self, message, receipt=False, life=None):
         """Signs a request and returns the agreed answer. With `receipt=True`, it returns `(answer, receipt)`.
@@ -156,12 +174,12 @@ class Client:
             info = node.info(self.network, wait)
             expiry = _expiry_of(node, info, _LIFE_USUAL)
             headers = self._sign(b"hp-p2p/read/1\xff" + info.network + struct.pack(">Q", expiry) + body)
-            status, kind, reply = node.call("/v1/read" + "?raw" * raw, body, {**headers, "HP-Expiry": expiry}, wait)
-            if status in (200, 204):
-                kind = {"application/json": "json", "text/plain": "text"}.get(kind, "bytes") if reply else "text"
-                return _decode("bytes" if raw else kind, reply)
-            code, _, reason = _parse_error(reply)
-            if status in (429, 503):
+            reply = node.call("/v1/read" + "?raw" * raw, body, {**headers, "HP-Expiry": expiry}, wait)
+            if reply.status in (200, 204):
+                kind = _KINDS.get(reply.headers.get_content_type(), "bytes") if reply.body else "text"
+                return node.parse(reply, lambda answer: _decode("bytes" if raw else kind, answer))
+            code, _, reason = node.error_of(reply, "read_failed")
+            if reply.status in (429, 503):
                 raise _Retry(ClientError("busy", reason))
             raise ClientError({"contract_error": code, "read_off": "unsupported"}.get(code, "read_failed"), reason)
 
@@ -179,8 +197,8 @@ class Client:
         return Subscription(self, [topics] if isinstance(topics, str) else topics, cursor, on_gap, read, on_state)
 
     def close(self):
-        """Closes this thread's connections."""
-        for node in list(self._nodes):
+        """Closes the idle connections. Calls of other threads go on, and a later call connects again."""
+        for node in self._nodes:
             node.hang_up()
 
     def _sign(self, data):
@@ -190,7 +208,9 @@ class Client:
         life = min(max(self.timeout - 15, _LIFE_USUAL), _LIFE_MOST) if life is None else life
         if not 0 < life <= _LIFE_MOST or not 0 < len(messages) <= _BATCH_MESSAGES_MAX:
             raise ValueError(f"send 1 to {_BATCH_MESSAGES_MAX} messages, with a life of at most {_LIFE_MOST} s")
-        rest = self._nonce + struct.pack(">QB", next(self._counter), is_raw)
+        # The count keeps the order within a ledger. Only fresh random bytes tell a client from its forks and copies.
+        self._count += 1
+        rest = struct.pack(">Q8sB", self._count, os.urandom(8), is_raw)
         rest += b"".join(struct.pack(">I", len(message)) + message for message in messages)
         # The batch is signed once. With another expiry it would be another request, which could run as well.
         signed, may_run = None, False
@@ -205,16 +225,20 @@ class Client:
                 signed = body, self._sign(body)
             if len(signed[0]) > info.batch_bytes:
                 raise _Retry(ClientError("input_refused", f"{node.url} takes at most {info.batch_bytes} bytes"), False)
-            node.connect(wait)
+            connection = node.connect(wait)
             could_run, may_run = may_run, True
-            status, _, reply = node.call("/v1/request" + "?receipt" * wants_receipts, *signed, wait)
-            if status == 200:
-                return _parse_answers(reply, len(messages), is_raw, wants_receipts)
-            code, effect, reason = _parse_error(reply)
+            reply = node.call("/v1/request" + "?receipt" * wants_receipts, *signed, wait, connection)
+            if reply.status == 200:
+                return node.parse(reply, lambda body: _parse_answers(body, len(messages), is_raw, wants_receipts))
+            try:
+                code, effect, reason = node.error_of(reply, "input_refused")
+            except _Retry:
+                may_run = could_run or reply.status not in _PROXY_REFUSALS
+                raise
             if effect == "none" or code == "answers_dropped":
                 raise ClientError("no_effect" if effect == "none" else "answer_dropped", reason)
             may_run = could_run or effect != "refused"
-            raise _Retry(ClientError("input_refused", reason), status == 429 or status >= 500)
+            raise _Retry(ClientError("input_refused", reason), _is_passing(reply.status))
 
         return self._try_nodes(attempt, lambda: may_run)
 
@@ -223,11 +247,14 @@ class Client:
         end, error = time.monotonic() + self.timeout, None
         for turn in itertools.count():
             is_passing = False
-            for node in list(self._nodes):
+            first = self._first
+            for index in (*range(first, len(self._nodes)), *range(first)):
+                node = self._nodes[index]
                 wait = min(self.patience * 2 ** min(turn, 8), end - time.monotonic())
                 if wait <= 0:
                     doubt = "; the request may or may not be executed" * may_run()
-                    raise ClientError("timeout", f"no answer came within {self.timeout} s: {error}{doubt}")
+                    message = f"no answer came within {self.timeout} s: {error}{doubt}"
+                    raise ClientError("timeout", message, status=error and error.status)
                 try:
                     return attempt(node, wait)
                 except _Retry as retry:
@@ -237,8 +264,8 @@ class Client:
                 except _MALFORMED as cause:
                     error = ClientError("bad_answer", f"{node.url} sent a malformed reply: {cause!r:.200}")
                 node.forget()
-                if self._nodes[0] is node:
-                    self._nodes.rotate(-1)
+                if self._first == index:
+                    self._first = (index + 1) % len(self._nodes)
             if not is_passing and not may_run():
                 raise error
             time.sleep(max(0, min(0.1 * 2 ** min(turn, 4), end - time.monotonic())))
@@ -248,6 +275,8 @@ class Subscription:
     """Yields each `Event` once, in the agreed order, when you loop over it with `for`. It reconnects by itself.
 
     `cursor` is the position after the last event. Store it to resume later.
+
+    Threads that share a subscription get each event once between them. A forked process goes on at the cursor alone.
     """
 
     def __init__(self, client, topics, cursor, on_gap, read, on_state):
@@ -256,7 +285,8 @@ class Subscription:
         self.cursor = None if cursor is None else str(cursor)
         self._client, self._on_gap, self._on_state = client, on_gap, on_state
         self._query = {"topics": ",".join(topics), **({} if read is None else {"read": _encode(read)})}
-        self._stream, self._is_closed = None, False
+        self._stream, self._socket, self._is_closed = None, None, False
+        self._pid, self._reading = os.getpid(), threading.Lock()
         # From the node's first word on, nothing is missed, even if the loop begins later.
         self._unread = self._open()
         if self._unread["type"] == "progress":
@@ -266,6 +296,41 @@ class Subscription:
         return self
 
     def __next__(self):
+        self._leave_parent()
+        try:
+            with self._reading:
+                return self._next_event()
+        finally:
+            self._free_if_closed()
+
+    def close(self):
+        """Ends the subscription and its loop. Any thread or signal handler may call it, and it does not wait."""
+        self._leave_parent()
+        self._is_closed, stream_socket = True, self._socket
+        if stream_socket is not None:
+            # This wakes the thread that reads. The method of a TLS socket would also drop the state that it is using.
+            with contextlib.suppress(OSError):
+                socket.socket.shutdown(stream_socket, socket.SHUT_RDWR)
+        self._free_if_closed()
+
+    def _leave_parent(self):
+        """After a fork, the stream is the parent's: reading it would steal events, and a shutdown would end it."""
+        if self._pid != os.getpid():
+            self._stream, self._socket, self._reading, self._pid = None, None, threading.Lock(), os.getpid()
+
+    def _free_if_closed(self):
+        """Closing a stream waits for its reader, so a thread that is reading does it afterwards."""
+        if self._is_closed and self._reading.acquire(blocking=False):
+            self._drop_stream()
+            self._reading.release()
+
+    def _drop_stream(self):
+        parts, self._stream, self._socket = (self._stream, self._socket), None, None
+        for part in parts:
+            if part is not None:
+                part.close()
+
+    def _next_event(self):
         while not self._is_closed:
             message, self._unread = self._unread or self._receive(), None
             kind = message["type"]
@@ -281,37 +346,45 @@ class Subscription:
                 return message["event"]
         raise StopIteration
 
-    def close(self):
-        """Ends the subscription."""
-        self._is_closed = True
-        self._stream.close()
-
     def _receive(self):
         while True:
             try:
-                return self._read_message()
+                if self._stream is not None:
+                    return self._read_message()
             except (_Retry, *_NETWORK_ERRORS, *_MALFORMED):
+                self._drop_stream()
+                self._stop_if_closed()
                 time.sleep(0.1 + os.urandom(1)[0] / 256)
-            if self._is_closed:
-                raise StopIteration
             try:
                 return self._open()
             except ClientError as error:
-                if error.code not in ("connect_failed", "timeout", "bad_answer"):
+                self._drop_stream()
+                self._stop_if_closed()
+                is_refused = error.code != "timeout" and error.status in _PROXY_REFUSALS
+                if is_refused or error.code not in ("connect_failed", "timeout", "bad_answer"):
                     raise
+
+    def _stop_if_closed(self):
+        if self._is_closed:
+            raise StopIteration
 
     def _open(self):
         def attempt(node, wait):
+            self._drop_stream()
+            self._stop_if_closed()
             node.info(self._client.network, wait)
-            if self._stream is not None:
-                self._stream.close()
             query = {**self._query, **({} if self.cursor is None else {"cursor": self.cursor})}
             path = "/v1/events?" + urllib.parse.urlencode(query, quote_via=urllib.parse.quote)
-            self._stream = node.stream(path, wait)
-            if self._stream.status == 200:
-                return self._read_message()
-            error = ClientError("refused", _parse_error(self._stream.read(65536))[2])
-            raise _Retry(error) if self._stream.status in (429, 503) else error
+            connection = node.ask_for_stream(path, wait)
+            self._socket = connection.sock
+            self._stop_if_closed()
+            self._stream = stream = connection.getresponse()
+            self._socket.settimeout(_STREAM_SILENCE)
+            if stream.status == 200:
+                return node.parse(_Reply(200, stream.headers, b""), lambda _: self._read_message())
+            reply = _Reply(stream.status, stream.headers, stream.read(65536))
+            error = ClientError("refused", node.error_of(reply, "refused")[2])
+            raise _Retry(error) if stream.status in (429, 503) else error
 
         return self._client._try_nodes(attempt, lambda: False)
 
@@ -341,62 +414,118 @@ class _Node:
         secure = functools.partial(http.client.HTTPSConnection, context=ssl_context)
         kind = secure if parts.scheme in ("https", "wss") else http.client.HTTPConnection
         self._dial = functools.partial(kind, parts.netloc)
-        self.url, self._prefix, self._own, self._info = url, parts.path.rstrip("/"), threading.local(), None
+        self.url, self._prefix, self._info = url, parts.path.rstrip("/"), None
+        # A call takes its connection out of this list, so no two threads have the same one.
+        self._idle = []
+
+    def __getstate__(self):
+        return {**self.__dict__, "_idle": [], "_info": None}
+
+    def _take_idle(self):
+        while True:
+            try:
+                connection, pid, since = self._idle.pop()
+            except IndexError:
+                return None
+            # On a connection that a fork has inherited, each process could get the other's answer.
+            if pid == os.getpid() and time.monotonic() - since <= _IDLE_MOST:
+                return connection
+            connection.close()
 
     def connect(self, wait):
-        # A node closes an idle connection after some seconds, and a request on it would leave a needless doubt.
-        if time.monotonic() - getattr(self._own, "used", 0) > 2:
-            self.hang_up()
-        if getattr(self._own, "connection", None) is None or self._own.connection.sock is None:
-            self._own.connection, self._own.used = self._dial(timeout=wait), time.monotonic()
-            self._own.connection.connect()
-        self._own.connection.sock.settimeout(wait)
-        return self._own.connection
+        connection = self._take_idle()
+        if connection is None:
+            connection = self._dial(timeout=wait)
+            connection.connect()
+        connection.sock.settimeout(wait)
+        return connection
 
     def hang_up(self):
-        connection, self._own.connection = getattr(self._own, "connection", None), None
-        if connection is not None:
+        for connection in iter(self._take_idle, None):
             connection.close()
 
     def forget(self):
         self._info = None
         self.hang_up()
 
-    def call(self, path, body, headers, wait):
-        """Returns the status, the media type and the body."""
-        end, connection, reply = time.monotonic() + wait, self.connect(wait), bytearray()
-        self._own.used = 0
-        connection.request("GET" if body is None else "POST", self._prefix + path, body, headers)
-        with connection.getresponse() as response:
-            for chunk in iter(lambda: response.read1(65536), b""):
-                reply += chunk
-                if len(reply) > _BODY_BYTES_MAX or (time.monotonic() > end and len(chunk) < 1024):
-                    raise ConnectionError("its reply is too large, or comes too slowly")
-            if response.length:
-                raise ConnectionError("its reply was cut off")
-        self._own.used = time.monotonic()
-        return response.status, response.headers.get_content_type(), bytes(reply)
+    def call(self, path, body, headers, wait, connection=None):
+        end, connection, is_reusable = time.monotonic() + wait, connection or self.connect(wait), False
+        try:
+            is_sent = False
+            # A proxy may refuse a large body and hang up before it has all of it. Its reply can still be read.
+            try:
+                connection.request("GET" if body is None else "POST", self._prefix + path, body, headers)
+                is_sent = True
+            except OSError as error:
+                if isinstance(error, socket.timeout):
+                    raise
+            with connection.getresponse() as response:
+                reply = _Reply(response.status, response.headers, _read_body(response, end))
+            is_reusable = is_sent and connection.sock is not None
+            return reply
+        finally:
+            if is_reusable:
+                self._idle.append((connection, os.getpid(), time.monotonic()))
+            else:
+                connection.close()
 
-    def stream(self, path, wait):
+    def ask_for_stream(self, path, wait):
         connection = self._dial(timeout=wait)
         connection.request("GET", self._prefix + path, headers={"Connection": "close"})
-        socket, response = connection.sock, connection.getresponse()
-        socket.settimeout(_STREAM_SILENCE)
-        return response
+        return connection
+
+    def parse(self, reply, parse_body):
+        """A page with status 200 may be a proxy's, such as its form for logging in."""
+        if reply.headers.get_content_type() == "text/html":
+            raise self._foreign(reply, "bad_answer")
+        return parse_body(reply.body)
+
+    def error_of(self, reply, code_of_refusal):
+        """Returns the code, effect and reason of a node's error. For anybody else's, it raises `_Retry`."""
+        try:
+            return _parse_error(reply.body)
+        except _MALFORMED:
+            raise self._foreign(reply, code_of_refusal) from None
+
+    def _foreign(self, reply, code, advice="check the URL, and any proxy before the node"):
+        status, location = reply.status, reply.headers.get("Location")
+        words = f"{status} {http.client.responses.get(status, '')}".strip()
+        if location is not None:
+            words += f" to {location!a:.200}"
+        message = f"{self.url} answered with HTTP status {words}: {advice}"
+        return _Retry(ClientError(code, message, status=status), _is_passing(status))
 
     def info(self, network, wait):
         info = self._info
         if info is None or time.monotonic() > info.until:
-            status, _, reply = self.call("/v1/info", None, {}, wait)
-            if status != 200:
-                is_busy = status == 429 or status >= 500
-                words = "is busy" if is_busy else "has no HTTP routes: use a pubport of release 0.3 or later"
-                raise _Retry(ClientError("busy" if is_busy else "unsupported", f"{self.url} {words}"), is_busy)
-            info = self._info = _parse_info(reply)
-        if network is not None and network != info.network.hex():
+            reply = self.call("/v1/info", None, {}, wait)
+            if reply.status in (404, 426):
+                advice = "it has no HTTP routes, so use a pubport of release 0.3 or later"
+                raise self._foreign(reply, "unsupported", advice)
+            if reply.status != 200:
+                reason, is_busy = self.error_of(reply, "connect_failed")[2], _is_passing(reply.status)
+                raise _Retry(ClientError("busy" if is_busy else "refused", f"{self.url} says: {reason}"), is_busy)
+            info = self._info = self.parse(reply, _parse_info)
+        # What a full id says of validators concerns only receipts.
+        if network is not None and network.partition("-")[0] != info.network.hex():
             message = f"{self.url} is a node of the network {info.network.hex()}, not of {network}"
             raise _Retry(ClientError("wrong_network", message), False)
         return info
+
+
+def _is_passing(status):
+    return status in (408, 429) or status >= 500
+
+
+def _read_body(response, end):
+    body = bytearray()
+    for chunk in iter(lambda: response.read1(65536), b""):
+        body += chunk
+        if len(body) > _BODY_BYTES_MAX or (time.monotonic() > end and len(chunk) < 1024):
+            raise ConnectionError("its reply is too large, or comes too slowly")
+    if response.length:
+        raise ConnectionError("its reply was cut off")
+    return bytes(body)
 
 
 def _expiry_of(node, info, life):

@@ -5,8 +5,11 @@ import { NEEDS_PYTHON } from '../helpers/needs.js'
 
 const fileOf = (path: string) => new URL(path, import.meta.url).pathname
 
-it('the Python client withstands silent and lying nodes', { ...NEEDS_PYTHON, timeout: 300_000 }, async () => {
+it('the Python client withstands silent and lying nodes, proxies, threads and forks', {
+  ...NEEDS_PYTHON,
+  timeout: 300_000
+}, async () => {
   const args = ['-B', '-S', fileOf('../fixtures/clients/false_nodes.py')]
   const env = { PYTHONPATH: fileOf('../../src/sdk') }
-  expect((await promisify(execFile)('/usr/bin/python3', args, { env })).stderr).toMatch(/Ran 6 tests.*\bOK\b/s)
+  expect((await promisify(execFile)('/usr/bin/python3', args, { env })).stderr).toMatch(/Ran 18 tests.*\bOK\b/s)
 })
