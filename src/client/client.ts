@@ -22,6 +22,7 @@ import { readNotice } from './messages.js'
 import { type ClientOptions, checkKeyPair, checkUrls, type Settings, withDefaults } from './options.js'
 import { PendingRequests, sendRequest } from './requests.js'
 import { BatchMaker, type Executed } from './signed/batch.js'
+import { Echoes } from './signed/echoes.js'
 import { Outbox } from './signed/outbox.js'
 import {
   lifeOf,
@@ -31,7 +32,7 @@ import {
   resultOf,
   type WithReceipt
 } from './signed/request.js'
-import { SignedSends } from './signed/sends.js'
+import { Sends } from './signed/sends.js'
 import { checkSlips } from './slips.js'
 import { type CallOptions, type Ending, Waiters, withDeadline } from './waiting.js'
 import { OPEN } from './web-socket.js'
@@ -61,7 +62,8 @@ export class HotPocketClient {
   /** The calls that wait for the next connection. */
   readonly #unsent = new Waiters<object, null, null>()
   readonly #outbox: Outbox
-  readonly #sends: SignedSends
+  readonly #sends: Sends
+  readonly #echoes: Echoes
   readonly #subscriptions: Subscriptions
   readonly #backoff: ReconnectBackoff
   readonly #detachSignal: () => void
@@ -71,7 +73,6 @@ export class HotPocketClient {
   readonly off: ClientEmitter['off']
   #connection: OpenConnection | null = null
   #urlIndex = 0
-  #sent = 0
   #isEnded = false
   #onClosed: (() => void) | null = null
 
@@ -83,6 +84,9 @@ export class HotPocketClient {
     this.#emitter = new ClientEmitter(this.#options.notices)
     this.#backoff = new ReconnectBackoff(this.#options)
     const { reconnect, patienceMs, maxUnsentBytes } = this.#options
+    const connection = () => this.#connection
+    const parts = { user: this.publicKey, emitter: this.#emitter, outbox: () => this.#outbox, connection }
+    this.#sends = new Sends(this.#line, { ...this.#options, ...parts })
     this.#outbox = new Outbox(this.#line, {
       maker: new BatchMaker(keyPair, this.#options),
       nodes: reconnect ? urls.length : 1,
@@ -90,7 +94,7 @@ export class HotPocketClient {
       maxUnsentBytes,
       lostLedger: (notice) => this.#emitter.emitNotice(notice)
     })
-    this.#sends = new SignedSends(this.#line, this.#emitter, (input) => this.requestRaw(input))
+    this.#echoes = new Echoes(this.#emitter, this.#options)
     LINES.set(this, this.#line)
     const listens = () => this.#emitter.hasListeners('message') || this.#emitter.hasListeners('output')
     this.#subscriptions = new Subscriptions({ line: this.#line, otherNodes: reconnect ? urls.length - 1 : 0, listens })
@@ -134,19 +138,11 @@ export class HotPocketClient {
 
   /**
    * Sends an input to any contract, and waits for no answer. Returns the number by which notices name the input. Throws
-   * `not_connected` or `too_much_unsent`. The input is signed only if the network takes no unsigned inputs.
+   * `not_connected` or `too_much_unsent`. The input is signed only if the network takes no unsigned inputs. It runs
+   * after the requests that were made before it.
    */
   send(input: string | Uint8Array): number {
-    const socket = this.#connection?.socket
-    if (socket === undefined || socket.readyState !== OPEN) {
-      throw new HotPocketClientError('not_connected', 'not connected to a node: wait for the event "open"')
-    }
-    if (socket.bufferedAmount > this.#options.maxUnsentBytes) {
-      throw new HotPocketClientError('too_much_unsent', `${socket.bufferedAmount} bytes wait to be sent: slow down`)
-    }
-    const isSigned = this.#options.sign !== false && this.#sends.take(input, this.#sent)
-    if (!isSigned) socket.send(typeof input === 'string' ? input : (input as Uint8Array<ArrayBuffer>))
-    return this.#sent++
+    return this.#sends.send(input)
   }
 
   /**
@@ -162,7 +158,10 @@ export class HotPocketClient {
       const isSigned = sign === true || options.receipt === true
       const unsigned = isSigned ? null : () => this.#sendUnsigned(payload, signal)
       const executed = sign === false ? unsigned?.() : undefined
-      return resultOf(await (executed ?? this.#post(payload, false, unsigned, options, signal)), options)
+      return resultOf(
+        await this.#echoes.follow(executed ?? this.#post(payload, false, unsigned, options, signal)),
+        options
+      )
     })
   }
 
@@ -186,7 +185,10 @@ export class HotPocketClient {
 
   async #sendUnsigned(payload: Uint8Array, signal: Ending): Promise<Executed> {
     while (this.#connection?.socket.readyState !== OPEN) await this.#waitForConnection(signal)
-    return { answer: (await this.#requests.wait(sendRequest(this, 'request', payload), signal)) as RequestAnswer }
+    this.#sends.checkSocket()
+    const send = (input: string | Uint8Array) => this.#sends.write(input)
+    const sender = { publicKey: this.publicKey, challenge: this.challenge, send }
+    return { answer: (await this.#requests.wait(sendRequest(sender, 'request', payload), signal)) as RequestAnswer }
   }
 
   /**
@@ -302,7 +304,6 @@ export class HotPocketClient {
       throw new HotPocketClientError('aborted', 'connecting was aborted', { url })
     }
     this.#connection = connection
-    this.#sent = 0
     this.#sends.reset()
     this.#backoff.opened()
     const { socket, backlog } = connection
@@ -335,7 +336,7 @@ export class HotPocketClient {
       reads.takeNotice(notice)
       if (calls.takeNotice(notice)) this.#line.raise(calls)
       this.#requests.takeNotice(notice, challenge)
-      this.#emitter.emitNotice(notice)
+      this.#emitter.emitNotice(this.#sends.rename(notice))
     }
   }
 
@@ -355,6 +356,7 @@ export class HotPocketClient {
 
   #lose(url: string, code: number, reason: string): void {
     this.#backoff.lost()
+    this.#echoes.flush()
     const error = closedError(url, code, reason)
     this.#requests.lose(error)
     this.#connection?.reads.lose(error)

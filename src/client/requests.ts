@@ -45,13 +45,20 @@ export function sendRequest(sender: Sender, kind: 'request' | 'confirm', payload
   return { id, kind, payload, challenge, ordinal, user: sender.publicKey, content, inputId: null }
 }
 
+/** The size of the input that carries a request unsigned. */
+export const unsignedBytesOf = (payload: Uint8Array): number =>
+  encodeFrame({ id: '0'.repeat(ID_DIGITS), kind: 'request', payload }).length
+
 /** See protocols/users.md, "Input ids". The node's own hash is machine code, which browsers cannot load. */
-function inputIdOf(request: SentRequest): string {
-  if (request.inputId !== null) return request.inputId
-  const { user, challenge, ordinal, content } = request
+export function hashInput(input: Pick<SentRequest, 'user' | 'challenge' | 'ordinal' | 'content'>): string {
+  const { user, challenge, ordinal, content } = input
   const position = hexToBytes(ordinal.toString(16).padStart(16, '0'))
   const domain = utf8ToBytes('hp-p2p/input/1\0')
-  request.inputId = bytesToHex(blake3(concatBytes(domain, hexToBytes(user), utf8ToBytes(challenge), position, content)))
+  return bytesToHex(blake3(concatBytes(domain, hexToBytes(user), utf8ToBytes(challenge), position, content)))
+}
+
+function inputIdOf(request: SentRequest): string {
+  request.inputId ??= hashInput(request)
   return request.inputId
 }
 

@@ -32,7 +32,8 @@ export const CLIENT_MUTANTS: UnitMutant[] = [
   ]),
   ...caughtBy('test/unit/client/sends.test.ts', [
     ['send signs in every network', 'client/signed/sends.ts', 'terms?.signedOnly === true', 'terms !== null'],
-    ['send never signs', 'client/signed/sends.ts', 'if (this.#isNeeded) {', 'if (false) {']
+    ['send never signs', 'client/signed/sends.ts', 'if (this.#isNeeded) {', 'if (false) {'],
+    ['send overtakes a request', OUTBOX, 'this.#flights.size > 0 && !this.#isOverdue', 'false']
   ]),
   ...caughtBy('test/unit/users/calls.test.ts', [
     ['a batch counts as one message', REQUEST_CALLS, 'counted < count', 'counted < 1'],

@@ -34,6 +34,8 @@ export class Outbox {
   #isPumpDue = false
   #hasUnwanted = false
   #isFlushing = false
+  /** True once a closing client has waited long enough for the outcomes that hold unsigned inputs back. */
+  #isOverdue = false
   #signing = 0
   #sealedMs = 0
   #timer: ReturnType<typeof setTimeout> | undefined
@@ -70,16 +72,26 @@ export class Outbox {
     return this.#signing > 0 || this.#queue.head !== undefined
   }
 
-  add(request: Outgoing, ending: Ending): Promise<Executed> {
+  /** True while a request waits to be sent, or a signed one for its outcome. */
+  get isBusy(): boolean {
+    return this.hasUnsent || this.#flights.size > 0
+  }
+
+  /** Throws if nothing more can be added. */
+  checkRoom(): void {
     if (this.#ending !== null || this.#isFlushing) {
       throw new HotPocketClientError('not_connected', 'the client has ended: connect again')
     }
+    if (this.line.calls !== null && this.#queue.bytes > this.options.maxUnsentBytes) {
+      throw new HotPocketClientError('too_much_unsent', `${this.#queue.bytes} bytes wait to be sent: slow down`)
+    }
+  }
+
+  add(request: Outgoing, ending: Ending): Promise<Executed> {
+    this.checkRoom()
     const { calls } = this.line
     const isPlain = calls !== null && Terms.of(calls)?.takesRequests !== true && this.#flights.size === 0
     if (isPlain && request.sendUnsigned !== null && !this.hasUnsent) return request.sendUnsigned()
-    if (calls !== null && this.#queue.bytes > this.options.maxUnsentBytes) {
-      throw new HotPocketClientError('too_much_unsent', `${this.#queue.bytes} bytes wait to be sent: slow down`)
-    }
     return new Promise((resolve, reject) => {
       const ticket: Ticket = { request, isWanted: true, resolve, reject }
       ending.addEventListener('abort', () => {
@@ -102,6 +114,8 @@ export class Outbox {
     this.#pump()
     const endMs = performance.now() + timeoutMs
     while (this.hasUnsent && isConnected() && performance.now() < endMs) await this.#changes.next(endMs)
+    this.#isOverdue = true
+    this.#pump()
   }
 
   /** The requests that are made in one go are all in the queue when this runs. */
@@ -135,13 +149,18 @@ export class Outbox {
   #sendQueued(calls: Calls): number {
     const terms = Terms.of(calls)
     for (let head = this.#queue.head; head !== undefined; head = this.#queue.head) {
-      const { payload, sendUnsigned } = head.request
+      const { payload, isRaw, sendUnsigned } = head.request
       if (terms?.takesRequests !== true && sendUnsigned !== null) this.#queue.shift().resolve(sendUnsigned())
       else if (terms === null) this.#queue.shift().reject(cannotSign(calls.url))
-      else if (batchBytesOf(payload) > terms.batchBytes) this.#queue.shift().reject(tooLarge(payload, terms, calls.url))
+      else if (sendUnsigned !== null && (isRaw ? !terms.signedOnly : terms.takesOnlyUnsigned(payload))) {
+        // A ledger would run it before the batches under way.
+        if (this.#flights.size > 0 && !this.#isOverdue) break
+        this.#queue.shift().resolve(sendUnsigned())
+      } else if (batchBytesOf(payload) > terms.batchBytes)
+        this.#queue.shift().reject(tooLarge(payload, terms, calls.url))
       else {
         if (this.#flights.size >= FLIGHTS_MAX) break
-        const gatherMs = head.request.isRaw || this.#isFlushing ? 0 : this.#flights.size * GATHER_MS
+        const gatherMs = isRaw || this.#isFlushing ? 0 : this.#flights.size * GATHER_MS
         const waitMs = Math.max(this.#queue.waitMs, this.#sealedMs + gatherMs - performance.now())
         if (waitMs > 0) return waitMs
         void this.#seal(terms)

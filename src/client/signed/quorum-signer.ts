@@ -53,6 +53,8 @@ export class QuorumSigner {
         `fewer than ${this.agree} nodes of one network take signed requests`
       )
     }
+    const mustSign = sign === true || request.wantsReceipt
+    if (!mustSign && carriers.every(({ terms }) => terms.takesOnlyUnsigned(request.payload))) return null
     const signed = this.#last.then(async () => {
       await this.#takeRoom(ending)
       // At least one honest node has reached this time, and slow clocks of the others cannot shorten the life.

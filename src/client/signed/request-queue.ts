@@ -14,8 +14,10 @@ export interface Outgoing {
   isRaw: boolean
   wantsReceipt: boolean
   lifeMs: number
-  /** Sends the request where nobody can sign. It is null if the request must be signed. */
+  /** Sends it without a signature. It is null if the request must be signed. */
   sendUnsigned: (() => Promise<Executed>) | null
+  /** True if it was made before all that wait. */
+  goesFirst?: boolean
 }
 
 export interface Ticket {
@@ -54,7 +56,8 @@ export class RequestQueue {
   }
 
   push(ticket: Ticket): void {
-    this.#tickets.push(ticket)
+    if (ticket.request.goesFirst) this.#tickets.splice(this.#first, 0, ticket)
+    else this.#tickets.push(ticket)
     this.bytes += ticket.request.payload.length
   }
 

@@ -1,18 +1,43 @@
 import { messageOf } from '../../base/thrown.js'
 import type { CallLine } from '../calls/line.js'
 import type { ClientEmitter } from '../client-events.js'
-import type { HotPocketClientError } from '../errors.js'
+import { HotPocketClientError } from '../errors.js'
 import { copyMessage } from '../frames.js'
+import type { OpenConnection } from '../handshake.js'
 import type { Notice } from '../messages.js'
-import type { RawAnswer } from './request.js'
+import type { Settings } from '../options.js'
+import { hashInput } from '../requests.js'
+import { type Ending, withDeadline } from '../waiting.js'
+import { OPEN } from '../web-socket.js'
+import type { Executed } from './batch.js'
+import type { Outbox } from './outbox.js'
+import { lifeOf, rawResultOf } from './request.js'
+import type { Outgoing } from './request-queue.js'
 import { Terms } from './terms.js'
 
 /** A node of the prototype never says its terms, so only the first inputs of a connection are kept. */
 const EARLY = { inputs: 1024, bytes: 1024 * 1024 }
 const NOT_RUN = new Set(['input_refused', 'too_much_unsent', 'not_connected', 'unsupported', 'wrong_clock'])
 
-/** Lets `send` work in a network that takes no unsigned inputs: there each input becomes a raw signed request. */
-export class SignedSends {
+export interface SendsOptions extends Pick<Settings, 'sign' | 'keepOrder' | 'network' | 'maxUnsentBytes'> {
+  user: string
+  emitter: ClientEmitter
+  outbox(): Outbox
+  connection(): OpenConnection | null
+}
+
+/**
+ * The inputs of `send`, and the numbers of all unsigned inputs.
+ *
+ * A ledger runs a user's unsigned inputs before the signed ones, so an input waits in the outbox until the requests
+ * before it have their outcomes. In a network that takes no unsigned inputs, each becomes a raw signed request.
+ */
+export class Sends {
+  /** How many numbers this connection has used up, and how many more are promised to inputs that wait. */
+  #used = 0
+  #waiting = 0
+  /** The node's number or id of an input, and the one that follows from what `send` returned, where they differ. */
+  readonly #renamed = new Map<number | string, number | string>()
   /** What was sent unsigned before the node had said its terms, by its number on this connection. */
   #early: Uint8Array[] = []
   #earlyBytes = 0
@@ -21,25 +46,46 @@ export class SignedSends {
   /** All raw requests of a ledger get the same output, which listeners must hear once. */
   #answeredSeq = 0
 
+  /** It must follow the line before the outbox does, so that repeated inputs keep their place. */
   constructor(
     private readonly line: CallLine,
-    private readonly emitter: ClientEmitter,
-    private readonly requestRaw: (input: string | Uint8Array) => Promise<RawAnswer>
+    private readonly options: SendsOptions
   ) {
     line.follow({ up: () => this.#repeatEarly(), ended: () => this.reset() })
   }
 
-  /** Returns false if the caller has to send the input unsigned. */
-  take(input: string | Uint8Array, ordinal: number): boolean {
+  /** Returns the input's number. */
+  send(input: string | Uint8Array): number {
+    const { sign, keepOrder, outbox } = this.options
+    this.checkSocket()
+    if (sign === false) return this.write(input)
     if (this.#isNeeded) {
-      void this.#sign(input, ordinal)
-      return true
+      void this.#post({ payload: copyMessage(input), sendUnsigned: null }, this.#used + this.#waiting)
+      return this.#used++ + this.#waiting
     }
-    if (this.line.calls === null && ordinal === this.#early.length && ordinal < EARLY.inputs) {
+    if (this.#waiting > 0 || (keepOrder && outbox().isBusy)) return this.#hold(input)
+    if (this.line.calls === null && this.#used === this.#early.length && this.#used < EARLY.inputs) {
       this.#earlyBytes += input.length
       if (this.#earlyBytes <= EARLY.bytes) this.#early.push(copyMessage(input))
     }
-    return false
+    return this.write(input)
+  }
+
+  /** Throws unless the connection can take an input. */
+  checkSocket(): void {
+    const socket = this.options.connection()?.socket
+    if (socket === undefined || socket.readyState !== OPEN) {
+      throw new HotPocketClientError('not_connected', 'not connected to a node: wait for the event "open"')
+    }
+    if (socket.bufferedAmount > this.options.maxUnsentBytes) {
+      throw new HotPocketClientError('too_much_unsent', `${socket.bufferedAmount} bytes wait to be sent: slow down`)
+    }
+  }
+
+  /** Hands an unsigned input to the connection at once. Returns the number that the node gives it. */
+  write(input: string | Uint8Array): number {
+    this.#connection.socket.send(input as string | Uint8Array<ArrayBuffer>)
+    return this.#used++
   }
 
   /** True if the notice refuses the unsigned form of an input that is now on its way with a signature. */
@@ -47,11 +93,31 @@ export class SignedSends {
     return notice === 'input_refused' && input !== undefined && input < this.#repeated
   }
 
-  /** A new connection numbers its inputs anew. */
+  /** The notice with the numbers and ids that the caller of `send` knows. */
+  rename(notice: Notice): Notice {
+    if (this.#renamed.size === 0) return notice
+    const own = <Name extends number | string>(name: Name) => (this.#renamed.get(name) ?? name) as Name
+    const { input, id, ids } = notice
+    return {
+      ...notice,
+      ...(input === undefined ? {} : { input: own(input) }),
+      ...(id === undefined ? {} : { id: own(id) }),
+      ...(Array.isArray(ids) ? { ids: ids.map(own) } : {})
+    }
+  }
+
+  /** A new connection numbers its inputs anew. Inputs that still wait were never sent, and go out on it. */
   reset(): void {
+    this.#used = 0
     this.#early = []
     this.#earlyBytes = 0
     this.#repeated = 0
+    this.#renamed.clear()
+  }
+
+  /** Callers have made sure that there is one. */
+  get #connection(): OpenConnection {
+    return this.options.connection() as OpenConnection
   }
 
   get #isNeeded(): boolean {
@@ -59,23 +125,59 @@ export class SignedSends {
     return terms?.signedOnly === true && terms.takesRequests
   }
 
+  #hold(input: string | Uint8Array): number {
+    const { user, outbox } = this.options
+    outbox().checkRoom()
+    const payload = copyMessage(input)
+    const promised = { challenge: this.#connection.challenge, ordinal: this.#used + this.#waiting++ }
+    let isWritten = false
+    const sendUnsigned = async (): Promise<Executed> => {
+      isWritten = true
+      this.#waiting--
+      const ordinal = this.write(typeof input === 'string' ? input : payload)
+      const { challenge } = this.#connection
+      // A request before it went unsigned after all and took the number, or the connection is another one.
+      if (ordinal !== promised.ordinal || challenge !== promised.challenge) {
+        const idOf = (place: typeof promised) => hashInput({ user, content: payload, ...place })
+        this.#renamed.set(idOf({ challenge, ordinal }), idOf(promised))
+        if (challenge === promised.challenge) this.#renamed.set(ordinal, promised.ordinal)
+      }
+      return { answer: null }
+    }
+    void this.#post({ payload, sendUnsigned }, promised.ordinal).then(() => {
+      if (isWritten) return
+      this.#waiting--
+      if (this.#isNeeded) this.#used++
+    })
+    return promised.ordinal
+  }
+
   #repeatEarly(): void {
     const early = this.#early.splice(0)
     if (!this.#isNeeded || early.length === 0) return
     this.#repeated = early.length
-    for (const [ordinal, input] of early.entries()) void this.#sign(input, ordinal)
+    for (const [ordinal, payload] of [...early.entries()].reverse()) {
+      void this.#post({ payload, sendUnsigned: null, goesFirst: true }, ordinal)
+    }
   }
 
-  async #sign(input: string | Uint8Array, ordinal: number): Promise<void> {
+  async #post(input: Pick<Outgoing, 'payload' | 'sendUnsigned' | 'goesFirst'>, ordinal: number): Promise<void> {
+    const { emitter, outbox, network } = this.options
+    const wantsReceipt = network !== undefined
+    const mayWait = input.sendUnsigned !== null
+    const add = (ending: Ending) => outbox().add({ ...input, isRaw: true, wantsReceipt, lifeMs: lifeOf({}) }, ending)
     try {
-      const { seq, bytes, text } = await this.requestRaw(input)
-      if (seq !== this.#answeredSeq && bytes.length > 0) this.emitter.emitOutput({ bytes, text })
+      // The requests before it have their own timeouts.
+      const executed = await withDeadline(mayWait ? { timeoutMs: Number.POSITIVE_INFINITY } : {}, add)
+      if (executed.seq === undefined) return
+      const { seq, bytes, text } = rawResultOf(executed, {})
+      if (seq !== this.#answeredSeq && bytes.length > 0) emitter.emitOutput({ bytes, text })
       this.#answeredSeq = seq
     } catch (thrown) {
       const error = thrown as HotPocketClientError
-      if (NOT_RUN.has(error.code))
-        this.emitter.emitNotice({ notice: 'input_refused', input: ordinal, reason: messageOf(error) })
-      else if (error.code !== 'aborted') this.emitter.emit('error', error)
+      if (NOT_RUN.has(error.code) || (mayWait && error.code === 'aborted'))
+        emitter.emitNotice({ notice: 'input_refused', input: ordinal, reason: messageOf(error) })
+      else if (error.code !== 'aborted') emitter.emit('error', error)
     }
   }
 }

@@ -2,8 +2,12 @@ import { REQUEST_BATCH } from '../../codec/request-batch.js'
 import type { Calls } from '../calls/calls.js'
 import { HotPocketClientError } from '../errors.js'
 import type { Notice } from '../messages.js'
+import { unsignedBytesOf } from '../requests.js'
 
 const NETWORK_ID = /^[0-9a-f]{64}$/
+
+/** A node keeps this much of its largest message for the call around a batch. */
+const CALL_BYTES = 86
 
 const isWhole = (value: unknown): value is number => Number.isSafeInteger(value) && (value as number) >= 0
 
@@ -45,6 +49,13 @@ export class Terms {
     const { nodeMs, wallMs, steadyMs } = this.#heard
     // The steady clock stands still while the machine sleeps, and the wall clock may be set back.
     return Math.floor(nodeMs + Math.max(Date.now() - wallMs, performance.now() - steadyMs))
+  }
+
+  /** True if the request is too large for a batch, but may pass unsigned, which adds fewer bytes to it. */
+  takesOnlyUnsigned(payload: Uint8Array): boolean {
+    const signedBytes = REQUEST_BATCH.headBytes + REQUEST_BATCH.lengthBytes + payload.length
+    if (this.signedOnly || signedBytes <= this.batchBytes) return false
+    return unsignedBytesOf(payload) <= this.batchBytes + CALL_BYTES
   }
 
   hearTime(nodeMs: unknown): void {

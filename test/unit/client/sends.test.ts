@@ -1,7 +1,8 @@
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { type ClientOptions, HotPocketClient, type SubscribeOptions, webKeyTools } from '../../../src/client/node.js'
+import { inputIdOf } from '../../../src/users/index.js'
 import { waitUntil } from '../../helpers/wait.js'
-import { connect, PaperNodes } from './paper-nodes.js'
+import { connect, PaperNodes, silence } from './paper-nodes.js'
 
 const until = (condition: () => boolean) => waitUntil('the client', condition, { everyMs: 1 })
 
@@ -15,7 +16,7 @@ describe('send', () => {
     await client.request('between')
     client.send('late')
     await client.request('last')
-    expect(nodes.executed.flat().filter((text) => text !== 'between')).toEqual(['early', 'late', 'last'])
+    expect(nodes.executed.flat()).toEqual(['early', 'between', 'late', 'last'])
     await until(() => outputs.length === 2)
     expect(outputs).toEqual(['early', 'late'])
   })
@@ -46,11 +47,123 @@ describe('send', () => {
   })
 })
 
+describe('send after a request', () => {
+  const textsOf = ({ taken }: { taken: { content: Uint8Array }[] }) =>
+    taken.map(({ content }) => Buffer.from(content).toString())
+
+  it('waits for its outcome, and later requests wait behind it', async () => {
+    const nodes = new PaperNodes()
+    const seen: string[][] = []
+    const node = await nodes.start(async (submission) => {
+      await new Promise((resolve) => setTimeout(resolve, 20))
+      seen.push(textsOf(node))
+      return nodes.run(submission)
+    })
+    const client = await connect([node])
+    const [, first, second, last] = [client.request('a'), client.send('b'), client.send('c'), client.request('d')]
+    await last
+    expect([first, second, seen]).toEqual([0, 1, [[], ['b', 'c']]])
+  })
+
+  it('keeps its place where it has to be signed', async () => {
+    const nodes = new PaperNodes()
+    const client = await connect([await nodes.start(nodes.run, { signedOnly: true })])
+    const [, first, last] = [client.request('a'), client.send('b'), client.request('c')]
+    await last
+    expect([first, client.send('d'), nodes.executed.flat()]).toEqual([0, 1, ['a', 'b', 'c']])
+  })
+
+  it('leaves at once with keepOrder: false', async () => {
+    const node = await new PaperNodes().start(silence)
+    const client = await connect([node], { keepOrder: false })
+    client.request('a').catch(() => {})
+    client.send('b')
+    await until(() => node.taken.length === 1)
+  })
+
+  it.each([
+    ['answers', 10_000],
+    ['never answers', 500]
+  ])('reaches a node that %s before a close', async (conduct, connectTimeoutMs) => {
+    const node = await new PaperNodes().start(conduct === 'answers' ? undefined : silence)
+    const client = await connect([node], { connectTimeoutMs })
+    client.request('a').catch(() => {})
+    client.send('b')
+    await client.close()
+    expect(textsOf(node)).toEqual(['b'])
+  })
+
+  it('follows the request to the next node', async () => {
+    const nodes = new PaperNodes()
+    const [first, second] = [await nodes.start(silence), await nodes.start()]
+    const client = await connect([first, second])
+    const answer = client.request('a')
+    client.send('b')
+    await until(() => first.got.length === 1)
+    await first.server.stop()
+    await answer
+    await until(() => second.taken.length > 0)
+    expect([textsOf(first), textsOf(second), client.send('c')]).toEqual([[], ['b'], 1])
+  })
+
+  it('is reported as refused if the client ends while it waits', async () => {
+    const node = await new PaperNodes().start(silence)
+    const client = await connect([node], { reconnect: false })
+    const notices: unknown[] = []
+    client.on('notice', (notice) => notices.push(notice))
+    client.request('a').catch(() => {})
+    const input = client.send('b')
+    await until(() => node.got.length === 1)
+    await node.server.stop()
+    await until(() => notices.length > 0)
+    expect(notices).toMatchObject([{ notice: 'input_refused', input }])
+  })
+
+  it('is named by the number that it returned, also if the request went unsigned', async () => {
+    const nodes = new PaperNodes()
+    const node = await nodes.start(nodes.run, { takesRequests: false })
+    const client = await connect([node], { notices: ['inputs_settled'] })
+    const heard: unknown[] = []
+    client.on('notice', ({ ids }) => heard.push(ids))
+    client.request('a').catch(() => {})
+    const number = client.send('b')
+    await until(() => node.taken.length === 2)
+    const idOf = (ordinal: number) => inputIdOf(client.publicKey, client.challenge!, ordinal, Buffer.from('b'))
+    node.server.notify(client.publicKey, { notice: 'inputs_settled', seq: 1, status: 'ok', ids: [idOf(1)] })
+    await until(() => heard.length > 0)
+    expect([textsOf(node)[1], heard]).toEqual(['b', [[idOf(number)]]])
+  })
+})
+
+it.each([
+  ['void', 'ledger_void'],
+  ['failed', 'execution_failed']
+] as const)('a signed request in a %s ledger is settled as such', async (code, loss) => {
+  const node = await new PaperNodes().start(() => ({ status: 'not_executed', code, reason: 'no luck', seq: 7 }))
+  const client = await connect([node], { notices: ['inputs_settled'] })
+  const notices: unknown[] = []
+  client.on('notice', (notice) => notices.push(notice))
+  await Promise.allSettled([client.request('a'), client.request('b')])
+  await client.close()
+  const ids = [expect.any(String), expect.any(String)]
+  expect(notices).toMatchObject([{ notice: loss }, { notice: 'inputs_settled', seq: 7, status: code, ids }])
+})
+
 describe('a slip that would pass silently', () => {
   it.each([
     [{ key: {} }, 'use "keyPair"'],
+    [{ networkId: 'ab'.repeat(32) }, 'use "network"']
+  ])('in the options %o gets one warning, and the client works', async (options, words) => {
+    const warn = vi.spyOn(console, 'warn').mockImplementation(() => {})
+    onTestFinished(() => warn.mockRestore())
+    const node = await new PaperNodes().start()
+    await connect([node], options as ClientOptions)
+    expect(await (await connect([node], options as ClientOptions)).request('a')).toBe('A')
+    expect(warn.mock.calls).toEqual([[expect.stringContaining(words)]])
+  })
+
+  it.each([
     [{ keyPair: 'user.key' }, 'loadOrCreateKeyFile'],
-    [{ networkId: 'ab'.repeat(32) }, 'use "network"'],
     [{ keyPair: webKeyTools.createKeyPair() }, 'await']
   ])('in the options %o is named', async (options, words) => {
     const { url } = await new PaperNodes().start()

@@ -149,7 +149,7 @@ describe('signed requests', () => {
   it("keep to the node's size and rate", async () => {
     const nodes = new PaperNodes()
     const node = await nodes.start(undefined, { inputBytes: 100, messagesPerMinute: 3 })
-    const client = await connect([node])
+    const client = await connect([node], { sign: true })
     await expect(client.request('x'.repeat(23))).rejects.toThrow(/23 bytes, and this node takes at most 22/)
     const waiting = new AbortController()
     const calls = ['x'.repeat(22), 'a', 'b', 'c'].map((text) =>
