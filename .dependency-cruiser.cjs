@@ -141,7 +141,8 @@ module.exports = {
         'codec/(error|request-batch)',
         'codec/events/(cursor|topics)',
         'codec/receipts/(answer-hashes|header-summary|receipt)',
-        'consensus/(quorum|unanimity)'
+        'consensus/(quorum|unanimity)',
+        'sdk/node/exact-json'
       ],
       'the client runs without a node'
     )

@@ -1,10 +1,11 @@
 /** Whole messages within a user's stream of inputs and outputs, as protocols/messages.md specifies them. */
-import { type JsonBounds, JsonBoundsError, parseJson } from '../base/json.js'
+import { fitsJsonBounds, type JsonBounds } from '../base/json.js'
 import type { RequestAnswer } from '../model/index.js'
+import { isWellFormed, parseExact, toJson } from '../sdk/node/exact-json.js'
 import { HotPocketClientError } from './errors.js'
 
 /** What you send to the contract. Text and bytes are sent as they are, and anything else as JSON. */
-export type Message = string | Uint8Array | number | boolean | object | null
+export type Message = string | Uint8Array | number | bigint | boolean | object | null
 
 export type FrameKind = 'request' | 'confirm' | 'text' | 'json' | 'bytes' | 'error'
 
@@ -65,9 +66,12 @@ export function tryDecodeText(bytes: Uint8Array): string | null {
 export function encodeMessage(message: Message): Uint8Array {
   if (ArrayBuffer.isView(message)) return new Uint8Array(message.buffer, message.byteOffset, message.byteLength)
   if (message instanceof ArrayBuffer) return new Uint8Array(message)
-  const text: string | undefined = typeof message === 'string' ? message : JSON.stringify(message)
-  if (text === undefined) throw new TypeError('a message must be text, bytes or a JSON value')
-  return encodeText(text)
+  if (['undefined', 'function', 'symbol'].includes(typeof message))
+    throw new TypeError('a message must be text, bytes or a JSON value')
+  if (typeof message !== 'string') return encodeText(toJson(message))
+  if (!isWellFormed(message))
+    throw new TypeError('a text must not hold half of a surrogate pair, which UTF-8 cannot hold')
+  return encodeText(message)
 }
 
 /** A copy that the caller cannot change while it waits to be sent. */
@@ -144,15 +148,19 @@ export const isFrame = (part: Frame | Uint8Array): part is Frame => 'kind' in pa
 
 /** Returns the value that the contract gave, or throws its error. */
 export function decodeAnswer({ kind, payload }: Frame | RequestAnswer): unknown {
+  if (kind === 'error') throw new HotPocketClientError('contract_error', decodeText(payload))
+  const text = kind === 'bytes' ? null : tryDecodeText(payload)
+  if (kind === 'json') return parseAnswer(text ?? '')
   // A view would keep the node's whole message alive, and show it through `buffer`.
-  if (kind === 'bytes') return payload.length === payload.buffer.byteLength ? payload : payload.slice()
-  const text = decodeText(payload)
-  if (kind === 'error') throw new HotPocketClientError('contract_error', text)
+  return text ?? (payload.length === payload.buffer.byteLength ? payload : payload.slice())
+}
+
+function parseAnswer(json: string): unknown {
+  if (!fitsJsonBounds(json, ANSWER_BOUNDS)) throw new HotPocketClientError('bad_answer', ANSWER_TOO_COMPLEX)
   try {
-    return kind === 'json' ? parseJson(text, ANSWER_BOUNDS) : text
+    return parseExact(json)
   } catch (cause) {
-    const fault = cause instanceof JsonBoundsError ? ANSWER_TOO_COMPLEX : 'the answer is marked as JSON, but is not'
-    throw new HotPocketClientError('bad_answer', fault, { cause })
+    throw new HotPocketClientError('bad_answer', 'the answer is marked as JSON, but is not', { cause })
   }
 }
 

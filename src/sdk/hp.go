@@ -81,39 +81,65 @@ func toJSON(value any) []byte {
 	encoder := json.NewEncoder(&text)
 	encoder.SetEscapeHTML(false)
 	check(encoder.Encode(value))
-	if bytes.Contains(text.Bytes(), []byte("{}")) {
-		refuseHiddenFields(reflect.ValueOf(value))
+	data := bytes.TrimSuffix(text.Bytes(), []byte("\n"))
+	// The walk is slow, so it runs only where a loss may have left its trace.
+	if bytes.Contains(data, []byte("{}")) || bytes.Contains(data, []byte(`\ufffd`)) {
+		refuseLossy(reflect.ValueOf(value))
 	}
-	return bytes.TrimSuffix(text.Bytes(), []byte("\n"))
+	if !utf8.Valid(data) {
+		panic(textNotUTF8)
+	}
+	return data
 }
 
-// refuseHiddenFields panics at a struct of which JSON would silently keep nothing.
-func refuseHiddenFields(value reflect.Value) {
+// Such text mostly stems from a message in another encoding, so the user is told.
+const textNotUTF8 = Refusal("a text is not UTF-8")
+
+// refuseLossy panics at a struct of which JSON would silently keep nothing, and at a string whose bytes it would replace.
+func refuseLossy(value reflect.Value) {
 	if !value.IsValid() || !value.CanInterface() {
 		return
 	}
-	switch value.Interface().(type) {
+	subject := value
+	if value.CanAddr() && value.Kind() == reflect.Struct {
+		subject = value.Addr()
+	}
+	switch subject.Interface().(type) {
 	case json.Marshaler, encoding.TextMarshaler, []byte:
 		return
 	}
 	switch value.Kind() {
+	case reflect.String:
+		if !utf8.ValidString(value.String()) {
+			panic(textNotUTF8)
+		}
 	case reflect.Pointer, reflect.Interface:
-		refuseHiddenFields(value.Elem())
+		refuseLossy(value.Elem())
 	case reflect.Slice, reflect.Array:
 		for index := 0; index < value.Len(); index++ {
-			refuseHiddenFields(value.Index(index))
+			refuseLossy(value.Index(index))
 		}
 	case reflect.Map:
 		for entry := value.MapRange(); entry.Next(); {
-			refuseHiddenFields(entry.Value())
+			refuseLossy(entry.Key())
+			refuseLossy(entry.Value())
 		}
 	case reflect.Struct:
 		isHidden := value.NumField() > 0
 		for index := 0; index < value.NumField(); index++ {
 			field := value.Type().Field(index)
 			isHidden = isHidden && !field.IsExported() && !field.Anonymous
-			if field.Tag.Get("json") != "-" && !field.Anonymous {
-				refuseHiddenFields(value.Field(index))
+			if field.Tag.Get("json") == "-" {
+				continue
+			} else if inner := reflect.Indirect(value.Field(index)); !field.Anonymous || inner.Kind() != reflect.Struct {
+				refuseLossy(value.Field(index))
+			} else {
+				// An embedded struct, such as a mutex, may well have nothing to show.
+				for at := 0; at < inner.NumField(); at++ {
+					if inner.Type().Field(at).Tag.Get("json") != "-" {
+						refuseLossy(inner.Field(at))
+					}
+				}
 			}
 		}
 		if isHidden {
@@ -121,6 +147,118 @@ func refuseHiddenFields(value reflect.Value) {
 		}
 	}
 }
+
+// The longest integer that every library reads. Python refuses longer ones.
+const maxDigits = 4300
+
+var (
+	errHugeNumber    = errors.New("a number that is too large")
+	errLoneSurrogate = errors.New("half of a surrogate pair, which a Go string cannot hold")
+)
+
+// losesDigits is true for an integer that a float64 would write with other digits.
+func losesDigits(number string) bool {
+	digits := strings.TrimPrefix(number, "-")
+	if len(digits) <= 15 || strings.ContainsAny(digits, ".eE") {
+		return false
+	}
+	float, _ := strconv.ParseFloat(digits, 64)
+	return float >= 1e21 || strconv.FormatFloat(float, 'f', -1, 64) != digits
+}
+
+// inspectJSON looks through valid JSON for what json.Unmarshal would change without an error.
+func inspectJSON(data []byte) (hasLongInteger bool, err error) {
+	surrogateAt := func(at int) rune {
+		if !bytes.HasPrefix(data[at:], []byte(`\u`)) {
+			return 0
+		}
+		return rune(must(strconv.ParseUint(string(data[at+2:at+6]), 16, 16))) & 0xfc00
+	}
+	for at, quoted := 0, false; at < len(data); at++ {
+		switch character := data[at]; {
+		case character == '\\':
+			if half := surrogateAt(at); half == 0xd800 && surrogateAt(at+6) == 0xdc00 {
+				at += 6
+			} else if half == 0xd800 || half == 0xdc00 {
+				err = errLoneSurrogate
+			}
+			at++
+		case character == '"':
+			quoted = !quoted
+		case !quoted && character >= '0' && character <= '9':
+			number := data[at : len(data)-len(bytes.TrimLeft(data[at:], "0123456789.eE+-"))]
+			if at += len(number) - 1; bytes.ContainsAny(number, ".eE") {
+				if _, fault := strconv.ParseFloat(string(number), 64); fault != nil {
+					return false, errHugeNumber
+				}
+			} else if len(number) > maxDigits {
+				return false, errHugeNumber
+			} else if len(number) > 15 {
+				hasLongInteger = hasLongInteger || losesDigits(string(number))
+			}
+		}
+	}
+	return hasLongInteger, err
+}
+
+// fromJSON is json.Unmarshal for valid JSON, except that it changes no text, and no integer that goes into an `any`.
+func fromJSON(data []byte, target any) error {
+	hasLongInteger, err := inspectJSON(data)
+	if _, isRaw := target.(*json.RawMessage); err != nil && !(isRaw && err == errLoneSurrogate) {
+		return err
+	} else if !hasLongInteger {
+		return json.Unmarshal(data, target)
+	}
+	decoder := json.NewDecoder(bytes.NewReader(data))
+	decoder.UseNumber()
+	if err := decoder.Decode(target); err != nil {
+		return err
+	}
+	restoreFloats(reflect.ValueOf(target), map[uintptr]bool{})
+	return nil
+}
+
+// restoreFloats turns each json.Number in an `any` into the usual float64, unless that would lose digits.
+func restoreFloats(value reflect.Value, above map[uintptr]bool) {
+	switch value.Kind() {
+	case reflect.Pointer:
+		// The target may have come with pointers that lead in a circle.
+		if address := value.Pointer(); !above[address] {
+			above[address] = true
+			restoreFloats(value.Elem(), above)
+			delete(above, address)
+		}
+	case reflect.Interface:
+		if !value.CanSet() {
+			return
+		} else if number, isNumber := value.Interface().(json.Number); !isNumber {
+			restoreFloats(value.Elem(), above)
+		} else if value.NumMethod() == 0 && !losesDigits(string(number)) {
+			value.Set(reflect.ValueOf(must(number.Float64())))
+		}
+	case reflect.Slice, reflect.Array:
+		for index := 0; index < value.Len(); index++ {
+			restoreFloats(value.Index(index), above)
+		}
+	case reflect.Map:
+		for entry := value.MapRange(); entry.Next(); {
+			member := reflect.New(value.Type().Elem()).Elem()
+			member.Set(entry.Value())
+			restoreFloats(member, above)
+			value.SetMapIndex(entry.Key(), member)
+		}
+	case reflect.Struct:
+		for index := 0; index < value.NumField(); index++ {
+			field, member := value.Type().Field(index), value.Field(index)
+			if field.IsExported() || (field.Anonymous && reflect.Indirect(member).Kind() == reflect.Struct) {
+				restoreFloats(member, above)
+			}
+		}
+	}
+}
+
+// People save files with this mark, and send such files.
+var byteOrderMark = []byte("\ufeff")
 
 // Runtimes give up on deep JSON at different depths, so a user could otherwise make the nodes' results differ.
 const maxJSONDepth = 128
@@ -150,16 +288,23 @@ type Request struct {
 	ReadOnly bool   // True in a read, which runs on one node and cannot change the state.
 }
 
-// JSON parses the message into target. It returns a Refusal if the message is not JSON, does not fit target, or is nested
-// more than 128 deep.
+// JSON parses the message into target. In an `any`, an integer whose digits a float64 would change becomes a json.Number.
+// JSON returns a Refusal if the message is not JSON in UTF-8, does not fit target, or is nested more than 128 deep.
 func (r *Request) JSON(target any) error {
-	if isTooDeep(r.Bytes) {
+	data := bytes.TrimPrefix(r.Bytes, byteOrderMark)
+	// JSON in UTF-16 has zeros between its letters, and is often valid as UTF-8.
+	if zero := bytes.IndexByte(r.Bytes, 0); !utf8.Valid(data) || zero == 0 || zero == 1 {
+		return Refusal("the message is not UTF-8")
+	}
+	if isTooDeep(data) {
 		return Refusal("the message is nested too deeply")
 	}
-	if !json.Valid(r.Bytes) {
+	if !json.Valid(data) {
 		return Refusal("the message is not JSON")
 	}
-	if json.Unmarshal(r.Bytes, target) != nil {
+	if err := fromJSON(data, target); err == errHugeNumber || err == errLoneSurrogate {
+		return Refusal("the message has " + err.Error())
+	} else if err != nil {
 		return Refusal("the message has a value of the wrong type")
 	}
 	return nil
@@ -212,10 +357,31 @@ type node struct {
 	cachedBytes     int
 }
 
-func parseNode(text string) *node {
-	lines := strings.Split(text[:len(text)-1], "\n")
-	end := 1 + must(strconv.Atoi(lines[0]))
-	return &node{children: lines[1:end], lines: lines[end:]}
+func damaged(name string) string {
+	return treeDir + name + " is damaged: it is cut short, or is no file of the store"
+}
+
+func parseNode(name, text string) *node {
+	lines := strings.Split(strings.TrimSuffix(text, "\n"), "\n")
+	count, err := strconv.ParseUint(lines[0], 10, 31)
+	if err != nil || int(count) >= len(lines) || !strings.HasSuffix(text, "\n") {
+		panic(damaged(name))
+	}
+	return &node{children: lines[1 : 1+count], lines: lines[1+count:]}
+}
+
+// isThere is false only for a path that does not exist. Any other fault is an error.
+func isThere(path string) bool {
+	_, err := os.Lstat(path)
+	return !os.IsNotExist(err) && must(true, err)
+}
+
+// listIfThere allows that a program has a file of its own by the folder's name.
+func listIfThere(dir string) []os.DirEntry {
+	if dir = strings.TrimSuffix(dir, "/"); !isThere(dir) || !must(os.Stat(dir)).IsDir() {
+		return nil
+	}
+	return must(os.ReadDir(dir))
 }
 
 func (n *node) format() string {
@@ -271,17 +437,31 @@ type tree struct {
 	root                         *node
 }
 
+var headOfRoot = regexp.MustCompile(`^kv\d+ `)
+
+func readRoot() string {
+	if isThere(treeDir + "root") {
+		return string(must(os.ReadFile(treeDir + "root")))
+	}
+	for _, entry := range listIfThere(treeDir) {
+		if strings.Trim(entry.Name(), "0123456789") == "" {
+			panic(treeDir + "root is missing, although the store has other files")
+		}
+	}
+	return treeFormat + "1\n0\n"
+}
+
 func (t *tree) getRoot() *node {
 	if t.root == nil {
-		data, err := os.ReadFile(treeDir + "root")
-		if os.IsNotExist(err) {
-			data, err = []byte(treeFormat+"1\n0\n"), nil
-		}
-		head, text, _ := strings.Cut(string(must(data, err)), "\n")
-		if !strings.HasPrefix(head, treeFormat) {
+		head, text, _ := strings.Cut(readRoot(), "\n")
+		if headOfRoot.MatchString(head) && !strings.HasPrefix(head, treeFormat) {
 			panic(treeDir + "root is not of this library's format: use a newer library")
 		}
-		t.nextName, t.root = must(strconv.Atoi(head[len(treeFormat):])), parseNode(text)
+		nextName, err := strconv.Atoi(strings.TrimPrefix(head, treeFormat))
+		if err != nil || !headOfRoot.MatchString(head) {
+			panic(damaged("root"))
+		}
+		t.nextName, t.root = nextName, parseNode("root", text)
 	}
 	return t.root
 }
@@ -404,7 +584,7 @@ func (t *tree) load(child string) *node {
 }
 
 func (t *tree) remember(name, text string) *node {
-	n := parseNode(text)
+	n := parseNode(name, text)
 	n.cachedBytes = len(text) + lineOverhead*len(n.lines)
 	for old := range t.cache {
 		if t.cachedBytes+n.cachedBytes <= cacheBytes {
@@ -436,16 +616,32 @@ type keyFiles struct {
 var (
 	escapeInName = regexp.MustCompile(`%[0-7][0-9A-F]`)
 	// People save such files with a byte order mark, indentation and line ends.
-	layoutOfFile = regexp.MustCompile(`^\x{feff}|[\t\r\n]`)
+	layoutOfFile = strings.NewReplacer("\t", "", "\r", "", "\n", "")
 )
+
+// This stands for a file that is not JSON in UTF-8. It is no JSON either, so Get names the key. Such a file is not moved.
+const unreadable = "?"
+
+func readKeyFile(name string) string {
+	data := bytes.TrimPrefix(must(os.ReadFile(keyFilesDir+name)), byteOrderMark)
+	if !utf8.Valid(data) || !json.Valid(data) {
+		return unreadable
+	}
+	return layoutOfFile.Replace(string(data))
+}
+
+func checkStored(key, value string) []byte {
+	data := []byte(value)
+	if !utf8.Valid(data) || !json.Valid(data) {
+		panic(fmt.Sprintf("the value of the key %q cannot be read as JSON in UTF-8: set or delete the key", key))
+	}
+	return data
+}
 
 func listKeyFiles() *keyFiles {
 	files := &keyFiles{names: map[string]string{}}
-	if info, err := os.Stat(keyFilesDir); err != nil || !info.IsDir() {
-		return files
-	}
 	unescape := func(escape string) string { return must(url.PathUnescape(escape)) }
-	for _, entry := range must(os.ReadDir(keyFilesDir)) {
+	for _, entry := range listIfThere(keyFilesDir) {
 		if name := strings.TrimSuffix(entry.Name(), ".json"); name != entry.Name() {
 			files.names[storedKeyOf(escapeInName.ReplaceAllStringFunc(name, unescape))] = entry.Name()
 		}
@@ -485,18 +681,28 @@ type State struct {
 	unsortedKeys map[string]bool
 }
 
-// Get reads a value into target. It returns false and leaves target alone if the key is missing.
+// Get reads a value into target, as Request.JSON does. It returns false and leaves target alone if the key is missing.
 func (s *State) Get(key string, target any) bool {
 	s.checkInTime("State.Get")
 	value := s.find(keyOf(key))
-	if value != "" {
-		check(json.Unmarshal([]byte(value), target))
+	if value == "" {
+		return false
 	}
-	return value != ""
+	if err := fromJSON(checkStored(key, value), target); err != nil {
+		panic(fmt.Errorf("the value of the key %q cannot be read: %w", key, err))
+	}
+	return true
 }
 
-// Set stores a value as JSON, which holds only the exported fields of a struct.
-func (s *State) Set(key string, value any) { s.change("State.Set", key, string(toJSON(value))) }
+// Set stores a value as JSON, which holds only the exported fields of a struct. It fails the request if a string is not
+// UTF-8, so keep bytes in a []byte.
+func (s *State) Set(key string, value any) {
+	data := toJSON(value)
+	if _, err := inspectJSON(data); err == errHugeNumber {
+		panic("JSON cannot hold " + err.Error())
+	}
+	s.change("State.Set", key, string(data))
+}
 
 // Delete removes a key, if it exists.
 func (s *State) Delete(key string) { s.change("State.Delete", key, "") }
@@ -541,7 +747,7 @@ func (s *State) Range(keys Range) (entries []Entry, next string) {
 			next = textOfKey(key)
 			return false
 		}
-		entries = append(entries, Entry{textOfKey(key), []byte(value)})
+		entries = append(entries, Entry{textOfKey(key), checkStored(textOfKey(key), value)})
 		return true
 	})
 	return entries, next
@@ -558,7 +764,7 @@ func (s *State) find(key string) string {
 		return value
 	}
 	if name, found := s.files.names[key]; found {
-		return string(layoutOfFile.ReplaceAll(must(os.ReadFile(keyFilesDir+name)), nil))
+		return readKeyFile(name)
 	}
 	return s.tree.get(key)
 }
@@ -637,8 +843,10 @@ func (s *State) endRequest(isKept bool) {
 func (s *State) moveKeyFiles() {
 	for index, size := 0, 0; index < len(s.files.keys) && index < movedFiles && size < movedBytes; index++ {
 		key := s.files.keys[index]
-		s.changes[key] = s.find(key)
-		size += len(s.changes[key])
+		value := s.find(key)
+		if size += len(value); value != unreadable {
+			s.changes[key] = value
+		}
 	}
 	for key, name := range s.files.names {
 		if _, changed := s.changes[key]; changed {
@@ -716,7 +924,7 @@ func (p *PartyLine) Quorum(value, target any) error {
 	if err != nil {
 		return err
 	}
-	return json.Unmarshal([]byte(last), target)
+	return fromJSON([]byte(last), target)
 }
 
 // The timeout of a median holds this many of its shortest pauses.
@@ -1094,7 +1302,9 @@ func encode(id string, value any, raw bool) string {
 	case Refusal:
 		kind, prefix, payload = "error", "error: ", string(value)
 	case string:
-		kind, payload = "text", value
+		if kind, payload = "text", value; !utf8.ValidString(value) {
+			kind = "bytes"
+		}
 	case []byte:
 		kind, payload = "bytes", string(value)
 	default:
@@ -1163,8 +1373,7 @@ func (l *Ledger) Emit(topic string, value any) {
 	case len(topic) > 200 || !topicPattern.MatchString(topic):
 		panic(Refusal("a topic must be 1 to 200 of the characters A-Z a-z 0-9 _ . / : -"))
 	}
-	// A json.RawMessage from a user may hold bytes that are not UTF-8.
-	data := bytes.ToValidUTF8(toJSON(value), []byte("\ufffd"))
+	data := toJSON(value)
 	line := topic + " " + string(data) + "\n"
 	switch {
 	case isTooDeep(data):
@@ -1290,9 +1499,11 @@ const migrationsFile = "state/migrations.count"
 // migrate returns false in a read that comes before the migrations.
 func (l *Ledger) migrate(migrations []func(*Ledger) error) bool {
 	done := 0
-	if len(migrations) > 0 {
-		if data, err := os.ReadFile(migrationsFile); !os.IsNotExist(err) {
-			must(fmt.Sscan(string(must(data, err)), &done))
+	if len(migrations) > 0 && isThere(migrationsFile) {
+		text := bytes.Trim(bytes.TrimPrefix(must(os.ReadFile(migrationsFile)), byteOrderMark), " \t\r\n")
+		count, err := strconv.ParseUint(string(text), 10, 31)
+		if done = int(count); err != nil {
+			panic(migrationsFile + " is damaged: it must hold the number of migrations that have run")
 		}
 	}
 	if l.State.readOnly || done >= len(migrations) {

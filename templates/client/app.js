@@ -6,6 +6,9 @@ function showStatus(text) {
   document.querySelector('#status').textContent = text
 }
 
+/** An integer that is too long for a number comes as a bigint, which JSON.stringify refuses. */
+const spellBigint = (_, value) => (typeof value === 'bigint' ? `${value}` : value)
+
 /** Adds a row, and fills in the answer when it comes. Answers are set as text, since other users can influence them. */
 async function showAnswer(message, pending) {
   const row = document.createElement('li')
@@ -14,7 +17,7 @@ async function showAnswer(message, pending) {
   document.querySelector('#answers').prepend(row)
   try {
     const answer = await pending
-    output.textContent = typeof answer === 'string' ? answer : JSON.stringify(answer)
+    output.textContent = typeof answer === 'string' ? answer : JSON.stringify(answer, spellBigint)
   } catch (error) {
     output.textContent = error.message
     output.className = 'error'

@@ -8,6 +8,7 @@ import type { Duplex } from 'node:stream'
 import { promisify } from 'node:util'
 import { onTestFinished } from 'vitest'
 import { PACKAGE_DIR } from '../../src/base/package.js'
+import { encodeFrame, isFrame, splitFrames } from '../../src/client/frames.js'
 import { makeTempDir } from './cluster.js'
 import { MISSING_LANGUAGES } from './projects.js'
 
@@ -61,19 +62,31 @@ export class ContractDriver {
   async run(requests: unknown[], readonly = false): Promise<unknown[]> {
     const lines = requests.map((request) => `${readonly ? '' : '\x1ea request '}${JSON.stringify(request)}`)
     const input = lines.map((line) => `${readonly ? line : line.replaceAll('\\', '\\\\')}\n`).join('')
-    const facts = { lcl: KEY, time: '86400', unl: [KEY], pubkey: KEY, readonly }
-    const output = await (this.#isResident ? this.#runResident(facts, input) : this.#runOnce(facts, input))
-    return Array.from(output.matchAll(/^.\S+ (\w+) ([^\n]*)\n/gm), ([, kind, escaped = '']) => {
-      const text = escaped.replace(/\\(.)/g, (_, letter) => (letter === 'n' ? '\n' : letter))
+    return (await this.#execute(Buffer.from(input), readonly)).map(({ kind, payload }) => {
+      const text = payload.toString()
       return kind === 'json' ? JSON.parse(text) : kind === 'error' ? `! ${text}` : text
     })
+  }
+
+  /** Sends the messages as they are, in one ledger, and does not parse the answers. */
+  send(messages: (string | Buffer)[]): Promise<{ kind: string; payload: Buffer }[]> {
+    const frames = messages.map((message) => encodeFrame({ id: 'a', kind: 'request', payload: Buffer.from(message) }))
+    return this.#execute(Buffer.concat(frames), false)
+  }
+
+  async #execute(input: Buffer, readonly: boolean): Promise<{ kind: string; payload: Buffer }[]> {
+    const facts = { lcl: KEY, time: '86400', unl: [KEY], pubkey: KEY, readonly }
+    const output = await (this.#isResident ? this.#runResident(facts, input) : this.#runOnce(facts, input))
+    return splitFrames(output)
+      .filter(isFrame)
+      .map(({ kind, payload }) => ({ kind, payload: Buffer.from(payload) }))
   }
 
   signal(name: NodeJS.Signals): void {
     this.#child?.kill(name)
   }
 
-  #open(name: string, content: string): number {
+  #open(name: string, content: string | Buffer): number {
     writeFileSync(join(this.#dir, name), content)
     return openSync(join(this.#dir, name), 'r+')
   }
@@ -88,42 +101,45 @@ export class ContractDriver {
     return this.#child
   }
 
-  async #runOnce(facts: { readonly: boolean }, input: string): Promise<string> {
+  async #runOnce(facts: { readonly: boolean }, input: Buffer): Promise<Buffer> {
     const files = { heard: '', said: '', input, output: '', events: '' }
     const fds = Object.entries(files).map(([name, text]) => this.#open(name, text))
     const events = this.takesEvents && !facts.readonly && { events: 7 }
     const [code] = await once(this.#spawn({ ...facts, ...events, npl: [3, 4], user: { [KEY]: [5, 6] } }, fds), 'close')
     if (code !== 0) throw new Error(`failed: ${this.log}`)
     this.events = readFileSync(join(this.#dir, 'events'), 'utf8')
-    return readFileSync(join(this.#dir, 'output'), 'utf8')
+    return readFileSync(join(this.#dir, 'output'))
   }
 
-  #runResident(facts: { readonly: boolean }, input: string): Promise<string> {
+  #runResident(facts: { readonly: boolean }, input: Buffer): Promise<Buffer> {
     const child = this.#child ?? this.#spawn({ resident: [3, 4] }, ['pipe', 'pipe'])
     const [source, target] = child.stdio.slice(3) as Duplex[]
-    const frame = (head: string, body: string) => `${head} ${Buffer.byteLength(body)}\n${body}`
+    const frame = (head: string, body: string | Buffer) =>
+      Buffer.concat([Buffer.from(`${head} ${Buffer.byteLength(body)}\n`), Buffer.from(body)])
     const more = facts.readonly ? { state: `${++reads}` } : this.takesEvents && { events: true }
     const ledger = JSON.stringify({ ...facts, users: [KEY], ...more })
-    source?.write(frame(`party ${KEY}`, '1.0 "stale"') + frame(`input ${KEY}`, input) + frame('ledger -', ledger))
+    source?.write(
+      Buffer.concat([frame(`party ${KEY}`, '1.0 "stale"'), frame(`input ${KEY}`, input), frame('ledger -', ledger)])
+    )
     return new Promise((resolve, reject) => {
       let text = ''
       child.removeAllListeners('close').on('close', () => {
         this.#child = undefined
         reject(new Error(`failed: ${this.log}`))
       })
-      target?.removeAllListeners('data').setEncoding('utf8')
+      target?.removeAllListeners('data').setEncoding('latin1')
       target?.on('data', (chunk) => {
         text += chunk
         if (!text.endsWith('done - 0\n')) return
         const bodies = { output: '', events: '', party: '', sqlite: '', done: '' }
-        for (let rest = Buffer.from(text); rest.length > 0; ) {
+        for (let rest = Buffer.from(text, 'latin1'); rest.length > 0; ) {
           const start = rest.indexOf(10) + 1
           const [kind, , length] = rest.toString('latin1', 0, start).split(' ')
-          bodies[kind as keyof typeof bodies] += rest.toString('utf8', start, start + Number(length))
+          bodies[kind as keyof typeof bodies] += rest.toString('latin1', start, start + Number(length))
           rest = rest.subarray(start + Number(length))
         }
-        this.events = bodies.events
-        resolve(bodies.output)
+        this.events = Buffer.from(bodies.events, 'latin1').toString()
+        resolve(Buffer.from(bodies.output, 'latin1'))
       })
     })
   }

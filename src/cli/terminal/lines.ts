@@ -1,6 +1,8 @@
+import { isUtf8 } from 'node:buffer'
 import { createInterface } from 'node:readline'
 import { messageOf } from '../../base/thrown.js'
 import type { HotPocketClient } from '../../client/node.js'
+import { CliError } from '../errors.js'
 import { type Answer, type Signing, UserSession } from '../user/session.js'
 import { printable, printableLines } from './output.js'
 
@@ -21,21 +23,28 @@ export function formatAnswer({ kind, text }: Answer): string {
   return kind === 'output' ? printableLines(text) : `(${printable(text)})`
 }
 
-/** Reads a stream line by line, with backpressure. */
+/** Reads a stream line by line, with backpressure. Throws at a line that is not UTF-8, whose letters would change. */
 export async function* readLines(input: NodeJS.ReadableStream): AsyncGenerator<string> {
-  const decoder = new TextDecoder()
-  let rest = ''
-  for await (const chunk of input) {
-    rest += decoder.decode(chunk as Uint8Array, { stream: true })
-    let start = 0
-    for (let end = rest.indexOf('\n'); end >= 0; end = rest.indexOf('\n', start)) {
-      yield rest.slice(start, end).replace(/\r$/, '')
-      start = end + 1
-    }
-    rest = rest.slice(start)
-    if (rest.length > MAX_LINE_BYTES) throw new Error(`a line is longer than ${MAX_LINE_BYTES} characters`)
+  let number = 0
+  const decode = (parts: Buffer[]): string => {
+    const bytes = Buffer.concat(parts)
+    if (isUtf8(bytes)) return bytes.toString().replace(++number === 1 ? /^\ufeff|\r$/g : /\r$/, '')
+    throw new CliError(`line ${number + 1} of the input is not UTF-8: convert it, for example with iconv`)
   }
-  if (rest !== '') yield rest
+  let [parts, size]: [Buffer[], number] = [[], 0]
+  for await (const chunk of input) {
+    let rest = Buffer.from(chunk)
+    for (let end = rest.indexOf(10); end >= 0; end = rest.indexOf(10)) {
+      yield decode([...parts, rest.subarray(0, end)])
+      parts = []
+      size = 0
+      rest = rest.subarray(end + 1)
+    }
+    parts.push(rest)
+    size += rest.length
+    if (size > MAX_LINE_BYTES) throw new Error(`a line is longer than ${MAX_LINE_BYTES} bytes`)
+  }
+  if (size > 0) yield decode(parts)
 }
 
 /** Sends every line of the stream and waits for the outputs. Throws unless all lines were executed. */

@@ -1,11 +1,12 @@
 import { printableJson } from '../../base/printable-json.js'
+import { toJsonLine } from '../../sdk/node/exact-json.js'
 import { terminalWidth, wrapText } from './terminal.js'
 
 type Field = [name: string, value: string | string[]]
 
 /** All JSON that a command prints is made here. Without `indent`, it is one line. */
 export function formatJson(value: unknown, indent?: number): string {
-  return printableJson(JSON.stringify(value, null, indent) ?? 'null')
+  return printableJson(indent === undefined ? toJsonLine(value) : (JSON.stringify(value, null, indent) ?? 'null'))
 }
 
 export function printValue(value: unknown): void {

@@ -7,6 +7,7 @@ import { encodeMessage, type Frame, isFrame, splitFrames, tryDecodeText } from '
 import type { Message } from '../../client/index.js'
 import type { ClientEvents, HotPocketClient, HotPocketClientError, Notice, Output } from '../../client/node.js'
 import { Terms } from '../../client/signed/terms.js'
+import { isWellFormed, toJson } from '../../sdk/node/exact-json.js'
 import { inputIdOf } from '../../users/proof.js'
 import { CliError } from '../errors.js'
 
@@ -40,7 +41,7 @@ export function formatContent(bytes: Uint8Array): string {
 
 /** Converts the answer to a request or a read. */
 export function answerOf(message: Message): Answer {
-  const bytes = encodeMessage(message)
+  const bytes = encodeMessage(typeof message === 'string' && !isWellFormed(message) ? toJson(message) : message)
   return { kind: 'output', text: formatContent(bytes), bytes: bytes.length }
 }
 

@@ -1,6 +1,7 @@
 /** The messages of a subscription; see protocols/events.md. */
-import { type JsonBounds, tryParseJson } from '../../base/json.js'
+import { fitsJsonBounds, type JsonBounds } from '../../base/json.js'
 import { parseCursor } from '../../codec/events/cursor.js'
+import { parseExact } from '../../sdk/node/exact-json.js'
 import { decodeText } from '../frames.js'
 
 /** An event that the contract has emitted. */
@@ -52,7 +53,7 @@ export function decodeMessages(part: Uint8Array): StreamMessage[] | null {
   const lines = decodeText(part).split('\n')
   if (lines.pop() !== '') return null
   for (const line of lines) {
-    const fields = tryParseJson(line, BOUNDS) as Record<string, unknown> | null | undefined
+    const fields = tryParse(line) as Record<string, unknown> | null | undefined
     if (typeof fields?.type !== 'string') return null
     const members = MEMBERS.get(fields.type)
     if (members === undefined) continue
@@ -66,6 +67,14 @@ export function decodeMessages(part: Uint8Array): StreamMessage[] | null {
     messages.push(fields as StreamMessage)
   }
   return messages
+}
+
+function tryParse(line: string): unknown {
+  try {
+    return fitsJsonBounds(line, BOUNDS) ? parseExact(line) : undefined
+  } catch {
+    return undefined
+  }
 }
 
 function decodeBase64(text: unknown): Uint8Array | null {

@@ -41,9 +41,12 @@ export interface Request {
   user: string
   /** The message as the user sent it. */
   bytes: Buffer
-  /** The message, decoded as UTF-8. */
+  /** The message, decoded as UTF-8. If it is not UTF-8, a handler that uses `text` and never `bytes` fails the request. */
   text: string
-  /** Parses the message. Throws a `Refusal` if it is not JSON, or is nested more than 128 deep. */
+  /**
+   * Parses the message. An integer whose digits a number would change becomes a bigint. Throws a `Refusal` if the message is
+   * not JSON in UTF-8, or is nested more than 128 deep.
+   */
   json<Value = unknown>(): Value
   /** True in a read, which runs on one node and cannot change the state. */
   readOnly: boolean
@@ -109,7 +112,7 @@ export interface State {
   get<Value = unknown>(key: string): Value | undefined
   /** With a `fallback`, returns that in place of undefined. */
   get<Value>(key: string, fallback: Value): Value
-  /** Stores a value. Throws if JSON cannot hold it, as with a `Map` or NaN. */
+  /** Stores a value. A bigint or a Buffer in it comes back as such. Throws if JSON cannot hold it, as with a `Map` or NaN. */
   set(key: string, value: unknown): void
   /** Removes a key, if it exists. */
   delete(key: string): void

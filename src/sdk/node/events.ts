@@ -1,5 +1,6 @@
 import { limits, Refusal } from './api.js'
-import { isTooDeep, toJson } from './json.js'
+import { toJson } from './exact-json.js'
+import { isTooDeep } from './json.js'
 
 const TOPIC = /^[\w./:-]{1,200}$/
 

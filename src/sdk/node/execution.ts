@@ -2,10 +2,12 @@ import { type Handler, type Ledger, limits, Refusal, type ServeOptions } from '.
 import { fs, loadBuiltin } from './builtins.js'
 import { Transaction } from './database.js'
 import { encodeEvent } from './events.js'
-import { encode, type Message, requestOf, splitMessages } from './framing.js'
+import { encode, type Message, splitMessages } from './framing.js'
 import { Outputs, SHARE } from './outputs.js'
 import { type Line, Party } from './party.js'
+import { requestOf } from './request.js'
 import { Store } from './state.js'
+import { countMigrations, MIGRATIONS } from './state-files.js'
 import type { Tree } from './tree.js'
 import { settled } from './unfinished.js'
 
@@ -37,9 +39,6 @@ export interface Contract extends ServeOptions {
   handle: Handler
   tree: Tree
 }
-
-/** This file says how many migrations have run. */
-const MIGRATIONS = 'state/migrations.count'
 
 /** Tells a callback which request it stems from. */
 const origin = new (loadBuiltin('node:async_hooks').AsyncLocalStorage)<object>()
@@ -129,7 +128,7 @@ export class Execution {
   /** Returns false in a read that comes before the migrations. */
   async #migrate(): Promise<boolean> {
     const { migrations = [] } = this.#contract
-    const done = migrations.length > 0 && fs.existsSync(MIGRATIONS) ? Number(fs.readFileSync(MIGRATIONS, 'utf8')) : 0
+    const done = migrations.length > 0 ? countMigrations() : 0
     if (done >= migrations.length) return true
     if (this.#readOnly) return false
     await this.#transaction.migrate(async () => {
@@ -152,13 +151,17 @@ export class Execution {
     const whole = (): Message[] => [{ id: '-', payload: isRaw ? input : input.replace(/\n$/, '') }]
     let count = 0
     for (const { id, payload, quote = '' } of isRaw || readOnly ? whole() : splitMessages(input)) {
+      let checkUse = (): void => {}
       const ask = (): unknown => {
         if (!isMigrated) throw new Refusal('the state is not migrated yet: read again after the next ledger')
         if (++count > limits.userMessages) throw new Refusal('too many messages in one ledger')
-        return this.#contract.handle(requestOf(user, payload, readOnly), this.#ledger)
+        const [request, check] = requestOf(user, payload, readOnly)
+        checkUse = check
+        return this.#contract.handle(request, this.#ledger)
       }
       const refusal = await this.#transact(ask, (answer) => {
         if (answer instanceof Error) throw answer
+        checkUse()
         const isSent = this.#outputs.add(user, quote + encode(id, answer, isRaw), SHARE.answer)
         if (!isSent) throw new Refusal('the answer is too large')
       })

@@ -1,5 +1,5 @@
-import { Refusal, type Request } from './api.js'
-import { isTooDeep, parseJson, toJson } from './json.js'
+import { Refusal } from './api.js'
+import { isWellFormed, toJson } from './exact-json.js'
 
 /** The framing holds bytes in latin1 strings, one character for each byte. */
 export interface Message {
@@ -35,7 +35,8 @@ export function encode(id: string | null, value: unknown, isRaw: boolean): strin
   let [kind, content]: [string, string | Uint8Array] = ['json', '']
   if (value instanceof Refusal) [kind, content] = ['error', value.message]
   else if (value instanceof Uint8Array) [kind, content] = ['bytes', value]
-  else if (typeof value === 'string') [kind, content] = ['text', value]
+  // Only JSON can spell half of a surrogate pair.
+  else if (typeof value === 'string' && isWellFormed(value)) [kind, content] = ['text', value]
   else if ((value ?? null) === null && (isRaw || id === null)) return ''
   else content = toJson(value)
   const payload = Buffer.from(content).toString('latin1')
@@ -45,17 +46,4 @@ export function encode(id: string | null, value: unknown, isRaw: boolean): strin
   const isPlain = id === null && !plain.includes('\n') && !plain.includes(START) && !plain.startsWith('{"hotpocket":')
   if (isPlain) return `${plain}\n`
   return `${START}${id ?? '-'} ${kind} ${payload.replaceAll('\\', '\\\\').replaceAll('\n', '\\n').replaceAll(START, '\\s')}\n`
-}
-
-export function requestOf(user: string, payload: string | null, readOnly: boolean): Request {
-  if (payload === null) throw new Refusal('malformed frame')
-  const bytes = Buffer.from(payload, 'latin1')
-  const text = bytes.toString()
-  const json = <Value>() => {
-    if (isTooDeep(text)) throw new Refusal('the message is nested too deeply')
-    const value = parseJson(text)
-    if (value === undefined) throw new Refusal('the message is not JSON')
-    return value as Value
-  }
-  return { user, bytes, text, json, readOnly }
 }

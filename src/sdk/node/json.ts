@@ -1,22 +1,4 @@
-/** JSON would silently keep nothing of these, or make an object of numbers of them. */
-const LOSSY = [Map, Set, WeakMap, WeakSet, RegExp, ArrayBuffer]
-
-function refuseLossy(_: string, part: unknown): unknown {
-  if (typeof part === 'number' && !Number.isFinite(part)) throw new RangeError(`JSON cannot hold ${part}`)
-  if (part instanceof Promise) throw new TypeError('JSON cannot hold a Promise: await it first')
-  if (LOSSY.some((kind) => part instanceof kind) || ArrayBuffer.isView(part)) {
-    throw new TypeError(`JSON cannot hold a ${Object(part).constructor.name}: make an array, an object or text of it`)
-  }
-  return part
-}
-
-export function toJson(value: unknown): string {
-  if (typeof value === 'function') throw new TypeError('JSON cannot hold a function: call it first')
-  const text = JSON.stringify(value) ?? 'null'
-  // The check is slow, so it runs only where such a value may have left its trace.
-  if (/null|\{\}|\{"0":/.test(text)) JSON.stringify(value, refuseLossy)
-  return text
-}
+import { replaceTokens } from './exact-json.js'
 
 export function parseJson(text: string): unknown {
   try {
@@ -38,4 +20,19 @@ export function isTooDeep(json: string): boolean {
     else if (!isQuoted && '[{'.includes(character) && ++depth > JSON_DEPTH_MAX) return true
   }
   return false
+}
+
+/** Python reads no longer integer, and the time to read one grows faster than its length. */
+const DIGITS_MAX = 4300
+
+/** True for an integer of too many digits, or for another number that would be read as infinity. */
+export function hasHugeNumber(json: string): boolean {
+  let isFound = false
+  if (!/\d[eE]\+?\d{3}|(?<!\d)\d{200}/.test(json)) return false
+  replaceTokens(json, (token) => {
+    const digits = token.replace(/^-/, '').trimEnd()
+    isFound ||= /^\d+$/.test(digits) ? digits.length > DIGITS_MAX : Number(digits) === Number.POSITIVE_INFINITY
+    return ''
+  })
+  return isFound
 }

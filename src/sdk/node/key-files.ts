@@ -3,12 +3,16 @@
  * before the tree, until a ledger has moved it there.
  */
 import { fs } from './builtins.js'
-import { storedKeyOf, toBytes } from './lines.js'
+import { parseJson } from './json.js'
+import { storedKeyOf, toBytes, toTextOrNull } from './lines.js'
+import { listIfThere } from './state-files.js'
 
 const DIR = 'state/kv'
 /** One ledger moves no more than this, so that it stays well within its time. */
 const MOVED_FILES = 10_000
 const MOVED_BYTES = 32 * 1024 * 1024
+/** Stands for a file that is not JSON in UTF-8. It is no JSON either, so `get` names the key. Such a file is not moved. */
+const UNREADABLE = '?'
 
 export class KeyFiles {
   /** The stored keys, sorted. */
@@ -16,8 +20,7 @@ export class KeyFiles {
   readonly #names = new Map<string, string>()
 
   constructor() {
-    const isThere = fs.statSync(DIR, { throwIfNoEntry: false })?.isDirectory() === true
-    for (const name of isThere ? fs.readdirSync(DIR).sort() : []) {
+    for (const name of listIfThere(DIR).sort()) {
       if (!name.endsWith('.json')) continue
       const escaped = toBytes(name.slice(0, -'.json'.length))
       const key = escaped.replace(/%([0-7][0-9A-F])/g, (_, hex: string) =>
@@ -32,7 +35,8 @@ export class KeyFiles {
     const name = this.#names.get(key)
     if (name === undefined) return undefined
     // People save such files with a byte order mark, indentation and line ends.
-    return fs.readFileSync(`${DIR}/${name}`, 'latin1').replace(/^\xef\xbb\xbf|[\t\r\n]/g, '')
+    const bytes = fs.readFileSync(`${DIR}/${name}`, 'latin1').replace(/^\xef\xbb\xbf/, '')
+    return parseJson(toTextOrNull(bytes) ?? '') === undefined ? UNREADABLE : bytes.replace(/[\t\r\n]/g, '')
   }
 
   /** Adds some files' values to the changes, and deletes the files of all changed keys. */
@@ -42,7 +46,7 @@ export class KeyFiles {
     for (const key of this.keys.slice(0, MOVED_FILES)) {
       if (bytes >= MOVED_BYTES) break
       const value = changes.get(key) ?? (this.get(key) as string)
-      changes.set(key, value)
+      if (value !== UNREADABLE) changes.set(key, value)
       bytes += value.length
     }
     for (const [key, name] of this.#names) if (changes.has(key)) fs.unlinkSync(`${DIR}/${name}`)

@@ -8,6 +8,12 @@ const PLAIN = /^[ -~]*$/
 export const toBytes = (text: string): string => (PLAIN.test(text) ? text : Buffer.from(text).toString('latin1'))
 export const toText = (bytes: string): string => (PLAIN.test(bytes) ? bytes : Buffer.from(bytes, 'latin1').toString())
 
+/** Null for bytes that are not UTF-8. */
+export function toTextOrNull(bytes: string): string | null {
+  const text = toText(bytes)
+  return !text.includes('\ufffd') || toBytes(text) === bytes ? text : null
+}
+
 /** Control characters are escaped in a way that keeps the order of keys. */
 export function storedKeyOf(bytes: string): string {
   if (PLAIN.test(bytes)) return `${bytes}\t`

@@ -1,5 +1,6 @@
 import { limits, type PartyLine, Refusal } from './api.js'
-import { parseJson, toJson } from './json.js'
+import { parseExact, toJson } from './exact-json.js'
+import { parseJson } from './json.js'
 import { Median, type Vote } from './median.js'
 
 export type Listener = (node: string, message: Buffer) => void
@@ -64,13 +65,15 @@ export class Party implements PartyLine {
 
   async receive<Value>(timeoutMs = 5000): Promise<{ node: string; value: Value } | null> {
     const message = await this.#next(`${this.#request}.0`, this.#clock.now() + timeoutMs)
-    return message === undefined ? null : { node: message.node, value: JSON.parse(message.json) }
+    return message === undefined ? null : { node: message.node, value: parseExact(message.json) as Value }
   }
 
   async everybody<Value>(value: Value, timeoutMs = 5000): Promise<Record<string, Value>> {
     const said = await this.#exchange(value, timeoutMs, () => false)
     if (said.size < this.#unl.length) throw new Refusal('not every validator answered in time')
-    return Object.fromEntries([...said.keys()].sort().map((node) => [node, JSON.parse(said.get(node) as string)]))
+    return Object.fromEntries(
+      [...said.keys()].sort().map((node) => [node, parseExact(said.get(node) as string) as Value])
+    )
   }
 
   async quorum<Value>(value: Value, timeoutMs = 5000): Promise<Value> {
@@ -79,7 +82,7 @@ export class Party implements PartyLine {
     const said = await this.#exchange(value, timeoutMs, (values) => winnerOf(values) !== undefined)
     const winner = winnerOf([...said.values()])
     if (winner === undefined) throw new Refusal('no quorum of validators said the same')
-    return JSON.parse(winner)
+    return parseExact(winner) as Value
   }
 
   async median(value: number | null, timeoutMs = 5000): Promise<number> {

@@ -1,7 +1,8 @@
 import { type Range, type RangeOptions, Refusal, type State } from './api.js'
-import { toJson } from './json.js'
+import { isWellFormed, parseStored, toStored } from './exact-json.js'
+import { hasHugeNumber } from './json.js'
 import { KeyFiles } from './key-files.js'
-import { bisect, keyOfLine, merge, storedKeyOf, textOfKey, toBytes, toText } from './lines.js'
+import { bisect, keyOfLine, merge, storedKeyOf, textOfKey, toBytes, toTextOrNull } from './lines.js'
 import type { Tree } from './tree.js'
 
 const KEY_BYTES_MAX = 250
@@ -12,9 +13,24 @@ const SCAN_STEP = 32
 function keyOf(text: string): string {
   if (typeof text !== 'string') throw new TypeError(`a key must be a string, not ${typeof text}`)
   const bytes = toBytes(text)
-  const isWellFormed = bytes === text || toText(bytes) === text
-  if (bytes.length > KEY_BYTES_MAX || !isWellFormed) throw new Refusal('a key must be text of at most 250 bytes')
+  if (bytes.length > KEY_BYTES_MAX || !isWellFormed(text)) throw new Refusal('a key must be text of at most 250 bytes')
   return storedKeyOf(bytes)
+}
+
+/** A bound of a range may be longer than a key. */
+function boundOf(text: string): string {
+  if (!isWellFormed(text)) throw new Refusal('a key must be text of at most 250 bytes')
+  return storedKeyOf(toBytes(text))
+}
+
+function decode<Value>(key: string, bytes: string): Value {
+  try {
+    const json = toTextOrNull(bytes)
+    if (json !== null && !hasHugeNumber(json)) return parseStored(json) as Value
+  } catch (error) {
+    if (!(error instanceof SyntaxError)) throw error
+  }
+  throw new Error(`the value of the key ${JSON.stringify(key)} cannot be read as JSON in UTF-8: set or delete the key`)
 }
 
 /** The state as one execution sees it. */
@@ -40,12 +56,14 @@ export class Store implements State {
   get<Value>(key: string, fallback?: Value): Value {
     this.#checkInTime('state.get')
     const value = this.#find(keyOf(key))
-    return value === '' ? (fallback as Value) : JSON.parse(toText(value))
+    return value === '' ? (fallback as Value) : decode(key, value)
   }
 
   set(key: string, value: unknown): void {
     this.#checkInTime('state.set')
-    this.#change(key, toBytes(toJson(value)))
+    const json = toStored(value)
+    if (hasHugeNumber(json)) throw new RangeError('JSON cannot hold an integer of more than 4,300 digits')
+    this.#change(key, toBytes(json))
   }
 
   delete(key: string): void {
@@ -63,8 +81,9 @@ export class Store implements State {
     if (!Number.isInteger(limit) || limit < 1) throw new Refusal('a limit must be a whole number above 0')
     const entries: [string, Value][] = []
     for (const [key, value] of this.#scan(prefix ?? '', from ?? '', to ?? undefined)) {
-      if (entries.length === limit) return { entries, next: textOfKey(key) }
-      entries.push([textOfKey(key), JSON.parse(toText(value))])
+      const text = textOfKey(key)
+      if (entries.length === limit) return { entries, next: text }
+      entries.push([text, decode(text, value)])
     }
     return { entries, next: null }
   }
@@ -106,8 +125,7 @@ export class Store implements State {
   *#scan(prefix: string, from: string, to: string | undefined): Generator<[string, string]> {
     this.#sortedKeys = merge(this.#sortedKeys, [...this.#unsortedKeys].sort())
     this.#unsortedKeys.clear()
-    const stored = (text: string): string => storedKeyOf(toBytes(text))
-    const [first, start, last] = [stored(prefix), stored(from), stored(to ?? '')]
+    const [first, start, last] = [boundOf(prefix), boundOf(from), boundOf(to ?? '')]
     const stem = first.slice(0, -1)
     for (let at: string | undefined = [first, start].sort()[1]; at?.startsWith(stem); ) {
       const step = this.#keysFrom(at)

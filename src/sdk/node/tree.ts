@@ -4,6 +4,7 @@
  */
 import { fs } from './builtins.js'
 import { bisect, bytesOf, keyOfLine, merge } from './lines.js'
+import { listIfThere, readIfThere } from './state-files.js'
 
 const DIR = 'state/kv.tree'
 const ROOT = `${DIR}/root`
@@ -28,9 +29,12 @@ interface Node {
 const childAt = ({ children }: Node, key: string): number => bisect(children, `${key}~`, 1) - 1
 const nameOf = (child: string): string => child.slice(child.indexOf('\t') + 1)
 
-function parse(text: string): Node {
+const damaged = (path: string): Error => new Error(`${path} is damaged: it is cut short, or is no file of the store`)
+
+function parse(path: string, text: string): Node {
   const lines = text.slice(0, -1).split('\n')
   const end = 1 + Number(lines[0])
+  if (!/^\d+\n/.test(text) || !text.endsWith('\n') || end > lines.length) throw damaged(path)
   return { children: lines.slice(1, end), lines: lines.slice(end) }
 }
 
@@ -167,11 +171,16 @@ export class Tree {
 
   #getRoot(): Node {
     if (this.#root !== undefined) return this.#root
-    const text = fs.existsSync(ROOT) ? fs.readFileSync(ROOT, 'latin1') : `${FORMAT} 1\n0\n`
+    const stored = readIfThere(ROOT)
+    if (stored === null && listIfThere(DIR).some((name) => /^\d+$/.test(name)))
+      throw new Error(`${ROOT} is missing, although the store has other files`)
+    const text = stored ?? `${FORMAT} 1\n0\n`
     const [head = ''] = text.split('\n', 1)
+    if (!/^kv\d+ /.test(head)) throw damaged(ROOT)
     if (!head.startsWith(`${FORMAT} `)) throw new Error(`${ROOT} is not of this library's format: use a newer library`)
+    if (!/^kv\d+ \d+$/.test(head)) throw damaged(ROOT)
     this.#nextName = Number(head.slice(FORMAT.length))
-    this.#root = parse(text.slice(head.length + 1))
+    this.#root = parse(ROOT, text.slice(head.length + 1))
     return this.#root
   }
 
@@ -184,7 +193,7 @@ export class Tree {
       for (const old of this.#cache.keys()) if (!fs.existsSync(`${DIR}/${old}`)) this.#forget(old)
     }
     const text = fs.readFileSync(`${DIR}/${name}`, 'latin1')
-    const node = parse(text)
+    const node = parse(`${DIR}/${name}`, text)
     this.#remember(name, node, text.length)
     return node
   }

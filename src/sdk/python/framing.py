@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterator
 
 from .limits import Limits, Refusal
-from .values import _is_too_deep, _to_json
+from .values import _is_too_deep, _is_well_formed, _to_json
 
 
 _HEAD = re.compile(rb"\x1e([\w-]{1,64}) (request|confirm) ")
@@ -33,7 +33,8 @@ def _split_messages(data: bytes) -> Iterator[tuple[bytes | None, bytes | None, b
 
 
 def _encode(request_id: bytes | None, value: object, raw: bool) -> bytes:
-    if isinstance(value, (Refusal, str)):
+    # Only JSON can spell half of a surrogate pair.
+    if isinstance(value, Refusal) or (isinstance(value, str) and _is_well_formed(value)):
         kind, payload = b"text" if isinstance(value, str) else b"error", str(value).encode(errors="replace")
     elif isinstance(value, (bytes, bytearray, memoryview)):
         kind, payload = b"bytes", bytes(value)

@@ -9,10 +9,11 @@ from .framing import _encode, _encode_event, _split_messages
 from .limits import Limits, Refusal
 from .lines import _Channel, _DescriptorLine
 from .party import PartyLine
-from .request import Request
+from .request import Request, _request_of
 from .state import State
+from .state_files import _count_migrations
 from .transaction import _Transaction
-from .tree import _read_file, _Tree
+from .tree import _Tree
 from .values import _refuse_coroutine
 
 TYPE_CHECKING = False
@@ -100,7 +101,7 @@ class Ledger:
 
     def _migrate(self, migrations: Sequence) -> bool:
         """Returns False in a read that comes before the migrations."""
-        done = int(_read_file(b"state/migrations.count") or 0) if migrations else 0
+        done = _count_migrations() if migrations else 0
         if self._read_only or done >= len(migrations):
             return done >= len(migrations)
 
@@ -162,9 +163,11 @@ class Ledger:
                 raise Refusal("too many messages in one ledger")
             if payload is None:
                 raise Refusal("malformed frame")
-            value = _refuse_coroutine(handle(Request(user, payload, self._read_only), self))
+            request = _request_of(user, payload, self._read_only)
+            value = _refuse_coroutine(handle(request, self))
             if isinstance(value, Exception):
                 raise value
+            request._check_use()
             if not self._write(user, quote + _encode(request_id, value, self._raw), _ANSWER_SHARE):
                 raise Refusal("the answer is too large")
 

@@ -2,15 +2,15 @@
 
 from __future__ import annotations
 
-import json
 import os
 import re
 from bisect import bisect_left
 from collections.abc import Callable, Iterator
 
 from .limits import Refusal
-from .tree import _Tree, _key_of_line, _merge, _read_file, _stored_key_of, _text_of_key
-from .values import _to_json
+from .state_files import _list_if_there, _read_file
+from .tree import _Tree, _key_of_line, _merge, _stored_key_of, _text_of_key
+from .values import _BYTE_ORDER_MARK, _from_json, _is_json, _is_well_formed, _to_stored
 
 
 class _KeyFiles:
@@ -22,10 +22,12 @@ class _KeyFiles:
     DIR = b"state/kv/"
     # One ledger moves no more than this, so that it stays well within its time.
     MOVED_FILES, MOVED_BYTES = 10000, 32 << 20
+    # Stands for a file that is not JSON in UTF-8. It is no JSON either, so `get` names the key. Such a file is not moved.
+    UNREADABLE = b"?"
 
     def __init__(self) -> None:
         self.names: dict[bytes, bytes] = {}
-        for name in sorted(os.listdir(self.DIR)) if os.path.isdir(self.DIR) else []:
+        for name in sorted(_list_if_there(self.DIR)):
             if name.endswith(b".json"):
                 key = re.sub(rb"%([0-7][0-9A-F])", lambda match: bytes([int(match[1], 16)]), name[: -len(".json")])
                 self.names[_stored_key_of(key)] = name
@@ -33,7 +35,10 @@ class _KeyFiles:
 
     def read(self, key: bytes) -> bytes:
         # People save such files with a byte order mark, indentation and line ends.
-        return re.sub(rb"^\xef\xbb\xbf|[\t\r\n]", b"", _read_file(self.DIR + self.names[key]))
+        data = _read_file(self.DIR + self.names[key])
+        if data.startswith(_BYTE_ORDER_MARK):
+            data = data[len(_BYTE_ORDER_MARK) :]
+        return data.translate(None, b"\t\r\n") if _is_json(data) else self.UNREADABLE
 
     def move_into(self, changes: dict[bytes, bytes]) -> None:
         """Adds some files' values to the changes, and deletes the files of all changed keys."""
@@ -41,9 +46,10 @@ class _KeyFiles:
         for key in self.keys[: self.MOVED_FILES]:
             if size >= self.MOVED_BYTES:
                 break
-            if key not in changes:
-                changes[key] = self.read(key)
-            size += len(changes[key])
+            data = changes[key] if key in changes else self.read(key)
+            if data != self.UNREADABLE:
+                changes[key] = data
+            size += len(data)
         for key in self.names.keys() & changes.keys():
             os.remove(self.DIR + self.names[key])
         if self.keys and not os.listdir(self.DIR):
@@ -59,6 +65,20 @@ def _key_of(text: str) -> bytes:
     except UnicodeEncodeError:
         pass
     raise Refusal("a key must be text of at most 250 bytes")
+
+
+def _bound_of(text: str) -> bytes:
+    """A bound of a range may be longer than a key."""
+    if not _is_well_formed(text):
+        raise Refusal("a key must be text of at most 250 bytes")
+    return _stored_key_of(text.encode())
+
+
+def _value_of(key: str, data: bytes) -> object:
+    try:
+        return _from_json(data)
+    except (ValueError, OverflowError) as error:
+        raise ValueError(f'the value of the key "{key}" cannot be read as JSON in UTF-8: set or delete the key') from error
 
 
 class State:
@@ -81,12 +101,15 @@ class State:
         """Returns a copy of the key's value, or `fallback` if the key is missing. To keep a change of the copy, call `set`."""
         self._check_in_time("state.get")
         data = self._find(_key_of(key))
-        return json.loads(data.decode()) if data else fallback
+        return _value_of(key, data) if data else fallback
 
     def set(self, key: str, value: object) -> None:
-        """Stores a value. Raises an error if JSON cannot hold it, as with a set or NaN."""
+        """Stores a value. A tuple comes back as a list.
+
+        Raises an error if JSON cannot hold the value, as with bytes, a set, NaN, or a number as a dictionary's key.
+        """
         self._check_in_time("state.set")
-        self._change(key, _to_json(value))
+        self._change(key, _to_stored(value))
 
     def delete(self, key: str) -> None:
         """Removes a key, if it exists."""
@@ -111,9 +134,10 @@ class State:
             raise Refusal("a limit must be a whole number above 0")
         entries: list[tuple[str, object]] = []
         for key, data in self._scan(prefix, start or "", end):
+            text = _text_of_key(key)
             if len(entries) == limit:
-                return entries, _text_of_key(key)
-            entries.append((_text_of_key(key), json.loads(data.decode())))
+                return entries, text
+            entries.append((text, _value_of(text, data)))
         return entries, None
 
     def _find(self, key: bytes) -> bytes:
@@ -136,7 +160,7 @@ class State:
         """Yields stored keys with their values. The lists only suggest keys: a lookup decides whether each one exists."""
         if self._unsorted_keys:
             self._sorted_keys, self._unsorted_keys = _merge(self._sorted_keys, sorted(self._unsorted_keys)), set()
-        first, at, last = (_stored_key_of(text.encode(errors="replace")) for text in (prefix, start, end or ""))
+        first, at, last = (_bound_of(text) for text in (prefix, start, end or ""))
         at, stem = max(first, at), first[:-1]
         while at is not None and at.startswith(stem):
             keys, at = self._keys_from(at)

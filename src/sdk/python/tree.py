@@ -6,6 +6,8 @@ import os
 import re
 from bisect import bisect_left
 
+from .state_files import _is_there, _list_if_there, _read_file
+
 
 # The store consists of sorted lists of lines `<key>\t<value>`. A stored key ends with its tab, which sorts before every
 # byte of a key. protocols/key-value.md of hp-p2p has the format.
@@ -176,16 +178,25 @@ class _Tree:
         return b"\n".join([b"%d" % len(node[0]), *node[0], *node[1], b""])
 
     @staticmethod
-    def _parse(data: bytes) -> tuple:
+    def _damaged(path: bytes) -> RuntimeError:
+        return RuntimeError(f"{path.decode()} is damaged: it is cut short, or is no file of the store")
+
+    def _parse(self, path: bytes, data: bytes) -> tuple:
         lines = data.split(b"\n")
-        end = 1 + int(lines[0])
+        if not lines[0].isdigit() or lines[-1] or (end := 1 + int(lines[0])) >= len(lines):
+            raise self._damaged(path)
         return lines[1:end], lines[end:-1]
 
     def _read_root(self) -> tuple:
-        head, _, data = (_read_file(self.ROOT) or self.FORMAT + b"1\n0\n").partition(b"\n")
-        if not head.startswith(self.FORMAT):
+        is_there = _is_there(self.ROOT)
+        if not is_there and any(name.isdigit() for name in _list_if_there(self.DIR)):
+            raise RuntimeError("state/kv.tree/root is missing, although the store has other files")
+        head, _, data = (_read_file(self.ROOT) if is_there else self.FORMAT + b"1\n0\n").partition(b"\n")
+        if not head.startswith(self.FORMAT) and re.match(rb"kv\d+ ", head):
             raise RuntimeError("state/kv.tree/root is not of this library's format: use a newer library")
-        self._next_name, self._root = int(head[len(self.FORMAT) :]), self._parse(data)
+        if not head.startswith(self.FORMAT) or not head[len(self.FORMAT) :].isdigit():
+            raise self._damaged(self.ROOT)
+        self._next_name, self._root = int(head[len(self.FORMAT) :]), self._parse(self.ROOT, data)
         return self._root
 
     def _load(self, child: bytes) -> tuple:
@@ -197,9 +208,8 @@ class _Tree:
         if self._loads % self.LOADS_PER_SWEEP == 0:
             for old in [old for old in self._cache if not os.path.exists(self.DIR + old)]:
                 self._forget(old)
-        with open(self.DIR + name, "rb") as file:
-            data = file.read()
-        node = self._parse(data)
+        data = _read_file(self.DIR + name)
+        node = self._parse(self.DIR + name, data)
         self._remember(name, node, len(data))
         return node
 
@@ -212,12 +222,3 @@ class _Tree:
 
     def _forget(self, name: bytes) -> None:
         self._cached_bytes -= self._cache.pop(name, (None, 0))[1]
-
-
-def _read_file(path: bytes) -> bytes:
-    """Returns no bytes for a file that is missing."""
-    try:
-        with open(path, "rb") as file:
-            return file.read()
-    except FileNotFoundError:
-        return b""

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 
 from .limits import Refusal
 
@@ -12,6 +13,71 @@ _ENCODER = json.JSONEncoder(sort_keys=True, separators=(",", ":"), ensure_ascii=
 
 def _to_json(value: object) -> bytes:
     return b"%d" % value if type(value) is int else _ENCODER.encode(value).encode(errors="backslashreplace")
+
+
+# Python reads no longer integer since 3.11, and the time to read one grows faster than its length.
+_DIGITS_MAX = 4300
+# The careful ways are slow, so they are taken only where these traces show.
+_TRACE_OF_HUGE = re.compile(rb"\d[eE]\+?\d{3}|(?<!\d)\d{200}")
+_TRACE_OF_KEY = re.compile(rb'[{,]"(?:-?\d[\d.e+-]*|true|false|null)":')
+# People save files with this mark, and send such files.
+_BYTE_ORDER_MARK = b"\xef\xbb\xbf"
+
+
+def _read_int(text: str) -> int:
+    if len(text.lstrip("-")) > _DIGITS_MAX:
+        raise OverflowError(f"JSON cannot hold an integer of more than {_DIGITS_MAX} digits")
+    return int(text)
+
+
+def _read_float(text: str) -> float:
+    if abs(number := float(text)) == float("inf"):
+        raise OverflowError(f"a float cannot hold {text}")
+    return number
+
+
+# NaN and Infinity are not JSON, and `int` rejects them.
+_DECODER = json.JSONDecoder(parse_constant=int)
+_CAREFUL_DECODER = json.JSONDecoder(parse_constant=int, parse_int=_read_int, parse_float=_read_float)
+
+
+def _from_json(data: bytes) -> object:
+    """Raises a ValueError for what is not JSON in UTF-8, and an OverflowError for a number that is too large."""
+    return (_CAREFUL_DECODER if _TRACE_OF_HUGE.search(data) else _DECODER).decode(data.decode())
+
+
+def _is_json(data: bytes) -> bool:
+    try:
+        json.loads(data.decode(), parse_constant=int, parse_int=str)
+    except (ValueError, RecursionError):
+        return False
+    return True
+
+
+def _refuse_other_keys(value: object) -> None:
+    if isinstance(value, dict):
+        for key, member in value.items():
+            if not isinstance(key, str):
+                raise TypeError(f"JSON cannot hold the dictionary key {key!r}, which would come back as text: use str(key)")
+            _refuse_other_keys(member)
+    elif isinstance(value, (list, tuple)):
+        for item in value:
+            _refuse_other_keys(item)
+
+
+def _to_stored(value: object) -> bytes:
+    """Raises an error for a value that would not come back from the state."""
+    data = _to_json(value)
+    if _TRACE_OF_KEY.search(data):
+        _refuse_other_keys(value)
+    if _TRACE_OF_HUGE.search(data):
+        _from_json(data)
+    return data
+
+
+def _is_well_formed(text: str) -> bool:
+    """False for text with half of a surrogate pair, which UTF-8 cannot hold."""
+    return text.isascii() or text.encode(errors="replace").decode() == text
 
 
 def _refuse_coroutine(result: object) -> object:
@@ -42,7 +108,8 @@ def _is_too_deep(data: bytes) -> bool:
 
 def _parse_json(data: bytes) -> object:
     try:
-        # NaN and Infinity are not JSON, and `int` rejects them.
-        return json.loads(data.decode(errors="replace"), parse_constant=int)
+        return _from_json(data)
+    except OverflowError:
+        raise Refusal("the message has a number that is too large") from None
     except (ValueError, RecursionError):
         raise Refusal("the message is not JSON") from None

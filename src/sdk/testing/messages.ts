@@ -1,5 +1,5 @@
 /** A user's side of the framing (protocols/messages.md). Bytes are held in latin1 strings, as in the library. */
-import { toJson } from '../node/json.js'
+import { parseExact, toJson } from '../node/exact-json.js'
 
 export interface Answer {
   id: string
@@ -24,7 +24,7 @@ export function parseAnswers(output: string, isRaw: boolean): Answer[] {
   return Array.from(output.matchAll(FRAME), ([, id = '', kind, escaped = '']) => {
     const payload = escaped.replace(/\\(.)/g, (_, letter: string) => UNESCAPED[letter] as string)
     const bytes = Buffer.from(payload, 'latin1')
-    const value = kind === 'bytes' ? bytes : kind === 'json' ? JSON.parse(bytes.toString()) : bytes.toString()
+    const value = kind === 'bytes' ? bytes : kind === 'json' ? parseExact(bytes.toString()) : bytes.toString()
     return { id, value, isError: kind === 'error' }
   })
 }
@@ -38,6 +38,6 @@ export function parseEvents(output: string): { topic: string; value: unknown }[]
   const lines = Buffer.from(output, 'latin1').toString().split('\n').slice(0, -1)
   return lines.map((line) => {
     const space = line.indexOf(' ')
-    return { topic: line.slice(0, space), value: JSON.parse(line.slice(space + 1)) }
+    return { topic: line.slice(0, space), value: parseExact(line.slice(space + 1)) }
   })
 }

@@ -1,0 +1,143 @@
+/**
+ * JSON that keeps a value or refuses it. The contract library, the client and the commands share this file, so it uses
+ * nothing of Node.js. protocols/messages.md has the rules.
+ */
+
+/**
+ * In the state, a carriage return follows the digits of a bigint and the brace of a Buffer, so that both come back with
+ * their type. It is white space to every other reader, and no other writer puts one there.
+ */
+const MARK = '\r'
+const MARKED_BUFFER = `{${MARK}"type":"Buffer"`
+
+/** JSON would silently keep nothing of these, or make an object of numbers of them. */
+const LOSSY = [Map, Set, WeakMap, WeakSet, RegExp, ArrayBuffer]
+/** Escapes and quotes tell whether digits are inside a string. */
+const TOKEN = /\\.|"|\{\r"type":"Buffer"|-?\d[\d.eE+-]*\r?/g
+const INTEGER = /^-?\d+$/
+
+type Fields = Record<string, unknown>
+
+const isObject = (value: unknown): value is Fields => typeof value === 'object' && value !== null
+const isBuffer = (value: unknown): value is Uint8Array => value instanceof Uint8Array && 'toJSON' in value
+
+/** True for a Boolean, Number or String object and the result of JSON.rawJSON, which JSON writes without braces. */
+const isWrapped = (value: object): boolean =>
+  [Boolean, Number, String].some((kind) => value instanceof kind) || Object(JSON).isRawJSON?.(value) === true
+
+/** An error, an iterator, or an instance that has only private fields. */
+function hidesContent(value: object): boolean {
+  const isPlain = Object.getPrototypeOf(Object.getPrototypeOf(value) ?? value) === null
+  return !isPlain && !Array.isArray(value) && !isWrapped(value) && Object.keys(value).length === 0
+}
+
+/** @param part what is left of `holder[key]` after its `toJSON` */
+function refuseLossy(holder: Fields, key: string, part: unknown): void {
+  if (typeof part === 'number' && !Number.isFinite(part)) throw new RangeError(`JSON cannot hold ${part}`)
+  if (part === null && holder[key] instanceof Date) throw new RangeError('JSON cannot hold an invalid Date')
+  if (part instanceof Promise) throw new TypeError('JSON cannot hold a Promise: await it first')
+  // An object's methods are no part of its value, but anywhere else a function would become null.
+  if (key === '' || Array.isArray(holder)) {
+    if (typeof part === 'function') throw new TypeError('JSON cannot hold a function: call it first')
+    if (typeof part === 'symbol') throw new TypeError('JSON cannot hold a symbol: make text of it')
+  }
+  if (!isObject(part)) return
+  if (LOSSY.some((kind) => part instanceof kind) || ArrayBuffer.isView(part) || hidesContent(part)) {
+    const name = part.constructor?.name || 'generator'
+    throw new TypeError(`JSON cannot hold a ${name}: make an array, an object or text of it`)
+  }
+}
+
+/** Does what JSON.stringify does, and also writes bigints and marks. */
+function format(key: string, given: unknown, mark: string): string | undefined {
+  if (isBuffer(given)) return `{${mark}${JSON.stringify(given).slice(1)}`
+  const value: unknown = typeof Object(given).toJSON === 'function' ? Object(given).toJSON(key) : given
+  if (typeof value === 'bigint') return `${value}${mark}`
+  if (!isObject(value) || isWrapped(value)) return JSON.stringify(value)
+  if (Array.isArray(value)) return `[${Array.from(value, (item, at) => format(`${at}`, item, mark) ?? 'null').join()}]`
+  const members = Object.entries(value).flatMap(([name, member]) => {
+    const text = format(name, member, mark)
+    return text === undefined ? [] : `${JSON.stringify(name)}:${text}`
+  })
+  return `{${members.join()}}`
+}
+
+/** Null if JSON.stringify cannot write the value, or if a value that needs more care may have left its trace. */
+function formatQuickly(value: unknown): string | null {
+  try {
+    const text = JSON.stringify(value) ?? 'null'
+    return /null|\{\}|\{"0":|\{"type":"Buffer"/.test(text) ? null : text
+  } catch {
+    return null
+  }
+}
+
+function formatWithCare(value: unknown, mark: string): string {
+  let isSpecial = false
+  const text = JSON.stringify(value, function (this: Fields, key, part: unknown) {
+    refuseLossy(this, key, part)
+    const isOurs = typeof part === 'bigint' || (isObject(part) && isBuffer(this[key]))
+    isSpecial ||= isOurs
+    return isOurs ? 0 : part
+  })
+  return (isSpecial ? format('', value, mark) : text) ?? 'null'
+}
+
+/** Writes a bigint with all its digits. Throws for a value of which JSON would lose a part. */
+export const toJson = (value: unknown): string => formatQuickly(value) ?? formatWithCare(value, '')
+
+/** The same for the state, from which `parseStored` gives a bigint or a Buffer back as such. */
+export const toStored = (value: unknown): string => formatQuickly(value) ?? formatWithCare(value, MARK)
+
+/** Writes a bigint too, and refuses nothing. */
+export const toJsonLine = (value: unknown): string => formatQuickly(value) ?? format('', value, '') ?? 'null'
+
+/** Replaces the tokens outside of strings. */
+export function replaceTokens(json: string, replace: (token: string) => string): string {
+  let isQuoted = false
+  return json.replace(TOKEN, (token) => {
+    if (token === '"') isQuoted = !isQuoted
+    return isQuoted || token === '"' ? token : replace(token)
+  })
+}
+
+/** An integer stays a number if that is written with the same digits, as is every number that JavaScript has written. */
+const losesDigits = (token: string): boolean => token.length > 15 && INTEGER.test(token) && `${Number(token)}` !== token
+
+/** The result looks to a program like the object that JSON makes of a Buffer too, which older libraries gave. */
+function toBuffer({ type, data }: Fields): Uint8Array {
+  const buffer: Uint8Array = Object(globalThis).Buffer.from(data)
+  return Object.defineProperties(buffer, { type: { value: type }, data: { value: data } })
+}
+
+/** Takes from `twin` what JSON.parse could not give in `value`. */
+function restore(value: unknown, twin: unknown): unknown {
+  if (typeof value === 'number' && typeof twin === 'string') return BigInt(twin)
+  if (!isObject(value) || !isObject(twin)) return value
+  if (value.type === 'Buffer' && twin.type === null) return toBuffer(value)
+  for (const key of Object.keys(value)) value[key] = restore(value[key], twin[key])
+  return value
+}
+
+/**
+ * JSON.parse of Node.js 20 does not show a number's digits. So a twin of the text is parsed too, with those numbers in
+ * quotes. Where the value has a number and its twin a string, the string has the digits.
+ */
+function parse(json: string, hasMarks: boolean): unknown {
+  const value: unknown = JSON.parse(json)
+  if (!hasMarks && !/\d{16}/.test(json)) return value
+  const twin = replaceTokens(json, (token) => {
+    if (token === MARKED_BUFFER) return hasMarks ? '{"type":null' : token
+    const digits = token.trimEnd()
+    return losesDigits(digits) || (hasMarks && digits !== token) ? `"${digits}"` : token
+  })
+  return twin === json ? value : restore(value, JSON.parse(twin))
+}
+
+/** As JSON.parse, but an integer whose digits a number would change becomes a bigint. */
+export const parseExact = (json: string): unknown => parse(json, false)
+
+export const parseStored = (json: string): unknown => parse(json, json.includes(MARK))
+
+/** False for text with half of a surrogate pair, which UTF-8 cannot hold. */
+export const isWellFormed = (text: string): boolean => !/\p{Surrogate}/u.test(text)

@@ -1,0 +1,24 @@
+/** Reads the library's own files. Only a file that does not exist counts as nothing; any other fault is an error. */
+import { fs } from './builtins.js'
+
+/** Returns the bytes in a latin1 string, or null if there is no such file. */
+export function readIfThere(path: string): string | null {
+  return fs.lstatSync(path, { throwIfNoEntry: false }) === undefined ? null : fs.readFileSync(path, 'latin1')
+}
+
+/** A program may have a file of its own by the folder's name. */
+export function listIfThere(dir: string): string[] {
+  const isThere = fs.lstatSync(dir, { throwIfNoEntry: false }) !== undefined
+  return isThere && fs.statSync(dir).isDirectory() ? fs.readdirSync(dir) : []
+}
+
+/** This file says how many migrations have run. */
+export const MIGRATIONS = 'state/migrations.count'
+
+export function countMigrations(): number {
+  const text = readIfThere(MIGRATIONS) ?? '0'
+  const [, digits] = /^(?:\xef\xbb\xbf)?[ \t\r\n]*(\d{1,9})[ \t\r\n]*$/.exec(text) ?? []
+  if (digits === undefined)
+    throw new Error(`${MIGRATIONS} is damaged: it must hold the number of migrations that have run`)
+  return Number(digits)
+}

@@ -1,0 +1,103 @@
+import { Readable } from 'node:stream'
+import { expect, it } from 'vitest'
+import { readLines } from '../../../src/cli/terminal/lines.js'
+import { answerOf } from '../../../src/cli/user/session.js'
+import { formatEvent } from '../../../src/cli/user/subscribe.js'
+import type { ContractEvent } from '../../../src/client/events/messages.js'
+import { decodeMessages } from '../../../src/client/events/messages.js'
+import { decodeAnswer, encodeMessage, type FrameKind, type Message } from '../../../src/client/frames.js'
+import { parseExact, parseStored, toJson, toStored } from '../../../src/sdk/node/exact-json.js'
+import { Random } from '../../sim/random.js'
+
+const TEXTS = [
+  '',
+  '__proto__',
+  'type',
+  'Buffer',
+  '0',
+  '\\',
+  '"',
+  '\r',
+  '\ud800',
+  '9007199254740993',
+  '{\r"type":"Buffer"'
+]
+
+function anyValue(random: Random, leaves: () => unknown[], depth = 0): unknown {
+  const members = () => Array.from({ length: random.between(0, 4) }, () => anyValue(random, leaves, depth + 1))
+  if (depth > 3 || random.chance(0.4)) return random.pick([null, true, random.pick(TEXTS), ...leaves()])
+  return random.chance(0.5) ? members() : Object.fromEntries(members().map((member) => [random.pick(TEXTS), member]))
+}
+
+const anyNumber = (random: Random) => (random.between(-999_999, 999_999) / 7) * 10 ** random.between(-25, 25)
+
+it('agrees with JSON on everything that JavaScript could write before', () => {
+  const random = new Random(1)
+  const leaves = () => [
+    anyNumber(random),
+    2 ** random.between(50, 80),
+    new Date(5),
+    undefined,
+    Buffer.from([1]),
+    Object('a')
+  ]
+  for (let left = 1000; left > 0; left--) {
+    const value = [anyValue(random, leaves)]
+    const json = JSON.stringify(value)
+    expect([toJson(value), toJson([value, 1n])]).toEqual([json, `[${json},1]`])
+    expect([parseExact(json), parseStored(json)]).toEqual([JSON.parse(json), JSON.parse(json)])
+  }
+})
+
+it('gives bigints, numbers and Buffers back from the state with their types', () => {
+  const random = new Random(2)
+  const leaves = () => [anyNumber(random), BigInt(Math.round(anyNumber(random))) + 1n, Buffer.from(random.pick(TEXTS))]
+  for (let left = 1000; left > 0; left--) {
+    const value = anyValue(random, leaves)
+    expect(parseStored(toStored(value))).toEqual(value)
+    expect(toJson(parseExact(toStored(value)))).toBe(toJson(value))
+  }
+})
+
+it('still serves programs that make a Buffer of what they get', () => {
+  const stored = parseStored(toStored(Buffer.from('ab'))) as Buffer & { data: number[] }
+  expect([`${Buffer.from(stored)}`, `${Buffer.from(stored.data)}`]).toEqual(['ab', 'ab'])
+})
+
+const answer = (kind: FrameKind, text: string) => decodeAnswer({ id: 'a', kind, payload: Buffer.from(text, 'latin1') })
+
+it('the client and the commands keep the digits of answers and events', () => {
+  const json = '{"balance":1000000000000000001,"round":1000000000000000000}'
+  expect(answer('json', json)).toEqual({ balance: 1000000000000000001n, round: 1e18 })
+  expect(answerOf(answer('json', json) as Message).text).toBe(json)
+  const line = `{"type":"event","topic":"t","value":${json},"seq":1,"index":0,"timeMs":0,"cursor":"1"}\n`
+  expect(formatEvent(decodeMessages(Buffer.from(line))?.[0] as ContractEvent)).toBe(`t ${json}`)
+})
+
+it('the client replaces no letter of an answer', () => {
+  expect(answer('text', 'Caf\xe9')).toEqual(Buffer.from('Caf\xe9', 'latin1'))
+  expect(() => answer('json', '"Caf\xe9"')).toThrow('marked as JSON, but is not')
+  expect(answerOf(answer('json', '"\\ud83d"') as Message).text).toBe('"\\ud83d"')
+})
+
+it('the client sends no message that would arrive as another', () => {
+  const messages = [
+    { amount: Number.NaN },
+    { to: new Set(['a']) },
+    [new Uint8Array(1)],
+    new Error('a'),
+    [() => 1],
+    'a\ud83d'
+  ]
+  for (const message of messages) expect(() => encodeMessage(message)).toThrow(/cannot hold/)
+})
+
+it('piped lines lose their byte order mark, and stop at a line in another encoding', async () => {
+  const chunks = ['\xef\xbb', '\xbfa\r\n\xc3', '\xa9\nCaf\xe9\nb\n'].map((text) => Buffer.from(text, 'latin1'))
+  const lines: string[] = []
+  const read = async () => {
+    for await (const line of readLines(Readable.from(chunks))) lines.push(line)
+  }
+  await expect(read()).rejects.toThrow('line 3 of the input is not UTF-8')
+  expect(lines).toEqual(['a', 'é'])
+})
