@@ -2,7 +2,7 @@ import { constants } from 'node:fs'
 import { mkdtemp, open, symlink } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { basename, dirname, join, resolve } from 'node:path'
-import { exists, removeAll } from '../base/files.js'
+import { isReachable, removeAll } from '../base/files.js'
 
 /** sun_path holds 108 bytes on Linux and 104 on macOS, the zero byte included. */
 const MAX_SOCKET_PATH_BYTES = 100
@@ -22,7 +22,7 @@ const fits = (path: string) => Buffer.byteLength(path) <= MAX_SOCKET_PATH_BYTES
 async function throughDescriptor(socket: string): Promise<ShortPath | null> {
   const folder = await open(dirname(socket), constants.O_RDONLY | constants.O_DIRECTORY)
   const path = `/proc/self/fd/${folder.fd}/${basename(socket)}`
-  if (await exists(dirname(path))) return { path, release: () => folder.close() }
+  if (await isReachable(dirname(path))) return { path, release: () => folder.close() }
   await folder.close()
   return null
 }

@@ -2,14 +2,28 @@
 import { withCommandLock } from '../admin/index.js'
 import { commandLog } from '../base/command-log.js'
 import { withOpen } from '../base/files.js'
-import { contractPaths, readRecoveries } from '../config/index.js'
-import { LedgerStore } from '../ledger/index.js'
+import { ConfigError, contractPaths, readRecoveries } from '../config/index.js'
+import { LedgerStore, type LedgerStoreOptions } from '../ledger/index.js'
+import type { Hash } from '../model/index.js'
 import { StateStore } from '../state/index.js'
 
-/** The store accepts the recoveries that the directory's hp.cfg names. */
-export async function withLedgerStore<T>(dir: string, use: (store: LedgerStore) => Promise<T>): Promise<T> {
-  const options = { log: commandLog(), recoveries: await readRecoveries(dir) }
-  return await withOpen(LedgerStore.open(contractPaths(dir).ledgers, options), use)
+/**
+ * The store accepts the recoveries that the directory's hp.cfg names, and those of `accepted`. A broken hp.cfg stops
+ * only the work that needs its list.
+ */
+export async function openLedgerStore(dir: string, accepted: readonly Hash[] = []): Promise<LedgerStore> {
+  const options: LedgerStoreOptions = { log: commandLog(), recoveries: accepted }
+  try {
+    options.recoveries = [...(await readRecoveries(dir)), ...accepted]
+  } catch (error) {
+    if (!(error instanceof ConfigError)) throw error
+    options.recoveriesError = error
+  }
+  return await LedgerStore.open(contractPaths(dir).ledgers, options)
+}
+
+export function withLedgerStore<T>(dir: string, use: (store: LedgerStore) => Promise<T>): Promise<T> {
+  return withOpen(openLedgerStore(dir), use)
 }
 
 /** Like `withLedgerStore`, but also locks the directory. @throws AdminError if its node runs */

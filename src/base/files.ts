@@ -27,12 +27,32 @@ export function removeAll(path: string): Promise<void> {
   return rm(path, { recursive: true, force: true })
 }
 
-/** Returns null if the path cannot be examined, for whatever reason. */
+/** True for the errors which prove that a path leads to nothing. Any other error leaves that open. */
+export function isAbsence(error: unknown): boolean {
+  const code = errorCodeOf(error)
+  return code === 'ENOENT' || code === 'ENOTDIR'
+}
+
+/** Turns the absence of a path into null, and lets every other error pass. */
+export function ifThere<T>(reading: Promise<T>): Promise<T | null> {
+  return reading.catch((error: unknown) => {
+    if (isAbsence(error)) return null
+    throw error
+  })
+}
+
+/** Throws if the system cannot tell. */
+export async function exists(path: string): Promise<boolean> {
+  return (await ifThere(stat(path))) !== null
+}
+
+/** Returns null if the path cannot be examined, for whatever reason. This suits a search, and never stored data. */
 export function statOrNull(path: string): Promise<Stats | null> {
   return stat(path).catch(() => null)
 }
 
-export async function exists(path: string): Promise<boolean> {
+/** Like `exists` for a search, to which a path that this process cannot examine is of no use. */
+export async function isReachable(path: string): Promise<boolean> {
   return (await statOrNull(path)) !== null
 }
 

@@ -4,7 +4,7 @@ import { homedir } from 'node:os'
 import { basename, delimiter, isAbsolute, join, resolve } from 'node:path'
 import { createSecureContext, type SecureContextOptions } from 'node:tls'
 import { adviseOnNotExecutable } from '../base/executable.js'
-import { exists, isFile, statOrNull } from '../base/files.js'
+import { isFile, isReachable, statOrNull } from '../base/files.js'
 import { errorCodeOf, messageOf } from '../base/thrown.js'
 import type { ConsensusConfig } from '../model/index.js'
 import { WIRE } from '../model/wire.js'
@@ -28,7 +28,7 @@ export interface LoadOptions {
 /** Resolves the contract's program in the contract directory. A bare name is also looked up on PATH. */
 async function resolveBinary(written: string, dir: string): Promise<string> {
   const path = resolve(dir, written)
-  if (written.includes('/') || (await exists(path))) return path
+  if (written.includes('/') || (await isReachable(path))) return path
   return (await findInPath(written)) ?? path
 }
 
@@ -68,7 +68,7 @@ async function checkBinary(written: string, path: string, report: Report): Promi
 
 /** A wrong `bin_path` in the genesis would stay for ever. Once there are ledgers, they name the program. */
 async function checkFirstProgram({ dir, contract: { binary } }: NodeConfig, report: Report): Promise<void> {
-  const hasLedgers = await exists(contractPaths(dir).ledgers)
+  const hasLedgers = await isReachable(contractPaths(dir).ledgers)
   if (!hasLedgers && basename(binary) !== 'node') await checkBinary(binary, binary, report)
 }
 

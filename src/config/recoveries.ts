@@ -1,17 +1,19 @@
 /** Reads and writes the key `recoveries` of hp.cfg, for commands that must work while other keys are wrong. */
 import type { Hash } from '../model/index.js'
 import { writeConfig } from './create.js'
-import { ConfigError } from './errors.js'
+import { ConfigError, configError } from './errors.js'
 import { CONFIG_KEYS } from './keys.js'
 import { parseConfigText, readConfigText } from './read.js'
 import { WrongValue } from './specs.js'
 
-/** An hp.cfg that cannot be read names no recovery. */
+/** A directory without hp.cfg names no recovery. @throws ConfigError if the list cannot be read */
 export async function readRecoveries(dir: string): Promise<Hash[]> {
   try {
     return CONFIG_KEYS.recoveries.read(parseConfigText((await readConfigText(dir)).text).recoveries ?? [])
   } catch (error) {
-    if (error instanceof ConfigError || error instanceof WrongValue) return []
+    if (error instanceof WrongValue)
+      throw configError('wrong-value', 'recoveries', `hp.cfg: recoveries ${error.message}`)
+    if (error instanceof ConfigError && error.code === 'file-missing') return []
     throw error
   }
 }

@@ -5,7 +5,7 @@ export { isDamage, LedgerStoreError, type LedgerStoreErrorCode, orNull } from '.
 export { ATTEMPTS_MAX, type Executions } from './executions.js'
 export { decodeLinkRecord, encodeLinkRecord, type LedgerEntry, LINK_RECORD_BYTES } from './link-record.js'
 export type { StoredLedger } from './reader.js'
-export { type AcceptedRecoveries, buildRecovery, type Recovery } from './recovery.js'
+export { type AcceptedRecoveries, buildRecovery, type RecoveredResult, type Recovery } from './recovery.js'
 export type { Start } from './start-from.js'
 export { KEPT_FOR_OTHERS, KEPT_MIN, LedgerStore, type LedgerStoreOptions } from './store.js'
 export { TrustChain } from './trust.js'

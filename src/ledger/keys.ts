@@ -50,7 +50,8 @@ export const KEYS = {
   allTaken: key('/taken'),
   allHashes: key('/hash'),
   allMilestones: key('/milestone'),
-  allUsers: key('/users')
+  allUsers: key('/users'),
+  allUsersUntil: key('/users-until')
 }
 
 /** 8 bytes, big-endian, then the hash if there is one. */

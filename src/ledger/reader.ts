@@ -10,7 +10,7 @@ import type {
   UserOutput
 } from '../model/index.js'
 import type { LedgerLink } from './check.js'
-import { LedgerStoreError } from './errors.js'
+import { LedgerStoreError, orNull } from './errors.js'
 import { KEYS } from './keys.js'
 import type { LedgerDb } from './leveldb/db.js'
 import type { LedgerEntry } from './link-record.js'
@@ -37,8 +37,8 @@ export abstract class LedgerReader {
   /** null before there is a genesis. */
   protected chain: Chain | null = null
 
-  protected constructor(db: LedgerDb, table: LedgerTable, recoveries: readonly Hash[] = []) {
-    this.recoveries = new Set(recoveries)
+  protected constructor(db: LedgerDb, table: LedgerTable, recoveries: ReadonlySet<Hash>) {
+    this.recoveries = recoveries
     this.db = db
     this.table = table
   }
@@ -107,7 +107,7 @@ export abstract class LedgerReader {
 
   /** Returns the named recovery that the index has at `seq`. This works even if its record is damaged. */
   async findRecovery(seq: number): Promise<Hash | null> {
-    for (const hash of this.recoveries) if ((await this.table.seqOf(hash)) === seq) return hash
+    for (const hash of this.recoveries) if ((await orNull(this.table.seqOf(hash))) === seq) return hash
     return null
   }
 

@@ -131,7 +131,11 @@ export class LedgerTable {
 
   /** The seq that the index has for a hash, which the caller must check against the ledger. */
   async seqOf(hash: Hash): Promise<number | null> {
-    return decodeSeq(await this.#db.get(KEYS.hash(hash)))?.seq ?? null
+    const bytes = await this.#db.get(KEYS.hash(hash))
+    if (bytes === null) return null
+    const indexed = decodeSeq(bytes)
+    if (indexed === null) throw this.damaged(`ledger ${hash}`, 'its entry in the hash index cannot be read')
+    return indexed.seq
   }
 
   damaged(name: string, what: string, cause?: unknown): LedgerStoreError {

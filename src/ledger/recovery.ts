@@ -4,9 +4,9 @@
  */
 import { configHashOf, EMPTY_INPUTS_HASH, EMPTY_USERS_HASH, ledgerHashOf } from '../codec/index.js'
 import type {
+  AgreedResult,
   Certificate,
   ConsensusConfig,
-  ExecutionResult,
   Hash,
   Ledger,
   LedgerHeader,
@@ -22,6 +22,9 @@ export interface Recovery {
   hash: Hash
 }
 
+/** The result that a recovery keeps, with the config that the contract has asked for. */
+export type RecoveredResult = Omit<AgreedResult, 'configHash'> & { config?: ConsensusConfig }
+
 /** The hashes of the recoveries that an operator has named. */
 export type AcceptedRecoveries = Pick<ReadonlySet<Hash>, 'has'>
 
@@ -29,6 +32,22 @@ export const NO_RECOVERIES: AcceptedRecoveries = new Set()
 
 /** For a search for damage: a stored recovery is sound data, whether or not the operator still names it. */
 export const ALL_RECOVERIES: AcceptedRecoveries = { has: () => true }
+
+/** The operator's list. Where a part of it could not be read, nobody can say that it lacks a hash. */
+export class NamedRecoveries extends Set<Hash> {
+  readonly #readError: Error | undefined
+
+  constructor(hashes: readonly Hash[] = [], readError?: Error) {
+    super(hashes)
+    this.#readError = readError
+  }
+
+  override has(hash: Hash): boolean {
+    if (super.has(hash)) return true
+    if (this.#readError !== undefined) throw this.#readError
+    return false
+  }
+}
 
 /**
  * Builds the recovery that follows `last`. It reads no clock, so survivors with the same last ledger get the same hash.
@@ -39,7 +58,7 @@ export const ALL_RECOVERIES: AcceptedRecoveries = { has: () => true }
 export function buildRecovery(
   last: Link,
   config: ConsensusConfig,
-  { status, stateRoot, outputsRoot, config: requested }: Omit<ExecutionResult, 'configHash'>,
+  { status, stateRoot, outputsRoot, config: requested }: RecoveredResult,
   unl: readonly PublicKey[]
 ): { ledger: Ledger; certificate: Certificate } {
   const seq = last.header.seq + 1

@@ -20,7 +20,9 @@ import { encodeSeq, KEYS } from './keys.js'
 import { LedgerDb, type WriteOp, type WriteOptions } from './leveldb/db.js'
 import { decodeLinkRecord } from './link-record.js'
 import { LedgerReader } from './reader.js'
+import { Reclaimer } from './reclaimer.js'
 import { LedgerTable } from './records.js'
+import { NamedRecoveries } from './recovery.js'
 import { setAsideValues } from './set-aside-values.js'
 import { loadChain } from './start.js'
 import { checkStart, type Start, writeStart } from './start-from.js'
@@ -33,6 +35,8 @@ export interface LedgerStoreOptions {
   history?: 'full' | number
   /** The recoveries that a start or a verification accepts. Default: none. */
   recoveries?: readonly Hash[] | undefined
+  /** Why that list may be incomplete. It is thrown where the store would otherwise call a recovery unaccepted. */
+  recoveriesError?: Error | undefined
 }
 
 /** The store always keeps this many ledgers, because a validator needs them to vote. */
@@ -60,6 +64,7 @@ export class LedgerStore extends LedgerReader {
   #pruning: Promise<void> | null = null
   #heldFrom = Number.POSITIVE_INFINITY
   #pins = 0
+  #reclaimer: Reclaimer | null = null
   /** The last ledger that this process has appended. */
   #appended: Hash | null = null
   #closing: Promise<void> | null = null
@@ -67,7 +72,7 @@ export class LedgerStore extends LedgerReader {
   readonly #awaiting = new Set<() => void>()
 
   private constructor(db: LedgerDb, options: LedgerStoreOptions) {
-    super(db, new LedgerTable(db), options.recoveries)
+    super(db, new LedgerTable(db), new NamedRecoveries(options.recoveries, options.recoveriesError))
     const { history = 'full' } = options
     assert.ok(history === 'full' || (Number.isSafeInteger(history) && history >= 1), 'history: "full" or at least 1')
     this.#log = options.log
@@ -93,6 +98,8 @@ export class LedgerStore extends LedgerReader {
       if (repaired !== null) {
         options.log.warn(repaired, 'The ledger files were damaged: ledgers were dropped and must be fetched again')
       }
+      const kept = () => ({ first: store.chain?.first ?? 1, last: store.chain?.tip.header.seq ?? 0 })
+      store.#reclaimer = new Reclaimer(db, kept, options.log)
       if (format < STORAGE_FORMAT) db.addToNextWrite(FORMAT_MARK)
       return store
     } catch (error) {
@@ -228,6 +235,7 @@ export class LedgerStore extends LedgerReader {
     })
     for (const wake of this.#awaiting) wake()
     this.#pruneLater()
+    if (this.#pruning === null) this.#reclaimer?.wake()
   }
 
   /** Resolves once another ledger is appended, or after `mostMs`. */
@@ -326,6 +334,7 @@ export class LedgerStore extends LedgerReader {
       await run
     } finally {
       if (this.#pruning === settled) this.#pruning = null
+      this.#reclaimer?.wake()
     }
   }
 
@@ -365,6 +374,7 @@ export class LedgerStore extends LedgerReader {
   /** Ends pruning, waits for writes under way and closes the files. */
   async close(): Promise<void> {
     this.#closing ??= (async () => {
+      await this.#reclaimer?.stop()
       await this.#pruning
       await this.#writes.catch(() => {})
       // A store that takes no more writes must still close. Nothing depends on these.

@@ -3,9 +3,15 @@
 import type { Logger } from 'pino'
 import type { AdminSource, LedgerRef, StateRootView, SyncState } from '../admin/index.js'
 import { acquireNodeLock } from '../admin/index.js'
-import { commandLog } from '../base/command-log.js'
-import { contractPaths, type NodeConfig, readRecoveries } from '../config/index.js'
-import { LedgerStore, type LedgerSummary, type LedgerView, type VerifyReport, verifyChain } from '../ledger/index.js'
+import { openLedgerStore } from '../backup/stores.js'
+import type { NodeConfig } from '../config/index.js'
+import {
+  type LedgerStore,
+  type LedgerSummary,
+  type LedgerView,
+  type VerifyReport,
+  verifyChain
+} from '../ledger/index.js'
 import type { ConsensusConfig, Hash } from '../model/index.js'
 import type { SyncProgress } from '../state/index.js'
 import { createDefaultLog } from './default-log.js'
@@ -79,8 +85,7 @@ export async function openOfflineLedgers(
   const lock = await acquireNodeLock(dir, 'command')
   let store: LedgerStore
   try {
-    const recoveries = [...(await readRecoveries(dir)), ...accepted]
-    store = await LedgerStore.open(contractPaths(dir).ledgers, { log: commandLog(), recoveries })
+    store = await openLedgerStore(dir, accepted)
   } catch (error) {
     await lock.release()
     throw error

@@ -1,6 +1,7 @@
 /** Writes that the node makes for a program. Since it makes them itself, it knows for certain what they changed. */
 import fs, { type BigIntStats } from 'node:fs'
 import { setImmediate as yieldToEvents } from 'node:timers/promises'
+import { usesLinux } from './platform.js'
 
 const { O_DIRECTORY, O_NOFOLLOW, O_NONBLOCK, O_RDONLY, O_WRONLY } = fs.constants
 /** This many writes take about a millisecond. */
@@ -50,8 +51,8 @@ export async function writeParts(dir: string, { name, size, parts }: FileWrites)
 function openWithin(dir: string, name: string): number {
   const parent = fs.openSync(dir, O_RDONLY | O_DIRECTORY | O_NOFOLLOW)
   try {
-    // Other systems have neither such a path nor a sandbox.
-    const within = process.platform === 'linux' ? `/proc/self/fd/${parent}` : dir
+    // The portable way has neither such a path nor a sandbox.
+    const within = usesLinux() ? `/proc/self/fd/${parent}` : dir
     return fs.openSync(`${within}/${name}`, O_WRONLY | O_NOFOLLOW | O_NONBLOCK)
   } finally {
     fs.closeSync(parent)

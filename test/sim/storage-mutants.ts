@@ -10,9 +10,49 @@ const mutantIn =
 
 const format = mutantIn('test/unit/storage-format.test.ts')
 const aside = mutantIn('test/unit/set-aside.test.ts')
+const unreadable = mutantIn('test/unit/unreadable.test.ts')
+const journal = mutantIn('test/unit/node/journal.test.ts')
+const recover = mutantIn('test/unit/node/recover.test.ts')
+const reclaim = mutantIn('test/unit/ledger/reclaimer.test.ts')
 
-/** Faults in meeting other releases, and in keeping what a repair cannot read. */
+/** Faults in meeting other releases, in treating what cannot be read, and in freeing space. */
 export const STORAGE_MUTANTS: UnitMutant[] = [
+  unreadable(
+    'unreadable: any error means absence',
+    'base/files.ts',
+    'if (isAbsence(error)) return null',
+    'return null'
+  ),
+  unreadable('unreadable: a page is missing', 'node/http/page-files.ts', 'isAbsence(error) ||', 'true ||'),
+  unreadable(
+    'unreadable: a ledger is unknown',
+    'ledger/records.ts',
+    'if (indexed === null) throw',
+    'if (indexed === null) return null\nif (false) throw'
+  ),
+  unreadable('unreadable: a path decides on damage', 'ledger/leveldb/db.ts', "reason.replaceAll(path, '')", 'reason'),
+  unreadable('portable: writes go through /proc', 'system/file-writes.ts', 'usesLinux() ?', 'true ?'),
+  journal(
+    'unreadable: the last vote was never sent',
+    'node/driver/journal.ts',
+    '(isEndDamaged ? undefined :',
+    '(false ? undefined :'
+  ),
+  journal('unreadable: a damaged length is a tear', 'node/driver/journal-format.ts', ' && !isWhole'),
+  journal('unreadable: a hole is damage', 'node/driver/journal-format.ts', ' && !hasHole(buffer, offset, sectorEnd)'),
+  recover('unreadable: hp.cfg names no recovery', 'backup/stores.ts', 'options.recoveriesError = error'),
+  recover('unreadable: a recovery trusts a damaged journal', 'node/operator/offline/last-votes.ts', 'isEndDamaged || '),
+  recover('recovery: the lock has no say', 'node/operator/offline/recovery-plan.ts', 'locked === null ?', 'true ?'),
+  recover(
+    'recovery: a state that nobody has',
+    'node/operator/offline/recovery-plan.ts',
+    'locked.stateRoot === own.stateRoot',
+    'true'
+  ),
+  reclaim('reclaim: inputs keep their space', 'ledger/reclaimer.ts', 'if (isPrunedDue) {', 'if (false) {'),
+  reclaim('reclaim: user lists keep their space', 'ledger/reclaimer.ts', 'if (areHashesDue) {', 'if (false) {'),
+  reclaim('reclaim: a start does not look', 'ledger/store.ts', 'if (this.#pruning === null) this.#reclaimer?.wake()'),
+  reclaim('reclaim: milestones are compacted for ever', 'ledger/reclaimer.ts', ' - this.#leftBytes'),
   mutantIn('test/unit/node/wire-upgrade.test.ts')(
     'update: the wish of another validator is handed to an old observer',
     'node/governance/wire-upgrade.ts',

@@ -2,7 +2,7 @@ import { constants } from 'node:fs'
 import { access, realpath } from 'node:fs/promises'
 import { basename, delimiter, dirname, isAbsolute, join, resolve } from 'node:path'
 import { adviseOnNotExecutable } from '../../base/executable.js'
-import { exists, statOrNull } from '../../base/files.js'
+import { isReachable, statOrNull } from '../../base/files.js'
 import { shellWord } from '../../base/shell-word.js'
 import { findInPath } from '../../config/index.js'
 import { isInSystem } from '../../contract/sandbox/system-paths.js'
@@ -26,12 +26,12 @@ export async function isInstalled(path: string): Promise<boolean> {
   const real = await realpath(path)
   const folders = (process.env.PATH ?? '').split(delimiter)
   if (isInSystem(path) || isInSystem(real) || folders.includes(dirname(path))) return true
-  return basename(dirname(real)) === 'bin' && (await exists(join(dirname(real), '..', 'lib')))
+  return basename(dirname(real)) === 'bin' && (await isReachable(join(dirname(real), '..', 'lib')))
 }
 
 async function missingError(written: string): Promise<CliError> {
   const [program = '', ...args] = written.split(' ')
-  if (args.length > 0 && ((await exists(resolve(program))) || (await findInPath(program)) !== null)) {
+  if (args.length > 0 && ((await isReachable(resolve(program))) || (await findInPath(program)) !== null)) {
     const right = `--binary ${shellWord(program)} --binargs ${shellWord(args.join(' '))}`
     return new CliError(`--binary takes the program alone: ${right}`)
   }

@@ -152,6 +152,24 @@ export class LedgerDb {
     }
   }
 
+  /** The approximate bytes that the tables hold between two keys, deleted values included. */
+  async measure(from: string, to: string): Promise<number> {
+    try {
+      return await this.#level.approximateSize(from, to)
+    } catch (error) {
+      throw storeError(error, this.path)
+    }
+  }
+
+  /** Rewrites the tables between two keys without their deleted values. LevelDB reports a failure at the next write. */
+  async compact(from: string, to: string): Promise<void> {
+    try {
+      await this.#level.compactRange(from, to)
+    } catch (error) {
+      throw storeError(error, this.path)
+    }
+  }
+
   async close(): Promise<void> {
     await this.#datastore.close()
     await forgetEarlyEnds(this.path)
@@ -232,15 +250,17 @@ function storeError(error: unknown, path: string): LedgerStoreError {
   const cause = error instanceof Error && error.cause instanceof Error ? error.cause : error
   const reason = messageOf(cause)
   const code = cause instanceof Error && 'code' in cause ? String(cause.code) : ''
+  // The words of the path must not decide, because what counts as damage is dropped or passed over.
+  const words = reason.replaceAll(path, '')
   // LevelDB uses this code for any failure to lock, for example on a file system without locks.
-  if (code === 'LEVEL_LOCKED' && !(reason.startsWith('IO error: lock ') && !HELD.test(reason))) {
+  if (code === 'LEVEL_LOCKED' && !(reason.startsWith('IO error: lock ') && !HELD.test(words))) {
     const message = `The ledger store ${path} is in use by another process. Stop that node first.`
     return new LedgerStoreError('locked', message, { cause })
   }
-  if (code === 'LEVEL_DATABASE_NOT_OPEN' || /not open/.test(reason)) {
+  if (code === 'LEVEL_DATABASE_NOT_OPEN' || /not open/.test(words)) {
     return new LedgerStoreError('closed', `The ledger store ${path} is closed.`, { cause })
   }
-  if (code === 'LEVEL_CORRUPTION' || /corrupt|no such file|does not exist|snappy|invalid/i.test(reason)) {
+  if (code === 'LEVEL_CORRUPTION' || /corrupt|no such file|does not exist|snappy|invalid/i.test(words)) {
     const message = `The ledger store ${path} is damaged (${reason}). ${REMEDY_DAMAGED}`
     return new LedgerStoreError('damaged', message, { cause })
   }

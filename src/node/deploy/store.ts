@@ -1,10 +1,10 @@
-import { mkdir, readdir, readFile, rename, utimes, writeFile } from 'node:fs/promises'
+import { mkdir, readFile, rename, utimes, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
 import type { Logger } from 'pino'
 import { commandLog } from '../../base/command-log.js'
 import { replaceFile, syncDir } from '../../base/durable-file.js'
-import { removeAll, statOrNull, withTempDir } from '../../base/files.js'
+import { exists, listIfThere, removeAll, statOrNull, withTempDir } from '../../base/files.js'
 import { SetAside } from '../../base/set-aside.js'
 import { errorCodeOf } from '../../base/thrown.js'
 import { CodecError } from '../../codec/index.js'
@@ -80,7 +80,7 @@ export class ProgramStore {
       await writeFile(join(draft, 'manifest'), encodeManifest(manifest))
       await syncFolder(draft)
       if ((await this.verified(hash)) !== null) return
-      if ((await statOrNull(root)) !== null) await this.#aside.move('program', root, `program ${hash} was damaged`)
+      if (await exists(root)) await this.#aside.move('program', root, `program ${hash} was damaged`)
       await rename(draft, root)
       await syncDir(this.#folder)
       await syncDir(contractPaths(this.#dir).hist)
@@ -119,7 +119,7 @@ export class ProgramStore {
   /** Removes stale drafts, and the programs that are neither needed nor new. */
   async prune(needed: ReadonlySet<Hash>): Promise<void> {
     const spare: { path: string; timeMs: number }[] = []
-    for (const name of await readdir(this.#folder).catch(() => [])) {
+    for (const name of await listIfThere(this.#folder)) {
       const path = join(this.#folder, name)
       const timeMs = (await statOrNull(path))?.mtimeMs ?? Date.now()
       if (name.startsWith(DRAFT) && timeMs < Date.now() - DRAFT_MAX_MS) await removeAll(path)

@@ -77,6 +77,8 @@ interface ParsedJournal {
   ownerLength: number
   /** Bytes up to the end of the last whole record. */
   length: number
+  /** The bytes after `length` are no torn write. They may have been records that were sent. */
+  isEndDamaged: boolean
 }
 
 export function parseJournal(bytes: Uint8Array): ParsedJournal {
@@ -85,6 +87,7 @@ export function parseJournal(bytes: Uint8Array): ParsedJournal {
   let offset = 0
   let ownerLength = 0
   let salt: Uint8Array = NO_SALT
+  let isEndDamaged = false
   while (offset < buffer.length) {
     const record = readRecord(buffer, offset, salt)
     if (record === null) {
@@ -93,6 +96,8 @@ export function parseJournal(bytes: Uint8Array): ParsedJournal {
           `the journal (hist/journal) is damaged at byte ${offset}, so this validator does not know how it has voted: move hist/journal away and start it again; it then abstains for about a minute`
         )
       }
+      const sectorEnd = Math.ceil(buffer.length / SECTOR_BYTES) * SECTOR_BYTES
+      isEndDamaged = !isCutShort(buffer, offset, salt) && !hasHole(buffer, offset, sectorEnd)
       break
     }
     records.push(record.record)
@@ -102,7 +107,7 @@ export function parseJournal(bytes: Uint8Array): ParsedJournal {
     if (owner !== undefined && !isOurs(owner)) break
     if (owner !== undefined) salt = owner.salt
   }
-  return { records, ownerLength, length: offset }
+  return { records, ownerLength, length: offset, isEndDamaged }
 }
 
 function readRecord(buffer: Buffer, offset: number, salt: Uint8Array): { record: JournalRecord; end: number } | null {
@@ -126,8 +131,8 @@ function readRecord(buffer: Buffer, offset: number, salt: Uint8Array): { record:
 }
 
 /**
- * True when a power cut explains a broken record. Sectors reach the disk in any order, so records of the same write
- * may follow a hole.
+ * False when what follows a broken record rules out a power cut. Sectors reach the disk in any order, so records of the
+ * same write may follow a hole.
  */
 function isTorn(buffer: Buffer, offset: number, salt: Uint8Array): boolean {
   // Without the owner record nothing that follows can be told from content.
@@ -136,6 +141,19 @@ function isTorn(buffer: Buffer, offset: number, salt: Uint8Array): boolean {
   if (findRecord(buffer, offset + 1, salt, marks.first) >= 0) return false
   const next = findRecord(buffer, offset + 1, salt, marks.next)
   return next < 0 || hasHole(buffer, offset, next)
+}
+
+/** True when the file ends within the record at `offset`. */
+function isCutShort(buffer: Buffer, offset: number, salt: Uint8Array): boolean {
+  const rest = buffer.subarray(offset)
+  const begins = (mark: Uint8Array) => rest.subarray(0, MARK_BYTES).equals(mark.subarray(0, rest.length))
+  if (!Object.values(marksOf(salt)).some(begins)) return false
+  if (rest.length < FRAME_BYTES) return true
+  const payload = rest.subarray(FRAME_BYTES)
+  // A whole record looks cut if the damage has hit its length.
+  const checksum = (record: Uint8Array) => record.subarray(FRAME_BYTES - CHECKSUM_BYTES, FRAME_BYTES)
+  const isWhole = Buffer.compare(checksum(frame(payload, salt, OWNER_MARK)), checksum(rest)) === 0
+  return rest.readUInt32BE(MARK_BYTES) > payload.length && !isWhole
 }
 
 /** Where the next whole record with this mark begins, or -1. */

@@ -65,6 +65,9 @@ export class Journal {
    * Reads the journal back. A torn last record is dropped, after the file was copied to `aside`. `isNew`: nothing was
    * readable, as in an empty file. The file is closed when this rejects.
    *
+   * A damaged end may have held a vote that was sent. The journal then gets a new salt, by which the node takes it for
+   * lost and abstains.
+   *
    * @throws JournalError when it belongs to another key or network, or is damaged before its end
    */
   static async open(
@@ -75,15 +78,16 @@ export class Journal {
   ): Promise<{ journal: Journal; records: JournalRecord[]; isNew: boolean }> {
     try {
       const bytes = await file.read()
-      const { records, ownerLength, length } = parseJournal(bytes)
+      const { records, ownerLength, length, isEndDamaged } = parseJournal(bytes)
       const first = records[0]
       if (first !== undefined) checkOwner(first, networkId, key)
       if (length < bytes.length) {
-        await aside?.copy('journal', [bytes], `the journal cannot be read from byte ${length} on, as after a power cut`)
+        const cause = isEndDamaged ? 'and may have lost votes: check the disk for faults' : 'as after a power cut'
+        await aside?.copy('journal', [bytes], `the journal cannot be read from byte ${length} on, ${cause}`)
       }
-      const salt = first?.owner?.salt ?? randomBytes(SALT_BYTES)
+      const salt = (isEndDamaged ? undefined : first?.owner?.salt) ?? randomBytes(SALT_BYTES)
       const journal = new Journal(file, encodeOwner(networkId, key, salt), salt, length)
-      if (first === undefined) await journal.#begin()
+      if (first === undefined || isEndDamaged) await journal.#rewrite(records.slice(1))
       else {
         // The records are resent, so they must be durable. A sync would not do: after a failed sync, the kernel takes
         // unwritten pages for written.
@@ -152,8 +156,10 @@ export class Journal {
     await this.#file.close()
   }
 
-  async #begin(): Promise<void> {
-    await this.#file.replace(this.#owner)
-    this.#length = this.#owner.length
+  async #rewrite(records: readonly JournalRecord[]): Promise<void> {
+    for (const record of records) this.add(record)
+    const bytes = Buffer.concat([this.#owner, ...this.#pending.splice(0)])
+    await this.#file.replace(bytes)
+    this.#length = bytes.length
   }
 }

@@ -1,11 +1,22 @@
 import fs, { type Stats } from 'node:fs'
 import { join, relative, sep } from 'node:path'
 import { BoundedMap } from '../../base/collections/index.js'
+import { isAbsence } from '../../base/files.js'
+import { type ErrorCode, errorCodeOf } from '../../base/thrown.js'
 import type { PageFile } from '../../users/http/pages.js'
 import { describeFile, readPart } from '../program/files.js'
 import { isLeftOut } from '../program/left-out.js'
 import { CONTRACT_FILES_MAX } from '../program/manifest.js'
 import { PAGE_FOLDER } from '../program/page.js'
+
+/** A caller can ask for names that no file has: too long, with a zero byte, or with bytes that the file system refuses. */
+const NO_SUCH_NAME = new Set<ErrorCode | undefined>([
+  'ENAMETOOLONG',
+  'ERR_INVALID_ARG_VALUE',
+  'EILSEQ',
+  'EINVAL',
+  'ELOOP'
+])
 
 const stampOf = ({ ino, size, ctimeMs }: Stats): string => `${ino} ${size} ${ctimeMs}`
 
@@ -19,8 +30,9 @@ function locate(bin: string, names: string[]): { place: string; info: Stats } | 
     const root = join(fs.realpathSync.native(bin), PAGE_FOLDER)
     const place = fs.realpathSync.native(join(root, ...names))
     return isShown(names) && isShown(relative(root, place).split(sep)) ? { place, info: fs.statSync(place) } : null
-  } catch {
-    return null
+  } catch (error) {
+    if (isAbsence(error) || NO_SUCH_NAME.has(errorCodeOf(error))) return null
+    throw error
   }
 }
 

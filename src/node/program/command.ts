@@ -1,12 +1,12 @@
 import { basename, delimiter, isAbsolute, join } from 'node:path'
-import { exists, isFile } from '../../base/files.js'
+import { isFile, isReachable } from '../../base/files.js'
 import { findInPath } from '../../config/index.js'
 import { CONTRACT_PATH } from '../../contract/process/command.js'
 import type { ProgramCommand } from './manifest.js'
 
 /** Falls back to a lookup on PATH, with a warning, if the contract's program is missing on this machine. */
 export async function chooseCommand({ binary }: ProgramCommand): Promise<{ command: string; warnings: string[] }> {
-  if (!isAbsolute(binary) || (await exists(binary))) return { command: binary, warnings: [] }
+  if (!isAbsolute(binary) || (await isReachable(binary))) return { command: binary, warnings: [] }
   const command = basename(binary)
   const warning = `the contract's program ${binary} is not on this machine: ${command} is looked up on PATH instead`
   return { command, warnings: [warning] }

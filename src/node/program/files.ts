@@ -3,7 +3,7 @@ import fs, { constants } from 'node:fs'
 import { copyFile, lstat, open, readdir } from 'node:fs/promises'
 import { dirname, join, posix } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
-import { readRange, withOpen } from '../../base/files.js'
+import { ifThere, readRange, withOpen } from '../../base/files.js'
 import { createHasher } from '../../crypto/index.js'
 import { readAtSync } from '../../state/disk/file-io.js'
 import { OPEN_READ } from '../../state/disk/files.js'
@@ -78,7 +78,7 @@ export async function listBelow(root: string): Promise<Found> {
 /** Describes the bin/ below `root` as it is. Nothing is left out, and no link is followed, not even bin/ itself. */
 export async function describeFiles(root: string): Promise<ContractFile[]> {
   const bin = join(root, 'bin')
-  if ((await lstat(bin).catch(() => null))?.isDirectory() !== true) return []
+  if ((await ifThere(lstat(bin)))?.isDirectory() !== true) return []
   const found = await listBelow(bin)
   const files: ContractFile[] = []
   await forEachFile(found.links, async (name) => {

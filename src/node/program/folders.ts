@@ -2,7 +2,7 @@ import fs, { constants } from 'node:fs'
 import { access, copyFile, lstat, open, readdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { syncDir } from '../../base/durable-file.js'
-import { removeAll, withOpen } from '../../base/files.js'
+import { ifThere, removeAll, withOpen } from '../../base/files.js'
 import { forEachFile, listBelow } from './files.js'
 
 /** Copies files, folders and links. Links are not followed, and special files are left out. */
@@ -22,13 +22,13 @@ export async function syncFolder(root: string): Promise<void> {
 
 /** Empties a folder in place, because it may be a mount point. A link is removed instead, and its target stays intact. */
 export async function emptyFolder(folder: string): Promise<void> {
-  if ((await lstat(folder).catch(() => null))?.isDirectory() !== true) return await removeAll(folder)
+  if ((await ifThere(lstat(folder)))?.isDirectory() !== true) return await removeAll(folder)
   for (const name of await readdir(folder)) await removeAll(join(folder, name))
 }
 
 /** Throws the system's error unless this process may copy and empty the folder. A link or a missing folder passes. */
 export async function checkReplaceable(folder: string): Promise<void> {
-  if ((await lstat(folder).catch(() => null))?.isDirectory() !== true) return
+  if ((await ifThere(lstat(folder)))?.isDirectory() !== true) return
   const all = constants.R_OK | constants.W_OK | constants.X_OK
   await access(folder, all)
   const { folders, files } = await listBelow(folder)

@@ -109,7 +109,7 @@ class Reader extends LedgerReader {
 
   static async open(entries: Entries): Promise<Reader> {
     const db = new MemoryDb(entries) as unknown as LedgerDb
-    const reader = new Reader(db, new LedgerTable(db))
+    const reader = new Reader(db, new LedgerTable(db), new Set())
     await readFormatMark(db, reader.table)
     reader.chain = await loadChain(db, reader.table)
     return reader

@@ -188,7 +188,7 @@ export class Faults {
     return left?.key ?? null
   }
 
-  /** A bit of the journal flips; not of its last record, where nobody could tell it from a torn write. */
+  /** A bit of the journal flips; not of its last write, where a hole of an earlier power cut could hide it. */
   #flipBit(node: WholeNode): void {
     if (!this.#stage.random.chance(this.#stage.profile.flipRate)) return
     const inode = node.machine.files.find(JOURNAL_PATH)

@@ -136,6 +136,11 @@ export function createLevelClass(): unknown {
       })
     }
 
+    /** There are no tables, and a deleted value takes no space. */
+    async approximateSize(): Promise<number> {
+      return 0
+    }
+
     async *keys(range: Range): AsyncGenerator<string> {
       yield* await io('read', () => this.#open().keys(range))
     }

@@ -96,6 +96,29 @@ describe('the journal', () => {
     }
   })
 
+  it('counts as lost after damage to any byte of its last record, and not after a tear', async () => {
+    const open = async () => {
+      const { journal } = await Journal.open(await openJournalFile(path), networkId, key)
+      await journal.close()
+      return journal.salt
+    }
+    await write('one', 'two')
+    const [whole, salt] = [await readFile(path), await open()]
+    const start = whole.length - (4 + 4 + 8 + 2 + 'two'.length)
+    for (let at = start; at < whole.length; at++) {
+      await writeFile(path, whole.subarray(0, at))
+      expect(await open()).toBe(salt)
+      const damaged = Buffer.from(whole)
+      damaged[at] = (damaged[at] as number) ^ 0x10
+      await writeFile(path, damaged)
+      const next = await open()
+      expect(next).not.toBe(salt)
+      expect([await read(), await open()]).toEqual([['one'], next])
+    }
+    await writeFile(path, Buffer.from(whole).fill(0, start))
+    expect(await open()).toBe(salt)
+  })
+
   it('makes what it reads back durable: a killed process may have written what no sync has reached', async () => {
     let [written, durable] = [Buffer.alloc(0), Buffer.alloc(0)]
     let isSyncing = true

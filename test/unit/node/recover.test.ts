@@ -1,22 +1,34 @@
-import { mkdir, readdir, readFile } from 'node:fs/promises'
+import { mkdir, readdir, readFile, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { ClassicLevel } from 'classic-level'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { withLedgerStore } from '../../../src/backup/stores.js'
+import { openLedgerStore, withLedgerStore } from '../../../src/backup/stores.js'
+import { withOpen } from '../../../src/base/files.js'
 import { SetAside } from '../../../src/base/set-aside.js'
 import { readChallenge } from '../../../src/client/messages.js'
-import { EMPTY_OUTPUTS_ROOT } from '../../../src/codec/index.js'
+import {
+  EMPTY_OUTPUTS_ROOT,
+  encodeProposalMessage,
+  encodeProposalPayload,
+  proposalHashOf,
+  SIGNING_DOMAINS,
+  signPayload
+} from '../../../src/codec/index.js'
 import { contractPaths, createContractDir, readRecoveries, writeRecoveries } from '../../../src/config/index.js'
-import { buildRecovery, LedgerStore } from '../../../src/ledger/index.js'
+import type { Signer } from '../../../src/crypto/index.js'
+import { buildRecovery, LedgerStore, verifyChain } from '../../../src/ledger/index.js'
 import { KEYS } from '../../../src/ledger/keys.js'
-import type { Hash } from '../../../src/model/index.js'
+import type { ExecutionResult, Hash } from '../../../src/model/index.js'
 import type { PeerInfo } from '../../../src/network/index.js'
 import { Journal, openJournalFile } from '../../../src/node/driver/journal.js'
+import { forgetVotes } from '../../../src/node/operator/offline/forget-votes.js'
 import { acceptRecoveries, recover } from '../../../src/node/operator/offline/recover.js'
 import { describeGap, describeJoinGap, findGap } from '../../../src/node/recovery/gap.js'
 import { listRecoveries, Recoveries } from '../../../src/node/recovery/recoveries.js'
 import { encodeChallenge } from '../../../src/users/prototype/protocol.js'
 import { certify, GENESIS, log, makeChain, makeDir, makeLedger, SIGNERS, ZERO } from '../ledger/chain.js'
+
+type Result = Omit<ExecutionResult, 'configHash'>
 
 const UNL = SIGNERS.slice(0, 2).map(({ publicKey }) => publicKey)
 const [ONE, TWO] = ['11'.repeat(32), '22'.repeat(32)]
@@ -39,10 +51,21 @@ async function makeSurvivor(length: number, { isExecuted = true } = {}): Promise
   return dir
 }
 
-async function writeLock(dir: string, seq: number): Promise<void> {
+/** Locks on a ledger `seq` whose proposals carry these results. */
+async function writeLock(dir: string, seq: number, results: Result[] = [RESULT, RESULT, RESULT]): Promise<void> {
   const path = contractPaths(dir).journal
   const { journal } = await Journal.open(await openJournalFile(path), ZERO.hash, ONE, new SetAside(path, log))
-  journal.add({ lock: { seq, attempt: 0, hash: Buffer.alloc(32, 1), proposals: [], prevotes: new Uint8Array(0) } })
+  const { header, hash: lcl } = chain[4]?.ledger ?? ZERO
+  const proposals = results.map((result, index) => {
+    const payload = encodeProposalPayload({
+      ...{ networkId: header.networkId, seq, lcl, timeMs: header.timeMs + 1, wishes: [], forwards: [] },
+      ...{ usersHash: ONE, inputsHash: TWO, result: { ...result, configHash: header.result.configHash } }
+    })
+    const signed = signPayload(SIGNING_DOMAINS.proposal, payload, SIGNERS[index] as Signer)
+    journal.add({ content: encodeProposalMessage({ signed, parts: [] }) })
+    return Buffer.from(proposalHashOf(signed), 'hex')
+  })
+  journal.add({ lock: { seq, attempt: 0, hash: Buffer.alloc(32, 1), proposals, prevotes: new Uint8Array(0) } })
   await journal.flush()
   await journal.close()
 }
@@ -97,6 +120,56 @@ describe('recover', () => {
     expect(await recover(dir, UNL, [])).toMatchObject({ isLocked: true })
     await writeLock(dir, 7)
     await expect(recover(dir, UNL, [])).rejects.toThrow('this validator had ledger 6')
+  })
+
+  it('does not build on its own state where its lock shows that the others had another', async () => {
+    const dir = await makeSurvivor(5)
+    const theirs = { ...RESULT, stateRoot: ONE }
+    await writeLock(dir, 6, [RESULT, theirs, theirs, theirs])
+    await expect(recover(dir, UNL, [])).rejects.toThrow(`most validators had the state ${ONE} after ledger 5`)
+    await forgetVotes(dir)
+    expect(await recover(dir, UNL, [])).toMatchObject({ stateRoot: RESULT.stateRoot })
+  })
+
+  it('keeps the result of its lock where it has that state', async () => {
+    const stateRoot = chain[4]?.ledger.header.result.stateRoot as Hash
+    const failed = { ...RESULT, status: 'failed', stateRoot } as const
+    const otherOutputs = { ...RESULT, outputsRoot: TWO }
+    const stories: [Result[], object][] = [
+      [[RESULT, failed, failed], failed],
+      [[RESULT, otherOutputs, otherOutputs], otherOutputs],
+      [[RESULT, failed, otherOutputs], { status: 'void', stateRoot }]
+    ]
+    for (const [results, kept] of stories) {
+      const dir = await makeSurvivor(5)
+      await writeLock(dir, 6, results)
+      await make(dir)
+      expect(await withLedgerStore(dir, async (store) => store.tipLink().header.result)).toMatchObject(kept)
+      expect(await withLedgerStore(dir, verifyChain)).toMatchObject({ ok: true })
+    }
+  })
+
+  it('does not take a damaged journal for one without votes', async () => {
+    const dir = await makeSurvivor(5)
+    await writeLock(dir, 7)
+    const { journal } = contractPaths(dir)
+    const whole = await readFile(journal)
+    for (const at of [20, 200, whole.length - 1]) {
+      await writeFile(journal, Buffer.from(whole).fill((whole[at] as number) ^ 1, at, at + 1))
+      await expect(recover(dir, UNL, [])).rejects.toThrow(/journal .* is damaged.*forget-votes/)
+    }
+  })
+
+  it('names a broken hp.cfg instead of calling a recovery unaccepted, and needs none for other chains', async () => {
+    const [plain, dir] = [await makeSurvivor(5), await makeSurvivor(5)]
+    const recovery = await make(dir)
+    for (const text of ['{ "recoveries": [', JSON.stringify({ recoveries: [recovery, 'typo'] })]) {
+      for (const each of [plain, dir]) await writeFile(contractPaths(each).config, text)
+      expect(await withLedgerStore(plain, verifyChain)).toMatchObject({ ok: true })
+      await expect(withLedgerStore(dir, verifyChain)).rejects.toMatchObject({ name: 'ConfigError' })
+      await expect(acceptRecoveries(dir, [ONE], false)).rejects.toMatchObject({ name: 'ConfigError' })
+      expect(await withOpen(openLedgerStore(dir, [recovery]), verifyChain)).toMatchObject({ ok: true })
+    }
   })
 
   it('never leaves a recovery that hp.cfg lacks, and goes on after a crash', async () => {

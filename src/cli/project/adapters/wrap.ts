@@ -1,7 +1,7 @@
 /** Makes an adapter part of a program. The program's hash then covers it, so nodes of all releases run the same one. */
 import { realpath } from 'node:fs/promises'
 import { basename, delimiter, dirname, isAbsolute, join } from 'node:path'
-import { exists, isFile } from '../../../base/files.js'
+import { isFile, isReachable } from '../../../base/files.js'
 import { PACKAGE_DIR } from '../../../base/package.js'
 import { findInPath, parseSettings, toSettings } from '../../../config/index.js'
 import { CONTRACT_PATH } from '../../../contract/process/command.js'
@@ -35,14 +35,14 @@ async function isOnContractPath(name: string): Promise<boolean> {
 }
 
 const environmentOf = async (program: string): Promise<string | null> =>
-  (await exists(join(program, '../../pyvenv.cfg'))) ? dirname(dirname(program)) : null
+  (await isReachable(join(program, '../../pyvenv.cfg'))) ? dirname(dirname(program)) : null
 
 /** Spells an installed program so that a contract finds it. */
 async function findInstalled(binary: string): Promise<string> {
   if (!isAbsolute(binary) && (binary.includes('/') || (await isOnContractPath(binary)))) return binary
   const path = isAbsolute(binary) ? binary : await findInPath(binary)
   if (path === null) throw new CliError(`the program ${binary} is not installed: install it, or name its whole path`)
-  const isKept = isInSystem(path) || !(await exists(path)) || (await environmentOf(path)) !== null
+  const isKept = isInSystem(path) || !(await isReachable(path)) || (await environmentOf(path)) !== null
   return isKept ? path : await realpath(path)
 }
 

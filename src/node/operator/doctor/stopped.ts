@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { pino } from 'pino'
 import { AdminError, type DoctorCheck, type DoctorReport, withCommandLock } from '../../../admin/index.js'
 import { withLedgerStore } from '../../../backup/stores.js'
-import { exists, removeAll } from '../../../base/files.js'
+import { exists, isReachable, removeAll } from '../../../base/files.js'
 import { networkIdOf } from '../../../codec/index.js'
 import { ConfigError, checkPorts, contractPaths, loadConfig, type NodeConfig } from '../../../config/index.js'
 import { type LedgerStore, LedgerStoreError } from '../../../ledger/index.js'
@@ -33,7 +33,7 @@ export async function examineDirectory(dir: string): Promise<DoctorReport> {
   const running = await examineLocked(dir, config, checks)
   checks.push(await examineSecret(dir), ...(await examineLinks(dir)), ...(await examineSetAside(dir)))
   const { hist } = contractPaths(dir)
-  const dataDir = (await exists(hist)) ? hist : dir
+  const dataDir = (await isReachable(hist)) ? hist : dir
   checks.push(...(await tryFileSystem(dataDir)), ...(await examineMachine(dataDir)))
   return { running, checks }
 }
@@ -107,7 +107,8 @@ async function examinePorts(config: NodeConfig, checks: DoctorCheck[]): Promise<
 /** Returns the network id, or null if the store is empty or unreadable. */
 async function examineStore(dir: string, config: NodeConfig | null, checks: DoctorCheck[]): Promise<string | null> {
   const { ledgers } = contractPaths(dir)
-  if (!(await exists(ledgers))) {
+  // Opening a store that cannot be examined says what is wrong with it.
+  if (!(await exists(ledgers).catch(() => true))) {
     checks.push(check('ledgers', 'note', 'there are none yet: they come with the first start'))
     return null
   }
@@ -115,7 +116,7 @@ async function examineStore(dir: string, config: NodeConfig | null, checks: Doct
     return await withLedgerStore(dir, async (store) => {
       const genesis = store.getGenesis()
       if (genesis === null) checks.push(check('ledgers', 'note', 'there are none yet'))
-      else checks.push(await examineChain(store, config), ...(await examineRole(store, config)))
+      else checks.push(await examineChain(store), ...(await examineRole(store, config)))
       return genesis === null ? null : networkIdOf(genesis)
     })
   } catch (error) {
@@ -125,10 +126,13 @@ async function examineStore(dir: string, config: NodeConfig | null, checks: Doct
   }
 }
 
-/** hp.cfg lists the accepted recoveries. Without that list a sound chain can look damaged, and must not be thrown away. */
-async function examineChain(store: LedgerStore, config: NodeConfig | null): Promise<DoctorCheck> {
-  const found = await examineLedgers(store)
-  if (config !== null || found.state !== 'problem') return found
+/** hp.cfg lists the accepted recoveries. Without that list a chain with a recovery cannot be judged. */
+async function examineChain(store: LedgerStore): Promise<DoctorCheck> {
+  try {
+    return await examineLedgers(store)
+  } catch (error) {
+    if (!(error instanceof ConfigError)) throw error
+  }
   return check(
     'ledgers',
     'note',

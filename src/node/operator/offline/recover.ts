@@ -48,7 +48,7 @@ export async function recover(
     if (ledgers.getGenesis() === null) throw none
     const written = await findWritten(ledgers, unl, accepted)
     if (written !== null) {
-      if (accepted.length > 0) await writeRecoveries(dir, [...ledgers.recoveries, written.recovery])
+      if (accepted.length > 0) await writeRecoveries(dir, [...(await readRecoveries(dir)), written.recovery])
       return written
     }
     const { ledger, certificate, before, isLocked } = await planRecovery(dir, ledgers, unl)
@@ -56,7 +56,7 @@ export async function recover(
     if (accepted.length === 0) return report
     if (!accepted.includes(ledger.hash)) throw mismatch(dir, report, accepted)
     // hp.cfg comes first, because a node does not start on a recovery that hp.cfg lacks.
-    await writeRecoveries(dir, [...ledgers.recoveries, ledger.hash])
+    await writeRecoveries(dir, [...(await readRecoveries(dir)), ledger.hash])
     await ledgers.markFormat()
     await ledgers.append(ledger, certificate)
     return { ...report, isWritten: true }
