@@ -3,7 +3,7 @@ import type { ConsensusConfig } from './index.js'
 /** The range of wire versions that this release speaks, and the version that brought each feature. */
 export const WIRE = {
   oldest: 2,
-  newest: 6,
+  newest: 7,
   attestations: 3,
   tips: 3,
   signedInputs: 4,
@@ -19,7 +19,8 @@ export const WIRE = {
   pythonVariables: 6,
   recovery: 6,
   events: 6,
-  requestBatches: 6
+  requestBatches: 6,
+  soleBatches: 7
 } as const
 
 /** Returns the wire version in force: every node understands it, and no node broadcasts anything newer. */

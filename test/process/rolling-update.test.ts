@@ -77,7 +77,9 @@ it.for(OLD_RELEASES.filter(({ isPublished }) => isPublished || IS_LONG))(
     await cluster.stopAll()
     // Going back is refused before a repair could take the new ledgers for damage.
     for (const words of [['run'], ['ledger', 'verify'], ['forget-votes']]) {
-      await expect(runOld([old, ...words, first.dir])).rejects.toThrow(/has layout 3, .* Run the newer hp-p2p/)
+      await expect(runOld([old, ...words, first.dir])).rejects.toThrow(
+        /has layout 4, .* Run the newer hp-p2p|has storage format 4, .* install the newer hp-p2p/
+      )
     }
     await checkOneChain(cluster.nodes.slice(0, IS_LONG ? 5 : 4), { isStateSettled: false })
   }

@@ -82,7 +82,7 @@ export class WireUpgrade implements LedgerFollower, WishSource {
       return `${abbreviate(key)} (${version === 0 ? 'not connected' : `speaks ${version}`})`
     })
     // The voting rules that keep ledgers closing need no new version, but every validator must follow them.
-    const hasOldRules = lagging.some((key) => this.#versionOf(key) > 0)
+    const hasOldRules = lagging.map((key) => this.#versionOf(key)).some((own) => own > 0 && own < WIRE.slowValidators)
     const risk = hasOldRules ? '; one lying validator can halt a network in which older releases vote' : ''
     return `the network stays at wire version ${this.#version}, ${this.#describeLoss()}, until all validators speak ${next}: update, start or remove ${names.join(', ')}${risk}`
   }
@@ -91,6 +91,7 @@ export class WireUpgrade implements LedgerFollower, WishSource {
   #describeLoss(): string {
     if (this.#version < WIRE.upgrades) return 'without signed inputs and deploy'
     if (this.#version < WIRE.unanimity) return 'with slower answers'
+    if (this.#version >= WIRE.requestBatches) return 'with the rules of release 0.3'
     const slower = 'with slower answers beside a slow validator and among five, six or eight validators'
     if (this.#chain.agreed.interface !== 'hotpocket') return slower
     return `${slower}, and with a ledger's state lost whenever its outputs differ between nodes`

@@ -81,3 +81,8 @@ it('offers an old release its own number, and a later release a range', () => {
   expect(findVersionGap(ours, { protocolVersion: 5, newestVersion: 5 })).toMatch(/this node needs an update/)
   expect(findVersionGap(ours, { protocolVersion: 1 })).toMatch(/too old/)
 })
+
+it('says what a network lacks while it stays at version 6, whose voting rules are sound', () => {
+  const words = createUpgrade({ ann: 6 }, { wireVersion: 6 }).wire.describeDelay([])
+  expect(words).toMatch(/version 6, .*release 0.3.* speak 7: .*\(speaks 6\)$/)
+})
