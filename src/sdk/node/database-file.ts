@@ -9,9 +9,28 @@ const COUNTER_OFFSETS = [24, 92] as const
 const VERSION_OFFSET = 96
 const FIXED_VERSION = 3_000_000
 
-/** The node makes the state durable and undoes failed executions, so SQLite needs no journal file and no sync. */
-const SETTINGS =
-  'PRAGMA temp_store = MEMORY; PRAGMA page_size = 4096; PRAGMA synchronous = OFF; PRAGMA secure_delete = ON'
+const SETTINGS = [
+  // The node makes the state durable and undoes failed executions, so SQLite needs no journal file and no sync.
+  'temp_store = MEMORY',
+  'synchronous = OFF',
+  // Builds of SQLite differ in these defaults, and the file's bytes depend on them.
+  'page_size = 4096',
+  'auto_vacuum = NONE',
+  'secure_delete = ON',
+  'locking_mode = NORMAL',
+  'recursive_triggers = OFF',
+  'trusted_schema = ON',
+  // These decide the order in which a statement meets its rows.
+  'automatic_index = ON',
+  'reverse_unordered_selects = OFF',
+  'threads = 0',
+  // These decide which pages leave the cache. A rollback restores a free page only if it has left.
+  'cache_size = 512',
+  'cache_spill = 1',
+  'mmap_size = 0'
+]
+  .map((setting) => `PRAGMA ${setting}`)
+  .join('; ')
 const STILL_OPEN = 'another connection to ledger.db is still open: close it before the ledger ends'
 
 export class DatabaseFile {

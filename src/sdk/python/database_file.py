@@ -93,8 +93,26 @@ class _WriteAheadLog:
 class _DatabaseFile:
     """The file of `ledger.db` during one execution. protocols/key-value.md of hp-p2p says what keeps its bytes equal on all nodes."""
 
-    # The node makes the state durable and undoes failed executions, so SQLite needs no journal file and no sync.
-    SETTINGS = "PRAGMA page_size = 4096; PRAGMA synchronous = OFF; PRAGMA secure_delete = ON"
+    SETTINGS = (
+        # The node makes the state durable and undoes failed executions, so SQLite needs no journal file and no sync.
+        "temp_store = MEMORY",
+        "synchronous = OFF",
+        # Builds of SQLite differ in these defaults, and the file's bytes depend on them.
+        "page_size = 4096",
+        "auto_vacuum = NONE",
+        "secure_delete = ON",
+        "locking_mode = NORMAL",
+        "recursive_triggers = OFF",
+        "trusted_schema = ON",
+        # These decide the order in which a statement meets its rows.
+        "automatic_index = ON",
+        "reverse_unordered_selects = OFF",
+        "threads = 0",
+        # These decide which pages leave the cache. A rollback restores a free page only if it has left.
+        "cache_size = 512",
+        "cache_spill = 1",
+        "mmap_size = 0",
+    )
     # SQLite writes its own version into the header here.
     VERSION_OFFSET, FIXED_VERSION = 96, (3000000).to_bytes(4, "big")
     STILL_OPEN = "another connection to ledger.db is still open: close it before the ledger ends"
@@ -104,8 +122,8 @@ class _DatabaseFile:
         import sqlite3
 
         self._log = _WriteAheadLog.begin(_DATABASE_FILE)
-        for statement in (*self.SETTINGS.split(";"), "PRAGMA wal_autocheckpoint = 0" if self._log else "PRAGMA journal_mode = MEMORY"):
-            sqlite3.Connection.execute(db, statement)
+        for setting in (*self.SETTINGS, "wal_autocheckpoint = 0" if self._log else "journal_mode = MEMORY"):
+            sqlite3.Connection.execute(db, f"PRAGMA {setting}")
         # A second connection keeps the first from emptying the log at its close.
         self._observer = sqlite3.connect(f"file:{_DATABASE_FILE}?mode=ro", uri=True) if self._log else None
         if self._observer:

@@ -1,0 +1,94 @@
+/** The builds of SQLite that a contract may meet. What this machine lacks is installed once, and kept in node_modules/.cache. */
+import { execFile, spawnSync } from 'node:child_process'
+import { existsSync } from 'node:fs'
+import { mkdir, mkdtemp, rename, rm, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { promisify } from 'node:util'
+import { PACKAGE_DIR } from '../../src/base/package.js'
+import { NEEDS_PYTHON, needs } from './needs.js'
+import { NEEDS_REGISTRY } from './registry.js'
+
+const CACHE = join(PACKAGE_DIR, 'node_modules/.cache/hp-p2p/sqlite-builds')
+const run = promisify(execFile)
+const has = (command: string): boolean => spawnSync(command, ['--version']).status === 0
+
+/** Test files run side by side, so a folder gets its name only when it is complete. */
+async function installOnce(name: string, install: (dir: string) => Promise<unknown>): Promise<string> {
+  const dir = join(CACHE, name)
+  if (existsSync(dir)) return dir
+  await mkdir(CACHE, { recursive: true })
+  const temp = await mkdtemp(`${dir}-`)
+  try {
+    await install(temp)
+    await rename(temp, dir).catch((error) => existsSync(dir) || Promise.reject(error))
+  } finally {
+    await rm(temp, { recursive: true, force: true })
+  }
+  return dir
+}
+
+async function installFromCondaForge(spec: string): Promise<string> {
+  const options = ['--yes', '--quiet', '--no-rc', '--override-channels', '--channel', 'conda-forge']
+  const dir = await installOnce(spec, (temp) =>
+    run('micromamba', ['create', ...options, '-p', join(temp, 'env'), spec])
+  )
+  return join(dir, 'env')
+}
+
+/** Returns a folder node_modules that holds better-sqlite3. */
+export async function installBetterSqlite(): Promise<string> {
+  const dir = await installOnce(`better-sqlite3-${process.versions.modules}`, async (cwd) => {
+    const manifest = { dependencies: { 'better-sqlite3': '12.4.1' }, allowScripts: { 'better-sqlite3': true } }
+    await writeFile(join(cwd, 'package.json'), JSON.stringify(manifest))
+    // Optimising SQLite would take minutes.
+    const env = { ...process.env, CFLAGS: '-O0', CXXFLAGS: '-O0', JOBS: '2' }
+    await run('npm', ['install', '--no-audit', '--no-fund'], { cwd, env })
+  })
+  return join(dir, 'node_modules')
+}
+
+/** Returns a Node.js that has `node:sqlite`. */
+export async function installNodeWithSqlite(): Promise<string> {
+  return HAS_NODE_SQLITE ? process.execPath : join(await installFromCondaForge('nodejs=24'), 'bin/node')
+}
+
+const HAS_NODE_SQLITE = Number.parseInt(process.versions.node, 10) >= 24
+const NEEDS_CONDA = {
+  ...needs('micromamba on Linux', process.platform === 'linux' && has('micromamba')),
+  ...NEEDS_REGISTRY
+}
+const PYTHON = ['/usr/bin/python3', '-B']
+
+const pythonWith = (spec: string) => async () => {
+  const library = join(await installFromCondaForge(spec), 'lib/libsqlite3.so.0')
+  return ['/usr/bin/env', `LD_PRELOAD=${library}`, ...PYTHON]
+}
+
+/** `install` returns the words that start the interpreter. */
+export const SQLITE_BUILDS = [
+  { name: "the system's SQLite", language: 'python', wanted: NEEDS_PYTHON, install: async () => PYTHON },
+  {
+    name: 'SQLite 3.39.2 of conda-forge',
+    language: 'python',
+    wanted: { ...NEEDS_PYTHON, ...NEEDS_CONDA },
+    install: pythonWith('libsqlite=3.39.2')
+  },
+  {
+    name: 'the newest SQLite of conda-forge',
+    language: 'python',
+    wanted: { ...NEEDS_PYTHON, ...NEEDS_CONDA },
+    install: pythonWith('libsqlite')
+  },
+  {
+    name: 'node:sqlite',
+    language: 'node',
+    wanted: HAS_NODE_SQLITE ? {} : NEEDS_CONDA,
+    install: async () => [await installNodeWithSqlite()]
+  },
+  {
+    name: 'better-sqlite3',
+    language: 'node',
+    wanted: { ...needs('c++', has('c++')), ...NEEDS_REGISTRY },
+    install: async () => ['/usr/bin/env', `NODE_PATH=${await installBetterSqlite()}`, process.execPath]
+  }
+] as const
