@@ -32,7 +32,7 @@ export async function listFirstState(folder: string): Promise<FirstState> {
   return state
 }
 
-const placeOf = ({ folder }: FirstState, path: string): string => folder + path.slice('state'.length)
+export const placeOf = ({ folder }: FirstState, path: string): string => folder + path.slice('state'.length)
 
 async function checkLink(place: string, depth: number): Promise<void> {
   const fault = checkLinkTarget(await readlink(place), depth)

@@ -30,6 +30,7 @@ import {
 import { buildProject, EXAMPLES, MissingToolError } from './build.js'
 import { CONTRACT_JSON, type ContractJson, nameOfFile, readContractJson } from './contract-json.js'
 import { type FirstState, listFirstState, writeFirstState } from './first-state.js'
+import { findFirstStateFaults, holdsStoreLibrary } from './first-state-faults.js'
 import { withPage } from './public-folder.js'
 import {
   applyOptions,
@@ -183,6 +184,13 @@ async function prepareProject(folder: string, options: PrepareOptions): Promise<
   const outdated = await adviseOnLibrary(command, listing)
   if (outdated !== null) notes.push(outdated)
   const firstState = isDeploy ? null : await findFirstState(root, json, notes)
+  const faults = firstState === null ? [] : await findFirstStateFaults(firstState)
+  if (faults.length > 0) {
+    const more = faults.length > LEFT_OUT_SHOWN ? `; and ${faults.length - LEFT_OUT_SHOWN} more` : ''
+    const words = faults.slice(0, LEFT_OUT_SHOWN).join('; ') + more
+    if (await holdsStoreLibrary(listing)) throw new CliError(`the first state cannot be used: ${words}`)
+    notes.push(`a contract library could not use the first state: ${words}`)
+  }
   const whole = await withPage(listing, root, (page) => list(page, [root, folder], options.signal))
   const program = assemble(...(await adapt(adapter, command, whole)), firstState, notes)
   return { name, description, sample, wantsSignedOnly: json.unsignedinputs === 'off', ...program }

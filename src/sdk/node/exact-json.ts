@@ -1,6 +1,6 @@
 /**
  * JSON that keeps a value or refuses it. The contract library, the client and the commands share this file, so it uses
- * nothing of Node.js. protocols/messages.md has the rules.
+ * nothing of Node.js. docs/data.md has the rules.
  */
 
 /**
