@@ -65,11 +65,11 @@ export class ArchiveWriter {
   /** Only the owner can read the new file. @throws ArchiveError 'exists' or 'io' */
   static async create(path: string, kind: ArchiveKind): Promise<ArchiveWriter> {
     const place = resolve(path)
-    if (await exists(place)) {
-      throw new ArchiveError('exists', `${place} is there already: name another file or remove it`)
-    }
     const draft = `${place}.${randomBytes(6).toString('hex')}.part`
     try {
+      if (await exists(place)) {
+        throw new ArchiveError('exists', `${place} is there already: name another file or remove it`)
+      }
       const writer = new ArchiveWriter(place, draft, await open(draft, 'wx', 0o600))
       writer.#add(Buffer.from(`hp-p2p ${kind} ${VERSION}\n`))
       return writer
