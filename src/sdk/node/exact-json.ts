@@ -12,8 +12,6 @@ const MARKED_BUFFER = `{${MARK}"type":"Buffer"`
 
 /** JSON would silently keep nothing of these, or make an object of numbers of them. */
 const LOSSY = [Map, Set, WeakMap, WeakSet, RegExp, ArrayBuffer]
-/** Escapes and quotes tell whether digits are inside a string. */
-const TOKEN = /\\.|"|\{\r"type":"Buffer"|-?\d[\d.eE+-]*\r?/g
 const INTEGER = /^-?\d+$/
 
 type Fields = Record<string, unknown>
@@ -92,15 +90,6 @@ export const toStored = (value: unknown): string => formatQuickly(value) ?? form
 /** Writes a bigint too, and refuses nothing. */
 export const toJsonLine = (value: unknown): string => formatQuickly(value) ?? format('', value, '') ?? 'null'
 
-/** Replaces the tokens outside of strings. */
-export function replaceTokens(json: string, replace: (token: string) => string): string {
-  let isQuoted = false
-  return json.replace(TOKEN, (token) => {
-    if (token === '"') isQuoted = !isQuoted
-    return isQuoted || token === '"' ? token : replace(token)
-  })
-}
-
 /** An integer stays a number if that is written with the same digits, as is every number that JavaScript has written. */
 const losesDigits = (token: string): boolean => token.length > 15 && INTEGER.test(token) && `${Number(token)}` !== token
 
@@ -110,28 +99,56 @@ function toBuffer({ type, data }: Fields): Uint8Array {
   return Object.defineProperties(buffer, { type: { value: type }, data: { value: data } })
 }
 
-/** Takes from `twin` what JSON.parse could not give in `value`. */
-function restore(value: unknown, twin: unknown): unknown {
-  if (typeof value === 'number' && typeof twin === 'string') return BigInt(twin)
-  if (!isObject(value) || !isObject(twin)) return value
-  if (value.type === 'Buffer' && twin.type === null) return toBuffer(value)
-  for (const key of Object.keys(value)) value[key] = restore(value[key], twin[key])
-  return value
+/** The index after the string that begins at `start`. A pattern would overflow its stack on millions of escapes. */
+function endOfString(json: string, start: number): number {
+  let at = start + 1
+  while (json[at] !== '"') at += json[at] === '\\' ? 2 : 1
+  return at + 1
+}
+
+/** Builds the value of a text that is known to be JSON. JSON.parse sees only its strings, numbers and words. */
+function rebuild(json: string, hasMarks: boolean): unknown {
+  const next = /[{}[\]"]|[\w.+-]+\r?/g
+  const open: { items: unknown[]; isMarked: boolean }[] = []
+  let items: unknown[] = []
+  for (let found = next.exec(json); found !== null; found = next.exec(json)) {
+    const [token] = found
+    if (token === '{' || token === '[') {
+      open.push({ items, isMarked: hasMarks && json.startsWith(MARKED_BUFFER, found.index) })
+      items = []
+    } else if (token === '}' || token === ']') {
+      const outer = open.pop() as (typeof open)[number]
+      const value = token === ']' ? items : toObject(items)
+      items = outer.items
+      items.push(outer.isMarked ? toBuffer(value as Fields) : value)
+    } else if (token === '"') {
+      next.lastIndex = endOfString(json, found.index)
+      items.push(JSON.parse(json.slice(found.index, next.lastIndex)))
+    } else {
+      const word = token.trimEnd()
+      const isBig = losesDigits(word) || (hasMarks && word !== token && INTEGER.test(word))
+      items.push(isBig ? BigInt(word) : JSON.parse(word))
+    }
+  }
+  return items[0]
+}
+
+function toObject(keysAndValues: unknown[]): Fields {
+  const entries: [string, unknown][] = []
+  for (let at = 0; at < keysAndValues.length; at += 2)
+    entries.push([keysAndValues[at] as string, keysAndValues[at + 1]])
+  return Object.fromEntries(entries)
 }
 
 /**
- * JSON.parse of Node.js 20 does not show a number's digits. So a twin of the text is parsed too, with those numbers in
- * quotes. Where the value has a number and its twin a string, the string has the digits.
+ * What JSON.parse may get wrong: the digits of a long integer, and a key with an escape. Node.js 24 and 26 can take
+ * such a key for another that the process has parsed before, even another user's (nodejs/node#63785).
  */
+const NEEDS_CARE = /\d{16}|\\.[^"\\]*"\s*:/
+
 function parse(json: string, hasMarks: boolean): unknown {
   const value: unknown = JSON.parse(json)
-  if (!hasMarks && !/\d{16}/.test(json)) return value
-  const twin = replaceTokens(json, (token) => {
-    if (token === MARKED_BUFFER) return hasMarks ? '{"type":null' : token
-    const digits = token.trimEnd()
-    return losesDigits(digits) || (hasMarks && digits !== token) ? `"${digits}"` : token
-  })
-  return twin === json ? value : restore(value, JSON.parse(twin))
+  return hasMarks || NEEDS_CARE.test(json) ? rebuild(json, hasMarks) : value
 }
 
 /** As JSON.parse, but an integer whose digits a number would change becomes a bigint. */

@@ -1,5 +1,3 @@
-import { replaceTokens } from './exact-json.js'
-
 export function parseJson(text: string): unknown {
   try {
     return JSON.parse(text)
@@ -27,12 +25,13 @@ const DIGITS_MAX = 4300
 
 /** True for an integer of too many digits, or for another number that would be read as infinity. */
 export function hasHugeNumber(json: string): boolean {
-  let isFound = false
   if (!/\d[eE]\+?\d{3}|(?<!\d)\d{200}/.test(json)) return false
-  replaceTokens(json, (token) => {
-    const digits = token.replace(/^-/, '').trimEnd()
-    isFound ||= /^\d+$/.test(digits) ? digits.length > DIGITS_MAX : Number(digits) === Number.POSITIVE_INFINITY
-    return ''
-  })
-  return isFound
+  let isQuoted = false
+  // Escapes and quotes tell whether digits are inside a string.
+  for (const [token] of json.matchAll(/\\.|"|\d[\d.eE+-]*/g)) {
+    if (token === '"') isQuoted = !isQuoted
+    else if (isQuoted) continue
+    else if (/^\d+$/.test(token) ? token.length > DIGITS_MAX : Number(token) === Number.POSITIVE_INFINITY) return true
+  }
+  return false
 }

@@ -45,7 +45,11 @@ it('agrees with JSON on everything that JavaScript could write before', () => {
     const value = [anyValue(random, leaves)]
     const json = JSON.stringify(value)
     expect([toJson(value), toJson([value, 1n])]).toEqual([json, `[${json},1]`])
-    expect([parseExact(json), parseStored(json)]).toEqual([JSON.parse(json), JSON.parse(json)])
+    for (const parsed of [parseExact(json), parseStored(json)]) {
+      expect(JSON.stringify(parsed)).toBe(json)
+      // JSON.parse is no measure for keys with escapes, as a test below shows.
+      if (!/[\\][^"]*"+:/.test(json)) expect(parsed).toEqual(JSON.parse(json))
+    }
   }
 })
 
@@ -57,6 +61,19 @@ it('gives bigints, numbers and Buffers back from the state with their types', ()
     expect(parseStored(toStored(value))).toEqual(value)
     expect(toJson(parseExact(toStored(value)))).toBe(toJson(value))
   }
+})
+
+// JSON.parse of Node.js 24 fails this.
+it('keeps a key with an escape apart from one that was parsed before', () => {
+  for (const parse of [parseExact, parseStored]) {
+    expect(Object.keys(parse(String.raw`{"a":1,"x\\":2}`) as object)).toEqual(['a', 'x\\'])
+    expect(Object.keys(parse(String.raw`{"a":1,"x\n" :2}`) as object)).toEqual(['a', 'x\n'])
+  }
+})
+
+it('reads a text with millions of escapes', () => {
+  const value = { '\n': '"'.repeat(4_000_000), big: 2n ** 64n }
+  expect(parseStored(toStored(value))).toEqual(value)
 })
 
 it('still serves programs that make a Buffer of what they get', () => {
