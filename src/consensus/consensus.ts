@@ -3,6 +3,7 @@ import type {
   Candidate,
   Certificate,
   ConsensusConfig,
+  Hash,
   Ledger,
   Proposal,
   PublicKey,
@@ -98,6 +99,10 @@ export class Consensus {
   /** True if this attempt's quorum of prevotes has been acted on, so that further prevotes change nothing. */
   hasPrevoteQuorum(seq: number, attempt: number): boolean {
     return seq === this.seq && this.#decision.hasPrevoteQuorum(attempt)
+  }
+  /** False if the core has no use for this proposal. The caller may then drop it, and must not hand it over afterwards. */
+  needsProposal(hash: Hash): boolean {
+    return this.#decision.needsProposal(hash)
   }
   get attempt(): number {
     return this.#decision.attempt

@@ -3,11 +3,11 @@ import type { ConsensusEffect } from './events.js'
 import type { Content, ProposalBook } from './proposal-book.js'
 import type { Timers } from './timers.js'
 
-/** Each validator's claim about a ledger's proposals. A false claim only yields another hash, and is harmless. */
-interface Hints {
-  proposals: Map<PublicKey, Hash[]>
-  /** The attempt of the latest hint. */
-  attempt: number
+/** One validator's claim about a ledger's proposals. A false claim only yields another hash. */
+interface Hint {
+  proposals: Hash[]
+  /** The attempts in which the validator has named the ledger. */
+  attempts: Set<number>
 }
 
 export interface ContentFinderOptions {
@@ -20,10 +20,13 @@ export interface ContentFinderOptions {
   emit: (effect: ConsensusEffect) => void
 }
 
-/** A ledger's hints are dropped this many attempts after the latest hint. */
+/** A hint is dropped this many attempts after it was last given. */
 const ATTEMPTS_KEPT = 32
 
-/** Finds the content of the ledgers that other validators vote on in one seq, and fetches missing proposals. */
+/**
+ * Finds the content of the ledgers that other validators vote on in one seq, and fetches missing proposals. A validator
+ * names at most two ledgers in an attempt, so following only the hints of this attempt bounds what is fetched.
+ */
 export class ContentFinder {
   readonly #seq: number
   readonly #validators: number
@@ -31,9 +34,10 @@ export class ContentFinder {
   readonly #timers: Timers
   readonly #resendMs: number
   readonly #emit: (effect: ConsensusEffect) => void
-  readonly #hints = new Map<Hash, Hints>()
+  readonly #hints = new Map<Hash, Map<PublicKey, Hint>>()
   /** The requests since the last `askAgain`, by ledger and validator. */
   readonly #asked = new Set<string>()
+  #attempt = 0
 
   constructor({ seq, validators, proposals, timers, resendMs, emit }: ContentFinderOptions) {
     this.#seq = seq
@@ -44,25 +48,24 @@ export class ContentFinder {
     this.#emit = emit
   }
 
+  /** @param attempt that of the vote or candidate which brings the hint */
   noteHint(hash: Hash, from: PublicKey, proposals: Hash[], attempt: number): void {
     if (proposals.length === 0 || proposals.length > this.#validators) return
-    let hints = this.#hints.get(hash)
-    if (hints === undefined) {
-      hints = { proposals: new Map(), attempt }
-      this.#hints.set(hash, hints)
-    }
-    hints.proposals.set(from, proposals)
-    hints.attempt = attempt
+    const hints = this.#hints.get(hash) ?? new Map<PublicKey, Hint>()
+    // A ledger has one list of proposals, so only a liar would change its hint.
+    const hint = hints.get(from) ?? { proposals, attempts: new Set() }
+    hint.attempts.add(attempt)
+    this.#hints.set(hash, hints.set(from, hint))
   }
 
   find(hash: Hash): Content | undefined {
     const known = this.#proposals.content(hash)
     if (known !== undefined) return known
-    for (const [validator, proposals] of this.#hints.get(hash)?.proposals ?? []) {
-      const built = this.#proposals.buildFrom(proposals)
+    for (const [validator, hint] of this.#hints.get(hash) ?? []) {
+      const built = this.#proposals.buildFrom(hint.proposals)
       if (built === 'invalid') continue
       if ('missing' in built) {
-        this.#ask(hash, proposals, built.missing, validator)
+        if (hint.attempts.has(this.#attempt)) this.#ask(hash, hint.proposals, built.missing, validator)
         continue
       }
       if (built.ledger.hash === hash) return built
@@ -70,23 +73,42 @@ export class ContentFinder {
     return undefined
   }
 
+  /** Like `find`, for the ledger whose votes close this seq. Its hints of all attempts are followed. */
+  findClosing(hash: Hash): Content | undefined {
+    for (const { attempts } of this.#hints.get(hash)?.values() ?? []) attempts.add(this.#attempt)
+    return this.find(hash)
+  }
+
+  /** The proposals that the hints of this attempt and of the one before name. */
+  named(): Hash[] {
+    const hints = [...this.#hints.values()].flatMap((byValidator) => [...byValidator.values()])
+    const recent = hints.filter(({ attempts }) => attempts.has(this.#attempt) || attempts.has(this.#attempt - 1))
+    return recent.flatMap(({ proposals }) => proposals)
+  }
+
   askAgain(): void {
     this.#asked.clear()
   }
 
-  forget(currentAttempt: number): void {
-    for (const [hash, { attempt }] of this.#hints) {
-      if (attempt < currentAttempt - ATTEMPTS_KEPT) this.#hints.delete(hash)
+  enterAttempt(attempt: number): void {
+    this.#attempt = attempt
+    this.askAgain()
+    for (const [hash, hints] of this.#hints) {
+      for (const [validator, { attempts }] of hints) {
+        for (const given of attempts) if (given < attempt - ATTEMPTS_KEPT) attempts.delete(given)
+        if (attempts.size === 0) hints.delete(validator)
+      }
+      if (hints.size === 0) this.#hints.delete(hash)
     }
   }
 
+  /** Only the hint's author is asked. A false hint can then spoil no request to an honest validator. */
   #ask(ledger: Hash, proposals: Hash[], missing: Hash[], from: PublicKey): void {
     const key = `${ledger} ${from}`
     if (this.#asked.has(key)) return
     this.#asked.add(key)
     this.#proposals.want(proposals)
-    const others = [...(this.#hints.get(ledger)?.proposals.keys() ?? [])].filter((validator) => validator !== from)
-    this.#emit({ type: 'fetch', seq: this.#seq, proposals: missing, from: [from, ...others] })
+    this.#emit({ type: 'fetch', seq: this.#seq, proposals: missing, from })
     // The request may get lost, so the next resend repeats it.
     this.#timers.set('resend', this.#resendMs)
   }

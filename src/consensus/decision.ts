@@ -114,6 +114,10 @@ export class Decision {
     return this.#valid?.attempt === attempt && !(attempt === 0 && this.#mayBeUnanimous(this.#valid))
   }
 
+  needsProposal(hash: Hash): boolean {
+    return this.#proposals.needs(hash)
+  }
+
   // Messages for this seq, signed by members of the UNL
 
   addProposal(proposal: Proposal): void {
@@ -127,7 +131,7 @@ export class Decision {
     // A copy of a counted vote may bring the hint that another copy had lost on its way.
     const counts = this.#votes.add(vote, this.#attempt) || this.#votes.hashOf(vote) === vote.hash
     if (counts && vote.kind === 'prevote' && vote.hash !== null) {
-      this.#contents.noteHint(vote.hash, vote.validator, vote.proposals, this.#attempt)
+      this.#contents.noteHint(vote.hash, vote.validator, vote.proposals, vote.attempt)
     }
   }
 
@@ -136,7 +140,7 @@ export class Decision {
     if (!this.#candidates.isInOrder(candidate)) return
     this.#votes.see(validator, attempt)
     if (this.#candidates.add(candidate, this.#attempt)) {
-      this.#contents.noteHint(hash, validator, proposals, this.#attempt)
+      this.#contents.noteHint(hash, validator, proposals, attempt)
     }
   }
 
@@ -213,7 +217,7 @@ export class Decision {
   #findUnanimous(): Closed | null {
     const { leader, most } = this.#votes.tally(0, 'prevote')
     if (leader === null || most < this.#options.unl.length) return null
-    const content = this.#contents.find(leader)
+    const content = this.#contents.findClosing(leader)
     if (content === undefined || !this.#mayBeUnanimous(content)) return null
     const prevotes = this.#votes.voteSet(this.#seq, 0, 'prevote', leader)
     return { ledger: content.ledger, certificate: { ...prevotes, isUnanimous: true } }
@@ -346,7 +350,7 @@ export class Decision {
     for (const attempt of this.#votes.attempts()) {
       const { leader, most } = this.#votes.tally(attempt, 'precommit')
       if (leader === null || most < this.#quorum) continue
-      const content = this.#contents.find(leader)
+      const content = this.#contents.findClosing(leader)
       if (content === undefined) continue
       return { ledger: content.ledger, certificate: this.#votes.voteSet(this.#seq, attempt, 'precommit', leader) }
     }
@@ -384,11 +388,12 @@ export class Decision {
     this.#candidateMade = false
     this.#votes.forget(attempt)
     this.#candidates.forget(attempt)
-    this.#contents.forget(attempt)
+    this.#contents.enterAttempt(attempt)
     this.#timers.enterAttempt(attempt)
     // An attempt never returns, so its votes need no further guard against repeats.
     this.#voted.clear()
-    this.#proposals.trim((hash) => this.#valid?.ledger.hash === hash || this.#lock?.ledger.hash === hash)
+    const bound = [this.#valid, this.#lock].filter((content) => content !== null)
+    this.#proposals.trim(this.#contents.named(), bound)
   }
 
   #restore(journaled: Journaled): void {
@@ -397,6 +402,7 @@ export class Decision {
       if (attempt > this.#attempt) this.#attempt = attempt
     }
     this.#timers.enterAttempt(this.#attempt)
+    this.#contents.enterAttempt(this.#attempt)
     const last = (kind: VoteKind): boolean => this.#voted.has(`${this.#attempt} ${kind}`)
     this.#step = last('precommit') ? 'precommit' : last('prevote') ? 'prevote' : 'propose'
     this.#lock = journaled.lock

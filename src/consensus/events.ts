@@ -119,8 +119,8 @@ export type ConsensusEffect =
       unl: readonly PublicKey[]
     }
   | { type: 'timer'; timer: Timer; delayMs: number }
-  /** Fetch the proposals that votes name, from the validators that should have them. */
-  | { type: 'fetch'; seq: number; proposals: Hash[]; from: PublicKey[] }
+  /** Fetch proposals from the validator whose vote or candidate names them. */
+  | { type: 'fetch'; seq: number; proposals: Hash[]; from: PublicKey }
   /**
    * Resend this validator's proposal, its candidate of `attempt`, its votes of that attempt and the one before, and the
    * lock's precommit. Also hand them back as events, so that the core counts them after a restart. It ignores duplicates.

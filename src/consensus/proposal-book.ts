@@ -104,11 +104,10 @@ export class ProposalBook {
    */
   buildFrom(hashes: Hash[]): Content | 'invalid' | { missing: Hash[] } {
     if (hashes.length < this.#quorum || new Set(hashes).size !== hashes.length) return 'invalid'
-    const missing = hashes.filter((hash) => !this.#byHash.has(hash))
-    if (missing.length > 0) return { missing }
-    const proposals = hashes.map((hash) => this.#byHash.get(hash) as Proposal)
+    const proposals = hashes.flatMap((hash) => this.#byHash.get(hash) ?? [])
     if (new Set(proposals.map((proposal) => proposal.validator)).size !== proposals.length) return 'invalid'
-    return this.build(proposals)
+    const missing = hashes.filter((hash) => !this.#byHash.has(hash))
+    return missing.length > 0 ? { missing } : this.build(proposals)
   }
 
   /** Allows these proposals to be kept even if their validators have equivocated. */
@@ -116,11 +115,27 @@ export class ProposalBook {
     for (const hash of hashes) this.#wanted.add(hash)
   }
 
-  /** Drops ledgers that nobody needs any more; `needed` are kept. */
-  trim(needed: (hash: Hash) => boolean): void {
-    if (this.#contents.size <= LEDGERS_MAX) return
-    for (const hash of this.#contents.keys()) if (!needed(hash)) this.#contents.delete(hash)
-    this.#built.clear()
-    if (this.#wanted.size > LEDGERS_MAX * LEDGERS_MAX) this.#wanted.clear()
+  /** True if this proposal is held here, or would be kept if it came. */
+  needs(hash: Hash): boolean {
+    return this.#byHash.has(hash) || this.#wanted.has(hash)
+  }
+
+  /**
+   * Drops all but each validator's first proposal, the `named` ones and the `bound` ledgers. An equivocator can bring new
+   * proposals into every attempt, so the old ones must make room.
+   */
+  trim(named: Hash[], bound: Content[]): void {
+    this.#wanted.clear()
+    this.want(named)
+    for (const { ledger } of bound) this.want(ledger.header.proposals)
+    for (const [hash, proposal] of this.#byHash) {
+      if (!this.#wanted.has(hash) && this.#first.get(proposal.validator) !== proposal) this.#byHash.delete(hash)
+    }
+    const isFull = this.#contents.size > LEDGERS_MAX
+    for (const [hash, { proposals }] of this.#contents) {
+      if (bound.some(({ ledger }) => ledger.hash === hash)) continue
+      if (isFull || proposals.some((proposal) => !this.#byHash.has(proposal.hash))) this.#contents.delete(hash)
+    }
+    for (const [key, hash] of this.#built) if (!this.#contents.has(hash)) this.#built.delete(key)
   }
 }

@@ -328,7 +328,7 @@ export class HonestNode implements Peer {
         })
         break
       case 'fetch':
-        this.#fetch(memory, effect.proposals, effect.from)
+        this.#fetch(memory, effect.proposals, [effect.from])
         break
       case 'resend':
         for (const message of this.#ownMessages(effect.attempt)) this.#sendAndFeed(message)

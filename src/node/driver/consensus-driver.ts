@@ -289,15 +289,24 @@ export class ConsensusDriver {
 
   /** Carries out `effects`, then steps through the queue until it is empty. */
   async #run(effects: ConsensusEffect[]): Promise<void> {
+    const { pool } = this.#options
     this.#working = true
     try {
       if (effects.length > 0) await this.#perform(effects)
       while (this.#queue.length > 0 && !this.#stopped) {
         const events = this.silenceEndedBy === null ? [this.#clock(), ...this.#queue] : this.#queue
         this.#queue = []
+        const { seq, attempt } = this
         const due: ConsensusEffect[] = []
-        for (const event of events) for (const effect of this.#core.step(event)) due.push(effect)
+        for (const event of events) {
+          // The core must not lock on a proposal that the pool has dropped meanwhile, since the journal needs its bytes.
+          if (event.type === 'proposal' && pool.whole(event.proposal.hash) === undefined) continue
+          for (const effect of this.#core.step(event)) due.push(effect)
+        }
         if (due.length > 0) await this.#perform(due)
+        if (this.seq === seq && this.attempt > attempt) {
+          pool.dropUnneeded((hash) => this.#core.needsProposal(hash) || this.#own.isInLock(hash))
+        }
       }
     } catch (error) {
       this.#stopped = true

@@ -60,6 +60,11 @@ export class OwnMessages {
     return this.#newest.seq
   }
 
+  /** True for the proposals of the journal's lock. A compaction writes them again, also after a pledge is released. */
+  isInLock(proposal: Hash): boolean {
+    return this.#lock?.ledger.header.proposals.includes(proposal) ?? false
+  }
+
   /** The votes, which the core has to count again after a restart. */
   events(): ConsensusEvent[] {
     return this.#votes.map(({ vote }) => ({ type: 'vote', vote }))

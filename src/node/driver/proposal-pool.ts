@@ -87,12 +87,12 @@ export class ProposalPool {
   readonly #seen = new Map<string, Set<Hash>>()
   /** The two newest user lists of each validator. */
   readonly #userLists = new Map<PublicKey, KnownUsers[]>()
-  /** Running fetches, each with its seq. */
-  readonly #fetches = new Map<AbortController, number>()
+  /** Running fetches. `named` are the proposals that a hint has asked for, and null for the parts of a gossiped one. */
+  readonly #fetches = new Map<AbortController, { seq: number; named: Hash[] | null }>()
   /** Invalid proposals, each with its seq. Further copies from gossip are ignored. */
   readonly #broken = new Map<Hash, number>()
-  /** Counts the proposals fetched for votes, by seq and by the validator that named them. */
-  readonly #wanted = new Map<string, number>()
+  /** The proposals that were fetched for hints, each with its seq. Invalid ones are among them. */
+  readonly #named = new Map<Hash, number>()
   #lastUsersSent: Hash | null = null
   /** Ledgers before this are closed: their proposals are dropped. */
   #oldest = 0
@@ -173,7 +173,8 @@ export class ProposalPool {
       .catch((error: unknown) => {
         // A later ledger's config may allow what the current config forbids.
         const isCurrent = payload.seq <= current
-        if (isCurrent && error instanceof CodecError && error !== INCOMPLETE) this.#broken.set(hash, payload.seq)
+        const isBroken = isCurrent && error instanceof CodecError && error !== INCOMPLETE
+        if (isBroken && !wanted) this.#broken.set(hash, payload.seq)
         this.#options.log.warn(
           `proposal of ${message.signed.key} for ledger ${payload.seq} left out: ${messageOf(error)}`
         )
@@ -186,27 +187,39 @@ export class ProposalPool {
     return work
   }
 
-  /**
-   * Fetches the proposals that votes name, and returns the valid ones.
-   *
-   * @param from the peers to ask, beginning with the validator that named the proposals
-   */
-  async fetch(hashes: Hash[], seq: number, unl: ReadonlySet<PublicKey>, from: PublicKey[]): Promise<Proposal[]> {
+  /** Fetches the proposals that a hint of `namer` names, and returns the valid ones. */
+  async fetch(hashes: Hash[], seq: number, unl: ReadonlySet<PublicKey>, namer: PublicKey): Promise<Proposal[]> {
     const known = hashes.flatMap((hash) => this.#checked.get(hash)?.proposal ?? [])
     const missing = hashes.filter((hash) => !this.#checked.has(hash))
-    if (missing.length === 0) return known
     // A ledger holds one proposal per validator. Without this limit, a voter could make the node fetch any number.
     const open = new Set(unl)
-    const messages = await this.#fetch(missing, seq, from, (key, of) => of === seq && open.delete(key))
-    const taken = messages.map((message) => {
+    const isWanted: IsWanted = (key, of) => of === seq && open.delete(key)
+    const isInvalid = (hash: Hash): boolean => this.#named.has(hash) && !this.#isChecking(hash)
+    const isFalse = missing.some(isInvalid) || !known.every((proposal) => isWanted(proposal.validator, proposal.seq))
+    if (missing.length === 0 || isFalse) return known
+    const taken = (await this.#fetch(missing, seq, [namer], isWanted)).map((message) => {
       const payload = openProposal(message, this.#options.networkId)
       if (payload.seq !== seq || !unl.has(message.signed.key)) return null
-      const isKnown = this.#checked.has(proposalHashOf(message.signed))
-      if (!isKnown && !this.#mayBeWanted(seq, from[0], unl.size)) return null
-      return this.take(message, payload, from, true)
+      this.#named.set(proposalHashOf(message.signed), seq)
+      return this.take(message, payload, [namer], true)
     })
     const proposals = await Promise.all(taken)
     return [...known, ...proposals.filter((proposal) => proposal !== null)]
+  }
+
+  /**
+   * Drops what was fetched for the hints of earlier attempts. Room is made instead of refusing further proposals,
+   * because the next one may be the one on which the others are locked.
+   */
+  dropUnneeded(isNeeded: (hash: Hash) => boolean): void {
+    for (const hash of this.#named.keys()) {
+      if (this.#isChecking(hash) || (this.#checked.has(hash) && isNeeded(hash))) continue
+      this.#named.delete(hash)
+      this.#checked.delete(hash)
+    }
+    for (const [controller, { named }] of this.#fetches) {
+      if (named?.some(isNeeded) === false) controller.abort(new Error('its attempt is over'))
+    }
   }
 
   /** All valid proposals here. */
@@ -233,10 +246,10 @@ export class ProposalPool {
     for (const [hash, { proposal }] of this.#checked) if (proposal.seq < seq) this.#checked.delete(hash)
     for (const [hash, of] of this.#broken) if (of < seq) this.#broken.delete(hash)
     for (const key of this.#seen.keys()) if (Number.parseInt(key, 10) < seq) this.#seen.delete(key)
-    for (const key of this.#wanted.keys()) if (Number.parseInt(key, 10) < seq) this.#wanted.delete(key)
+    for (const [hash, of] of this.#named) if (of < seq) this.#named.delete(hash)
     for (const [hash, until] of this.#batchesSent) if (until < seq) this.#batchesSent.delete(hash)
     this.batches.forgetBefore(seq)
-    for (const [controller, of] of this.#fetches) if (of < seq) controller.abort(new Error('its ledger is closed'))
+    for (const [controller, of] of this.#fetches) if (of.seq < seq) controller.abort(new Error('its ledger is closed'))
   }
 
   /** True if the validator has reached its limit of proposals. The caller can then skip the signature check. */
@@ -251,30 +264,19 @@ export class ProposalPool {
     this.#batchesSent.clear()
   }
 
-  async #fetch(
-    hashes: Hash[],
-    seq: number,
-    from: PublicKey[],
-    isWanted: IsWanted = () => true
-  ): Promise<ProposalMessage[]> {
+  /** @param isWanted null for the parts of a gossiped proposal */
+  async #fetch(hashes: Hash[], seq: number, from: PublicKey[], isWanted: IsWanted | null): Promise<ProposalMessage[]> {
     const controller = new AbortController()
-    this.#fetches.set(controller, seq)
+    this.#fetches.set(controller, { seq, named: isWanted === null ? null : hashes })
     try {
-      return await this.#options.fetch(hashes, from, controller.signal, isWanted)
+      return await this.#options.fetch(hashes, from, controller.signal, isWanted ?? (() => true))
     } finally {
       this.#fetches.delete(controller)
     }
   }
 
-  /**
-   * The quota belongs to the validator that names proposals, not to their proposer. A faulty voter therefore cannot
-   * block a proposal on which others are locked.
-   */
-  #mayBeWanted(seq: number, namer: PublicKey | undefined, validators: number): boolean {
-    const key = `${seq} ${namer}`
-    const count = (this.#wanted.get(key) ?? 0) + 1
-    this.#wanted.set(key, count)
-    return count <= 2 * validators
+  #isChecking(hash: Hash): boolean {
+    return this.#working.get(hash)?.isWhole === true
   }
 
   #admit(seq: number, validator: PublicKey, hash: Hash): boolean {
@@ -347,7 +349,7 @@ export class ProposalPool {
     const known = this.#knownUsers(validator, payload)
     if (!hasAllParts(payload, parts)) {
       const sources = [validator, ...from.filter((peer) => peer !== validator)]
-      const [fetched] = await this.#fetch([proposalHashOf(message.signed)], payload.seq, sources)
+      const [fetched] = await this.#fetch([proposalHashOf(message.signed)], payload.seq, sources, null)
       for (const part of fetched?.parts ?? []) parts.set(partHashOf(part), part)
     }
     const names = partNamesOf(payload)

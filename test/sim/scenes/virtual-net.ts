@@ -1,5 +1,6 @@
 import { onTestFinished, vi } from 'vitest'
 import {
+  type CandidatePayload,
   type ConsensusMessage,
   decodeAttestationPayload,
   decodeCandidatePayload,
@@ -7,22 +8,28 @@ import {
   decodeProposalPayload,
   decodeVotePayload,
   EMPTY_OUTPUTS_ROOT,
+  encodeCandidatePayload,
   encodeConsensusMessage,
+  encodeProposalMessage,
   genesisLedger,
+  type ProposalMessage,
   SIGNING_DOMAINS,
   signPayload,
   type VotePayload,
   voteBytes
 } from '../../../src/codec/index.js'
+import * as pb from '../../../src/codec/pb/sync.js'
 import { type LedgerTip, nextTip, tipOf } from '../../../src/consensus/close-ledger.js'
 import { createKeyPair, Signer } from '../../../src/crypto/index.js'
-import type { ConfigWish, ConsensusConfig, Ledger, PublicKey } from '../../../src/model/index.js'
+import type { ConfigWish, ConsensusConfig, Hash, Ledger, PublicKey } from '../../../src/model/index.js'
 import { WIRE, wireOf } from '../../../src/model/wire.js'
+import type { Network, RequestOptions } from '../../../src/network/index.js'
 import { identifyInputs } from '../../../src/node/driver/batches.js'
 import { ConsensusDriver } from '../../../src/node/driver/consensus-driver.js'
 import { Journal } from '../../../src/node/driver/journal.js'
 import type { ProposalContent } from '../../../src/node/driver/proposal-content.js'
 import { ProposalPool } from '../../../src/node/driver/proposal-pool.js'
+import { ProposalFetcher } from '../../../src/node/requests/proposal-fetcher.js'
 import { MemoryFile } from '../../helpers/memory-file.js'
 import { log, makeConfig } from '../../unit/ledger/chain.js'
 import { TestUser } from '../../unit/node/forwarding/helpers.js'
@@ -55,7 +62,7 @@ export function describeMessage(bytes: Uint8Array) {
 }
 export type Described = ReturnType<typeof describeMessage>
 
-/** A validator with the real driver, intake, pool, journal and signatures. Its disk and contract are stand-ins. */
+/** A validator with the real driver, intake, pool, fetcher, journal and signatures. Its disk and contract are stand-ins. */
 export class Member {
   readonly key: PublicKey
   readonly ledgers: ClosedLedger[] = []
@@ -68,6 +75,9 @@ export class Member {
   tear: (bytes: Uint8Array) => number | null = () => null
   /** Takes the messages instead of a driver. */
   script: ((message: Described, from: Member) => void) | null = null
+  /** Answers a request for proposals. */
+  serve = async (hashes: Hash[], _to: Member): Promise<ProposalMessage[]> =>
+    hashes.flatMap((hash) => this.pool.whole(hash) ?? [])
   readonly #user: TestUser
   #waiting: { inputs: ProposalContent['inputs']; seq: number | null; answer: () => void } | null = null
 
@@ -161,9 +171,15 @@ export class Member {
     return times
   }
 
-  sendVote(vote: Omit<VotePayload, 'networkId'>, to: Member[]): void {
+  sendVote(vote: Omit<VotePayload, 'networkId'>, to: Member[], hint: Hash[] = []): void {
     const signed = signPayload(SIGNING_DOMAINS.vote, voteBytes(this.net.networkId, vote), this.signer)
-    this.send({ type: 'vote', vote: { signed, proposals: [] } }, to)
+    this.send({ type: 'vote', vote: { signed, proposals: hint } }, to)
+  }
+
+  sendCandidate(candidate: Omit<CandidatePayload, 'networkId' | 'validAttempt'>, to: Member[]): void {
+    const payload = encodeCandidatePayload({ networkId: this.net.networkId, validAttempt: null, ...candidate })
+    const signed = signPayload(SIGNING_DOMAINS.candidate, payload, this.signer)
+    this.send({ type: 'candidate', candidate: { signed, prevotes: null } }, to)
   }
 
   send(message: ConsensusMessage, to: Member[]): void {
@@ -172,14 +188,25 @@ export class Member {
 
   #createPool(): ProposalPool {
     const { net, signer } = this
-    return new ProposalPool({
-      ...{ networkId: net.networkId, signer, log },
-      inputBytes: () => GOSSIP_BYTES,
-      fetch: async (hashes, from) => {
-        await sleep(net.fetchMs)
-        return hashes.flatMap((hash) => from.map((key) => net.memberOf(key).pool.whole(hash)).find(Boolean) ?? [])
-      }
+    const network = {
+      publicKey: this.key,
+      report: (peer: PublicKey) => net.errors.push(`${peer} was blamed`),
+      requestStream: (peer: PublicKey, _name: string, body: Uint8Array, options: RequestOptions) =>
+        this.#request(net.memberOf(peer), body, options)
+    }
+    const fetcher = new ProposalFetcher(network as unknown as Network, net.networkId, log)
+    const fetch = fetcher.fetch.bind(fetcher)
+    return new ProposalPool({ networkId: net.networkId, signer, log, inputBytes: () => GOSSIP_BYTES, fetch })
+  }
+
+  async *#request(peer: Member, body: Uint8Array, { signal, timeouts }: RequestOptions): AsyncGenerator<Uint8Array> {
+    const hashes = pb.ProposalsRequest.decode(body).hashes.map((hash) => Buffer.from(hash).toString('hex'))
+    const answer = await new Promise<ProposalMessage[]>((resolve, reject) => {
+      signal?.addEventListener('abort', () => reject(new Error('the request was given up')))
+      setTimeout(() => reject(new Error('the request took too long')), timeouts?.totalMs)
+      void sleep(this.net.fetchMs).then(async () => resolve(await peer.serve(hashes, this)))
     })
+    yield* answer.map(encodeProposalMessage)
   }
 
   #tearableFile(): MemoryFile {

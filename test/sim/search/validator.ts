@@ -183,7 +183,7 @@ export class Validator {
         for (const message of this.#stillCounting(effect.attempt)) this.#around.broadcast(this, message, true)
         break
       case 'fetch':
-        this.#around.fetch(this, effect.proposals, effect.from)
+        this.#around.fetch(this, effect.proposals, [effect.from])
         break
       case 'behind':
         this.#around.behind?.(this, effect.seq, effect.from)

@@ -86,7 +86,7 @@ describe('proposals', () => {
       return hashes.flatMap((hash) => a.pool.whole(hash) ?? [])
     })
     void b.pool.take(gossip, openProposal(gossip, networkId), [a.key])
-    const fetched = b.pool.fetch([proposal.hash], draft.seq, new Set([a.key]), ['other'])
+    const fetched = b.pool.fetch([proposal.hash], draft.seq, new Set([a.key]), 'other')
     const late = new Promise((resolve) => setTimeout(resolve, 1000, 'late'))
     expect(await Promise.race([fetched, late])).toMatchObject([{ hash: proposal.hash }])
   })
@@ -142,14 +142,49 @@ describe('proposals', () => {
     expect(await take(3, true)).not.toBeNull()
   })
 
-  it('that an honest validator names are had, however many others name of the same proposer', async () => {
+  it('that hints name are had without a quota, and dropped once they are not needed', async () => {
     const a = makePool()
     const b = makePool(async (hashes) => hashes.flatMap((hash) => a.pool.whole(hash) ?? []))
-    const unl = new Set([a.key, 'honest'])
-    const create = (timeMs: number) => a.pool.create({ ...draft, timeMs }).proposal.hash
-    for (let timeMs = 1; timeMs <= 10; timeMs++) await b.pool.fetch([create(timeMs)], draft.seq, unl, [a.key])
-    expect(await b.pool.fetch([create(11)], draft.seq, unl, [a.key])).toEqual([])
-    expect(await b.pool.fetch([create(12)], draft.seq, unl, ['honest', a.key])).toHaveLength(1)
+    const hashes = Array.from({ length: 20 }, (_, timeMs) => a.pool.create({ ...draft, timeMs }).proposal.hash)
+    const own = b.pool.create(draft).proposal.hash
+    for (const hash of hashes) expect(await b.pool.fetch([hash], draft.seq, new Set([a.key]), a.key)).toHaveLength(1)
+    b.pool.dropUnneeded((hash) => hash === hashes[3])
+    expect(b.pool.held().map(({ hash }) => hash)).toEqual([own, hashes[3]])
+    expect(await b.pool.fetch([hashes[0]!], draft.seq, new Set([a.key]), a.key)).toHaveLength(1)
+  })
+
+  it('of one hint are one for each validator, however often it is followed', async () => {
+    const a = makePool()
+    const hint = [1, 2, 3].map((timeMs) => a.pool.create({ ...draft, timeMs }).proposal.hash)
+    const isWanted: boolean[] = []
+    const c = makePool(async ([hash], _from, _signal, wants) => {
+      isWanted.push(wants(a.key, draft.seq))
+      return isWanted.at(-1) ? [a.pool.whole(hash!)!] : []
+    })
+    for (const _ of hint) await c.pool.fetch(hint, draft.seq, new Set([a.key, 'other']), a.key)
+    expect(isWanted).toEqual([true, false, false])
+  })
+
+  it('that are invalid are fetched once in an attempt', async () => {
+    const a = makePool()
+    const { proposal, whole } = a.pool.create(draftWithUser('00'.repeat(32), Buffer.from('x')))
+    let requests = 0
+    const b = makePool(async () => {
+      requests++
+      return [whole]
+    })
+    const fetch = () => b.pool.fetch([proposal.hash], draft.seq, new Set([a.key]), a.key)
+    expect([await fetch(), await fetch(), requests]).toEqual([[], [], 1])
+    b.pool.dropUnneeded(() => true)
+    expect([await fetch(), requests]).toEqual([[], 2])
+  })
+
+  it('are no longer asked for once no hint names them', async () => {
+    const signals: AbortSignal[] = []
+    const { pool, key } = makePool((_hashes, _from, signal) => new Promise(() => signals.push(signal)))
+    for (const hash of ['aa', 'bb']) void pool.fetch([hash], draft.seq, new Set([key]), key)
+    pool.dropUnneeded((hash) => hash === 'bb')
+    expect(signals.map(({ aborted }) => aborted)).toEqual([true, false])
   })
 
   it('are refused with a time that leaves none for the ledgers after', () => {

@@ -155,7 +155,7 @@ describe('proposals from peers', () => {
       const { fetcher, sent } = makePeers({ liar: named })
       const fetch: ConstructorParameters<typeof ProposalPool>[0]['fetch'] = (...request) => fetcher.fetch(...request)
       const pool = new ProposalPool({ ...options, signer: makeSigner(), fetch })
-      const found = await pool.fetch(hashesOf(named), 5, unl, ['liar'])
+      const found = await pool.fetch(hashesOf(named), 5, unl, 'liar')
       return [sent.length, found.length]
     }
     const many = Array.from({ length: 8 }, (_, index) => propose(liar, index + 1))

@@ -1,0 +1,91 @@
+import type { Replacement } from '../replacements.js'
+import type { UnitMutant } from '../unit-mutants.js'
+
+const FINDER = 'consensus/content-finder.ts'
+const BOOK = 'consensus/proposal-book.ts'
+const POOL = 'node/driver/proposal-pool.ts'
+const DRIVER = 'node/driver/consensus-driver.ts'
+const SCENES = 'test/sim/scenes/hints.test.ts'
+const RULES = 'test/unit/consensus/hints.test.ts'
+const POOL_TEST = 'test/unit/node/proposal-pool.test.ts'
+
+const ANY_ATTEMPT: Replacement = { file: FINDER, from: 'if (hint.attempts.has(this.#attempt)) this', to: 'this' }
+const POOL_KEEPS_ALL: Replacement = { file: DRIVER, from: 'this.seq === seq && this.attempt > attempt', to: 'false' }
+const BOOK_KEEPS_ALL: Replacement = { file: BOOK, from: ') this.#byHash.delete(hash)', to: ') continue' }
+
+/** Release 0.3 followed the hints of all attempts, and each to every validator that had named its ledger. */
+export const HINTS_OF_RELEASE_3: Replacement[] = [
+  ANY_ATTEMPT,
+  {
+    file: FINDER,
+    from: 'proposals: missing, from }',
+    to: 'proposals: missing, from: [...new Set([from, ...this.#hints.get(ledger).keys()])] }'
+  },
+  { file: POOL, from: 'seq, [namer], isWanted', to: 'seq, namer, isWanted' },
+  { file: POOL, from: 'payload, [namer], true', to: 'payload, namer, true' },
+  { file: POOL, from: 'missing.length === 0 || isFalse', to: 'missing.length === 0' }
+]
+
+/** Release 0.3 kept every proposal, and took only 2n for each validator that named them. */
+export const QUOTA_OF_RELEASE_3: Replacement[] = [
+  POOL_KEEPS_ALL,
+  BOOK_KEEPS_ALL,
+  {
+    file: POOL,
+    from: 'this.#named.set(proposalHashOf(message.signed), seq)',
+    to: `const key = [seq, namer].flat().slice(0, 2).join()
+      const quotas = (this.quotas ??= {})
+      if (!this.#checked.has(proposalHashOf(message.signed)) && (quotas[key] = (quotas[key] ?? 0) + 1) > 2 * unl.size) return null`
+  }
+]
+
+const mutant = (name: string, test: string, ...replacements: Replacement[]): UnitMutant => ({
+  name: `hints: ${name}`,
+  replacements,
+  test
+})
+
+/** Faults in following hints, and in the bound on the proposals that they bring. */
+export const HINT_MUTANTS: UnitMutant[] = [
+  mutant('followed as in release 0.3', SCENES, ...HINTS_OF_RELEASE_3),
+  mutant('the quota of release 0.3', SCENES, ...QUOTA_OF_RELEASE_3),
+  mutant('the pool keeps all that was fetched', SCENES, POOL_KEEPS_ALL),
+  mutant('the core keeps all that was fetched', RULES, BOOK_KEEPS_ALL),
+  mutant('those of other attempts are followed', RULES, ANY_ATTEMPT),
+  mutant('those of the closing ledger expire', RULES, {
+    file: FINDER,
+    from: 'attempts.add(this.#attempt)',
+    to: 'void 0'
+  }),
+  mutant('a validator may change its hint', RULES, { file: FINDER, from: 'hints.get(from) ?? ', to: '' }),
+  mutant('those of the last attempt keep nothing', RULES, {
+    file: FINDER,
+    from: ' || attempts.has(this.#attempt - 1)',
+    to: ''
+  }),
+  mutant('the proposals of a lock are dropped', RULES, {
+    file: BOOK,
+    from: 'this.want(ledger.header.proposals)',
+    to: ';'
+  }),
+  mutant('a ledger outlives its proposals', RULES, {
+    file: BOOK,
+    from: 'isFull || proposals.some',
+    to: 'isFull && proposals.some'
+  }),
+  mutant('one brings many proposals of a validator', POOL_TEST, {
+    file: POOL,
+    from: 'isWanted(proposal.validator, proposal.seq)',
+    to: 'true'
+  }),
+  mutant('an invalid proposal is fetched again and again', POOL_TEST, {
+    file: POOL,
+    from: 'missing.some(isInvalid) || ',
+    to: ''
+  }),
+  mutant('requests outlive their attempt', POOL_TEST, {
+    file: POOL,
+    from: 'named?.some(isNeeded) === false',
+    to: 'false'
+  })
+]
