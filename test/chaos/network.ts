@@ -4,13 +4,12 @@ import { cp, mkdir, mkdtemp, realpath, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { prepareContract } from '../../src/cli/devnet/contract.js'
-import { contractPaths, createContractDir } from '../../src/config/index.js'
+import { contractPaths } from '../../src/config/index.js'
 import { createKeyPair } from '../../src/crypto/index.js'
-import { WIRE } from '../../src/model/wire.js'
 import { NodeProcess } from '../helpers/node-process.js'
 import { findFreePort, HOST } from '../helpers/ports.js'
 import { canMountDisks, mountSmallDisk, releaseDisk } from '../helpers/small-disk.js'
+import { type Build, OWN_BUILD } from './build.js'
 import { LinkProxy } from './link-proxy.js'
 import type { Manifest } from './manifest.js'
 import { buildOtherVersion, type OtherVersion } from './other-version.js'
@@ -38,7 +37,7 @@ export class ChaosNetwork {
   ) {}
 
   /** @param project a contract's folder, which stands in for the manifest's contract */
-  static async create(manifest: Manifest, project?: string): Promise<ChaosNetwork> {
+  static async create(manifest: Manifest, project?: string, build = OWN_BUILD): Promise<ChaosNetwork> {
     const dir = await realpath(await mkdtemp(join(tmpdir(), `hp-chaos-${manifest.seed}-`)))
     const count = manifest.validators + manifest.observers
     const ports: { pubport: number; peerport: number; proxy: number }[] = []
@@ -59,7 +58,7 @@ export class ChaosNetwork {
       ports.map(({ proxy }) => proxy)
     )
     try {
-      await network.#createNodes(ports, project)
+      await network.#createNodes(ports, build, project)
     } catch (error) {
       await network.destroy(false)
       throw error
@@ -67,10 +66,14 @@ export class ChaosNetwork {
     return network
   }
 
-  async #createNodes(ports: { pubport: number; peerport: number; proxy: number }[], project?: string): Promise<void> {
+  async #createNodes(
+    ports: { pubport: number; peerport: number; proxy: number }[],
+    build: Build,
+    project?: string
+  ): Promise<void> {
     const { manifest, dir } = this
     const named = project ?? (manifest.contract === 'book' ? BOOK : manifest.contract)
-    const contract = await prepareContract(named, join(dir, 'build'))
+    const contract = await build.prepareContract(named, join(dir, 'build'))
     const keys = ports.map(() => createKeyPair())
     const unl = keys.slice(0, manifest.validators).map(({ publicKey }) => publicKey)
     const address = (port: number): string => `/ip4/${HOST}/tcp/${port}${manifest.transport === 'ws' ? '/ws' : ''}`
@@ -86,7 +89,7 @@ export class ChaosNetwork {
         this.#mounted.push(index.toString())
       }
       const home = this.hasSmallDisk(index) ? join(dir, `disk${index}`, 'node') : path
-      await createContractDir(home, {
+      await build.createContractDir(home, {
         pubport,
         peerport: isWs ? peerport : 0,
         tcpport: isWs ? 0 : peerport,
@@ -103,7 +106,7 @@ export class ChaosNetwork {
           threshold: manifest.threshold,
           sandbox: manifest.sandbox,
           pubmaxcpm: 0,
-          ...(project !== undefined && { wireversion: WIRE.newest, reads: 'on', ...contract.keys })
+          ...(project !== undefined && { wireversion: build.wireVersion, reads: 'on', ...contract.keys })
         }
       })
       await contract.install(home)
@@ -119,6 +122,7 @@ export class ChaosNetwork {
         await mkdir(join(home, 'log'), { recursive: true })
         symlinkSync(join(dir, `node${index}.log`), node.logPath)
       }
+      node.main = build.main
       this.nodes.push(node)
       this.setClock(index, manifest.clocks[index] ?? { offsetMs: 0, rate: 0 })
       const file = encodeURIComponent(this.#clockFile(index))

@@ -127,10 +127,10 @@ export class Watch {
   }
 
   /** Waits until all nodes stand on the newest ledgers, and these are `seq` or later. */
-  untilInStep(seq: number): Promise<void> {
+  untilInStep(seq: number, timeoutMs = HEAL_MS): Promise<void> {
     const isInStep = (status: NodeStatus | null): boolean =>
       status !== null && status.sync === 'synced' && status.seq >= seq && status.seq >= this.#newest - 2
-    return this.until(`ledger ${seq} on all nodes`, () => this.#statuses.every(isInStep), HEAL_MS)
+    return this.until(`ledger ${seq} on all nodes`, () => this.#statuses.every(isInStep), timeoutMs)
   }
 
   describe(): string {

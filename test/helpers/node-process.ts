@@ -33,6 +33,8 @@ export class NodeProcess {
   nodeFlags: string[] = []
   /** The program for the next start. */
   main = MAIN
+  /** How long `stop` waits before it kills. */
+  stopTimeoutMs = STOP_TIMEOUT_MS
   #child: ChildProcess | null = null
   #exited: Promise<string> = Promise.resolve('never started')
 
@@ -106,7 +108,7 @@ export class NodeProcess {
     const child = this.#child
     if (child === null) return this.#exited
     child.kill('SIGTERM')
-    const timer = setTimeout(() => child.kill('SIGKILL'), STOP_TIMEOUT_MS)
+    const timer = setTimeout(() => child.kill('SIGKILL'), this.stopTimeoutMs)
     const how = await this.#exited
     clearTimeout(timer)
     return how

@@ -1,0 +1,179 @@
+/** The public interfaces, each reduced to what its manual says about the fate of a call. */
+import { randomUUID } from 'node:crypto'
+import type { WebSocket } from 'ws'
+import type { HotPocketClient, HotPocketClientError } from '../../../src/client/node.js'
+import type { NodeProcess } from '../../helpers/node-process.js'
+import type { Random } from '../../sim/random.js'
+import type { Build } from '../build.js'
+import type { Call, Outcome } from './history.js'
+
+export type Reply = Pick<Call, 'outcome' | 'session' | 'node'>
+
+export interface Caller {
+  readonly name: string
+  /** Whether a request may be sent again, and must still run only once. */
+  readonly mayRepeat: boolean
+  /** Returns a function that sends the request, each time that it is called. */
+  prepare(message: string, random: Random): () => Promise<Reply>
+  read(message: string): Promise<Reply>
+  /** Goes on at another node. */
+  move(random: Random): void
+  close(): Promise<void>
+}
+
+/** Some users give up early, which leaves requests of unknown outcome even on a healthy network. */
+const TIMEOUTS_MS = [30, 300, 3000, ...Array<number>(12).fill(20_000)]
+const READ_TIMEOUT_MS = 5000
+
+/** The table "When a request fails" of docs/clients.md. */
+const KIND_OF_CODE: Record<string, Outcome['kind']> = {
+  contract_error: 'refused',
+  no_effect: 'no effect',
+  wrong_clock: 'no effect',
+  input_refused: 'no effect',
+  too_much_unsent: 'no effect',
+  not_connected: 'no effect',
+  unsupported: 'no effect',
+  // The register answers every request and no node lies, so the model will reject these.
+  no_answer: 'answered',
+  answer_dropped: 'answered',
+  bad_answer: 'answered'
+}
+
+/** A user of the JavaScript client. One client is one session. */
+export class LibraryCaller implements Caller {
+  readonly mayRepeat = false
+
+  private constructor(
+    readonly name: string,
+    private readonly client: HotPocketClient,
+    private readonly cut: () => void
+  ) {}
+
+  /** @param network the network's id, if the client is to verify receipts */
+  static async connect(name: string, build: Build, urls: string[], random: Random, network?: string): Promise<Caller> {
+    const open = build.client.wsOpener()
+    let socket: WebSocket | undefined
+    const client = await build.client.HotPocketClient.connect(random.shuffle(urls), {
+      network,
+      patienceMs: random.pick([2000, 10_000]),
+      minDelayMs: 20,
+      maxDelayMs: 300,
+      openWebSocket: (url) => {
+        const opened = open(url)
+        socket = opened as unknown as WebSocket
+        return opened
+      }
+    })
+    client.on('error', () => {})
+    return new LibraryCaller(name, client, () => socket?.terminate())
+  }
+
+  prepare(message: string, random: Random): () => Promise<Reply> {
+    const options = { timeoutMs: random.pick(TIMEOUTS_MS), lifeMs: random.pick([100, 2000, ...Array(8).fill(45_000)]) }
+    return () => this.#reply(this.client.request(message, options))
+  }
+
+  read(message: string): Promise<Reply> {
+    return this.#reply(this.client.read(message, { timeoutMs: READ_TIMEOUT_MS }))
+  }
+
+  /** The client takes the next node when it loses its connection. */
+  move(): void {
+    this.cut()
+  }
+
+  close(): Promise<void> {
+    const closed = this.client.close()
+    this.cut()
+    return closed
+  }
+
+  async #reply(answer: Promise<unknown>): Promise<Reply> {
+    try {
+      return { outcome: { kind: 'answered', text: String(await answer) }, session: this.name }
+    } catch (error) {
+      if ((error as Error).name !== 'HotPocketClientError') throw error
+      const { code, message } = error as HotPocketClientError
+      const outcome = { kind: KIND_OF_CODE[code] ?? 'unknown', text: code === 'contract_error' ? message : code }
+      return { outcome, session: this.name }
+    }
+  }
+}
+
+export const httpUrlOf = (node: NodeProcess): string => node.userUrl.replace(/^ws/, 'http')
+
+/** The table "Errors" of docs/http.md. */
+const KIND_OF_EFFECT: Record<string, Outcome['kind']> = { none: 'no effect', refused: 'not taken' }
+
+export async function post(
+  node: NodeProcess,
+  path: string,
+  body: string,
+  timeoutMs: number,
+  headers: Record<string, string> = {},
+  onLedger?: (seq: number) => void
+): Promise<Outcome> {
+  let response: Response
+  let text: string
+  try {
+    const signal = AbortSignal.timeout(timeoutMs)
+    response = await fetch(`${httpUrlOf(node)}/v1/${path}`, { method: 'POST', headers, body, signal })
+    text = await response.text()
+  } catch (error) {
+    return { kind: 'unknown', text: (error as Error).name === 'TimeoutError' ? 'timeout' : 'connection lost' }
+  }
+  onLedger?.(Number(response.headers.get('HP-Ledger')))
+  if (response.ok) return { kind: 'answered', text }
+  const { error, effect, reason } = JSON.parse(text) as { error: string; effect: string; reason: string }
+  if (error === 'contract_error') return { kind: 'refused', text: reason }
+  return { kind: KIND_OF_EFFECT[effect] ?? 'unknown', text: error }
+}
+
+/** A user of plain HTTP, who gives each request an Idempotency-Key. */
+export class HttpCaller implements Caller {
+  readonly mayRepeat = true
+  #node: NodeProcess
+  #highestLedger = 0
+
+  /** @param isSession whether reads ask for the highest ledger that the user has seen */
+  constructor(
+    readonly name: string,
+    private readonly nodes: NodeProcess[],
+    random: Random,
+    private readonly isSession: boolean
+  ) {
+    this.#node = random.pick(nodes)
+  }
+
+  prepare(message: string, random: Random): () => Promise<Reply> {
+    const headers = { 'Idempotency-Key': `${Math.floor(Date.now() / 1000)}-${randomUUID()}` }
+    return () => this.#post('request', message, random.pick(TIMEOUTS_MS), headers)
+  }
+
+  read(message: string): Promise<Reply> {
+    return this.#post(
+      'read',
+      message,
+      READ_TIMEOUT_MS,
+      this.isSession ? { 'HP-After': String(this.#highestLedger) } : {}
+    )
+  }
+
+  move(random: Random): void {
+    this.#node = random.pick(this.nodes)
+  }
+
+  async close(): Promise<void> {}
+
+  async #post(path: string, body: string, timeoutMs: number, headers: Record<string, string>): Promise<Reply> {
+    const node = this.#node
+    const processOf = () => (node.isRunning ? `node ${this.nodes.indexOf(node)} (pid ${node.pid})` : undefined)
+    const before = processOf()
+    const outcome = await post(node, path, body, timeoutMs, headers, (seq) => {
+      this.#highestLedger = Math.max(this.#highestLedger, seq)
+    })
+    const session = this.isSession ? this.name : undefined
+    return { outcome, session, node: processOf() === before ? before : undefined }
+  }
+}

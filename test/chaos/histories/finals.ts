@@ -1,0 +1,50 @@
+/** Asks a healed network what it holds in the end. */
+import { setTimeout as delay } from 'node:timers/promises'
+import type { NodeProcess } from '../../helpers/node-process.js'
+import type { Watch } from '../watch.js'
+import { post } from './callers.js'
+import type { FinalState, History } from './history.js'
+import { CELLS, type Look, messageOf } from './register.js'
+
+const PAGE = 5000
+const CALL_MS = 40_000
+const LOOK_AT_ALL: Look = { verb: 'look', id: 'final', first: 0, count: CELLS }
+
+export async function askFinals(
+  nodes: NodeProcess[],
+  watch: Watch,
+  patienceMs: number
+): Promise<Pick<History, 'finals' | 'order'>> {
+  /** These messages change nothing, so they are sent again until the contract has replied. */
+  const ask = async (node: NodeProcess, path: string, message: string): Promise<string> => {
+    const endMs = performance.now() + patienceMs
+    for (;;) {
+      const { kind, text } = await post(node, path, message, CALL_MS)
+      if (kind === 'answered') return text
+      if (kind === 'refused' || performance.now() > endMs) {
+        throw new Error(`the node in ${node.dir} does not answer the ${path} "${message}": ${text}`)
+      }
+      watch.check()
+      await delay(500)
+    }
+  }
+  const askLog = async (node: NodeProcess, path: string): Promise<string[]> => {
+    const log: string[] = []
+    for (;;) {
+      const page = await ask(node, path, `order final ${log.length} ${PAGE}`)
+      const ids = page === '-' ? [] : page.split(' ')
+      log.push(...ids)
+      if (ids.length < PAGE) return log
+    }
+  }
+
+  const finals: FinalState[] = []
+  for (const [index, node] of nodes.entries()) {
+    // A read includes what its node has answered, so after this request the node must have everything.
+    await ask(node, 'request', messageOf({ ...LOOK_AT_ALL, count: 1 }))
+    const answer = await ask(node, 'read', messageOf(LOOK_AT_ALL))
+    finals.push({ node: `node ${index}`, command: LOOK_AT_ALL, answer, log: await askLog(node, 'read') })
+  }
+  // The order comes last, so that it holds every write that anybody has seen.
+  return { finals, order: await askLog(nodes[0] as NodeProcess, 'request') }
+}

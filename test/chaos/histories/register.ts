@@ -1,0 +1,98 @@
+/**
+ * What the register must do. Its contracts are in test/fixtures/register. It has numbered cells of text, and a log of
+ * the ids of the writes that have taken effect. The length of that log is the register's position.
+ *
+ * - `write ID FIRST COUNT STEP SIZE ENDING PADDING` fills COUNT cells with SIZE bytes each, or deletes them if SIZE is 0.
+ * - `look ID FIRST COUNT` lists a range of cells.
+ * - `order ID FIRST COUNT` answers with that part of the log, or with `-` if it is empty.
+ *
+ * A write or a look answers with the position before it, and a digest. The digest covers the whole message, the cells
+ * that it found, and the digest of the last write. So it fits only one order of all earlier writes.
+ */
+import { createHash } from 'node:crypto'
+
+export const CELLS = 4096
+
+/**
+ * What a write does after it has made its changes. Only `answer` lets them stay. A new ending needs a row here, and a
+ * line in each contract.
+ *
+ * `weight` says how often users choose it. `reply` is the one reply that the contract may give: the register's answer,
+ * that answer as a refusal, a failure in the library's words, or none. Any request may also end without a reply.
+ */
+export const ENDINGS = {
+  answer: { weight: 70, reply: 'answer' },
+  refuse: { weight: 20, reply: 'refusal' },
+  throw: { weight: 9, reply: 'failure' },
+  /** The program exits, which fails the whole ledger. */
+  exit: { weight: 0.5, reply: 'none' },
+  /** Each node writes something else, which makes the ledger void. */
+  differ: { weight: 0.5, reply: 'none' }
+} as const satisfies Record<string, { weight: number; reply: ReplyKind }>
+
+export type ReplyKind = 'answer' | 'refusal' | 'failure' | 'none'
+export type Ending = keyof typeof ENDINGS
+
+export interface Look {
+  verb: 'look'
+  id: string
+  first: number
+  count: number
+}
+
+export interface Write extends Omit<Look, 'verb'> {
+  verb: 'write'
+  step: number
+  size: number
+  ending: Ending
+  /** Bytes that only make the message longer. */
+  padding: number
+}
+
+export type Command = Look | Write
+
+export function messageOf(command: Command): string {
+  const start = `${command.verb} ${command.id} ${command.first} ${command.count}`
+  if (command.verb === 'look') return start
+  return `${start} ${command.step} ${command.size} ${command.ending} ${''.padEnd(command.padding, command.id)}.`
+}
+
+/** The position that an answer names, or null if the text is no answer of the register. */
+export function positionOf(answer: string): number | null {
+  return /^\d+ [0-9a-f]{16}$/.test(answer) ? Number.parseInt(answer, 10) : null
+}
+
+export class Register {
+  readonly #cells = new Map<number, string>()
+  #position = 0
+  #digest = '-'
+
+  /** The answer that `command` gets now. Nothing changes. */
+  answer(command: Command): string {
+    return `${this.#position} ${this.#run(command).digest}`
+  }
+
+  apply(write: Write): void {
+    const { digest, written } = this.#run(write)
+    for (const [cell, text] of written) this.#cells.set(cell, text)
+    this.#digest = digest
+    this.#position++
+  }
+
+  /** A deleted cell has the empty text. */
+  #run(command: Command): { digest: string; written: Map<number, string> } {
+    const hash = createHash('sha256').update(`${this.#position} ${this.#digest}\n${messageOf(command)}\n`)
+    const written = new Map<number, string>()
+    for (let done = 0; done < command.count; done++) {
+      if (command.verb === 'look') {
+        const text = this.#cells.get(command.first + done)
+        if (text) hash.update(`${text}\n`)
+      } else {
+        const cell = (command.first + done * command.step) % CELLS
+        hash.update(`${written.get(cell) ?? this.#cells.get(cell) ?? ''}\n`)
+        written.set(cell, ''.padEnd(command.size, `${command.id}:${cell};`))
+      }
+    }
+    return { digest: hash.digest('hex').slice(0, 16), written }
+  }
+}

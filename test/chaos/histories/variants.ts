@@ -1,0 +1,64 @@
+import { execFile, spawnSync } from 'node:child_process'
+import { cp, readFile, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { promisify } from 'node:util'
+import type { Build } from '../build.js'
+
+const LIBRARIES = {
+  python: { source: 'register.py', target: 'bin/contract.py', tool: ['python3', '--version'] },
+  node: { source: 'register.mjs', target: 'bin/contract.mjs', tool: ['node', '--version'] },
+  go: { source: 'register.go', target: 'contract.go', tool: ['go', 'version'] }
+} as const
+
+export interface Variant {
+  name: string
+  library: keyof typeof LIBRARIES
+  store: 'state' | 'db'
+  isResident: boolean
+}
+
+/** Go's library has no database. */
+const STORES = [
+  ['python', 'db'],
+  ['node', 'state'],
+  ['go', 'state'],
+  ['node', 'db'],
+  ['python', 'state']
+] as const
+
+export const VARIANTS: Variant[] = [true, false].flatMap((isResident) =>
+  STORES.map(([library, store]) => ({
+    name: `${library}-${store}${isResident ? '' : '-oneshot'}`,
+    library,
+    store,
+    isResident
+  }))
+)
+
+const works = (program: string, ...args: string[]): boolean => spawnSync(program, args).status === 0
+
+/** Why this machine cannot run a variant, or null. */
+export function lackOf({ library, store }: Variant, packages?: string): string | null {
+  const [program, flag] = LIBRARIES[library].tool
+  if (!works(program, flag)) return `needs ${program}`
+  if (library !== 'node' || store !== 'db' || packages !== undefined) return null
+  return works('node', '-e', 'require("node:sqlite")') ? null : 'needs Node.js 22.15 or later, or better-sqlite3'
+}
+
+/**
+ * Makes a project with the library of `build`, and puts the register into it.
+ *
+ * @param packages a folder node_modules with better-sqlite3
+ */
+export async function writeRegister(project: string, variant: Variant, build: Build, packages?: string): Promise<void> {
+  const { library, store, isResident } = variant
+  const { source, target } = LIBRARIES[library]
+  await promisify(execFile)(process.execPath, [build.main, 'init', project, '--template', library])
+  const text = await readFile(new URL(`../../fixtures/register/${source}`, import.meta.url), 'utf8')
+  await writeFile(join(project, target), text.replace(/STORE = (["'])state\1/, `STORE = $1${store}$1`))
+  const path = join(project, 'contract.json')
+  await writeFile(path, JSON.stringify({ ...JSON.parse(await readFile(path, 'utf8')), resident: isResident }))
+  if (packages !== undefined && library === 'node' && store === 'db') {
+    await cp(packages, join(project, 'bin/node_modules'), { recursive: true, dereference: true })
+  }
+}

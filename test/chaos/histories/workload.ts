@@ -1,0 +1,137 @@
+import { setTimeout as delay } from 'node:timers/promises'
+import { Random } from '../../sim/random.js'
+import type { Caller, Reply } from './callers.js'
+import type { Call } from './history.js'
+import { CELLS, type Command, ENDINGS, type Ending, type Look, messageOf, type Write } from './register.js'
+
+/** Each user does several things at a time. One lane makes no requests, so it goes on while the others wait. */
+const LANES = [{ requests: 1 }, { requests: 1 }, { requests: 0 }]
+/** The default of `pubmaxsize`. */
+const MESSAGE_BYTES = 1024 * 1024
+const REPEATS = 3
+/** Every call has a timeout far below this, so only a client that hangs reaches it. */
+const HUNG_MS = 600_000
+
+/** Picks a value by its weight. */
+function weighted<T>(random: Random, choices: [weight: number, value: T][]): T {
+  let left = random.fraction() * choices.reduce((sum, [weight]) => sum + weight, 0)
+  for (const [weight, value] of choices) {
+    left -= weight
+    if (left < 0) return value
+  }
+  throw new Error('nothing to choose from')
+}
+
+/** Most commands meet in the first few cells. A few span much of the register. */
+function drawCells(random: Random): { first: number; count: number } {
+  const most = weighted(random, [
+    [80, 8],
+    [12, 200],
+    [8, CELLS]
+  ])
+  return { first: random.between(0, (random.chance(0.6) ? 32 : CELLS) - 1), count: random.between(1, most) }
+}
+
+const drawLook = (random: Random, id: string): Look => ({ verb: 'look', id, ...drawCells(random) })
+
+function drawWrite(random: Random, id: string): Write {
+  const cells = drawCells(random)
+  const size = weighted(random, [
+    [10, 0],
+    [30, random.between(1, 100)],
+    [55, random.between(100, 2500)],
+    [cells.count <= 8 ? 5 : 0, random.between(2500, 100_000)]
+  ])
+  const endings = Object.keys(ENDINGS) as Ending[]
+  const ending = weighted(
+    random,
+    endings.map((name) => [ENDINGS[name].weight, name])
+  )
+  const padding = weighted(random, [
+    [95, 0],
+    [3, random.between(0, 100_000)],
+    [1, random.between(0, MESSAGE_BYTES)],
+    [1, MESSAGE_BYTES + random.between(-400, 100)]
+  ])
+  return { verb: 'write', id, ...cells, step: random.pick([1, 1, 7, 64, 1021]), size, ending, padding }
+}
+
+/** Users who do random work, and note each call. The seed fixes what each of them tries, but not when. */
+export class Workload {
+  readonly calls: Call[] = []
+  moves = 0
+  #isOver = false
+
+  /** @param pauseMs the mean pause between two steps of a lane */
+  constructor(
+    private readonly callers: Caller[],
+    private readonly seed: number,
+    private readonly pauseMs: number,
+    private readonly now: () => number
+  ) {}
+
+  /** The users work while `work` runs. All their calls have ended afterwards. */
+  async during(work: () => Promise<void>): Promise<void> {
+    const seeds = new Random(this.seed)
+    const end = (): void => {
+      this.#isOver = true
+    }
+    const lanes = this.callers.flatMap((caller) =>
+      LANES.map(({ requests }, lane) =>
+        this.#lane(caller, `${caller.name}.${lane}`, requests, new Random(seeds.between(0, 2 ** 31)))
+      )
+    )
+    // A fault that is under way must end before the network is taken down.
+    for (const result of await Promise.allSettled([work().finally(end), ...lanes])) {
+      if (result.status === 'rejected') throw result.reason
+    }
+  }
+
+  async #lane(caller: Caller, name: string, requests: number, seeds: Random): Promise<void> {
+    for (let step = 0; !this.#isOver; step++) {
+      // Each step has its own generator, so that its outcome does not change the later steps.
+      const random = new Random(seeds.between(0, 2 ** 31))
+      const id = `${name}.${step}`
+      await weighted(random, [
+        [55 * requests, () => this.#request(caller, drawWrite(random, id), random)],
+        [8 * requests, () => this.#request(caller, drawLook(random, id), random)],
+        [25, () => this.#read(caller, drawLook(random, id))],
+        [1, () => this.#read(caller, { ...drawWrite(random, id), ending: 'answer', padding: 0 })],
+        [5, async () => this.#move(caller, random)]
+      ])()
+      // Half of the steps follow at once, as they do in a program.
+      if (random.chance(0.5)) await delay(random.between(0, 4 * this.pauseMs))
+    }
+  }
+
+  #move(caller: Caller, random: Random): void {
+    this.moves++
+    caller.move(random)
+  }
+
+  async #request(caller: Caller, command: Command, random: Random): Promise<void> {
+    const send = caller.prepare(messageOf(command), random)
+    for (let sent = 1; ; sent++) {
+      const { kind } = (await this.#note(caller, false, command, send)).outcome
+      // Users repeat what is in doubt. Now and then they repeat what is certain, as after an answer that was lost.
+      const chance = kind === 'unknown' || kind === 'not taken' ? 0.8 : 0.1
+      if (!caller.mayRepeat || sent > REPEATS || this.#isOver || !random.chance(chance)) return
+      this.#move(caller, random)
+    }
+  }
+
+  async #read(caller: Caller, command: Command): Promise<void> {
+    await this.#note(caller, true, command, () => caller.read(messageOf(command)))
+  }
+
+  async #note(caller: Caller, isRead: boolean, command: Command, call: () => Promise<Reply>): Promise<Reply> {
+    const startMs = this.now()
+    let timer: NodeJS.Timeout | undefined
+    const hung = new Promise<never>((_, reject) => {
+      timer = setTimeout(() => reject(new Error(`the call ${command.id} ignores its timeout`)), HUNG_MS)
+    })
+    const reply = await Promise.race([call(), hung]).finally(() => clearTimeout(timer))
+    this.calls.push({ user: caller.name, isRead, command, startMs, endMs: this.now(), ...reply })
+    return reply
+  }
+}
