@@ -2,7 +2,14 @@ import { describeExports } from './exports.js'
 import { describePython } from './python.js'
 
 const GROUPS = {
-  'Connect, request and read': ['HotPocketClient', 'ClientOptions', 'Message', 'CallOptions', 'RequestOptions'],
+  'Connect, request and read': [
+    'HotPocketClient',
+    'ClientOptions',
+    'Message',
+    'CallOptions',
+    'ReadOptions',
+    'RequestOptions'
+  ],
   Errors: ['HotPocketClientError', 'ClientErrorCode'],
   Keys: ['loadOrCreateKeyFile', 'loadOrCreateStoredKey', 'KeyPair'],
   Events: ['Subscription', 'ContractEvent', 'SubscribeOptions', 'Gap'],

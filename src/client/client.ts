@@ -20,6 +20,7 @@ import { closedError, discard, type OpenConnection, openConnection } from './han
 import { type KeyPair, webKeyTools } from './keys.js'
 import { readNotice } from './messages.js'
 import { type ClientOptions, checkKeyPair, checkUrls, type Settings, withDefaults } from './options.js'
+import { afterOf, type ReadHost, type ReadOptions, readAnywhere } from './reading.js'
 import { PendingRequests, sendRequest } from './requests.js'
 import { BatchMaker, type Executed } from './signed/batch.js'
 import { Echoes } from './signed/echoes.js'
@@ -34,7 +35,7 @@ import {
 } from './signed/request.js'
 import { Sends } from './signed/sends.js'
 import { checkSlips } from './slips.js'
-import { type CallOptions, type Ending, Waiters, withDeadline } from './waiting.js'
+import { type Ending, Waiters, withDeadline } from './waiting.js'
 import { OPEN } from './web-socket.js'
 
 export type { ClientEvents, ClientOptions, Output }
@@ -65,6 +66,7 @@ export class HotPocketClient {
   readonly #sends: Sends
   readonly #echoes: Echoes
   readonly #subscriptions: Subscriptions
+  readonly #readHost: ReadHost
   readonly #backoff: ReconnectBackoff
   readonly #detachSignal: () => void
   /** `on(name, listener)` listens for one of the `ClientEvents`. */
@@ -97,7 +99,15 @@ export class HotPocketClient {
     this.#echoes = new Echoes(this.#emitter, this.#options)
     LINES.set(this, this.#line)
     const listens = () => this.#emitter.hasListeners('message') || this.#emitter.hasListeners('output')
-    this.#subscriptions = new Subscriptions({ line: this.#line, otherNodes: reconnect ? urls.length - 1 : 0, listens })
+    const otherNodes = reconnect ? urls.length - 1 : 0
+    this.#subscriptions = new Subscriptions({ line: this.#line, otherNodes, listens })
+    this.#readHost = {
+      otherNodes,
+      connect: (signal) => this.#readsOf(signal),
+      // Leaving would cost unsigned requests their answers.
+      leave: (reads, reason) => this.#connection?.reads !== reads || (this.#requests.size === 0 && this.#leave(reason)),
+      isEnded: () => this.#isEnded
+    }
     this.on = (name, listener) => {
       const off = this.#emitter.on(name, listener)
       this.#subscriptions.listenerAdded()
@@ -129,6 +139,11 @@ export class HotPocketClient {
   /** The address of the current node, or null while the client is disconnected. */
   get url(): string | null {
     return this.#connection?.url ?? null
+  }
+
+  /** The newest ledger that this client has seen in an answer, an output, an event or a read. Its reads include that ledger. */
+  get seenSeq(): number {
+    return this.#line.seen.seq
   }
 
   /** The random text that the node sent for this connection, or null. It is part of the ids of unsigned inputs. */
@@ -192,27 +207,18 @@ export class HotPocketClient {
   }
 
   /**
-   * Asks one node, which runs the contract on the last agreed state and changes nothing. A contract without a library
-   * gets the message as a line.
+   * Asks one node, which runs the contract on the last agreed state and changes nothing. That state includes all
+   * that this client has seen, at any node. A contract without a library gets the message as a line.
    */
-  async read<Answer = unknown>(message: Message, options: CallOptions = {}): Promise<Answer> {
+  async read<Answer = unknown>(message: Message, options: ReadOptions = {}): Promise<Answer> {
     return decodeAnswer(answerOfRead((await this.readRaw(encodeLine(message), options)).bytes)) as Answer
   }
 
   /** Like `read`, but input and output pass byte for byte. */
-  readRaw(input: string | Uint8Array, options: CallOptions = {}): Promise<Output> {
+  readRaw(input: string | Uint8Array, options: ReadOptions = {}): Promise<Output> {
     return withDeadline(options, async (signal) => {
-      for (let isRepeated = false; ; isRepeated = true) {
-        while (this.#connection?.socket.readyState !== OPEN) await this.#waitForConnection(signal)
-        try {
-          const bytes = await this.#connection.reads.read(encodeMessage(input), signal)
-          return { bytes, text: tryDecodeText(bytes) }
-        } catch (error) {
-          // A read has no effect, so it is retried after a lost connection. It is retried only once, as it may be the
-          // cause.
-          if (isRepeated || this.#isEnded || (error as HotPocketClientError).code !== 'closed') throw error
-        }
-      }
+      const bytes = await readAnywhere(this.#readHost, encodeMessage(input), afterOf(options), signal)
+      return { bytes, text: tryDecodeText(bytes) }
     })
   }
 
@@ -225,6 +231,11 @@ export class HotPocketClient {
     options: SubscribeOptions<State> = {}
   ): Promise<Subscription<Value>> {
     return this.#subscriptions.open(topics, options)
+  }
+
+  #readsOf(signal: Ending): ReturnType<ReadHost['connect']> {
+    if (this.#connection?.socket.readyState === OPEN) return this.#connection.reads
+    return this.#waitForConnection(signal).then(() => this.#readsOf(signal))
   }
 
   async #waitForConnection(signal: Ending): Promise<void> {
@@ -296,6 +307,7 @@ export class HotPocketClient {
       notices: [...new Set([...notices, ...OWN_NOTICES])],
       recoveries,
       network,
+      seen: this.#line.seen,
       timeoutMs: connectTimeoutMs,
       signal: this.#abort.signal
     })
@@ -349,6 +361,7 @@ export class HotPocketClient {
   #leave(reason: string): boolean {
     const connection = this.#connection
     if (connection === null || this.#isEnded || !this.#options.reconnect) return false
+    connection.reads.isLeft = true
     discard(connection.socket)
     this.#lose(connection.url, 1006, reason)
     return true

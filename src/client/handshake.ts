@@ -5,10 +5,12 @@ import { HotPocketClientError } from './errors.js'
 import type { KeyPair, KeyTools } from './keys.js'
 import { encodeHelo, readChallenge, readNotice } from './messages.js'
 import { PendingReads, READ_TAG_BYTES } from './reads.js'
+import type { Seen } from './seen.js'
 import { cannotSign, checkNetwork } from './signed/terms.js'
 import { OPEN, type OpenWebSocket, type WebSocketLike } from './web-socket.js'
 
 export interface HandshakeOptions {
+  seen?: Seen
   keyPair: KeyPair
   keyTools: KeyTools
   openWebSocket: OpenWebSocket
@@ -58,7 +60,7 @@ export async function openConnection(url: string, options: HandshakeOptions): Pr
     const tags = [bytesToHex(readTag), bytesToHex(callTag)] as const
     socket.send(encodeHelo(challenge, keyPair.publicKey, timestampS, bytesToHex(signature), options.notices, ...tags))
     const backlog = options.network === undefined ? [] : await awaitNetwork(socket, url, options, options.network)
-    const reads = new PendingReads(socket, readTag)
+    const reads = new PendingReads(socket, readTag, options.seen)
     return { socket, url, challenge, reads, calls: new Calls(url, socket, callTag), backlog }
   } catch (error) {
     discard(socket)

@@ -9,6 +9,7 @@ export type { Message } from './frames.js'
 export { type KeyPair, type KeyTools, webKeyTools } from './keys.js'
 export type { Notice } from './messages.js'
 export { QuorumClient, type QuorumOptions } from './quorum-client.js'
+export type { ReadOptions } from './reading.js'
 export {
   type Proven,
   ReceiptError,

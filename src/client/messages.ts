@@ -74,7 +74,8 @@ export function encodeHelo(
   callTag?: string
 ): string {
   const asked = notices.length === 0 ? {} : { notices }
-  return JSON.stringify({ type: 'helo', challenge, pubkey, timestamp: timestampS, sig, ...asked, readTag, callTag })
+  const tags = { readTag, callTag, ...(readTag !== undefined && { positions: true }) }
+  return JSON.stringify({ type: 'helo', challenge, pubkey, timestamp: timestampS, sig, ...asked, ...tags })
 }
 
 /** The notice in a text message, null when the text is an output. */

@@ -3,11 +3,13 @@ import { HotPocketClientError } from './errors.js'
 import { answerOfRead, copyMessage, encodeLine, type Frame, isSameBytes, type Message } from './frames.js'
 import { webKeyTools } from './keys.js'
 import { type ClientOptions, checkUrls, withDefaults } from './options.js'
+import { afterOf, type ReadOptions } from './reading.js'
 import { sendRequest } from './requests.js'
+import { Seen } from './seen.js'
 import type { Executed } from './signed/batch.js'
 import { QuorumSigner } from './signed/quorum-signer.js'
 import { lifeOf, type RequestOptions, resultOf, type WithReceipt } from './signed/request.js'
-import { type CallOptions, type Ending, forkSignal, withDeadline } from './waiting.js'
+import { type Ending, forkSignal, withDeadline } from './waiting.js'
 import { type Witness, Witnesses } from './witnesses.js'
 
 /** The options of `QuorumClient.connect`. */
@@ -32,6 +34,8 @@ const delay = (ms: number): Promise<void> => new Promise((resolve) => setTimeout
  * request goes to all nodes, and runs once.
  */
 export class QuorumClient {
+  readonly #seen = new Seen()
+
   private constructor(
     /** The user as the contract sees it, in 64 hex digits. */
     readonly publicKey: string,
@@ -64,6 +68,11 @@ export class QuorumClient {
     return new QuorumClient(keyPair.publicKey, agree, witnesses, signer)
   }
 
+  /** The newest ledger that this client has seen. Its reads include that ledger. */
+  get seenSeq(): number {
+    return this.#seen.seq
+  }
+
   /** Like `HotPocketClient.request`. Rejects with `no_agreement` if fewer than `agree` nodes give the same answer. */
   request<Answer = unknown>(message: Message, options: RequestOptions & { receipt: true }): Promise<WithReceipt<Answer>>
   request<Answer = unknown>(message: Message, options?: RequestOptions): Promise<Answer>
@@ -79,14 +88,16 @@ export class QuorumClient {
       // One verified receipt is proof enough, whatever the other nodes say.
       const proven = Promise.any(outcomes).catch(() => agreed)
       const denied = agreed.catch((error) => (error?.code === 'no_agreement' ? proven : Promise.reject(error)))
-      return resultOf(await Promise.race([proven, denied]), options)
+      const executed = await Promise.race([proven, denied])
+      this.#seen.raise(executed.seq)
+      return resultOf(executed, options)
     })
   }
 
   #sendUnsigned(payload: Uint8Array, witnesses: Witness[], signal: Ending): Promise<Executed> {
     const carrier = witnesses[0] as Witness
     const request = sendRequest(carrier.client, 'confirm', payload)
-    const answers = witnesses.map(({ requests }) => requests.wait(request, signal).then(asExecuted))
+    const answers = witnesses.map((witness) => witness.requests.wait(request, signal).then(asExecuted(witness)))
     const agreed = new Promise<Executed>((resolve, reject) => {
       this.#count(answers, signal).then(resolve, reject)
       // The other nodes never hear of a request that the carrier refuses.
@@ -99,12 +110,15 @@ export class QuorumClient {
   }
 
   /** Like `HotPocketClient.read`, but every connected node runs the read. */
-  read<Answer = unknown>(message: Message, options: CallOptions = {}): Promise<Answer> {
+  read<Answer = unknown>(message: Message, options: ReadOptions = {}): Promise<Answer> {
     return withDeadline(options, async (signal) => {
       const line = encodeLine(message)
       const fork = forkSignal(signal)
-      const ask = async ({ client }: Witness) =>
-        asExecuted(answerOfRead((await client.readRaw(line, { ...options, signal: fork() })).bytes))
+      const after = Math.max(afterOf(options), this.#seen.seq)
+      const ask = async (witness: Witness) => {
+        const { bytes } = await witness.client.readRaw(line, { ...options, after, signal: fork() })
+        return asExecuted(witness)(answerOfRead(bytes))
+      }
       for (let attempt = 1; ; attempt++) {
         try {
           const witnesses = await this.witnesses.gather(this.agree, signal)
@@ -131,7 +145,10 @@ export class QuorumClient {
       const take = (vote: Vote): void => {
         if (signal.aborted) return void reject(signal.reason)
         votes.push(vote)
-        most = Math.max(most, votes.filter((other) => isSameVote(vote, other)).length)
+        const alike = votes.filter((other) => isSameVote(vote, other))
+        most = Math.max(most, alike.length)
+        // The lowest number counts, or one liar could make all further reads wait for a ledger that never comes.
+        if (alike.length === this.agree) this.#seen.raise(Math.min(...alike.map(({ seq }) => seq ?? 0)))
         if (most >= this.agree) return void (vote instanceof Error ? reject(vote) : resolve(vote))
         if (most + answers.length - votes.length >= this.agree) return
         const errors = votes.flatMap((each) => (each instanceof Error ? [each.message] : []))
@@ -145,7 +162,9 @@ export class QuorumClient {
 
 type Vote = Executed | HotPocketClientError
 
-const asExecuted = (frame: Frame): Executed => ({ answer: frame as RequestAnswer })
+const asExecuted =
+  ({ client }: Witness) =>
+  (frame: Frame): Executed => ({ answer: frame as RequestAnswer, seq: client.seenSeq })
 
 function isSameVote(one: Vote, other: Vote): boolean {
   if (one instanceof Error) return other instanceof Error && one.code === other.code

@@ -3,17 +3,23 @@ import { isTagged } from './calls/calls.js'
 import { HotPocketClientError } from './errors.js'
 import { decodeText } from './frames.js'
 import type { Notice } from './messages.js'
+import { Seen } from './seen.js'
 import { type Ending, Waiters } from './waiting.js'
 import type { WebSocketLike } from './web-socket.js'
 
 export const READ_TAG_BYTES = 16
 const HEAD_BYTES = READ_TAG_BYTES + 4
+/** A message with this id is no read or answer, but names a ledger in 8 bytes. */
+const POSITION_ID = 0xffffffff
+const POSITION_BYTES = HEAD_BYTES + 8
 
 const viewOf = (bytes: Uint8Array): DataView => new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
 
 /** The reads of one connection; see protocols/users.md. Reads beyond the node's limit wait here. */
 export class PendingReads {
-  readonly #waiters = new Waiters<number, Uint8Array, Uint8Array>()
+  /** True once the client itself has given up this node, so that no read was the cause. */
+  isLeft = false
+  readonly #waiters = new Waiters<number, { content: Uint8Array; after: number }, Uint8Array>()
   /** An abandoned read stays here until its answer comes, because the node still counts it. */
   readonly #sent = new Set<number>()
   /** The first read that may be unsent. Reads are sent in the order of their ids. */
@@ -21,21 +27,34 @@ export class PendingReads {
   /** Null until the node has announced its limit, and 0 for a node without reads. */
   #concurrent: number | null = null
   #nextId = 0
+  /** Null for a node of release 0.3 or earlier. Otherwise the ledger that the node was last told. */
+  #after: number | null = null
+  /** A position means something only in its network, which the node names after it has announced reads. */
+  #awaitsNetwork = false
 
   constructor(
     private readonly socket: WebSocketLike,
-    private readonly tag: Uint8Array
+    private readonly tag: Uint8Array,
+    private readonly seen = new Seen()
   ) {}
 
-  read(content: Uint8Array, signal: Ending): Promise<Uint8Array> {
-    const output = this.#waiters.wait(this.#nextId++ >>> 0, content, signal)
+  /** @param after a ledger that the state must include, beside those that the client has seen */
+  read(content: Uint8Array, signal: Ending, after = 0): Promise<Uint8Array> {
+    const output = this.#waiters.wait(this.#nextId++ % POSITION_ID, { content, after }, signal)
     this.#sendWaiting()
     return output
   }
 
-  takeNotice({ notice, concurrent }: Notice): void {
-    if (this.#concurrent !== null) return
-    if (notice === 'reads') this.#concurrent = typeof concurrent === 'number' && concurrent >= 1 ? concurrent : 0
+  takeNotice({ notice, concurrent, positions, network }: Notice): void {
+    if (this.#awaitsNetwork) {
+      this.#awaitsNetwork = false
+      if (notice === 'calls') this.seen.enter(network)
+    } else if (this.#concurrent !== null) return
+    else if (notice === 'reads') {
+      this.#concurrent = typeof concurrent === 'number' && concurrent >= 1 ? concurrent : 0
+      this.#awaitsNetwork = positions === true
+      if (positions === true) this.#after = 0
+    }
     // A node announces reads before its input rate. An older node would execute a read as an input.
     else if (notice === 'input_rate') this.#concurrent = 0
     this.#sendWaiting()
@@ -45,6 +64,10 @@ export class PendingReads {
   takeAnswer(message: Uint8Array): boolean {
     if (!isTagged(message, this.tag)) return false
     const id = viewOf(message).getUint32(READ_TAG_BYTES)
+    if (id === POSITION_ID) {
+      if (message.length === POSITION_BYTES) this.seen.raise(Number(viewOf(message).getBigUint64(HEAD_BYTES)))
+      return true
+    }
     const waiter = this.#sent.delete(id) ? this.#waiters.get(id) : undefined
     const rest = message.subarray(HEAD_BYTES + 1)
     try {
@@ -62,21 +85,34 @@ export class PendingReads {
   }
 
   #sendWaiting(): void {
-    if (this.#concurrent === null || this.#waiters.size === 0) return
+    if (this.#concurrent === null || this.#awaitsNetwork || this.#waiters.size === 0) return
     if (this.#concurrent === 0) {
       this.lose(new HotPocketClientError('unsupported', 'this node serves no reads: update it, or send a request'))
     }
     while (this.#nextUnsent < this.#nextId && this.#sent.size < this.#concurrent) {
-      const id = this.#nextUnsent++ >>> 0
-      const content = this.#waiters.get(id)?.data
-      if (content === undefined) continue
-      const message = new Uint8Array(HEAD_BYTES + content.length)
-      message.set(this.tag)
-      message.set(content, HEAD_BYTES)
-      viewOf(message).setUint32(READ_TAG_BYTES, id)
+      const id = this.#nextUnsent++ % POSITION_ID
+      const read = this.#waiters.get(id)?.data
+      if (read === undefined) continue
+      this.#tellPosition(Math.max(read.after, this.seen.seq))
       this.#sent.add(id)
-      this.socket.send(message)
+      this.#send(id, read.content)
     }
+  }
+
+  #tellPosition(after: number): void {
+    if (this.#after === null || this.#after === after) return
+    this.#after = after
+    const bytes = new Uint8Array(POSITION_BYTES - HEAD_BYTES)
+    viewOf(bytes).setBigUint64(0, BigInt(after))
+    this.#send(POSITION_ID, bytes)
+  }
+
+  #send(id: number, content: Uint8Array): void {
+    const message = new Uint8Array(HEAD_BYTES + content.length)
+    message.set(this.tag)
+    message.set(content, HEAD_BYTES)
+    viewOf(message).setUint32(READ_TAG_BYTES, id)
+    this.socket.send(message)
   }
 }
 
@@ -100,5 +136,8 @@ function joinOutputs(list: Uint8Array): Uint8Array {
 function decodeFailure(json: Uint8Array): HotPocketClientError {
   const { code, reason } = parseJson(decodeText(json)) as Record<string, unknown>
   const own = code === 'busy' || code === 'unavailable' ? 'busy' : code === 'off' ? 'unsupported' : 'read_failed'
-  return new HotPocketClientError(own, String(reason))
+  return new HotPocketClientError(own, String(reason), code === 'unavailable' ? { cause: code } : {})
 }
+
+/** True if the node lacks what the read needs, so that another node may do better. */
+export const isUnavailable = (error: HotPocketClientError): boolean => error.cause === 'unavailable'

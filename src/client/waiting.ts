@@ -1,6 +1,6 @@
 import { HotPocketClientError } from './errors.js'
 
-/** The options of `read` and `readRaw`. */
+/** The options that all calls have. */
 export interface CallOptions {
   /** How long to wait for the answer, including any reconnect. The default is 60,000. */
   timeoutMs?: number

@@ -144,6 +144,13 @@ class Client:
         if not self._nodes:
             raise ClientError("connect_failed", "no URL to connect to")
         self._first, self._count = 0, 0
+        # Pairs of a network and a ledger. Threads can add to a set without a lock, which no fork or pickle would survive.
+        self._seen = set()
+
+    @property
+    def seen_seq(self):
+        """The newest ledger that this client has seen in an answer, a read or an event. Its reads include that ledger."""
+        return max((seq for _, seq in self._seen.copy()), default=0)
 
     def request(self, message, receipt=False, life=None):
         """Signs a request and returns the agreed answer. With `receipt=True`, it returns `(answer, receipt)`.
@@ -166,15 +173,26 @@ class Client:
         """Sends a request to a contract without a library. Returns all bytes it wrote to this user in that ledger."""
         return _or_raise(self._run([_encode(message)], True, receipt, life)[0])
 
-    def read(self, message, raw=False):
-        """Asks one node, as this user, and changes nothing. With `raw=True`, message and answer pass unchanged."""
+    def read(self, message, raw=False, after=0):
+        """Asks one node, as this user, and changes nothing. With `raw=True`, message and answer pass unchanged.
+
+        The state includes all that this client has seen, and the ledger `after`, such as another client's `seen_seq`.
+        """
+        if not isinstance(after, int) or after < 0:
+            raise ValueError("after must be the number of a ledger, such as seen_seq gives")
         body = _encode(message)
 
         def attempt(node, wait):
             info = node.info(self.network, wait)
             expiry = _expiry_of(node, info, _LIFE_USUAL)
             headers = self._sign(b"hp-p2p/read/1\xff" + info.network + struct.pack(">Q", expiry) + body)
-            reply = node.call("/v1/read" + "?raw" * raw, body, {**headers, "HP-Expiry": expiry}, wait)
+            headers.update({"HP-Expiry": expiry, "HP-After": max(after, self._seen_in(info.network))})
+            try:
+                reply = node.call("/v1/read" + "?raw" * raw, body, headers, wait)
+            except socket.timeout:
+                # A node holds a read back while it catches up, so its silence is no reason to give up.
+                raise _Retry(ClientError("busy", f"{node.url} has not answered the read")) from None
+            self._see(info.network, reply.headers.get("HP-Ledger"))
             if reply.status in (200, 204):
                 kind = _KINDS.get(reply.headers.get_content_type(), "bytes") if reply.body else "text"
                 return node.parse(reply, lambda answer: _decode("bytes" if raw else kind, answer))
@@ -200,6 +218,18 @@ class Client:
         """Closes the idle connections. Calls of other threads go on, and a later call connects again."""
         for node in self._nodes:
             node.hang_up()
+
+    def _seen_in(self, network):
+        """Another network at the same address, as after a restart of `dev`, numbers its ledgers anew."""
+        return max((seq for seen_network, seq in self._seen.copy() if seen_network == network), default=0)
+
+    def _see(self, network, number):
+        """Takes a ledger's number, or a cursor, which begins with one. Ignores anything else."""
+        digits = str(number).partition("-")[0]
+        if digits.isascii() and digits.isdigit() and len(digits) <= 15:
+            seq = int(digits)
+            self._seen.add((network, seq))
+            self._seen.difference_update([old for old in self._seen.copy() if old[0] != network or old[1] < seq])
 
     def _sign(self, data):
         return {"HP-User": self.key.public_key, "HP-Signature": self.key.sign(data).hex()}
@@ -228,6 +258,7 @@ class Client:
             connection = node.connect(wait)
             could_run, may_run = may_run, True
             reply = node.call("/v1/request" + "?receipt" * wants_receipts, *signed, wait, connection)
+            self._see(info.network, reply.headers.get("HP-Ledger"))
             if reply.status == 200:
                 return node.parse(reply, lambda body: _parse_answers(body, len(messages), is_raw, wants_receipts))
             try:
@@ -285,7 +316,7 @@ class Subscription:
         self.cursor = None if cursor is None else str(cursor)
         self._client, self._on_gap, self._on_state = client, on_gap, on_state
         self._query = {"topics": ",".join(topics), **({} if read is None else {"read": _encode(read)})}
-        self._stream, self._socket, self._is_closed = None, None, False
+        self._stream, self._socket, self._network, self._is_closed = None, None, None, False
         self._pid, self._reading = os.getpid(), threading.Lock()
         # From the node's first word on, nothing is missed, even if the loop begins later.
         self._unread = self._open()
@@ -334,6 +365,8 @@ class Subscription:
         while not self._is_closed:
             message, self._unread = self._unread or self._receive(), None
             kind = message["type"]
+            if kind in ("state", "event"):
+                self._client._see(self._network, message["cursor"])
             if kind == "state":
                 self._on_state(message["value"])
             elif kind == "gap" and self._on_gap is not None:
@@ -372,10 +405,10 @@ class Subscription:
         def attempt(node, wait):
             self._drop_stream()
             self._stop_if_closed()
-            node.info(self._client.network, wait)
+            self._network = node.info(self._client.network, wait).network
             query = {**self._query, **({} if self.cursor is None else {"cursor": self.cursor})}
             path = "/v1/events?" + urllib.parse.urlencode(query, quote_via=urllib.parse.quote)
-            connection = node.ask_for_stream(path, wait)
+            connection = node.ask_for_stream(path, self._client._seen_in(self._network), wait)
             self._socket = connection.sock
             self._stop_if_closed()
             self._stream = stream = connection.getresponse()
@@ -469,9 +502,9 @@ class _Node:
             else:
                 connection.close()
 
-    def ask_for_stream(self, path, wait):
+    def ask_for_stream(self, path, after, wait):
         connection = self._dial(timeout=wait)
-        connection.request("GET", self._prefix + path, headers={"Connection": "close"})
+        connection.request("GET", self._prefix + path, headers={"Connection": "close", "HP-After": after})
         return connection
 
     def parse(self, reply, parse_body):

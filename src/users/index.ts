@@ -12,7 +12,14 @@ export { challengeOf, inputIdOf, NONCE_BYTES, verifyUserProof } from './proof.js
 export type { Call, CallService } from './prototype/calls.js'
 export { createPrototypeProtocol, prototypeProtocol } from './prototype/protocol.js'
 export { RequestCalls, type RequestTerms } from './prototype/request-calls.js'
-export { READS_PER_USER, ReadError, type ReadErrorCode, type Reads } from './reads.js'
+export {
+  type OrderedReads,
+  READS_PER_USER,
+  type ReadAnswer,
+  ReadError,
+  type ReadErrorCode,
+  type Reads
+} from './reads.js'
 export type * from './types.js'
 export type { ProtocolLink, ProtocolSession, UserNotice, UserProtocol } from './user-protocol.js'
 export { UserServer } from './user-server.js'

@@ -33,3 +33,19 @@ export interface Reads {
    */
   read(user: PublicKey, content: Uint8Array, signal: AbortSignal): Promise<Uint8Array[]>
 }
+
+export interface ReadAnswer {
+  /** The contract's messages. */
+  outputs: Uint8Array[]
+  /** The last ledger whose execution the state includes. */
+  seq: number
+}
+
+/** Reads for the protocols in which a user carries its place in the chain from node to node. */
+export interface OrderedReads {
+  readonly isEnabled: boolean
+  /** All that this node has told its users comes from this ledger or earlier ones. */
+  readonly toldSeq: number
+  /** Like `Reads.read`. The read waits until the state includes the ledger `after`, and is `unavailable` if that takes too long. */
+  readWithSeq(user: PublicKey, content: Uint8Array, signal: AbortSignal, after?: number): Promise<ReadAnswer>
+}

@@ -21,6 +21,7 @@ interface ClientOptions extends RecoveryOption, SubscribeFlags {
   send?: string[]
   request?: string[]
   read?: string[]
+  after?: number
   lines?: boolean
   network?: string
   receipt?: string
@@ -93,7 +94,8 @@ async function runCalls(
 ): Promise<void> {
   // A signed request outlasts a lost connection.
   const client = await connect(url, options, call === 'request')
-  const show = options.json ? showJson : showPlain
+  const show = options.json ? (answer: Answer) => printLine(formatJson({ ...answer, seq: client.seenSeq })) : showPlain
+  const { after } = options
   const timeoutMs = options.timeout * 1000
   let receipts: ReceiptFile | undefined
   let loss = ''
@@ -103,7 +105,8 @@ async function runCalls(
   try {
     if (options.receipt !== undefined) receipts = await ReceiptFile.open(options.receipt)
     for (const message of messages) {
-      if (receipts === undefined) show(answerOf(await client[call]<Message>(message, { timeoutMs })))
+      if (receipts === undefined)
+        show(answerOf(await client[call]<Message>(message, { timeoutMs, ...(call === 'read' && { after }) })))
       else show(answerOf(await requestWithReceipt(client, message, timeoutMs, receipts)))
     }
   } catch (error) {
@@ -161,6 +164,8 @@ async function runClient(url: string | undefined, options: ClientOptions): Promi
   }
   if (url === undefined) throw usageError("missing required argument 'url', such as ws://localhost:8080")
   if (options.receipt !== undefined && options.request === undefined) throw usageError('--receipt needs --request')
+  if (options.after !== undefined && (options.read === undefined || options.subscribe !== undefined))
+    throw usageError('--after needs --read, without --subscribe')
   const modes = ['send', 'lines', 'request', options.subscribe === undefined ? 'read' : 'subscribe'] as const
   const [one, other] = modes.filter((name) => options[name] !== undefined)
   if (other !== undefined) throw usageError(`--${one} and --${other} exclude each other`)
@@ -186,6 +191,11 @@ export function addClientCommand(program: Command): void {
       collect
     )
     .option('--read <text>', 'ask this node alone, without a ledger; the state cannot change', collect)
+    .option(
+      '--after <seq>',
+      'with --read: the state must include this ledger; --json prints it as `seq` with each answer',
+      wholeNumber(0, Number.MAX_SAFE_INTEGER)
+    )
     .option(
       '--subscribe <topic>',
       'print the events of a topic or prefix*, after the answer to --read; repeatable',

@@ -1,4 +1,5 @@
 import type { HotPocketClientError } from '../errors.js'
+import { Seen } from '../seen.js'
 import type { Calls } from './calls.js'
 
 /** A part of the client whose work outlives connections. */
@@ -16,6 +17,7 @@ export const LINES = new WeakMap<object, CallLine>()
 export class CallLine {
   /** Null while there is no connection, or its node has not yet said what it serves. */
   calls: Calls | null = null
+  readonly seen = new Seen()
   readonly #followers = new Set<LineFollower>()
   #ending: HotPocketClientError | null = null
 

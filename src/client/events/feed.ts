@@ -84,7 +84,8 @@ export class Feed {
       })
     }
     const { topics, read } = this.#options
-    const head = encodeMessage(JSON.stringify({ topics, cursor: this.#cursor, listens: this.#host.listens() }))
+    const after = read === null ? undefined : this.#host.line.seen.seq
+    const head = encodeMessage(JSON.stringify({ topics, cursor: this.#cursor, listens: this.#host.listens(), after }))
     this.#cancel = calls.open(SUBSCRIBE, read === null ? head : Uint8Array.of(...head, 0x0a, ...read), {
       part: (part) => this.#takePart(part),
       answer: () => this.#retry('the node has ended a subscription'),
@@ -118,6 +119,7 @@ export class Feed {
     if (type === 'event' && this.#cursor !== null) {
       if (!isBefore(parseCursor(this.#cursor) as Cursor, parseCursor(cursor) as Cursor)) return false
     }
+    if (type === 'event' || type === 'state') this.#host.line.seen.raise(parseCursor(cursor)?.seq)
     if (type === 'progress' && message.isLive) this.#nodesLeft = 0
     // After a gap without a cursor comes a state. A subscription without a cursor begins with one too.
     this.#cursor = cursor ?? (type === 'gap' ? null : this.#cursor)

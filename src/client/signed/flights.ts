@@ -157,11 +157,13 @@ export class Flights {
   #take(flight: Flight, reply: Reply, url: string): void {
     const results = reply.status === 'answered' ? flight.batch.check(reply) : reply
     if (Array.isArray(results)) {
+      this.line.seen.raise(results[0]?.seq)
       this.#overtake(flight, url)
       this.#flights.delete(flight)
       for (const [index, result] of results.entries()) flight.tickets[index]?.resolve(result)
       return
     }
+    if (results.code === 'answers_dropped') this.line.seen.raise(results.seq)
     if (results.status !== 'refused') flight.mayRun = true
     if (results.seq !== null) this.#overtake(flight, url)
     if (results.status === 'not_executed' && results.seq !== null) {

@@ -56,7 +56,7 @@ export class Events implements LedgerFollower {
   serve(reads: ContractReads): EventService {
     return {
       subscribe: (subscriber) => this.hub.subscribe(subscriber),
-      readState: (user, message, signal) => readState(reads, user, message, signal)
+      readState: (user, message, signal, after) => readState(reads, user, message, signal, after)
     }
   }
 

@@ -14,9 +14,10 @@ export async function readState(
   reads: Pick<ContractReads, 'readWithSeq'>,
   user: PublicKey,
   message: Uint8Array,
-  signal: AbortSignal
+  signal: AbortSignal,
+  after?: number
 ): Promise<ReadState | Refusal> {
-  const answer = await reads.readWithSeq(user, encodeLine(message), signal).catch((error: ReadError) => error)
+  const answer = await reads.readWithSeq(user, encodeLine(message), signal, after).catch((error: ReadError) => error)
   if (answer instanceof Error) return { code: answer.code, reason: answer.message, isFinal: answer.code === 'failed' }
   const { kind, payload } = answerOfRead(Buffer.concat(answer.outputs))
   const bytes = Buffer.from(payload.buffer, payload.byteOffset, payload.length)

@@ -20,6 +20,8 @@ export interface StateVersion extends Position {
 /** The newest state that is both agreed and on this node's disk. Attestations can put it ahead of the last commit. */
 export class AgreedState {
   onChange: () => void = () => {}
+  /** For the reads that wait for a ledger before they may ask for a replica. */
+  onAdvance: () => void = () => {}
   readonly #state: StateStore
   #current: StateVersion | null = null
 
@@ -52,5 +54,6 @@ export class AgreedState {
     const ledger = { seq: header.seq, lcl: hash, timeMs: header.timeMs }
     this.#current = { seq, timeMs, root, tree, configHash: header.result.configHash, ledger }
     this.onChange()
+    this.onAdvance()
   }
 }

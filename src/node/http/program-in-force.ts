@@ -2,7 +2,7 @@ import { contractPaths, type NodeConfig } from '../../config/index.js'
 import type { LedgerStore } from '../../ledger/index.js'
 import type { Hash } from '../../model/index.js'
 import { HttpError } from '../../users/http/errors.js'
-import type { Reads } from '../../users/index.js'
+import type { OrderedReads, Reads } from '../../users/index.js'
 import type { Installed, Programs } from '../deploy/programs.js'
 import type { Chain } from '../driver/chain.js'
 import { readConfig } from '../driver/read-chain.js'
@@ -16,7 +16,7 @@ export interface ProgramParts {
   chain: Pick<Chain, 'agreed'>
   programs: Pick<Programs, 'use'>
   agreedState: AgreedState
-  reads: Reads
+  reads: Reads & OrderedReads
 }
 
 const notReady = () =>

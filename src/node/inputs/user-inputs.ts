@@ -9,8 +9,8 @@ import {
   DEFAULT_USER_LIMITS,
   followCertificate,
   type HotPocketPort,
+  type OrderedReads,
   PendingInputs,
-  type Reads,
   type RequestTerms,
   readCertificate,
   UserServer
@@ -113,7 +113,7 @@ export class UserInputs {
 
   async listen(
     sink: InputSink,
-    reads?: Reads,
+    reads?: OrderedReads,
     hotPocket?: HotPocketPort,
     http?: HttpService,
     calls?: CallService[]

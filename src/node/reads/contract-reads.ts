@@ -8,7 +8,7 @@ import type { ContractRunner, Execution, ExecutionOutcome, ExecutionUser } from 
 import { type LedgerStore, orNull } from '../../ledger/index.js'
 import type { ConsensusConfig, Genesis, Hash, PublicKey } from '../../model/index.js'
 import type { StateStore } from '../../state/index.js'
-import { ReadError, type Reads } from '../../users/index.js'
+import { type ReadAnswer as Answer, type OrderedReads, ReadError, type Reads } from '../../users/index.js'
 import { DEFAULT_READS } from '../../users/limits.js'
 import type { Programs } from '../deploy/programs.js'
 import { contractLimits, createRunner, type RunnerPlace } from '../disk.js'
@@ -49,17 +49,12 @@ export interface ContractReadsOptions {
 interface Job {
   user: ExecutionUser
   needed: Position
-}
-
-interface Answer {
-  /** The contract's messages. */
-  outputs: Uint8Array[]
-  /** The last ledger whose execution the state includes. */
-  seq: number
+  /** The ledger that the user has named. It may be far ahead, so the read takes no turn until this node has it. */
+  after: number
 }
 
 /** A read waits for its turn, borrows a replica of the agreed state, and runs the contract there. */
-export class ContractReads implements Reads {
+export class ContractReads implements Reads, OrderedReads {
   /** Monitoring sets this to count and time the reads. */
   observer: ((answer: Promise<unknown>) => void) | null = null
   readonly #options: ContractReadsOptions
@@ -89,9 +84,11 @@ export class ContractReads implements Reads {
     this.#queue = new ReadQueue({
       concurrency,
       isLedgerUnderWay: () => source.hasInputs || backlog.size > 0,
+      findLack: ({ after }) => this.#findLack(after),
       groupSize: () => this.#groupSize.current,
       serve: (jobs, turn) => this.#serveGroup(jobs, turn)
     })
+    options.agreedState.onAdvance = () => this.#queue.wake()
     const { readLogs } = contractPaths(config.dir)
     // The runner of the ledgers has logged all that there is to say about this machine.
     const create = (place: RunnerPlace) => createRunner(forReads, log.child({}, { level: 'silent' }), place)
@@ -111,14 +108,22 @@ export class ContractReads implements Reads {
     return this.#whyOff === null
   }
 
+  get toldSeq(): number {
+    const { ledgers, delivered } = this.#options
+    const tip = ledgers.tipLink().header
+    return delivered.timeMs >= tip.timeMs ? tip.seq : this.#findNeeded().seq
+  }
+
   async read(user: PublicKey, content: Uint8Array, signal: AbortSignal): Promise<Uint8Array[]> {
     return (await this.readWithSeq(user, content, signal)).outputs
   }
 
-  readWithSeq(user: PublicKey, content: Uint8Array, signal: AbortSignal): Promise<Answer> {
+  readWithSeq(user: PublicKey, content: Uint8Array, signal: AbortSignal, after = 0): Promise<Answer> {
     if (this.#whyOff !== null) return Promise.reject(new ReadError('off', this.#whyOff))
+    const { seq, timeMs } = this.#findNeeded()
+    const needed = { seq: after > 0 ? Math.max(seq, after) : seq, timeMs }
     // A view would keep the socket's whole buffer alive while the read waits.
-    const job = { user: { key: user, inputs: [new Uint8Array(content)] }, needed: this.#findNeeded() }
+    const job = { user: { key: user, inputs: [new Uint8Array(content)] }, needed, after }
     const answer = this.#queue.run(user, content.length, signal, job)
     this.observer?.(answer)
     return answer
@@ -136,6 +141,12 @@ export class ContractReads implements Reads {
   #findNeeded(): Position {
     const { ledgers, agreedState, delivered } = this.#options
     return { seq: Math.max(ledgers.tip().seq - 1, agreedState.current?.seq ?? -1), timeMs: delivered.timeMs }
+  }
+
+  #findLack(after: number): string | null {
+    const reached = Math.max(0, this.#options.agreedState.current?.seq ?? 0)
+    if (after <= reached) return null
+    return `the read must include ledger ${after}, and this node has only reached ledger ${reached}: try again, or ask another node`
   }
 
   /** A failure does not tell whose read caused it, so the reads of a failed group are repeated one by one. */

@@ -28,6 +28,8 @@ export interface Turn {
 export interface ReadQueueOptions<Job, Answer> {
   concurrency: number
   isLedgerUnderWay(): boolean
+  /** Why a job cannot start yet, or null. Such a job takes no turn, and holds up no other. `wake` makes the queue ask again. */
+  findLack?(job: Job): string | null
   /** How many reads may share the next turn. */
   groupSize(): number
   /** Gives an answer for each job. After null, each of several jobs gets a turn of its own. */
@@ -94,7 +96,7 @@ export class ReadQueue<Job, Answer> {
         isAlone: false,
         group: null,
         cancelled: null,
-        timer: setTimeout(() => this.#cancel(read, tooLate(read.group !== null)), QUEUE_LIMITS.waitMs),
+        timer: setTimeout(() => this.#cancel(read, this.#explainWait(read)), QUEUE_LIMITS.waitMs),
         resolve,
         reject,
         unlisten: () => signal.removeEventListener('abort', onAbort)
@@ -108,6 +110,10 @@ export class ReadQueue<Job, Answer> {
     })
   }
 
+  wake(): void {
+    if (this.#waiting > 0) this.#startSoon()
+  }
+
   /** Cancels all reads, and waits for those that run. */
   async stop(): Promise<void> {
     this.#isStopped = true
@@ -118,6 +124,15 @@ export class ReadQueue<Job, Answer> {
     const running = [...this.#running.keys()].flatMap((group) => group.reads)
     for (const read of [...waiting, ...running]) this.#cancel(read, cancelled())
     await Promise.all(this.#running.values())
+  }
+
+  #lackOf({ job }: Read<Job, Answer>): string | null {
+    return this.#options.findLack?.(job) ?? null
+  }
+
+  #explainWait(read: Read<Job, Answer>): ReadError {
+    const lack = this.#lackOf(read)
+    return lack === null ? tooLate(read.group !== null) : new ReadError('unavailable', lack)
   }
 
   /** Rejects a waiting read. A running read is aborted once nobody waits for its group. */
@@ -194,7 +209,7 @@ export class ReadQueue<Job, Answer> {
     let bytes = 0
     // A user who is served moves to the map's end, where this loop meets it again.
     for (const user of this.#users.values()) {
-      const [read] = user.waiting
+      const read = user.waiting.find((each) => this.#lackOf(each) === null)
       // The last place is for users who have none, so that one user's endless reads cannot shut the others out.
       if (read === undefined || (user.running > 0 && free === 1 && !members.has(user))) continue
       bytes += read.bytes

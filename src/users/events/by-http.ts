@@ -1,4 +1,5 @@
 /** Subscriptions as server-sent events. See protocols/events.md. */
+import { afterOf } from '../http/api/after.js'
 import type { HttpCalls } from '../http/api/calls.js'
 import { badRequest, HttpError } from '../http/errors.js'
 import type { Exchange } from '../http/exchange.js'
@@ -39,7 +40,9 @@ export function createEventsRoute(events: EventService, calls: Pick<HttpCalls, '
       if (exchange.method === 'HEAD') return exchange.begin(200, HEADERS)
       const { read } = request
       const { address, signal } = exchange
-      const readState = read === null ? undefined : () => events.readState(calls.nobodyOf(exchange), read, signal)
+      const after = afterOf(exchange)
+      const readState =
+        read === null ? undefined : () => events.readState(calls.nobodyOf(exchange), read, signal, after)
       let written: Promise<unknown> | undefined
       const refusal = await new Promise<Refusal | null>((end) => {
         signal.addEventListener('abort', () => end(null))

@@ -9,14 +9,17 @@ const BODY_BYTES_MAX = 16 * 1024
 export const JSON_LINES: StreamFormat = { name: 'lines', encode: (_type, _cursor, json) => `${json}\n` }
 
 /** Returns the request, or what is wrong with it. */
-export function parseCallBody(body: Buffer): (SubscriptionRequest & { listens: boolean }) | string {
+export function parseCallBody(body: Buffer): (SubscriptionRequest & { listens: boolean; after?: number }) | string {
   if (body.length > BODY_BYTES_MAX) return `a subscription may have ${BODY_BYTES_MAX} bytes`
   const end = body.includes(0x0a) ? body.indexOf(0x0a) : body.length
   const fields = tryParseJson(body.toString('utf8', 0, end))
   if (typeof fields !== 'object' || fields === null) return 'a subscription must begin with a JSON object on one line'
-  const { topics, cursor, listens } = fields as Record<string, unknown>
+  const { topics, cursor, listens, after } = fields as Record<string, unknown>
+  if (after !== undefined && !Number.isSafeInteger(after)) return '"after" must be the number of a ledger'
   const request = checkRequest(topics, cursor, end < body.length ? body.subarray(end + 1) : null)
-  return typeof request === 'string' ? request : { ...request, listens: listens === true }
+  return typeof request === 'string'
+    ? request
+    : { ...request, listens: listens === true, ...(typeof after === 'number' && { after }) }
 }
 
 export function createSubscribeCalls(events: EventService): CallService {
@@ -24,7 +27,7 @@ export function createSubscribeCalls(events: EventService): CallService {
     const refuse = ({ code, reason, isFinal }: Refusal): void => call.refuse(code, reason, { isFinal })
     const request = parseCallBody(body)
     if (typeof request === 'string') return void refuse({ code: 'bad_request', reason: request, isFinal: true })
-    const { patterns, cursor, read, listens } = request
+    const { patterns, cursor, read, listens, after } = request
     const { link, user, signal } = call
     const refusal = events.subscribe({
       address: link.address,
@@ -32,7 +35,7 @@ export function createSubscribeCalls(events: EventService): CallService {
       cursor,
       format: JSON_LINES,
       signal,
-      readState: read === null ? undefined : () => events.readState(user, read, signal),
+      readState: read === null ? undefined : () => events.readState(user, read, signal, after),
       write: (bytes, sent) => void call.sendPart(bytes, sent),
       refuse
     })

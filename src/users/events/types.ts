@@ -67,5 +67,5 @@ export interface Subscriber {
 export interface EventService {
   /** Returns a refusal, or null if the subscription is open. */
   subscribe(subscriber: Subscriber): Refusal | null
-  readState(user: PublicKey, message: Uint8Array, signal: AbortSignal): Promise<ReadState | Refusal>
+  readState(user: PublicKey, message: Uint8Array, signal: AbortSignal, after?: number): Promise<ReadState | Refusal>
 }

@@ -1,7 +1,7 @@
 import { parseJson } from '../../base/json.js'
 import { TurnBudget } from '../../base/rates/turn-budget.js'
 import { CloseCode } from '../close-codes.js'
-import { READS_PER_USER, type Reads } from '../reads.js'
+import { type OrderedReads, READS_PER_USER } from '../reads.js'
 import type { ProtocolLink, ProtocolSession, UserNotice, UserProtocol } from '../user-protocol.js'
 import { type CallService, OpenCalls } from './calls.js'
 import { PrototypeReads } from './reads.js'
@@ -49,6 +49,8 @@ interface Helo {
   notices: string[]
   /** The 16 bytes with which this connection's reads begin. */
   readTag?: Buffer
+  /** Set if the user and the node tell each other their places in the chain. */
+  positions?: true
   /** The 16 bytes with which its calls begin. */
   callTag?: Buffer
 }
@@ -62,7 +64,10 @@ export function parseHelo(data: Uint8Array): Helo | string {
     return 'helo is not JSON'
   }
   if (typeof message !== 'object' || message === null || Array.isArray(message)) return 'helo is not a JSON object'
-  const { type, challenge, pubkey, timestamp, sig, notices, readTag, callTag } = message as Record<string, unknown>
+  const { type, challenge, pubkey, timestamp, sig, notices, readTag, callTag, positions } = message as Record<
+    string,
+    unknown
+  >
   if (type !== 'helo') return 'first message must have type "helo"'
   if (typeof challenge !== 'string') return 'helo lacks the challenge'
   if (typeof pubkey !== 'string' || !HEX_KEY.test(pubkey)) return 'helo pubkey must be 64 hex digits'
@@ -73,6 +78,7 @@ export function parseHelo(data: Uint8Array): Helo | string {
     pubkey: pubkey.toLowerCase(),
     signature: Buffer.from(sig, 'hex'),
     notices: Array.isArray(notices) ? notices.filter((name) => NOTICES_ON_REQUEST.has(name)) : [],
+    ...(positions === true && { positions }),
     ...(typeof readTag === 'string' && HEX_TAG.test(readTag) ? { readTag: Buffer.from(readTag, 'hex') } : {}),
     ...(typeof callTag === 'string' && HEX_TAG.test(callTag) ? { callTag: Buffer.from(callTag, 'hex') } : {})
   }
@@ -80,7 +86,7 @@ export function parseHelo(data: Uint8Array): Helo | string {
 
 class PrototypeSession implements ProtocolSession {
   readonly #link: ProtocolLink
-  readonly #reads: Reads | undefined
+  readonly #reads: OrderedReads | undefined
   readonly #services: readonly CallService[]
   readonly #bursts: TurnBudget
   #inputs = 0
@@ -92,7 +98,12 @@ class PrototypeSession implements ProtocolSession {
   #speaksText = true
   #notices: string[] = []
 
-  constructor(link: ProtocolLink, reads: Reads | undefined, services: readonly CallService[], bursts: TurnBudget) {
+  constructor(
+    link: ProtocolLink,
+    reads: OrderedReads | undefined,
+    services: readonly CallService[],
+    bursts: TurnBudget
+  ) {
     this.#services = services
     this.#bursts = bursts
     this.#link = link
@@ -113,9 +124,10 @@ class PrototypeSession implements ProtocolSession {
       this.#speaksText = !binary
       this.#notices = helo.notices
       if (helo.readTag !== undefined && this.#reads !== undefined) {
-        this.#ownReads = new PrototypeReads(this.#link, this.#reads, helo.pubkey, helo.readTag)
+        const { positions } = helo
+        this.#ownReads = new PrototypeReads(this.#link, this.#reads, helo.pubkey, helo.readTag, positions === true)
         // This notice comes first, so that any other message tells a client that the node knows no reads.
-        this.sendNotice({ notice: 'reads', concurrent: READS_PER_CONNECTION })
+        this.sendNotice({ notice: 'reads', concurrent: READS_PER_CONNECTION, ...(positions && { positions }) })
       }
       if (helo.callTag !== undefined && this.#services.length > 0) {
         this.#calls = new OpenCalls(this.#link, this.#services, helo.pubkey, helo.callTag)
@@ -136,17 +148,19 @@ class PrototypeSession implements ProtocolSession {
   }
 
   sendOutput(output: Uint8Array, isText: boolean): boolean {
+    this.#ownReads?.tellPosition()
     return this.#link.send(output, !(isText && this.#speaksText))
   }
 
   sendNotice(notice: UserNotice): boolean {
     if (NOTICES_ON_REQUEST.has(notice.notice) && !this.#notices.includes(notice.notice)) return false
+    if (notice.notice === 'inputs_settled') this.#ownReads?.tellPosition()
     return this.#link.send(encodeNotice(notice), false)
   }
 }
 
 /** The protocol of the Hot Pocket prototype: a challenge, its answer, then every message is an input or an output. */
-export function createPrototypeProtocol(reads?: Reads, services: readonly CallService[] = []): UserProtocol {
+export function createPrototypeProtocol(reads?: OrderedReads, services: readonly CallService[] = []): UserProtocol {
   const bursts = new TurnBudget(BURST_MS)
   return {
     name: 'hotpocket-0.1',

@@ -1,12 +1,15 @@
 import type { PublicKey } from '../../model/index.js'
 import { CloseCode } from '../close-codes.js'
-import type { ReadError, Reads } from '../reads.js'
+import type { OrderedReads, ReadError } from '../reads.js'
 import type { ProtocolLink } from '../user-protocol.js'
 
 /** A request and its answer both begin with the tag of 16 bytes and an id of 4 bytes. */
 export const HEAD_BYTES = 20
 const ANSWERED = Uint8Array.of(0)
 const REFUSED = Uint8Array.of(1)
+/** A message with this id is no read or answer, but names a ledger in 8 bytes. */
+const POSITION_ID = 0xffffffff
+const POSITION_BYTES = HEAD_BYTES + 8
 
 /**
  * The reads of one connection in the prototype's protocol, where any bytes may be an input. The client marks its reads
@@ -14,11 +17,19 @@ const REFUSED = Uint8Array.of(1)
  */
 export class PrototypeReads {
   readonly #link: ProtocolLink
-  readonly #reads: Reads
+  readonly #reads: OrderedReads
   readonly #user: PublicKey
   readonly #tag: Buffer
+  readonly #hasPositions: boolean
+  /** The ledger that the user's next reads must include. */
+  #after = 0
+  /** True from the user's position until the read that it was sent for. */
+  #isReadDue = false
+  #toldSeq = 0
 
-  constructor(link: ProtocolLink, reads: Reads, user: PublicKey, tag: Buffer) {
+  /** @param hasPositions the helo has asked for positions */
+  constructor(link: ProtocolLink, reads: OrderedReads, user: PublicKey, tag: Buffer, hasPositions: boolean) {
+    this.#hasPositions = hasPositions
     this.#link = link
     this.#reads = reads
     this.#user = user
@@ -32,13 +43,43 @@ export class PrototypeReads {
       this.#link.close(CloseCode.malformedHelo, 'a read lacks the 4 bytes of its id')
       return true
     }
+    if (this.#hasPositions && message.readUInt32BE(this.#tag.length) === POSITION_ID) {
+      this.#takePosition(message)
+      return true
+    }
+    this.#isReadDue = false
     // A view would keep the socket's whole buffer alive while the read waits.
     const head = new Uint8Array(message.subarray(0, HEAD_BYTES))
-    this.#reads.read(this.#user, message.subarray(HEAD_BYTES), this.#link.signal).then(
-      (outputs) => this.#link.send(encodeReadAnswer(head, outputs), true),
+    this.#reads.readWithSeq(this.#user, message.subarray(HEAD_BYTES), this.#link.signal, this.#after).then(
+      ({ outputs, seq }) => {
+        this.tellPosition(seq)
+        this.#link.send(encodeReadAnswer(head, outputs), true)
+      },
       (error: ReadError) => this.#refuse(head, error)
     )
     return true
+  }
+
+  /** Precedes whatever shows the effect of a ledger, so that the user knows the ledger even if the connection is lost next. */
+  tellPosition(seq?: number): void {
+    if (!this.#hasPositions) return
+    const newest = seq ?? this.#reads.toldSeq
+    if (newest <= this.#toldSeq) return
+    this.#toldSeq = newest
+    const message = Buffer.allocUnsafe(POSITION_BYTES)
+    message.writeBigUInt64BE(BigInt(newest), message.writeUInt32BE(POSITION_ID, this.#tag.copy(message)))
+    this.#link.send(message, true)
+  }
+
+  #takePosition(message: Buffer): void {
+    if (message.length !== POSITION_BYTES) {
+      this.#link.close(CloseCode.malformedHelo, 'a position must have 8 bytes')
+      return
+    }
+    // Each read pays for one position, which bounds a flood.
+    if (this.#isReadDue) this.#link.count()
+    this.#isReadDue = true
+    this.#after = Number(message.readBigUInt64BE(HEAD_BYTES))
   }
 
   #refuse(head: Uint8Array, { code, message: reason }: ReadError): void {

@@ -39,9 +39,9 @@ async function openServer(faults: string[]): Promise<UserServer> {
     },
     reads: {
       isEnabled: true,
-      read: async (user, content) => {
+      readWithSeq: async (user, content) => {
         if (UNL.includes(user)) faults.push('a read names a user who signed none')
-        return [content]
+        return { outputs: [content], seq: 1 }
       }
     },
     facts: () => ({

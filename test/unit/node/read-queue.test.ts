@@ -139,3 +139,23 @@ it('cancels the reads of a closed connection, and all reads at a stop', async ()
   await settle()
   expect([order(), refused.length, vi.getTimerCount()]).toEqual(['ab', 5, 0])
 })
+
+it('lets a read wait for a ledger without a turn, and says what it lacked', async () => {
+  let reached = 1
+  const queue = new ReadQueue<number, number>({
+    concurrency: 1,
+    isLedgerUnderWay: () => false,
+    groupSize: () => 1,
+    findLack: (after) => (after > reached ? `it lacks ${after}` : null),
+    serve: async (jobs) => jobs.map(() => reached)
+  })
+  const ask = (after: number) => queue.run('a', 1, new AbortController().signal, after).catch((error) => error)
+  const [never, soon, now] = [ask(99), ask(2), ask(1)]
+  expect(await now).toBe(1)
+  await settle()
+  reached = 2
+  queue.wake()
+  expect(await soon).toBe(2)
+  await vi.advanceTimersByTimeAsync(QUEUE_LIMITS.waitMs)
+  expect(await never).toMatchObject({ code: 'unavailable', message: 'it lacks 99' })
+})

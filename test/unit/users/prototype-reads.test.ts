@@ -5,7 +5,7 @@ import { createPrototypeProtocol, ReadError, type Reads } from '../../../src/use
 const TAG = 'c4'.repeat(16)
 const HELO = { type: 'helo', challenge: 'c', pubkey: 'ab'.repeat(32), timestamp: 1, sig: 'ab'.repeat(64) }
 
-function connect(readTag: unknown, read: Reads['read'] = async (_, content) => [content, new Uint8Array()]) {
+function connect(readTag: unknown, read: Reads['read'] = async (_, content) => [content, new Uint8Array()], more = {}) {
   const sent: Buffer[] = []
   const link = {
     challenge: HELO.challenge,
@@ -20,10 +20,14 @@ function connect(readTag: unknown, read: Reads['read'] = async (_, content) => [
     close: vi.fn(),
     send: (data: Uint8Array) => sent.push(Buffer.from(data)) > 0
   }
-  const session = createPrototypeProtocol({ isEnabled: true, read }).open(link)
-  session.receiveHandshake(Buffer.from(JSON.stringify({ ...HELO, readTag })), false)
+  const readWithSeq = vi.fn(async (user: string, content: Uint8Array, signal: AbortSignal, after = 0) => ({
+    outputs: await read(user, content, signal),
+    seq: after + 1
+  }))
+  const session = createPrototypeProtocol({ isEnabled: true, toldSeq: 9, readWithSeq }).open(link)
+  session.receiveHandshake(Buffer.from(JSON.stringify({ ...HELO, readTag, ...more })), false)
   const send = async (hex: string) => settle(session.receive(Buffer.from(hex, 'hex'), true))
-  return { link, sent, send }
+  return { link, sent, send, session }
 }
 
 it('answers a tagged message, and takes every other for an input', async () => {
@@ -50,4 +54,24 @@ it('says why a read is refused, and counts it as a message', async () => {
   await send(`${TAG}00000007`)
   expect(String(sent[1]?.subarray(20))).toBe('\x01{"code":"busy","reason":"why"}')
   expect(link.count).toHaveBeenCalledOnce()
+})
+
+const position = (seq: number) => `${TAG}ffffffff${seq.toString(16).padStart(16, '0')}`
+
+it('takes the position of a user, and names its own before a newer answer or output', async () => {
+  const { link, sent, send, session } = connect(TAG, async () => [], { positions: true })
+  expect(JSON.parse(String(sent.shift()))).toMatchObject({ notice: 'reads', positions: true })
+  for (const hex of [position(4), `${TAG}00000007`, `${TAG}00000008`]) await send(hex)
+  for (const byte of [1, 2]) session.sendOutput(Uint8Array.of(byte), false)
+  const expected = [position(5), `${TAG}0000000700`, `${TAG}0000000800`, position(9), '01', '02']
+  expect(sent.map((data) => data.toString('hex'))).toEqual(expected)
+  expect(link.count).not.toHaveBeenCalled()
+})
+
+it('counts positions that no read follows, and refuses a malformed one', async () => {
+  const { link, send } = connect(TAG, undefined, { positions: true })
+  for (const seq of [1, 2, 3]) await send(position(seq))
+  expect(link.count).toHaveBeenCalledTimes(2)
+  await send(`${position(1)}00`)
+  expect(link.close).toHaveBeenCalledWith(4000, expect.stringContaining('position'))
 })

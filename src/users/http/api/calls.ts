@@ -7,6 +7,7 @@ import { ReadError } from '../../reads.js'
 import type { Answered } from '../../requests/types.js'
 import { badRequest, HttpError } from '../errors.js'
 import type { Exchange } from '../exchange.js'
+import { afterOf } from './after.js'
 import { type Credentials, checkSignature } from './credentials.js'
 import { createRetryKey, type RetryKey, type SignedBatch, signOnce } from './one-time.js'
 import { errorOfOutcome, errorOfRead } from './outcomes.js'
@@ -88,14 +89,18 @@ export class HttpCalls {
   }
 
   /**
-   * Runs a read, and returns the contract's messages.
+   * Runs a read, and returns the contract's messages. The response gets the header `HP-Ledger`.
    *
    * @param user a key that the caller has proven. Without it, the reader is nobody.
    */
   async read(exchange: Exchange, message: Uint8Array, user?: PublicKey): Promise<Uint8Array[]> {
-    return await this.#node.reads.read(user ?? this.nobodyOf(exchange), message, exchange.signal).catch((error) => {
-      throw error instanceof ReadError ? errorOfRead(error) : error
-    })
+    const { outputs, seq } = await this.#node.reads
+      .readWithSeq(user ?? this.nobodyOf(exchange), message, exchange.signal, afterOf(exchange))
+      .catch((error) => {
+        throw error instanceof ReadError ? errorOfRead(error) : error
+      })
+    exchange.setHeader('HP-Ledger', Math.max(0, seq))
+    return outputs
   }
 
   /** The reader for a caller who has proven no key. */

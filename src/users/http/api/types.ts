@@ -1,5 +1,5 @@
 import type { Hash, PublicKey } from '../../../model/index.js'
-import type { Reads } from '../../reads.js'
+import type { OrderedReads } from '../../reads.js'
 import type { Requests } from '../../requests/types.js'
 
 /** What may change from ledger to ledger. */
@@ -20,7 +20,7 @@ export interface ApiNode {
   /** The recoveries that the node accepts, as its WebSocket's challenge names them. */
   recoveries: readonly Hash[]
   requests: Requests
-  reads: Reads
+  reads: Omit<OrderedReads, 'toldSeq'>
   facts(): NetworkFacts
   /** True if the program in force asks for unsigned HTTP requests also where the network takes only signed inputs. */
   invitesOneTimeUsers(): boolean

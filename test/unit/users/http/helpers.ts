@@ -52,9 +52,9 @@ export class FakeNode implements ApiNode {
   }
   reads = {
     isEnabled: true,
-    read: (user: string, content: Uint8Array) => {
+    readWithSeq: async (user: string, content: Uint8Array, _signal: AbortSignal, after = 0) => {
       this.readers.push({ user, input: Buffer.from(content).toString('latin1') })
-      return this.readOutput()
+      return { outputs: await this.readOutput(), seq: Math.max(5, after) }
     }
   }
   invitesOneTimeUsers = () => false
