@@ -16,6 +16,10 @@ export const CAUSES = {
   'node-key': ["the node's own key", 'use it only on the party line'],
   'private-files': ['files outside the state', 'keep in the state whatever a later ledger needs'],
   memory: ['what a resident program remembers of earlier ledgers', 'keep in the state whatever a later ledger needs'],
+  'read-cache': [
+    'what a resident program remembers of an earlier state',
+    'take values from the state in every read: ledgers run in another process, so no write renews this memory'
+  ],
   sqlite: ['another version of SQLite, or other rows', 'run one version on all validators'],
   'party-line': ['the order of party line messages', 'sort the messages by sender'],
   timing: ['timing, or random numbers that depend on it', 'look for measured durations, races and temporary names']

@@ -98,6 +98,13 @@ async function compareItem(name: string, first: Result, second: Result): Promise
   }
 }
 
+/** Returns null if both are equal. */
+export function compareBytes(what: string, first: Uint8Array, second: Uint8Array): Difference | null {
+  const offset = findMismatch(first, second)
+  if (offset === null) return null
+  return { what, offset, line: null, values: both([first, second], (bytes) => excerpt(bytes, offset)), looksLike: null }
+}
+
 function guessFromShape(name: string, x: Uint8Array, y: Uint8Array): Cause | null {
   if (isDatabase(name)) return 'sqlite'
   return isReordered(x, y) ? 'map-order' : null

@@ -78,6 +78,10 @@ export const contractKeys = {
     fallback: true,
     doc: 'Keep a resident program running between executions. Turn this off to find out whether its results depend on what it keeps in memory.'
   }),
+  checkreads: switchKey({
+    fallback: false,
+    doc: 'Run each read of a resident program in a new process too, and warn if the answers differ. This makes reads slow. `dev` sets it.'
+  }),
   tracewrites: switchKey({
     fallback: false,
     doc: 'Is accepted and has no effect. For large files, see docs/data.md.'

@@ -239,6 +239,7 @@ function normalise(raw: RawConfig, dir: string, warnings: string[]): NodeConfig 
       sandbox: { mode: raw.sandbox, network: raw.sandboxnetwork, paths: raw.sandboxpaths },
       ...(!raw.startahead && { startsAhead: false }),
       ...(!raw.keepresident && { keepsResident: false }),
+      ...(raw.checkreads && { checksReads: true }),
       ...(raw.contractkey && { getsKey: true }),
       ...(raw.contractpeers && { choosesPeers: true })
     },

@@ -75,6 +75,8 @@ export interface ContractConfig {
   startsAhead?: boolean
   /** A resident program stays alive between executions unless this is false. */
   keepsResident?: boolean
+  /** Reads of a resident program are compared with those of a new process. */
+  checksReads?: boolean
   /** A `hotpocket` contract gets the node's secret key. */
   getsKey?: boolean
   /** A `hotpocket` contract may name peers to dial. */

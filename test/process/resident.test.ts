@@ -82,3 +82,34 @@ describe('a resident program', { timeout: 300_000 }, () => {
     expect(stderr).toContain('node4: this node was outvoted')
   })
 })
+
+describe('a resident program with a cache', { timeout: 300_000 }, () => {
+  const prices = (read: string) => `let price
+    serve(({ text }, { state, readOnly }) => {
+      if (text === 'get') return ${read}
+      state.set('price', Number(text))
+      return (price = Number(text))
+    })`
+  const CACHED = prices(`(price ??= state.get('price', 0))`)
+  const check = () => callCli(['check', project, '--rounds', '1', '--input', '5', '--input', 'get'])
+
+  it('fails `check` if a write outdates what reads answer', async () => {
+    writeContract(CACHED)
+    const { code, stdout } = await check()
+    expect(stdout).toMatch(/a read depends on: what a resident .*running: .*0.*restarted: .*5.*remedy: take values/s)
+    expect(code).toBe(1)
+  })
+
+  it('passes `check` if reads take the value from the state, even if they tell the time', async () => {
+    writeContract(prices(`[state.get('price', 0), readOnly ? Date.now() : 0]`))
+    expect(await check()).toMatchObject({ code: 0 })
+  })
+
+  it('is reported by `dev` when a read gives an outdated value', async () => {
+    writeContract(CACHED)
+    // A program that starts anew at a full five minutes has no outdated value just then.
+    const lines = '1\n/read get\n2\n/read get\n3\n/read get\n4\n/read get\n'
+    const { stderr } = await runCli(['dev', project, '--once', '--nodes', '1'], undefined, lines)
+    expect(stderr).toMatch(/node1: a read depends on: what a resident program remembers of an earlier state/)
+  })
+})

@@ -1,14 +1,16 @@
 import { encodeFrame, encodeLine, isFrame, splitFrames } from '../../client/frames.js'
 import { configHashOf } from '../../codec/index.js'
-import type { Comparison } from '../../compare/compare.js'
+import type { Comparison, Difference } from '../../compare/compare.js'
 import { compareResults } from '../../compare/compare.js'
 import { describeExit } from '../../contract/process/start.js'
 import { explainProgram } from '../../contract/run/hints.js'
 import type { UserOutput } from '../../model/index.js'
+import { readsCanRemember } from '../../node/reads/checked-reader.js'
 import type { ScratchRun } from '../scratch-node.js'
 import { findLeaks, type Leak } from './attribute.js'
 import { Lab, type Subject } from './lab.js'
 import { planScenario, type Step } from './scenario.js'
+import { findStaleRead } from './stale-reads.js'
 import { Tracer } from './start-in-world.js'
 import { describeUnchecked } from './web-notes.js'
 import { FIRST_WORLD, SECOND_WORLD } from './world.js'
@@ -20,6 +22,8 @@ export interface CheckReport {
   /** The ledgers that were executed in both worlds. A ledger that leaks ends the list. */
   ledgers: CheckedLedger[]
   leaks: Leak[]
+  /** An answer to a read that came from memory which a write had outdated. */
+  staleRead?: Difference
   /** False if the contract wrote no output and no file. */
   hasEffect: boolean
   /** What this check could not show, and hints at what the contract has printed. */
@@ -51,11 +55,15 @@ export async function checkContract(
   const tracer = await Tracer.install(workDir)
   const isFramed = !isHotPocket && (await answersFrames(new Lab(subject, workDir, tracer, 0, signal), inputs))
   // HotPocket's inputs have their own lengths.
-  const steps = planScenario(isHotPocket ? inputs : inputs.map(isFramed ? toRequest : encodeLine))
+  const encoded = isHotPocket ? inputs : inputs.map(isFramed ? toRequest : encodeLine)
+  const steps = planScenario(encoded)
   for (let round = 0; ; round++) {
     const lab = new Lab(subject, workDir, tracer, round, signal)
     const report = await checkOnce(lab, steps, isWebServer(subject) ? inputs : null)
-    if (!report.ok || round + 1 >= rounds) return report
+    if (!report.ok) return report
+    if (round + 1 < rounds) continue
+    const staleRead = readsCanRemember(settingsOf(subject)) ? await findStaleRead(lab, inputs, encoded) : null
+    return staleRead === null ? report : { ...report, ok: false, staleRead }
   }
 }
 
@@ -73,7 +81,8 @@ async function answersFrames(lab: Lab, inputs: readonly Uint8Array[]): Promise<b
   return false
 }
 
-const isWebServer = ({ extra }: Subject): boolean => [extra?.binsettings].flat().includes('adapter=http')
+const settingsOf = ({ extra }: Subject): string[] => [extra?.binsettings ?? []].flat().map(String)
+const isWebServer = (subject: Subject): boolean => settingsOf(subject).includes('adapter=http')
 
 async function checkOnce(lab: Lab, steps: Step[], webRequests: readonly Uint8Array[] | null): Promise<CheckReport> {
   const hints = new Set<string>()

@@ -19,6 +19,9 @@ export interface Subject extends Pick<CreateOptions, 'binary' | 'binargs' | 'ext
 /** The results of one ledger in each world of an experiment. */
 export interface StepResults {
   step: Step
+  execution: Execution
+  /** The node of the first world, whose state is the one after this ledger. */
+  node: ScratchNode
   runs: ScratchRun[]
   /** What the contract printed in the first world. */
   printed: string
@@ -60,13 +63,12 @@ export class Lab {
       if (config.interface !== 'hotpocket') config = { ...config, wireVersion: WIRE.newest }
       for (const step of steps) {
         this.#step = step
-        const pending = participants.map((participant) =>
-          this.#execute(participant, { ...step, unl: config.unl, config })
-        )
+        const execution = { ...step, unl: config.unl, config }
+        const pending = participants.map((participant) => this.#execute(participant, execution))
         // No directory may be removed while the other contract still runs.
         await Promise.allSettled(pending)
         const runs = await Promise.all(pending)
-        yield { step, runs, printed: await first.takePrinted() }
+        yield { step, execution, node: first, runs, printed: await first.takePrinted() }
         config = runs[0]?.result.parts.config ?? config
       }
     } finally {

@@ -7,6 +7,7 @@ import { formatCount } from '../../base/format.js'
 import { messageOf } from '../../base/thrown.js'
 import { CAUSES, USUAL_CAUSES } from '../../compare/causes.js'
 import { describeComparison } from '../../compare/compare.js'
+import { describeStaleRead } from '../../compare/stale-read.js'
 import { prepareContract } from '../devnet/contract.js'
 import { isDevkitFolder, readDevkitFolder, type Seed } from '../devnet/devkit.js'
 import { CliError } from '../errors.js'
@@ -65,7 +66,8 @@ function shorten(line: string): string {
   return text.length > PRINTED_LINE_MAX ? `${text.slice(0, PRINTED_LINE_MAX)}…` : text
 }
 
-function formatReport({ ok, ledgers, leaks }: CheckReport, settings: unknown): string[] {
+function formatReport({ ok, ledgers, leaks, staleRead }: CheckReport, settings: unknown): string[] {
+  if (staleRead !== undefined) return describeStaleRead(staleRead)
   if (ok)
     return [`no difference found: ${formatCount(ledgers.length, 'ledger')} gave the same results in both environments`]
   const indent = (lines: string[]) => lines.map((line) => `  ${line}`)
@@ -115,6 +117,7 @@ async function runCheck(named: string, options: CheckOptions): Promise<void> {
   for (const note of report.notes) printNote(`note: ${note}`)
   if (!report.hasEffect && !isHotPocket && mayNeedAdapter(settings)) printNote(ADAPTER_HINT)
   if (report.leaks.length > 0) throw new CliError('the contract is not deterministic')
+  if (report.staleRead !== undefined) throw new CliError('the contract answers reads with outdated values')
   if (!report.ok) throw new CliError('the contract failed, so the check is incomplete: --input sends other inputs')
 }
 

@@ -29,7 +29,7 @@ export class DifferenceReports {
   #take(node: NodeProcess, line: string): void {
     this.#isReportDue ||= / is void|outputs of ledger \d+ are dropped| is not the agreed one/.test(line)
     // A node that is killed may leave half a line.
-    if (!/^\{"level":40,.*"part":"differences".*[^\\]"\}$/.test(line)) return
+    if (!/^\{"level":40,.*"(part":"differences"|isStaleRead":true).*[^\\]"\}$/.test(line)) return
     const { seq, msg } = parseJson(line) as { seq: number; msg: string }
     if (seq > (this.#shown?.seq ?? 0)) this.#shown = { seq, node }
     if (this.#shown?.seq === seq && this.#shown.node === node) this.show(`${basename(node.dir)}: ${printable(msg)}`)

@@ -59,7 +59,7 @@ export interface NetworkOptions {
   /** Stands for `contract` in a new network. A kept network is only granted what this one asks for. */
   prepared?: Contract
   basePort: number | undefined
-  /** The last of several new nodes starts a resident program anew for each ledger. */
+  /** The last of several new nodes starts a resident program anew for each ledger, and the others check their reads. */
   hasColdNode?: boolean
   /** The default is the interface of the existing network, or else follows from the contract's folder. */
   interface?: ContractInterface | undefined
@@ -157,7 +157,8 @@ async function createNetwork(options: NetworkOptions): Promise<Network> {
     const create = async (contract: Seed, plan: PortPlan): Promise<Network> => {
       await createNodes(dir, plan, contract)
       const isCold = (index: number) => index > 0 && index === plan.nodes - 1
-      if (options.hasColdNode) await changeNodes(dir, plan.nodes, (at) => (isCold(at) ? { keepresident: false } : {}))
+      const checksOf = (index: number) => (isCold(index) ? { keepresident: false } : { checkreads: true })
+      if (options.hasColdNode) await changeNodes(dir, plan.nodes, checksOf)
       return await recordNew(dir, plan, contract)
     }
     const isLikely = named !== undefined && isDevkitFolder(named)

@@ -3,6 +3,7 @@ import { join } from 'node:path'
 import type { Logger } from 'pino'
 import { messageOf } from '../../base/thrown.js'
 import { splitOutput } from '../../codec/index.js'
+import { describeStaleRead } from '../../compare/stale-read.js'
 import { contractPaths, type NodeConfig } from '../../config/index.js'
 import type { ContractRunner, Execution, ExecutionOutcome, ExecutionUser } from '../../contract/index.js'
 import { type LedgerStore, orNull } from '../../ledger/index.js'
@@ -16,6 +17,7 @@ import type { Chain } from '../driver/chain.js'
 import { readConfig } from '../driver/read-chain.js'
 import type { AgreedState, Position } from '../execution/agreed-state.js'
 import type { DeliveredMark } from '../execution/delivered.js'
+import { CheckedReader, type Reader } from './checked-reader.js'
 import { FirstLedgers } from './first-ledger.js'
 import { GROUP_LIMITS, GroupSize } from './group-size.js'
 import type { Lease } from './lease.js'
@@ -63,7 +65,7 @@ export class ContractReads implements Reads, OrderedReads {
   readonly #queue: ReadQueue<Job, Answer>
   readonly #groupSize = new GroupSize()
   readonly #replicas: ReplicaPool
-  readonly #runners: RunnerPool<ContractRunner>
+  readonly #runners: RunnerPool<Reader>
   readonly #firstLedgers: FirstLedgers
   #agreed: { hash: Hash; config: ConsensusConfig } | null = null
   #nextFaultLogMs = 0
@@ -92,9 +94,18 @@ export class ContractReads implements Reads, OrderedReads {
     const { readLogs } = contractPaths(config.dir)
     // The runner of the ledgers has logged all that there is to say about this machine.
     const create = (place: RunnerPlace) => createRunner(forReads, log.child({}, { level: 'silent' }), place)
-    this.#runners = new RunnerPool(RUNNERS_PER_READ * concurrency, (slot, stateDir) =>
-      create({ logDir: join(readLogs, String(slot)), readOnly: { stateDir } })
-    )
+    this.#runners = new RunnerPool(RUNNERS_PER_READ * concurrency, (slot, stateDir) => {
+      const reader = (name: string) => create({ logDir: join(readLogs, name), readOnly: { stateDir } })
+      if (config.contract.checksReads !== true) return reader(`${slot}`)
+      return new CheckedReader([reader(`${slot}`), reader(`${slot}-new`)], config.contract.settings, (found, { seq }) =>
+        log.warn(
+          { seq, isStaleRead: true },
+          describeStaleRead(found)
+            .map((line) => line.trim())
+            .join('; ')
+        )
+      )
+    })
     this.#replicas = new ReplicaPool({
       ...options,
       replicasMax: concurrency,
@@ -206,7 +217,7 @@ export class ContractReads implements Reads, OrderedReads {
 
   /** @returns null if the read was cancelled before its start */
   async #execute(
-    runner: ContractRunner,
+    runner: Reader,
     execution: Execution & { config: ConsensusConfig },
     signal: AbortSignal
   ): Promise<ExecutionOutcome | null> {
@@ -247,7 +258,7 @@ export class ContractReads implements Reads, OrderedReads {
 /** Without a sandbox, a read outlives a killed node. A runner that starts in the same slot ends that read. */
 async function endOrphans(readLogs: string, create: (place: RunnerPlace) => ContractRunner): Promise<void> {
   if (fs.lstatSync(readLogs, { throwIfNoEntry: false }) === undefined) return
-  for (const slot of fs.readdirSync(readLogs).filter((name) => /^\d\d?$/.test(name))) {
+  for (const slot of fs.readdirSync(readLogs).filter((name) => /^\d\d?(-new)?$/.test(name))) {
     const runner = create({ logDir: join(readLogs, slot) })
     await runner.start().finally(() => runner.stop())
   }

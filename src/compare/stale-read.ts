@@ -1,0 +1,9 @@
+import { CAUSES } from './causes.js'
+import { type Difference, describeComparison } from './compare.js'
+
+/** @param difference between the answers of a running program and of one that has just started */
+export function describeStaleRead(difference: Difference): string[] {
+  const [cause, remedy] = CAUSES['read-cache']
+  const lines = describeComparison({ differences: [difference], more: 0 }, ['running', 'restarted'])
+  return [`a read depends on: ${cause}`, ...[...lines, `remedy: ${remedy}`].map((line) => `  ${line}`)]
+}
