@@ -31,11 +31,13 @@ export function buildRelease(commit: string, dir: string): string {
   symlinkSync(join(ROOT, 'node_modules'), join(dir, 'node_modules'))
   // The list of licences cannot be made through a linked node_modules, and no test reads it.
   const script = join(dir, 'scripts/bundle.mjs')
-  writeFileSync(script, readFileSync(script, 'utf8').replace('Object.keys(inputs)', '[]'))
+  // Nor does any test read the types or the contract library, which need a run of the compiler.
+  const needless = /^(import '\.\/bundle-contract-library|pruneTypes\().*$/gm
+  writeFileSync(script, readFileSync(script, 'utf8').replace('Object.keys(inputs)', '[]').replace(needless, ''))
   execFileSync(process.execPath, [script], { cwd: dir })
   buildSync({
     absWorkingDir: dir,
-    entryPoints: ['src/cli/*.cts'],
+    entryPoints: ['src/cli/**/*.cts'],
     outdir: 'dist/cli',
     outExtension: { '.js': '.cjs' },
     format: 'cjs',
