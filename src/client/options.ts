@@ -1,6 +1,6 @@
+import { NETWORK_ID_RULE, parseNetworkId } from '../model/network-id.js'
 import { HotPocketClientError } from './errors.js'
 import { type KeyPair, type KeyTools, webKeyTools } from './keys.js'
-import { isNetworkId } from './signed/terms.js'
 import { type OpenWebSocket, openGlobalWebSocket } from './web-socket.js'
 
 /** The options of `HotPocketClient.connect`. */
@@ -8,7 +8,7 @@ export interface ClientOptions {
   /** The user's keys. By default, the client makes new ones. */
   keyPair?: KeyPair
   /**
-   * The network's id. The client then signs every request, and verifies the receipt of every answer. You still have to
+   * The network's full id, as `hp-p2p status` shows it. The client then signs every request, and verifies the receipt of every answer. You still have to
    * trust the node for reads, outputs, events and errors that say "no effect".
    */
   network?: string | undefined
@@ -80,8 +80,7 @@ export function withDefaults(options: ClientOptions): Settings {
   const settings: Settings = { ...CLIENT_DEFAULTS, ...Object.fromEntries(given) }
   if (settings.network === undefined) return settings
   const network = String(settings.network).toLowerCase()
-  if (!isNetworkId(network))
-    throw new HotPocketClientError('wrong_network', 'a network id has 64 hex digits: `hp-p2p status` shows it')
+  if (parseNetworkId(network) === null) throw new HotPocketClientError('wrong_network', NETWORK_ID_RULE)
   if (settings.sign === false) throw new TypeError('`network` needs signed requests: leave out `sign: false`')
   return { ...settings, network, sign: true }
 }

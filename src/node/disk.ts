@@ -11,6 +11,7 @@ import { LedgerStore } from '../ledger/index.js'
 import type { ConsensusConfig, Genesis, Hash } from '../model/index.js'
 import { StateStore } from '../state/index.js'
 import { Chain } from './driver/chain.js'
+import { ConfigDates } from './driver/config-dates.js'
 import { Journal, type JournalRecord, openJournalFile } from './driver/journal.js'
 import { noteJournal, silenceAfterLoss } from './driver/journal-note.js'
 import { readTip } from './driver/read-chain.js'
@@ -76,7 +77,8 @@ export async function openDisk(config: NodeConfig, log: Logger, lifecycle: Lifec
   const agreed = await ledgers.configAt(ledgers.tip().seq + 1)
   if (agreed === null) throw new NodeError('the config in force is not in the ledger store')
   if (agreed.interface === 'hotpocket') logKeyAccess(config, log)
-  const chain = new Chain(ledgers, agreed, config.keys.publicKey, log)
+  const dates = await ConfigDates.read(ledgers, genesis.config, agreed)
+  const chain = new Chain(ledgers, agreed, dates, config.keys.publicKey, log)
   const recoveries = await Recoveries.open(ledgers, chain, log)
   await migrateLastRun(paths.lastRun, ledgers, aside)
   const { tip, knownFrom } = await readTip(ledgers, log)

@@ -4,6 +4,7 @@ import type { Logger } from 'pino'
 import type { AdminSource, LedgerRef, StateRootView, SyncState } from '../admin/index.js'
 import { acquireNodeLock } from '../admin/index.js'
 import { openLedgerStore } from '../backup/stores.js'
+import { networkIdOf } from '../codec/index.js'
 import type { NodeConfig } from '../config/index.js'
 import {
   type LedgerStore,
@@ -15,6 +16,7 @@ import {
 import type { ConsensusConfig, Hash } from '../model/index.js'
 import type { SyncProgress } from '../state/index.js'
 import { createDefaultLog } from './default-log.js'
+import { ConfigDates } from './driver/config-dates.js'
 import { openNode } from './node.js'
 import { listLedgers, showLedger } from './operator/ledger-reads.js'
 import { findStateRoot } from './operator/state-diff.js'
@@ -80,6 +82,8 @@ export async function openOfflineLedgers(
   stateRoot(root: string): Promise<StateRootView>
   /** In force for the next ledger. */
   config(): Promise<ConsensusConfig | null>
+  /** The id that names the validators after the last stored ledger. Null without a genesis. */
+  fullNetworkId(): Promise<string | null>
   close(): Promise<void>
 }> {
   const lock = await acquireNodeLock(dir, 'command')
@@ -96,6 +100,11 @@ export async function openOfflineLedgers(
     verify: (onProgress) => verifyChain(store, { onProgress }),
     stateRoot: (root) => findStateRoot(store, root),
     config: async () => (store.getGenesis() === null ? null : await store.configAt(store.tip().seq + 1)),
+    async fullNetworkId() {
+      const genesis = store.getGenesis()
+      const agreed = genesis && (await store.configAt(store.tip().seq + 1))
+      return agreed && (await ConfigDates.read(store, genesis.config, agreed)).fullIdOf(networkIdOf(genesis))
+    },
     async close() {
       await store.close()
       await lock.release()

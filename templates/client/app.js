@@ -28,7 +28,8 @@ async function start() {
   // The node that served this page. Add other nodes to the list, and the client moves on when one is down.
   const nodes = [new URL('.', location.href).href.replace(/^http/, 'ws')]
   const keyPair = await loadOrCreateStoredKey()
-  // Each request is signed, and runs exactly once. Add `network: 'ID'`, and the page also verifies each answer.
+  // Each request is signed, and runs exactly once. Add `network: 'ID'` with the whole id that `hp-p2p status`
+  // shows, which names the validators too, and the page also verifies each answer.
   const client = await HotPocketClient.connect(nodes, { keyPair, sign: true, maxDelayMs: 2000 })
   client.on('open', ({ url }) => showStatus(`Connected to ${url} as ${client.publicKey.slice(0, 8)}`))
   client.on('close', ({ willReconnect }) => showStatus(willReconnect ? 'Connecting again…' : 'Disconnected'))

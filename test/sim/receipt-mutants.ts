@@ -10,6 +10,7 @@ const breaking =
 
 const ledgers = breaking('client/receipts/ledgers.ts', 'verify')
 const verifier = breaking('client/receipts/verify.ts', 'verify')
+const trust = breaking('client/receipts/trust.ts', 'full-id')
 const parser = breaking('client/receipts/parse.ts', 'verify')
 const hashes = breaking('codec/receipts/answer-hashes.ts', 'verify')
 const pairing = breaking('node/execution/ledger-requests.ts', 'ledger-requests')
@@ -26,7 +27,7 @@ export const RECEIPT_MUTANTS: UnitMutant[] = [
   ledgers('signatures are not checked', "signature !== '' && !isSignedBy(", 'false && !isSignedBy('),
   ledgers('one signature less is enough', 'signers.length < needed', 'signers.length < needed - 1'),
   ledgers('any prevotes close a ledger', '!mayCloseUnanimously(', 'false && !mayCloseUnanimously('),
-  ledgers('a milestone needs no signatures', 'else checkSignatures(milestone, header, config, network)', ''),
+  ledgers('a milestone needs no signatures', 'checkSignatures(milestone, header, config, network)', 'config.unl'),
   ledgers('a milestone may bring any config', 'next.hash !== bytesToHex(header.configHash)', 'false'),
   ledgers('a receipt may name its own validators', 'quorumRuleOf(config) !== quorumRuleOf(lineage.config)', 'false'),
   ledgers('a void execution counts', ' || header.status !== STATUS_OK', ''),
@@ -38,7 +39,9 @@ export const RECEIPT_MUTANTS: UnitMutant[] = [
     '[network, recoveries, proof.seq]'
   ),
   verifier('an abandoned branch counts', 'passed !== undefined', 'false'),
-  verifier('one of the named validators is enough', 'count < needed', 'count < 1'),
+  verifier('one of the named validators is enough', 'known.length >= needed', 'known.length >= 1'),
+  trust('one validator of a full id is enough', '.length >= needed', '.length >= 1'),
+  trust('a milestone from before a full id counts', 'step.seq > since', 'true'),
   verifier('the receipt of an equal request passes', 'bytesToHex(hashes.id(secret, index)) === id', 'true'),
   parser('added fields ride along', '!names.includes(name)', 'false'),
   hashes('the root does not cover the config', 'configHash, top, rest)', 'top, rest)'),

@@ -1,6 +1,6 @@
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { type Command, InvalidArgumentError } from 'commander'
+import type { Command } from 'commander'
 import { PACKAGE_DIR } from '../../base/package.js'
 import { errorCodeOf } from '../../base/thrown.js'
 import type { Message } from '../../client/frames.js'
@@ -10,7 +10,7 @@ import { collectNumberedRecovery, type RecoveryOption } from '../operator/recove
 import { collect, seconds, wholeNumber } from '../options.js'
 import { openInteractiveSession, sendLines, sendOneByOne, showPlain } from '../terminal/lines.js'
 import { formatJson, printable, printLine, printNote } from '../terminal/output.js'
-import { readHex32, readUrl } from '../terminal/pasted.js'
+import { readNetworkId, readUrl } from '../terminal/pasted.js'
 import { connectUser } from '../user/connect.js'
 import { ReceiptFile } from '../user/receipt-file.js'
 import { type Answer, answerOf, SESSION_NOTICES, type Signing, UserSession } from '../user/session.js'
@@ -35,12 +35,6 @@ Example:
   hp-p2p client ws://localhost:8080 --key user.key --send hello
   hp-p2p client ws://localhost:8080 --network ID --request 'add 5' --receipt receipt.json
   hp-p2p client --python > hp_client.py`
-
-function readNetwork(text: string): string {
-  const id = readHex32(text)
-  if (id === null) throw new InvalidArgumentError('It must be 64 hex digits, as `hp-p2p status` shows them.')
-  return id
-}
 
 const signingOf = ({ network }: ClientOptions): Signing => (network === undefined ? 'if-needed' : 'always')
 
@@ -207,7 +201,7 @@ export function addClientCommand(program: Command): void {
     .option(
       '--network <id>',
       'sign all inputs for this network, and accept only answers that a receipt proves',
-      readNetwork
+      readNetworkId
     )
     .option('--receipt <file>', 'with --request: write the receipts to this file, for `hp-p2p verify`')
     .option('--timeout <seconds>', 'give up when nothing has been executed for this long', seconds, 10)

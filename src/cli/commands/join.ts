@@ -16,7 +16,7 @@ import { NODE_STOP_SIGNALS, onStopSignal, URGENT_SIGNALS } from '../signals.js'
 import { exitNow } from '../start/exit.js'
 import { createLogger } from '../terminal/log.js'
 import { printable, printFields, printLine, printNote } from '../terminal/output.js'
-import { readHex32 } from '../terminal/pasted.js'
+import { readNetworkId } from '../terminal/pasted.js'
 import { runNode } from './run.js'
 
 interface JoinCommandOptions extends PortOptions, RecoveryOption, GrantOptions {
@@ -32,12 +32,6 @@ const ADMISSION_POLL_MS = 1000
 const LINE_MS = 5000
 const BAR_WIDTH = 30
 const HISTORY_MAX = 10_000_000
-
-function networkId(text: string): string {
-  const id = readHex32(text)
-  if (id === null) throw new InvalidArgumentError('It must be 64 hex digits, as `hp-p2p id` shows.')
-  return id
-}
 
 function historyOf(text: string): 'full' | number {
   if (text === 'full') return text
@@ -180,7 +174,7 @@ export function addJoinCommand(program: Command): void {
     .description(
       'Join a running network: fetch its settings, contract, ledgers and state into a new directory, and run the node.'
     )
-    .option('--network <id>', 'the id of the network that you expect; any other network is refused', networkId)
+    .option('--network <id>', 'the id of the network that you expect; any other network is refused', readNetworkId)
     .addOption(recoveryOption())
     .option(
       '--history <ledgers>',

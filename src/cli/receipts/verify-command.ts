@@ -2,11 +2,12 @@ import { type Command, InvalidArgumentError } from 'commander'
 import { formatCount } from '../../base/format.js'
 import { type Proven, ReceiptError, verifyReceipt } from '../../client/receipts/verify.js'
 import { toReceiptBytes } from '../../codec/receipts/receipt.js'
+import { parseNetworkId } from '../../model/network-id.js'
 import { CliError, usageError } from '../errors.js'
 import { collectNumberedRecovery } from '../operator/recovery-option.js'
 import type { JsonOption } from '../options.js'
 import { formatFields, formatJson, formatTime, printLine, printValue } from '../terminal/output.js'
-import { readHex32 } from '../terminal/pasted.js'
+import { readHex32, readNetworkId } from '../terminal/pasted.js'
 import { readSavedReceipts } from './saved-receipts.js'
 
 interface Options extends JsonOption {
@@ -52,6 +53,12 @@ function formatAnswer({ answer }: Proven): [string, string] {
   return [answer.kind === 'error' ? 'refusal' : 'answer', formatContent(answer.payload)]
 }
 
+function formatTrust({ restsOn }: Proven): string[] {
+  if (restsOn.length === 0) return []
+  const holder = restsOn.length === 1 ? 'ONE key, whose holder alone' : `${restsOn.length} keys, whose holders together`
+  return [`${holder} could have forged this receipt`, ...restsOn]
+}
+
 function formatProven(proven: Proven, hasValidators: boolean): string {
   const { answer, validators, signers, recovery } = proven
   const verdict =
@@ -68,13 +75,14 @@ function formatProven(proven: Proven, hasValidators: boolean): string {
     ['request id', proven.id],
     ['request', formatContent(proven.request)],
     formatAnswer(proven),
-    ['signed by', signers.length === 0 ? 'nobody: the recovery agreed on the answer' : [signed, ...signers]]
+    ['signed by', signers.length === 0 ? 'nobody: the recovery agreed on the answer' : [signed, ...signers]],
+    ['rests on', formatTrust(proven)]
   ]
   if (recovery !== null) fields.push(['recovery', `${recovery.hash} at ledger ${recovery.seq}`])
   const notes = [
     proven.isRaw && 'The request was raw: its answer is all that the contract wrote to this user in that ledger.',
     !hasValidators &&
-      'This trusts the keys of every quorum that the network ever had; --validators names those that you trust.'
+      "This bare id trusts the keys of every quorum that the network ever had. Ask the operators for the full id, which names today's validators: `hp-p2p status` shows it."
   ].filter((note) => note !== false)
   // Wrapping between words would change the spaces in a user's text.
   return [verdict, formatFields(fields, null), ...notes].join('\n')
@@ -105,15 +113,16 @@ async function runVerify(file: string, { network, recovery, validators, json }: 
       )
     }
   })
+  const hasValidators = validators !== undefined || parseNetworkId(network)?.named !== null
   if (json) printValue({ proven: true, receipts: proven.map(toJson) })
-  else printLine(proven.map((one) => formatProven(one, validators !== undefined)).join('\n\n'))
+  else printLine(proven.map((one) => formatProven(one, hasValidators)).join('\n\n'))
 }
 
 export function addVerifyCommand(program: Command): void {
   program
     .command('verify <file>')
     .description('Check a receipt offline, and show what it proves; the file "-" is the standard input.')
-    .option('--network <id>', 'the id of the network that you trust; required', readId)
+    .option('--network <id>', 'the full id of the network that you trust; required', readNetworkId)
     .option(
       '--validators <keys>',
       'the validators that you know, with commas between them; enough of them must have signed',

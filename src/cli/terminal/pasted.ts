@@ -1,4 +1,6 @@
 /** Keys, ids, addresses and invitations reach the command line through chats, mails and documents, which decorate them. */
+import { InvalidArgumentError } from 'commander'
+import { NETWORK_ID_RULE, parseNetworkId } from '../../model/network-id.js'
 
 export const INVITATION_PREFIX = 'hpinvite1_'
 
@@ -25,6 +27,17 @@ export function unwrap(text: string): string {
 /** Reads a pasted public key or hash as 64 lower-case hex digits, or returns null. HotPocket puts `ed` before a key. */
 export function readHex32(text: string): string | null {
   return /^(?:0x|ed)?([0-9a-f]{64})$/.exec(unwrap(text).replace(/\s/g, '').toLowerCase())?.[1] ?? null
+}
+
+/** Reads the value of `--network`: a pasted id, full or bare. A word processor may have changed its dashes. */
+export function readNetworkId(text: string): string {
+  const word = unwrap(text)
+    .replace(/\s/g, '')
+    .replace(/\p{Pd}/gu, '-')
+    .toLowerCase()
+  const id = readHex32(word) ?? word
+  if (parseNetworkId(id) === null) throw new InvalidArgumentError(`A${NETWORK_ID_RULE.slice(1)}.`)
+  return id
 }
 
 /** Reads a peer's key, the first digits of it, or its peer id. */
@@ -58,5 +71,7 @@ export function hideSecrets(message: string, argv: readonly string[]): string {
 }
 
 function looksRandom(word: string): boolean {
+  // A full network id is long and public, also when it is mistyped.
+  if (/^[0-9a-f]{64}-\d+-/i.test(word)) return false
   return word.length >= SECRET_CHARS_MIN && /^[\w-]+$/.test(word) && /\d/.test(word) && /[a-z]/i.test(word)
 }

@@ -7,7 +7,7 @@
  * - `unsigned`: a ledger in it lacks the valid signatures of a quorum.
  * - `recovery`: it depends on a recovery that `recoveries` does not name.
  * - `abandoned`: its ledger was abandoned by a recovery that you named.
- * - `other_validators`: too few of the named validators have signed it.
+ * - `other_validators`: too few of the validators that the id or `validators` names have signed it.
  * - `other_request`: it is not the receipt of the expected request.
  */
 export type ReceiptErrorCode =

@@ -10,6 +10,7 @@ import type { Hash, LedgerProof, PublicKey, ReceiptLink } from '../../model/inde
 import { malformed, ReceiptError } from './error.js'
 import { type Config, type Header, readConfig, readGenesis, readHeader, voteBytes } from './messages.js'
 import { fromBase64 } from './parse.js'
+import type { Step } from './trust.js'
 
 const STATUS_OK = 0
 
@@ -20,6 +21,8 @@ interface Lineage {
   /** The number of the last milestone, or 0. */
   seq: number
   recovery: { seq: number; hash: Hash } | null
+  /** One for each milestone. */
+  steps: Step[]
 }
 
 export interface ProvenLedger extends Omit<Lineage, 'seq'> {
@@ -63,6 +66,7 @@ function followMilestones({ genesis, milestones }: LedgerProof, network: Hash, r
   let { config } = first
   let seq = 0
   let recovery: Lineage['recovery'] = null
+  const steps: Step[] = []
   for (const milestone of milestones) {
     const header = readOwnHeader(milestone, network)
     if (header.seq <= seq) throw malformed('the ledgers in its "milestones" are not in order')
@@ -70,12 +74,13 @@ function followMilestones({ genesis, milestones }: LedgerProof, network: Hash, r
     const next = readConfig(milestone.config)
     if (next.hash !== bytesToHex(header.configHash))
       throw new ReceiptError('altered', `the config of ledger ${seq} is not the one in its header`)
-    if (next.recoveredAt === seq) recovery = checkRecovery(milestone, header, recoveries)
+    const isRecovery = next.recoveredAt === seq
+    if (isRecovery) recovery = checkRecovery(milestone, header, recoveries)
     else if (next.recoveredAt !== config.recoveredAt) throw malformed(`it leaves out a recovery before ledger ${seq}`)
-    else checkSignatures(milestone, header, config, network)
+    steps.push({ seq, signers: isRecovery ? [] : checkSignatures(milestone, header, config, network) })
     config = next
   }
-  return { contractId: first.contractId, config, seq, recovery }
+  return { contractId: first.contractId, config, seq, recovery, steps }
 }
 
 function proveNext(proof: LedgerProof, lineage: Lineage, network: Hash, recoveries: Hash[]): ProvenLedger {

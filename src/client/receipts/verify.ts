@@ -3,16 +3,21 @@ import { AnswerHashes, formOf, NO_PAYLOAD } from '../../codec/receipts/answer-ha
 import { toReceiptBytes } from '../../codec/receipts/receipt.js'
 import { quorumOf, safeFaults } from '../../consensus/quorum.js'
 import type { AnswerKind, Hash, PublicKey } from '../../model/index.js'
+import { NETWORK_ID_RULE, parseNetworkId } from '../../model/network-id.js'
 import { ReceiptError } from './error.js'
 import { type ProvenLedger, proveLedger } from './ledgers.js'
 import { taggedHash } from './messages.js'
 import { type ParsedReceipt, parseReceipt } from './parse.js'
+import { findWeakestSigners } from './trust.js'
 
 export { ReceiptError, type ReceiptErrorCode } from './error.js'
 
 /** The options of `verifyReceipt`. */
 export interface VerifyOptions {
-  /** The network's id, from a source that you trust. Anybody can start a network and make receipts in it. */
+  /**
+   * The network's id, from a source that you trust. Anybody can start a network and make receipts in it. The full id
+   * names the validators too. With the bare id, the keys of any former quorum can forge a receipt.
+   */
   network: string
   /**
    * The recoveries that the network's operators have confirmed, each as `HASH` or `SEQ:HASH`. With `SEQ`, receipts from
@@ -30,7 +35,7 @@ export interface VerifyOptions {
 
 /** What a receipt proves: in this ledger of this network, the user's signed request ran and got this answer. */
 export interface Proven {
-  /** The network's id. */
+  /** The network's bare id. */
   network: string
   /** The id of the network's contract. */
   contractId: string
@@ -57,6 +62,8 @@ export interface Proven {
   validators: string[]
   /** The validators whose signatures the receipt holds. There are none if a recovery agreed on the answer. */
   signers: string[]
+  /** The fewest signers who together could have forged this receipt. None if it rests on a recovery alone. */
+  restsOn: string[]
   /** The recovery that the proof depends on, or null. */
   recovery: { seq: number; hash: string } | null
 }
@@ -72,7 +79,10 @@ const hashes = /* @__PURE__ */ new AnswerHashes(taggedHash)
  * @throws ReceiptError if the receipt proves nothing, and TypeError for wrong options.
  */
 export function verifyReceipt(receipt: unknown, options: VerifyOptions): Proven {
-  const network = hexOption(options?.network, 'network, the id of the network that you trust,')
+  const trustedId = parseNetworkId(options?.network)
+  if (trustedId === null)
+    throw new TypeError(`network, the id of the network that you trust, is wrong: ${NETWORK_ID_RULE}`)
+  const network = trustedId.bare
   const recoveries = (options.recoveries ?? []).map(recoveryOption)
   const trusted = options.validators?.map((key) => hexOption(key, 'each of validators'))
   const parsed = parseReceipt(receipt)
@@ -88,7 +98,8 @@ export function verifyReceipt(receipt: unknown, options: VerifyOptions): Proven 
   const passed = recoveries.find((known) => known.seq <= seq + 1 && known.seq > (ledger.recovery?.seq ?? 0))
   if (passed !== undefined)
     throw new ReceiptError('abandoned', `its ledger was abandoned by the recovery at ledger ${passed.seq}`)
-  if (trusted !== undefined) checkSigners(ledger.signers, new Set(trusted))
+  const weakest = findWeakestSigners([...ledger.steps, { seq: seq + 1, signers: ledger.signers }], trustedId.named)
+  const vouching = trusted === undefined ? [] : checkSigners(ledger.signers, new Set(trusted))
   if (options.expect !== undefined && !isExpected(parsed, options.expect))
     throw new ReceiptError('other_request', 'it is the receipt of another request')
   const { user, id, request, isRaw, answer } = parsed
@@ -108,19 +119,18 @@ export function verifyReceipt(receipt: unknown, options: VerifyOptions): Proven 
     },
     validators: [...ledger.config.unl],
     signers: [...ledger.signers],
+    restsOn: vouching.length >= weakest.length ? vouching : weakest,
     recovery: ledger.recovery && { ...ledger.recovery }
   }
 }
 
 /** More of these keys must have signed than a UNL of them tolerates liars. A forger could choose a UNL of fewer. */
-function checkSigners(signers: PublicKey[], trusted: Set<PublicKey>): void {
+function checkSigners(signers: PublicKey[], trusted: Set<PublicKey>): PublicKey[] {
   const needed = Math.max(0, safeFaults(trusted.size, quorumOf(trusted.size, USUAL_THRESHOLD))) + 1
-  const count = signers.filter((key) => trusted.has(key)).length
-  if (count < needed)
-    throw new ReceiptError(
-      'other_validators',
-      `${count} of the given validators have signed it, but ${needed} are needed`
-    )
+  const known = signers.filter((key) => trusted.has(key))
+  if (known.length >= needed) return known
+  const reason = `${known.length} of the given validators have signed it, but ${needed} are needed`
+  throw new ReceiptError('other_validators', reason)
 }
 
 /** The root covers the config, so a receipt cannot choose the validators that it is checked under. */

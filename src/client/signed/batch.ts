@@ -3,6 +3,7 @@ import { messageOf } from '../../base/thrown.js'
 import { buildReceipts } from '../../codec/receipts/receipt.js'
 import { encodeRequestBatch, REQUEST_BATCH } from '../../codec/request-batch.js'
 import type { Receipt, RequestAnswer } from '../../model/index.js'
+import { bareIdOf } from '../../model/network-id.js'
 import type { Calls } from '../calls/calls.js'
 import { HotPocketClientError } from '../errors.js'
 import type { KeyPair } from '../keys.js'
@@ -76,13 +77,13 @@ export class SignedBatch {
     nonce: Uint8Array,
     private readonly trust: Pick<Settings, 'recoveries' | 'validators' | 'sign'>
   ) {
-    const { network: networkId, nodeMs, lifeMs, isRaw, messages } = parts
+    const { network, nodeMs, lifeMs, isRaw, messages } = parts
     // Programs that do not insist on signatures worked with any clock before requests were signed, and must go on.
     const ownMs = trust.sign === true ? Date.now() : nodeMs
     // The earlier clock counts: a node cannot lengthen the life, and a machine whose clock is ahead still works.
     const expiryMs = Math.min(ownMs, nodeMs) + lifeMs
     this.#lagMs = nodeMs - ownMs
-    const content = encodeRequestBatch({ networkId, expiryMs, nonce, isRaw, messages })
+    const content = encodeRequestBatch({ networkId: bareIdOf(network), expiryMs, nonce, isRaw, messages })
     this.#call = new Uint8Array(BATCH_AT + content.length)
     this.#call[0] = Number(parts.wantsReceipts)
     this.#call.set(content, BATCH_AT)

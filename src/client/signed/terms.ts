@@ -1,4 +1,5 @@
 import { REQUEST_BATCH } from '../../codec/request-batch.js'
+import { bareIdOf } from '../../model/network-id.js'
 import type { Calls } from '../calls/calls.js'
 import { HotPocketClientError } from '../errors.js'
 import type { Notice } from '../messages.js'
@@ -63,13 +64,13 @@ export class Terms {
   }
 }
 
-export const isNetworkId = (value: unknown): value is string => typeof value === 'string' && NETWORK_ID.test(value)
+const isNetworkId = (value: unknown): value is string => typeof value === 'string' && NETWORK_ID.test(value)
 
 /** Throws unless the node says that it belongs to this network. Only a receipt proves that it does. */
 export function checkNetwork(offer: Notice, network: string, url: string): void {
   if (!isNetworkId(offer.network)) throw cannotSign(url)
-  if (offer.network === network) return
-  const message = `${url} is a node of the network ${offer.network}, not of ${network}: check the address and the id`
+  if (offer.network === bareIdOf(network)) return
+  const message = `${url} is a node of the network ${offer.network}, not of ${bareIdOf(network)}: check the address and the id`
   throw new HotPocketClientError('wrong_network', message, { url })
 }
 

@@ -2,6 +2,7 @@ import type { Logger } from 'pino'
 import { formatCount } from '../../base/format.js'
 import type { LedgerStore } from '../../ledger/index.js'
 import type { Certificate, ConsensusConfig, Ledger, PublicKey } from '../../model/index.js'
+import type { ConfigDates } from './config-dates.js'
 
 /** Names the fields that differ, with the new value of each number. */
 function listChanges(before: ConsensusConfig, after: ConsensusConfig): string[] {
@@ -22,13 +23,15 @@ export interface LedgerFollower {
 
 /** The growing end of the chain: stores each closed ledger, then hands it to the followers in their order. */
 export class Chain {
+  readonly dates: ConfigDates
   readonly #ledgers: LedgerStore
   readonly #self: PublicKey
   readonly #log: Logger
   readonly #followers: LedgerFollower[] = []
   #agreed: ConsensusConfig
 
-  constructor(ledgers: LedgerStore, agreed: ConsensusConfig, self: PublicKey, log: Logger) {
+  constructor(ledgers: LedgerStore, agreed: ConsensusConfig, dates: ConfigDates, self: PublicKey, log: Logger) {
+    this.dates = dates
     this.#ledgers = ledgers
     this.#agreed = agreed
     this.#self = self
@@ -51,7 +54,10 @@ export class Chain {
   async append(ledger: Ledger, certificate: Certificate, beganMs: number): Promise<void> {
     const { seq } = ledger.header
     await this.#ledgers.append(ledger, certificate, { sync: true })
-    if (ledger.config !== null) this.#adoptConfig(ledger.config, seq)
+    if (ledger.config !== null) {
+      this.dates.note(ledger.header, ledger.config)
+      this.#adoptConfig(ledger.config, seq)
+    }
     for (const follower of this.#followers) await follower.ledgerClosed(ledger, beganMs, certificate)
     this.#log.debug({ seq, inputs: ledger.inputs.length, users: ledger.users.length }, `ledger ${seq} closed`)
   }

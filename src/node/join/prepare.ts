@@ -27,6 +27,7 @@ import {
 import { createKeyPair, type KeyPair } from '../../crypto/index.js'
 import { LedgerStore } from '../../ledger/index.js'
 import type { Genesis, Hash, PublicKey } from '../../model/index.js'
+import { bareIdOf } from '../../model/network-id.js'
 import {
   askForInvitation,
   createNetwork,
@@ -43,6 +44,7 @@ import { type ContractManifest, manifestHash } from '../program/manifest.js'
 import { describeJoinGap } from '../recovery/gap.js'
 import { type Claim, type ClaimStage, createClaim, type InvitationSecret, saveClaim, sendClaim } from './claims.js'
 import { FileFetch } from './fetch-files.js'
+import { checkNamedValidators } from './named-validators.js'
 import { askForSettings } from './settings.js'
 import { takeStart } from './take-start.js'
 
@@ -55,8 +57,8 @@ export interface JoinOptions {
   dir: string
   /** Multiaddr of one node of the network. */
   address: string
-  /** The expected network id, or null to accept any network. */
-  network: Hash | null
+  /** The expected network id, full or bare, or null to accept any network. */
+  network: string | null
   /** The hashes of the recoveries that the operator accepts. */
   recoveries?: Hash[] | undefined
   /** With an invitation, the node asks to become a validator once it has caught up. */
@@ -117,9 +119,9 @@ async function prepareIn(dir: string, options: JoinOptions): Promise<Joined> {
   const invited = await askForInvitation(address, { keyPair, timeoutMs: INVITATION_TIMEOUT_MS, signal })
   const genesis = readInvitation(invited.invitation, address)
   const networkId = networkIdOf(genesis)
-  if (options.network !== null && options.network !== networkId) {
+  if (options.network !== null && bareIdOf(options.network) !== networkId) {
     throw new NodeError(
-      `${address} belongs to network ${networkId}, not to ${options.network}: is it the right node, and the right --network?`
+      `${address} belongs to network ${networkId}, not to ${bareIdOf(options.network)}: is it the right node, and the right --network?`
     )
   }
   onStep(`network ${networkId}, contract id ${JSON.stringify(genesis.contractId)}`)
@@ -282,13 +284,16 @@ function describeContract({ binary, args, files }: ContractManifest): string {
 }
 
 /** Fetches the starting ledger, verifies it from the genesis on, and stores it. */
-async function storeStart(parts: Parts, { ledgers, recoveries, log, signal, onStep }: JoinOptions): Promise<number> {
+async function storeStart(parts: Parts, options: JoinOptions): Promise<number> {
+  const { ledgers, recoveries, log, signal, onStep } = options
   const { dir, genesis } = parts
   return await withOpen(LedgerStore.open(contractPaths(dir).ledgers, { log, recoveries }), async (store) => {
     await store.putGenesis(genesis)
     if (parts.claim !== undefined) await saveClaim(store, parts.claim)
     await beginJournal(store, contractPaths(dir).journal, parts.keyPair.publicKey)
     const start = await takeStart(store, { ...parts, ledgers, log, signal })
+    const note = await checkNamedValidators(store, options.network)
+    if (note !== null) onStep(note)
     if (start === null) return 0
     const { seq } = store.tip()
     onStep(`ledger ${seq} is proven, with ${formatCount(start.milestones.length, 'change')} of the config before it`)

@@ -11,6 +11,7 @@ import { quorumOf } from '../../consensus/quorum.js'
 import { toHex } from '../../crypto/index.js'
 import { decodeLinkRecord, type LedgerEntry, type LedgerStore } from '../../ledger/index.js'
 import type { ConsensusConfig, LedgerProof, ReceiptLink, ReceiptMilestone } from '../../model/index.js'
+import { quorumRuleOf } from '../driver/config-dates.js'
 import type { RecordedAnswers } from '../execution/ledger-requests.js'
 
 export type ProofLedgers = Pick<LedgerStore, 'getGenesis' | 'getConfig' | 'linkRecord' | 'milestones'>
@@ -25,10 +26,6 @@ interface Lineage {
 }
 
 const base64 = (bytes: Uint8Array): string => Buffer.from(bytes).toString('base64')
-
-/** All of a config that decides who can close a ledger. */
-const quorumRuleOf = ({ unl, threshold, recoveredAt }: ConsensusConfig): string =>
-  [threshold, recoveredAt, ...unl].join()
 
 /** Builds the part that all receipts of a ledger share. It needs only what pruned and joined nodes have too. */
 export class LedgerProofs {

@@ -142,6 +142,7 @@ describe('a receipt', () => {
       answer: { kind: 'text', payload: 'PAY 5' },
       validators: network.config.unl,
       signers: configOf(SIGNERS.slice(2, 5)).unl,
+      restsOn: expect.any(Array),
       recovery: null
     })
     expect(() => verifyReceipt(receipt, {} as VerifyOptions)).toThrow(/network, the id/)

@@ -9,7 +9,8 @@ const FILE_BYTES = 4 * 1024 * 1024
 
 /** The user's latest receipts, which outlast a reload. */
 export function useReceipts(network: string): [Receipt[], (receipt: Receipt) => void] {
-  const key = `market-receipts-${network}`
+  // The id's part after the first dash changes with the validators, and the receipts must stay.
+  const key = `market-receipts-${network.split('-')[0]}`
   const load = (): Receipt[] => {
     try {
       return [...JSON.parse(localStorage.getItem(key) ?? '[]')]
