@@ -15,6 +15,7 @@ import type { Hash } from '../../model/index.js'
 import { WIRE } from '../../model/wire.js'
 import { ProgramStore } from '../../node/deploy/store.js'
 import { copyFiles } from '../../node/program/files.js'
+import { type FaultyFile, findFaults } from '../../node/program/known-faults.js'
 import { type ContractManifest, describeTooNew, manifestHash, withFilesForLinks } from '../../node/program/manifest.js'
 import { CliError, usageError } from '../errors.js'
 import { LONG_TASK_TIMEOUT_MS, untilSignal } from '../operator/long-task.js'
@@ -28,6 +29,7 @@ import type { CommandOptions } from '../project/start-command.js'
 import { printable, printFields, printLine, printNote, printValue } from '../terminal/output.js'
 import { inWorkFolder } from '../work-folder.js'
 import { describeChanges, findChanges } from './changes.js'
+import { findStoredFaults, refuseDestructive, warnOfFaults } from './faults.js'
 import { awaitFirstRun } from './first-run.js'
 
 export interface DeployOptions extends WishOptions, CommandOptions, Pick<GrantOptions, 'deny'> {
@@ -37,6 +39,8 @@ export interface DeployOptions extends WishOptions, CommandOptions, Pick<GrantOp
 interface Target {
   hash: Hash
   program: ProgramView
+  /** Missing for a program that is named by its hash. */
+  faulty?: FaultyFile[]
   /** Puts the files into a node's store. A node fetches a program that is named by its hash. */
   store?: (dir: string) => Promise<void>
   wantsSignedOnly?: boolean | undefined
@@ -81,7 +85,7 @@ export async function deploy(dirs: string[], named: string, options: DeployOptio
   const known = findHash(named, deployments)
   if (known !== null && (options.binary ?? options.binargs ?? options.adapter) !== undefined)
     throw usageError('a hash covers the command too: --binary, --binargs and --adapter go only with a file or folder')
-  const hash = await untilSignal((signal) =>
+  const { hash, faulty } = await untilSignal((signal) =>
     inWorkFolder('deploy', async (workDir) => {
       const target =
         known === null
@@ -91,16 +95,23 @@ export async function deploy(dirs: string[], named: string, options: DeployOptio
       if (target.wantsSignedOnly && !(await adminRequest(dir, '/v1/config')).agreed.signedOnly)
         printNote(TAKES_UNSIGNED)
       // Naming the program in force takes an approval back, which must always be possible.
-      if (target.hash !== inForce) for (const each of dirs) await requireDecision(each, target.program, options)
+      for (const each of target.hash === inForce ? [] : dirs) {
+        refuseDestructive(target.faulty ?? (await findStoredFaults(each, target.hash)), each)
+        await requireDecision(each, target.program, options)
+      }
       for (const each of options.dryRun ? [] : dirs) {
         await target.store?.(each)
         signal.throwIfAborted()
       }
-      return target.hash
+      return target
     })
   )
+  const foundEarly = faulty ?? (await findStoredFaults(dir, hash))
+  warnOfFaults(foundEarly, dir)
   if (options.dryRun) return options.json ? undefined : printLine('This was a dry run: nothing is approved.')
   await wishOn(dirs, { kind: 'program', hash }, options)
+  // The node may have fetched the files only now.
+  if (faulty === undefined && foundEarly.length === 0) warnOfFaults(await findStoredFaults(dir, hash), dir)
   if (options.wait !== undefined) await awaitFirstRun(dirs, waitMsOf(options))
 }
 
@@ -152,7 +163,9 @@ async function prepare(path: string, options: PrepareOptions, wireVersion: numbe
     await refuseNewerFormat(dir)
     await new ProgramStore(dir).add(manifest, (root) => copyFiles(manifest.files, sourceOf, root))
   }
-  return { hash: manifestHash(manifest), program: manifest, store, wantsSignedOnly }
+  const paths = whole.files.filter(({ link }) => link === undefined).map(({ path }) => path)
+  const faulty = await findFaults(paths, sourceOf)
+  return { hash: manifestHash(manifest), program: manifest, faulty, store, wantsSignedOnly }
 }
 
 /** While older releases are in the network, a program takes the form, and so the hash, that they give it. */

@@ -5,6 +5,7 @@ import type { ConfigWish } from '../../model/index.js'
 import type { Network } from '../../network/index.js'
 import { serveSettings } from '../join/settings.js'
 import type { PeerChoice } from '../requests/peer-choice.js'
+import { FaultWatch } from './fault-watch.js'
 import { readDeployments, selectKept } from './history.js'
 import { Programs } from './programs.js'
 import { ProgramStore } from './store.js'
@@ -33,7 +34,9 @@ export async function openPrograms(parts: DeployParts): Promise<Programs> {
     ...wishes.own.flatMap((wish) => (wish.kind === 'program' ? [wish.hash] : [])),
     ...selectKept(await readDeployments(ledgers), ledgers.first())
   ]
-  const programs = new Programs({ store, fetcher, findNeeded, signal, log })
+  const faults = new FaultWatch(config.dir, log)
+  faults.look()
+  const programs = new Programs({ store, fetcher, faults, findNeeded, signal, log })
   await serveSettings(network, () => programs.settingsOr(config.contract.settings))
   return programs
 }

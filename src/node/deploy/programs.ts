@@ -4,12 +4,14 @@ import type { DeployedProgram } from '../../contract/index.js'
 import type { Hash } from '../../model/index.js'
 import { NodeError } from '../errors.js'
 import { findDeployedBinary } from '../program/command.js'
+import type { FaultWatch } from './fault-watch.js'
 import type { ProgramStore } from './store.js'
 import type { ProgramFetcher } from './transfer.js'
 
 export interface ProgramsOptions {
   store: ProgramStore
   fetcher: ProgramFetcher
+  faults: FaultWatch
   /** Lists the programs that the store must keep. */
   findNeeded: () => Promise<Hash[]>
   signal: AbortSignal
@@ -25,6 +27,7 @@ export interface Installed {
 export class Programs {
   readonly store: ProgramStore
   readonly fetcher: ProgramFetcher
+  readonly faults: FaultWatch
   readonly #options: ProgramsOptions
   /** Null while bin/ is unchecked or incomplete. */
   #installed: Installed | null = null
@@ -37,6 +40,7 @@ export class Programs {
     this.#options = options
     this.store = options.store
     this.fetcher = options.fetcher
+    this.faults = options.faults
   }
 
   /** Why the needed program is not in bin/, or null. */
@@ -113,6 +117,7 @@ export class Programs {
     try {
       await this.#switching
       this.#installed = next
+      this.faults.look()
     } finally {
       this.#switching = null
     }

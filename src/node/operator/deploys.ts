@@ -14,6 +14,7 @@ import { readDeployments } from '../deploy/history.js'
 import { NodeError } from '../errors.js'
 import { findDeployedBinary } from '../program/command.js'
 import { checkReplaceable } from '../program/folders.js'
+import { findFaultRefusal, findFaultsBelow } from '../program/known-faults.js'
 import { describeTooNew } from '../program/manifest.js'
 import { readManifest } from '../program/published.js'
 import type { NodeView } from './node-view.js'
@@ -49,7 +50,10 @@ export async function prepareApproval(node: NodeView, hash: Hash): Promise<void>
   if (refusal !== null) throw new AdminError('bad-request', refusal)
   const { programs, config, signal } = node
   await checkBin(config.dir)
-  if (hash === ORIGINAL_PROGRAM) return await requireOriginal(config.dir)
+  if (hash === ORIGINAL_PROGRAM) {
+    await requireOriginal(config.dir)
+    return await checkReadsState(node, hash, await findOriginalRoot(config.dir))
+  }
   const manifest = await programs.fetcher.program(hash, signal).catch(refuse)
   const tooNew = describeTooNew(manifest, wireOf(node.chain.agreed))
   if (tooNew !== null) throw new AdminError('bad-request', tooNew)
@@ -59,6 +63,14 @@ export async function prepareApproval(node: NodeView, hash: Hash): Promise<void>
   } catch {
     throw new AdminError('bad-request', `the program starts with ${command}, which this node cannot run: install it`)
   }
+  await checkReadsState(node, hash, programs.store.rootOf(hash))
+}
+
+async function checkReadsState({ chain, config }: NodeView, hash: Hash, root: string): Promise<void> {
+  // Naming the program in force takes an approval back, which must always be possible.
+  if (hash === (chain.agreed.program ?? ORIGINAL_PROGRAM)) return
+  const refusal = findFaultRefusal(await findFaultsBelow(root), config.dir)
+  if (refusal !== null) throw new AdminError('bad-request', refusal)
 }
 
 /** Says what the running program asks for and this node does not grant, or returns null. */

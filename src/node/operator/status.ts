@@ -6,6 +6,7 @@ import { verifyChain } from '../../ledger/index.js'
 import { DUPLICATE_KEY_ADVICE } from '../../network/index.js'
 import { measureTree, type SyncProgress } from '../../state/index.js'
 import { describeFailures } from '../execution/failures.js'
+import { formatFault } from '../program/known-faults.js'
 import { findAbsentees } from './absentees.js'
 import { describeTimeAhead, timeAheadMs } from './agreed-time.js'
 import { describeUnmetNeeds } from './deploys.js'
@@ -132,6 +133,7 @@ function warningsOf(node: NodeView, standstill: Standstill | null): string[] {
     )
   }
   if (node.programs.problem !== null) warnings.push(node.programs.problem)
+  warnings.push(...node.programs.faults.reports.map(formatFault))
   const unmet = describeUnmetNeeds(node)
   if (unmet !== null) warnings.push(unmet)
   // A network that has yet to meet has no update to wait for.

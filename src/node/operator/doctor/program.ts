@@ -1,14 +1,22 @@
 import type { DoctorCheck } from '../../../admin/index.js'
 import { messageOf } from '../../../base/thrown.js'
+import type { FaultReport } from '../../program/known-faults.js'
 import { checkOriginal } from '../../program/published.js'
 import { describeUnmetNeeds } from '../deploys.js'
 import type { NodeView } from '../node-view.js'
 import { check } from './check.js'
 
+export const toFaultChecks = (reports: FaultReport[]): DoctorCheck[] =>
+  reports.map(({ found, remedy, isDestructive }) =>
+    check('program', isDestructive ? 'problem' : 'warning', found, remedy)
+  )
+
 /** Finds what the program lacks here, and what would keep a new node from getting it. `quick` does not look at bin/. */
 export async function examineProgram(node: NodeView, quick: boolean): Promise<DoctorCheck[]> {
   const unmet = describeUnmetNeeds(node)
   const checks = unmet === null ? [] : [check('program', 'warning', unmet)]
+  const { faults } = node.programs
+  checks.push(...toFaultChecks(quick ? faults.reports : await faults.settled()))
   if (quick) return checks
   const withheld: string[] = []
   try {

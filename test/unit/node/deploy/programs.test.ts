@@ -16,6 +16,7 @@ import { prepareProgram, writeBin } from '../../../../src/cli/project/prepare.js
 import type { CommandOptions } from '../../../../src/cli/project/start-command.js'
 import * as pb from '../../../../src/codec/pb/join.js'
 import type { Network, RequestHandler } from '../../../../src/network/index.js'
+import { FaultWatch } from '../../../../src/node/deploy/fault-watch.js'
 import { selectKept } from '../../../../src/node/deploy/history.js'
 import { Programs } from '../../../../src/node/deploy/programs.js'
 import { ProgramStore } from '../../../../src/node/deploy/store.js'
@@ -57,7 +58,8 @@ function open(dir: string, peers: Peer[] = []): Programs {
   const store = new ProgramStore(dir)
   const network = { request: (peer: string, _: string, body: Uint8Array) => (peers[Number(peer)] as Peer)(body) }
   const fetcher = new ProgramFetcher({ network, store, sources: () => Object.keys(peers) })
-  return new Programs({ store, fetcher, findNeeded: async () => [], signal, log: pino({ level: 'silent' }) })
+  const log = pino({ level: 'silent' })
+  return new Programs({ store, fetcher, faults: new FaultWatch(dir, log), findNeeded: async () => [], signal, log })
 }
 
 const installedIn = (dir: string) => readFileSync(join(dir, 'bin', 'run'), 'utf8')
