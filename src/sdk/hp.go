@@ -424,7 +424,7 @@ func (n *node) split() (parts []*node) {
 }
 
 const (
-	treeDir, treeFormat                     = "state/kv.tree/", "kv1 "
+	treeDir                                 = "state/kv.tree/"
 	bufferBytes, leafBytes, fanout          = 65536, 131072, 16
 	cacheBytes, lineOverhead, loadsPerSweep = 48 << 20, 16, 32
 )
@@ -434,6 +434,7 @@ type tree struct {
 	// Only the root's file ever changes, and no name is used twice. So the cache stays true from ledger to ledger.
 	cache                        map[string]*node
 	cachedBytes, loads, nextName int
+	format                       string
 	root                         *node
 }
 
@@ -448,20 +449,22 @@ func readRoot() string {
 			panic(treeDir + "root is missing, although the store has other files")
 		}
 	}
-	return treeFormat + "1\n0\n"
+	return "kv1 1\n0\n"
 }
 
 func (t *tree) getRoot() *node {
 	if t.root == nil {
 		head, text, _ := strings.Cut(readRoot(), "\n")
-		if headOfRoot.MatchString(head) && !strings.HasPrefix(head, treeFormat) {
-			panic(treeDir + "root is not of this library's format: use a newer library")
+		// The library for Node.js begins the second format. A store keeps the one that it has.
+		format, next, _ := strings.Cut(head, " ")
+		if headOfRoot.MatchString(head) && format != "kv1" && format != "kv2" {
+			panic(treeDir + "root has a later format: use a newer library")
 		}
-		nextName, err := strconv.Atoi(strings.TrimPrefix(head, treeFormat))
+		nextName, err := strconv.Atoi(next)
 		if err != nil || !headOfRoot.MatchString(head) {
 			panic(damaged("root"))
 		}
-		t.nextName, t.root = nextName, parseNode("root", text)
+		t.format, t.nextName, t.root = format, nextName, parseNode("root", text)
 	}
 	return t.root
 }
@@ -521,7 +524,7 @@ func (t *tree) apply(lines []string) {
 	t.root = append(nodes, &node{})[0]
 	// ext4 writes a file to the disk at once if it was emptied first, so the old text is overwritten instead.
 	file := must(os.OpenFile(treeDir+"root", os.O_WRONLY|os.O_CREATE, 0o644))
-	check(file.Truncate(int64(must(fmt.Fprintf(file, "%s%d\n%s", treeFormat, t.nextName, t.root.format())))))
+	check(file.Truncate(int64(must(fmt.Fprintf(file, "%s %d\n%s", t.format, t.nextName, t.root.format())))))
 	check(file.Close())
 }
 

@@ -130,6 +130,7 @@ for (const library of LIBRARIES) {
       ['a root that is cut short', { root: 'kv1 1\n0\na\t12' }, 'root is damaged'],
       ["a root with Windows' line ends", { root: 'kv1 1\r\n0\r\na\t12\r\n' }, 'root is damaged'],
       ['an empty leaf', { root: 'kv1 2\n1\n\t1\n', 1: '' }, '1 is damaged'],
+      ['a later format', { root: 'kv3 1\n0\n' }, 'root has a later format'],
       ['a lost root', { 1: '0\na\t12\n' }, 'root is missing']
     ])('does not take %s for an empty store', async (_, files, words) => {
       const contract = await start(
@@ -166,5 +167,19 @@ it('each library reads the integers and bytes that Node.js has stored', async ()
     for (const part of ['"small":5', '[1000000000000000000,1152921504606847000]', '-18446744073709551617'])
       expect(integers).toContain(part)
     expect(JSON.parse(bytes).file).toEqual({ type: 'Buffer', data: [0, 255] })
+  }
+})
+
+it('a store names its second format from the first bigint or Buffer on, and each library keeps that', async () => {
+  for (const typed of ['integers', 'bytes']) {
+    const dir = await makeState()
+    const formatOf = () => readFileSync(join(dir, 'state/kv.tree/root'), 'latin1').slice(0, 4)
+    await say(startIn(dir, LIBRARIES[0]), '["set","a","\\r"]')
+    expect(formatOf()).toBe('kv1 ')
+    await say(startIn(dir, LIBRARIES[0]), `["own","${typed}"]`)
+    for (const library of LIBRARIES.filter(({ language }) => !MISSING_LANGUAGES.has(language))) {
+      expect(await say(startIn(dir, library), '["set","a",1]')).toEqual(['null'])
+      expect(formatOf()).toBe('kv2 ')
+    }
   }
 })

@@ -9,6 +9,8 @@ import { listIfThere, readIfThere } from './state-files.js'
 const DIR = 'state/kv.tree'
 const ROOT = `${DIR}/root`
 const FORMAT = 'kv1'
+/** The store has this format from its first bigint or Buffer on. Older libraries would alter those, and so must refuse it. */
+const TYPED_FORMAT = 'kv2'
 const BUFFER_BYTES = 65_536
 const LEAF_BYTES = 131_072
 const FANOUT = 16
@@ -79,6 +81,7 @@ export class Tree {
   #loads = 0
   #root: Node | undefined
   #nextName = 1
+  #format = FORMAT
 
   /** Another process may have changed the tree. */
   refresh(): void {
@@ -116,7 +119,8 @@ export class Tree {
     let nodes = this.#update(this.#getRoot(), changes)
     while (nodes.length > 1) nodes = splitInner({ children: this.#store(nodes, '\t'), lines: [] })
     this.#root = nodes[0] ?? { children: [], lines: [] }
-    const text = `${FORMAT} ${this.#nextName}\n${format(this.#root)}`
+    if (changes.some((line) => line.includes('\r'))) this.#format = TYPED_FORMAT
+    const text = `${this.#format} ${this.#nextName}\n${format(this.#root)}`
     // ext4 writes a file to the disk at once if it was emptied first, so the old text is overwritten instead.
     const fd = fs.openSync(ROOT, fs.constants.O_WRONLY | fs.constants.O_CREAT, 0o644)
     fs.writeFileSync(fd, text, 'latin1')
@@ -177,7 +181,9 @@ export class Tree {
     const text = stored ?? `${FORMAT} 1\n0\n`
     const [head = ''] = text.split('\n', 1)
     if (!/^kv\d+ /.test(head)) throw damaged(ROOT)
-    if (!head.startsWith(`${FORMAT} `)) throw new Error(`${ROOT} is not of this library's format: use a newer library`)
+    this.#format = head.slice(0, head.indexOf(' '))
+    if (this.#format !== FORMAT && this.#format !== TYPED_FORMAT)
+      throw new Error(`${ROOT} has a later format: use a newer library`)
     if (!/^kv\d+ \d+$/.test(head)) throw damaged(ROOT)
     this.#nextName = Number(head.slice(FORMAT.length))
     this.#root = parse(ROOT, text.slice(head.length + 1))

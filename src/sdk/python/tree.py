@@ -65,7 +65,9 @@ class _Tree:
     second has the values, where a line that ends with a tab marks a deleted key.
     """
 
-    DIR, ROOT, FORMAT = b"state/kv.tree/", b"state/kv.tree/root", b"kv1 "
+    DIR, ROOT = b"state/kv.tree/", b"state/kv.tree/root"
+    # The library for Node.js begins the second format. A store keeps the one that it has.
+    FORMATS = (b"kv1 ", b"kv2 ")
     BUFFER_BYTES, LEAF_BYTES, FANOUT = 65536, 131072, 16
     # A deletion's mark has a tab for this many bytes of the value, so that marks move down soon where they free much.
     BYTES_PER_MARK = 4
@@ -76,6 +78,7 @@ class _Tree:
         self._cache: dict[bytes, tuple[tuple, int]] = {}
         self._cached_bytes = self._loads = self._next_name = 0
         self._root: tuple | None = None
+        self._store_format = self.FORMATS[0]
 
     def refresh(self) -> None:
         """Another process may have changed the tree."""
@@ -116,7 +119,7 @@ class _Tree:
         self._root = nodes[0] if nodes else ([], [])
         # ext4 writes a file to the disk at once if it was emptied first, so the old text is overwritten instead.
         with open(os.open(self.ROOT, os.O_WRONLY | os.O_CREAT, 0o644), "wb") as file:
-            file.write(b"%s%d\n%s" % (self.FORMAT, self._next_name, self._format(self._root)))
+            file.write(b"%s%d\n%s" % (self._store_format, self._next_name, self._format(self._root)))
             file.truncate()
 
     def _mark_of(self, key: bytes) -> bytes:
@@ -191,12 +194,13 @@ class _Tree:
         is_there = _is_there(self.ROOT)
         if not is_there and any(name.isdigit() for name in _list_if_there(self.DIR)):
             raise RuntimeError("state/kv.tree/root is missing, although the store has other files")
-        head, _, data = (_read_file(self.ROOT) if is_there else self.FORMAT + b"1\n0\n").partition(b"\n")
-        if not head.startswith(self.FORMAT) and re.match(rb"kv\d+ ", head):
-            raise RuntimeError("state/kv.tree/root is not of this library's format: use a newer library")
-        if not head.startswith(self.FORMAT) or not head[len(self.FORMAT) :].isdigit():
+        head, _, data = (_read_file(self.ROOT) if is_there else self.FORMATS[0] + b"1\n0\n").partition(b"\n")
+        if not head.startswith(self.FORMATS) and re.match(rb"kv\d+ ", head):
+            raise RuntimeError("state/kv.tree/root has a later format: use a newer library")
+        self._store_format, next_name = head[:4], head[4:]
+        if self._store_format not in self.FORMATS or not next_name.isdigit():
             raise self._damaged(self.ROOT)
-        self._next_name, self._root = int(head[len(self.FORMAT) :]), self._parse(self.ROOT, data)
+        self._next_name, self._root = int(next_name), self._parse(self.ROOT, data)
         return self._root
 
     def _load(self, child: bytes) -> tuple:
