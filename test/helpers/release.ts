@@ -52,9 +52,9 @@ export const readReleaseSurface = (name: string) => JSON.parse(readReleaseFile(n
 export const readReleaseSample = (name: string) => JSON.parse(readReleaseFile(name, 'sample.json')) as Sample
 
 /** Puts what a release has written into `dir`: network/, ledgers.hpl, node2.hpb, and what its README lists. */
-export async function unpackRelease(name: string, dir: string): Promise<void> {
+export async function unpackRelease(name: string, dir: string, archive = 'files'): Promise<void> {
   await mkdir(dir, { recursive: true })
-  const input = brotliDecompressSync(readFileSync(new URL(`${name}/files.tar.br`, RELEASES)))
+  const input = brotliDecompressSync(readFileSync(new URL(`${name}/${archive}.tar.br`, RELEASES)))
   const { status, stderr } = spawnSync('tar', ['-x', '--no-same-owner', '-C', dir], { input })
   if (status !== 0) throw new Error(`tar: ${stderr}`)
 }

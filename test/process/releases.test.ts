@@ -5,7 +5,7 @@ import { promisify } from 'node:util'
 import { describe, expect, it } from 'vitest'
 import { adminRequest, type LedgerSummary, type NodeStatus } from '../../src/admin/index.js'
 import { STORAGE_FORMAT } from '../../src/base/storage-format.js'
-import { type ContractEvent, HotPocketClient } from '../../src/client/node.js'
+import { type ContractEvent, HotPocketClient, loadOrCreateKeyFile, verifyReceipt } from '../../src/client/node.js'
 import { WIRE, wireOf } from '../../src/model/wire.js'
 import { fillIn, readPlace, sendRequest } from '../helpers/admin-questions.js'
 import { callCli, callJson } from '../helpers/call-cli.js'
@@ -175,6 +175,57 @@ describe('what else release 0.3 has stored', () => {
     expect(await client.request('three')).toEqual(['one', 'two', 'three'])
     await network.stop()
     await expectSound(dir, 1)
+  })
+})
+
+describe('the bank that release 0.3 has stored', needsLanguage('python'), () => {
+  const auditOf = (balance: number, payments: number) =>
+    `sum 240000, balance ${balance}, rows ${payments}, payments ${payments}, names 2998, migrated 1`
+
+  it("goes on with a restored node, first on its own library and then on today's", async () => {
+    const base = await makeTempDir()
+    await unpackRelease('3', base, 'bank')
+    const [dir, project] = [join(base, 'network'), join(base, 'project')]
+    const nodes = [1, 2, 3, 4].map((number) => join(dir, `node${number}`))
+    await rm(join(dir, 'node2'), { recursive: true })
+    expect(await callCli(['restore', join(base, 'node2.hpb'), join(dir, 'node2')])).toMatchObject({ code: 0 })
+    const network = await startNetwork(dir)
+    const id = (await readFile(join(base, 'network.id'), 'utf8')).trim()
+    const keyPair = await loadOrCreateKeyFile(join(base, 'user.key'))
+    const client = await HotPocketClient.connect(network.userUrls, { keyPair, network: id })
+    onCleanup(() => client.close())
+    expect(await client.request('audit')).toBe(auditOf(160, 3))
+    expect(await client.request('pay 5 2 40')).toBe('payment 4')
+    await awaitNewestWire(join(dir, 'node1'))
+
+    await callJson(['init', project, '--libraries'])
+    expect(await callCli(['deploy', ...nodes, project, '--wait', '200'])).toMatchObject({ code: 0 })
+    await expect(client.request('pay 6 2 101')).rejects.toThrow('the balance is too low')
+    expect(await client.request('pay 6 2 50')).toBe('payment 5')
+    const paid: unknown[] = []
+    for await (const { value } of await client.subscribe('paid', { cursor: 0 })) if (paid.push(value) === 5) break
+    expect(paid).toEqual([10, 20, 30, 40, 50])
+    await client.close()
+    for (const url of network.userUrls) {
+      const reader = await HotPocketClient.connect(url)
+      onCleanup(() => reader.close())
+      await expect.poll(() => reader.read('audit'), { timeout: 60_000 }).toBe(auditOf(250, 5))
+      await reader.close()
+    }
+    await network.stop()
+    await expectSound(dir, 4)
+  })
+
+  it('has a receipt and an export that still verify', async () => {
+    const base = await makeTempDir()
+    await unpackRelease('3', base, 'bank')
+    const network = (await readFile(join(base, 'network.id'), 'utf8')).trim()
+    const proven = verifyReceipt(await readFile(join(base, 'receipt.json'), 'utf8'), { network })
+    expect(proven).toMatchObject({ seq: 28, request: 'pay 4 2 30', answer: { payload: 'payment 3' } })
+    expect(await callCli(['ledger', 'verify', join(base, 'ledgers.hpl')])).toMatchObject({ code: 0 })
+    const node = join(base, 'network', 'node3')
+    await rm(join(node, 'hist'), { recursive: true })
+    expect(await callJson(['ledger', 'import', node, join(base, 'ledgers.hpl')])).toMatchObject({ first: 1 })
   })
 })
 
