@@ -144,8 +144,10 @@ async function assemble(config: NodeConfig, log: Logger, lifecycle: Lifecycle): 
   const invitations = await Invitations.open(base)
   wishes.addSources(invitations, wire)
   const { publicKey } = signer
-  wishes.guardWith((wish, carried) =>
-    findReasonToWait({ ...base, publicKey, closes, driver, handicaps, wishes }, wish, carried)
+  wishes.guardWith(
+    (wish, carried) =>
+      (wish.kind === 'program' ? programs.faults.findRefusal(wish.hash) : null) ??
+      findReasonToWait({ ...base, publicKey, closes, driver, handicaps, wishes }, wish, carried)
   )
 
   // Inputs

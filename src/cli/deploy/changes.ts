@@ -1,11 +1,8 @@
-import { delimiter, join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
 import type { ProgramView } from '../../admin/index.js'
-import { isFile } from '../../base/files.js'
 import { formatBytes, formatCount } from '../../base/format.js'
 import { shellWord } from '../../base/shell-word.js'
 import { isNeed } from '../../config/index.js'
-import { CONTRACT_PATH } from '../../contract/process/command.js'
 import { findDeployedBinary } from '../../node/program/command.js'
 
 const LISTED_MAX = 40
@@ -30,18 +27,11 @@ export function findChanges(from: ProgramView, to: ProgramView): FileChange[] {
 
 const formatCommand = ({ binary, args }: ProgramView): string => [binary, ...args].map(shellWord).join(' ')
 
-/** The original program's binary is known by its path, and a deployed one's by the name in its contract.json. */
-async function locate(program: ProgramView): Promise<string> {
-  const binary = await findDeployedBinary(program)
-  if (binary.includes('/')) return binary
-  const places = CONTRACT_PATH.split(delimiter).map((folder) => join(folder, binary))
-  for (const place of places) if (await isFile(place)) return place
-  return binary
-}
-
-async function describeCommand(from: ProgramView, to: ProgramView): Promise<string> {
+async function describeCommand(from: ProgramView, to: ProgramView, original: string): Promise<string> {
   const [before, after] = [formatCommand(from), formatCommand(to)]
   if (from.binary === '') return after
+  // The original program's binary is known by its path, and a deployed one's by the name in its contract.json.
+  const locate = (program: ProgramView) => findDeployedBinary(program, original)
   const isSame = isDeepStrictEqual(from.args, to.args) && (await locate(from)) === (await locate(to))
   return isSame ? after : `${after} (was ${before})`
 }
@@ -59,13 +49,17 @@ function describeSettings(from: ProgramView, to: ProgramView): [string, string[]
   return [...describe('runs with', (setting) => !isNeed(setting)), ...describe('asks for', isNeed)]
 }
 
-/** Describes the step from one program to another, as fields for `printFields`. */
-export async function describeChanges(from: ProgramView, to: ProgramView): Promise<[string, string | string[]][]> {
+/** Describes the step from one program to another, as fields for `printFields`. `original` starts the first program. */
+export async function describeChanges(
+  from: ProgramView,
+  to: ProgramView,
+  original = ''
+): Promise<[string, string | string[]][]> {
   const lines = findChanges(from, to).map(({ kind, path }) => `${kind.padEnd(7)} ${path}`)
   const more = lines.length > LISTED_MAX ? [`and ${lines.length - LISTED_MAX} more: --dry-run --json lists all`] : []
   const bytes = to.files.reduce((sum, file) => sum + file.bytes, 0)
   return [
-    ['command', await describeCommand(from, to)],
+    ['command', await describeCommand(from, to, original)],
     ...describeSettings(from, to),
     ['size', `${formatCount(to.files.length, 'file')}, ${formatBytes(bytes)}`],
     ['changes', lines.length === 0 ? 'no file differs' : [...lines.slice(0, LISTED_MAX), ...more]]

@@ -13,6 +13,7 @@ import { formatNeeds } from '../../config/index.js'
 import { ORIGINAL_PROGRAM } from '../../consensus/wishes.js'
 import type { Hash } from '../../model/index.js'
 import { WIRE } from '../../model/wire.js'
+import { findStoredFaults } from '../../node/deploy/fault-watch.js'
 import { ProgramStore } from '../../node/deploy/store.js'
 import { copyFiles } from '../../node/program/files.js'
 import { type FaultyFile, findFaults } from '../../node/program/known-faults.js'
@@ -29,7 +30,7 @@ import type { CommandOptions } from '../project/start-command.js'
 import { printable, printFields, printLine, printNote, printValue } from '../terminal/output.js'
 import { inWorkFolder } from '../work-folder.js'
 import { describeChanges, findChanges } from './changes.js'
-import { findStoredFaults, refuseDestructive, warnOfFaults } from './faults.js'
+import { refuseDestructive, warnOfFaults } from './faults.js'
 import { awaitFirstRun } from './first-run.js'
 
 export interface DeployOptions extends WishOptions, CommandOptions, Pick<GrantOptions, 'deny'> {
@@ -116,11 +117,12 @@ export async function deploy(dirs: string[], named: string, options: DeployOptio
 }
 
 async function show({ hash, program }: Target, inForce: Hash, current: ProgramView, options: DeployOptions) {
+  const original = inForce === ORIGINAL_PROGRAM ? current : hash === ORIGINAL_PROGRAM ? program : undefined
   if (!options.json)
     printFields([
       ['program', nameProgram(hash)],
       ['in force', nameProgram(inForce)],
-      ...(await describeChanges(current, program))
+      ...(await describeChanges(current, program, original?.binary))
     ])
   else if (options.dryRun) printValue({ hash, replaces: inForce, ...program, changes: findChanges(current, program) })
 }

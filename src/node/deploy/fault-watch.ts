@@ -1,19 +1,46 @@
 import type { Logger } from 'pino'
 import { messageOf } from '../../base/thrown.js'
+import { findOriginalRoot } from '../../config/index.js'
+import { ORIGINAL_PROGRAM } from '../../consensus/wishes.js'
+import type { Hash } from '../../model/index.js'
 import {
   type FaultReport,
   type FaultyFile,
+  findFaultRefusal,
   findFaultsBelow,
   formatFault,
   reportFaults
 } from '../program/known-faults.js'
+import { ProgramStore } from './store.js'
 
-/** Knows the known faults of the program in bin/. It looks in the background, because executions must not wait for it. */
+/** Examines a node's copy of a program. One that the node has yet to fetch has no files, and so no faults. */
+export async function findStoredFaults(dir: string, hash: Hash): Promise<FaultyFile[]> {
+  const root = hash === ORIGINAL_PROGRAM ? await findOriginalRoot(dir) : new ProgramStore(dir).rootOf(hash)
+  return await findFaultsBelow(root)
+}
+
+/** Describes the faults of the program in bin/, for a node that does not run. */
+export const examineBin = (dir: string): Promise<FaultReport[]> =>
+  findFaultsBelow(dir)
+    .then((faulty) => reportFaults(faulty, dir))
+    .catch((error: unknown) => [reportFailure(error)])
+
+function reportFailure(error: unknown): FaultReport {
+  const found = `the program could not be checked for known faults (${messageOf(error)})`
+  return { found, remedy: "let the node's user read all of bin/ and state/", isDestructive: false }
+}
+
+/**
+ * Knows the faults of the program in bin/, and of those that this node approves. It looks in the background, because
+ * executions and proposals must not wait for it.
+ */
 export class FaultWatch {
   #faulty: FaultyFile[] = []
   #failure: FaultReport | null = null
   #looking = Promise.resolve()
   #logged = new Set<string>()
+  readonly #approved = new Map<Hash, FaultyFile[] | FaultReport>()
+  readonly #examining = new Set<Hash>()
 
   constructor(
     private readonly dir: string,
@@ -21,7 +48,11 @@ export class FaultWatch {
   ) {}
 
   get reports(): FaultReport[] {
-    return this.#failure === null ? reportFaults(this.#faulty, this.dir) : [this.#failure]
+    try {
+      return this.#failure === null ? reportFaults(this.#faulty, this.dir) : [this.#failure]
+    } catch (error) {
+      return [reportFailure(error)]
+    }
   }
 
   /** Waits until the program in bin/ has been examined. */
@@ -35,18 +66,38 @@ export class FaultWatch {
     this.#looking = this.#looking.then(() => this.#look())
   }
 
+  /** Examines a stored program, so that `findRefusal` can judge it. */
+  async examine(hash: Hash): Promise<void> {
+    this.#examining.add(hash)
+    this.#approved.set(hash, await findStoredFaults(this.dir, hash).catch(reportFailure))
+    this.#examining.delete(hash)
+  }
+
+  /**
+   * Says why the program must not come into force on the present state, or returns null. Each proposal asks anew,
+   * because it follows the execution of the last ledger: it thus judges the very state that the program would get.
+   */
+  findRefusal(hash: Hash): string | null {
+    const found = this.#approved.get(hash)
+    if (!Array.isArray(found)) {
+      if (!this.#examining.has(hash)) void this.examine(hash)
+      return found === undefined ? 'the program is being checked for known faults' : formatFault(found)
+    }
+    try {
+      return findFaultRefusal(found, this.dir)
+    } catch (error) {
+      return formatFault(reportFailure(error))
+    }
+  }
+
   async #look(): Promise<void> {
-    let reports: FaultReport[]
     try {
       this.#faulty = await findFaultsBelow(this.dir)
       this.#failure = null
-      reports = this.reports
     } catch (error) {
-      const found = `the program could not be checked for known faults (${messageOf(error)})`
-      this.#failure = { found, remedy: "let the node's user read all of bin/", isDestructive: false }
-      reports = [this.#failure]
+      this.#failure = reportFailure(error)
     }
-    const warnings = new Set(reports.map(formatFault))
+    const warnings = new Set(this.reports.map(formatFault))
     for (const words of warnings) if (!this.#logged.has(words)) this.log.warn(words)
     this.#logged = warnings
   }

@@ -4,6 +4,7 @@ import type { LedgerStore } from '../../ledger/index.js'
 import type { ConfigWish } from '../../model/index.js'
 import type { Network } from '../../network/index.js'
 import { serveSettings } from '../join/settings.js'
+import { commandOf } from '../program/published.js'
 import type { PeerChoice } from '../requests/peer-choice.js'
 import { FaultWatch } from './fault-watch.js'
 import { readDeployments, selectKept } from './history.js'
@@ -36,7 +37,10 @@ export async function openPrograms(parts: DeployParts): Promise<Programs> {
   ]
   const faults = new FaultWatch(config.dir, log)
   faults.look()
-  const programs = new Programs({ store, fetcher, faults, findNeeded, signal, log })
+  // A stored approval is held back until its program is examined.
+  for (const wish of wishes.own) if (wish.kind === 'program') await faults.examine(wish.hash)
+  const originalBinary = commandOf(config).binary
+  const programs = new Programs({ store, fetcher, faults, originalBinary, findNeeded, signal, log })
   await serveSettings(network, () => programs.settingsOr(config.contract.settings))
   return programs
 }

@@ -12,6 +12,8 @@ export interface ProgramsOptions {
   store: ProgramStore
   fetcher: ProgramFetcher
   faults: FaultWatch
+  /** What starts the first program. */
+  originalBinary: string
   /** Lists the programs that the store must keep. */
   findNeeded: () => Promise<Hash[]>
   signal: AbortSignal
@@ -105,7 +107,8 @@ export class Programs {
     }
     const manifest = await this.fetcher.program(hash, signal)
     const { args, settings } = manifest
-    const program = { hash, binary: await findDeployedBinary(manifest), args, ...(settings && { settings }) }
+    const binary = await findDeployedBinary(manifest, this.#options.originalBinary)
+    const program = { hash, binary, args, ...(settings && { settings }) }
     await this.#switchTo({ program }, () => this.store.install(hash, manifest))
     log.info(`program ${hash} runs from now on`)
     await this.prune()

@@ -163,5 +163,6 @@ export async function findProgram(config: NodeConfig, hash: Hash | undefined): P
   const manifest = await store.verified(hash)
   if (manifest === null) return null
   const { args, settings = [] } = manifest
-  return { bin: join(store.rootOf(hash), 'bin'), binary: await findDeployedBinary(manifest), args, settings }
+  const binary = await findDeployedBinary(manifest, commandOf(config).binary)
+  return { bin: join(store.rootOf(hash), 'bin'), binary, args, settings }
 }

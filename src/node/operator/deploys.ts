@@ -14,9 +14,8 @@ import { readDeployments } from '../deploy/history.js'
 import { NodeError } from '../errors.js'
 import { findDeployedBinary } from '../program/command.js'
 import { checkReplaceable } from '../program/folders.js'
-import { findFaultRefusal, findFaultsBelow } from '../program/known-faults.js'
 import { describeTooNew } from '../program/manifest.js'
-import { readManifest } from '../program/published.js'
+import { commandOf, readManifest } from '../program/published.js'
 import type { NodeView } from './node-view.js'
 
 const SELF_UPGRADING =
@@ -52,24 +51,25 @@ export async function prepareApproval(node: NodeView, hash: Hash): Promise<void>
   await checkBin(config.dir)
   if (hash === ORIGINAL_PROGRAM) {
     await requireOriginal(config.dir)
-    return await checkReadsState(node, hash, await findOriginalRoot(config.dir))
+    return await checkReadsState(node, hash)
   }
   const manifest = await programs.fetcher.program(hash, signal).catch(refuse)
   const tooNew = describeTooNew(manifest, wireOf(node.chain.agreed))
   if (tooNew !== null) throw new AdminError('bad-request', tooNew)
-  const command = await findDeployedBinary(manifest)
+  const command = await findDeployedBinary(manifest, commandOf(config).binary)
   try {
     resolveBinary(command.startsWith('state/') ? config.dir : programs.store.rootOf(hash), command, CONTRACT_PATH)
   } catch {
     throw new AdminError('bad-request', `the program starts with ${command}, which this node cannot run: install it`)
   }
-  await checkReadsState(node, hash, programs.store.rootOf(hash))
+  await checkReadsState(node, hash)
 }
 
-async function checkReadsState({ chain, config }: NodeView, hash: Hash, root: string): Promise<void> {
+async function checkReadsState({ chain, programs }: NodeView, hash: Hash): Promise<void> {
   // Naming the program in force takes an approval back, which must always be possible.
   if (hash === (chain.agreed.program ?? ORIGINAL_PROGRAM)) return
-  const refusal = findFaultRefusal(await findFaultsBelow(root), config.dir)
+  await programs.faults.examine(hash)
+  const refusal = programs.faults.findRefusal(hash)
   if (refusal !== null) throw new AdminError('bad-request', refusal)
 }
 

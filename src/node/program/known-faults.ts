@@ -9,46 +9,56 @@ import { shellWord } from '../../base/shell-word.js'
 import { errorCodeOf } from '../../base/thrown.js'
 
 export interface KnownFault {
-  /** A faulty file has all of these texts, and lacks the one that the mend has brought. */
+  /** A faulty file has all of these texts. */
   marks: string[]
-  mended: string
+  /** It has none of these, such as a text that came with the mend. */
+  lacks: string[]
   /** What the file is, and what goes wrong. */
   effect: string
   /** What to do before the next deploy, if that alone does not replace the file. */
   remedy?: string
-  /** If this is set, the fault harms only a state with this file, but then for certain. Such a deploy is refused. */
-  destroys?: string
+  /** If this is set, the fault harms only a store whose root begins so, but then for certain. Such a deploy is refused. */
+  cannotRead?: string
 }
 
 const REPLACE_LIBRARY = 'run `hp-p2p init . --libraries` in its project'
 const READS_LOG_BY_INDEX = 'does not hold what SQLite has committed'
+/** The adapter holds parts of the library, and keeps nothing in the store. */
+const ADAPTER = 'hp-adapter-'
 
-/** The first entry that fits a file counts. The adapter holds the library too, so it comes first. */
 const KNOWN_FAULTS: KnownFault[] = [
   {
-    marks: ['SQLite format 3', 'hp_request', 'hp-adapter'],
-    mended: READS_LOG_BY_INDEX,
+    marks: ['SQLite format 3', ADAPTER],
+    lacks: [READS_LOG_BY_INDEX],
     effect:
       'the adapter of release 0.3, which can lose answered writes to a database in WAL mode on SQLite before 3.50.2'
   },
   {
     marks: ['hp_request', 'wal_autocheckpoint'],
-    mended: READS_LOG_BY_INDEX,
+    lacks: [READS_LOG_BY_INDEX, ADAPTER],
     effect:
       'the contract library of release 0.3, which can lose answered writes to a ledger.db of 1 MiB or more on SQLite before 3.50.2',
     remedy: REPLACE_LIBRARY
   },
   {
+    marks: ['kv.tree', 'is not of this library'],
+    lacks: [ADAPTER],
+    effect:
+      'the contract library of release 0.3, which cannot read the store since a newer library has put a bigint or a Buffer into it',
+    remedy: REPLACE_LIBRARY,
+    cannotRead: 'kv2 '
+  },
+  {
     marks: ['state/kv', 'a key must be text of at most 250 bytes'],
-    mended: 'kv.tree',
+    lacks: ['kv.tree'],
     effect:
       'the contract library of release 0.2, which cannot read the values that a newer library has stored here, and overwrites them for good',
     remedy: REPLACE_LIBRARY,
-    destroys: 'kv.tree/root'
+    cannotRead: ''
   }
 ]
 
-const TEXTS = [...new Set(KNOWN_FAULTS.flatMap(({ marks, mended }) => [...marks, mended]))]
+const TEXTS = [...new Set(KNOWN_FAULTS.flatMap(({ marks, lacks }) => [...marks, ...lacks]))]
 const OVERLAP_BYTES = Math.max(...TEXTS.map(({ length }) => length))
 const PIECE_BYTES = 1024 * 1024
 
@@ -87,10 +97,9 @@ export async function findFaults(paths: Iterable<string>, sourceOf: (path: strin
   const buffer = Buffer.allocUnsafe(PIECE_BYTES)
   for (const path of paths) {
     const texts = await findTexts(sourceOf(path), buffer).catch(ignoreGone)
-    const fault = KNOWN_FAULTS.find(
-      ({ marks, mended }) => marks.every((mark) => texts?.has(mark)) && !texts?.has(mended)
-    )
-    if (fault !== undefined && !faulty.some((other) => other.fault === fault)) faulty.push({ path, fault })
+    const has = (text: string) => texts?.has(text) === true
+    for (const fault of KNOWN_FAULTS.filter(({ marks, lacks }) => marks.every(has) && !lacks.some(has)))
+      if (!faulty.some((other) => other.fault === fault)) faulty.push({ path, fault })
   }
   return faulty
 }
@@ -114,19 +123,37 @@ export async function findFaultsBelow(root: string): Promise<FaultyFile[]> {
 export interface FaultReport {
   found: string
   remedy: string
-  /** True if running the program destroys what this node's state holds. */
+  /** True if the program cannot read what this node's state holds. */
   isDestructive: boolean
+}
+
+/** The root of the libraries' store names its format: see protocols/key-value.md. */
+function storeBeginsWith(dir: string, start: string): boolean {
+  const root = join(dir, 'state/kv.tree/root')
+  let fd: number
+  try {
+    // The contract may have left anything there, and opening a named pipe would block.
+    fd = fs.openSync(root, fs.constants.O_RDONLY | fs.constants.O_NONBLOCK)
+  } catch (error) {
+    if (errorCodeOf(error) === 'ENOENT' || errorCodeOf(error) === 'ENOTDIR') return false
+    throw error
+  }
+  try {
+    const head = Buffer.alloc(start.length)
+    return head.toString('latin1', 0, fs.readSync(fd, head, 0, head.length, 0)) === start
+  } finally {
+    fs.closeSync(fd)
+  }
 }
 
 /** Describes the faults that can harm the node in `dir`. */
 export function reportFaults(faulty: FaultyFile[], dir: string): FaultReport[] {
-  const isInState = (path: string) => fs.statSync(join(dir, 'state', path), { throwIfNoEntry: false }) !== undefined
   return faulty
-    .filter(({ fault }) => fault.destroys === undefined || isInState(fault.destroys))
+    .filter(({ fault }) => fault.cannotRead === undefined || storeBeginsWith(dir, fault.cannotRead))
     .map(({ path, fault }) => ({
       found: `the program's ${path} holds ${fault.effect}`,
       remedy: `${fault.remedy === undefined ? '' : `${fault.remedy}, and `}deploy the program anew with \`hp-p2p deploy ${shellWord(dir)} <project>\``,
-      isDestructive: fault.destroys !== undefined
+      isDestructive: fault.cannotRead !== undefined
     }))
 }
 
@@ -135,5 +162,5 @@ export const formatFault = ({ found, remedy }: FaultReport): string => `${found}
 /** Says why the program must not be deployed to the node in `dir`, or returns null. */
 export function findFaultRefusal(faulty: FaultyFile[], dir: string): string | null {
   const destructive = reportFaults(faulty, dir).find(({ isDestructive }) => isDestructive)
-  return destructive === undefined ? null : `this deploy would destroy data, because ${formatFault(destructive)}`
+  return destructive === undefined ? null : `this deploy is unsafe, because ${formatFault(destructive)}`
 }

@@ -9,6 +9,7 @@ import { networkIdOf } from '../../../codec/index.js'
 import { ConfigError, checkPorts, contractPaths, loadConfig, type NodeConfig } from '../../../config/index.js'
 import { type LedgerStore, LedgerStoreError } from '../../../ledger/index.js'
 import { describeLacks, findLacks } from '../../../state/index.js'
+import { examineBin } from '../../deploy/fault-watch.js'
 import { createRunner } from '../../disk.js'
 import { check } from './check.js'
 import {
@@ -21,6 +22,7 @@ import {
 } from './files.js'
 import { examineLedgers } from './ledgers.js'
 import { examineMachine } from './machine.js'
+import { toFaultChecks } from './program.js'
 import { examineCertificate } from './risks.js'
 import { examineSurroundings } from './sandbox.js'
 
@@ -31,6 +33,7 @@ export async function examineDirectory(dir: string): Promise<DoctorReport> {
   const checks: DoctorCheck[] = []
   const config = await examineConfig(dir, checks)
   const running = await examineLocked(dir, config, checks)
+  checks.push(...toFaultChecks(await examineBin(dir)))
   checks.push(await examineSecret(dir), ...(await examineLinks(dir)), ...(await examineSetAside(dir)))
   const { hist } = contractPaths(dir)
   const dataDir = (await isReachable(hist)) ? hist : dir

@@ -1,8 +1,10 @@
 import { chmodSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { pino } from 'pino'
 import { expect, it, vi } from 'vitest'
 import { contractPaths } from '../../../../src/config/index.js'
 import { ORIGINAL_PROGRAM } from '../../../../src/consensus/wishes.js'
+import { FaultWatch } from '../../../../src/node/deploy/fault-watch.js'
 import { ProgramStore } from '../../../../src/node/deploy/store.js'
 import { prepareApproval } from '../../../../src/node/operator/deploys.js'
 import type { NodeView } from '../../../../src/node/operator/node-view.js'
@@ -27,8 +29,16 @@ async function createValidator() {
   writeFileSync(join(dir, 'bin', 'lib', 'file'), '')
   const store = new ProgramStore(dir)
   await store.add(manifest, async () => {})
-  const programs = { store, fetcher: { program: async () => manifest } }
-  const node = { config: { dir }, chain: { agreed: { wireVersion: 4 } }, programs } as unknown as NodeView
+  const programs = {
+    store,
+    faults: new FaultWatch(dir, pino({ level: 'silent' })),
+    fetcher: { program: async () => manifest }
+  }
+  const node = {
+    config: { dir, contract: { binary: '/bin/sh' } },
+    chain: { agreed: { wireVersion: 4 } },
+    programs
+  } as unknown as NodeView
   return { dir, store, node }
 }
 

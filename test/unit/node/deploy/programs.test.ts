@@ -59,7 +59,15 @@ function open(dir: string, peers: Peer[] = []): Programs {
   const network = { request: (peer: string, _: string, body: Uint8Array) => (peers[Number(peer)] as Peer)(body) }
   const fetcher = new ProgramFetcher({ network, store, sources: () => Object.keys(peers) })
   const log = pino({ level: 'silent' })
-  return new Programs({ store, fetcher, faults: new FaultWatch(dir, log), findNeeded: async () => [], signal, log })
+  return new Programs({
+    store,
+    fetcher,
+    faults: new FaultWatch(dir, log),
+    originalBinary: '',
+    findNeeded: async () => [],
+    signal,
+    log
+  })
 }
 
 const installedIn = (dir: string) => readFileSync(join(dir, 'bin', 'run'), 'utf8')
