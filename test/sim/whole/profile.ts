@@ -89,6 +89,17 @@ export function resizeWhole(profile: WholeProfile, n: number): WholeProfile {
   return { ...profile, ...rates, n, quorum, byzantine, flaky: isOdd ? n : Math.min(profile.flaky, spare) }
 }
 
+/**
+ * Fits the drawn faults to the overrides that decide how many validators are spare. An added liar would otherwise come on
+ * top of disk faults that have used them up, and the run would demand progress without a quorum.
+ */
+export function fitWhole(profile: WholeProfile, override: Partial<WholeProfile>): WholeProfile {
+  const { n = profile.n, threshold = profile.threshold } = override
+  const byzantine = Math.max(profile.byzantine, override.byzantine ?? 0)
+  const isAsDrawn = override.n === undefined && threshold === profile.threshold && byzantine === profile.byzantine
+  return isAsDrawn ? profile : resizeWhole({ ...profile, threshold, byzantine }, n)
+}
+
 /** Long enough for old ledgers to be dropped while a node is away. */
 function lengthen(profile: WholeProfile, random: Random): WholeProfile {
   const n = random.pick([4, 4, 5, 7])

@@ -22,7 +22,7 @@ import { Liar } from './liar.js'
 import { findOverflow } from './limits.js'
 import type { WholeMark } from './marks.js'
 import { Operators } from './operators.js'
-import { drawWholeProfile, resizeWhole, type WholeProfile } from './profile.js'
+import { drawWholeProfile, fitWhole, type WholeProfile } from './profile.js'
 import { loadProgram, type Program } from './program.js'
 import { keyPairOf, SimSigner, useRealSignatures } from './quick-keys.js'
 import { drawRollout, rolloutRandom } from './rollout-profile.js'
@@ -106,12 +106,12 @@ class WholeWorld implements Stage {
 
   constructor(program: Program, clean: Program, seed: number, { keepLines = false, override = {} }: WholeOptions) {
     this.#seed = seed
-    const { n: size, ...others } = override
+    const { n: _, ...others } = override
     const drawn = new Random(seed)
     const profile = drawWholeProfile(drawn)
     const hasSmallLimits = seed % 4 === 0 && !profile.realSignatures
     this.profile = {
-      ...(size === undefined ? profile : resizeWhole(profile, size)),
+      ...fitWhole(profile, override),
       hasSmallLimits,
       isHotPocket: seed % 5 === 0,
       isResident: seed % 3 !== 0,
