@@ -20,6 +20,7 @@ export const WIRE = {
   recovery: 6,
   events: 6,
   requestBatches: 6,
+  retries: 7,
   soleBatches: 7
 } as const
 
