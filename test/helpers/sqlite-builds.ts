@@ -47,6 +47,23 @@ export async function installBetterSqlite(): Promise<string> {
   return join(dir, 'node_modules')
 }
 
+/** Returns a folder node_modules that holds Kysely and Drizzle. */
+export async function installNodeDatabaseLibraries(): Promise<string> {
+  const packages = ['kysely@0.28.21', 'drizzle-orm@0.45.4']
+  const dir = await installOnce(packages.join('+'), (cwd) =>
+    run('npm', ['install', '--prefix', cwd, '--no-audit', '--no-fund', '--ignore-scripts', ...packages], { cwd })
+  )
+  return join(dir, 'node_modules')
+}
+
+/** Returns a folder that holds SQLAlchemy and peewee for `python3`. */
+export function installPythonDatabaseLibraries(): Promise<string> {
+  const packages = ['sqlalchemy==2.1.10', 'peewee==4.5.4', 'typing_extensions==4.16.0']
+  return installOnce(packages.join('+'), (dir) =>
+    run('python3', ['-m', 'pip', 'install', '--quiet', '--no-deps', '--target', dir, ...packages])
+  )
+}
+
 /** Returns a Node.js that has `node:sqlite`. */
 export async function installNodeWithSqlite(): Promise<string> {
   return HAS_NODE_SQLITE ? process.execPath : join(await installFromCondaForge('nodejs=24'), 'bin/node')

@@ -149,11 +149,6 @@ for (const { language, interpreter, program } of LIBRARIES) {
             expect(await reader.run([select], true)).toEqual([[]])
           })
 
-          it('fails the ledger if a request ends the transaction', async () => {
-            const { contract } = await startEmpty('table')
-            await expect(contract.run([['sql', 'commit']])).rejects.toThrow("the ledger's transaction has ended early")
-          })
-
           it('undoes a request that fails while it reads the rows of its change', async () => {
             const { contract } = await startEmpty('table')
             const answers = await contract.run([

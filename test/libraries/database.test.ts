@@ -89,8 +89,9 @@ for (const { language, interpreter, program } of LIBRARIES.filter(({ language })
       ])
       expect(answers).toEqual([null, FAILED, null, FAILED, FAILED, null, FAILED, '! no'])
       expect(await contract.run(sql('select id from t order by id'))).toEqual([[[1], [2], [4], [5]]])
-      // Half of this request would stay.
-      await expect(contract.run([['each', [add(8), add(13), add(9)]]])).rejects.toThrow('has ended early')
+      // Half of this request would stay, so all of it fails.
+      expect(await contract.run([...sql(add(10)), ['each', [add(8), add(13), add(9)]]])).toEqual([null, FAILED])
+      expect(await contract.run(sql('select id from t where id > 5'))).toEqual([[[10]]])
     })
 
     it('ends a half-read query with its request, and loses no later change', async () => {

@@ -143,13 +143,13 @@ export interface Range<Value> {
 }
 
 /**
- * The calls that `node:sqlite` and the package better-sqlite3 have in common. The library runs the transaction, so do not run
- * `BEGIN`, `COMMIT` or `ROLLBACK`.
+ * The calls that `node:sqlite` and the package better-sqlite3 have in common. A request's own transactions nest inside the
+ * ledger's. An integer that a number cannot hold exactly comes back as a bigint.
  */
 export interface Database {
   /** Runs one or more statements that have no parameters. */
   exec(sql: string): unknown
-  /** Compiles one statement. Do not keep it for a later ledger. */
+  /** Compiles one statement. */
   prepare<Row = Record<string, unknown>>(sql: string): Statement<Row>
 }
 

@@ -1,6 +1,7 @@
 /** The file of `ledger.db` during one execution. protocols/key-value.md says what keeps its bytes equal on all nodes. */
 import { fs } from './builtins.js'
 import { type Connection, connect, FILE, NAME } from './sqlite-driver.js'
+import { isThere } from './state-files.js'
 import { beginLog, encodeWrites, type Part, readHeader, readLog, removeLog } from './write-ahead-log.js'
 
 /** The header counts the file's changes in both places. */
@@ -34,20 +35,30 @@ const SETTINGS = [
 const STILL_OPEN = 'another connection to ledger.db is still open: close it before the ledger ends'
 
 export class DatabaseFile {
-  /** The file's header, if the changes go to a log. */
-  readonly #header: Buffer | null
-  readonly connection: Connection
-  /** A second connection keeps the first from emptying the log at its close. */
-  readonly #observer: Connection | undefined
+  /** The file's header before the execution. */
+  readonly #header: Buffer
+  readonly #hasLog: boolean
+  /** A second connection keeps the others from emptying the log at their close. */
+  #observer: Connection | undefined
 
   constructor() {
-    this.connection = connect('write')
-    this.#header = beginLog(FILE)
-    this.connection.exec(
-      `${SETTINGS}; PRAGMA ${this.#header === null ? 'journal_mode = MEMORY' : 'wal_autocheckpoint = 0'}`
-    )
-    this.#observer = this.#header === null ? undefined : connect('observe')
+    this.#header = isThere(FILE) ? readHeader(FILE) : Buffer.alloc(100)
+    this.#hasLog = beginLog(FILE) !== null
+  }
+
+  /** An earlier connection must have committed its changes. */
+  connect(): Connection {
+    const connection = connect('write')
+    connection.exec(`${SETTINGS}; PRAGMA ${this.#hasLog ? 'wal_autocheckpoint = 0' : 'journal_mode = MEMORY'}`)
+    if (this.#hasLog) this.#observer ??= connect('observe')
     this.#observer?.exec('PRAGMA data_version')
+    return connection
+  }
+
+  /** Ends an execution in which no connection could be set up. */
+  abandon(): void {
+    this.#observer?.close()
+    if (this.#hasLog) removeLog(FILE)
   }
 
   /**
@@ -55,13 +66,13 @@ export class DatabaseFile {
    *
    * @param leaveToNode takes the bytes of a frame `write`, if the node accepts one
    */
-  close(leaveToNode?: (writes: Buffer) => void): void {
-    const [connection, header] = [this.connection, this.#header]
-    const pages = header !== null && leaveToNode !== undefined ? readLog(FILE, measure(connection)) : null
-    const hasChanged = header !== null && (pages === null ? emptyLog(connection) : pages.parts.length > 0)
+  close(connection: Connection, leaveToNode?: (writes: Buffer) => void): void {
+    const [hasLog, header] = [this.#hasLog, this.#header]
+    const pages = hasLog && leaveToNode !== undefined ? readLog(FILE, measure(connection)) : null
+    const hasChanged = hasLog && (pages === null ? emptyLog(connection) : pages.parts.length > 0)
     connection.close()
     this.#observer?.close()
-    if (header === null) return void fixVersion()
+    if (!hasLog) return void (readHeader(FILE).equals(header) || writeParts(stampsOf(header)))
     removeLog(FILE)
     checkUnused()
     if (!hasChanged) return
@@ -100,15 +111,10 @@ function encodeNumber(value: number): Buffer {
   return bytes
 }
 
-/** With a log, SQLite does not count every change. Readers rely on that count to drop their caches. */
+/** Readers rely on the count of changes to drop their caches. SQLite would count each commit, or with a log none. */
 function stampsOf(oldHeader: Buffer): Part[] {
   const counter = encodeNumber(oldHeader.readUInt32BE(COUNTER_OFFSETS[0]) + 1)
   return [...COUNTER_OFFSETS.map((offset): Part => [offset, counter]), [VERSION_OFFSET, encodeNumber(FIXED_VERSION)]]
-}
-
-function fixVersion(): void {
-  const version = readHeader(FILE).readUInt32BE(VERSION_OFFSET)
-  if (version !== 0 && version !== FIXED_VERSION) writeParts([[VERSION_OFFSET, encodeNumber(FIXED_VERSION)]])
 }
 
 function writeParts(parts: Part[]): void {

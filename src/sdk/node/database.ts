@@ -1,130 +1,92 @@
 /** The SQLite database of one execution, and the transactions of its requests. */
-import type { Database, Statement } from './api.js'
+import type { Database } from './api.js'
 import { DatabaseFile } from './database-file.js'
-import { type Connection, connect } from './sqlite-driver.js'
-
-const BEGIN = 'BEGIN; SAVEPOINT hp_request'
-/** Such a schema lets a request roll back the transaction, or keep it from committing. */
-const FIND_RISK = "SELECT 1 FROM sqlite_master WHERE sql LIKE '%rollback%' OR sql LIKE '%deferred%'"
-const ENDED_EARLY =
-  "the ledger's transaction has ended early: a contract must not commit, roll back or close ledger.db, nor write on after a trigger or a conflict has rolled it back"
-
-/** Lets `open` collect the iterators of the connection's statements. */
-function trackIterators(connection: Connection, open: Iterator<unknown>[]): void {
-  const prepare = connection.prepare.bind(connection)
-  connection.prepare = <Row>(...args: [string]) => {
-    const statement: Statement<Row> & { iterate?(...values: unknown[]): Iterator<Row> } = prepare<Row>(...args)
-    const { iterate } = statement
-    if (iterate === undefined) return statement
-    statement.iterate = (...values) => {
-      const iterator = iterate.apply(statement, values)
-      open.push(iterator)
-      return iterator
-    }
-    return statement
-  }
-}
+import { Handle } from './db/handle.js'
+import { Link } from './db/link.js'
+import { checkForeignKeys, Session } from './db/session.js'
+import { connect } from './sqlite-driver.js'
 
 /** One transaction, with a savepoint for each request. It begins when the contract first asks for the database. */
 export class Transaction {
+  /** A handle that the program keeps serves later executions too. */
+  static #latest: Transaction
   /** The version of SQLite, once it has opened the database for a ledger. */
   version: string | undefined
   readonly #readOnly: boolean
   readonly #time: number
-  #connection: Connection | undefined
-  /** A second connection tells whether anything was committed. */
-  #observer: Connection | undefined
-  #commitMark: unknown
+  readonly #checkInTime: (call: string) => void
   #file: DatabaseFile | undefined
-  /** True if each request is committed by itself, so that it cannot take others with it. */
-  #commitsEach = false
+  #link: Link | undefined
+  #session: Session | undefined
+  #handle: Handle | undefined
   #isMigrating = false
-  /** A half-read iterator would keep SQLite from ending its request. */
-  readonly #iterators: Iterator<unknown>[] = []
 
-  constructor(readOnly: boolean, time: number) {
+  constructor(readOnly: boolean, time: number, checkInTime: (call: string) => void) {
     this.#readOnly = readOnly
     this.#time = time
+    this.#checkInTime = checkInTime
+    Transaction.#latest = this
   }
 
   get db(): Database {
-    if (this.#connection !== undefined) return this.#connection
-    this.#file = this.#readOnly ? undefined : new DatabaseFile()
-    const connection = this.#file?.connection ?? connect('read')
-    const [date = '', time = ''] = new Date(this.#time * 1000).toISOString().split(/[T.]/)
-    connection.function('current_date', () => date)
-    connection.function('current_time', () => time)
-    connection.function('current_timestamp', () => `${date} ${time}`)
-    if (this.#readOnly) connection.exec('PRAGMA temp_store = MEMORY; PRAGMA query_only = ON')
-    else this.#begin(connection)
-    trackIterators(connection, this.#iterators)
-    this.#connection = connection
-    return connection
+    this.#enter()
+    this.#handle ??= new Handle(Transaction.#enterLatest)
+    return this.#handle
   }
 
-  #begin(connection: Connection): void {
-    connection.exec(`PRAGMA foreign_keys = ${this.#isMigrating ? 'OFF' : 'ON'}`)
-    this.#commitsEach = !this.#isMigrating && connection.prepare(FIND_RISK).get() !== undefined
-    this.#observer = this.#commitsEach ? connect('observe') : undefined
-    this.#commitMark = this.#readCommitMark()
-    this.version = String(connection.prepare('SELECT sqlite_version() AS version').get()?.version)
-    connection.exec(BEGIN)
+  static #enterLatest(): Session {
+    return Transaction.#latest.#enter()
   }
 
-  #readCommitMark(): unknown {
-    return this.#observer?.prepare('PRAGMA data_version').get()?.data_version
+  #enter(): Session {
+    this.#checkInTime('ledger.db')
+    this.#session ??= new Session(this.#cleanLink())
+    return this.#session
+  }
+
+  #cleanLink(): Link {
+    const old = this.#link
+    // The steps of a migration may hand each other temporary tables.
+    if (old !== undefined && (!old.hasTrace || this.#isMigrating)) return old
+    if (!this.#readOnly) this.#file ??= new DatabaseFile()
+    const use = this.#readOnly ? 'read' : this.#isMigrating ? 'migration' : 'ledger'
+    const link = new Link(this.#file?.connect() ?? connect('read'), use, this.#time)
+    old?.connection.close()
+    Handle.poseAs(link.connection)
+    if (!this.#readOnly) this.version ??= String(link.ask('SELECT sqlite_version()'))
+    this.#link = link
+    return link
   }
 
   /** Foreign keys are only checked afterwards. Rebuilding a table would otherwise delete the rows that refer to it. */
   async migrate(steps: () => Promise<void>): Promise<void> {
     this.#isMigrating = true
     await steps()
-    const broken = this.#connection?.prepare('PRAGMA foreign_key_check').get()
-    if (broken !== undefined)
-      throw new Error(`the migrations leave a row of ${broken.table} without its ${broken.parent}`)
+    if (this.#link !== undefined) checkForeignKeys(this.#link, 'the migrations leave')
     this.commit()
     this.#isMigrating = false
   }
 
   /** The last step of a request that has gone well. Throws if SQLite does not keep the request's changes. */
   confirmRequest(): void {
-    this.#closeIterators()
-    if (this.#commitsEach) this.#connection?.exec('RELEASE hp_request; SAVEPOINT hp_request; COMMIT')
+    this.#session?.confirm()
   }
 
   /** Keeps or undoes the changes of the current request. */
   endRequest(isKept: boolean): void {
-    const connection = this.#connection
-    this.#closeIterators()
-    if (this.#readOnly || connection === undefined) return
-    try {
-      if (!this.#commitsEach) {
-        connection.exec(`${isKept ? '' : 'ROLLBACK TO hp_request; '}RELEASE hp_request; SAVEPOINT hp_request`)
-        return
-      }
-      // The savepoint begins a transaction if SQLite has rolled back the request's own.
-      if (!isKept) connection.exec('SAVEPOINT hp_request; ROLLBACK')
-      const mark = this.#readCommitMark()
-      if (!isKept && mark !== this.#commitMark) throw new Error('a part of a failed request is committed')
-      this.#commitMark = mark
-      connection.exec(BEGIN)
-    } catch (cause) {
-      throw new Error(ENDED_EARLY, { cause })
-    }
-  }
-
-  #closeIterators(): void {
-    while (this.#iterators.length > 0) this.#iterators.pop()?.return?.()
+    if (!isKept) this.#session?.undo()
+    this.#session = undefined
+    this.#handle = undefined
   }
 
   /** @param leaveToNode takes the bytes of a frame `write`, if the node accepts one */
   commit(leaveToNode?: (writes: Buffer) => void): void {
-    const connection = this.#connection
-    if (connection === undefined) return
-    this.#connection = undefined
-    if (this.#readOnly) return void connection.close()
-    connection.exec('COMMIT')
-    this.#observer?.close()
-    this.#file?.close(leaveToNode)
+    const [link, file] = [this.#link, this.#file]
+    this.#link = undefined
+    this.#file = undefined
+    if (file === undefined) return void link?.connection.close()
+    if (link === undefined) return void file.abandon()
+    link.connection.exec('COMMIT')
+    file.close(link.connection, leaveToNode)
   }
 }

@@ -71,7 +71,7 @@ export class Execution {
     this.#isRaw = contract.raw === true
     this.#state = new Store(contract.tree, this.#readOnly, checkInTime)
     this.#party = new Party(facts.unl, facts.pubkey, job.line)
-    const transaction = new Transaction(this.#readOnly, Number(facts.time))
+    const transaction = new Transaction(this.#readOnly, Number(facts.time), checkInTime)
     this.#transaction = transaction
     let draws = 0
     this.#ledger = {
@@ -83,7 +83,6 @@ export class Execution {
       state: this.#state,
       party: this.#party,
       get db() {
-        checkInTime('ledger.db')
         return transaction.db
       },
       random: () => {

@@ -1,15 +1,31 @@
 /** Opens `ledger.db` with better-sqlite3 or `node:sqlite`. */
 import { createRequire } from 'node:module'
-import type { Database } from './api.js'
+import type { Statement } from './api.js'
 import { fs, loadBuiltin } from './builtins.js'
+import { isThere } from './state-files.js'
 import { isInWalMode, readHeader } from './write-ahead-log.js'
 
 export const NAME = 'db.sqlite'
 export const FILE = `state/${NAME}`
 
-export interface Connection extends Database {
-  function(name: string, compute: () => string): unknown
+/** An optional member exists in only one of the drivers, or only in some versions. */
+export interface Connection {
+  exec(sql: string): unknown
+  prepare(sql: string, ...options: unknown[]): DriverStatement
+  function(name: string, compute: () => string | bigint): unknown
   close(): unknown
+  inTransaction?: boolean
+  isTransaction?: boolean
+  unsafeMode?(isOn: boolean): unknown
+  enableDefensive?(isOn: boolean): unknown
+}
+
+export interface DriverStatement extends Statement<Record<string, unknown>> {
+  iterate(...values: unknown[]): Iterator<unknown>
+  reader?: boolean
+  readonly?: boolean
+  busy?: boolean
+  expandedSQL?: string
 }
 
 type Driver = new (file: string | Buffer, options: object) => Connection
@@ -29,7 +45,7 @@ function tryLoading<T>(load: () => T): T | undefined {
  * @param use an observer only reads, but sees what the writer commits
  */
 export function connect(use: 'write' | 'read' | 'observe'): Connection {
-  const isEmpty = use === 'read' && !fs.existsSync(FILE)
+  const isEmpty = use === 'read' && !isThere(FILE)
   // An immutable database opens in a read-only folder even in WAL mode.
   const immutable = `file:${FILE}?immutable=1`
   const Package = tryLoading(() => createRequire(process.argv[1] ?? '/')('better-sqlite3') as Driver)

@@ -1,15 +1,16 @@
 /** Reads the library's own files. Only a file that does not exist counts as nothing; any other fault is an error. */
 import { fs } from './builtins.js'
 
+export const isThere = (path: string): boolean => fs.lstatSync(path, { throwIfNoEntry: false }) !== undefined
+
 /** Returns the bytes in a latin1 string, or null if there is no such file. */
 export function readIfThere(path: string): string | null {
-  return fs.lstatSync(path, { throwIfNoEntry: false }) === undefined ? null : fs.readFileSync(path, 'latin1')
+  return isThere(path) ? fs.readFileSync(path, 'latin1') : null
 }
 
 /** A program may have a file of its own by the folder's name. */
 export function listIfThere(dir: string): string[] {
-  const isThere = fs.lstatSync(dir, { throwIfNoEntry: false }) !== undefined
-  return isThere && fs.statSync(dir).isDirectory() ? fs.readdirSync(dir) : []
+  return isThere(dir) && fs.statSync(dir).isDirectory() ? fs.readdirSync(dir) : []
 }
 
 /** This file says how many migrations have run. */

@@ -1,80 +1,250 @@
-"""The connection that a contract gets as `ledger.db`."""
+"""The connection that a contract gets as `ledger.db`. Each request gets a new one.
+
+A connection that the program keeps, as a pool does, serves later requests too. It then brings along its functions, and the
+pragmas that came before its first use, so that a node behaves the same whether or not its process has just started.
+"""
 
 from __future__ import annotations
 
-import os
-import time
+from collections.abc import Callable
 
-from .database_file import _DATABASE_FILE
+from .cursor import _cursor_class
+from .session import _Session
+from .sql_plan import _Plan, _sqlite_error
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     import sqlite3
+    from typing import Any
 
 
-def _connect(read_only: bool, seconds: int) -> sqlite3.Connection:
-    import sqlite3
-    from weakref import ref
+class _Connection:
+    """Has the calls of `sqlite3.Connection`. A subclass would have to open a database, or could crash the interpreter."""
 
-    handles: set = set()
-    new_cursor, forget = sqlite3.Connection.cursor, handles.discard
+    @property  # type: ignore[misc]
+    def __class__(self) -> Any:
+        """Libraries such as pandas ask `isinstance`."""
+        import sqlite3
 
-    def track(handle):
-        handles.add(ref(handle, forget))
-        return handle
+        return sqlite3.Connection
 
-    class Connection(sqlite3.Connection):
-        """Leaves the ledger's transaction open, which the usual habits of Python's sqlite3 would end."""
+    def __init__(self, current_session: Callable[[], _Session], is_pooled: bool) -> None:
+        self._current_session, self._session = current_session, current_session()
+        # A pool's connection has transactions of its own. All others of a request share theirs.
+        self._party = object() if is_pooled else None
+        # What the contract has set, by a name under which it can be replaced.
+        self._settings: dict[object, Callable[[_Session], object]] = {}
+        self._blocks: list[object] = []
+        self._level: Any = ""
+        self._is_used = False
+        self.row_factory: Any = None
+        self.text_factory: Any = str
 
-        def cursor(self, *args: object, **named: object) -> sqlite3.Cursor:
-            return track(new_cursor(self, *args, **named))
+    def _enter(self) -> _Session:
+        session = self._current_session()
+        if session is not self._session:
+            self._session = session
+            for apply in self._settings.values():
+                apply(session)
+        return session
 
-        def execute(self, sql: str, values: object = ()) -> sqlite3.Cursor:
-            return track(new_cursor(self)).execute(sql, values)
+    def _set(self, key: object, apply: Callable[[_Session], object]) -> Any:
+        result = apply(self._enter())
+        self._settings[key] = apply
+        return result
 
-        def blobopen(self, *args: object, **named: object) -> object:
-            return track(super().blobopen(*args, **named))
+    def _set_in_driver(self, method: str, values: Any, named: Any) -> Any:
+        def apply(session: _Session) -> object:
+            session.link.has_trace = True
+            return getattr(session.link.db, method)(*values, **named)
 
-        def _close_handles(self) -> None:
-            """A half-read cursor would hold its statement, and even the connection, until the garbage collector finds it."""
-            while handles:
-                if (handle := handles.pop()()) is not None:
-                    handle.close()
+        # A function is known by its name and its number of arguments.
+        key = [value for value in (*values, *named.values()) if isinstance(value, (str, int))]
+        return self._set((method, *([] if method == "enable_load_extension" else key[:2])), apply)
 
-        def commit(self) -> None:
-            pass
+    def _prepare(self, plan: _Plan) -> bool:
+        """Returns False if the library has performed the statement itself."""
+        session, kind = self._enter(), plan.kind
+        if kind == "setting":
+            # The three pragmas serve one change of the data, and are no habit of a connection.
+            if self._is_used or plan.name in ("foreign_keys", "defer_foreign_keys", "writable_schema"):
+                session.set(plan)
+            else:
+                self._set(plan.name, lambda session: session.set(plan))
+            return False
+        if kind not in ("query", "attach"):
+            session.claim(self._party)
+            # A pool expects of definitions that they need no commit, as in `sqlite3`.
+            begins = kind in ("write", "savepoint") or (kind == "define" and self._party is None)
+            if begins and self._level is not None and not session.savepoints:
+                session.push(session.IMPLICIT)
+        if kind in plan.CONTROLS:
+            session.control(kind, plan.name)
+            return False
+        session.before(plan)
+        self._is_used |= not plan.name
+        session.link.db.text_factory = self.text_factory
+        return True
 
-        def close(self) -> None:
-            pass
+    def _track(self, resource: Any) -> Any:
+        """A half-read cursor would hold its statement, and even the connection, until the garbage collector finds it."""
+        import weakref
 
-        def rollback(self) -> None:
-            self.execute("ROLLBACK TO hp_request")
+        cleanups = self._session.cleanups
+        key = weakref.ref(resource, lambda key: cleanups.pop(key, None))
+        cleanups[key] = lambda: (alive := key()) is None or alive.close()
+        return resource
 
-        def __enter__(self) -> Connection:
-            self.execute("SAVEPOINT hp_block")
-            return self
+    def cursor(self, factory: Any = None) -> Any:
+        session = self._enter()
+        cursor = (_cursor_class(factory) if factory else _cursor_class())(session.link.db)
+        cursor._hp_handle, cursor._hp_session = self, session
+        if self.row_factory is not None:
+            cursor.row_factory = self.row_factory
+        return self._track(cursor)
 
-        def __exit__(self, error: object, *_: object) -> None:
-            if error is not None and not self.in_transaction:
-                return
-            if error is not None:
-                self.execute("ROLLBACK TO hp_block")
-            self.execute("RELEASE hp_block")
+    def execute(self, sql: str, values: Any = (), /) -> sqlite3.Cursor:
+        return self.cursor().execute(sql, values)
 
-        def executescript(self, script: str) -> sqlite3.Cursor:
-            cursor, statement = self.cursor(), ""
-            for part in script.split(";"):
-                statement += part + ";"
-                if sqlite3.complete_statement(statement):
-                    cursor.execute(statement)
-                    statement = ""
-            return cursor.execute(statement[:-1])
+    def executemany(self, sql: str, rows: Any, /) -> sqlite3.Cursor:
+        return self.cursor().executemany(sql, rows)
 
-    # An immutable database opens in a read-only folder even in WAL mode.
-    name = f"file:{_DATABASE_FILE}" + ("?immutable=1" if read_only else "")
-    is_empty = read_only and not os.path.exists(_DATABASE_FILE)
-    db = sqlite3.connect(":memory:" if is_empty else name, uri=True, isolation_level=None, factory=Connection)
-    for function, form in (("current_date", "%Y-%m-%d"), ("current_time", "%H:%M:%S"), ("current_timestamp", "%Y-%m-%d %H:%M:%S")):
-        db.create_function(function, 0, lambda form=form: time.strftime(form, time.gmtime(seconds)))
-    db.executescript("PRAGMA temp_store = MEMORY;" + ("PRAGMA query_only = ON" if read_only else ""))
-    return db
+    def executescript(self, script: str, /) -> sqlite3.Cursor:
+        return self.cursor().executescript(script)
+
+    def blobopen(self, *values: Any, **named: Any) -> Any:
+        self._prepare(_Plan("select " if named.get("readonly") else "update "))
+        return self._track(self._session.link.db.blobopen(*values, **named))
+
+    @property
+    def in_transaction(self) -> bool:
+        """The garbage collector may let a pool roll back at any time, so this must not enter a later request."""
+        session = self._session
+        return not session.has_ended and bool(session.savepoints) and session.owner is self._party
+
+    def commit(self) -> None:
+        if not self._session.has_ended:
+            self._session.check_alive()
+        if self.in_transaction:
+            self._session.commit()
+
+    def rollback(self) -> None:
+        if self.in_transaction:
+            self._session.control("rollback", "")
+
+    def close(self) -> None:
+        """Rolls back what must have a commit. The library closes the database."""
+        if self._party is not None or _Session.BEGUN in self._session.savepoints:
+            self.rollback()
+
+    def __enter__(self) -> Any:
+        session, block = self._enter(), object()
+        session.claim(self._party)
+        if session.BEGUN not in session.savepoints:
+            if not session.savepoints:
+                session.push(session.IMPLICIT)
+            session.push(block)
+        self._blocks.append(block)
+        return self
+
+    def __exit__(self, error: object, *_: object) -> Any:
+        """An error undoes the block. Otherwise the outermost block commits."""
+        block, savepoints = self._blocks.pop(), self._session.savepoints
+        if block in savepoints and not self._session.has_ended:
+            self._session.end(savepoints.index(block) + 1, error is None)
+            if savepoints == [_Session.IMPLICIT] and (error is None or self._level is None):
+                self.commit()
+        elif error is None:
+            self.commit()
+        else:
+            self.rollback()
+
+    @property
+    def isolation_level(self) -> Any:
+        return self._level
+
+    @isolation_level.setter
+    def isolation_level(self, level: Any) -> None:
+        if level is not None and str(level).upper() not in ("", "DEFERRED", "IMMEDIATE", "EXCLUSIVE"):
+            raise ValueError("isolation_level string must be '', 'DEFERRED', 'IMMEDIATE', or 'EXCLUSIVE'")
+        if level is None and self.in_transaction:
+            self.commit()
+        self._level = level
+
+    @property
+    def autocommit(self) -> Any:
+        return self._level is None
+
+    @autocommit.setter
+    def autocommit(self, is_on: Any) -> None:
+        self.isolation_level = None if is_on is True else ""
+
+    @property
+    def total_changes(self) -> int:
+        return self._enter().link.total_changes()
+
+    def _hook(self, method: str, values: tuple[Any, ...], neutral: tuple[Any, ...]) -> None:
+        """Sets what could stop the library's own statements, and takes it back before those end the request."""
+
+        def apply(session: _Session) -> None:
+            call = getattr(session.link.db, method)
+            # SQLite rolls back the transaction if a handler interrupts a change.
+            if method == "set_progress_handler" and values[0] is not None:
+                session.expect_rollback()
+            call(*values)
+            session.link.has_trace = True
+            session.cleanups[method] = lambda: call(*neutral)
+
+        self._set(method, apply)
+
+    def set_authorizer(self, authorizer_callback: Any) -> None:
+        import sqlite3
+
+        def decide(action: int, *names: object) -> int:
+            is_free = authorizer_callback is None or action in (sqlite3.SQLITE_TRANSACTION, sqlite3.SQLITE_SAVEPOINT)
+            return sqlite3.SQLITE_OK if is_free else authorizer_callback(action, *names)
+
+        self._hook("set_authorizer", (decide,), (lambda *_: sqlite3.SQLITE_OK,))
+
+    def set_progress_handler(self, progress_handler: Any, n: int) -> None:
+        self._hook("set_progress_handler", (progress_handler, n), (None, 0))
+
+    def setlimit(self, category: int, limit: int, /) -> int:
+        old = self.getlimit(category)
+
+        def apply(session: _Session) -> None:
+            first = session.link.db.setlimit(category, limit)
+            session.cleanups.setdefault(category, lambda: session.link.db.setlimit(category, first))
+            # A statement that was compiled before would escape the limit.
+            session.link.has_trace = True
+
+        self._set(category, apply)
+        return old
+
+    def backup(self, *values: Any, **named: Any) -> None:
+        link = self._enter().link
+        if link.use != "read":
+            raise _sqlite_error("NotSupportedError", "ledger.db cannot be copied while a ledger runs: use `hp-p2p backup`")
+        link.db.backup(*values, **named)
+
+    def deserialize(self, *_: Any, **__: Any) -> None:
+        raise _sqlite_error("NotSupportedError", "ledger.db cannot be replaced: run the SQL of a dump instead")
+
+    def interrupt(self) -> None:
+        raise _sqlite_error("NotSupportedError", "ledger.db cannot be interrupted, because each node would stop at another row")
+
+    def set_trace_callback(self, trace_callback: Any) -> None:
+        self._hook("set_trace_callback", (trace_callback,), (None,))
+
+    def __getattr__(self, name: str) -> Any:
+        import sqlite3
+
+        if not hasattr(sqlite3.Connection, name):
+            raise AttributeError(f"ledger.db has no attribute {name!r}")
+        if name.endswith(("Error", "Warning")):
+            return getattr(sqlite3, name)
+        if name in ("getconfig", "getlimit", "iterdump", "serialize"):
+            return getattr(self._enter().link.db, name)
+        if name.startswith("create_") or name in ("enable_load_extension", "load_extension", "setconfig"):
+            return lambda *values, **named: self._set_in_driver(name, values, named)
+        raise AttributeError(f"ledger.db does not offer {name!r}")

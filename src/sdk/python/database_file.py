@@ -5,6 +5,8 @@ from __future__ import annotations
 import os
 import sys
 
+from .state_files import _is_there
+
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     import sqlite3
@@ -12,6 +14,22 @@ if TYPE_CHECKING:
 
 _DATABASE_NAME = "db.sqlite"
 _DATABASE_FILE = f"state/{_DATABASE_NAME}"
+
+
+def _connect_to_read() -> sqlite3.Connection:
+    import sqlite3
+
+    # An immutable database opens in a read-only folder even in WAL mode.
+    name = f"file:{_DATABASE_FILE}?immutable=1" if _is_there(_DATABASE_FILE.encode()) else ":memory:"
+    return sqlite3.connect(name, uri=True, isolation_level=None)
+
+
+def _read_header() -> bytes:
+    """The first 100 bytes of the database, with zeros for those that it lacks."""
+    if not _is_there(_DATABASE_FILE.encode()):
+        return bytes(100)
+    with open(_DATABASE_FILE, "rb", buffering=0) as file:
+        return file.read(100).ljust(100, b"\0")
 
 
 class _WriteAheadLog:
@@ -25,21 +43,19 @@ class _WriteAheadLog:
     INDEX_VERSION, INDEX_BLOCK_BYTES = 3007000, 32768
     UNPROVEN = "the write-ahead log of ledger.db does not hold what SQLite has committed: leave its files alone"
 
-    def __init__(self, database: str, header: bytes) -> None:
-        self._database, self._header = database, header
+    def __init__(self, database: str) -> None:
+        self._database = database
         # SQLite uses a log that it finds, whatever the header says, so the file at rest needs no WAL mode.
         with open(f"{database}-wal", "wb") as file:
             file.write(bytes(self.HEAD_BYTES))
 
     @classmethod
-    def begin(cls, database: str) -> _WriteAheadLog | None:
-        if not os.path.exists(database) or os.path.getsize(database) < cls.FILE_BYTES_MIN:
+    def begin(cls, database: str, header: bytes) -> _WriteAheadLog | None:
+        if not any(header) or os.path.getsize(database) < cls.FILE_BYTES_MIN:
             return None
-        with open(database, "rb", buffering=0) as file:
-            header = file.read(100)
         is_in_wal_mode = header[18] == 2
         has_journal = os.path.exists(f"{database}-wal") or os.path.exists(f"{database}-journal")
-        return None if is_in_wal_mode or has_journal else cls(database, header)
+        return None if is_in_wal_mode or has_journal else cls(database)
 
     def read(self, size: int) -> tuple[int, list[tuple[int, bytes | memoryview]]] | None:
         """The last committed version of each page, or None if there are too many. `size` is what SQLite reports for the database."""
@@ -79,11 +95,6 @@ class _WriteAheadLog:
             sys.exit(cls.UNPROVEN)
         return numbers
 
-    def stamps(self) -> list[tuple[int, bytes]]:
-        """With a log, SQLite does not count every change in the header. Readers rely on that count to drop their caches."""
-        counter = ((int.from_bytes(self._header[24:28], "big") + 1) % 2**32).to_bytes(4, "big")
-        return [(24, counter), (92, counter), (_DatabaseFile.VERSION_OFFSET, _DatabaseFile.FIXED_VERSION)]
-
     def remove(self) -> None:
         for path in (f"{self._database}-wal", f"{self._database}-shm"):
             if os.path.exists(path):
@@ -117,53 +128,62 @@ class _DatabaseFile:
     VERSION_OFFSET, FIXED_VERSION = 96, (3000000).to_bytes(4, "big")
     STILL_OPEN = "another connection to ledger.db is still open: close it before the ledger ends"
 
-    def __init__(self, db: sqlite3.Connection) -> None:
-        """Takes a new connection, which has not yet read the file."""
+    def __init__(self) -> None:
+        self._header = _read_header()
+        self._log = _WriteAheadLog.begin(_DATABASE_FILE, self._header)
+        # A second connection keeps the others from emptying the log at their close.
+        self._observer: sqlite3.Connection | None = None
+
+    def connect(self) -> sqlite3.Connection:
+        """An earlier connection must have committed its changes."""
         import sqlite3
 
-        self._log = _WriteAheadLog.begin(_DATABASE_FILE)
+        db = sqlite3.connect(f"file:{_DATABASE_FILE}", uri=True, isolation_level=None)
         for setting in (*self.SETTINGS, "wal_autocheckpoint = 0" if self._log else "journal_mode = MEMORY"):
-            sqlite3.Connection.execute(db, f"PRAGMA {setting}")
-        # A second connection keeps the first from emptying the log at its close.
-        self._observer = sqlite3.connect(f"file:{_DATABASE_FILE}?mode=ro", uri=True) if self._log else None
-        if self._observer:
+            db.execute(f"PRAGMA {setting}")
+        if self._log and self._observer is None:
+            self._observer = sqlite3.connect(f"file:{_DATABASE_FILE}?mode=ro", uri=True)
             self._observer.execute("PRAGMA data_version").fetchall()
+        return db
+
+    def abandon(self) -> None:
+        """Ends an execution in which no connection could be set up."""
+        if self._observer:
+            self._observer.close()
+        if self._log:
+            self._log.remove()
 
     def close(self, db: sqlite3.Connection, node_writes: bool) -> list[bytes | memoryview]:
         """Closes the connection, whose transaction must have been committed.
 
         Returns the pieces of a frame `write`, if the node accepts one and there is something to leave to it.
         """
-        import sqlite3
-
         log = self._log
         pages = log.read(self._measure(db)) if log and node_writes else None
         has_changed = log and (pages[1] if pages else self._empty_log(db))
-        sqlite3.Connection.close(db)
+        db.close()
         if self._observer:
             self._observer.close()
         if log:
             log.remove()
             self._check_unused()
         if has_changed and pages:
-            pieces = [f"{pages[0]} {_DATABASE_NAME}\n".encode()]
-            for offset, data in pages[1] + log.stamps():
+            pieces: list[bytes | memoryview] = [f"{pages[0]} {_DATABASE_NAME}\n".encode()]
+            for offset, data in [*pages[1], *self._stamps()]:
                 pieces += offset.to_bytes(8, "big") + len(data).to_bytes(4, "big"), data
             return pieces
-        if has_changed or not log:
-            self._stamp(log.stamps() if log else [(self.VERSION_OFFSET, self.FIXED_VERSION)])
+        if has_changed or (not log and _read_header() != self._header):
+            self._stamp()
         return []
 
     @staticmethod
     def _measure(db: sqlite3.Connection) -> int:
-        db.row_factory = None
         [(count,)], [(size,)] = db.execute("PRAGMA main.page_count"), db.execute("PRAGMA main.page_size")
         return count * size
 
     @staticmethod
     def _empty_log(db: sqlite3.Connection) -> bool:
         """Lets SQLite write the log into the file. Returns False if the log held no change."""
-        db.row_factory = None
         [(is_busy, frames, _)] = db.execute("PRAGMA wal_checkpoint(FULL)")
         if is_busy:
             sys.exit(_DatabaseFile.STILL_OPEN)
@@ -193,8 +213,12 @@ class _DatabaseFile:
         finally:
             probe.close()
 
-    def _stamp(self, stamps: list[tuple[int, bytes]]) -> None:
+    def _stamps(self) -> list[tuple[int, bytes]]:
+        """Readers rely on the count of changes to drop their caches. SQLite would count each commit, or with a log none."""
+        counter = ((int.from_bytes(self._header[24:28], "big") + 1) % 2**32).to_bytes(4, "big")
+        return [(24, counter), (92, counter), (self.VERSION_OFFSET, self.FIXED_VERSION)]
+
+    def _stamp(self) -> None:
         with open(_DATABASE_FILE, "r+b", buffering=0) as file:
-            for offset, data in stamps:
-                if os.pread(file.fileno(), len(data), offset) not in (b"", data):
-                    os.pwrite(file.fileno(), data, offset)
+            for offset, data in self._stamps():
+                os.pwrite(file.fileno(), data, offset)

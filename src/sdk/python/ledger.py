@@ -38,7 +38,7 @@ class Ledger:
         self.node: str = facts["pubkey"]  # This node's public key. Keep it out of answers and the state.
         self.users: list[str] = users  # Whom `send` can reach: all with a message in this ledger, and some connected users.
         self._raw = raw
-        self._transaction = _Transaction(self._read_only, self.time)
+        self._transaction = _Transaction(self._read_only, self.time, self._check_in_time)
         # What the node is to write into the database, if it offers that.
         self._node_writes, self._file_writes = facts.get("writes") is True, []
         self._is_in_request = False
@@ -53,10 +53,9 @@ class Ledger:
     def db(self) -> sqlite3.Connection:
         """The SQLite database `state/db.sqlite`. A request that fails changes nothing in it, and a read cannot change it.
 
-        The library runs the transaction, so do not run BEGIN, COMMIT or ROLLBACK. `commit()` and `close()` do nothing, and
-        `rollback()` undoes only the current request's changes.
+        Each request gets a new connection, whose transactions nest inside the ledger's. `rollback()` undoes the request's
+        changes since its last `commit()`. Changes outside of a BEGIN need no commit.
         """
-        self._check_in_time("ledger.db")
         return self._transaction.open()
 
     def random(self) -> float:

@@ -1,0 +1,117 @@
+/** Says what a statement would do to the connection, which the requests of a ledger share. */
+import { type Token, tokensOf, unquote } from './sql-text.js'
+
+/** A statement that SQLite runs. */
+export interface Ordinary {
+  kind: 'query' | 'write' | 'define' | 'attach'
+  sql: string
+  /** It leaves something in the connection that a rollback does not remove. */
+  leavesTrace?: boolean
+  /** It defines a rule that rolls back the transaction. */
+  definesRollback?: boolean
+  /** It had the clause `OR ROLLBACK`, which `sql` has lost. */
+  orRollback?: boolean
+}
+
+/** The library runs these itself. */
+export type Control = { kind: 'begin' | 'commit' | 'rollback' | 'savepoint' | 'release' | 'rollback to'; name: string }
+export type Setting = { kind: 'setting'; sql: string; name: string; isOn: boolean }
+export type Plan = Ordinary | Control | Setting
+
+export const isOrdinary = (plan: Plan): plan is Ordinary => !('name' in plan)
+
+/** A function of the library, which gives the `total_changes()` of earlier requests. */
+export const EARLIER_CHANGES = 'hp_earlier_changes'
+
+const setOf = (words: string): Set<string> => new Set(words.split(/\s+/))
+const QUERY_PRAGMAS = setOf(`foreign_key_check foreign_key_list index_info index_list index_xinfo integrity_check
+  quick_check table_info table_list table_xinfo`)
+const WRITE_PRAGMAS = setOf('application_id incremental_vacuum optimize user_version')
+/** These change what statements do. All others concern the file, the log or memory, and stay as the library has set them. */
+const SETTING_PRAGMAS = setOf(`analysis_limit auto_vacuum automatic_index case_sensitive_like count_changes
+  defer_foreign_keys foreign_keys full_column_names ignore_check_constraints legacy_alter_table query_only
+  read_uncommitted recursive_triggers reverse_unordered_selects short_column_names trusted_schema writable_schema`)
+
+const PLAIN = /^\s*(?:(select)|insert|update|delete|replace)\s/i
+const NOT_PLAIN = /rollback|total_changes/i
+const CONTROL_WORDS = setOf('begin commit end rollback savepoint release')
+/** Matches a statement in which each name is `?`. */
+const CONTROL =
+  /^(?:(?:(begin)(?: deferred| immediate| exclusive)?|(commit|end)|(rollback))(?: transaction(?: \?)?)?|(savepoint) \?|(release)(?: savepoint)? \?|(rollback)(?: transaction(?: \?)?)? to(?: savepoint)? \?)$/
+const CONTROL_KINDS = ['begin', 'commit', 'rollback', 'savepoint', 'release', 'rollback to'] as const
+
+export function planOf(sql: string): Plan {
+  const plain = PLAIN.exec(sql)
+  if (plain !== null && !NOT_PLAIN.test(sql)) return { kind: plain[1] === undefined ? 'write' : 'query', sql }
+  const tokens = [...tokensOf(sql)]
+  const all = tokens.map(({ text }) => text)
+  const words = all.slice(
+    all.findIndex((word) => word !== ';'),
+    all.findLastIndex((word) => word !== ';') + 1
+  )
+  const [verb = ''] = words
+  if (verb === 'explain' && words[words[1] === 'query' ? 3 : 1] === 'pragma') {
+    throw new Error('ledger.db cannot explain a pragma, because SQLite would also apply it')
+  }
+  if (verb !== 'pragma' && !CONTROL_WORDS.has(verb)) return planOrdinary(sql, tokens, words)
+  if (words.includes(';')) throw new RangeError('The supplied SQL string contains more than one statement')
+  return verb === 'pragma' ? planPragma(sql, words) : planControl(sql, words)
+}
+
+function planControl(sql: string, words: string[]): Control {
+  const shape = words.map((word, index) => {
+    const isLastName = index === words.length - 1 && /^(savepoint|release|to)$/.test(words[index - 1] ?? '')
+    const isKeyword =
+      index === 0 || (!isLastName && /^(deferred|immediate|exclusive|transaction|to|savepoint)$/.test(word))
+    return !isKeyword && /^[a-z_'"`[\u0080-\uffff]/.test(word) ? '?' : word.replace('?', '!')
+  })
+  const kind = CONTROL_KINDS[CONTROL.exec(shape.join(' '))?.slice(1).findIndex(Boolean) ?? -1]
+  if (kind === undefined) throw new SyntaxError(`syntax error in: ${sql}`)
+  return { kind, name: unquote(words.at(-1) ?? '') }
+}
+
+function planPragma(sql: string, words: string[]): Ordinary | Setting {
+  const at = words[2] === '.' ? 3 : 1
+  const [name = '', , value] = words.slice(at).map(unquote)
+  if (name === 'wal_checkpoint') return { kind: 'query', sql: 'SELECT 0 AS busy, -1 AS log, -1 AS checkpointed' }
+  if (WRITE_PRAGMAS.has(name)) {
+    const isRead = value === undefined && /^(application_id|user_version)$/.test(name)
+    return { kind: isRead ? 'query' : 'write', sql, leavesTrace: name === 'optimize' }
+  }
+  if (value === undefined || QUERY_PRAGMAS.has(name)) return { kind: 'query', sql }
+  if (SETTING_PRAGMAS.has(name))
+    return { kind: 'setting', sql, name, isOn: /^(on|yes|true|\+|0*[1-9]\d*)$/.test(value) }
+  return { kind: 'query', sql: `PRAGMA ${words.slice(1, at + 1).join('')}` }
+}
+
+const isChange = (word: string): boolean => /^(into|update|delete)$/.test(word)
+
+function planOrdinary(sql: string, tokens: Token[], words: string[]): Ordinary {
+  const [verb = ''] = words
+  if (verb === 'create' || verb === 'alter' || verb === 'drop') {
+    const isRule = (word: string, at: number) => word === 'rollback' && /^(conflict|or|\()$/.test(words[at - 1] ?? '')
+    return { kind: 'define', sql, definesRollback: words.some(isRule) }
+  }
+  if (verb === 'attach') return { kind: 'attach', sql, leavesTrace: true }
+  const isQuery = /^(select|values|explain)$/.test(verb) || (verb === 'with' && !words.some(isChange))
+  const plan: Ordinary = { kind: isQuery ? 'query' : 'write', sql: '', leavesTrace: verb === 'analyze' }
+  let copied = 0
+  const textAt = (index: number): string => tokens[index]?.text ?? ';'
+  const replace = (first: number, last: number, text: string): void => {
+    plan.sql += sql.slice(copied, tokens[first]?.start) + text
+    copied = tokens[last]?.end ?? sql.length
+  }
+  for (const [at, { text }] of tokens.entries()) {
+    if (text === 'total_changes' && textAt(at + 1) === '(' && textAt(at + 2) === ')') {
+      const isColumn = /^(select [,;]|, ;|(select|,) from)$/.test(`${textAt(at - 1)} ${textAt(at + 3)}`)
+      const own = `(total_changes() - ${EARLIER_CHANGES}())`
+      replace(at, at + 2, isColumn ? `${own} AS "total_changes()"` : own)
+    }
+    if (text === 'rollback' && textAt(at - 1) === 'or' && /^(insert|update)$/.test(textAt(at - 2))) {
+      plan.orRollback = true
+      replace(at, at, 'ABORT')
+    }
+  }
+  plan.sql += sql.slice(copied)
+  return plan
+}

@@ -1,0 +1,194 @@
+/** What `ledger.db.prepare` returns: the driver's statement, compiled anew for each connection on which it runs. */
+import type { Statement } from '../api.js'
+import type { DriverStatement } from '../sqlite-driver.js'
+import type { Link } from './link.js'
+import { isOrdinary, type Ordinary, type Plan, planOf } from './plan.js'
+import type { Session } from './session.js'
+import { type Callback, narrow, toParameters } from './values.js'
+
+/** What a statement needs of its handle. */
+export interface Owner {
+  handle: object
+  enter(): Session
+  /** Runs a statement that is not ordinary. */
+  perform(plan: Exclude<Plan, Ordinary>): void
+  /** Lets `work` run an ordinary statement. */
+  guard<Result>(plan: Ordinary, work: (session: Session) => Result): Result
+}
+
+type Result = ReturnType<Statement<unknown>['run']>
+
+/** Stands in for the statements that the library runs itself. */
+const NOTHING: Ordinary = { kind: 'query', sql: 'SELECT 1 WHERE 0' }
+
+/** Calls a method that only one of the drivers, or only some of its versions, may have. */
+export function callDriver(target: object, method: string, values: unknown[]): unknown {
+  const call = (target as Record<string, Callback | undefined>)[method]
+  if (call === undefined) throw new TypeError(`this driver of SQLite has no method ${method}`)
+  return call.apply(target, values)
+}
+
+export class HandleStatement<Row> implements Statement<Row> {
+  readonly source: string
+  readonly #owner: Owner
+  readonly #plan: Plan
+  readonly #ordinary: Ordinary
+  readonly #options: unknown[]
+  #keepsBigInts: boolean
+  /** The calls that have set up the statement, in their order. */
+  #setup: Map<string, unknown[]> | undefined
+  #link: Link | undefined
+  #compiled: DriverStatement | undefined
+
+  constructor(owner: Owner, sql: string, options: unknown[], keepsBigInts: boolean) {
+    if (typeof sql !== 'string') throw new TypeError('the SQL must be a string')
+    this.source = sql
+    this.#owner = owner
+    this.#plan = planOf(sql)
+    this.#ordinary = isOrdinary(this.#plan) ? this.#plan : NOTHING
+    this.#options = options
+    this.#keepsBigInts = Object(options[0]).readBigInts ?? keepsBigInts
+    this.#compile(owner.enter())
+  }
+
+  #compile({ link }: Session): DriverStatement {
+    if (this.#link === link && this.#compiled !== undefined) return this.#compiled
+    const compiled = link.connection.prepare(this.#ordinary.sql, ...this.#options)
+    callDriver(compiled, 'safeIntegers' in compiled ? 'safeIntegers' : 'setReadBigInts', [true])
+    for (const [method, values] of this.#setup ?? []) callDriver(compiled, method, values)
+    this.#link = link
+    this.#compiled = compiled
+    return compiled
+  }
+
+  get #current(): DriverStatement {
+    return this.#compile(this.#owner.enter())
+  }
+
+  #call(method: 'run' | 'get' | 'all' | 'iterate', values: unknown[]): unknown {
+    const flat = toParameters(values, this.#owner.enter().link)
+    if (isOrdinary(this.#plan))
+      return this.#owner.guard(this.#plan, (session) => this.#compile(session)[method](...flat))
+    const result = this.#current[method](...flat)
+    this.#owner.perform(this.#plan)
+    return result
+  }
+
+  #exact(result: unknown): unknown {
+    return this.#keepsBigInts ? result : narrow(result)
+  }
+
+  run(...values: unknown[]): Result {
+    const { changes, lastInsertRowid } = this.#call('run', values) as Result
+    // `node:sqlite` would repeat the count of an earlier statement.
+    const count = this.#ordinary.kind === 'write' ? changes : typeof changes === 'bigint' ? 0n : 0
+    return this.#exact({ changes: count, lastInsertRowid }) as Result
+  }
+
+  get(...values: unknown[]): Row | undefined {
+    return this.#exact(this.#call('get', values)) as Row | undefined
+  }
+
+  all(...values: unknown[]): Row[] {
+    return this.#exact(this.#call('all', values)) as Row[]
+  }
+
+  iterate(...values: unknown[]): IterableIterator<Row> {
+    const session = this.#owner.enter()
+    const rows = this.#call('iterate', values) as Iterator<unknown>
+    const close = (): IteratorResult<Row> => {
+      if (session.cleanups.delete(close)) rows.return?.()
+      return { done: true, value: undefined }
+    }
+    const next = (): IteratorResult<Row> => {
+      if (!session.cleanups.has(close)) return close()
+      try {
+        // A write runs only now, and the transaction may have changed since the call.
+        const { done, value } = this.#owner.guard(this.#ordinary, () => rows.next())
+        return done ? close() : { done: false, value: this.#exact(value) as Row }
+      } catch (error) {
+        close()
+        throw error
+      }
+    }
+    session.cleanups.add(close)
+    return Object.assign(Object.create(ITERATOR), { next, return: close })
+  }
+
+  #setUp(method: string, values: unknown[]): this {
+    callDriver(this.#current, method, values)
+    this.#setup ??= new Map()
+    this.#setup.delete(method)
+    this.#setup.set(method, values)
+    return this
+  }
+
+  columns(): unknown {
+    return callDriver(this.#current, 'columns', [])
+  }
+
+  /** True if the statement returns rows. */
+  get reader(): boolean {
+    return this.#ordinary !== NOTHING && (this.#current.reader ?? (this.columns() as unknown[]).length > 0)
+  }
+
+  get readonly(): boolean {
+    return this.#current.readonly ?? this.#ordinary.kind === 'query'
+  }
+
+  get busy(): boolean | undefined {
+    return this.#current.busy
+  }
+
+  get database(): object {
+    return this.#owner.handle
+  }
+
+  get sourceSQL(): string {
+    return this.source
+  }
+
+  get expandedSQL(): string | undefined {
+    return this.#ordinary === NOTHING ? this.source : this.#current.expandedSQL
+  }
+
+  safeIntegers(isOn = true): this {
+    this.#keepsBigInts = isOn
+    return this
+  }
+
+  setReadBigInts(isOn: boolean): void {
+    this.#keepsBigInts = isOn
+  }
+
+  raw(isOn = true): this {
+    return this.#setUp('raw' in this.#current ? 'raw' : 'setReturnArrays', [isOn])
+  }
+
+  setReturnArrays(isOn: boolean): void {
+    this.raw(isOn)
+  }
+
+  pluck(isOn = true): this {
+    return this.#setUp('pluck', [isOn])
+  }
+
+  expand(isOn = true): this {
+    return this.#setUp('expand', [isOn])
+  }
+
+  bind(...values: unknown[]): this {
+    return this.#setUp('bind', toParameters(values, this.#owner.enter().link))
+  }
+
+  setAllowBareNamedParameters(isOn: boolean): void {
+    this.#setUp('setAllowBareNamedParameters', [isOn])
+  }
+
+  setAllowUnknownNamedParameters(isOn: boolean): void {
+    this.#setUp('setAllowUnknownNamedParameters', [isOn])
+  }
+}
+
+/** The prototype of all iterators, which has helpers such as `toArray` from Node.js 22 on. */
+const ITERATOR: object = Object.getPrototypeOf(Object.getPrototypeOf([].values()))

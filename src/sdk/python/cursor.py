@@ -1,0 +1,88 @@
+"""The cursors of `ledger.db`."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable, Iterable
+from functools import lru_cache
+
+from .session import _Session
+from .sql_plan import _Plan, _sqlite_error, _statements_of
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from typing import Any
+
+
+def _check_values(values: Any) -> Any:
+    """Returns the parameters, unless SQLite would store NULL in place of one. `sqlite3` refuses all else that it cannot store."""
+    for value in values.values() if isinstance(values, dict) else values if isinstance(values, (tuple, list)) else ():
+        if isinstance(value, float) and math.isnan(value):
+            raise _sqlite_error("DataError", "SQLite cannot hold NaN")
+    return values
+
+
+@lru_cache
+def _cursor_class(factory: Any = None) -> Any:
+    """`sqlite3` is imported only if a contract uses it. `factory` is a contract's own subclass of `sqlite3.Cursor`."""
+    import sqlite3
+
+    if factory is not None:
+        if not (isinstance(factory, type) and issubclass(factory, sqlite3.Cursor)):
+            raise TypeError("the factory of a cursor must be a subclass of sqlite3.Cursor")
+        guarded = _cursor_class()
+        return guarded if factory is sqlite3.Cursor else type(factory.__name__, (factory, guarded), {})
+
+    plan_of = lru_cache(maxsize=256)(_Plan)
+    execute, execute_many = sqlite3.Cursor.execute, sqlite3.Cursor.executemany
+
+    class Cursor(sqlite3.Cursor):
+        """Sends each statement through its request's session."""
+
+        _hp_handle: Any
+        _hp_session: _Session
+
+        @property
+        def connection(self) -> sqlite3.Connection:
+            return self._hp_handle
+
+        def execute(self, sql: str, values: Any = (), /) -> Cursor:
+            return self._hp_run(execute, sql, _check_values(values))
+
+        def executemany(self, sql: str, rows: Iterable[Any], /) -> Cursor:
+            return self._hp_run(execute_many, sql, map(_check_values, rows))
+
+        def executescript(self, script: str, /) -> Cursor:
+            session = self._hp_handle._enter()
+            # As in `sqlite3`, a script first commits. Changes without a BEGIN stay open to `rollback()`.
+            if session.BEGUN in session.savepoints:
+                self._hp_handle.commit()
+            # The script may define a rule with ROLLBACK after its first change.
+            if "rollback" in script.lower():
+                session.isolate()
+            for sql in _statements_of(script):
+                sqlite3.Cursor.fetchall(self._hp_run(execute, sql, ()))
+            return self
+
+        def _hp_run(self, run: Callable[..., object], sql: str, values: object) -> Cursor:
+            if not isinstance(sql, str):
+                raise TypeError("the SQL must be a string")
+            handle, session = self._hp_handle, self._hp_session
+            if session.has_ended:
+                raise sqlite3.ProgrammingError("Cannot operate on a closed cursor: its request has ended.")
+            plan = plan_of(sql) if len(sql) < 2000 else _Plan(sql)
+            if plan.kind == "setting" or plan.kind in plan.CONTROLS:
+                # This ends the cursor's last statement, as any other statement would.
+                execute(self, "")
+            if not handle._prepare(plan):
+                return self
+            try:
+                run(self, plan.sql, values)
+            except BaseException as error:
+                session.after_error(plan, error)
+                raise
+            if plan.kind == "attach":
+                session.check_attached()
+            return self
+
+    return Cursor

@@ -1,0 +1,74 @@
+"""One connection of `sqlite3`, which serves request after request until one of them leaves a trace in it."""
+
+from __future__ import annotations
+
+import time
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    import sqlite3
+    from typing import Any
+
+
+class _Link:
+    # Such a schema lets a request roll back the transaction, or keep it from committing.
+    FIND_RISK = "SELECT 1 FROM sqlite_master WHERE sql LIKE '%rollback%' OR sql LIKE '%deferred%'"
+    FIND_SEQUENCES = "SELECT name FROM sqlite_master WHERE type = 'table' AND rootpage > 0 AND sql LIKE '%autoincrement%'"
+    # When AUTOINCREMENT runs out of numbers, SQLite rolls back the whole transaction, unless the statement has a journal of
+    # its own. A trigger that might abort gives it one.
+    GUARD = "CREATE TEMP TRIGGER hp_guard_{} AFTER INSERT ON main.\"{}\" WHEN 0 BEGIN SELECT RAISE(ABORT, ''); END"
+
+    def __init__(self, db: sqlite3.Connection, use: str, seconds: int) -> None:
+        """`use` is "ledger", "migration" or "read"."""
+        self.db, self.use, self.run = db, use, db.cursor().execute
+        # True if a request has left something behind that only closing the connection removes.
+        self.has_trace = False
+        # True if the transaction holds changes of earlier requests.
+        self.is_shared = False
+        # True if SQLite's counters tell of a request's changes.
+        self.has_counted = False
+        self._earlier_changes = 0
+        now = time.strftime("%Y-%m-%d %H:%M:%S", time.gmtime(seconds))
+        db.create_function("current_date", 0, lambda: now[:10])
+        db.create_function("current_time", 0, lambda: now[11:])
+        db.create_function("current_timestamp", 0, lambda: now)
+        db.create_function("total_changes", 0, self.total_changes)
+        if use == "read":
+            db.executescript("PRAGMA temp_store = MEMORY; PRAGMA query_only = ON")
+        else:
+            self.run(f"PRAGMA foreign_keys = {'ON' if use == 'ledger' else 'OFF'}")
+        # True if each request is committed by itself, so that it cannot take others with it.
+        self.commits_each = use == "ledger" and bool(self.ask(self.FIND_RISK))
+        if use == "ledger":
+            self.run("CREATE TEMP TABLE hp_counters(unused)")
+            for index, (name,) in enumerate(self.ask(self.FIND_SEQUENCES)):
+                self.run(self.GUARD.format(index, name.replace('"', '""')))
+        self.run("BEGIN")
+
+    def ask(self, sql: str) -> list[Any]:
+        self.db.text_factory = str
+        return self.run(sql).fetchall()
+
+    def total_changes(self) -> int:
+        return self.db.total_changes - self._earlier_changes
+
+    def schema_version(self) -> object:
+        return self.ask("PRAGMA main.schema_version"), self.ask("PRAGMA temp.schema_version")
+
+    def find_orphan(self) -> str | None:
+        rows = self.ask('SELECT "table", parent FROM pragma_foreign_key_check LIMIT 1')
+        return "a row of {} without its {}".format(*rows[0]) if rows else None
+
+    def begin_request(self) -> None:
+        if self.has_counted and self.use == "ledger":
+            # SQL has no other way to set `last_insert_rowid()` and `changes()` to 0.
+            self.run("REPLACE INTO temp.hp_counters(rowid) VALUES (0)")
+            self.run("DELETE FROM temp.hp_counters WHERE 0")
+            self._earlier_changes, self.has_counted = self.db.total_changes, False
+        self.run("SAVEPOINT hp_0")
+
+    def commit_and_begin(self, between: str = "") -> None:
+        """`between` is a statement that works only outside of a transaction."""
+        for sql in ("COMMIT", between, "BEGIN"):
+            self.run(sql)
+        self.is_shared = False
