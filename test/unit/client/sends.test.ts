@@ -1,5 +1,7 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import { encodeFrame, isFrame, splitFrames } from '../../../src/client/frames.js'
 import { type ClientOptions, HotPocketClient, type SubscribeOptions, webKeyTools } from '../../../src/client/node.js'
+import { unsignedBytesOf } from '../../../src/client/requests.js'
 import { inputIdOf } from '../../../src/users/index.js'
 import { waitUntil } from '../../helpers/wait.js'
 import { connect, PaperNodes, silence } from './paper-nodes.js'
@@ -133,6 +135,58 @@ describe('send after a request', () => {
     await until(() => heard.length > 0)
     expect([textsOf(node)[1], heard]).toEqual(['b', [[idOf(number)]]])
   })
+})
+
+describe('a request that fits into a message only without a signature', () => {
+  // Its frame takes the rest of the node's 65,536 bytes.
+  const LARGEST = 'x'.repeat(65_536 - unsignedBytesOf(Buffer.alloc(60_000)) + 60_000)
+
+  it('goes unsigned, after the outcome of earlier requests', async () => {
+    const nodes = new PaperNodes()
+    const takenMeanwhile: number[] = []
+    const node = await nodes.start(async (submission) => {
+      await new Promise((resolve) => setTimeout(resolve, 20))
+      takenMeanwhile.push(node.taken.length)
+      return nodes.run(submission)
+    })
+    const client = await connect([node])
+    const [, large] = [client.request('a'), client.request(LARGEST)]
+    await until(() => node.taken.length === 1)
+    const { content } = node.taken[0]!
+    expect([content.length, takenMeanwhile, nodes.executed]).toEqual([65_536, [0], [['a']]])
+    const { id } = splitFrames(content).find(isFrame)!
+    node.server.deliver(client.publicKey, encodeFrame({ id, kind: 'text', payload: Buffer.from('got it') }))
+    expect(await large).toBe('got it')
+  })
+
+  it.each([
+    ['it has one byte more', `${LARGEST}x`, {}, {}, false],
+    ['the client must sign', LARGEST, { sign: true }, {}, false],
+    ['a receipt is wanted', LARGEST, {}, { receipt: true }, false],
+    ['the network takes no unsigned inputs', LARGEST, {}, {}, true]
+  ])('is refused if %s', async (_, message, options, requestOptions, signedOnly) => {
+    const nodes = new PaperNodes()
+    const node = await nodes.start(nodes.run, { signedOnly })
+    const client = await connect([node], options)
+    await expect(client.request(message, requestOptions)).rejects.toThrow('this node takes at most')
+    expect([await client.request('a'), node.taken]).toEqual(['A', []])
+  })
+})
+
+it.each([true, false])('with answersAsOutput: %s, a signed answer is an output too or not', async (answersAsOutput) => {
+  const client = await connect([await new PaperNodes().start()], { answersAsOutput, notices: ['inputs_settled'] })
+  const heard: unknown[] = []
+  client.on('output', ({ bytes }) =>
+    heard.push(
+      ...splitFrames(bytes)
+        .filter(isFrame)
+        .map(({ payload }) => `${Buffer.from(payload)}`)
+    )
+  )
+  client.on('notice', ({ notice, status }) => heard.push(`${notice} ${status}`))
+  expect(await client.request('a')).toBe('A')
+  await until(() => heard.includes('inputs_settled ok'))
+  expect(heard).toEqual([...(answersAsOutput ? ['A'] : []), 'inputs_settled ok'])
 })
 
 it.each([
