@@ -22,13 +22,17 @@ export function hasCommit(commit: string): boolean {
   return spawnSync('git', ['cat-file', '-e', `${commit}^{commit}`], { cwd: ROOT }).status === 0
 }
 
-/** Bundles a commit's sources in `dir` with today's libraries, and returns the path of its program. */
-export function buildRelease(commit: string, dir: string): string {
+/** Writes some paths of a commit into `dir`, beside today's libraries. */
+export function checkOut(commit: string, paths: string[], dir: string): void {
   mkdirSync(dir, { recursive: true })
-  const archive = ['archive', commit, 'src', 'scripts', 'package.json', 'tsconfig.json']
-  const input = execFileSync('git', archive, { cwd: ROOT, maxBuffer: 64 * 1024 * 1024 })
+  const input = execFileSync('git', ['archive', commit, ...paths], { cwd: ROOT, maxBuffer: 64 * 1024 * 1024 })
   execFileSync('tar', ['-x', '--no-same-owner', '-C', dir], { input })
   symlinkSync(join(ROOT, 'node_modules'), join(dir, 'node_modules'))
+}
+
+/** Bundles a commit's sources in `dir` with today's libraries, and returns the path of its program. */
+export function buildRelease(commit: string, dir: string): string {
+  checkOut(commit, ['src', 'scripts', 'package.json', 'tsconfig.json'], dir)
   // The list of licences cannot be made through a linked node_modules, and no test reads it.
   const script = join(dir, 'scripts/bundle.mjs')
   // Nor does any test read the types or the contract library, which need a run of the compiler.
