@@ -21,9 +21,10 @@ export interface Caller {
   close(): Promise<void>
 }
 
+/** Most calls wait so long that a starved network gets less work, and still answers. */
+const LONG_MS = 120_000
 /** Some users give up early, which leaves requests of unknown outcome even on a healthy network. */
-const TIMEOUTS_MS = [30, 300, 3000, ...Array<number>(12).fill(20_000)]
-const READ_TIMEOUT_MS = 5000
+const TIMEOUTS_MS = [30, 300, 3000, ...Array<number>(12).fill(LONG_MS)]
 
 /** The table "When a request fails" of docs/clients.md. */
 const KIND_OF_CODE: Record<string, Outcome['kind']> = {
@@ -70,12 +71,12 @@ export class LibraryCaller implements Caller {
   }
 
   prepare(message: string, random: Random): () => Promise<Reply> {
-    const options = { timeoutMs: random.pick(TIMEOUTS_MS), lifeMs: random.pick([100, 2000, ...Array(8).fill(45_000)]) }
+    const options = { timeoutMs: random.pick(TIMEOUTS_MS), lifeMs: random.pick([100, 2000, ...Array(8).fill(LONG_MS)]) }
     return () => this.#reply(this.client.request(message, options))
   }
 
   read(message: string): Promise<Reply> {
-    return this.#reply(this.client.read(message, { timeoutMs: READ_TIMEOUT_MS }))
+    return this.#reply(this.client.read(message, { timeoutMs: LONG_MS }))
   }
 
   /** The client takes the next node when it loses its connection. */
@@ -152,12 +153,7 @@ export class HttpCaller implements Caller {
   }
 
   read(message: string): Promise<Reply> {
-    return this.#post(
-      'read',
-      message,
-      READ_TIMEOUT_MS,
-      this.isSession ? { 'HP-After': String(this.#highestLedger) } : {}
-    )
+    return this.#post('read', message, LONG_MS, this.isSession ? { 'HP-After': String(this.#highestLedger) } : {})
   }
 
   move(random: Random): void {

@@ -7,7 +7,7 @@ import type { FinalState, History } from './history.js'
 import { CELLS, type Look, messageOf } from './register.js'
 
 const PAGE = 5000
-const CALL_MS = 40_000
+const CALL_MS = 120_000
 const LOOK_AT_ALL: Look = { verb: 'look', id: 'final', first: 0, count: CELLS }
 
 export async function askFinals(

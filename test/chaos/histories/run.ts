@@ -21,8 +21,8 @@ export const HISTORY_FAULTS = FAULT_KINDS.filter((kind) => kind !== 'disk-full' 
 
 /** `npm run chaos` judges how fast a network heals. Here only a network that stands still for good may fail. */
 const PATIENCE_MS = 600_000
-/** So many requests, and so many reads, are answered before and after each round of faults. */
-const CALM_ANSWERS = 15
+/** Before and after each round of faults, so many requests and so many reads are answered for each user. */
+const CALM_ANSWERS = 2
 
 export interface HistoryOptions {
   seed: number
@@ -188,13 +188,13 @@ class HistoryRun {
   /** A history without answers fits any model. So the users get some between the faults, however slow the machine is. */
   #untilServed(): Promise<void> {
     const { calls } = this.history
-    const from = calls.length
+    const [from, wanted] = [calls.length, CALM_ANSWERS * this.options.users]
     const isServed = (): boolean => {
       const answered = calls.slice(from).filter(({ outcome }) => outcome.kind === 'answered')
       const reads = answered.filter(({ isRead }) => isRead).length
-      return Math.min(reads, answered.length - reads) >= CALM_ANSWERS
+      return Math.min(reads, answered.length - reads) >= wanted
     }
-    return this.watch.until(`answers to ${CALM_ANSWERS} requests and reads`, isServed, PATIENCE_MS)
+    return this.watch.until(`answers to ${wanted} requests and reads`, isServed, PATIENCE_MS)
   }
 
   /** Under load, a starved node may stay a little behind for good. That suits the users' reads, so it counts as healed. */
