@@ -5,6 +5,23 @@ export interface Deployment {
   hash: Hash
   /** The first ledger that ran with it. */
   seq: number
+  /**
+   * How that ledger went. After `failed` or `void` the network has gone back. The field is absent for the program to
+   * which it went back, and for deploys before wire version 7.
+   */
+  trial?: 'running' | 'passed' | 'failed' | 'void'
+}
+
+/** A deploy that the network has undone, because the program's first execution failed or was void. */
+export interface UndoneDeploy {
+  hash: Hash
+  /** The ledger of that execution. */
+  seq: number
+  result: 'failed' | 'void'
+  /** Why it failed on this node. It is null if it did not fail here, or did not run here. */
+  reason: string | null
+  /** The last lines of its standard error on this node, if it failed here. */
+  printed: string[]
 }
 
 /** A program's command, and the files of its bin/. */

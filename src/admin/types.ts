@@ -2,6 +2,7 @@ import type { ContentView, LedgerSummary, LedgerView } from '../ledger/views.js'
 import type { Hash, PublicKey } from '../model/index.js'
 import type { ConfigView, PendingChangeView, UnlView } from './membership.js'
 import type { AdminOperations, StateRootView } from './operations.js'
+import type { UndoneDeploy } from './rollout.js'
 
 /** Plain JSON views of a node, as the admin API sends them. Times are ms since the epoch, sizes bytes. */
 
@@ -105,6 +106,8 @@ export interface NodeStatus {
   lastExecution: ExecutionStatus | null
   /** Older nodes do not send this field. */
   lastDifference?: DifferenceStatus | null
+  /** The last deploy, if the network has undone it. Older nodes do not send this field. */
+  undoneDeploy?: UndoneDeploy | null
   /** The number of passed-over ledgers whose outputs must still be fetched from peers. */
   outputsAwaited: number
   /** Changes of the config that are wished for and not in force. */

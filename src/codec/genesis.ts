@@ -61,13 +61,15 @@ function configToPb(config: ConsensusConfig): pb.ConsensusConfig {
     patch: config.patch ?? '',
     program:
       config.program === undefined ? new Uint8Array(0) : hexToBytes(config.program, HASH_BYTES, 'config: program'),
+    fallback:
+      config.fallback === undefined ? new Uint8Array(0) : hexToBytes(config.fallback, HASH_BYTES, 'config: fallback'),
     wireVersion: config.wireVersion ?? 0,
     recoveredAt: config.recoveredAt ?? 0
   }
 }
 
 function configFromPb(message: pb.ConsensusConfig): ConsensusConfig {
-  const { unl, contractInterface, signedOnly, patch, program, wireVersion, recoveredAt, ...numbers } = message
+  const { unl, contractInterface, signedOnly, patch, program, fallback, wireVersion, recoveredAt, ...numbers } = message
   const config: ConsensusConfig = {
     unl: unl.map((key) => bytesToHex(key, KEY_BYTES, 'config: key in unl')),
     ...numbers
@@ -76,6 +78,7 @@ function configFromPb(message: pb.ConsensusConfig): ConsensusConfig {
   if (signedOnly) config.signedOnly = true
   if (patch !== '') config.patch = patch
   if (program.length > 0) config.program = bytesToHex(program, HASH_BYTES, 'config: program')
+  if (fallback.length > 0) config.fallback = bytesToHex(fallback, HASH_BYTES, 'config: fallback')
   if (wireVersion > 0) config.wireVersion = wireVersion
   if (recoveredAt > 0) config.recoveredAt = recoveredAt
   checkConsensusConfig(config)
@@ -125,6 +128,7 @@ export function decodeGenesis(bytes: Uint8Array): Genesis {
   checkVersion(message.version, GENESIS_VERSION, 'genesis')
   if (message.config === undefined) throw new CodecError('malformed', 'genesis: it has no config')
   if (message.config.recoveredAt > 0) throw new CodecError('out-of-range', 'genesis: its config names a recovery')
+  if (message.config.fallback.length > 0) throw new CodecError('out-of-range', 'genesis: its program is on trial')
   checkContractId(message.contractId)
   return {
     contractId: message.contractId,

@@ -18,6 +18,7 @@ import { advanceNonces, isPremature, isSigned, isStale, NO_NONCES, type Nonces, 
 import { quorumOf, safeFaults } from './quorum.js'
 import { admitBatches, isBatch, orderBatches } from './request-batches.js'
 import { advanceTaken, linkAfter, type TakenLog, takenLogAt } from './taken-log.js'
+import { applyTrial, isOnTrial } from './trial.js'
 import { changeConfig } from './wishes.js'
 
 /** The facts about the last ledger that the next ledger builds on. */
@@ -99,14 +100,15 @@ function describeTip(
 export function closeLedger(tip: LedgerTip, proposals: Proposal[], config: ConsensusConfig): Ledger {
   const candidate = [...proposals].sort((a, b) => compare(a.validator, b.validator))
   const timeMs = Math.max(tip.timeMs + 1, median(candidate.map((proposal) => proposal.timeMs)))
-  const inputs = chooseInputs(tip, candidate, config, admitBatches(tip, timeMs, candidate))
-  const taken = linkAfter(tip.taken.link, tip.seq + 1, inputs)
-  const users = chooseUsers(candidate, inputs, config.listeners)
   const { result, support, requested } = agreeOnResult(tip, candidate, config)
   const wished = changeConfig(requested ?? config, candidate, quorumOf(config.unl.length, config.threshold))
-  const next = wished ?? requested
+  const next = applyTrial(config, wished ?? requested, result.status)
   // Wishes may undo what the contract asks for.
   const changed = next === null || configHashOf(next) === tip.configHash ? null : next
+  // No request may fail a program's trial, or be lost with it. The inputs wait for the next ledger.
+  const inputs = isOnTrial(changed) ? [] : chooseInputs(tip, candidate, config, admitBatches(tip, timeMs, candidate))
+  const taken = linkAfter(tip.taken.link, tip.seq + 1, inputs)
+  const users = chooseUsers(candidate, inputs, config.listeners)
   const header = {
     networkId: tip.networkId,
     seq: tip.seq + 1,
@@ -251,6 +253,15 @@ function mayTake({ seq, forwarded }: LedgerTip, { id, untilSeq }: ProposalInput)
   return untilSeq > seq && untilSeq <= seq + LIMITS.forwardLedgers && !forwarded.has(id)
 }
 
+/**
+ * Returns what is hashed with a user's key to give that user's place. Everybody knows the last ledger, and could try
+ * keys until one comes first. Nobody knows the proposals before they are made: they hold the other users' inputs.
+ */
+function seedOfOrder(tip: LedgerTip, candidate: Proposal[], config: ConsensusConfig): Hash {
+  if (wireOf(config) < WIRE.newest) return tip.hash
+  return blake3Hex(Buffer.from(tip.hash + candidate.map(({ hash }) => hash).join(''), 'hex'))
+}
+
 interface UserQueue {
   user: PublicKey
   order: Hash
@@ -270,9 +281,11 @@ interface UserQueue {
 function chooseInputs(
   tip: LedgerTip,
   candidate: Proposal[],
-  { ledgerInputBytes, signedOnly }: ConsensusConfig,
+  config: ConsensusConfig,
   batches: ReadonlySet<Hash>
 ): LedgerInput[] {
+  const { ledgerInputBytes, signedOnly } = config
+  const seed = seedOfOrder(tip, candidate, config)
   const queues = new Map<PublicKey, UserQueue>()
   const seen = new Set<Hash>()
   for (const proposal of candidate) {
@@ -284,7 +297,7 @@ function chooseInputs(
       seen.add(input.id)
       let queue = queues.get(input.user)
       if (queue === undefined) {
-        const order = blake3Hex(Buffer.from(tip.hash + input.user, 'hex'))
+        const order = blake3Hex(Buffer.from(seed + input.user, 'hex'))
         queue = { user: input.user, order, waiting: [], taken: [], requestsLeft: REQUEST_BATCH.userMessages }
         queues.set(input.user, queue)
       }

@@ -2,6 +2,7 @@ import type { ConsensusConfig, ExecutionResult } from '../model/index.js'
 import type { PaceTimerKind } from './events.js'
 import type { Outlook } from './result-tally.js'
 import type { Timers } from './timers.js'
+import { isOnTrial } from './trial.js'
 
 /** How a validator states its result of the last ledger. */
 export interface Turn {
@@ -85,7 +86,9 @@ export class Pace {
     const isOverdue = outlook === 'open' && this.#expired.has('attest')
     const needsLedger = result.status === 'failed' || result.config !== undefined || outlook === 'hopeless' || isOverdue
     const isTime = this.#expired.has('idle-pace') || this.#expired.has('confirm')
-    const isDue = isTime || this.#inputsWaiting || isWanted || (isAwaited && needsLedger)
+    // Reads and requests wait for the end of a trial.
+    const isUrgent = isWanted || isOnTrial(this.#config)
+    const isDue = isTime || this.#inputsWaiting || isUrgent || (isAwaited && needsLedger)
     if (isDue && this.#expired.has('min-pace')) {
       this.#hasProposed = true
       this.#inputsWaiting = false

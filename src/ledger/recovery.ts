@@ -3,6 +3,7 @@
  * It counts only where an operator has named its hash. protocols/ledger.md has the rules.
  */
 import { configHashOf, EMPTY_INPUTS_HASH, EMPTY_USERS_HASH, ledgerHashOf } from '../codec/index.js'
+import { applyTrial } from '../consensus/trial.js'
 import type {
   AgreedResult,
   Certificate,
@@ -63,7 +64,7 @@ export function buildRecovery(
 ): { ledger: Ledger; certificate: Certificate } {
   const seq = last.header.seq + 1
   const next: ConsensusConfig = {
-    ...(requested ?? config),
+    ...(applyTrial(config, requested ?? null, status) ?? config),
     unl: [...new Set(unl)].sort(),
     wireVersion: Math.max(wireOf(config), WIRE.recovery),
     recoveredAt: seq

@@ -30,6 +30,8 @@ export interface ConsensusConfig {
   patch?: string
   /** The deployed program. */
   program?: Hash
+  /** Present while `program` is on trial: the program that returns if it fails, or zeros for the original. */
+  fallback?: Hash
   /** The version of the wire that all validators speak. It only rises. */
   wireVersion?: number
   /** The number of the last recovery: a ledger that replaced the UNL without a quorum. */
@@ -39,7 +41,7 @@ export interface ConsensusConfig {
 /** The name of a number of the config. */
 export type ConfigNumber = Exclude<
   keyof ConsensusConfig,
-  'unl' | 'interface' | 'signedOnly' | 'patch' | 'program' | 'wireVersion' | 'recoveredAt'
+  'unl' | 'interface' | 'signedOnly' | 'patch' | 'program' | 'fallback' | 'wireVersion' | 'recoveredAt'
 >
 
 /** A change of the config that the operator of a validator wishes for. It is made once a quorum wishes for the same. */

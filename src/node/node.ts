@@ -16,6 +16,7 @@ import { RequestCalls } from '../users/index.js'
 import type { Requests } from '../users/requests/types.js'
 import { CloseTimes } from './close-times.js'
 import { openPrograms } from './deploy/index.js'
+import { Trials } from './deploy/trials.js'
 import { Differences } from './differences/differences.js'
 import { openDisk } from './disk.js'
 import { ConsensusDriver } from './driver/consensus-driver.js'
@@ -94,8 +95,8 @@ async function assemble(config: NodeConfig, log: Logger, lifecycle: Lifecycle): 
 
   // Users and peers, neither of which can connect yet
   const { signal } = lifecycle
+  const wire = new WireUpgrade(chain, signer.publicKey, log, disk.tip.seq)
   const users = new UserInputs({ config, networkId, chain, tip: { ...disk.tip, knownFrom }, log })
-  const wire = new WireUpgrade(chain, signer.publicKey, log)
   const handicaps = new OwnHandicaps()
   const network = await openNetwork(networkOptions(config, disk, { users, wire, handicaps }, log))
   wire.connect(network)
@@ -141,6 +142,7 @@ async function assemble(config: NodeConfig, log: Logger, lifecycle: Lifecycle): 
 
   // New programs and new validators
   const programs = await openPrograms({ ...baseFor('deploy'), wishes })
+  const trials = await Trials.open({ ...baseFor('deploy'), wishes })
   const invitations = await Invitations.open(base)
   wishes.addSources(invitations, wire)
   const { publicKey } = signer
@@ -159,7 +161,7 @@ async function assemble(config: NodeConfig, log: Logger, lifecycle: Lifecycle): 
   const proofs = new OutputProofs(baseFor('proofs'))
   const events = await Events.open(baseFor('events'))
   const backlog = new Backlog(catchUp, signal)
-  const signed = createSignedRequests({ ...baseFor('requests'), driver, backlog })
+  const signed = createSignedRequests({ ...baseFor('requests'), driver, backlog, wire })
   const { requests, results } = signed
   const answers = new Answers({ users, proofs, events, requests: results, chain }, ledgers.executions, delivered)
   const passedOver = new PassedOver({ ...baseFor('execution'), answers })
@@ -167,7 +169,7 @@ async function assemble(config: NodeConfig, log: Logger, lifecycle: Lifecycle): 
   const differences = new Differences(baseFor('differences'))
   const checkpoints = new Checkpoints(baseFor('state'))
   lifecycle.onStop('checkpoints', () => checkpoints.idle())
-  const execution = { backlog, stateRepair, passedOver, differences, checkpoints, programs }
+  const execution = { backlog, stateRepair, passedOver, differences, checkpoints, programs, trials }
   const executor = new Executor({ ...baseFor('execution'), ...execution, answers, driver, pending: users.pending })
   const { agreedState } = executor
   const reads = new ContractReads({ ...baseFor('reads'), genesis, delivered, agreedState, source, backlog, programs })
@@ -195,6 +197,7 @@ async function assemble(config: NodeConfig, log: Logger, lifecycle: Lifecycle): 
   chain.addFollowers(
     disk.recoveries,
     wire,
+    trials,
     closes,
     source,
     peers,

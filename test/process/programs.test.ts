@@ -71,10 +71,13 @@ describe('the programs of a running network', { timeout: 600_000 }, () => {
   })
 
   it('get a remedy that reaches all nodes when they fail', async () => {
-    const project = projectOf('failing', { 'bin/run': '#!/bin/sh\nexit 1\n' })
-    expect((await callCli(['deploy', dir, project, ...WAIT])).stderr).toContain('failed for ledger')
+    const broken = projectOf('broken', { 'bin/run': '#!/bin/sh\nexit 1\n' })
+    expect((await callCli(['deploy', dir, broken, ...WAIT])).stderr).toContain('failed for ledger')
     // An operator who approves late must not be told of a success either.
-    expect((await callCli(['deploy', dir, project, ...WAIT])).code).toBe(1)
+    expect((await callCli(['deploy', dir, broken, ...WAIT])).code).toBe(1)
+    // Only a program that has passed its trial stays in force while it fails.
+    const project = projectOf('failing', { 'bin/run': '#!/bin/sh\n[ ! -e state/ran ] && touch state/ran\n' })
+    expect((await callCli(['deploy', dir, project, ...WAIT])).code).toBe(0)
     const examine = async () => (await runDoctor()).checks.find(({ name }) => name === 'contract')
     await cluster.waitUntil('the doctor’s finding', async () => (await examine())?.state === 'problem', 180_000)
     expect((await examine())?.advice).toContain(`hp-p2p deploy ${dir} previous`)
@@ -83,11 +86,8 @@ describe('the programs of a running network', { timeout: 600_000 }, () => {
   it('do not count as deployed while their first execution hangs', async () => {
     const project = projectOf('hanging', { 'bin/run': '#!/bin/sh\nexec sleep 1000\n' })
     await callCli(['deploy', dir, project])
-    await cluster.waitUntil(
-      'the deploy',
-      async () => (await adminRequest(dir, '/v1/programs')).deployments.length === 4
-    )
+    await cluster.waitUntil('the deploy', async () => (await adminRequest(dir, '/v1/programs')).deployments.length > 7)
     const { code, stderr } = await callCli(['deploy', dir, project, '--wait', '1'])
-    expect([code, stderr]).toEqual([1, expect.stringMatching(/in force, and (no execution|failed).* goes back/)])
+    expect([code, stderr]).toEqual([1, expect.stringMatching(/on trial, and no execution.* goes back/)])
   })
 })

@@ -110,8 +110,7 @@ describe('a network that grows by invitations and changes its program', { timeou
   it('reports a program that fails, and goes back', async () => {
     const broken = join(cluster.dir, 'broken')
     writeFileSync(broken, '#!/bin/sh\nexit 3\n', { mode: 0o755 })
-    expect(await fail('deploy', ...twoDirs(), broken, ...WAIT)).toMatch(/failed for ledger .*3.* goes back/)
-    await succeed('deploy', ...twoDirs(), 'previous', ...WAIT)
+    expect(await fail('deploy', ...twoDirs(), broken, ...WAIT)).toMatch(/undone, because it failed for ledger .*3/)
     expect(await ask(0, 'e')).toBe('2 e\n')
     await succeed('deploy', ...twoDirs(), writeRelease(3), ...WAIT)
     expect(await ask(0, 'f')).toBe('3 f\n')

@@ -14,6 +14,10 @@ const fetched = mutantIn('test/unit/node/join/large-programs.test.ts')
 const watched = mutantIn('test/unit/cli/project.test.ts')
 const awaited = mutantIn('test/unit/cli/first-run.test.ts')
 
+const tried = mutantIn('test/unit/consensus/trial.test.ts')
+const followed = mutantIn('test/unit/node/deploy/trials.test.ts')
+const ordered = mutantIn('test/unit/consensus/order.test.ts')
+
 const LEFT_OUT = 'node/program/left-out.ts'
 const LISTING = 'node/program/listing.ts'
 const MANIFEST = 'node/program/manifest.ts'
@@ -41,7 +45,35 @@ export const PROGRAM_MUTANTS: UnitMutant[] = [
     ".replace(IN_PROGRAM_BIN, 'bin/')",
     ''
   ),
-  awaited('a deploy succeeds on an earlier execution', 'cli/deploy/first-run.ts', ' && run.seq >= seq', ''),
+  tried('a void trial passes', 'consensus/trial.ts', " || status === 'void'", ''),
+  tried('the end of a trial waits for the round', 'consensus/pace.ts', ' || isOnTrial(this.#config)', ''),
+  tried(
+    'a recovery leaves a trial open',
+    'ledger/recovery.ts',
+    'applyTrial(config, requested ?? null, status)',
+    'requested'
+  ),
+  followed('an approval outlives a skipped deploy', 'node/deploy/trials.ts', 'approvedAfter < last.seq', 'false'),
+  followed(
+    'a fulfilled approval stays on the disk',
+    'node/governance/wishes.ts',
+    'open.length < stored.length',
+    'false'
+  ),
+  followed(
+    'failed programs push out the sound ones',
+    'node/deploy/history.ts',
+    'withoutUndone(deployments).slice',
+    'deployments.slice'
+  ),
+  ordered(
+    'the order of users is known beforehand',
+    'consensus/close-ledger.ts',
+    'wireOf(config) < WIRE.newest',
+    'true'
+  ),
+  ordered('older releases get another order', 'consensus/close-ledger.ts', 'wireOf(config) < WIRE.newest', 'false'),
+  awaited('a deploy succeeds on an earlier execution', 'cli/deploy/first-run.ts', ' && run.seq >= seq) {', ') {'),
   awaited(
     'a deploy succeeds on a void execution',
     'cli/deploy/first-run.ts',

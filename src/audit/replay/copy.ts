@@ -6,7 +6,7 @@ import { contractPaths, type NodeConfig } from '../../config/index.js'
 import { listOwnFiles } from '../../contract/run/own-files.js'
 import type { Intercept } from '../../contract/start/types.js'
 import type { Hash } from '../../model/index.js'
-import { findProgram } from '../../node/deploy/store.js'
+import { type FoundProgram, findProgram } from '../../node/deploy/store.js'
 import { removeTree } from '../../state/disk/files.js'
 import { hashState, StateError } from '../../state/index.js'
 import { ScratchNode } from '../scratch-node.js'
@@ -15,7 +15,7 @@ import { ScratchNode } from '../scratch-node.js'
 export class DirectoryCopy {
   /** The root of the state that the next execution builds on; null while there is no state. */
   root: Hash | null = null
-  #open: { node: ScratchNode; program: Hash | undefined; intercept: Intercept | undefined } | null = null
+  #open: { node: ScratchNode; program: Hash | undefined | null; intercept: Intercept | undefined } | null = null
 
   constructor(
     readonly config: NodeConfig,
@@ -57,9 +57,24 @@ export class DirectoryCopy {
     await open?.node.state.rollback()
     if (open !== null && open.program === program && open.intercept === intercept) return open.node
     await this.close()
-    const { config, dir } = this
-    const found = await findProgram(config, program)
+    const found = await findProgram(this.config, program)
     if (found === null) return null
+    return await this.#start(found, contractId, program, intercept)
+  }
+
+  /** Returns a node that stands on `root`, with a program that need not be deployed. */
+  async nodeWith(found: FoundProgram, contractId: string): Promise<ScratchNode> {
+    await this.close()
+    return await this.#start(found, contractId, null)
+  }
+
+  async #start(
+    found: FoundProgram,
+    contractId: string,
+    program: Hash | undefined | null,
+    intercept?: Intercept
+  ): Promise<ScratchNode> {
+    const { config, dir } = this
     await this.#replace('bin', await realpath(found.bin).catch(() => null))
     const contract = {
       ...config.contract,

@@ -26,6 +26,7 @@ async function runDeploy(
 const ABOUT = `
 <program> is a file, a folder, the hash of a program that a peer has, "previous" or "original". It replaces bin/ on every
 node once a quorum of validators has approved it. The state stays. To withdraw an approval, deploy the current program.
+If its first execution fails, the network goes back to the program before it.
 --wait succeeds only once the program has been executed without a failure, and the validators have agreed on the result.
 
 Example:
@@ -38,7 +39,11 @@ export function addDeployCommand(program: Command): void {
     .argument('[dir...]', 'directories of running validators, then the program')
     .usage('[options] [dir...] <program>')
     .description('Approve a new program for the whole network; nodes fetch it from each other.')
-    .option('--dry-run', 'show the hash and what would change, and approve nothing')
+    .option(
+      '--dry-run',
+      "show the hash and what would change, try the program on a copy of the node's state, and approve nothing"
+    )
+    .option('--no-try', 'with --dry-run: do not run the program')
     .option('--list', 'show the deployed and the pending programs')
     .option('--binary <program>', 'what to start: a deployed file or an interpreter')
     .option('--binargs <arguments>', 'its arguments, separated by spaces')

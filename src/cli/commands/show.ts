@@ -3,6 +3,7 @@ import { AdminError, adminRequest, answerProbe, type Finding, type NodeStatus } 
 import { formatCount } from '../../base/format.js'
 import { loadConfig } from '../../config/index.js'
 import type { NodeNames } from '../../config/names.js'
+import { describeUndone } from '../deploy/undone.js'
 import { identify } from '../operator/identity.js'
 import { findNetworkId } from '../operator/network-id.js'
 import { orOffline } from '../operator/node-api.js'
@@ -77,6 +78,7 @@ function formatStatus(status: NodeStatus, names: NodeNames): string {
     ['pace', `${pace.ledgersPerMinute.toFixed(1)} ledgers a minute, the last in ${formatMs(pace.lastLedgerMs)}`],
     ['round time', `${pace.minRoundtimeMs} to ${pace.roundtimeMs} ms`],
     ['execution', formatExecution(status)],
+    ...(status.undoneDeploy ? [['last deploy', describeUndone(status.undoneDeploy)] as [string, string[]]] : []),
     ['difference', status.lastDifference?.lines ?? []],
     [
       'changes',

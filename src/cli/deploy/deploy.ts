@@ -14,6 +14,7 @@ import { ORIGINAL_PROGRAM } from '../../consensus/wishes.js'
 import type { Hash } from '../../model/index.js'
 import { WIRE } from '../../model/wire.js'
 import { findStoredFaults } from '../../node/deploy/fault-watch.js'
+import { findLastDeploy, isUndone, withoutUndone } from '../../node/deploy/history.js'
 import { ProgramStore } from '../../node/deploy/store.js'
 import { copyFiles } from '../../node/program/files.js'
 import { type FaultyFile, findFaults } from '../../node/program/known-faults.js'
@@ -30,11 +31,15 @@ import type { CommandOptions } from '../project/start-command.js'
 import { printable, printFields, printLine, printNote, printValue } from '../terminal/output.js'
 import { inWorkFolder } from '../work-folder.js'
 import { describeChanges, findChanges } from './changes.js'
+import { finishDryRun, tryOnCopy } from './dry-run.js'
 import { refuseDestructive, warnOfFaults } from './faults.js'
-import { awaitFirstRun } from './first-run.js'
+import { awaitFirstRun, awaitTrial } from './first-run.js'
+import { refuseUndone } from './undone.js'
 
 export interface DeployOptions extends WishOptions, CommandOptions, Pick<GrantOptions, 'deny'> {
   dryRun?: boolean
+  /** False if a dry run is not to run the program. */
+  try?: boolean
 }
 
 interface Target {
@@ -67,8 +72,13 @@ export async function listDeployments(dir: string, options: JsonOption): Promise
   const { deployments } = await adminRequest(dir, '/v1/programs')
   const pending = (await adminRequest(dir, '/v1/config')).pending.filter(({ wish }) => wish.kind === 'program')
   if (options.json) return printValue({ deployments, pending })
-  const mark = (index: number) => (index === deployments.length - 1 ? ' (in force)' : '')
-  printFields(deployments.map(({ hash, seq }, index) => [`from ledger ${seq}`, nameProgram(hash) + mark(index)]))
+  const mark = (deployment: Deployment) => {
+    if (isUndone(deployment))
+      return ` (undone: its first execution ${deployment.trial === 'void' ? 'was void' : 'failed'})`
+    if (deployment !== deployments.at(-1)) return ''
+    return deployment.trial === 'running' ? ' (on trial)' : ' (in force)'
+  }
+  printFields(deployments.map((each) => [`from ledger ${each.seq}`, nameProgram(each.hash) + mark(each)]))
   const names = await loadNames(dir)
   for (const change of pending) printLine(describePending(change, names))
 }
@@ -86,13 +96,18 @@ export async function deploy(dirs: string[], named: string, options: DeployOptio
   const known = findHash(named, deployments)
   if (known !== null && (options.binary ?? options.binargs ?? options.adapter) !== undefined)
     throw usageError('a hash covers the command too: --binary, --binargs and --adapter go only with a file or folder')
-  const { hash, faulty } = await untilSignal((signal) =>
+  const { hash, faulty, trial } = await untilSignal((signal) =>
     inWorkFolder('deploy', async (workDir) => {
       const target =
         known === null
           ? await prepare(named, { ...options, replaces: current, workDir, signal }, wireVersion)
           : { hash: known, program: await describeProgram(dir, known, signal) }
-      await show(target, inForce, current, options)
+      const view = await show(target, inForce, current, options)
+      const last = findLastDeploy(deployments)
+      if (isUndone(last) && last.hash === target.hash)
+        printNote(
+          `this program was undone at ledger ${last.seq + 1}, and \`hp-p2p status\` says why: a quorum's approvals try it again`
+        )
       if (target.wantsSignedOnly && !(await adminRequest(dir, '/v1/config')).agreed.signedOnly)
         printNote(TAKES_UNSIGNED)
       // Naming the program in force takes an approval back, which must always be possible.
@@ -104,18 +119,27 @@ export async function deploy(dirs: string[], named: string, options: DeployOptio
         await target.store?.(each)
         signal.throwIfAborted()
       }
-      return target
+      const isTried = options.dryRun && options.try !== false
+      const trial = isTried ? await tryOnCopy(dir, target, workDir, signal) : null
+      if (options.dryRun && options.json) printValue({ ...view, trial })
+      return { ...target, trial }
     })
   )
   const foundEarly = faulty ?? (await findStoredFaults(dir, hash))
   warnOfFaults(foundEarly, dir)
-  if (options.dryRun) return options.json ? undefined : printLine('This was a dry run: nothing is approved.')
-  await wishOn(dirs, { kind: 'program', hash }, options)
+  if (options.dryRun) return finishDryRun(trial, options.json === true)
+  // A trial of this program that is under way counts as this deploy.
+  const afterSeq = (deployments.at(-1) as Deployment).seq - (hash === inForce ? 1 : 0)
+  const check = (each: string) => refuseUndone(each, hash, afterSeq)
+  await wishOn(dirs, { kind: 'program', hash }, options, check)
   // The node may have fetched the files only now.
   if (faulty === undefined && foundEarly.length === 0) warnOfFaults(await findStoredFaults(dir, hash), dir)
-  if (options.wait !== undefined) await awaitFirstRun(dirs, waitMsOf(options))
+  if (options.wait === undefined) return
+  const made = (await adminRequest(dir, '/v1/programs')).deployments.findLast((each) => each.hash === hash)
+  await (made?.trial === undefined ? awaitFirstRun(dirs, waitMsOf(options)) : awaitTrial(dirs, made, waitMsOf(options)))
 }
 
+/** Prints the step to a program, unless JSON is wanted. Returns it for JSON. */
 async function show({ hash, program }: Target, inForce: Hash, current: ProgramView, options: DeployOptions) {
   const original = inForce === ORIGINAL_PROGRAM ? current : hash === ORIGINAL_PROGRAM ? program : undefined
   if (!options.json)
@@ -124,7 +148,7 @@ async function show({ hash, program }: Target, inForce: Hash, current: ProgramVi
       ['in force', nameProgram(inForce)],
       ...(await describeChanges(current, program, original?.binary))
     ])
-  else if (options.dryRun) printValue({ hash, replaces: inForce, ...program, changes: findChanges(current, program) })
+  return { hash, replaces: inForce, ...program, changes: findChanges(current, program) }
 }
 
 /** A node reads its grants only at its start, so the operator gives them in hp.cfg. A dry run only tells of them. */
@@ -142,7 +166,7 @@ function findHash(named: string, deployments: Deployment[]): Hash | null {
   if (/^[0-9a-f]{64}$/i.test(named)) return named.toLowerCase()
   if (named === 'original') return ORIGINAL_PROGRAM
   if (named !== 'previous') return null
-  const previous = deployments.at(-2)
+  const previous = withoutUndone(deployments).at(-2)
   if (previous === undefined) throw new CliError('there is no previous program: this network has run only its original')
   return previous.hash
 }

@@ -1,21 +1,58 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { adminRequest, type Deployment, type LedgerView } from '../../admin/index.js'
 import { shellWord } from '../../base/shell-word.js'
+import { withoutUndone } from '../../node/deploy/history.js'
 import { CliError } from '../errors.js'
 import { nameProgram } from '../operator/wishes.js'
+import { refuseUndone } from './undone.js'
 
 const POLL_MS = 200
 /** A slow validator can cost one execution its agreement, whatever the program does. */
 const DISAGREEMENTS_MAX = 3
 
 /**
- * Waits until each node has executed the program in force, and the validators have agreed on that result.
+ * Waits until each node has executed the trial of the deploy at ledger `seq`, and knows that the program stays.
+ * Throws CliError if it does not, if it fails on one of these nodes, or if the time runs out.
+ */
+export async function awaitTrial(dirs: string[], { hash, seq }: Deployment, timeoutMs: number): Promise<void> {
+  const endMs = Date.now() + timeoutMs
+  for (const dir of dirs) {
+    const status = `\`hp-p2p status ${shellWord(dir)}\``
+    for (; ; await delay(POLL_MS)) {
+      const { deployments } = await adminRequest(dir, '/v1/programs')
+      const trial = deployments.find((known) => known.seq === seq)?.trial
+      const { lastExecution: run } = await adminRequest(dir, '/v1/status')
+      const hasRun = run !== null && run.seq >= seq
+      const isLate = Date.now() > endMs
+      // The reason is known once this node has run the program too.
+      if ((trial === 'failed' || trial === 'void') && (hasRun || isLate)) {
+        await refuseUndone(dir, hash, seq - 1)
+        throw new CliError(`the deploy was undone at ledger ${seq + 1}, and another has followed it`)
+      }
+      if (trial === 'passed' && run?.seq === seq && run.status !== 'ok')
+        throw new CliError(
+          `the program is in force, but it failed on the node in ${dir} (${run.reason}): see ${status}`
+        )
+      if (trial === 'passed' && hasRun) break
+      if (!isLate) continue
+      const time = `in ${timeoutMs / 1000} s`
+      throw new CliError(
+        trial === 'passed'
+          ? `the program is in force, but the node in ${dir} has not executed it ${time}: ${status} says why`
+          : `the program is on trial, and no execution of it was agreed ${time}: the network goes back by itself if it fails or hangs, which ${status} then shows`
+      )
+    }
+  }
+}
+
+/**
+ * For a deploy without a trial: waits until each node has executed the program in force, and the validators have agreed on that result.
  * Throws CliError if an execution fails, if the results keep differing, or if the time runs out.
  */
 export async function awaitFirstRun(dirs: string[], timeoutMs: number): Promise<void> {
   const { deployments } = await adminRequest(dirs[0] as string, '/v1/programs')
   const { seq } = deployments.at(-1) as Deployment
-  const before = deployments.at(-2)
+  const before = withoutUndone(deployments).at(-2)
   const command = `hp-p2p deploy ${dirs.map(shellWord).join(' ')}`
   const back = before === undefined ? '' : `: \`${command} ${nameProgram(before.hash)}\` goes back`
   const endMs = Date.now() + timeoutMs

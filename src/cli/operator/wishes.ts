@@ -159,8 +159,16 @@ function describeAnswer(wish: ConfigWish, answer: NodeAnswer, isOneOfMany: boole
   }
 }
 
+/** Throws if a change has come into force on the node in `dir`, and was undone. */
+type Check = (dir: string) => Promise<void>
+
 /** Waits until the change is in force on the nodes. After a timeout, the last node's answer is reported. */
-async function waitInForce(dirs: string[], wish: ConfigWish, timeoutMs: number): Promise<ConfigView | null> {
+async function waitInForce(
+  dirs: string[],
+  wish: ConfigWish,
+  timeoutMs: number,
+  check?: Check
+): Promise<ConfigView | null> {
   const endMs = Date.now() + timeoutMs
   let last: ConfigView | null = null
   for (const dir of dirs) {
@@ -169,6 +177,7 @@ async function waitInForce(dirs: string[], wish: ConfigWish, timeoutMs: number):
         const view = await adminRequest(dir, '/v1/config')
         last = view
         if (isFulfilled(wish, view.agreed)) break
+        await check?.(dir)
       } catch (error) {
         if (!(error instanceof AdminError)) throw error
         if (Date.now() > endMs) throw error
@@ -189,12 +198,14 @@ function describeLate(wish: ConfigWish, view: ConfigView, timeoutMs: number, nam
 }
 
 /** Submits a wish to the nodes in `dirs`, and optionally waits until it is in force. */
-export async function wishOn(dirs: string[], wish: ConfigWish, options: WishOptions): Promise<void> {
+export async function wishOn(dirs: string[], wish: ConfigWish, options: WishOptions, check?: Check): Promise<void> {
   for (const dir of dirs) await requireContractDir(dir)
   const names = await loadNames(dirs[0] as string)
   const answers: NodeAnswer[] = []
   const endMs = Date.now() + waitMsOf(options)
   for (const dir of dirs) {
+    // A further approval of what was just undone would stay, and count towards doing it again.
+    if (answers.length > 0) await check?.(dir)
     const answer = await askPatiently(dir, wish, options.force ?? false, endMs)
     answers.push(answer)
     if (!options.json) printAnswer(wish, answer, dirs.length > 1, names)
@@ -211,7 +222,7 @@ export async function wishOn(dirs: string[], wish: ConfigWish, options: WishOpti
   if (isWaited) {
     const timeoutMs = waitMsOf(options)
     const takenDirs = taken.map(({ dir }) => dir)
-    const view = await waitInForce(takenDirs, wish, timeoutMs)
+    const view = await waitInForce(takenDirs, wish, timeoutMs, check)
     if (view !== null) late = describeLate(wish, view, timeoutMs, names)
     else if (!options.json) printLine(`${describeWish(wish)}: in force`)
   }

@@ -19,7 +19,7 @@ import { adviseOnPrinted } from './advice.js'
 import { awaitColdNode } from './cold-node.js'
 import { Conversation } from './conversation.js'
 import { type DevNetworkOptions, openDevNetwork } from './dev-network.js'
-import { installProgram } from './install.js'
+import { installProgram, UndoneError } from './install.js'
 import { MergedOutput } from './merged-output.js'
 import { servePage } from './page-server.js'
 import { Project } from './project.js'
@@ -140,7 +140,11 @@ class DevRun {
   async #serve(cluster: Cluster): Promise<void> {
     const { project } = this
     const { network } = cluster
-    if (!network.isNew) await installProgram(project.program, cluster)
+    if (!network.isNew)
+      await installProgram(project.program, cluster).catch((error: unknown) => {
+        if (!(error instanceof UndoneError)) throw error
+        this.#show(`${printable(error.message)}; the old program goes on`)
+      })
     const keyPair = await loadOrCreateKeyFile(join(network.dir, 'user.key'))
     const conversation = await Conversation.open(cluster, keyPair, (answer) =>
       this.#prompt === null ? showPlain(answer) : this.#show(formatAnswer(answer))

@@ -1,9 +1,10 @@
 import { setTimeout as delay } from 'node:timers/promises'
-import { adminPost, adminRequest } from '../../admin/index.js'
+import { adminPost, adminRequest, type Deployment } from '../../admin/index.js'
 import { WIRE } from '../../model/wire.js'
 import { ProgramStore } from '../../node/deploy/store.js'
 import { copyFiles } from '../../node/program/files.js'
 import { manifestHash } from '../../node/program/manifest.js'
+import { findUndone } from '../deploy/undone.js'
 import type { Cluster } from '../devnet/cluster.js'
 import { CliError } from '../errors.js'
 import { LONG_TASK_TIMEOUT_MS } from '../operator/long-task.js'
@@ -12,7 +13,14 @@ import type { Program } from './prepare.js'
 const AGREEMENT_TIMEOUT_MS = 90_000
 const POLL_MS = 50
 
-/** Deploys a program with every node's approval. Returns its first ledger, or null if it was in force already. */
+/** The network has gone back to the program before this one. The nodes' output has shown what it printed. */
+export class UndoneError extends CliError {}
+
+/**
+ * Deploys a program with every node's approval. Returns its first ledger, or null if it was in force already.
+ *
+ * @throws UndoneError
+ */
 export async function installProgram(program: Program, { nodes, signal }: Cluster): Promise<number | null> {
   const dirs = nodes.filter((node) => node.isAlive).map((node) => node.dir)
   const [first] = dirs
@@ -29,11 +37,21 @@ export async function installProgram(program: Program, { nodes, signal }: Cluste
     await waitFor('the wire version', async () => (await adminRequest(dir, '/v1/programs')).wireVersion === WIRE.newest)
   const { manifest, sourceOf } = program
   const hash = manifestHash(manifest)
+  const findLast = async () => (await adminRequest(first, '/v1/programs')).deployments.at(-1) as Deployment
+  // An interrupted run may have left a trial behind.
+  const before = await waitFor('the last program', async () => {
+    const last = await findLast()
+    return last.trial !== 'running' && last
+  })
   const findInForce = async () => {
-    const deployment = (await adminRequest(first, '/v1/programs')).deployments.at(-1)
-    return deployment?.hash === hash && deployment.seq
+    const last = await findLast()
+    if (last.hash === hash) return last.trial !== 'running' && last.seq
+    const undone = await findUndone(first, hash, before.seq)
+    if (undone === null) return false
+    const what = undone.result === 'void' ? 'gives different results' : 'fails'
+    throw new UndoneError(`the contract ${what} in ledger ${undone.seq}${undone.reason ? `: ${undone.reason}` : ''}`)
   }
-  const isInForce = (await findInForce()) !== false
+  const isInForce = before.hash === hash
   await Promise.all(
     dirs.map((dir) => new ProgramStore(dir).add(manifest, (root) => copyFiles(manifest.files, sourceOf, root)))
   )

@@ -19,9 +19,10 @@ export interface ConsensusConfig {
   program: Uint8Array
   wireVersion: number
   recoveredAt: number
+  fallback: Uint8Array
 }
 
-export const ConsensusConfig = new MessageType<ConsensusConfig>(() => ({ unl: [], threshold: 0, roundtimeMs: 0, minRoundtimeMs: 0, ledgerInputBytes: 0, userOutputBytes: 0, ledgerOutputBytes: 0, nplBytes: 0, execTimeoutMs: 0, listeners: 0, contractInterface: 0, signedOnly: false, patch: '', program: NO_BYTES, wireVersion: 0, recoveredAt: 0 }), [
+export const ConsensusConfig = new MessageType<ConsensusConfig>(() => ({ unl: [], threshold: 0, roundtimeMs: 0, minRoundtimeMs: 0, ledgerInputBytes: 0, userOutputBytes: 0, ledgerOutputBytes: 0, nplBytes: 0, execTimeoutMs: 0, listeners: 0, contractInterface: 0, signedOnly: false, patch: '', program: NO_BYTES, wireVersion: 0, recoveredAt: 0, fallback: NO_BYTES }), [
   [1, 'unl', 'bytes', 'repeated'],
   [2, 'threshold', 'uint32'],
   [3, 'roundtimeMs', 'uint32'],
@@ -37,7 +38,8 @@ export const ConsensusConfig = new MessageType<ConsensusConfig>(() => ({ unl: []
   [13, 'patch', 'string'],
   [14, 'program', 'bytes'],
   [15, 'wireVersion', 'uint32'],
-  [16, 'recoveredAt', 'uint64']
+  [16, 'recoveredAt', 'uint64'],
+  [17, 'fallback', 'bytes']
 ])
 
 export interface Genesis {

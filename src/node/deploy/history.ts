@@ -1,4 +1,5 @@
 import type { Deployment } from '../../admin/index.js'
+import { isOnTrial } from '../../consensus/trial.js'
 import { ORIGINAL_PROGRAM } from '../../consensus/wishes.js'
 import type { LedgerStore } from '../../ledger/index.js'
 import type { Hash } from '../../model/index.js'
@@ -8,16 +9,35 @@ const RECENT_KEPT = 8
 
 /** Lists the programs that the chain has put in force, oldest first. Milestones are never pruned, so none is missing. */
 export async function readDeployments(ledgers: LedgerStore): Promise<Deployment[]> {
-  const deployments = [{ hash: ORIGINAL_PROGRAM, seq: 0 }]
+  const deployments: Deployment[] = [{ hash: ORIGINAL_PROGRAM, seq: 0 }]
   for await (const seq of ledgers.milestoneSeqs()) {
-    const hash = (await ledgers.configAt(seq + 1))?.program ?? ORIGINAL_PROGRAM
-    if (hash !== deployments.at(-1)?.hash) deployments.push({ hash, seq })
+    const config = await ledgers.configAt(seq + 1)
+    const hash = config?.program ?? ORIGINAL_PROGRAM
+    const last = deployments.at(-1) as Deployment
+    if (last.trial === 'running' && hash === last.hash) last.trial = 'passed'
+    if (last.trial === 'running') last.trial = (await ledgers.header(seq))?.result.status === 'void' ? 'void' : 'failed'
+    if (hash !== last.hash) deployments.push({ hash, seq, ...(isOnTrial(config) && { trial: 'running' as const }) })
   }
   return deployments
 }
 
-/** Selects the programs of the ledgers from `firstSeq` on, and the latest programs. */
+export function isUndone(deployment: Deployment | undefined): deployment is Deployment & { trial: 'failed' | 'void' } {
+  return deployment?.trial === 'failed' || deployment?.trial === 'void'
+}
+
+/** Finds the last deployment that operators asked for. */
+export function findLastDeploy(deployments: Deployment[]): Deployment {
+  return deployments.at(isUndone(deployments.at(-2)) ? -2 : -1) as Deployment
+}
+
+/** Leaves out the deploys that were undone, and the returns from them. */
+export function withoutUndone(deployments: Deployment[]): Deployment[] {
+  return deployments.filter((deployment, index) => !isUndone(deployment) && !isUndone(deployments[index - 1]))
+}
+
+/** Selects the programs of the ledgers from `firstSeq` on, and the latest programs. Failed ones push out none that worked. */
 export function selectKept(deployments: Deployment[], firstSeq: number): Hash[] {
   const oldest = deployments.findLastIndex(({ seq }) => seq <= firstSeq)
-  return deployments.slice(Math.max(0, Math.min(oldest, deployments.length - RECENT_KEPT))).map(({ hash }) => hash)
+  const kept = [...withoutUndone(deployments).slice(-RECENT_KEPT), ...deployments.slice(Math.max(0, oldest))]
+  return [...new Set(kept.sort((a, b) => a.seq - b.seq).map(({ hash }) => hash))]
 }

@@ -4,6 +4,7 @@ import type { DeployedProgram } from '../../contract/index.js'
 import type { Hash } from '../../model/index.js'
 import { NodeError } from '../errors.js'
 import { findDeployedBinary } from '../program/command.js'
+import type { ContractManifest } from '../program/manifest.js'
 import type { FaultWatch } from './fault-watch.js'
 import type { ProgramStore } from './store.js'
 import type { ProgramFetcher } from './transfer.js'
@@ -33,6 +34,10 @@ export class Programs {
   readonly #options: ProgramsOptions
   /** Null while bin/ is unchecked or incomplete. */
   #installed: Installed | null = null
+  /** The manifest of the deployed program that was installed last. */
+  #last: { hash: Hash; manifest: ContractManifest } | null = null
+  /** What bin/ held before the last switch. */
+  #replaced: Installed | null = null
   #preparing: Promise<Installed | null> | null = null
   #switching: Promise<void> | null = null
   readonly #reads = new Set<Promise<unknown>>()
@@ -69,11 +74,31 @@ export class Programs {
    */
   async use<T>(hash: Hash | undefined, read: (installed: Installed) => Promise<T>): Promise<T> {
     if (this.#installed === null) await (this.#preparing ?? this.prepare(hash))
+    else if (this.#isReturningTo(hash)) await this.#preparing
     while (this.#switching !== null) await this.#switching.catch(() => {})
     if (this.#installed === null) throw new NodeError(this.#problem ?? 'the program is not in place yet')
     const reading = read(this.#installed)
     this.#reads.add(reading)
     return await reading.finally(() => this.#reads.delete(reading))
+  }
+
+  /**
+   * Makes sure that the store has the program in force, to which the network returns if its successor fails. It never
+   * rejects, because a program that is lost everywhere must not block its replacement.
+   */
+  async keepForReturn(hash: Hash | undefined): Promise<void> {
+    if (hash === undefined) return
+    const last = this.#last
+    const fetch = () => this.fetcher.program(hash, this.#options.signal)
+    const keeping = last?.hash === hash ? this.store.addInstalled(last.manifest).catch(fetch) : fetch()
+    await keeping.catch((error: unknown) =>
+      this.#options.log.warn(`the network may be unable to go back if the new program fails: ${messageOf(error)}`)
+    )
+  }
+
+  /** After a failed trial, the state is ready for the old program a moment before bin/ is. */
+  #isReturningTo(hash: Hash | undefined): boolean {
+    return this.#replaced !== null && this.#replaced.program?.hash === hash
   }
 
   /** Removes unneeded programs. It never rejects, because a leftover program does no harm. */
@@ -110,11 +135,13 @@ export class Programs {
     const binary = await findDeployedBinary(manifest, this.#options.originalBinary)
     const program = { hash, binary, args, ...(settings && { settings }) }
     await this.#switchTo({ program }, () => this.store.install(hash, manifest))
+    this.#last = { hash, manifest }
     log.info(`program ${hash} runs from now on`)
     await this.prune()
   }
 
   async #switchTo(next: Installed, write: () => Promise<void>): Promise<void> {
+    this.#replaced = this.#installed ?? this.#replaced
     this.#installed = null
     this.#switching = Promise.allSettled(this.#reads).then(write)
     try {

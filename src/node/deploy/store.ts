@@ -105,6 +105,11 @@ export class ProgramStore {
     await copyFiles(changed, (path) => join(this.rootOf(hash), path), this.#dir)
   }
 
+  /** Stores the program in bin/ anew, if its stored copy is lost or damaged. */
+  addInstalled(manifest: ContractManifest): Promise<void> {
+    return this.add(manifest, (root) => copyFiles(manifest.files, (path) => join(this.#dir, path), root))
+  }
+
   /** Gives bin/ back to the original program. */
   async uninstall(): Promise<void> {
     if (!(await isDeployed(this.#dir))) return
@@ -156,10 +161,15 @@ export interface FoundProgram {
  * Finds a program of a running or stopped node. Returns null if it is not kept.
  *
  * @param hash undefined for the original program
+ * @param storeDir the directory whose store has the program
  */
-export async function findProgram(config: NodeConfig, hash: Hash | undefined): Promise<FoundProgram | null> {
+export async function findProgram(
+  config: NodeConfig,
+  hash: Hash | undefined,
+  storeDir = config.dir
+): Promise<FoundProgram | null> {
   if (hash === undefined) return { bin: join(await findOriginalRoot(config.dir), 'bin'), ...commandOf(config) }
-  const store = new ProgramStore(config.dir)
+  const store = new ProgramStore(storeDir)
   const manifest = await store.verified(hash)
   if (manifest === null) return null
   const { args, settings = [] } = manifest

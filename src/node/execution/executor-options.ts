@@ -2,7 +2,7 @@ import type { Logger } from 'pino'
 import type { NodeConfig } from '../../config/index.js'
 import type { ContractRunner, Execution } from '../../contract/index.js'
 import type { LedgerStore } from '../../ledger/index.js'
-import type { Hash, LedgerHeader } from '../../model/index.js'
+import type { Hash, Ledger, LedgerHeader } from '../../model/index.js'
 import type { StateStore } from '../../state/index.js'
 import type { PendingInputs } from '../../users/index.js'
 import type { ConsensusDriver } from '../driver/consensus-driver.js'
@@ -22,6 +22,8 @@ export interface ExecutorOptions {
   runner: ContractRunner
   /** Puts a program into bin/, or returns null if it cannot yet. Without this part, every ledger runs the original. */
   programs?: { prepare(hash: Hash | undefined): Promise<Installed | null> }
+  /** Runs each execution, to learn why a new program fails. */
+  trials?: { watch(ledger: Ledger, execute: () => Promise<Run | null>): Promise<Run | null> }
   backlog: Backlog
   stateRepair: StateRepair
   driver: ConsensusDriver

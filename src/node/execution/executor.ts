@@ -190,9 +190,13 @@ export class Executor implements LedgerFollower {
 
   /** @param isAgreed the network keeps the result, so this node keeps it too while its disk allows */
   async #execute(ledger: Ledger, isAgreed: boolean): Promise<Run | null> {
+    const { programs, trials } = this.#options
     // Reads get a new program even if its first ledger is skipped.
-    if (ledger.config !== null) await this.#options.programs?.prepare(ledger.config.program)
-    const run = (await this.#isSkipped(ledger)) ? skippedRun(ledger) : await this.#runRecorded(ledger, isAgreed)
+    if (ledger.config !== null) await programs?.prepare(ledger.config.program)
+    const execute = () => this.#runRecorded(ledger, isAgreed)
+    const run = (await this.#isSkipped(ledger))
+      ? skippedRun(ledger)
+      : await (trials?.watch(ledger, execute) ?? execute())
     if (run !== null) this.#previous = ledger.header
     return run
   }

@@ -1,4 +1,5 @@
 import { configHashOf, EMPTY_INPUTS_HASH, EMPTY_OUTPUTS_ROOT, outputsRootOf } from '../../codec/index.js'
+import { isOnTrial } from '../../consensus/trial.js'
 import type { Execution, ExecutionOutcome } from '../../contract/index.js'
 import type {
   AgreedResult,
@@ -54,14 +55,14 @@ export function completedRun(ledger: Ledger, agreed: ConsensusConfig, outcome: E
 
 /**
  * An empty ledger after a ledger with inputs exists only to agree on their result, and starts no `fdlist` contract. A
- * `hotpocket` contract may count ledgers, and runs for each one after the genesis.
+ * `hotpocket` contract may count ledgers, and runs for each one after the genesis. A program's trial always runs.
  */
 export async function isSkipped(
-  { header: { seq }, inputs }: Ledger,
+  { header: { seq }, inputs, config }: Ledger,
   agreed: ConsensusConfig,
   headerOf: (seq: number) => Promise<LedgerHeader | null>
 ): Promise<boolean> {
-  if (inputs.length > 0) return false
+  if (inputs.length > 0 || isOnTrial(config)) return false
   if (seq === 0) return true
   if (agreed.interface === 'hotpocket') return false
   const previous = await headerOf(seq - 1)

@@ -9,6 +9,9 @@ import type { WishSource } from './wishes.js'
 
 type WireNetwork = Pick<Network, 'peer' | 'dropOutdated'>
 
+/** A network whose validators are all connected raises its version within this many ledgers of its genesis. */
+const YOUNG_LEDGERS = 16
+
 /** Moves the network to the newest wire version that every validator speaks. */
 export class WireUpgrade implements LedgerFollower, WishSource {
   readonly #chain: Pick<Chain, 'agreed' | 'isValidator'>
@@ -16,12 +19,15 @@ export class WireUpgrade implements LedgerFollower, WishSource {
   readonly #log: Logger
   #network: WireNetwork | null = null
   #version: number
+  /** The last ledger. */
+  #seq: number
   /** The version that this validator wishes for, or 0. */
   #wished = 0
   /** The seq of the newest proposal here that wishes for a version, while this node may hand that proposal on. */
   #heardSeq: number | null = null
 
-  constructor(chain: Pick<Chain, 'agreed' | 'isValidator'>, self: PublicKey, log: Logger) {
+  constructor(chain: Pick<Chain, 'agreed' | 'isValidator'>, self: PublicKey, log: Logger, seq = 0) {
+    this.#seq = seq
     this.#chain = chain
     this.#self = self
     this.#log = log
@@ -63,7 +69,19 @@ export class WireUpgrade implements LedgerFollower, WishSource {
     if (own.some(({ kind }) => kind === 'wire')) driver.inputsWaiting()
   }
 
+  /** True in a new network whose next ledgers will reach `version`, since all its validators are here and speak it. */
+  willReachSoon(version: number): boolean {
+    return this.#seq < YOUNG_LEDGERS && this.#chain.agreed.unl.every((key) => this.#versionOf(key) >= version)
+  }
+
+  /** Like `willReachSoon`, but the validators may still be meeting. */
+  mayReachSoon(version: number): boolean {
+    const versions = this.#chain.agreed.unl.map((key) => this.#versionOf(key))
+    return this.#seq < YOUNG_LEDGERS && versions.every((own) => own === 0 || own >= version)
+  }
+
   ledgerClosed({ config, header }: Ledger): void {
+    this.#seq = header.seq
     if (this.#heardSeq !== null && header.seq > this.#heardSeq + 1) this.#heardSeq = null
     if (config === null || wireOf(config) === this.#version) return
     this.#version = this.#readVersion()

@@ -1,6 +1,7 @@
 import type { Logger } from 'pino'
 import { decodeWishes, encodeWishes, WISHES_MAX } from '../../codec/index.js'
 import * as pb from '../../codec/pb/consensus.js'
+import { isOnTrial } from '../../consensus/trial.js'
 import { applyWishes, compareWishes, isFulfilled } from '../../consensus/wishes.js'
 import type { ConfigWish, ConsensusConfig, Ledger, PublicKey } from '../../model/index.js'
 import { targetOfWish } from '../../model/wish-target.js'
@@ -63,12 +64,12 @@ export class Wishes {
   #guard: WishGuard = () => null
   #own: ConfigWish[]
   #forced: ConfigWish[]
-  #program: ConsensusConfig['program']
+  #config: ConsensusConfig
   /** Changes of the own wishes are serialised, so that none overwrites another. */
   #changing: Promise<unknown> = Promise.resolve()
 
-  private constructor(store: MetaStore, own: ConfigWish[], forced: ConfigWish[], { program }: ConsensusConfig) {
-    this.#program = program
+  private constructor(store: MetaStore, own: ConfigWish[], forced: ConfigWish[], config: ConsensusConfig) {
+    this.#config = config
     this.#store = store
     this.#own = own
     this.#forced = forced
@@ -76,7 +77,10 @@ export class Wishes {
 
   /** @param config the config in force; wishes that it fulfils are dropped */
   static async load(store: MetaStore, config: ConsensusConfig, log?: Logger): Promise<Wishes> {
-    const open = (await readWishes(store, META, log)).filter((wish) => !isFulfilled(wish, config))
+    const stored = await readWishes(store, META, log)
+    const open = stored.filter((wish) => !isFulfilled(wish, config))
+    // A fulfilled wish that stayed on the disk would come back at a later start, once its change is undone.
+    if (open.length < stored.length) await writeWishes(store, META, open)
     return new Wishes(store, open, await readWishes(store, META_FORCED, log), config)
   }
 
@@ -146,8 +150,9 @@ export class Wishes {
     for (const heard of [this.#heard, this.#heardAtMs])
       for (const validator of heard.keys()) if (!config.unl.includes(validator)) heard.delete(validator)
     // An approval is meant to replace one program. It must not count against that program's successor.
-    const isReplaced = config.program !== this.#program
-    this.#program = config.program
+    // One that was given during a trial is meant to replace whichever program remains.
+    const isReplaced = config.program !== this.#config.program && !isOnTrial(this.#config)
+    this.#config = config
     await this.#change(async () => {
       const left = this.#own.filter((wish) => !isFulfilled(wish, config) && !(isReplaced && wish.kind === 'program'))
       if (left.length < this.#own.length)

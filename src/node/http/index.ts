@@ -1,7 +1,7 @@
 /** Gives the users' port its HTTP: the API, and the program's page. */
 import { answerOfRead } from '../../client/frames.js'
 import type { Hash } from '../../model/index.js'
-import { WIRE, wireOf } from '../../model/wire.js'
+import { wireOf } from '../../model/wire.js'
 import { createEventsRoute } from '../../users/events/by-http.js'
 import type { EventService } from '../../users/events/types.js'
 import { HttpCalls } from '../../users/http/api/calls.js'
@@ -19,7 +19,7 @@ import { createAdapterFallback } from './web-adapter.js'
 export interface HttpParts extends ProgramParts {
   networkId: Hash
   programs: Pick<Programs, 'use' | 'settingsOr'>
-  users: Pick<UserInputs, 'inputBytes' | 'batches'>
+  users: Pick<UserInputs, 'inputBytes' | 'batches' | 'requestTerms'>
   requests: Requests
   subscriptions: EventService
 }
@@ -38,7 +38,7 @@ export function createHttpService(parts: HttpParts): HttpService {
       return {
         ledger: { seq: ledgers.tip().seq, timeMs: ledgers.tipLink().header.timeMs },
         wireVersion,
-        takesRequests: wireVersion >= WIRE.requestBatches,
+        takesRequests: users.requestTerms.takesRequests,
         signedOnly: chain.agreed.signedOnly === true,
         inputBytes: users.inputBytes
       }

@@ -90,7 +90,11 @@ export async function wish(node: NodeView, { wish: wanted, force = false }: Wish
   if (!isFulfilled(wanted, node.chain.agreed)) {
     if (!node.driver.isValidator) return { outcome: 'not-counted', change: null, notes }
     checkPossible(node, wanted)
-    if (wanted.kind === 'program') await prepareApproval(node, wanted.hash)
+    if (wanted.kind === 'program') {
+      await prepareApproval(node, wanted.hash)
+      await node.programs.keepForReturn(node.chain.agreed.program)
+      await node.trials.noteApproval()
+    }
     const next = node.wishes.preview(wanted, node.chain.agreed)
     const danger = wanted.kind === 'program' ? null : findDanger(node, wanted, next)
     if (danger !== null && !force) throw new AdminError('refused', danger)

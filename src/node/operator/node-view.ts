@@ -8,6 +8,7 @@ import type { Network } from '../../network/index.js'
 import type { StateStore } from '../../state/index.js'
 import type { CloseTimes } from '../close-times.js'
 import type { Programs } from '../deploy/programs.js'
+import type { Trials } from '../deploy/trials.js'
 import type { Differences } from '../differences/differences.js'
 import type { Chain } from '../driver/chain.js'
 import type { ConsensusDriver } from '../driver/consensus-driver.js'
@@ -37,6 +38,7 @@ export interface NodeView {
   readonly recoveries: Recoveries
   readonly wishes: Wishes
   readonly programs: Programs
+  readonly trials: Trials
   readonly invitations: Invitations
   readonly handicaps: OwnHandicaps
   readonly wire: WireUpgrade

@@ -92,6 +92,7 @@ function statusOf(node: NodeView): NodeStatus {
     },
     lastExecution: node.executor.lastExecution,
     lastDifference: node.differences.last,
+    undoneDeploy: node.trials.undone,
     outputsAwaited: node.passedOver.waiting,
     pendingChanges: pendingChanges(node),
     uptimeS: Math.floor((Date.now() - node.startedAtMs) / 1000),

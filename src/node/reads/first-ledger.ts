@@ -1,4 +1,5 @@
 import { EMPTY_INPUTS_HASH } from '../../codec/index.js'
+import { isOnTrial } from '../../consensus/trial.js'
 import type { ConsensusConfig, Hash, LedgerHeader } from '../../model/index.js'
 
 /** A search through failed ledgers ends here, and takes the program for one that has run before them. */
@@ -46,6 +47,8 @@ export class FirstLedgers {
       const header = await headerOf(seq)
       if (header === null) break
       const config = await configOf(header.result.configHash)
+      // A trial that was undone has left the state as the program before it had it.
+      if (isOnTrial(config) && config.program !== program && (await this.#isUndone(seq))) continue
       if (config.program !== program) return hasFailed ? 'failed' : 'due'
       if (await this.#isSkipped(header, config)) continue
       // A state that is ahead of the ledgers comes from a certain result, which is a success.
@@ -56,8 +59,14 @@ export class FirstLedgers {
     return 'done'
   }
 
+  async #isUndone(trialSeq: number): Promise<boolean> {
+    const status = (await this.#sources.headerOf(trialSeq + 1))?.result.status
+    return status === 'failed' || status === 'void'
+  }
+
   async #isSkipped({ seq, inputsHash }: LedgerHeader, config: ConsensusConfig): Promise<boolean> {
     if (seq === 0 || inputsHash !== EMPTY_INPUTS_HASH || config.interface === 'hotpocket') return false
+    if (isOnTrial(config)) return false
     const previous = await this.#sources.headerOf(seq - 1)
     return previous !== null && previous.inputsHash !== EMPTY_INPUTS_HASH
   }

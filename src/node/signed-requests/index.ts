@@ -7,8 +7,11 @@ import { LedgerProofs } from './ledger-proofs.js'
 import { LedgerResults, type LedgerResultsOptions } from './ledger-results.js'
 import { NextLedger, type NextLedgerOptions } from './next-ledger.js'
 import { RequestService } from './request-service.js'
+import { YoungNetwork, type YoungNetworkOptions } from './young-network.js'
 
-export type SignedRequestsParts = LedgerResultsOptions & NextLedgerOptions & { users: Pick<UserInputs, 'batches'> }
+export type SignedRequestsParts = LedgerResultsOptions &
+  NextLedgerOptions &
+  Omit<YoungNetworkOptions, 'requests'> & { users: Pick<UserInputs, 'batches'> }
 
 export interface SignedRequests extends LedgerFollower {
   readonly requests: Requests
@@ -23,13 +26,15 @@ export function createSignedRequests(parts: SignedRequestsParts): SignedRequests
   const nextLedger = new NextLedger(parts)
   const proofs = new LedgerProofs(parts.ledgers)
   const requests = new RequestService({ ...parts, intake: parts.users.batches, results, proofs, nextLedger })
+  const young = new YoungNetwork({ ...parts, requests })
   return {
-    requests,
+    requests: young,
     results,
     serve: () => nextLedger.serve(),
     ledgerClosed: (ledger: Ledger) => {
       nextLedger.ledgerClosed(ledger)
       requests.ledgerClosed()
+      young.ledgerClosed()
     }
   }
 }

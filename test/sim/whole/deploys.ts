@@ -2,15 +2,18 @@ import { isDeepStrictEqual } from 'node:util'
 import { ORIGINAL_PROGRAM } from '../../../src/consensus/wishes.js'
 import type { Execution } from '../../../src/contract/index.js'
 import type { Hash } from '../../../src/model/index.js'
+import { WIRE, wireOf } from '../../../src/model/wire.js'
 import type { Random } from '../random.js'
 import { filesBelow } from './audit.js'
 import type { Program } from './program.js'
 import { findDifference, makeProgram, type SimProgram, writeProgram } from './programs.js'
 import type { Stage } from './stage.js'
+import { TrialChecks } from './trial-checks.js'
 import { DIR, type WholeNode } from './whole-node.js'
 
 /** An operator whose command has failed, or whose node was down, tries again about this often. */
 const AGAIN_MS = 150
+const BROKEN_EVERY = 3
 
 /**
  * The operators deploy programs as the command does: the files go to one node, and each operator approves the hash at
@@ -30,11 +33,15 @@ export class Deploys {
   /** The program with which each node has executed last. */
   readonly #ran = new Map<WholeNode, Hash>()
   #refusal = 'none'
+  readonly #trials: TrialChecks
+  /** The nodes whose operators have approved the wanted program. Nobody approves a broken one twice. */
+  #approvers = new Set<WholeNode>()
 
   constructor(stage: Stage, random: Random, { wish }: Program) {
     this.#stage = stage
     this.#random = random
     this.#wish = wish
+    this.#trials = new TrialChecks(stage)
     this.#wanted = this.#make()
     if (!this.#isOn) return
     for (const { machine } of stage.nodes) {
@@ -62,6 +69,7 @@ export class Deploys {
       else this.#choose(this.#make())
     })
     stage.every(AGAIN_MS, () => {
+      this.#trials.check()
       if (stage.healed !== null && !this.#isLast) {
         this.#isLast = true
         this.#choose(this.#make())
@@ -75,7 +83,9 @@ export class Deploys {
     if (!this.#isOn) return null
     if (!this.#isLast) return 'the last deploy has not begun'
     const { hash, name } = this.#wanted
-    if (this.#stage.checks.config.program !== hash) return `${name} is not in force; last refusal: ${this.#refusal}`
+    const { config } = this.#stage.checks
+    if (config.program !== hash || config.fallback !== undefined)
+      return `${name} is not in force; last refusal: ${this.#refusal}`
     const late = this.#honest.find((node) => this.#ran.get(node) !== hash)
     return late === undefined ? null : `${late.name} does not run ${name}: ${late.node?.programs.problem}`
   }
@@ -84,6 +94,7 @@ export class Deploys {
   checkExecution(node: WholeNode, execution: Execution): void {
     const { checks, marks } = this.#stage
     const { seq } = execution
+    if (this.#trials.isBroken(execution.program?.hash ?? ORIGINAL_PROGRAM)) checks.givenUp(seq)
     if (!this.#isOn || !checks.chain.has(seq)) return
     const hash = checks.configAt(seq + 1).program ?? ORIGINAL_PROGRAM
     const problem = findProblem(node, execution, this.#programs.get(hash))
@@ -95,7 +106,11 @@ export class Deploys {
   }
 
   #make(): SimProgram {
-    const program = makeProgram(this.#programs.size, this.#programs.size > 0 && this.#random.chance(0.15))
+    const number = this.#programs.size
+    const hasTrials = wireOf(this.#stage.checks.config) >= WIRE.newest
+    const isBroken = hasTrials && !this.#isLast && number % BROKEN_EVERY === 2
+    const program = makeProgram(number, number > 0 && this.#random.chance(0.15), isBroken)
+    if (isBroken) this.#trials.noteBroken(program.hash)
     this.#programs.set(program.hash, program)
     return program
   }
@@ -105,6 +120,7 @@ export class Deploys {
     const stage = this.#stage
     stage.note(`operators deploy ${program.name}`)
     this.#wanted = program
+    this.#approvers = new Set()
     this.#bearers = [this.#random.pick(this.#honest), ...stage.nodes.filter((node) => stage.isLiar(node))]
   }
 
@@ -116,12 +132,16 @@ export class Deploys {
     const name = `${of.name} ${lives} ${hash}`
     const approved = of.run(() => node.wishes.own).find((wish) => wish.kind === 'program')?.hash
     if ((approved ?? node.chain.agreed.program ?? ORIGINAL_PROGRAM) === hash || this.#busy.has(name)) return
+    const approvers = this.#approvers
+    if (this.#trials.isBroken(hash) && approvers.has(of)) return
     this.#busy.add(name)
     const command = async (): Promise<void> => {
       if (this.#bearers.includes(of) && hash !== ORIGINAL_PROGRAM) {
         await node.programs.store.add(manifest, async (root) => writeProgram(of.machine.files, root, program))
       }
+      this.#trials.noteApproval(hash)
       await this.#wish(node, { wish: { kind: 'program', hash } })
+      approvers.add(of)
     }
     void of.run(() =>
       command()

@@ -56,6 +56,7 @@ export const WHOLE_MARKS = [
   'program fetched',
   'program switched',
   'original program back',
+  'deploy undone',
   'false answer about a program',
   'message for an older release',
   'outdated peer refused',

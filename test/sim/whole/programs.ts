@@ -4,7 +4,7 @@ import type { Hash } from '../../../src/model/index.js'
 import { type ContractManifest, manifestHash, PIECE_BYTES } from '../../../src/node/program/manifest.js'
 import type { SimFiles } from './sim-files.js'
 
-/** The files of a contract. What a simulated contract does is the same for all programs, so bin/ itself is checked. */
+/** The files of a contract. What a simulated contract does is the same for all that work, so bin/ itself is checked. */
 export interface SimProgram {
   name: string
   hash: Hash
@@ -14,6 +14,8 @@ export interface SimProgram {
 }
 
 const BINARY = 'bin/contract'
+/** A program with this argument fails wherever it runs. */
+export const BROKEN = 'broken'
 
 /**
  * Programs share some paths, and one file's content, so that a leftover of another program shows.
@@ -21,7 +23,7 @@ const BINARY = 'bin/contract'
  * @param number 0 for the original program
  * @param isLarge one file takes several requests
  */
-export function makeProgram(number: number, isLarge = false): SimProgram {
+export function makeProgram(number: number, isLarge = false, isBroken = false): SimProgram {
   const name = `program ${number}`
   const files = new Map([
     [BINARY, Buffer.from(name)],
@@ -31,7 +33,7 @@ export function makeProgram(number: number, isLarge = false): SimProgram {
   const described = [...files].map(([path, content]) => {
     return { path, bytes: content.length, executable: path === BINARY, hash: blake3Hex(content) }
   })
-  const manifest = { binary: BINARY, args: [String(number)], files: described }
+  const manifest = { binary: BINARY, args: [String(number), ...(isBroken ? [BROKEN] : [])], files: described }
   return { name, hash: number === 0 ? ORIGINAL_PROGRAM : manifestHash(manifest), manifest, files }
 }
 

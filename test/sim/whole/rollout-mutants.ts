@@ -12,6 +12,14 @@ const FROM_OLDEST: Override = { ...FROM_LAST, firstWire: WIRE.oldest }
 
 const STORE = 'node/deploy/store.ts'
 const UPGRADE = 'node/governance/wire-upgrade.ts'
+const TRIAL = 'consensus/trial.ts'
+
+const trial = (name: string, file: string, from: string, to: string): WholeMutant => ({
+  name: `trial: ${name}`,
+  replacements: [{ file, from, to }],
+  expected: ['program'],
+  override: { ...DEPLOYING, inputEveryMs: 30 }
+})
 
 /** Faults in deploys, and in running beside older releases. */
 export const ROLLOUT_MUTANTS: WholeMutant[] = [
@@ -54,6 +62,16 @@ export const ROLLOUT_MUTANTS: WholeMutant[] = [
     ],
     expected: ['program'],
     override: { ...DEPLOYING, byzantine: 1 }
+  },
+  trial('a failed program stays', TRIAL, 'hasFailed ? inForce.fallback : inForce.program', 'inForce.program'),
+  trial('the original returns, whatever ran before', TRIAL, 'inForce.program ?? ORIGINAL_PROGRAM', 'ORIGINAL_PROGRAM'),
+  trial('it takes inputs', 'consensus/close-ledger.ts', 'isOnTrial(changed) ? [] :', ''),
+  trial('it is skipped after a ledger with inputs', 'node/execution/run.ts', ' || isOnTrial(config)', ''),
+  {
+    name: 'update: an older release gets a trial',
+    replacements: [{ file: TRIAL, from: ' || wireOf(inForce) < WIRE.newest', to: '' }],
+    expected: ['wire'],
+    override: { ...FROM_LAST, updateEveryMs: 5000, deployEveryMs: 300 }
   },
   {
     name: 'update: the version rises without an old validator',

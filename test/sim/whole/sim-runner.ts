@@ -2,6 +2,7 @@ import { ContractError } from '../../../src/contract/errors.js'
 import type { Execution, ExecutionOutcome, RunnerOptions } from '../../../src/contract/index.js'
 import type { ConsensusConfig, UserOutput } from '../../../src/model/index.js'
 import { type ContractFiles, type ContractResult, runContract } from './contract.js'
+import { BROKEN } from './programs.js'
 import { type OpenableFiles, ResidentMemory } from './resident-memory.js'
 import { runningProcess } from './running.js'
 import type { SimFiles } from './sim-files.js'
@@ -83,7 +84,8 @@ export class SimRunner {
   }
 
   async #run(files: ContractFiles, execution: Execution, conduct: Conduct): Promise<ContractResult> {
-    const { stepMs, crashes, differs, word, kill } = conduct
+    const { stepMs, differs, word, kill } = conduct
+    const crashes = conduct.crashes || execution.program?.args.includes(BROKEN) === true
     if (kill !== null) {
       this.#process.after(stepMs, kill)
       await this.#wait(2 * stepMs)

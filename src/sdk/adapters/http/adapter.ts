@@ -34,6 +34,8 @@ export class HttpAdapter {
   readonly #writer: LedgerServer
   readonly #reader: ReadServer
   #budget: LedgerBudget | null = null
+  /** The node starts the adapter of a newly deployed program with this variable. */
+  #isOnTrial = process.env.HP_TRIAL === '1'
 
   constructor(words: readonly string[], options: AdapterOptions) {
     this.#requestsMax = options.requests
@@ -61,6 +63,8 @@ export class HttpAdapter {
   }
 
   async endLedger(): Promise<void> {
+    if (this.#isOnTrial) await this.#writer.prove()
+    this.#isOnTrial = false
     if (this.#budget === null) return
     this.#budget = null
     await this.#writer.endLedger()

@@ -45,6 +45,12 @@ export class LedgerServer {
     return ownResponse(status, `${text}; the request had no effect`)
   }
 
+  /** Starts the server without a request. Many servers migrate their data then, and one that cannot must fail its trial. */
+  async prove(): Promise<void> {
+    if ((await this.#start()) === null) failLedger(String(this.#startFailure))
+    await this.endLedger()
+  }
+
   /** A write-ahead log must not be part of the agreed state, and can be removed only while no server has it open. */
   async endLedger(): Promise<void> {
     this.#startFailure = null

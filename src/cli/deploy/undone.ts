@@ -1,0 +1,48 @@
+import { AdminError, adminRequest, type UndoneDeploy } from '../../admin/index.js'
+import type { Hash } from '../../model/index.js'
+import { CliError } from '../errors.js'
+import { nameProgram } from '../operator/wishes.js'
+import { printable, printNote } from '../terminal/output.js'
+
+const SHOWN_MAX = 12
+/** The frames of a Node.js stack would push the error's own words out. */
+const IS_NOISE = /^\s*$|^\s+at .*:\d+\)?( \{)?$|^\s+at .*\((<anonymous>|index \d+)\)$|^Node\.js v\d/
+
+/** Selects the lines that best say why a program has failed. */
+export function selectLastWords(printed: readonly string[]): string[] {
+  return printed.filter((line) => !IS_NOISE.test(line)).slice(-SHOWN_MAX)
+}
+
+function describeCause({ hash, seq, result, reason }: UndoneDeploy): string {
+  const here = reason === null ? '' : ` (here: ${reason})`
+  const why =
+    result === 'void'
+      ? `the validators did not agree on its result for ledger ${seq}${here}`
+      : `it failed for ledger ${seq} ${reason === null ? 'on the other validators' : `(${reason})`}`
+  return `the deploy of program ${nameProgram(hash)} was undone, because ${why}`
+}
+
+/** Says that the network has gone back, and why. The lines hold the program's own text. */
+export function describeUndone(undone: UndoneDeploy): string[] {
+  return [describeCause(undone), ...selectLastWords(undone.printed).map((line) => `  ${line}`)]
+}
+
+/** Returns the deploy of this program after ledger `afterSeq`, if the node in `dir` has seen it undone. */
+export async function findUndone(dir: string, hash: Hash, afterSeq: number): Promise<UndoneDeploy | null> {
+  // The caller's next request reports a node that cannot be reached.
+  const status = await adminRequest(dir, '/v1/status').catch((error: unknown) => {
+    if (error instanceof AdminError) return null
+    throw error
+  })
+  const undone = status?.undoneDeploy
+  return undone?.hash === hash && undone.seq > afterSeq ? undone : null
+}
+
+/** Throws CliError if `findUndone` finds something, after printing the program's last words. */
+export async function refuseUndone(dir: string, hash: Hash, afterSeq: number): Promise<void> {
+  const undone = await findUndone(dir, hash, afterSeq)
+  if (undone === null) return
+  for (const line of selectLastWords(undone.printed)) printNote(`  ${printable(line)}`)
+  const where = undone.result === 'void' ? '. `hp-p2p status` shows what differs' : ''
+  throw new CliError(`${describeCause(undone)}: the program before it runs again, on the state as it was${where}`)
+}
