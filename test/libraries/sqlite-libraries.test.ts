@@ -174,10 +174,18 @@ def names():
       // The last pool has one connection, and undoes the first session's change by itself.
       const between = pool === 'SingletonThreadPool' ? '' : 'names(); '
       ledgers[1]?.push([session(`add(session, "f"); ${between}session.commit()`), null])
+      ledgers[1]?.push([
+        `lent = create_engine("sqlite://", creator=lambda: db, poolclass=pool.${pool})
+db.execute("insert into item values ('g')")
+with Session(lent) as session: add(session, "lost")
+db.execute("insert into item values ('h')")
+with Session(lent) as session: session.get(Item, "h")`,
+        null
+      ])
       const migrations = ['()Base.metadata.create_all(engine)']
       await runOnTwoNodes({ language: 'python', interpreter, head, migrations }, ledgers, [
         'return names()',
-        [...'abcdef']
+        [...'abcdefgh']
       ])
     }
   )

@@ -6,6 +6,7 @@ pragmas that came before its first use, so that a node behaves the same whether 
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Callable
 
 from .cursor import _cursor_class
@@ -16,6 +17,14 @@ TYPE_CHECKING = False
 if TYPE_CHECKING:
     import sqlite3
     from typing import Any
+
+
+def _is_called_by(package: str) -> bool:
+    """SQLAlchemy's pool rolls back each connection that it takes back. That must undo only what was written through it."""
+    frame = sys._getframe() if package in sys.modules else None
+    while frame is not None and not str(frame.f_globals.get("__name__")).startswith(package):
+        frame = frame.f_back
+    return frame is not None
 
 
 class _Connection:
@@ -30,8 +39,9 @@ class _Connection:
 
     def __init__(self, current_session: Callable[[], _Session], is_pooled: bool) -> None:
         self._current_session, self._session = current_session, current_session()
-        # A pool's connection has transactions of its own. All others of a request share theirs.
-        self._party = object() if is_pooled else None
+        self._is_pooled = is_pooled
+        # True if a pool has got the connection that the contract uses too.
+        self._is_lent = False
         # What the contract has set, by a name under which it can be replaced.
         self._settings: dict[object, Callable[[_Session], object]] = {}
         self._blocks: list[object] = []
@@ -39,6 +49,11 @@ class _Connection:
         self._is_used = False
         self.row_factory: Any = None
         self.text_factory: Any = str
+
+    @property
+    def _party(self) -> object:
+        """A pool's connection has transactions of its own. All others of a request share theirs."""
+        return self if self._is_pooled or (self._is_lent and _is_called_by("sqlalchemy")) else None
 
     def _enter(self) -> _Session:
         session = self._current_session()
@@ -58,6 +73,8 @@ class _Connection:
             session.link.has_trace = True
             return getattr(session.link.db, method)(*values, **named)
 
+        # SQLAlchemy adds its functions to a connection before anything else.
+        self._is_lent |= _is_called_by("sqlalchemy.pool")
         # A function is known by its name and its number of arguments.
         key = [value for value in (*values, *named.values()) if isinstance(value, (str, int))]
         return self._set((method, *([] if method == "enable_load_extension" else key[:2])), apply)

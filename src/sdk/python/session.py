@@ -41,6 +41,9 @@ class _Session:
         link = self.link
         self.check_alive()
         link.has_trace |= plan.leaves_trace
+        # The other database may have a rule with ROLLBACK.
+        if plan.kind == "attach":
+            self.isolate()
         if plan.kind in ("query", "attach"):
             return
         if plan.defines_rollback:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import sys
 from collections.abc import Callable
 
-from .connection import _Connection
+from .connection import _Connection, _is_called_by
 from .database_file import _connect_to_read, _DatabaseFile
 from .link import _Link
 from .session import _Session
@@ -13,14 +13,6 @@ from .session import _Session
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from typing import Any
-
-
-def _is_asked_by_pool() -> bool:
-    """SQLAlchemy's pool rolls back each connection that it takes back. That must undo only what was written through it."""
-    frame = sys._getframe() if "sqlalchemy" in sys.modules else None
-    while frame is not None and not frame.f_globals.get("__name__", "").startswith("sqlalchemy.pool"):
-        frame = frame.f_back
-    return frame is not None
 
 
 class _Transaction:
@@ -42,7 +34,7 @@ class _Transaction:
 
     def open(self) -> Any:
         self._enter()
-        if _is_asked_by_pool():
+        if _is_called_by("sqlalchemy.pool"):
             return _Connection(self._enter_latest, True)
         if self._handle is None:
             self._handle = _Connection(self._enter_latest, False)

@@ -42,6 +42,8 @@ export class Session {
   before(plan: Ordinary): void {
     if (this.#isLost) throw new Error(LOST)
     if (plan.leavesTrace) this.link.hasTrace = true
+    // The other database may have a rule with ROLLBACK.
+    if (plan.kind === 'attach') this.isolate()
     if (plan.kind === 'query' || plan.kind === 'attach') return
     if (plan.definesRollback) {
       this.isolate()
