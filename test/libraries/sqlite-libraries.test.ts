@@ -49,9 +49,9 @@ const first = { up: (orm) => orm.schema.createTable('item').addColumn('id', 'int
 const add = (orm, name) => orm.insertInto('item').values({ name }).executeTakeFirst()
 const names = async () => (await orm.selectFrom('item').select('name').orderBy('name').execute()).map(({ name }) => name)`
       // The migrator notes the clock's time, which differs between nodes.
-      const migrate = `()const { error } = await new Migrator({ db: orm, provider: { getMigrations: async () => ({ first }) } }).migrateToLatest()
+      const migrate = `()const { error } = await new Migrator({ db: orm, provider: { getMigrations: async () => ({ first, second: { async up() {} } }) } }).migrateToLatest()
         if (error) throw error
-        db.exec("update kysely_migration set timestamp = ''; delete from item")`
+        db.exec("update kysely_migration set timestamp = '1970-01-01T00:00:00.000Z'")`
       const ledgers: Ledger[] = [
         [
           ["return Number((await orm.transaction().execute((orm) => add(orm, 'a'))).insertId)", 1],
@@ -71,7 +71,7 @@ const names = async () => (await orm.selectFrom('item').select('name').orderBy('
           ["for await (const { name } of orm.selectFrom('item').selectAll().orderBy('name').stream()) return name", 'a']
         ]
       ]
-      await runOnTwoNodes({ language: 'node', interpreter, head, migrations: [migrate] }, ledgers, [
+      await runOnTwoNodes({ language: 'node', interpreter, head, migrations: [migrate, migrate] }, ledgers, [
         'return names()',
         ['a', 'b']
       ])
@@ -217,7 +217,7 @@ return names()`,
           ['a', 'b']
         ],
         ['Item.create(name="c"); orm.close()', null],
-        ['with orm: Item.create(name="d")', null]
+        ['orm.init("ledger", factory=lambda *_, **__: ledger.db)\nwith orm: Item.create(name="d")', null]
       ]
     ]
     const migrations = [

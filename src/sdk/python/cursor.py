@@ -71,9 +71,9 @@ def _cursor_class(factory: Any = None) -> Any:
             if session.has_ended:
                 raise sqlite3.ProgrammingError("Cannot operate on a closed cursor: its request has ended.")
             plan = plan_of(sql) if len(sql) < 2000 else _Plan(sql)
-            if plan.kind == "setting" or plan.kind in plan.CONTROLS:
-                # This ends the cursor's last statement, as any other statement would.
-                execute(self, "")
+            if (plan.kind == "setting" or plan.kind in plan.CONTROLS) and self.description:
+                # This drops the rows of the last statement. For an empty one, Python 3.14 would repeat the last error.
+                execute(self, "PRAGMA hp_nothing")
             if not handle._prepare(plan):
                 return self
             try:

@@ -69,6 +69,6 @@ class _Link:
 
     def commit_and_begin(self, between: str = "") -> None:
         """`between` is a statement that works only outside of a transaction."""
-        for sql in ("COMMIT", between, "BEGIN"):
+        for sql in filter(None, ("COMMIT", between, "BEGIN")):
             self.run(sql)
         self.is_shared = False

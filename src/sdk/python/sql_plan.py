@@ -125,4 +125,5 @@ def _statements_of(script: str) -> Iterator[str]:
         if match[1] and sqlite3.complete_statement(statement := script[start : match.end()].lstrip("\ufeff \t\r\n")):
             yield statement
             start = match.end()
-    yield script[start:]
+    if script[start:].strip():
+        yield script[start:]
