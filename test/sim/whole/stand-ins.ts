@@ -51,7 +51,7 @@ const createAdminServer = async (): Promise<object> => ({ stop: async () => {} }
 export const STAND_INS: ReadonlyMap<string, object> = new Map(
   Object.entries({
     'admin/index': { acquireNodeLock, createAdminServer, AdminError },
-    'base/command-log': {},
+    'base/command-log': { commandLog: () => ({}) },
     'config/index': { ...settings, contractPaths, isDeployed, findOriginalRoot },
     'contract/index': { ContractRunner: SimRunner, ContractError, DEFAULT_LIMITS: CONTRACT_LIMITS },
     'crypto/keys': SIM_KEYS,
