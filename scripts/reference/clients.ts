@@ -8,7 +8,8 @@ const GROUPS = {
     'Message',
     'CallOptions',
     'ReadOptions',
-    'RequestOptions'
+    'RequestOptions',
+    'OutcomeOptions'
   ],
   Errors: ['HotPocketClientError', 'ClientErrorCode'],
   Keys: ['loadOrCreateKeyFile', 'loadOrCreateStoredKey', 'KeyPair'],

@@ -2,6 +2,7 @@ import type { RequestAnswer } from '../model/index.js'
 import { ReconnectBackoff } from './backoff.js'
 import { CallLine, LINES } from './calls/line.js'
 import { ClientEmitter, type ClientEvents, type Output } from './client-events.js'
+import { dialFirst, redial } from './dialing.js'
 import { HotPocketClientError } from './errors.js'
 import type { SubscribeOptions, Subscription } from './events/subscription.js'
 import { Subscriptions } from './events/subscriptions.js'
@@ -27,6 +28,7 @@ import { Echoes } from './signed/echoes.js'
 import { Outbox } from './signed/outbox.js'
 import {
   lifeOf,
+  type OutcomeOptions,
   type RawAnswer,
   type RequestOptions,
   rawResultOf,
@@ -103,6 +105,7 @@ export class HotPocketClient {
     this.#subscriptions = new Subscriptions({ line: this.#line, otherNodes, listens })
     this.#readHost = {
       otherNodes,
+      doubts: this.#outbox.doubts,
       connect: (signal) => this.#readsOf(signal),
       // Leaving would cost unsigned requests their answers.
       leave: (reads, reason) => this.#connection?.reads !== reads || (this.#requests.size === 0 && this.#leave(reason)),
@@ -170,7 +173,7 @@ export class HotPocketClient {
     return withDeadline(options, async (signal) => {
       const payload = copyMessage(message)
       const { sign } = this.#options
-      const isSigned = sign === true || options.receipt === true
+      const isSigned = sign === true || options.receipt === true || options.onTicket !== undefined
       const unsigned = isSigned ? null : () => this.#sendUnsigned(payload, signal)
       const executed = sign === false ? unsigned?.() : undefined
       return resultOf(
@@ -187,6 +190,16 @@ export class HotPocketClient {
     )
   }
 
+  /**
+   * Learns what became of the request of a ticket, and ends as that request would have. It sends the same signed bytes
+   * again, so the request runs now if it still can, and never twice. Any client of the network can ask, with any key.
+   */
+  outcome<Answer = unknown>(ticket: string, options: OutcomeOptions & { receipt: true }): Promise<WithReceipt<Answer>>
+  outcome<Answer = unknown>(ticket: string, options?: OutcomeOptions): Promise<Answer>
+  outcome(ticket: string, options: OutcomeOptions = {}): Promise<unknown> {
+    return this.#outbox.outcome(ticket, options)
+  }
+
   #post(
     payload: Uint8Array,
     isRaw: boolean,
@@ -195,7 +208,8 @@ export class HotPocketClient {
     signal: Ending
   ): Promise<Executed> {
     const wantsReceipt = options.receipt === true || this.#options.network !== undefined
-    return this.#outbox.add({ payload, isRaw, wantsReceipt, lifeMs: lifeOf(options), sendUnsigned }, signal)
+    const { onTicket } = options
+    return this.#outbox.add({ payload, isRaw, wantsReceipt, lifeMs: lifeOf(options), sendUnsigned, onTicket }, signal)
   }
 
   async #sendUnsigned(payload: Uint8Array, signal: Ending): Promise<Executed> {
@@ -274,31 +288,19 @@ export class HotPocketClient {
   }
 
   async #connectFirst(): Promise<void> {
-    const failures: HotPocketClientError[] = []
-    for (const _url of this.#urls) {
-      try {
-        const opened = await this.#open()
-        // The event is deferred until `connect` has resolved, so that the caller can add listeners.
-        setTimeout(() => {
-          if (this.#connection === opened) this.#emitOpen(opened)
-        })
-        return
-      } catch (error) {
-        failures.push(error as HotPocketClientError)
-        if (this.#abort.signal.aborted) break
+    const opened = await dialFirst(() => this.#open(), this.#urls.length, this.#abort.signal).catch(
+      (error: unknown) => {
+        this.#detachSignal()
+        throw error
       }
-    }
-    this.#detachSignal()
-    const [first] = failures
-    if (failures.length === 1 && first !== undefined) throw first
-    const message = failures.map((failure) => failure.message).join('; ')
-    throw new HotPocketClientError(first?.code ?? 'connect_failed', message, { cause: failures })
+    )
+    // The event is deferred until `connect` has resolved, so that the caller can add listeners.
+    setTimeout(() => this.#connection === opened && this.#emitOpen(opened))
   }
 
   /** Connects to the next URL in round-robin order. */
   async #open(): Promise<OpenConnection> {
-    const url = this.#urls[this.#urlIndex % this.#urls.length] as string
-    this.#urlIndex += 1
+    const url = this.#urls[this.#urlIndex++ % this.#urls.length] as string
     const { keyTools, openWebSocket, connectTimeoutMs, notices, recoveries, network } = this.#options
     const connection = await openConnection(url, {
       keyPair: this.#keyPair,
@@ -380,7 +382,9 @@ export class HotPocketClient {
     this.#emitter.emit('close', { url, code, reason, willReconnect })
     this.#onClosed?.()
     this.#onClosed = null
-    if (willReconnect) void this.#reconnect()
+    const reopen = async () => this.#emitOpen(await this.#open())
+    const report = (failure: HotPocketClientError) => this.#emitter.emit('error', failure)
+    if (willReconnect) void redial(reopen, this.#backoff, this.#abort.signal, report)
     else if (!isOver) {
       // The code `closed` means an unknown fate, but the calls that wait for a connection were never sent.
       const unsent = new HotPocketClientError('not_connected', error.message, {
@@ -390,20 +394,6 @@ export class HotPocketClient {
       })
       this.#end(error.code === 'closed' ? unsent : error)
       this.#emitter.emit('error', error)
-    }
-  }
-
-  async #reconnect(): Promise<void> {
-    while (!this.#abort.signal.aborted) {
-      await this.#backoff.wait(this.#abort.signal)
-      if (this.#abort.signal.aborted) return
-      try {
-        this.#emitOpen(await this.#open())
-        return
-      } catch (error) {
-        if (this.#abort.signal.aborted) return
-        this.#emitter.emit('error', error as HotPocketClientError)
-      }
     }
   }
 }

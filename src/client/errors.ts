@@ -39,7 +39,7 @@ export type ClientErrorCode =
    * has more than 1,000 levels, or 16 MiB outside its strings.
    */
   | 'bad_answer'
-  /** The node cannot run a read just now. */
+  /** The read cannot run just now, or would miss a request of this client. */
   | 'busy'
   /** A subscription has lost events, and has neither `onGap` nor `onState`. */
   | 'gap'
@@ -51,17 +51,19 @@ export type ClientErrorCode =
   | 'wrong_network'
   /** This machine's clock is so far behind that the request expired. It had no effect. */
   | 'wrong_clock'
-  /** No node could tell or prove what became of a signed request. It may have run. */
+  /** No node could tell or prove what became of a signed request. It may have run: see `ticket`. */
   | 'unknown_outcome'
 
 export interface ClientErrorDetails {
-  url?: string
+  url?: string | undefined
   /** WebSocket close code; the node's are listed in protocols/users.md. */
-  closeCode?: number
-  closeReason?: string
+  closeCode?: number | undefined
+  closeReason?: string | undefined
   cause?: unknown
   seq?: number | undefined
   receipt?: Receipt | undefined
+  /** A ticket may be large, so it is made when it is asked for. */
+  makeTicket?: () => string
 }
 
 /** The error with which calls fail. Test its `code`, because its `message` is meant for people. */
@@ -79,6 +81,7 @@ export class HotPocketClientError extends Error {
   readonly seq: number | undefined
   /** Proves a `contract_error` or `no_answer`, if a receipt was asked for. */
   readonly receipt: Receipt | undefined
+  readonly #makeTicket: (() => string) | undefined
 
   constructor(code: ClientErrorCode, message: string, details: ClientErrorDetails = {}) {
     super(message, details.cause === undefined ? undefined : { cause: details.cause })
@@ -88,5 +91,25 @@ export class HotPocketClientError extends Error {
     this.closeReason = details.closeReason
     this.seq = details.seq
     this.receipt = details.receipt
+    this.#makeTicket = details.makeTicket
   }
+
+  /** Set if a signed request may have run, or may still run. Give it to `outcome` to learn what became of the request. */
+  get ticket(): string | undefined {
+    return this.#makeTicket?.()
+  }
+}
+
+/** After these, nothing more can be learnt of a request. */
+const CERTAIN = new Set<ClientErrorCode>(['no_effect', 'wrong_clock', 'input_refused', 'unsupported', 'answer_dropped'])
+
+export const isUncertain = (error: unknown): error is HotPocketClientError =>
+  error instanceof HotPocketClientError && !CERTAIN.has(error.code)
+
+/** Makes a copy, because the requests of a batch share their error but not their ticket. */
+export function withTicket(error: HotPocketClientError, makeTicket: () => string): HotPocketClientError {
+  const { message, cause, url, closeCode, closeReason, seq } = error
+  // `not_connected` would say that the request is in no ledger.
+  const code = error.code === 'not_connected' ? 'closed' : error.code
+  return new HotPocketClientError(code, message, { cause, url, closeCode, closeReason, seq, makeTicket })
 }

@@ -17,7 +17,7 @@ export {
   type VerifyOptions,
   verifyReceipt
 } from './receipts/verify.js'
-export type { RawAnswer, RequestOptions, WithReceipt } from './signed/request.js'
+export type { OutcomeOptions, RawAnswer, RequestOptions, WithReceipt } from './signed/request.js'
 export { loadOrCreateStoredKey } from './stored-key.js'
 export type { CallOptions } from './waiting.js'
 export type { OpenWebSocket, WebSocketLike } from './web-socket.js'

@@ -9,7 +9,7 @@ export interface ClientOptions {
   keyPair?: KeyPair
   /**
    * The network's full id, as `hp-p2p status` shows it. The client then signs every request, and verifies the receipt of every answer. You still have to
-   * trust the node for reads, outputs, events and errors that say "no effect".
+   * trust the node for reads, outputs and events. "No effect" needs the signatures of validators.
    */
   network?: string | undefined
   /**

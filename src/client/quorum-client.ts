@@ -1,5 +1,5 @@
 import type { RequestAnswer } from '../model/index.js'
-import { HotPocketClientError } from './errors.js'
+import { HotPocketClientError, isUncertain } from './errors.js'
 import { answerOfRead, copyMessage, encodeLine, type Frame, isSameBytes, type Message } from './frames.js'
 import { webKeyTools } from './keys.js'
 import { type ClientOptions, checkUrls, withDefaults } from './options.js'
@@ -8,7 +8,14 @@ import { sendRequest } from './requests.js'
 import { Seen } from './seen.js'
 import type { Executed } from './signed/batch.js'
 import { QuorumSigner } from './signed/quorum-signer.js'
-import { lifeOf, type RequestOptions, resultOf, type WithReceipt } from './signed/request.js'
+import {
+  lifeOf,
+  type OutcomeOptions,
+  outcomeOf,
+  type RequestOptions,
+  resultOf,
+  type WithReceipt
+} from './signed/request.js'
 import { type Ending, forkSignal, withDeadline } from './waiting.js'
 import { type Witness, Witnesses } from './witnesses.js'
 
@@ -56,7 +63,6 @@ export class QuorumClient {
       throw new HotPocketClientError('connect_failed', `agree must be a whole number from 1 to ${list.length}`)
     }
     const keyPair = options.keyPair ?? (await (options.keyTools ?? webKeyTools).createKeyPair())
-    const signer = new QuorumSigner(keyPair, withDefaults(options), agree)
     const witnesses = new Witnesses(list, { ...options, keyPair })
     try {
       await witnesses.gather(agree, new AbortController().signal)
@@ -65,7 +71,10 @@ export class QuorumClient {
       throw error
     }
     await withDeadline({ timeoutMs: STRAGGLER_MS }, (signal) => witnesses.waitForDials(signal)).catch(() => {})
-    return new QuorumClient(keyPair.publicKey, agree, witnesses, signer)
+    const ask = (ticket: string, ending: Ending) => client.#ask(signer.resume(ticket, false), ending)
+    const signer: QuorumSigner = new QuorumSigner(keyPair, withDefaults(options), agree, ask)
+    const client: QuorumClient = new QuorumClient(keyPair.publicKey, agree, witnesses, signer)
+    return client
   }
 
   /** The newest ledger that this client has seen. Its reads include that ledger. */
@@ -80,18 +89,46 @@ export class QuorumClient {
     return withDeadline(options, async (signal) => {
       const payload = copyMessage(message)
       const witnesses = await this.witnesses.gather(this.agree, signal)
-      const request = { payload, lifeMs: lifeOf(options), wantsReceipt: options.receipt === true }
+      const request = {
+        payload,
+        lifeMs: lifeOf(options),
+        wantsReceipt: options.receipt === true,
+        onTicket: options.onTicket
+      }
       const outcomes = this.signer.submit(request, witnesses, signal)
       if (outcomes === null) return resultOf(await this.#sendUnsigned(payload, witnesses, signal), options)
-      const agreed = this.#count(outcomes, signal)
-      if (!this.signer.knowsNetwork) return resultOf(await agreed, options)
-      // One verified receipt is proof enough, whatever the other nodes say.
-      const proven = Promise.any(outcomes).catch(() => agreed)
-      const denied = agreed.catch((error) => (error?.code === 'no_agreement' ? proven : Promise.reject(error)))
-      const executed = await Promise.race([proven, denied])
-      this.#seen.raise(executed.seq)
+      const executed = await this.#decide(outcomes, signal).catch((error: unknown) => {
+        throw this.signer.explain(error, signal)
+      })
       return resultOf(executed, options)
     })
+  }
+
+  /** Like `HotPocketClient.outcome`, but every connected node is asked. */
+  outcome<Answer = unknown>(ticket: string, options: OutcomeOptions & { receipt: true }): Promise<WithReceipt<Answer>>
+  outcome<Answer = unknown>(ticket: string, options?: OutcomeOptions): Promise<Answer>
+  async outcome(ticket: string, options: OutcomeOptions = {}): Promise<unknown> {
+    const resumed = this.signer.resume(ticket, options.receipt === true)
+    const { batch, index } = resumed
+    const executed = await withDeadline(options, (signal) => this.#ask(resumed, signal)).catch((error: unknown) => {
+      throw isUncertain(error) ? batch.withTicket(error, index) : error
+    })
+    return outcomeOf(executed, batch.isRaw, options)
+  }
+
+  async #ask({ send }: ReturnType<QuorumSigner['resume']>, signal: Ending): Promise<Executed> {
+    return await this.#decide(send(await this.witnesses.gather(this.agree, signal), signal), signal)
+  }
+
+  async #decide(outcomes: Promise<Executed>[], signal: Ending): Promise<Executed> {
+    const agreed = this.#count(outcomes, signal)
+    if (!this.signer.knowsNetwork) return await agreed
+    // One verified receipt is proof enough, whatever the other nodes say.
+    const proven = Promise.any(outcomes).catch(() => agreed)
+    const denied = agreed.catch((error) => (error?.code === 'no_agreement' ? proven : Promise.reject(error)))
+    const executed = await Promise.race([proven, denied])
+    this.#seen.raise(executed.seq)
+    return executed
   }
 
   #sendUnsigned(payload: Uint8Array, witnesses: Witness[], signal: Ending): Promise<Executed> {
@@ -113,6 +150,7 @@ export class QuorumClient {
   read<Answer = unknown>(message: Message, options: ReadOptions = {}): Promise<Answer> {
     return withDeadline(options, async (signal) => {
       const line = encodeLine(message)
+      if (!this.signer.doubts.isEmpty) await this.signer.doubts.settle(signal)
       const fork = forkSignal(signal)
       const after = Math.max(afterOf(options), this.#seen.seq)
       const ask = async (witness: Witness) => {

@@ -1,5 +1,6 @@
 import { HotPocketClientError } from './errors.js'
 import { isUnavailable, type PendingReads } from './reads.js'
+import type { Doubts } from './signed/doubts.js'
 import type { CallOptions, Ending } from './waiting.js'
 
 /** The options of `read` and `readRaw`. */
@@ -12,6 +13,7 @@ export interface ReadOptions extends CallOptions {
 export interface ReadHost {
   /** How many other nodes the client can move to. */
   otherNodes: number
+  doubts: Doubts
   /** Waits for a connection. */
   connect(ending: Ending): PendingReads | Promise<PendingReads>
   /** Gives up the node of these reads. Returns false if the client stays there. */
@@ -31,6 +33,7 @@ export async function readAnywhere(
   after: number,
   ending: Ending
 ): Promise<Uint8Array> {
+  if (!host.doubts.isEmpty) await host.doubts.settle(ending)
   for (let losses = 0, moves = 0; ; ) {
     const connecting = host.connect(ending)
     // With an open connection the read leaves at once, before its caller can change its bytes.

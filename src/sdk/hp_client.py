@@ -36,12 +36,18 @@ _STREAM_SILENCE = 45
 _IDLE_MOST = 2
 # A proxy gives these statuses in place of passing a call on. After any other, the node may have got the call.
 _PROXY_REFUSALS = (301, 302, 307, 308, 400, 401, 403, 404, 405, 407, 411, 413, 414, 415, 421, 426, 429, 431)
+_TICKET_PREFIX = "hpticket1_"
+# The index in the ticket of `request_many`.
+_ALL = 0xFFFF
+# A read waits this long for the outcome of each of the newest requests that were left in doubt.
+_DOUBT_WAIT, _DOUBTS_KEPT = 10, 64
 _KINDS = {"application/json": "json", "text/plain": "text"}
 _NETWORK_ERRORS = (OSError, http.client.HTTPException)
 # What parsing a node's malformed reply can raise.
 _MALFORMED = (ValueError, TypeError, LookupError, AttributeError, RecursionError, OverflowError, struct.error)
 
 _Info = collections.namedtuple("_Info", "network lead_ms takes_requests batch_bytes until")
+_Batch = collections.namedtuple("_Batch", "user signature body")
 _Reply = collections.namedtuple("_Reply", "status headers body")
 
 
@@ -63,7 +69,10 @@ class ClientError(Exception):
     - `code` says why. The codes are the same as in the JavaScript library.
     - `receipt` proves that the contract refused the request or gave no answer, if you asked for a receipt.
     - `status` is the HTTP status if something other than a node has answered, such as a proxy. Otherwise it is None.
+    - `ticket` is set if the request may have run, or may still run. Give it to `outcome` to learn what became of it.
     """
+
+    ticket = None
 
     def __init__(self, code, message, receipt=None, status=None):
         super().__init__(message)
@@ -146,32 +155,44 @@ class Client:
         self._first, self._count = 0, 0
         # Pairs of a network and a ledger. Threads can add to a set without a lock, which no fork or pickle would survive.
         self._seen = set()
+        self._doubts = []
 
     @property
     def seen_seq(self):
         """The newest ledger that this client has seen in an answer, a read or an event. Its reads include that ledger."""
         return max((seq for _, seq in self._seen.copy()), default=0)
 
-    def request(self, message, receipt=False, life=None):
+    def request(self, message, receipt=False, life=None, on_ticket=None):
         """Signs a request and returns the agreed answer. With `receipt=True`, it returns `(answer, receipt)`.
 
-        Messages and answers are text, bytes or JSON values. The request runs once within `life` seconds, or never.
+        Messages and answers are text, bytes or JSON values. A ledger takes the request within `life` seconds, or none does.
         `life` is at most 240. Its default is 45, or 15 less than `timeout` if that is longer.
+        `on_ticket(ticket)` is called before the request leaves. Store the ticket, to ask `outcome` after a crash.
         """
-        return _or_raise(self.request_many([message], receipt, life)[0])
+        return _or_raise(self._run([_encode(message)], False, receipt, life, on_ticket, 0)[0])
 
-    def request_many(self, messages, receipt=False, life=None):
+    def request_many(self, messages, receipt=False, life=None, on_ticket=None):
         """Runs up to 1,024 messages in order under one signature, or up to 32 with receipts.
 
         Returns a list of the answers. A message that the contract refused has a `ClientError` in its place.
         """
         if isinstance(messages, (str, bytes, bytearray, dict)):
             raise TypeError("request_many takes a list of messages: for one message, use request")
-        return self._run([_encode(message) for message in messages], False, receipt, life)
+        return self._run([_encode(message) for message in messages], False, receipt, life, on_ticket, _ALL)
 
-    def request_raw(self, message, receipt=False, life=None):
+    def request_raw(self, message, receipt=False, life=None, on_ticket=None):
         """Sends a request to a contract without a library. Returns all bytes it wrote to this user in that ledger."""
-        return _or_raise(self._run([_encode(message)], True, receipt, life)[0])
+        return _or_raise(self._run([_encode(message)], True, receipt, life, on_ticket, 0)[0])
+
+    def outcome(self, ticket, receipt=False):
+        """Learns what became of the request of a ticket, and returns or raises what that call would have.
+
+        It sends the same signed bytes again, so the request runs now if it still can, and never twice.
+        Any client of the network can ask, with any key.
+        """
+        batch, index = _parse_ticket(ticket)
+        results = self._carry(batch, None, index, receipt, self.timeout)
+        return results if index == _ALL else _or_raise(results[index])
 
     def read(self, message, raw=False, after=0):
         """Asks one node, as this user, and changes nothing. With `raw=True`, message and answer pass unchanged.
@@ -181,6 +202,7 @@ class Client:
         if not isinstance(after, int) or after < 0:
             raise ValueError("after must be the number of a ledger, such as seen_seq gives")
         body = _encode(message)
+        self._settle_doubts()
 
         def attempt(node, wait):
             info = node.info(self.network, wait)
@@ -189,7 +211,7 @@ class Client:
             headers.update({"HP-Expiry": expiry, "HP-After": max(after, self._seen_in(info.network))})
             try:
                 reply = node.call("/v1/read" + "?raw" * raw, body, headers, wait)
-            except socket.timeout:
+            except socket.timeout:  # noqa: UP041 (It is no TimeoutError before Python 3.10.)
                 # A node holds a read back while it catches up, so its silence is no reason to give up.
                 raise _Retry(ClientError("busy", f"{node.url} has not answered the read")) from None
             self._see(info.network, reply.headers.get("HP-Ledger"))
@@ -234,7 +256,19 @@ class Client:
     def _sign(self, data):
         return {"HP-User": self.key.public_key, "HP-Signature": self.key.sign(data).hex()}
 
-    def _run(self, messages, is_raw, wants_receipts, life):
+    def _settle_doubts(self):
+        """A read that did not wait for a request in doubt would look like proof that the request had no effect."""
+        for batch in self._doubts.copy():
+            try:
+                self._carry(batch, None, 0, False, min(_DOUBT_WAIT, self.timeout))
+            except ClientError as error:
+                if error.code == "timeout":
+                    reason = "an earlier request of this client may still run, so a read could mislead"
+                    raise ClientError("busy", f"{reason}: give the ticket of its error to outcome") from error
+            with contextlib.suppress(ValueError):
+                self._doubts.remove(batch)
+
+    def _run(self, messages, is_raw, wants_receipts, life, on_ticket, index):
         life = min(max(self.timeout - 15, _LIFE_USUAL), _LIFE_MOST) if life is None else life
         if not 0 < life <= _LIFE_MOST or not 0 < len(messages) <= _BATCH_MESSAGES_MAX:
             raise ValueError(f"send 1 to {_BATCH_MESSAGES_MAX} messages, with a life of at most {_LIFE_MOST} s")
@@ -242,25 +276,45 @@ class Client:
         self._count += 1
         rest = struct.pack(">Q8sB", self._count, os.urandom(8), is_raw)
         rest += b"".join(struct.pack(">I", len(message)) + message for message in messages)
+
+        def sign(node, info):
+            body = b"hp-p2p/request/1\xff" + info.network + struct.pack(">Q", _expiry_of(node, info, life)) + rest
+            batch = _Batch(bytes.fromhex(self.key.public_key), self.key.sign(body), body)
+            try:
+                if on_ticket is not None:
+                    on_ticket(_ticket_of(batch, index))
+            except Exception as error:
+                raise _Unsent from error
+            return batch
+
+        try:
+            return self._carry(None, sign, index, wants_receipts, self.timeout)
+        except _Unsent as unsent:
+            raise unsent.__cause__ from None
+
+    def _carry(self, batch, sign, index, wants_receipts, timeout):
+        """Sends the batch of a ticket, or the one that `sign` makes, until it has an outcome."""
         # The batch is signed once. With another expiry it would be another request, which could run as well.
-        signed, may_run = None, False
+        is_resumed = may_run = batch is not None
+        # The nodes that will never know more of a ticket.
+        dead_ends = set()
 
         def attempt(node, wait):
-            nonlocal signed, may_run
+            nonlocal batch, may_run
             info = node.info(self.network, wait)
             if not info.takes_requests:
                 raise _Retry(ClientError("unsupported", f"the validators of {node.url} are not all updated"), False)
-            if signed is None:
-                body = b"hp-p2p/request/1\xff" + info.network + struct.pack(">Q", _expiry_of(node, info, life)) + rest
-                signed = body, self._sign(body)
-            if len(signed[0]) > info.batch_bytes:
+            batch = batch or sign(node, info)
+            if len(batch.body) > info.batch_bytes:
                 raise _Retry(ClientError("input_refused", f"{node.url} takes at most {info.batch_bytes} bytes"), False)
             connection = node.connect(wait)
             could_run, may_run = may_run, True
-            reply = node.call("/v1/request" + "?receipt" * wants_receipts, *signed, wait, connection)
+            headers = {"HP-User": batch.user.hex(), "HP-Signature": batch.signature.hex()}
+            reply = node.call("/v1/request" + "?receipt" * wants_receipts, batch.body, headers, wait, connection)
             self._see(info.network, reply.headers.get("HP-Ledger"))
             if reply.status == 200:
-                return node.parse(reply, lambda body: _parse_answers(body, len(messages), is_raw, wants_receipts))
+                count, is_raw = _scan_batch(batch.body)
+                return node.parse(reply, lambda body: _parse_answers(body, count, is_raw, wants_receipts))
             try:
                 code, effect, reason = node.error_of(reply, "input_refused")
             except _Retry:
@@ -269,13 +323,27 @@ class Client:
             if effect == "none" or code == "answers_dropped":
                 raise ClientError("no_effect" if effect == "none" else "answer_dropped", reason)
             may_run = could_run or effect != "refused"
+            if is_resumed and (code in ("forgotten", "answers_missing") or not _is_passing(reply.status)):
+                dead_ends.add(node)
+                raise _Retry(ClientError("unknown_outcome", f"{node.url} cannot tell the outcome: {reason}"), False)
             raise _Retry(ClientError("input_refused", reason), _is_passing(reply.status))
 
-        return self._try_nodes(attempt, lambda: may_run)
+        try:
+            return self._try_nodes(attempt, lambda: may_run and len(dead_ends) < len(self._nodes), timeout)
+        except ClientError as error:
+            if may_run and error.code not in ("no_effect", "answer_dropped"):
+                error.ticket = _ticket_of(batch, index)
+                if error.code != "timeout":
+                    error.code = "unknown_outcome"
+                if not is_resumed:
+                    self._doubts.append(batch)
+                    del self._doubts[:-_DOUBTS_KEPT]
+            raise
 
-    def _try_nodes(self, attempt, may_run):
+    def _try_nodes(self, attempt, may_run, timeout=None):
         """Goes round the nodes until one gives a result. After a round, it goes on only if there is hope or doubt."""
-        end, error = time.monotonic() + self.timeout, None
+        timeout = self.timeout if timeout is None else timeout
+        end, error = time.monotonic() + timeout, None
         for turn in itertools.count():
             is_passing = False
             first = self._first
@@ -284,7 +352,7 @@ class Client:
                 wait = min(self.patience * 2 ** min(turn, 8), end - time.monotonic())
                 if wait <= 0:
                     doubt = "; the request may or may not be executed" * may_run()
-                    message = f"no answer came within {self.timeout} s: {error}{doubt}"
+                    message = f"no answer came within {timeout} s: {error}{doubt}"
                     raise ClientError("timeout", message, status=error and error.status)
                 try:
                     return attempt(node, wait)
@@ -431,6 +499,10 @@ class Subscription:
                 return message
 
 
+class _Unsent(Exception):
+    """Carries the error of `on_ticket` past the handlers for a node's errors."""
+
+
 class _Retry(Exception):
     """This node gave no result. `is_passing` says whether it may do better a moment later."""
 
@@ -567,6 +639,34 @@ def _expiry_of(node, info, life):
         message = f"this machine's clock is {info.lead_ms // 1000} s behind that of {node.url}: set the clock"
         raise _Retry(ClientError("wrong_clock", message), False)
     return int((time.time() + life) * 1000) + min(0, info.lead_ms)
+
+
+def _ticket_of(batch, index):
+    data = batch.user + batch.signature + struct.pack(">H", index) + batch.body
+    return _TICKET_PREFIX + base64.urlsafe_b64encode(data).decode().rstrip("=")
+
+
+def _parse_ticket(ticket):
+    word = ticket.strip() if isinstance(ticket, str) else ""
+    if not word.startswith(_TICKET_PREFIX):
+        raise ValueError(f"this is no ticket: a ticket begins with {_TICKET_PREFIX}")
+    with contextlib.suppress(*_MALFORMED):
+        text = word[len(_TICKET_PREFIX) :]
+        data = base64.b64decode(text + "=" * (-len(text) % 4), b"-_", validate=True)
+        (index,) = struct.unpack_from(">H", data, 96)
+        if index < _scan_batch(data[98:])[0] or index == _ALL:
+            return _Batch(data[:32], data[32:96], data[98:]), index
+    raise ValueError("the ticket is damaged or cut short: give the whole word")
+
+
+def _scan_batch(body):
+    """Returns the number of a batch's messages, and whether it is raw."""
+    at, count = 74, 0
+    while at < len(body):
+        at, count = at + 4 + struct.unpack_from(">I", body, at)[0], count + 1
+    if at > len(body) or count == 0:
+        raise ValueError("the batch is cut short")
+    return count, body[73] == 1
 
 
 def _encode(message):

@@ -2,9 +2,17 @@ import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { Command } from 'commander'
 import { PACKAGE_DIR } from '../../base/package.js'
-import { errorCodeOf } from '../../base/thrown.js'
+import { errorCodeOf, messageOf } from '../../base/thrown.js'
 import type { Message } from '../../client/frames.js'
-import { type HotPocketClient, HotPocketClientError, loadOrCreateKeyFile } from '../../client/node.js'
+import {
+  type HotPocketClient,
+  HotPocketClientError,
+  loadOrCreateKeyFile,
+  type RawAnswer,
+  type Receipt,
+  type WithReceipt
+} from '../../client/node.js'
+import { decodeTicket } from '../../client/signed/ticket.js'
 import { CliError, EXIT, usageError } from '../errors.js'
 import { collectNumberedRecovery, type RecoveryOption } from '../operator/recovery-option.js'
 import { collect, seconds, wholeNumber } from '../options.js'
@@ -15,11 +23,14 @@ import { connectUser } from '../user/connect.js'
 import { ReceiptFile } from '../user/receipt-file.js'
 import { type Answer, answerOf, SESSION_NOTICES, type Signing, UserSession } from '../user/session.js'
 import { checkSubscribeFlags, printEvents, type SubscribeFlags } from '../user/subscribe.js'
+import { adviseOn, readTickets, TicketFile } from '../user/tickets.js'
 
 interface ClientOptions extends RecoveryOption, SubscribeFlags {
   key?: string
   send?: string[]
   request?: string[]
+  ticket?: string
+  outcome?: string
   read?: string[]
   after?: number
   lines?: boolean
@@ -34,7 +45,10 @@ const HELP = `
 Example:
   hp-p2p client ws://localhost:8080 --key user.key --send hello
   hp-p2p client ws://localhost:8080 --network ID --request 'add 5' --receipt receipt.json
+  hp-p2p client ws://localhost:8080 --network ID --outcome TICKET
   hp-p2p client --python > hp_client.py`
+
+const UNDONE = new Set(['no_effect', 'contract_error'])
 
 const signingOf = ({ network }: ClientOptions): Signing => (network === undefined ? 'if-needed' : 'always')
 
@@ -82,51 +96,63 @@ async function runScripted(url: string, options: ClientOptions): Promise<void> {
 /** Prints only the answers to these messages, and fails at the first error. */
 async function runCalls(
   url: string,
-  call: 'request' | 'read',
+  call: 'request' | 'outcome' | 'read',
   messages: string[],
   options: ClientOptions
 ): Promise<void> {
   // A signed request outlasts a lost connection.
-  const client = await connect(url, options, call === 'request')
+  const client = await connect(url, options, call !== 'read')
   const show = options.json ? (answer: Answer) => printLine(formatJson({ ...answer, seq: client.seenSeq })) : showPlain
   const { after } = options
   const timeoutMs = options.timeout * 1000
   let receipts: ReceiptFile | undefined
+  let tickets: TicketFile | undefined
   let loss = ''
   client.on('close', ({ code, reason }) => {
     loss = `; the connection was lost: ${reason || code}`
   })
   try {
     if (options.receipt !== undefined) receipts = await ReceiptFile.open(options.receipt)
+    if (options.ticket !== undefined) tickets = await TicketFile.create(options.ticket)
+    const asked = { timeoutMs, after, receipt: receipts !== undefined, onTicket: tickets?.add }
     for (const message of messages) {
-      if (receipts === undefined)
-        show(answerOf(await client[call]<Message>(message, { timeoutMs, ...(call === 'read' && { after }) })))
-      else show(answerOf(await requestWithReceipt(client, message, timeoutMs, receipts)))
+      const result = call === 'outcome' ? client.outcome(message, asked) : client[call](message, asked)
+      const isRaw = call === 'outcome' && decodeTicket(message).batch.isRaw
+      const value = await (receipts === undefined ? result : keepReceipt(result, receipts))
+      if (isRaw) show(answerOf((value as RawAnswer).text ?? (value as RawAnswer).bytes))
+      else show(answerOf((receipts === undefined ? value : (value as WithReceipt<Message>).answer) as Message))
     }
   } catch (error) {
-    const isTimeout = error instanceof HotPocketClientError && error.code === 'timeout'
-    throw isTimeout && loss !== '' ? new CliError(error.message + loss) : error
+    if (!(error instanceof HotPocketClientError)) throw error
+    const message = error.message + (error.code === 'timeout' ? loss : '')
+    const { ticket } = error
+    if (ticket === undefined) throw message === error.message ? error : new CliError(message)
+    if (call === 'outcome') throw new CliError(`the outcome is still open: ${message}`, EXIT.notReachable)
+    throw new CliError(`${message}; the request may still run: ${await adviseOn(ticket)}`)
   } finally {
     void client.close()
     await receipts?.close()
+    await tickets?.close()
   }
 }
 
 /** A contract's error has a receipt too. */
-async function requestWithReceipt(
-  client: HotPocketClient,
-  message: string,
-  timeoutMs: number,
-  file: ReceiptFile
-): Promise<Message> {
-  const { answer, receipt } = await client
-    .request<Message>(message, { timeoutMs, receipt: true })
-    .catch(async (error: unknown) => {
-      if (error instanceof HotPocketClientError && error.receipt !== undefined) await file.add(error.receipt)
-      throw error
-    })
-  await file.add(receipt)
-  return answer
+async function keepReceipt(result: Promise<unknown>, file: ReceiptFile): Promise<unknown> {
+  const value = await result.catch(async (error: unknown) => {
+    if (error instanceof HotPocketClientError && error.receipt !== undefined) await file.add(error.receipt)
+    throw error
+  })
+  await file.add((value as { receipt: Receipt }).receipt)
+  return value
+}
+
+/** Only an outcome that is certain may end with the status of a failure, after which scripts repeat the request. */
+async function runOutcome(url: string, given: string, options: ClientOptions): Promise<void> {
+  await runCalls(url, 'outcome', await readTickets(given), options).catch((error: unknown) => {
+    const isCertain = error instanceof HotPocketClientError && UNDONE.has(error.code)
+    if (isCertain || (error instanceof CliError && error.exitCode !== EXIT.failed)) throw error
+    throw new CliError(messageOf(error), EXIT.notReachable)
+  })
 }
 
 async function runInteractive(url: string, options: ClientOptions): Promise<void> {
@@ -157,15 +183,18 @@ async function runClient(url: string | undefined, options: ClientOptions): Promi
     return void process.stdout.write(await readFile(join(PACKAGE_DIR, 'src/sdk/hp_client.py')))
   }
   if (url === undefined) throw usageError("missing required argument 'url', such as ws://localhost:8080")
-  if (options.receipt !== undefined && options.request === undefined) throw usageError('--receipt needs --request')
+  if (options.receipt !== undefined && (options.request ?? options.outcome) === undefined)
+    throw usageError('--receipt needs --request or --outcome')
+  if (options.ticket !== undefined && options.request === undefined) throw usageError('--ticket needs --request')
   if (options.after !== undefined && (options.read === undefined || options.subscribe !== undefined))
     throw usageError('--after needs --read, without --subscribe')
-  const modes = ['send', 'lines', 'request', options.subscribe === undefined ? 'read' : 'subscribe'] as const
+  const modes = ['send', 'lines', 'request', 'outcome', options.subscribe === undefined ? 'read' : 'subscribe'] as const
   const [one, other] = modes.filter((name) => options[name] !== undefined)
   if (other !== undefined) throw usageError(`--${one} and --${other} exclude each other`)
   checkSubscribeFlags(options)
   if (options.subscribe !== undefined) return runSubscription(url, options)
   if (options.request !== undefined) return runCalls(url, 'request', options.request, options)
+  if (options.outcome !== undefined) return runOutcome(url, options.outcome, options)
   if (options.read !== undefined) return runCalls(url, 'read', options.read, options)
   const scripted = options.send !== undefined || options.lines || process.stdin.isTTY !== true
   if (scripted) await runScripted(url, options)
@@ -183,6 +212,11 @@ export function addClientCommand(program: Command): void {
       '--request <text>',
       'send a signed request to a contract that uses a contract library; fails if the answer is an error',
       collect
+    )
+    .option('--ticket <file>', 'with --request: write each request\u2019s ticket to this new file before it is sent')
+    .option(
+      '--outcome <ticket>',
+      'print the answer to the request of a ticket, or of each in a file; exits with 1 only if it had no effect'
     )
     .option('--read <text>', 'ask this node alone, without a ledger; the state cannot change', collect)
     .option(
@@ -203,7 +237,7 @@ export function addClientCommand(program: Command): void {
       'sign all inputs for this network, and accept only answers that a receipt proves',
       readNetworkId
     )
-    .option('--receipt <file>', 'with --request: write the receipts to this file, for `hp-p2p verify`')
+    .option('--receipt <file>', 'with --request or --outcome: write the receipts to this file, for `hp-p2p verify`')
     .option('--timeout <seconds>', 'give up when nothing has been executed for this long', seconds, 10)
     .option(
       '--recovery <hash>',

@@ -1,5 +1,5 @@
 /** The tagged calls of one connection; see protocols/users.md, "Calls". */
-import { tryParseJson } from '../../base/json.js'
+import { type JsonBounds, tryParseJson } from '../../base/json.js'
 import type { HotPocketClientError } from '../errors.js'
 import { decodeText } from '../frames.js'
 import type { Notice } from '../messages.js'
@@ -10,6 +10,8 @@ const HEAD_BYTES = CALL_TAG_BYTES + 4
 const CANCEL = 0
 const ANSWER = 0
 const PART = 2
+/** A refusal may hold a proof with a thousand milestones. */
+const REFUSAL_BOUNDS: JsonBounds = { structure: 1024 * 1024, depth: 8 }
 
 export interface Refusal {
   code: string
@@ -112,7 +114,7 @@ export function isTagged(message: Uint8Array, tag: Uint8Array): boolean {
 }
 
 export function decodeRefusal(body: Uint8Array): Refusal {
-  const fields = tryParseJson(decodeText(body)) as Partial<Refusal> | null | undefined
+  const fields = tryParseJson(decodeText(body), REFUSAL_BOUNDS) as Partial<Refusal> | null | undefined
   if (typeof fields?.code === 'string' && typeof fields.reason === 'string') return fields as Refusal
   return { code: 'malformed', reason: 'the node sent a malformed refusal' }
 }

@@ -53,14 +53,20 @@ const ledgers = /* @__PURE__ */ new Memory<ProvenLedger>()
  * @throws ReceiptError
  */
 export function proveLedger(proof: LedgerProof, network: Hash, recoveries: Hash[]): ProvenLedger {
-  return ledgers.recall([network, recoveries, proof], () => {
-    const facts = [network, recoveries, proof.genesis, proof.milestones]
-    const lineage = lineages.recall(facts, () => followMilestones(proof, network, recoveries))
-    return proveNext(proof, lineage, network, recoveries)
-  })
+  return ledgers.recall([network, recoveries, proof], () =>
+    proveNext(proof, proveValidators(proof, network, recoveries), network, recoveries)
+  )
 }
 
-function followMilestones({ genesis, milestones }: LedgerProof, network: Hash, recoveries: Hash[]): Lineage {
+type Milestones = Pick<LedgerProof, 'genesis' | 'milestones'>
+
+/** @throws ReceiptError */
+export function proveValidators(proof: Milestones, network: Hash, recoveries: Hash[]): Lineage {
+  const facts = [network, recoveries, proof.genesis, proof.milestones]
+  return lineages.recall(facts, () => followMilestones(proof, network, recoveries))
+}
+
+function followMilestones({ genesis, milestones }: Milestones, network: Hash, recoveries: Hash[]): Lineage {
   const first = readGenesis(genesis, network)
   if (first === null) throw new ReceiptError('other_network', `its genesis does not belong to the network ${network}`)
   let { config } = first
@@ -140,7 +146,7 @@ function checkSignatures(link: ReceiptLink, header: Header, { unl, threshold }: 
   return signers
 }
 
-let isSignedBy = (key: PublicKey, data: Uint8Array, signature: Uint8Array): boolean => {
+export let isSignedBy = (key: PublicKey, data: Uint8Array, signature: Uint8Array): boolean => {
   hashes.sha512 ??= sha512
   return isPublicKey(key) && verify(signature, data, hexToBytes(key), { zip215: false })
 }

@@ -2,6 +2,7 @@
 import { tryParseJson } from '../../base/json.js'
 import { ANSWER_KINDS } from '../../codec/receipts/answer-hashes.js'
 import { RECEIPT_FORMAT, RECEIPT_LIMITS, toReceiptBytes } from '../../codec/receipts/receipt.js'
+import type { Verdict } from '../../codec/receipts/verdict.js'
 import type { Hash, LedgerProof, PublicKey, ReceiptLink, RequestAnswer } from '../../model/index.js'
 import { malformed } from './error.js'
 
@@ -24,6 +25,8 @@ export interface ParsedReceipt {
 }
 
 type Fields = Record<string, unknown>
+
+const LINK_FIELDS = ['header', 'attempt', 'signatures']
 
 /** @param receipt a receipt, or its JSON @throws ReceiptError */
 export function parseReceipt(receipt: unknown): ParsedReceipt {
@@ -89,11 +92,6 @@ function stepOf(value: unknown): ParsedReceipt['path'][number] {
 
 function ledgerOf(value: unknown): LedgerProof {
   const fields = objectOf(value, '"ledger"', ['seq', 'timeMs', 'rest', 'genesis', 'config', 'milestones', 'next'])
-  const link = ['header', 'attempt', 'signatures']
-  const milestoneOf = (element: unknown) => {
-    const own = objectOf(element, 'a milestone', [...link, 'config'])
-    return { ...linkOf(own), config: textOf(own.config, 'config') }
-  }
   return {
     seq: numberOf(fields.seq, 'seq'),
     timeMs: numberOf(fields.timeMs, 'timeMs'),
@@ -101,8 +99,23 @@ function ledgerOf(value: unknown): LedgerProof {
     genesis: textOf(fields.genesis, 'genesis'),
     ...(fields.config !== undefined && { config: textOf(fields.config, 'config') }),
     milestones: listOf(fields.milestones, 'milestones', RECEIPT_LIMITS.milestones).map(milestoneOf),
-    next: linkOf(objectOf(fields.next, '"next"', link))
+    next: linkOf(objectOf(fields.next, '"next"', LINK_FIELDS))
   }
+}
+
+/** @throws ReceiptError */
+export function parseVerdict(value: unknown): Verdict {
+  const fields = objectOf(value, 'the verdict', ['genesis', 'milestones', 'signatures'])
+  return {
+    genesis: textOf(fields.genesis, 'genesis'),
+    milestones: listOf(fields.milestones, 'milestones', RECEIPT_LIMITS.milestones).map(milestoneOf),
+    signatures: listOf(fields.signatures, 'signatures', VALIDATORS_MAX).map((each) => textOf(each, 'signatures'))
+  }
+}
+
+function milestoneOf(value: unknown): Verdict['milestones'][number] {
+  const fields = objectOf(value, 'a milestone', [...LINK_FIELDS, 'config'])
+  return { ...linkOf(fields), config: textOf(fields.config, 'config') }
 }
 
 function linkOf({ header, attempt, signatures }: Fields): ReceiptLink {

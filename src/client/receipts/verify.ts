@@ -125,7 +125,7 @@ export function verifyReceipt(receipt: unknown, options: VerifyOptions): Proven 
 }
 
 /** More of these keys must have signed than a UNL of them tolerates liars. A forger could choose a UNL of fewer. */
-function checkSigners(signers: PublicKey[], trusted: Set<PublicKey>): PublicKey[] {
+export function checkSigners(signers: PublicKey[], trusted: Set<PublicKey>): PublicKey[] {
   const needed = Math.max(0, safeFaults(trusted.size, quorumOf(trusted.size, USUAL_THRESHOLD))) + 1
   const known = signers.filter((key) => trusted.has(key))
   if (known.length >= needed) return known
@@ -164,7 +164,7 @@ function hexOption(value: unknown, name: string): string {
 }
 
 /** A recovery without a number gets 0, which refuses nothing. */
-function recoveryOption(text: string): { seq: number; hash: Hash } {
+export function recoveryOption(text: string): { seq: number; hash: Hash } {
   const [, seq = '0', hash] = /^(?:(\d{1,15}):)?(.*)$/.exec(text) ?? []
   return { seq: Number(seq), hash: hexOption(hash, 'the hash of a recovery') }
 }

@@ -1,20 +1,24 @@
-import { randomBytes } from '@noble/hashes/utils.js'
+import { concatBytes, hexToBytes, randomBytes } from '@noble/hashes/utils.js'
 import { messageOf } from '../../base/thrown.js'
 import { buildReceipts } from '../../codec/receipts/receipt.js'
 import { encodeRequestBatch, REQUEST_BATCH } from '../../codec/request-batch.js'
 import type { Receipt, RequestAnswer } from '../../model/index.js'
 import { bareIdOf } from '../../model/network-id.js'
 import type { Calls } from '../calls/calls.js'
-import { HotPocketClientError } from '../errors.js'
+import { HotPocketClientError, withTicket } from '../errors.js'
 import type { KeyPair } from '../keys.js'
 import type { Settings } from '../options.js'
+import { checkVerdict } from '../receipts/verdict.js'
 import { verifyReceipt } from '../receipts/verify.js'
 import { type Answers, decodeAnswers, type NoAnswers, type Reply, readRefusal } from './outcome.js'
 import { Terms } from './terms.js'
+import { decodeTicket, encodeTicket } from './ticket.js'
 
 const REQUEST_CALL = 1
 /** The flags and the signature precede the batch in a call. */
 const BATCH_AT = 65
+/** With this flag, the user's key follows the batch. */
+const NAMES_USER = 2
 
 /** What the network made of one request. */
 export interface Executed {
@@ -48,69 +52,139 @@ export class BatchMaker {
     private readonly settings: Settings
   ) {}
 
-  make(parts: BatchParts): SignedBatch {
+  make({ network, nodeMs, lifeMs, isRaw, wantsReceipts, messages }: BatchParts): SignedBatch {
+    const { settings } = this
     new DataView(this.#nonce.buffer).setBigUint64(8, this.#count++)
     // A node may name one network when the client connects, and then another.
-    const network = this.settings.network ?? parts.network
-    return new SignedBatch(this.keyPair.publicKey, { ...parts, network }, this.#nonce, this.settings)
+    const networkId = bareIdOf(settings.network ?? network)
+    // Programs that do not insist on signatures worked with any clock before requests were signed, and must go on.
+    const ownMs = settings.sign === true ? Date.now() : nodeMs
+    // The earlier clock counts: a node cannot lengthen the life, and a machine whose clock is ahead still works.
+    const expiryMs = Math.min(ownMs, nodeMs) + lifeMs
+    const content = encodeRequestBatch({ networkId, expiryMs, nonce: this.#nonce, isRaw, messages })
+    const facts = { networkId, count: messages.length, isRaw, wantsReceipts, lifeMs, lagMs: nodeMs - ownMs }
+    return new SignedBatch(this.keyPair.publicKey, content, { ...facts, isResumed: false, isForeign: false }, settings)
   }
 
-  async sign(batch: SignedBatch): Promise<void> {
+  async sign(batch: SignedBatch, onTicket?: (ticket: string) => unknown): Promise<void> {
     batch.setSignature(await this.settings.keyTools.sign(batch.content, this.keyPair))
+    if (onTicket !== undefined) await onTicket(batch.ticketOf(0))
+    batch.isSigned = true
   }
+
+  /** @throws TypeError for what is no ticket */
+  resume(ticket: string, wantsReceipt: boolean): { batch: SignedBatch; index: number } {
+    const { user, signature, index, content, batch: fields } = decodeTicket(ticket)
+    const { networkId, isRaw, messages } = fields
+    const { network } = this.settings
+    if (network !== undefined && bareIdOf(network) !== networkId)
+      throw new HotPocketClientError('wrong_network', `the ticket is of another network, ${networkId}`)
+    const facts = { networkId, count: messages.length, isRaw, wantsReceipts: wantsReceipt || network !== undefined }
+    const origin = { lifeMs: 0, lagMs: 0, isResumed: true, isForeign: user !== this.keyPair.publicKey }
+    const batch = new SignedBatch(user, content, { ...facts, ...origin }, this.settings)
+    batch.setSignature(signature)
+    batch.isSigned = true
+    return { batch, index }
+  }
+}
+
+interface BatchFacts {
+  networkId: string
+  count: number
+  isRaw: boolean
+  wantsReceipts: boolean
+  lifeMs: number
+  /** How far this machine's clock was behind the node's. */
+  lagMs: number
+  /** It comes from a ticket, so any node may have had it before. */
+  isResumed: boolean
+  /** Its user is not the user of the connection. */
+  isForeign: boolean
 }
 
 /** The bytes of a batch never change, so it runs once however many nodes get it. It is never signed anew. */
 export class SignedBatch {
   readonly content: Uint8Array
   readonly #call: Uint8Array
-  /** How far this machine's clock was behind the node's. */
-  readonly #lagMs: number
   /** On the steady clock. */
   readonly #madeMs = performance.now()
   #submissions = 0
+  /** True once it may leave. */
   isSigned = false
 
   constructor(
     private readonly user: string,
-    private readonly parts: BatchParts,
-    nonce: Uint8Array,
-    private readonly trust: Pick<Settings, 'recoveries' | 'validators' | 'sign'>
+    content: Uint8Array,
+    private readonly facts: BatchFacts,
+    private readonly trust: Pick<Settings, 'network' | 'recoveries' | 'validators'>
   ) {
-    const { network, nodeMs, lifeMs, isRaw, messages } = parts
-    // Programs that do not insist on signatures worked with any clock before requests were signed, and must go on.
-    const ownMs = trust.sign === true ? Date.now() : nodeMs
-    // The earlier clock counts: a node cannot lengthen the life, and a machine whose clock is ahead still works.
-    const expiryMs = Math.min(ownMs, nodeMs) + lifeMs
-    this.#lagMs = nodeMs - ownMs
-    const content = encodeRequestBatch({ networkId: bareIdOf(network), expiryMs, nonce, isRaw, messages })
-    this.#call = new Uint8Array(BATCH_AT + content.length)
-    this.#call[0] = Number(parts.wantsReceipts)
-    this.#call.set(content, BATCH_AT)
-    this.content = this.#call.subarray(BATCH_AT)
+    const key = facts.isForeign ? hexToBytes(user) : new Uint8Array()
+    this.#call = concatBytes(new Uint8Array(BATCH_AT), content, key)
+    this.#call[0] = Number(facts.wantsReceipts) + (facts.isForeign ? NAMES_USER : 0)
+    this.content = this.#call.subarray(BATCH_AT, BATCH_AT + content.length)
+  }
+
+  /** What counts against a node's `batchBytes`. */
+  get bytes(): number {
+    return this.#call.length - BATCH_AT
+  }
+
+  get isRaw(): boolean {
+    return this.facts.isRaw
+  }
+
+  get isResumed(): boolean {
+    return this.facts.isResumed
   }
 
   get lifeLeftMs(): number {
-    return this.#madeMs + this.parts.lifeMs - performance.now()
+    return this.#madeMs + this.facts.lifeMs - performance.now()
+  }
+
+  /** A node that is not trusted can refuse a batch, and still have it run. */
+  get doubtsRefusals(): boolean {
+    return this.isResumed || (this.trust.network !== undefined && this.#submissions > 0)
   }
 
   setSignature(signature: Uint8Array): void {
     this.#call.set(signature, 1)
-    this.isSigned = true
+  }
+
+  ticketOf(index: number): string {
+    return encodeTicket({ user: this.user, signature: this.#call.subarray(1, BATCH_AT), index, content: this.content })
+  }
+
+  withTicket(error: HotPocketClientError, index: number): HotPocketClientError {
+    return withTicket(error, () => this.ticketOf(index))
   }
 
   /** Gives the batch to a node. Returns the function that ends the wait. */
   submit(calls: Calls, take: (reply: Reply) => void, loss: (error: HotPocketClientError) => void): () => void {
     this.#submissions++
     return calls.open(REQUEST_CALL, this.#call, {
-      answer: (body) => take(decodeAnswers(body, this.parts.messages.length)),
+      answer: (body) => take(decodeAnswers(body, this.facts.count)),
       refusal: (refusal) => {
         Terms.of(calls)?.hearTime(refusal.timeMs)
         const reply = readRefusal(refusal)
-        take(this.#cameTooLate(reply) ? { ...reply, status: 'not_executed', code: 'expired' } : reply)
+        take(this.#weigh(this.#cameTooLate(reply) ? { ...reply, status: 'not_executed', code: 'expired' } : reply))
       },
       loss
     })
+  }
+
+  /** A client that knows its network believes "no effect" only from the validators. */
+  #weigh(reply: NoAnswers): NoAnswers {
+    const { network, recoveries, validators } = this.trust
+    if (network === undefined || reply.status !== 'not_executed') return reply
+    try {
+      if (reply.verdict === undefined)
+        throw new Error('it has no signatures of validators, who may be away or not updated')
+      checkVerdict(reply.verdict, { user: this.user, content: this.content }, { network, recoveries, validators })
+      return reply
+    } catch (error) {
+      const reason = `it says that the request had no effect (${reply.reason}), but does not prove that: ${messageOf(error)}`
+      return { status: 'unknown', code: 'unproven', reason, seq: null }
+    }
   }
 
   /**
@@ -118,19 +192,19 @@ export class SignedBatch {
    * `expired`, but only if nobody has had the batch before.
    */
   #cameTooLate({ code, seq }: NoAnswers): boolean {
-    return code === 'forgotten' && seq === null && this.#submissions === 1 && this.#lagMs > this.parts.lifeMs
+    return code === 'forgotten' && seq === null && this.#submissions === 1 && this.facts.lagMs > this.facts.lifeMs
   }
 
   /** Returns each request's result, with its verified receipt if receipts are wanted, or why the reply does not count. */
   check({ seq, answers, proof, noProof }: Answers): Executed[] | NoAnswers {
-    if (!this.parts.wantsReceipts) return answers.map((answer) => ({ answer, seq }))
+    if (!this.facts.wantsReceipts) return answers.map((answer) => ({ answer, seq }))
     if (proof === null) return { status: 'unknown', code: 'no_receipt', reason: noProof ?? 'it sent no receipt', seq }
     const { user, content } = this
     const { recoveries, validators } = this.trust
     try {
       return buildReceipts({ user, content, answers, proof }).map((receipt, index) => {
         const { recovery } = verifyReceipt(receipt, {
-          network: this.parts.network,
+          network: this.trust.network ?? this.facts.networkId,
           recoveries,
           validators,
           expect: { user, content, index }
@@ -145,12 +219,13 @@ export class SignedBatch {
   }
 
   /** The error for a reply that ends the batch without answers. */
-  explain({ status, code, reason, seq }: NoAnswers, url: string): HotPocketClientError {
+  explain({ code, reason, seq, ...reply }: NoAnswers, url: string): HotPocketClientError {
+    const status = reply.status === 'refused' && this.doubtsRefusals ? 'unknown' : reply.status
     const fail = (own: HotPocketClientError['code'], message: string) =>
       new HotPocketClientError(own, message, { url, seq: seq ?? undefined })
-    const isLagging = this.#lagMs > this.parts.lifeMs / 2
-    const lag = `this machine's clock is ${Math.round(this.#lagMs / 1000)} s behind that of ${url}`
-    if (code === 'expired' && isLagging) {
+    const isLagging = this.facts.lagMs > this.facts.lifeMs / 2
+    const lag = `this machine's clock is ${Math.round(this.facts.lagMs / 1000)} s behind that of ${url}`
+    if (status === 'not_executed' && code === 'expired' && isLagging) {
       return fail(
         'wrong_clock',
         `the request expired without effect, because ${lag}: set the clock, or tell the operators if it is right`

@@ -1,10 +1,10 @@
 import type { Calls } from '../calls/calls.js'
 import type { CallLine } from '../calls/line.js'
-import { HotPocketClientError } from '../errors.js'
+import { HotPocketClientError, isUncertain } from '../errors.js'
 import type { Notice } from '../messages.js'
 import type { SignedBatch } from './batch.js'
 import type { NoAnswers, Reply } from './outcome.js'
-import type { Ticket } from './request-queue.js'
+import type { Caller } from './request-queue.js'
 import { Terms } from './terms.js'
 
 /** After these codes the same node may do better a moment later. */
@@ -14,7 +14,8 @@ const RETRY_MS = { first: 100, most: 2000 }
 /** A batch from its signing until its outcome. */
 export interface Flight {
   readonly batch: SignedBatch
-  readonly tickets: Ticket[]
+  /** By the index of their request. A batch from a ticket has only one. */
+  readonly callers: (Caller | undefined)[]
   /** Set while a node has the batch and has not replied. */
   cancel: (() => void) | null
   sends: number
@@ -35,6 +36,8 @@ export interface FlightEvents {
   changed(): void
   /** A ledger with a batch was void or failed. */
   lostLedger(notice: Notice): void
+  /** A caller has got a ticket in place of an outcome. */
+  doubted(batch: SignedBatch): void
 }
 
 /**
@@ -62,15 +65,15 @@ export class Flights {
     return this.#flights.values().next().value
   }
 
-  add(batch: SignedBatch, tickets: Ticket[]): Flight {
+  add(batch: SignedBatch, callers: Flight['callers']): Flight {
     const flight: Flight = {
       batch,
-      tickets,
+      callers,
       cancel: null,
       sends: 0,
-      mayRun: false,
+      mayRun: batch.isResumed,
       setback: null,
-      isAside: false,
+      isAside: batch.isResumed,
       notBeforeMs: 0,
       deadEnds: 0
     }
@@ -101,7 +104,7 @@ export class Flights {
   /** Forgets the batches whose callers have all stopped waiting. */
   dropUnwanted(): void {
     for (const flight of this.#flights) {
-      if (flight.tickets.some(({ isWanted }) => isWanted)) continue
+      if (flight.callers.some((caller) => caller?.isWanted)) continue
       this.#flights.delete(flight)
       flight.cancel?.()
     }
@@ -109,7 +112,20 @@ export class Flights {
 
   fail(flight: Flight, error: unknown): void {
     this.#flights.delete(flight)
-    for (const ticket of flight.tickets) ticket.reject(error)
+    for (const caller of flight.callers) if (caller?.isWanted) caller.reject(this.explain(flight, caller, error))
+  }
+
+  remove(flight: Flight): void {
+    this.#flights.delete(flight)
+  }
+
+  /** Adds the caller's ticket to an error that leaves the outcome open. */
+  explain(flight: Flight, caller: Caller, error: unknown): unknown {
+    if (!flight.batch.isSigned || !isUncertain(error)) return error
+    // The ticket can make the whole batch run, so no other caller may hear that it was refused.
+    flight.mayRun = true
+    this.events.doubted(flight.batch)
+    return flight.batch.withTicket(error, flight.callers.indexOf(caller))
   }
 
   /** No connection will follow. Batches that a node still has may yet be answered, or lost with their connection. */
@@ -119,7 +135,12 @@ export class Flights {
       if (flight.cancel !== null) continue
       const unknown = `${message}; the request may or may not be executed`
       if (flight.mayRun) this.fail(flight, new HotPocketClientError('closed', unknown, { url, closeCode, closeReason }))
-      else this.fail(flight, flight.setback === null ? error : flight.batch.explain(flight.setback, url ?? 'the node'))
+      else if (flight.setback !== null) this.fail(flight, flight.batch.explain(flight.setback, url ?? 'the node'))
+      else {
+        // No node has had this batch, so its callers need no ticket.
+        this.#flights.delete(flight)
+        for (const caller of flight.callers) caller?.reject(error)
+      }
     }
   }
 
@@ -143,7 +164,7 @@ export class Flights {
     }
     flight.sends++
     flight.setback = null
-    if (flight.batch.content.length <= (Terms.of(calls)?.batchBytes ?? 0)) {
+    if (flight.batch.bytes <= (Terms.of(calls)?.batchBytes ?? 0)) {
       flight.cancel = flight.batch.submit(calls, take, lose)
       return
     }
@@ -160,13 +181,13 @@ export class Flights {
       this.line.seen.raise(results[0]?.seq)
       this.#overtake(flight, url)
       this.#flights.delete(flight)
-      for (const [index, result] of results.entries()) flight.tickets[index]?.resolve(result)
+      for (const [index, result] of results.entries()) flight.callers[index]?.resolve(result)
       return
     }
     if (results.code === 'answers_dropped') this.line.seen.raise(results.seq)
-    if (results.status !== 'refused') flight.mayRun = true
+    if (results.status !== 'refused' || flight.batch.doubtsRefusals) flight.mayRun = true
     if (results.seq !== null) this.#overtake(flight, url)
-    if (results.status === 'not_executed' && results.seq !== null) {
+    if (results.status === 'not_executed' && results.seq !== null && !flight.batch.isResumed) {
       const { code, seq, reason } = results
       this.events.lostLedger({ notice: code === 'void' ? 'ledger_void' : 'execution_failed', seq, reason })
     }

@@ -1,12 +1,14 @@
 import { Changes } from '../../base/collections/changes.js'
 import type { Calls } from '../calls/calls.js'
 import type { CallLine } from '../calls/line.js'
-import { HotPocketClientError } from '../errors.js'
+import { HotPocketClientError, isUncertain } from '../errors.js'
 import type { Notice } from '../messages.js'
-import { type Ending, TIMER_MS_MAX } from '../waiting.js'
-import { type BatchMaker, batchBytesOf, type Executed } from './batch.js'
+import { type Ending, TIMER_MS_MAX, withDeadline } from '../waiting.js'
+import { type BatchMaker, batchBytesOf, type Executed, type SignedBatch } from './batch.js'
+import { Doubts } from './doubts.js'
 import { type Flight, Flights } from './flights.js'
-import { type Outgoing, RequestQueue, type Ticket } from './request-queue.js'
+import { type OutcomeOptions, outcomeOf } from './request.js'
+import { type Caller, type Outgoing, RequestQueue, type Sender } from './request-queue.js'
 import { cannotSign, Terms } from './terms.js'
 
 /** Further requests wait, and then share a batch. */
@@ -27,7 +29,11 @@ export interface OutboxOptions {
 
 /** A client's requests, from the call until the outcome. It signs them in batches, wherever the node takes those. */
 export class Outbox {
+  readonly doubts = new Doubts((batch, ending) =>
+    this.#ask(this.options.maker.resume(batch.ticketOf(0), false), ending)
+  )
   readonly #queue = new RequestQueue()
+  readonly #flightOf = new WeakMap<Caller, Flight>()
   readonly #flights: Flights
   readonly #changes = new Changes()
   #ending: HotPocketClientError | null = null
@@ -50,6 +56,7 @@ export class Outbox {
   ) {
     this.#flights = new Flights(line, options.nodes, {
       lostLedger: options.lostLedger,
+      doubted: (batch) => batch.isResumed || this.doubts.add(batch),
       changed: () => this.#pumpSoon()
     })
     line.follow({
@@ -93,16 +100,39 @@ export class Outbox {
     const isPlain = calls !== null && Terms.of(calls)?.takesRequests !== true && this.#flights.size === 0
     if (isPlain && request.sendUnsigned !== null && !this.hasUnsent) return request.sendUnsigned()
     return new Promise((resolve, reject) => {
-      const ticket: Ticket = { request, isWanted: true, resolve, reject }
-      ending.addEventListener('abort', () => {
-        // A call that has its result ends with the reason null.
-        if (ending.reason === null) return
-        ticket.isWanted = false
-        this.#hasUnwanted = true
-        reject(ending.reason)
-        this.#pumpSoon()
-      })
-      this.#queue.push(ticket)
+      const caller: Sender = { request, isWanted: true, resolve, reject }
+      this.#follow(caller, ending)
+      this.#queue.push(caller)
+      this.#pumpSoon()
+    })
+  }
+
+  async outcome(ticket: string, options: OutcomeOptions): Promise<unknown> {
+    const resumed = this.options.maker.resume(ticket, options.receipt === true)
+    const executed = await withDeadline(options, (ending) => this.#ask(resumed, ending)).catch((error: unknown) => {
+      throw isUncertain(error) ? resumed.batch.withTicket(error, resumed.index) : error
+    })
+    return outcomeOf(executed, resumed.batch.isRaw, options)
+  }
+
+  /** Sends the batch of a ticket again, until it has an outcome. */
+  #ask({ batch, index }: { batch: SignedBatch; index: number }, ending: Ending): Promise<Executed> {
+    return new Promise((resolve, reject) => {
+      const caller: Caller = { isWanted: true, resolve, reject }
+      this.#follow(caller, ending)
+      this.#flightOf.set(caller, this.#flights.add(batch, [...Array<undefined>(index), caller]))
+      this.#pumpSoon()
+    })
+  }
+
+  #follow(caller: Caller, ending: Ending): void {
+    ending.addEventListener('abort', () => {
+      // A call that has its result ends with the reason null.
+      if (ending.reason === null) return
+      caller.isWanted = false
+      this.#hasUnwanted = true
+      const flight = this.#flightOf.get(caller)
+      caller.reject(flight === undefined ? ending.reason : this.#flights.explain(flight, caller, ending.reason))
       this.#pumpSoon()
     })
   }
@@ -171,16 +201,22 @@ export class Outbox {
   }
 
   async #seal(terms: Terms): Promise<void> {
-    const tickets = this.#queue.takeBatch(terms)
-    const { isRaw, lifeMs, wantsReceipt: wantsReceipts } = (tickets[0] as Ticket).request
-    const messages = tickets.map(({ request }) => request.payload)
+    const callers = this.#queue.takeBatch(terms)
+    const { isRaw, lifeMs, wantsReceipt: wantsReceipts, onTicket } = (callers[0] as Sender).request
+    const messages = callers.map(({ request }) => request.payload)
     const { maker } = this.options
     const batch = maker.make({ network: terms.network, nodeMs: terms.nodeMs, lifeMs, isRaw, wantsReceipts, messages })
-    const flight = this.#flights.add(batch, tickets)
+    const flight = this.#flights.add(batch, callers)
     this.#sealedMs = performance.now()
     this.#signing++
     try {
-      await maker.sign(batch)
+      await maker.sign(batch, onTicket)
+      if (callers.every(({ isWanted }) => isWanted)) for (const caller of callers) this.#flightOf.set(caller, flight)
+      else {
+        // A caller who has left meanwhile has no ticket, so its request must not run.
+        this.#flights.remove(flight)
+        this.#queue.putBack(callers)
+      }
     } catch (error) {
       this.#flights.fail(flight, error)
     }

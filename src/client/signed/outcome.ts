@@ -23,6 +23,8 @@ export interface NoAnswers {
   reason: string
   /** The ledger that took the batch, if the node names one. */
   seq: number | null
+  /** The validators' word for `not_executed`, unchecked. */
+  verdict?: unknown
 }
 
 export type Reply = Answers | NoAnswers
@@ -49,7 +51,7 @@ export function decodeAnswers(body: Uint8Array, count: number): Reply {
   }
 }
 
-export function readRefusal({ status = 'refused', code, reason, seq }: Refusal): NoAnswers {
+export function readRefusal({ status = 'refused', code, reason, seq, verdict }: Refusal): NoAnswers {
   const own = status === 'not_executed' || status === 'refused' ? status : 'unknown'
-  return { status: own, code, reason, seq: Number.isSafeInteger(seq) ? (seq as number) : null }
+  return { status: own, code, reason, seq: Number.isSafeInteger(seq) ? (seq as number) : null, verdict }
 }

@@ -1,10 +1,11 @@
 import type { Calls } from '../calls/calls.js'
 import { LINES } from '../calls/line.js'
-import { HotPocketClientError } from '../errors.js'
+import { HotPocketClientError, isUncertain } from '../errors.js'
 import type { KeyPair } from '../keys.js'
 import type { Settings } from '../options.js'
 import { type Ending, Waiters } from '../waiting.js'
 import { BatchMaker, type Executed, type SignedBatch } from './batch.js'
+import { Doubts } from './doubts.js'
 import type { Reply } from './outcome.js'
 import type { Outgoing } from './request-queue.js'
 import { Terms } from './terms.js'
@@ -19,7 +20,10 @@ const OPEN_MAX = 128
 
 /** Signs a QuorumClient's request once, and gives it to every node. No single node can then drop or deny it. */
 export class QuorumSigner {
+  readonly doubts: Doubts
   readonly #maker: BatchMaker
+  /** The batch of each call that has sent one. */
+  readonly #sent = new WeakMap<Ending, SignedBatch>()
   /** Requests leave in the order of their calls, although signing may take any time. */
   #last: Promise<unknown> = Promise.resolve()
   readonly #open = new Set<Ending>()
@@ -28,9 +32,11 @@ export class QuorumSigner {
   constructor(
     keyPair: KeyPair,
     private readonly settings: Settings,
-    private readonly agree: number
+    private readonly agree: number,
+    ask: (ticket: string, ending: Ending) => Promise<unknown>
   ) {
     this.#maker = new BatchMaker(keyPair, settings)
+    this.doubts = new Doubts((batch, ending) => ask(batch.ticketOf(0), ending))
   }
 
   get knowsNetwork(): boolean {
@@ -39,21 +45,21 @@ export class QuorumSigner {
 
   /** Returns each node's outcome, or null if the request is to go unsigned. */
   submit(
-    request: Pick<Outgoing, 'payload' | 'lifeMs' | 'wantsReceipt'>,
+    request: Pick<Outgoing, 'payload' | 'lifeMs' | 'wantsReceipt' | 'onTicket'>,
     witnesses: { client: object }[],
     ending: Ending
   ): Promise<Executed>[] | null {
     const { sign } = this.settings
-    if (sign === false && !request.wantsReceipt) return null
+    const mustSign = sign === true || request.wantsReceipt || request.onTicket !== undefined
+    if (sign === false && !mustSign) return null
     const carriers = this.#findCarriers(witnesses)
     if (carriers.length < this.agree) {
-      if (sign !== true && !request.wantsReceipt) return null
+      if (!mustSign) return null
       throw new HotPocketClientError(
         'unsupported',
         `fewer than ${this.agree} nodes of one network take signed requests`
       )
     }
-    const mustSign = sign === true || request.wantsReceipt
     if (!mustSign && carriers.every(({ terms }) => terms.takesOnlyUnsigned(request.payload))) return null
     const signed = this.#last.then(async () => {
       await this.#takeRoom(ending)
@@ -63,11 +69,32 @@ export class QuorumSigner {
       const { payload, lifeMs, wantsReceipt } = request
       const wantsReceipts = wantsReceipt || this.knowsNetwork
       const batch = this.#maker.make({ network, nodeMs, lifeMs, isRaw: false, wantsReceipts, messages: [payload] })
-      await this.#maker.sign(batch)
+      await this.#maker.sign(batch, request.onTicket)
+      ending.throwIfAborted()
+      this.#sent.set(ending, batch)
       return batch
     })
     this.#last = signed.catch(() => {})
     return doubtRefusals(carriers.map((carrier) => signed.then((batch) => carry(batch, carrier, ending))))
+  }
+
+  /** Reads a ticket. `send` gives its batch to the nodes, and returns each node's outcome. */
+  resume(ticket: string, wantsReceipt: boolean) {
+    const { batch, index } = this.#maker.resume(ticket, wantsReceipt)
+    const send = (witnesses: { client: object }[], ending: Ending): Promise<Executed>[] => {
+      const carriers = this.#findCarriers(witnesses)
+      if (carriers.length >= this.agree) return carriers.map((carrier) => carry(batch, carrier, ending, index))
+      throw new HotPocketClientError('unknown_outcome', `fewer than ${this.agree} nodes take signed requests`)
+    }
+    return { batch, index, send }
+  }
+
+  /** Adds the ticket to an error that leaves the outcome of a call's request open. */
+  explain(error: unknown, ending: Ending): unknown {
+    const batch = this.#sent.get(ending)
+    if (batch === undefined || !isUncertain(error)) return error
+    this.doubts.add(batch)
+    return batch.withTicket(error, 0)
   }
 
   /** The largest group of nodes that take signed requests for one network. */
@@ -106,15 +133,15 @@ function doubtRefusals(outcomes: Promise<Executed>[]): Promise<Executed>[] {
   )
 }
 
-function carry(batch: SignedBatch, { calls, terms }: Carrier, ending: Ending): Promise<Executed> {
+function carry(batch: SignedBatch, { calls, terms }: Carrier, ending: Ending, index = 0): Promise<Executed> {
   return new Promise((resolve, reject) => {
     ending.throwIfAborted()
     const take = (reply: Reply): void => {
       const results = reply.status === 'answered' ? batch.check(reply) : reply
-      if (Array.isArray(results)) resolve(results[0] as Executed)
+      if (Array.isArray(results)) resolve(results[index] as Executed)
       else reject(batch.explain(results, calls.url))
     }
-    if (batch.content.length > terms.batchBytes) {
+    if (batch.bytes > terms.batchBytes) {
       return take({ status: 'refused', code: 'too_large', reason: 'it is too large', seq: null })
     }
     const cancel = batch.submit(calls, take, reject)

@@ -18,28 +18,33 @@ export interface Outgoing {
   sendUnsigned: (() => Promise<Executed>) | null
   /** True if it was made before all that wait. */
   goesFirst?: boolean
+  /** A request with this function shares no batch, so that its stored ticket can run no other request. */
+  onTicket?: ((ticket: string) => unknown) | undefined
 }
 
-export interface Ticket {
-  readonly request: Outgoing
+export interface Caller {
   /** False once the caller has stopped waiting. */
   isWanted: boolean
   resolve(result: Executed | Promise<Executed>): void
   reject(error: unknown): void
 }
 
+export interface Sender extends Caller {
+  readonly request: Outgoing
+}
+
 /** The requests that are not signed yet. They leave at the node's rate, since a signed request ages while it waits. */
 export class RequestQueue {
   bytes = 0
-  #tickets: Ticket[] = []
+  #callers: Sender[] = []
   #first = 0
   #rate: TokenBucket | null = null
   #turnMs = 0
 
   /** The oldest request that somebody still waits for. */
-  get head(): Ticket | undefined {
-    while (this.#tickets[this.#first]?.isWanted === false) this.shift()
-    return this.#tickets[this.#first]
+  get head(): Sender | undefined {
+    while (this.#callers[this.#first]?.isWanted === false) this.shift()
+    return this.#callers[this.#first]
   }
 
   /** How long the rate holds the head back. */
@@ -55,32 +60,40 @@ export class RequestQueue {
     this.#turnMs = 60_000 / perMinute
   }
 
-  push(ticket: Ticket): void {
-    if (ticket.request.goesFirst) this.#tickets.splice(this.#first, 0, ticket)
-    else this.#tickets.push(ticket)
-    this.bytes += ticket.request.payload.length
+  push(caller: Sender): void {
+    if (caller.request.goesFirst) this.#callers.splice(this.#first, 0, caller)
+    else this.#callers.push(caller)
+    this.bytes += caller.request.payload.length
   }
 
-  shift(): Ticket {
-    const ticket = this.#tickets[this.#first++] as Ticket
-    this.bytes -= ticket.request.payload.length
+  /** Returns callers to the head of the queue. */
+  putBack(callers: Sender[]): void {
+    this.#callers.splice(this.#first, 0, ...callers)
+    for (const { request } of callers) this.bytes += request.payload.length
+  }
+
+  shift(): Sender {
+    const caller = this.#callers[this.#first++] as Sender
+    this.bytes -= caller.request.payload.length
     // Shifting a long array would move all of it each time.
-    if (2 * this.#first >= this.#tickets.length) {
-      this.#tickets = this.#tickets.slice(this.#first)
+    if (2 * this.#first >= this.#callers.length) {
+      this.#callers = this.#callers.slice(this.#first)
       this.#first = 0
     }
-    return ticket
+    return caller
   }
 
   /** Takes the head, and as many of its followers as may share its signature. */
-  takeBatch(terms: Terms): Ticket[] {
+  takeBatch(terms: Terms): Sender[] {
     const taken = [this.shift()]
-    const { payload, isRaw, lifeMs, wantsReceipt } = (taken[0] as Ticket).request
-    const most = isRaw ? 1 : Math.min(terms.batchMessages, this.#rate?.left ?? terms.batchMessages)
+    const { payload, isRaw, lifeMs, wantsReceipt, onTicket } = (taken[0] as Sender).request
+    const most =
+      isRaw || onTicket !== undefined ? 1 : Math.min(terms.batchMessages, this.#rate?.left ?? terms.batchMessages)
     let room = Math.min(terms.batchBytes, SHARED_BYTES) - batchBytesOf(payload)
     while (taken.length < most) {
       const next = this.head?.request
-      if (next === undefined || next.isRaw || next.lifeMs !== lifeMs || next.wantsReceipt !== wantsReceipt) break
+      if (next === undefined || next.isRaw || next.onTicket !== undefined) break
+      if (next.lifeMs !== lifeMs || next.wantsReceipt !== wantsReceipt) break
       room -= REQUEST_BATCH.lengthBytes + next.payload.length
       if (room < 0) break
       taken.push(this.shift())

@@ -14,7 +14,15 @@ export interface RequestOptions extends CallOptions {
   lifeMs?: number
   /** With true, the call resolves with the answer and its receipt. This takes one more ledger. */
   receipt?: boolean
+  /**
+   * Gets the request's ticket, and is awaited before the request leaves. Store the ticket, to ask `outcome` after a
+   * crash. If this function fails, the request is not sent.
+   */
+  onTicket?: ((ticket: string) => unknown) | undefined
 }
+
+/** The options of `outcome`. */
+export type OutcomeOptions = Omit<RequestOptions, 'lifeMs' | 'onTicket'>
 
 /** What `request` resolves with if you pass `receipt: true`. */
 export interface WithReceipt<Answer> {
@@ -54,6 +62,11 @@ export function resultOf(executed: Executed, options: RequestOptions): unknown {
     if (receipt === undefined || !(error instanceof HotPocketClientError)) throw error
     throw new HotPocketClientError(error.code, error.message, { seq, receipt, cause: error.cause })
   }
+}
+
+/** What the call that made a ticket would have resolved with. */
+export function outcomeOf(executed: Executed, isRaw: boolean, options: OutcomeOptions): unknown {
+  return isRaw ? rawResultOf(executed, options) : resultOf(executed, options)
 }
 
 export function rawResultOf({ answer, seq = 0, receipt }: Executed, options: RequestOptions): RawAnswer {

@@ -50,9 +50,7 @@ export class LedgerProofs {
     const rest = plainOutputsRootOf(outputs)
     if (entry.header.result.outputsRoot !== record.rootWith(rest))
       throw new NoProofError(`ledger ${seq + 1} did not agree on these answers`)
-    const rule = quorumRuleOf(config)
-    const lineage = this.#lineages.get(rule) ?? (await this.#findLineage(genesis.config, rule))
-    this.#lineages.set(rule, lineage)
+    const lineage = await this.#lineageOf(genesis.config, config)
     return {
       seq,
       timeMs,
@@ -62,6 +60,21 @@ export class LedgerProofs {
       milestones: lineage.milestones,
       next: linkOf(entry, config)
     }
+  }
+
+  /** Proves that the validators of this config were put in force. @throws NoProofError, or LedgerStoreError for damage */
+  async proveValidators(config: ConsensusConfig): Promise<Pick<LedgerProof, 'genesis' | 'milestones'>> {
+    const genesis = this.#ledgers.getGenesis()
+    if (genesis === null) throw new NoProofError('this node has no genesis')
+    const { milestones } = await this.#lineageOf(genesis.config, config)
+    return { genesis: base64(encodeGenesis(genesis)), milestones }
+  }
+
+  async #lineageOf(first: ConsensusConfig, config: ConsensusConfig): Promise<Lineage> {
+    const rule = quorumRuleOf(config)
+    const lineage = this.#lineages.get(rule) ?? (await this.#findLineage(first, rule))
+    this.#lineages.set(rule, lineage)
+    return lineage
   }
 
   /** The shortest way to `rule` has no deploys or other changes that left the quorum alone, and nothing that was undone. */

@@ -6,6 +6,9 @@ import type { Answered, Outcome, Requests } from '../requests/types.js'
 import type { Call, CallService } from './calls.js'
 
 const WANTS_RECEIPTS = 1
+/** The batch is of another user than the connection, and that user's key follows it. */
+const NAMES_USER = 2
+const KEY_BYTES = 32
 /** The flags and the signature precede the batch. */
 const BATCH_AT = 65
 /** With its tag, id and kind, a call is this much larger than its batch. */
@@ -51,11 +54,14 @@ export class RequestCalls implements CallService {
     const problem = this.#count(call, body)
     if (problem !== null) return void this.#reply(call, { status: 'refused', ...problem })
     const own = new Uint8Array(body)
+    const end = endOfBatch(body)
+    const wantsReceipts = ((own[0] ?? 0) & WANTS_RECEIPTS) !== 0
     const submission = {
-      user: call.user,
-      content: own.subarray(BATCH_AT),
+      user: end < body.length ? body.toString('hex', end) : call.user,
+      content: own.subarray(BATCH_AT, end),
       signature: own.subarray(1, BATCH_AT),
-      wantsReceipts: own[0] === WANTS_RECEIPTS,
+      wantsReceipts,
+      wantsVerdict: wantsReceipts,
       origin: call.link.address,
       signal: call.signal
     }
@@ -65,10 +71,11 @@ export class RequestCalls implements CallService {
   /** Counts each request against the user's rate. Returns what is wrong with the call, if anything. */
   #count(call: Call, body: Buffer): { code: string; reason: string } | null {
     const flags = body[0] ?? 0
-    if (flags > WANTS_RECEIPTS) return { code: 'malformed', reason: `the flags ${flags} of a call are not known` }
+    if (flags > WANTS_RECEIPTS + NAMES_USER)
+      return { code: 'malformed', reason: `the flags ${flags} of a call are not known` }
     let count: number
     try {
-      count = decodeRequestBatch(body.subarray(BATCH_AT)).messages.length
+      count = decodeRequestBatch(body.subarray(BATCH_AT, endOfBatch(body))).messages.length
     } catch (error) {
       if (!(error instanceof CodecError)) throw error
       return { code: 'malformed', reason: error.message }
@@ -88,6 +95,8 @@ export class RequestCalls implements CallService {
     call.refuse(code, reason, { ...details, timeMs: this.terms().timeMs })
   }
 }
+
+const endOfBatch = (body: Buffer): number => Math.max(0, body.length - ((body[0] ?? 0) & NAMES_USER ? KEY_BYTES : 0))
 
 export function encodeAnswers({ seq, answers, proof, noProof }: Answered): Buffer {
   const json = proof === undefined && noProof === undefined ? '' : JSON.stringify({ proof, noProof })

@@ -1,3 +1,4 @@
+import type { Verdict } from '../../codec/receipts/verdict.js'
 import type { BatchProof, PublicKey, RequestAnswer } from '../../model/index.js'
 
 /** A batch of signed requests, as a front has received it. */
@@ -7,6 +8,8 @@ export interface Submission {
   content: Uint8Array
   signature: Uint8Array
   wantsReceipts: boolean
+  /** The outcome "not executed" is to come with the signatures of validators. */
+  wantsVerdict?: boolean
   /** The address that the batch came from. The node shares its room fairly among origins. */
   origin: string
   /** The node made the user's key for this batch. The one-time users of an origin have one user's share of a proposal. */
@@ -33,6 +36,8 @@ export interface NotExecuted {
   code: 'expired' | 'void' | 'failed'
   reason: string
   seq?: number
+  /** Only if it was wanted, and enough validators have signed. */
+  verdict?: Verdict
 }
 
 /** This node did not take the batch. That says nothing of other nodes. */

@@ -2,7 +2,8 @@ import { isDeepStrictEqual } from 'node:util'
 import { Calls } from '../../../src/client/calls/calls.js'
 import { HotPocketClientError } from '../../../src/client/errors.js'
 import { readNotice } from '../../../src/client/messages.js'
-import { SignedBatch } from '../../../src/client/signed/batch.js'
+import { withDefaults } from '../../../src/client/options.js'
+import { BatchMaker, type BatchParts, type SignedBatch } from '../../../src/client/signed/batch.js'
 import { decodeAnswers, type Reply } from '../../../src/client/signed/outcome.js'
 import { Terms } from '../../../src/client/signed/terms.js'
 import type { WebSocketLike } from '../../../src/client/web-socket.js'
@@ -35,11 +36,14 @@ function openCalls(link: Partial<ProtocolLink>, submit: (submission: Submission)
   return new OpenCalls(link as ProtocolLink, [service], USER, TAG)
 }
 
+const makeBatch = (parts: BatchParts, sign: boolean) =>
+  new BatchMaker({ publicKey: USER, secretKey: new Uint8Array(64) }, withDefaults({ sign })).make(parts)
+
 /** A batch of the client, and the true reply to it with its proof. */
 async function answerBatch(): Promise<{ batch: SignedBatch; reply: Buffer; truth: unknown }> {
   const network = new PaperNetwork()
   const parts = { network: network.id, nodeMs: 0, lifeMs: 1, isRaw: false, wantsReceipts: true, messages: MESSAGES }
-  const batch = new SignedBatch(USER, parts, new Uint8Array(16), { recoveries: [] })
+  const batch = makeBatch(parts, false)
   const { content } = batch
   const input = { user: USER, content, untilSeq: 0, ...openBatch(USER, content, new Uint8Array(64)) }
   const { ledger, answers: record } = network.run([input])
@@ -139,9 +143,7 @@ export const callTargets = [
           `a batch may have ${batchMessages} messages`
         )
         const parts = { network, nodeMs, lifeMs: 1000, isRaw: false, wantsReceipts: false, messages: MESSAGES }
-        const { expiryMs } = decodeRequestBatch(
-          new SignedBatch(USER, parts, new Uint8Array(16), { recoveries: [] }).content
-        )
+        const { expiryMs } = decodeRequestBatch(makeBatch(parts, true).content)
         claim(expiryMs <= Date.now() + 1000, 'a node has made a request live longer')
         return 'terms'
       }

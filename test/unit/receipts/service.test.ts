@@ -51,8 +51,8 @@ class Node {
       executions: { outputs: async (seq: number) => this.ownOutputs.get(seq) ?? null },
       putOutputs: async (seq: number, outputs: UserOutput[]) => void this.ownOutputs.set(seq, outputs)
     }
-    const handle = async (_name: string, _version: number, _limits: unknown, handler: Node['onPeerRequest']) => {
-      this.onPeerRequest = handler
+    const handle = async (name: string, _version: number, _limits: unknown, handler: Node['onPeerRequest']) => {
+      if (name === 'next-ledger') this.onPeerRequest = handler
     }
     return createSignedRequests({
       ledgers,
@@ -271,7 +271,7 @@ it('bounds the waiters of an origin, and frees the places of those who leave', a
   const leaving = Array.from({ length: WAITER_LIMITS.ofOrigin / 64 }, () => new AbortController())
   setMaxListeners(0, ...leaving.map(({ signal }) => signal))
   const outcomes = leaving.flatMap(({ signal }) => Array.from({ length: 64 }, () => node.submit(batch, { signal })))
-  expect(await Promise.race([node.submit(batch), 'open'])).toMatchObject({ status: 'refused', code: 'busy' })
+  expect(await node.submit(batch)).toMatchObject({ status: 'refused', code: 'busy' })
   expect(await isOpen(node.submit(batch, { origin: '198.51.100.1' }))).toBe(true)
   leaving[0]?.abort()
   expect(await outcomes[0]).toMatchObject({ status: 'unknown', code: 'cancelled' })

@@ -1,0 +1,61 @@
+import { type FileHandle, mkdtemp, open, readFile, writeFile } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { errorCodeOf, messageOf } from '../../base/thrown.js'
+import { decodeTicket } from '../../client/signed/ticket.js'
+import { CliError, usageError } from '../errors.js'
+
+/** A longer ticket goes into a file, because nobody could copy it. */
+const SHOWN_LENGTH = 2000
+
+/** The file of `client --ticket`, with one ticket in each line. */
+export class TicketFile {
+  private constructor(private readonly file: FileHandle) {}
+
+  /** A file that exists is refused: a script that starts again must not repeat a request whose outcome is open. */
+  static async create(path: string): Promise<TicketFile> {
+    try {
+      return new TicketFile(await open(path, 'wx', 0o600))
+    } catch (error) {
+      const exists = `${path} exists: learn what became of its requests with --outcome, and then remove it`
+      const reason = errorCodeOf(error) === 'EEXIST' ? exists : `${path} cannot be written: ${messageOf(error)}`
+      throw new CliError(`nothing was sent, because ${reason}`)
+    }
+  }
+
+  readonly add = async (ticket: string): Promise<void> => {
+    await this.file.appendFile(`${ticket}\n`)
+    await this.file.datasync()
+  }
+
+  close(): Promise<void> {
+    return this.file.close()
+  }
+}
+
+/** @param given a ticket, or the path of a file of tickets */
+export async function readTickets(given: string): Promise<string[]> {
+  const text = given.trim().startsWith('hpticket')
+    ? given
+    : await readFile(given, 'utf8').catch((error: unknown) => {
+        throw usageError(`--outcome takes a ticket or a file of tickets: ${messageOf(error)}`)
+      })
+  const tickets = text.match(/\S+/g) ?? []
+  if (tickets.length === 0) throw new CliError(`${given} holds no ticket, so no request was sent`)
+  try {
+    for (const ticket of tickets) decodeTicket(ticket)
+  } catch (error) {
+    throw usageError(messageOf(error))
+  }
+  return tickets
+}
+
+/** Says how to learn the outcome of a ticket's request. */
+export async function adviseOn(ticket: string): Promise<string> {
+  let word = ticket
+  if (ticket.length > SHOWN_LENGTH) {
+    word = join(await mkdtemp(join(tmpdir(), 'hp-ticket-')), 'ticket')
+    await writeFile(word, `${ticket}\n`, { mode: 0o600 })
+  }
+  return `do not repeat it, but learn its outcome with --outcome ${word}`
+}

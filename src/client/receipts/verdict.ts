@@ -1,0 +1,42 @@
+/** Checks the validators' word that a batch had no effect. protocols/outcomes.md has the argument. */
+import { bytesToHex, hexToBytes } from '@noble/hashes/utils.js'
+import { signedBytesOf } from '../../codec/receipts/verdict.js'
+import { scanRequestBatch } from '../../codec/request-batch.js'
+import { quorumOf, safeFaults } from '../../consensus/quorum.js'
+import { parseNetworkId } from '../../model/network-id.js'
+import { ReceiptError } from './error.js'
+import { isSignedBy, proveValidators } from './ledgers.js'
+import { taggedHash } from './messages.js'
+import { fromBase64, parseVerdict } from './parse.js'
+import { findWeakestSigners } from './trust.js'
+import { checkSigners, recoveryOption, type VerifyOptions } from './verify.js'
+
+/** @throws ReceiptError unless an honest validator must be among the signers */
+export function checkVerdict(
+  verdict: unknown,
+  { user, content }: { user: string; content: Uint8Array },
+  options: Omit<VerifyOptions, 'expect'>
+): void {
+  const trusted = parseNetworkId(options.network)
+  const { networkId, expiryMs } = scanRequestBatch(content)
+  if (trusted?.bare !== networkId) throw new ReceiptError('other_network', 'the request is signed for another network')
+  const recoveries = (options.recoveries ?? []).map(recoveryOption)
+  const { signatures, ...lineage } = parseVerdict(verdict)
+  const hashes = recoveries.map(({ hash }) => hash)
+  const { config, recovery, steps } = proveValidators(lineage, networkId, hashes)
+  if (recoveries.some(({ seq }) => recovery === null || seq > recovery.seq))
+    throw new ReceiptError('abandoned', 'it comes from the ledgers that a recovery abandoned')
+  const { unl, threshold, recoveredAt } = config
+  const id = bytesToHex(taggedHash('hp-p2p/request-id/1', hexToBytes(user), content))
+  const bytes = signedBytesOf(networkId, { id, expiryMs, recoveredAt })
+  const signers = unl.filter((key, index) => {
+    const signature = signatures[index] ?? ''
+    return signature !== '' && isSignedBy(key, bytes, fromBase64(signature, 'signatures', 64))
+  })
+  const needed = Math.max(0, safeFaults(unl.length, quorumOf(unl.length, threshold))) + 1
+  if (signers.length < needed)
+    throw new ReceiptError('unsigned', `${signers.length} validators have signed it, but ${needed} are needed`)
+  findWeakestSigners([...steps, { seq: Number.POSITIVE_INFINITY, signers }], trusted.named)
+  if (options.validators !== undefined)
+    checkSigners(signers, new Set(options.validators.map((key) => key.toLowerCase())))
+}

@@ -1,0 +1,50 @@
+/** A ticket holds a signed batch, so that anybody can ask for its outcome later. See protocols/outcomes.md. */
+import { bytesToHex, concatBytes, hexToBytes } from '@noble/hashes/utils.js'
+import { toBase64 } from '../../codec/receipts/receipt.js'
+import { decodeRequestBatch, type RequestBatch } from '../../codec/request-batch.js'
+import { fromBase64 } from '../receipts/parse.js'
+
+const PREFIX = 'hpticket1_'
+const AT = { signature: 32, index: 96, content: 98 }
+/** The Python client gives this index to the ticket of `request_many`. */
+const ALL = 0xffff
+
+export interface Ticket {
+  user: string
+  signature: Uint8Array
+  /** Which request of the batch is meant. */
+  index: number
+  content: Uint8Array
+}
+
+export function encodeTicket({ user, signature, index, content }: Ticket): string {
+  const base64 = toBase64(concatBytes(hexToBytes(user), signature, Uint8Array.of(index >> 8, index), content))
+  return PREFIX + base64.replaceAll('+', '-').replaceAll('/', '_').replaceAll('=', '')
+}
+
+/** @throws TypeError */
+export function decodeTicket(text: unknown): Ticket & { batch: RequestBatch } {
+  const word = typeof text === 'string' ? text.trim() : ''
+  if (!word.startsWith(PREFIX)) throw new TypeError(`this is no ticket: a ticket begins with ${PREFIX}`)
+  const ticket = tryDecode(word.slice(PREFIX.length).replaceAll('-', '+').replaceAll('_', '/'))
+  if (ticket?.index === ALL) throw new TypeError('this ticket is of `request_many`: give it to the Python client')
+  if (ticket === null || ticket.index >= ticket.batch.messages.length)
+    throw new TypeError('the ticket is damaged or cut short: give the whole word')
+  return ticket
+}
+
+function tryDecode(base64: string): (Ticket & { batch: RequestBatch }) | null {
+  try {
+    const bytes = fromBase64(base64.padEnd(4 * Math.ceil(base64.length / 4), '='), 'ticket')
+    const content = bytes.subarray(AT.content)
+    return {
+      user: bytesToHex(bytes.subarray(0, AT.signature)),
+      signature: bytes.subarray(AT.signature, AT.index),
+      index: new DataView(bytes.buffer).getUint16(AT.index),
+      content,
+      batch: decodeRequestBatch(content)
+    }
+  } catch {
+    return null
+  }
+}

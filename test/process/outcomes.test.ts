@@ -1,0 +1,94 @@
+// Slow: it halts a network for the ten seconds that a read waits, and restarts its nodes.
+import { execFile } from 'node:child_process'
+import { readFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { promisify } from 'node:util'
+import { expect, it, onTestFinished } from 'vitest'
+import { type ClientOptions, HotPocketClient } from '../../src/client/node.js'
+import { runCli } from '../helpers/cli.js'
+import { startCounters } from '../helpers/counter-cluster.js'
+import { NEEDS_PYTHON } from '../helpers/needs.js'
+
+const SLOW = { timeoutMs: 200_000 }
+const fileOf = (path: string) => new URL(path, import.meta.url).pathname
+
+const cluster = await startCounters({ nodes: 2, observers: 1 })
+const [first, second, observer] = [cluster.node(0), cluster.node(1), cluster.node(2)]
+const network = (await first.waitFor('its status', () => true)).networkId as string
+const shell = (...args: string[]) => runCli(['client', observer.userUrl, '--network', network, ...args])
+const askInShell = (ticket: string) => shell('--timeout', '100', '--outcome', ticket)
+
+async function connect(url: string, options: ClientOptions = { network }): Promise<HotPocketClient> {
+  const client = await HotPocketClient.connect(url, options)
+  client.on('error', () => {})
+  onTestFinished(() => client.close())
+  return client
+}
+
+async function runPython(...args: string[]): Promise<string[]> {
+  const env = { PYTHONPATH: fileOf('../../src/sdk'), PYTHONDONTWRITEBYTECODE: '1' }
+  const all = [fileOf('../fixtures/clients/doubting_user.py'), first.userUrl, ...args]
+  return (await promisify(execFile)('/usr/bin/python3', all, { env })).stdout.trim().split('\n')
+}
+
+/** The ticket of a request that was signed, but that no node has got. */
+async function signOnly(client: HotPocketClient, lifeMs: number): Promise<string> {
+  const onTicket = (ticket: string) => Promise.reject(ticket)
+  return await client.request<string>('add', { lifeMs, onTicket }).catch((ticket) => ticket)
+}
+
+it('requests that a halt leaves in doubt get their outcomes, and no read denies them', {
+  ...NEEDS_PYTHON,
+  timeout: 400_000
+}, async () => {
+  const client = await connect(first.userUrl)
+  expect(await client.request('add', SLOW)).toBe(1)
+  const file = join(cluster.dir, 'tickets')
+  process.kill(second.pid, 'SIGSTOP')
+  const [error, python, told, stored] = await Promise.all([
+    client.request('add', { timeoutMs: 1000, lifeMs: 200_000 }).catch(async ({ code, ticket }) => {
+      return { code, ticket, read: await client.read('get').catch((failure) => failure.code) }
+    }) as Promise<{ ticket: string }>,
+    runPython(),
+    shell('--timeout', '1', '--request', 'add'),
+    shell('--timeout', '1', '--request', 'add', '--ticket', file).then(() => shell('--timeout', '1', '--outcome', file))
+  ]).finally(() => process.kill(second.pid, 'SIGCONT'))
+  expect([error, python[1], told.code, stored.code]).toMatchObject([{ code: 'timeout', read: 'busy' }, 'busy', 1, 3])
+
+  // Each ticket goes to another kind of client, which has another key.
+  const heir = await connect(observer.userUrl)
+  const answers = await Promise.all([
+    runPython(error.ticket).then(([line]) => line),
+    askInShell(python[0] as string).then(({ stdout }) => stdout),
+    heir.outcome(/--outcome (\S+)/.exec(told.stderr)?.[1] ?? '', SLOW),
+    askInShell(file).then(({ stdout }) => stdout)
+  ])
+  expect(answers.map(Number).sort()).toEqual([2, 3, 4, 5])
+  expect(await client.read('get', SLOW)).toBeLessThanOrEqual(5)
+  const before = await readFile(file, 'utf8')
+  expect((await shell('--request', 'add', '--ticket', file)).stderr).toContain('nothing was sent')
+  expect([await readFile(file, 'utf8'), await client.request('get', SLOW)]).toEqual([before, 5])
+})
+
+it('validators sign that a request has expired or failed, and outcomes stay known an hour later', async () => {
+  const client = await connect(observer.userUrl)
+  const tickets: string[] = []
+  const onTicket = (ticket: string) => tickets.push(ticket)
+  const total = await client.request('add', { ...SLOW, onTicket })
+  const failure = await client.request('crash', { ...SLOW, onTicket }).catch(({ code }) => code)
+  expect(failure).toBeOneOf(['no_effect', 'contract_error'])
+  const [expired, unsent] = [await signOnly(client, 1), await signOnly(client, 240_000)]
+  await cluster.waitForSeq((await cluster.newestSeq()) + 2)
+  expect(await askInShell(expired)).toMatchObject({ code: 1, stderr: expect.stringContaining('had no effect') })
+
+  await client.close()
+  await cluster.stopAll()
+  for (const node of cluster.nodes)
+    node.nodeFlags = ['--import', 'data:text/javascript,const{now}=Date;Date.now=()=>now()+36e5']
+  await cluster.startAll()
+  await cluster.waitForSeq((await cluster.newestSeq()) + 3)
+  const heir = await connect(observer.userUrl)
+  const outcomes = [...tickets, unsent].map((ticket) => heir.outcome(ticket, SLOW).catch(({ code }) => code))
+  expect(await Promise.all(outcomes)).toEqual([total, failure, 'no_effect'])
+  expect(await heir.read('get', SLOW)).toBe(total)
+}, 400_000)
