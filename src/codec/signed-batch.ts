@@ -6,10 +6,17 @@ import { checkLength, hexToBytes, KEY_BYTES, SIGNATURE_BYTES } from './canonical
 import { scanRequestBatch } from './request-batch.js'
 
 const ID_DOMAIN = 'hp-p2p/request-id/1'
+const CLAIM_DOMAIN = 'hp-p2p/request-claim/1'
 
 /** The id leaves the signature out, because a user can make many signatures of one batch. @throws CodecError */
 export function batchIdOf(user: PublicKey, content: Uint8Array): Hash {
   return taggedHash(ID_DOMAIN, hexToBytes(user, KEY_BYTES, 'user key'), content)
+}
+
+function claimOf(user: PublicKey, expiryMs: number): Hash {
+  const expiry = new DataView(new ArrayBuffer(8))
+  expiry.setBigUint64(0, BigInt(expiryMs))
+  return taggedHash(CLAIM_DOMAIN, hexToBytes(user, KEY_BYTES, 'user key'), new Uint8Array(expiry.buffer))
 }
 
 /** Reads what consensus needs from a batch. The signature is not verified here. @throws CodecError */
@@ -19,7 +26,8 @@ export function openBatch(
   signature: Uint8Array
 ): { id: Hash; batch: BatchSignature } {
   checkLength(signature, SIGNATURE_BYTES, 'request batch: signature')
-  const { networkId, expiryMs, nonce, count } = scanRequestBatch(content)
-  const batch = { signature, networkId, expiryMs, nonce: toHex(nonce), requests: count }
+  const { networkId, expiryMs, nonce, isSole, count } = scanRequestBatch(content)
+  const claim = isSole && { claim: claimOf(user, expiryMs) }
+  const batch = { signature, networkId, expiryMs, nonce: toHex(nonce), requests: count, ...claim }
   return { id: batchIdOf(user, content), batch }
 }

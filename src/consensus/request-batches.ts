@@ -4,7 +4,7 @@
  */
 import { REQUEST_BATCH } from '../codec/request-batch.js'
 import type { BatchSignature, Hash, LedgerInput, Proposal, PublicKey } from '../model/index.js'
-import { findTaken, isCrowded, type TakenLog } from './taken-log.js'
+import { findTaken, isCrowded, loggedIdOf, type TakenLog } from './taken-log.js'
 
 export type BatchInput = LedgerInput & { batch: BatchSignature }
 
@@ -26,8 +26,9 @@ export function isBatch<T extends Pick<LedgerInput, 'batch'>>(input: T): input i
 export function findObstacle(
   { networkId, taken }: Pick<Tip, 'networkId' | 'taken'>,
   timeMs: number,
-  { id, batch }: Pick<BatchInput, 'id' | 'batch'>
+  input: Pick<BatchInput, 'id' | 'batch'>
 ): BatchObstacle | null {
+  const [id, batch] = [loggedIdOf(input), input.batch]
   if (batch.networkId !== networkId) return 'other-network'
   if (batch.expiryMs < timeMs) return 'expired'
   if (batch.expiryMs > timeMs + REQUEST_BATCH.lifeMs) return 'premature'
@@ -51,7 +52,8 @@ function withoutObstacles<T extends BatchInput>(tip: Tip, timeMs: number, batche
 
 /**
  * Returns the ids of the candidate's batches that the ledger may take. Scarce room goes in turn to each proposal's own
- * and forwarded batches, so a crowd of keys at one node gets only that node's share.
+ * and forwarded batches, so a crowd of keys at one node gets only that node's share. Of the batches with one claim, only the
+ * first is admitted.
  */
 export function admitBatches(tip: Tip, timeMs: number, candidate: readonly Proposal[]): ReadonlySet<Hash> {
   const admitted = new Set<Hash>()
@@ -60,13 +62,16 @@ export function admitBatches(tip: Tip, timeMs: number, candidate: readonly Propo
     .flatMap((all) => [all.filter(({ untilSeq }) => untilSeq === 0), all.filter(({ untilSeq }) => untilSeq > 0)])
     .filter((lane) => lane.length > 0)
   if (lanes.length === 0) return admitted
+  const logged = new Set<Hash>()
   const room = roomForBatches(tip, timeMs)
   const first = tip.seq % lanes.length
   lanes = [...lanes.slice(first), ...lanes.slice(0, first)]
   for (let turn = 0; lanes.length > 0; turn++) {
     for (const lane of lanes) {
       if (admitted.size >= room) return admitted
-      admitted.add((lane[turn] as BatchInput).id)
+      const input = lane[turn] as BatchInput
+      if (!logged.has(loggedIdOf(input))) admitted.add(input.id)
+      logged.add(loggedIdOf(input))
     }
     lanes = lanes.filter((lane) => lane.length > turn + 1)
   }

@@ -34,6 +34,9 @@ export function takenLogAt(link: TakenLink | undefined): TakenLog {
   return { link, segments: [] }
 }
 
+/** What the log holds of a batch. Sole batches with one claim thus count as one batch. */
+export const loggedIdOf = ({ id, batch }: Pick<LedgerInput, 'id' | 'batch'>): Hash => batch?.claim ?? id
+
 /** The record that ledger `seq` adds after `before`, or null if it has no batches. */
 export function recordOf(
   before: TakenLink | undefined,
@@ -44,7 +47,7 @@ export function recordOf(
   let untilMs = before?.untilMs ?? 0
   for (const { id, batch } of inputs) {
     if (batch === undefined) continue
-    ids.push(id)
+    ids.push(loggedIdOf({ id, batch }))
     untilMs = Math.max(untilMs, batch.expiryMs)
   }
   return ids.length === 0 ? null : { seq, untilMs, ids, ...(before && { before }) }

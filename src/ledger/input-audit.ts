@@ -2,8 +2,8 @@ import { setImmediate as nextTurn } from 'node:timers/promises'
 import { isForged, LIMITS, REQUEST_BATCH } from '../codec/index.js'
 import { advanceNonces, isPremature, isStale, NO_NONCES } from '../consensus/nonces.js'
 import { type BatchObstacle, compareBatches, findObstacle, isBatch } from '../consensus/request-batches.js'
-import { advanceTaken, linkAfter, type TakenLog, takenLogAt } from '../consensus/taken-log.js'
-import type { ConsensusConfig, Ledger, LedgerInput } from '../model/index.js'
+import { advanceTaken, linkAfter, loggedIdOf, type TakenLog, takenLogAt } from '../consensus/taken-log.js'
+import type { ConsensusConfig, Hash, Ledger, LedgerInput } from '../model/index.js'
 import { WIRE, wireOf } from '../model/wire.js'
 
 /** A running node verifies its chain too, and must keep voting meanwhile. */
@@ -49,6 +49,7 @@ export class InputAudit {
 
   #findBatchProblem({ header, inputs }: Ledger, config: ConsensusConfig): string | null {
     const tip = { networkId: header.networkId, taken: this.#taken }
+    const logged = new Set<Hash>()
     let [requests, userRequests] = [0, 0]
     for (const [index, input] of inputs.entries()) {
       const before = inputs[index - 1]?.user === input.user ? inputs[index - 1] : undefined
@@ -60,7 +61,10 @@ export class InputAudit {
       if (requests > LIMITS.inputsPerLedger || userRequests > REQUEST_BATCH.userMessages)
         return 'it has too many requests'
       if (!isBatch(input)) continue
-      if (wireOf(config) < WIRE.requestBatches) return `batch ${input.id} needs wire version ${WIRE.requestBatches}`
+      const wire = input.batch.claim === undefined ? WIRE.requestBatches : WIRE.soleBatches
+      if (wireOf(config) < wire) return `batch ${input.id} needs wire version ${wire}`
+      if (logged.has(loggedIdOf(input))) return `batch ${input.id} has the claim of another batch in the ledger`
+      logged.add(loggedIdOf(input))
       const obstacle = findObstacle(tip, header.timeMs, input)
       if (obstacle !== null) return `batch ${input.id} ${OBSTACLES[obstacle]}`
     }

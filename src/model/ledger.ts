@@ -55,6 +55,8 @@ export interface BatchSignature {
   nonce: string
   /** The number of its messages. */
   requests: number
+  /** Only a sole batch has this. Ledgers take at most one batch with each claim. */
+  claim?: Hash
 }
 
 export interface LedgerInput {

@@ -7,6 +7,7 @@ import { WIRE } from './wire.js'
  */
 export function wireNeededBy({ result, slow, inputs }: Pick<Attestation, 'result'> & Partial<Proposal>): number {
   if (result.config?.fallback !== undefined) return WIRE.newest
+  if (inputs?.some(({ batch }) => batch?.claim !== undefined)) return WIRE.soleBatches
   if (slow !== undefined) return WIRE.slowValidators
   if (inputs?.some(({ batch }) => batch !== undefined)) return WIRE.requestBatches
   if (result.config?.recoveredAt !== undefined) return WIRE.recovery

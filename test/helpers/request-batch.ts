@@ -7,6 +7,7 @@ export interface BatchParts {
   networkId: Hash
   expiryMs: number
   nonce?: number
+  isSole?: boolean
   messages?: string[]
 }
 

@@ -140,6 +140,19 @@ describe('the http adapter', () => {
     }
     const read = await seenBy(await fetch(`${other}/`))
     expect(read).toMatchObject({ notes: 'onetwo', headers: { 'hp-readonly': '1' } })
+
+    // Each attempt has another boundary, and each node another Host.
+    const key = { 'Idempotency-Key': `${Math.floor(Date.now() / 1000)}-0123456789abcdef` }
+    const order = (url: string | undefined, item: string, more = {}) => {
+      const form = new FormData()
+      form.set('item', item)
+      return fetch(`${url}/notes`, { method: 'POST', body: form, headers: { ...key, ...more } })
+    }
+    const attempts = [...(await Promise.all([order(one, 'chair'), order(other, 'chair')])), await order(one, 'chair')]
+    for (const attempt of attempts) expect((await seenBy(attempt)).notes.match(/chair/g)).toHaveLength(1)
+    for (const changed of [await order(one, 'table'), await order(other, 'chair', { Authorization: 'Bearer other' })])
+      expect([changed.status, await changed.json()]).toMatchObject([422, { error: 'key_reused' }])
+    expect((await seenBy(await fetch(`${one}/`))).notes.match(/chair|table/g)).toEqual(['chair'])
   })
 
   it('has a remedy for a server that counts in memory', ONLY_LONG, async () => {

@@ -50,6 +50,12 @@ it('HTTP serves a plain contract, then a deployed project with its page, also at
   const totals = await Promise.all([first, second, first].map((node) => jsonOf(post(node, 'add 2', key))))
   expect(totals).toEqual([before + 2, before + 2, before + 2])
   expect((await post(second, 'nonsense')).status).toBe(422)
+  expect(await jsonOf(post(second, 'add 3', key))).toMatchObject({ error: 'key_reused' })
+  expect(await jsonOf(post(first, 'add 2', key, '?raw'))).toMatchObject({ error: 'key_reused' })
+  const contested = { 'Idempotency-Key': `${key['Idempotency-Key']}-contested` }
+  const rivals = await Promise.all([post(first, 'get', contested), post(second, 'get ', contested)])
+  const reasons = await Promise.all(rivals.map((response) => response.text()))
+  expect(reasons.filter((text) => text.includes('key_reused'))).toHaveLength(1)
 
   const { network, timeMs } = await jsonOf(call(second, '/v1/info'))
   const receipt = await jsonOf(post(second, 'add 2', key, '?receipt'))
@@ -63,7 +69,7 @@ it('HTTP serves a plain contract, then a deployed project with its page, also at
   const signed = await jsonOf(call(second, '/v1/request?receipt', { method: 'POST', body, headers }))
   expect(signed.answers).toMatchObject([{ kind: 'json', text: String(before + 3) }, { kind: 'error' }])
   expect(verifyReceipt(signed.receipts[1], { network }).user).toBe(signer.publicKey)
-  expect((await cluster.statuses())[1]?.http?.answeredByStatus).toMatchObject({ 422: 1 })
+  expect((await cluster.statuses())[1]?.http?.answeredByStatus).toMatchObject({ 422: rivals[1]?.ok ? 2 : 3 })
 
   const restartWith = async (keys: object) => {
     const file = join(second.dir, 'cfg/hp.cfg')

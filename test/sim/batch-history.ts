@@ -7,6 +7,8 @@ export class BatchHistory {
   readonly #taken = new Map<Hash, number>()
   /** What nodes have told of batches that no known ledger has: a ledger, or null for never. */
   readonly #told = new Map<Hash, number | null>()
+  /** The user and expiry of each sole batch that was taken. */
+  readonly #claims = new Set<string>()
   #newest = 0
 
   /** Takes the ledgers in order. @returns why this one must not be as it is, or null */
@@ -15,7 +17,11 @@ export class BatchHistory {
     for (const [index, { id, user, batch }] of inputs.entries()) {
       if (batch === undefined) continue
       const before = inputs[index - 1]
-      this.#taken.set(id, seq)
+      this.#taken.set(batch.claim ?? id, seq)
+      if (batch.claim !== undefined) {
+        if (this.#claims.has(`${user} ${batch.expiryMs}`)) return `ledger ${seq} has a second sole batch of one claim`
+        this.#claims.add(`${user} ${batch.expiryMs}`)
+      }
       if (batch.networkId !== networkId) return `ledger ${seq} has a batch of another network`
       if (batch.expiryMs < timeMs) return `ledger ${seq} has an expired batch`
       if (batch.expiryMs > timeMs + LIFE_MS) return `ledger ${seq} has a batch that lives too long`

@@ -95,7 +95,7 @@ async function createWithProgram(
 /** The agreed keys that a project chooses. Without unsigned inputs, users need signed requests from the first ledger on. */
 async function foundingKeysOf(project: string): Promise<object> {
   const { unsignedinputs } = await readContractJson(project)
-  return unsignedinputs === 'off' ? { unsignedinputs, wireversion: WIRE.requestBatches } : {}
+  return unsignedinputs === 'off' ? { unsignedinputs, wireversion: WIRE.newest } : {}
 }
 
 async function runNew(dir: string, options: NewOptions): Promise<void> {

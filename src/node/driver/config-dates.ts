@@ -1,7 +1,9 @@
+import { REQUEST_BATCH } from '../../codec/request-batch.js'
 import { quorumOf, safeFaults } from '../../consensus/quorum.js'
 import { decodeLinkRecord, type LedgerStore, LedgerStoreError } from '../../ledger/index.js'
 import type { ConsensusConfig, Hash, LedgerHeader } from '../../model/index.js'
 import { formatNetworkId, prefixOf } from '../../model/network-id.js'
+import { WIRE, wireOf } from '../../model/wire.js'
 
 /** All of a config that decides who can close a ledger. */
 export const quorumRuleOf = ({ unl, threshold, recoveredAt }: ConsensusConfig): string =>
@@ -11,6 +13,7 @@ export const quorumRuleOf = ({ unl, threshold, recoveredAt }: ConsensusConfig): 
 export class ConfigDates {
   #config: ConsensusConfig
   #validatorsSince = 0
+  #soleAfterMs = 0
 
   /** @param first the config of the genesis */
   constructor(first: ConsensusConfig) {
@@ -35,9 +38,19 @@ export class ConfigDates {
   }
 
   /** Takes the next ledger that changes the config. */
-  note({ seq }: Pick<LedgerHeader, 'seq' | 'timeMs'>, config: ConsensusConfig): void {
+  note({ seq, timeMs, taken }: Pick<LedgerHeader, 'seq' | 'timeMs' | 'taken'>, config: ConsensusConfig): void {
     if (quorumRuleOf(config) !== quorumRuleOf(this.#config)) this.#validatorsSince = seq
+    const bringsSoleBatches = wireOf(this.#config) < WIRE.soleBatches && wireOf(config) >= WIRE.soleBatches
+    if (bringsSoleBatches && taken !== undefined) this.#soleAfterMs = timeMs + REQUEST_BATCH.lifeMs
     this.#config = config
+  }
+
+  /**
+   * An unsigned HTTP request that expires after this time becomes a sole batch. One that expires earlier may have run
+   * as the batch that older releases make of it, so its repetition must be that batch too.
+   */
+  get soleAfterMs(): number {
+    return wireOf(this.#config) < WIRE.soleBatches ? Number.POSITIVE_INFINITY : this.#soleAfterMs
   }
 
   /** The id that names the network and its present validators. */

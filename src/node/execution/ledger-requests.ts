@@ -4,6 +4,7 @@ import { inputMessageOf, splitOutput } from '../../codec/index.js'
 import { formOf, NO_PAYLOAD, RAW_MARK } from '../../codec/receipts/answer-hashes.js'
 import { AnswersRecord, answerHashes } from '../../codec/receipts/answers-record.js'
 import { decodeRequestBatch } from '../../codec/request-batch.js'
+import { loggedIdOf } from '../../consensus/taken-log.js'
 import type { ExecutionUser } from '../../contract/index.js'
 import { taggedHash } from '../../crypto/index.js'
 import type { ConsensusConfig, Hash, Ledger, PublicKey, RequestAnswer, UserOutput } from '../../model/index.js'
@@ -20,6 +21,8 @@ export interface BatchPlace {
   user: PublicKey
   first: number
   count: number
+  /** What tells a sole batch from others with its claim. */
+  sole?: { id: Hash; nonce: string }
 }
 
 interface OpenedBatch extends BatchPlace {
@@ -141,7 +144,7 @@ function rawAnswerOf(output: Uint8Array, config: Interface): RequestAnswer | nul
 export class RecordedAnswers {
   readonly record: AnswersRecord
   readonly outputs: readonly UserOutput[]
-  /** By the batch's id. */
+  /** By the batch's id in the log. */
   readonly batches = new Map<Hash, BatchPlace>()
   readonly #config: Interface
   readonly #byUser: Map<PublicKey, BatchPlace[]>
@@ -161,7 +164,10 @@ export class RecordedAnswers {
     let first = 0
     for (const { id, user, batch } of ledger.inputs) {
       if (batch === undefined) this.#mixed.add(user)
-      else this.batches.set(id, { user, first, count: batch.requests })
+      else {
+        const sole = batch.claim !== undefined && { sole: { id, nonce: batch.nonce } }
+        this.batches.set(loggedIdOf({ id, batch }), { user, first, count: batch.requests, ...sole })
+      }
       first += batch?.requests ?? 0
     }
     this.record = record

@@ -67,6 +67,7 @@ export class Forwarding {
       proposes: () => this.#proposes,
       refusesSigned: () => wireOf(chain.agreed) < WIRE.signedInputs,
       refusesBatches: () => wireOf(chain.agreed) < WIRE.requestBatches,
+      refusesSole: () => wireOf(chain.agreed) < WIRE.soleBatches,
       refusesUnsigned: () => chain.agreed.signedOnly === true,
       fetch: (observer, hash, bytes) => this.#fetch(observer, hash, bytes),
       sourceOf: (observer) => this.#sourceOf(observer),

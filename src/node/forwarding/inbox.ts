@@ -45,6 +45,8 @@ export interface InboxOptions {
   refusesSigned?: () => boolean
   /** True while the wire version in force has no batches of requests. */
   refusesBatches?: () => boolean
+  /** True while the wire version in force has no sole batches. */
+  refusesSole?: () => boolean
   /** True if ledgers take only signed inputs. */
   refusesUnsigned?: () => boolean
   tip: () => LedgerTip
@@ -289,10 +291,12 @@ export class ForwardInbox {
 
   /** An input that ledgers leave out would call for new ledgers, and fill proposals, until its batch expires. */
   #reasonToRefuseInputs({ inputs }: ForwardedBatch): string | null {
-    const { tip, knownFrom, refusesSigned, refusesBatches, refusesUnsigned } = this.#options
+    const { tip, knownFrom, refusesSigned, refusesBatches, refusesSole, refusesUnsigned } = this.#options
     if (refusesSigned?.() && inputs.some(isSigned)) return 'signed inputs must wait until all validators are updated'
     if (inputs.some(isBatch)) {
       if (refusesBatches?.()) return 'signed requests must wait until all validators are updated'
+      if (refusesSole?.() && inputs.some(({ batch }) => batch?.claim !== undefined))
+        return 'sole batches must wait until all validators are updated'
       if (!knowsLiveBatches(tip())) return 'this validator does not know yet which signed requests were taken'
     }
     const areSigned = inputs.every((input) => isSigned(input) || isBatch(input))

@@ -11,6 +11,7 @@ import { createPageFallback } from '../../users/http/pages.js'
 import type { HttpFallback, HttpRoute, HttpService } from '../../users/http/types.js'
 import type { Requests } from '../../users/requests/types.js'
 import type { Programs } from '../deploy/programs.js'
+import type { Chain } from '../driver/chain.js'
 import type { UserInputs } from '../inputs/user-inputs.js'
 import { PageFiles } from './page-files.js'
 import { ProgramInForce, type ProgramParts } from './program-in-force.js'
@@ -18,6 +19,7 @@ import { createAdapterFallback } from './web-adapter.js'
 
 export interface HttpParts extends ProgramParts {
   networkId: Hash
+  chain: ProgramParts['chain'] & Pick<Chain, 'dates'>
   programs: Pick<Programs, 'use' | 'settingsOr'>
   users: Pick<UserInputs, 'inputBytes' | 'batches' | 'requestTerms'>
   requests: Requests
@@ -46,6 +48,7 @@ export function createHttpService(parts: HttpParts): HttpService {
     invitesOneTimeUsers: () => parts.programs.settingsOr(config.contract.settings).includes('onetimeusers=true'),
     readsFrames: () => program.readsFrames(),
     answerOfRead,
+    soleAfterMs: () => chain.dates.soleAfterMs,
     now: () => users.batches.nowMs
   }
   const calls = new HttpCalls(node)

@@ -30,6 +30,7 @@ import type { ApiNode } from '../../users/http/api/types.js'
 import { badRequest, HttpError } from '../../users/http/errors.js'
 import type { Exchange } from '../../users/http/exchange.js'
 import type { HttpFallback } from '../../users/http/types.js'
+import { essenceOf } from './essence.js'
 
 /** A reader waits some seconds for its server in each read. */
 const READS_FOR_A_START = 8
@@ -123,10 +124,9 @@ async function request(calls: Calls, exchange: Exchange): Promise<RequestAnswer 
   // The node's key would take the place of the application's, and so make another request.
   if (key === undefined && exchange.header('idempotency-key') !== undefined)
     return (await calls.request(exchange, message, { remedy: OWN_KEY_REMEDY })).answers[0] ?? null
-  const { answers } = await calls.request(exchange, message, key && { key }).catch((error: unknown) => {
-    if (!(error instanceof HttpError) || error.details.effect !== 'unknown') throw error
-    const reason = `${error.message}, and with the same Host and other headers, or it is a new request`
-    throw new HttpError(error.status, error.code, reason, error.details)
+  const { answers } = await calls.request(exchange, message, {
+    ...(key && { key }),
+    essence: essenceOf(readMessage(message))
   })
   return answers[0] ?? null
 }

@@ -3,7 +3,7 @@ import { Emitter } from '../../base/collections/index.js'
 import { addressGroupOf } from '../../base/rates/address.js'
 import { CodecError, openBatch, REQUEST_BATCH } from '../../codec/index.js'
 import { type BatchInput, findObstacle } from '../../consensus/request-batches.js'
-import { coversExpiry, findTaken, knowsLiveBatches, type TakenLog } from '../../consensus/taken-log.js'
+import { coversExpiry, findTaken, knowsLiveBatches, loggedIdOf, type TakenLog } from '../../consensus/taken-log.js'
 import type { Hash, Ledger, PublicKey } from '../../model/index.js'
 import type { PendingInputs } from '../../users/index.js'
 import { OriginShares } from './origin-shares.js'
@@ -33,10 +33,23 @@ export type BatchFate =
   /** A ledger whose record is not here may have taken it. */
   | { status: 'unknown' }
 
+/** Names an offered batch. */
+interface Offered {
+  /** Its id in the log, which for a sole batch is its claim. Fates and events then tell of any batch with that claim. */
+  id: Hash
+  /** What tells a sole batch from others with its claim. */
+  sole?: SoleBatch
+}
+
+export interface SoleBatch {
+  id: Hash
+  nonce: string
+}
+
 export type OfferVerdict =
   /** One of the three events will follow. A batch that is offered again while it waits is not queued twice. */
-  | { status: 'queued'; id: Hash }
-  | (Exclude<BatchFate, { status: 'open' }> & { id: Hash })
+  | ({ status: 'queued' } & Offered)
+  | (Exclude<BatchFate, { status: 'open' }> & Offered)
   | { status: 'refused'; code: RefusalCode; reason: string }
 
 /** Each queued batch ends with one of these. */
@@ -56,6 +69,8 @@ export interface BatchIntakeOptions {
   tip: { seq: number; timeMs: number }
   /** Whether the wire version in force has batches. */
   isSupported: () => boolean
+  /** One-time batches that expire after this time must be sole. Infinite while the wire version has no sole batches. */
+  soleAfterMs: () => number
   /** The largest input that this node takes. */
   inputBytes: () => number
   onQueued: () => void
@@ -72,6 +87,7 @@ export interface BatchPartners {
 interface Waiting {
   input: BatchInput
   origin: string
+  isOneTime: boolean
   /** The last ledger when it came. */
   sinceSeq: number
 }
@@ -118,7 +134,9 @@ export class BatchIntake {
       if (error instanceof CodecError) return refuse('malformed', error.message)
       throw error
     }
-    const { id, batch } = input
+    const { batch } = input
+    const id = loggedIdOf(input)
+    const offered = { id, ...(batch.claim !== undefined && { sole: { id: input.id, nonce: batch.nonce } }) }
     const { networkId } = this.#options
     if (batch.networkId !== networkId) {
       return refuse('other_network', `the batch is signed for the network ${batch.networkId}, and this is ${networkId}`)
@@ -131,8 +149,8 @@ export class BatchIntake {
     if (!this.#partners.proofs.isAuthentic(input)) {
       return refuse('bad_signature', `the signature does not match the user ${user} and these bytes`)
     }
-    if (isNew) return this.#queue(input, origin, isOneTime)
-    return fate.status === 'open' ? { status: 'queued', id } : { ...fate, id }
+    if (isNew) return this.#queue(input, origin, isOneTime) ?? { status: 'queued', ...offered }
+    return fate.status === 'open' ? { status: 'queued', ...offered } : { ...fate, ...offered }
   }
 
   /** Looks a batch up in the stored ledgers. The answer `expired` holds only if `expiryMs` is really the batch's. */
@@ -147,14 +165,17 @@ export class BatchIntake {
   /** Call this after the ledger's inputs, and those that a new config forbids, have left `PendingInputs`. */
   ledgerClosed({ header: { seq, timeMs }, inputs }: Ledger): void {
     this.#last = { seq, timeMs }
-    for (const { id } of inputs) if (this.#release(id)) this.events.emit('taken', { id, seq })
-    for (const [id, { input, sinceSeq }] of this.#waiting) {
-      const { expiryMs } = input.batch
+    for (const id of inputs.map(loggedIdOf)) if (this.#release(id)) this.events.emit('taken', { id, seq })
+    for (const [id, { input, isOneTime, sinceSeq }] of this.#waiting) {
+      const { expiryMs, claim } = input.batch
       if (expiryMs <= timeMs) {
         this.#release(id)
         this.events.emit('expired', { id })
-      } else if (!this.#options.pending.has(id)) this.#drop(id, 'the batch is larger than this node takes now')
-      else if (expiryMs > timeMs + REQUEST_BATCH.lifeMs && seq >= sinceSeq + PREMATURE_LEDGERS) {
+      } else if (!this.#options.pending.has(input.id)) this.#drop(id, 'the batch is larger than this node takes now')
+      else if (isOneTime && claim === undefined && expiryMs > this.#options.soleAfterMs()) {
+        // Other nodes make a sole batch of this request by now, and ledgers would take both.
+        this.#drop(id, 'the network was updated while the request waited')
+      } else if (expiryMs > timeMs + REQUEST_BATCH.lifeMs && seq >= sinceSeq + PREMATURE_LEDGERS) {
         this.#drop(id, `the batch expires more than ${REQUEST_BATCH.lifeMs} ms after the ledgers' time, ${timeMs}`)
       }
     }
@@ -162,7 +183,7 @@ export class BatchIntake {
 
   /** Reports the batches that a stop has taken out of `PendingInputs`. */
   reportDropped(reason: string): void {
-    for (const id of this.#waiting.keys()) if (!this.#options.pending.has(id)) this.#drop(id, reason)
+    for (const [id, { input }] of this.#waiting) if (!this.#options.pending.has(input.id)) this.#drop(id, reason)
   }
 
   #findRefusal(input: BatchInput, origin: string): OfferVerdict | null {
@@ -170,6 +191,8 @@ export class BatchIntake {
     const { taken } = this.#partners.driver.tip
     const { length } = input.content
     if (!isSupported()) return refuse('not_updated', 'signed requests must wait until all validators are updated')
+    if (input.batch.claim !== undefined && this.#options.soleAfterMs() === Number.POSITIVE_INFINITY)
+      return refuse('not_updated', 'sole batches must wait until all validators are updated')
     if (pending.isClosed) return refuse('stopping', 'the node is stopping: send the batch to another node')
     if (length > inputBytes()) return refuse('too_large', `a batch may have at most ${inputBytes()} bytes`)
     if (!knowsLiveBatches({ taken, timeMs: this.#last.timeMs })) {
@@ -185,15 +208,15 @@ export class BatchIntake {
       : refuse('busy', 'too many requests from this address wait at this node: wait for answers')
   }
 
-  #queue(input: BatchInput, origin: string, isOneTime: boolean): OfferVerdict {
+  #queue(input: BatchInput, origin: string, isOneTime: boolean): OfferVerdict | null {
     const { user, id, content, batch } = input
     const pending = { user, ordinal: 0, id, content, batch, ...(isOneTime && { account: origin }) }
     const verdict = this.#options.pending.addInput(pending, null)
     if (!verdict.taken) return refuse('busy', verdict.reason)
-    this.#waiting.set(id, { input, origin, sinceSeq: this.#last.seq })
+    this.#waiting.set(loggedIdOf(input), { input, origin, isOneTime, sinceSeq: this.#last.seq })
     this.#shares.count(origin, content.length, 1)
     this.#options.onQueued()
-    return { status: 'queued', id }
+    return null
   }
 
   #drop(id: Hash, reason: string): void {
@@ -206,7 +229,7 @@ export class BatchIntake {
     const waiting = this.#waiting.get(id)
     if (waiting === undefined) return false
     this.#waiting.delete(id)
-    this.#options.pending.drop(id)
+    this.#options.pending.drop(waiting.input.id)
     this.#shares.count(waiting.origin, waiting.input.content.length, -1)
     return true
   }

@@ -41,7 +41,7 @@ interface InputSink {
 export interface UserInputsOptions {
   config: NodeConfig
   networkId: Hash
-  chain: Pick<Chain, 'agreed'>
+  chain: Pick<Chain, 'agreed' | 'dates'>
   /** The last ledger at the start. */
   tip: ChainAtStart & { timeMs: number }
   log: Logger
@@ -77,6 +77,7 @@ export class UserInputs {
       log: options.log,
       pending: this.pending,
       isSupported: () => wireOf(options.chain.agreed) >= WIRE.requestBatches,
+      soleAfterMs: () => options.chain.dates.soleAfterMs,
       inputBytes: () => this.inputBytes,
       onQueued: () => this.#sink?.offer()
     })

@@ -11,7 +11,7 @@ import type { AnswerPath, Hash, LedgerProof, PublicKey } from '../../model/index
 import type { Answered, Outcome, Requests, Submission, Unknown } from '../../users/requests/types.js'
 import type { LedgerFollower } from '../driver/chain.js'
 import type { BatchPlace, RecordedAnswers } from '../execution/ledger-requests.js'
-import type { BatchIntake, OfferVerdict } from '../inputs/batch-intake.js'
+import type { BatchIntake, OfferVerdict, SoleBatch } from '../inputs/batch-intake.js'
 import { type LedgerProofs, NoProofError } from './ledger-proofs.js'
 import { answersMissing, type LedgerResult, type LedgerResults, type ResultListener } from './ledger-results.js'
 import type { NextLedger } from './next-ledger.js'
@@ -44,6 +44,7 @@ type Ran = Extract<LedgerResult, { status: 'ran' }>
 /** One submission, on its way from the queue through its ledger to its receipts. It does not hold the batch. */
 interface Waiter {
   id: Hash
+  sole: SoleBatch | undefined
   origin: string
   /** The receipts' ids derive from this. It is null if no receipts are wanted. */
   secret: Uint8Array | null
@@ -103,10 +104,10 @@ export class RequestService implements Requests, LedgerFollower {
     if (verdict.status === 'refused') return Promise.resolve(verdict)
     if (verdict.status === 'expired') return Promise.resolve(EXPIRED)
     if (verdict.status === 'unknown') return Promise.resolve(FORGOTTEN)
-    const { id } = verdict
+    const { id, sole } = verdict
     const isResend = verdict.status === 'taken' || this.#queued.has(id)
     const secret = wantsReceipts ? answerHashes.secret(Buffer.from(user, 'hex'), content) : null
-    const { waiter, outcome } = this.#admit({ id, origin, secret, isResend }, signal)
+    const { waiter, outcome } = this.#admit({ id, sole, origin, secret, isResend }, signal)
     if (signal.aborted) interrupt(waiter, 'cancelled', CANCELLED)
     else if (verdict.status === 'taken') this.#awaitResult(waiter, verdict.seq)
     else this.#awaitLedger(waiter)
@@ -203,11 +204,19 @@ export class RequestService implements Requests, LedgerFollower {
       waiter.end(answersMissing(seq))
       return
     }
+    if (place.sole?.nonce !== waiter.sole?.nonce) {
+      waiter.end(keyReused(seq))
+      return
+    }
     const answered: Answered = { status: 'answered', seq, answers: answers.answersOf(place) }
     if (isRaw(answers, place) && this.#endIfCopiedTooOften(waiter, answered, answers, place)) return
     const { secret } = waiter
     if (secret === null) {
       waiter.end(answered)
+      return
+    }
+    if (place.sole?.id !== waiter.sole?.id) {
+      waiter.end({ ...answered, noProof: 'it ran with other bytes, and only those get a receipt' })
       return
     }
     waiter.answered = answered
@@ -279,6 +288,12 @@ const CANCELLED = 'the wait was ended'
 const OVERDRAWN = 'this address has repeated too many requests that were already answered: try again soon'
 const TOO_MANY_COPIES =
   "the request took effect, but its batch is too large for each request to get the user's whole output: await each answer"
+
+const keyReused = (seq: number): Outcome => ({
+  status: 'refused',
+  code: 'key_reused',
+  reason: `a request with this key has run in ledger ${seq}, and this one differs from it and will never run: repeat that one unchanged for its answer, and use a new key only for a new request`
+})
 
 const bytesOf = ({ answers }: Answered): number =>
   answers.reduce((sum, answer) => sum + (answer?.payload.length ?? 0), 0)

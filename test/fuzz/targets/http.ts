@@ -51,6 +51,7 @@ async function openServer(faults: string[]): Promise<UserServer> {
       signedOnly: false,
       inputBytes: LIMITS.messageBytes
     }),
+    soleAfterMs: () => 0,
     invitesOneTimeUsers: () => false,
     readsFrames: async () => true,
     answerOfRead,

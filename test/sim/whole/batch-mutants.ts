@@ -1,8 +1,10 @@
+import { WIRE } from '../../../src/model/wire.js'
 import { AWAY, QUIET, type WholeMutant } from './mutant-profiles.js'
 import type { WholeProfile } from './profile.js'
 
 const SENDING: Partial<WholeProfile> = { ...QUIET, isHotPocket: false, batchEveryMs: 50, faultMs: 3000 }
 export const LYING: Partial<WholeProfile> = { ...SENDING, byzantine: 1 }
+export const RIVALS: Partial<WholeProfile> = { ...LYING, hasRivals: true, firstWire: WIRE.newest }
 /** One node is needed for each ledger, and loses its records again and again. */
 export const FORGETTING: Partial<WholeProfile> = {
   ...SENDING,
@@ -38,6 +40,8 @@ export const BATCH_MUTANTS: WholeMutant[] = [
     ['input-twice'],
     LYING
   ),
+  mutant('one ledger takes two with a claim', [RULES, '!logged.has(loggedIdOf(input))', 'true'], ['batch'], RIVALS),
+  mutant('the log forgets claims', [LOG, 'batch?.claim ?? id', 'id'], ['batch'], RIVALS),
   mutant('an expired batch is taken', [RULES, 'batch.expiryMs < timeMs', 'false'], ['batch'], LYING),
   mutant(
     'a batch may live for any time',

@@ -30,11 +30,11 @@ export class BatchOutcomes {
   }
 
   /** Half of the batches want receipts. */
-  await(node: WholeNode, { id, user, content, batch: { signature } }: BatchInput): void {
+  await(node: WholeNode, { id, user, content, batch: { signature, claim } }: BatchInput): void {
     const submission = { user, content, signature, wantsReceipts: id < '8', origin: 'origin' }
     node.run(() => {
       const outcome = node.node?.requests.submit({ ...submission, signal: new AbortController().signal })
-      void outcome?.then((end) => this.#hear(node, id, end))
+      void outcome?.then((end) => this.#hear(node, claim ?? id, end))
     })
   }
 

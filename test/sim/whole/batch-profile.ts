@@ -6,6 +6,8 @@ export interface BatchProfile {
   batchEveryMs: number
   /** Probability that the first node loses records of taken batches, for each 100 ms that it is down. */
   takenLossRate: number
+  /** Users send sole batches, and a rival with the same claim to another node. */
+  hasRivals?: boolean
 }
 
 export const NO_BATCHES: BatchProfile = { batchEveryMs: 0, takenLossRate: 0 }

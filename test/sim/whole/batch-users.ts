@@ -93,13 +93,13 @@ export class BatchUsers {
     })
   }
 
-  #sign(signer: Signer, networkId: Hash, expiryMs: number): BatchInput {
+  #sign(signer: Signer, networkId: Hash, expiryMs: number, isSole = false): BatchInput {
     const random = this.#random
     const nonce = Buffer.alloc(16)
     nonce.writeUInt32BE(random.between(0, 2 ** 30), 12)
     const isRaw = random.chance(0.5)
     const messages = Array.from({ length: isRaw ? 1 : random.between(1, 3) }, () => Buffer.from('add by batch'))
-    const content = encodeRequestBatch({ networkId, expiryMs, nonce, isRaw, messages })
+    const content = encodeRequestBatch({ networkId, expiryMs, nonce, isRaw, isSole, messages })
     const input = inputOf(signer.publicKey, content, signer.sign(content))
     if (networkId !== OTHER_NETWORK) this.#stage.checks.inputSent(input.id, input.user)
     return input
@@ -119,9 +119,21 @@ export class BatchUsers {
     const first = random.pick(nodes)
     const input = this.#signAt(first, random.pick(LIVES_MS))
     if (input === null) return
+    if (this.#stage.profile.hasRivals) this.#sendRivals(input.batch)
     this.#sent.push(input)
     this.#offer(first, input)
     clock.schedule(random.pick([1, 100, 2000]) * random.fraction(), () => this.#offer(random.pick(nodes), input))
+  }
+
+  #sendRivals({ networkId, expiryMs }: BatchInput['batch']): void {
+    const random = this.#random
+    const { nodes, clock } = this.#stage
+    const signer = random.pick(this.#signers)
+    for (const delayMs of [0, random.pick([0, 100, 2000]) * random.fraction()]) {
+      const rival = this.#sign(signer, networkId, expiryMs, true)
+      this.#sent.push(rival)
+      clock.schedule(delayMs, () => this.#offer(random.pick(nodes), rival))
+    }
   }
 
   #sendAgain(): void {

@@ -2,7 +2,7 @@ import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
 import { describe, expect, test } from 'vitest'
 import { importBundled, ROOT } from '../bundle.js'
-import { FORGETTING, LYING } from './batch-mutants.js'
+import { FORGETTING, LYING, RIVALS } from './batch-mutants.js'
 import type { WholeMark } from './marks.js'
 import { QUIET, type WholeMutant } from './mutant-profiles.js'
 
@@ -102,7 +102,8 @@ describe('whole nodes on simulated machines', () => {
 
   test.each([
     ['loses the records of taken batches', FORGETTING, 'taken batches fetched'],
-    ['repeats and falsifies batches', LYING, 'batch falsified by a liar']
+    ['repeats and falsifies batches', LYING, 'batch falsified by a liar'],
+    ['repeats sole batches that have rivals', RIVALS, 'batch repeated by a liar']
   ] as const)('each batch runs once although a validator %s', { timeout: 120_000 }, async (_, override, mark) => {
     for (let seed = 1; seed <= WHOLE_SEEDS_MAX; seed++) {
       const { violation, marks: reached } = await simulateWhole(program, seed, { override })

@@ -42,7 +42,7 @@ it.each([
   ['no message', BYTES.subarray(0, 74), 'no message'],
   ['a cut length', BYTES.subarray(0, -1), 'ends within message 2'],
   ['a length beyond its end', altered(74, 0xff), 'ends within message 1'],
-  ['an unknown flag', altered(73, 2), 'flags'],
+  ['an unknown flag', altered(73, 4), 'flags'],
   ['two raw messages', altered(73, 1), 'only one message'],
   ['an expiry that no number holds', altered(49, 1), 'expiry'],
   ['1,025 messages', Buffer.concat([BYTES, Buffer.alloc(4 * 1023)]), 'more than 1024']

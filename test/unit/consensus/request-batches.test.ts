@@ -14,6 +14,7 @@ import {
   takenLogAt
 } from '../../../src/consensus/taken-log.js'
 import type { ConsensusConfig, Ledger, LedgerInput } from '../../../src/model/index.js'
+import { wireNeededBy } from '../../../src/model/wire-needs.js'
 import { hashOf, makeConfig, makeProposal, TIP, typesOf, Validator } from './helpers.js'
 
 const CONFIG = makeConfig(4)
@@ -49,6 +50,13 @@ describe('a ledger', () => {
     const tip = advance(advance(TIP, 2000, batch('a')), 4999)
     const inputs = [batch('a'), batch('b'), batch('c', { networkId: hashOf('other') })]
     expect(idsOf(close(tip, 5000, [inputs]).inputs)).toEqual([hashOf('b')])
+  })
+
+  it('takes one of the batches with a claim, and no later ledger takes another', () => {
+    const [first, second, third] = ['1', '2', '3'].map((name) => batch(name, { user: 'u', claim: hashOf('claim') }))
+    const ledger = close(TIP, 2000, [[first!, second!], [third!], [second!]])
+    expect(ledger.inputs).toHaveLength(1)
+    expect(close(nextTip(TIP, ledger), 5000, [[first!, second!, third!]]).inputs).toEqual([])
   })
 
   it("runs a user's batches by nonce after the other inputs, however they came", () => {
@@ -164,6 +172,11 @@ describe('a validator', () => {
     const validator = new Validator(4, { tip, wireOf: () => 5 })
     validator.apply(...events)
     expect(validator.votes()).toEqual([])
+  })
+
+  it('needs wire version 7 for a proposal with a sole batch', () => {
+    const inputs = [batch('sole', { claim: hashOf('claim') })]
+    expect(wireNeededBy({ ...proposals[0]!, slow: [], inputs })).toBe(7)
   })
 
   it('attests the result of a ledger with batches, and closes no further ledger for it', () => {

@@ -29,6 +29,7 @@ afterEach(() => void vi.useRealTimers())
 class Entrance {
   tip = makeTip(10)
   isUpdated = true
+  soleAfterMs = 0
   readonly told: string[] = []
   readonly pending = new PendingInputs()
   readonly proofs = new UserProofs(NETWORK)
@@ -37,6 +38,7 @@ class Entrance {
     pending: this.pending,
     tip: this.tip,
     isSupported: () => this.isUpdated,
+    soleAfterMs: () => this.soleAfterMs,
     inputBytes: () => 200,
     onQueued: () => {},
     log
@@ -46,6 +48,7 @@ class Entrance {
     log,
     proposes: () => true,
     refusesBatches: () => !this.isUpdated,
+    refusesSole: () => this.soleAfterMs === Number.POSITIVE_INFINITY,
     refusesUnsigned: () => true,
     tip: () => this.tip,
     knownFrom: 0,
@@ -61,8 +64,8 @@ class Entrance {
     for (const name of ['taken', 'expired', 'dropped'] as const) this.intake.events.on(name, () => this.told.push(name))
   }
 
-  offer({ user, content, batch }: BatchInput) {
-    return this.intake.offer(user, content, batch.signature, '192.0.2.1')
+  offer({ user, content, batch }: BatchInput, isOneTime = false) {
+    return this.intake.offer(user, content, batch.signature, '192.0.2.1', isOneTime)
   }
 
   async forward(...batches: BatchInput[]): Promise<string> {
@@ -212,5 +215,34 @@ describe('a forwarded batch', () => {
     lacking.close(NOW, sign({ nonce: 1 }))
     lacking.loseRecords()
     expect([await old.forward(sign()), await lacking.forward(sign())]).toEqual(['refused', 'refused'])
+  })
+})
+
+describe('a sole batch', () => {
+  const [own, rival] = ['a', 'b'].map((text) => sign({ isSole: true, messages: [text] })) as [BatchInput, BatchInput]
+
+  it('waits no longer when a ledger takes another with its claim', () => {
+    const node = new Entrance()
+    expect([node.offer(own).status, node.offer(rival).status, node.pending.size]).toEqual(['queued', 'queued', 1])
+    node.close(NOW, rival)
+    expect([node.told, node.pending.size]).toEqual([['taken'], 0])
+    expect(node.offer(own)).toMatchObject({ status: 'taken', id: rival.batch.claim, sole: { id: own.id } })
+  })
+
+  it('is refused, also from an observer, before wire version 7', async () => {
+    const node = new Entrance()
+    expect(await node.forward(own)).not.toBe('refused')
+    node.soleAfterMs = Number.POSITIVE_INFINITY
+    expect([node.offer(own), await node.forward(rival)]).toMatchObject([{ code: 'not_updated' }, 'refused'])
+  })
+
+  it('replaces the one-time batch of a node that learns of the update late', () => {
+    const node = new Entrance()
+    node.soleAfterMs = Number.POSITIVE_INFINITY
+    const [early, late, signed] = [1000, 1001, 1002].map((lifeMs) => sign({ expiryMs: NOW + lifeMs }))
+    for (const input of [early!, late!, signed!]) node.offer(input, input !== signed)
+    node.soleAfterMs = NOW + 1000
+    node.close(NOW)
+    expect([early, late, signed].map((input) => node.pending.has(input!.id))).toEqual([true, false, true])
   })
 })

@@ -2,6 +2,7 @@ import { pino } from 'pino'
 import { expect, it } from 'vitest'
 import type { NodeConfig } from '../../../src/config/index.js'
 import type { ConsensusConfig, Ledger } from '../../../src/model/index.js'
+import { ConfigDates } from '../../../src/node/driver/config-dates.js'
 import { UserInputs } from '../../../src/node/inputs/user-inputs.js'
 import type { UserNotice, UserServer } from '../../../src/users/index.js'
 
@@ -9,7 +10,8 @@ const SELF = 'aa'.repeat(32)
 const USER = 'bb'.repeat(32)
 
 it('inputs that are too large for a new config are dropped, but for those that it or a later ledger may have', () => {
-  const chain = { agreed: { unl: [SELF], ledgerInputBytes: 1000 } as ConsensusConfig }
+  const agreed = { unl: [SELF], ledgerInputBytes: 1000 } as ConsensusConfig
+  const chain = { agreed, dates: new ConfigDates(agreed) }
   const userInputs = new UserInputs({
     tip: { seq: 0, timeMs: 0, nonces: new Map() },
     config: { keys: { publicKey: SELF }, users: { limits: { messageBytes: 1000 } } } as NodeConfig,

@@ -9,7 +9,7 @@ import { badRequest, HttpError } from '../errors.js'
 import type { Exchange } from '../exchange.js'
 import { afterOf } from './after.js'
 import { type Credentials, checkSignature } from './credentials.js'
-import { createRetryKey, type RetryKey, type SignedBatch, signOnce } from './one-time.js'
+import { createRetryKey, type RetryKey, type SignedBatch, signOnce, signSole } from './one-time.js'
 import { errorOfOutcome, errorOfRead } from './outcomes.js'
 import type { ApiNode } from './types.js'
 
@@ -25,6 +25,8 @@ export interface RequestOptions {
   wantsReceipts?: boolean
   /** Without it, the request is a new one. */
   key?: RetryKey
+  /** What two attempts must have in common, if their messages may differ. */
+  essence?: Uint8Array
   /** Set if the caller cannot repeat the request with the node's key. It says what to do instead. */
   remedy?: string
 }
@@ -54,11 +56,16 @@ export class HttpCalls {
     const most = inputBytes - REQUEST_BATCH.headBytes - REQUEST_BATCH.lengthBytes
     if (message.length > most)
       throw new HttpError(413, 'too_large', `a message may have at most ${most} bytes at this node: send less`)
-    const { isRaw = false, wantsReceipts = false, remedy, key = createRetryKey(now(), false) } = options
+    const { isRaw = false, wantsReceipts = false, essence, remedy, key = createRetryKey(now(), false) } = options
     if (remedy === undefined) exchange.setHeader('Idempotency-Key', key.text)
-    const repeat = remedy ?? `repeat it, here or at another node, with the header "Idempotency-Key: ${key.text}"`
+    const isSole = key.expiryMs > this.#node.soleAfterMs()
+    const alike =
+      isSole || essence === undefined ? '' : ', and with the same Host, headers and bytes, or it is a new request'
+    const repeat =
+      remedy ?? `repeat it, here or at another node, with the header "Idempotency-Key: ${key.text}"${alike}`
+    const sign = isSole ? signSole : signOnce
     return await exchange.shares.withPlace(exchange.address, 1, () =>
-      this.#submit(exchange, signOnce(networkId, key, message, isRaw), wantsReceipts, repeat)
+      this.#submit(exchange, sign(networkId, key, { message, isRaw, essence }), wantsReceipts, repeat)
     )
   }
 

@@ -9,6 +9,7 @@ import { badRequest } from '../errors.js'
 /** This leaves room for clocks that differ, within the longest life of a batch. */
 export const ONE_TIME_LIFE_MS = 120_000
 const KEY = /^(\d{10})-[\w-]{16,100}(\.line)?$/
+const NOTHING = new Uint8Array(0)
 
 export type SignedBatch = Pick<Submission, 'user' | 'content' | 'signature' | 'isOneTime'>
 
@@ -36,10 +37,37 @@ export function createRetryKey(nowMs: number, isLine: boolean): RetryKey {
   return parseRetryKey(`${seconds}-${randomBytes(16).toString('hex')}${isLine ? '.line' : ''}`)
 }
 
-export function signOnce(networkId: Hash, key: RetryKey, message: Uint8Array, isRaw: boolean): SignedBatch {
-  const nonce = new Uint8Array(REQUEST_BATCH.nonceBytes)
-  const content = encodeRequestBatch({ networkId, expiryMs: key.expiryMs, nonce, isRaw, messages: [message] })
-  const seed = createHash('sha256').update(`hp-p2p/one-time/1 ${key.text} `).update(content).digest()
+export interface OneTimeRequest {
+  message: Uint8Array
+  isRaw: boolean
+  /** What two attempts must have in common to be the same request. By default, that is the message. */
+  essence?: Uint8Array | undefined
+}
+
+const sha256 = (text: string, bytes: Uint8Array = NOTHING): Buffer =>
+  createHash('sha256').update(text).update(bytes).digest()
+
+function sign(seed: Uint8Array, content: Uint8Array): SignedBatch {
   const signer = new Signer(createKeyPair(seed))
   return { user: signer.publicKey, content, signature: signer.sign(content), isOneTime: true }
+}
+
+/** The user follows from the key alone, so ledgers take one batch of all that are made with it, whatever they hold. */
+export function signSole(networkId: Hash, key: RetryKey, request: OneTimeRequest): SignedBatch {
+  const { message, isRaw, essence = message } = request
+  const text = key.text.replace(/\.line$/, '')
+  const nonce = sha256(`hp-p2p/one-time-nonce/1 ${text} ${Number(isRaw)}`, essence).subarray(
+    0,
+    REQUEST_BATCH.nonceBytes
+  )
+  const { expiryMs } = key
+  const content = encodeRequestBatch({ networkId, expiryMs, nonce, isRaw, isSole: true, messages: [message] })
+  return sign(sha256(`hp-p2p/one-time/2 ${text}`), content)
+}
+
+/** Makes the batch that release 0.3 makes. With other bytes, the same key gives another user. */
+export function signOnce(networkId: Hash, key: RetryKey, { message, isRaw }: OneTimeRequest): SignedBatch {
+  const nonce = new Uint8Array(REQUEST_BATCH.nonceBytes)
+  const content = encodeRequestBatch({ networkId, expiryMs: key.expiryMs, nonce, isRaw, messages: [message] })
+  return sign(sha256(`hp-p2p/one-time/1 ${key.text} `, content), content)
 }

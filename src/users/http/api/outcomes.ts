@@ -10,7 +10,8 @@ const STATUS_OF_REFUSAL: Record<string, number> = {
   other_network: 400,
   expiry_too_far: 400,
   bad_signature: 401,
-  too_large: 413
+  too_large: 413,
+  key_reused: 422
 }
 const STATUS_OF_READ = { off: 501, busy: 503, unavailable: 503, failed: 502 }
 

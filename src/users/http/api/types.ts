@@ -28,6 +28,8 @@ export interface ApiNode {
   readsFrames(): Promise<boolean>
   /** Finds the answer in a read's output. */
   answerOfRead(output: Uint8Array): { kind: string; payload: Uint8Array }
+  /** An unsigned request that expires after this time becomes a sole batch. Infinite while the network has none. */
+  soleAfterMs(): number
   /** The likely time of the next ledger, from which expiries count, ms. */
   now(): number
 }

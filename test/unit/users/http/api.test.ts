@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest'
+import { openBatch } from '../../../../src/codec/index.js'
 import { decodeRequestBatch } from '../../../../src/codec/request-batch.js'
 import { createKeyPair, Signer, toHex, verifySignature } from '../../../../src/crypto/index.js'
 import type { AnswerKind } from '../../../../src/model/index.js'
@@ -35,8 +36,20 @@ describe('an unsigned request', () => {
     await second.ask('/v1/request', withKey(key, 'add 6'))
     const [original, repeated, other] = [...first.node.submitted, ...second.node.submitted]
     expect(batchOf(repeated!)).toBe(batchOf(original!))
-    expect(other!.user).not.toBe(original!.user)
+    const [one, another] = [original!, other!].map(
+      ({ user, content, signature }) => openBatch(user, content, signature).batch
+    )
+    expect([another!.claim, another!.nonce === one!.nonce]).toEqual([one!.claim ?? 'a claim', false])
     expect(faultOf(await first.ask('/v1/request', withKey('no-time-in-this-long-key')))).toBe('400 bad_request refused')
+  })
+
+  it('is the batch of release 0.3 while a node of that release may have made it', async () => {
+    const { ask, node } = await startHttp()
+    node.soleAfterMs = () => NOW_MS + 120_000
+    for (const seconds of [NOW_MS / 1000, NOW_MS / 1000 + 1])
+      await ask('/v1/request', withKey(`${seconds}-0123456789abcdef`))
+    expect(node.submitted.map(({ content }) => decodeRequestBatch(content).isSole)).toEqual([undefined, true])
+    expect(node.submitted[0]?.user).toBe('22ceee0a1e0fd217567fc8e2636e66bcc5c64a80e65b0d5aafec000f78fb6ff6')
   })
 
   it('is a line for a contract without a library, and keeps its form across a deploy', async () => {

@@ -39,6 +39,7 @@ export class FakeNode implements ApiNode {
   changedFacts: Partial<NetworkFacts> = {}
   answerOfRead = answerOfRead
   now = () => NOW_MS
+  soleAfterMs = () => 0
   decide = async ({ content }: Submission): Promise<Outcome> => {
     const answers = decodeRequestBatch(content).messages.map((payload) => ({ kind: 'text' as const, payload }))
     return { status: 'answered', seq: 7, answers }

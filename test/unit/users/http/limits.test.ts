@@ -38,6 +38,7 @@ describe('shares', () => {
       pending,
       tip: { seq: 0, timeMs: NOW_MS },
       isSupported: () => true,
+      soleAfterMs: () => 0,
       inputBytes: () => 65_536,
       onQueued: () => {},
       log: pino({ level: 'silent' })
