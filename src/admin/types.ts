@@ -11,6 +11,8 @@ export interface NodeId {
   peerId: string
   /** Null before the first ledger is known. */
   networkId: Hash | null
+  /** The id to publish, which names the present validators too. Nodes of release 0.3 do not send it. */
+  fullNetworkId?: string
   contractId: string
   /** Multiaddrs with the peer id, to hand to others. */
   multiaddrs: string[]
@@ -79,6 +81,8 @@ export interface NodeStatus {
   publicKey: PublicKey
   peerId: string
   networkId: Hash | null
+  /** The id to publish, which names the present validators too. Nodes of release 0.3 do not send it. */
+  fullNetworkId?: string
   contractId: string
   role: NodeRole
   /** Hash of the last closed ledger. */

@@ -77,6 +77,11 @@ it('gives each resend the same answers, with receipts that hold across a change 
 
   for (const { dir } of [first, second]) expect((await runCli(['unl', 'add', dir, observer.publicKey])).code).toBe(0)
   await observer.waitFor('its place in the UNL', ({ role }) => role === 'validator')
+  const fullId = /^network id +(\S+)$/m.exec((await runCli(['status', observer.dir])).stdout)?.[1] as string
+  const prefixes = cluster.nodes.map(({ publicKey }) => publicKey.slice(0, 24)).sort()
+  expect(fullId).toMatch(new RegExp(`^${network}-[1-9]\\d*-3-${prefixes.join('-')}$`))
+  const asked = await runCli(['client', second.userUrl, '--network', fullId, '--request', 'get'])
+  expect([asked.code, asked.stdout]).toEqual([0, '7\n'])
   const late = batchOf('get')
   const lateReply = await send(observer, late)
   expect(prove(late, lateReply)).toMatchObject([{ answer: { payload: '7' }, validators: { length: 3 } }])
@@ -87,6 +92,11 @@ it('gives each resend the same answers, with receipts that hold across a change 
   writeFileSync(file, JSON.stringify([...reply.receipts, ...lateReply.receipts]))
   const verified = await runCli(['verify', file, '--network', network])
   expect([verified.code, verified.stdout.match(/^Proven/gm)?.length]).toEqual([0, 3])
+  expect(verified.stdout).toMatch(/rests on +2 keys.*Ask the operators for the full id/s)
+  // A stopped node finds the same id in its milestones. It refuses what only the first two validators have signed.
+  expect(JSON.parse((await runCli(['id', first.dir, '--json'])).stdout).fullNetworkId).toBe(fullId)
+  expect((await runCli(['verify', file, '--network', fullId])).stderr).toMatch(/receipt 1 of 3 .* before their time/)
+  expect(verifyReceipt(lateReply.receipts[0], { network: fullId }).restsOn).toHaveLength(3)
   expect((await runCli(['ledger', 'verify', first.dir])).code).toBe(0)
   const replayed = await runCli(['replay', first.dir, '--from', `${reply.seq}`, '--to', `${reply.seq}`, '--json'])
   expect(JSON.parse(replayed.stdout)).toMatchObject({ ok: true, counts: { same: 1 } })

@@ -66,7 +66,7 @@ async function runInvite(dirs: string[], options: InviteOptions): Promise<void> 
   for (const dir of dirs) await requireContractDir(dir)
   if (options.revoke) return await revoke(dirs, options)
   const status = await adminRequest(dirs[0] as string, '/v1/status')
-  const { networkId, publicKey: inviter, quorum } = status
+  const { networkId, fullNetworkId, publicKey: inviter, quorum } = status
   if (networkId === null) throw new CliError('the node is still starting: try again')
   const addresses = chooseAddresses(status, options.address)
   const expiresMs = Date.now() + options.expires
@@ -74,7 +74,8 @@ async function runInvite(dirs: string[], options: InviteOptions): Promise<void> 
   await approveOn(dirs, invitation)
   const line = formatInvitation(invitation)
   const approvalsMissing = Math.max(0, quorum.needed - dirs.length)
-  if (options.json) return printValue({ invitation: line, networkId, addresses, expiresMs, approvalsMissing })
+  if (options.json)
+    return printValue({ invitation: line, networkId, fullNetworkId, addresses, expiresMs, approvalsMissing })
   printLine(line)
   printNote(`\nThis line admits one validator, until ${formatTime(expiresMs)}. Keep it secret.`)
   printNote(`It leads to ${addresses.join(', ')}; use --address for another address.`)
@@ -83,6 +84,9 @@ async function runInvite(dirs: string[], options: InviteOptions): Promise<void> 
     printNote(
       `That works only within ${scope}. For a node elsewhere, invite again with --address <public host>:<port>.`
     )
+  printNote(
+    `The network's id is ${fullNetworkId ?? networkId}\nIt changes when the new validator is admitted: then give your users the one that \`hp-p2p status\` shows.`
+  )
   // The line names no recovery, because the new operator must accept each one knowingly.
   const flags = (await readRecoveries(dirs[0] as string)).map((hash) => ` --recovery ${hash}`).join('')
   printNote(`On the new machine: hp-p2p join <new dir> <line>${flags}`)

@@ -3,6 +3,7 @@ import { AdminError, adminRequest, answerProbe, type Finding, type NodeStatus } 
 import { formatCount } from '../../base/format.js'
 import { loadConfig } from '../../config/index.js'
 import type { NodeNames } from '../../config/names.js'
+import { bareIdOf } from '../../model/network-id.js'
 import { describeUndone } from '../deploy/undone.js'
 import { identify } from '../operator/identity.js'
 import { findNetworkId } from '../operator/network-id.js'
@@ -24,14 +25,15 @@ async function runId(dir: string, options: JsonOption): Promise<void> {
   await requireContractDir(dir)
   const id = await orOffline(adminRequest(dir, '/v1/id'), async () => {
     const config = await loadConfig(dir, { checkFiles: false })
-    return { ...identify(config), networkId: await findNetworkId(config) }
+    const fullNetworkId = await findNetworkId(config)
+    return { ...identify(config), networkId: bareIdOf(fullNetworkId), fullNetworkId }
   })
   if (options.json) return printValue(id)
   printFields([
     ['public key', id.publicKey],
     ['peer id', id.peerId],
     ['multiaddrs', id.multiaddrs],
-    ['network id', id.networkId ?? '-'],
+    ['network id', id.fullNetworkId ?? id.networkId ?? '-'],
     ['contract id', id.contractId]
   ])
 }
@@ -87,7 +89,7 @@ function formatStatus(status: NodeStatus, names: NodeNames): string {
     ['for users', status.userUrls],
     ['for peers', status.addresses],
     ['public key', status.publicKey],
-    ['network id', status.networkId ?? '-'],
+    ['network id', status.fullNetworkId ?? status.networkId ?? '-'],
     ['contract id', status.contractId],
     ['version', `${status.version}, up ${formatSeconds(status.uptimeS)}`],
     ['warnings', status.warnings]

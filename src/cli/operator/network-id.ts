@@ -2,6 +2,7 @@ import { exists } from '../../base/files.js'
 import { networkIdOf } from '../../codec/index.js'
 import { contractPaths, type NodeConfig } from '../../config/index.js'
 import type { Hash } from '../../model/index.js'
+import { ConfigDates } from '../../node/driver/config-dates.js'
 import { createGenesis } from '../../node/genesis.js'
 import { withLedgersIfAny } from './node-api.js'
 
@@ -11,10 +12,11 @@ async function scanState(stateDir: string): Promise<Hash> {
   return (await hashState(stateDir)).root
 }
 
-/** Returns the network id in a stopped node's ledgers. Without ledgers, returns the id that its next start creates. */
-export async function findNetworkId(config: NodeConfig): Promise<Hash> {
-  const stored = await withLedgersIfAny(config.dir, (ledgers) => ledgers.ledger(0))
-  if (stored !== null) return stored.networkId
+/** Returns the full network id in a stopped node's ledgers. Without ledgers, returns the id that its next start creates. */
+export async function findNetworkId(config: NodeConfig): Promise<string> {
+  const stored = await withLedgersIfAny(config.dir, (ledgers) => ledgers.fullNetworkId())
+  if (stored !== null) return stored
   const stateRoot = await scanState(contractPaths(config.dir).state)
-  return networkIdOf(createGenesis(config.contractId, config.consensus, stateRoot))
+  const genesis = createGenesis(config.contractId, config.consensus, stateRoot)
+  return new ConfigDates(genesis.config).fullIdOf(networkIdOf(genesis))
 }

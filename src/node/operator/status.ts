@@ -33,6 +33,7 @@ export function createAdminSource(node: NodeView): AdminSource {
       publicKey: node.publicKey,
       peerId: node.network.peerId,
       networkId: node.networkId,
+      fullNetworkId: node.chain.dates.fullIdOf(node.networkId),
       contractId: node.genesis.contractId,
       multiaddrs: node.network.addresses()
     }),
@@ -63,6 +64,7 @@ function statusOf(node: NodeView): NodeStatus {
     publicKey: node.publicKey,
     peerId: network.peerId,
     networkId: node.networkId,
+    fullNetworkId: node.chain.dates.fullIdOf(node.networkId),
     contractId: node.genesis.contractId,
     role: driver.isValidator ? 'validator' : 'observer',
     lcl: ledgers.tip().hash,
