@@ -2,7 +2,6 @@
 import { isUtf8 } from 'node:buffer'
 import { type Ledger, Refusal, type Request } from '../contract.js'
 import { ANSWER_BYTES_MAX, LedgerBudget, NO_ROOM, toAnswer } from './budget.js'
-import { listEntries } from './files.js'
 import type { AdapterOptions } from './options.js'
 import { failLedger, killQuietly, NOT_FOUND, startProgram } from './program.js'
 import { UndoPoint } from './undo.js'
@@ -48,9 +47,11 @@ export class StdioAdapter {
 
   async handle(request: Pick<Request, 'user' | 'bytes' | 'readOnly'>, ledger: Pick<Ledger, 'time' | 'hash'>) {
     const { user, readOnly } = request
+    const followsRun = !readOnly && this.#budget !== null
     if (!readOnly) this.#budget ??= new LedgerBudget(this.#options.requests)
     const refusal = this.#budget?.admit(user) ?? null
     if (refusal !== null) throw new Refusal(refusal)
+    if (followsRun) findLogged(this.#stateDir).forEach(checkpoint)
     const number = String(this.#budget?.requests ?? 0)
     const before = readOnly ? null : new UndoPoint(this.#stateDir)
     const time = String(ledger.time)
@@ -72,7 +73,7 @@ export class StdioAdapter {
   async endLedger(): Promise<void> {
     if (this.#budget === null) return
     this.#budget = null
-    findLogged(this.#stateDir, listEntries(this.#stateDir)).forEach(checkpoint)
+    findLogged(this.#stateDir).forEach(checkpoint)
   }
 
   /** The program leads a process group, which ends with it. */

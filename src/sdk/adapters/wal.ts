@@ -11,7 +11,6 @@ import {
   LOG_HEAD_BYTES,
   pageBytesOf
 } from '../node/committed-pages.js'
-import type { Entries } from './files.js'
 
 /** The lowest bit says that the checksums take words as big-endian. */
 const MAGIC = 0x377f0682
@@ -86,14 +85,25 @@ export function journalModeOf(path: string): 'wal' | 'rollback' | null {
   return head[WRITE_VERSION_AT] === 2 ? 'wal' : 'rollback'
 }
 
-/** Lists the databases below `root` that have a log beside them. */
-export function findLogged(root: string, entries: Entries): string[] {
-  return [...entries]
-    .flatMap(([path, stats]) => (path.endsWith('-wal') && stats.isFile() ? `${root}/${path.slice(0, -4)}` : []))
-    .filter((database) => journalModeOf(database) === 'wal')
+/** Lists the databases below `root` that have a log beside them. It reads only names, since it may run for each request. */
+export function findLogged(root: string): string[] {
+  const [folders, logged] = [[root], [] as string[]]
+  for (const folder of folders) {
+    for (const entry of fs.readdirSync(folder, { withFileTypes: true })) {
+      const path = `${folder}/${entry.name}`
+      if (entry.isDirectory()) folders.push(path)
+      else if (entry.isFile() && path.endsWith('-wal')) logged.push(path.slice(0, -'-wal'.length))
+    }
+  }
+  return logged.filter((database) => journalModeOf(database) === 'wal')
 }
 
-/** Does what SQLite does when its last connection closes. No process may have the database open. */
+/**
+ * Does what SQLite does when its last connection closes. No process may have the database open.
+ *
+ * It must also precede each new process within a ledger. SQLite would recover the log by its checksums, and so drop
+ * answered commits that lack them.
+ */
 export function checkpoint(database: string): void {
   const hasIndex = fs.statSync(`${database}-shm`, { throwIfNoEntry: false }) !== undefined
   const index = hasIndex ? fs.readFileSync(`${database}-shm`) : undefined

@@ -1,8 +1,12 @@
 import { execFileSync } from 'node:child_process'
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { describe, expect, it } from 'vitest'
-import { listEntries } from '../../../src/sdk/adapters/files.js'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import { LedgerBudget } from '../../../src/sdk/adapters/budget.js'
+import { parseRequest, parseResponse } from '../../../src/sdk/adapters/http/message.js'
+import { LedgerServer } from '../../../src/sdk/adapters/http/writer.js'
+import { DEFAULT_OPTIONS } from '../../../src/sdk/adapters/options.js'
+import { StdioAdapter } from '../../../src/sdk/adapters/stdio.js'
 import { checkpoint, findLogged, readCommitted, UnreadableLog } from '../../../src/sdk/adapters/wal.js'
 import { makeTempDir } from '../../helpers/cluster.js'
 import { NEEDS_PYTHON } from '../../helpers/needs.js'
@@ -41,7 +45,7 @@ describe('a write-ahead log', NEEDS_PYTHON, () => {
     const log = readFileSync(join(dir, 'left-wal'))
     expect(readCommitted(log)).not.toBeNull()
     for (const at of [1, 100]) expect(() => readCommitted(Buffer.from(log).fill(7, at, at + 1))).toThrow(UnreadableLog)
-    findLogged(dir, listEntries(dir)).forEach(checkpoint)
+    findLogged(dir).forEach(checkpoint)
     expect(readdirSync(dir).sort()).toEqual(['closed', 'left', 'notes-wal'])
     expect(readFileSync(join(dir, 'left')).equals(readFileSync(join(dir, 'closed')))).toBe(true)
   })
@@ -50,12 +54,60 @@ describe('a write-ahead log', NEEDS_PYTHON, () => {
     const dir = await makeTempDir()
     execFileSync('/usr/bin/python3', ['-c', SPILLING], { cwd: dir })
     const [log, index] = [readFileSync(join(dir, 'left-wal')), readFileSync(join(dir, 'left-shm'))]
-    findLogged(dir, listEntries(dir)).forEach(checkpoint)
+    findLogged(dir).forEach(checkpoint)
     expect(readFileSync(join(dir, 'left')).equals(readFileSync(join(dir, 'closed')))).toBe(true)
     // A newer SQLite writes the salt, so it is removed here.
     const end = 32 + index.readUInt32LE(16) * (24 + 4096)
     log.fill(0, end - 4096 - 16, end - 4096)
     expect(readCommitted(log, index)?.pageCount).toBe(index.readUInt32LE(20))
     expect(() => readCommitted(log)).toThrow(UnreadableLog)
+  })
+})
+
+/** `pay` commits as SPILLING does. Like many programs, this one never closes its database. */
+const PAYING = `
+import os, sqlite3
+db = sqlite3.connect("db", isolation_level=None)
+db.executescript("PRAGMA journal_mode=WAL; PRAGMA synchronous=OFF; PRAGMA cache_size=2; CREATE TABLE IF NOT EXISTS t(a)")
+def answer(word):
+    if word == "crash": os._exit(1)
+    if word == "pay": db.executescript("""
+        WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 200) INSERT INTO t SELECT zeroblob(1000) FROM n;
+        BEGIN; SAVEPOINT s; UPDATE t SET a = printf('%1000d', 1); UPDATE t SET a = printf('%1000d', 2) WHERE rowid > 100; ROLLBACK TO s;
+        INSERT INTO t VALUES ('paid'); COMMIT""")
+    return b"%d" % db.execute("SELECT count(*) FROM t WHERE a = 'paid'").fetchone()
+`
+const PAYING_COMMAND = `${PAYING}
+os.write(1, answer(input())); os._exit(0)`
+const PAYING_SERVER = `${PAYING}
+import http.server
+class Handler(http.server.BaseHTTPRequestHandler):
+    def do_POST(self):
+        body = answer(self.path[1:]); self.send_response(200); self.end_headers(); self.wfile.write(body)
+    def log_message(*_): pass
+http.server.HTTPServer(("", 1), Handler).serve_forever()`
+
+// A new process would let SQLite recover the log by its checksums, which drops such a commit.
+describe('an answered commit without checksums', NEEDS_PYTHON, () => {
+  const options = { ...DEFAULT_OPTIONS, timeout: 600 }
+
+  it('outlasts the next run of a command in its ledger', async () => {
+    const adapter = new StdioAdapter(['/usr/bin/python3', '-c', PAYING_COMMAND], options, await makeTempDir())
+    const ask = (word: string) =>
+      adapter.handle({ user: word, bytes: Buffer.from(word), readOnly: false }, { time: 1, hash: 'a' })
+    expect([await ask('pay'), await ask('count')]).toEqual(['1', '1'])
+  })
+
+  it('outlasts the crash of a server in its ledger', async () => {
+    const words = ['/usr/bin/python3', '-c', PAYING_SERVER]
+    const server = new LedgerServer(words, options, await makeTempDir(), await makeTempDir())
+    const log = vi.spyOn(console, 'error').mockImplementation(() => {})
+    onTestFinished(() => server.stop().finally(() => log.mockRestore()))
+    const ask = async (word: string) => {
+      const request = parseRequest(Buffer.from(`POST /${word}`))
+      const { status, body } = parseResponse(await server.serve(request, word, new LedgerBudget(9)))
+      return status === 200 ? String(body) : status
+    }
+    expect([await ask('pay'), await ask('crash'), await ask('count')]).toEqual(['1', 502, '1'])
   })
 })

@@ -1,6 +1,5 @@
 import type { NetConnectOpts } from 'node:net'
 import { type LedgerBudget, NO_ROOM } from '../budget.js'
-import { listEntries } from '../files.js'
 import type { AdapterOptions } from '../options.js'
 import { failLedger } from '../program.js'
 import { UndoPoint } from '../undo.js'
@@ -54,7 +53,7 @@ export class LedgerServer {
   /** A write-ahead log must not be part of the agreed state, and can be removed only while no server has it open. */
   async endLedger(): Promise<void> {
     this.#startFailure = null
-    const listLogged = () => findLogged(this.stateDir, listEntries(this.stateDir))
+    const listLogged = () => findLogged(this.stateDir)
     if (!this.#isForOneLedger && listLogged().length === 0) return
     await this.stop()
     this.#isForOneLedger = false
@@ -68,6 +67,7 @@ export class LedgerServer {
 
   async #start(): Promise<NetConnectOpts | null> {
     if (this.#server !== null || this.#startFailure !== null) return this.#server?.address ?? null
+    findLogged(this.stateDir).forEach(checkpoint)
     const seconds = START_FACTOR * this.options.timeout
     const before = new UndoPoint(this.stateDir)
     const server = new WebServer(this.words, this.stateDir, this.folder)
