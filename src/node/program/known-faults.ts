@@ -50,7 +50,8 @@ const KNOWN_FAULTS: KnownFault[] = [
   },
   {
     marks: ['state/kv', 'a key must be text of at most 250 bytes'],
-    lacks: ['kv.tree'],
+    // The package also holds the modules of today's Python library, and `state.py` does not name the tree.
+    lacks: ['kv.tree', 'cannot be read as JSON in UTF-8'],
     effect:
       'the contract library of release 0.2, which cannot read the values that a newer library has stored here, and overwrites them for good',
     remedy: REPLACE_LIBRARY,

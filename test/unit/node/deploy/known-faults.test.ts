@@ -1,4 +1,4 @@
-import { readFileSync, symlinkSync } from 'node:fs'
+import { cpSync, readFileSync, symlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import { transformSync } from 'esbuild'
 import { describe, expect, it } from 'vitest'
@@ -62,3 +62,9 @@ it.each(['dist/sdk/contract.js', 'dist/sdk/hp_contract.py', 'src/sdk/hp.go', 'di
     expect(await faultsOf({ 'bin/app': readFileSync(join(PACKAGE_DIR, path), 'utf8'), ...rootOf('kv2') })).toEqual([])
   }
 )
+
+it("a program that depends on today's package has no known fault, although that holds the libraries' modules", async () => {
+  const dir = writeTree(await makeTempDir(), rootOf('kv2'))
+  cpSync(join(PACKAGE_DIR, 'src/sdk'), join(dir, 'bin/node_modules/hp-p2p/src/sdk'), { recursive: true })
+  expect(await examineBin(dir)).toEqual([])
+})
