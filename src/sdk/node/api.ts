@@ -44,7 +44,7 @@ export interface Request {
   /** The message, decoded as UTF-8. If it is not UTF-8, a handler that uses `text` and never `bytes` fails the request. */
   text: string
   /**
-   * Parses the message. An integer whose digits a number would change becomes a bigint. Throws a `Refusal` if the message is
+   * Parses the message. An integer that a number would round or misprint becomes a bigint. Throws a `Refusal` if the message is
    * not JSON in UTF-8, or is nested more than 128 deep.
    */
   json<Value = unknown>(): Value

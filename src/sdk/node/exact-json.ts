@@ -93,6 +93,10 @@ export const toJsonLine = (value: unknown): string => formatQuickly(value) ?? fo
 /** An integer stays a number if that is written with the same digits, as is every number that JavaScript has written. */
 const losesDigits = (token: string): boolean => token.length > 15 && INTEGER.test(token) && `${Number(token)}` !== token
 
+/** The number 1234567890123456800 is written so, but SQLite and BigInt() get its true value, 1234567890123456768. */
+const losesValue = (token: string): boolean =>
+  losesDigits(token) || (token.length > 15 && INTEGER.test(token) && BigInt(Number(token)) !== BigInt(token))
+
 /** The result looks to a program like the object that JSON makes of a Buffer too, which older libraries gave. */
 function toBuffer({ type, data }: Fields): Uint8Array {
   const buffer: Uint8Array = Object(globalThis).Buffer.from(data)
@@ -107,7 +111,7 @@ function endOfString(json: string, start: number): number {
 }
 
 /** Builds the value of a text that is known to be JSON. JSON.parse sees only its strings, numbers and words. */
-function rebuild(json: string, hasMarks: boolean): unknown {
+function rebuild(json: string, hasMarks: boolean, needsBigInt: typeof losesDigits): unknown {
   const next = /[{}[\]"]|[\w.+-]+\r?/g
   const open: { items: unknown[]; isMarked: boolean }[] = []
   let items: unknown[] = []
@@ -126,7 +130,7 @@ function rebuild(json: string, hasMarks: boolean): unknown {
       items.push(JSON.parse(json.slice(found.index, next.lastIndex)))
     } else {
       const word = token.trimEnd()
-      const isBig = losesDigits(word) || (hasMarks && word !== token && INTEGER.test(word))
+      const isBig = needsBigInt(word) || (hasMarks && word !== token && INTEGER.test(word))
       items.push(isBig ? BigInt(word) : JSON.parse(word))
     }
   }
@@ -146,13 +150,19 @@ function toObject(keysAndValues: unknown[]): Fields {
  */
 const NEEDS_CARE = /\d{16}|\\.[^"\\]*"\s*:/
 
-function parse(json: string, hasMarks: boolean): unknown {
+function parse(json: string, hasMarks: boolean, needsBigInt = losesDigits): unknown {
   const value: unknown = JSON.parse(json)
-  return hasMarks || NEEDS_CARE.test(json) ? rebuild(json, hasMarks) : value
+  return hasMarks || NEEDS_CARE.test(json) ? rebuild(json, hasMarks, needsBigInt) : value
 }
 
 /** As JSON.parse, but an integer whose digits a number would change becomes a bigint. */
 export const parseExact = (json: string): unknown => parse(json, false)
+
+/**
+ * The same for a user's message, whose integer also becomes a bigint if a number would only print like it. Answers and
+ * stored values cannot follow this rule, because programs have written their large numbers there with such digits.
+ */
+export const parseRequest = (json: string): unknown => parse(json, false, losesValue)
 
 export const parseStored = (json: string): unknown => parse(json, json.includes(MARK))
 

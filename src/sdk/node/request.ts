@@ -1,6 +1,6 @@
 import { Refusal, type Request } from './api.js'
 import { loadBuiltin } from './builtins.js'
-import { parseExact } from './exact-json.js'
+import { parseRequest } from './exact-json.js'
 import { hasHugeNumber, isTooDeep } from './json.js'
 
 const { isUtf8 } = loadBuiltin('node:buffer')
@@ -12,7 +12,7 @@ function parseMessage(bytes: Buffer, text: string): unknown {
   if (isTooDeep(text)) throw new Refusal('the message is nested too deeply')
   if (hasHugeNumber(text)) throw new Refusal('the message has a number that is too large')
   try {
-    return parseExact(text.replace(/^\ufeff/, ''))
+    return parseRequest(text.replace(/^\ufeff/, ''))
   } catch {
     throw new Refusal('the message is not JSON')
   }

@@ -7,6 +7,7 @@ import type { ContractEvent } from '../../../src/client/events/messages.js'
 import { decodeMessages } from '../../../src/client/events/messages.js'
 import { decodeAnswer, encodeMessage, type FrameKind, type Message } from '../../../src/client/frames.js'
 import { parseExact, parseStored, toJson, toStored } from '../../../src/sdk/node/exact-json.js'
+import { requestOf } from '../../../src/sdk/node/request.js'
 import { Random } from '../../sim/random.js'
 
 const TEXTS = [
@@ -61,6 +62,20 @@ it('gives bigints, numbers and Buffers back from the state with their types', ()
     expect(parseStored(toStored(value))).toEqual(value)
     expect(toJson(parseExact(toStored(value)))).toBe(toJson(value))
   }
+})
+
+it('gives a contract the very integer of a message, also where a number only prints alike', () => {
+  const random = new Random(3)
+  const idOf = (json: string) => requestOf('ann', `{"id":${json}}`, false)[0].json<{ id: number | bigint }>().id
+  for (let left = 1000; left > 0; left--) {
+    const id = `${random.between(-999_999_999, 999_999_999) || 1}${random.between(1e6, 9e6)}${random.pick(['', '0', '00', '000'])}`
+    expect([BigInt(idOf(id)), `${idOf(id)}`]).toEqual([BigInt(id), id])
+  }
+  expect(['1234567890123456800', '1000000000000000000', '1.5e18'].map(idOf)).toEqual([
+    1234567890123456800n,
+    1e18,
+    1.5e18
+  ])
 })
 
 // JSON.parse of Node.js 24 fails this.
