@@ -5,6 +5,9 @@ import type { Hash } from '../../model/index.js'
 /** What reads need of a runner. */
 export type Reader = Pick<ContractRunner, 'start' | 'stop' | 'setLimits' | 'kill' | 'execute'>
 
+/** A read may tell the time, or answer by chance. A difference counts only if it holds for this many further answers. */
+const REPEATS = { restarted: 3, running: 12 }
+
 /** An adapter starts its server anew on each state, and other programs start anew for each read. */
 export const readsCanRemember = (settings: readonly string[] = []): boolean =>
   settings.includes('resident=true') && !settings.some((setting) => setting.startsWith('adapter='))
@@ -64,14 +67,22 @@ export class CheckedReader implements Reader {
     if (before !== null && this.#isKilled) return before
     const { following: _none, ...outcome } = await running.execute(execution)
     const difference = before === null ? null : findDifference(outcome, before)
-    if (before === null || difference === null || this.#isKilled) return outcome
-    // A read may tell the time. Then two new processes differ as well.
-    const after = await ask()
-    if (after.status === 'ok' && findDifference(after, before) === null) {
+    if (before === null || difference === null) return outcome
+    const differs = async () => findDifference(await running.execute(execution), before) !== null
+    const agrees = async () => {
+      const after = await ask()
+      return after.status === 'ok' && findDifference(after, before) === null
+    }
+    if ((await this.#holds(REPEATS.restarted, agrees)) && (await this.#holds(REPEATS.running, differs))) {
       this.#reportedRoot = execution.stateRoot
       this.#onStale(difference, execution)
     }
     return outcome
+  }
+
+  async #holds(times: number, test: () => Promise<boolean>): Promise<boolean> {
+    for (let left = times; left > 0; left--) if (this.#isKilled || !(await test())) return false
+    return true
   }
 }
 
