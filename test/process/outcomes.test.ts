@@ -2,6 +2,7 @@
 import { execFile } from 'node:child_process'
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { promisify } from 'node:util'
 import { expect, it, onTestFinished } from 'vitest'
 import { type ClientOptions, HotPocketClient } from '../../src/client/node.js'
@@ -77,7 +78,13 @@ it('validators sign that a request has expired or failed, and outcomes stay know
   const total = await client.request('add', { ...SLOW, onTicket })
   const failure = await client.request('crash', { ...SLOW, onTicket }).catch(({ code }) => code)
   expect(failure).toBeOneOf(['no_effect', 'contract_error'])
-  const [expired, unsent] = [await signOnly(client, 1), await signOnly(client, 240_000)]
+  const headers = { 'Idempotency-Key': `${Math.floor(Date.now() / 1000)}-${'k'.repeat(16)}` }
+  const post = (body: string) =>
+    fetch(`${observer.userUrl.replace('ws', 'http')}/v1/request`, { method: 'POST', headers, body })
+  expect(await (await post('get')).json()).toBe(total)
+  // This request outlives the one above, so that the log cannot tell the fate of any of them later.
+  await client.request('get', { ...SLOW, lifeMs: 240_000 })
+  const [expired, unsent] = [await signOnly(client, 1), await signOnly(client, 120_000)]
   await cluster.waitForSeq((await cluster.newestSeq()) + 2)
   expect(await askInShell(expired)).toMatchObject({ code: 1, stderr: expect.stringContaining('had no effect') })
 
@@ -91,4 +98,9 @@ it('validators sign that a request has expired or failed, and outcomes stay know
   const outcomes = [...tickets, unsent].map((ticket) => heir.outcome(ticket, SLOW).catch(({ code }) => code))
   expect(await Promise.all(outcomes)).toEqual([total, failure, 'no_effect'])
   expect(await heir.read('get', SLOW)).toBe(total)
+  const repeat = async (body: string): Promise<unknown> => {
+    const reply = await (await post(body)).json()
+    return (reply as { error?: string }).error === 'busy' ? await sleep(500).then(() => repeat(body)) : reply
+  }
+  expect([await repeat('get'), await repeat('add')]).toMatchObject([total, { error: 'key_reused' }])
 }, 400_000)

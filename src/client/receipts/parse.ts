@@ -2,8 +2,8 @@
 import { tryParseJson } from '../../base/json.js'
 import { ANSWER_KINDS } from '../../codec/receipts/answer-hashes.js'
 import { RECEIPT_FORMAT, RECEIPT_LIMITS, toReceiptBytes } from '../../codec/receipts/receipt.js'
-import type { Verdict } from '../../codec/receipts/verdict.js'
 import type { Hash, LedgerProof, PublicKey, ReceiptLink, RequestAnswer } from '../../model/index.js'
+import type { Verdict } from '../../model/verdict.js'
 import { malformed } from './error.js'
 
 const VALIDATORS_MAX = 128

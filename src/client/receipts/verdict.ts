@@ -1,9 +1,9 @@
 /** Checks the validators' word that a batch had no effect. protocols/outcomes.md has the argument. */
 import { bytesToHex, hexToBytes } from '@noble/hashes/utils.js'
-import { signedBytesOf } from '../../codec/receipts/verdict.js'
 import { scanRequestBatch } from '../../codec/request-batch.js'
 import { quorumOf, safeFaults } from '../../consensus/quorum.js'
 import { parseNetworkId } from '../../model/network-id.js'
+import { signedBytesOf } from '../../model/verdict.js'
 import { ReceiptError } from './error.js'
 import { isSignedBy, proveValidators } from './ledgers.js'
 import { taggedHash } from './messages.js'
@@ -18,7 +18,9 @@ export function checkVerdict(
   options: Omit<VerifyOptions, 'expect'>
 ): void {
   const trusted = parseNetworkId(options.network)
-  const { networkId, expiryMs } = scanRequestBatch(content)
+  const { networkId, expiryMs, isSole } = scanRequestBatch(content)
+  // The log knows a sole batch by another name, so validators would call its id expired even after it has run.
+  if (isSole) throw new ReceiptError('other_request', 'a sole batch gets no verdict')
   if (trusted?.bare !== networkId) throw new ReceiptError('other_network', 'the request is signed for another network')
   const recoveries = (options.recoveries ?? []).map(recoveryOption)
   const { signatures, ...lineage } = parseVerdict(verdict)

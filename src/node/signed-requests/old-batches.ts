@@ -4,6 +4,7 @@ import { addressGroupOf } from '../../base/rates/address.js'
 import { TimeShare } from '../../base/rates/time-share.js'
 import { messageOf } from '../../base/thrown.js'
 import { REQUEST_BATCH } from '../../codec/index.js'
+import { loggedIdOf } from '../../consensus/taken-log.js'
 import type { LedgerStore } from '../../ledger/index.js'
 import type { Hash } from '../../model/index.js'
 import type { BatchFate } from '../inputs/batch-intake.js'
@@ -77,7 +78,7 @@ export async function searchLedgers(
     if (header?.taken?.hash === taken.hash) continue
     const inputs = (await ledgers.get(seq))?.ledger.inputs
     if (inputs === undefined) return UNKNOWN
-    if (inputs.some((input) => input.id === id)) return { status: 'taken', seq }
+    if (inputs.some((input) => loggedIdOf(input) === id)) return { status: 'taken', seq }
   }
   return UNKNOWN
 }

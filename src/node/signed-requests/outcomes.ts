@@ -1,7 +1,8 @@
 import { openBatch } from '../../codec/index.js'
+import { loggedIdOf } from '../../consensus/taken-log.js'
 import type { Hash } from '../../model/index.js'
 import type { Outcome, Requests, Submission } from '../../users/requests/types.js'
-import type { BatchIntake, OfferVerdict } from '../inputs/batch-intake.js'
+import type { BatchIntake, OfferVerdict, SoleBatch } from '../inputs/batch-intake.js'
 import type { OldBatches } from './old-batches.js'
 import type { RequestService } from './request-service.js'
 
@@ -35,7 +36,8 @@ export class Outcomes implements Requests {
     const outcome = await this.service.submit(submission)
     if (outcome.status !== 'unknown' || outcome.code !== 'forgotten' || outcome.seq !== undefined) return outcome
     const { id, batch } = openBatch(submission.user, submission.content, submission.signature)
-    return await this.#search(submission, id, batch.expiryMs)
+    const sole = batch.claim !== undefined && { sole: { id, nonce: batch.nonce } }
+    return await this.#search(submission, { id: loggedIdOf({ id, batch }), ...sole }, batch.expiryMs)
   }
 
   /** Queues nothing. Resolves with null while a ledger may still take the batch. */
@@ -45,7 +47,7 @@ export class Outcomes implements Requests {
     const nothing = new Uint8Array()
     const inquiry = { user: '', content: nothing, signature: nothing, wantsReceipts: false, origin, signal }
     return await (fate.status === 'unknown'
-      ? this.#search(inquiry, id, expiryMs)
+      ? this.#search(inquiry, { id }, expiryMs)
       : this.#follow(inquiry, { ...fate, id }))
   }
 
@@ -53,9 +55,9 @@ export class Outcomes implements Requests {
     return this.service.debugCollections()
   }
 
-  async #search(submission: Submission, id: Hash, expiryMs: number): Promise<Outcome> {
-    const fate = await this.old.find(id, expiryMs, submission.origin)
-    return fate === 'busy' ? SEARCHING : await this.#follow(submission, { ...fate, id })
+  async #search(submission: Submission, names: { id: Hash; sole?: SoleBatch }, expiryMs: number): Promise<Outcome> {
+    const fate = await this.old.find(names.id, expiryMs, submission.origin)
+    return fate === 'busy' ? SEARCHING : await this.#follow(submission, { ...fate, ...names })
   }
 
   #follow(submission: Submission, fate: OfferVerdict): Promise<Outcome> {

@@ -1,5 +1,5 @@
-import type { Verdict } from '../../codec/receipts/verdict.js'
 import type { BatchProof, PublicKey, RequestAnswer } from '../../model/index.js'
+import type { Verdict } from '../../model/verdict.js'
 
 /** A batch of signed requests, as a front has received it. */
 export interface Submission {

@@ -1,7 +1,7 @@
 import { pino } from 'pino'
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
 import { checkVerdict } from '../../../src/client/receipts/verdict.js'
-import { encodeClaim } from '../../../src/codec/receipts/verdict.js'
+import { encodeClaim } from '../../../src/model/verdict.js'
 import { LedgerProofs } from '../../../src/node/signed-requests/ledger-proofs.js'
 import { VERDICT_LIMITS, Verdicts, type VerdictsOptions } from '../../../src/node/signed-requests/verdicts.js'
 import type { NotExecuted, Outcome } from '../../../src/users/requests/types.js'

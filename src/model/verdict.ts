@@ -1,5 +1,5 @@
 /** The validators' signed word that a batch had no effect. protocols/outcomes.md has the argument. Browsers load this file. */
-import type { Hash, LedgerProof } from '../../model/index.js'
+import type { Hash, LedgerProof } from './index.js'
 
 const DOMAIN = 'hp-p2p/no-effect/1\0'
 /** The id, the expiry and `recoveredAt`. */
