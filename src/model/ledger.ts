@@ -76,7 +76,7 @@ export interface Ledger {
   hash: Hash
   /** Every connected user, ascending by key: idle ledgers then share one list. */
   users: PublicKey[]
-  /** Grouped by user in the order of hash(lcl, user key), which nobody can choose; each user's in its own order. */
+  /** Grouped by user in an order that `closeLedger` draws; each user's in its own order. */
   inputs: LedgerInput[]
   /** The config that this ledger puts in force from seq + 1 on, or null if the config stays. */
   config: ConsensusConfig | null

@@ -96,7 +96,7 @@ async function assemble(config: NodeConfig, log: Logger, lifecycle: Lifecycle): 
   // Users and peers, neither of which can connect yet
   const { signal } = lifecycle
   const wire = new WireUpgrade(chain, signer.publicKey, log, disk.tip.seq)
-  const users = new UserInputs({ config, networkId, chain, tip: { ...disk.tip, knownFrom }, log })
+  const users = new UserInputs({ config, networkId, chain, wire, tip: { ...disk.tip, knownFrom }, log })
   const handicaps = new OwnHandicaps()
   const network = await openNetwork(networkOptions(config, disk, { users, wire, handicaps }, log))
   wire.connect(network)

@@ -24,8 +24,7 @@ export async function awaitTrial(dirs: string[], { hash, seq }: Deployment, time
       const { lastExecution: run } = await adminRequest(dir, '/v1/status')
       const hasRun = run !== null && run.seq >= seq
       const isLate = Date.now() > endMs
-      // The reason is known once this node has run the program too.
-      if ((trial === 'failed' || trial === 'void') && (hasRun || isLate)) {
+      if (trial === 'failed' || trial === 'void') {
         await refuseUndone(dir, hash, seq - 1)
         throw new CliError(`the deploy was undone at ledger ${seq + 1}, and another has followed it`)
       }

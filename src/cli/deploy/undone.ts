@@ -1,3 +1,4 @@
+import { setTimeout as delay } from 'node:timers/promises'
 import { AdminError, adminRequest, type UndoneDeploy } from '../../admin/index.js'
 import type { Hash } from '../../model/index.js'
 import { CliError } from '../errors.js'
@@ -5,6 +6,9 @@ import { nameProgram } from '../operator/wishes.js'
 import { printable, printNote } from '../terminal/output.js'
 
 const SHOWN_MAX = 12
+/** A node may learn that a trial has failed before its own run, which tells why, has ended. */
+const OWN_RUN_MS = 20_000
+const POLL_MS = 100
 /** The frames of a Node.js stack would push the error's own words out. */
 const IS_NOISE = /^\s*$|^\s+at .*:\d+\)?( \{)?$|^\s+at .*\((<anonymous>|index \d+)\)$|^Node\.js v\d/
 
@@ -29,13 +33,16 @@ export function describeUndone(undone: UndoneDeploy): string[] {
 
 /** Returns the deploy of this program after ledger `afterSeq`, if the node in `dir` has seen it undone. */
 export async function findUndone(dir: string, hash: Hash, afterSeq: number): Promise<UndoneDeploy | null> {
-  // The caller's next request reports a node that cannot be reached.
-  const status = await adminRequest(dir, '/v1/status').catch((error: unknown) => {
-    if (error instanceof AdminError) return null
-    throw error
-  })
-  const undone = status?.undoneDeploy
-  return undone?.hash === hash && undone.seq > afterSeq ? undone : null
+  for (const endMs = Date.now() + OWN_RUN_MS; ; await delay(POLL_MS)) {
+    // The caller's next request reports a node that cannot be reached.
+    const status = await adminRequest(dir, '/v1/status').catch((error: unknown) => {
+      if (error instanceof AdminError) return null
+      throw error
+    })
+    const undone = status?.undoneDeploy
+    if (undone?.hash !== hash || undone.seq <= afterSeq) return null
+    if ((status?.lastExecution?.seq ?? 0) >= undone.seq || Date.now() > endMs) return undone
+  }
 }
 
 /** Throws CliError if `findUndone` finds something, after printing the program's last words. */

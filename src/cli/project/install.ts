@@ -1,5 +1,5 @@
 import { setTimeout as delay } from 'node:timers/promises'
-import { adminPost, adminRequest, type Deployment } from '../../admin/index.js'
+import { adminPost, adminRequest, type Deployment, type UndoneDeploy } from '../../admin/index.js'
 import { WIRE } from '../../model/wire.js'
 import { ProgramStore } from '../../node/deploy/store.js'
 import { copyFiles } from '../../node/program/files.js'
@@ -14,7 +14,17 @@ const AGREEMENT_TIMEOUT_MS = 90_000
 const POLL_MS = 50
 
 /** The network has gone back to the program before this one. The nodes' output has shown what it printed. */
-export class UndoneError extends CliError {}
+export class UndoneError extends CliError {
+  /** The ledger of the trial. */
+  readonly seq: number
+
+  constructor({ seq, result, reason }: UndoneDeploy) {
+    super(
+      `the contract ${result === 'void' ? 'gives different results' : 'fails'} in ledger ${seq}${reason ? `: ${reason}` : ''}`
+    )
+    this.seq = seq
+  }
+}
 
 /**
  * Deploys a program with every node's approval. Returns its first ledger, or null if it was in force already.
@@ -48,8 +58,7 @@ export async function installProgram(program: Program, { nodes, signal }: Cluste
     if (last.hash === hash) return last.trial !== 'running' && last.seq
     const undone = await findUndone(first, hash, before.seq)
     if (undone === null) return false
-    const what = undone.result === 'void' ? 'gives different results' : 'fails'
-    throw new UndoneError(`the contract ${what} in ledger ${undone.seq}${undone.reason ? `: ${undone.reason}` : ''}`)
+    throw new UndoneError(undone)
   }
   const isInForce = before.hash === hash
   await Promise.all(

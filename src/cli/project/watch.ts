@@ -4,7 +4,7 @@ import { messageOf } from '../../base/thrown.js'
 import { isNeed } from '../../config/index.js'
 import type { Cluster } from '../devnet/cluster.js'
 import { printable, printableLines } from '../terminal/output.js'
-import { installProgram } from './install.js'
+import { installProgram, UndoneError } from './install.js'
 import type { MergedOutput } from './merged-output.js'
 import type { Project } from './project.js'
 
@@ -38,9 +38,13 @@ export async function watchProject({ project, cluster, output, show }: Workbench
       return
     }
     if (needsRestart()) return
-    const seq = await installProgram(project.program, cluster)
+    output.forget()
+    const seq = await installProgram(project.program, cluster).catch((error: unknown) => {
+      // The error tells of the failed trial, so the look at the last execution must not.
+      if (error instanceof UndoneError) firstSeq = error.seq + 1
+      throw error
+    })
     if (seq !== null) {
-      output.forget()
       show(`the new program runs on all nodes from ledger ${seq}`)
       firstSeq = seq
       failure = null

@@ -42,6 +42,7 @@ export interface UserInputsOptions {
   config: NodeConfig
   networkId: Hash
   chain: Pick<Chain, 'agreed' | 'dates'>
+  wire?: { willReachSoon(version: number): boolean }
   /** The last ledger at the start. */
   tip: ChainAtStart & { timeMs: number }
   log: Logger
@@ -94,12 +95,13 @@ export class UserInputs {
   }
 
   get requestTerms(): RequestTerms {
-    const { networkId, chain, config } = this.#options
+    const { networkId, chain, config, wire } = this.#options
     const { messageBytes, messagesPerMinute } = { ...DEFAULT_USER_LIMITS, ...config.users.limits }
     return {
       networkId,
       timeMs: this.batches.nowMs,
-      takesRequests: wireOf(chain.agreed) >= WIRE.requestBatches,
+      // A client keeps these terms for its whole connection, and a new network's requests are held until it takes them.
+      takesRequests: wireOf(chain.agreed) >= WIRE.requestBatches || wire?.willReachSoon(WIRE.requestBatches) === true,
       signedOnly: chain.agreed.signedOnly === true,
       inputBytes: this.inputBytes,
       messageBytes,
