@@ -11,8 +11,8 @@ it('a new node answers the requests that come before the ledger which raises its
   const url = `${node.userUrl.replace('ws', 'http')}/v1/request?raw`
   const posting = fetch(url, { method: 'POST', body: 'by HTTP\n' })
   const client = await HotPocketClient.connect(node.userUrl, { sign: true })
-  const answer = await client.request('signed\n', { raw: true }).finally(() => client.close())
-  expect(String(answer)).toContain('signed')
+  const answer = await client.requestRaw('signed\n').finally(() => client.close())
+  expect(answer.text).toContain('signed')
   const response = await posting
   expect([response.status, await response.text()]).toEqual([200, expect.stringContaining('by HTTP')])
 }, 300_000)

@@ -66,6 +66,12 @@ export const PROGRAM_MUTANTS: UnitMutant[] = [
     'withoutUndone(deployments).slice',
     'deployments.slice'
   ),
+  mutantIn('test/unit/node/young-network.test.ts')(
+    "a new network's first requests are refused",
+    'node/signed-requests/young-network.ts',
+    '!this.#isWorthWaiting))',
+    'true))'
+  ),
   ordered(
     'the order of users is known beforehand',
     'consensus/close-ledger.ts',
