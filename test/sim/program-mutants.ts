@@ -45,6 +45,7 @@ export const PROGRAM_MUTANTS: UnitMutant[] = [
     ".replace(IN_PROGRAM_BIN, 'bin/')",
     ''
   ),
+  tried('an older release gets a trial', 'consensus/trial.ts', ' || wireOf(inForce) <', ' || 99 <'),
   tried('a void trial passes', 'consensus/trial.ts', " || status === 'void'", ''),
   tried('the end of a trial waits for the round', 'consensus/pace.ts', ' || isOnTrial(this.#config)', ''),
   tried(
