@@ -15,18 +15,18 @@ export const CLIENT_MUTANTS: UnitMutant[] = [
     ['a node sets the life of a request', BATCH, 'Math.min(ownMs, nodeMs)', 'nodeMs'],
     ['a clock that is ahead sets the life of a request', BATCH, 'Math.min(ownMs, nodeMs)', 'ownMs'],
     ['the receipt of another request counts', BATCH, 'expect: { user, content, index }', ''],
-    ['an answer counts without its receipt', BATCH, 'if (!this.parts.wantsReceipts)', 'if (proof === null)'],
+    ['an answer counts without its receipt', BATCH, 'if (!this.facts.wantsReceipts)', 'if (proof === null)'],
     ['a lost batch counts as refused', FLIGHTS, 'flight.mayRun = true\n      this.#overtake', 'this.#overtake'],
     ['batches follow one that is sent again', FLIGHTS, ' || flight.sends > 1', ''],
     ['a refused batch runs after a later one', FLIGHTS, 'if (setback === null) continue', 'continue'],
     ['a refused batch does not wait for later ones', FLIGHTS, ' && !this.#awaitsLater(flight)', ''],
     ['an abandoned batch is sent again', OUTBOX, 'if (this.#hasUnwanted) this.#flights.dropUnwanted()', ''],
     ['a silent node is never left', OUTBOX, 'const hasLeft = this.line.leave(', 'const hasLeft = !String('],
-    ['a node of another network is used', 'client/signed/terms.ts', 'if (offer.network === network) return', 'return'],
+    ['a node of another network is used', 'client/signed/terms.ts', 'offer.network === bareIdOf(network)', 'true'],
     ['some refusals stand for all', 'client/signed/quorum-signer.ts', 'all.every(', 'all.some(']
   ]),
   ...caughtBy('test/unit/client/lying-nodes.test.ts', [
-    ['a node chooses the network', BATCH, 'this.settings.network ?? parts.network', 'parts.network'],
+    ['a node chooses the network', BATCH, 'bareIdOf(settings.network ?? network)', 'network'],
     ['an abandoned branch may answer', BATCH, 'recovery === null && recoveries?.length', 'false'],
     ['a forgotten resend had no effect', BATCH, ' && this.#submissions === 1', '']
   ]),

@@ -75,7 +75,9 @@ export const ROLLOUT_MUTANTS: WholeMutant[] = [
   },
   {
     name: 'update: the version rises without an old validator',
-    replacements: [{ file: UPGRADE, from: '.map((key) => this.#versionOf(key))', to: '.map(() => WIRE.newest)' }],
+    replacements: [
+      { file: UPGRADE, from: '(others).map((key) => this.#versionOf(key))', to: '(others).map(() => WIRE.newest)' }
+    ],
     expected: ['wire'],
     override: FROM_LAST
   },
