@@ -57,6 +57,7 @@ export type ConsensusMessage =
   | { type: 'candidate'; candidate: CandidateMessage }
   | { type: 'evidence'; first: Signed; second: Signed }
   | { type: 'attestation'; signed: Signed }
+  | { type: 'wishes'; signed: Signed }
 
 /** @param unl the sorted UNL, which is needed only to index the signers of a candidate's prevotes */
 export function encodeConsensusMessage(message: ConsensusMessage, unl: readonly PublicKey[] = []): Uint8Array {
@@ -80,6 +81,8 @@ function toPbMessage(message: ConsensusMessage, unl: readonly PublicKey[]): Part
     }
     case 'attestation':
       return { attestation: toPbSigned(message.signed) }
+    case 'wishes':
+      return { wishes: toPbSigned(message.signed) }
     case 'evidence':
       return { evidence: { first: toPbSigned(message.first), second: toPbSigned(message.second) } }
   }
@@ -92,7 +95,8 @@ function toPbMessage(message: ConsensusMessage, unl: readonly PublicKey[]): Part
  */
 export function decodeConsensusMessage(bytes: Uint8Array, maxBytes: number): ParsedMessage {
   const message = decodeCanonical(pb.ConsensusMessage, bytes, { maxBytes, name: 'consensus message' })
-  const { proposal, vote, candidate, evidence, attestation } = message
+  const { proposal, vote, candidate, evidence, attestation, wishes } = message
+  if (wishes !== undefined) return { type: 'wishes', signed: fromPbSigned(wishes, 'wish list') }
   if (attestation !== undefined) return { type: 'attestation', signed: fromPbSigned(attestation, 'attestation') }
   if (proposal !== undefined) return { type: 'proposal', proposal: fromPbProposal(proposal) }
   if (vote !== undefined) {

@@ -17,6 +17,7 @@ import {
 import { LIMITS } from './limits.js'
 import * as pb from './pb/consensus.js'
 import { fromPbSigned, type Signed, toPbSigned } from './signed.js'
+import { WISH_LIST_BYTES } from './wish-list.js'
 import { decodeWishes, encodeWishes } from './wishes.js'
 
 export const PROPOSAL_LIMITS = {
@@ -28,8 +29,8 @@ export const PROPOSAL_LIMITS = {
   usersBytes: 1024 * 1024,
   /** Encoded input list: content and framing. */
   inputsBytes: 72 * 1024 * 1024,
-  /** Encoded payload: hashes, a result with its config, numbers, wishes, hashes of forward batches, slow validators. */
-  payloadBytes: 8192 + LIMITS.configBytes,
+  /** Encoded payload: hashes, a result with its config, numbers, wishes, forward batches, slow validators, wish lists. */
+  payloadBytes: 8192 + LIMITS.configBytes + LIMITS.validators * WISH_LIST_BYTES,
   /** Forward batches in one proposal. */
   forwards: 64,
   /** One forward batch, encoded and with its signature. */
@@ -64,6 +65,8 @@ export interface ProposalPayload {
   forwards: Hash[]
   /** The validators that the proposer finds slow, ascending. Absent if there are none. */
   slow?: PublicKey[]
+  /** Wish lists of other validators, ascending by key. Absent if there are none. */
+  wishLists?: Signed[]
 }
 
 export interface ProposalListInput {
@@ -96,7 +99,8 @@ export function encodeProposalPayload(payload: ProposalPayload): Uint8Array {
     result: toPbResult(payload.result),
     wishes: encodeWishes(payload.wishes),
     forwards: payload.forwards.map(hashToBytes),
-    slow: (payload.slow ?? []).map((key) => hexToBytes(key, KEY_BYTES, 'slow validator'))
+    slow: (payload.slow ?? []).map((key) => hexToBytes(key, KEY_BYTES, 'slow validator')),
+    wishLists: (payload.wishLists ?? []).map(toPbSigned)
   })
 }
 
@@ -115,6 +119,12 @@ export function decodeProposalPayload(payload: Uint8Array): ProposalPayload {
   checkInteger(message.slow.length, 0, LIMITS.validators, 'proposal: slow validators')
   const slow = message.slow.map((key) => bytesToHex(key, KEY_BYTES, 'proposal: slow validator'))
   checkAscending(slow, 'proposal: slow validators')
+  checkInteger(message.wishLists.length, 0, LIMITS.validators, 'proposal: wish lists')
+  const wishLists = message.wishLists.map((list) => fromPbSigned(list, 'proposal: wish list'))
+  checkAscending(
+    wishLists.map(({ key }) => key),
+    'proposal: wish lists'
+  )
   return {
     networkId: hashOf(message.networkId, name),
     seq: message.seq,
@@ -125,7 +135,8 @@ export function decodeProposalPayload(payload: Uint8Array): ProposalPayload {
     result: fromPbResult(message.result, name),
     wishes: decodeWishes(message.wishes),
     forwards,
-    ...(slow.length === 0 ? {} : { slow })
+    ...(slow.length === 0 ? {} : { slow }),
+    ...(wishLists.length === 0 ? {} : { wishLists })
   }
 }
 

@@ -8,6 +8,7 @@ export const SIGNING_DOMAINS = {
   attestation: 'hp-p2p/attestation/1',
   vote: 'hp-p2p/vote/1',
   candidate: 'hp-p2p/candidate/1',
+  wishes: 'hp-p2p/wishes/1',
   claim: 'hp-p2p/claim/1',
   npl: 'hp-p2p/npl/1',
   forward: 'hp-p2p/forward/1'

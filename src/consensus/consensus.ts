@@ -32,6 +32,7 @@ import { Silence, type SilenceReason } from './silence.js'
 import { extendTaken, knowsLiveBatches } from './taken-log.js'
 import { Tempo } from './tempo.js'
 import { Timers } from './timers.js'
+import { isCurrent } from './wishes.js'
 
 /**
  * The consensus core of one node: leaderless proposals in front of Tendermint's prevote, precommit and lock (Buchman,
@@ -259,6 +260,8 @@ export class Consensus {
     const bytes = proposal.inputs.reduce((sum, { content }) => sum + content.length, 0)
     // An early proposal was checked under the previous config. Validators that get it later would refuse it.
     if (bytes > this.#config.ledgerInputBytes || wireNeededBy(proposal) > this.wire) return
+    if (proposal.carried?.some((list) => this.wire < WIRE.wishLists || !isCurrent(list, this.#tip, this.#config)))
+      return
     // Without the live records, this node cannot tell which of the batches a ledger may take.
     if (!knowsLiveBatches(this.#tip) && proposal.inputs.some(isBatch)) return
     this.#punctuality.noteProposal(proposal.validator, bytes)

@@ -10,6 +10,7 @@ export interface RollCallOptions {
   seq: number
   unl: readonly PublicKey[]
   quorum: number
+  wire: number
   punctuality: Punctuality
   tempo: Tempo
   proposals: ProposalBook

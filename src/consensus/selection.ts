@@ -1,9 +1,10 @@
 import type { Proposal, PublicKey } from '../model/index.js'
+import { WIRE } from '../model/wire.js'
 import type { Punctuality } from './punctuality.js'
 import type { Tempo } from './tempo.js'
 import { countWishes } from './wishes.js'
 
-/** A wish that needs a slow validator gets its chance in the ledgers whose seq is a multiple of this. */
+/** Release 0.3 holds its hearings in the ledgers whose seq is a multiple of this. */
 const HEARING_EVERY = 8
 
 export interface Selection {
@@ -16,6 +17,7 @@ export interface SelectionOptions {
   seq: number
   unl: readonly PublicKey[]
   quorum: number
+  wire: number
   punctuality: Pick<Punctuality, 'awaitsProposalOf' | 'isPresent' | 'deservesTick'>
   tempo: Pick<Tempo, 'isExecutionBound'>
 }
@@ -62,9 +64,14 @@ function findLeftOut(held: Proposal[], unl: readonly PublicKey[], quorum: number
   return leftOut
 }
 
-/** True if the other validators' proposals could complete a quorum for a wish, and it is their turn to be heard. */
-function isHearing(chosen: Proposal[], { seq, unl, quorum }: SelectionOptions): boolean {
-  if (seq % HEARING_EVERY !== 0) return false
+/**
+ * True if the other validators' proposals could complete a quorum for a wish, and it is their turn to be heard. Only a
+ * network without wish lists needs this.
+ */
+function isHearing(chosen: Proposal[], { seq, unl, quorum, wire }: SelectionOptions): boolean {
+  if (wire >= WIRE.wishLists) return false
+  // The second series meets each coordinator in turn. A liar could spoil every hearing in which it is the first.
+  if (seq % HEARING_EVERY !== 0 && seq % (2 * unl.length + 1) !== 0) return false
   const others = Math.min(unl.length - chosen.length, unl.length - quorum)
   return countWishes(chosen).some(({ count }) => count < quorum && count + others >= quorum)
 }

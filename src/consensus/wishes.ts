@@ -2,7 +2,8 @@ import { CodecError } from '../codec/canonical.js'
 import { checkConsensusConfig } from '../codec/genesis.js'
 import { CONFIG_NUMBERS } from '../codec/limits.js'
 import { findKeyFault } from '../crypto/index.js'
-import type { ConfigWish, ConsensusConfig, Hash, Proposal } from '../model/index.js'
+import type { ConfigWish, ConsensusConfig, Hash, Proposal, WishList } from '../model/index.js'
+import { quorumOf } from './quorum.js'
 
 /** A wish for this hash leads back to the original program, which each node's hp.cfg names. */
 export const ORIGINAL_PROGRAM: Hash = '0'.repeat(64)
@@ -38,10 +39,50 @@ export function isFulfilled(wish: ConfigWish, config: ConsensusConfig): boolean 
   return config.unl.includes(wish.key) === (wish.kind === 'add-validator')
 }
 
-/** Each wish in the proposals, with the number of proposals that carry it. */
-export function countWishes(proposals: Proposal[]): { wish: ConfigWish; count: number }[] {
+/** A proposal or a wish list. */
+type Wisher = Pick<Proposal, 'wishes'>
+
+/** What the last ledger says about the wish lists that count in the next. */
+export interface WishTip {
+  seq: number
+  timeMs: number
+  configHash: Hash
+}
+
+/** True if the list counts in the ledger after `tip`, which closes under `config`. */
+export function isCurrent(list: WishList, tip: WishTip, config: ConsensusConfig): boolean {
+  const isLive = tip.seq < list.untilSeq || tip.timeMs <= list.untilMs
+  return isLive && list.configHash === tip.configHash && config.unl.includes(list.validator)
+}
+
+/**
+ * What each validator wishes: its proposal says so if the candidate has one, and otherwise its newest list that is carried.
+ * All those lists are current, because the core takes no proposal with another.
+ *
+ * @param candidate sorted by validator, since the first of two equally new lists counts
+ */
+function findWishers(candidate: Proposal[]): Wisher[] {
+  const lists = new Map<string, WishList>()
+  for (const list of candidate.flatMap(({ carried = [] }) => carried)) {
+    if (list.untilSeq > (lists.get(list.validator)?.untilSeq ?? -1)) lists.set(list.validator, list)
+  }
+  for (const { validator } of candidate) lists.delete(validator)
+  return [...candidate, ...lists.values()]
+}
+
+/**
+ * Chooses the lists for a proposal with the wishes `own`: those with a wish that has a quorum and can be applied. It
+ * takes all such lists and not just a quorum, because a liar's proposal can take back what its list says.
+ */
+export function chooseCarried(lists: WishList[], own: ConfigWish[], config: ConsensusConfig): WishList[] {
+  const changed = applyAgreed(config, [...lists, { wishes: own }], quorumOf(config.unl.length, config.threshold))
+  return lists.filter(({ wishes }) => wishes.some((wish) => isFulfilled(wish, changed) && !isFulfilled(wish, config)))
+}
+
+/** Each wish, with the number of validators that have it. */
+export function countWishes(wishers: Wisher[]): { wish: ConfigWish; count: number }[] {
   const carried = new Map<string, { wish: ConfigWish; count: number }>()
-  for (const { wishes } of proposals) {
+  for (const { wishes } of wishers) {
     for (const wish of wishes) {
       const name = nameOf(wish)
       const entry = carried.get(name)
@@ -53,13 +94,17 @@ export function countWishes(proposals: Proposal[]): { wish: ConfigWish; count: n
 }
 
 /**
- * Applies the wishes that at least `quorum` proposals carry. Returns null if the config stays. A smaller number would
+ * Applies the wishes that at least `quorum` validators have. Returns null if the config stays. A smaller number would
  * let faulty validators make a change. Contrary wishes never both pass, because two quorums share an honest validator.
  */
-export function changeConfig(config: ConsensusConfig, proposals: Proposal[], quorum: number): ConsensusConfig | null {
-  const agreed = countWishes(proposals).flatMap(({ wish, count }) => (count >= quorum ? [wish] : []))
-  const changed = applyWishes(config, agreed)
+export function changeConfig(config: ConsensusConfig, candidate: Proposal[], quorum: number): ConsensusConfig | null {
+  const changed = applyAgreed(config, findWishers(candidate), quorum)
   return changed === config ? null : changed
+}
+
+function applyAgreed(config: ConsensusConfig, wishers: Wisher[], quorum: number): ConsensusConfig {
+  const agreed = countWishes(wishers).flatMap(({ wish, count }) => (count >= quorum ? [wish] : []))
+  return applyWishes(config, agreed)
 }
 
 /**

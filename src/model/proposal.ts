@@ -36,6 +36,19 @@ export interface Proposal {
   wishes: ConfigWish[]
   /** The validators that the proposer finds slow, ascending. Absent if there are none. */
   slow?: PublicKey[]
+  /** The wish lists of other validators. Absent if there are none. */
+  carried?: WishList[]
+}
+
+/** Wishes that a validator has signed apart from a proposal, so that any proposal may carry them. */
+export interface WishList {
+  validator: PublicKey
+  /** The list counts only while this config is in force. */
+  configHash: Hash
+  /** It counts in the ledgers up to this one, and in those that follow a ledger with a time up to `untilMs`. */
+  untilSeq: number
+  untilMs: number
+  wishes: ConfigWish[]
 }
 
 /** A validator's promise that its proposal for `seq` will carry this result of the ledger `lcl`. */

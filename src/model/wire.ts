@@ -21,6 +21,7 @@ export const WIRE = {
   events: 6,
   requestBatches: 6,
   retries: 7,
+  wishLists: 7,
   soleBatches: 7
 } as const
 

@@ -55,9 +55,10 @@ export interface Proposal {
   wishes: ConfigWish[]
   forwards: Uint8Array[]
   slow: Uint8Array[]
+  wishLists: Signed[]
 }
 
-export const Proposal = new MessageType<Proposal>(() => ({ networkId: NO_BYTES, seq: 0, lcl: NO_BYTES, timeMs: 0, usersHash: NO_BYTES, inputsHash: NO_BYTES, wishes: [], forwards: [], slow: [] }), [
+export const Proposal = new MessageType<Proposal>(() => ({ networkId: NO_BYTES, seq: 0, lcl: NO_BYTES, timeMs: 0, usersHash: NO_BYTES, inputsHash: NO_BYTES, wishes: [], forwards: [], slow: [], wishLists: [] }), [
   [1, 'networkId', 'bytes'],
   [2, 'seq', 'uint64'],
   [3, 'lcl', 'bytes'],
@@ -67,7 +68,8 @@ export const Proposal = new MessageType<Proposal>(() => ({ networkId: NO_BYTES, 
   [7, 'result', ExecutionResult, 'optional'],
   [8, 'wishes', ConfigWish, 'repeated'],
   [9, 'forwards', 'bytes', 'repeated'],
-  [10, 'slow', 'bytes', 'repeated']
+  [10, 'slow', 'bytes', 'repeated'],
+  [11, 'wishLists', Signed, 'repeated']
 ])
 
 export interface Attestation {
@@ -82,6 +84,22 @@ export const Attestation = new MessageType<Attestation>(() => ({ networkId: NO_B
   [2, 'seq', 'uint64'],
   [3, 'lcl', 'bytes'],
   [4, 'result', ExecutionResult, 'optional']
+])
+
+export interface WishList {
+  networkId: Uint8Array
+  configHash: Uint8Array
+  untilSeq: number
+  untilMs: number
+  wishes: ConfigWish[]
+}
+
+export const WishList = new MessageType<WishList>(() => ({ networkId: NO_BYTES, configHash: NO_BYTES, untilSeq: 0, untilMs: 0, wishes: [] }), [
+  [1, 'networkId', 'bytes'],
+  [2, 'configHash', 'bytes'],
+  [3, 'untilSeq', 'uint64'],
+  [4, 'untilMs', 'uint64'],
+  [5, 'wishes', ConfigWish, 'repeated']
 ])
 
 export interface UserEntry {
@@ -248,6 +266,7 @@ export interface ConsensusMessage {
   candidate?: CandidateMessage
   evidence?: Evidence
   attestation?: Signed
+  wishes?: Signed
 }
 
 export const ConsensusMessage = new MessageType<ConsensusMessage>(() => ({  }), [
@@ -255,5 +274,6 @@ export const ConsensusMessage = new MessageType<ConsensusMessage>(() => ({  }), 
   [2, 'vote', VoteMessage, 'oneof'],
   [3, 'candidate', CandidateMessage, 'oneof'],
   [4, 'evidence', Evidence, 'oneof'],
-  [5, 'attestation', Signed, 'oneof']
+  [5, 'attestation', Signed, 'oneof'],
+  [6, 'wishes', Signed, 'oneof']
 ])

@@ -365,7 +365,8 @@ export class ConsensusDriver {
     this.#hasToldOfInputs = false
     const selection = this.#partners.source.compose(seq)
     const wishes = this.#options.wishes.own
-    return this.#own.propose({ seq, lcl, result, timeMs: Date.now(), selection, wishes, slow })
+    const wishLists = this.#options.pool.wishBook.toCarry(this.tip, this.config, wishes)
+    return this.#own.propose({ seq, lcl, result, timeMs: Date.now(), selection, wishes, slow, wishLists })
   }
 
   #performOther(effect: ConsensusEffect): void {
@@ -426,5 +427,15 @@ export class ConsensusDriver {
     await this.#own.ledgerClosed(ledger.header.seq)
     this.#options.pool.forgetBefore(ledger.header.seq)
     this.#intake.forgetUntil(ledger.header.seq)
+    if (ledger.hash === this.tip.hash) this.#renewWishes()
+  }
+
+  /** A validator that lags closes ledgers without proposing in time, so its wishes do not wait for a proposal. */
+  #renewWishes(): void {
+    const { pool, peers, wishes } = this.#options
+    pool.wishBook.keepOnly(this.#core.members)
+    if (this.#core.wire < WIRE.wishLists || !this.speaks) return
+    const signed = pool.wishBook.renew(this.tip, wishes.own)
+    if (signed !== null) peers.publish('consensus', encodeConsensusMessage({ type: 'wishes', signed }), false)
   }
 }

@@ -21,6 +21,7 @@ import type { Consensus } from '../../consensus/consensus.js'
 import type { ConsensusEvent } from '../../consensus/events.js'
 import { verifySignature } from '../../crypto/index.js'
 import type { Hash, PublicKey, Vote, VoteSet } from '../../model/index.js'
+import { WIRE } from '../../model/wire.js'
 import { wireNeededBy } from '../../model/wire-needs.js'
 import type { Verdict } from '../../network/index.js'
 import { HeardMessages } from './heard-messages.js'
@@ -124,6 +125,8 @@ export class GossipIntake {
           return chargeAuthorOnly(message.candidate.signed, from, this.#onCandidate(message.candidate))
         case 'attestation':
           return chargeAuthorOnly(message.signed, from, this.#onAttestation(message.signed, from))
+        case 'wishes':
+          return chargeAuthorOnly(message.signed, from, this.#onWishes(message.signed))
         case 'evidence':
           return this.#onEvidence(message.first, message.second)
       }
@@ -135,8 +138,9 @@ export class GossipIntake {
   }
 
   /** Passes on nothing that older peers could not read, although it may be right for the next ledger. */
-  #ifReadable(payload: Parameters<typeof wireNeededBy>[0], verdict: Verdict): Verdict {
-    return verdict !== 'reject' && wireNeededBy(payload) > this.#options.core.wire ? 'ignore' : verdict
+  #ifReadable(payload: Pick<ProposalPayload, 'result' | 'slow' | 'wishLists'>, verdict: Verdict): Verdict {
+    const needed = Math.max(wireNeededBy(payload), payload.wishLists === undefined ? 0 : WIRE.wishLists)
+    return verdict !== 'reject' && needed > this.#options.core.wire ? 'ignore' : verdict
   }
 
   #onProposal(message: ProposalMessage, payload: ProposalPayload, from: PublicKey): Verdict {
@@ -206,6 +210,16 @@ export class GossipIntake {
     this.#heard.add(seq, name, null)
     push({ type: 'attestation', attestation: { validator, seq, lcl, result } })
     return isUnchecked || this.#options.hasOldPeers?.() ? 'ignore' : this.#ifReadable({ result }, 'accept')
+  }
+
+  #onWishes(signed: Signed): Verdict {
+    const { core, self, pool } = this.#options
+    if (core.wire < WIRE.wishLists || !core.members.has(signed.key) || signed.key === self) return 'ignore'
+    // A liar can sign ever newer lists, so only one for each ledger is passed on.
+    const name = `wishes ${signed.key}`
+    if (!pool.wishBook.add(signed) || this.#heard.has(core.seq, name)) return 'ignore'
+    this.#heard.add(core.seq, name, null)
+    return 'accept'
   }
 
   #onVote(signed: Signed, hint: Hash[], from: PublicKey): Verdict {

@@ -3,6 +3,7 @@
 import {
   CodecError,
   decodeProposalPayload,
+  decodeWishList,
   isSignatureValid,
   PROPOSAL_LIMITS,
   type ProposalMessage,
@@ -47,7 +48,7 @@ export function toProposal(
   inputs: ProposalInput[],
   forwards: readonly ForwardedBatch[]
 ): Proposal {
-  const { seq, lcl, timeMs, result, wishes, slow } = payload
+  const { seq, lcl, timeMs, result, wishes, slow, wishLists } = payload
   return {
     hash: proposalHashOf(signed),
     validator: signed.key,
@@ -58,7 +59,8 @@ export function toProposal(
     users: uniteUsers(users, forwards),
     inputs: forwards.length === 0 ? inputs : [...inputs, ...forwards.flatMap((batch) => batch.inputs)],
     wishes,
-    ...(slow === undefined ? {} : { slow })
+    ...(slow === undefined ? {} : { slow }),
+    ...(wishLists === undefined ? {} : { carried: wishLists.map(decodeWishList) })
   }
 }
 

@@ -14,6 +14,7 @@ import {
   partHashOf,
   proposalHashOf,
   SIGNING_DOMAINS,
+  type Signed,
   signPayload
 } from '../../codec/index.js'
 import type { Signer } from '../../crypto/index.js'
@@ -22,6 +23,7 @@ import { BatchBook, contentBytesOf, identifyInputs, indexInputs } from './batche
 import type { ProposalContent } from './proposal-content.js'
 import { capUsers, checkForwards, hasAllParts, openProposal, partNamesOf, toProposal } from './proposal-parts.js'
 import { UserProofs } from './user-proofs.js'
+import { WishBook } from './wish-book.js'
 
 /** Parts up to this size travel with a proposal; larger ones are fetched, so that gossip stays quick. */
 const INLINE_BYTES = 256 * 1024
@@ -54,7 +56,7 @@ export interface ProposalPoolOptions {
    * Fetches whole proposals from the first peer in `from` that has them, and may reject. Stops at the first proposal
    * that fails `isWanted`.
    */
-  fetch: (hashes: Hash[], from: PublicKey[], signal: AbortSignal, isWanted: IsWanted) => Promise<ProposalMessage[]>
+  fetch: (hashes: Hash[], from: PublicKey[], signal: AbortSignal, isWanted?: IsWanted) => Promise<ProposalMessage[]>
   /** Hears of each received or restored proposal before this node can hand it on. */
   onChecked?: (proposal: Proposal) => void
 }
@@ -68,6 +70,8 @@ export interface ProposalDraft {
   /** What the operator wishes to be changed in the config. */
   wishes: ConfigWish[]
   slow?: PublicKey[]
+  /** Wish lists of other validators. */
+  wishLists?: Signed[]
 }
 
 export interface OwnProposal {
@@ -100,11 +104,13 @@ export class ProposalPool {
   readonly #batchesSent = new Map<Hash, number>()
   readonly #proofs: UserProofs
   readonly batches: BatchBook
+  readonly wishBook: WishBook
 
   constructor(options: ProposalPoolOptions) {
     this.#options = options
     this.#proofs = new UserProofs(options.networkId)
     this.batches = new BatchBook(options.networkId, this.#proofs)
+    this.wishBook = new WishBook(options.networkId, options.signer)
   }
 
   /** Whoever else checks inputs' signatures shares these, so that none is checked twice. */
@@ -129,7 +135,8 @@ export class ProposalPool {
       result: draft.result,
       wishes: draft.wishes,
       forwards: forwards.map(({ hash }) => hash),
-      ...(draft.slow?.length ? { slow: draft.slow } : {})
+      ...(draft.slow?.length ? { slow: draft.slow } : {}),
+      ...(draft.wishLists?.length ? { wishLists: draft.wishLists } : {})
     }
     const signed = signPayload(SIGNING_DOMAINS.proposal, encodeProposalPayload(payload), signer)
     const whole = { signed, parts: [usersPart.part, inputsPart, ...forwards.map(({ part }) => part)] }
@@ -264,12 +271,12 @@ export class ProposalPool {
     this.#batchesSent.clear()
   }
 
-  /** @param isWanted null for the parts of a gossiped proposal */
-  async #fetch(hashes: Hash[], seq: number, from: PublicKey[], isWanted: IsWanted | null): Promise<ProposalMessage[]> {
+  /** @param isWanted absent for the parts of a gossiped proposal */
+  async #fetch(hashes: Hash[], seq: number, from: PublicKey[], isWanted?: IsWanted): Promise<ProposalMessage[]> {
     const controller = new AbortController()
-    this.#fetches.set(controller, { seq, named: isWanted === null ? null : hashes })
+    this.#fetches.set(controller, { seq, named: isWanted === undefined ? null : hashes })
     try {
-      return await this.#options.fetch(hashes, from, controller.signal, isWanted ?? (() => true))
+      return await this.#options.fetch(hashes, from, controller.signal, isWanted)
     } finally {
       this.#fetches.delete(controller)
     }
@@ -309,7 +316,8 @@ export class ProposalPool {
     if (changed && usersPart.length <= INLINE_BYTES) parts.push(usersPart)
     if (inputsPart.length <= INLINE_BYTES) parts.push(inputsPart)
     this.#lastUsersSent = usersHash
-    let room = INLINE_BYTES
+    // Wish lists can make the payload large.
+    let room = INLINE_BYTES - whole.signed.payload.length
     let repeatRoom = BATCHES_REPEATED_BYTES
     for (const [index, batch] of batches.entries()) {
       const hash = forwards[index] as Hash
@@ -346,10 +354,11 @@ export class ProposalPool {
     from: PublicKey[]
   ): Promise<Proposal | null> {
     const validator = message.signed.key
+    for (const list of payload.wishLists ?? []) this.wishBook.check(list)
     const known = this.#knownUsers(validator, payload)
     if (!hasAllParts(payload, parts)) {
       const sources = [validator, ...from.filter((peer) => peer !== validator)]
-      const [fetched] = await this.#fetch([proposalHashOf(message.signed)], payload.seq, sources, null)
+      const [fetched] = await this.#fetch([proposalHashOf(message.signed)], payload.seq, sources)
       for (const part of fetched?.parts ?? []) parts.set(partHashOf(part), part)
     }
     const names = partNamesOf(payload)

@@ -27,7 +27,13 @@ interface Fetched {
 interface Search {
   missing: Set<Hash>
   found: ProposalMessage[]
-  isWanted: IsWanted
+  /** Absent in a search for the parts of a gossiped proposal. */
+  isWanted: IsWanted | undefined
+}
+
+/** A request for parts may reach a peer before the proposal does, so it must not hold back the request for a hint. */
+function nameOfRequest({ isWanted }: Search, peer: PublicKey, hash: Hash): string {
+  return `${isWanted === undefined ? 'parts' : 'hint'} ${peer} ${hash}`
 }
 
 /** Fetches whole proposals from peers. */
@@ -35,7 +41,7 @@ export class ProposalFetcher {
   readonly #network: Network
   readonly #networkId: Hash
   readonly #log: Logger
-  /** Open requests by peer and hash. They are not repeated, which matters for large proposals on a slow link. */
+  /** The open requests. They are not repeated, which matters for large proposals on a slow link. */
   readonly #asked = new Set<string>()
   readonly #demotions = new Demotions()
 
@@ -50,12 +56,7 @@ export class ProposalFetcher {
    *
    * @param isWanted fetching stops at the first proposal that fails this test
    */
-  async fetch(
-    hashes: Hash[],
-    from: PublicKey[],
-    signal: AbortSignal,
-    isWanted: IsWanted = () => true
-  ): Promise<ProposalMessage[]> {
+  async fetch(hashes: Hash[], from: PublicKey[], signal: AbortSignal, isWanted?: IsWanted): Promise<ProposalMessage[]> {
     const search: Search = { missing: new Set(hashes), found: [], isWanted }
     const others = from.filter((peer) => peer !== this.#network.publicKey)
     const fetch = new Fetch({
@@ -68,15 +69,15 @@ export class ProposalFetcher {
     return search.found
   }
 
-  #unasked({ missing }: Search, peer: PublicKey): Hash[] {
-    return [...missing].filter((hash) => !this.#asked.has(`${peer} ${hash}`))
+  #unasked(search: Search, peer: PublicKey): Hash[] {
+    return [...search.missing].filter((hash) => !this.#asked.has(nameOfRequest(search, peer, hash)))
   }
 
   /** Returns true once nothing more is needed. */
   async #askForMissing(search: Search, turn: Turn): Promise<true | null> {
-    const { missing, found, isWanted } = search
+    const { missing, found, isWanted = () => true } = search
     const wanted = this.#unasked(search, turn.source)
-    for (const hash of wanted) this.#asked.add(`${turn.source} ${hash}`)
+    for (const hash of wanted) this.#asked.add(nameOfRequest(search, turn.source, hash))
     try {
       for await (const { message, seq } of this.#ask(wanted, turn)) {
         // Another peer was quicker.
@@ -87,7 +88,7 @@ export class ProposalFetcher {
       }
       return null
     } finally {
-      for (const hash of wanted) this.#asked.delete(`${turn.source} ${hash}`)
+      for (const hash of wanted) this.#asked.delete(nameOfRequest(search, turn.source, hash))
     }
   }
 

@@ -83,6 +83,11 @@ export const HINT_MUTANTS: UnitMutant[] = [
     from: 'missing.some(isInvalid) || ',
     to: ''
   }),
+  mutant('a request for parts holds one back', 'test/unit/node/services.test.ts', {
+    file: 'node/requests/proposal-fetcher.ts',
+    from: "'parts' : 'hint'",
+    to: "'' : ''"
+  }),
   mutant('requests outlive their attempt', POOL_TEST, {
     file: POOL,
     from: 'named?.some(isNeeded) === false',

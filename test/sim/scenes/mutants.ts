@@ -1,5 +1,6 @@
 import type { UnitMutant } from '../unit-mutants.js'
 import { HINT_MUTANTS } from './hint-mutants.js'
+import { WISH_MUTANTS } from './wish-mutants.js'
 
 const SLOW = 'test/sim/scenes/slow-validator.test.ts'
 const RULES = 'test/unit/consensus/attempts.test.ts'
@@ -18,6 +19,7 @@ const mutant = (name: string, test: string, file: string, from: string, to: stri
 /** Faults in the rules that keep ledgers closing, and quickly, beside a validator that is slow or lies. */
 export const PROGRESS_MUTANTS: UnitMutant[] = [
   ...HINT_MUTANTS,
+  ...WISH_MUTANTS,
   mutant(
     'proposals of a torn write stay in the pool',
     'test/sim/scenes/torn-writes.test.ts',

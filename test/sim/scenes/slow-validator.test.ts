@@ -34,8 +34,8 @@ const HANDICAPS: Record<string, Handicap> = {
   'withholds its attestations': sends((type) => (type === 'attestation' ? null : 0))
 }
 
-async function startWith(handicap: Handicap, n = 4) {
-  const net = new VirtualNet(n)
+async function startWith(handicap: Handicap, n = 4, settings = {}) {
+  const net = new VirtualNet(n, settings)
   const [asked, slow] = [net.members[0]!, net.members[n - 1]!]
   handicap(net, slow)
   await net.start()
@@ -179,8 +179,8 @@ test('a validator is slow if the parts of its small proposals are', async () => 
   expect(Math.max(...(await asked.measure(5)))).toBeLessThanOrEqual(ONE_DOWN_MS)
 })
 
-test('a wish passes that needs the slow validator', async () => {
-  const { net, asked, slow } = await startWith(HANDICAPS['has a link of 300 ms']!)
+test.each([6, 7])('a wish passes that needs the slow validator, at wire version %i', async (wireVersion) => {
+  const { net, asked, slow } = await startWith(HANDICAPS['has a link of 300 ms']!, 4, { wireVersion })
   await asked.measure(5)
   for (const member of [asked, net.members[1]!, slow]) member.wishes = [{ kind: 'set', name: 'listeners', value: 7 }]
   await asked.measure(10)

@@ -1,4 +1,3 @@
-import { onTestFinished, vi } from 'vitest'
 import {
   type CandidatePayload,
   type ConsensusMessage,
@@ -20,6 +19,7 @@ import {
 } from '../../../src/codec/index.js'
 import * as pb from '../../../src/codec/pb/sync.js'
 import { type LedgerTip, nextTip, tipOf } from '../../../src/consensus/close-ledger.js'
+import { DEFAULT_TIMEOUTS } from '../../../src/consensus/events.js'
 import { createKeyPair, Signer } from '../../../src/crypto/index.js'
 import type { ConfigWish, ConsensusConfig, Hash, Ledger, PublicKey } from '../../../src/model/index.js'
 import { WIRE, wireOf } from '../../../src/model/wire.js'
@@ -34,12 +34,15 @@ import { MemoryFile } from '../../helpers/memory-file.js'
 import { log, makeConfig } from '../../unit/ledger/chain.js'
 import { TestUser } from '../../unit/node/forwarding/helpers.js'
 import type { ClosedLedger } from '../messages.js'
+import { beginVirtualTime, runNextTimer } from './time.js'
 
 export const DELAY_MS = 10
 const GOSSIP_BYTES = 2 ** 20
 /** A node that hears of a later ledger waits this long for the votes before it fetches the ledger. */
 const PATIENCE_MS = 300
 const PAUSE_MS = 100
+
+const SIGNERS: Signer[] = []
 
 const never = new Promise<never>(() => {})
 const sleep = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms))
@@ -49,13 +52,23 @@ export function describeMessage(bytes: Uint8Array) {
   const message = decodeConsensusMessage(bytes, GOSSIP_BYTES)
   switch (message.type) {
     case 'proposal':
-      return { type: message.type, ...decodeProposalPayload(message.proposal.signed.payload) }
+      return {
+        type: message.type,
+        signed: message.proposal.signed,
+        ...decodeProposalPayload(message.proposal.signed.payload)
+      }
     case 'vote':
-      return { type: message.type, ...decodeVotePayload(message.vote.signed.payload) }
+      return {
+        type: message.type,
+        proposals: message.vote.proposals,
+        ...decodeVotePayload(message.vote.signed.payload)
+      }
     case 'candidate':
       return { type: message.type, ...decodeCandidatePayload(message.candidate.signed.payload) }
     case 'attestation':
       return { type: message.type, ...decodeAttestationPayload(message.signed.payload) }
+    case 'wishes':
+      return { type: message.type, signed: message.signed }
     case 'evidence':
       return { type: message.type }
   }
@@ -78,7 +91,7 @@ export class Member {
   /** Answers a request for proposals. */
   serve = async (hashes: Hash[], _to: Member): Promise<ProposalMessage[]> =>
     hashes.flatMap((hash) => this.pool.whole(hash) ?? [])
-  readonly #user: TestUser
+  #knownUser: TestUser | undefined
   #waiting: { inputs: ProposalContent['inputs']; seq: number | null; answer: () => void } | null = null
 
   constructor(
@@ -86,8 +99,13 @@ export class Member {
     readonly signer: Signer
   ) {
     this.key = signer.publicKey
-    this.#user = new TestUser(this.key, net.networkId)
     this.pool = this.#createPool()
+  }
+
+  /** A key takes longer to make than a short scene takes to play. */
+  get #user(): TestUser {
+    this.#knownUser ??= new TestUser(this.key, this.net.networkId)
+    return this.#knownUser
   }
 
   get config(): ConsensusConfig {
@@ -106,6 +124,7 @@ export class Member {
       {
         ...{ networkId: net.networkId, signer, tip, journal, pool, log, wireOf },
         silenceReasons: [],
+        timeouts: net.timeouts,
         maxGossipBytes: GOSSIP_BYTES,
         peers: {
           relaysGossip: false,
@@ -271,6 +290,7 @@ export class VirtualNet {
   readonly genesis: Ledger
   readonly networkId: string
   readonly errors: unknown[] = []
+  timeouts = DEFAULT_TIMEOUTS
   /** How long a request for proposals takes. */
   fetchMs = 2 * DELAY_MS
   /** What pings measure. */
@@ -279,10 +299,9 @@ export class VirtualNet {
   link: (from: Member, to: Member, message: Described) => number | null = () => 0
 
   constructor(validators: number, settings: Partial<ConsensusConfig> = {}) {
-    vi.useRealTimers()
-    vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'setImmediate', 'Date', 'performance'], now: 1e12 })
-    onTestFinished(() => void vi.useRealTimers())
-    const signers = Array.from({ length: validators }, (_, at) => new Signer(createKeyPair(Buffer.alloc(32, at + 1))))
+    beginVirtualTime()
+    while (SIGNERS.length < validators) SIGNERS.push(new Signer(createKeyPair(Buffer.alloc(32, SIGNERS.length + 1))))
+    const signers = SIGNERS.slice(0, validators)
     this.config = makeConfig(signers, { wireVersion: WIRE.newest, roundtimeMs: 3_600_000, ...settings })
     this.genesis = genesisLedger({ contractId: 'scene', config: this.config, stateRoot: '01'.repeat(32) })
     this.networkId = this.genesis.header.networkId
@@ -312,7 +331,7 @@ export class VirtualNet {
       isOver = true
     }, ms)
     while (!isOver && !isDone()) {
-      await vi.advanceTimersToNextTimerAsync()
+      await runNextTimer()
       if (this.errors.length > 0) throw new Error(String(this.errors[0]))
     }
     clearTimeout(timer)

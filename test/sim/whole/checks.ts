@@ -225,7 +225,7 @@ export class WholeChecks {
   /** What a node sends is on its disk by then, stands on a ledger that is there, and contradicts nothing it ever sent. */
   published(node: WholeNode, bytes: Uint8Array): void {
     const message = decodeConsensusMessage(bytes, GOSSIP_BYTES)
-    if (message.type === 'candidate' || message.type === 'evidence') return
+    if (message.type === 'candidate' || message.type === 'evidence' || message.type === 'wishes') return
     const { signed } = message.type === 'vote' ? message.vote : message.type === 'proposal' ? message.proposal : message
     let seq: number
     if (message.type === 'vote') {

@@ -78,6 +78,7 @@ const MOST: Record<string, number | ((scale: Scale) => number)> = {
   'VoteBook.attempts': 41,
   'VoteBook.latest': perMember,
   'Backlog.recent': 17,
+  'WishBook.entries': perMember,
   'Wishes.heard': perMember,
   'Wishes.own': 64
 }

@@ -158,7 +158,7 @@ describe('proposals', () => {
     const hint = [1, 2, 3].map((timeMs) => a.pool.create({ ...draft, timeMs }).proposal.hash)
     const isWanted: boolean[] = []
     const c = makePool(async ([hash], _from, _signal, wants) => {
-      isWanted.push(wants(a.key, draft.seq))
+      isWanted.push(wants!(a.key, draft.seq))
       return isWanted.at(-1) ? [a.pool.whole(hash!)!] : []
     })
     for (const _ of hint) await c.pool.fetch(hint, draft.seq, new Set([a.key, 'other']), a.key)

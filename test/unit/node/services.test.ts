@@ -1,5 +1,5 @@
 import { pino } from 'pino'
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, vi } from 'vitest'
 import {
   EMPTY_OUTPUTS_ROOT,
   encodeOutputList,
@@ -146,6 +146,19 @@ describe('proposals from peers', () => {
     const from = ['own', 'silent', 'mute', 'poor', 'rich']
     const found = await fetcher.fetch(hashesOf(all), from, new AbortController().signal)
     expect(found.map(({ signed }) => proposalHashOf(signed))).toEqual(hashesOf(all))
+  })
+
+  it('are asked for once for the hints of a peer, even while it is asked for parts', () => {
+    const requestStream = vi.fn(async function* () {
+      yield await new Promise<Uint8Array>(() => {})
+    })
+    const fetcher = new ProposalFetcher({ requestStream } as unknown as Network, networkId, log)
+    const stop = new AbortController()
+    for (const isWanted of [undefined, undefined, () => true, () => true]) {
+      void fetcher.fetch([hash], ['peer'], stop.signal, isWanted)
+    }
+    expect(requestStream).toHaveBeenCalledTimes(2)
+    stop.abort()
   })
 
   it('are no more than a ledger has, whatever a coordinator names', async () => {
