@@ -1,6 +1,8 @@
 import { CORE, hunt, loadMutant, MUTANTS, simulate } from './index.js'
 import { type Killer, readKillers } from './killers.js'
 import type { Mutant } from './mutants.js'
+import { loadPlotter } from './plots/load.js'
+import { huntByPlot, PLOT_MUTANTS, type PlotMutant } from './plots/mutants.js'
 import { isWon } from './search/finding.js'
 import { huntBySearch, SEARCH_MUTANTS, type SearchMutant } from './search/mutants.js'
 import { search } from './search/search.js'
@@ -42,6 +44,14 @@ async function judgeSearch(mutant: SearchMutant): Promise<Verdict> {
   return verdictOf(seed, `search, seed ${seed}, game ${games}: ${end}`, !isWon(search(CORE, found).result))
 }
 
+async function judgePlot(mutant: PlotMutant): Promise<Verdict> {
+  const found = await huntByPlot(mutant)
+  if (found === null) return { killer: null, by: 'by no plot' }
+  const { seed, games, plot, outcome } = found
+  const { end } = await (await loadPlotter()).play(mutant.where, plot)
+  return verdictOf(seed, `plots, seed ${seed}, game ${games}: ${outcome.end}`, end === 'lost')
+}
+
 async function judgeWhole(mutant: WholeMutant): Promise<Verdict> {
   const found = await huntWhole(mutant, WHOLE_SEEDS_MAX)
   if (found === null) return { killer: null, by: `none of ${WHOLE_SEEDS_MAX} seeds of whole nodes` }
@@ -73,6 +83,7 @@ async function judgeUnit({ name, replacements, test }: UnitMutant): Promise<Verd
 const TRIALS = [
   ...MUTANTS.map((mutant) => ({ kind: 'core', name: mutant.name, judge: () => judgeCore(mutant) })),
   ...SEARCH_MUTANTS.map((mutant) => ({ kind: 'search', name: mutant.name, judge: () => judgeSearch(mutant) })),
+  ...PLOT_MUTANTS.map((mutant) => ({ kind: 'plot', name: mutant.name, judge: () => judgePlot(mutant) })),
   ...WHOLE_MUTANTS.map((mutant) => ({ kind: 'whole', name: mutant.name, judge: () => judgeWhole(mutant) })),
   ...UNIT_MUTANTS.map((mutant) => ({ kind: 'unit', name: mutant.name, judge: () => judgeUnit(mutant) }))
 ]
