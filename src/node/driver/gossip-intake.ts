@@ -139,8 +139,9 @@ export class GossipIntake {
 
   /** Passes on nothing that older peers could not read, although it may be right for the next ledger. */
   #ifReadable(payload: Pick<ProposalPayload, 'result' | 'slow' | 'wishLists'>, verdict: Verdict): Verdict {
-    const needed = Math.max(wireNeededBy(payload), payload.wishLists === undefined ? 0 : WIRE.wishLists)
-    return verdict !== 'reject' && needed > this.#options.core.wire ? 'ignore' : verdict
+    if (verdict === 'reject') return verdict
+    if (payload.wishLists !== undefined && this.#options.core.wire < WIRE.wishLists) return 'ignore'
+    return wireNeededBy(payload) > this.#options.core.wire ? 'ignore' : verdict
   }
 
   #onProposal(message: ProposalMessage, payload: ProposalPayload, from: PublicKey): Verdict {

@@ -27,7 +27,7 @@ export const WISH_MUTANTS: UnitMutant[] = [
   mutant('none is carried', SCENES, DRIVER, 'slow, wishLists })', 'slow })'),
   mutant('sent to older peers', SCENES, DRIVER, 'this.#core.wire < WIRE.wishLists || ', ''),
   mutant('passed on to older peers', RULES, INTAKE, 'core.wire < WIRE.wishLists || ', ''),
-  mutant('carried to older peers', RULES, INTAKE, 'payload.wishLists === undefined', 'true'),
+  mutant('carried to older peers', RULES, INTAKE, 'payload.wishLists !== undefined', 'false'),
   mutant('counted before their version', RULES, 'consensus/consensus.ts', 'this.wire < WIRE.wishLists || ', ''),
   mutant('each is passed on', RULES, INTAKE, ' || this.#heard.has(core.seq, name)) return', ') return'),
   mutant('they never expire', RULES, WISHES, 'isLive && ', ''),
