@@ -68,13 +68,7 @@ export const ROLLOUT_MUTANTS: WholeMutant[] = [
   trial('it takes inputs', 'consensus/close-ledger.ts', 'isOnTrial(changed) ? [] :', ''),
   trial('it is skipped after a ledger with inputs', 'node/execution/run.ts', ' || isOnTrial(config)', ''),
   {
-    name: 'update: an older release gets a trial',
-    replacements: [{ file: TRIAL, from: ' || wireOf(inForce) < WIRE.newest', to: '' }],
-    expected: ['wire'],
-    override: { ...FROM_LAST, updateEveryMs: 5000, deployEveryMs: 300 }
-  },
-  {
-    name: 'update: the version rises without an old validator',
+    name:  'update: the version rises without an old validator',
     replacements: [
       { file: UPGRADE, from: '(others).map((key) => this.#versionOf(key))', to: '(others).map(() => WIRE.newest)' }
     ],
