@@ -29,6 +29,6 @@ export function applyTrial(
     const program = hasFailed ? inForce.fallback : inForce.program
     return program === undefined || program === ORIGINAL_PROGRAM ? rest : { ...rest, program }
   }
-  if (next === null || next.program === inForce.program || wireOf(inForce) < WIRE.newest) return next
+  if (next === null || next.program === inForce.program || wireOf(inForce) < WIRE.trials) return next
   return { ...next, fallback: inForce.program ?? ORIGINAL_PROGRAM }
 }

@@ -22,6 +22,8 @@ export const WIRE = {
   requestBatches: 6,
   retries: 7,
   wishLists: 7,
+  trials: 7,
+  unforeseenOrder: 7,
   soleBatches: 7
 } as const
 

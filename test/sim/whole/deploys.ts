@@ -107,7 +107,7 @@ export class Deploys {
 
   #make(): SimProgram {
     const number = this.#programs.size
-    const hasTrials = wireOf(this.#stage.checks.config) >= WIRE.newest
+    const hasTrials = wireOf(this.#stage.checks.config) >= WIRE.trials
     const isBroken = hasTrials && !this.#isLast && number % BROKEN_EVERY === 2
     const program = makeProgram(number, number > 0 && this.#random.chance(0.15), isBroken)
     if (isBroken) this.#trials.noteBroken(program.hash)

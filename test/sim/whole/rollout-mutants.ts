@@ -68,7 +68,7 @@ export const ROLLOUT_MUTANTS: WholeMutant[] = [
   trial('it takes inputs', 'consensus/close-ledger.ts', 'isOnTrial(changed) ? [] :', ''),
   trial('it is skipped after a ledger with inputs', 'node/execution/run.ts', ' || isOnTrial(config)', ''),
   {
-    name:  'update: the version rises without an old validator',
+    name: 'update: the version rises without an old validator',
     replacements: [
       { file: UPGRADE, from: '(others).map((key) => this.#versionOf(key))', to: '(others).map(() => WIRE.newest)' }
     ],

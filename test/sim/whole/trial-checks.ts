@@ -51,7 +51,7 @@ export class TrialChecks {
       if (result.status !== 'ok') marks.add('deploy undone')
       return this.isBroken(next) ? 'keeps a program that cannot run' : null
     }
-    if (next === old || wireOf(config) < WIRE.newest) return null
+    if (next === old || wireOf(config) < WIRE.trials) return null
     this.#before = old
     if (inputs.length > 0) return 'tries a program on the inputs of users'
     const approvals = this.#broken.get(next)

@@ -31,13 +31,13 @@ function close(wireVersion: number, round: number) {
 
 describe('the order of the users in a ledger', () => {
   it('gives a key that was ground for the first place no better chance than any other', () => {
-    const places = Array.from({ length: 200 }, (_, round) => close(WIRE.newest, round).indexOf(GROUND))
+    const places = Array.from({ length: 200 }, (_, round) => close(WIRE.unforeseenOrder, round).indexOf(GROUND))
     expect(new Set(places).size).toBe(USERS.length)
     expect(places.filter((place) => place === 0).length).toBeLessThan(40)
   })
 
   it('stays that of the last ledger and the key while older releases vote', () => {
     expect(byLcl(USERS)[0]).toBe(GROUND)
-    for (const round of [0, 1]) expect(close(WIRE.newest - 1, round)).toEqual(byLcl(USERS))
+    for (const round of [0, 1]) expect(close(WIRE.unforeseenOrder - 1, round)).toEqual(byLcl(USERS))
   })
 })

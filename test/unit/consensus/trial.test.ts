@@ -15,7 +15,7 @@ import { wireNeededBy } from '../../../src/model/wire-needs.js'
 import { hashOf, makeConfig, makeProposal, RESULT, TIP, typesOf, Validator } from './helpers.js'
 
 const [OLD, NEW] = [hashOf('old program'), hashOf('new program')]
-const FIRST: ConsensusConfig = { ...makeConfig(4), wireVersion: WIRE.newest }
+const FIRST: ConsensusConfig = { ...makeConfig(4), wireVersion: WIRE.trials }
 const RUNNING = { ...FIRST, program: OLD }
 const ON_TRIAL = { ...FIRST, program: NEW, fallback: OLD }
 const DEPLOY: ConfigWish = { kind: 'program', hash: NEW }
@@ -51,10 +51,10 @@ describe('the ledger that deploys a program', () => {
   })
 
   it('is as older releases build it, also if it raises the wire version', () => {
-    const ledger = close({ ...RUNNING, wireVersion: 6 }, 'ooo', [DEPLOY, { kind: 'wire', version: WIRE.newest }])
+    const ledger = close({ ...RUNNING, wireVersion: 6 }, 'ooo', [DEPLOY, { kind: 'wire', version: WIRE.trials }])
     expect(ledger.config).toEqual({ ...FIRST, program: NEW })
     expect(ledger.inputs).toHaveLength(1)
-    expect(wireNeededBy({ result: { ...RESULT, config: ON_TRIAL } })).toBe(WIRE.newest)
+    expect(wireNeededBy({ result: { ...RESULT, config: ON_TRIAL } })).toBe(WIRE.trials)
   })
 })
 
