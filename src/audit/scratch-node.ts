@@ -73,7 +73,7 @@ export class ScratchNode {
     runner.setLimits({ ...contractLimits(config, execution.config ?? config.consensus), ...limits })
     const continues = this.#leftRoot === state.committedRoot
     const outcome = await runner
-      .execute({ continues, ...execution })
+      .execute({ continues, isUntimed: true, ...execution })
       .finally(() => signal.removeEventListener('abort', kill))
     signal.throwIfAborted()
     const failure = outcome.reason ?? (await this.#scan(outcome))

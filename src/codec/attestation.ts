@@ -3,6 +3,7 @@ import { CodecError, decodeCanonical, hashOf, hashToBytes } from './canonical.js
 import { decodeConsensusConfig, encodeConsensusConfig } from './genesis.js'
 import { configHashOf } from './hashes.js'
 import * as pb from './pb/consensus.js'
+import { reportFromPb, reportToPb } from './retry.js'
 
 /** Five hashes and two numbers take less. A result that asks for a config is never attested. */
 const PAYLOAD_BYTES = 256
@@ -30,14 +31,16 @@ export function toPbResult({
   stateRoot,
   outputsRoot,
   configHash,
-  config
+  config,
+  report
 }: ExecutionResult): pb.ExecutionResult {
   return {
     status: status === 'ok' ? 0 : 1,
     stateRoot: hashToBytes(stateRoot),
     outputsRoot: hashToBytes(outputsRoot),
     configHash: hashToBytes(configHash),
-    config: config === undefined ? new Uint8Array(0) : encodeConsensusConfig(config)
+    config: config === undefined ? new Uint8Array(0) : encodeConsensusConfig(config),
+    report: report && reportToPb(report)
   }
 }
 
@@ -49,7 +52,8 @@ export function fromPbResult(result: pb.ExecutionResult | undefined, name: strin
     status: result.status === 0 ? 'ok' : 'failed',
     stateRoot: hashOf(result.stateRoot, name),
     outputsRoot: hashOf(result.outputsRoot, name),
-    configHash: hashOf(result.configHash, name)
+    configHash: hashOf(result.configHash, name),
+    ...(result.report && { report: reportFromPb(result.report) })
   }
   if (result.config.length === 0) return decoded
   const config = decodeConsensusConfig(result.config)

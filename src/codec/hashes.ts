@@ -10,12 +10,15 @@ import type {
   UserOutput
 } from '../model/index.js'
 import { ANSWERS_KEY } from '../model/reserved-keys.js'
+import { carriedIn, type Retry } from '../model/retry.js'
 import { checkHex, checkInteger, HASH_BYTES, hexToBytes, KEY_BYTES, writeHash } from './canonical.js'
 import { encodeConsensusConfig, encodeGenesis } from './genesis.js'
 import { encodeLedgerHeader, RESULT_STATUSES } from './header.js'
 import { sortOutputs } from './outputs.js'
+import * as pb from './pb/ledger.js'
 import { AnswersRecord } from './receipts/answers-record.js'
 import { encodeSummary, SUMMARY_DOMAIN } from './receipts/header-summary.js'
+import { retryToPb } from './retry.js'
 
 /** Domain of each hash; a zero byte and the hashed bytes follow. */
 const HASH_DOMAINS = {
@@ -24,6 +27,7 @@ const HASH_DOMAINS = {
   ledger: 'hp-p2p/ledger/1',
   users: 'hp-p2p/users/1',
   inputs: 'hp-p2p/inputs/1',
+  retry: 'hp-p2p/retry/1',
   outputs: 'hp-p2p/outputs/1'
 } as const
 
@@ -131,6 +135,12 @@ export function inputsHashOf(inputs: readonly LedgerInput[]): Hash {
   return hash
 }
 
+/** Hash of a ledger's groups with their inputs. @throws CodecError */
+export function retryHashOf(retry: Retry): Hash {
+  const inputsHash = Buffer.from(inputsHashOf(carriedIn(retry)), 'hex')
+  return taggedHash(HASH_DOMAINS.retry, inputsHash, pb.Retry.encode(retryToPb(retry)))
+}
+
 /** The root that a ledger agrees on. With a record of answers, each answer can be proven apart from all else. @throws CodecError */
 export function outputsRootOf(outputs: readonly UserOutput[]): Hash {
   const plain = plainOutputsRootOf(outputs)
@@ -149,6 +159,11 @@ export function plainOutputsRootOf(outputs: readonly UserOutput[]): Hash {
 export const EMPTY_USERS_HASH: Hash = taggedHash(HASH_DOMAINS.users)
 export const EMPTY_INPUTS_HASH: Hash = taggedHash(HASH_DOMAINS.inputs)
 export const EMPTY_OUTPUTS_ROOT: Hash = taggedHash(HASH_DOMAINS.outputs)
+
+/** True if the ledger runs any input, a new one or one that has waited. */
+export function hasWork({ inputsHash, retry }: LedgerHeader): boolean {
+  return inputsHash !== EMPTY_INPUTS_HASH || retry?.runs === true
+}
 
 /** The ledger of seq 0, which every member computes for itself; it has no certificate. @throws CodecError */
 export function genesisLedger(genesis: Genesis): Ledger {

@@ -48,7 +48,8 @@ export function encodeLedgerHeader(header: LedgerHeader): Uint8Array {
     configHash: bytes(header.result.configHash, 'configHash'),
     support: header.support,
     proposals: header.proposals.map((hash) => bytes(hash, 'hash in proposals')),
-    taken: toPbTakenLink(header.taken)
+    taken: toPbTakenLink(header.taken),
+    retry: header.retry && { ...header.retry, hash: bytes(header.retry.hash, 'hash of the groups') }
   })
 }
 
@@ -80,7 +81,8 @@ export function decodeLedgerHeader(bytes: Uint8Array): LedgerHeader {
     },
     support: message.support,
     proposals: message.proposals.map((hash) => hex(hash, 'hash in proposals')),
-    ...(message.taken && { taken: fromPbTakenLink(message.taken) })
+    ...(message.taken && { taken: fromPbTakenLink(message.taken) }),
+    ...(message.retry && { retry: { ...message.retry, hash: hex(message.retry.hash, 'hash of the groups') } })
   }
   checkHeader(header)
   return header

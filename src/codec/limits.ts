@@ -44,6 +44,17 @@ export const LIMITS = {
   forwardLedgers: 64
 } as const
 
+/** The limits of the inputs that wait to run again, and of a report. */
+export const RETRY_LIMITS = {
+  groups: 16,
+  /** After this many stopped requests in one group, its later requests are refused too. */
+  stops: 8,
+  /** A report never says that more requests would fit. */
+  requests: 65_536,
+  /** The highest number of a message that can be stopped. */
+  index: 2 ** 31
+} as const
+
 /** Range of one number of the consensus config, with the value that a new network gets. */
 export interface ConfigRange {
   min: number

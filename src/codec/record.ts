@@ -7,6 +7,7 @@ import type {
   PublicKey,
   VoteSignature
 } from '../model/index.js'
+import { carriedIn, type Retry } from '../model/retry.js'
 import {
   bytesToHex,
   CodecError,
@@ -25,15 +26,17 @@ import {
 import { decodeConsensusConfig, encodeConsensusConfig } from './genesis.js'
 import { ledgerHashOfBytes } from './hashes.js'
 import { decodeLedgerHeader, encodeLedgerHeader } from './header.js'
-import { LIMITS } from './limits.js'
+import { LIMITS, RETRY_LIMITS } from './limits.js'
 import * as pb from './pb/ledger.js'
 import { isRequestBatch } from './request-batch.js'
+import { retryFromPb, retryToPb } from './retry.js'
 import { openBatch } from './signed-batch.js'
 import { openSignedInput } from './signed-input.js'
 
 export interface LedgerBody {
   users: PublicKey[]
   inputs: LedgerInput[]
+  retry?: Retry
 }
 
 function checkUsers(users: readonly PublicKey[]): void {
@@ -90,16 +93,17 @@ export function encodeUsersPart(users: readonly PublicKey[]): Uint8Array {
 /** A body with the inputs alone; their user is an index into `body.users`. @throws CodecError */
 export function encodeInputsPart(body: LedgerBody): Uint8Array {
   const indexOf = new Map(body.users.map((user, index) => [user, index]))
-  const indices = body.inputs.map((input) => indexOf.get(input.user) ?? Number.POSITIVE_INFINITY)
-  checkInputs(body.inputs, indices, body.users.length)
-  const ids = Buffer.allocUnsafe(body.inputs.length * HASH_BYTES)
-  const inputs = body.inputs.map(({ id, content, untilSeq, signed, batch }, position) => {
+  const all = body.retry === undefined ? body.inputs : [...body.inputs, ...carriedIn(body.retry)]
+  const indices = all.map((input) => indexOf.get(input.user) ?? Number.POSITIVE_INFINITY)
+  checkInputs(all, indices, body.users.length)
+  const ids = Buffer.allocUnsafe(all.length * HASH_BYTES)
+  const inputs = all.map(({ id, content, untilSeq, signed, batch }, position) => {
     const at = position * HASH_BYTES
     writeHash(ids, at, id, 'ledger body: input id')
     const user = indices[position] as number
     return { user, id: ids.subarray(at, at + HASH_BYTES), content, untilSeq, signature: (signed ?? batch)?.signature }
   })
-  return pb.LedgerBody.encode({ users: [], inputs })
+  return pb.LedgerBody.encode({ users: [], inputs, retry: body.retry && retryToPb(body.retry) })
 }
 
 /** Contents share memory with `bytes`. @throws CodecError */
@@ -107,14 +111,14 @@ export function decodeLedgerBody(bytes: Uint8Array): LedgerBody {
   const message = decodeCanonical(pb.LedgerBody, bytes, {
     maxBytes: LIMITS.bodyBytes,
     name: 'ledger body',
-    limits: { users: LIMITS.usersPerLedger, inputs: LIMITS.inputsPerLedger }
+    limits: { users: LIMITS.usersPerLedger, inputs: LIMITS.inputsPerLedger, retry: { groups: RETRY_LIMITS.groups } }
   })
   const users = message.users.map((key) => bytesToHex(key, KEY_BYTES, 'ledger body: user key'))
   checkUsers(users)
   const inputs = message.inputs.map((input) => inputFromPb(input, users))
   const indices = message.inputs.map((input) => input.user)
   checkInputs(inputs, indices, users.length)
-  return { users, inputs }
+  return { users, inputs, ...(message.retry && retryFromPb(message.retry, inputs)) }
 }
 
 function inputFromPb({ user, id, content, untilSeq, signature }: pb.LedgerInput, users: PublicKey[]): LedgerInput {

@@ -2,8 +2,9 @@
  * What contract.json says about a program besides its command. Each setting is a text `key=value`, and the program's hash
  * covers it. A need is a setting that asks for a value of hp.cfg: it has no effect until the operator grants it.
  */
+import { DEFAULT_BUDGET_MS } from '../contract/limits.js'
 import { contractKeys } from './contract-keys.js'
-import { type KeySpec, showValue, switchKey, WrongValue, wordKey } from './specs.js'
+import { integerKey, type KeySpec, showValue, switchKey, WrongValue, wordKey } from './specs.js'
 import type { ContractConfig } from './types.js'
 
 export const SETTINGS_MAX = 128
@@ -32,6 +33,16 @@ export const SETTING_KEYS: ReadonlyMap<string, KeySpec<unknown>> = new Map<strin
   [
     'onetimeusers',
     switchKey({ fallback: false, doc: 'Serve unsigned HTTP requests also where inputs must be signed.' })
+  ],
+  [
+    'budget',
+    integerKey({
+      min: 100,
+      max: 3_600_000,
+      unit: 'milliseconds',
+      fallback: DEFAULT_BUDGET_MS,
+      doc: 'The time that one request may take.'
+    })
   ],
   ['adapter', wordKey({ words: ['none', 'stdio', 'http'], fallback: 'none', doc: 'The adapter around the program.' })]
 ])

@@ -1,4 +1,11 @@
-import { configHashOf, EMPTY_OUTPUTS_ROOT, inputsHashOf, ledgerHashOf, usersHashOf } from '../codec/ledger.js'
+import {
+  configHashOf,
+  EMPTY_OUTPUTS_ROOT,
+  inputsHashOf,
+  ledgerHashOf,
+  retryHashOf,
+  usersHashOf
+} from '../codec/ledger.js'
 import { LIMITS } from '../codec/limits.js'
 import { REQUEST_BATCH } from '../codec/request-batch.js'
 import { blake3Hex } from '../crypto/index.js'
@@ -13,10 +20,12 @@ import type {
   ProposalInput,
   PublicKey
 } from '../model/index.js'
+import { carriedIn, workOf } from '../model/retry.js'
 import { WIRE, wireOf } from '../model/wire.js'
 import { advanceNonces, isPremature, isSigned, isStale, NO_NONCES, type Nonces, orderByNonce } from './nonces.js'
 import { quorumOf, safeFaults } from './quorum.js'
 import { admitBatches, isBatch, orderBatches } from './request-batches.js'
+import { chooseLanes, planRetries, type RetryPlan, type Unsettled, unsettledOf } from './retries.js'
 import { advanceTaken, linkAfter, type TakenLog, takenLogAt } from './taken-log.js'
 import { applyTrial, isOnTrial } from './trial.js'
 import { changeConfig } from './wishes.js'
@@ -30,13 +39,15 @@ export interface LedgerTip {
   /** Agreed state root after the execution of seq - 1. */
   stateRoot: Hash
   configHash: Hash
-  /** Inputs in the ledger. */
+  /** Inputs that the ledger runs. */
   inputCount: number
   /** The forwarded inputs that recent ledgers took and that have not expired, each with its last valid ledger. */
   forwarded: ReadonlyMap<Hash, number>
   nonces: Nonces
   hasSignedInputs: boolean
   taken: TakenLog
+  /** Without this, nothing is run again. */
+  unsettled?: Unsettled
 }
 
 const NONE: ReadonlyMap<Hash, number> = new Map()
@@ -83,11 +94,12 @@ function describeTip(
     timeMs: ledger.header.timeMs,
     stateRoot: ledger.header.result.stateRoot,
     configHash: ledger.header.result.configHash,
-    inputCount: ledger.inputs.length,
+    inputCount: workOf(ledger).length,
     forwarded,
     nonces: advanceNonces(noncesBefore, ledger.header.seq, ledger.inputs),
     hasSignedInputs: ledger.inputs.some(isSigned),
-    taken
+    taken,
+    unsettled: unsettledOf(ledger)
   }
 }
 
@@ -105,10 +117,18 @@ export function closeLedger(tip: LedgerTip, proposals: Proposal[], config: Conse
   const next = applyTrial(config, wished ?? requested, result.status)
   // Wishes may undo what the contract asks for.
   const changed = next === null || configHashOf(next) === tip.configHash ? null : next
+  const plan = planRetries(tip.unsettled, {
+    status: result.status,
+    reports: candidate.map((proposal) => proposal.result.report),
+    needed: safeFaults(config.unl.length, quorumOf(config.unl.length, config.threshold)) + 1,
+    timeMs,
+    execTimeoutMs: config.execTimeoutMs
+  })
   // No request may fail a program's trial, or be lost with it. The inputs wait for the next ledger.
-  const inputs = isOnTrial(changed) ? [] : chooseInputs(tip, candidate, config, admitBatches(tip, timeMs, candidate))
+  const inputs = isOnTrial(changed) ? [] : chooseNewInputs(tip, candidate, config, timeMs, plan)
+  const retry = plan.groups.length === 0 ? undefined : { groups: plan.groups, turn: plan.turn }
   const taken = linkAfter(tip.taken.link, tip.seq + 1, inputs)
-  const users = chooseUsers(candidate, inputs, config.listeners)
+  const users = chooseUsers(candidate, retry ? [...inputs, ...carriedIn(retry)] : inputs, config.listeners)
   const header = {
     networkId: tip.networkId,
     seq: tip.seq + 1,
@@ -119,9 +139,12 @@ export function closeLedger(tip: LedgerTip, proposals: Proposal[], config: Conse
     result: changed === null ? result : { ...result, configHash: configHashOf(changed) },
     support,
     proposals: candidate.map((proposal) => proposal.hash).sort(compare),
-    ...(taken && { taken })
+    ...(taken && { taken }),
+    ...(retry && {
+      retry: { hash: retryHashOf(retry), repeats: plan.repeats, runs: !isOnTrial(changed) && inputs.length === 0 }
+    })
   }
-  return { header, hash: ledgerHashOf(header), users, inputs, config: changed }
+  return { header, hash: ledgerHashOf(header), users, inputs, ...(retry && { retry }), config: changed }
 }
 
 function compare(a: string, b: string): number {
@@ -190,7 +213,7 @@ function agreeOnResult(
       requested: null
     }
   }
-  const { config = null, ...agreed } = result
+  const { config = null, report: _, ...agreed } = result
   // The config is agreed with the state, so that a contract never finds one of them changed without the other.
   const requested = inForce.interface === 'hotpocket' && agreed.status === 'ok' ? config : null
   const status = isStateOnly ? 'state-only' : agreed.status
@@ -271,26 +294,44 @@ interface UserQueue {
   requestsLeft: number
 }
 
+function chooseNewInputs(
+  tip: LedgerTip,
+  candidate: Proposal[],
+  config: ConsensusConfig,
+  timeMs: number,
+  plan: RetryPlan
+): LedgerInput[] {
+  const carried = carriedIn(plan)
+  for (const lane of chooseLanes(candidate, plan)) {
+    const inputs = chooseInputs(tip, lane, config, admitBatches(tip, timeMs, lane), carried)
+    if (inputs.length > 0) return inputs
+  }
+  return []
+}
+
 /**
  * Merges the proposals' inputs without duplicates. Users are served round-robin, up to the limits on bytes, inputs and
  * users. A user whose next input does not fit waits for the next ledger, which orders the users differently. Each request
  * of a batch counts as an input.
  *
  * @param batches the ids of the batches that the ledger may take
+ * @param carried the inputs that wait to run again. They count against the limits, and their users' later inputs wait.
  */
 function chooseInputs(
   tip: LedgerTip,
   candidate: Proposal[],
   config: ConsensusConfig,
-  batches: ReadonlySet<Hash>
+  batches: ReadonlySet<Hash>,
+  carried: LedgerInput[]
 ): LedgerInput[] {
   const { ledgerInputBytes, signedOnly } = config
   const seed = seedOfOrder(tip, candidate, config)
   const queues = new Map<PublicKey, UserQueue>()
   const seen = new Set<Hash>()
+  const busy = new Set(carried.map(({ user }) => user))
   for (const proposal of candidate) {
     for (const input of proposal.inputs) {
-      if (seen.has(input.id) || !mayTake(tip, input)) continue
+      if (busy.has(input.user) || seen.has(input.id) || !mayTake(tip, input)) continue
       if (isBatch(input)) {
         if (!batches.has(input.id)) continue
       } else if (isSigned(input) ? isStale(tip, input) || isPremature(tip, input) : signedOnly) continue
@@ -306,9 +347,9 @@ function chooseInputs(
   }
   const ordered = [...queues.values()].sort((a, b) => compare(a.order, b.order))
   for (const queue of ordered) queue.waiting = orderBatches(orderByNonce(queue.waiting))
-  let bytesLeft = ledgerInputBytes
-  let inputsLeft: number = LIMITS.inputsPerLedger
-  let usersLeft: number = LIMITS.usersPerLedger
+  let bytesLeft = carried.reduce((left, { content }) => left - content.length, ledgerInputBytes)
+  let inputsLeft = carried.reduce<number>((left, { batch }) => left - (batch?.requests ?? 1), LIMITS.inputsPerLedger)
+  let usersLeft = LIMITS.usersPerLedger - busy.size
   let active = ordered
   for (let turn = 0; active.length > 0; turn++) {
     const next: UserQueue[] = []

@@ -19,5 +19,6 @@ export type {
   ProcessBound,
   ReceivedNplMessage,
   RunnerCapabilities,
-  RunnerOptions
+  RunnerOptions,
+  StoppedRequests
 } from './types.js'

@@ -12,6 +12,7 @@ import { DiskUsage } from './process/disk-usage.js'
 import { OrphanReaper } from './process/orphan-reaper.js'
 import { RunMarker } from './process/run-marker.js'
 import { RESIDENT_PARTY_LINE, ResidentInterface } from './resident/run.js'
+import { budgetOf, RequestClock } from './run/marks.js'
 import { pythonVariables } from './run/python.js'
 import { Supervisor } from './run/supervisor.js'
 import { createRunTools, type RunTools } from './run/tools.js'
@@ -196,10 +197,15 @@ export class ContractRunner {
       for (const message of this.#earlyMessages.take(execution.seq, execution.lcl)) partyLine.receive(message)
     }
     const hasUsedPartyLine = this.#hasUsedPartyLine
-    const context = { options, tools: this.#tools, spec, execution, supervisor, partyLine, hasUsedPartyLine, onStarted }
+    const budget = budgetOf(execution.config, (program ?? options).settings)
+    const clock = budget && new RequestClock(execution, budget)
+    const tools = this.#tools
+    const context = { options, tools, spec, execution, supervisor, partyLine, clock, hasUsedPartyLine, onStarted }
     const result = await this.#runInterface(context)
+    const report = clock?.report(result.reason === null ? null : supervisor.failure === null ? 'crash' : 'limit')
     return {
       ...result,
+      ...(report && { report, costs: clock?.costs }),
       status: result.reason === null ? 'ok' : 'failed',
       durationMs: performance.now() - startMs,
       nplMessages: partyLine.sentMessages,

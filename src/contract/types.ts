@@ -1,5 +1,6 @@
 import type { Logger } from 'pino'
 import type { ConsensusConfig, Hash, PublicKey, UserOutput } from '../model/index.js'
+import type { RequestReport } from '../model/retry.js'
 import type { WrittenFile } from '../system/file-writes.js'
 import type { BoundLibc } from '../system/libc.js'
 import type { ContractLimits } from './limits.js'
@@ -60,7 +61,18 @@ export interface DeployedProgram {
   settings?: string[]
 }
 
+/** Messages of a user, counted from 0, that the program must refuse without running them. */
+export interface StoppedRequests {
+  user: PublicKey
+  first: number
+  last: number
+  reason: string
+}
+
 export interface Execution {
+  stopped?: StoppedRequests[] | undefined
+  /** Requests may exceed their budget, because the network has already kept this execution. */
+  isUntimed?: boolean
   program?: DeployedProgram
   /** A resident program may keep its memory: its last execution was agreed and left this state, or this is a read. */
   continues?: boolean
@@ -95,6 +107,10 @@ export interface ExecutionOutcome {
   written?: WrittenFile[]
   /** The version that a resident program has named. It only explains differences between nodes. */
   sqliteVersion?: string | undefined
+  /** Present if the program has marked a request. */
+  report?: RequestReport | undefined
+  /** Roughly how long each user's marked requests took, in ms. Quick requests are missing. */
+  costs?: ReadonlyMap<PublicKey, number> | undefined
   durationMs: number
   /** Party line messages and bytes that our contract sent. */
   nplMessages: number

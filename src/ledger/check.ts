@@ -1,4 +1,11 @@
-import { configHashOf, EMPTY_OUTPUTS_ROOT, inputsHashOf, ledgerHashOf, usersHashOf } from '../codec/index.js'
+import {
+  configHashOf,
+  EMPTY_OUTPUTS_ROOT,
+  inputsHashOf,
+  ledgerHashOf,
+  retryHashOf,
+  usersHashOf
+} from '../codec/index.js'
 import { separatesOutputs } from '../consensus/close-ledger.js'
 import { quorumOf } from '../consensus/quorum.js'
 import { mayCloseUnanimously } from '../consensus/unanimity.js'
@@ -15,10 +22,11 @@ export interface LedgerLink {
 
 /** Checks the hash against the header, and the header against the body. Returns the problem, or null. */
 export function findBodyProblem(ledger: Ledger): string | null {
-  const { header, hash, users, inputs, config } = ledger
+  const { header, hash, users, inputs, retry, config } = ledger
   if (ledgerHashOf(header) !== hash) return 'hash is not that of the header'
   if (usersHashOf(users) !== header.usersHash) return 'users are not those of the header'
   if (inputsHashOf(inputs) !== header.inputsHash) return 'inputs are not those of the header'
+  if ((retry && retryHashOf(retry)) !== header.retry?.hash) return 'waiting inputs are not those of the header'
   if (config !== null && configHashOf(config) !== header.result.configHash) return 'config is not that of the header'
   return null
 }

@@ -1,4 +1,4 @@
-import { EMPTY_INPUTS_HASH, EMPTY_OUTPUTS_ROOT, encodeOutputList, outputsRootOf } from '../codec/index.js'
+import { EMPTY_OUTPUTS_ROOT, encodeOutputList, hasWork, outputsRootOf } from '../codec/index.js'
 import type { AgreedResult, Hash, PublicKey, UserOutput } from '../model/index.js'
 import type { LedgerLink } from './check.js'
 import { orNull } from './errors.js'
@@ -145,7 +145,7 @@ export class Executions {
     const ops = this.#takeUnwritten()
     const keepsOutputs = root === null || agreesOn(next.result, root)
     if (!keepsOutputs) ops.push({ type: 'del', key: KEYS.outputs(next.seq - 1) })
-    if (next.inputsHash === EMPTY_INPUTS_HASH || !this.#isUpToDate(next.seq)) return ops
+    if (!hasWork(next) || !this.#isUpToDate(next.seq)) return ops
     this.#countedAhead = { seq: next.seq, hash }
     return [...ops, putOp(next.seq, { ledgerHash: hash, attempts: 1, result: null, told: null })]
   }

@@ -1,9 +1,10 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import { isForged, LIMITS, REQUEST_BATCH } from '../codec/index.js'
+import { inputsHashOf, isForged, LIMITS, REQUEST_BATCH } from '../codec/index.js'
 import { advanceNonces, isPremature, isStale, NO_NONCES } from '../consensus/nonces.js'
 import { type BatchObstacle, compareBatches, findObstacle, isBatch } from '../consensus/request-batches.js'
 import { advanceTaken, linkAfter, loggedIdOf, type TakenLog, takenLogAt } from '../consensus/taken-log.js'
 import type { ConsensusConfig, Hash, Ledger, LedgerInput } from '../model/index.js'
+import { carriedIn, waitingIn, workOf } from '../model/retry.js'
 import { WIRE, wireOf } from '../model/wire.js'
 
 /** A running node verifies its chain too, and must keep voting meanwhile. */
@@ -20,6 +21,7 @@ const OBSTACLES: Record<BatchObstacle, string> = {
 export class InputAudit {
   #nonces = NO_NONCES
   #taken: TakenLog
+  #previous: Ledger | null = null
 
   /** @param taken the log before the first ledger. A repeat of a batch whose record it lacks is not found. */
   constructor(taken = takenLogAt(undefined)) {
@@ -41,7 +43,8 @@ export class InputAudit {
         return `input ${input.id} has expired, or its nonce is not above its user's last`
       }
     }
-    const problem = this.#findBatchProblem(ledger, config)
+    const problem = this.#findBatchProblem(ledger, config) ?? findRetryProblem(ledger, this.#previous, config)
+    this.#previous = ledger
     this.#nonces = advanceNonces(this.#nonces, seq, inputs)
     this.#taken = advanceTaken(this.#taken, ledger)
     return problem
@@ -72,6 +75,23 @@ export class InputAudit {
     const isLinked = link?.hash === header.taken?.hash && link?.untilMs === header.taken?.untilMs
     return isLinked ? null : 'its link to the taken batches does not follow from its batches'
   }
+}
+
+/** A ledger may carry only inputs that were taken and have had no effect, or one of them could take effect twice. */
+function findRetryProblem(ledger: Ledger, previous: Ledger | null, config: ConsensusConfig): string | null {
+  const { retry, result } = ledger.header
+  if (retry === undefined) return null
+  if (wireOf(config) < WIRE.retries) return `its waiting inputs need wire version ${WIRE.retries}`
+  if (retry.repeats && result.status !== 'failed' && result.status !== 'void')
+    return 'it repeats inputs that have taken effect'
+  if (retry.runs && ledger.inputs.length > 0) return 'it takes inputs that it does not run'
+  const carried = carriedIn(ledger.retry)
+  if (previous === null)
+    return carried.some(isForged) ? 'the signature of a waiting input is not that of its user' : null
+  const open = [...waitingIn(previous), ...(retry.repeats ? workOf(previous) : [])]
+  const hashes = new Set(open.map((input) => inputsHashOf([input])))
+  const foreign = carried.find((input) => !hashes.has(inputsHashOf([input])))
+  return foreign === undefined ? null : `input ${foreign.id} waits here, and was not left by the ledger before`
 }
 
 function isOvertaken({ user, signed }: LedgerInput, before: LedgerInput | undefined): boolean {

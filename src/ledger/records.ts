@@ -12,6 +12,7 @@ import {
   encodeUsersPart,
   HASH_BYTES,
   inputsHashOf,
+  retryHashOf,
   usersHashOf
 } from '../codec/index.js'
 import { blake3Hex } from '../crypto/index.js'
@@ -48,7 +49,14 @@ export class LedgerTable {
   /** The users and inputs of an entry, checked against its header. */
   async body({ header, hash, config }: LedgerEntry): Promise<Ledger> {
     const { users, inputs } = await this.#bodyOf(header)
-    return { header, hash, users: [...users.keys], inputs: inputs.list, config }
+    return {
+      header,
+      hash,
+      users: [...users.keys],
+      inputs: inputs.list,
+      ...(inputs.retry && { retry: inputs.retry }),
+      config
+    }
   }
 
   /** Starts to read a link record, which is small. The returned function adds the body, and gives the whole record. */
@@ -94,9 +102,10 @@ export class LedgerTable {
     const name = `ledger ${header.seq}`
     const users = await this.#usersOf(header)
     const bytes = (await this.#db.get(KEYS.inputs(header.seq))) ?? new Uint8Array(0)
-    const { inputs: list } = this.#reading(name, () => decodeLedgerBody(Buffer.concat([users.bytes, bytes])))
-    if (inputsHashOf(list) !== header.inputsHash) throw this.damaged(name, 'its inputs are not those of its header')
-    return { users, inputs: { list, bytes } }
+    const { inputs: list, retry } = this.#reading(name, () => decodeLedgerBody(Buffer.concat([users.bytes, bytes])))
+    if (inputsHashOf(list) !== header.inputsHash || (retry && retryHashOf(retry)) !== header.retry?.hash)
+      throw this.damaged(name, 'its inputs are not those of its header')
+    return { users, inputs: { list, retry, bytes } }
   }
 
   async config(hash: Hash): Promise<ConsensusConfig | null> {

@@ -50,7 +50,8 @@ export async function appendOps(
   const { header } = ledger
   const { seq } = header
   const ops = linkOps(ledger, encodeLinkRecord(ledger, certificate, config.unl))
-  if (ledger.inputs.length > 0) ops.push({ type: 'put', key: KEYS.inputs(seq), value: encodeInputsPart(ledger) })
+  if (ledger.inputs.length > 0 || ledger.retry !== undefined)
+    ops.push({ type: 'put', key: KEYS.inputs(seq), value: encodeInputsPart(ledger) })
   const before = previous.header
   const taken = recordOf(before.taken, seq, ledger.inputs)
   if (taken !== null) ops.push({ type: 'put', key: KEYS.taken(seq), value: encodeTakenRecord(taken) })
@@ -86,7 +87,7 @@ export function replaceOps(
   if (ledger.config === null) ops.push({ type: 'del', key: KEYS.milestone(seq) })
   if (seq < first) return ops
   const inputs = KEYS.inputs(seq)
-  if (ledger.inputs.length === 0) ops.push({ type: 'del', key: inputs })
+  if (ledger.inputs.length === 0 && ledger.retry === undefined) ops.push({ type: 'del', key: inputs })
   else ops.push({ type: 'put', key: inputs, value: encodeInputsPart(ledger) })
   if (users.length > 0) ops.push({ type: 'put', key: KEYS.users(header.usersHash), value: encodeUsersPart(users) })
   return ops

@@ -1,5 +1,6 @@
 import type { ConsensusConfig } from './config.js'
 import type { Hash, PublicKey } from './ids.js'
+import type { RequestReport } from './stop.js'
 
 /** Result of one execution as its node sees it. A failed execution keeps the state root before it and has no output. */
 export interface ExecutionResult {
@@ -10,6 +11,8 @@ export interface ExecutionResult {
   configHash: Hash
   /** The config that the contract asks for. The ledger that agrees on the result puts it in force. */
   config?: ConsensusConfig
+  /** Present if the program has marked its requests. Results that differ only in this count as equal. */
+  report?: RequestReport
 }
 
 /**

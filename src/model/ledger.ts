@@ -1,6 +1,7 @@
 import type { ConsensusConfig } from './config.js'
 import type { AgreedResult } from './execution.js'
 import type { Hash, PublicKey } from './ids.js'
+import type { Stop } from './stop.js'
 
 export interface LedgerHeader {
   networkId: Hash
@@ -18,6 +19,8 @@ export interface LedgerHeader {
   proposals: Hash[]
   /** Absent until a ledger has taken a batch of requests. */
   taken?: TakenLink
+  /** Present while inputs of earlier ledgers wait to run again. */
+  retry?: RetryLink
 }
 
 /** Names a record of the log of taken batches, and through it all earlier records. */
@@ -78,6 +81,35 @@ export interface Ledger {
   users: PublicKey[]
   /** Grouped by user in an order that `closeLedger` draws; each user's in its own order. */
   inputs: LedgerInput[]
+  /** The inputs of earlier ledgers that wait to run again. `workOf` tells which inputs this ledger runs. */
+  retry?: Retry
   /** The config that this ledger puts in force from seq + 1 on, or null if the config stays. */
   config: ConsensusConfig | null
+}
+
+/** Inputs that an earlier ledger has taken, and that have had no effect yet. No user is in two groups. */
+export interface RetryGroup {
+  inputs: LedgerInput[]
+  /** How many of the first inputs run in the group's next turn. */
+  count: number
+  /** Only a group of one user has any. */
+  stops: Stop[]
+  /** From this ledger time on, the group gets one last turn. */
+  untilMs: number
+}
+
+export interface Retry {
+  /** In the order of their turns. */
+  groups: RetryGroup[]
+  /** Counts the ledgers that took new inputs while groups waited. */
+  turn: number
+}
+
+/** What a header says of its ledger's groups. */
+export interface RetryLink {
+  hash: Hash
+  /** The inputs that the ledger before has run are among the groups, so their users are told nothing yet. */
+  repeats: boolean
+  /** The ledger runs its first group. It then takes no new inputs. */
+  runs: boolean
 }

@@ -6,6 +6,7 @@ import { WIRE } from './wire.js'
  * force must not count, since older validators could not vote for its ledger. They would also blame whoever relays it.
  */
 export function wireNeededBy({ result, slow, inputs }: Pick<Attestation, 'result'> & Partial<Proposal>): number {
+  if (result.report !== undefined) return WIRE.retries
   if (result.config?.fallback !== undefined) return WIRE.newest
   if (inputs?.some(({ batch }) => batch?.claim !== undefined)) return WIRE.soleBatches
   if (slow !== undefined) return WIRE.slowValidators

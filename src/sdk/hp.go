@@ -27,6 +27,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 	"unicode/utf8"
@@ -883,6 +884,7 @@ type PartyLine struct {
 
 	isRead bool
 	line   *line
+	marks  *marks
 	own    string
 	unl    map[string]bool
 	absent map[string]bool // The validators that said nothing in the last median.
@@ -1002,6 +1004,11 @@ func (p *PartyLine) next(topic string, end time.Time) *PartyMessage {
 	}
 	start, own, total := time.Now(), time.After(time.Until(end)), time.After(MaxPartyWait-p.waited)
 	defer func() { p.waited += time.Since(start) }()
+	if len(p.inbox[topic]) == 0 {
+		// A request must not be blamed for a validator that is slow or silent.
+		p.marks.write(markWait)
+		defer p.marks.write(markRequest)
+	}
 	for len(p.inbox[topic]) == 0 {
 		select {
 		case message := <-p.line.arrivals():
@@ -1430,15 +1437,18 @@ func (l *Ledger) transact(work func()) (failure error) {
 // panics, the request's changes of the State are undone, and the ledger's other requests go on.
 type Handler func(request *Request, ledger *Ledger) (any, error)
 
-func (l *Ledger) serveUser(user, input string, handle Handler) {
+func (l *Ledger) serveUser(user string, place int, input string, handle Handler) {
 	messages := []message{{id: "-", payload: input}}
 	if !l.raw && l.State.readOnly {
 		messages[0].payload = strings.TrimSuffix(input, "\n")
 	} else if !l.raw {
 		messages = splitMessages(input)
 	}
-	for _, m := range messages {
+	for index, m := range messages {
 		failure := l.transact(func() {
+			if reason := l.Party.marks.request(user, place, index); reason != "" {
+				panic(Refusal(reason))
+			}
 			if m.refusal != "" {
 				panic(m.refusal)
 			}
@@ -1479,13 +1489,52 @@ type facts struct {
 	UNL         []string
 	ReadOnly    bool
 	Events      any // Present if the node takes events: their descriptor, or true for a resident program.
+	marks
+}
+
+// marks tells the node which request runs, before it runs. protocols/retries.md of hp-p2p describes the marks.
+type marks struct {
+	Marks   int // The descriptor, or 0 where requests have no budget.
+	Budget  int // In milliseconds.
+	Stopped []struct {
+		User, Reason string
+		First, Last  int64
+	}
+	last []byte // Nil outside of the requests.
+}
+
+const markRequest, markWait, markEnd = 1, 2, 3
+
+// request marks a message, and returns the reason if the nodes have agreed that it must not run.
+func (m *marks) request(user string, place, index int) string {
+	m.last = make([]byte, 12)
+	binary.BigEndian.PutUint16(m.last[2:], uint16(place))
+	binary.BigEndian.PutUint32(m.last[4:], uint32(index))
+	m.write(markRequest)
+	for _, each := range m.Stopped {
+		if each.User == user && each.First <= int64(index) && int64(index) <= each.Last {
+			return each.Reason
+		}
+	}
+	return ""
+}
+
+func (m *marks) write(kind byte) {
+	if m == nil || m.Marks == 0 || m.last == nil {
+		return
+	}
+	m.last[1] = kind
+	must(syscall.Write(m.Marks, m.last))
+	if kind == markEnd {
+		m.last = nil
+	}
 }
 
 func newLedger(given facts, users []string, store *tree, party *line, raw bool) *Ledger {
 	l := &Ledger{Time: time.Unix(given.Time, 0).UTC(), Hash: given.Lcl, UNL: given.UNL, Node: given.Pubkey, Users: users}
 	l.State = &State{readOnly: given.ReadOnly, tree: store, files: listKeyFiles()}
 	l.State.changes, l.State.undo, l.State.unsortedKeys = map[string]string{}, map[string]*string{}, map[string]bool{}
-	l.Party = &PartyLine{isRead: given.ReadOnly, line: party, own: given.Pubkey, unl: map[string]bool{}, inbox: map[string][]*PartyMessage{}}
+	l.Party = &PartyLine{isRead: given.ReadOnly, line: party, marks: &given.marks, own: given.Pubkey, unl: map[string]bool{}, inbox: map[string][]*PartyMessage{}}
 	l.raw, l.mayEmit, l.outputs = raw, given.Events != nil, map[string][]byte{}
 	for _, node := range given.UNL {
 		l.Party.unl[node] = true
@@ -1525,24 +1574,46 @@ func (l *Ledger) migrate(migrations []func(*Ledger) error) bool {
 // An execution that takes this long logs where it is, since the node's time limit would end it without a word.
 const stuckAfter = 5 * time.Second
 
-func logStacks() {
-	stacks := make([]byte, 1<<16)
-	fmt.Fprintf(os.Stderr, "the execution has run for %v, and is here:\n%s\n", stuckAfter, stacks[:runtime.Stack(stacks, true)])
+// watch returns a function that ends it. Each request that uses up its budget runs during one of the ticks.
+func watch(budgetMs int) func() {
+	period := stuckAfter
+	if part := time.Duration(budgetMs) * time.Millisecond * 3 / 4; part > 0 && part < period {
+		period = part
+	}
+	var isOver int32
+	var log func()
+	waited := period
+	log = func() {
+		if atomic.LoadInt32(&isOver) == 1 {
+			return
+		}
+		stacks := make([]byte, 1<<16)
+		fmt.Fprintf(os.Stderr, "the execution has run for %v, and is here:\n%s\n", waited, stacks[:runtime.Stack(stacks, true)])
+		if waited += period; budgetMs > 0 {
+			time.AfterFunc(period, log)
+		}
+	}
+	first := time.AfterFunc(period, log)
+	return func() {
+		atomic.StoreInt32(&isOver, 1)
+		first.Stop()
+	}
 }
 
 // execute serves all requests and saves the state.
 func (l *Ledger) execute(inputOf func(user string) string, handle Handler, options Options) {
-	defer time.AfterFunc(stuckAfter, logStacks).Stop()
+	defer watch(l.Party.marks.Budget)()
 	if !l.migrate(options.Migrations) {
 		handle = func(*Request, *Ledger) (any, error) {
 			return nil, Refusal("the state is not migrated yet: read again after the next ledger")
 		}
 	}
-	for _, user := range append([]string{}, l.Users...) {
+	for place, user := range append([]string{}, l.Users...) {
 		if input := inputOf(user); input != "" || l.State.readOnly {
-			l.serveUser(user, input, handle)
+			l.serveUser(user, place, input, handle)
 		}
 	}
+	l.Party.marks.write(markEnd)
 	if l.State.readOnly {
 		return
 	}

@@ -1,4 +1,5 @@
 import type { Hash, ProposalUser, PublicKey } from '../model/index.js'
+import { CostBook } from './cost-book.js'
 import { createShareFilter, FAIR_SHARE, type FairShare } from './fair-share.js'
 import { DEFAULT_PENDING_LIMITS, type PendingLimits } from './limits.js'
 import { PipeliningThrottle } from './pipelining-throttle.js'
@@ -17,6 +18,7 @@ const CROWDED_INPUTS = 16
 
 /** Inputs taken from the users of this node that are in no ledger yet. */
 export class PendingInputs {
+  readonly costs = new CostBook()
   #limits: PendingLimits
   /** The first user has waited longest for a ledger, and is served first. */
   readonly #queues = new Map<PublicKey, UserQueue>()
@@ -92,6 +94,7 @@ export class PendingInputs {
   ): PendingVerdict {
     const { user, sessionId, ordinal } = source
     const id = signature?.id ?? inputIdOf(user, sessionId, ordinal, content)
+    if (source.address !== undefined) this.costs.arrived(user, source.address)
     return this.addInput({ user, ordinal, id, content, ...signature }, source)
   }
 
@@ -293,6 +296,7 @@ export class PendingInputs {
       this.#throttle.hasSeveralSenders || this.#queues.size > 1
         ? createShareFilter(this.#share, this.#factor)
         : () => true
+    const hasTime = this.costs.createFilter()
     const mustWait = this.#pipelinedWaitMs() > 0
     let bytesLeft = maxBytes
     let inputsLeft = maxInputs
@@ -304,6 +308,7 @@ export class PendingInputs {
       turns = turns.filter(({ user, next }) => {
         const { value: input } = next.next()
         if (input === undefined || input.content.length > bytesLeft || inputsLeft < 1 || !fits(input)) return false
+        if (!hasTime(user, input.batch?.requests ?? 1)) return false
         const list = chosen.get(user)
         if (list === undefined) chosen.set(user, [input])
         else list.push(input)

@@ -25,6 +25,8 @@ export const READS_PER_USER = 256
 /** Read-only runs of the contract on this node alone, for every user protocol. */
 export interface Reads {
   readonly isEnabled: boolean
+  /** Names the address of a user who is about to read, by which the node shares its time. */
+  arrived?(user: PublicKey, address: string): void
   /**
    * Runs the contract on an agreed state that includes everything which this node has answered so far.
    *
@@ -42,7 +44,7 @@ export interface ReadAnswer {
 }
 
 /** Reads for the protocols in which a user carries its place in the chain from node to node. */
-export interface OrderedReads {
+export interface OrderedReads extends Pick<Reads, 'arrived'> {
   readonly isEnabled: boolean
   /** All that this node has told its users comes from this ledger or earlier ones. */
   readonly toldSeq: number

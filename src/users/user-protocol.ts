@@ -2,6 +2,8 @@ import type { PublicKey, UserProof } from '../model/index.js'
 
 /** Where an input comes from. */
 export interface InputSource {
+  /** Where the input came from. */
+  address?: string
   user: PublicKey
   proof: UserProof
   /** The challenge that the user signed, 64 hex digits: names the connection everywhere. */

@@ -330,7 +330,7 @@ export class UserServer {
     connection.inputs += 1
     let verdict: InputVerdict
     try {
-      const source = { user: connection.user, proof: connection.proof, sessionId, ordinal }
+      const source = { user: connection.user, proof: connection.proof, sessionId, ordinal, address: connection.address }
       verdict = handler(source, ownBytes(content))
     } catch (error) {
       this.#log.error({ err: error }, 'An input could not be handled.')

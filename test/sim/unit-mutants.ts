@@ -19,6 +19,7 @@ import { PROCESS_MUTANTS } from './process-mutants.js'
 import { PROGRAM_MUTANTS } from './program-mutants.js'
 import { RECEIPT_MUTANTS } from './receipt-mutants.js'
 import type { Replacement } from './replacements.js'
+import { RETRY_MUTANTS } from './retry-mutants.js'
 import { SANDBOX_MUTANTS } from './sandbox-mutants.js'
 import { PROGRESS_MUTANTS } from './scenes/mutants.js'
 import { SERVICE_MUTANTS } from './service-mutants.js'
@@ -45,6 +46,7 @@ export const UNIT_MUTANTS: UnitMutant[] = [
   ...MACHINE_MUTANTS,
   ...LIBRARY_MUTANTS,
   ...BATCH_UNIT_MUTANTS,
+  ...RETRY_MUTANTS,
   ...PORTABLE_MUTANTS,
   ...STANDING_STILL_MUTANTS,
   ...CONSOLE_MUTANTS,
@@ -114,7 +116,7 @@ export const UNIT_MUTANTS: UnitMutant[] = [
   },
   {
     name: 'inputs without an output wait for the next ledger',
-    replacements: [{ file: 'node/execution/executor.ts', from: '(ledger.inputs.length > 0 && ', to: '(false && ' }],
+    replacements: [{ file: 'node/execution/executor.ts', from: '(workOf(ledger).length > 0 && ', to: '(false && ' }],
     test: 'test/unit/node/executor.test.ts'
   },
   {

@@ -25,6 +25,8 @@ export interface AgreedLedger {
   contractId: string
   isSkipped: boolean
   agreed: AgreedResult
+  /** The execution had no effect, and a later ledger ran its inputs again. */
+  isRepeated: boolean
   /** The config that the next ledger put in force. */
   nextConfig: ConsensusConfig
   /** Null if this node lacks the agreed outputs. */
@@ -52,7 +54,9 @@ export async function* readAgreed(
     for await (const { ledger, outputsBefore } of frames.ledgers()) {
       const agreed = ledger.header.result
       const outputs = agreed.outputsRoot === EMPTY_OUTPUTS_ROOT ? [] : outputsBefore
-      if (waiting !== undefined) yield { ...waiting, contractId, agreed, outputs, nextConfig: frames.config }
+      const isRepeated = ledger.header.retry?.repeats === true
+      if (waiting !== undefined)
+        yield { ...waiting, contractId, agreed, isRepeated, outputs, nextConfig: frames.config }
       const previous: Ledger['header'] = waiting?.ledger.header ?? base
       const { config } = frames
       waiting = { ledger, config, isSkipped: await isSkipped(ledger, config, async () => previous) }

@@ -18,6 +18,7 @@ export const VERDICTS = {
   failed: { passes: true, words: 'failed, as agreed' },
   skipped: { passes: true, words: 'started no contract' },
   void: { passes: true, words: 'had no agreed result to compare: the execution was discarded (void)' },
+  repeated: { passes: true, words: 'had no effect, and a later ledger ran its requests again' },
   differs: { passes: false, words: 'gave another result than the agreed one' },
   partyLine: { passes: false, words: 'cannot be confirmed without the party line messages, which are not kept' },
   notFailed: { passes: false, words: 'failed on the network but not here, perhaps through a limit' },
@@ -157,12 +158,14 @@ class Replay {
     const isSingle = from === to && seq === from
     const isIdle =
       agreed.stateRoot === before.stateRoot && entry.outputs?.length === 0 && nextConfig.patch === config.patch
-    if ((entry.isSkipped || agreed.status === 'void') && !isIdle) {
+    if ((entry.isSkipped || entry.isRepeated || agreed.status === 'void') && !isIdle) {
       return await this.#find(seq, 'differs', async () => ['it had no valid run, yet outputs or changes were agreed'])
     }
     // A checkpoint may belong to a ledger that runs nothing, and the ledgers after it need its state.
     const isReached = await this.#states.reach(seq, before.stateRoot)
     if (entry.isSkipped) return 'skipped'
+    // Whether a request ends within its budget depends on the machine, and the ledger that ran it again is checked.
+    if (entry.isRepeated && !isSingle) return 'repeated'
     if (agreed.status === 'void' && !isSingle) return 'void'
     if (!isReached) return 'noState'
 
@@ -173,7 +176,8 @@ class Replay {
       this.note(`the contract ran without a sandbox: ${node.runner.sandbox.reason}`)
     if (isSingle) await node.takePrinted()
     const limits = debug === undefined ? {} : { execTimeoutMs: DEBUGGER_TIMEOUT_MS }
-    const run = await node.execute({ ...executionOf(ledger, config), ledger }, this.#options.signal, limits)
+    const isUntimed = debug !== undefined || agreed.status === 'ok'
+    const run = await node.execute({ ...executionOf(ledger, config), isUntimed, ledger }, this.#options.signal, limits)
     if (isSingle) this.report.printed = await node.takePrinted()
     const asked = agreed.status === 'ok' || agreed.status === 'state-only' ? run.result.parts.config : undefined
     const configs = compareConfigs(config, asked ?? config, nextConfig)

@@ -14,12 +14,27 @@ export const Signed = new MessageType<Signed>(() => ({ payload: NO_BYTES, key: N
   [3, 'signature', 'bytes']
 ])
 
+export interface RequestReport {
+  fits: number
+  user: Uint8Array
+  index: number
+  cause: number
+}
+
+export const RequestReport = new MessageType<RequestReport>(() => ({ fits: 0, user: NO_BYTES, index: 0, cause: 0 }), [
+  [1, 'fits', 'uint32'],
+  [2, 'user', 'bytes'],
+  [3, 'index', 'uint32'],
+  [4, 'cause', 'uint32']
+])
+
 export interface ExecutionResult {
   status: number
   stateRoot: Uint8Array
   outputsRoot: Uint8Array
   configHash: Uint8Array
   config: Uint8Array
+  report?: RequestReport
 }
 
 export const ExecutionResult = new MessageType<ExecutionResult>(() => ({ status: 0, stateRoot: NO_BYTES, outputsRoot: NO_BYTES, configHash: NO_BYTES, config: NO_BYTES }), [
@@ -27,7 +42,8 @@ export const ExecutionResult = new MessageType<ExecutionResult>(() => ({ status:
   [2, 'stateRoot', 'bytes'],
   [3, 'outputsRoot', 'bytes'],
   [4, 'configHash', 'bytes'],
-  [5, 'config', 'bytes']
+  [5, 'config', 'bytes'],
+  [6, 'report', RequestReport, 'optional']
 ])
 
 export interface ConfigWish {

@@ -66,6 +66,18 @@ export const TakenLink = new MessageType<TakenLink>(() => ({ hash: NO_BYTES, unt
   [2, 'untilMs', 'uint64']
 ])
 
+export interface RetryLink {
+  hash: Uint8Array
+  repeats: boolean
+  runs: boolean
+}
+
+export const RetryLink = new MessageType<RetryLink>(() => ({ hash: NO_BYTES, repeats: false, runs: false }), [
+  [1, 'hash', 'bytes'],
+  [2, 'repeats', 'bool'],
+  [3, 'runs', 'bool']
+])
+
 export interface LedgerHeader {
   version: number
   networkId: Uint8Array
@@ -81,6 +93,7 @@ export interface LedgerHeader {
   support: number
   proposals: Uint8Array[]
   taken?: TakenLink
+  retry?: RetryLink
 }
 
 export const LedgerHeader = new MessageType<LedgerHeader>(() => ({ version: 0, networkId: NO_BYTES, seq: 0, prevHash: NO_BYTES, timeMs: 0, usersHash: NO_BYTES, inputsHash: NO_BYTES, resultStatus: 0, stateRoot: NO_BYTES, outputsRoot: NO_BYTES, configHash: NO_BYTES, support: 0, proposals: [] }), [
@@ -97,7 +110,42 @@ export const LedgerHeader = new MessageType<LedgerHeader>(() => ({ version: 0, n
   [11, 'configHash', 'bytes'],
   [12, 'support', 'uint32'],
   [13, 'proposals', 'bytes', 'repeated'],
-  [14, 'taken', TakenLink, 'optional']
+  [14, 'taken', TakenLink, 'optional'],
+  [15, 'retry', RetryLink, 'optional']
+])
+
+export interface Stop {
+  index: number
+  cause: number
+}
+
+export const Stop = new MessageType<Stop>(() => ({ index: 0, cause: 0 }), [
+  [1, 'index', 'uint32'],
+  [2, 'cause', 'uint32']
+])
+
+export interface RetryGroup {
+  size: number
+  count: number
+  stops: Stop[]
+  untilMs: number
+}
+
+export const RetryGroup = new MessageType<RetryGroup>(() => ({ size: 0, count: 0, stops: [], untilMs: 0 }), [
+  [1, 'size', 'uint32'],
+  [2, 'count', 'uint32'],
+  [3, 'stops', Stop, 'repeated'],
+  [4, 'untilMs', 'uint64']
+])
+
+export interface Retry {
+  groups: RetryGroup[]
+  turn: number
+}
+
+export const Retry = new MessageType<Retry>(() => ({ groups: [], turn: 0 }), [
+  [1, 'groups', RetryGroup, 'repeated'],
+  [2, 'turn', 'uint64']
 ])
 
 export interface TakenRecord {
@@ -133,11 +181,13 @@ export const LedgerInput = new MessageType<LedgerInput>(() => ({ user: 0, id: NO
 export interface LedgerBody {
   users: Uint8Array[]
   inputs: LedgerInput[]
+  retry?: Retry
 }
 
 export const LedgerBody = new MessageType<LedgerBody>(() => ({ users: [], inputs: [] }), [
   [1, 'users', 'bytes', 'repeated'],
-  [2, 'inputs', LedgerInput, 'repeated']
+  [2, 'inputs', LedgerInput, 'repeated'],
+  [3, 'retry', Retry, 'optional']
 ])
 
 export interface CertificateSignature {

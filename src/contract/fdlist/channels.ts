@@ -3,6 +3,7 @@ import { EVENT_LIMITS, findEventsFault, TOO_MANY_EVENT_BYTES } from '../../codec
 import type { PublicKey, UserOutput } from '../../model/index.js'
 import type { ContractLimits } from '../limits.js'
 import { takesEvents, withEvents } from '../run/events.js'
+import type { RequestClock } from '../run/marks.js'
 import { closeQuietly, readWhole, type TempFiles } from '../temp-files.js'
 import type { Execution, ExecutionUser } from '../types.js'
 import type { OutputFile, OutputFiles } from './output-files.js'
@@ -17,6 +18,7 @@ export interface ChannelOptions {
   /** Our descriptors for the ends of the party line that the contract gets. Without them it gets /dev/null. */
   nplRead: number | undefined
   nplWrite: number | undefined
+  clock?: RequestClock | null
 }
 
 /** Places of the party line in `stdio`. */
@@ -28,7 +30,7 @@ const FULL_LOOK_EVERY = 16
 export class FdListChannels {
   /** The descriptors that every contract gets, indexed by their number in the contract. */
   readonly common: readonly number[]
-  /** An input and an output for each user. They follow the common descriptors, and that of the events comes last. */
+  /** An input and an output for each user. They follow the common descriptors, and those of events and marks come last. */
   readonly users: number[] = []
   readonly #options: ChannelOptions
   readonly #keys: PublicKey[] = []
@@ -36,6 +38,7 @@ export class FdListChannels {
   #list: number | null = null
   #empty: number | null = null
   #events: number | undefined
+  #marks: number | undefined
   /** The used bytes of the file system before the contract ran. */
   #usedBefore: number | null = null
   #looks = 0
@@ -65,7 +68,8 @@ export class FdListChannels {
       this.#openUser(user)
     }
     const events = takesEvents(execution, isReadOnly) ? this.#openEvents() : undefined
-    const list = encodeFdList(execution, publicKey, [NPL_READ_FD, NPL_WRITE_FD], users, isReadOnly, events)
+    const budgeted = this.#options.clock?.facts(this.#openMarks())
+    const list = encodeFdList(execution, publicKey, [NPL_READ_FD, NPL_WRITE_FD], users, isReadOnly, events, budgeted)
     const file = this.#list
     // `fill` closes the file even if it fails. Closing it again could hit a reused descriptor.
     this.#list = null
@@ -117,6 +121,9 @@ export class FdListChannels {
     this.#closeList()
     if (this.#events !== undefined) closeQuietly(this.#events)
     this.#events = undefined
+    this.#options.clock?.finish()
+    if (this.#marks !== undefined) closeQuietly(this.#marks)
+    this.#marks = undefined
     this.#options.outputs.giveBack(this.#outputs.splice(0), isOver)
   }
 
@@ -135,6 +142,12 @@ export class FdListChannels {
   #openEvents(): number {
     this.#events = this.#options.files.openAppend()
     return this.common.length + this.users.push(this.#events) - 1
+  }
+
+  #openMarks(): number {
+    this.#marks = this.#options.files.openAppend()
+    this.#options.clock?.follow(this.#marks)
+    return this.common.length + this.users.push(this.#marks) - 1
   }
 
   #openEmpty(): number {

@@ -35,7 +35,7 @@ export async function runFdList(context: RunContext): Promise<RunResult> {
         writing?.start(partyLine, context.hasUsedPartyLine)
         context.onStarted()
       },
-      check: () => channels.checkOutputs(),
+      check: () => channels.checkOutputs() ?? context.clock?.look() ?? null,
       onEnded: (areFree) => {
         canReuseOutputs = areFree
         partyLine.stopDelivery()
@@ -71,7 +71,8 @@ function prepare(context: RunContext): Prepared {
       stdout: tools.stdout.open(),
       stderr: tools.stderr.open(),
       nplRead: reading?.childEnd,
-      nplWrite: writing?.childEnd
+      nplWrite: writing?.childEnd,
+      clock: context.clock
     })
     channels.fill(execution, options.publicKey, options.readOnly !== undefined)
     return { spec, channels, reading, writing }

@@ -1,4 +1,5 @@
 import type { PublicKey } from '../../model/index.js'
+import type { RequestClock } from '../run/marks.js'
 import type { Execution } from '../types.js'
 
 /** Both directions are named from the contract's side. */
@@ -14,16 +15,20 @@ export function encodeFdList(
   npl: FdPair,
   users: Map<PublicKey, FdPair>,
   isReadOnly = false,
-  events?: number
+  events?: number,
+  budgeted?: ReturnType<RequestClock['facts']>
 ): Uint8Array {
   const list = {
+    budget: budgeted?.budget,
     events,
     hotpocket: 0.1,
     lcl: execution.lcl,
+    marks: budgeted?.marks,
     mver: 1,
     npl,
     pubkey: publicKey,
     ...(isReadOnly && { readonly: true }),
+    stopped: budgeted?.stopped,
     time: String(Math.floor(execution.timeMs / 1000)),
     type: 'binexec',
     unl: execution.unl

@@ -17,7 +17,7 @@ export const STANDARD_INPUT = Buffer.from('{"hotpocket": 0.1, "mver": 1, "reside
 export const headOf = (kind: string, key: string, bytes: number): string => `${kind} ${key} ${bytes}\n`
 
 /** The frames that start an execution. */
-export function encodeExecution(execution: Execution, pubkey: PublicKey, isRead: boolean): Buffer {
+export function encodeExecution(execution: Execution, pubkey: PublicKey, isRead: boolean, budgeted?: object): Buffer {
   const { lcl, unl, users, timeMs, stateRoot = lcl } = execution
   const parts: Uint8Array[] = []
   for (const { key, inputs } of users) {
@@ -28,6 +28,7 @@ export function encodeExecution(execution: Execution, pubkey: PublicKey, isRead:
   const ofKind = isRead ? { readonly: true, state: stateRoot } : { writes: true }
   const events = takesEvents(execution, isRead) || undefined
   const ledger = JSON.stringify({
+    ...budgeted,
     events,
     lcl,
     pubkey,

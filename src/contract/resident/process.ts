@@ -1,3 +1,4 @@
+import { ftruncateSync } from 'node:fs'
 import { Socket } from 'node:net'
 import { setTimeout as delay } from 'node:timers/promises'
 import { toError } from '../../base/thrown.js'
@@ -26,6 +27,9 @@ const KEPT_SHARE = 3 / 4
 /** A program that answers without reading would let its frames pile up in the node. */
 const UNREAD_BYTES_MAX = 16 * 1024 * 1024
 
+/** The program's descriptor for marks follows those for frames. */
+export const MARKS_FD = 5
+
 /** A resident program's processes and descriptors. They stand still between executions. */
 export class ResidentProcess {
   /** Gets what the program writes to the node. Bytes that nobody waits for end the program. */
@@ -36,6 +40,8 @@ export class ResidentProcess {
   readonly ended: Promise<Exit | Error>
   readonly toContract: Socket
   readonly logs: readonly [stdout: LogPipe, stderr: LogPipe]
+  /** The file of the program's marks, where requests have a budget. */
+  #marks: number | null = null
   readonly #contract: RunningContract
   readonly #spec: StartSpec
   readonly #fromContract: Socket
@@ -61,7 +67,7 @@ export class ResidentProcess {
   }
 
   /** Throws ContractError 'start-failed'. */
-  static async start({ tools, supervisor }: RunContext, spec: StartSpec): Promise<ResidentProcess> {
+  static async start({ tools, supervisor, clock }: RunContext, spec: StartSpec): Promise<ResidentProcess> {
     const { libc, files, stdout, stderr } = tools
     const [given, own, logs]: [number[], number[], LogPipe[]] = [[], [], []]
     try {
@@ -71,9 +77,16 @@ export class ResidentProcess {
       for (const contractsEnd of [0, 1]) {
         for (const [end, fd] of libc.openPipe().entries()) (end === contractsEnd ? given : own).push(fd)
       }
+      const marks = clock === null ? [] : [files.openAppend()]
+      own.push(...marks)
       const lasting = { ...spec, limits: { ...spec.limits, cpuSeconds: LIFETIME_CPU_SECONDS } }
-      const contract = await supervisor.start(lasting, given.toSpliced(1, 0, ...logs.map(({ fd }) => fd)))
-      return new ResidentProcess(contract, spec, own as [number, number], logs as [LogPipe, LogPipe])
+      const contract = await supervisor.start(lasting, [
+        ...given.toSpliced(1, 0, ...logs.map(({ fd }) => fd)),
+        ...marks
+      ])
+      const process = new ResidentProcess(contract, spec, own as [number, number], logs as [LogPipe, LogPipe])
+      process.#marks = marks[0] ?? null
+      return process
     } catch (error) {
       own.forEach(closeQuietly)
       for (const log of logs) log.close()
@@ -90,6 +103,23 @@ export class ResidentProcess {
 
   get isDebugger(): boolean {
     return this.#contract.isDebugger === true
+  }
+
+  get hasMarks(): boolean {
+    return this.#marks !== null
+  }
+
+  /** Empties the file of marks for the next execution, and returns it. */
+  resetMarks(): number {
+    ftruncateSync(this.#marks as number)
+    return this.#marks as number
+  }
+
+  /** Closes what outlasts the processes. */
+  close(): void {
+    for (const log of this.logs) log.close()
+    if (this.#marks !== null) closeQuietly(this.#marks)
+    this.#marks = null
   }
 
   /** True if the program can serve another execution. */

@@ -6,7 +6,7 @@ import type { Exit } from '../process/start.js'
 import type { RunContext, RunResult } from '../run/types.js'
 import type { RunningContract, StartSpec } from '../start/types.js'
 import { AnswerReader, encodeExecution, FrameFault, headOf } from './frames.js'
-import { ResidentProcess } from './process.js'
+import { MARKS_FD, ResidentProcess } from './process.js'
 import { applyWrites } from './writes.js'
 
 /**
@@ -26,7 +26,7 @@ export class ResidentInterface {
 
   /** Throws ContractError. */
   async run(context: RunContext): Promise<RunResult> {
-    const { options, execution, supervisor, partyLine, spec } = context
+    const { options, execution, supervisor, partyLine, spec, clock } = context
     const process = await this.#obtain(context)
     const isRead = options.readOnly !== undefined
     const onParty = isRead ? null : (message: Uint8Array) => partyLine.onMessage(message, message.length)
@@ -42,13 +42,16 @@ export class ResidentInterface {
     }
     let exit: Exit | undefined
     try {
+      clock?.follow(process.resetMarks())
+      const frames = jobs.map((job) => encodeExecution(job, options.publicKey, isRead, clock?.facts(MARKS_FD)))
       exit = await supervisor.attend(asExecution(process, readers, context, write), spec.limits, {
         onStarted: () => {
           process.resume()
-          process.toContract.write(Buffer.concat(jobs.map((job) => encodeExecution(job, options.publicKey, isRead))))
+          process.toContract.write(Buffer.concat(frames))
           if (!isRead) partyLine.start(() => leaveOpen(process.toContract))
           context.onStarted()
         },
+        check: () => clock?.look() ?? null,
         onEnded: () => partyLine.stopDelivery()
       })
       const reason = supervisor.failure ?? (last.isDone ? null : (findFailure(exit, spec.binary) ?? EARLY_EXIT))
@@ -56,6 +59,7 @@ export class ResidentInterface {
       const [outputs = [], ...following] = readers.map((reader) => reader.outputs)
       return { ...exit, reason, outputs, following, written, sqliteVersion: last.sqliteVersion }
     } finally {
+      clock?.finish()
       supervisor.settleLogs(process.logs, exit)
       if (!last.isDone || supervisor.failure !== null || options.keepsResident === false) await this.stop()
     }
@@ -68,14 +72,16 @@ export class ResidentInterface {
     this.#kept = null
     process.kill()
     await process.ended
-    for (const log of process.logs) log.close()
+    process.close()
   }
 
   async #obtain(context: RunContext): Promise<ResidentProcess> {
-    const { execution, spec, tools } = context
+    const { execution, spec, tools, clock } = context
     const period = Math.floor(execution.timeMs / LIFETIME_MS)
     const kept = this.#kept
     const isSame = kept?.period === period && isDeepStrictEqual(spec, kept.spec)
+    // A program that began before requests had budgets lacks the descriptor for marks.
+    if (kept?.process.hasMarks === (clock === null)) await this.stop()
     if (execution.continues && isSame && kept.process.isUsable()) {
       kept.process.logs[0].continueIn(tools.stdout.open())
       kept.process.logs[1].continueIn(tools.stderr.open())

@@ -1,6 +1,7 @@
 import type { PartyLine } from '../party-line/party-line.js'
 import type { StartSpec } from '../start/types.js'
 import type { Execution, ExecutionOutcome, RunnerOptions } from '../types.js'
+import type { RequestClock } from './marks.js'
 import type { Supervisor } from './supervisor.js'
 import type { RunTools } from './tools.js'
 
@@ -13,6 +14,8 @@ export interface RunContext {
   execution: Execution
   supervisor: Supervisor
   partyLine: PartyLine
+  /** Null where requests have no budget. */
+  clock: RequestClock | null
   /** Whether an earlier execution has sent a message. */
   hasUsedPartyLine: boolean
   /** The contract runs, and its party line takes messages from now on. */

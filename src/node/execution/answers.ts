@@ -2,6 +2,7 @@ import { splitOutput } from '../../codec/index.js'
 import type { Executions } from '../../ledger/index.js'
 import type { Hash, Ledger, PublicKey, UserOutput } from '../../model/index.js'
 import { usersOutputsOf } from '../../model/reserved-keys.js'
+import { workOf } from '../../model/retry.js'
 import type { UserNotice, UserServer } from '../../users/index.js'
 import type { Chain } from '../driver/chain.js'
 import type { DeliveredMark } from './delivered.js'
@@ -13,6 +14,8 @@ export type Settlement =
   | { status: 'state-only'; ledger: Ledger; stateRoot: Hash }
   | { status: 'failed'; ledger: Ledger; reason: string }
   | { status: 'void'; ledger: Ledger }
+  /** The execution had no effect, and a later ledger runs its inputs again. */
+  | { status: 'repeated'; ledger: Ledger }
 
 interface Users {
   readonly server: Pick<UserServer, 'deliver' | 'notify' | 'users'> | null
@@ -76,7 +79,7 @@ export class Answers {
     const recorded = settlement.status === 'ok' ? RecordedAnswers.open(ledger, chain.agreed, settlement.outputs) : null
     requests?.settled(settlement, recorded)
     events?.settled(settlement)
-    if (ledger.inputs.length === 0 && outputsOf(settlement).length === 0) return
+    if (workOf(ledger).length === 0 && outputsOf(settlement).length === 0) return
     // An earlier process may have answered this ledger, even if damage has taken its record.
     if (timeMs <= this.#markAtStartMs) return
     // A ledger beyond the mark is unanswered for certain, so its users need not wait for the store.
@@ -90,7 +93,7 @@ export class Answers {
     const { users, proofs, chain } = this.#options
     const { server } = users
     users.answered?.(settlement.ledger.header.seq)
-    if (server === null) return []
+    if (server === null || settlement.status === 'repeated') return []
     const { ledger } = settlement
     // Clients take any other status than `ok` as a sign that the inputs had no effect, and may send them again.
     const status = settlement.status === 'state-only' ? 'ok' : settlement.status
@@ -126,7 +129,7 @@ function resultOf(settlement: Settlement): SettledOutputs {
 /** The notice that says why there are no outputs. */
 function lossOf(settlement: Settlement): UserNotice | null {
   const { seq } = settlement.ledger.header
-  if (settlement.status === 'ok') return null
+  if (settlement.status === 'ok' || settlement.status === 'repeated') return null
   if (settlement.status === 'state-only') {
     const reason = 'the inputs took effect, but the nodes did not agree on the outputs'
     return { notice: 'outputs_dropped', seq, reason }
@@ -137,9 +140,9 @@ function lossOf(settlement: Settlement): UserNotice | null {
 }
 
 /** Batches of signed requests are left out, because their senders get an outcome instead of notices. */
-function inputIdsByUser({ inputs }: Ledger): Map<PublicKey, Hash[]> {
+function inputIdsByUser(ledger: Ledger): Map<PublicKey, Hash[]> {
   const ids = new Map<PublicKey, Hash[]>()
-  for (const { user, id, batch } of inputs) {
+  for (const { user, id, batch } of workOf(ledger)) {
     if (batch !== undefined) continue
     const own = ids.get(user)
     if (own === undefined) ids.set(user, [id])

@@ -15,6 +15,20 @@ import type { StateRepair } from './state-repair.js'
 
 export type Installed = Pick<Execution, 'program'>
 
+export interface LastExecution {
+  seq: number
+  status: 'ok' | 'failed'
+  reason: string | null
+  durationMs: number
+}
+
+/** Monitoring learns through this of each run of the contract. */
+export interface ExecutionObserver {
+  executed(execution: LastExecution): void
+  /** The network has agreed on another result than this node's. */
+  differed(seq: number): void
+}
+
 export interface ExecutorOptions {
   config: NodeConfig
   ledgers: LedgerStore

@@ -1,4 +1,4 @@
-import { ContractError } from '../../contract/index.js'
+import { ContractError, type ExecutionOutcome } from '../../contract/index.js'
 import { ATTEMPTS_MAX, isDamage, orNull } from '../../ledger/index.js'
 import type {
   AgreedResult,
@@ -9,15 +9,17 @@ import type {
   LedgerHeader,
   PublicKey
 } from '../../model/index.js'
+import { workOf } from '../../model/retry.js'
 import { contractLimits } from '../disk.js'
 import type { LedgerFollower } from '../driver/chain.js'
 import { readConfig, readToExecute } from '../driver/read-chain.js'
 import { NodeError } from '../errors.js'
 import { pause } from '../pause.js'
 import { AgreedState } from './agreed-state.js'
+import { spentIn } from './costs.js'
 import { executeUncut } from './cut-off.js'
-import type { ExecutorOptions, Installed } from './executor-options.js'
-import { Failures } from './failures.js'
+import type { ExecutionObserver, ExecutorOptions, Installed, LastExecution } from './executor-options.js'
+import { describeFailure, describeRetry, Failures } from './failures.js'
 import { findFirstToExecute, findUncommittedRun } from './resume.js'
 import {
   completedRun,
@@ -29,27 +31,14 @@ import {
   isSkipped,
   mayCommit,
   type Run,
-  skippedRun
+  skippedRun,
+  withReport
 } from './run.js'
 import { isStateError } from './state-repair.js'
 
-export type { ExecutorOptions }
+export type { ExecutionObserver, ExecutorOptions, LastExecution }
 
 const REPAIR_RETRY_MS = 2000
-
-export interface LastExecution {
-  seq: number
-  status: 'ok' | 'failed'
-  reason: string | null
-  durationMs: number
-}
-
-/** Monitoring learns through this of each run of the contract. */
-export interface ExecutionObserver {
-  executed(execution: LastExecution): void
-  /** The network has agreed on another result than this node's. */
-  differed(seq: number): void
-}
 
 /**
  * Executes the closed ledgers in order. Each ledger first settles the execution before it: the state is committed,
@@ -233,14 +222,14 @@ export class Executor implements LedgerFollower {
   }
 
   async #runContract(ledger: Ledger, agreed: ConsensusConfig, installed: Installed, isAgreed: boolean): Promise<Run> {
-    const { config, runner, state, lifecycle, log } = this.#options
+    const { config, runner, lifecycle, log } = this.#options
     const { seq } = ledger.header
     const startMs = performance.now()
     this.#signal.throwIfAborted()
     runner.setLimits(contractLimits(config, agreed))
     const continues = this.#agreedRun === ledger.header.result.stateRoot
     this.#agreedRun = null
-    const execution = { ...executionOf(ledger, agreed), ...installed, continues }
+    const execution = { ...executionOf(ledger, agreed), ...installed, continues, isUntimed: isAgreed }
     const outcome = await executeUncut(this.#options, execution)
     // The outcome says nothing about the contract when the directory has moved, or when a stop has killed the contract.
     lifecycle.directory.check()
@@ -249,8 +238,13 @@ export class Executor implements LedgerFollower {
       log.error(`the contract could not be run for ledger ${seq}: ${outcome.message}`)
       return await this.#undo(ledger, 'the contract could not be started', performance.now() - startMs, outcome.message)
     }
+    return withReport(await this.#conclude(ledger, agreed, outcome, isAgreed), outcome)
+  }
+
+  async #conclude(ledger: Ledger, agreed: ConsensusConfig, outcome: ExecutionOutcome, isAgreed: boolean): Promise<Run> {
+    const { state } = this.#options
     const { status, reason, durationMs } = outcome
-    if (status === 'failed') return await this.#undo(ledger, reason ?? 'failed', durationMs)
+    if (status === 'failed') return await this.#undo(ledger, reason ?? 'failed', durationMs, describeFailure(outcome))
     let stateRoot: Hash
     try {
       stateRoot = (await state.scan(outcome.written)).root
@@ -261,7 +255,7 @@ export class Executor implements LedgerFollower {
     }
     const lackOfRoom = isAgreed ? null : await state.findLackOfRoom()
     if (lackOfRoom !== null) return await this.#undo(ledger, lackOfRoom, durationMs)
-    this.#lastExecution = { seq, status, reason, durationMs }
+    this.#lastExecution = { seq: ledger.header.seq, status, reason, durationMs }
     this.observer?.executed(this.#lastExecution)
     return completedRun(ledger, agreed, outcome, stateRoot)
   }
@@ -273,7 +267,7 @@ export class Executor implements LedgerFollower {
     this.#lastExecution = { seq, status: 'failed', reason: detail, durationMs }
     this.observer?.executed(this.#lastExecution)
     this.failures.failed(seq, detail)
-    this.#options.log.warn(`execution of ledger ${seq} failed: ${reason}`)
+    this.#options.log.warn(`execution of ledger ${seq} failed: ${detail.startsWith(reason) ? detail : reason}`)
     return failedRun(ledger, reason)
   }
 
@@ -298,7 +292,7 @@ export class Executor implements LedgerFollower {
     const { ledgers, answers, pending, lifecycle } = this.#options
     if (this.#signal.aborted || this.#unsettled === null) return
     const { ledger, result, outputs } = this.#unsettled
-    const isAwaited = outputs.length > 0 || (ledger.inputs.length > 0 && result.status === 'ok')
+    const isAwaited = outputs.length > 0 || (workOf(ledger).length > 0 && result.status === 'ok')
     if (ledger.header.seq !== this.#certain?.seq || !isAwaited || !isSame(result, this.#certain.result)) return
     this.agreedState.certain(this.#unsettled)
     answers
@@ -318,7 +312,13 @@ export class Executor implements LedgerFollower {
     await this.#options.differences?.settling(run, agreed)
     const { ledger, result, reason } = run
     const { seq } = ledger.header
+    if (result.report !== undefined) this.#options.pending.costs.record(spentIn(run, next.header))
     if (!run.isSkipped) this.isInAgreement = isConfirmed(result, agreed)
+    if (next.header.retry?.repeats) {
+      log.info(describeRetry(seq, next))
+      await answers.give({ status: 'repeated', ledger })
+      return stateRepair.rollBack()
+    }
     if (agreed.status === 'void') {
       if (reason === null) this.failures.failed(seq, 'void: the nodes did not agree on a result')
       log.warn(

@@ -1,3 +1,6 @@
+import type { ExecutionOutcome } from '../../contract/index.js'
+import type { Ledger } from '../../model/index.js'
+
 /** The failed and void executions since the contract last worked. */
 export interface FailureStreak {
   count: number
@@ -30,6 +33,18 @@ export class Failures {
   get streak(): FailureStreak | null {
     return this.#streak !== null && (!this.#hasWorked || this.#streak.count >= MANY) ? this.#streak : null
   }
+}
+
+/** For the operator: the reason, and the request that ran. */
+export function describeFailure({ reason, report }: ExecutionOutcome): string {
+  const { suspect } = report ?? {}
+  return `${reason ?? 'failed'}${suspect ? `, in message ${suspect.index + 1} of the user ${suspect.user}` : ''}`
+}
+
+/** Says why the inputs of ledger `seq` run again. @param next the ledger that has decided so */
+export function describeRetry(seq: number, next: Ledger): string {
+  const why = next.header.result.status === 'void' ? 'gave different results on the nodes' : 'failed'
+  return `the execution of ledger ${seq} ${why}: its requests run again, apart from each other where need be`
 }
 
 /** @param logDir where the contract's standard output and error are kept */

@@ -1,14 +1,16 @@
 /** How a ledger's signed requests reach the contract, and how their answers are recorded and read back. */
 import { isUtf8 } from 'node:buffer'
+import { UINT32_MAX } from '../../codec/canonical.js'
 import { inputMessageOf, splitOutput } from '../../codec/index.js'
 import { formOf, NO_PAYLOAD, RAW_MARK } from '../../codec/receipts/answer-hashes.js'
 import { AnswersRecord, answerHashes } from '../../codec/receipts/answers-record.js'
 import { decodeRequestBatch } from '../../codec/request-batch.js'
 import { loggedIdOf } from '../../consensus/taken-log.js'
-import type { ExecutionUser } from '../../contract/index.js'
+import type { ExecutionUser, StoppedRequests } from '../../contract/index.js'
 import { taggedHash } from '../../crypto/index.js'
 import type { ConsensusConfig, Hash, Ledger, PublicKey, RequestAnswer, UserOutput } from '../../model/index.js'
 import { ANSWERS_KEY } from '../../model/reserved-keys.js'
+import { runningGroupOf, type StopCause, workOf } from '../../model/retry.js'
 import { type AnswerFrame, RequestFrames, readAnswer } from './request-frames.js'
 
 type Interface = Pick<ConsensusConfig, 'interface'>
@@ -32,8 +34,27 @@ interface OpenedBatch extends BatchPlace {
   isRaw: boolean
 }
 
-export const hasBatches = ({ inputs }: Pick<Ledger, 'inputs'>): boolean =>
-  inputs.some(({ batch }) => batch !== undefined)
+/** These texts become answers, so all releases must have the same. */
+const STOP_REASONS: Record<StopCause, string> = {
+  time: 'the request took longer than its budget, and had no effect',
+  crash: 'the request crashed the program, and had no effect',
+  limit: 'the request broke a limit of the program, and had no effect',
+  full: 'not run, because your earlier requests used up the time of this ledger: send it again'
+}
+
+/** The messages that the program must refuse in this ledger. */
+export function stoppedIn(ledger: Ledger): StoppedRequests[] | undefined {
+  const { inputs: [first] = [], stops = [] } = runningGroupOf(ledger) ?? {}
+  if (first === undefined || stops.length === 0) return undefined
+  return stops.map(({ index, cause }) => ({
+    user: first.user,
+    first: index,
+    last: cause === 'full' ? UINT32_MAX : index,
+    reason: STOP_REASONS[cause]
+  }))
+}
+
+export const hasBatches = (ledger: Ledger): boolean => workOf(ledger).some(({ batch }) => batch !== undefined)
 
 /** A ledger is opened before its execution and after it. */
 const opened = new WeakMap<Ledger, Map<Hash, OpenedBatch>>()
@@ -42,7 +63,7 @@ function openBatches(ledger: Ledger, config: Interface): Map<Hash, OpenedBatch> 
   const batches = opened.get(ledger) ?? new Map<Hash, OpenedBatch>()
   if (batches.size > 0) return batches
   let first = 0
-  for (const { id, user, content, batch } of ledger.inputs) {
+  for (const { id, user, content, batch } of workOf(ledger)) {
     if (batch === undefined) continue
     const { messages, isRaw } = decodeRequestBatch(content)
     const count = messages.length
@@ -58,7 +79,7 @@ export function usersOf(ledger: Ledger, config: Interface): ExecutionUser[] {
   const users = new Map(ledger.users.map((key) => [key, { key, inputs: [] as Uint8Array[] }]))
   const batches = openBatches(ledger, config)
   const frames = new RequestFrames(ledger.hash)
-  for (const input of ledger.inputs) {
+  for (const input of workOf(ledger)) {
     const inputs = users.get(input.user)?.inputs
     const batch = batches.get(input.id)
     if (batch === undefined) inputs?.push(inputMessageOf(input))
@@ -162,7 +183,7 @@ export class RecordedAnswers {
 
   private constructor(ledger: Ledger, config: Interface, outputs: readonly UserOutput[], record: AnswersRecord) {
     let first = 0
-    for (const { id, user, batch } of ledger.inputs) {
+    for (const { id, user, batch } of workOf(ledger)) {
       if (batch === undefined) this.#mixed.add(user)
       else {
         const sole = batch.claim !== undefined && { sole: { id, nonce: batch.nonce } }

@@ -156,9 +156,10 @@ export async function learnSettlement(
 ): Promise<Settlement | 'missing' | null> {
   try {
     const ledger = await readToExecute(ledgers, seq)
-    const agreed = (await ledgers.header(seq + 1))?.result
+    const { result: agreed, retry } = (await ledgers.header(seq + 1)) ?? {}
     if (lifecycle.signal.aborted || ledger === null || agreed === undefined) return null
     const { status, outputsRoot } = agreed
+    if (retry?.repeats) return { status: 'repeated', ledger }
     if (status === 'void') return { status, ledger }
     if (status === 'state-only') return { status, ledger, stateRoot: agreed.stateRoot }
     if (status === 'failed') return { status, ledger, reason: 'failed on most nodes' }

@@ -1,4 +1,4 @@
-import { configHashOf, EMPTY_INPUTS_HASH, EMPTY_OUTPUTS_ROOT, outputsRootOf } from '../../codec/index.js'
+import { configHashOf, EMPTY_OUTPUTS_ROOT, hasWork, outputsRootOf } from '../../codec/index.js'
 import { isOnTrial } from '../../consensus/trial.js'
 import type { Execution, ExecutionOutcome } from '../../contract/index.js'
 import type {
@@ -10,7 +10,7 @@ import type {
   LedgerHeader,
   UserOutput
 } from '../../model/index.js'
-import { recordAnswers, usersOf } from './ledger-requests.js'
+import { recordAnswers, stoppedIn, usersOf } from './ledger-requests.js'
 
 /** A ledger's outcome on this node. The next ledger says whether the network agrees. */
 export interface Run {
@@ -24,6 +24,7 @@ export interface Run {
   /** The run was read back after a restart, when the next ledger had discarded its outputs. */
   lacksOutputs?: true
   sqliteVersion?: string | undefined
+  costs?: ExecutionOutcome['costs']
 }
 
 export function skippedRun(ledger: Ledger): Run {
@@ -37,6 +38,12 @@ export function failedRun(ledger: Ledger, reason: string): Run {
 function unchanged({ header }: Ledger, status: ExecutionResult['status']): ExecutionResult {
   const { stateRoot, configHash } = header.result
   return { status, stateRoot, outputsRoot: EMPTY_OUTPUTS_ROOT, configHash }
+}
+
+/** Adds what the program's marks have shown. The other validators need it to find a bad request. */
+export function withReport(run: Run, outcome: ExecutionOutcome): Run {
+  if (outcome.report === undefined) return run
+  return { ...run, result: { ...run.result, report: outcome.report }, costs: outcome.costs }
 }
 
 /** The run of a successful execution that has left the state with this root. */
@@ -58,16 +65,16 @@ export function completedRun(ledger: Ledger, agreed: ConsensusConfig, outcome: E
  * `hotpocket` contract may count ledgers, and runs for each one after the genesis. A program's trial always runs.
  */
 export async function isSkipped(
-  { header: { seq }, inputs, config }: Ledger,
+  { header: { seq, retry }, inputs, config }: Ledger,
   agreed: ConsensusConfig,
   headerOf: (seq: number) => Promise<LedgerHeader | null>
 ): Promise<boolean> {
-  if (inputs.length > 0 || isOnTrial(config)) return false
+  if (inputs.length > 0 || retry?.runs || isOnTrial(config)) return false
   if (seq === 0) return true
   if (agreed.interface === 'hotpocket') return false
   const previous = await headerOf(seq - 1)
   if (previous === null) throw new Error(`ledger ${seq - 1}, before the one to execute, is not in the ledger store`)
-  return previous.inputsHash !== EMPTY_INPUTS_HASH
+  return hasWork(previous)
 }
 
 /** What is compared with an agreed result. The config is not, because the agreeing ledger may put a newer one in force. */
@@ -104,5 +111,6 @@ export function describeResult({ status, stateRoot, outputsRoot }: AgreedResult)
 /** A ledger as the contract sees it: every user, with the inputs in the ledger's order. */
 export function executionOf(ledger: Ledger, config: ConsensusConfig): Execution {
   const { seq, timeMs } = ledger.header
-  return { seq, lcl: ledger.hash, timeMs, unl: config.unl, users: usersOf(ledger, config), config }
+  const stopped = stoppedIn(ledger)
+  return { seq, lcl: ledger.hash, timeMs, unl: config.unl, users: usersOf(ledger, config), config, stopped }
 }

@@ -149,6 +149,7 @@ export class BatchIntake {
     if (!this.#partners.proofs.isAuthentic(input)) {
       return refuse('bad_signature', `the signature does not match the user ${user} and these bytes`)
     }
+    if (isNew) this.#options.pending.costs.arrived(user, address)
     if (isNew) return this.#queue(input, origin, isOneTime) ?? { status: 'queued', ...offered }
     return fate.status === 'open' ? { status: 'queued', ...offered } : { ...fate, ...offered }
   }

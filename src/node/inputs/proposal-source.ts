@@ -1,5 +1,6 @@
 import { listenersPerValidator } from '../../consensus/close-ledger.js'
 import type { Ledger } from '../../model/index.js'
+import { waitingIn } from '../../model/retry.js'
 import type { Chain, LedgerFollower } from '../driver/chain.js'
 import type { ConsensusDriver } from '../driver/consensus-driver.js'
 import type { ProposalContent } from '../driver/proposal-content.js'
@@ -91,7 +92,7 @@ export class ProposalSource implements LedgerFollower {
     users.ledgerClosed(ledger, beganMs)
     forwarding.inbox.ledgerClosed(ledger)
     forwarding.forwarder.ledgerClosed(ledger, chain.agreed.unl)
-    if (forwarding.inbox.hasInputs) driver.inputsWaiting()
+    if (forwarding.inbox.hasInputs || waitingIn(ledger).length > 0) driver.inputsWaiting()
     this.offer()
   }
 }

@@ -125,6 +125,10 @@ export class ContractReads implements Reads, OrderedReads {
     return delivered.timeMs >= tip.timeMs ? tip.seq : this.#findNeeded().seq
   }
 
+  arrived(user: PublicKey, address: string): void {
+    this.#queue.costs.arrived(user, address)
+  }
+
   async read(user: PublicKey, content: Uint8Array, signal: AbortSignal): Promise<Uint8Array[]> {
     return (await this.readWithSeq(user, content, signal)).outputs
   }

@@ -1,4 +1,4 @@
-import { EMPTY_INPUTS_HASH } from '../../codec/index.js'
+import { hasWork } from '../../codec/index.js'
 import { isOnTrial } from '../../consensus/trial.js'
 import type { ConsensusConfig, Hash, LedgerHeader } from '../../model/index.js'
 
@@ -64,10 +64,11 @@ export class FirstLedgers {
     return status === 'failed' || status === 'void'
   }
 
-  async #isSkipped({ seq, inputsHash }: LedgerHeader, config: ConsensusConfig): Promise<boolean> {
-    if (seq === 0 || inputsHash !== EMPTY_INPUTS_HASH || config.interface === 'hotpocket') return false
+  async #isSkipped(header: LedgerHeader, config: ConsensusConfig): Promise<boolean> {
+    const { seq } = header
+    if (seq === 0 || hasWork(header) || config.interface === 'hotpocket') return false
     if (isOnTrial(config)) return false
     const previous = await this.#sources.headerOf(seq - 1)
-    return previous !== null && previous.inputsHash !== EMPTY_INPUTS_HASH
+    return previous !== null && hasWork(previous)
   }
 }

@@ -1,5 +1,6 @@
 import { setMaxListeners } from 'node:events'
 import type { PublicKey } from '../../model/index.js'
+import { COST_LIMITS, CostBook } from '../../users/cost-book.js'
 import { READS_PER_USER, ReadError } from '../../users/index.js'
 
 export const QUEUE_LIMITS = {
@@ -65,6 +66,7 @@ interface UserReads<Job, Answer> {
 
 /** Runs a bounded number of turns at once. Users alternate, and a full queue drops reads of the user who holds most. */
 export class ReadQueue<Job, Answer> {
+  readonly costs = new CostBook()
   readonly #options: ReadQueueOptions<Job, Answer>
   /** The users who have reads, in the order of their turns. */
   readonly #users = new Map<PublicKey, UserReads<Job, Answer>>()
@@ -212,6 +214,11 @@ export class ReadQueue<Job, Answer> {
       const read = user.waiting.find((each) => this.#lackOf(each) === null)
       // The last place is for users who have none, so that one user's endless reads cannot shut the others out.
       if (read === undefined || (user.running > 0 && free === 1 && !members.has(user))) continue
+      if (this.costs.estimate(user.key) > COST_LIMITS.shareMs) {
+        // Keys are free, so an address whose reads hang gets neither the last place nor a part in a group.
+        if (reads.length > 0 || (free === 1 && this.#running.size > 0)) continue
+        read.isAlone = true
+      }
       bytes += read.bytes
       if (reads.length > 0 && (read.isAlone || bytes > QUEUE_LIMITS.groupBytes)) break
       this.#dequeue(read)
@@ -226,7 +233,9 @@ export class ReadQueue<Job, Answer> {
 
   async #serve(group: Group<Job, Answer>): Promise<void> {
     const { reads, abort } = group
+    let startedMs: number | undefined
     const started = (): void => {
+      startedMs = performance.now()
       // A group may fail, and its reads then wait on. Its own time is short.
       if (reads.length === 1) clearTimeout(reads[0]?.timer)
     }
@@ -236,6 +245,11 @@ export class ReadQueue<Job, Answer> {
       (error: unknown) => ({ answers: null, error })
     )
     this.#running.delete(group)
+    // A group that has failed does not show whose read was at fault.
+    if (startedMs !== undefined && (reads.length === 1 || outcome.answers !== null)) {
+      const spent = { requests: 1, ms: (performance.now() - startedMs) / reads.length }
+      this.costs.record(reads.map(({ user }) => [user.key, spent]))
+    }
     for (const [index, read] of reads.entries()) {
       read.user.running--
       read.group = null

@@ -1,6 +1,9 @@
 import { BoundedMap } from '../../base/collections/index.js'
 import { messageOf } from '../../base/thrown.js'
-import type { LedgerProof } from '../../model/index.js'
+import { isBatch } from '../../consensus/request-batches.js'
+import { loggedIdOf } from '../../consensus/taken-log.js'
+import type { Hash, LedgerInput, LedgerProof } from '../../model/index.js'
+import { waitingIn, workOf } from '../../model/retry.js'
 import type { NotExecuted, Unknown } from '../../users/requests/types.js'
 import type { Chain } from '../driver/chain.js'
 import type { Settlement } from '../execution/answers.js'
@@ -25,6 +28,22 @@ export type LedgerResult =
   | NotExecuted
   | Unknown
 
+/** A ledger's result, and the batches to which it does not apply. */
+interface Settled {
+  result: LedgerResult
+  /** These wait for a later ledger. */
+  carried: ReadonlySet<Hash>
+  /** Present if the ledger had no effect: the batches that it has run. */
+  ran?: ReadonlySet<Hash>
+}
+
+interface Listening {
+  seq: number
+  id: Hash
+}
+
+const NONE: ReadonlySet<Hash> = new Set()
+
 /** @param loadedBytes what was read or fetched for this listener; only one of a ledger's listeners is told of it */
 export type ResultListener = (result: LedgerResult, loadedBytes: number) => void
 
@@ -40,11 +59,13 @@ export interface LedgerResultsOptions extends SettlementSources {
  */
 export class LedgerResults {
   readonly #options: LedgerResultsOptions
-  readonly #kept = new BoundedMap<number, LedgerResult>(RESULT_LIMITS.keptLedgers, {
+  readonly #kept = new BoundedMap<number, Settled>(RESULT_LIMITS.keptLedgers, {
     max: RESULT_LIMITS.keptBytes,
-    of: (result) => (result.status === 'ran' ? result.bytes : 0)
+    of: ({ result, carried, ran }) =>
+      (result.status === 'ran' ? result.bytes : 0) + 100 * (carried.size + (ran?.size ?? 0))
   })
   readonly #listeners = new Map<number, Set<ResultListener>>()
+  readonly #listening = new Map<ResultListener, Listening>()
   readonly #loading = new Set<number>()
   #timer: NodeJS.Timeout | undefined
 
@@ -57,19 +78,28 @@ export class LedgerResults {
     return { kept: this.#kept, listeners: this.#listeners, loading: this.#loading }
   }
 
-  /** Calls the listener once, at once if the result is in memory. */
-  listen(seq: number, listener: ResultListener): void {
+  /**
+   * Calls the listener once, at once if the result is in memory. It gets the result of the ledger that has last run the
+   * batch, which is a later one than `seq` after a retry.
+   *
+   * @param seq the ledger that took the batch
+   * @param id of the batch in the log of taken batches
+   */
+  listen(seq: number, id: Hash, listener: ResultListener): void {
     const kept = this.#kept.get(seq)
     if (kept !== undefined) {
-      listener(kept, 0)
+      this.#tell(listener, { seq, id }, kept, 0)
       return
     }
+    this.#listening.set(listener, { seq, id })
     const listeners = this.#listeners.get(seq)
     this.#listeners.set(seq, (listeners ?? new Set<ResultListener>()).add(listener))
     if (listeners === undefined) this.#loadPassed()
   }
 
-  forget(seq: number, listener: ResultListener): void {
+  forget(listener: ResultListener): void {
+    const { seq = 0 } = this.#listening.get(listener) ?? {}
+    this.#listening.delete(listener)
     const listeners = this.#listeners.get(seq)
     if (listeners?.delete(listener) && listeners.size === 0) this.#listeners.delete(seq)
   }
@@ -77,16 +107,33 @@ export class LedgerResults {
   /** The executor's report of a ledger. */
   settled(settlement: Settlement, answers: RecordedAnswers | null): void {
     const { seq } = settlement.ledger.header
-    if (hasBatches(settlement.ledger)) this.#announce(seq, this.#kept.get(seq) ?? resultOf(settlement, answers), 0)
+    if (hasBatches(settlement.ledger) || settlement.ledger.header.retry !== undefined)
+      this.#announce(seq, this.#kept.get(seq) ?? settledOf(settlement, answers), 0)
   }
 
-  #announce(seq: number, result: LedgerResult, loadedBytes: number): void {
-    const isFinal = result.status !== 'unknown' || result.code === 'answers_dropped'
+  #tell(
+    listener: ResultListener,
+    { seq, id }: Listening,
+    { result, carried, ran }: Settled,
+    loadedBytes: number
+  ): void {
+    if (carried.has(id)) this.listen(seq + 1, id, listener)
+    // What became of other inputs says nothing about a batch that a recovery or damage has taken out of its group.
+    else listener(ran?.has(id) === false ? answersMissing(seq) : result, loadedBytes)
+  }
+
+  #announce(seq: number, settled: Settled, loadedBytes: number): void {
+    const { result } = settled
+    const isFinal = result.status !== 'unknown' || result.code === 'answers_dropped' || settled.carried.size > 0
     const fits = result.status !== 'ran' || result.bytes <= RESULT_LIMITS.keptBytes
-    if (isFinal && fits) this.#kept.set(seq, result)
+    if (isFinal && fits) this.#kept.set(seq, settled)
     const listeners = [...(this.#listeners.get(seq) ?? [])]
     this.#listeners.delete(seq)
-    for (const [index, listener] of listeners.entries()) listener(result, index === 0 ? loadedBytes : 0)
+    for (const [index, listener] of listeners.entries()) {
+      const listening = this.#listening.get(listener)
+      this.#listening.delete(listener)
+      if (listening !== undefined) this.#tell(listener, listening, settled, index === 0 ? loadedBytes : 0)
+    }
   }
 
   #loadPassed(): void {
@@ -117,11 +164,11 @@ export class LedgerResults {
     clearTimeout(timer)
     signal.removeEventListener('abort', abort)
     this.#loading.delete(seq)
-    if (found === null || found === 'missing') this.#announce(seq, this.#lackOf(seq), 0)
+    if (found === null || found === 'missing') this.#announce(seq, { result: this.#lackOf(seq), carried: NONE }, 0)
     else {
       const outputs = found.status === 'ok' ? found.outputs : []
       const answers = RecordedAnswers.open(found.ledger, chain.agreed, outputs)
-      this.#announce(seq, resultOf(found, answers), bytesOf(found.ledger.inputs) + bytesOf(outputs))
+      this.#announce(seq, settledOf(found, answers), bytesOf(found.ledger.inputs) + bytesOf(outputs))
     }
     this.#loadPassed()
   }
@@ -143,6 +190,14 @@ function bytesOf(entries: readonly { content: Uint8Array }[]): number {
   return entries.reduce((sum, { content }) => sum + content.length + 256, 0)
 }
 
+function settledOf(settlement: Settlement, answers: RecordedAnswers | null): Settled {
+  const { ledger, status } = settlement
+  const idsOf = (inputs: LedgerInput[]) => new Set(inputs.filter(isBatch).map(loggedIdOf))
+  const carried = idsOf([...waitingIn(ledger), ...(status === 'repeated' ? workOf(ledger) : [])])
+  const result = resultOf(settlement, answers)
+  return result.status === 'not_executed' ? { result, carried, ran: idsOf(workOf(ledger)) } : { result, carried }
+}
+
 function resultOf(settlement: Settlement, answers: RecordedAnswers | null): LedgerResult {
   const { seq } = settlement.ledger.header
   switch (settlement.status) {
@@ -155,6 +210,8 @@ function resultOf(settlement: Settlement, answers: RecordedAnswers | null): Ledg
       }
     case 'failed':
       return { status: 'not_executed', code: 'failed', reason: settlement.reason, seq }
+    case 'repeated':
+      return answersMissing(seq)
     case 'state-only': {
       const reason = 'the request took effect, but the nodes did not agree on the outputs'
       return { status: 'unknown', code: 'answers_dropped', reason, seq }

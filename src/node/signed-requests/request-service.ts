@@ -193,8 +193,8 @@ export class RequestService implements Requests, LedgerFollower {
       else waiter.end(result)
       if (loadedBytes > 0) this.#spendOn(waiter, loadedBytes)
     }
-    waiter.leave = () => results.forget(seq, listener)
-    results.listen(seq, listener)
+    waiter.leave = () => results.forget(listener)
+    results.listen(seq, waiter.id, listener)
   }
 
   #answer(waiter: Waiter, result: Ran): void {
@@ -220,6 +220,8 @@ export class RequestService implements Requests, LedgerFollower {
       return
     }
     waiter.answered = answered
+    // After a retry, another ledger has run the batch than the one that took it.
+    if (seq !== waiter.seq) this.#options.nextLedger.want(result.seq)
     const addProof = (ledger: LedgerProof | string): void => {
       if (typeof ledger === 'string') waiter.end({ ...answered, noProof: ledger })
       else waiter.end({ ...answered, proof: { ledger, paths: pathsOf(answers, place, secret) } })

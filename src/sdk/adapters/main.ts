@@ -1,5 +1,6 @@
 // The adapters: contracts that run a program which was never written for Hot Pocket. docs/adapters.md is the manual.
 import { Refusal, serve } from '../contract.js'
+import { marks } from '../node/marks.js'
 import { HttpAdapter } from './http/adapter.js'
 import { DEFAULT_OPTIONS, parseArguments } from './options.js'
 import { failLedger } from './program.js'
@@ -12,7 +13,10 @@ if (args[0] === 'wasi') process.exit(await runWasi(args.slice(1)))
 const command = parseArguments(args)
 if (command === null) throw new Error('usage: hp-adapter.mjs stdio|http [key=value...] -- <program> [argument...]')
 const Adapter = command.name === 'http' ? HttpAdapter : StdioAdapter
-const adapter = new Adapter(command.words, { ...DEFAULT_OPTIONS, ...command.options })
+const options = { ...DEFAULT_OPTIONS, ...command.options }
+const adapter = new Adapter(command.words, options)
+// The adapter's own timeout comes first, because it spares the ledger a retry. It also needs time to undo the request.
+marks.proposedMs = 1500 * options.timeout + 500
 
 /** After a fault of the adapter itself, as on a full disk, nobody knows what the state holds. */
 function fail(error: unknown): never {

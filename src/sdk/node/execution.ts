@@ -3,6 +3,7 @@ import { fs, loadBuiltin } from './builtins.js'
 import { Transaction } from './database.js'
 import { encodeEvent } from './events.js'
 import { encode, type Message, splitMessages } from './framing.js'
+import { type BudgetFacts, marks } from './marks.js'
 import { Outputs, SHARE } from './outputs.js'
 import { type Line, Party } from './party.js'
 import { requestOf } from './request.js'
@@ -12,7 +13,7 @@ import type { Tree } from './tree.js'
 import { settled } from './unfinished.js'
 
 /** What the node says about a ledger or a read. */
-export interface Facts {
+export interface Facts extends BudgetFacts {
   lcl: string
   time: string
   unl: string[]
@@ -112,8 +113,10 @@ export class Execution {
 
   /** Serves all requests and saves the state. Returns each user's output, and the events under `EVENTS`, in latin1 strings. */
   async run(): Promise<Map<string, string>> {
+    marks.begin(this.#job.facts)
     const isMigrated = await this.#migrate()
-    for (const user of this.#job.users) await this.#serveUser(user, isMigrated)
+    for (const [place, user] of this.#job.users.entries()) await this.#serveUser(user, place, isMigrated)
+    marks.endRequests()
     const { onLedger } = this.#contract
     if (!this.#readOnly) {
       const refusal = await this.#transact(() => onLedger?.(this.#ledger))
@@ -143,7 +146,7 @@ export class Execution {
     return true
   }
 
-  async #serveUser(user: string, isMigrated: boolean): Promise<void> {
+  async #serveUser(user: string, place: number, isMigrated: boolean): Promise<void> {
     const [readOnly, isRaw] = [this.#readOnly, this.#isRaw]
     const input = this.#job.inputOf(user)
     if (input === '' && !readOnly) return
@@ -153,7 +156,9 @@ export class Execution {
       let checkUse = (): void => {}
       const ask = (): unknown => {
         if (!isMigrated) throw new Refusal('the state is not migrated yet: read again after the next ledger')
+        const stopped = marks.request(user, place, count)
         if (++count > limits.userMessages) throw new Refusal('too many messages in one ledger')
+        if (stopped !== undefined) throw new Refusal(stopped)
         const [request, check] = requestOf(user, payload, readOnly)
         checkUse = check
         return this.#contract.handle(request, this.#ledger)

@@ -4,6 +4,7 @@ import { fs, loadBuiltin } from './builtins.js'
 import { type Contract, Execution, type Facts } from './execution.js'
 import { EVENTS } from './outputs.js'
 import type { Line, Listener } from './party.js'
+import { watchLeftovers } from './unfinished.js'
 
 export interface FdList extends Facts {
   events?: number
@@ -65,4 +66,5 @@ export async function serveOnce(list: FdList, contract: Contract): Promise<void>
   for (const [user, data] of outputs) {
     fs.writeFileSync(user === EVENTS ? (list.events as number) : fdsOf(user)[1], data, 'latin1')
   }
+  watchLeftovers()
 }

@@ -1,6 +1,7 @@
 import { limits, type PartyLine, Refusal } from './api.js'
 import { parseExact, toJson } from './exact-json.js'
 import { parseJson } from './json.js'
+import { marks } from './marks.js'
 import { Median, type Vote } from './median.js'
 
 export type Listener = (node: string, message: Buffer) => void
@@ -145,10 +146,12 @@ export class Party implements PartyLine {
       const leftMs = Math.min(endMs - startMs, limits.partyWaitMs - this.#used.waitMs)
       if (message !== undefined || !(leftMs > 0)) return message
       let cancel = (): void => {}
-      await new Promise<void>((wake) => {
+      const woken = new Promise<void>((wake) => {
         cancel = this.#clock.after(leftMs, wake)
         this.#wakers.add(wake)
       })
+      // A request must not be blamed for a validator that is slow or silent.
+      await marks.uncounted(woken)
       cancel()
       // Waits that overlap count once.
       const nowMs = this.#clock.now()

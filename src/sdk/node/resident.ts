@@ -5,7 +5,7 @@ import { type Contract, Execution, type Facts } from './execution.js'
 import { EVENTS } from './outputs.js'
 import type { Line, Listener } from './party.js'
 import { watchForLoops } from './stuck.js'
-import { whenIdle, withoutExit } from './unfinished.js'
+import { watchLeftovers, whenIdle, withoutExit } from './unfinished.js'
 
 interface Frame {
   kind: string
@@ -113,11 +113,13 @@ export async function serveResident(fds: [number, number], contract: Contract): 
       { facts, users: facts.users, inputOf, line: facts.readonly ? null : channel, leaveToNode },
       contract
     )
-    watch.begin()
     await withoutExit(async () => {
+      watch.begin()
       const outputs = await execution.run()
+      const unwatch = watchLeftovers()
       // What a handler has left running belongs to this ledger, as it does in a process that ends.
       await new Promise<void>(whenIdle)
+      unwatch()
       watch.end()
       const frames = Array.from(outputs, ([user, data]) =>
         user === EVENTS ? frameOf('events', '-', data) : frameOf('output', user, data)

@@ -1,5 +1,6 @@
 /** Keeps a handler that does not finish from passing for one that did. */
 import { fs } from './builtins.js'
+import { marks } from './marks.js'
 
 /** Calls `then` when nothing is left that could run more code. Returns a function that cancels the call. */
 export function whenIdle(then: () => void): () => void {
@@ -7,6 +8,20 @@ export function whenIdle(then: () => void): () => void {
   const listener = (): unknown => setImmediate(then)
   process.once('beforeExit', listener)
   return () => process.off('beforeExit', listener)
+}
+
+/** Names what still keeps the process busy after a while, since the node would end it without a word. Returns a function that cancels this. */
+export function watchLeftovers(): () => void {
+  marks.awaitLeftovers()
+  const timer = setTimeout(() => {
+    const kinds = [...new Set(process.getActiveResourcesInfo())].join(', ')
+    const remedy = 'await it, clear it, or call unref() on it'
+    fs.writeSync(
+      2,
+      `all requests are answered, but a timer, socket or process was left running (${kinds}): ${remedy}\n`
+    )
+  }, marks.stuckMs).unref()
+  return () => clearTimeout(timer)
 }
 
 /** Awaits a handler's result, and rejects if it can never come. */

@@ -8,6 +8,7 @@ from collections.abc import Callable, Sequence
 from .framing import _encode, _encode_event, _split_messages
 from .limits import Limits, Refusal
 from .lines import _Channel, _DescriptorLine
+from .marks import _Marks
 from .party import PartyLine
 from .request import Request, _request_of
 from .state import State
@@ -31,7 +32,8 @@ class Ledger:
     def __init__(self, facts: dict, users: list[str], tree: _Tree, line: _DescriptorLine | _Channel | None, raw: bool) -> None:
         self._read_only = facts.get("readonly") is True
         self.state: State = State(tree, self._read_only, self._check_in_time)  # JSON values by key.
-        self.party: PartyLine = PartyLine(line, facts["unl"], facts["pubkey"])  # Talks to the other nodes, but not in a read.
+        self._marks = _Marks(facts)
+        self.party: PartyLine = PartyLine(line, facts["unl"], facts["pubkey"], self._marks)  # Talks to the other nodes, but not in a read.
         self.time: int = int(facts["time"])  # The ledger's time in seconds since 1970. Use it in place of the clock.
         self.hash: str = facts["lcl"]  # The ledger's hash, in hex.
         self.unl: list[str] = facts["unl"]  # The validators' public keys: the validator list (UNL).
@@ -156,8 +158,10 @@ class Ledger:
         traceback.print_exc()
         return Refusal("the contract failed on this request")
 
-    def _serve_user(self, user: str, data: bytes, handle: Callable[[Request, Ledger], object]) -> None:
+    def _serve_user(self, user: str, place: int, data: bytes, handle: Callable[[Request, Ledger], object]) -> None:
         def answer() -> None:
+            if reason := self._marks.request(user, place, count - 1):
+                raise Refusal(reason)
             if count > Limits.user_messages:
                 raise Refusal("too many messages in one ledger")
             if payload is None:

@@ -8,6 +8,7 @@ from collections.abc import Callable, Iterator
 
 from .limits import Limits, Refusal
 from .lines import _Channel, _DescriptorLine
+from .marks import _Marks
 from .median import _Median, _finite_of
 from .values import _parse_json, _to_json
 
@@ -21,8 +22,8 @@ class PartyLine:
     # The timeout of a median holds this many of its shortest pauses.
     _MEDIAN_UNITS = 50
 
-    def __init__(self, line: _DescriptorLine | _Channel | None, unl: list[str], own: str) -> None:
-        self._line, self._unl, self._own = line, set(unl), own
+    def __init__(self, line: _DescriptorLine | _Channel | None, unl: list[str], own: str, marks: _Marks | None = None) -> None:
+        self._line, self._unl, self._own, self._marks = line, set(unl), own, marks or _Marks({})
         # A test's line has a clock of its own, so that timeouts take no time.
         self._now: Callable[[], float] = getattr(line, "now", time.monotonic)
         # The validators that said nothing in the last median.
@@ -113,7 +114,10 @@ class PartyLine:
         while not self._inbox[topic]:
             start = self._now()
             left = min(end - start, Limits.party_wait_seconds - self._waited)
+            # A request must not be blamed for a validator that is slow or silent.
+            self._marks.write(_Marks.WAIT)
             message = line.receive(left) if left > 0 else None
+            self._marks.write(_Marks.REQUEST)
             self._waited += self._now() - start
             if message is None:
                 return None

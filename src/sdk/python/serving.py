@@ -10,6 +10,7 @@ from collections.abc import Callable, Sequence
 from .ledger import Ledger
 from .limits import Refusal
 from .lines import _Channel, _DescriptorLine
+from .marks import _Marks
 from .request import Request
 from .tree import _Tree
 from .values import _refuse_coroutine
@@ -23,9 +24,10 @@ def _execute(ledger: Ledger, input_of: Callable[[str], bytes], handle: Callable,
     """Serves all requests and saves the state."""
     if not ledger._migrate(migrations):
         handle = lambda *_: Refusal("the state is not migrated yet: read again after the next ledger")
-    for user in ledger._outputs:
+    for place, user in enumerate(ledger._outputs):
         if (data := input_of(user)) or ledger._read_only:
-            ledger._serve_user(user, data, handle)
+            ledger._serve_user(user, place, data, handle)
+    ledger._marks.write(_Marks.END)
     if not ledger._read_only:
         if on_ledger and (refusal := ledger._transact(lambda: _refuse_coroutine(on_ledger(ledger)))):
             print(f"on_ledger: {refusal}", file=sys.stderr)
@@ -95,7 +97,9 @@ def serve(
         given = {}
 
     def execute(ledger: Ledger, input_of: Callable[[str], bytes]) -> None:
-        faulthandler.dump_traceback_later(_STUCK_SECONDS, file=2)
+        # Each request that uses up its budget runs during one of the repetitions.
+        budget = ledger._marks.budget_seconds
+        faulthandler.dump_traceback_later(min(_STUCK_SECONDS, 0.75 * (budget or 60)), repeat=budget > 0, file=2)
         _execute(ledger, input_of, handle, on_ledger, migrations)
         faulthandler.cancel_dump_traceback_later()
 

@@ -181,6 +181,7 @@ class HotPocketSession implements ProtocolSession, Recipient {
     const end = (failure: Message): void => {
       if (this.#wantsNotices) this.#send({ type: 'notice', notice: 'read_ended', id, ...failure })
     }
+    this.#backend.reads.arrived?.(this.user, this.link.address)
     this.#backend.reads.read(this.user, content, this.link.signal).then(
       (outputs) => {
         for (const output of outputs) {

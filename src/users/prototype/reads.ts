@@ -50,6 +50,7 @@ export class PrototypeReads {
     this.#isReadDue = false
     // A view would keep the socket's whole buffer alive while the read waits.
     const head = new Uint8Array(message.subarray(0, HEAD_BYTES))
+    this.#reads.arrived?.(this.#user, this.#link.address)
     this.#reads.readWithSeq(this.#user, message.subarray(HEAD_BYTES), this.#link.signal, this.#after).then(
       ({ outputs, seq }) => {
         this.tellPosition(seq)

@@ -51,7 +51,11 @@ function groupBy(calls: Call[], keyOf: (call: Call) => string | undefined): Map<
   return groups
 }
 
-const hasReply = ({ outcome }: Call): boolean => outcome.kind === 'answered' || outcome.kind === 'refused'
+/** On a starved machine the nodes may stop any request. Like every refusal, it must then have no effect. */
+const STOPPED = /^(the request (took longer than its budget|crashed the program|broke a limit)|not run, because)/
+
+const hasReply = ({ outcome }: Call): boolean =>
+  outcome.kind === 'answered' || (outcome.kind === 'refused' && !STOPPED.test(outcome.text))
 
 const mayStay = ({ isRead, command }: Call): boolean =>
   !isRead && command.verb === 'write' && command.ending === 'answer'

@@ -24,8 +24,10 @@ export const ENDINGS = {
   answer: { weight: 70, reply: 'answer' },
   refuse: { weight: 20, reply: 'refusal' },
   throw: { weight: 9, reply: 'failure' },
-  /** The program exits, which fails the whole ledger. */
+  /** The program exits. The nodes stop the request, or fail its ledger. */
   exit: { weight: 0.5, reply: 'none' },
+  /** The request outlasts its budget, with the same result. */
+  hang: { weight: 0.2, reply: 'none' },
   /** Each node writes something else, which makes the ledger void. */
   differ: { weight: 0.5, reply: 'none' }
 } as const satisfies Record<string, { weight: number; reply: ReplyKind }>

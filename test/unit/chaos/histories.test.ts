@@ -111,10 +111,13 @@ describe('the model rejects', () => {
     expect(broken([request(a, [0, 1], 'no effect'), request(a, [2, 3], [])], [a])).toEqual(['forbidden effect'])
   })
 
-  it.each(['refuse', 'throw', 'exit', 'differ'] as const)('an effect of a write that ends with %s', (ending) => {
-    const failing = write('f', ending)
-    expect(broken([request(failing, [0, 1], 'unknown')], [failing])).toEqual(['forbidden effect'])
-  })
+  it.each(['refuse', 'throw', 'exit', 'hang', 'differ'] as const)(
+    'an effect of a write that ends with %s',
+    (ending) => {
+      const failing = write('f', ending)
+      expect(broken([request(failing, [0, 1], 'unknown')], [failing])).toEqual(['forbidden effect'])
+    }
+  )
 
   it('an effect of a read', () => {
     expect(broken([request(a, [0, 1], 'unknown', { isRead: true })], [a])).toEqual(['forbidden effect'])

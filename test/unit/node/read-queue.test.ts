@@ -159,3 +159,18 @@ it('lets a read wait for a ledger without a turn, and says what it lacked', asyn
   await vi.advanceTimersByTimeAsync(QUEUE_LIMITS.waitMs)
   expect(await never).toMatchObject({ code: 'unavailable', message: 'it lacks 99' })
 })
+
+it('keeps the last place from new keys of an address whose reads hang', async () => {
+  const { queue, ask, turns, order } = rig(2, false, 4)
+  for (const user of 'abc') queue.costs.arrived(user, '10.0.0.1')
+  queue.costs.arrived('z', '10.0.0.2')
+  ask('a')
+  await settle()
+  turns[0]?.started()
+  await vi.advanceTimersByTimeAsync(2000)
+  turns[0]?.end()
+  await settle()
+  for (const user of 'bcz') ask(user)
+  await vi.advanceTimersByTimeAsync(100)
+  expect(order(' ')).toBe('a b z')
+})

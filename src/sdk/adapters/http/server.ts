@@ -2,6 +2,7 @@ import type { ChildProcess } from 'node:child_process'
 import { existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { connect, type NetConnectOpts, type Socket } from 'node:net'
 import { setTimeout as delay } from 'node:timers/promises'
+import { marks } from '../../node/marks.js'
 import { killQuietly, NOT_FOUND, startProgram } from '../program.js'
 import { birthOf, findTcpListeners, hasOwnNetwork, isAlive, withDescendants } from './machine.js'
 import { PRELOADS } from './preloads.js'
@@ -66,7 +67,8 @@ export class WebServer {
         throw new StartFailure(`the server ${this.#exit} before it listened: see the contract's log`)
       if (performance.now() >= endMs) return false
       if (this.#probe === null) this.#search(poll % POLLS_PER_SEARCH === 1)
-      await delay(POLL_MS)
+      // A start has a limit of its own, and is not the doing of the request that happens to come first.
+      await marks.uncounted(delay(POLL_MS))
     }
     return true
   }

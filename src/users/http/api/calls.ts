@@ -101,8 +101,10 @@ export class HttpCalls {
    * @param user a key that the caller has proven. Without it, the reader is nobody.
    */
   async read(exchange: Exchange, message: Uint8Array, user?: PublicKey): Promise<Uint8Array[]> {
+    const reader = user ?? this.nobodyOf(exchange)
+    this.#node.reads.arrived?.(reader, exchange.address)
     const { outputs, seq } = await this.#node.reads
-      .readWithSeq(user ?? this.nobodyOf(exchange), message, exchange.signal, afterOf(exchange))
+      .readWithSeq(reader, message, exchange.signal, afterOf(exchange))
       .catch((error) => {
         throw error instanceof ReadError ? errorOfRead(error) : error
       })

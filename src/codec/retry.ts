@@ -1,0 +1,58 @@
+/** The groups of a ledger, and a node's report of an execution. protocols/retries.md is the specification. */
+import type { LedgerInput } from '../model/index.js'
+import { type RequestReport, type Retry, STOP_CAUSES, type Stop } from '../model/retry.js'
+import { bytesToHex, CodecError, checkCount, checkInteger, hexToBytes, KEY_BYTES, UINT32_MAX } from './canonical.js'
+import { RETRY_LIMITS } from './limits.js'
+import type { RequestReport as PbReport } from './pb/consensus.js'
+import type * as pb from './pb/ledger.js'
+
+function stopToPb({ index, cause }: Stop): pb.Stop {
+  return { index: checkInteger(index, 0, UINT32_MAX, 'stop: index'), cause: STOP_CAUSES.indexOf(cause) + 1 }
+}
+
+function stopFromPb({ index, cause: number }: pb.Stop): Stop {
+  const cause = STOP_CAUSES[number - 1]
+  if (cause === undefined) throw new CodecError('out-of-range', `stop: cause ${number} is not known`)
+  return { index, cause }
+}
+
+/** The groups' inputs travel apart, after the ledger's own. */
+export function retryToPb({ groups, turn }: Retry): pb.Retry {
+  return {
+    turn,
+    groups: groups.map(({ inputs, count, stops, untilMs }) => ({
+      size: inputs.length,
+      count,
+      stops: stops.map(stopToPb),
+      untilMs
+    }))
+  }
+}
+
+/** @param all the ledger's own inputs, and then those of its groups @throws CodecError */
+export function retryFromPb({ groups, turn }: pb.Retry, all: LedgerInput[]): { inputs: LedgerInput[]; retry: Retry } {
+  checkInteger(groups.length, 1, RETRY_LIMITS.groups, 'ledger body: groups')
+  let at = all.length - groups.reduce((sum, { size }) => sum + size, 0)
+  checkInteger(at, 0, all.length, 'ledger body: inputs outside of groups')
+  const inputs = all.slice(0, at)
+  const opened = groups.map(({ size, count, stops, untilMs }) => {
+    checkInteger(count, 1, size, 'ledger body: inputs that a group runs')
+    checkCount(stops.length, RETRY_LIMITS.stops + 1, 'ledger body: stops of a group')
+    at += size
+    return { inputs: all.slice(at - size, at), count, stops: stops.map(stopFromPb), untilMs }
+  })
+  return { inputs, retry: { groups: opened, turn } }
+}
+
+export function reportToPb({ fits, suspect }: RequestReport): PbReport {
+  if (suspect === undefined) return { fits, user: new Uint8Array(0), index: 0, cause: 0 }
+  return { fits, user: hexToBytes(suspect.user, KEY_BYTES, 'report: user'), ...stopToPb(suspect) }
+}
+
+/** @throws CodecError */
+export function reportFromPb({ fits, user, index, cause }: PbReport): RequestReport {
+  checkInteger(fits, 1, RETRY_LIMITS.requests, 'report: fits')
+  if (user.length + index + cause === 0) return { fits }
+  checkInteger(index, 0, RETRY_LIMITS.index, 'report: index')
+  return { fits, suspect: { user: bytesToHex(user, KEY_BYTES, 'report: user'), ...stopFromPb({ index, cause }) } }
+}

@@ -1,0 +1,178 @@
+/**
+ * Decides what runs again after an execution without effect, so that a bad request costs only itself.
+ * protocols/retries.md has the rules and the argument.
+ */
+import { RETRY_LIMITS } from '../codec/limits.js'
+import type { AgreedResult, Ledger, LedgerInput, Proposal, PublicKey } from '../model/index.js'
+import {
+  type RequestReport,
+  type Retry,
+  type RetryGroup,
+  runningGroupOf,
+  STOP_CAUSES,
+  type Stop,
+  workOf
+} from '../model/retry.js'
+
+/** A group gets its last turn after this time, or after twice the limit of an execution if that is longer. */
+const PATIENCE_MS = 60_000
+/** While this many groups wait, a ledger takes no new inputs. */
+const CROWDED_GROUPS = 8
+
+/** What the last ledger has run, and what it has left waiting. */
+export interface Unsettled {
+  ran: LedgerInput[]
+  /** The group of which `ran` is the beginning. It is absent if the ledger ran new inputs. */
+  group: RetryGroup | undefined
+  waiting: RetryGroup[]
+  turn: number
+}
+
+const NOTHING: Unsettled = { ran: [], group: undefined, waiting: [], turn: 0 }
+
+export function unsettledOf(ledger: Ledger): Unsettled {
+  const group = runningGroupOf(ledger)
+  const { groups = [], turn = 0 } = ledger.retry ?? {}
+  return { ran: workOf(ledger), group, waiting: group === undefined ? groups : groups.slice(1), turn }
+}
+
+/** What a candidate says of the last execution. */
+export interface Findings {
+  status: AgreedResult['status']
+  /** One for each proposal. */
+  reports: (RequestReport | undefined)[]
+  /** This many proposals include an honest one. */
+  needed: number
+  /** Of the ledger that is being built. */
+  timeMs: number
+  execTimeoutMs: number
+}
+
+export interface RetryPlan extends Retry {
+  repeats: boolean
+  /** It is the turn of new inputs, if there are any. */
+  takesNew: boolean
+}
+
+export function planRetries(last: Unsettled = NOTHING, findings: Findings): RetryPlan {
+  const { ran, waiting } = last
+  const { timeMs, execTimeoutMs } = findings
+  const untilMs = timeMs + Math.max(PATIENCE_MS, 2 * execTimeoutMs)
+  const group = last.group ?? { inputs: ran, count: ran.length, stops: [], untilMs }
+  const hasEffect = findings.status === 'ok' || findings.status === 'state-only'
+  const room = RETRY_LIMITS.groups - waiting.length
+  const repeated = hasEffect || ran.length === 0 ? null : repeat(group, findings, room)
+  const groups = [...waiting, ...(repeated ?? restOf(group, hasEffect, findings))].map((each) =>
+    timeMs < each.untilMs ? each : { ...each, count: each.inputs.length }
+  )
+  // New inputs and groups alternate, so neither can starve the other.
+  const ranNew = last.group === undefined && ran.length > 0
+  const takesNew = groups.length === 0 || (!ranNew && groups.length < CROWDED_GROUPS)
+  return { groups, turn: last.turn + Number(ranNew), repeats: repeated !== null, takesNew }
+}
+
+/**
+ * The proposals from which a ledger takes new inputs. While groups wait, proposals take turns, so a validator that
+ * proposes bad requests mixes them with nobody else's.
+ */
+export function chooseLanes(candidate: Proposal[], { groups, turn, takesNew }: RetryPlan): Proposal[][] {
+  if (!takesNew) return []
+  if (groups.length === 0) return [candidate]
+  const first = turn % candidate.length
+  return [...candidate.slice(first), ...candidate.slice(0, first)].map((proposal) => [proposal])
+}
+
+/** What is left of a group whose first inputs have their outcome. */
+function restOf({ inputs, count, untilMs }: RetryGroup, hasEffect: boolean, findings: Findings): RetryGroup[] {
+  const rest = inputs.slice(count)
+  if (rest.length === 0) return []
+  // After a failure, the input that caused it is gone.
+  const next = hasEffect ? Math.min(2 * count, countFitting(rest, fitsOf(findings))) : rest.length
+  return [{ inputs: rest, count: next, stops: [], untilMs }]
+}
+
+/** The groups in which a turn without effect runs again. Null if its inputs get the outcome that it had. */
+function repeat(group: RetryGroup, findings: Findings, room: number): RetryGroup[] | null {
+  const { inputs, count, stops } = group
+  const isMarked = findings.reports.filter((report) => report !== undefined).length >= findings.needed
+  if (!isMarked || findings.timeMs >= group.untilMs) return null
+  const ran = inputs.slice(0, count)
+  const suspect = findSuspect(findings, ran)
+  const isFull = countReports(findings, ({ cause }) => cause === 'full') >= findings.needed
+  const isOfOneUser = inputs.every(({ user }) => user === inputs[0]?.user)
+  const fits = isFull ? fitsOf(findings) : Number.POSITIVE_INFINITY
+
+  if (!isOfOneUser && suspect !== null && room > 1) {
+    const part = (isOwn: boolean, own: Stop[]): RetryGroup => {
+      const those = inputs.filter(({ user }) => (user === suspect.user) === isOwn)
+      return { ...group, inputs: those, count: Math.min(count, countFitting(those, fits)), stops: own }
+    }
+    // A crash or a limit may be the late effect of another user's request. It counts once the suspect has run alone.
+    const stop = suspect.stop?.cause === 'time' ? [suspect.stop] : []
+    return [part(false, []), part(true, stop)]
+  }
+  if (isOfOneUser && suspect?.stop && suspect.stop.cause !== 'full' && isNew(suspect.stop, stops)) {
+    const isLast = stops.length + 1 >= RETRY_LIMITS.stops
+    const refusal = isLast ? [{ index: suspect.stop.index + 1, cause: 'full' as const }] : []
+    return [{ ...group, stops: [...withoutLater(stops, refusal[0]), suspect.stop, ...refusal] }]
+  }
+  if (count > 1) return [{ ...group, count: Math.min(Math.ceil(count / 2), countFitting(ran, fits)) }]
+  if (!isFull) return null
+  if (!isOfOneUser) return room > 1 ? [splitOff(group, 1), splitOff(group, 0)] : null
+  // One input cannot be spread over ledgers, so its last requests are refused.
+  const before = stops.find(({ cause }) => cause === 'full')?.index ?? Number.POSITIVE_INFINITY
+  const refusal = { index: Math.min(Math.max(1, fits), Math.floor(before / 2)), cause: 'full' as const }
+  return before <= 1 ? null : [{ ...group, stops: [...withoutLater(stops, refusal), refusal] }]
+}
+
+/** The inputs of the group's first user, with `side` 0, or those of the others. */
+function splitOff(group: RetryGroup, side: 0 | 1): RetryGroup {
+  const first = group.inputs[0]?.user
+  return { ...group, inputs: group.inputs.filter(({ user }) => Number(user !== first) === side) }
+}
+
+function isNew({ index }: Stop, stops: Stop[]): boolean {
+  const isCovered = (stop: Stop): boolean => (stop.cause === 'full' ? index >= stop.index : index === stop.index)
+  return stops.length <= RETRY_LIMITS.stops && !stops.some(isCovered)
+}
+
+/** A refusal of all later requests replaces the one before it. */
+function withoutLater(stops: Stop[], refusal: Stop | undefined): Stop[] {
+  return refusal === undefined ? stops : stops.filter(({ cause }) => cause !== 'full')
+}
+
+type Suspect = NonNullable<RequestReport['suspect']>
+
+function countReports({ reports }: Findings, matches: (suspect: Suspect) => boolean): number {
+  return reports.filter((report) => report?.suspect !== undefined && matches(report.suspect)).length
+}
+
+/** The user, and if possible the request, that an honest validator has seen at the end of the execution. */
+function findSuspect(findings: Findings, ran: LedgerInput[]): { user: PublicKey; stop?: Stop } | null {
+  const isAgreed = (matches: (suspect: Suspect) => boolean) => countReports(findings, matches) >= findings.needed
+  const suspects = findings.reports.flatMap((report) => report?.suspect ?? [])
+  const user = suspects.find((one) => isAgreed((other) => other.user === one.user))?.user
+  if (user === undefined || !ran.some((input) => input.user === user)) return null
+  const isOf = (index: number) => (other: Suspect) => other.user === user && other.index === index
+  const index = suspects.find((one) => isAgreed((other) => isOf(one.index)(other) && other.cause !== 'full'))?.index
+  if (index === undefined) return { user }
+  // Nodes may differ in the cause, as when memory runs out. Such a request counts as having crashed.
+  const cause = STOP_CAUSES.find((each) => isAgreed((other) => isOf(index)(other) && other.cause === each))
+  return { user, stop: { index, cause: cause === undefined || cause === 'full' ? 'crash' : cause } }
+}
+
+/** The median lies between honest reports. A proposal without one sets no bound. */
+function fitsOf({ reports }: Findings): number {
+  const sorted = reports.map((report) => report?.fits ?? RETRY_LIMITS.requests).sort((a, b) => a - b)
+  return sorted[Math.floor((sorted.length - 1) / 2)] as number
+}
+
+/** How many of the first inputs hold at most this many requests, but at least one. */
+function countFitting(inputs: LedgerInput[], requests: number): number {
+  let left = requests
+  const beyond = inputs.findIndex(({ batch }) => {
+    left -= batch?.requests ?? 1
+    return left < 0
+  })
+  return beyond < 0 ? inputs.length : Math.max(1, beyond)
+}

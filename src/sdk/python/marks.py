@@ -1,0 +1,32 @@
+"""Tells the node which request runs, before it runs. protocols/retries.md of hp-p2p describes the marks."""
+
+from __future__ import annotations
+
+import os
+
+
+class _Marks:
+    REQUEST, WAIT, END = 1, 2, 3
+
+    def __init__(self, facts: dict) -> None:
+        self._fd, self._stopped = facts.get("marks"), facts.get("stopped", ())
+        self.budget_seconds: float = facts.get("budget", 0) / 1000
+        self._request: bytes | None = None
+
+    def request(self, user: str, place: int, index: int) -> str | None:
+        """Marks a message, and returns the reason if the nodes have agreed that it must not run."""
+        if self._fd is None:
+            return None
+        self._request = ((place << 32 | index) << 32).to_bytes(10, "big")
+        self.write(self.REQUEST)
+        for each in self._stopped:
+            if each["user"] == user and each["first"] <= index <= each["last"]:
+                return each["reason"]
+        return None
+
+    def write(self, kind: int) -> None:
+        """Writes nothing outside of the requests."""
+        if self._fd is not None and self._request is not None:
+            os.write(self._fd, bytes((0, kind)) + self._request)
+        if kind == self.END:
+            self._request = None

@@ -1,0 +1,124 @@
+// Slow: each library runs into its budget.
+import { execFile } from 'node:child_process'
+import { cp, mkdir, readFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { promisify } from 'node:util'
+import { pino } from 'pino'
+import { describe, expect, it, onTestFinished } from 'vitest'
+import { PACKAGE_DIR } from '../../src/base/package.js'
+import { ContractRunner, DEFAULT_LIMITS, type Execution } from '../../src/contract/index.js'
+import { WIRE } from '../../src/model/wire.js'
+import { makeTempDir } from '../helpers/cluster.js'
+import { MISSING_LANGUAGES, needsLanguage } from '../helpers/projects.js'
+import { makeConfig } from '../unit/consensus/helpers.js'
+
+const COPIES = {
+  'test/fixtures/budget': '.',
+  'dist/sdk/contract.js': 'hp-contract.mjs',
+  'dist/sdk/hp_contract.py': 'hp_contract.py',
+  'src/sdk/hp.go': 'hp/hp.go',
+  'templates/go/go.mod': 'go.mod'
+}
+const bin = await makeTempDir()
+for (const [from, to] of Object.entries(COPIES)) await cp(join(PACKAGE_DIR, from), join(bin, to), { recursive: true })
+if (!MISSING_LANGUAGES.has('go'))
+  await promisify(execFile)('go', ['build', '-buildvcs=false', '-o', 'go'], { cwd: bin })
+
+const COMMANDS = {
+  node: [process.execPath, join(bin, 'contract.mjs')],
+  python: ['python3', '-B', join(bin, 'contract.py')],
+  go: [join(bin, 'go')]
+}
+const [FIRST, SECOND] = ['1'.repeat(64), '2'.repeat(64)]
+
+async function start(language: keyof typeof COMMANDS, isResident: boolean, budgetMs = 1000) {
+  const dir = await makeTempDir()
+  await mkdir(join(dir, 'state'))
+  const [binary = '', ...args] = COMMANDS[language]
+  const settings = [`budget=${budgetMs}`, `resident=${isResident}`]
+  const place = { dir, logDir: join(dir, 'log'), sandbox: { mode: 'off' as const }, log: pino({ level: 'silent' }) }
+  const runner = new ContractRunner({ ...place, binary, args, settings, publicKey: FIRST, limits: DEFAULT_LIMITS })
+  onTestFinished(() => runner.stop())
+  const config = { ...makeConfig(1), wireVersion: WIRE.retries }
+  let seq = 0
+  return {
+    log: () => readFile(join(dir, 'log/contract.stderr.log'), 'utf8'),
+    run: (lines: string, more: Partial<Execution> = {}) => {
+      const users = [
+        { key: FIRST, inputs: [] },
+        { key: SECOND, inputs: [Buffer.from(lines)] }
+      ]
+      return runner.execute({
+        seq: ++seq,
+        lcl: FIRST,
+        timeMs: 0,
+        unl: [FIRST],
+        users,
+        config,
+        continues: true,
+        ...more
+      })
+    }
+  }
+}
+
+const WAYS = [
+  ['node', true],
+  ['node', false],
+  ['python', true],
+  ['go', true],
+  ['go', false]
+] as const
+
+for (const [language, isResident] of WAYS) {
+  describe(`the ${language} library, ${isResident ? 'resident' : 'started anew'}`, needsLanguage(language), () => {
+    it('marks the request that loops or crashes, and refuses it once it is stopped', async () => {
+      const { run, log } = await start(language, isResident)
+      expect(await run('a\nloop\nb\n')).toMatchObject({
+        reason: 'a request took longer than the budget of 1000 ms',
+        report: { suspect: { user: SECOND, index: 1, cause: 'time' } }
+      })
+      // Node.js needs another thread for this, which may come too late on a busy machine.
+      if (language !== 'node') expect(await log()).toMatch(/contract\.(mjs|py|go)/)
+      expect((await run('a\nb\ncrash\n')).report?.suspect).toEqual({ user: SECOND, index: 2, cause: 'crash' })
+      const stopped = [
+        { user: SECOND, first: 1, last: 1, reason: 'too long' },
+        { user: SECOND, first: 3, last: 2 ** 32 - 1, reason: 'not run' },
+        { user: FIRST, first: 0, last: 0, reason: 'of another user' }
+      ]
+      const { outputs, report } = await run('a\nloop\nb\ncrash\nc\n', { stopped })
+      expect(String(outputs[0]?.content)).toBe('1\nerror: too long\n2\nerror: not run\nerror: not run\n')
+      expect(report).toEqual({ fits: expect.any(Number) })
+    })
+
+    if (!isResident) return
+    it('does not count waits on the party line', async () => {
+      const { run } = await start(language, isResident)
+      expect(await run('wait\n')).toMatchObject({ status: 'ok' })
+    })
+  })
+}
+
+describe('the node', () => {
+  it('names a timer that was left running, and blames no request', async () => {
+    const { run, log } = await start('node', true)
+    const { reason, report } = await run('timer\na\n')
+    expect([reason, report?.suspect]).toEqual([expect.stringContaining('a timer'), undefined])
+    expect(await log()).toMatch(/left running \(.*Timeout.*unref/)
+  })
+
+  it('ends an execution whose requests take two budgets together, unless the network has kept it', async () => {
+    const { run } = await start('node', true, 500)
+    const { report } = await run('slow\n'.repeat(100))
+    expect(report?.suspect?.cause).toBe('full')
+    expect(report?.fits).toBeLessThan(10)
+    expect(await run('slow\n'.repeat(13), { isUntimed: true })).toMatchObject({ status: 'ok' })
+  })
+
+  it('gives requests no budget before the wire version of retries', async () => {
+    const { run } = await start('node', true, 100)
+    const outcome = await run('slow\n'.repeat(5), { config: { ...makeConfig(1), wireVersion: WIRE.retries - 1 } })
+    expect([outcome.status, outcome.report]).toEqual(['ok', undefined])
+    expect((await run('crash\n')).report?.suspect?.cause).toBe('crash')
+  })
+})

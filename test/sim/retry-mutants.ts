@@ -1,0 +1,73 @@
+import type { UnitMutant } from './unit-mutants.js'
+
+const testedBy =
+  (test: string) =>
+  ([name, file, from, to]: [string, string, string, string]): UnitMutant => ({
+    name: `retries: ${name}`,
+    replacements: [{ file, from, to }],
+    test: `test/${test}.test.ts`
+  })
+const ofRules = testedBy('unit/consensus/retries')
+const ofShares = testedBy('unit/users/cost-book')
+const ofClock = testedBy('unit/contract/request-clock')
+
+const RULES = 'consensus/retries.ts'
+const CLOSE = 'consensus/close-ledger.ts'
+const CLOCK = 'contract/run/marks.ts'
+
+/** Faults in the rules by which a bad request costs only itself. */
+export const RETRY_MUTANTS: UnitMutant[] = [
+  ofRules([
+    'inputs that took effect run again',
+    RULES,
+    'hasEffect || ran.length === 0 ? null',
+    'ran.length === 0 ? null'
+  ]),
+  ofRules([
+    'one validator can blame a request',
+    RULES,
+    'countReports(findings, matches) >= findings.needed',
+    'countReports(findings, matches) >= 1'
+  ]),
+  ofRules(['programs without marks are retried', RULES, '!isMarked || ', '']),
+  ofRules(['a group is never given up', RULES, ' || findings.timeMs >= group.untilMs', '']),
+  ofRules(['a crash counts against whoever runs', RULES, "suspect.stop?.cause === 'time' ?", 'suspect.stop ?']),
+  ofRules(['one input may hang for ever', RULES, 'stops.length + 1 >= RETRY_LIMITS.stops', 'false']),
+  ofRules(['a void turn is not halved', RULES, 'if (count > 1) return', 'if (count > 1 && isFull) return']),
+  ofRules(['new inputs wait for all groups', RULES, ' || (!ranNew && groups.length < CROWDED_GROUPS)', '']),
+  ofRules([
+    'proposals are mixed while groups wait',
+    RULES,
+    'if (groups.length === 0) return [candidate]',
+    'return [candidate]'
+  ]),
+  ofRules(["a user's later inputs overtake", CLOSE, 'busy.has(input.user) || ', '']),
+  ofRules([
+    'a header does not cover the groups',
+    'ledger/check.ts',
+    '(retry && retryHashOf(retry)) !== header.retry?.hash',
+    'false'
+  ]),
+  ofRules(['the audit lets any input wait', 'ledger/input-audit.ts', '!hashes.has(inputsHashOf([input]))', 'false']),
+  ofRules(['older validators get reports', 'model/wire-needs.ts', 'result.report !== undefined', 'false']),
+  ofClock([
+    'a stall of the node counts in full',
+    CLOCK,
+    'Math.min(nowMs - this.#lookedMs, GAP_MS_MAX)',
+    'nowMs - this.#lookedMs'
+  ]),
+  ofClock(['a late request loses its budget', CLOCK, 'if (isSame || mark.kind', 'if (mark.kind']),
+  ofClock(['the next request is blamed', CLOCK, 'this.#verdict?.mark ?? this.#last', 'this.#last']),
+  ofShares([
+    'a new key has a clean record',
+    'users/pending-inputs.ts',
+    '!hasTime(user, input.batch?.requests ?? 1)',
+    'false'
+  ]),
+  testedBy('unit/node/read-queue')([
+    'reads that hang fill every place',
+    'node/reads/read-queue.ts',
+    'this.costs.estimate(user.key) > COST_LIMITS.shareMs',
+    'false'
+  ])
+]

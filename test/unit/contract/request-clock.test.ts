@@ -1,0 +1,100 @@
+import { closeSync, writeSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
+import { budgetOf, RequestClock } from '../../../src/contract/run/marks.js'
+import { TempFiles } from '../../../src/contract/temp-files.js'
+import { WIRE } from '../../../src/model/wire.js'
+import { makeConfig } from '../consensus/helpers.js'
+
+const USER = 'a'.repeat(64)
+const [REQUEST, WAIT, END] = [1, 2, 3]
+
+beforeEach(() => void vi.useFakeTimers({ toFake: ['performance'] }))
+afterEach(() => void vi.useRealTimers())
+
+function start(isSet = true) {
+  const fd = new TempFiles(tmpdir()).openAppend()
+  onTestFinished(() => closeSync(fd))
+  const execution = { seq: 1, lcl: USER, timeMs: 0, unl: [], users: [{ key: USER, inputs: [] }] }
+  const clock = new RequestClock(execution, { ms: 1000, isSet })
+  clock.follow(fd)
+  return {
+    clock,
+    mark(kind: number, index: number, { place = 0, budgetMs = 0 } = {}): void {
+      const bytes = Buffer.alloc(12)
+      bytes.writeUInt16BE(kind)
+      bytes.writeUInt16BE(place, 2)
+      bytes.writeUInt32BE(index, 4)
+      bytes.writeUInt32BE(budgetMs, 8)
+      writeSync(fd, bytes)
+    },
+    /** Returns the first reason to end the execution within this time. */
+    pass(ms: number, stepMs = 50): string | null {
+      for (let left = ms; left > 0; left -= stepMs) {
+        vi.advanceTimersByTime(stepMs)
+        const reason = clock.look()
+        if (reason !== null) return reason
+      }
+      return null
+    }
+  }
+}
+
+describe('the clock of requests', () => {
+  it('ends a request after its budget and no sooner, and blames it even if the next has begun', () => {
+    const { clock, mark, pass } = start()
+    expect(pass(5000)).toBeNull()
+    mark(REQUEST, 0)
+    expect(pass(1000)).toBeNull()
+    expect(pass(50)).toMatch(/budget of 1000 ms/)
+    mark(REQUEST, 1)
+    clock.finish()
+    expect(clock.report('limit')?.suspect).toEqual({ user: USER, index: 0, cause: 'time' })
+  })
+
+  it('counts neither waits, nor what follows the requests, nor a stall of the node', () => {
+    const { mark, pass } = start()
+    mark(REQUEST, 0)
+    expect(pass(400) ?? pass(60_000, 60_000)).toBeNull()
+    mark(WAIT, 0)
+    expect(pass(5000)).toBeNull()
+    mark(END, 0)
+    expect(pass(5000)).toBeNull()
+  })
+
+  it("ends a ledger's time only between two requests", () => {
+    const { clock, mark, pass } = start()
+    for (const index of [0, 1, 2]) {
+      mark(REQUEST, index)
+      expect(pass(900)).toBeNull()
+    }
+    mark(REQUEST, 3)
+    expect(pass(50)).toMatch(/2000 ms together/)
+    expect(clock.report('limit')).toEqual({ fits: 1, suspect: { user: USER, index: 3, cause: 'full' } })
+  })
+
+  it.each([
+    [true, /1000 ms/],
+    [false, /3000 ms/]
+  ])('takes the budget that a program proposes, unless the project has set one: %s', (isSet, words) => {
+    const { mark, pass } = start(isSet)
+    mark(REQUEST, 0, { budgetMs: 3000 })
+    expect(pass(4000)).toMatch(words)
+  })
+
+  it('reports nothing without marks, and no suspect for a mark that makes no sense', () => {
+    const { clock, mark, pass } = start()
+    expect(clock.report('crash')).toBeUndefined()
+    for (const write of [() => mark(REQUEST, 0, { place: 9 }), () => mark(77, 0), () => mark(REQUEST, 2 ** 32 - 1)]) {
+      write()
+      pass(50)
+      expect(clock.report('crash')).toEqual({ fits: expect.any(Number) })
+    }
+  })
+})
+
+it('a short limit of an execution shortens only the default budget', () => {
+  const config = { ...makeConfig(1), execTimeoutMs: 2000, wireVersion: WIRE.retries }
+  expect([budgetOf(config)?.ms, budgetOf(config, ['budget=1500'])?.ms]).toEqual([500, 1500])
+  expect(budgetOf({ ...config, interface: 'hotpocket' })).toBeNull()
+})
