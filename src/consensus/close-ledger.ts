@@ -281,7 +281,7 @@ function mayTake({ seq, forwarded }: LedgerTip, { id, untilSeq }: ProposalInput)
  * keys until one comes first. Nobody knows the proposals before they are made: they hold the other users' inputs.
  */
 function seedOfOrder(tip: LedgerTip, candidate: Proposal[], config: ConsensusConfig): Hash {
-  if (wireOf(config) < WIRE.newest) return tip.hash
+  if (wireOf(config) < WIRE.unforeseenOrder) return tip.hash
   return blake3Hex(Buffer.from(tip.hash + candidate.map(({ hash }) => hash).join(''), 'hex'))
 }
 

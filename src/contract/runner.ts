@@ -16,6 +16,7 @@ import { budgetOf, RequestClock } from './run/marks.js'
 import { pythonVariables } from './run/python.js'
 import { Supervisor } from './run/supervisor.js'
 import { createRunTools, type RunTools } from './run/tools.js'
+import { trialVariables } from './run/trial.js'
 import type { RunContext, RunResult } from './run/types.js'
 import { DeviceGuard } from './sandbox/devices.js'
 import type { SandboxFact } from './sandbox/types.js'
@@ -190,7 +191,7 @@ export class ContractRunner {
     const options = this.#options
     const { program } = execution
     const { binary, args } = program ?? options
-    const env = { ...pythonVariables(execution.config), ...this.#env }
+    const env = { ...pythonVariables(execution.config), ...trialVariables(execution, options), ...this.#env }
     const spec = { binary, args, programHash: program?.hash, dir: options.dir, env, limits: this.#limits }
     const onStarted = () => {
       this.#lastSeq = execution.seq

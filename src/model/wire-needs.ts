@@ -7,7 +7,7 @@ import { WIRE } from './wire.js'
  */
 export function wireNeededBy({ result, slow, inputs }: Pick<Attestation, 'result'> & Partial<Proposal>): number {
   if (result.report !== undefined) return WIRE.retries
-  if (result.config?.fallback !== undefined) return WIRE.newest
+  if (result.config?.fallback !== undefined) return WIRE.trials
   if (inputs?.some(({ batch }) => batch?.claim !== undefined)) return WIRE.soleBatches
   if (slow !== undefined) return WIRE.slowValidators
   if (inputs?.some(({ batch }) => batch !== undefined)) return WIRE.requestBatches

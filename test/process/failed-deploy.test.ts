@@ -6,6 +6,7 @@ import { contractPaths } from '../../src/config/index.js'
 import { callCli, callJson } from '../helpers/call-cli.js'
 import { checkOneChain } from '../helpers/chain.js'
 import { Cluster } from '../helpers/cluster.js'
+import { writeTree } from '../helpers/trees.js'
 
 const WAIT = ['--wait', '200']
 
@@ -124,6 +125,15 @@ describe('a deploy', { timeout: 600_000 }, () => {
     await cluster.waitUntilSettled()
     expect((await listDeployments()).slice(7).map(({ trial }) => trial)).toEqual(['failed', undefined])
     for (const { pendingChanges } of await cluster.statuses()) expect(pendingChanges).toEqual([])
+  })
+
+  it('is undone if a web server behind the adapter cannot start', async () => {
+    const project = writeTree(join(cluster.dir, 'server'), {
+      'contract.json': JSON.stringify({ binary: 'node', binargs: 'bin/server.mjs', adapter: 'http' }),
+      'bin/server.mjs': "throw new Error('the schema is too old')"
+    })
+    const { code, stderr } = await deploy(project, ...WAIT)
+    expect([code, stderr]).toEqual([1, expect.stringMatching(/the schema is too old.*was undone/s)])
   })
 
   it('that was undone is not the previous program, and leaves receipts, replay and the chain sound', async () => {

@@ -76,10 +76,15 @@ export const PROGRAM_MUTANTS: UnitMutant[] = [
   ordered(
     'the order of users is known beforehand',
     'consensus/close-ledger.ts',
-    'wireOf(config) < WIRE.newest',
+    'wireOf(config) < WIRE.unforeseenOrder',
     'true'
   ),
-  ordered('older releases get another order', 'consensus/close-ledger.ts', 'wireOf(config) < WIRE.newest', 'false'),
+  ordered(
+    'older releases get another order',
+    'consensus/close-ledger.ts',
+    'wireOf(config) < WIRE.unforeseenOrder',
+    'false'
+  ),
   awaited('a deploy succeeds on an earlier execution', 'cli/deploy/first-run.ts', ' && run.seq >= seq) {', ') {'),
   awaited(
     'a deploy succeeds on a void execution',

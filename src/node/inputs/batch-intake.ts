@@ -11,6 +11,8 @@ import { OriginShares } from './origin-shares.js'
 /** A batch that expires too late for this many ledgers is dropped: this node's clock is then ahead of the network's. */
 const PREMATURE_LEDGERS = 16
 
+const NOT_UPDATED = 'signed requests must wait until all validators are updated and connected'
+
 export type RefusalCode =
   | 'malformed'
   | 'other_network'
@@ -191,7 +193,7 @@ export class BatchIntake {
     const { networkId, pending, isSupported, inputBytes } = this.#options
     const { taken } = this.#partners.driver.tip
     const { length } = input.content
-    if (!isSupported()) return refuse('not_updated', 'signed requests must wait until all validators are updated')
+    if (!isSupported()) return refuse('not_updated', NOT_UPDATED)
     if (input.batch.claim !== undefined && this.#options.soleAfterMs() === Number.POSITIVE_INFINITY)
       return refuse('not_updated', 'sole batches must wait until all validators are updated')
     if (pending.isClosed) return refuse('stopping', 'the node is stopping: send the batch to another node')

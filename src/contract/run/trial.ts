@@ -1,0 +1,14 @@
+import type { Execution } from '../types.js'
+
+/**
+ * Tells the http adapter of a deploy's trial, which has no request that would start the server.
+ *
+ * @param original has the settings that count while no program is deployed
+ */
+export function trialVariables(
+  { config, program }: Execution,
+  original: { settings?: string[] | undefined }
+): Record<string, string> {
+  const isAdapter = (program ?? original).settings?.includes('adapter=http') === true
+  return isAdapter && config?.fallback !== undefined ? { HP_TRIAL: '1' } : {}
+}
