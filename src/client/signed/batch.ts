@@ -237,7 +237,12 @@ export class SignedBatch {
       return fail('no_effect', `the request had no effect${seq === null ? '' : ` in ledger ${seq}`}: ${reason}`)
     }
     if (code === 'answers_dropped') return fail('answer_dropped', `in ledger ${seq}, ${reason}`)
-    const hint = isLagging ? `; ${lag}` : ''
+    const needsKey = code === 'malformed' && this.facts.isForeign
+    const hint = needsKey
+      ? '; a node of release 0.3 must be asked with the key that made the request'
+      : isLagging
+        ? `; ${lag}`
+        : ''
     const message = `the request may or may not be executed; ${url} could not show its outcome: ${reason}${hint}`
     return fail(code === 'bad_answer' ? code : 'unknown_outcome', message)
   }
