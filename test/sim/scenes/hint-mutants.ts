@@ -11,11 +11,13 @@ const POOL_TEST = 'test/unit/node/proposal-pool.test.ts'
 
 const ANY_ATTEMPT: Replacement = { file: FINDER, from: 'if (hint.attempts.has(this.#attempt)) this', to: 'this' }
 const POOL_KEEPS_ALL: Replacement = { file: DRIVER, from: 'this.seq === seq && this.attempt > attempt', to: 'false' }
+const REQUESTS_STAY: Replacement = { file: POOL, from: 'named?.some(isNeeded) === false', to: 'false' }
 const BOOK_KEEPS_ALL: Replacement = { file: BOOK, from: ') this.#byHash.delete(hash)', to: ') continue' }
 
 /** Release 0.3 followed the hints of all attempts, and each to every validator that had named its ledger. */
 export const HINTS_OF_RELEASE_3: Replacement[] = [
   ANY_ATTEMPT,
+  REQUESTS_STAY,
   {
     file: FINDER,
     from: 'proposals: missing, from }',
@@ -88,9 +90,5 @@ export const HINT_MUTANTS: UnitMutant[] = [
     from: "'parts' : 'hint'",
     to: "'' : ''"
   }),
-  mutant('requests outlive their attempt', POOL_TEST, {
-    file: POOL,
-    from: 'named?.some(isNeeded) === false',
-    to: 'false'
-  })
+  mutant('requests outlive their attempt', POOL_TEST, REQUESTS_STAY)
 ]
