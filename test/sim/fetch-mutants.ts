@@ -3,9 +3,25 @@ import type { UnitMutant } from './unit-mutants.js'
 const RULE = 'test/unit/node/fetch.test.ts'
 const SCENES = 'test/unit/node/slow-sources.test.ts'
 const HELD = 'test/unit/node/held-catch-up.test.ts'
+const CHOICE = 'test/unit/node/copy-or-replay.test.ts'
 
-/** Faults in the replacement of slow sources. */
+/** Faults in catching up on slow links, and in the replacement of slow sources. */
 export const FETCH_MUTANTS: UnitMutant[] = [
+  {
+    name: 'copy or replay: a copy may take any time',
+    replacements: [{ file: 'node/execution/backlog.ts', from: '() => limit.abort()', to: '() => {}' }],
+    test: CHOICE
+  },
+  {
+    name: 'copy or replay: what a copy cost is forgotten',
+    replacements: [{ file: 'node/execution/copy-or-replay.ts', from: ' || replayMs < copyMs', to: '' }],
+    test: CHOICE
+  },
+  {
+    name: 'copy or replay: a replay is not measured after a copy',
+    replacements: [{ file: 'node/execution/copy-or-replay.ts', from: ' || this.#probes !== null', to: '' }],
+    test: CHOICE
+  },
   {
     name: 'fetch: no rival is ever tried',
     replacements: [{ file: 'node/requests/fetch.ts', from: 'if (rival === undefined) return', to: 'return' }],

@@ -1,18 +1,11 @@
 import type { Ledger } from '../../model/index.js'
 import { pause } from '../pause.js'
+import { CopyOrReplay, FEW_LEDGERS, USUAL_BACKLOG } from './copy-or-replay.js'
+
+export { USUAL_BACKLOG }
 
 /** Ledgers beyond this many are read back from the store when their turn comes. */
 const LEDGERS_IN_MEMORY = 16
-/** A healthy node has the ledger that it executes, and one that has closed meanwhile. */
-export const USUAL_BACKLOG = 2
-/** A network is often this many ledgers ahead of a node. */
-const FEW_LEDGERS = 16
-/** Copying the state is quicker than a replay that takes longer than this, for many ledgers and for few. */
-const REPLAY_MAX_MS = 2000
-const REPLAY_FEW_MAX_MS = 20_000
-/** A node that stays behind this long executes no faster than its network, and would never catch up. */
-const BEHIND_MAX_MS = 15_000
-const FIRST_ESTIMATE_MS = 20
 
 /** Missed ledgers take priority over executions for this long after a start. The limit is short because peers can lie. */
 const RETURN_MS = 5000
@@ -23,18 +16,19 @@ const RETURN_STALL_MS = 1500
 const ARRIVAL_POLL_MS = 250
 const ARRIVALS_MIN = 16
 const ARRIVAL_WAIT_MAX_MS = 120_000
+/** Node.js fires a longer timer at once. */
+const TIMER_MAX_MS = 2 ** 31 - 1
 
 /** The closed ledgers that wait for their execution, and how long they will take. All times are by performance.now(). */
 export class Backlog {
   readonly #catchUp: { readonly target: number }
   readonly #signal: AbortSignal
   readonly #recent = new Map<number, Ledger>()
+  readonly #choice = new CopyOrReplay()
   #next: number | null = null
   #newest = 0
-  /** The moving average of what one ledger takes. */
-  #executionMs = FIRST_ESTIMATE_MS
-  #behindSinceMs: number | null = null
   #startedMs: number | null = null
+  #startedSeq: number | null = null
   #returnsUntilMs = 0
 
   /** @param catchUp knows the newest ledger that peers claim, truly or not */
@@ -61,7 +55,7 @@ export class Backlog {
   get lagMs(): number {
     if (this.size <= USUAL_BACKLOG) return 0
     const runningMs = this.#startedMs === null ? 0 : performance.now() - this.#startedMs
-    return Math.max(this.size * this.#executionMs, runningMs)
+    return Math.max(this.size * this.#choice.executionMs, runningMs)
   }
 
   startAt(next: number, newest: number): void {
@@ -83,28 +77,45 @@ export class Backlog {
   }
 
   began(): void {
+    // A ledger that has to be tried again, as when its program is missing, makes a replay cost that much more.
+    if (this.#startedMs !== null && this.#startedSeq === this.#next)
+      this.#choice.executed(performance.now() - this.#startedMs)
+    this.#startedSeq = this.#next
     this.#startedMs = performance.now()
   }
 
   executed(seq: number): void {
-    if (this.#startedMs !== null) this.#executionMs += (performance.now() - this.#startedMs - this.#executionMs) / 8
+    if (this.#startedMs !== null) this.#choice.executed(performance.now() - this.#startedMs)
     this.#startedMs = null
     this.#next = seq + 1
   }
 
   skipTo(seq: number): void {
     this.#next = seq
-    this.#behindSinceMs = null
     for (const old of this.#recent.keys()) if (old < seq) this.#recent.delete(old)
   }
 
-  /** True when copying the newest state beats executing the backlog. The executor asks before each ledger. */
+  /** True when a copy of the newest state may beat executing the backlog. The executor asks before each ledger. */
   isTooLong(): boolean {
-    const nowMs = performance.now()
-    if (this.size <= USUAL_BACKLOG) this.#behindSinceMs = null
-    else this.#behindSinceMs ??= nowMs
-    const maxMs = this.size > FEW_LEDGERS ? REPLAY_MAX_MS : REPLAY_FEW_MAX_MS
-    return this.size * this.#executionMs > maxMs || nowMs - (this.#behindSinceMs ?? nowMs) > BEHIND_MAX_MS
+    return this.#choice.findCopyLimit(this.size, performance.now()) !== null
+  }
+
+  /**
+   * Lets a copy take as long as executing the backlog would.
+   *
+   * @param copy gives up when its signal is aborted, and returns whether it has moved the backlog on
+   */
+  async tryCopy(copy: (signal: AbortSignal) => Promise<boolean>): Promise<boolean> {
+    await this.#awaitMissedLedgers()
+    const [from, startMs] = [this.#next ?? 0, performance.now()]
+    const limitMs = this.#choice.findCopyLimit(this.size, startMs)
+    if (limitMs === null) return false
+    const limit = new AbortController()
+    const timer = setTimeout(() => limit.abort(), Math.min(limitMs, TIMER_MAX_MS))
+    const isCopied = await copy(AbortSignal.any([this.#signal, limit.signal])).finally(() => clearTimeout(timer))
+    if (isCopied) this.#choice.copied((this.#next ?? 0) - from, performance.now() - startMs)
+    else if (limit.signal.aborted) this.#choice.gaveUp(this.size, limitMs)
+    return isCopied
   }
 
   /** Leaves the processor to the catch-up after a start, because a validator needs only the ledgers to vote. */
@@ -122,7 +133,7 @@ export class Backlog {
   }
 
   /** Waits for missed ledgers before a copy, because a state that is copied earlier would be stale at once. */
-  async awaitMissedLedgers(): Promise<void> {
+  async #awaitMissedLedgers(): Promise<void> {
     const endMs = performance.now() + ARRIVAL_WAIT_MAX_MS
     while (!this.#signal.aborted && performance.now() < endMs) {
       const before = this.#newest

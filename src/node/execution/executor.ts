@@ -144,8 +144,7 @@ export class Executor implements LedgerFollower {
     const seq = backlog.next as number
     const unanswered = this.#unsettled?.ledger.header.seq ?? seq
     if (backlog.isTooLong() && performance.now() >= this.#nextPassOverMs) {
-      await backlog.awaitMissedLedgers()
-      if (await this.#passOver(unanswered)) return
+      if (await backlog.tryCopy((limit) => this.#passOver(unanswered, limit))) return
       this.#nextPassOverMs = performance.now() + REPAIR_RETRY_MS
     }
     this.#signal.throwIfAborted()
@@ -390,11 +389,11 @@ export class Executor implements LedgerFollower {
   }
 
   /** Copies a recent agreed state, and answers the ledgers from `unanswered` up to it. @returns false when no peer has one */
-  async #passOver(unanswered: number): Promise<boolean> {
+  async #passOver(unanswered: number, signal = this.#signal): Promise<boolean> {
     const { backlog, stateRepair, passedOver, log } = this.#options
     // A copy replaces files that a resident program may hold open, even if it comes to the same root.
     this.#agreedRun = null
-    const ledger = await stateRepair.copyNewest(backlog)
+    const ledger = await stateRepair.copyNewest(backlog, signal)
     if (ledger === null) return false
     const { seq } = ledger.header
     log.info(`the state of ledger ${seq} is in place: this node does not execute ledgers ${unanswered} to ${seq - 1}`)

@@ -61,9 +61,12 @@ export class StateRepair {
     }
   }
 
-  /** @returns the ledger whose agreed state is in place now; null when no peer has a recent state */
-  async copyNewest(backlog: Backlog): Promise<Ledger | null> {
-    const { ledgers, state, signal } = this.#options
+  /**
+   * @param signal gives the copy up, which leaves the state as it was. A later copy uses what was fetched.
+   * @returns the ledger whose agreed state is in place now; null when no peer has a recent state
+   */
+  async copyNewest(backlog: Backlog, signal = this.#options.signal): Promise<Ledger | null> {
+    const { ledgers, state } = this.#options
     for (let tries = 0; tries < COPY_TRIES && !signal.aborted; tries++) {
       if (tries > 0) await pause(COPY_RETRY_MS, signal)
       const newest = await orNull(readToExecute(ledgers, backlog.newest))
@@ -73,16 +76,16 @@ export class StateRepair {
         if (await this.rollBack()) return newest
         continue
       }
-      const seq = await this.#findOffered(backlog)
+      const seq = await this.#findOffered(backlog, signal)
       const ledger = seq === null ? newest : await orNull(readToExecute(ledgers, seq))
-      if (ledger !== null && (await this.#copy(ledger.header.result.stateRoot))) return ledger
+      if (ledger !== null && (await this.#copy(ledger.header.result.stateRoot, signal))) return ledger
     }
     return null
   }
 
   /** Finds a ledger whose state peers hold now. In a fast network they have dropped that of the newest ledger here. */
-  async #findOffered(backlog: Backlog): Promise<number | null> {
-    const { ledgers, network, signal } = this.#options
+  async #findOffered(backlog: Backlog, signal: AbortSignal): Promise<number | null> {
+    const { ledgers, network } = this.#options
     const offered = await findRoots(network, signal)
     const agreed = new Map<Hash, number>()
     const endMs = performance.now() + LEDGER_WAIT_MS
@@ -101,9 +104,9 @@ export class StateRepair {
     return null
   }
 
-  async #copy(root: Hash): Promise<boolean> {
-    const { network, state, log, signal } = this.#options
-    if (performance.now() < this.#nextCopyMs) return false
+  async #copy(root: Hash, signal: AbortSignal): Promise<boolean> {
+    const { network, state, log } = this.#options
+    if (signal.aborted || performance.now() < this.#nextCopyMs) return false
     const onProgress = (progress: SyncProgress): void => {
       this.copy = { progress, atMs: Date.now(), running: true }
     }
