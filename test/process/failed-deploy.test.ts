@@ -121,6 +121,8 @@ describe('a deploy', { timeout: 600_000 }, () => {
     await cluster.waitUntil('the trial', async () => (await listDeployments()).length > 7)
     await Promise.all(cluster.nodes.map((node) => node.kill()))
     await cluster.startAll()
+    // This node has not approved the deploy, and refuses its users until it has fetched the old program.
+    await cluster.waitUntil('the old program', async () => (await read(3)).startsWith('200'))
     expect(await request(3, 'add')).toBe(`200 two ${++total}`)
     await cluster.waitUntilSettled()
     expect((await listDeployments()).slice(7).map(({ trial }) => trial)).toEqual(['failed', undefined])
