@@ -182,10 +182,17 @@ db.execute("insert into item values ('h')")
 with Session(lent) as session: session.get(Item, "h")`,
         null
       ])
+      // A change of the contract inside a session's transaction is kept with it, or the request fails.
+      const own = (name: string) => `db.execute("insert into item values ('${name}')"); db.commit()`
+      ledgers[1]?.push(
+        [session(`add(session, "lost"); ${own('lost too')}`), FAILED],
+        [session(`session.execute(text("begin")); ${own('lost')}`), FAILED],
+        [session(`add(session, "i"); ${own('j')}; session.commit(); add(session, "lost")`), null]
+      )
       const migrations = ['()Base.metadata.create_all(engine)']
       await runOnTwoNodes({ language: 'python', interpreter, head, migrations }, ledgers, [
         'return names()',
-        [...'abcdefgh']
+        [...'abcdefghij']
       ])
     }
   )

@@ -12,6 +12,8 @@ const NEEDS_SHELL = needs('sqlite3', spawnSync('sqlite3', ['--version']).status 
 const TABLE = 'create table t(a unique)'
 const LARGE = 'create table padding(a); insert into padding values (zeroblob(2000000))'
 const add = (value: unknown) => `insert into t values (${value})`
+const SERIAL = '(id integer primary key autoincrement)'
+const exhaust = (table: string) => ['9223372036854775807', 'null'].map((id) => `insert into ${table} values (${id})`)
 const ALL = 'select a from t order by a'
 
 /** `attempt` runs statements on `db`, or on a database of the same driver that the library does not touch. */
@@ -107,6 +109,10 @@ for (const { name, language, wanted, install } of SQLITE_BUILDS.filter(({ name }
         ['pragma defer_foreign_keys = on', 'insert into child values (7)'],
         ['pragma foreign_keys = off', 'insert into child values (7)'],
         ['insert into serial values (9223372036854775807)', 'insert into serial values (null)'],
+        [`create table fresh${SERIAL}`, ...exhaust('fresh')],
+        [add(-1), `create temp table fresh${SERIAL}`, ...exhaust('temp.fresh'), 'delete from t where a = -1'],
+        ['delete from child', "attach 'serial.db' as other", ...exhaust('other.serial')],
+        ['delete from child', "attach 'rule.db' as other", 'insert into other.rule values (1), (1)'],
         ['pragma max_page_count = 1', 'insert into parent values (length(zeroblob(9)))', 'create table more(a)'],
         ['pragma query_only = on'],
         ['pragma journal_mode = off', 'pragma locking_mode = exclusive', 'pragma wal_checkpoint(truncate)'],
@@ -116,6 +122,10 @@ for (const { name, language, wanted, install } of SQLITE_BUILDS.filter(({ name }
         ['delete from child', 'create table late(a unique on conflict rollback)', 'insert into late values (1), (1)'],
         ['insert into late values (1), (1)', add(99)]
       ]
+      await contract.run(
+        script(`attach 'serial.db' as a; create table a.serial${SERIAL}`),
+        script("attach 'rule.db' as b; create table b.rule(a unique on conflict rollback)")
+      )
       const answers = await contract.run(...troubles.flatMap((each, at) => [script(add(at)), attempt(...each)]))
       expect(answers.filter((_, at) => at % 2 === 0)).toEqual(troubles.map(() => null))
       expect(await contract.run(column(ALL), column('select * from child'), column('pragma integrity_check'))).toEqual([
@@ -212,6 +222,16 @@ for (const { name, language, wanted, install } of SQLITE_BUILDS.filter(({ name }
         expect(answers).toEqual([...whole, ...refused.map(() => FAILED)])
       })
 
+      it('lets no array or object among the values shift the others, and checks text inside the SQL', async () => {
+        const select = (values: string) => `return Object.values(db.prepare("select ?, ? + 0, '?'").get(${values}))`
+        const answers = await start().run(
+          ...['1, 2', '[1, 2]', '1, []', '[], 2', '{}, 2', '[1]', '[1, [2]]'].map(select),
+          `return db.prepare('select ?1 + ?1 as a').get(${name === 'node:sqlite' ? '[2]' : '{ 1: 2 }'}).a`,
+          `db.prepare("select '\\ud800'").get()`
+        )
+        expect(answers).toEqual([[1, 2, '?'], [1, 2, '?'], ...Array(5).fill(FAILED), 4, FAILED])
+      })
+
       it("has the driver's own calls, and serves later ledgers through what the program keeps", async () => {
         const contract = start(TABLE)
         const first = await contract.run(
@@ -237,9 +257,24 @@ for (const { name, language, wanted, install } of SQLITE_BUILDS.filter(({ name }
 db.executemany("insert into t values (?)", zip(values))
 return column(db, "select a from t order by rowid") == values`,
         ...refused.map((value) => `db.execute("insert into t values (:a)", {"a": ${value}})`),
-        'db.executemany("insert into t values (?)", [[float("nan")]])'
+        'db.executemany("insert into t values (?)", [[float("nan")]])',
+        'import array; db.execute("insert into t values (?)", array.array("d", [float("nan")]))'
       )
-      expect(answers).toEqual([true, FAILED, FAILED, FAILED, FAILED])
+      expect(answers).toEqual([true, FAILED, FAILED, FAILED, FAILED, FAILED])
+    })
+
+    it('copies the database for a request that has not changed it', async () => {
+      const copy = `other = plain(db); db.backup(other); return column(other, "${ALL}")`
+      const answers = await start(TABLE).run(script(add(1)), copy, script(add(2)) + copy, script(add(3)), copy)
+      expect(answers).toEqual([null, [1], FAILED, null, [1, 3]])
+    })
+
+    it('compiles the code of the database only at its first use, with the line numbers of the file', async () => {
+      const head = 'import hp_contract; at_start = hasattr(hp_contract, "_Session")'
+      const [answer] = await startCodeContract({ language, interpreter, head }).run(
+        'import inspect; return [at_start, inspect.getsourcelines(db.commit)[0][0].strip()]'
+      )
+      expect(answer).toEqual([false, 'def commit(self) -> None:'])
     })
 
     it('commits and rolls back as sqlite3 does, and keeps changes without a commit', async () => {

@@ -147,6 +147,8 @@ class _Connection:
 
     def rollback(self) -> None:
         if self.in_transaction:
+            # A pool swallows errors here, so the request fails at its end.
+            self._session.has_lost_change |= self._session.is_joined
             self._session.control("rollback", "")
 
     def close(self) -> None:
@@ -239,10 +241,12 @@ class _Connection:
         return old
 
     def backup(self, *values: Any, **named: Any) -> None:
-        link = self._enter().link
-        if link.use != "read":
-            raise _sqlite_error("NotSupportedError", "ledger.db cannot be copied while a ledger runs: use `hp-p2p backup`")
-        link.db.backup(*values, **named)
+        session = self._enter()
+        # `sqlite3` would wait for ever for the transaction that holds a change.
+        if session.link.use == "migration" or session.has_written:
+            raise _sqlite_error("NotSupportedError", "ledger.db cannot be copied in a migration, or after a change of the request")
+        session.isolate()
+        session.link.db.backup(*values, **named)
 
     def deserialize(self, *_: Any, **__: Any) -> None:
         raise _sqlite_error("NotSupportedError", "ledger.db cannot be replaced: run the SQL of a dump instead")

@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 
 def _check_values(values: Any) -> Any:
     """Returns the parameters, unless SQLite would store NULL in place of one. `sqlite3` refuses all else that it cannot store."""
-    for value in values.values() if isinstance(values, dict) else values if isinstance(values, (tuple, list)) else ():
+    for value in values.values() if isinstance(values, dict) else values if hasattr(values, "__len__") else ():
         if isinstance(value, float) and math.isnan(value):
             raise _sqlite_error("DataError", "SQLite cannot hold NaN")
     return values

@@ -13,10 +13,10 @@ if TYPE_CHECKING:
 class _Link:
     # Such a schema lets a request roll back the transaction, or keep it from committing.
     FIND_RISK = "SELECT 1 FROM sqlite_master WHERE sql LIKE '%rollback%' OR sql LIKE '%deferred%'"
-    FIND_SEQUENCES = "SELECT name FROM sqlite_master WHERE type = 'table' AND rootpage > 0 AND sql LIKE '%autoincrement%'"
+    FIND_SEQUENCES = "SELECT name FROM {}.sqlite_master WHERE type = 'table' AND rootpage > 0 AND sql LIKE '%autoincrement%'"
     # When AUTOINCREMENT runs out of numbers, SQLite rolls back the whole transaction, unless the statement has a journal of
     # its own. A trigger that might abort gives it one.
-    GUARD = "CREATE TEMP TRIGGER hp_guard_{} AFTER INSERT ON main.\"{}\" WHEN 0 BEGIN SELECT RAISE(ABORT, ''); END"
+    GUARD = "CREATE TEMP TRIGGER hp_guard_{} AFTER INSERT ON {}.{} WHEN 0 BEGIN SELECT RAISE(ABORT, ''); END"
 
     def __init__(self, db: sqlite3.Connection, use: str, seconds: int) -> None:
         """`use` is "ledger", "migration" or "read"."""
@@ -27,7 +27,7 @@ class _Link:
         self.is_shared = False
         # True if SQLite's counters tell of a request's changes.
         self.has_counted = False
-        self._earlier_changes = 0
+        self._earlier_changes = self._guards = 0
         now = time.strftime("%Y-%m-%d %H:%M:%S", time.gmtime(seconds))
         db.create_function("current_date", 0, lambda: now[:10])
         db.create_function("current_time", 0, lambda: now[11:])
@@ -41,9 +41,17 @@ class _Link:
         self.commits_each = use == "ledger" and bool(self.ask(self.FIND_RISK))
         if use == "ledger":
             self.run("CREATE TEMP TABLE hp_counters(unused)")
-            for index, (name,) in enumerate(self.ask(self.FIND_SEQUENCES)):
-                self.run(self.GUARD.format(index, name.replace('"', '""')))
+            self.guard_sequences("main")
         self.run("BEGIN")
+
+    def guard_sequences(self, schema: str) -> None:
+        """`schema` is quoted. A second guard on a table does no harm."""
+        for (name,) in self.ask(self.FIND_SEQUENCES.format(schema)):
+            self._guards += 1
+            self.run(self.GUARD.format(self._guards, schema, _quote(name)))
+
+    def schemas(self) -> list[str]:
+        return [_quote(name) for _, name, _ in self.ask("PRAGMA database_list")]
 
     def ask(self, sql: str) -> list[Any]:
         self.db.text_factory = str
@@ -72,3 +80,7 @@ class _Link:
         for sql in filter(None, ("COMMIT", between, "BEGIN")):
             self.run(sql)
         self.is_shared = False
+
+
+def _quote(name: str) -> str:
+    return '"' + name.replace('"', '""') + '"'

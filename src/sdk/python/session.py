@@ -12,10 +12,12 @@ class _Session:
     LOST = "SQLite has rolled back all changes of this request, which therefore fails"
     ALL_LOST = "SQLite has rolled back the ledger's transaction, as it does when the disk or memory is full"
     LEFT_OPEN = "the request has ended inside a transaction of its own: commit it or roll it back"
+    POOL_UNDID = "SQLAlchemy has rolled back a change that was made on ledger.db during its transaction: commit or close the session first"
     TOO_LATE = "do this in a migration, or before the first change of the request"
     FIND_SECOND_NAME = (
         "SELECT name FROM pragma_database_list WHERE seq > 1 AND file <> '' AND file = (SELECT file FROM pragma_database_list WHERE seq = 0)"
     )
+    FIND_RULE = "SELECT 1 FROM {}.sqlite_master WHERE sql LIKE '%rollback%'"
     # These stand in the list of savepoints for BEGIN, and for the transaction that `sqlite3` begins at a change.
     BEGUN, IMPLICIT = 1, 2
 
@@ -28,9 +30,13 @@ class _Session:
         self.savepoints: list[object] = []
         # The connection of a pool that has begun the open transaction, or None if `ledger.db` itself has.
         self.owner: object = None
-        self.has_ended = self._has_written = self._may_roll_back = self._checks_keys = False
+        self.has_ended = self.has_written = self._may_roll_back = self._checks_keys = False
+        # True if `ledger.db` itself has taken part in a pool's open transaction, and if the pool has rolled that back.
+        self.is_joined = self.has_lost_change = False
         # The schema's version before the request's first definition.
         self._old_schema: object = None
+        # True if the request has defined or attached something that `_review_schemas` has not seen.
+        self._has_news = False
 
     def check_alive(self) -> None:
         if not self.link.db.in_transaction:
@@ -44,15 +50,29 @@ class _Session:
         # The other database may have a rule with ROLLBACK.
         if plan.kind == "attach":
             self.isolate()
+            self._has_news = True
         if plan.kind in ("query", "attach"):
             return
         if plan.defines_rollback:
             self.expect_rollback()
+        if plan.kind == "write" and self._has_news and link.is_shared:
+            self._review_schemas()
         if self._may_roll_back and link.is_shared and plan.kind != "define":
             raise _sqlite_error("OperationalError", f"a request cannot write on after it has set up a rollback: {self.TOO_LATE}")
         if plan.kind == "define" and self._old_schema is None:
             self._old_schema = link.schema_version()
-        self._has_written = link.has_counted = True
+        self._has_news |= plan.defines_sequence
+        self.has_written = link.has_counted = True
+
+    def _review_schemas(self) -> None:
+        """Keeps a new sequence, or a rule of an attached database, from rolling back the changes of earlier requests."""
+        link = self.link
+        # `CREATE TABLE IF NOT EXISTS` mostly changes nothing.
+        if link.has_trace or self._old_schema != link.schema_version():
+            for schema in link.schemas():
+                self._may_roll_back |= bool(link.ask(self.FIND_RULE.format(schema)))
+                link.guard_sequences(schema)
+        self._has_news = False
 
     def after_error(self, plan: _Plan, error: BaseException) -> None:
         if not self.link.db.in_transaction:
@@ -73,7 +93,8 @@ class _Session:
                 raise _sqlite_error("OperationalError", "database is locked: another connection of this request is in a transaction")
             self.end(1, True)
         if not self.savepoints:
-            self.owner = owner
+            self.owner, self.is_joined = owner, False
+        self.is_joined |= owner is not self.owner
 
     def push(self, meaning: object) -> None:
         self.check_alive()
@@ -139,7 +160,7 @@ class _Session:
         """As in SQLite, the pragma does nothing inside a transaction."""
         if self.link.use != "ledger" or self.BEGUN in self.savepoints or self._checks_keys:
             return
-        if self._has_written:
+        if self.has_written:
             raise _sqlite_error("OperationalError", f"it is too late for PRAGMA foreign_keys = OFF: {self.TOO_LATE}")
         self.link.has_trace = self._checks_keys = True
         self._restart("PRAGMA foreign_keys = OFF")
@@ -150,7 +171,7 @@ class _Session:
 
     def isolate(self) -> None:
         """Commits the earlier requests, unless this one has changes that would be committed with them."""
-        if self.link.is_shared and not self._has_written:
+        if self.link.is_shared and not self.has_written:
             self._restart("")
 
     def _restart(self, between: str) -> None:
@@ -165,6 +186,8 @@ class _Session:
         self.check_alive()
         if self.savepoints and (self.savepoints[0] == self.BEGUN or self.owner is not None):
             raise RuntimeError(self.LEFT_OPEN)
+        if self.has_lost_change:
+            raise RuntimeError(self.POOL_UNDID)
         if self._checks_keys and (orphan := link.find_orphan()):
             raise RuntimeError(f"the request leaves {orphan}")
         link.has_trace |= self._old_schema is not None and self._old_schema != link.schema_version()
@@ -173,7 +196,7 @@ class _Session:
             link.commit_and_begin()
         else:
             link.run("RELEASE hp_0")
-            link.is_shared |= self._has_written and link.use == "ledger"
+            link.is_shared |= self.has_written and link.use == "ledger"
 
     def undo(self) -> None:
         """Undoes the request. Raises an error if the changes of earlier requests are gone too."""

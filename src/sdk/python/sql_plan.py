@@ -39,6 +39,8 @@ class _Plan:
     leaves_trace = False
     # It defines a rule that rolls back the transaction.
     defines_rollback = False
+    # It defines a table with AUTOINCREMENT.
+    defines_sequence = False
     # It had the clause `OR ROLLBACK`, which `sql` has lost.
     or_rollback = False
 
@@ -72,6 +74,7 @@ class _Plan:
         if verb in ("create", "alter", "drop"):
             self.kind = "define"
             self.defines_rollback = any(words[at - 1] in ("conflict", "or", "(") for at in rollbacks)
+            self.defines_sequence = "autoincrement" in words
         elif verb in ("select", "values", "explain") or (verb == "with" and {"into", "update", "delete"}.isdisjoint(words)):
             self.kind = "query"
         else:

@@ -5,14 +5,15 @@ from __future__ import annotations
 import sys
 from collections.abc import Callable
 
-from .connection import _Connection, _is_called_by
-from .database_file import _connect_to_read, _DatabaseFile
-from .link import _Link
-from .session import _Session
-
+# The other modules of the database are imported inside of functions, so that only a contract that uses them compiles them.
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from typing import Any
+
+    from .connection import _Connection
+    from .database_file import _DatabaseFile
+    from .link import _Link
+    from .session import _Session
 
 
 class _Transaction:
@@ -33,6 +34,8 @@ class _Transaction:
         _Transaction._latest = self
 
     def open(self) -> Any:
+        from .connection import _Connection, _is_called_by
+
         self._enter()
         if _is_called_by("sqlalchemy.pool"):
             return _Connection(self._enter_latest, True)
@@ -47,10 +50,15 @@ class _Transaction:
     def _enter(self) -> _Session:
         self._check_in_time("ledger.db")
         if self._session is None:
+            from .session import _Session
+
             self._session = _Session(self._clean_link())
         return self._session
 
     def _clean_link(self) -> _Link:
+        from .database_file import _connect_to_read, _DatabaseFile
+        from .link import _Link
+
         old = self._link
         # The steps of a migration may hand each other temporary tables.
         if old is not None and (not old.has_trace or self._use == "migration"):

@@ -4,8 +4,9 @@ import { EARLIER_CHANGES } from './plan.js'
 
 /** Such a schema lets a request roll back the transaction, or keep it from committing. */
 const FIND_RISK = "SELECT 1 FROM sqlite_master WHERE sql LIKE '%rollback%' OR sql LIKE '%deferred%'"
-const FIND_SEQUENCES =
-  "SELECT name FROM sqlite_master WHERE type = 'table' AND rootpage > 0 AND sql LIKE '%autoincrement%'"
+const HAS_SEQUENCE = "type = 'table' AND rootpage > 0 AND sql LIKE '%autoincrement%'"
+
+const quote = (name: unknown): string => `"${String(name).replaceAll('"', '""')}"`
 
 export type Use = 'ledger' | 'migration' | 'read'
 
@@ -23,6 +24,7 @@ export class Link {
   /** True if SQLite's counters tell of a request's changes. */
   hasCounted = false
   #earlierChanges = 0n
+  #guards = 0
   readonly #statements = new Map<string, DriverStatement>()
 
   constructor(connection: Connection, use: Use, seconds: number) {
@@ -37,19 +39,30 @@ export class Link {
     else connection.exec(`PRAGMA foreign_keys = ${use === 'ledger' ? 'ON' : 'OFF'}`)
     this.cutsText = this.ask('SELECT char(0)') === ''
     this.commitsEach = use === 'ledger' && this.ask(FIND_RISK) !== undefined
-    if (use === 'ledger') connection.exec(`CREATE TEMP TABLE hp_counters(unused); ${this.#guardsOfSequences()}`)
+    if (use === 'ledger') {
+      connection.exec('CREATE TEMP TABLE hp_counters(unused)')
+      this.guardSequences('main')
+    }
     connection.exec('BEGIN')
   }
 
   /**
    * When AUTOINCREMENT runs out of numbers, SQLite rolls back the whole transaction, unless the statement has a journal of
-   * its own. A trigger that might abort gives it one.
+   * its own. A trigger that might abort gives it one. A second guard on a table does no harm.
    */
-  #guardsOfSequences(): string {
-    const guardOf = ({ name }: Record<string, unknown>, index: number): string =>
-      `CREATE TEMP TRIGGER hp_guard_${index} AFTER INSERT ON main."${String(name).replaceAll('"', '""')}"
-       WHEN 0 BEGIN SELECT RAISE(ABORT, ''); END;`
-    return this.connection.prepare(FIND_SEQUENCES).all().map(guardOf).join('')
+  guardSequences(schema: string): void {
+    for (const name of this.#quotedNames(`SELECT name FROM ${schema}.sqlite_master WHERE ${HAS_SEQUENCE}`)) {
+      this.connection.exec(`CREATE TEMP TRIGGER hp_guard_${++this.#guards} AFTER INSERT ON ${schema}.${name}
+        WHEN 0 BEGIN SELECT RAISE(ABORT, ''); END`)
+    }
+  }
+
+  get schemas(): string[] {
+    return this.#quotedNames('SELECT name FROM pragma_database_list')
+  }
+
+  #quotedNames(sql: string): string[] {
+    return this.connection.prepare(sql).all().flatMap(Object.values).map(quote)
   }
 
   get inTransaction(): boolean {

@@ -1,5 +1,6 @@
 /** Says what a statement would do to the connection, which the requests of a ledger share. */
 import { type Token, tokensOf, unquote } from './sql-text.js'
+import { checkSurrogates } from './values.js'
 
 /** A statement that SQLite runs. */
 export interface Ordinary {
@@ -9,6 +10,8 @@ export interface Ordinary {
   leavesTrace?: boolean
   /** It defines a rule that rolls back the transaction. */
   definesRollback?: boolean
+  /** It defines a table with AUTOINCREMENT. */
+  definesSequence?: boolean
   /** It had the clause `OR ROLLBACK`, which `sql` has lost. */
   orRollback?: boolean
 }
@@ -41,6 +44,7 @@ const CONTROL =
 const CONTROL_KINDS = ['begin', 'commit', 'rollback', 'savepoint', 'release', 'rollback to'] as const
 
 export function planOf(sql: string): Plan {
+  checkSurrogates(sql)
   const plain = PLAIN.exec(sql)
   if (plain !== null && !NOT_PLAIN.test(sql)) return { kind: plain[1] === undefined ? 'write' : 'query', sql }
   const tokens = [...tokensOf(sql)]
@@ -90,7 +94,12 @@ function planOrdinary(sql: string, tokens: Token[], words: string[]): Ordinary {
   const [verb = ''] = words
   if (verb === 'create' || verb === 'alter' || verb === 'drop') {
     const isRule = (word: string, at: number) => word === 'rollback' && /^(conflict|or|\()$/.test(words[at - 1] ?? '')
-    return { kind: 'define', sql, definesRollback: words.some(isRule) }
+    return {
+      kind: 'define',
+      sql,
+      definesRollback: words.some(isRule),
+      definesSequence: words.includes('autoincrement')
+    }
   }
   if (verb === 'attach') return { kind: 'attach', sql, leavesTrace: true }
   const isQuery = /^(select|values|explain)$/.test(verb) || (verb === 'with' && !words.some(isChange))

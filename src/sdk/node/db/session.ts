@@ -24,6 +24,8 @@ export class Session {
   #hasWritten = false
   /** The schema's version before the request's first definition. */
   #oldSchema: string | undefined
+  /** True if the request has defined or attached something that `#reviewSchemas` has not seen. */
+  #hasNews = false
   #mayRollBack = false
   #checksKeys = false
   /** True once SQLite has rolled back the whole transaction. */
@@ -44,17 +46,30 @@ export class Session {
     if (plan.leavesTrace) this.link.hasTrace = true
     // The other database may have a rule with ROLLBACK.
     if (plan.kind === 'attach') this.isolate()
+    this.#hasNews ||= plan.kind === 'attach' || plan.definesSequence === true
     if (plan.kind === 'query' || plan.kind === 'attach') return
     if (plan.definesRollback) {
       this.isolate()
       this.#mayRollBack = true
     }
+    if (plan.kind === 'write' && this.#hasNews && this.link.isShared) this.#reviewSchemas()
     if (this.#mayRollBack && this.link.isShared && plan.kind !== 'define') {
-      throw new Error(`a request cannot write on after it has defined a rule with ROLLBACK: ${TOO_LATE}`)
+      throw new Error(`a request cannot write on after it has set up a rule with ROLLBACK: ${TOO_LATE}`)
     }
     if (plan.kind === 'define') this.#oldSchema ??= this.link.schemaVersion
     this.#hasWritten = true
     this.link.hasCounted = true
+  }
+
+  /** Keeps a new sequence, or a rule of an attached database, from rolling back the changes of earlier requests. */
+  #reviewSchemas(): void {
+    const { link } = this
+    // `CREATE TABLE IF NOT EXISTS` mostly changes nothing.
+    for (const schema of link.hasTrace || this.#oldSchema !== link.schemaVersion ? link.schemas : []) {
+      this.#mayRollBack ||= link.ask(`SELECT 1 FROM ${schema}.sqlite_master WHERE sql LIKE '%rollback%'`) !== undefined
+      link.guardSequences(schema)
+    }
+    this.#hasNews = false
   }
 
   afterError(plan: Ordinary, error: unknown): void {

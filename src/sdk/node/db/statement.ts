@@ -66,7 +66,7 @@ export class HandleStatement<Row> implements Statement<Row> {
   }
 
   #call(method: 'run' | 'get' | 'all' | 'iterate', values: unknown[]): unknown {
-    const flat = toParameters(values, this.#owner.enter().link)
+    const flat = toParameters(this.source, values, this.#owner.enter().link)
     if (isOrdinary(this.#plan))
       return this.#owner.guard(this.#plan, (session) => this.#compile(session)[method](...flat))
     const result = this.#current[method](...flat)
@@ -178,7 +178,7 @@ export class HandleStatement<Row> implements Statement<Row> {
   }
 
   bind(...values: unknown[]): this {
-    return this.#setUp('bind', toParameters(values, this.#owner.enter().link))
+    return this.#setUp('bind', toParameters(this.source, values, this.#owner.enter().link))
   }
 
   setAllowBareNamedParameters(isOn: boolean): void {

@@ -1,5 +1,6 @@
 /** A value comes back from SQLite as it was stored, or is refused. The drivers alone would not see to that. */
 import type { Link } from './link.js'
+import { tokensOf } from './sql-text.js'
 
 const SAFE_MAX = BigInt(Number.MAX_SAFE_INTEGER)
 const LONE_SURROGATE = /\p{Surrogate}/u
@@ -9,21 +10,38 @@ export type Callback = (...values: unknown[]) => unknown
 /** Node.js 22 binds empty bytes as NULL if they have no memory behind them. */
 const NO_BYTES = Buffer.alloc(1).subarray(1)
 
+export function checkSurrogates(text: string): void {
+  if (LONE_SURROGATE.test(text)) throw new RangeError('SQLite cannot hold text with half of a surrogate pair')
+}
+
 function toValue(value: unknown, link: Link): unknown {
   if (Number.isNaN(value)) throw new RangeError('SQLite cannot hold NaN')
   if (typeof value !== 'string') return ArrayBuffer.isView(value) && value.byteLength === 0 ? NO_BYTES : value
-  if (LONE_SURROGATE.test(value)) throw new RangeError('SQLite cannot hold text with half of a surrogate pair')
+  checkSurrogates(value)
   if (value.includes('\0') && link.cutsText) {
     throw new RangeError('this Node.js cuts text of SQLite at the character U+0000: store bytes, or use Node.js 24')
   }
   return value
 }
 
+const isPlain = (value: unknown): boolean => value !== Object(value) || ArrayBuffer.isView(value)
+
+/** `node:sqlite` would skip a user's `[]` or `{}`, move the later values to the left, and store NULL for the last `?`. */
+function checkCount(sql: string, values: unknown[]): void {
+  const count = values.flat().filter(isPlain).length
+  if (sql.split('?').length - 1 <= count) return
+  const marks = [...tokensOf(sql)].filter(({ text, end }) => text === '?' && !/\d/.test(sql.charAt(end)))
+  if (marks.length > count) throw new RangeError('too few parameters: SQLite cannot hold an array or an object')
+}
+
 /** Throws if something else would come back. Looks into arrays and sets of named parameters. */
-export function toParameters(values: unknown[], link: Link): unknown[] {
-  // Libraries for better-sqlite3 hand over an array, which `node:sqlite` does not take.
-  return (values.some(Array.isArray) ? values.flat() : values).map((value) => {
-    if (value !== Object(value) || ArrayBuffer.isView(value)) return toValue(value, link)
+export function toParameters(sql: string, values: unknown[], link: Link): unknown[] {
+  if (values.every(isPlain)) return values.map((value) => toValue(value, link))
+  // Libraries for better-sqlite3 hand over one array, which `node:sqlite` does not take.
+  const given: unknown[] = values.length === 1 && Array.isArray(values[0]) ? values[0] : values
+  const checked = given.map((value) => {
+    if (isPlain(value)) return toValue(value, link)
+    if (given === values && Array.isArray(value)) return value.map((part) => toValue(part, link))
     const named = Object.entries(value as object)
     const kind = Object(value).constructor?.name ?? 'Object'
     // `node:sqlite` would take a Date or a Map for an empty set of named parameters, and store NULL.
@@ -32,6 +50,8 @@ export function toParameters(values: unknown[], link: Link): unknown[] {
     }
     return Object.fromEntries(named.map(([name, part]) => [name, toValue(part, link)]))
   })
+  checkCount(sql, checked)
+  return checked
 }
 
 /** Takes a value, a row or a list of rows. Turns the bigints that a number holds exactly into numbers, in place. */
