@@ -224,13 +224,25 @@ return names()`,
           ['a', 'b']
         ],
         ['Item.create(name="c"); orm.close()', null],
-        ['orm.init("ledger", factory=lambda *_, **__: ledger.db)\nwith orm: Item.create(name="d")', null]
+        ['orm.init("ledger", factory=lambda *_, **__: ledger.db)\nwith orm: Item.create(name="d")', null],
+        // peewee commits each change by itself, and has its own row factory.
+        [
+          `import contextlib, peewee
+db.row_factory = lambda *_: None; orm.init("ledger", factory=ledger.db); Item.create(name="e")
+with contextlib.suppress(peewee.OperationalError): orm.rollback()
+with orm.atomic() as work: Item.create(name="lost"); work.rollback()
+return names()`,
+          [...'abcde']
+        ]
       ]
     ]
     const migrations = [
       '()orm.create_tables([Item])',
       '()migrate(SqliteMigrator(orm).add_column("item", "price", IntegerField(default=0)), SqliteMigrator(orm).drop_not_null("item", "price"))'
     ]
-    await runOnTwoNodes({ language: 'python', interpreter, head, migrations }, ledgers, ['return names()', [...'abcd']])
+    await runOnTwoNodes({ language: 'python', interpreter, head, migrations }, ledgers, [
+      'return names()',
+      [...'abcde']
+    ])
   })
 })

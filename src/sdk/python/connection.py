@@ -50,6 +50,12 @@ class _Connection:
         self.row_factory: Any = None
         self.text_factory: Any = str
 
+    def __call__(self, *_: Any, isolation_level: Any = "", **__: Any) -> _Connection:
+        """As the `factory` of `sqlite3.connect`, gives a library a connection of its own, in the mode that it asks for."""
+        other = _Connection(self._current_session, _is_called_by("sqlalchemy.pool"))
+        other._level = isolation_level
+        return other
+
     @property
     def _party(self) -> object:
         """A pool's connection has transactions of its own. All others of a request share theirs."""
