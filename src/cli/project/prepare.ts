@@ -1,7 +1,7 @@
 /** The one way from a project, a folder or a file to a program. Every command that takes a program goes through here. */
-import { mkdir, readdir, realpath } from 'node:fs/promises'
+import { mkdir, readdir, realpath, stat } from 'node:fs/promises'
 import { basename, join, relative, resolve } from 'node:path'
-import { exists, isFile, statOrNull } from '../../base/files.js'
+import { exists, ifThere, isFile, statOrNull } from '../../base/files.js'
 import { messageOf } from '../../base/thrown.js'
 import { toSettings } from '../../config/index.js'
 import { copyFiles, holds } from '../../node/program/files.js'
@@ -217,7 +217,10 @@ function list(source: string, roots: string[], signal: AbortSignal | undefined):
 
 async function findFirstState(root: string, { state }: ContractJson, notes: string[]): Promise<FirstState | null> {
   const place = resolve(root, state ?? 'state')
-  if ((await statOrNull(place))?.isDirectory() !== true) {
+  const found = await ifThere(stat(place)).catch((error: unknown) => {
+    throw new CliError(`the first state cannot be read: ${messageOf(error)}`)
+  })
+  if (found?.isDirectory() !== true) {
     if (state !== undefined)
       notes.push(`contract.json names the state ${state}, which is no folder: the state is empty`)
     return null

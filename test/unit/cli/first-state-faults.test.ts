@@ -1,4 +1,4 @@
-import { mkdir, writeFile } from 'node:fs/promises'
+import { mkdir, symlink, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { expect, it } from 'vitest'
 import { prepareProgram } from '../../../src/cli/project/prepare.js'
@@ -32,4 +32,13 @@ it.each([
 
 it('takes a file with a byte order mark and line ends of Windows', async () => {
   expect((await prepare(WITH_LIBRARY, 'state/kv/a.json', '\ufeff{\r\n}\r\n')).notes).toEqual([])
+})
+
+it('does not take a first state that cannot be examined for an empty one', async () => {
+  const dir = await makeTempDir()
+  await mkdir(join(dir, 'bin'))
+  await writeFile(join(dir, 'bin/c.mjs'), '')
+  await writeFile(join(dir, 'contract.json'), '{"binary":"/usr/bin/env","binargs":["node","bin/c.mjs"]}')
+  await symlink('state', join(dir, 'state'))
+  await expect(prepareProgram(dir, { workDir: dir })).rejects.toThrow('the first state cannot be read: ELOOP')
 })
