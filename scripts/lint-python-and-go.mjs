@@ -1,0 +1,71 @@
+// Runs ruff on the Python files, mypy on those of src, and go vet on the Go files.
+// Exits with 1 on a finding, and with 2 if a tool cannot be had. The first run needs pip and PyPI.
+import { spawnSync } from 'node:child_process'
+import { cpSync, existsSync, mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync } from 'node:fs'
+import { homedir, tmpdir } from 'node:os'
+import { join } from 'node:path'
+
+const TOOLS = ['ruff==0.17.8', 'mypy==2.5.0']
+/** These files are older than this check. Every other one is checked. */
+const OLDER = [
+  /^examples\/notes\/bin\/app\.py$/,
+  /^src\/sdk\/(hp\.go|hp_client\.py|hp_testing\.py)$/,
+  /^templates\/(go\/contract(_test)?\.go|python\/(bin\/|test_)contract\.py)$/,
+  /^test\/fixtures\/(bank\/(db|state)|clients\/(false_nodes|user)|median\/replay|sdk\/suite)\.(py|go)$/,
+  /^test\/fixtures\/contracts\/(bomb|echo|hostile|leaky|litter|probe|seen)\.(py|go)$/,
+  /^test\/fixtures\/harness\/(contract|prices|test_harness)\.py$/
+]
+
+const files = ['examples', 'scripts', 'src', 'templates', 'test']
+  .flatMap((folder) => readdirSync(folder, { recursive: true }).map((path) => join(folder, path)))
+  .filter((path) => !path.includes('node_modules') && !OLDER.some((older) => older.test(path)))
+const python = files.filter((path) => path.endsWith('.py'))
+const temp = mkdtempSync(join(tmpdir(), 'hp-lint-'))
+process.on('exit', () => rmSync(temp, { recursive: true, force: true }))
+
+const passes = (command, args, options) => spawnSync(command, args, { stdio: 'inherit', ...options }).status === 0
+
+/** Returns the folder of ruff and mypy, or null. */
+function installTools() {
+  const cache = join(process.env.XDG_CACHE_HOME || join(homedir(), '.cache'), 'hp-p2p')
+  const folder = join(cache, TOOLS.join('-').replaceAll('==', '-'))
+  if (existsSync(folder)) return folder
+  mkdirSync(cache, { recursive: true })
+  const partial = mkdtempSync(`${folder}.`)
+  const options = ['--quiet', '--only-binary', ':all:', '--target', partial]
+  const isInstalled = passes('python3', ['-m', 'pip', 'install', ...options, ...TOOLS])
+  if (isInstalled) renameSync(partial, folder)
+  else rmSync(partial, { recursive: true, force: true })
+  return isInstalled ? folder : null
+}
+
+function checkPython(tools) {
+  const env = { ...process.env, PYTHONPATH: tools }
+  const typed = python.filter((path) => path.startsWith('src/'))
+  const rules = ['--isolated', '--no-cache', '--target-version', 'py38', '--select', 'E4,E7,E9,F,B']
+  return [
+    passes(join(tools, 'bin/ruff'), ['check', ...rules, ...python]),
+    passes('python3', ['-m', 'mypy', '--disallow-untyped-defs', '--cache-dir', join(temp, 'mypy'), ...typed], { env })
+  ]
+}
+
+/** Each Go file is a contract, which is vetted in a project with the library. */
+function checkGo(path) {
+  const project = join(temp, 'contract')
+  cpSync('templates/go/go.mod', join(project, 'go.mod'))
+  cpSync('src/sdk/hp.go', join(project, 'hp/hp.go'))
+  cpSync(path, join(project, 'contract.go'))
+  const isClean = passes('go', ['vet', '.'], { cwd: project })
+  if (!isClean) console.error(`contract.go is ${path}`)
+  return isClean
+}
+
+const tools = installTools()
+const hasGo = passes('go', ['version'], { stdio: 'ignore' })
+const results = [
+  ...(tools === null ? [] : checkPython(tools)),
+  ...(hasGo ? files.filter((path) => path.endsWith('.go')).map(checkGo) : [])
+]
+if (tools === null) console.error('Python is not checked: ruff and mypy need python3 with pip, and PyPI')
+if (!hasGo) console.error('Go is not checked: install it')
+process.exitCode = results.includes(false) ? 1 : tools === null || !hasGo ? 2 : 0
