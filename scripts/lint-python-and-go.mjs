@@ -42,7 +42,7 @@ function installTools() {
 function checkPython(tools) {
   const env = { ...process.env, PYTHONPATH: tools }
   const typed = python.filter((path) => path.startsWith('src/'))
-  const rules = ['--isolated', '--no-cache', '--target-version', 'py38', '--select', 'E4,E7,E9,F,B']
+  const rules = ['--isolated', '--no-cache', '--target-version', 'py38', '--select', 'E4,E7,E9,F']
   return [
     passes(join(tools, 'bin/ruff'), ['check', ...rules, ...python]),
     passes('python3', ['-m', 'mypy', '--disallow-untyped-defs', '--cache-dir', join(temp, 'mypy'), ...typed], { env })

@@ -88,7 +88,8 @@ class _WriteAheadLog:
         # The index begins with two copies of its header. The first half of each block lists page numbers.
         if not words or words[0] != cls.INDEX_VERSION or index[:48] != index[48:96] or (words[4] and index[32:40] != salt):
             sys.exit(cls.UNPROVEN)
-        block, numbers = cls.INDEX_BLOCK_BYTES // 4, []
+        block = cls.INDEX_BLOCK_BYTES // 4
+        numbers: list[int] = []
         for start in range(0, len(words), block):
             numbers += words[start or 34 : start + block // 2][: words[4] - len(numbers)].tolist()
         if len(numbers) < words[4]:

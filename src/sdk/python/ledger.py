@@ -42,7 +42,8 @@ class Ledger:
         self._raw = raw
         self._transaction = _Transaction(self._read_only, self.time, self._check_in_time)
         # What the node is to write into the database, if it offers that.
-        self._node_writes, self._file_writes = facts.get("writes") is True, []
+        self._node_writes = facts.get("writes") is True
+        self._file_writes: list[bytes | memoryview] = []
         self._is_in_request = False
         self._draws = self._output_bytes = 0
         # Outputs are held back, so that the writes of a failed request can be withdrawn.
@@ -106,10 +107,12 @@ class Ledger:
         if self._read_only or done >= len(migrations):
             return done >= len(migrations)
 
+        def migrate(step: str | Callable[[Ledger], object]) -> object:
+            return self.db.executescript(step) if isinstance(step, str) else _refuse_coroutine(step(self))
+
         def run_steps() -> None:
             for number, step in enumerate(migrations[done:], done + 1):
-                migrate = lambda: self.db.executescript(step) if isinstance(step, str) else _refuse_coroutine(step(self))
-                if refusal := self._transact(migrate):
+                if refusal := self._transact(lambda: migrate(step)):
                     sys.exit(f"migration {number} failed, and the ledger with it: {refusal}")
 
         self._transaction.migrate(run_steps)

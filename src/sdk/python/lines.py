@@ -74,7 +74,7 @@ class _Channel:
     def send(self, message: bytes) -> None:
         self.write([("party", "-", message)])
 
-    def write(self, frames: list[tuple[str, str, bytes]]) -> None:
+    def write(self, frames: list[tuple[str, str, bytes | bytearray]]) -> None:
         self._target.write(b"".join(f"{kind} {key} {len(body)}\n".encode() + body for kind, key, body in frames))
         self._target.flush()
 

@@ -8,8 +8,10 @@ from collections.abc import Callable
 
 
 def _finite_of(value: object) -> float | None:
+    if isinstance(value, bool) or not isinstance(value, (int, float)):
+        return None
     # Adding 0 turns -0.0 into 0.0.
-    return value + 0.0 if type(value) in (int, float) and abs(value) <= sys.float_info.max else None
+    return value + 0.0 if abs(value) <= sys.float_info.max else None
 
 
 class _Median:
@@ -103,7 +105,8 @@ class _Median:
     def _count_covering(self, value: float) -> int:
         """How many validators' ranges hold the value."""
         highs = self._votes["high", 0]
-        return sum(low <= value <= highs.get(node, -self.NEVER) for node, low in self._votes["low", 0].items())
+        ranges = [(low, highs.get(node)) for node, low in self._votes["low", 0].items()]
+        return sum(low is not None and high is not None and low <= value <= high for low, high in ranges)
 
     def _find(self, kind: str, round_: int, least: int) -> float | None:
         """The number that at least `least` validators have said."""

@@ -73,7 +73,10 @@ class PartyLine:
         self._round += 1
         topic, end = b"%d.%d" % (self._request, self._round), self._now() + timeout
         own = None if value is None else _finite_of(float(value))
-        say = lambda vote: self._say(topic, vote)
+
+        def say(vote: object) -> None:
+            self._say(topic, vote)
+
         median, wake = _Median(own, sorted(self._unl), self._own, self._absent, timeout / self._MEDIAN_UNITS, say), end
         while not median.is_over and self._now() < end and self._waited < Limits.party_wait_seconds:
             message = self._next(topic, min(wake, end))

@@ -20,10 +20,14 @@ from .values import _refuse_coroutine
 _STUCK_SECONDS = 5
 
 
+def _refuse_unmigrated(*_: object) -> Refusal:
+    return Refusal("the state is not migrated yet: read again after the next ledger")
+
+
 def _execute(ledger: Ledger, input_of: Callable[[str], bytes], handle: Callable, on_ledger: Callable | None, migrations: Sequence) -> None:
     """Serves all requests and saves the state."""
     if not ledger._migrate(migrations):
-        handle = lambda *_: Refusal("the state is not migrated yet: read again after the next ledger")
+        handle = _refuse_unmigrated
     for place, user in enumerate(ledger._outputs):
         if (data := input_of(user)) or ledger._read_only:
             ledger._serve_user(user, place, data, handle)
@@ -46,7 +50,9 @@ def _serve_once(fdlist: dict, raw: bool, execute: Callable) -> None:
     ledger = Ledger(fdlist, sorted(fds), _Tree(), line, raw)
     execute(ledger, input_of)
     outputs = [(fds[user][1], output) for user, output in ledger._outputs.items()]
-    for fd, output in [*outputs, (fdlist.get("events"), ledger._events)]:
+    if ledger._events:
+        outputs.append((fdlist["events"], ledger._events))
+    for fd, output in outputs:
         if output:
             with open(fd, "wb", closefd=False) as file:
                 file.write(output)
@@ -62,8 +68,8 @@ def _serve_resident(channel: _Channel, raw: bool, execute: Callable) -> None:
         ledger = Ledger(facts, facts["users"], tree, None if facts.get("readonly") else channel, raw)
         execute(ledger, lambda user: inputs.get(user, b""))
         sys.stdout.flush()
-        frames = [("output", user, output) for user, output in ledger._outputs.items()] + [("events", "-", ledger._events)]
-        frames.append(("sqlite", "-", ledger._transaction.version))
+        frames: list[tuple[str, str, bytes | bytearray]] = [("output", user, output) for user, output in ledger._outputs.items()]
+        frames += [("events", "-", ledger._events), ("sqlite", "-", ledger._transaction.version)]
         if ledger._file_writes:
             channel.write_pieces("write", ledger._file_writes)
             ledger._file_writes = []

@@ -160,8 +160,9 @@ class State:
         """Yields stored keys with their values. The lists only suggest keys: a lookup decides whether each one exists."""
         if self._unsorted_keys:
             self._sorted_keys, self._unsorted_keys = _merge(self._sorted_keys, sorted(self._unsorted_keys)), set()
-        first, at, last = (_bound_of(text) for text in (prefix, start, end or ""))
-        at, stem = max(first, at), first[:-1]
+        first, begin, last = (_bound_of(text) for text in (prefix, start, end or ""))
+        stem = first[:-1]
+        at: bytes | None = max(first, begin)
         while at is not None and at.startswith(stem):
             keys, at = self._keys_from(at)
             for key in keys:
