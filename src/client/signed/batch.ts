@@ -69,7 +69,6 @@ export class BatchMaker {
   async sign(batch: SignedBatch, onTicket?: (ticket: string) => unknown): Promise<void> {
     batch.setSignature(await this.settings.keyTools.sign(batch.content, this.keyPair))
     if (onTicket !== undefined) await onTicket(batch.ticketOf(0))
-    batch.isSigned = true
   }
 
   /** @throws TypeError for what is no ticket */

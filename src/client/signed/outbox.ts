@@ -211,7 +211,9 @@ export class Outbox {
     this.#signing++
     try {
       await maker.sign(batch, onTicket)
-      if (callers.every(({ isWanted }) => isWanted)) for (const caller of callers) this.#flightOf.set(caller, flight)
+      // The batch may leave only from this step on, or it could both be sent and have its requests signed again.
+      batch.isSigned = callers.every(({ isWanted }) => isWanted)
+      if (batch.isSigned) for (const caller of callers) this.#flightOf.set(caller, flight)
       else {
         // A caller who has left meanwhile has no ticket, so its request must not run.
         this.#flights.remove(flight)
