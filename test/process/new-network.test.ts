@@ -9,10 +9,14 @@ it('a new node answers the requests that come before the ledger which raises its
   await node.start()
   await node.waitFor('an answer', () => true)
   const url = `${node.userUrl.replace('ws', 'http')}/v1/request?raw`
-  const posting = fetch(url, { method: 'POST', body: 'by HTTP\n' })
+  const headers = { 'Idempotency-Key': `${Math.floor(Date.now() / 1000)}-0123456789abcdef` }
+  const post = () => fetch(url, { method: 'POST', headers, body: 'by HTTP\n' })
+  const posting = post()
   const client = await HotPocketClient.connect(node.userUrl, { sign: true })
   const answer = await client.requestRaw('signed\n').finally(() => client.close())
   expect(answer.text).toContain('signed')
   const response = await posting
   expect([response.status, await response.text()]).toEqual([200, expect.stringContaining('by HTTP')])
+  // The first attempt came before the network had sole batches, and its repetition must not run as well.
+  expect((await post()).headers.get('HP-Ledger')).toBe(response.headers.get('HP-Ledger'))
 }, 300_000)

@@ -10,6 +10,7 @@ import { OriginShares } from './origin-shares.js'
 
 /** A batch that expires too late for this many ledgers is dropped: this node's clock is then ahead of the network's. */
 const PREMATURE_LEDGERS = 16
+const UPDATED = 'the network was updated while the request waited'
 
 const NOT_UPDATED = 'signed requests must wait until all validators are updated and connected'
 
@@ -146,7 +147,7 @@ export class BatchIntake {
     const fate = this.takenIn(id, batch.expiryMs)
     const isOver = fate.status === 'taken' || batch.expiryMs <= this.#last.timeMs
     const isNew = !isOver && !this.#waiting.has(id)
-    const refusal = isNew ? this.#findRefusal(input, origin) : null
+    const refusal = isNew ? this.#findRefusal(input, origin, isOneTime) : null
     if (refusal !== null) return refusal
     if (!this.#partners.proofs.isAuthentic(input)) {
       return refuse('bad_signature', `the signature does not match the user ${user} and these bytes`)
@@ -170,15 +171,13 @@ export class BatchIntake {
     this.#last = { seq, timeMs }
     for (const id of inputs.map(loggedIdOf)) if (this.#release(id)) this.events.emit('taken', { id, seq })
     for (const [id, { input, isOneTime, sinceSeq }] of this.#waiting) {
-      const { expiryMs, claim } = input.batch
+      const { expiryMs } = input.batch
       if (expiryMs <= timeMs) {
         this.#release(id)
         this.events.emit('expired', { id })
       } else if (!this.#options.pending.has(input.id)) this.#drop(id, 'the batch is larger than this node takes now')
-      else if (isOneTime && claim === undefined && expiryMs > this.#options.soleAfterMs()) {
-        // Other nodes make a sole batch of this request by now, and ledgers would take both.
-        this.#drop(id, 'the network was updated while the request waited')
-      } else if (expiryMs > timeMs + REQUEST_BATCH.lifeMs && seq >= sinceSeq + PREMATURE_LEDGERS) {
+      else if (isOneTime && this.#mustBeSole(input)) this.#drop(id, UPDATED)
+      else if (expiryMs > timeMs + REQUEST_BATCH.lifeMs && seq >= sinceSeq + PREMATURE_LEDGERS) {
         this.#drop(id, `the batch expires more than ${REQUEST_BATCH.lifeMs} ms after the ledgers' time, ${timeMs}`)
       }
     }
@@ -189,13 +188,14 @@ export class BatchIntake {
     for (const [id, { input }] of this.#waiting) if (!this.#options.pending.has(input.id)) this.#drop(id, reason)
   }
 
-  #findRefusal(input: BatchInput, origin: string): OfferVerdict | null {
+  #findRefusal(input: BatchInput, origin: string, isOneTime: boolean): OfferVerdict | null {
     const { networkId, pending, isSupported, inputBytes } = this.#options
     const { taken } = this.#partners.driver.tip
     const { length } = input.content
     if (!isSupported()) return refuse('not_updated', NOT_UPDATED)
     if (input.batch.claim !== undefined && this.#options.soleAfterMs() === Number.POSITIVE_INFINITY)
       return refuse('not_updated', 'sole batches must wait until all validators are updated')
+    if (isOneTime && this.#mustBeSole(input)) return refuse('not_updated', UPDATED)
     if (pending.isClosed) return refuse('stopping', 'the node is stopping: send the batch to another node')
     if (length > inputBytes()) return refuse('too_large', `a batch may have at most ${inputBytes()} bytes`)
     if (!knowsLiveBatches({ taken, timeMs: this.#last.timeMs })) {
@@ -209,6 +209,11 @@ export class BatchIntake {
     return this.#shares.hasRoom(origin, length)
       ? null
       : refuse('busy', 'too many requests from this address wait at this node: wait for answers')
+  }
+
+  /** Nodes make a sole batch of this one-time request by now, and ledgers would take both. */
+  #mustBeSole({ batch }: BatchInput): boolean {
+    return batch.claim === undefined && batch.expiryMs > this.#options.soleAfterMs()
   }
 
   #queue(input: BatchInput, origin: string, isOneTime: boolean): OfferVerdict | null {

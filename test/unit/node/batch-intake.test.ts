@@ -244,5 +244,6 @@ describe('a sole batch', () => {
     node.soleAfterMs = NOW + 1000
     node.close(NOW)
     expect([early, late, signed].map((input) => node.pending.has(input!.id))).toEqual([true, false, true])
+    expect(node.offer(late!, true)).toMatchObject({ code: 'not_updated' })
   })
 })

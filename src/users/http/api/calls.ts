@@ -58,14 +58,22 @@ export class HttpCalls {
       throw new HttpError(413, 'too_large', `a message may have at most ${most} bytes at this node: send less`)
     const { isRaw = false, wantsReceipts = false, essence, remedy, key = createRetryKey(now(), false) } = options
     if (remedy === undefined) exchange.setHeader('Idempotency-Key', key.text)
-    const isSole = key.expiryMs > this.#node.soleAfterMs()
-    const alike =
-      isSole || essence === undefined ? '' : ', and with the same Host, headers and bytes, or it is a new request'
-    const repeat =
-      remedy ?? `repeat it, here or at another node, with the header "Idempotency-Key: ${key.text}"${alike}`
-    const sign = isSole ? signSole : signOnce
+    const mustBeSole = (): boolean => key.expiryMs > this.#node.soleAfterMs()
+    const submit = (): Promise<AnsweredBatch> => {
+      const isSole = mustBeSole()
+      const alike =
+        isSole || essence === undefined ? '' : ', and with the same Host, headers and bytes, or it is a new request'
+      const repeat =
+        remedy ?? `repeat it, here or at another node, with the header "Idempotency-Key: ${key.text}"${alike}`
+      const sign = isSole ? signSole : signOnce
+      return this.#submit(exchange, sign(networkId, key, { message, isRaw, essence }), wantsReceipts, repeat)
+    }
     return await exchange.shares.withPlace(exchange.address, 1, () =>
-      this.#submit(exchange, sign(networkId, key, { message, isRaw, essence }), wantsReceipts, repeat)
+      submit().catch((error: unknown) => {
+        // A new network holds a request until its wire version has risen. The request then needs the other form.
+        if (error instanceof HttpError && error.code === 'not_updated' && mustBeSole()) return submit()
+        throw error
+      })
     )
   }
 
