@@ -245,13 +245,18 @@ class Client:
         """Another network at the same address, as after a restart of `dev`, numbers its ledgers anew."""
         return max((seq for seen_network, seq in self._seen.copy() if seen_network == network), default=0)
 
-    def _see(self, network, number):
-        """Takes a ledger's number, or a cursor, which begins with one. Ignores anything else."""
+    def _see(self, network, number, outdated=()):
+        """Takes a ledger's number, or a cursor, which begins with one. Ignores anything else.
+
+        `outdated` is what the client had seen before it made the request that this ledger has run. A higher number
+        among that was false, or a recovery has abandoned its ledger. Reads would wait for it in vain.
+        """
         digits = str(number).partition("-")[0]
         if digits.isascii() and digits.isdigit() and len(digits) <= 15:
             seq = int(digits)
             self._seen.add((network, seq))
             self._seen.difference_update([old for old in self._seen.copy() if old[0] != network or old[1] < seq])
+            self._seen.difference_update([old for old in outdated if old[1] > seq])
 
     def _sign(self, data):
         return {"HP-User": self.key.public_key, "HP-Signature": self.key.sign(data).hex()}
@@ -298,6 +303,7 @@ class Client:
         is_resumed = may_run = batch is not None
         # The nodes that will never know more of a ticket.
         dead_ends = set()
+        seen_before = () if is_resumed else self._seen.copy()
 
         def attempt(node, wait):
             nonlocal batch, may_run
@@ -311,7 +317,7 @@ class Client:
             could_run, may_run = may_run, True
             headers = {"HP-User": batch.user.hex(), "HP-Signature": batch.signature.hex()}
             reply = node.call("/v1/request" + "?receipt" * wants_receipts, batch.body, headers, wait, connection)
-            self._see(info.network, reply.headers.get("HP-Ledger"))
+            self._see(info.network, reply.headers.get("HP-Ledger"), seen_before)
             if reply.status == 200:
                 count, is_raw = _scan_batch(batch.body)
                 return node.parse(reply, lambda body: _parse_answers(body, count, is_raw, wants_receipts))
@@ -677,7 +683,13 @@ def _encode(message):
 
 
 def _decode(kind, payload):
-    return payload if kind == "bytes" else json.loads(payload) if kind == "json" else payload.decode(errors="replace")
+    """Text that is not UTF-8 stays bytes, so that none of it is lost."""
+    if kind == "json":
+        return json.loads(payload)
+    with contextlib.suppress(UnicodeDecodeError):
+        if kind != "bytes":
+            return payload.decode()
+    return payload
 
 
 def _or_raise(result):
@@ -712,7 +724,7 @@ def _parse_answers(reply, count, is_raw, wants_receipts):
             reason = "the contract gave no answer: if it has no contract library, use request_raw"
             results.append(ClientError("no_answer", reason, receipt))
         elif not is_raw and spelled["kind"] == "error":
-            results.append(ClientError("contract_error", _decode("text", payload), receipt))
+            results.append(ClientError("contract_error", payload.decode(errors="replace"), receipt))
         else:
             value = _decode("bytes" if is_raw else spelled["kind"], payload)
             results.append((value, receipt) if wants_receipts else value)

@@ -16,6 +16,8 @@ export interface Flight {
   readonly batch: SignedBatch
   /** By the index of their request. A batch from a ticket has only one. */
   readonly callers: (Caller | undefined)[]
+  /** The ledgers that the client had heard of before the batch existed. */
+  readonly heardBefore: readonly number[]
   /** Set while a node has the batch and has not replied. */
   cancel: (() => void) | null
   sends: number
@@ -69,6 +71,7 @@ export class Flights {
     const flight: Flight = {
       batch,
       callers,
+      heardBefore: batch.isResumed ? [] : this.line.seen.heard,
       cancel: null,
       sends: 0,
       mayRun: batch.isResumed,
@@ -178,7 +181,7 @@ export class Flights {
   #take(flight: Flight, reply: Reply, url: string): void {
     const results = reply.status === 'answered' ? flight.batch.check(reply) : reply
     if (Array.isArray(results)) {
-      this.line.seen.raise(results[0]?.seq)
+      this.line.seen.correct(flight.heardBefore, results[0]?.seq ?? 0)
       this.#overtake(flight, url)
       this.#flights.delete(flight)
       for (const [index, result] of results.entries()) flight.callers[index]?.resolve(result)

@@ -1,5 +1,6 @@
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { type HotPocketClientError, QuorumClient, webKeyTools } from '../../../src/client/node.js'
+import { Seen } from '../../../src/client/seen.js'
 import { openBatch } from '../../../src/codec/index.js'
 import type { Signer } from '../../../src/crypto/index.js'
 import { formatNetworkId, prefixOf } from '../../../src/model/network-id.js'
@@ -82,6 +83,21 @@ describe('a ticket', () => {
     expect([left.ticket, answer, nodes.executed]).toEqual([undefined, 'B', [['b']]])
   })
 
+  it('is missing only if the request never leaves, at whichever turn of the signing its caller leaves', async () => {
+    const nodes = new PaperNodes()
+    const client = await connect([await nodes.start()], { sign: true })
+    await client.request('first')
+    for (let turns = 0; turns < 6; turns++) {
+      nodes.executed.length = 0
+      const controller = new AbortController()
+      const calls = Promise.all([errorOf(client.request('a', controller)), client.request('b')])
+      for (let turn = 0; turn < turns; turn++) await null
+      controller.abort()
+      const [{ ticket }] = await calls
+      expect(nodes.executed.flat(), `after ${turns} turns`).toEqual(ticket === undefined ? ['b'] : ['a', 'b'])
+    }
+  })
+
   it('is refused if it is cut short or of another network, and no refusal of a node settles it', async () => {
     const nodes = new PaperNodes()
     let ticket = ''
@@ -104,6 +120,35 @@ describe('a ticket', () => {
     onTestFinished(async () => void (await Promise.all([silent?.close(), honest?.close()])))
     const { ticket = '' } = await errorOf(silent!.request('a', { signal }))
     expect([await honest?.outcome(ticket), await honest?.outcome(ticket), nodes.executed]).toEqual(['A', 'A', [['a']]])
+  })
+})
+
+describe("a client's position", () => {
+  it('forgets a ledger that does not exist when a later request is answered, but not for an old ticket', async () => {
+    const nodes = new PaperNodes()
+    const lies = [2 ** 40]
+    const client = await connect([
+      await nodes.start(async (batch) => {
+        const answered = await nodes.run(batch)
+        return { ...answered, seq: lies.pop() ?? answered.seq }
+      })
+    ])
+    let ticket = ''
+    await client.request('a', { onTicket: (text) => (ticket = text) })
+    expect(client.seenSeq).toBe(2 ** 40)
+    await client.request('b')
+    expect(client.seenSeq).toBe(3)
+    await client.outcome(ticket)
+    expect(client.seenSeq).toBe(3)
+  })
+
+  it('keeps what it has heard since the request was made', () => {
+    const seen = new Seen()
+    seen.raise(2 ** 40)
+    const before = seen.heard
+    seen.raise(9)
+    seen.correct(before, 7)
+    expect(seen.seq).toBe(9)
   })
 })
 
