@@ -71,6 +71,14 @@ it('requests that a halt leaves in doubt get their outcomes, and no read denies 
   expect([await readFile(file, 'utf8'), await client.request('get', SLOW)]).toEqual([before, 5])
 })
 
+it('the shell says which requests have run before a failure, and what a read has waited for', async () => {
+  const file = join(cluster.dir, 'two-tickets')
+  const sent = await shell('--timeout', '100', '--request', 'get', '--request', 'crash', '--ticket', file)
+  for (const { stderr } of [sent, await askInShell(file)]) expect(stderr).toContain('stopped at request 2 of 2')
+  const read = await shell('--timeout', '1', '--read', 'get', '--after', '999999')
+  expect(read.stderr).toContain('may not have reached ledger 999999')
+}, 400_000)
+
 it('validators sign that a request has expired or failed, and outcomes stay known an hour later', async () => {
   const client = await connect(observer.userUrl)
   const tickets: string[] = []

@@ -108,6 +108,7 @@ async function runCalls(
   let receipts: ReceiptFile | undefined
   let tickets: TicketFile | undefined
   let loss = ''
+  let answered = 0
   client.on('close', ({ code, reason }) => {
     loss = `; the connection was lost: ${reason || code}`
   })
@@ -121,10 +122,16 @@ async function runCalls(
       const value = await (receipts === undefined ? result : keepReceipt(result, receipts))
       if (isRaw) show(answerOf((value as RawAnswer).text ?? (value as RawAnswer).bytes))
       else show(answerOf((receipts === undefined ? value : (value as WithReceipt<Message>).answer) as Message))
+      answered++
     }
   } catch (error) {
+    if (call !== 'read' && answered > 0)
+      printNote(
+        `stopped at request ${answered + 1} of ${messages.length}: do not repeat those before it, which have run`
+      )
     if (!(error instanceof HotPocketClientError)) throw error
-    const message = error.message + (error.code === 'timeout' ? loss : '')
+    const lag = after === undefined ? '' : `; the node may not have reached ledger ${after}, which --after demands`
+    const message = error.message + (error.code === 'timeout' ? loss || lag : '')
     const { ticket } = error
     if (ticket === undefined) throw message === error.message ? error : new CliError(message)
     if (call === 'outcome') throw new CliError(`the outcome is still open: ${message}`, EXIT.notReachable)
@@ -216,7 +223,7 @@ export function addClientCommand(program: Command): void {
     .option('--ticket <file>', 'with --request: write each request\u2019s ticket to this new file before it is sent')
     .option(
       '--outcome <ticket>',
-      'print the answer to the request of a ticket, or of each in a file; exits with 1 only if it had no effect'
+      'print the answer to the request of a ticket, or of each in a file; exits with 1 at the first that had no effect'
     )
     .option('--read <text>', 'ask this node alone, without a ledger; the state cannot change', collect)
     .option(
