@@ -1,6 +1,6 @@
 /**
  * Tells which wire version is needed to read a message. It shares nothing with the codec. Its tables list what the
- * releases up to wire version 5 know, so any field that is added later counts as new without an entry here.
+ * releases up to wire version 5 know and what version 7 adds, so any other field counts as new without an entry here.
  */
 
 /** What is not listed needs this version. */
@@ -62,8 +62,8 @@ const oneOf =
     versions[value as number] ?? UNLISTED
 const signed = (payload: Needs): Needs => message(3, { 1: inside(payload) })
 
-const config = message(10, { 11: 4, 12: 4, 13: 4, 14: 4, 15: 4 })
-const result = message(4, { 1: oneOf(0, 0), 5: (field) => Math.max(4, inside(config)(field)) })
+const config = message(10, { 11: 4, 12: 4, 13: 4, 14: 4, 15: 4, 17: 7 })
+const result = message(4, { 1: oneOf(0, 0), 5: (field) => Math.max(4, inside(config)(field)), 6: 7 })
 const input = message(3, { 4: 4 })
 const batch = signed(message(4, { 4: inside(input) }))
 const wish = message(4, { 1: oneOf(0, 0, 0, 0, 4, 4) })
@@ -83,8 +83,8 @@ const consensus = message(0, {
 })
 
 const record = message(0, {
-  1: inside(message(13, { 8: oneOf(0, 0, 0) })),
-  2: inside(message(2, { 2: inside(message(4, { 5: 4 })) })),
+  1: inside(message(13, { 8: oneOf(0, 0, 0), 15: 7 })),
+  2: inside(message(2, { 2: inside(message(4, { 5: 4 })), 3: 7 })),
   3: inside(message(4, { 5: 5 })),
   4: inside(config)
 })
