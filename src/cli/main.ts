@@ -1,5 +1,6 @@
 #!/usr/bin/env node
 import { errorCodeOf, messageOf } from '../base/thrown.js'
+import { EXIT, lostOutput } from './errors.js'
 import { exitNow } from './start/exit.js'
 import { runProgram } from './start/run-program.js'
 
@@ -17,9 +18,9 @@ function exitWith(code: number): void {
 // `hp-p2p ... | head` closes stdout early, which is no failure; what nobody reads of stderr is lost.
 process.stderr.on('error', () => {})
 process.stdout.on('error', (error) => {
-  if (errorCodeOf(error) === 'EPIPE') process.exit(0)
+  if (errorCodeOf(error) === 'EPIPE') process.exit(lostOutput.exitCode ?? EXIT.ok)
   process.stderr.write(`hp-p2p: the output cannot be written (${messageOf(error)})\n`)
-  process.exit(1)
+  process.exit(lostOutput.exitCode ?? EXIT.failed)
 })
 
 // Not awaited: the program is also bundled as a script, which cannot wait at its top level.

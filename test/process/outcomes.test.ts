@@ -1,5 +1,7 @@
 // Slow: it halts a network for the ten seconds that a read waits, and restarts its nodes.
-import { execFile } from 'node:child_process'
+import { execFile, spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { closeSync, openSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -9,6 +11,7 @@ import { type ClientOptions, HotPocketClient } from '../../src/client/node.js'
 import { runCli } from '../helpers/cli.js'
 import { startCounters } from '../helpers/counter-cluster.js'
 import { NEEDS_PYTHON } from '../helpers/needs.js'
+import { MAIN } from '../helpers/node-process.js'
 
 const SLOW = { timeoutMs: 200_000 }
 const fileOf = (path: string) => new URL(path, import.meta.url).pathname
@@ -54,7 +57,7 @@ it('requests that a halt leaves in doubt get their outcomes, and no read denies 
     shell('--timeout', '1', '--request', 'add'),
     shell('--timeout', '1', '--request', 'add', '--ticket', file).then(() => shell('--timeout', '1', '--outcome', file))
   ]).finally(() => process.kill(second.pid, 'SIGCONT'))
-  expect([error, python[1], told.code, stored.code]).toMatchObject([{ code: 'timeout', read: 'busy' }, 'busy', 1, 3])
+  expect([error, python[1], told.code, stored.code]).toMatchObject([{ code: 'timeout', read: 'busy' }, 'busy', 3, 3])
 
   // Each ticket goes to another kind of client, which has another key.
   const heir = await connect(observer.userUrl)
@@ -74,7 +77,15 @@ it('requests that a halt leaves in doubt get their outcomes, and no read denies 
 it('the shell says which requests have run before a failure, and what a read has waited for', async () => {
   const file = join(cluster.dir, 'two-tickets')
   const sent = await shell('--timeout', '100', '--request', 'get', '--request', 'crash', '--ticket', file)
-  for (const { stderr } of [sent, await askInShell(file)]) expect(stderr).toContain('stopped at request 2 of 2')
+  const asked = await askInShell(file)
+  for (const { stderr } of [sent, asked]) expect(stderr).toContain('stopped at request 2 of 2')
+  expect([sent.code, asked.code]).toEqual([1, 3])
+  // An answer that cannot be printed is no sign that the request had no effect.
+  const full = openSync('/dev/full', 'w')
+  const args = [MAIN, 'client', observer.userUrl, '--timeout', '100', '--request', 'get']
+  const [code] = await once(spawn(process.execPath, args, { stdio: ['ignore', full, 'ignore'] }), 'exit')
+  closeSync(full)
+  expect(code).toBe(3)
   const read = await shell('--timeout', '1', '--read', 'get', '--after', '999999')
   expect(read.stderr).toContain('may not have reached ledger 999999')
 }, 400_000)

@@ -210,6 +210,6 @@ it('`client` sends lines, requests and reads', async () => {
   expect(await client('--request', 'echo1\n2', '--request', '["refuse","a"]')).toEqual({
     code: 1,
     stdout: '1\n2\n',
-    stderr: 'hp-p2p: no\n'
+    stderr: 'stopped at request 2 of 2: do not repeat those before it, which have run\nhp-p2p: no\n'
   })
 })

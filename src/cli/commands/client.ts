@@ -13,7 +13,7 @@ import {
   type WithReceipt
 } from '../../client/node.js'
 import { decodeTicket } from '../../client/signed/ticket.js'
-import { CliError, EXIT, usageError } from '../errors.js'
+import { CliError, EXIT, lostOutput, usageError } from '../errors.js'
 import { collectNumberedRecovery, type RecoveryOption } from '../operator/recovery-option.js'
 import { collect, seconds, wholeNumber } from '../options.js'
 import { openInteractiveSession, sendLines, sendOneByOne, showPlain } from '../terminal/lines.js'
@@ -49,6 +49,8 @@ Example:
   hp-p2p client --python > hp_client.py`
 
 const UNDONE = new Set(['no_effect', 'contract_error'])
+/** After these, a request has run or may run, even if it has no ticket. */
+const MAY_HAVE_RUN = new Set(['timeout', 'closed', 'unknown_outcome', 'answer_dropped', 'no_answer', 'bad_answer'])
 
 const signingOf = ({ network }: ClientOptions): Signing => (network === undefined ? 'if-needed' : 'always')
 
@@ -109,6 +111,8 @@ async function runCalls(
   let tickets: TicketFile | undefined
   let loss = ''
   let answered = 0
+  // Scripts repeat a request after the status of a failure, so an answer that is lost on its way out must not give that.
+  if (call !== 'read') lostOutput.exitCode = EXIT.inDoubt
   client.on('close', ({ code, reason }) => {
     loss = `; the connection was lost: ${reason || code}`
   })
@@ -133,9 +137,13 @@ async function runCalls(
     const lag = after === undefined ? '' : `; the node may not have reached ledger ${after}, which --after demands`
     const message = error.message + (error.code === 'timeout' ? loss || lag : '')
     const { ticket } = error
-    if (ticket === undefined) throw message === error.message ? error : new CliError(message)
-    if (call === 'outcome') throw new CliError(`the outcome is still open: ${message}`, EXIT.notReachable)
-    throw new CliError(`${message}; the request may still run: ${await adviseOn(ticket)}`)
+    if (ticket !== undefined) {
+      if (call === 'outcome') throw new CliError(`the outcome is still open: ${message}`, EXIT.inDoubt)
+      throw new CliError(`${message}; the request may still run: ${await adviseOn(ticket)}`, EXIT.inDoubt)
+    }
+    const mayHaveRun = call !== 'read' && (MAY_HAVE_RUN.has(error.code) || (call === 'outcome' && answered > 0))
+    if (mayHaveRun) throw new CliError(message, EXIT.inDoubt)
+    throw message === error.message ? error : new CliError(message)
   } finally {
     void client.close()
     await receipts?.close()
@@ -158,7 +166,7 @@ async function runOutcome(url: string, given: string, options: ClientOptions): P
   await runCalls(url, 'outcome', await readTickets(given), options).catch((error: unknown) => {
     const isCertain = error instanceof HotPocketClientError && UNDONE.has(error.code)
     if (isCertain || (error instanceof CliError && error.exitCode !== EXIT.failed)) throw error
-    throw new CliError(messageOf(error), EXIT.notReachable)
+    throw new CliError(messageOf(error), EXIT.inDoubt)
   })
 }
 
@@ -223,7 +231,7 @@ export function addClientCommand(program: Command): void {
     .option('--ticket <file>', 'with --request: write each request\u2019s ticket to this new file before it is sent')
     .option(
       '--outcome <ticket>',
-      'print the answer to the request of a ticket, or of each in a file; exits with 1 at the first that had no effect'
+      'print the answer to the request of a ticket, or of each in a file; exits with 1 only if none had an effect'
     )
     .option('--read <text>', 'ask this node alone, without a ledger; the state cannot change', collect)
     .option(

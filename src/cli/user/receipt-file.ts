@@ -1,7 +1,7 @@
 import { type FileHandle, open } from 'node:fs/promises'
 import { messageOf } from '../../base/thrown.js'
 import type { Receipt } from '../../client/node.js'
-import { CliError } from '../errors.js'
+import { CliError, EXIT } from '../errors.js'
 
 /** The file of `client --receipt`, with one receipt in each line. What it held before stays until the first receipt. */
 export class ReceiptFile {
@@ -17,7 +17,7 @@ export class ReceiptFile {
     try {
       return new ReceiptFile(path, await open(path, 'a', 0o600))
     } catch (error) {
-      throw new CliError(`nothing was sent, because ${path} cannot be written: ${messageOf(error)}`)
+      throw new CliError(`the node was not asked, because ${path} cannot be written: ${messageOf(error)}`)
     }
   }
 
@@ -27,7 +27,8 @@ export class ReceiptFile {
       this.#isEmptied = true
       await this.file.appendFile(`${JSON.stringify(receipt)}\n`)
     } catch (error) {
-      throw new CliError(`the request has run, but its receipt cannot be written to ${this.path}: ${messageOf(error)}`)
+      const why = `its receipt cannot be written to ${this.path}: ${messageOf(error)}`
+      throw new CliError(`the request has run, but ${why}`, EXIT.inDoubt)
     }
   }
 
