@@ -70,6 +70,8 @@ export interface StoppedRequests {
 }
 
 export interface Execution {
+  /** The order in which to serve the users with input, as their places among the sorted keys. Without it, the keys decide. */
+  order?: number[] | undefined
   stopped?: StoppedRequests[] | undefined
   /** Requests may exceed their budget, because the network has already kept this execution. */
   isUntimed?: boolean

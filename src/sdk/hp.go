@@ -1348,6 +1348,7 @@ type Ledger struct {
 	raw, mayEmit                   bool
 	draws, outputBytes, eventCount int
 	events                         []byte
+	order                          []int
 	// Outputs are held back, so that a failed request can put back what they were before it.
 	outputs, before map[string][]byte
 }
@@ -1488,7 +1489,8 @@ type facts struct {
 	Time        int64 `json:",string"`
 	UNL         []string
 	ReadOnly    bool
-	Events      any // Present if the node takes events: their descriptor, or true for a resident program.
+	Order       []int // The agreed order of the users with input, as their places among the sorted keys.
+	Events      any   // Present if the node takes events: their descriptor, or true for a resident program.
 	marks
 }
 
@@ -1539,8 +1541,12 @@ func newLedger(given facts, users []string, store *tree, party *line, raw bool) 
 	for _, node := range given.UNL {
 		l.Party.unl[node] = true
 	}
-	for _, user := range users {
+	l.order = given.Order
+	for place, user := range users {
 		l.outputs[user] = nil
+		if given.Order == nil {
+			l.order = append(l.order, place)
+		}
 	}
 	return l
 }
@@ -1608,7 +1614,9 @@ func (l *Ledger) execute(inputOf func(user string) string, handle Handler, optio
 			return nil, Refusal("the state is not migrated yet: read again after the next ledger")
 		}
 	}
-	for place, user := range append([]string{}, l.Users...) {
+	users := append([]string{}, l.Users...)
+	for _, place := range l.order {
+		user := users[place]
 		if input := inputOf(user); input != "" || l.State.readOnly {
 			l.serveUser(user, place, input, handle)
 		}

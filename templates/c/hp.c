@@ -128,10 +128,22 @@ void hp_serve(hp_handler *handle) {
   struct hp_request request = {.read_only = strstr(list, "\"readonly\": true") != NULL};
   sscanf(after(list, "\"time\":"), " \"%lld", &request.time);
   sscanf(after(list, "\"lcl\":"), " \"%64[0-9a-f]", request.ledger_hash);
+  /* Each user takes more than 64 bytes of the list. */
+  struct user { char key[65]; int source, target; } *users = calloc(length / 64 + 1, sizeof *users), *last = users;
+  if (!users) err(1, "users");
   const char *at = after(list, "\"user\":");
-  int source, target, used;
-  for (; sscanf(at, " %*[{,] \"%64[0-9a-f]\": [ %d, %d ]%n", request.user, &source, &target, &used) == 3; at += used) {
-    room -= serve_user(&request, source, target, room < MAX_USER_OUTPUT ? room : MAX_USER_OUTPUT, handle);
+  int used;
+  for (; sscanf(at, " %*[{,] \"%64[0-9a-f]\": [ %d, %d ]%n", last->key, &last->source, &last->target, &used) == 3; last++) {
+    at += used;
   }
+  /* The agreed order names the users with input by their places. Without it, the keys decide. */
+  const char *order = strstr(list, "\"order\":") ? after(list, "\"order\":") : NULL;
+  for (int place = 0; order ? sscanf(order, " %*[[,] %d%n", &place, &used) == 1 : users + place < last; place++) {
+    if (order) order += used;
+    const struct user *user = users + place;
+    strcpy(request.user, user->key);
+    room -= serve_user(&request, user->source, user->target, room < MAX_USER_OUTPUT ? room : MAX_USER_OUTPUT, handle);
+  }
+  free(users);
   free(list);
 }

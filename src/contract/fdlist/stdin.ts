@@ -26,6 +26,7 @@ export function encodeFdList(
     marks: budgeted?.marks,
     mver: 1,
     npl,
+    order: execution.order,
     pubkey: publicKey,
     ...(isReadOnly && { readonly: true }),
     stopped: budgeted?.stopped,

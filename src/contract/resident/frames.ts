@@ -31,6 +31,7 @@ export function encodeExecution(execution: Execution, pubkey: PublicKey, isRead:
     ...budgeted,
     events,
     lcl,
+    order: execution.order,
     pubkey,
     ...ofKind,
     time,

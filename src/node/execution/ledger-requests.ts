@@ -11,6 +11,7 @@ import { taggedHash } from '../../crypto/index.js'
 import type { ConsensusConfig, Hash, Ledger, PublicKey, RequestAnswer, UserOutput } from '../../model/index.js'
 import { ANSWERS_KEY } from '../../model/reserved-keys.js'
 import { runningGroupOf, type StopCause, workOf } from '../../model/retry.js'
+import { WIRE, wireOf } from '../../model/wire.js'
 import { type AnswerFrame, RequestFrames, readAnswer } from './request-frames.js'
 
 type Interface = Pick<ConsensusConfig, 'interface'>
@@ -87,6 +88,15 @@ export function usersOf(ledger: Ledger, config: Interface): ExecutionUser[] {
     else inputs?.push(frames.encode(batch.messages, batch.first))
   }
   return [...users.values()]
+}
+
+/** A contract finds its users sorted by key, so without this the lowest key would come first in every ledger. */
+export function orderOf(ledger: Ledger, config: ConsensusConfig): number[] | undefined {
+  if (wireOf(config) < WIRE.unforeseenOrder) return undefined
+  const senders = new Set(workOf(ledger).map(({ user }) => user))
+  if (senders.size < 2) return undefined
+  const places = new Map(ledger.users.map((key, place) => [key, place]))
+  return [...senders].flatMap((user) => places.get(user) ?? [])
 }
 
 /** Adds the record of the answers to the outputs of a successful execution, if the ledger has signed requests. */

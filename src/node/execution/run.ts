@@ -10,7 +10,7 @@ import type {
   LedgerHeader,
   UserOutput
 } from '../../model/index.js'
-import { recordAnswers, stoppedIn, usersOf } from './ledger-requests.js'
+import { orderOf, recordAnswers, stoppedIn, usersOf } from './ledger-requests.js'
 
 /** A ledger's outcome on this node. The next ledger says whether the network agrees. */
 export interface Run {
@@ -111,6 +111,6 @@ export function describeResult({ status, stateRoot, outputsRoot }: AgreedResult)
 /** A ledger as the contract sees it: every user, with the inputs in the ledger's order. */
 export function executionOf(ledger: Ledger, config: ConsensusConfig): Execution {
   const { seq, timeMs } = ledger.header
-  const stopped = stoppedIn(ledger)
-  return { seq, lcl: ledger.hash, timeMs, unl: config.unl, users: usersOf(ledger, config), config, stopped }
+  const [stopped, order] = [stoppedIn(ledger), orderOf(ledger, config)]
+  return { seq, lcl: ledger.hash, timeMs, unl: config.unl, users: usersOf(ledger, config), config, stopped, order }
 }

@@ -19,6 +19,8 @@ export interface Facts extends BudgetFacts {
   unl: string[]
   pubkey: string
   readonly?: boolean
+  /** The agreed order of the users with input, as their places among the sorted keys. */
+  order?: number[]
   /** The node takes the frame `write`. */
   writes?: boolean
   /** Present if the node takes events: their descriptor, or true for a resident program. */
@@ -115,7 +117,8 @@ export class Execution {
   async run(): Promise<Map<string, string>> {
     marks.begin(this.#job.facts)
     const isMigrated = await this.#migrate()
-    for (const [place, user] of this.#job.users.entries()) await this.#serveUser(user, place, isMigrated)
+    const { facts, users } = this.#job
+    for (const place of facts.order ?? users.keys()) await this.#serveUser(users[place] as string, place, isMigrated)
     marks.endRequests()
     const { onLedger } = this.#contract
     if (!this.#readOnly) {

@@ -40,6 +40,7 @@ class Ledger:
         self.node: str = facts["pubkey"]  # This node's public key. Keep it out of answers and the state.
         self.users: list[str] = users  # Whom `send` can reach: all with a message in this ledger, and some connected users.
         self._raw = raw
+        self._order: list[int] | range = facts.get("order", range(len(users)))
         self._transaction = _Transaction(self._read_only, self.time, self._check_in_time)
         # What the node is to write into the database, if it offers that.
         self._node_writes = facts.get("writes") is True

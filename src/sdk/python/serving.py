@@ -28,7 +28,9 @@ def _execute(ledger: Ledger, input_of: Callable[[str], bytes], handle: Callable,
     """Serves all requests and saves the state."""
     if not ledger._migrate(migrations):
         handle = _refuse_unmigrated
-    for place, user in enumerate(ledger._outputs):
+    users = list(ledger._outputs)
+    for place in ledger._order:
+        user = users[place]
         if (data := input_of(user)) or ledger._read_only:
             ledger._serve_user(user, place, data, handle)
     ledger._marks.write(_Marks.END)

@@ -151,11 +151,18 @@ pub fn serve(mut handle: impl FnMut(&Request) -> Result<String, String>) -> io::
     // SAFETY: The node has opened each descriptor for this process, and names it once.
     let open = |fd: &str| unsafe { File::from_raw_fd(fd.parse().unwrap()) };
 
-    let mut written = 0;
-    for entry in after("user")
+    let mut users: Vec<&[&str]> = after("user")
         .chunks_exact(3)
         .take_while(|entry| entry[0].len() == 64)
-    {
+        .collect();
+    // The agreed order names the users with input by their places. Without it, the keys decide.
+    if words.contains(&"order") {
+        let places = after("order").iter().map_while(|word| word.parse().ok());
+        users = places.map(|place: usize| users[place]).collect();
+    }
+
+    let mut written = 0;
+    for entry in users {
         let mut input = Vec::new();
         open(entry[1]).read_to_end(&mut input)?;
         let mut output = BufWriter::new(open(entry[2]));
