@@ -84,8 +84,7 @@ const thrown = sources.flatMap(({ name, text }) =>
 it('the description lists exactly the errors of the server, with their statuses and effects', () => {
   expect(thrown).toHaveLength(sources.flatMap(({ text }) => text.match(/new HttpError\(/g) ?? []).length)
   const computing = new Set(thrown.filter(({ code }) => code === undefined).map(({ name }) => name))
-  // The adapter only adds words to an error that it has caught.
-  expect([...computing].sort()).toEqual(['events/by-http.ts', 'http/api/outcomes.ts', 'http/web-adapter.ts'])
+  expect([...computing].sort()).toEqual(['events/by-http.ts', 'http/api/outcomes.ts'])
   const served = new Set([
     // `gone` is for a caller who has hung up, and is never sent.
     ...thrown
