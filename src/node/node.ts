@@ -48,6 +48,7 @@ import { LeftOutListeners } from './inputs/left-out-listeners.js'
 import { ProposalSource } from './inputs/proposal-source.js'
 import { UserInputs } from './inputs/user-inputs.js'
 import { serveJoining } from './join/join-services.js'
+import { JoinedId } from './join/named-validators.js'
 import { Lifecycle } from './lifecycle.js'
 import { networkOptions } from './network-options.js'
 import { serveOperator } from './operator/index.js'
@@ -89,6 +90,7 @@ async function assemble(config: NodeConfig, log: Logger, lifecycle: Lifecycle): 
   // Disk
   const disk = await openDisk(config, log, lifecycle)
   const { networkId, genesis, ledgers, chain, state, runner, knownFrom } = disk
+  const joinedId = await JoinedId.open(ledgers, log)
   const wishes = await Wishes.load(ledgers, chain.agreed, log)
   const delivered = await DeliveredMark.open(contractPaths(config.dir).delivered, networkId, disk.aside)
   lifecycle.onStop('mark of the answers', () => delivered.close())
@@ -195,6 +197,7 @@ async function assemble(config: NodeConfig, log: Logger, lifecycle: Lifecycle): 
   // These two lines close the circle: what consensus draws on, and what follows from each closed ledger, in order.
   driver.connect({ source, executor, catchUp })
   chain.addFollowers(
+    joinedId,
     disk.recoveries,
     wire,
     trials,
@@ -228,7 +231,9 @@ async function assemble(config: NodeConfig, log: Logger, lifecycle: Lifecycle): 
 
   // Peers are admitted this late because their traffic would slow down every step above.
   const calls = [new RequestCalls(requests, () => users.requestTerms), createSubscribeCalls(subscriptions)]
-  await users.listen(source, reads, hpPort, http, calls)
+  await joinedId.whenProven(async () => {
+    if (!signal.aborted && !lifecycle.isDraining) await users.listen(source, reads, hpPort, http, calls)
+  })
   lifecycle.onStop('user server', () => users.stop())
   lifecycle.onStop('subscriptions', () => events.hub.stop())
   lifecycle.onDrain(() => drainInputs({ ...baseFor('users'), proofs, driver }))

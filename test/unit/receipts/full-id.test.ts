@@ -125,10 +125,10 @@ describe('a full id', () => {
     const id = await fullIdOf(through(...GROWTH))
     const join = (network: PaperNetwork, seq: number) => {
       const start = { ...network, tip: () => ({ seq }), milestoneConfig: async () => configHashOf(network.config) }
-      return checkNamedValidators(start as unknown as LedgerStore, id)
+      return checkNamedValidators({ ...start, putMeta: async () => {} } as unknown as LedgerStore, id)
     }
     expect(await join(through(...GROWTH), 500)).toBeNull()
     await expect(join(through(unlOf(0), unlOf(0, 4, 5, 6)), 500)).rejects.toThrow(/other validators after ledger 3/)
-    expect(await join(through(unlOf(0)), 2)).toMatch(/are not checked/)
+    expect(await join(through(unlOf(0)), 2)).toMatch(/serves no users until/)
   })
 })
