@@ -138,12 +138,16 @@ describe('a deploy', { timeout: 600_000 }, () => {
     expect([code, stderr]).toEqual([1, expect.stringMatching(/the schema is too old.*was undone/s)])
   })
 
-  it('that was undone is not the previous program, and leaves receipts, replay and the chain sound', async () => {
+  it('that was undone needs no going back, is never the previous program, and leaves receipts, replay and the chain sound', async () => {
     const receipt = join(cluster.dir, 'receipt.json')
     const { networkId } = await adminRequest(first.dir, '/v1/status')
     expect((await callCli(['client', first.userUrl, '--request', 'add', '--receipt', receipt])).code).toBe(0)
     expect((await callCli(['verify', receipt, '--network', String(networkId)])).code).toBe(0)
-    expect((await deploy('previous', ...WAIT)).code).toBe(0)
+    const before = await listDeployments()
+    expect(await deploy('previous', ...WAIT)).toMatchObject({ code: 0, stderr: expect.stringContaining('was undone') })
+    expect(await listDeployments()).toEqual(before)
+    for (const named of [(before[1] as Deployment).hash, 'previous', 'previous'])
+      expect((await deploy(named, ...WAIT)).code).toBe(0)
     expect(await read(0)).toBe(`200 one ${total + 1}`)
     const { seq } = (await listDeployments())[3] as Deployment
     const replay = await callCli(['replay', first.dir, '--to', String(seq + 1)])

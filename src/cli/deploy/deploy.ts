@@ -166,6 +166,11 @@ function findHash(named: string, deployments: Deployment[]): Hash | null {
   if (/^[0-9a-f]{64}$/i.test(named)) return named.toLowerCase()
   if (named === 'original') return ORIGINAL_PROGRAM
   if (named !== 'previous') return null
+  // A script that goes back after a failed deploy must not go one program further.
+  if (isUndone(findLastDeploy(deployments))) {
+    printNote('the last deploy was undone, so its previous program is in force: name an older one by its hash')
+    return (deployments.at(-1) as Deployment).hash
+  }
   const previous = withoutUndone(deployments).at(-2)
   if (previous === undefined) throw new CliError('there is no previous program: this network has run only its original')
   return previous.hash
