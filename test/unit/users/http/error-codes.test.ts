@@ -57,7 +57,7 @@ const SUBSCRIPTIONS = all<Exclude<Refusal['code'], 'bad_request'>>()(
 function passedOn(): HttpError[] {
   const reason = ''
   return [
-    ...REFUSED.map((code) => errorOfOutcome({ status: 'refused', code, reason }, '')),
+    ...[...REFUSED, 'key_reused'].map((code) => errorOfOutcome({ status: 'refused', code, reason }, '')),
     ...NOT_EXECUTED.map((code) => errorOfOutcome({ status: 'not_executed', code, reason }, '')),
     ...UNKNOWN.map((code) => errorOfOutcome({ status: 'unknown', code, reason }, '')),
     ...READS.map((code) => errorOfRead(new ReadError(code, reason))),
