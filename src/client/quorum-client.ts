@@ -88,7 +88,7 @@ export class QuorumClient {
   request(message: Message, options: RequestOptions = {}): Promise<unknown> {
     return withDeadline(options, async (signal) => {
       const payload = copyMessage(message)
-      const witnesses = await this.witnesses.gather(this.agree, signal)
+      const witnesses = await this.#gather(signal)
       const request = {
         payload,
         lifeMs: lifeOf(options),
@@ -116,8 +116,15 @@ export class QuorumClient {
     return outcomeOf(executed, batch.isRaw, options)
   }
 
+  async #gather(signal: Ending): Promise<Witness[]> {
+    const witnesses = await this.witnesses.gather(this.agree, signal)
+    const network = this.signer.networkOf(witnesses)
+    if (network !== null) this.#seen.enter(network)
+    return witnesses
+  }
+
   async #ask({ send }: ReturnType<QuorumSigner['resume']>, signal: Ending): Promise<Executed> {
-    return await this.#decide(send(await this.witnesses.gather(this.agree, signal), signal), signal)
+    return await this.#decide(send(await this.#gather(signal), signal), signal)
   }
 
   async #decide(outcomes: Promise<Executed>[], signal: Ending): Promise<Executed> {
@@ -152,14 +159,15 @@ export class QuorumClient {
       const line = encodeLine(message)
       if (!this.signer.doubts.isEmpty) await this.signer.doubts.settle(signal)
       const fork = forkSignal(signal)
-      const after = Math.max(afterOf(options), this.#seen.seq)
+      const named = afterOf(options)
       const ask = async (witness: Witness) => {
+        const after = Math.max(named, this.#seen.seq)
         const { bytes } = await witness.client.readRaw(line, { ...options, after, signal: fork() })
         return asExecuted(witness)(answerOfRead(bytes))
       }
       for (let attempt = 1; ; attempt++) {
         try {
-          const witnesses = await this.witnesses.gather(this.agree, signal)
+          const witnesses = await this.#gather(signal)
           return resultOf(await this.#count(witnesses.map(ask), signal), {}) as Answer
         } catch (error) {
           signal.throwIfAborted()

@@ -97,6 +97,11 @@ export class QuorumSigner {
     return batch.withTicket(error, 0)
   }
 
+  /** The network that `agree` of these nodes name, or null. */
+  networkOf(witnesses: { client: object }[]): string | null {
+    return this.#findCarriers(witnesses)[this.agree - 1]?.terms.network ?? null
+  }
+
   /** The largest group of nodes that take signed requests for one network. */
   #findCarriers(witnesses: { client: object }[]): Carrier[] {
     const all = witnesses.flatMap(({ client }) => {

@@ -1,5 +1,5 @@
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { type HotPocketClientError, QuorumClient, webKeyTools } from '../../../src/client/node.js'
+import { type HotPocketClientError, QuorumClient, webKeyTools, wsOpener } from '../../../src/client/node.js'
 import { Seen } from '../../../src/client/seen.js'
 import { openBatch } from '../../../src/codec/index.js'
 import type { Signer } from '../../../src/crypto/index.js'
@@ -140,6 +140,20 @@ describe("a client's position", () => {
     expect(client.seenSeq).toBe(3)
     await client.outcome(ticket)
     expect(client.seenSeq).toBe(3)
+  })
+
+  it('begins anew when a QuorumClient finds another network at its addresses', async () => {
+    const old = await new PaperNodes().start()
+    const next = await new PaperNodes(new PaperNetwork(configOf(SIGNERS.slice(0, 1)))).start()
+    let { url } = old
+    const client = await QuorumClient.connect([url], { sign: true, openWebSocket: () => wsOpener()(url) })
+    onTestFinished(() => client.close())
+    for (const text of ['a', 'b']) await client.request(text)
+    expect(client.seenSeq).toBe(3)
+    url = next.url
+    await old.server.stop()
+    await expect.poll(() => client.request('c').catch(() => null), { timeout: 60_000 }).toBe('C')
+    expect(client.seenSeq).toBe(1)
   })
 
   it('keeps what it has heard since the request was made', () => {
