@@ -1,7 +1,8 @@
 import type { Logger } from 'pino'
 import { PROPOSAL_LIMITS } from '../../codec/index.js'
 import type { NodeConfig } from '../../config/index.js'
-import type { Hash, Ledger, ProposalUser } from '../../model/index.js'
+import type { Hash, Ledger, LedgerInput, ProposalUser } from '../../model/index.js'
+import { carriedIn, waitingIn, workOf } from '../../model/retry.js'
 import { WIRE, wireOf } from '../../model/wire.js'
 import type { HttpService } from '../../users/http/types.js'
 import {
@@ -58,6 +59,10 @@ export class UserInputs {
   readonly #options: UserInputsOptions
   /** The ledgers that have inputs of this node's users, and are not answered yet. */
   readonly #unanswered = new Set<number>()
+  /** The inputs of this node's users that the last ledger has taken or carries. */
+  #own: LedgerInput[] = []
+  /** Some of these wait for a later ledger to run them. */
+  #hasWaiting = false
   #sink: InputSink | null = null
   #busyUntilMs = 0
   #burstTimer: NodeJS.Timeout | undefined
@@ -91,7 +96,7 @@ export class UserInputs {
 
   /** True while an input that this node has taken waits for its ledger or its answer. */
   get owesAnswers(): boolean {
-    return this.pending.size > 0 || this.#unanswered.size > 0
+    return this.pending.size > 0 || this.#unanswered.size > 0 || this.#hasWaiting
   }
 
   get requestTerms(): RequestTerms {
@@ -159,6 +164,7 @@ export class UserInputs {
   ledgerClosed(ledger: Ledger, beganMs: number): void {
     const { inputs, config } = ledger
     if (inputs.length > 0) this.#busyUntilMs = performance.now() + BUSY_MS
+    this.#followOwn(ledger)
     if (this.pending.ledgerClosed(inputs, beganMs) > 0) this.#unanswered.add(ledger.header.seq)
     this.#unanswered.delete(ledger.header.seq - AWAITED_LEDGERS)
     // The inputs of this ledger have left the queue by now: they are executed however large they are.
@@ -193,6 +199,15 @@ export class UserInputs {
     clearTimeout(this.#burstTimer)
     this.#unfollowCertificate()
     await this.server?.stop()
+  }
+
+  /** An input that runs again is answered by a later ledger than the one that took it. */
+  #followOwn(ledger: Ledger): void {
+    const before = new Set(ledger.retry === undefined ? [] : this.#own.map(({ id }) => id))
+    const isOwn = ({ id }: LedgerInput): boolean => before.has(id)
+    this.#own = [...ledger.inputs.filter(({ id }) => this.pending.has(id)), ...carriedIn(ledger.retry).filter(isOwn)]
+    this.#hasWaiting = waitingIn(ledger).some(isOwn)
+    if (workOf(ledger).some(isOwn)) this.#unanswered.add(ledger.header.seq)
   }
 
   #offerAfterBurst(): void {
