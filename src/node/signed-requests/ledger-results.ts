@@ -3,7 +3,7 @@ import { messageOf } from '../../base/thrown.js'
 import { isBatch } from '../../consensus/request-batches.js'
 import { loggedIdOf } from '../../consensus/taken-log.js'
 import type { Hash, LedgerInput, LedgerProof } from '../../model/index.js'
-import { waitingIn, workOf } from '../../model/retry.js'
+import { carriedIn, waitingIn, workOf } from '../../model/retry.js'
 import type { NotExecuted, Unknown } from '../../users/requests/types.js'
 import type { Chain } from '../driver/chain.js'
 import type { Settlement } from '../execution/answers.js'
@@ -40,6 +40,7 @@ interface Settled {
 interface Listening {
   seq: number
   id: Hash
+  onPassed: (loadedBytes: number) => void
 }
 
 const NONE: ReadonlySet<Hash> = new Set()
@@ -84,14 +85,15 @@ export class LedgerResults {
    *
    * @param seq the ledger that took the batch
    * @param id of the batch in the log of taken batches
+   * @param onPassed hears what was read for each ledger that has only carried the batch
    */
-  listen(seq: number, id: Hash, listener: ResultListener): void {
+  listen(seq: number, id: Hash, listener: ResultListener, onPassed: Listening['onPassed']): void {
     const kept = this.#kept.get(seq)
     if (kept !== undefined) {
-      this.#tell(listener, { seq, id }, kept, 0)
+      this.#tell(listener, { seq, id, onPassed }, kept, 0)
       return
     }
-    this.#listening.set(listener, { seq, id })
+    this.#listening.set(listener, { seq, id, onPassed })
     const listeners = this.#listeners.get(seq)
     this.#listeners.set(seq, (listeners ?? new Set<ResultListener>()).add(listener))
     if (listeners === undefined) this.#loadPassed()
@@ -113,13 +115,17 @@ export class LedgerResults {
 
   #tell(
     listener: ResultListener,
-    { seq, id }: Listening,
+    { seq, id, onPassed }: Listening,
     { result, carried, ran }: Settled,
     loadedBytes: number
   ): void {
-    if (carried.has(id)) this.listen(seq + 1, id, listener)
+    if (carried.has(id)) {
+      onPassed(loadedBytes)
+      this.listen(seq + 1, id, listener, onPassed)
+      return
+    }
     // What became of other inputs says nothing about a batch that a recovery or damage has taken out of its group.
-    else listener(ran?.has(id) === false ? answersMissing(seq) : result, loadedBytes)
+    listener(ran?.has(id) === false ? answersMissing(seq) : result, loadedBytes)
   }
 
   #announce(seq: number, settled: Settled, loadedBytes: number): void {
@@ -168,7 +174,8 @@ export class LedgerResults {
     else {
       const outputs = found.status === 'ok' ? found.outputs : []
       const answers = RecordedAnswers.open(found.ledger, chain.agreed, outputs)
-      this.#announce(seq, settledOf(found, answers), bytesOf(found.ledger.inputs) + bytesOf(outputs))
+      const inputBytes = bytesOf(found.ledger.inputs) + bytesOf(carriedIn(found.ledger.retry))
+      this.#announce(seq, settledOf(found, answers), inputBytes + bytesOf(outputs))
     }
     this.#loadPassed()
   }

@@ -51,6 +51,8 @@ interface Waiter {
   /** It costs the node time that no ledger bounds: its batch was known when it came, or its raw answer was given before. */
   isResend: boolean
   seq?: number
+  /** Read of the ledgers that carried the batch. It is charged at the end, or a long retry could never be followed. */
+  passedBytes?: number
   /** Set while only the receipts are awaited. */
   answered?: Answered
   /** Takes the waiter out of the place where it waits. */
@@ -153,6 +155,7 @@ export class RequestService implements Requests, LedgerFollower {
         signal.removeEventListener('abort', cancel)
         waiter.leave()
         if (waiter.isResend && result.status === 'answered') this.#spendOn(waiter, bytesOf(result))
+        if (waiter.passedBytes) this.#spendOn(waiter, waiter.passedBytes)
         resolve(result)
       }
     }
@@ -194,7 +197,9 @@ export class RequestService implements Requests, LedgerFollower {
       if (loadedBytes > 0) this.#spendOn(waiter, loadedBytes)
     }
     waiter.leave = () => results.forget(listener)
-    results.listen(seq, waiter.id, listener)
+    results.listen(seq, waiter.id, listener, (bytes) => {
+      waiter.passedBytes = (waiter.passedBytes ?? 0) + bytes
+    })
   }
 
   #answer(waiter: Waiter, result: Ran): void {

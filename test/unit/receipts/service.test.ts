@@ -231,6 +231,47 @@ describe('a resend', () => {
   })
 })
 
+describe('a batch that waits for a retry', () => {
+  const other = (length: number) => ({ user: 'ff'.repeat(32), id: 'ee'.repeat(32), content: { length }, untilSeq: 0 })
+
+  /** Ledger 1 takes the batch and fails. Ledger 2 runs another group, and ledger 3 the batch. Both fail for good. */
+  function retry(otherBytes: number): void {
+    const failed: Closing = { result: { status: 'failed' } }
+    node.take(batch)
+    for (const [index, groups] of [[other(otherBytes) as LedgerInput, batch], [batch]].entries()) {
+      node.close(failed)
+      const ledger = node.stored.get(index + 2) as Ledger
+      node.stored.set(index + 2, {
+        ...ledger,
+        header: { ...ledger.header, retry: { hash: '', repeats: index === 0, runs: true } },
+        retry: { turn: 0, groups: groups.map((input) => ({ inputs: [input], count: 1, stops: [], untilMs: 0 })) }
+      })
+    }
+    node.backlog.next = 4
+  }
+
+  function fail(): void {
+    node.close({ result: { status: 'failed' } })
+    node.backlog.next = 5
+  }
+
+  it('is not called failed before its own last turn has failed', async () => {
+    retry(1)
+    const outcome = node.submit(batch)
+    expect(await isOpen(outcome)).toBe(true)
+    fail()
+    expect(await isOpen(outcome)).toBe(false)
+    expect(await outcome).toMatchObject({ status: 'not_executed', code: 'failed', seq: 3 })
+  })
+
+  it('costs its origin the reading of all ledgers that carried it', async () => {
+    retry(2 * WAITER_LIMITS.resendBurstMs * WAITER_LIMITS.loadedBytesPerMs)
+    fail()
+    expect(await node.submit(batch)).toMatchObject({ status: 'not_executed', seq: 3 })
+    expect(await node.submit(batch)).toMatchObject({ status: 'unknown', code: 'busy' })
+  })
+})
+
 describe('one large answer', () => {
   const LARGE = { length: 64 * 1024 * 1024 } as Uint8Array
   const codesOf = async (outcomes: Promise<Outcome>[]) =>
