@@ -203,10 +203,12 @@ export class ContractRunner {
     const tools = this.#tools
     const context = { options, tools, spec, execution, supervisor, partyLine, clock, hasUsedPartyLine, onStarted }
     const result = await this.#runInterface(context)
-    const report = clock?.report(result.reason === null ? null : supervisor.failure === null ? 'crash' : 'limit')
+    const failure = result.reason === null ? null : supervisor.failure === null ? 'crash' : 'limit'
+    const report = clock?.report(failure)
     return {
       ...result,
       ...(report && { report, costs: clock?.costs }),
+      ...(clock?.mayBeInherited(failure) && { mayBeInherited: true }),
       status: result.reason === null ? 'ok' : 'failed',
       durationMs: performance.now() - startMs,
       nplMessages: partyLine.sentMessages,

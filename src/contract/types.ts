@@ -111,6 +111,8 @@ export interface ExecutionOutcome {
   sqliteVersion?: string | undefined
   /** Present if the program has marked a request. */
   report?: RequestReport | undefined
+  /** The failure may come from what an earlier execution has left in a resident program. A new process would show it. */
+  mayBeInherited?: boolean
   /** Roughly how long each user's marked requests took, in ms. Quick requests are missing. */
   costs?: ReadonlyMap<PublicKey, number> | undefined
   durationMs: number

@@ -2,12 +2,14 @@
 import { execFile } from 'node:child_process'
 import { cp, mkdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
+import { setTimeout as delay } from 'node:timers/promises'
 import { promisify } from 'node:util'
 import { pino } from 'pino'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { PACKAGE_DIR } from '../../src/base/package.js'
 import { ContractRunner, DEFAULT_LIMITS, type Execution } from '../../src/contract/index.js'
 import { WIRE } from '../../src/model/wire.js'
+import { executeUncut } from '../../src/node/execution/cut-off.js'
 import { makeTempDir } from '../helpers/cluster.js'
 import { MISSING_LANGUAGES, needsLanguage } from '../helpers/projects.js'
 import { makeConfig } from '../unit/consensus/helpers.js'
@@ -42,13 +44,14 @@ async function start(language: keyof typeof COMMANDS, isResident: boolean, budge
   const config = { ...makeConfig(1), wireVersion: WIRE.retries }
   let seq = 0
   return {
+    runner,
     log: () => readFile(join(dir, 'log/contract.stderr.log'), 'utf8'),
-    run: (lines: string, more: Partial<Execution> = {}) => {
+    run: (lines: string, more: Partial<Execution> = {}, execute = (each: Execution) => runner.execute(each)) => {
       const users = [
         { key: FIRST, inputs: [] },
         { key: SECOND, inputs: [Buffer.from(lines)] }
       ]
-      return runner.execute({
+      return execute({
         seq: ++seq,
         lcl: FIRST,
         timeMs: 0,
@@ -107,6 +110,18 @@ describe('the node', () => {
     expect(await log()).toMatch(/left running \(.*Timeout.*unref/)
   })
 
+  it.each(['late crash', 'late loop', 'poison'])('blames no later ledger for what is left behind: %s', async (word) => {
+    const { run, runner } = await start('node', true)
+    const lifecycle = { isDraining: false, signal: new AbortController().signal }
+    const parts = { runner, lifecycle, stateRepair: { rollBack: async () => true } }
+    // On a busy machine, the timer may fire within its own ledger.
+    await expect.poll(async () => (await run(`${word}\n`)).status, { timeout: 30_000 }).toBe('ok')
+    if (word !== 'poison') await delay(1000)
+    const execute = (each: Execution) => executeUncut(parts, each) as ReturnType<typeof runner.execute>
+    expect(await run('a\n', {}, execute)).toMatchObject({ status: 'ok' })
+    expect((await run('crash\n', {}, execute)).report?.suspect).toEqual({ user: SECOND, index: 0, cause: 'crash' })
+  })
+
   it('ends an execution whose requests take two budgets together, unless the network has kept it', async () => {
     const { run } = await start('node', true, 500)
     const { report } = await run('slow\n'.repeat(100))
@@ -119,6 +134,6 @@ describe('the node', () => {
     const { run } = await start('node', true, 100)
     const outcome = await run('slow\n'.repeat(5), { config: { ...makeConfig(1), wireVersion: WIRE.retries - 1 } })
     expect([outcome.status, outcome.report]).toEqual(['ok', undefined])
-    expect((await run('crash\n')).report?.suspect?.cause).toBe('crash')
+    expect((await run('crash\n', { isUntimed: true })).report?.suspect?.cause).toBe('crash')
   })
 })

@@ -10,7 +10,9 @@ const testedBy =
 const ofRules = testedBy('unit/consensus/retries')
 const ofShares = testedBy('unit/users/cost-book')
 const ofClock = testedBy('unit/contract/request-clock')
+const ofService = testedBy('unit/receipts/service')
 
+const RESULTS = 'node/signed-requests/ledger-results.ts'
 const RULES = 'consensus/retries.ts'
 const CLOSE = 'consensus/close-ledger.ts'
 const CLOCK = 'contract/run/marks.ts'
@@ -58,6 +60,20 @@ export const RETRY_MUTANTS: UnitMutant[] = [
   ]),
   ofClock(['a late request loses its budget', CLOCK, 'if (isSame || mark.kind', 'if (mark.kind']),
   ofClock(['the next request is blamed', CLOCK, 'this.#verdict?.mark ?? this.#last', 'this.#last']),
+  testedBy('libraries/budget')([
+    'a timer of an earlier ledger fails a later one',
+    'node/execution/cut-off.ts',
+    'outcome.mayBeInherited === true',
+    'false'
+  ]),
+  testedBy('unit/node/user-inputs')([
+    'a node stops before a retry',
+    'node/inputs/user-inputs.ts',
+    'this.#followOwn(ledger)',
+    ''
+  ]),
+  ofService(['a waiting batch counts as failed', RESULTS, "(status === 'repeated' ? workOf(ledger) : [])", '[]']),
+  ofService(['following a retry is free', RESULTS, 'onPassed(loadedBytes)', '']),
   ofShares([
     'a new key has a clean record',
     'users/pending-inputs.ts',

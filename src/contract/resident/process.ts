@@ -1,4 +1,4 @@
-import { ftruncateSync } from 'node:fs'
+import { fstatSync, ftruncateSync } from 'node:fs'
 import { Socket } from 'node:net'
 import { setTimeout as delay } from 'node:timers/promises'
 import { toError } from '../../base/thrown.js'
@@ -42,6 +42,7 @@ export class ResidentProcess {
   readonly logs: readonly [stdout: LogPipe, stderr: LogPipe]
   /** The file of the program's marks, where requests have a budget. */
   #marks: number | null = null
+  #hasServed = false
   readonly #contract: RunningContract
   readonly #spec: StartSpec
   readonly #fromContract: Socket
@@ -109,10 +110,12 @@ export class ResidentProcess {
     return this.#marks !== null
   }
 
-  /** Empties the file of marks for the next execution, and returns it. */
-  resetMarks(): number {
-    ftruncateSync(this.#marks as number)
-    return this.#marks as number
+  /** Empties the file of marks for the next execution. Returns it, and whether the program has ever written to it. */
+  resetMarks(): [fd: number, hasServed: boolean] {
+    const fd = this.#marks as number
+    this.#hasServed ||= fstatSync(fd).size > 0
+    ftruncateSync(fd)
+    return [fd, this.#hasServed]
   }
 
   /** Closes what outlasts the processes. */

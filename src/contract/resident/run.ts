@@ -42,7 +42,7 @@ export class ResidentInterface {
     }
     let exit: Exit | undefined
     try {
-      clock?.follow(process.resetMarks())
+      clock?.follow(...process.resetMarks())
       const frames = jobs.map((job) => encodeExecution(job, options.publicKey, isRead, clock?.facts(MARKS_FD)))
       exit = await supervisor.attend(asExecution(process, readers, context, write), spec.limits, {
         onStarted: () => {

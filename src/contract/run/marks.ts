@@ -53,6 +53,9 @@ export class RequestClock {
   #lookedMs = 0
   #requestMs = 0
   #totalMs = 0
+  #unmarkedMs = 0
+  /** The users with input, if the process has marked requests of earlier executions. Otherwise 0. */
+  #laterSenders = 0
   /** Why this clock has ended the execution. */
   #verdict: { cause: StopCause; mark: Mark } | null = null
 
@@ -66,8 +69,13 @@ export class RequestClock {
     return { budget: this.#budget.ms, marks, stopped: this.#execution.stopped }
   }
 
-  /** @param fd of an empty file, which stays open until `finish` */
-  follow(fd: number): void {
+  /**
+   * @param fd of an empty file, which stays open until `finish`
+   * @param hasServed the process has marked requests of earlier executions, which may have left something behind
+   */
+  follow(fd: number, hasServed = false): void {
+    const senders = this.#execution.users.filter(({ inputs }) => inputs.some(({ length }) => length > 0))
+    this.#laterSenders = hasServed ? senders.length : 0
     this.#fd = fd
     this.#lookedMs = performance.now()
   }
@@ -79,7 +87,8 @@ export class RequestClock {
     this.#lookedMs = nowMs
     const mark = this.#read()
     if (this.#count * MARK_BYTES > FILE_BYTES_MAX) return `limit of ${FILE_BYTES_MAX} bytes of marks`
-    if (mark === null || before === null) return null
+    if (mark === null) return this.#awaitFirstMark(passedMs)
+    if (before === null) return null
     const isSame = mark.user === before.user && mark.index === before.index
     const isRunning = mark.kind === KINDS.request || mark.kind === KINDS.leftover
     if (!isSame || (mark.kind === KINDS.leftover && before.kind !== mark.kind)) this.#requestMs = 0
@@ -119,6 +128,22 @@ export class RequestClock {
     const isInRequest = (kind === KINDS.request || kind === KINDS.wait) && index <= RETRY_LIMITS.index
     if (failure === null || !isInRequest || user === undefined) return { fits }
     return { fits, suspect: { user, index, cause: this.#verdict?.cause ?? failure } }
+  }
+
+  /**
+   * True if a failure may be the doing of an earlier execution, and no retry by the network would clear its users. The
+   * network repeats nothing without a mark, and believes a crash at once where only one user's requests have run.
+   */
+  mayBeInherited(failure: 'crash' | 'limit' | null): boolean {
+    if (failure === null || this.#laterSenders === 0) return false
+    return this.#last === null || (failure === 'crash' && this.#laterSenders === 1)
+  }
+
+  #awaitFirstMark(passedMs: number): string | null {
+    if (this.#laterSenders === 0 || this.#execution.isUntimed) return null
+    this.#unmarkedMs += passedMs
+    if (this.#unmarkedMs < this.#budget.ms) return null
+    return `a timer or other work of an earlier execution took longer than the budget of ${this.#budget.ms} ms`
   }
 
   get #budgetMs(): number {

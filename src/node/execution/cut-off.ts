@@ -11,16 +11,20 @@ interface Parts {
 
 /**
  * Runs the contract, and once more if the signal that stops the node has ended it too. Service managers may signal all
- * processes at once, and that says nothing about the contract.
+ * processes at once, and that says nothing about the contract. It also runs once more, in a new process, if a timer of an
+ * earlier ledger may have ended it.
  */
 export async function executeUncut(parts: Parts, execution: Execution): Promise<ExecutionOutcome | ContractError> {
   const { runner, stateRepair, lifecycle } = parts
   try {
     const outcome = await runner.execute(execution)
-    if (outcome.signal !== 'SIGKILL' && outcome.signal !== 'SIGTERM') return outcome
+    const isSignalled = outcome.signal === 'SIGKILL' || outcome.signal === 'SIGTERM'
     // The node may hear of the contract's end before it handles its own signal.
-    await pause(0, lifecycle.signal)
-    if (!lifecycle.isDraining || lifecycle.signal.aborted || !(await stateRepair.rollBack())) return outcome
+    if (isSignalled) await pause(0, lifecycle.signal)
+    // The other nodes must not hear a second run on the party line.
+    const isInherited = outcome.mayBeInherited === true && outcome.nplMessages === 0
+    if (!isInherited && !(isSignalled && lifecycle.isDraining)) return outcome
+    if (lifecycle.signal.aborted || !(await stateRepair.rollBack())) return outcome
     return await runner.execute({ ...execution, continues: false })
   } catch (error) {
     if (error instanceof ContractError) return error
