@@ -49,7 +49,7 @@ export const TRUST_MUTANTS: UnitMutant[] = [
   },
   {
     name: 'trust: a recovery drops the config that the contract asked for',
-    replacements: [{ file: 'ledger/recovery.ts', from: '(requested ?? config)', to: 'config' }],
+    replacements: [{ file: 'ledger/recovery.ts', from: 'requested ?? null', to: 'null' }],
     test: RECOVERY
   },
   {

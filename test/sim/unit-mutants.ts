@@ -415,7 +415,9 @@ export const UNIT_MUTANTS: UnitMutant[] = [
   },
   {
     name: 'journal drops its last record',
-    replacements: [{ file: 'node/driver/journal.ts', from: 'records.slice(1)', to: 'records.slice(1, -1)' }],
+    replacements: [
+      { file: 'node/driver/journal.ts', from: 'records: records.slice(1)', to: 'records: records.slice(1, -1)' }
+    ],
     test: 'test/unit/node/journal.test.ts'
   },
   {

@@ -1,9 +1,13 @@
 /** A value comes back from SQLite as it was stored, or is refused. The drivers alone would not see to that. */
-import type { Link } from './link.js'
 import { tokensOf } from './sql-text.js'
 
 const SAFE_MAX = BigInt(Number.MAX_SAFE_INTEGER)
 const LONE_SURROGATE = /\p{Surrogate}/u
+
+/** What this file needs to know of a connection. */
+interface Link {
+  readonly cutsText: boolean
+}
 
 export type Callback = (...values: unknown[]) => unknown
 
