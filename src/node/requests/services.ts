@@ -9,6 +9,9 @@ import {
 } from '../../codec/index.js'
 import * as pb from '../../codec/pb/sync.js'
 import type { LedgerStore } from '../../ledger/index.js'
+import type { Hash, Proposal } from '../../model/index.js'
+import { WIRE } from '../../model/wire.js'
+import { wireNeededBy } from '../../model/wire-needs.js'
 import { type Network, RequestError } from '../../network/index.js'
 import type { ProposalPool } from '../driver/proposal-pool.js'
 import { readRequest } from '../read-request.js'
@@ -33,7 +36,7 @@ export async function serve(network: Network, pool: ProposalPool, ledgers: Ledge
       maxResponseBytes: PROPOSAL_LIMITS.messageBytes,
       parallel: { perPeer: 4, observers: 8 }
     },
-    (request) => serveProposals(pool, request)
+    (request, from) => serveProposals(pool, request, () => network.peer(from).wireVersion)
   )
   await network.handle(
     SERVICES.ledgers,
@@ -57,7 +60,12 @@ export async function serve(network: Network, pool: ProposalPool, ledgers: Ledge
   )
 }
 
-async function* serveProposals(pool: ProposalPool, request: Uint8Array): AsyncGenerator<Uint8Array> {
+/** @param askerWire the newest wire version that the asking peer speaks */
+async function* serveProposals(
+  pool: ProposalPool,
+  request: Uint8Array,
+  askerWire: () => number | null
+): AsyncGenerator<Uint8Array> {
   const options = { maxBytes: PROPOSALS_REQUEST_BYTES, name: 'proposals request' }
   const { hashes } = readRequest(() => decodeCanonical(pb.ProposalsRequest, request, options))
   const names = hashes
@@ -65,8 +73,15 @@ async function* serveProposals(pool: ProposalPool, request: Uint8Array): AsyncGe
     .map((hash) => readRequest(() => bytesToHex(hash, HASH_BYTES, 'proposal hash')))
   for (const hash of new Set(names)) {
     const whole = pool.whole(hash)
-    if (whole !== undefined) yield encodeProposalMessage(whole)
+    // A liar's hint can make an older release ask for a proposal that it cannot read. It would blame this node for it.
+    if (whole !== undefined && wireNeededFor(pool, hash) <= (askerWire() ?? WIRE.newest))
+      yield encodeProposalMessage(whole)
   }
+}
+
+function wireNeededFor(pool: ProposalPool, hash: Hash): number {
+  const proposal = pool.held().find((held) => held.hash === hash) as Proposal
+  return Math.max(wireNeededBy(proposal), proposal.carried === undefined ? 0 : WIRE.wishLists)
 }
 
 async function* serveLedgers(ledgers: LedgerStore, request: Uint8Array): AsyncGenerator<Uint8Array> {

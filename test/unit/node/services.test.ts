@@ -7,8 +7,9 @@ import {
   outputsRootOf,
   proposalHashOf
 } from '../../../src/codec/index.js'
-import { LedgersRequest } from '../../../src/codec/pb/sync.js'
+import { LedgersRequest, ProposalsRequest } from '../../../src/codec/pb/sync.js'
 import type { LedgerStore } from '../../../src/ledger/index.js'
+import { WIRE } from '../../../src/model/wire.js'
 import type { Network, RequestHandler, RequestOptions } from '../../../src/network/index.js'
 import { type OwnProposal, ProposalPool } from '../../../src/node/driver/proposal-pool.js'
 import { fetchOutputs } from '../../../src/node/requests/outputs.js'
@@ -139,6 +140,34 @@ describe('proposals from peers', () => {
   }
 
   const hashesOf = (proposals: OwnProposal[]) => proposals.map(({ proposal }) => proposal.hash)
+
+  it('are not given to an older release that could not read them, and would blame the sender', async () => {
+    const signer = makeSigner()
+    const pool = new ProposalPool({ ...options, signer, fetch: async () => [] })
+    const draft = { seq: 5, lcl: hash, timeMs: 1, result, selection: { users: [], inputs: [] }, wishes: [] }
+    const list = pool.wishBook.renew({ seq: 4, timeMs: 0, configHash: hash }, [{ kind: 'wire', version: 8 }])
+    const all = [{}, { wishLists: list ? [list] : [] }, { result: { ...result, report: { fits: 1 } } }].map((more) =>
+      pool.create({ ...draft, ...more })
+    )
+    const handlers = new Map<string, RequestHandler>()
+    const network = {
+      handle: async (name: string, _version: number, _options: unknown, handler: RequestHandler) => {
+        handlers.set(name, handler)
+      },
+      peer: (key: string) => ({ wireVersion: key === 'old' ? WIRE.wishLists - 1 : WIRE.newest })
+    } as unknown as Network
+    await serve(network, pool, {} as LedgerStore)
+    const ask = async (peer: string) => {
+      const request = ProposalsRequest.encode({ hashes: hashesOf(all).map((each) => Buffer.from(each, 'hex')) })
+      const answer = handlers.get('proposals')?.(request, peer, new AbortController().signal)
+      const messages: Uint8Array[] = []
+      for await (const message of answer as AsyncIterable<Uint8Array>) messages.push(message)
+      return messages
+    }
+    const encoded = all.map(({ whole }) => encodeProposalMessage(whole))
+    expect(await ask('new')).toEqual(encoded)
+    expect(await ask('old')).toEqual(encoded.slice(0, 1))
+  })
 
   it('do not wait for peers that are silent, nor for what another one lacks', async () => {
     const all = [propose(), propose()]
