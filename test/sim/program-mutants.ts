@@ -85,6 +85,12 @@ export const PROGRAM_MUTANTS: UnitMutant[] = [
     'wireOf(config) < WIRE.unforeseenOrder',
     'false'
   ),
+  mutantIn('test/libraries/order.test.ts')(
+    "contracts are not told the ledger's order",
+    'node/execution/run.ts',
+    'stopped, order }',
+    'stopped }'
+  ),
   awaited('a deploy succeeds on an earlier execution', 'cli/deploy/first-run.ts', ' && run.seq >= seq) {', ') {'),
   awaited(
     'a deploy succeeds on a void execution',
