@@ -12,7 +12,7 @@ export {
   type StateDiff
 } from './copy/diff.js'
 export { type ChunkAnswer, type FetchChunks, REQUEST_BYTES_MAX, REQUEST_CHUNKS_MAX } from './copy/fetcher.js'
-export { type SyncOptions, type SyncProgress, syncState } from './copy/sync.js'
+export { dropFetched, type SyncOptions, type SyncProgress, syncState } from './copy/sync.js'
 export { StateError, type StateErrorCode } from './disk/errors.js'
 export { describeLacks, FILE_SYSTEM_ADVICE, findLacks } from './disk/file-system.js'
 export { BLOCK_BYTES, DEFAULT_LIMITS, type StateLimits } from './disk/limits.js'

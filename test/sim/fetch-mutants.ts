@@ -154,6 +154,16 @@ export const FETCH_MUTANTS: UnitMutant[] = [
     test: SCENES
   },
   {
+    name: 'fetch: an older release gets a proposal that it cannot read',
+    replacements: [{ file: 'node/requests/services.ts', from: 'askerWire() ?? WIRE.newest', to: 'WIRE.newest' }],
+    test: 'test/unit/node/services.test.ts'
+  },
+  {
+    name: 'fetch: an unfinished copy stays on the disk',
+    replacements: [{ file: 'node/execution/state-repair.ts', from: 'this.#inStep !== FEW_LEDGERS', to: 'true' }],
+    test: 'test/unit/node/executor.test.ts'
+  },
+  {
     name: 'fetch: stored chunks stay in memory while a source is silent',
     replacements: [
       {

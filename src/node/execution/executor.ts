@@ -154,6 +154,7 @@ export class Executor implements LedgerFollower {
     if (!(await this.#settle(ledger))) return await this.#awaitAgreedState(unanswered)
     this.agreedState.committed(ledger)
     this.#options.checkpoints?.executing(ledger.header)
+    await this.#options.stateRepair.noteSettled(backlog)
     const run = await orNull(this.#execute(ledger, false))
     // The ledger before this one is damaged, which the scrub repairs meanwhile, or the program is not here yet.
     if (run === null) await pause(REPAIR_RETRY_MS, this.#signal)

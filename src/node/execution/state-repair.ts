@@ -1,14 +1,15 @@
 import type { Logger } from 'pino'
-import { isDiskFull } from '../../base/thrown.js'
+import { isDiskFull, messageOf } from '../../base/thrown.js'
 import { type LedgerStore, orNull } from '../../ledger/index.js'
 import type { Hash, Ledger } from '../../model/index.js'
 import type { Network } from '../../network/index.js'
-import { StateError, type StateErrorCode, type StateStore, type SyncProgress } from '../../state/index.js'
+import { dropFetched, StateError, type StateErrorCode, type StateStore, type SyncProgress } from '../../state/index.js'
 import { readToExecute } from '../driver/read-chain.js'
 import { pause } from '../pause.js'
 import { copyState } from '../requests/state-copy.js'
 import { findRoots } from '../requests/state-sources.js'
 import type { Backlog } from './backlog.js'
+import { FEW_LEDGERS, USUAL_BACKLOG } from './copy-or-replay.js'
 
 /** A copy is retried with a newer ledger when peers could not keep the state long enough. */
 const COPY_TRIES = 5
@@ -38,6 +39,8 @@ export class StateRepair {
   readonly #options: StateRepairOptions
   #isDamaged = false
   #nextCopyMs = 0
+  /** The ledgers in a row that this node has settled while it was in step. */
+  #inStep = 0
 
   constructor(options: StateRepairOptions) {
     this.#options = options
@@ -59,6 +62,15 @@ export class StateRepair {
       this.#isDamaged = true
       return false
     }
+  }
+
+  /** A copy that was given up leaves what it has fetched. That is of no use once a replay has caught up. */
+  async noteSettled(backlog: Backlog): Promise<void> {
+    this.#inStep = backlog.size > USUAL_BACKLOG ? 0 : this.#inStep + 1
+    if (this.#inStep !== FEW_LEDGERS) return
+    await dropFetched(this.#options.state).catch((error: unknown) =>
+      this.#options.log.warn(`the files of an unfinished copy of the state could not be removed: ${messageOf(error)}`)
+    )
   }
 
   /**
@@ -107,6 +119,7 @@ export class StateRepair {
   async #copy(root: Hash, signal: AbortSignal): Promise<boolean> {
     const { network, state, log } = this.#options
     if (signal.aborted || performance.now() < this.#nextCopyMs) return false
+    this.#inStep = 0
     const onProgress = (progress: SyncProgress): void => {
       this.copy = { progress, atMs: Date.now(), running: true }
     }

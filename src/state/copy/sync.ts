@@ -3,6 +3,7 @@ import path from 'node:path'
 import type { Logger } from 'pino'
 import type { Hash } from '../../model/index.js'
 import { StateError, toStateError } from '../disk/errors.js'
+import { removeTree } from '../disk/files.js'
 import { DEFAULT_LIMITS, type StateLimits } from '../disk/limits.js'
 import { ChunkPack } from '../snapshot/pack.js'
 import { type StagedFile, StagingArea } from '../snapshot/staging.js'
@@ -104,6 +105,11 @@ export async function syncState(options: SyncOptions): Promise<SyncProgress> {
     if (signal.aborted) throw signal.reason
     throw toStateError(error, 'copying the state')
   }
+}
+
+/** Deletes what unfinished copies have fetched. No copy may be running. */
+export function dropFetched(store: Pick<StateStore, 'metaDir'>): Promise<void> {
+  return removeTree(path.join(store.metaDir, 'fetched'), store.metaDir)
 }
 
 interface Parts {

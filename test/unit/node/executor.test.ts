@@ -1,6 +1,9 @@
+import { existsSync } from 'node:fs'
+import { mkdir, mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
+import { join } from 'node:path'
 import { pino } from 'pino'
-import { describe, expect, it, vi } from 'vitest'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { EMPTY_OUTPUTS_ROOT, inputsHashOf, outputsRootOf } from '../../../src/codec/index.js'
 import type { ExecutionOutcome } from '../../../src/contract/index.js'
 import { LedgerStoreError } from '../../../src/ledger/index.js'
@@ -65,6 +68,7 @@ class Rig {
   #scanned = rootAfter(0)
   executionMs = 0
   hasUsers = true
+  metaDir = join(tmpdir(), 'hp-no-state')
   users = [USER]
   readonly audiences: unknown[] = []
   readonly executor: Executor
@@ -135,6 +139,9 @@ class Rig {
       state: {
         get committedRoot() {
           return rig.committed
+        },
+        get metaDir() {
+          return rig.metaDir
         },
         scan: async () => ({ root: rig.#scanned }),
         findLackOfRoom: async () => null,
@@ -546,6 +553,28 @@ describe('many ledgers that were missed', () => {
     await rig.waitUntilIdle()
     expect(asked).toBeGreaterThan(0)
     expect(rig.executed).toEqual(Array.from({ length: 300 }, (_, index) => index + 1))
+    await rig.lifecycle.stop()
+  })
+
+  it('leave nothing of an unfinished copy on the disk, once a replay has caught up', async () => {
+    const metaDir = await mkdtemp(join(tmpdir(), 'hp-fetched-'))
+    onTestFinished(() => rm(metaDir, { recursive: true, force: true }))
+    const fetched = join(metaDir, 'fetched')
+    const rig = new Rig({
+      copyState: async () => {
+        await mkdir(join(fetched, 'files'), { recursive: true })
+        return false
+      }
+    })
+    rig.metaDir = metaDir
+    rig.closeTo(300)
+    await rig.waitUntilIdle()
+    expect(existsSync(fetched)).toBe(true)
+    for (let seq = 301; seq <= 320; seq++) {
+      rig.close(seq)
+      await rig.waitUntilIdle()
+    }
+    expect(existsSync(fetched)).toBe(false)
     await rig.lifecycle.stop()
   })
 
