@@ -105,7 +105,7 @@ class Rig {
     const parts = {
       config: { contract: {} },
       ledgers,
-      state: fakes.state,
+      state: Object.defineProperty(fakes.state, 'metaDir', { get: () => this.metaDir, configurable: true }),
       runner: { ...fakes.contract, setLimits: () => {}, stop: async () => {} },
       driver: { executed: fakes.onExecuted, isDeferring: fakes.isDeferring },
       pending: { ledgerExecuted: () => {}, usersAnswered: () => {} },
@@ -139,9 +139,6 @@ class Rig {
       state: {
         get committedRoot() {
           return rig.committed
-        },
-        get metaDir() {
-          return rig.metaDir
         },
         scan: async () => ({ root: rig.#scanned }),
         findLackOfRoom: async () => null,
