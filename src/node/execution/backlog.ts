@@ -114,7 +114,7 @@ export class Backlog {
     const timer = setTimeout(() => limit.abort(), Math.min(limitMs, TIMER_MAX_MS))
     const isCopied = await copy(AbortSignal.any([this.#signal, limit.signal])).finally(() => clearTimeout(timer))
     if (isCopied) this.#choice.copied((this.#next ?? 0) - from, performance.now() - startMs)
-    else if (limit.signal.aborted) this.#choice.gaveUp(this.size, limitMs)
+    else if (limit.signal.aborted) this.#choice.gaveUp(this.size, limitMs, performance.now())
     return isCopied
   }
 

@@ -12,13 +12,15 @@ const FIRST_ESTIMATE_MS = 20
 const AVERAGED = 8
 /** After each try of a copy, this many executions show what a replay costs. */
 const PROBES = 4
+/** A replay gets this many times the limit of a copy that was given up, to show that it gains on the network. */
+const PATIENCE = 8
 
 /**
  * Chooses how a node that is behind catches up, by what each way was seen to cost. Times are in ms.
  *
  * A copy that passes over n ledgers gets the time that their replay would take, and is given up then. So each copy that
  * ends has gained at least as much as a replay. After one that was given up, the next needs a replay that has become
- * twice as long, which happens only if replaying loses ground.
+ * twice as long, or one that has gained nothing for a long time.
  */
 export class CopyOrReplay {
   /** The moving average of what one ledger takes. */
@@ -28,6 +30,8 @@ export class CopyOrReplay {
   /** The executions since the last copy, until they are enough to go by. */
   #probes: { count: number; leftMs: number } | null = null
   #behindSinceMs: number | null = null
+  /** The backlog after a copy was given up, and when the replay is to have shortened it. */
+  #toBeat: { size: number; atMs: number } | null = null
 
   executed(tookMs: number): void {
     const probes = this.#probes
@@ -44,6 +48,7 @@ export class CopyOrReplay {
       this.#behindSinceMs = null
       this.#copy = null
     } else this.#behindSinceMs ??= nowMs
+    if (this.#toBeat !== null && nowMs > this.#toBeat.atMs && size >= this.#toBeat.size) this.#copy = null
     const replayMs = size * this.executionMs
     const isLong = replayMs > (size > FEW_LEDGERS ? REPLAY_MAX_MS : REPLAY_FEW_MAX_MS)
     const isStuck = nowMs - (this.#behindSinceMs ?? nowMs) > BEHIND_MAX_MS
@@ -56,10 +61,12 @@ export class CopyOrReplay {
     this.#copy = { ms: tookMs, ledgers }
     this.#probes = { count: 0, leftMs: tookMs }
     this.#behindSinceMs = null
+    this.#toBeat = null
   }
 
   /** @param size the ledgers that wait now */
-  gaveUp(size: number, limitMs: number): void {
+  gaveUp(size: number, limitMs: number, nowMs: number): void {
+    this.#toBeat = { size: size - USUAL_BACKLOG, atMs: nowMs + PATIENCE * limitMs }
     this.#copy = { ms: 2 * Math.max(limitMs, size * this.executionMs), ledgers: 0 }
     this.#probes = { count: 0, leftMs: limitMs }
   }

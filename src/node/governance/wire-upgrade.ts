@@ -100,7 +100,7 @@ export class WireUpgrade implements LedgerFollower, WishSource {
       return `${abbreviate(key)} (${version === 0 ? 'not connected' : `speaks ${version}`})`
     })
     // The voting rules that keep ledgers closing need no new version, but every validator must follow them.
-    const hasOldRules = lagging.map((key) => this.#versionOf(key)).some((own) => own > 0 && own < WIRE.slowValidators)
+    const hasOldRules = lagging.some((key) => this.#versionOf(key) > 0)
     const risk = hasOldRules ? '; one lying validator can halt a network in which older releases vote' : ''
     return `the network stays at wire version ${this.#version}, ${this.#describeLoss()}, until all validators speak ${next}: update, start or remove ${names.join(', ')}${risk}`
   }

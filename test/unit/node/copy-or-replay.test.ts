@@ -98,3 +98,10 @@ it.for([1, 100])('a node that executes slower than its network follows by copies
   expect(copies).toBeGreaterThan(10)
   expect(longest).toBeLessThan(40)
 })
+
+it('a node that executes just as fast as its network tries a copy again', async () => {
+  let tries = 0
+  const copyMs = () => (++tries < 3 ? 600_000 : 100)
+  const { inStepMs } = await follow({ missed: 150, executionMs: () => PERIOD_MS, copyMs }, 1_200_000)
+  expect(inStepMs).toBeLessThan(1_200_000)
+})

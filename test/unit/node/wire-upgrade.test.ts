@@ -82,7 +82,7 @@ it('offers an old release its own number, and a later release a range', () => {
   expect(findVersionGap(ours, { protocolVersion: 1 })).toMatch(/too old/)
 })
 
-it('says what a network lacks while it stays at version 6, whose voting rules are sound', () => {
+it('says what a network lacks while it stays at version 6, and that a liar can halt it', () => {
   const words = createUpgrade({ ann: 6 }, { wireVersion: 6 }).wire.describeDelay([])
-  expect(words).toMatch(/version 6, .*release 0.3.* speak 7: .*\(speaks 6\)$/)
+  expect(words).toMatch(/version 6, .*release 0.3.* speak 7: .*\(speaks 6\); one lying validator can halt/)
 })
