@@ -16,22 +16,26 @@ export interface ExecutionRecord {
   told: PublicKey[] | null
 }
 
-const STATUSES = [null, 'ok', 'failed', 'ok'] as const
+const STATUSES = [null, 'ok', 'failed', 'ok', 'ok'] as const
 /** After this status, the roots are followed by a length of two bytes and the config that the contract asks for. */
 const WITH_CONFIG = 3
+/**
+ * After this status, the roots are followed by the report's `fits` in four bytes. A restarted node proposes the recorded
+ * result, and without reports a void ledger's inputs would not run again. A contract that asks for a config has no marks.
+ */
+const WITH_REPORT = 4
 const FLAG_BYTES = 3
 
 /** Layout: checksum of the rest, attempts, status, answered, ledger hash, both roots of a result, keys of the users. */
 export function encodeExecutionRecord({ ledgerHash, attempts, result, told }: ExecutionRecord): Uint8Array {
   const config = result?.config && Buffer.from(encodeConsensusConfig(result.config))
-  const request = config ? config.length.toString(16).padStart(4, '0') + config.toString('hex') : ''
-  const flags = Buffer.of(
-    attempts,
-    config ? WITH_CONFIG : STATUSES.indexOf(result?.status ?? null),
-    Number(told !== null)
-  )
+  const request = config ? config.length.toString(16).padStart(4, '0') + config.toString('hex') : undefined
+  const fits = result?.status === 'ok' ? result.report?.fits.toString(16).padStart(8, '0') : undefined
+  const status = config ? WITH_CONFIG : fits ? WITH_REPORT : STATUSES.indexOf(result?.status ?? null)
+  const flags = Buffer.of(attempts, status, Number(told !== null))
   const roots = result === null ? '' : result.stateRoot + result.outputsRoot
-  const content = Buffer.concat([flags, Buffer.from(ledgerHash + roots + request + (told ?? []).join(''), 'hex')])
+  const more = request ?? fits ?? ''
+  const content = Buffer.concat([flags, Buffer.from(ledgerHash + roots + more + (told ?? []).join(''), 'hex')])
   return Buffer.concat([checksumOf(content), content])
 }
 
@@ -52,6 +56,7 @@ export function decodeExecutionRecord(bytes: Uint8Array): ExecutionRecord | null
   if (result !== null && statusIndex === WITH_CONFIG) {
     result.config = decodeConsensusConfig(Buffer.from(read(Number.parseInt(read(2), 16)), 'hex'))
   }
+  if (result !== null && statusIndex === WITH_REPORT) result.report = { fits: Number.parseInt(read(4), 16) }
   const told: PublicKey[] = []
   while (offset < content.length) told.push(read(KEY_BYTES))
   return { ledgerHash, attempts, result, told: isAnswered === 1 ? told : null }

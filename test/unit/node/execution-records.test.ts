@@ -35,7 +35,8 @@ describe('an execution record', () => {
     for (const rest of [
       { result: null, told: null },
       { result: null, told: [] },
-      { result: resultOf('a'), told: [USER, OTHER] }
+      { result: resultOf('a'), told: [USER, OTHER] },
+      { result: { ...resultOf('a'), report: { fits: 65_536 } }, told: [USER] }
     ]) {
       const record = { ledgerHash: OTHER, attempts: 2, ...rest }
       const bytes = encodeExecutionRecord(record)
