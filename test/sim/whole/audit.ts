@@ -1,5 +1,6 @@
 import { genesisLedger, outputsRootOf } from '../../../src/codec/index.js'
 import type { StoredLedger } from '../../../src/ledger/index.js'
+import { NOISE } from './marked-run.js'
 import type { Program } from './program.js'
 import { SPOKEN } from './sim-runner.js'
 import type { Stage } from './stage.js'
@@ -108,8 +109,9 @@ export class Audit {
       return
     }
     const found = filesBelow(of, `${HIST_PATH}/state/snapshot`)
-    // The root says that it is the same on all.
+    // The root says that these are the same on all.
     found.delete(SPOKEN)
+    found.delete(NOISE)
     const names = [...new Set([...found.keys(), ...files.keys()])]
     const other = names.find((name) => found.get(name)?.equals(files.get(name) ?? NOTHING) !== true || !files.has(name))
     if (other !== undefined)

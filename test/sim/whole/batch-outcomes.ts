@@ -8,6 +8,8 @@ import type { WholeNode } from './whole-node.js'
 
 /** Only these excuse a missing receipt. The milestones must suffice on every node, whatever it has skipped. */
 const EXCUSES = /stopping|no longer kept|cannot read its ledgers/
+/** An outcome is overdue after this many further ledgers. */
+const OUTCOME_LEDGERS = 2
 
 interface Told {
   node: WholeNode
@@ -24,9 +26,27 @@ export class BatchOutcomes {
   readonly #stage: Stage
   /** An early answer comes before the ledger that it is checked against. */
   #unchecked: Told[] = []
+  readonly #waiters = new Set<{ node: WholeNode; life: number; id: Hash }>()
 
   constructor(stage: Stage) {
     this.#stage = stage
+  }
+
+  get #hasRetries(): boolean {
+    return Boolean(this.#stage.profile.badShare)
+  }
+
+  /** Says which outcome is overdue after the faults, or null. A retry must not lose those who wait. */
+  get open(): string | null {
+    const { checks } = this.#stage
+    for (const waiter of this.#waiters) {
+      const { node, life, id } = waiter
+      const seq = checks.retries.settledIn(id)
+      if (!node.isUp || node.lives !== life) this.#waiters.delete(waiter)
+      else if (seq !== undefined && seq < checks.newest - OUTCOME_LEDGERS)
+        return `${node.name} gives no outcome of batch ${id}, which ledger ${seq} has settled`
+    }
+    return null
   }
 
   /** Half of the batches want receipts. */
@@ -34,7 +54,12 @@ export class BatchOutcomes {
     const submission = { user, content, signature, wantsReceipts: id < '8', origin: 'origin' }
     node.run(() => {
       const outcome = node.node?.requests.submit({ ...submission, signal: new AbortController().signal })
-      void outcome?.then((end) => this.#hear(node, claim ?? id, end))
+      const waiter = { node, life: node.lives, id: claim ?? id }
+      if (this.#hasRetries) this.#waiters.add(waiter)
+      void outcome?.then((end) => {
+        this.#waiters.delete(waiter)
+        this.#hear(node, waiter.id, end)
+      })
     })
   }
 
@@ -42,7 +67,9 @@ export class BatchOutcomes {
     const { checks, marks } = this.#stage
     if (outcome.status === 'refused' || outcome.status === 'unknown' || this.#stage.isLiar(node)) return
     const { seq = null } = outcome
-    checks.fateTold(node, id, seq)
+    // After a retry, the outcome names another ledger than the one that took the batch.
+    if (seq === null || !this.#hasRetries) checks.fateTold(node, id, seq)
+    else checks.retries.told(node.name, id, seq)
     if (outcome.status === 'answered') {
       marks.add(outcome.proof === undefined ? 'batch answered' : 'batch answered with receipts')
       if (!EXCUSES.test(outcome.noProof ?? 'stopping')) checks.fail('batch', `${node.name}: ${outcome.noProof}`)

@@ -49,7 +49,7 @@ export class BatchUsers {
   /** What is left to happen after the faults, or null. */
   get open(): string | null {
     const node = this.#mustTake.find((each) => this.#probes.get(each) !== null)
-    return node === undefined ? null : `no ledger has taken a batch of ${node.name}`
+    return node === undefined ? this.#outcomes.open : `no ledger has taken a batch of ${node.name}`
   }
 
   onUp(node: WholeNode): void {
@@ -98,7 +98,9 @@ export class BatchUsers {
     const nonce = Buffer.alloc(16)
     nonce.writeUInt32BE(random.between(0, 2 ** 30), 12)
     const isRaw = random.chance(0.5)
-    const messages = Array.from({ length: isRaw ? 1 : random.between(1, 3) }, () => Buffer.from('add by batch'))
+    const messages = Array.from({ length: isRaw ? 1 : random.between(1, 3) }, () =>
+      Buffer.from(this.#stage.badRequests.spoil('add by batch'))
+    )
     const content = encodeRequestBatch({ networkId, expiryMs, nonce, isRaw, isSole, messages })
     const input = inputOf(signer.publicKey, content, signer.sign(content))
     if (networkId !== OTHER_NETWORK) this.#stage.checks.inputSent(input.id, input.user)

@@ -8,13 +8,18 @@ import {
 } from '../../../src/codec/index.js'
 import { decodeSeq, KEYS } from '../../../src/ledger/keys.js'
 import type { ConsensusConfig, Hash, Ledger, PublicKey, UserOutput } from '../../../src/model/index.js'
-import { recordAnswers, usersOf } from '../../../src/node/execution/ledger-requests.js'
+import { recordAnswers } from '../../../src/node/execution/ledger-requests.js'
+import { executionOf } from '../../../src/node/execution/run.js'
 import type { UserNotice } from '../../../src/users/index.js'
 import { BatchHistory } from '../batch-history.js'
 import { mayDropOutputs } from '../own-outputs.js'
 import { expectedQuorum } from '../profile.js'
 import { SignedHistory } from '../signed-history.js'
 import { ModelFiles, runContract, seqOfAnswer } from './contract.js'
+import { runMarkedContract } from './marked-contract.js'
+import type { WholeMark } from './marks.js'
+import type { WholeProfile } from './profile.js'
+import { RetryChecks } from './retry-checks.js'
 import type { CrashKind, WholeNode } from './whole-node.js'
 import { JOURNAL_PATH, LEDGERS_PATH } from './whole-node.js'
 
@@ -27,6 +32,7 @@ export type WholeViolationKind =
   | 'input-foreign'
   | 'signed-input'
   | 'batch'
+  | 'retry'
   | 'config'
   | 'program'
   | 'wire'
@@ -71,6 +77,8 @@ export class WholeChecks {
   readonly requested = new Map<number, ConsensusConfig>()
   /** Whether the nodes may answer a ledger in their own words. Its first execution decides. */
   readonly ownOutputs = new Map<number, boolean>()
+  readonly retries: RetryChecks
+  readonly #isMarked: boolean
   readonly #signed = new SignedHistory()
   readonly #batches = new BatchHistory()
   readonly #early = new Map<number, { node: WholeNode; ledger: Ledger }>()
@@ -95,7 +103,9 @@ export class WholeChecks {
   voids = 0
   fails = 0
 
-  constructor(config: ConsensusConfig) {
+  constructor(config: ConsensusConfig, { badShare, byzantine, n, quorum }: WholeProfile, marks: Set<WholeMark>) {
+    this.#isMarked = Boolean(badShare)
+    this.retries = new RetryChecks((...broken) => this.fail(...broken), marks, byzantine <= n - quorum)
     this.#configs = [{ from: 1, config }]
   }
 
@@ -127,7 +137,9 @@ export class WholeChecks {
     this.#forgetful.add(publicKey)
   }
 
-  inputSent(id: Hash, user: PublicKey): void {
+  /** @param queue names the inputs that must be taken in the order of their sending */
+  inputSent(id: Hash, user: PublicKey, queue?: string): void {
+    if (this.#isMarked && queue !== undefined) this.retries.sent(id, queue)
     this.#sent.set(id, user)
   }
 
@@ -182,6 +194,7 @@ export class WholeChecks {
     const batchProblem = this.#batches.add(ledger)
     if (batchProblem !== null) this.fail('batch', batchProblem)
     if (seq > 1) this.#checkResult(seq - 1, ledger)
+    if (this.#isMarked) this.retries.add(ledger)
     const next = this.#early.get(seq + 1)
     this.#early.delete(seq + 1)
     if (next !== undefined) this.ledgerStored(next.node, next.ledger)
@@ -193,8 +206,7 @@ export class WholeChecks {
     const before = this.#executed.get(seq - 1)?.files ?? new Map<string, Buffer>()
     const files = new ModelFiles(before)
     const config = this.configAt(seq + 1)
-    const execution = { seq, lcl: ledger.hash, timeMs: 0, unl: config.unl, config, users: usersOf(ledger, config) }
-    const steps = runContract(files, execution)
+    const steps = (this.#isMarked ? runMarkedContract : runContract)(files, executionOf(ledger, config))
     let step = steps.next()
     while (step.done !== true) step = steps.next()
     const result = step.value
@@ -293,8 +305,11 @@ export class WholeChecks {
     this.fail('false-output', `${node.name} gives a user an output of ledger ${seq} that was not agreed: ${text}`)
   }
 
-  noticeGiven(node: WholeNode, { notice, seq, status }: UserNotice): void {
-    const agreed = this.chain.get(Number(seq) + 1)?.header.result.status
+  noticeGiven(node: WholeNode, { notice, seq, status, ids }: UserNotice): void {
+    const next = this.chain.get(Number(seq) + 1)?.header
+    const agreed = next?.retry?.repeats ? 'repeated' : next?.result.status
+    if (this.#isMarked && notice === 'inputs_settled')
+      for (const id of ids as Hash[]) this.retries.told(node.name, id, Number(seq), String(status))
     if (notice === 'inputs_settled' && agreed === 'state-only' && status !== 'ok')
       this.fail('false-notice', `${node.name} tells a user that the inputs of ledger ${seq} had no effect`)
     if (!(notice in STATUS_OF_NOTICE) || agreed === STATUS_OF_NOTICE[notice]) return

@@ -43,6 +43,7 @@ export class Conducts {
       word,
       kill,
       request,
+      marked: this.#stage.badRequests.conductOf(node, seq),
       accent: this.#accentOf(node, seq),
       onContinued: isResident && !isHotPocket ? (stale) => this.#onContinued(node, seq, stale) : null
     }

@@ -29,7 +29,7 @@ const textOf = (bytes: Buffer | undefined): string => bytes?.toString() ?? ''
 export function* runContract(
   files: ContractFiles,
   { seq, users, unl, config }: Execution
-): Generator<void, ContractResult> {
+): Generator<undefined, ContractResult> {
   const outputs: UserOutput[] = []
   let count = Number(textOf(files.read('count')))
   const members = unl.map((key) => key.slice(0, 4)).join('')

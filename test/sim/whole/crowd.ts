@@ -86,13 +86,14 @@ export class Crowd {
     if (this.isProbing) return
     const random = this.#stage.random
     const user = random.pick(this.#users)
-    const { failShare, bigShare } = this.#stage.profile
-    const command = random.chance(failShare)
+    const { failShare, bigShare, badShare } = this.#stage.profile
+    // Crashes that go on after the faults would keep some group waiting for ever.
+    const command = random.chance(badShare && this.#stage.healed ? 0 : failShare)
       ? 'fail'
       : random.chance(bigShare)
         ? 'big'
         : random.pick(COMMANDS.slice(0, 5))
-    const content = Buffer.from(`${command} ${user.name} ${user.sent++} `)
+    const content = Buffer.from(this.#stage.badRequests.spoil(`${command} ${user.name} ${user.sent++} `))
     if (random.chance(this.#signedShare)) this.#sendSigned(user, content.toString())
     else if ((this.#stage.nodes[user.home] as WholeNode).users?.send(user, content) !== true)
       this.#stage.marks.add('input refused or lost')

@@ -71,6 +71,8 @@ const MOST: Record<string, number | ((scale: Scale) => number)> = {
   'ResultTally.counts': perMember,
   'SignedInputs.unreported': 4096,
   'SignedInputs.waiting': ({ users }) => users,
+  // What one ledger takes and carries.
+  'UserInputs.own': ({ users }) => 1024 * users,
   // AWAITED_LEDGERS: a node that executes far behind the last ledger owes an answer for each of them.
   'UserInputs.unanswered': 256,
   'UserProofs.inputs': 16_384,

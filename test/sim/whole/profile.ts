@@ -1,11 +1,12 @@
 import { expectedQuorum } from '../profile.js'
 import type { Random } from '../random.js'
+import type { BadProfile } from './bad-profile.js'
 import { type BatchProfile, NO_BATCHES } from './batch-profile.js'
 import type { LinkFaults } from './hub.js'
 import { NO_ROLLOUT, type RolloutProfile } from './rollout-profile.js'
 
 /** What one seed draws. */
-export interface WholeProfile extends LinkFaults, RolloutProfile, BatchProfile {
+export interface WholeProfile extends LinkFaults, RolloutProfile, BatchProfile, BadProfile {
   /** Another course of the same faults; 0 is the one of the seed. */
   turn: number
   n: number

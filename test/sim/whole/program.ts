@@ -4,6 +4,7 @@ import { createRequire } from 'node:module'
 import { basename, join, relative } from 'node:path'
 import { compileFunction } from 'node:vm'
 import { build, type Plugin } from 'esbuild'
+import type { budgetOf, RequestClock } from '../../../src/contract/run/marks.js'
 import type { findLedgerProblem } from '../../../src/ledger/check.js'
 import { WIRE } from '../../../src/model/wire.js'
 import type { ProposalPool } from '../../../src/node/driver/proposal-pool.js'
@@ -25,6 +26,8 @@ interface Exports {
   Executor: typeof Executor
   ProposalPool: typeof ProposalPool
   wish: typeof wish
+  budgetOf: typeof budgetOf
+  RequestClock: typeof RequestClock
 }
 
 /** The sources of the node, which see only the clock, timers, disk, network and randomness of the running process. */
@@ -39,6 +42,7 @@ const ENTRY = `
   export { openNode } from './node/node.js'
   export { findLedgerProblem } from './ledger/check.js'
   export { wish } from './node/operator/membership.js'
+  export { budgetOf, RequestClock } from './contract/run/marks.js'
   export { Executor } from './node/execution/executor.js'
   export { ProposalPool } from './node/driver/proposal-pool.js'`
 

@@ -2,6 +2,7 @@ import { ContractError } from '../../../src/contract/errors.js'
 import type { Execution, ExecutionOutcome, RunnerOptions } from '../../../src/contract/index.js'
 import type { ConsensusConfig, UserOutput } from '../../../src/model/index.js'
 import { type ContractFiles, type ContractResult, runContract } from './contract.js'
+import { type MarkedConduct, MarkedRun } from './marked-run.js'
 import { BROKEN } from './programs.js'
 import { type OpenableFiles, ResidentMemory } from './resident-memory.js'
 import { runningProcess } from './running.js'
@@ -26,6 +27,8 @@ export interface Conduct {
   kill: (() => void) | null
   /** What it writes to patch.cfg. */
   request: ConsensusConfig | undefined
+  /** Null unless the contract marks its requests. */
+  marked: MarkedConduct | null
   /** Is told when the contract goes on with its memory, and of a file that has changed beneath it. Null unless it is resident. */
   onContinued: ((stale: string | null) => void) | null
 }
@@ -59,7 +62,8 @@ export class SimRunner {
     const startMs = machine.clock.nowMs
     host.events.onExecution(host, execution)
     const conduct = host.events.conductOf(host, execution.seq)
-    const result = await this.#run(this.#filesFor(execution, conduct), execution, conduct)
+    const marked = conduct.marked && new MarkedRun(execution, conduct.marked)
+    const result = await this.#run(this.#filesFor(execution, conduct), execution, conduct, marked)
     if (this.#isStopped) throw new ContractError('stopped', 'the contract was stopped')
     const durationMs = machine.clock.nowMs - startMs
     const reason = result.status === 'failed' ? 'the contract failed' : null
@@ -69,6 +73,7 @@ export class SimRunner {
       signal: null,
       nplMessages: 0,
       nplBytesSent: 0,
+      ...marked?.finish(result),
       ...(result.status === 'ok' && conduct.request && { config: conduct.request })
     }
     return { status: result.status, reason, outputs, durationMs, ...rest }
@@ -83,16 +88,24 @@ export class SimRunner {
     return this.#memory
   }
 
-  async #run(files: ContractFiles, execution: Execution, conduct: Conduct): Promise<ContractResult> {
+  async #run(
+    files: ContractFiles,
+    execution: Execution,
+    conduct: Conduct,
+    marked: MarkedRun | null
+  ): Promise<ContractResult> {
     const { stepMs, differs, word, kill } = conduct
     const crashes = conduct.crashes || execution.program?.args.includes(BROKEN) === true
     if (kill !== null) {
       this.#process.after(stepMs, kill)
       await this.#wait(2 * stepMs)
     }
-    const steps = runContract(files, execution)
+    const steps = marked?.steps(files) ?? runContract(files, execution)
+    const waitOn = (ms: number): Promise<boolean> => this.#wait(ms).then(() => !this.#isStopped)
     for (let step = 0; ; step++) {
-      if (step < STEPS_WAITED) await this.#wait(stepMs)
+      const ms = step < STEPS_WAITED ? stepMs : 0
+      if (marked !== null && !(await marked.pass(ms, waitOn))) return { status: 'failed' }
+      if (marked === null && step < STEPS_WAITED) await this.#wait(ms)
       if (this.#isStopped || (crashes && step > 0)) return { status: 'failed' }
       try {
         const { done, value } = steps.next()

@@ -1,5 +1,6 @@
 import type { Clock } from '../clock.js'
 import type { Random } from '../random.js'
+import type { BadRequests } from './bad-requests.js'
 import type { WholeChecks } from './checks.js'
 import type { Hub } from './hub.js'
 import type { WholeMark } from './marks.js'
@@ -14,6 +15,7 @@ export interface Stage {
   readonly checks: WholeChecks
   readonly marks: Set<WholeMark>
   readonly hub: Hub
+  readonly badRequests: BadRequests
   readonly nodes: readonly WholeNode[]
   /** Nodes that take part after the faults; null while there are faults. */
   readonly healed: readonly WholeNode[] | null

@@ -9,6 +9,7 @@ import { PEER_MUTANTS } from './peer-mutants.js'
 import { drawWholeProfile } from './profile.js'
 import { loadProgram } from './program.js'
 import { RESIDENT_MUTANTS } from './resident-mutants.js'
+import { RETRY_MUTANTS } from './retry-mutants.js'
 import { ROLLOUT_MUTANTS } from './rollout-mutants.js'
 import { NO_ROLLOUT } from './rollout-profile.js'
 import { simulateWhole, type WholeOutcome } from './whole-world.js'
@@ -22,7 +23,8 @@ export const WHOLE_MUTANTS: WholeMutant[] = [
   ...OUTPUT_MUTANTS,
   ...ROLLOUT_MUTANTS,
   ...RESIDENT_MUTANTS,
-  ...BATCH_MUTANTS
+  ...BATCH_MUTANTS,
+  ...RETRY_MUTANTS
 ].map((mutant) => ({
   ...mutant,
   override: { ownOutputsRate: 0, isResident: false, ...NO_ROLLOUT, ...NO_BATCHES, ...mutant.override }

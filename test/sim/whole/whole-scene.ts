@@ -57,6 +57,8 @@ export class WholeScene implements Scene {
   /** Proposals of others that were heard, and own ones. */
   readonly #messages = new Map<Hash, { seq: number; message: ProposalMessage }>()
   readonly #ordinals = new Map<Hash, number>()
+  /** What the liars' users send during the faults, by number. */
+  readonly #texts = new Map<number, string>()
   readonly #batchOf = new Map<Hash, Batch>()
   readonly #requestLies: () => ProposalInput[]
   /** The log of taken batches after each ledger. */
@@ -175,7 +177,8 @@ export class WholeScene implements Scene {
     return candidate
   }
 
-  signProposal(unsigned: Omit<Proposal, 'hash'>): Proposal {
+  signProposal(drawn: Omit<Proposal, 'hash'>): Proposal {
+    const unsigned = { ...drawn, result: this.#stage.badRequests.slander(drawn.seq, drawn.result) }
     const own = unsigned.inputs.filter(({ untilSeq }) => untilSeq === 0)
     const forwarded = unsigned.inputs.filter(({ untilSeq }) => untilSeq > 0)
     const batches = [...new Set(forwarded.flatMap(({ id }) => this.#batchOf.get(id) ?? []))]
@@ -223,7 +226,9 @@ export class WholeScene implements Scene {
     )
     const signature = new SimSigner(keys).sign(Buffer.from(challenge))
     const inputs = numbers.map((number) => {
-      const content = Buffer.from(`add by a liar ${number}`)
+      const text = this.#texts.get(number) ?? this.#stage.badRequests.spoil(`add by a liar ${number}`)
+      this.#texts.set(number, text)
+      const content = Buffer.from(this.#stage.healed === null ? text : `add by a liar ${number}`)
       const id = inputIdOf(user, challenge, number, content)
       this.#ordinals.set(id, number)
       return { user, id, content, untilSeq: 0 }

@@ -8,6 +8,8 @@ import { deriveRandom } from '../own-outputs.js'
 import { Random } from '../random.js'
 import { Trace } from '../trace.js'
 import { Audit } from './audit.js'
+import { drawBadProfile } from './bad-profile.js'
+import { BadRequests } from './bad-requests.js'
 import { drawBatches } from './batch-profile.js'
 import { BatchUsers } from './batch-users.js'
 import { WholeChecks, type WholeViolation } from './checks.js'
@@ -25,6 +27,7 @@ import { Operators } from './operators.js'
 import { drawWholeProfile, fitWhole, type WholeProfile } from './profile.js'
 import { loadProgram, type Program } from './program.js'
 import { keyPairOf, SimSigner, useRealSignatures } from './quick-keys.js'
+import { describeGroups } from './retry-checks.js'
 import { drawRollout, rolloutRandom } from './rollout-profile.js'
 import { followPromises } from './running.js'
 import { Machine } from './sim-process.js'
@@ -88,6 +91,7 @@ class WholeWorld implements Stage {
   readonly marks = new Set<WholeMark>()
   readonly checks: WholeChecks
   readonly hub: Hub
+  readonly badRequests: BadRequests
   readonly #consensus: ConsensusConfig
   readonly nodes: WholeNode[]
   readonly #byKey: ReadonlyMap<string, WholeNode>
@@ -118,6 +122,7 @@ class WholeWorld implements Stage {
       ownOutputsRate: deriveRandom(seed, 0).pick([0, 0, 0.3, 1]),
       ...drawRollout(seed),
       ...drawBatches(seed),
+      ...drawBadProfile(seed, override),
       ...others
     }
     this.random = this.profile.turn > 0 ? new Random(seed + this.profile.turn * 2 ** 32) : drawn
@@ -145,7 +150,8 @@ class WholeWorld implements Stage {
       // Drawn from what is drawn already: users without input find places, or not.
       listeners: n % 3 === 0 ? 1 : 4096
     }
-    this.checks = new WholeChecks(this.#consensus)
+    this.checks = new WholeChecks(this.#consensus, this.profile, this.marks)
+    this.badRequests = new BadRequests(this, rolloutRandom(seed, 'bad requests'), program)
     this.hub = new Hub(this.clock, random, this.profile, {
       onPublished: (from, topic, bytes) => {
         const node = this.#nodeOf(from)
@@ -214,7 +220,7 @@ class WholeWorld implements Stage {
   }
 
   get openRollout(): string | null {
-    return this.#updates.open ?? this.#deploys.open ?? this.#batches.open
+    return this.#updates.open ?? this.#deploys.open ?? this.#batches.open ?? this.badRequests.open
   }
 
   isLiar(node: WholeNode): boolean {
@@ -243,7 +249,7 @@ class WholeWorld implements Stage {
         onExecution: (of, execution) => this.#deploys.checkExecution(of, execution),
         conductOf: (of, seq) => this.#conducts.of(of, seq),
         users: (of) => ({
-          onSent: (user, id) => this.checks.inputSent(id, user.signer.publicKey),
+          onSent: (user, id) => this.checks.inputSent(id, user.signer.publicKey, `${user.name} ${of.lives}`),
           onOutput: (user, content) => this.#crowd.onOutput(of, user, content),
           onNotice: (user, notice) => this.#crowd.onNotice(of, user, notice),
           onListening: () => this.#crowd.connectAll(of)
@@ -368,7 +374,7 @@ class WholeWorld implements Stage {
     const { seq, result } = ledger.header
     this.#trace.foldHash(ledger.hash)
     this.note(
-      `${node.name} has ledger ${seq} ${ledger.hash.slice(0, 8)}, ${ledger.inputs.length} inputs, ${result.status} state ${result.stateRoot.slice(0, 8)}`
+      `${node.name} has ledger ${seq} ${ledger.hash.slice(0, 8)}, ${ledger.inputs.length} inputs${describeGroups(ledger)}, ${result.status} state ${result.stateRoot.slice(0, 8)}`
     )
     this.checks.ledgerStored(node, ledger)
     if (result.status === 'void') this.marks.add('void result')
@@ -395,7 +401,9 @@ class WholeWorld implements Stage {
     if (message.includes('damaged on this disk and repaired')) this.marks.add('old ledger mended')
     if (message.includes('the state is not the agreed one: restoring')) this.marks.add('state restored at start')
     const [, seq] = /^execution of ledger (\d+) failed: this node ended in each/.exec(message) ?? []
-    if (seq !== undefined) this.checks.givenUp(Number(seq))
+    if (seq === undefined) return
+    this.checks.givenUp(Number(seq))
+    this.checks.retries.failedUnrun(Number(seq))
   }
 
   // After the faults

@@ -1,0 +1,45 @@
+// Slow: it runs whole nodes, and compiles them again for each mutant.
+import { describe, expect, test } from 'vitest'
+import { importBundled } from '../bundle.js'
+import type { WholeMark } from './marks.js'
+import type { WholeProfile } from './profile.js'
+import { BAD_BATCHES, RESTARTING, SLANDERING } from './retry-mutants.js'
+
+const { huntWhole, loadProgram, simulateWhole, WHOLE_MUTANTS, WHOLE_SEEDS_MAX } =
+  await importBundled<typeof import('./index.js')>('test/sim/whole/index.ts')
+
+const RUNS: [string, Partial<WholeProfile>, WholeMark[]][] = [
+  [
+    'users send signed batches',
+    BAD_BATCHES,
+    ['request stopped', 'bad input found alone', 'batch answered with receipts']
+  ],
+  ['a liar blames good requests', SLANDERING, ['request blamed by a liar', 'failed inputs run again']],
+  ['nodes restart', RESTARTING, ['void inputs run again', 'power cut']]
+]
+
+describe('whole nodes with bad requests', { timeout: 120_000 }, () => {
+  test.each(RUNS)('keep every invariant and heal while %s', async (_, override, marks) => {
+    const program = await loadProgram()
+    const missing = new Set(marks)
+    for (let seed = 1; seed <= 2 || missing.size > 0; seed++) {
+      expect(seed, `no seed reaches ${[...missing]}`).toBeLessThanOrEqual(WHOLE_SEEDS_MAX)
+      const outcome = await simulateWhole(program, seed, { override })
+      expect(outcome.violation, `seed ${seed} with ${JSON.stringify(override)}`).toBeNull()
+      expect(outcome.healingMs).not.toBeNull()
+      for (const mark of outcome.marks) missing.delete(mark)
+    }
+  })
+
+  // The others run with npm run mutants.
+  test.each(['users hear of an execution that is repeated', 'a restart forgets the report'])(
+    'find the fault that %s',
+    async (name) => {
+      const mutant = WHOLE_MUTANTS.find((each) => each.name === `bad requests: ${name}`)!
+      const found = await huntWhole(mutant, WHOLE_SEEDS_MAX)
+      expect(found).not.toBeNull()
+      const clean = await simulateWhole(await loadProgram(), found!.seed, { override: mutant.override ?? {} })
+      expect(clean.violation).toBeNull()
+    }
+  )
+})

@@ -1,0 +1,62 @@
+import { WIRE } from '../../../src/model/wire.js'
+import { QUIET, type WholeMutant } from './mutant-profiles.js'
+import type { WholeProfile } from './profile.js'
+
+/** Several inputs share each ledger, and one in four is bad. */
+const BAD: Partial<WholeProfile> = {
+  ...QUIET,
+  ...{ firstWire: WIRE.newest, deployEveryMs: 0, realSignatures: false, batchEveryMs: 0, bigShare: 0, failShare: 0 },
+  ...{ badShare: 0.25, budgetMs: 150, users: 3, inputEveryMs: 40, faultMs: 1500 }
+}
+export const BAD_BATCHES: Partial<WholeProfile> = { ...BAD, inputEveryMs: 200, batchEveryMs: 60 }
+export const SLANDERING: Partial<WholeProfile> = { ...BAD, byzantine: 1 }
+/** Every validator's report is needed, and nodes end between an execution and their word about it. */
+export const RESTARTING: Partial<WholeProfile> = {
+  ...BAD,
+  ...{ n: 2, quorum: 2, badKinds: ['noisy'], crashOnIoRate: 0.02, downMs: 10, faultMs: 3000 }
+}
+
+function mutant(
+  name: string,
+  [file, from, to]: [string, string, string],
+  expected: WholeMutant['expected'],
+  override: Partial<WholeProfile>
+): WholeMutant {
+  return { name: `bad requests: ${name}`, replacements: [{ file, from, to }], expected, override }
+}
+
+/** Faults in running inputs again, and in what users hear of it. */
+export const RETRY_MUTANTS: WholeMutant[] = [
+  mutant(
+    'users hear of an execution that is repeated',
+    ['node/execution/executor.ts', 'if (next.header.retry?.repeats) {', 'if (false) {'],
+    ['false-notice'],
+    BAD
+  ),
+  mutant(
+    'a stored ledger that was repeated passes for the outcome',
+    ['node/execution/passed-over.ts', 'if (retry?.repeats) return', 'if (false) return'],
+    ['false-notice'],
+    { ...BAD_BATCHES, crashEveryMs: 500, downMs: 10 }
+  ),
+  mutant(
+    'a restart forgets the report',
+    [
+      'ledger/execution-record.ts',
+      'result !== null && statusIndex === WITH_REPORT) result.report =',
+      'statusIndex === WITH_REPORT) void'
+    ],
+    ['retry'],
+    RESTARTING
+  ),
+  mutant(
+    'one liar stops a request',
+    [
+      'consensus/retries.ts',
+      'countReports(findings, matches) >= findings.needed',
+      'countReports(findings, matches) >= 1'
+    ],
+    ['retry'],
+    SLANDERING
+  )
+]
