@@ -8,6 +8,8 @@ export interface BatchProfile {
   takenLossRate: number
   /** Users send sole batches, and a rival with the same claim to another node. */
   hasRivals?: boolean
+  /** The most requests in one batch; 3 unless given. */
+  batchRequests?: number
 }
 
 export const NO_BATCHES: BatchProfile = { batchEveryMs: 0, takenLossRate: 0 }

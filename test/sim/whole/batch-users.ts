@@ -97,8 +97,9 @@ export class BatchUsers {
     const random = this.#random
     const nonce = Buffer.alloc(16)
     nonce.writeUInt32BE(random.between(0, 2 ** 30), 12)
+    const { batchRequests = 3 } = this.#stage.profile
     const isRaw = random.chance(0.5)
-    const messages = Array.from({ length: isRaw ? 1 : random.between(1, 3) }, () =>
+    const messages = Array.from({ length: isRaw ? 1 : random.between(1, batchRequests) }, () =>
       Buffer.from(this.#stage.badRequests.spoil('add by batch'))
     )
     const content = encodeRequestBatch({ networkId, expiryMs, nonce, isRaw, isSole, messages })

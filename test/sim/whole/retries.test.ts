@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest'
 import { importBundled } from '../bundle.js'
 import type { WholeMark } from './marks.js'
 import type { WholeProfile } from './profile.js'
-import { BAD_BATCHES, RESTARTING, SLANDERING } from './retry-mutants.js'
+import { BAD_BATCHES, LONG_BATCHES, RESTARTING, SLANDERING } from './retry-mutants.js'
 
 const { huntWhole, loadProgram, simulateWhole, WHOLE_MUTANTS, WHOLE_SEEDS_MAX } =
   await importBundled<typeof import('./index.js')>('test/sim/whole/index.ts')
@@ -14,6 +14,7 @@ const RUNS: [string, Partial<WholeProfile>, WholeMark[]][] = [
     BAD_BATCHES,
     ['request stopped', 'bad input found alone', 'batch answered with receipts']
   ],
+  ['batches take too long', LONG_BATCHES, ['requests refused for lack of time']],
   ['a liar blames good requests', SLANDERING, ['request blamed by a liar', 'failed inputs run again']],
   ['nodes restart', RESTARTING, ['void inputs run again', 'power cut']]
 ]

@@ -9,6 +9,11 @@ const BAD: Partial<WholeProfile> = {
   ...{ badShare: 0.25, budgetMs: 150, users: 3, inputEveryMs: 40, faultMs: 1500 }
 }
 export const BAD_BATCHES: Partial<WholeProfile> = { ...BAD, inputEveryMs: 200, batchEveryMs: 60 }
+/** One batch can take more time than a ledger has, or need more stops than a group holds. */
+export const LONG_BATCHES: Partial<WholeProfile> = {
+  ...BAD_BATCHES,
+  ...{ batchRequests: 14, batchEveryMs: 200, badShare: 0.8, badKinds: ['slow', 'slow', 'fail'] }
+}
 export const SLANDERING: Partial<WholeProfile> = { ...BAD, byzantine: 1 }
 /** Every validator's report is needed, and nodes end between an execution and their word about it. */
 export const RESTARTING: Partial<WholeProfile> = {
