@@ -11,7 +11,7 @@ const { CORE, drawProfile, expectedQuorum, hunt, loadMutant, MUTANTS, shrink, si
 const PIECES = 6
 const PIECE_SEEDS = 50
 /** What the pieces have not reached must be reached by these seeds. The first is known to give up a lock, which is rare. */
-const MARK_SEEDS_FROM = 801
+const MARK_SEEDS_FROM = 1343
 const MARK_SEEDS = 400
 
 const marks = new Set<Mark>()
