@@ -50,9 +50,13 @@ export async function installBetterSqlite(): Promise<string> {
 /** Returns a folder node_modules that holds Kysely and Drizzle. */
 export async function installNodeDatabaseLibraries(): Promise<string> {
   const packages = ['kysely@0.28.21', 'drizzle-orm@0.45.4']
-  const dir = await installOnce(packages.join('+'), (cwd) =>
-    run('npm', ['install', '--prefix', cwd, '--no-audit', '--no-fund', '--ignore-scripts', ...packages], { cwd })
-  )
+  const dir = await installOnce(packages.join('+'), async (cwd) => {
+    // `--prefix` would also hide the machine's settings for npm. Drizzle names dozens of drivers as its peers.
+    await writeFile(join(cwd, 'package.json'), '{}')
+    await run('npm', ['install', '--no-audit', '--no-fund', '--ignore-scripts', '--legacy-peer-deps', ...packages], {
+      cwd
+    })
+  })
   return join(dir, 'node_modules')
 }
 
