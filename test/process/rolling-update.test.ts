@@ -19,7 +19,8 @@ const PAUSE_MS = 100
 const runOld = (args: string[]) => promisify(execFile)(process.execPath, args)
 const wireAt = async ({ dir }: NodeProcess) => wireOf((await adminRequest(dir, '/v1/config')).agreed)
 
-it.for(OLD_RELEASES.filter(({ isPublished }) => isPublished || IS_LONG))(
+// Each run takes minutes, so the releases before the last one belong to the long tests.
+it.for(IS_LONG ? OLD_RELEASES : OLD_RELEASES.slice(-1))(
   'updates a network of $name node by node, while users send',
   { timeout: 600_000 },
   async ({ wire, commit }, { skip }) => {
