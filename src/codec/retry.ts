@@ -1,5 +1,5 @@
 /** The groups of a ledger, and a node's report of an execution. protocols/retries.md is the specification. */
-import type { LedgerInput } from '../model/index.js'
+import type { LedgerInput, PublicKey } from '../model/index.js'
 import { type RequestReport, type Retry, STOP_CAUSES, type Stop } from '../model/retry.js'
 import { bytesToHex, CodecError, checkCount, checkInteger, hexToBytes, KEY_BYTES, UINT32_MAX } from './canonical.js'
 import { RETRY_LIMITS } from './limits.js'
@@ -16,32 +16,47 @@ function stopFromPb({ index, cause: number }: pb.Stop): Stop {
   return { index, cause }
 }
 
+function proposerToPb(proposer: PublicKey | undefined): Uint8Array {
+  return proposer === undefined ? new Uint8Array(0) : hexToBytes(proposer, KEY_BYTES, 'ledger body: proposer')
+}
+
+function proposerFromPb(key: Uint8Array): { proposer?: PublicKey } {
+  return key.length === 0 ? {} : { proposer: bytesToHex(key, KEY_BYTES, 'ledger body: proposer') }
+}
+
 /** The groups' inputs travel apart, after the ledger's own. */
-export function retryToPb({ groups, turn }: Retry): pb.Retry {
+export function retryToPb({ groups, turn, proposer }: Retry): pb.Retry {
   return {
     turn,
-    groups: groups.map(({ inputs, count, stops, untilMs }) => ({
+    proposer: proposerToPb(proposer),
+    groups: groups.map(({ inputs, count, stops, untilMs, credit, proposer }) => ({
       size: inputs.length,
       count,
       stops: stops.map(stopToPb),
-      untilMs
+      untilMs,
+      credit,
+      proposer: proposerToPb(proposer)
     }))
   }
 }
 
 /** @param all the ledger's own inputs, and then those of its groups @throws CodecError */
-export function retryFromPb({ groups, turn }: pb.Retry, all: LedgerInput[]): { inputs: LedgerInput[]; retry: Retry } {
+export function retryFromPb(
+  { groups, turn, proposer }: pb.Retry,
+  all: LedgerInput[]
+): { inputs: LedgerInput[]; retry: Retry } {
   checkInteger(groups.length, 1, RETRY_LIMITS.groups, 'ledger body: groups')
   let at = all.length - groups.reduce((sum, { size }) => sum + size, 0)
   checkInteger(at, 0, all.length, 'ledger body: inputs outside of groups')
   const inputs = all.slice(0, at)
-  const opened = groups.map(({ size, count, stops, untilMs }) => {
+  const opened = groups.map(({ size, count, stops, untilMs, credit, proposer }) => {
     checkInteger(count, 1, size, 'ledger body: inputs that a group runs')
     checkCount(stops.length, RETRY_LIMITS.stops + 1, 'ledger body: stops of a group')
     at += size
-    return { inputs: all.slice(at - size, at), count, stops: stops.map(stopFromPb), untilMs }
+    const own = all.slice(at - size, at)
+    return { inputs: own, count, stops: stops.map(stopFromPb), untilMs, credit, ...proposerFromPb(proposer) }
   })
-  return { inputs, retry: { groups: opened, turn } }
+  return { inputs, retry: { groups: opened, turn, ...proposerFromPb(proposer) } }
 }
 
 export function reportToPb({ fits, suspect }: RequestReport): PbReport {

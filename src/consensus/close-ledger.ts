@@ -22,6 +22,7 @@ import type {
 } from '../model/index.js'
 import { carriedIn, workOf } from '../model/retry.js'
 import { WIRE, wireOf } from '../model/wire.js'
+import { roomBeside } from './input-room.js'
 import { advanceNonces, isPremature, isSigned, isStale, NO_NONCES, type Nonces, orderByNonce } from './nonces.js'
 import { quorumOf, safeFaults } from './quorum.js'
 import { admitBatches, isBatch, orderBatches } from './request-batches.js'
@@ -125,8 +126,10 @@ export function closeLedger(tip: LedgerTip, proposals: Proposal[], config: Conse
     execTimeoutMs: config.execTimeoutMs
   })
   // No request may fail a program's trial, or be lost with it. The inputs wait for the next ledger.
-  const inputs = isOnTrial(changed) ? [] : chooseNewInputs(tip, candidate, config, timeMs, plan)
-  const retry = plan.groups.length === 0 ? undefined : { groups: plan.groups, turn: plan.turn }
+  const { inputs, proposer } = isOnTrial(changed)
+    ? { inputs: [] }
+    : chooseNewInputs(tip, candidate, config, timeMs, plan)
+  const retry = plan.groups.length === 0 ? undefined : { groups: plan.groups, turn: plan.turn, proposer }
   const taken = linkAfter(tip.taken.link, tip.seq + 1, inputs)
   const users = chooseUsers(candidate, retry ? [...inputs, ...carriedIn(retry)] : inputs, config.listeners)
   const header = {
@@ -300,13 +303,13 @@ function chooseNewInputs(
   config: ConsensusConfig,
   timeMs: number,
   plan: RetryPlan
-): LedgerInput[] {
+): { inputs: LedgerInput[]; proposer?: PublicKey } {
   const carried = carriedIn(plan)
   for (const lane of chooseLanes(candidate, plan)) {
     const inputs = chooseInputs(tip, lane, config, admitBatches(tip, timeMs, lane), carried)
-    if (inputs.length > 0) return inputs
+    if (inputs.length > 0) return { inputs, proposer: lane[0]?.validator }
   }
-  return []
+  return { inputs: [] }
 }
 
 /**
@@ -315,7 +318,7 @@ function chooseNewInputs(
  * of a batch counts as an input.
  *
  * @param batches the ids of the batches that the ledger may take
- * @param carried the inputs that wait to run again. They count against the limits, and their users' later inputs wait.
+ * @param carried the inputs that wait to run again. They take up room, and their users' later inputs wait.
  */
 function chooseInputs(
   tip: LedgerTip,
@@ -324,7 +327,7 @@ function chooseInputs(
   batches: ReadonlySet<Hash>,
   carried: LedgerInput[]
 ): LedgerInput[] {
-  const { ledgerInputBytes, signedOnly } = config
+  const { signedOnly } = config
   const seed = seedOfOrder(tip, candidate, config)
   const queues = new Map<PublicKey, UserQueue>()
   const seen = new Set<Hash>()
@@ -347,9 +350,7 @@ function chooseInputs(
   }
   const ordered = [...queues.values()].sort((a, b) => compare(a.order, b.order))
   for (const queue of ordered) queue.waiting = orderBatches(orderByNonce(queue.waiting))
-  let bytesLeft = carried.reduce((left, { content }) => left - content.length, ledgerInputBytes)
-  let inputsLeft = carried.reduce<number>((left, { batch }) => left - (batch?.requests ?? 1), LIMITS.inputsPerLedger)
-  let usersLeft = LIMITS.usersPerLedger - busy.size
+  let { bytes: bytesLeft, inputs: inputsLeft, users: usersLeft } = roomBeside(carried, config)
   let active = ordered
   for (let turn = 0; active.length > 0; turn++) {
     const next: UserQueue[] = []

@@ -16,8 +16,14 @@ import {
 
 /** A group gets its last turn after this time, or after twice the limit of an execution if that is longer. */
 const PATIENCE_MS = 60_000
-/** While this many groups wait, a ledger takes no new inputs. */
-const CROWDED_GROUPS = 8
+/** While this many families wait, a ledger takes no new inputs. A family is the groups of one ledger's inputs. */
+export const CROWDED_FAMILIES = 8
+/** While this many families from one validator wait, its proposal gives no new inputs. */
+const PROPOSER_FAMILIES = 2
+/** Ledgers carry at least this many bytes for the inputs of one ledger, and at least this many copies of them. */
+const CREDIT = { bytes: 256 * 1024 * 1024, copies: 32 }
+/** About what a ledger stores for an input besides its content: its id, its signature and its user. */
+const FRAME_BYTES = 128
 
 /** What the last ledger has run, and what it has left waiting. */
 export interface Unsettled {
@@ -26,14 +32,16 @@ export interface Unsettled {
   group: RetryGroup | undefined
   waiting: RetryGroup[]
   turn: number
+  /** The validator from whose proposal alone the ledger took new inputs. */
+  proposer?: PublicKey
 }
 
 const NOTHING: Unsettled = { ran: [], group: undefined, waiting: [], turn: 0 }
 
 export function unsettledOf(ledger: Ledger): Unsettled {
   const group = runningGroupOf(ledger)
-  const { groups = [], turn = 0 } = ledger.retry ?? {}
-  return { ran: workOf(ledger), group, waiting: group === undefined ? groups : groups.slice(1), turn }
+  const { groups = [], turn = 0, proposer } = ledger.retry ?? {}
+  return { ran: workOf(ledger), group, waiting: group === undefined ? groups : groups.slice(1), turn, proposer }
 }
 
 /** What a candidate says of the last execution. */
@@ -55,19 +63,21 @@ export interface RetryPlan extends Retry {
 }
 
 export function planRetries(last: Unsettled = NOTHING, findings: Findings): RetryPlan {
-  const { ran, waiting } = last
+  const { ran, waiting, proposer } = last
   const { timeMs, execTimeoutMs } = findings
   const untilMs = timeMs + Math.max(PATIENCE_MS, 2 * execTimeoutMs)
-  const group = last.group ?? { inputs: ran, count: ran.length, stops: [], untilMs }
+  const group = last.group ?? { inputs: ran, count: ran.length, stops: [], untilMs, credit: creditOf(ran), proposer }
   const hasEffect = findings.status === 'ok' || findings.status === 'state-only'
-  const room = RETRY_LIMITS.groups - waiting.length
+  // Splits leave a place for each family that may still come.
+  const room = RETRY_LIMITS.groups - waiting.length - (CROWDED_FAMILIES - countFamilies([...waiting, group]))
   const repeated = hasEffect || ran.length === 0 ? null : repeat(group, findings, room)
-  const groups = [...waiting, ...(repeated ?? restOf(group, hasEffect, findings))].map((each) =>
-    timeMs < each.untilMs ? each : { ...each, count: each.inputs.length }
-  )
+  const groups = [...waiting, ...(repeated ?? restOf(group, hasEffect, findings))]
+    .map(charge)
+    .map((each) => (isOver(each, timeMs) ? { ...each, count: each.inputs.length } : each))
   // New inputs and groups alternate, so neither can starve the other.
   const ranNew = last.group === undefined && ran.length > 0
-  const takesNew = groups.length === 0 || (!ranNew && groups.length < CROWDED_GROUPS)
+  const isCrowded = countFamilies(groups) >= CROWDED_FAMILIES || groups.length >= RETRY_LIMITS.groups
+  const takesNew = groups.length === 0 || (!ranNew && !isCrowded)
   return { groups, turn: last.turn + Number(ranNew), repeats: repeated !== null, takesNew }
 }
 
@@ -79,23 +89,53 @@ export function chooseLanes(candidate: Proposal[], { groups, turn, takesNew }: R
   if (!takesNew) return []
   if (groups.length === 0) return [candidate]
   const first = turn % candidate.length
-  return [...candidate.slice(first), ...candidate.slice(0, first)].map((proposal) => [proposal])
+  const mayGive = ({ validator }: Proposal): boolean =>
+    countFamilies(groups.filter(({ proposer }) => proposer === validator)) < PROPOSER_FAMILIES
+  return [...candidate.slice(first), ...candidate.slice(0, first)].filter(mayGive).map((proposal) => [proposal])
+}
+
+/** Ledgers have rising times, so the deadline tells families apart. */
+function countFamilies(groups: RetryGroup[]): number {
+  return new Set(groups.map(({ untilMs }) => untilMs)).size
+}
+
+function weightOf(inputs: LedgerInput[]): number {
+  return inputs.reduce((sum, { content }) => sum + content.length + FRAME_BYTES, 0)
+}
+
+function creditOf(inputs: LedgerInput[]): number {
+  return Math.max(CREDIT.bytes, CREDIT.copies * weightOf(inputs))
+}
+
+/** Every ledger that carries a group stores it once more. */
+function charge(group: RetryGroup): RetryGroup {
+  return { ...group, credit: Math.max(0, group.credit - weightOf(group.inputs)) }
+}
+
+/** Such a group runs whole, and is not repeated. */
+function isOver({ untilMs, credit }: RetryGroup, timeMs: number): boolean {
+  return timeMs >= untilMs || credit === 0
+}
+
+/** The parts of a group share its credit by weight, so splitting gains none. */
+function partOf(group: RetryGroup, inputs: LedgerInput[]): RetryGroup {
+  return { ...group, inputs, credit: Math.floor((group.credit * weightOf(inputs)) / weightOf(group.inputs)) }
 }
 
 /** What is left of a group whose first inputs have their outcome. */
-function restOf({ inputs, count, untilMs }: RetryGroup, hasEffect: boolean, findings: Findings): RetryGroup[] {
-  const rest = inputs.slice(count)
+function restOf(group: RetryGroup, hasEffect: boolean, findings: Findings): RetryGroup[] {
+  const rest = group.inputs.slice(group.count)
   if (rest.length === 0) return []
   // After a failure, the input that caused it is gone.
-  const next = hasEffect ? Math.min(2 * count, countFitting(rest, fitsOf(findings))) : rest.length
-  return [{ inputs: rest, count: next, stops: [], untilMs }]
+  const next = hasEffect ? Math.min(2 * group.count, countFitting(rest, fitsOf(findings))) : rest.length
+  return [{ ...group, inputs: rest, count: next, stops: [] }]
 }
 
 /** The groups in which a turn without effect runs again. Null if its inputs get the outcome that it had. */
 function repeat(group: RetryGroup, findings: Findings, room: number): RetryGroup[] | null {
   const { inputs, count, stops } = group
   const isMarked = findings.reports.filter((report) => report !== undefined).length >= findings.needed
-  if (!isMarked || findings.timeMs >= group.untilMs) return null
+  if (!isMarked || isOver(group, findings.timeMs)) return null
   const ran = inputs.slice(0, count)
   const suspect = findSuspect(findings, ran)
   const isFull = countReports(findings, ({ cause }) => cause === 'full') >= findings.needed
@@ -105,7 +145,7 @@ function repeat(group: RetryGroup, findings: Findings, room: number): RetryGroup
   if (!isOfOneUser && suspect !== null && room > 1) {
     const part = (isOwn: boolean, own: Stop[]): RetryGroup => {
       const those = inputs.filter(({ user }) => (user === suspect.user) === isOwn)
-      return { ...group, inputs: those, count: Math.min(count, countFitting(those, fits)), stops: own }
+      return { ...partOf(group, those), count: Math.min(count, countFitting(those, fits)), stops: own }
     }
     // A crash or a limit may be the late effect of another user's request. It counts once the suspect has run alone.
     const stop = suspect.stop?.cause === 'time' ? [suspect.stop] : []
@@ -128,7 +168,8 @@ function repeat(group: RetryGroup, findings: Findings, room: number): RetryGroup
 /** The inputs of the group's first user, with `side` 0, or those of the others. */
 function splitOff(group: RetryGroup, side: 0 | 1): RetryGroup {
   const first = group.inputs[0]?.user
-  return { ...group, inputs: group.inputs.filter(({ user }) => Number(user !== first) === side) }
+  const inputs = group.inputs.filter(({ user }) => Number(user !== first) === side)
+  return partOf(group, inputs)
 }
 
 function isNew({ index }: Stop, stops: Stop[]): boolean {

@@ -96,6 +96,10 @@ export interface RetryGroup {
   stops: Stop[]
   /** From this ledger time on, the group gets one last turn. */
   untilMs: number
+  /** The bytes that later ledgers may store for the group. At 0, it gets one last turn. */
+  credit: number
+  /** The `proposer` of the ledger that took the inputs. */
+  proposer?: PublicKey
 }
 
 export interface Retry {
@@ -103,6 +107,8 @@ export interface Retry {
   groups: RetryGroup[]
   /** Counts the ledgers that took new inputs while groups waited. */
   turn: number
+  /** The validator from whose proposal this ledger has taken its new inputs, if it has any. */
+  proposer?: PublicKey
 }
 
 /** What a header says of its ledger's groups. */

@@ -15,6 +15,7 @@ const ofService = testedBy('unit/receipts/service')
 const RESULTS = 'node/signed-requests/ledger-results.ts'
 const RULES = 'consensus/retries.ts'
 const CLOSE = 'consensus/close-ledger.ts'
+const ROOM = 'consensus/input-room.ts'
 const CLOCK = 'contract/run/marks.ts'
 
 /** Faults in the rules by which a bad request costs only itself. */
@@ -32,11 +33,24 @@ export const RETRY_MUTANTS: UnitMutant[] = [
     'countReports(findings, matches) >= 1'
   ]),
   ofRules(['programs without marks are retried', RULES, '!isMarked || ', '']),
-  ofRules(['a group is never given up', RULES, ' || findings.timeMs >= group.untilMs', '']),
+  ofRules(['a group is never given up', RULES, 'timeMs >= untilMs || ', '']),
+  ofRules(['a group is stored without end', RULES, ' || credit === 0', '']),
+  ofRules([
+    'splitting multiplies the credit',
+    RULES,
+    'Math.floor((group.credit * weightOf(inputs)) / weightOf(group.inputs))',
+    'group.credit'
+  ]),
+  ofRules(['a light group has little credit', RULES, 'Math.max(CREDIT.bytes, ', 'Math.max(0, ']),
+  ofRules(['groups leave no room for new inputs', ROOM, 'Math.max(reserve, usual - used)', 'usual - used']),
+  ofRules(['one flood takes the reserves too', ROOM, 'limit - reserves * reserve', 'limit']),
   ofRules(['a crash counts against whoever runs', RULES, "suspect.stop?.cause === 'time' ?", 'suspect.stop ?']),
   ofRules(['one input may hang for ever', RULES, 'stops.length + 1 >= RETRY_LIMITS.stops', 'false']),
   ofRules(['a void turn is not halved', RULES, 'if (count > 1) return', 'if (count > 1 && isFull) return']),
-  ofRules(['new inputs wait for all groups', RULES, ' || (!ranNew && groups.length < CROWDED_GROUPS)', '']),
+  ofRules(['new inputs wait for all groups', RULES, ' || (!ranNew && !isCrowded)', '']),
+  ofRules(['the groups of one flood crowd new inputs out', RULES, 'countFamilies(groups) >=', 'groups.length >=']),
+  ofRules(['splits take every place', RULES, ' - (CROWDED_FAMILIES - countFamilies([...waiting, group]))', '']),
+  ofRules(['one validator fills every place', RULES, '.filter(mayGive)', '']),
   ofRules([
     'proposals are mixed while groups wait',
     RULES,
@@ -73,6 +87,7 @@ export const RETRY_MUTANTS: UnitMutant[] = [
     ''
   ]),
   ofService(['a waiting batch counts as failed', RESULTS, "(status === 'repeated' ? workOf(ledger) : [])", '[]']),
+  ofService(['a batch waits for ever after a recovery', RESULTS, 'ledger.config?.recoveredAt === seq', 'false']),
   ofService(['following a retry is free', RESULTS, 'onPassed(loadedBytes)', '']),
   ofShares([
     'a new key has a clean record',

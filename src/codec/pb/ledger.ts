@@ -129,23 +129,29 @@ export interface RetryGroup {
   count: number
   stops: Stop[]
   untilMs: number
+  credit: number
+  proposer: Uint8Array
 }
 
-export const RetryGroup = new MessageType<RetryGroup>(() => ({ size: 0, count: 0, stops: [], untilMs: 0 }), [
+export const RetryGroup = new MessageType<RetryGroup>(() => ({ size: 0, count: 0, stops: [], untilMs: 0, credit: 0, proposer: NO_BYTES }), [
   [1, 'size', 'uint32'],
   [2, 'count', 'uint32'],
   [3, 'stops', Stop, 'repeated'],
-  [4, 'untilMs', 'uint64']
+  [4, 'untilMs', 'uint64'],
+  [5, 'credit', 'uint64'],
+  [6, 'proposer', 'bytes']
 ])
 
 export interface Retry {
   groups: RetryGroup[]
   turn: number
+  proposer: Uint8Array
 }
 
-export const Retry = new MessageType<Retry>(() => ({ groups: [], turn: 0 }), [
+export const Retry = new MessageType<Retry>(() => ({ groups: [], turn: 0, proposer: NO_BYTES }), [
   [1, 'groups', RetryGroup, 'repeated'],
-  [2, 'turn', 'uint64']
+  [2, 'turn', 'uint64'],
+  [3, 'proposer', 'bytes']
 ])
 
 export interface TakenRecord {

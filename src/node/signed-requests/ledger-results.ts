@@ -124,7 +124,7 @@ export class LedgerResults {
       this.listen(seq + 1, id, listener, onPassed)
       return
     }
-    // What became of other inputs says nothing about a batch that a recovery or damage has taken out of its group.
+    // What became of other inputs says nothing about a batch that damage has taken out of its group.
     listener(ran?.has(id) === false ? answersMissing(seq) : result, loadedBytes)
   }
 
@@ -199,6 +199,12 @@ function bytesOf(entries: readonly { content: Uint8Array }[]): number {
 
 function settledOf(settlement: Settlement, answers: RecordedAnswers | null): Settled {
   const { ledger, status } = settlement
+  const { seq } = ledger.header
+  // A recovery takes no batch and carries none, so whoever has followed a batch here has reached its end.
+  if (ledger.config?.recoveredAt === seq) {
+    const reason = `the request waited for a retry, which the recovery in ledger ${seq} has ended`
+    return { result: { status: 'not_executed', code: 'failed', reason, seq }, carried: NONE }
+  }
   const idsOf = (inputs: LedgerInput[]) => new Set(inputs.filter(isBatch).map(loggedIdOf))
   const carried = idsOf([...waitingIn(ledger), ...(status === 'repeated' ? workOf(ledger) : [])])
   const result = resultOf(settlement, answers)

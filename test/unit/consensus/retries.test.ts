@@ -238,6 +238,64 @@ describe('one lying validator', () => {
     // The flood itself is given up after a minute.
     expect(network.nowMs).toBeLessThan(150_000)
   })
+
+  it.each([
+    ['one flood that splits into many groups', 1],
+    ['one flood after another', 10]
+  ])('does not shut the others out with %s', (_, floods) => {
+    const network = new Network()
+    for (const flood of range(floods)) {
+      for (const user of range(30))
+        for (const part of range(12))
+          network.send(3, `bad ${flood} ${user}`, `${part < 6 ? 'crash' : 'random'} ${flood} ${user} ${part}`)
+      for (const _ of range(2)) network.close()
+    }
+    for (const index of range(40)) {
+      network.send(index % 3, `user ${index}`, `fine ${index}`)
+      for (const _ of range(5)) network.close()
+      expect(network.outcomes()[`fine ${index}`]).toBe('done')
+    }
+  })
+
+  it.each([
+    ['bytes', 300, 10_000],
+    ['users', 4500, 20]
+  ])("does not shut the others out by filling a ledger's %s", (_, count, size) => {
+    const network = new Network()
+    for (const index of range(count)) network.send(3, `bad ${index}`, `hang ${index} `.padEnd(size, '.'))
+    for (const _ of range(4)) network.close()
+    for (const index of range(20)) network.send(index % 3, `user ${index}`, `fine ${index} `.padEnd(12_000, '.'))
+    for (const _ of range(12)) network.close()
+    expect([...network.told.keys()].filter((request) => request.startsWith('fine'))).toHaveLength(20)
+    expectCrowdServed(network, 8 * BUDGET_MS)
+    for (const ledger of network.ledgers) expect(() => encodeLedgerBody(ledger)).not.toThrow()
+  })
+})
+
+describe('ledgers carry a bounded number of bytes', () => {
+  const MIB = 1024 * 1024
+  const carriedBy = ({ ledgers }: Network): number =>
+    ledgers.flatMap(({ retry }) => carriedIn(retry)).reduce((sum, { content }) => sum + content.length, 0)
+
+  it.each([
+    ['150 users who crash the program', 150, 1],
+    ['users who each get a group, and crash it again and again', 8, 8]
+  ])('for %s', (_, users, requests) => {
+    const network = new Network()
+    network.config.ledgerInputBytes = 8 * MIB
+    const size = Math.floor((8 * MIB) / (users * requests)) - 1
+    for (const user of range(users))
+      network.send(0, `bad ${user}`, ...range(requests).map((index) => `crash ${user} ${index} `.padEnd(size, '.')))
+    network.settle()
+    expect(carriedBy(network)).toBeLessThan((32 + 8) * 8 * MIB)
+  })
+
+  it('which a light request behind 150 crashes does not reach', () => {
+    const network = withCrowd()
+    for (const index of range(150)) network.send(0, `bad ${index}`, `crash ${index}`)
+    network.settle()
+    expectCrowdServed(network)
+  })
 })
 
 describe('in random histories with a liar', () => {
@@ -276,6 +334,7 @@ describe('in random histories with a liar', () => {
       for (const ledger of network.ledgers) {
         const header = decodeLedgerHeader(encodeLedgerHeader(ledger.header))
         const read = { header, hash: ledger.hash, config: null, ...decodeLedgerBody(encodeLedgerBody(ledger)) }
+        expect(read.retry).toEqual(ledger.retry)
         expect(findBodyProblem(read) ?? (await audit.findProblem(read, network.config))).toBeNull()
       }
     }
@@ -316,7 +375,10 @@ describe('stored ledgers', () => {
 
   it('fail the audit if they run an input again that has taken effect', async () => {
     expect(await audit(taking, repeating, last)).toBeNull()
-    const retry = { turn: 0, groups: [{ inputs: carriedIn(repeating.retry), count: 1, stops: [], untilMs: 0 }] }
+    const retry = {
+      turn: 0,
+      groups: [{ inputs: carriedIn(repeating.retry), count: 1, stops: [], untilMs: 0, credit: 0 }]
+    }
     const again = (repeats: boolean): Ledger => ({
       ...last,
       retry,

@@ -11,7 +11,7 @@ import { createSignedRequests, type SignedRequestsParts } from '../../../src/nod
 import { RESULT_LIMITS } from '../../../src/node/signed-requests/ledger-results.js'
 import { WAITER_LIMITS } from '../../../src/node/signed-requests/request-service.js'
 import type { Answered, Outcome, Submission } from '../../../src/users/requests/types.js'
-import { log, USERS } from '../ledger/chain.js'
+import { log, SIGNERS, USERS } from '../ledger/chain.js'
 import { type Closing, PaperNetwork, type Ran, utf8 } from './rig.js'
 
 const [ALICE] = USERS as [string]
@@ -244,7 +244,10 @@ describe('a batch that waits for a retry', () => {
       node.stored.set(index + 2, {
         ...ledger,
         header: { ...ledger.header, retry: { hash: '', repeats: index === 0, runs: true } },
-        retry: { turn: 0, groups: groups.map((input) => ({ inputs: [input], count: 1, stops: [], untilMs: 0 })) }
+        retry: {
+          turn: 0,
+          groups: groups.map((input) => ({ inputs: [input], count: 1, stops: [], untilMs: 0, credit: 0 }))
+        }
       })
     }
     node.backlog.next = 4
@@ -262,6 +265,17 @@ describe('a batch that waits for a retry', () => {
     fail()
     expect(await isOpen(outcome)).toBe(false)
     expect(await outcome).toMatchObject({ status: 'not_executed', code: 'failed', seq: 3 })
+  })
+
+  it('is called failed once a recovery has ended its group', async () => {
+    retry(1)
+    for (const seq of [2, 3]) node.ownOutputs.set(seq, [])
+    node.network.tip = node.stored.get(2) as Ledger
+    node.stored.set(3, node.network.recover(SIGNERS.slice(0, 2)))
+    node.close()
+    node.backlog.next = 5
+    const reason = expect.stringContaining('recovery')
+    expect(await node.submit(batch)).toMatchObject({ status: 'not_executed', code: 'failed', seq: 3, reason })
   })
 
   it('costs its origin the reading of all ledgers that carried it', async () => {

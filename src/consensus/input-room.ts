@@ -1,0 +1,38 @@
+/** How much a ledger may take beside the inputs that it carries. protocols/retries.md has the argument. */
+import { LIMITS } from '../codec/limits.js'
+import type { ConsensusConfig, LedgerInput } from '../model/index.js'
+import { WIRE, wireOf } from '../model/wire.js'
+import { CROWDED_FAMILIES } from './retries.js'
+
+export interface InputRoom {
+  bytes: number
+  /** Each request of a batch counts as an input. */
+  inputs: number
+  users: number
+}
+
+/** New inputs find this much room, whatever the groups hold. The largest batch fits. */
+const RESERVE = { inputs: 1024, users: 64, shareOfBytes: 1 / 8 }
+
+export function roomBeside(carried: LedgerInput[], config: ConsensusConfig): InputRoom {
+  const { ledgerInputBytes } = config
+  const reserves = mayCarry(config) ? CROWDED_FAMILIES - 1 : 0
+  const reservedBytes = Math.ceil(ledgerInputBytes * RESERVE.shareOfBytes)
+  const leftOf = (used: number, usual: number, reserve: number, limit: number): number =>
+    Math.min(limit - used, Math.max(reserve, usual - used))
+  const leftBelow = (used: number, reserve: number, limit: number): number =>
+    leftOf(used, limit - reserves * reserve, reserve, limit)
+  const bytes = carried.reduce((sum, { content }) => sum + content.length, 0)
+  const inputs = carried.reduce((sum, { batch }) => sum + (batch?.requests ?? 1), 0)
+  const users = new Set(carried.map(({ user }) => user)).size
+  return {
+    // One input may be as large as the config's limit, so the reserves for bytes lie above that limit.
+    bytes: leftOf(bytes, ledgerInputBytes, reservedBytes, LIMITS.inputBytesPerLedger),
+    inputs: leftBelow(inputs, RESERVE.inputs, LIMITS.inputsPerLedger),
+    users: leftBelow(users, RESERVE.users, LIMITS.usersPerLedger)
+  }
+}
+
+function mayCarry(config: ConsensusConfig): boolean {
+  return wireOf(config) >= WIRE.retries && config.interface !== 'hotpocket'
+}
