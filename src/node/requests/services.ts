@@ -73,9 +73,10 @@ async function* serveProposals(
     .map((hash) => readRequest(() => bytesToHex(hash, HASH_BYTES, 'proposal hash')))
   for (const hash of new Set(names)) {
     const whole = pool.whole(hash)
+    if (whole === undefined) continue
     // A liar's hint can make an older release ask for a proposal that it cannot read. It would blame this node for it.
-    if (whole !== undefined && wireNeededFor(pool, hash) <= (askerWire() ?? WIRE.newest))
-      yield encodeProposalMessage(whole)
+    const needed = wireNeededFor(pool, hash)
+    if (needed <= WIRE.oldest || needed <= (askerWire() ?? WIRE.newest)) yield encodeProposalMessage(whole)
   }
 }
 
