@@ -1,4 +1,4 @@
-import { randomUUID } from 'node:crypto'
+import { randomBytes, randomUUID } from 'node:crypto'
 import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { restoreBackup } from '../backup/index.js'
@@ -7,6 +7,7 @@ import { contractPaths, type NodeConfig } from '../config/index.js'
 import { ORIGINAL_PROGRAM } from '../consensus/wishes.js'
 import { ContractError } from '../contract/index.js'
 import type { ConsensusConfig, Hash } from '../model/index.js'
+import { WIRE, wireOf } from '../model/wire.js'
 import type { FoundProgram } from '../node/deploy/store.js'
 import { AuditError } from './errors.js'
 import { DirectoryCopy } from './replay/copy.js'
@@ -55,11 +56,12 @@ export async function tryProgram(
     const scratch = await copy.nodeWith(program, node.contractId)
     const onTrial = { ...agreed, fallback: agreed.program ?? ORIGINAL_PROGRAM }
     const ledger = { seq: tip.seq + 1, lcl: tip.hash, timeMs: Date.now(), unl: agreed.unl, users: [], config: onTrial }
+    const secret = wireOf(agreed) >= WIRE.secrets ? randomBytes(32).toString('hex') : undefined
     const facts = { stateRoot, durationMs: 0, reason: null, lines: [], unconfined: scratch.runner.sandbox.reason }
     const runs: ScratchRun[] = []
     while (runs.length < 2) {
       await scratch.state.rollback()
-      const run = await scratch.execute({ ...ledger, continues: false }, signal).catch((error: unknown) => {
+      const run = await scratch.execute({ ...ledger, secret, continues: false }, signal).catch((error: unknown) => {
         if (error instanceof ContractError) return error
         throw error
       })

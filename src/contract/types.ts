@@ -84,6 +84,8 @@ export interface Execution {
   following?: ExecutionUser[]
   seq: number
   lcl: Hash
+  /** The ledger's secret, from wire version 7 on. It must reach no user and no log. */
+  secret?: Hash | undefined
   /** The ledger's time, ms since the epoch. */
   timeMs: number
   unl: PublicKey[]

@@ -23,6 +23,7 @@ export const WIRE = {
   retries: 7,
   wishLists: 7,
   trials: 7,
+  secrets: 7,
   unforeseenOrder: 7,
   soleBatches: 7
 } as const

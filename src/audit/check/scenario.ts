@@ -29,6 +29,7 @@ export function planScenario(inputs: readonly Uint8Array[]): Step[] {
     ...step,
     seq: index + 1,
     lcl: blake3Hex(Buffer.from(`ledger ${index + 1}`)),
+    secret: blake3Hex(Buffer.from(`secret ${index + 1}`)),
     timeMs: startMs + index * LEDGER_MS
   }))
 }

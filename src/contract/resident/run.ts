@@ -30,7 +30,9 @@ export class ResidentInterface {
     const process = await this.#obtain(context)
     const isRead = options.readOnly !== undefined
     const onParty = isRead ? null : (message: Uint8Array) => partyLine.onMessage(message, message.length)
-    const jobs = [execution, ...(execution.following ?? []).map((user) => ({ ...execution, users: [user] }))]
+    const isAdapter = (execution.program ?? options).settings?.some((setting) => setting.startsWith('adapter='))
+    const first = isAdapter ? execution : { ...execution, secret: undefined }
+    const jobs = [first, ...(execution.following ?? []).map((user) => ({ ...execution, users: [user] }))]
     const readers = jobs.map((job) => new AnswerReader(job, spec.limits, onParty))
     const last = readers.at(-1) as AnswerReader
     let written: WrittenFile[] = []

@@ -1,4 +1,5 @@
 import { configHashOf, EMPTY_OUTPUTS_ROOT, hasWork, outputsRootOf } from '../../codec/index.js'
+import { ledgerSecretOf } from '../../codec/ledger-secret.js'
 import { isOnTrial } from '../../consensus/trial.js'
 import type { Execution, ExecutionOutcome } from '../../contract/index.js'
 import type {
@@ -10,6 +11,7 @@ import type {
   LedgerHeader,
   UserOutput
 } from '../../model/index.js'
+import { WIRE, wireOf } from '../../model/wire.js'
 import { orderOf, recordAnswers, stoppedIn, usersOf } from './ledger-requests.js'
 
 /** A ledger's outcome on this node. The next ledger says whether the network agrees. */
@@ -112,5 +114,7 @@ export function describeResult({ status, stateRoot, outputsRoot }: AgreedResult)
 export function executionOf(ledger: Ledger, config: ConsensusConfig): Execution {
   const { seq, timeMs } = ledger.header
   const [stopped, order] = [stoppedIn(ledger), orderOf(ledger, config)]
-  return { seq, lcl: ledger.hash, timeMs, unl: config.unl, users: usersOf(ledger, config), config, stopped, order }
+  const secret = wireOf(config) >= WIRE.secrets ? ledgerSecretOf(ledger.header) : undefined
+  const users = usersOf(ledger, config)
+  return { seq, lcl: ledger.hash, secret, timeMs, unl: config.unl, users, config, stopped, order }
 }

@@ -3,6 +3,7 @@ import { fs, loadBuiltin } from './builtins.js'
 import { Transaction } from './database.js'
 import { encodeEvent } from './events.js'
 import { encode, type Message, splitMessages } from './framing.js'
+import { ledgerSecrets } from './ledger-secrets.js'
 import { type BudgetFacts, marks } from './marks.js'
 import { Outputs, SHARE } from './outputs.js'
 import { type Line, Party } from './party.js'
@@ -19,6 +20,8 @@ export interface Facts extends BudgetFacts {
   unl: string[]
   pubkey: string
   readonly?: boolean
+  /** Only an adapter gets it. */
+  secret?: string
   /** The agreed order of the users with input, as their places among the sorted keys. */
   order?: number[]
   /** The node takes the frame `write`. */
@@ -107,6 +110,7 @@ export class Execution {
     }
     // `{ ...ledger }` and `console.log(ledger)` must not create a database.
     Object.defineProperty(this.#ledger, 'db', { enumerable: false })
+    if (facts.secret !== undefined) ledgerSecrets.set(this.#ledger, facts.secret)
   }
 
   get sqliteVersion(): string | undefined {
