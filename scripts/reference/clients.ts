@@ -12,7 +12,15 @@ const GROUPS = {
     'OutcomeOptions'
   ],
   Errors: ['HotPocketClientError', 'ClientErrorCode'],
-  Keys: ['loadOrCreateKeyFile', 'loadOrCreateStoredKey', 'KeyPair'],
+  Keys: [
+    'loadOrCreateKeyFile',
+    'loadOrCreateStoredKey',
+    'storeKey',
+    'formerStoredKeys',
+    'toRecoveryPhrase',
+    'fromRecoveryPhrase',
+    'KeyPair'
+  ],
   Events: ['Subscription', 'ContractEvent', 'SubscribeOptions', 'Gap'],
   Receipts: ['WithReceipt', 'verifyReceipt', 'VerifyOptions', 'Proven', 'ReceiptError', 'ReceiptErrorCode', 'Receipt'],
   'Several nodes': ['QuorumClient', 'QuorumOptions'],
@@ -36,7 +44,7 @@ export function describeClient(): string {
 import { HotPocketClient } from 'hp-p2p/client'
 \`\`\`
 
-\`loadOrCreateKeyFile\`, \`nodeKeyTools\` and \`wsOpener\` exist only in Node.js, and \`loadOrCreateStoredKey\` only in browsers. A property with \`?\` is optional.
+\`loadOrCreateKeyFile\`, \`nodeKeyTools\` and \`wsOpener\` exist only in Node.js. The functions for stored keys can be imported anywhere, but work only in browsers. A property with \`?\` is optional.
 
 ${describeExports(['client/index.d.ts', 'client/node.d.ts'], GROUPS, ['Receipt', 'WebSocketLike'])}`
 }

@@ -17,7 +17,8 @@ export {
   type VerifyOptions,
   verifyReceipt
 } from './receipts/verify.js'
+export { fromRecoveryPhrase, toRecoveryPhrase } from './recovery-phrase.js'
 export type { OutcomeOptions, RawAnswer, RequestOptions, WithReceipt } from './signed/request.js'
-export { loadOrCreateStoredKey } from './stored-key.js'
+export { formerStoredKeys, loadOrCreateStoredKey, storeKey } from './stored-key.js'
 export type { CallOptions } from './waiting.js'
 export type { OpenWebSocket, WebSocketLike } from './web-socket.js'

@@ -21,7 +21,10 @@ export interface KeyTools {
 /** Throws when the environment has no WebCrypto: browsers offer it to pages of https:// and localhost alone. */
 function requireWebCrypto(): void {
   if (globalThis.crypto?.subtle === undefined) {
-    const message = 'WebCrypto is not available: serve the page over https:// or from localhost'
+    const message =
+      'This page cannot sign, because browsers withhold WebCrypto from pages on plain http://. Open it over ' +
+      'https://, with wss:// addresses for the nodes. To develop, open it at http://localhost or http://127.0.0.1, ' +
+      'and forward the port from another machine, as with `ssh -L 8080:127.0.0.1:8080 HOST`.'
     throw new HotPocketClientError('unsupported', message)
   }
 }

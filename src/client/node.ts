@@ -19,6 +19,7 @@ export { loadOrCreateKeyFile } from './key-file.js'
 export { type KeyPair, type KeyTools, webKeyTools } from './keys.js'
 export type { Notice } from './messages.js'
 export type { QuorumOptions } from './quorum-client.js'
+export type { ReadOptions } from './reading.js'
 export {
   type Proven,
   ReceiptError,
@@ -26,7 +27,10 @@ export {
   type VerifyOptions,
   verifyReceipt
 } from './receipts/verify.js'
-export type { RawAnswer, RequestOptions, WithReceipt } from './signed/request.js'
+export { fromRecoveryPhrase, toRecoveryPhrase } from './recovery-phrase.js'
+export type { OutcomeOptions, RawAnswer, RequestOptions, WithReceipt } from './signed/request.js'
+// Frameworks that render on the server load a page's imports under Node.js too.
+export { formerStoredKeys, loadOrCreateStoredKey, storeKey } from './stored-key.js'
 export type { CallOptions } from './waiting.js'
 export type { OpenWebSocket, WebSocketLike } from './web-socket.js'
 

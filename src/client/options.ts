@@ -85,11 +85,20 @@ export function withDefaults(options: ClientOptions): Settings {
   return { ...settings, network, sign: true }
 }
 
+/** Safari 16 lacks `URL.canParse`. */
+function isUrl(text: string): boolean {
+  try {
+    return new URL(text).host !== ''
+  } catch {
+    return false
+  }
+}
+
 export function checkUrls(urls: string | string[]): string[] {
   const list = typeof urls === 'string' ? [urls] : [...urls]
   if (list.length === 0) throw new HotPocketClientError('connect_failed', 'no URL to connect to')
   for (const url of list) {
-    if (!/^wss?:\/\/./.test(url) || !URL.canParse(url)) {
+    if (!/^wss?:\/\/./.test(url) || !isUrl(url)) {
       throw new HotPocketClientError('connect_failed', `"${url}" is not a ws:// or wss:// URL`, { url })
     }
   }
