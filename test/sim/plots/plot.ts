@@ -95,6 +95,12 @@ export class Plots {
     return this.#random.chance(0.4) ? this.vary(varied) : varied
   }
 
+  /** Plays the prelude of one plot, and goes on as the other ends. So steps that were found apart come together. */
+  chain(first: Plot, second: Plot): Plot {
+    const prelude = [...first.prelude.slice(0, this.#shape.phases - 1), ...second.prelude.slice(-1)]
+    return { ...first, omits: second.omits, prelude, main: second.main }
+  }
+
   #varyOnce(plot: Plot): Plot {
     const random = this.#random
     const { prelude, main } = plot

@@ -21,7 +21,7 @@ interface Entry extends Played {
 
 const PRELUDES: Record<Aim, PreludeShape> = {
   stop: { lengths: [], phases: 0 },
-  outage: { lengths: [4, 4, 12, 12, 36, 100], phases: 2 },
+  outage: { lengths: [4, 4, 12, 12, 36, 100], phases: 3 },
   veto: { lengths: [], phases: 0 }
 }
 
@@ -55,11 +55,16 @@ export async function searchPlot(search: PlotSearch, onNews?: (news: Played, gam
     return entries.reduce((a, b) => (promise(b) > promise(a) ? b : a))
   }
 
+  const offspring = ({ plot }: Entry): Plot =>
+    plot.prelude.length > 0 && random.chance(0.3)
+      ? plots.chain(plot, random.pick([...archive.values()]).plot)
+      : plots.vary(plot)
+
   let best: Played | undefined
   let games = 0
   while (games < search.games && (best === undefined || best.outcome.end === 'lost')) {
     const parent = games++ < DRAWN || random.chance(0.05) ? null : choose()
-    const plot = parent === null ? plots.draw() : plots.vary(parent.plot)
+    const plot = parent === null ? plots.draw() : offspring(parent)
     const outcome = await play(search, plot)
     if (parent !== null) parent.tries += 1 + outcome.attempts / 10
     const counts = Object.entries({ ...outcome.traits, lasted: outcome.lasted })
