@@ -5,6 +5,7 @@ import { isFile, listIfThere, removeAll } from '../base/files.js'
 import { shellWord } from '../base/shell-word.js'
 import { errorCodeOf, messageOf } from '../base/thrown.js'
 import { createKeyPair, type KeyPair } from '../crypto/index.js'
+import { NEW_MESSAGE_BYTES } from '../users/limits.js'
 import { crossCheck } from './cross-checks.js'
 import { ConfigProblems, configError } from './errors.js'
 import { CONFIG_KEYS } from './keys.js'
@@ -55,6 +56,7 @@ function newConfig(options: CreateOptions, keys: KeyPair): Record<string, unknow
     peers: [],
     unl: options.unl ?? [keys.publicKey],
     ...shown,
+    pubmaxsize: Math.min(NEW_MESSAGE_BYTES, Number(options.extra?.ledgerbytes) || NEW_MESSAGE_BYTES),
     tcpport: options.tcpport ?? 0,
     ...(options.peerport === undefined ? {} : { peerport: options.peerport }),
     ...(options.pubport === undefined ? {} : { pubport: options.pubport }),

@@ -86,7 +86,7 @@ const prototypeKeys = {
     max: 64 * MIB,
     fallback: DEFAULT_USER_LIMITS.messageBytes,
     unit: 'a number of bytes',
-    doc: 'The largest message or HTTP body that a user may send, in bytes.'
+    doc: 'The largest message or HTTP body that a user may send, in bytes. A new hp.cfg sets 6 MiB.'
   }),
   pubmaxcpm: integerKey({
     min: 0,

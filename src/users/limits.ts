@@ -44,6 +44,9 @@ export const DEFAULT_USER_LIMITS: Readonly<UserLimits> = {
   closeMs: 2_000
 }
 
+/** `pubmaxsize` of a new hp.cfg. A photo fits, and leaves room for others in a ledger of the default size. */
+export const NEW_MESSAGE_BYTES = 6 * 1024 * 1024
+
 /** The longest timer of Node and the largest message of a WebSocket. */
 const INT32_MAX = 2 ** 31 - 1
 

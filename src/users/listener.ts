@@ -6,6 +6,7 @@ import { AcceptQueue } from '../base/rates/accept-queue.js'
 import { addressGroupOf } from '../base/rates/address.js'
 import { TrustedProxies } from '../base/rates/proxies.js'
 import { type Arrival, ConnectionRates } from './connection-rates.js'
+import type { Caller } from './http/exchange.js'
 import type { HttpFront } from './http/front.js'
 import type { Origins } from './http/origins.js'
 import { fragmentsMax, type UserLimits } from './limits.js'
@@ -105,7 +106,7 @@ export class Listener {
           request:
             port === http?.port
               ? (request, response) =>
-                  http.front.take(request, response, this.#groupOf(request), this.#toTell.has(nameOf(request.socket)))
+                  http.front.take(request, response, this.#callerOf(request), this.#toTell.has(nameOf(request.socket)))
               : undefined
         })
       }
@@ -178,6 +179,14 @@ export class Listener {
     const address = request.socket.remoteAddress ?? ''
     const client = this.#proxies?.findClient(address, String(request.headers['x-forwarded-for'] ?? ''))
     return addressGroupOf(client ?? address)
+  }
+
+  #callerOf(request: IncomingMessage): Caller {
+    const { socket, headers } = request
+    const told = this.#proxies?.has(socket.remoteAddress ?? '') ? headers['x-forwarded-proto'] : undefined
+    // In a chain of proxies, the first one has met the caller.
+    const isOverTls = told === undefined ? 'encrypted' in socket : /^https\s*(,|$)/i.test(String(told))
+    return { address: this.#groupOf(request), isOverTls }
   }
 
   #upgrade(port: Port, request: IncomingMessage, socket: Socket, head: Buffer): void {

@@ -41,7 +41,8 @@ export class ListenError extends Error {
   }
 }
 
-const HEADER_BYTES = 8_192
+/** Browsers send all cookies of a host, to each of its ports and with WebSockets too. */
+const HEADER_BYTES = 32 * 1024
 /** Every TLS connection begins with this record type, and no HTTP request does. */
 const TLS_HANDSHAKE = 0x16
 

@@ -1,14 +1,14 @@
 import type { Logger } from 'pino'
 import type { PeerRates } from '../base/rates/peer-rates.js'
 import type { PublicKey } from '../model/index.js'
-import { DEFAULT_USER_LIMITS, type UserLimits } from './limits.js'
+import { DEFAULT_USER_LIMITS, NEW_MESSAGE_BYTES, type UserLimits } from './limits.js'
 import { createUserRates } from './user-rates.js'
 
-const { messagesPerMinute, messageBytes } = DEFAULT_USER_LIMITS
+const { messagesPerMinute } = DEFAULT_USER_LIMITS
 
 const EFFECTS = {
   pubmaxcpm: `A user sent more than ${messagesPerMinute} messages a minute. A node with the default pubmaxcpm would slow that user down.`,
-  pubmaxsize: `A user sent a message of more than ${messageBytes} bytes. A node with the default pubmaxsize would close the connection.`
+  pubmaxsize: `A user sent a message of more than ${NEW_MESSAGE_BYTES} bytes. A node with the default pubmaxsize would close the connection.`
 }
 
 /**
@@ -32,7 +32,7 @@ export class RaisedLimits {
 
   /** Such a message arrives only where the limit is raised. */
   noteMessage(bytes: number): void {
-    if (bytes > messageBytes) this.#tell('pubmaxsize')
+    if (bytes > NEW_MESSAGE_BYTES) this.#tell('pubmaxsize')
   }
 
   #tell(raised: keyof typeof EFFECTS): void {

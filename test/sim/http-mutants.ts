@@ -29,7 +29,8 @@ export const HTTP_MUTANTS: UnitMutant[] = [
     ['invited one-time users are refused', CALLS, ' && !this.#node.invitesOneTimeUsers()', ''],
     ['an unknown fate looks like a refusal', 'users/http/api/outcomes.ts', 'HttpError(504', 'HttpError(503'],
     ['a browser may run an answer', 'users/http/router.ts', '...INERT_HEADERS, ...CORS', '...CORS'],
-    ['a foreign page posts to a local node', ORIGINS, 'isForeign || ', ''],
+    ['a foreign page posts to a local node', ORIGINS, '!isForeign && ', ''],
+    ['any page that hides its origin posts', ORIGINS, " && site === 'same-origin'", ''],
     ['a foreign name reaches a local node', ORIGINS, '!LOCAL_HOST.test(host)', 'false']
   ]),
   ...caughtBy('limits', [

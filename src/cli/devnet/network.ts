@@ -35,7 +35,6 @@ import {
 } from './ports.js'
 
 const PORT = v.pipe(v.number(), v.integer(), v.minValue(1), v.maxValue(65_535))
-const MIB = 1024 * 1024
 
 const RECORD = v.strictObject({
   nodes: v.pipe(v.number(), v.integer(), v.minValue(1), v.maxValue(NODES_MAX)),
@@ -132,7 +131,6 @@ async function createNodes(
         roundtime: 1000,
         minroundtime: 0,
         wireversion: WIRE.newest,
-        pubmaxsize: 4 * MIB,
         pubmaxcpm: 0,
         pubmaxaddrconns: 10_000,
         reads: 'on',

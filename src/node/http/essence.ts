@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto'
 import type { HttpRequest } from '../../sdk/adapters/http/message.js'
 
 /** These say how a request came, and change when the caller turns to another node. */
-const OF_THE_WAY = /^(host|origin|referer|user-agent)$/
+const OF_THE_WAY = /^(host|origin|referer|user-agent|x-forwarded-proto)$/
 const BOUNDARY = /^(multipart\/.*?;\s*)boundary=(?:"([^"]+)"|([^\s;]+))/i
 
 /** A hash of the request without its way, the order of its headers, and the boundary that each attempt chooses for a form. */

@@ -4,13 +4,13 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { CodecError } from '../../codec/error.js'
 import { decodeRequestBatch } from '../../codec/request-batch.js'
 import type { RequestAnswer } from '../../model/index.js'
-import { isFromCallers } from '../../sdk/adapters/http/headers.js'
+import { isFromCallers, OVER_TLS } from '../../sdk/adapters/http/headers.js'
 import {
   encodeRequest,
   HttpMessageError,
   type HttpRequest,
   type HttpResponse,
-  METHODS,
+  isSafe,
   pairUp,
   parseRequest,
   parseResponse,
@@ -36,6 +36,13 @@ import { essenceOf } from './essence.js'
 const READS_FOR_A_START = 8
 const START_PAUSE_MS = 100
 const NOTHING = Buffer.alloc(0)
+/** HTTP gives the body of these reads no meaning, so it is left out. The others carry their question in it. */
+const WITHOUT_BODY = ['GET', 'HEAD', 'OPTIONS', 'TRACE']
+/** A program keeps the adapter with which it was deployed. That of release 0.3 refuses other methods and larger heads. */
+const OLD_ADAPTER = {
+  methods: ['GET', 'HEAD', 'POST', 'PUT', 'PATCH', 'DELETE', 'OPTIONS'],
+  refusal: 'the message is no HTTP request'
+}
 const OWN_KEY_REMEDY =
   'the node does not know the format of your Idempotency-Key, so repeat the request only if the application itself honours that key'
 
@@ -54,13 +61,8 @@ const asBuffer = ({ buffer, byteOffset, length }: Uint8Array): Buffer => Buffer.
 export function createAdapterFallback(node: ApiNode, calls: Calls, isInForce: () => Promise<boolean>): HttpFallback {
   return async (exchange) => {
     if (!(await isInForce())) return false
-    if (!METHODS.includes(exchange.method)) {
-      const headers = { Allow: METHODS.join(', ') }
-      throw new HttpError(405, 'wrong_method', `the adapter takes only ${headers.Allow}`, { headers })
-    }
     const credentials = parseCredentials((name) => exchange.header(name))
-    // A browser asks with OPTIONS before a request of another origin, which needs no ledger.
-    if (['GET', 'HEAD', 'OPTIONS'].includes(exchange.method)) await read(node, calls, exchange, credentials)
+    if (isSafe(exchange.method)) await read(node, calls, exchange, credentials)
     else if (credentials === null) await send(exchange, await request(calls, exchange))
     else await send(exchange, await requestSigned(calls, exchange, credentials))
     return true
@@ -80,23 +82,30 @@ function readMessage(bytes: Uint8Array): HttpRequest {
 }
 
 /** What the adapter would drop stays out of the ledger, such as the caller's address that a proxy has added. */
-function toMessage(exchange: Exchange, method: string, body: Buffer, without = ''): Buffer {
+function toRequest(exchange: Exchange, method: string, body: Buffer, without = ''): HttpRequest {
   const headers = pairUp(exchange.request.rawHeaders).filter(([name]) => isFromCallers(name) && name !== without)
-  const message = encodeRequest({ method, target: targetOf(exchange), headers, body })
+  return { method, target: targetOf(exchange), headers, body }
+}
+
+function toMessage(request: HttpRequest, isOverTls: boolean): Buffer {
+  const message = encodeRequest(isOverTls ? { ...request, headers: [...request.headers, OVER_TLS] } : request)
   readMessage(message)
   return message
 }
 
 async function read(node: ApiNode, calls: Calls, exchange: Exchange, credentials: Credentials | null): Promise<void> {
   const method = exchange.method === 'HEAD' ? 'GET' : exchange.method
+  const body = WITHOUT_BODY.includes(method) ? NOTHING : await exchange.body()
   if (credentials !== null) {
     const line = `${method} ${targetOf(exchange)}`
     const expiryMs = parseReadExpiry(exchange.header('hp-expiry'), node.now())
-    checkSignature(credentials, encodeSignedRead(node.networkId, expiryMs, Buffer.from(line)), `the read "${line}"`)
+    const signed = body.length === 0 ? Buffer.from(line) : Buffer.concat([Buffer.from(`${line}\n`), body])
+    const what = `the read "${line}"${body.length === 0 ? '' : ', a line end and the body'}`
+    checkSignature(credentials, encodeSignedRead(node.networkId, expiryMs, signed), what)
     exchange.shares.countUser(exchange.address, credentials.user)
   }
   // The library takes one line end off a read.
-  const input = Buffer.concat([toMessage(exchange, method, NOTHING), Buffer.from('\n')])
+  const input = Buffer.concat([toMessage(toRequest(exchange, method, body), exchange.isOverTls), Buffer.from('\n')])
   for (let count = 1; ; count++) {
     const answer = readAnswerOf(Buffer.concat(await calls.read(exchange, input, credentials?.user)), node)
     if (count === READS_FOR_A_START || !isStarting(answer)) return await send(exchange, answer)
@@ -120,13 +129,15 @@ function findRetryKey(exchange: Exchange): RetryKey | undefined {
 
 async function request(calls: Calls, exchange: Exchange): Promise<RequestAnswer | null> {
   const key = findRetryKey(exchange)
-  const message = toMessage(exchange, exchange.method, await exchange.body(), key && 'idempotency-key')
+  const given = toRequest(exchange, exchange.method, await exchange.body(), key && 'idempotency-key')
+  const message = toMessage(given, exchange.isOverTls)
   // The node's key would take the place of the application's, and so make another request.
   if (key === undefined && exchange.header('idempotency-key') !== undefined)
     return (await calls.request(exchange, message, { remedy: OWN_KEY_REMEDY })).answers[0] ?? null
   const { answers } = await calls.request(exchange, message, {
     ...(key && { key }),
-    essence: essenceOf(readMessage(message))
+    essence: essenceOf(readMessage(message)),
+    olderMessage: () => toMessage(given, false)
   })
   return answers[0] ?? null
 }
@@ -163,9 +174,22 @@ function toResponse(answer: RequestAnswer | null): HttpResponse {
   }
 }
 
+/** The node has read the message with the newest adapter's parser, so only an older one cannot. @throws HttpError */
+function checkAdapter({ method }: Exchange, refusal: string): void {
+  if (!refusal.startsWith(OLD_ADAPTER.refusal)) return
+  const remedy = 'deploy the program again with a newer release of hp-p2p'
+  if (OLD_ADAPTER.methods.includes(method))
+    throw badRequest(`this program's adapter takes only 16 KiB of headers: send fewer cookies, or ${remedy}`)
+  const headers = { Allow: OLD_ADAPTER.methods.join(', ') }
+  throw new HttpError(405, 'wrong_method', `this program's adapter takes only ${headers.Allow}: ${remedy}`, { headers })
+}
+
 /** The node frames the response itself, so nothing in a program's answer can begin a second one. */
 async function send(exchange: Exchange, answer: RequestAnswer | null): Promise<void> {
-  if (answer?.kind === 'error') return await sendAnswer(exchange, answer)
+  if (answer?.kind === 'error') {
+    checkAdapter(exchange, asBuffer(answer.payload).toString())
+    return await sendAnswer(exchange, answer)
+  }
   const { status, headers, body } = toResponse(answer)
   const values = new Map<string, string[]>()
   for (const [name, value] of headers) {

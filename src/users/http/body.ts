@@ -10,6 +10,9 @@ export interface BodyOptions {
   onGrown(bytes: number): void
 }
 
+/** A body has some time, and earns more by arriving at least this fast. A large one thus passes a slow line. */
+const BYTES_PER_MS = 16
+
 const tooLarge = (bytes: number) =>
   new HttpError(413, 'too_large', `a body may have at most ${bytes} bytes at this node (pubmaxsize): send less`)
 
@@ -50,8 +53,14 @@ export function readBody(request: IncomingMessage, { limits, signal, onGrown }: 
       length += piece.copy(body, length)
     }
     const abort = (): void => end(signal.reason)
-    const late = `the body did not arrive within ${(2 * pingMs) / 1000} s: send it again`
-    const timer = setTimeout(() => end(new HttpError(408, 'slow_body', late)), 2 * pingMs)
+    let credited = 0
+    const checkPace = (): void => {
+      const earnedMs = Math.min(2 * pingMs, Math.floor((length - credited) / BYTES_PER_MS))
+      credited = length
+      if (earnedMs > 0) timer = setTimeout(checkPace, earnedMs)
+      else end(new HttpError(408, 'slow_body', `the body arrives with less than ${BYTES_PER_MS} kB/s: send it again`))
+    }
+    let timer = setTimeout(checkPace, 2 * pingMs)
     signal.addEventListener('abort', abort)
     request.on('data', take).on('end', end)
   })

@@ -14,6 +14,13 @@ export interface ExchangeContext {
   buffered(change: number): void
 }
 
+/** How a request came to the node, or to a trusted proxy before it. */
+export interface Caller {
+  /** An IPv4 address or an IPv6 /64. */
+  address: string
+  isOverTls: boolean
+}
+
 /** Waits until `work` is done, or the time is up. */
 export async function within(ms: number, work: Promise<unknown>): Promise<void> {
   let timer: NodeJS.Timeout | undefined
@@ -25,7 +32,9 @@ export async function within(ms: number, work: Promise<unknown>): Promise<void> 
 }
 
 /** One HTTP request and its response. Bytes that pass through here count against the cap on the users' memory. */
-export class Exchange {
+export class Exchange implements Caller {
+  readonly address: string
+  readonly isOverTls: boolean
   /** The router sets these three before a handler runs. The path and the query have their escapes. */
   path = ''
   query = ''
@@ -40,13 +49,14 @@ export class Exchange {
   #isOver = false
   #stall: NodeJS.Timeout | undefined
 
-  /** @param address the caller's IPv4 address or IPv6 /64, also behind a trusted proxy */
   constructor(
     readonly request: IncomingMessage,
     response: ServerResponse,
-    readonly address: string,
+    caller: Caller,
     context: ExchangeContext
   ) {
+    this.address = caller.address
+    this.isOverTls = caller.isOverTls
     this.#response = response
     this.#context = context
   }

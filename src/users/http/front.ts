@@ -3,7 +3,7 @@ import type { Socket } from 'node:net'
 import type { Logger } from 'pino'
 import type { UserLimits } from '../limits.js'
 import { HttpError, stopping } from './errors.js'
-import { Exchange, type ExchangeContext, within } from './exchange.js'
+import { type Caller, Exchange, type ExchangeContext, within } from './exchange.js'
 import type { Origins } from './origins.js'
 import { aim, route, sendError } from './router.js'
 import { HttpShares, type SharedRates, Tally, tooManyNew } from './shares.js'
@@ -62,12 +62,13 @@ export class HttpFront {
   }
 
   /** @param isOneTooMany the request's socket exceeded the rate of new connections */
-  take(request: IncomingMessage, response: ServerResponse, address: string, isOneTooMany: boolean): void {
+  take(request: IncomingMessage, response: ServerResponse, caller: Caller, isOneTooMany: boolean): void {
+    const { address } = caller
     const { socket } = request
     if (socket.destroyed) return
     const line = this.#lines.get(socket) ?? this.#addLine(socket)
     if (line.exchanges.size >= PIPELINED_MAX) return void socket.destroy()
-    const exchange = new Exchange(request, response, address, this.#context)
+    const exchange = new Exchange(request, response, caller, this.#context)
     this.#idle.delete(socket)
     line.exchanges.add(exchange)
     this.#open.add(exchange)
@@ -164,7 +165,7 @@ export class HttpFront {
     }
     exchange.signal.throwIfAborted()
     this.#context.shares.countCall(exchange.address)
-    this.#options.origins.check(exchange.header('origin'), exchange.header('host'))
+    this.#options.origins.check(exchange.request.headers)
     if (!/^(100-continue)?$/i.test(exchange.header('expect') ?? ''))
       throw new HttpError(417, 'bad_request', 'the node knows only "Expect: 100-continue": leave the header out')
     await route(this.#options.service, exchange)

@@ -1,3 +1,4 @@
+import type { IncomingHttpHeaders } from 'node:http'
 import { HttpError } from './errors.js'
 
 const LOCAL_HOST = /^(127(\.\d{1,3}){3}|\[::1\]|([\w-]+\.)*localhost\.?)(:\d+)?$/i
@@ -30,15 +31,21 @@ export class Origins {
   }
 
   /** @throws HttpError */
-  check(origin: string | undefined, host: string | undefined): void {
+  check({ origin, host, 'sec-fetch-site': site }: IncomingHttpHeaders): void {
     if (this.#isLocal && host !== undefined && !LOCAL_HOST.test(host)) {
       const remedy = 'call it as localhost, or name the proxy in pubproxies of its hp.cfg'
       throw new HttpError(403, 'foreign_host', `this node serves only its own machine: ${remedy}`)
     }
-    const isForeign = this.#isLocal && origin !== undefined && !LOCAL_HOST.test(origin.replace(/^https?:\/\//, ''))
-    if (isForeign || !this.allowsWebSocket(origin)) {
+    // Under "Referrer-Policy: no-referrer", a browser hides the origin of a page's own form. No page can set the second header.
+    const isOwn = origin === 'null' && site === 'same-origin' && host !== undefined
+    if (!(isOwn ? [`https://${host}`, `http://${host}`] : [origin]).some((each) => this.#allows(each))) {
       const remedy = 'its operator can add the origin to puborigins in hp.cfg'
       throw new HttpError(403, 'foreign_origin', `this node does not serve pages of this origin: ${remedy}`)
     }
+  }
+
+  #allows(origin: string | undefined): boolean {
+    const isForeign = this.#isLocal && origin !== undefined && !LOCAL_HOST.test(origin.replace(/^https?:\/\//, ''))
+    return !isForeign && this.allowsWebSocket(origin)
   }
 }

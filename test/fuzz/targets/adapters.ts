@@ -6,6 +6,7 @@ import { agreeableHeaders, headersForServer } from '../../../src/sdk/adapters/ht
 import {
   encodeRequest,
   encodeResponse,
+  HEAD_BYTES_MAX,
   type Header,
   HttpMessageError,
   parseRequest,
@@ -19,7 +20,7 @@ import { mustWork, textOf, utf8 } from './shared.js'
 const PAGE_BYTES = 512
 const FRAME_BYTES = 24 + PAGE_BYTES
 /** Encoding adds a version, spaces or a type, which may take a message that is this long beyond a bound. */
-const NEAR_BOUND_BYTES = 15_000
+const NEAR_BOUND_BYTES = HEAD_BYTES_MAX - 1400
 
 function checkSendable(headers: Header[]): void {
   for (const [name, value] of headers) {

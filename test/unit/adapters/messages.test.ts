@@ -10,6 +10,7 @@ describe('a request as a message', () => {
     ['POST /a {"x": 1}', [['content-type', 'application/json']], '{"x": 1}'],
     ['POST /a x=1\ny', [['content-type', 'application/x-www-form-urlencoded']], 'x=1\ny'],
     ['PUT /a HTTP/1.1\r\nA:  b \r\n\r\n\r\nbody', [['a', 'b']], '\r\nbody'],
+    ['VERSION-CONTROL /a', [], ''],
     ['DELETE /a\nName: \xc3\xa0', [['name', '\xc3\xa0']], '']
   ])('may be written as %j', (text, headers, body) => {
     const request = parseRequest(bytes(text))
@@ -25,6 +26,7 @@ describe('a request as a message', () => {
 
   it.each([
     'hello',
+    'see /a',
     'CONNECT /',
     'GET http://other/',
     'GET /a\rb',
@@ -32,8 +34,8 @@ describe('a request as a message', () => {
     'GET /\nA: b\n Hp-User: boss',
     'GET /\nHp-User : boss',
     'GET /\nA: \0',
-    `GET /${'a'.repeat(20_000)}`,
-    `GET /\nA: ${'a'.repeat(20_000)}`,
+    `GET /${'a'.repeat(50_000)}`,
+    `GET /\nA: ${'a'.repeat(50_000)}`,
     `GET /\n${'A: b\n'.repeat(101)}`
   ])('is refused in case %#', (text) => {
     expect(() => parseRequest(bytes(text))).toThrow(expect.objectContaining({ name: 'HttpMessageError' }))
@@ -47,6 +49,18 @@ describe('a request as a message', () => {
       ['cookie', '7'],
       ['hp-user', 'real']
     ])
+  })
+
+  it('may say that it came over TLS, and nothing else about its way', () => {
+    const told = (scheme: string) =>
+      headersForServer(
+        [
+          ['x-forwarded-proto', scheme],
+          ['x-forwarded-host', 'b']
+        ],
+        []
+      ).slice(1)
+    expect([told('https'), told('javascript')]).toEqual([[['x-forwarded-proto', 'https']], []])
   })
 })
 

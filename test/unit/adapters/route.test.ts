@@ -45,6 +45,13 @@ async function call(line: string, { headers = {}, body = Buffer.of(), answers = 
   return { given, sent }
 }
 
+async function startAdapted(options: Parameters<typeof startHttp>[0] = {}) {
+  const fallbacks: HttpFallback[] = []
+  const started = await startHttp(options, fallbacks)
+  fallbacks.push(createAdapterFallback(started.node, new HttpCalls(started.node), async () => true))
+  return started
+}
+
 const signed = (bytes: Uint8Array) => ({ 'hp-user': signer.publicKey, 'hp-signature': toHex(signer.sign(bytes)) })
 
 describe('the route to the http adapter', () => {
@@ -55,7 +62,41 @@ describe('the route to the http adapter', () => {
       'request PUT /a HTTP/1.1\nhost: h\n\nx'
     ])
     expect((await call('PUT /a', { headers: { 'idempotency-key': 'own' } })).given[0]).toContain('idempotency-key: own')
-    await expect(call('TRACE /a')).rejects.toMatchObject({ status: 405 })
+  })
+
+  it('passes every method, and makes the safe ones reads with their bodies', async () => {
+    const body = Buffer.from('<a/>\n')
+    for (const method of ['PROPFIND', 'REPORT', 'SEARCH', 'QUERY'])
+      expect((await call(`${method} /a`, { body })).given).toEqual([`read of nobody ${method} /a HTTP/1.1\n\n<a/>\n\n`])
+    for (const method of ['MKCALENDAR', 'PROPPATCH', 'MOVE', 'LOCK'])
+      expect((await call(`${method} /a`, { body })).given).toEqual([`request ${method} /a HTTP/1.1\n\n<a/>\n`])
+  })
+
+  it('says what to do if the adapter of release 0.3 cannot read a request', async () => {
+    const { node, ask } = await startAdapted()
+    const payload = Buffer.from('the message is no HTTP request: it must begin with a method and a path')
+    node.decide = async () => ({ status: 'answered', seq: 7, answers: [{ kind: 'error', payload }] })
+    const { status, headers, text } = await ask('/a', { method: 'MKCOL' })
+    expect([status, headers.allow, text]).toEqual([
+      405,
+      expect.stringContaining('PUT'),
+      expect.stringContaining('deploy')
+    ])
+  })
+
+  it('tells the scheme that a listed proxy names, unless a repetition at a node of 0.3 would then run again', async () => {
+    const headers = { Host: 'localhost', 'X-Forwarded-Proto': 'https', Cookie: `a=${'b'.repeat(20_000)}` }
+    const isTold = async (proxies: string[], soleAfterMs: number) => {
+      const { node, ask } = await startAdapted({ proxies })
+      node.soleAfterMs = () => soleAfterMs
+      await ask('/a', { body: 'x', headers })
+      const message = Buffer.from(node.submitted[0]?.content ?? [])
+      expect(message.includes(headers.Cookie)).toBe(true)
+      return message.includes('x-forwarded-proto: https\n')
+    }
+    expect(await isTold(['127.0.0.1'], 0)).toBe(true)
+    expect(await isTold(['192.0.2.1'], 0)).toBe(false)
+    expect(await isTold(['127.0.0.1'], Number.POSITIVE_INFINITY)).toBe(false)
   })
 
   it('makes the same request of two attempts that a proxy has marked', async () => {
@@ -67,9 +108,7 @@ describe('the route to the http adapter', () => {
   })
 
   it("offers no key for a repetition that would replace the application's own", async () => {
-    const fallbacks: HttpFallback[] = []
-    const { node, ask } = await startHttp({}, fallbacks)
-    fallbacks.push(createAdapterFallback(node, new HttpCalls(node), async () => true))
+    const { node, ask } = await startAdapted()
     node.decide = async () => ({ status: 'unknown', code: 'dropped', reason: 'lost' })
     const own = await ask('/a', { body: 'x', headers: { 'Idempotency-Key': 'own' } })
     expect([own.headers['idempotency-key'], own.text]).toEqual([undefined, expect.stringContaining('only if')])
@@ -99,5 +138,11 @@ describe('the route to the http adapter', () => {
     const headers = { ...signed(encodeSignedRead(networkId, 1, Buffer.from('GET /a'))), 'hp-expiry': '1' }
     expect((await call('GET /a', { headers })).given).toEqual([`read of ${signer.publicKey} GET /a HTTP/1.1\n\n\n`])
     await expect(call('GET /b', { headers })).rejects.toMatchObject({ status: 401 })
+  })
+
+  it('takes the signature of a read only for the body that it covers', async () => {
+    const headers = { ...signed(encodeSignedRead(networkId, 1, Buffer.from('REPORT /a\nmine'))), 'hp-expiry': '1' }
+    expect((await call('REPORT /a', { headers, body: Buffer.from('mine') })).sent[0]).toBe(200)
+    await expect(call('REPORT /a', { headers, body: Buffer.from('all') })).rejects.toMatchObject({ status: 401 })
   })
 })

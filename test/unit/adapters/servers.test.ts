@@ -65,7 +65,7 @@ describe('the server of the ledgers', () => {
     await ask('POST /last one')
     expect((await ask('POST / two')).status).toBe(200)
     expect((await ask('POST /crash lost')).status).toBe(502)
-    expect((await ask('POST /flood lost')).text).toContain('more than 4194304 bytes')
+    expect((await ask('POST /flood lost')).text).toContain('more than 6291456 bytes')
     expect(JSON.parse((await ask('GET /')).text).notes).toBe('onetwo')
     options.timeout = 0.2
     expect((await ask('POST /hang lost')).status).toBe(504)

@@ -84,7 +84,7 @@ it("a devnet warns once of each default limit that its users pass, and of none t
   const write = (line: string): void => {
     for (const listener of listeners) listener(line.trimEnd())
   }
-  const limits = { messagesPerMinute: PER_MINUTE, messageBytes: 4 << 20 }
+  const limits = { messagesPerMinute: PER_MINUTE, messageBytes: 8 << 20 }
   const { url, taken } = await start({ limits, log: pino({}, { write }) })
   const user = await RawUser.join(url)
   const send = async (count: number, bytes: number) => {
@@ -92,12 +92,12 @@ it("a devnet warns once of each default limit that its users pass, and of none t
     for (let sent = 0; sent < count; sent++) user.send(Buffer.alloc(bytes))
     await until(() => taken.length === total)
   }
-  await send(1, 1 << 20)
+  await send(1, 6 << 20)
   await send(599, 1)
   expect(shown).toEqual([])
-  await send(2, (1 << 20) + 1)
+  await send(2, (6 << 20) + 1)
   expect(shown).toEqual([
-    expect.stringMatching(/^warning: .*1048576 bytes.*pubmaxsize/),
+    expect.stringMatching(/^warning: .*6291456 bytes.*pubmaxsize/),
     expect.stringMatching(/^warning: .*600 messages a minute.*pubmaxcpm/)
   ])
 })

@@ -5,7 +5,7 @@ import { LedgerBudget, toAnswer } from '../budget.js'
 import type { AdapterOptions } from '../options.js'
 import { headersForServer } from './headers.js'
 import { makePrivateFolder } from './machine.js'
-import { type Header, HttpMessageError, type HttpRequest, parseRequest } from './message.js'
+import { type Header, HttpMessageError, type HttpRequest, isSafe, parseRequest, SAFE_METHODS } from './message.js'
 import { ReadServer } from './reader.js'
 import { ownResponse } from './responses.js'
 import { LedgerServer } from './writer.js'
@@ -50,9 +50,9 @@ export class HttpAdapter {
       const agreed: Header[] = [['hp-user', user], ['hp-time', String(ledger.time)], ['hp-ledger', ledger.hash], last]
       return { ...given, headers: headersForServer(given.headers, agreed) }
     }
-    if (readOnly && !['GET', 'HEAD', 'OPTIONS'].includes(given.method))
+    if (readOnly && !isSafe(given.method))
       return toAnswer(
-        ownResponse(405, 'a read cannot change the state: send a request', ['allow', 'GET, HEAD, OPTIONS'])
+        ownResponse(405, 'a read cannot change the state: send a request', ['allow', SAFE_METHODS.join(', ')])
       )
     if (readOnly) return toAnswer(await this.#reader.serve(requestWith(['hp-readonly', '1']), ledger.hash))
     this.#budget ??= new LedgerBudget(this.#requestsMax)

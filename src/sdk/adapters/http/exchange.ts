@@ -1,7 +1,6 @@
 import { request as sendRequest } from 'node:http'
 import { connect, type NetConnectOpts } from 'node:net'
-import { ANSWER_BYTES_MAX } from '../budget.js'
-import { HEAD_BYTES_MAX, type HttpRequest, type HttpResponse, pairUp } from './message.js'
+import { HEAD_BYTES_MAX, type HttpRequest, type HttpResponse, pairUp, RESPONSE_BYTES_MAX } from './message.js'
 
 /** Why there is no response: the server broke off, or took too long, or sent too much. */
 export type Miss = 'broken' | 'time' | 'size'
@@ -34,7 +33,7 @@ export function exchange(
       let bytes = 0
       response.on('data', (chunk: Buffer) => {
         bytes += chunk.length
-        if (bytes > ANSWER_BYTES_MAX) finish('size')
+        if (bytes > RESPONSE_BYTES_MAX) finish('size')
         else chunks.push(chunk)
       })
       response.on('error', () => finish('broken'))

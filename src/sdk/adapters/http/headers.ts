@@ -13,6 +13,9 @@ const OF_PROXIES =
 const OF_ONE_NODE =
   /^(date|server|last-modified|age|server-timing|x-runtime|x-response-time|x-process-time|x-request-id|hp-adapter)$/
 
+/** The node adds this for a caller who came over TLS. Like `Host`, it is the sender's word, and proves nothing. */
+export const OVER_TLS: Header = ['x-forwarded-proto', 'https']
+
 export const isFromCallers = (name: string): boolean => !NOT_FROM_CALLERS.test(name) && !OF_PROXIES.test(name)
 
 const headerOf = (headers: Header[], wanted: string): string | undefined =>
@@ -23,7 +26,8 @@ export const hostOf = (headers: Header[]): string => headerOf(headers, 'host') |
 /** @param agreed what the ledger says about the request */
 export function headersForServer(given: Header[], agreed: Header[]): Header[] {
   const kept = given.filter(([name]) => name !== 'host' && isFromCallers(name))
-  return [['host', hostOf(given)], ...kept, ...agreed]
+  const scheme = headerOf(given, OVER_TLS[0]) === OVER_TLS[1] ? [OVER_TLS] : []
+  return [['host', hostOf(given)], ...kept, ...scheme, ...agreed]
 }
 
 /** Browsers prefer Max-Age, and frameworks add Expires from their own clock. */
@@ -33,7 +37,7 @@ function withoutExpiry(cookie: string): string {
   return [pair, ...attributes.filter((each) => !/^\s*expires=/i.test(each))].join(';')
 }
 
-/** The server does not know that its caller may have come over TLS. A path that begins with two slashes names a host. */
+/** Many servers do not heed that their caller came over TLS. A path that begins with two slashes names a host. */
 function toRelative(location: string, host: string): string {
   const origin = `http://${host}`
   return location.startsWith(origin) && /^\/(?![/\\\t])/.test(location.slice(origin.length))

@@ -24,14 +24,21 @@ export class HttpMessageError extends Error {
   override readonly name = 'HttpMessageError'
 }
 
-export const HEAD_BYTES_MAX = 16 * 1024
+/** This leaves room beside the largest head that the node's port takes. */
+export const HEAD_BYTES_MAX = 48 * 1024
+/** What a new node takes as an upload can be fetched again. */
+export const RESPONSE_BYTES_MAX = 6 * 1024 * 1024
 export const HEADERS_MAX = 100
 /** With this header, a reader asks to be asked again. */
 export const STARTING: Header = ['hp-adapter', 'starting']
 
-export const METHODS = ['GET', 'HEAD', 'POST', 'PUT', 'PATCH', 'DELETE', 'OPTIONS']
+/** The methods that IANA's registry marks as safe. They are reads, and all others go through a ledger. */
+export const SAFE_METHODS = ['GET', 'HEAD', 'OPTIONS', 'TRACE', 'PROPFIND', 'REPORT', 'SEARCH', 'QUERY']
 
-const REQUEST_LINE = new RegExp(`^(${METHODS.join('|')}) (/[!-~]*)(?: |\r?$)`)
+export const isSafe = (method: string): boolean => SAFE_METHODS.includes(method)
+
+/** CONNECT asks for a tunnel, which has no response that ends. */
+const REQUEST_LINE = /^(?!CONNECT )([A-Z][A-Z_-]{0,31}) (\/[!-~]*)(?: |\r?$)/
 const STATUS_LINE = /^HTTP ([2-5]\d\d)\r?$/
 const HEADER_LINE = /^([\w!#$%&'*+.^`|~-]+):([\t -~\x80-\xff]*)\r?$/
 const LF = 0x0a

@@ -1,7 +1,13 @@
-import { ANSWER_BYTES_MAX } from '../budget.js'
 import type { Miss } from './exchange.js'
 import { agreeableHeaders, hostOf } from './headers.js'
-import { encodeResponse, type Header, type HttpRequest, type HttpResponse, parseResponse } from './message.js'
+import {
+  encodeResponse,
+  type Header,
+  type HttpRequest,
+  type HttpResponse,
+  parseResponse,
+  RESPONSE_BYTES_MAX
+} from './message.js'
 
 /** A response of the adapter itself. */
 export function ownResponse(status: number, text: string, ...headers: Header[]): Buffer {
@@ -11,7 +17,7 @@ export function ownResponse(status: number, text: string, ...headers: Header[]):
 
 export function describeMiss(miss: Miss, timeout: number): [status: number, text: string] {
   if (miss === 'time') return [504, `the server took more than ${timeout} s`]
-  if (miss === 'size') return [502, `the response has more than ${ANSWER_BYTES_MAX} bytes`]
+  if (miss === 'size') return [502, `the response has more than ${RESPONSE_BYTES_MAX} bytes`]
   return [502, 'the server ended, or gave no valid response']
 }
 

@@ -5,6 +5,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { marks } from '../../node/marks.js'
 import { killQuietly, NOT_FOUND, startProgram } from '../program.js'
 import { birthOf, findTcpListeners, hasOwnNetwork, isAlive, withDescendants } from './machine.js'
+import { HEAD_BYTES_MAX } from './message.js'
 import { PRELOADS } from './preloads.js'
 
 const POLL_MS = 10
@@ -41,7 +42,8 @@ export class WebServer {
       HP_SOCKET: this.#socketPath,
       HOST: '127.0.0.1',
       PORT,
-      NODE_OPTIONS: `--require ${own}/preload.cjs`,
+      // The adapter's own headers would take a large head beyond the default of Node.js.
+      NODE_OPTIONS: `--require ${own}/preload.cjs --max-http-header-size=${2 * HEAD_BYTES_MAX}`,
       PYTHONPATH: own,
       PYTHONUNBUFFERED: '1',
       // Express would put stack traces, with this node's paths, into its error pages.

@@ -27,6 +27,8 @@ export interface RequestOptions {
   key?: RetryKey
   /** What two attempts must have in common, if their messages may differ. */
   essence?: Uint8Array
+  /** The message as release 0.3 makes it. A batch that is not sole needs that, because only equal bytes then run once. */
+  olderMessage?: () => Uint8Array
   /** Set if the caller cannot repeat the request with the node's key. It says what to do instead. */
   remedy?: string
 }
@@ -65,8 +67,10 @@ export class HttpCalls {
         isSole || essence === undefined ? '' : ', and with the same Host, headers and bytes, or it is a new request'
       const repeat =
         remedy ?? `repeat it, here or at another node, with the header "Idempotency-Key: ${key.text}"${alike}`
-      const sign = isSole ? signSole : signOnce
-      return this.#submit(exchange, sign(networkId, key, { message, isRaw, essence }), wantsReceipts, repeat)
+      const batch = isSole
+        ? signSole(networkId, key, { message, isRaw, essence })
+        : signOnce(networkId, key, { message: options.olderMessage?.() ?? message, isRaw })
+      return this.#submit(exchange, batch, wantsReceipts, repeat)
     }
     return await exchange.shares.withPlace(exchange.address, 1, () =>
       submit().catch((error: unknown) => {

@@ -236,6 +236,26 @@ describe('web pages', () => {
     expect((await ask('/v1/request', from('http://localhost:5173'))).status).toBe(200)
   })
 
+  it('may hide their origin only from their own node', async () => {
+    const hidden = (site: string, Host: string) => ({
+      ...ADD,
+      headers: { Origin: 'null', 'Sec-Fetch-Site': site, Host }
+    })
+    for (const [origins, host] of [
+      [[], 'localhost'],
+      [['https://app.example'], 'app.example']
+    ] as const) {
+      const { ask } = await startHttp({ origins })
+      expect((await ask('/v1/request', hidden('same-origin', host))).status).toBe(200)
+      for (const each of [
+        hidden('cross-site', host),
+        hidden('same-site', host),
+        hidden('same-origin', 'other.example')
+      ])
+        expect((await ask('/v1/request', each)).status).toBe(403)
+    }
+  })
+
   it('need an origin of puborigins, if that is set, for WebSockets too', async () => {
     const { ask, url } = await startHttp({ origins: ['https://app.example'] })
     expect((await ask('/v1/request', from('https://app.example'))).status).toBe(200)

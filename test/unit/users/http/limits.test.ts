@@ -1,6 +1,7 @@
+import { once } from 'node:events'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { pino } from 'pino'
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { takenLogAt } from '../../../../src/consensus/taken-log.js'
 import { createKeyPair, Signer } from '../../../../src/crypto/index.js'
 import { BatchIntake } from '../../../../src/node/inputs/batch-intake.js'
@@ -135,6 +136,20 @@ describe('a body', () => {
     await broken.closed
     await opened(0)
     expect([node.submitted, server.status().bufferedBytes]).toEqual([[], 0])
+  })
+
+  it('may take long while it keeps arriving', async () => {
+    const { open, server } = await startHttp({ limits: { pingMs: 15_000 } })
+    const caller = open(head('POST /v1/request', 'Content-Length: 60000', 'Expect: 100-continue'))
+    vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] })
+    onTestFinished(() => void vi.useRealTimers())
+    await once(caller.socket, 'data')
+    caller.socket.write('a'.repeat(48_000))
+    while (server.status().bufferedBytes < 48_000) await nextTurn()
+    vi.advanceTimersByTime(30_500)
+    vi.useRealTimers()
+    caller.socket.write('a'.repeat(12_000))
+    expect(await caller.hear(/\r\nHTTP\/1.1 \d+/)).toContain('HTTP/1.1 200')
   })
 
   it('counts against the cap on memory, which closes the heaviest address first', async () => {
