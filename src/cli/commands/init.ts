@@ -7,7 +7,7 @@ import { shellWord } from '../../base/shell-word.js'
 import { errorCodeOf } from '../../base/thrown.js'
 import { findInPath } from '../../config/index.js'
 import { CliError } from '../errors.js'
-import { EXAMPLES } from '../project/build.js'
+import { EXAMPLES, GALLERY, listExamples } from '../project/build.js'
 import { updateLibraries } from '../project/libraries.js'
 import { listSome } from '../project/prepare.js'
 import { renderProject, TEMPLATES, type TemplateName } from '../project/templates.js'
@@ -47,7 +47,7 @@ async function writeProject(dir: string, paths: string[], write: () => Promise<u
 }
 
 async function copyExample(dir: string, example: string, json: boolean): Promise<void> {
-  const examples = (await readdir(EXAMPLES)).filter((name) => !name.includes('.'))
+  const examples = [...(await listExamples()), ...(await listExamples(GALLERY))]
   if (!examples.includes(example)) throw new CliError(`--example ${example}: the examples are ${examples.join(', ')}`)
   // npm leaves a .gitignore out of a package, so an example spells the dot as an underscore.
   const placeOf = (name: string) => name.replace(/^_/, '.')

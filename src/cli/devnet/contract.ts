@@ -1,12 +1,11 @@
 /** Resolves what `--contract` names, for the networks and checks that an author runs on this machine. */
-import { readdir } from 'node:fs/promises'
 import { basename, join, resolve } from 'node:path'
 import { exists, statOrNull } from '../../base/files.js'
 import { findInPath, isNeed } from '../../config/index.js'
 import { CliError } from '../errors.js'
 import { checkProgram } from '../operator/own-program.js'
 import { type AdapterFlags, isAdapter } from '../project/adapters/choice.js'
-import { EXAMPLES } from '../project/build.js'
+import { EXAMPLES, listExamples } from '../project/build.js'
 import { CONTRACT_JSON, nameOfFile, readContractJson } from '../project/contract-json.js'
 import { grantAll } from '../project/grants.js'
 import { type Program, prepareProgram, writeBin, writeProgram } from '../project/prepare.js'
@@ -28,11 +27,6 @@ export interface Contract {
   install(dir: string): Promise<void>
   /** Something that the user should know. */
   note: string | null
-}
-
-async function listExamples(): Promise<string> {
-  const names = await readdir(EXAMPLES).catch(() => [] as string[])
-  return names.filter((name) => !name.includes('.')).join(', ')
 }
 
 /** The author's own nodes grant whatever the program asks for. */
@@ -66,7 +60,8 @@ async function findContract(named: string, { adapter }: AdapterFlags): Promise<{
   const path = resolve(named)
   const found = await statOrNull(path)
   if (found === null) {
-    throw new CliError(`--contract ${named}: neither an example (${await listExamples()}) nor a file or folder`)
+    const examples = (await listExamples()).join(', ')
+    throw new CliError(`--contract ${named}: neither an example (${examples}) nor a file or folder`)
   }
   if (found.isDirectory()) return { path, isFolder: true }
   await checkProgram(`--contract ${named}`, path)

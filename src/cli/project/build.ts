@@ -1,7 +1,7 @@
 /** Runs a project's build. It runs in the project, where it finds its caches and the folders beside it. */
 import { spawn } from 'node:child_process'
 import { constants } from 'node:fs'
-import { access, cp, lstat, mkdir, realpath } from 'node:fs/promises'
+import { access, cp, lstat, mkdir, readdir, realpath } from 'node:fs/promises'
 import { basename, join } from 'node:path'
 import { exists, removeAll } from '../../base/files.js'
 import { PACKAGE_DIR } from '../../base/package.js'
@@ -11,6 +11,7 @@ import { printableLines } from '../terminal/output.js'
 import { updateLibraries } from './libraries.js'
 
 export const EXAMPLES = join(PACKAGE_DIR, 'examples')
+export const GALLERY = 'gallery'
 /** `dev` keeps its nodes, with their secret keys and sockets, in this folder of a project. */
 export const DEV_NETWORK = '.devnet'
 const BUILD_TIMEOUT_MS = 120_000
@@ -24,6 +25,12 @@ export interface BuildOptions {
   /** Shows what a failed build has printed. */
   show: (text: string) => void
   signal?: AbortSignal | undefined
+}
+
+/** Lists the examples in a folder below `EXAMPLES`. The gallery is a folder of further ones. */
+export async function listExamples(folder = ''): Promise<string[]> {
+  const names = await readdir(join(EXAMPLES, folder)).catch(() => [])
+  return names.filter((name) => !name.includes('.') && name !== GALLERY).map((name) => join(folder, name))
 }
 
 /** The build's tool is not installed. */

@@ -76,4 +76,11 @@ describe('init', () => {
     expect((await prepareProgram(dir, { workDir: dir })).name).toBe('counter')
     expect(await copy('counter')).toContain('already has bin, contract.json')
   })
+
+  it('--example copies a program of the gallery, but not the gallery', async () => {
+    const dir = await makeTempDir()
+    expect((await callCli(['init', dir, '--example', 'gallery'])).stderr).toContain('gallery/datasette, gallery/django')
+    expect(await callCli(['init', dir, '--example', 'gallery/django'])).toMatchObject({ code: 0 })
+    expect(await readdir(dir)).toEqual(['contract.json', 'install.sh'])
+  })
 })

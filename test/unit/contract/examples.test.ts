@@ -27,7 +27,7 @@ describe.each(['off', 'auto'] as const)('examples with the sandbox %s', { timeou
   beforeEach(() => setSandbox(mode))
 
   it('have a manifest whose files exist', () => {
-    const names = readdirSync(example(''))
+    const names = readdirSync(example('')).filter((name) => name !== 'gallery')
     expect(names).toEqual(expect.arrayContaining(['counter', 'directory', 'echo', 'echo-node', 'multisig']))
     for (const name of names) {
       const manifest = JSON.parse(readFileSync(example(`${name}/contract.json`), 'utf8'))

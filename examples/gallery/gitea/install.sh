@@ -1,0 +1,31 @@
+#!/bin/sh
+# Gitea from conda-forge, on SQLite. It needs git. The admin is ada, with the password gallery-secret.
+set -eu
+[ -e .installed ] && exit
+mkdir -p bin state
+
+micromamba create --yes --quiet --no-rc --no-deps --prefix "$PWD/conda" --override-channels --channel conda-forge gitea=1.25.5
+cp conda/bin/gitea bin/
+rm -r conda
+
+# Gitea adds its secret keys to this file.
+cat >state/app.ini <<'END'
+I_AM_BEING_UNSAFE_RUNNING_AS_ROOT = true
+[server]
+HTTP_ADDR = 127.0.0.1
+DISABLE_SSH = true
+[database]
+DB_TYPE = sqlite3
+[security]
+INSTALL_LOCK = true
+[session]
+PROVIDER = db
+[log]
+LEVEL = warn
+END
+cd state
+../bin/gitea --work-path "$PWD" --config "$PWD/app.ini" migrate
+../bin/gitea --work-path "$PWD" --config "$PWD/app.ini" admin user create --admin --username ada --password gallery-secret --email ada@example.org
+cd ..
+
+touch .installed

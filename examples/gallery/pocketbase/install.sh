@@ -1,0 +1,12 @@
+#!/bin/sh
+# PocketBase from its Go module, as a static binary. The superuser is ada@example.org, with the password gallery-secret.
+set -eu
+[ -e .installed ] && exit
+mkdir -p bin state
+
+CGO_ENABLED=0 GOBIN="$PWD/bin" go install -trimpath -ldflags '-s -w' github.com/pocketbase/pocketbase/examples/base@v0.36.8
+mv bin/base bin/pocketbase
+
+bin/pocketbase superuser create ada@example.org gallery-secret --dir state/pb_data
+
+touch .installed

@@ -1,0 +1,10 @@
+#!/bin/sh
+# WireMock from Maven Central. It needs Java 11 or later.
+set -eu
+[ -e .installed ] && exit
+mkdir -p bin state
+
+mvn --quiet --batch-mode org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy \
+  -Dartifact=org.wiremock:wiremock-standalone:3.13.2 -DoutputDirectory=bin -Dmdep.stripVersion
+
+touch .installed

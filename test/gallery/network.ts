@@ -1,0 +1,138 @@
+/** A project on real nodes, configured as `devnet` does it. */
+import { execFileSync } from 'node:child_process'
+import { openNetwork } from '../../src/cli/devnet/network.js'
+import { loadConfig } from '../../src/config/index.js'
+import { NodeProcess } from '../helpers/node-process.js'
+import { findFreeRow, HOST } from '../helpers/ports.js'
+import type { Site } from './site.js'
+import { NODES } from './tour.js'
+
+const PORTS_PER_NODE = 10
+const WAIT_MS = 180_000
+const DIFFERED = /is not the agreed one|is void|are dropped/
+const COPIED = /^the state was copied from peers/
+
+/** How often, over all nodes, a result was not agreed and a state was copied. */
+export interface Unrest {
+  differences: number
+  copies: number
+}
+
+/** Lists the processes that the adapters of a node have started. */
+function findServers(nodePid: number): number[] {
+  const rows = execFileSync('ps', ['-A', '-ww', '-o', 'pid=,ppid=,args='], { encoding: 'utf8', maxBuffer: 2 ** 26 })
+    .split('\n')
+    .map((line) => /^\s*(\d+)\s+(\d+)\s(.*)/.exec(line) ?? [])
+    .map(([, pid, parent, command = '']) => ({ pid: Number(pid), parent: Number(parent), command }))
+  const below = (pid: number): typeof rows =>
+    rows.filter(({ parent }) => parent === pid).flatMap((row) => [row, ...below(row.pid)])
+  const adapters = below(nodePid).filter(({ command }) => /^\S*node\S* .*hp-adapter\.mjs/.test(command))
+  return [...new Set(adapters.flatMap(({ pid }) => below(pid)).map(({ pid }) => pid))]
+}
+
+export class GalleryNetwork implements Site {
+  /** The unrest up to `expectCalm`. */
+  during: Unrest | null = null
+  serversKilled = 0
+  readonly takesWritesAtOnce = true
+
+  private constructor(readonly nodes: NodeProcess[]) {}
+
+  /** Runs the project in `dir` during `use`. `prepare` may change each node's directory before its start. */
+  static async with<T>(
+    {
+      project,
+      dir,
+      nodes,
+      prepare
+    }: { project: string; dir: string; nodes: number; prepare?: (dir: string) => Promise<void> },
+    use: (network: GalleryNetwork) => Promise<T>
+  ): Promise<T> {
+    const basePort = await findFreeRow(nodes * PORTS_PER_NODE)
+    const { nodeDirs } = await openNetwork({ dir, nodes, contract: project, basePort })
+    const made = nodeDirs.map(async (path, index) => {
+      await prepare?.(path)
+      const { keys } = await loadConfig(path, { checkFiles: false })
+      const pubport = basePort + index * PORTS_PER_NODE
+      const ports = { pubport, peerport: pubport + 1, tcpport: pubport + 2 }
+      return new NodeProcess(path, keys.publicKey, `ws://${HOST}:${pubport}`, ports)
+    })
+    const network = new GalleryNetwork(await Promise.all(made))
+    try {
+      await Promise.all(network.nodes.map((_, index) => network.startNode(index)))
+      return await use(network)
+    } finally {
+      await Promise.all(network.nodes.map((node) => node.stop()))
+    }
+  }
+
+  #node(index: number): NodeProcess {
+    return this.nodes[index % this.nodes.length] as NodeProcess
+  }
+
+  originOf(index: number): string {
+    return `http://${HOST}:${this.#node(index).ports.pubport}`
+  }
+
+  async settle(): Promise<void> {
+    const running = this.nodes.filter((node) => node.isRunning)
+    const statuses = await Promise.all(running.map((node) => node.waitFor('an answer', () => true)))
+    const newest = Math.max(...statuses.map(({ seq }) => seq))
+    // The execution of a ledger begins when the agreed state of the one before is in its place.
+    for (const node of running)
+      await node.waitFor(
+        `ledger ${newest} executed`,
+        ({ lastExecution }) => (lastExecution?.seq ?? 0) > newest,
+        WAIT_MS
+      )
+  }
+
+  /** A smaller network, which serves to find a fault, would stand still without the node. */
+  async killNode(index: number): Promise<void> {
+    if (this.nodes.length >= NODES) await this.#node(index).kill()
+  }
+
+  async startNode(index: number): Promise<void> {
+    const node = this.#node(index)
+    if (!node.isRunning) await node.start()
+    await node.waitFor(
+      'in step with all others',
+      ({ sync, quorum, seq }) => sync === 'synced' && quorum.present >= this.nodes.length && seq > 0,
+      WAIT_MS
+    )
+  }
+
+  async killServer(index: number): Promise<void> {
+    for (const pid of findServers(this.#node(index).pid)) {
+      try {
+        process.kill(pid, 'SIGKILL')
+        this.serversKilled++
+      } catch {
+        // It has ended with its parent.
+      }
+    }
+  }
+
+  async expectCalm(): Promise<void> {
+    await this.settle()
+    this.during = this.countUnrest()
+  }
+
+  countUnrest(): Unrest {
+    const messages = this.nodes.flatMap((node) => node.log()).map(({ msg }) => String(msg))
+    const count = (words: RegExp) => messages.filter((message) => words.test(message)).length
+    return { differences: count(DIFFERED), copies: count(COPIED) }
+  }
+
+  async hasOneState(): Promise<boolean> {
+    await this.settle()
+    const states = await Promise.all(this.nodes.map((node) => node.state()))
+    return new Set(states.map(({ root }) => root)).size === 1
+  }
+
+  /** What the nodes have last reported about a difference. */
+  async describeDifferences(): Promise<string[]> {
+    const statuses = await Promise.all(this.nodes.map((node) => node.status()))
+    return statuses.find((status) => status?.lastDifference)?.lastDifference?.lines ?? []
+  }
+}

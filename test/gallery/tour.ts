@@ -1,0 +1,132 @@
+/** The one order of steps and faults that every program goes through. */
+import { createHash } from 'node:crypto'
+import { messageOf } from '../../src/base/thrown.js'
+import { Browser, Session } from './browser.js'
+import type { Site } from './site.js'
+import type { Visit } from './visit.js'
+
+export const NODES = 4
+const NOTE = /note-\d+/g
+/** 1.5 MB that no compression shrinks. */
+const FILE = createHash('shake256', { outputLength: 1_500_000 }).update('gallery').digest()
+
+export interface Step {
+  name: string
+  /** The exchanges and what was read, which must be the same at the bare program and at a network. */
+  seen: string
+  error: string | null
+}
+
+export interface Tour {
+  steps: Step[]
+  /** The writes and uploads that the program has acknowledged. */
+  acknowledged: number
+  /** Those of them that a node lacks at the end. It is null if a node could not be read. */
+  lost: string[] | null
+}
+
+export const noteOf = (count: number): string => `note-${String(count).padStart(2, '0')}`
+
+class Tourist {
+  readonly steps: Step[] = []
+  readonly acknowledged: string[] = []
+  readonly #session = new Session()
+  #notes = 0
+
+  constructor(
+    private readonly visit: Visit,
+    private readonly site: Site,
+    private readonly onStep: (step: Step) => void
+  ) {}
+
+  /** A failed step does not end the tour, so that what was acknowledged before it is still looked for. */
+  async #step(what: string, node: number, act: (browser: Browser) => Promise<unknown>): Promise<boolean> {
+    const step: Step = { name: `${what} at node ${node + 1}`, seen: '', error: null }
+    this.steps.push(step)
+    const browser = new Browser(this.site.originOf(node), this.#session)
+    await act(browser).catch((error: unknown) => {
+      step.error = messageOf(error)
+    })
+    step.seen = browser.seen.join(', ')
+    this.onStep(step)
+    return step.error === null
+  }
+
+  begin(node: number): Promise<boolean> {
+    return this.#step('begin', node, async (browser) => this.visit.begin?.(browser))
+  }
+
+  /** Writes one note at each of these nodes, all at once. */
+  async write(...nodes: number[]): Promise<void> {
+    const writeAt = async (node: number) => {
+      const note = noteOf(++this.#notes)
+      const isDone = await this.#step(`write ${note}`, node, (browser) => this.visit.write(browser, note))
+      if (isDone) this.acknowledged.push(note)
+    }
+    if (this.site.takesWritesAtOnce) await Promise.all(nodes.map(writeAt))
+    else for (const node of nodes) await writeAt(node)
+  }
+
+  async upload(node: number): Promise<void> {
+    const { file } = this.visit
+    if (file === undefined) return
+    if (await this.#step('upload', node, (browser) => file.upload(browser, FILE))) this.acknowledged.push('the file')
+  }
+
+  /** Returns what was acknowledged and is not there, or null if the node cannot be read. */
+  async read(node: number): Promise<string[] | null> {
+    const found = new Set<string>()
+    const isListed = await this.#step('list', node, async (browser) => {
+      for (const note of (await this.visit.list(browser)).match(NOTE) ?? []) found.add(note)
+      browser.seen.push([...found].sort().join(' '))
+    })
+    if (this.acknowledged.includes('the file'))
+      await this.#step('download', node, async (browser) => {
+        if (!(await this.visit.file?.download(browser))?.equals(FILE)) throw new Error('the file has other bytes')
+        found.add('the file')
+      })
+    return isListed || this.acknowledged.length === 0 ? this.acknowledged.filter((name) => !found.has(name)) : null
+  }
+}
+
+export async function takeTour(visit: Visit, site: Site, onStep: (step: Step) => void = () => {}): Promise<Tour> {
+  const tourist = new Tourist(visit, site, onStep)
+  if (!(await tourist.begin(0))) return { steps: tourist.steps, acknowledged: 0, lost: [] }
+  await site.settle()
+  await tourist.write(1)
+  await tourist.upload(2)
+  await site.settle()
+  await tourist.read(0)
+
+  // The node dies right after it has acknowledged a write. The three others must then all agree.
+  await tourist.write(3)
+  await site.killNode(3)
+  await tourist.write(0)
+  await site.startNode(3)
+  await tourist.write(3)
+
+  await tourist.write(1)
+  await site.killServer(1)
+  await tourist.write(1)
+  await tourist.write(2)
+
+  await site.expectCalm()
+  await tourist.write(0, 1, 2, 3)
+  await tourist.write(3)
+  await tourist.write(1)
+
+  await site.settle()
+  const lacking: (string[] | null)[] = []
+  for (let node = 0; node < NODES; node++) lacking.push(await tourist.read(node))
+  const lost = lacking.every((names) => names !== null) ? [...new Set(lacking.flat())] : null
+  return { steps: tourist.steps, acknowledged: tourist.acknowledged.length, lost }
+}
+
+/** Says where a tour has gone otherwise than at the bare program. */
+export function compareTours(bare: Tour, replicated: Tour): string[] {
+  return replicated.steps.flatMap(({ name, seen, error }, index) => {
+    const expected = bare.steps[index]?.seen
+    if (error !== null) return `${name}: ${error}`
+    return seen === expected ? [] : `${name}: saw ${seen}; the bare program gave ${expected}`
+  })
+}

@@ -1,0 +1,24 @@
+import type { Browser } from './browser.js'
+
+export const USER = 'ada'
+export const PASSWORD = 'gallery-secret'
+export const BASIC = `Basic ${Buffer.from(`${USER}:${PASSWORD}`).toString('base64')}`
+
+/** How a person uses one program of examples/gallery. Each step throws unless the program acknowledges it. */
+export interface Visit {
+  /** The folder in examples/gallery. */
+  name: string
+  runtime: string
+  /** The commands that the install and the program need. */
+  tools: string[]
+  /** Logs in, and makes what the notes go into. */
+  begin?(browser: Browser): Promise<void>
+  /** Stores a record whose name or text is `note`. */
+  write(browser: Browser, note: string): Promise<unknown>
+  /** Returns a text that names every stored note. */
+  list(browser: Browser): Promise<string>
+  file?: {
+    upload(browser: Browser, bytes: Buffer<ArrayBuffer>): Promise<unknown>
+    download(browser: Browser): Promise<Buffer>
+  }
+}
