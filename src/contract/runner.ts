@@ -12,6 +12,7 @@ import { DiskUsage } from './process/disk-usage.js'
 import { OrphanReaper } from './process/orphan-reaper.js'
 import { RunMarker } from './process/run-marker.js'
 import { RESIDENT_PARTY_LINE, ResidentInterface } from './resident/run.js'
+import { AgreedWorld, type WorldLack } from './run/agreed-world.js'
 import { budgetOf, RequestClock } from './run/marks.js'
 import { pythonVariables } from './run/python.js'
 import { Supervisor } from './run/supervisor.js'
@@ -62,6 +63,7 @@ export class ContractRunner {
   readonly #marker: RunMarker
   readonly #hotpocket: HotPocketInterface
   readonly #resident = new ResidentInterface()
+  readonly #world: AgreedWorld
   readonly #disk: DiskUsage | null
   readonly #reaper: OrphanReaper
   readonly #devices: DeviceGuard
@@ -81,6 +83,7 @@ export class ContractRunner {
     this.#limits = checkLimits(options.limits)
     const { logDir, limits } = options
     this.#tools = createRunTools(options)
+    this.#world = new AgreedWorld(options, this.#tools)
     this.#devices = new DeviceGuard(this.#tools.libc)
     this.#marker = new RunMarker(logDir)
     this.#reaper = new OrphanReaper(this.#tools.libc)
@@ -110,6 +113,21 @@ export class ContractRunner {
   /** The status of the sandbox, which is complete once the runner has started. */
   get sandbox(): SandboxFact {
     return this.#tools.sandbox.fact
+  }
+
+  /** Says why an adapter's program lacks the agreed clock and random bytes here. Null if it has them, or none has run. */
+  get worldLack(): WorldLack | null {
+    return this.#world.lack
+  }
+
+  /** True if the last ledger ran a server whose generators agree with other nodes' only after a common start. */
+  get sharesGenerators(): boolean {
+    return this.#world.sharesGenerators
+  }
+
+  /** Whether the tracer works here. No execution may be under way. */
+  canTrace(): Promise<boolean> {
+    return this.#tools.starter.canTrace()
   }
 
   /** How contracts are started here. */
@@ -186,13 +204,14 @@ export class ContractRunner {
   /** Probes the machine first if `start` was never called. */
   async #run(execution: Execution, supervisor: Supervisor, partyLine: PartyLine): Promise<ExecutionOutcome> {
     await this.#probe()
+    const traced = await this.#world.prepare(execution, () => this.#resident.stop())
     if (this.#isStopped) throw new ContractError('stopped', 'the contract was stopped')
     const startMs = performance.now()
     const options = this.#options
     const { program } = execution
     const { binary, args } = program ?? options
     const env = { ...pythonVariables(execution.config), ...trialVariables(execution, options), ...this.#env }
-    const spec = { binary, args, programHash: program?.hash, dir: options.dir, env, limits: this.#limits }
+    const spec = { binary, args, programHash: program?.hash, dir: options.dir, env, limits: this.#limits, ...traced }
     const onStarted = () => {
       this.#lastSeq = execution.seq
       for (const message of this.#earlyMessages.take(execution.seq, execution.lcl)) partyLine.receive(message)

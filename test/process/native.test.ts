@@ -90,11 +90,11 @@ describe('the programs for ARM64 under qemu', needs('qemu-aarch64', HAS_QEMU), (
   it('the tracer reads its settings, uses up process ids, and says that it cannot trace', async () => {
     const sparePids = 3
     const { status, trace } = await emulate('tracer', [
-      ...[1, 1, 1, sparePids, 1, 1, 0, 1, 1, 1].map(String),
+      ...[3, 0, 1, 1, 1, 1, sparePids, 1, 1, 0, 1, 1, 1].map(String),
       '/bin/true'
     ])
     expect(trace.match(/exit_group\(0\)/g)).toHaveLength(sparePids)
-    expect(trace).toMatch(/personality\(/)
+    expect(trace).toMatch(/ptrace\(/)
     expect(status).toBe(125)
   })
 })

@@ -26,7 +26,7 @@ type Trial = (change: Partial<World>) => Promise<[ScratchRun, ScratchRun]>
 export async function findLeaks(lab: Lab, steps: Step[], found: Comparison, usesPartyLine: boolean): Promise<Leak[]> {
   const trial = usesPartyLine ? pairedTrial(lab, steps) : await soloTrial(lab, steps)
   // Without the tracer and the sandbox, more than timing differs between two runs in one world.
-  const residual = lab.tracer !== null && lab.sandbox?.active === true ? 'timing' : null
+  const residual = lab.hasTracer && lab.sandbox?.active === true ? 'timing' : null
   const control = await compare(await trial({}))
   const unsteady = [...control.differences]
   const leaks = nameLeaks(usesPartyLine ? guessPaired(lab, control) : residual, control)

@@ -11,7 +11,6 @@ import { findLeaks, type Leak } from './attribute.js'
 import { Lab, type Subject } from './lab.js'
 import { planScenario, type Step } from './scenario.js'
 import { findStaleRead } from './stale-reads.js'
-import { Tracer } from './start-in-world.js'
 import { describeUnchecked } from './web-notes.js'
 import { FIRST_WORLD, SECOND_WORLD } from './world.js'
 
@@ -52,13 +51,12 @@ export async function checkContract(
     signal
   }: { rounds: number; isHotPocket: boolean; workDir: string; signal: AbortSignal }
 ): Promise<CheckReport> {
-  const tracer = await Tracer.install(workDir)
-  const isFramed = !isHotPocket && (await answersFrames(new Lab(subject, workDir, tracer, 0, signal), inputs))
+  const isFramed = !isHotPocket && (await answersFrames(new Lab(subject, workDir, 0, signal), inputs))
   // HotPocket's inputs have their own lengths.
   const encoded = isHotPocket ? inputs : inputs.map(isFramed ? toRequest : encodeLine)
   const steps = planScenario(encoded)
   for (let round = 0; ; round++) {
-    const lab = new Lab(subject, workDir, tracer, round, signal)
+    const lab = new Lab(subject, workDir, round, signal)
     const report = await checkOnce(lab, steps, isWebServer(subject) ? inputs : null)
     if (!report.ok) return report
     if (round + 1 < rounds) continue
@@ -125,12 +123,12 @@ function failureOf({ result, outcome }: ScratchRun): string | null {
   return result.parts.failure ?? (isHealthy ? null : describeExit(outcome))
 }
 
-function describeLimits({ tracer, sandbox }: Lab): string[] {
+function describeLimits({ hasTracer, sandbox }: Lab): string[] {
   const notes: string[] = []
-  if (tracer === null) {
+  if (!hasTracer) {
     notes.push(
       'the clock, process ids, host name and directory order were not varied: that needs ptrace, Linux 5.3, ' +
-        'x86-64 or ARM64, and a TMPDIR from which programs may run'
+        'and x86-64 or ARM64'
     )
   }
   if (sandbox?.active === false) {

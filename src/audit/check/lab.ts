@@ -7,7 +7,7 @@ import { WIRE } from '../../model/wire.js'
 import { removeTree } from '../../state/disk/files.js'
 import { ScratchNode, type ScratchRun } from '../scratch-node.js'
 import { keysOf, type Step } from './scenario.js'
-import { startInWorld, type Tracer } from './start-in-world.js'
+import { startInWorld } from './start-in-world.js'
 import { SEEDS, type World } from './world.js'
 
 /** The contract under test. */
@@ -38,12 +38,15 @@ export class Lab {
   readonly validators = [keysOf('node 0'), keysOf('node 1')] as const
   /** This is known after the first experiment. */
   sandbox: SandboxFact | null = null
+  /** So is this. Without the tracer, the worlds differ in less. */
+  hasTracer = false
+  /** Files from this second on belong to the check. The kernel's clock for files lags a little. */
+  readonly #sinceS = Math.floor(Date.now() / 1000) - 1
   #step!: Step
 
   constructor(
     readonly subject: Subject,
     readonly dir: string,
-    readonly tracer: Tracer | null,
     /** Each round of a check has other random bytes. */
     readonly round: number,
     readonly signal: AbortSignal
@@ -57,6 +60,7 @@ export class Lab {
       const nodes = participants.map(({ node }) => node)
       const first = nodes[0] as ScratchNode
       this.sandbox = first.runner.sandbox
+      this.hasTracer ||= await first.runner.canTrace()
       connect(nodes)
       let config: ConsensusConfig = first.config.consensus
       // A network moves to the newest wire version by itself, and its contract can then emit events.
@@ -78,15 +82,14 @@ export class Lab {
   }
 
   async #open(world: World): Promise<Participant> {
-    const { subject, tracer, validators } = this
+    const { subject, validators } = this
     const dir = join(this.dir, world.folder)
     const unl = validators.map(({ publicKey }) => publicKey)
     await createContractDir(dir, { ...subject, keys: validators[world.node], unl })
     await subject.install(dir, world.node)
     const config = await loadConfig(dir)
-    const { sandbox } = config.contract
-    if (tracer !== null) config.contract.sandbox = { ...sandbox, tracer: tracer.path }
-    const intercept = startInWorld({ ...world, seed: world.seed + this.round * (SEEDS + 1) }, tracer, () => this.#step)
+    const now = () => (this.hasTracer ? { ...this.#step, filesSinceS: this.#sinceS } : null)
+    const intercept = startInWorld({ ...world, seed: world.seed + this.round * (SEEDS + 1) }, now)
     return { world, installed: listOwnFiles(dir), node: await ScratchNode.open(config, { dir, intercept }) }
   }
 

@@ -1,56 +1,32 @@
-import { execFile } from 'node:child_process'
 import { closeSync, openSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { promisify } from 'node:util'
 import type { Execution } from '../../contract/index.js'
 import { NO_PYTHON_CACHES } from '../../contract/run/python.js'
+import type { SimulatedMachine } from '../../contract/start/tracer.js'
 import type { Intercept, StartSpec } from '../../contract/start/types.js'
 import { readWhole } from '../../contract/temp-files.js'
-import { readNativeProgram } from '../../system/native-programs.js'
-import { usesLinux } from '../../system/platform.js'
-import { FIRST_WORLD, type World } from './world.js'
+import type { World } from './world.js'
 
 /** Descriptors move by a whole pair, because the launcher tells inputs from outputs by their places. */
 const SHIFT = 2
 const SEEDS_PER_WORLD = 1_000_000
-const PROBE_TIMEOUT_MS = 30_000
 
-type Moment = Pick<Execution, 'seq' | 'timeMs'>
+type Moment = Pick<Execution, 'seq' | 'timeMs'> & Pick<SimulatedMachine, 'filesSinceS'>
 
-/** The program that gives a contract its world's clock, random bytes and other answers of the kernel. */
-export class Tracer {
-  /** Files from this second on belong to the check. The kernel's clock for files lags a little. */
-  readonly #sinceS = Math.floor(Date.now() / 1000) - 1
-
-  private constructor(readonly path: string) {}
-
-  /** Returns null if this machine cannot run the tracer, or forbids ptrace(2). */
-  static async install(dir: string): Promise<Tracer | null> {
-    const program = usesLinux() ? readNativeProgram('tracer') : null
-    if (program === null) return null
-    const tracer = new Tracer(join(dir, 'tracer'))
-    writeFileSync(tracer.path, program, { mode: 0o755 })
-    const args = [...tracer.settings(FIRST_WORLD, { seq: 0, timeMs: 0 }), '/bin/sh', '-c', ':']
-    return await promisify(execFile)(tracer.path, args, { timeout: PROBE_TIMEOUT_MS }).then(
-      () => tracer,
-      () => null
-    )
-  }
-
-  /** The order is that of `struct world` in src/native/tracer/calls.h. */
-  settings(world: World, { seq, timeMs }: Moment): string[] {
-    const { seed, sparePids, host, reversesEntries, movesAddresses, processors, fileVariant } = world
-    const timesNs = [timeMs + world.clockOffsetMs, world.frozenMs].map((ms) => BigInt(ms) * 1_000_000n)
-    const kernel = [seed * SEEDS_PER_WORLD + seq, sparePids, host, reversesEntries, movesAddresses, processors]
-    return [...timesNs, ...kernel.map(Number), this.#sinceS, fileVariant].map(String)
-  }
+function machineOf(world: World, { seq, timeMs, filesSinceS }: Moment): SimulatedMachine {
+  return { ...world, seed: world.seed * SEEDS_PER_WORLD + seq, clockMs: timeMs + world.clockOffsetMs, filesSinceS }
 }
 
-/** Starts each program of an execution in `world`. @param now returns the ledger that is being executed */
-export function startInWorld(world: World, tracer: Tracer | null, now: () => Moment): Intercept {
+/**
+ * Starts each program of an execution in `world`. An adapter's program goes on from there into the agreed world, as on a node.
+ *
+ * @param now returns the ledger that is being executed, or null if there is no tracer
+ */
+export function startInWorld(world: World, now: () => Moment | null): Intercept {
   return async (usual, fds, start) => {
     const spec = withEnvironment(usual, world)
-    if (tracer !== null) spec.wrapper = [tracer.path, ...tracer.settings(world, now())]
+    const moment = now()
+    if (moment !== null) spec.tracing = { offersWorld: false, ...usual.tracing, machine: machineOf(world, moment) }
     const shifted = world.shiftsDescriptors ? shiftUsers(Buffer.from(readWhole(fds[0] as number)).toString()) : null
     if (shifted === null) return await start(spec, fds)
     const path = join(spec.dir, 'hist', 'stdin')

@@ -178,7 +178,7 @@ export class Launcher {
 
   #encodeSetup(): Uint8Array[] {
     const { mode, sandbox, spec, interpreter = null } = this.#options
-    const filter = (part: FilterPart) => sandbox?.filter(part) ?? NO_FILTER
+    const filter = (part: FilterPart) => sandbox?.filter(part, spec) ?? NO_FILTER
     const tasks = mode === 'unconfined' ? undefined : sandbox?.taskLimit(spec.limits, mode)
     return encodeSetup({
       dir: spec.workDir ?? spec.dir,

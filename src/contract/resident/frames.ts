@@ -25,7 +25,8 @@ export function encodeExecution(execution: Execution, pubkey: PublicKey, isRead:
     if (bytes > 0) parts.push(Buffer.from(headOf('input', key, bytes)), Buffer.concat(inputs))
   }
   const time = String(Math.floor(timeMs / 1000))
-  const ofKind = isRead ? { readonly: true, state: stateRoot } : { secret: execution.secret, writes: true }
+  const { secret } = execution
+  const ofKind = isRead ? { readonly: true, state: stateRoot } : { secret, timems: secret && timeMs, writes: true }
   const events = takesEvents(execution, isRead) || undefined
   const ledger = JSON.stringify({
     ...budgeted,

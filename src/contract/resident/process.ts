@@ -149,7 +149,9 @@ export class ResidentProcess {
     const { group } = this.#contract
     for (let pass = 0; pass < STOP_PASSES && !this.#isOver; pass++) {
       const totals = this.#contract.measure(processes)
-      const { pids, cpuSeconds } = totals
+      const { cpuSeconds } = totals
+      // The tracer is the first process. It must run on, because the stop of each other process passes through it.
+      const pids = totals.pids.slice(this.#spec.tracing === undefined ? 0 : 1)
       if (this.#holdsTooMuch(totals)) break
       const running = (group === undefined ? pids : [-group]).filter((pid) => !this.#stopped.includes(pid))
       for (const pid of running) sendSignal(pid, 'SIGSTOP')

@@ -3,6 +3,7 @@ import { isDeepStrictEqual } from 'node:util'
 import type { WrittenFile } from '../../system/file-writes.js'
 import { findFailure, specOf } from '../fdlist/run.js'
 import type { Exit } from '../process/start.js'
+import { adapterOf, sharesGenerators } from '../run/agreed-world.js'
 import type { RunContext, RunResult } from '../run/types.js'
 import type { RunningContract, StartSpec } from '../start/types.js'
 import { AnswerReader, encodeExecution, FrameFault, headOf } from './frames.js'
@@ -30,8 +31,7 @@ export class ResidentInterface {
     const process = await this.#obtain(context)
     const isRead = options.readOnly !== undefined
     const onParty = isRead ? null : (message: Uint8Array) => partyLine.onMessage(message, message.length)
-    const isAdapter = (execution.program ?? options).settings?.some((setting) => setting.startsWith('adapter='))
-    const first = isAdapter ? execution : { ...execution, secret: undefined }
+    const first = adapterOf(execution.program ?? options) !== null ? execution : { ...execution, secret: undefined }
     const jobs = [first, ...(execution.following ?? []).map((user) => ({ ...execution, users: [user] }))]
     const readers = jobs.map((job) => new AnswerReader(job, spec.limits, onParty))
     const last = readers.at(-1) as AnswerReader
@@ -63,7 +63,9 @@ export class ResidentInterface {
     } finally {
       clock?.finish()
       supervisor.settleLogs(process.logs, exit)
-      if (!last.isDone || supervisor.failure !== null || options.keepsResident === false) await this.stop()
+      // A server that starts anew on one node alone gets other random bytes there.
+      const isKept = options.keepsResident !== false || sharesGenerators(spec, execution.program ?? options)
+      if (!last.isDone || supervisor.failure !== null || !isKept) await this.stop()
     }
   }
 

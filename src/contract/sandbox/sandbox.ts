@@ -38,6 +38,8 @@ export interface SandboxStart extends Pick<LayoutOptions, 'binary' | 'workDir' |
   /** This is set if `binary` comes from the network. */
   agreedEnv?: Record<string, string>
   programHash?: string | undefined
+  /** If this is set, the sandbox allows ptrace(2) to the tracer, which refuses it to the contract. */
+  tracing?: object
   limits: ContractLimits
   method: StartMethod
   /** The command that bwrap runs inside the sandbox. */
@@ -50,7 +52,7 @@ export interface SandboxStart extends Pick<LayoutOptions, 'binary' | 'workDir' |
 export class Sandbox {
   readonly #config: SandboxConfig
   #bwrap: BwrapFacts | null = null
-  readonly #filters = new Map<FilterPart, Uint8Array | null>()
+  readonly #filters = new Map<string, Uint8Array | null>()
   #reason: string | null = null
   #isActive = false
   readonly #canLimitTasks: boolean
@@ -92,10 +94,11 @@ export class Sandbox {
   }
 
   /** Returns a seccomp filter, or null if this machine's system calls are unknown. */
-  filter(part: FilterPart): Uint8Array | null {
-    const hasTracer = this.#config.tracer !== undefined
-    if (!this.#filters.has(part)) this.#filters.set(part, buildSyscallFilter(process.arch, part, hasTracer))
-    return this.#filters.get(part) ?? null
+  filter(part: FilterPart, { tracing }: Pick<SandboxStart, 'tracing'> = {}): Uint8Array | null {
+    const hasTracer = tracing !== undefined
+    const key = `${part} ${hasTracer}`
+    if (!this.#filters.has(key)) this.#filters.set(key, buildSyscallFilter(process.arch, part, hasTracer))
+    return this.#filters.get(key) ?? null
   }
 
   /** Returns RLIMIT_NPROC for the contract, if that limit is used here. */
@@ -108,7 +111,7 @@ export class Sandbox {
     const { network, files } = this.#config
     const bwrap = this.#bwrap as BwrapFacts
     // A launcher installs its filters itself.
-    const filter = start.method === 'direct' ? this.filter('whole') : null
+    const filter = start.method === 'direct' ? this.filter('whole', start) : null
     const layout = this.#layout(start)
     this.#sight = layout.sight
     return new SandboxLaunch({ ...start, bwrap, layout, network, filter, files })
@@ -165,7 +168,7 @@ export class Sandbox {
     const { limits, workDir, view } = start
     // A contract that names its own program could otherwise have any file of the machine mounted.
     const binary = start.agreedEnv === undefined ? start.binary : process.execPath
-    const { dir, secretPaths, tracer } = this.#config
+    const { dir, secretPaths } = this.#config
     const runtimes = findRuntimes(this.#findPrograms(binary, start), dir, this.#paths)
     return buildLayout({
       dir,
@@ -175,7 +178,7 @@ export class Sandbox {
       // The node itself may be installed in the contract directory.
       programs: [...runtimes.programs, ...process.argv.slice(1, 2)],
       system: this.#system,
-      readable: [...runtimes.paths, ...(tracer === undefined ? [] : [tracer])],
+      readable: runtimes.paths,
       programLinks: runtimes.links,
       secretPaths,
       tmpBytes: this.#bwrap?.hasSize ? limits.tmpBytes : null

@@ -7,8 +7,6 @@ export interface SandboxOptions {
   network: 'none' | 'host'
   /** Absolute paths that the contract may read beside the system's. */
   paths: string[]
-  /** Only `check` sets this. The sandbox shows this program and allows ptrace(2), which the program refuses to the contract. */
-  tracer?: string
 }
 
 export const DEFAULT_SANDBOX: SandboxOptions = { mode: 'auto', network: 'none', paths: [] }

@@ -12,6 +12,7 @@ import { closeQuietly, readWhole } from '../temp-files.js'
 import { AheadPolicy, hasIdleCore } from './ahead-policy.js'
 import { startDirectly } from './direct.js'
 import { findInterpreterStart } from './interpreter.js'
+import { openTracer, type Tracing, tracerCommand } from './tracer.js'
 import type { RecordProcess, RunningContract, StartSpec, StartTools } from './types.js'
 
 /** Neither a shell nor bwrap exits with this code by itself. */
@@ -57,6 +58,7 @@ export class Starter {
   #traceFromMs = 0
   #program: number | null = null
   #probing: Promise<void> | null = null
+  #tracerProbe: Promise<boolean> | null = null
   #launcher: Launcher | null = null
   #prepareTimer: NodeJS.Timeout | undefined
   #preparing: Promise<void> | null = null
@@ -74,6 +76,26 @@ export class Starter {
 
   /** Starts a contract whose descriptors are `fds`, from 0 on. Throws a system error. */
   async start(spec: StartSpec, fds: readonly number[], record: RecordProcess): Promise<RunningContract> {
+    if (spec.tracing === undefined) return await this.#start(spec, fds, record)
+    // Each start gets its own file, because a contract could change the mode of one that it has held.
+    const tracer = openTracer(this.#options.libc)
+    if (tracer === null) throw new Error('this machine cannot run the tracer')
+    try {
+      return await this.#start({ ...spec, wrapper: tracerCommand(spec.tracing, fds.length) }, [...fds, tracer], record)
+    } finally {
+      closeQuietly(tracer)
+    }
+  }
+
+  /** Finds out once whether the tracer works here, by running it. No contract may be running. */
+  canTrace(): Promise<boolean> {
+    this.#tracerProbe ??= this.probe().then(
+      async () => this.#options.portable === undefined && (await this.#tryOut({ offersWorld: false })) === null
+    )
+    return this.#tracerProbe
+  }
+
+  async #start(spec: StartSpec, fds: readonly number[], record: RecordProcess): Promise<RunningContract> {
     clearTimeout(this.#prepareTimer)
     await this.#preparing
     const difference = this.#launcher?.findDifference(spec) ?? null
@@ -131,6 +153,7 @@ export class Starter {
   async stop(): Promise<void> {
     this.#probing ??= Promise.resolve()
     await this.#probing.catch(() => {})
+    await this.#tracerProbe?.catch(() => {})
     clearTimeout(this.#prepareTimer)
     await this.#preparing
     await this.#closeLauncher()
@@ -138,7 +161,7 @@ export class Starter {
     this.#program = null
   }
 
-  get #canTrace(): boolean {
+  get #canStartAhead(): boolean {
     const hasInit = this.facts.method === 'standing' && this.#tools.sandbox !== null
     return hasInit && process.arch === 'x64' && this.#options.mayTrace && performance.now() >= this.#traceFromMs
   }
@@ -149,7 +172,9 @@ export class Starter {
     const { libc, sandbox } = this.#tools
     const program = this.#program
     if (method === 'direct' || program === null || !hasCalls(libc, ...LAUNCHER_CALLS)) return null
-    const interpreter = this.#canTrace && this.#options.startsAhead ? findInterpreterStart(spec) : null
+    // A process can have only one tracer.
+    const isAhead = this.#canStartAhead && this.#options.startsAhead && spec.tracing === undefined
+    const interpreter = isAhead ? findInterpreterStart(spec) : null
     return new Launcher({
       ...this.#tools,
       libc,
@@ -200,10 +225,17 @@ export class Starter {
   }
 
   /** Starts a shell in the same way as a contract. If that fails, it returns the reason as worded for a sandbox. */
-  async #tryOut(): Promise<string | null> {
+  async #tryOut(tracing?: Tracing): Promise<string | null> {
     const { dir, files } = this.#options
     const limits = { ...DEFAULT_LIMITS, execTimeoutMs: PROBE_TIMEOUT_MS }
-    const spec = { binary: '/bin/sh', args: ['-c', `exit ${PROBE_EXIT}`], dir, env: {}, limits }
+    const spec = {
+      binary: '/bin/sh',
+      args: ['-c', `exit ${PROBE_EXIT}`],
+      dir,
+      env: {},
+      limits,
+      ...(tracing && { tracing })
+    }
     let words: number | null = null
     try {
       words = files.openAppend()

@@ -7,6 +7,7 @@ import type { Exit } from '../process/start.js'
 import type { View } from '../sandbox/layout.js'
 import type { Sandbox } from '../sandbox/sandbox.js'
 import type { TempFiles } from '../temp-files.js'
+import type { Tracing } from './tracer.js'
 
 /** Everything that defines a start, except for the descriptors. */
 export interface StartSpec {
@@ -27,7 +28,9 @@ export interface StartSpec {
    * The shell and bwrap, which run outside the sandbox, get only `env`, and the node never opens or mounts `binary`.
    */
   agreedEnv?: Record<string, string>
-  /** A command that is started with the program and its arguments appended. */
+  /** If this is set, the program runs under the tracer. */
+  tracing?: Tracing
+  /** A command that is started with the program and its arguments appended. The starter sets it for `tracing`. */
   wrapper?: string[]
 }
 

@@ -1,214 +1,130 @@
 #include "calls.h"
 
-#include <dirent.h>
+#include <errno.h>
 #include <fcntl.h>
 #include <linux/futex.h>
-#include <linux/ptrace.h>
-#include <sys/stat.h>
-#include <sys/uio.h>
+#include <sys/random.h>
 #include <sys/utsname.h>
 
 #include "system/system.h"
 
-#define SECOND_NS 1000000000L
-#define GO_MONITOR_NAP_NS 20000
-#define TASKS 8192
-#define INODES 65536
-#define DEVICE_RANDOM 0x108
-#define DEVICE_URANDOM 0x109
-/* The place of rax in the registers of x86-64. */
-#define RESULT_REGISTER 80
-
-struct world world;
-long first_id, started_ns;
-static struct task tasks[TASKS];
-static char buffer[1 << 20] __attribute__((aligned(8)));
-
-struct task *task_of(long id) {
-  struct task *task = &tasks[id % TASKS];
-  if (task->id != id) task->random = (world.seed << 32) + id - first_id;
-  task->id = id;
-  return task;
-}
-
-int peek(struct task *task, long address, void *bytes, long size) {
-  struct iovec here = {bytes, size}, there = {(void *)address, size};
-  return SYS(process_vm_readv, task->id, &here, 1, &there, 1) == size;
-}
-
-void poke(struct task *task, long address, void *bytes, long size) {
-  struct iovec here = {bytes, size}, there = {(void *)address, size};
-  SYS(process_vm_writev, task->id, &here, 1, &there, 1);
-}
-
-long real_ns(void) {
-  struct timespec now = {0, 0};
-  SYS(clock_gettime, CLOCK_REALTIME, &now);
-  return now.tv_sec * SECOND_NS + now.tv_nsec;
-}
-
-static long world_ns(void) {
-  long elapsed_ns = real_ns() - started_ns;
-  return world.clock_ns + (elapsed_ns < world.frozen_ns ? 0 : elapsed_ns);
-}
-
-/* Writes a timespec or, with a unit of 1,000 ns, a timeval. */
-static void write_time(struct task *task, long address, long time_ns, long unit_ns) {
-  long parts[] = {time_ns / SECOND_NS, time_ns % SECOND_NS / unit_ns};
-  poke(task, address, parts, sizeof parts);
-}
-
-void write_random(struct task *task, long address, long size) {
-  for (long count; size > 0; size -= count, address += count) {
-    count = size < (long)sizeof buffer ? size : (long)sizeof buffer;
-    for (long at = 0; at < count; at += 8) {
-      unsigned long bits = task->random += 0x9e3779b97f4a7c15;
-      bits = (bits ^ bits >> 30) * 0xbf58476d1ce4e5b9;
-      bits = (bits ^ bits >> 27) * 0x94d049bb133111eb;
-      *(unsigned long *)(buffer + at) = bits ^ bits >> 31;
-    }
-    poke(task, address, buffer, count);
+/* Only the adapter gives orders. Its program must not choose its own time or bytes. */
+static long obey(struct task *task) {
+  if (!settings.offers_world || task->number) return -EPERM;
+  if (task->args[3] == ORDER_OFFSET(ENTER_WORLD) && moment.time_ns > 0) {
+    enter_pids(task);
+    enter_files(task);
+    return 0;
   }
+  if (task->args[3] != ORDER_OFFSET(BEGIN_MOMENT) || task->args[2] != sizeof moment) return -EINVAL;
+  if (!peek(task, task->args[1], &moment, sizeof moment)) return -EFAULT;
+  begin_clock(moment.time_ns);
+  begin_random();
+  if (!moment.is_start) begin_files();
+  return sizeof moment;
 }
 
-/* Appends a text and a number, and returns the new end. */
-static char *append(char *to, const char *text, unsigned number) {
-  while (*text) *to++ = *text++;
-  if (number >= 10) to = append(to, "", number / 10);
-  *to++ = '0' + number % 10;
-  *to = 0;
-  return to;
-}
-
-static int is_random_device(struct task *task, long fd) {
-  static struct stat file;
-  append(append(buffer, "/proc/", task->id), "/fd/", fd);
-  if (SYS(newfstatat, AT_FDCWD, buffer, &file) < 0 || !S_ISCHR(file.st_mode)) return 0;
-  return file.st_rdev == DEVICE_RANDOM || file.st_rdev == DEVICE_URANDOM;
-}
-
-static int is_before(const char *a, const char *b) {
-  while (*a && *a == *b) a++, b++;
-  return (*a < *b) != world.reverses_entries;
-}
-
-/* Sorts the directory entries of one call by name. The program can alter them meanwhile, so their lengths are checked. */
-static void sort_entries(struct task *task, long address, long size) {
-  enum { ENTRY_MIN = 24 };
-  static struct dirent64 *entries[sizeof buffer / ENTRY_MIN];
-  long count = 0;
-  if (size >= (long)sizeof buffer || !peek(task, address, buffer, size)) return;
-  buffer[size] = 0;
-  for (long at = 0; at + ENTRY_MIN <= size; count++) {
-    struct dirent64 *entry = (void *)(buffer + at);
-    long place = count;
-    if (entry->d_reclen < ENTRY_MIN || (at += entry->d_reclen) > size) return;
-    for (; place > 0 && is_before(entry->d_name, entries[place - 1]->d_name); place--) entries[place] = entries[place - 1];
-    entries[place] = entry;
-  }
-  for (long index = 0; index < count; address += entries[index++]->d_reclen)
-    poke(task, address, entries[index], entries[index]->d_reclen);
-}
-
-/* Numbers files in the order of their first use, which repeats from run to run. The other variant counts down. */
-static long rank_of(unsigned long inode) {
-  static unsigned long seen[INODES];
-  static long count;
-  long rank = 0;
-  while (rank < count && seen[rank] != inode) rank++;
-  if (rank == count && count < INODES) seen[count++] = inode;
-  return world.file_variant ? -100000 - rank : rank;
-}
-
-/* Older files and times stay as they are, because interpreters validate their caches by them. */
-#define IS_RECENT(time) ((time).tv_sec >= world.files_since_s)
-#define REWRITE_TIME(time) \
-  if (IS_RECENT(time)) (time).tv_sec = world.files_since_s + rank, (time).tv_nsec = 0
-#define INODE_BASE (1L << 40)
-
-static void rewrite_stat(struct task *task, long address) {
-  static struct stat file;
-  if (!peek(task, address, &file, sizeof file) || !IS_RECENT(file.st_ctim)) return;
-  long rank = rank_of(file.st_ino);
-  file.st_ino = INODE_BASE + rank;
-  REWRITE_TIME(file.st_atim);
-  REWRITE_TIME(file.st_mtim);
-  REWRITE_TIME(file.st_ctim);
-  poke(task, address, &file, sizeof file);
-}
-
-static void rewrite_statx(struct task *task, long address) {
-  static struct statx file;
-  if (!peek(task, address, &file, sizeof file) || !IS_RECENT(file.stx_ctime)) return;
-  long rank = rank_of(file.stx_ino);
-  file.stx_ino = INODE_BASE + rank;
-  REWRITE_TIME(file.stx_atime);
-  REWRITE_TIME(file.stx_btime);
-  REWRITE_TIME(file.stx_mtime);
-  REWRITE_TIME(file.stx_ctime);
-  poke(task, address, &file, sizeof file);
-}
-
-/* The kernel waits by the real clock, so a deadline is converted for the duration of the call. */
-static int convert_deadline(struct task *task, long address) {
-  struct timespec *deadline = &task->deadline;
-  if (!peek(task, address, deadline, sizeof *deadline) || deadline->tv_sec >> 32) return 0;
-  task->deadline_at = address;
-  write_time(task, address, deadline->tv_sec * SECOND_NS + deadline->tv_nsec - world_ns() + real_ns(), 1);
-  return 1;
-}
-
-/*
- * Go's monitor thread naps for 20 µs, and then moves a slow goroutine to a thread with other random numbers.
- * A run that must repeat exactly gives it a longer nap.
- */
-static int delay_go_monitor(struct task *task, long address) {
-  struct timespec *nap = &task->deadline;
-  if (real_ns() - started_ns >= world.frozen_ns || !peek(task, address, nap, sizeof *nap)) return 0;
-  if (nap->tv_sec != 0 || nap->tv_nsec != GO_MONITOR_NAP_NS) return 0;
-  task->deadline_at = address;
-  write_time(task, address, SECOND_NS / 2, 1);
-  return 1;
-}
-
-int before_call(struct task *task) {
-  long *args = task->args;
+static enum verdict before_call_with_ids(struct task *task) {
   switch (task->call) {
-    case SYS_read: return is_random_device(task, args[0]);
-    case SYS_clock_gettime: return args[0] == CLOCK_REALTIME || args[0] == CLOCK_REALTIME_COARSE || args[0] == CLOCK_TAI;
-    case SYS_clock_nanosleep: return args[0] == CLOCK_REALTIME && convert_deadline(task, args[2]);
-    case SYS_futex: return (args[1] & FUTEX_CMD_MASK) == FUTEX_WAIT_BITSET && convert_deadline(task, args[3]);
-    case SYS_nanosleep: return delay_go_monitor(task, args[0]);
-    default: return 1;
+    case SYS_getpid: return skip_call(task, PID_BASE + task->number), PASS;
+    case SYS_wait4: case SYS_getpgid: case SYS_getsid: return convert_ids(task, 1), FOLLOW;
+    case SYS_waitid: return convert_ids(task, 2), FOLLOW;
+#ifdef __x86_64__
+    case SYS_getpgrp:
+#endif
+    case SYS_getppid: case SYS_setsid: return FOLLOW;
+    case SYS_kill: case SYS_tgkill: case SYS_rt_sigqueueinfo: case SYS_rt_tgsigqueueinfo: case SYS_pidfd_open:
+    case SYS_prlimit64: case SYS_sched_setaffinity: case SYS_sched_getparam: case SYS_sched_setparam:
+    case SYS_sched_getscheduler: case SYS_sched_setscheduler: return convert_ids(task, 1);
+    case SYS_getpriority: case SYS_setpriority: return convert_ids(task, 2);
+    case SYS_setpgid: return convert_ids(task, 1 | 2);
+    case SYS_fcntl: return task->args[1] == F_SETOWN ? convert_ids(task, 4) : PASS;
+#ifdef __x86_64__
+    case SYS_open: case SYS_readlink: return convert_proc_path(task, task->args[0]);
+#endif
+    case SYS_openat: case SYS_readlinkat: return convert_proc_path(task, task->args[1]);
+    default: return PASS;
   }
+}
+
+static enum verdict before_other_call(struct task *task) {
+  long *args = task->args, size;
+  switch (task->call) {
+    case SYS_getrandom:
+      size = args[2] & ~(GRND_NONBLOCK | GRND_RANDOM | GRND_INSECURE) ? -1 : write_random(task, args[0], args[1], args[2]);
+      if (size >= 0) skip_call(task, size);
+      return PASS;
+    case SYS_read: case SYS_readv: return read_random(task, task->call == SYS_readv), PASS;
+    case SYS_clock_nanosleep:
+      task->looks.has_slept = 1;
+      return args[1] & TIMER_ABSTIME ? convert_deadline(task, args[2]) : PASS;
+    case SYS_futex: return (args[1] & FUTEX_CMD_MASK) == FUTEX_WAIT_BITSET ? convert_deadline(task, args[3]) : PASS;
+    /* The deadline follows the interval. */
+    case SYS_timerfd_settime: case SYS_timer_settime: return convert_deadline(task, args[2] + sizeof(struct timespec));
+    case SYS_nanosleep: return delay_go_monitor(task, args[0]);
+#ifdef __x86_64__
+    case SYS_stat: case SYS_lstat: return judge_file(task, AT_FDCWD, args[0]);
+#endif
+    case SYS_fstat: return judge_file(task, args[0], 0);
+    case SYS_newfstatat: case SYS_statx: return judge_file(task, args[0], args[1]);
+    case SYS_utimensat: return note_set_times(task, args[2]), PASS;
+    case SYS_getdents64: return before_listing(task);
+    /* The sandbox has one host name on all nodes. */
+    case SYS_uname: return task->number ? PASS : FOLLOW;
+    case SYS_sched_getaffinity: return convert_ids(task, task->number ? 1 : 0), FOLLOW;
+    default: return task->number ? before_call_with_ids(task) : PASS;
+  }
+}
+
+enum verdict before_call(struct task *task) {
+  long *args = task->args;
+  if (task->call == SYS_pwrite64) return skip_call(task, obey(task)), PASS;
+  /* A contract can ask for stops with a filter of its own. */
+  if (!task->number && !settings.is_simulated) return PASS;
+  switch (task->call) {
+#ifdef __x86_64__
+    case SYS_time: return tell_seconds(task, args[0]), PASS;
+#endif
+    case SYS_clock_gettime: return tell_time(task, args[1], 1), PASS;
+    case SYS_gettimeofday:
+      if (args[1]) poke(task, args[1], &(long){0}, sizeof(long));
+      return tell_time(task, args[0], 1000), PASS;
+    default:
+      task->looks.has_worked = 1;
+      return before_other_call(task);
+  }
+}
+
+static void rewrite_processors(struct task *task, long address, long size) {
+  /* On one processor, runtimes start fewer threads that could race. */
+  long processors = task->number ? 1 : settings.processors;
+  for (long at = 0; at < size; at += 8) poke(task, address + at, &(long){at ? 0 : (1 << processors) - 1}, 8);
 }
 
 void after_call(struct task *task, long result) {
   long *args = task->args;
-  if (task->deadline_at) poke(task, task->deadline_at, &task->deadline, sizeof task->deadline);
-  task->deadline_at = 0;
+  char name[32];
+  put_back(task);
+  restore_ids(task);
+  if (result == -ETIMEDOUT) task->looks.has_slept = 1;
   if (result < 0) return;
   switch (task->call) {
 #ifdef __x86_64__
-    case SYS_time:
-      result = world_ns() / SECOND_NS;
-      SYS(ptrace, PTRACE_POKEUSR, task->id, RESULT_REGISTER, result);
-      return poke(task, args[0], &result, sizeof result);
-    case SYS_stat:
-    case SYS_lstat:
+    case SYS_stat: case SYS_lstat:
 #endif
     case SYS_fstat: return rewrite_stat(task, args[1]);
     case SYS_newfstatat: return rewrite_stat(task, args[2]);
     case SYS_statx: return rewrite_statx(task, args[4]);
-    case SYS_clock_gettime: return write_time(task, args[1], world_ns(), 1);
-    case SYS_gettimeofday: return write_time(task, args[0], world_ns(), 1000);
-    case SYS_getrandom: return write_random(task, args[0], result);
-    case SYS_read: return write_random(task, args[1], result);
-    case SYS_getdents64: return sort_entries(task, args[1], result);
+    case SYS_getdents64: return after_listing(task);
     case SYS_uname:
-      result = append(buffer, "host-", world.host) - buffer + 1;
-      return poke(task, args[0] + __builtin_offsetof(struct utsname, nodename), buffer, result);
-    case SYS_sched_getaffinity:
-      for (long at = 0; at < result; at += 8) poke(task, args[2] + at, &(long){at ? 0 : (1 << world.processors) - 1}, 8);
+      poke(task, args[0] + __builtin_offsetof(struct utsname, nodename), name, append(name, "host-", settings.host) - name + 1);
+      return;
+    case SYS_sched_getaffinity: return rewrite_processors(task, args[2], result);
+    case SYS_waitid: return rewrite_waited(task, args[2]);
+#ifdef __x86_64__
+    case SYS_getpgrp:
+#endif
+    case SYS_clone: case SYS_wait4: case SYS_getppid: case SYS_getpgid: case SYS_getsid: case SYS_setsid:
+      return set_result(task, to_agreed(result));
   }
 }

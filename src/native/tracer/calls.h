@@ -1,38 +1,14 @@
-/* What the traced system calls return in a world. */
+/* Hands each traced call to the part that answers it. filters.c lists the same calls. */
 #pragma once
 
-#include <time.h>
+#include "tracer/world.h"
 
-/* The settings, in the order of the command line. src/audit/check/world.ts explains them. */
-struct world {
-  long clock_ns, frozen_ns, seed, spare_pids, host, reverses_entries, moves_addresses, processors;
-  long files_since_s, file_variant;
-};
+/* A pwrite(2) at one of these offsets, which no file has, is an order to the tracer. */
+#define ORDER_HIGH 0x1f6870
+#define ORDER_OFFSET(order) ((long)ORDER_HIGH << 32 | (order))
+enum { BEGIN_MOMENT, ENTER_WORLD };
 
-/* A thread, and the call that it is in. */
-struct task {
-  long id, call, args[5], deadline_at;
-  unsigned long random;
-  struct timespec deadline;
-};
-
-extern struct world world;
-/* The program's first process, and the real time of its start. */
-extern long first_id, started_ns;
-
-/* Each thread has a random stream of its own, so that scheduling does not decide who gets which bytes. */
-struct task *task_of(long id);
-
-int peek(struct task *task, long address, void *bytes, long size);
-
-void poke(struct task *task, long address, void *bytes, long size);
-
-long real_ns(void);
-
-/* The generator is SplitMix64. */
-void write_random(struct task *task, long address, long size);
-
-/* Returns whether `after_call` must see the end of this call. */
-int before_call(struct task *task);
+/* Returns FOLLOW if `after_call` must see the end of this call. */
+enum verdict before_call(struct task *task);
 
 void after_call(struct task *task, long result);

@@ -1,22 +1,24 @@
 /*
- * Runs a program in a chosen world: tracer SETTING... PROGRAM [ARGUMENT...], with the numbers of `struct world`.
+ * Gives a program a chosen world. It rewrites system calls through ptrace(2), which unlike a preloaded library also reaches
+ * static programs, such as those of Go. Needs Linux 5.3.
  *
- * The tracer rewrites the results of system calls through ptrace(2). Unlike a preloaded library, that also reaches
- * static programs, such as those of Go. A seccomp filter lets all other calls pass at full speed. Needs Linux 5.3.
+ *   tracer NUMBER... PROGRAM [ARGUMENT...]   runs a contract, with the numbers of `struct settings`
+ *   tracer enter PROGRAM [ARGUMENT...]       within such a contract, runs a program in the agreed world
+ *
+ * Only the first form may trace. It refuses that to the contract before any of the contract's code runs.
  */
 #include <elf.h>
 #include <errno.h>
-#include <linux/filter.h>
-#include <linux/futex.h>
+#include <fcntl.h>
 #include <linux/personality.h>
 #include <linux/prctl.h>
 #include <linux/ptrace.h>
-#include <linux/seccomp.h>
 #include <signal.h>
 #include <sys/wait.h>
 
 #include "system/system.h"
 #include "tracer/calls.h"
+#include "tracer/filters.h"
 
 #define CANNOT_TRACE 125
 #define CANNOT_EXECUTE 127
@@ -24,31 +26,9 @@
 /* Without close_range(2), descriptors are closed one by one up to this number. */
 #define DESCRIPTORS_MAX 4096
 
-#define ON_CALL(name, action) BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, SYS_##name, 0, 1), BPF_STMT(BPF_RET | BPF_K, action)
-#define TRACE(name) ON_CALL(name, SECCOMP_RET_TRACE)
-#define REFUSE(name) ON_CALL(name, SECCOMP_RET_ERRNO | EPERM)
-#define LOAD(field) BPF_STMT(BPF_LD | BPF_W | BPF_ABS, __builtin_offsetof(struct seccomp_data, field))
-/* Traces a call only if an argument passes a test, and allows it otherwise. */
-#define TRACE_IF(name, index, test, value)                                                          \
-  BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, SYS_##name, 0, 4), LOAD(args[index]),                         \
-      BPF_JUMP(BPF_JMP | test | BPF_K, value, 0, 1), BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_TRACE), \
-      BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ALLOW)
-
-static struct sock_filter filter[] = {
-    LOAD(nr),
-    /* The sandbox allows these calls for the tracer's sake, and the contract must not inherit that. */
-    REFUSE(ptrace), REFUSE(process_vm_readv), REFUSE(process_vm_writev),
-#ifdef __x86_64__
-    TRACE(time), TRACE(stat), TRACE(lstat),
-#endif
-    TRACE(gettimeofday), TRACE(getrandom), TRACE(read), TRACE(uname), TRACE(getdents64), TRACE(sched_getaffinity),
-    TRACE(fstat), TRACE(newfstatat), TRACE(statx), TRACE(nanosleep),
-    TRACE_IF(futex, 1, BPF_JSET, FUTEX_CLOCK_REALTIME),
-    TRACE_IF(clock_nanosleep, 1, BPF_JSET, TIMER_ABSTIME),
-    /* Runtimes read the monotonic clock all the time, and it stays as it is. */
-    BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, SYS_clock_gettime, 0, 3), LOAD(args[0]),
-    BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, CLOCK_MONOTONIC, 1, 0), BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_TRACE),
-    BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ALLOW)};
+struct settings settings;
+struct moment moment;
+long first_id, started_ns;
 
 static long parse(const char *text) {
   long value = 0;
@@ -56,68 +36,133 @@ static long parse(const char *text) {
   return value;
 }
 
-static void become_program(char **command, char **environment) {
-  struct sock_fprog program = {sizeof filter / sizeof *filter, filter};
-  if (!world.moves_addresses) SYS(personality, ADDR_NO_RANDOMIZE);
-  if (SYS(ptrace, PTRACE_TRACEME) < 0) end(CANNOT_TRACE);
-  SYS(kill, SYS(getpid), SIGSTOP);
-  SYS(prctl, PR_SET_NO_NEW_PRIVS, 1);
-  if (SYS(prctl, PR_SET_SECCOMP, SECCOMP_MODE_FILTER, &program) < 0) end(CANNOT_TRACE);
+_Noreturn static void execute(char **command, char **environment) {
   SYS(execve, command[0], command, environment);
   end(CANNOT_EXECUTE);
 }
 
-/* Replaces a new program's random bytes, and hides the vDSO, through which it would read the clock unseen. */
+/* @param go gives a byte once this process is traced */
+_Noreturn static void become_contract(int go[2], char **command, char **environment) {
+  char byte;
+  SYS(close, go[1]);
+  if (SYS(read, go[0], &byte, 1) != 1 || !confine_contract()) end(CANNOT_TRACE);
+  if (!settings.offers_world) SYS(close, settings.own_fd);
+  if (settings.is_simulated && !settings.moves_addresses) SYS(personality, ADDR_NO_RANDOMIZE);
+  if (settings.is_simulated && !filter_for_simulation()) end(CANNOT_TRACE);
+  execute(command, environment);
+}
+
+/* Replaces a new program's random bytes, and hides the vDSO, through which it would get time and random bytes unseen. */
 static void after_exec(struct task *task, long stack) {
   long word = 0, entry[2];
   stack += sizeof word;
   /* The auxiliary vector follows the arguments and the environment, which each end with a null pointer. */
   for (int lists = 2; lists > 0 && peek(task, stack, &word, sizeof word); stack += sizeof word) lists -= word == 0;
   for (; peek(task, stack, entry, sizeof entry) && entry[0] != AT_NULL; stack += sizeof entry) {
-    if (entry[0] == AT_RANDOM) write_random(task, entry[1], 16);
+    if (entry[0] == AT_RANDOM) write_random(task, entry[1], 16, FROM_EXEC);
     if (entry[0] == AT_SYSINFO_EHDR) poke(task, stack, &(long){AT_IGNORE}, sizeof word);
   }
 }
 
-static void resume(struct task *task, int status) {
-  static struct ptrace_syscall_info info;
-  int event = status >> 16, signal = WSTOPSIG(status), request = PTRACE_CONT;
-  long size = SYS(ptrace, PTRACE_GET_SYSCALL_INFO, task->id, sizeof info, &info);
-  if (size == -EIO) end(CANNOT_TRACE);
-  if (size < 0) return;
-  if (event == PTRACE_EVENT_EXEC) after_exec(task, info.stack_pointer);
-  if (event == PTRACE_EVENT_SECCOMP) {
-    task->call = info.seccomp.nr;
-    for (int index = 0; index < 5; index++) task->args[index] = info.seccomp.args[index];
-    if (before_call(task)) request = PTRACE_SYSCALL;
-  }
-  if (signal == SYSCALL_STOP) after_call(task, info.exit.rval);
-  /* Every new task begins with a SIGSTOP that is meant for its tracer. */
-  SYS(ptrace, request, task->id, 0, event || signal == SYSCALL_STOP || signal == SIGSTOP ? 0 : signal);
+static long event_message(struct task *task) {
+  long message = 0;
+  SYS(ptrace, PTRACE_GETEVENTMSG, task->id, 0, &message);
+  return message;
 }
 
-_Noreturn void run(long *stack) {
-  char **words = (char **)(stack + 2);
-  int status = 0;
-  for (unsigned index = 0; index < sizeof world / sizeof(long); index++) ((long *)&world)[index] = parse(*words++);
-  started_ns = real_ns();
-  for (long count = 0; count < world.spare_pids; count++) {
+/* Gives a new thread or process its parent's world. Returns FOLLOW if the parent must get an agreed id for it. */
+static enum verdict adopt(struct task *parent) {
+  long id = event_message(parent);
+  struct task *child = id > 0 ? task_of(id) : 0;
+  if (!child) return PASS;
+  int is_thread = SYS(tgkill, parent->process, id, 0) == 0;
+  child->is_known = 1;
+  child->process = is_thread ? parent->process : id;
+  child->number = is_thread || !parent->number ? parent->number : add_process(id);
+  if (child->is_held) SYS(ptrace, PTRACE_CONT, id);
+  child->is_held = 0;
+  parent->call = SYS_clone;
+  return is_thread || !parent->number ? PASS : FOLLOW;
+}
+
+static enum verdict serve_call(struct task *task, int event) {
+  static struct ptrace_syscall_info info;
+  long size = SYS(ptrace, PTRACE_GET_SYSCALL_INFO, task->id, sizeof info, &info);
+  if (size == -EIO) end(CANNOT_TRACE);
+  if (size < 0) return PASS;
+  if (event == PTRACE_EVENT_EXEC) {
+    /* A thread that executes a program takes the id of its process. */
+    long former = event_message(task);
+    if (former != task->id) forget_task(former);
+    task->replaced_size = task->converted = 0;
+    if (task->number || settings.is_simulated) after_exec(task, info.stack_pointer);
+    return PASS;
+  }
+  if (event != PTRACE_EVENT_SECCOMP) return after_call(task, info.exit.rval), PASS;
+  task->call = info.seccomp.nr;
+  task->stack = info.stack_pointer;
+  for (int index = 0; index < ARGUMENTS; index++) task->args[index] = info.seccomp.args[index];
+  return before_call(task);
+}
+
+static void resume(struct task *task, int status) {
+  int event = status >> 16, signal = WSTOPSIG(status);
+  enum verdict verdict = PASS;
+  if (event == PTRACE_EVENT_STOP && signal != SIGTRAP) {
+    /* The thread stays stopped until SIGCONT, as it would without a tracer. */
+    note_pause();
+    SYS(ptrace, PTRACE_LISTEN, task->id);
+    return;
+  }
+  task->is_held = !task->is_known;
+  if (task->is_held) return;
+  if (event == PTRACE_EVENT_FORK || event == PTRACE_EVENT_VFORK || event == PTRACE_EVENT_CLONE) verdict = adopt(task);
+  else if (event == PTRACE_EVENT_EXEC || event == PTRACE_EVENT_SECCOMP || signal == SYSCALL_STOP) verdict = serve_call(task, event);
+  else if (!event && task->number) rewrite_sender(task, signal);
+  SYS(ptrace, verdict == FOLLOW ? PTRACE_SYSCALL : PTRACE_CONT, task->id, 0, event || signal == SYSCALL_STOP ? 0 : signal);
+}
+
+static void start_contract(char **command, char **environment) {
+  int go[2];
+  for (long count = 0; count < settings.spare_pids; count++) {
     if (SYS(clone, SIGCHLD) == 0) end(0);
     SYS(wait4, -1);
   }
+  if (SYS(pipe2, go, O_CLOEXEC) < 0) end(CANNOT_TRACE);
   first_id = SYS(clone, SIGCHLD);
-  if (first_id == 0) become_program(words, (char **)(stack + stack[0] + 2));
-  SYS(prctl, PR_SET_DUMPABLE, 0);
+  if (first_id == 0) become_contract(go, command, environment);
+  long options = PTRACE_O_TRACESYSGOOD | PTRACE_O_TRACESECCOMP | PTRACE_O_TRACEEXEC | PTRACE_O_TRACECLONE |
+                 PTRACE_O_TRACEFORK | PTRACE_O_TRACEVFORK | PTRACE_O_EXITKILL;
+  /* The contract must not reach the memory of a process that may trace, and that holds the seed. */
+  if (SYS(prctl, PR_SET_DUMPABLE, 0) < 0 || SYS(ptrace, PTRACE_SEIZE, first_id, 0, options) < 0) end(CANNOT_TRACE);
+  task_of(first_id)->is_known = 1;
+  SYS(write, go[1], "", 1);
   /* The party line ends only when every copy of its descriptor is closed. */
   if (SYS(close_range, 3, ~0U) < 0)
     for (int fd = 3; fd < DESCRIPTORS_MAX; fd++) SYS(close, fd);
-  SYS(wait4, first_id, &status);
-  long options = PTRACE_O_TRACESYSGOOD | PTRACE_O_TRACESECCOMP | PTRACE_O_TRACEEXEC | PTRACE_O_TRACECLONE |
-                 PTRACE_O_TRACEFORK | PTRACE_O_TRACEVFORK | PTRACE_O_EXITKILL;
-  if (SYS(ptrace, PTRACE_SETOPTIONS, first_id, 0, options) < 0) end(CANNOT_TRACE);
-  for (long id = first_id; id > 0; id = SYS(wait4, -1, &status, __WALL)) {
-    if (WIFSTOPPED(status)) resume(task_of(id), status);
+}
+
+_Noreturn void run(long *stack) {
+  char **words = (char **)(stack + 2), **environment = (char **)(stack + stack[0] + 2);
+  enum { NUMBERS = sizeof settings / sizeof(long) };
+  if (stack[0] > 2 && is_equal(*words, "enter", sizeof "enter")) {
+    if (SYS(pwrite64, -1, 0, 0, ORDER_OFFSET(ENTER_WORLD)) < 0 || !filter_for_agreed_world()) end(CANNOT_TRACE);
+    execute(words + 1, environment);
+  }
+  if (stack[0] < NUMBERS + 2) end(CANNOT_EXECUTE);
+  for (int index = 0; index < NUMBERS; index++) ((long *)&settings)[index] = parse(*words++);
+  started_ns = read_clock(CLOCK_REALTIME);
+  SYS(prctl, PR_SET_NAME, "hp-tracer");
+  start_contract(words, environment);
+  /* A signal to the contract's process group, or to all its processes, is not meant for the tracer. */
+  SYS(rt_sigprocmask, SIG_BLOCK, &(long){~(1L << (SIGXCPU - 1))}, 0, sizeof(long));
+  int status;
+  for (long id; (id = SYS(wait4, -1, &status, __WALL)) > 0;) {
+    struct task *task = WIFSTOPPED(status) ? task_of(id) : 0;
+    if (task) resume(task, status);
+    else if (WIFSTOPPED(status)) SYS(kill, id, SIGKILL);
     else if (id == first_id) end(WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status));
+    else forget_task(id);
   }
   end(CANNOT_TRACE);
 }

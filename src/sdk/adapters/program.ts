@@ -3,6 +3,7 @@ import { type ChildProcess, type SpawnOptions, spawn } from 'node:child_process'
 import { existsSync, readFileSync, realpathSync } from 'node:fs'
 import { basename, isAbsolute, join, resolve } from 'node:path'
 import { ADAPTER_FILE } from './options.js'
+import { world } from './world.js'
 
 /** The adapter's own share of the memory limit. A program that wants the rest too then fails alone. */
 const OWN_KIB = 192 * 1024
@@ -11,6 +12,7 @@ export interface Start extends Pick<SpawnOptions, 'stdio' | 'detached'> {
   /** The state, or a copy of it that has a bin/ beside it. */
   stateDir: string
   env: Record<string, string>
+  /** Set for a run that serves one request, and ends. */
   cpuSeconds?: number
 }
 
@@ -53,10 +55,12 @@ export function startProgram(words: readonly string[], { stateDir, env, cpuSecon
   const script = [...limits.filter(Boolean), 'unset PWD OLDPWD', 'exec "$@"'].join('; ')
   // pip installs a project's packages into bin/.
   const paths = { PYTHONPATH: [env.PYTHONPATH ?? [], resolve('bin')].flat().join(':') }
-  return spawn('/bin/sh', ['-c', script, 'sh', ...findCommand(words, bin)], {
+  const agreed = world.beginStart(cpuSeconds !== undefined)
+  const [file = '', ...args] = [...agreed.prefix, '/bin/sh', '-c', script, 'sh', ...findCommand(words, bin)]
+  return spawn(file, args, {
     ...options,
     cwd: stateDir,
-    env: { ...process.env, HOME: '/nonexistent', ...env, ...paths }
+    env: { ...process.env, HOME: '/nonexistent', ...agreed.env, ...env, ...paths }
   })
 }
 

@@ -13,7 +13,10 @@ import { ledgerSecrets } from '../node/ledger-secrets.js'
  */
 export function seedOf(ledger: Pick<Ledger, 'hash'>, label: string | number): Buffer | null {
   const secret = ledgerSecrets.get(ledger)
-  if (secret === undefined) return null
+  return secret === undefined ? null : deriveSeed(secret, label)
+}
+
+export function deriveSeed(secret: string, label: string | number): Buffer {
   return createHmac('sha256', Buffer.from(secret, 'hex'))
     .update(`${typeof label} ${label}`)
     .digest()

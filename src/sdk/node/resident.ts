@@ -2,6 +2,7 @@
 import type { Socket } from 'node:net'
 import { fs, loadBuiltin } from './builtins.js'
 import { type Contract, Execution, type Facts } from './execution.js'
+import { running } from './ledger-secrets.js'
 import { EVENTS } from './outputs.js'
 import type { Line, Listener } from './party.js'
 import { watchForLoops } from './stuck.js'
@@ -107,6 +108,7 @@ export async function serveResident(fds: [number, number], contract: Contract): 
     const { facts, inputs } = job
     if (facts.state !== seen) contract.tree.refresh()
     seen = facts.state
+    running.facts = facts
     const inputOf = (user: string): string => inputs.get(user) ?? ''
     const leaveToNode = facts.writes ? (writes: Buffer) => channel.sendWrites(writes) : undefined
     const execution = new Execution(

@@ -4,6 +4,7 @@ import type { AdapterOptions } from '../options.js'
 import { failLedger } from '../program.js'
 import { UndoPoint } from '../undo.js'
 import { checkpoint, findLogged } from '../wal.js'
+import { world } from '../world.js'
 import { exchange } from './exchange.js'
 import type { HttpRequest } from './message.js'
 import { describeMiss, ownResponse, toMessage } from './responses.js'
@@ -33,6 +34,7 @@ export class LedgerServer {
     const address = await this.#start()
     if (address === null) return ownResponse(503, String(this.#startFailure))
     const before = new UndoPoint(this.stateDir)
+    world.beginRequest()
     const result = toMessage(await exchange(address, request, timeout * 1000), request)
     if (typeof result !== 'string' && budget.book(user, result)) return result
     const [status, text] = typeof result === 'string' ? describeMiss(result, timeout) : [503, NO_ROOM]

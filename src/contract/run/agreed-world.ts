@@ -1,0 +1,74 @@
+/** Decides whether an adapter's program gets the agreed clock and random bytes. protocols/agreed-world.md specifies them. */
+import type { StartSpec } from '../start/types.js'
+import type { Execution, RunnerOptions } from '../types.js'
+import type { RunTools } from './tools.js'
+
+interface Program {
+  settings?: string[] | undefined
+}
+
+export interface WorldLack {
+  found: string
+  remedy: string
+}
+
+const LACKS = {
+  sandbox: ['there is no sandbox', 'run the node on Linux with bubblewrap, and with `sandbox` set to auto or on'],
+  tracer: [
+    'the tracer does not work here',
+    'allow ptrace to the node (kernel.yama.ptrace_scope at most 1, and no filter of a container or unit that forbids it), on Linux 5.3 or later for x86-64 or ARM64'
+  ],
+  secret: ['the network is below wire version 7', 'update all validators']
+} as const
+
+export function adapterOf({ settings = [] }: Program): string | null {
+  return settings.find((setting) => setting.startsWith('adapter='))?.slice('adapter='.length) ?? null
+}
+
+/** A server seeds its runtime's generators when it starts. They agree only if all nodes start it for the same request. */
+export const sharesGenerators = ({ tracing }: Pick<StartSpec, 'tracing'>, program: Program): boolean =>
+  tracing?.offersWorld === true && adapterOf(program) === 'http'
+
+/** Its fields tell of the last execution. */
+export class AgreedWorld {
+  lack: WorldLack | null = null
+  sharesGenerators = false
+  readonly #options: RunnerOptions
+  readonly #tools: RunTools
+  #canTrace: boolean | null = null
+
+  constructor(options: RunnerOptions, tools: RunTools) {
+    this.#options = options
+    this.#tools = tools
+  }
+
+  /**
+   * Returns what the execution's start must add. Reads need not agree, and run at full speed on this machine's clock and bytes.
+   *
+   * @param makeRoom ends a resident program, because the first call tries the tracer out
+   */
+  async prepare(execution: Execution, makeRoom: () => Promise<void>): Promise<Pick<StartSpec, 'tracing'>> {
+    const program = execution.program ?? this.#options
+    const isWanted = adapterOf(program) !== null && this.#options.readOnly === undefined
+    const cause = isWanted ? await this.#findCause(execution, makeRoom) : null
+    const traced = isWanted && cause === null ? { tracing: { offersWorld: true } } : {}
+    this.sharesGenerators = sharesGenerators(traced, program)
+    const lack = cause && {
+      found: `the adapted program gets no agreed clock and random bytes, because ${LACKS[cause][0]}`,
+      remedy: LACKS[cause][1]
+    }
+    // Every new network passes through the older wire versions in its first ledgers.
+    if (lack !== null && lack.found !== this.lack?.found)
+      this.#options.log[cause === 'secret' ? 'info' : 'warn'](`${lack.found}: ${lack.remedy}`)
+    this.lack = lack
+    return traced
+  }
+
+  async #findCause({ secret }: Execution, makeRoom: () => Promise<void>): Promise<keyof typeof LACKS | null> {
+    if (!this.#tools.sandbox.fact.active) return 'sandbox'
+    if (secret === undefined) return 'secret'
+    if (this.#canTrace === null) await makeRoom()
+    this.#canTrace ??= await this.#tools.starter.canTrace()
+    return this.#canTrace ? null : 'tracer'
+  }
+}

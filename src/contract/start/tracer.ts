@@ -1,0 +1,53 @@
+/** Puts the tracer of src/native/tracer around a contract. */
+import { type BoundLibc, hasCalls } from '../../system/libc.js'
+import { readNativeProgram } from '../../system/native-programs.js'
+
+/** A machine that `check` simulates. src/audit/check/world.ts explains most fields. */
+export interface SimulatedMachine {
+  clockMs: number
+  frozenMs: number
+  seed: number
+  sparePids: number
+  host: number
+  reversesEntries: boolean
+  movesAddresses: boolean
+  processors: number
+  /** Files from this second on are the contract's own. */
+  filesSinceS: number
+  fileVariant: number
+}
+
+export interface Tracing {
+  /** The contract is an adapter. It keeps a descriptor of the tracer, through which it starts its program in the agreed world. */
+  offersWorld: boolean
+  machine?: SimulatedMachine
+}
+
+/** The adapter finds its descriptor by this name. */
+const TRACER_NAME = 'hp-tracer'
+const MACHINE_NUMBERS = 10
+
+/** Returns a sealed file in memory, or null if this machine cannot have the tracer. Throws a system error. */
+export function openTracer(libc: BoundLibc): number | null {
+  const content = readNativeProgram('tracer')
+  return content !== null && hasCalls(libc, 'createProgram') ? libc.createProgram(TRACER_NAME, content) : null
+}
+
+/**
+ * The order is that of `struct settings` in src/native/tracer/world.h.
+ *
+ * @param fd the number under which the contract gets the result of `openTracer`
+ */
+export function tracerCommand({ offersWorld, machine }: Tracing, fd: number): string[] {
+  const own = [fd, Number(offersWorld), Number(machine !== undefined)]
+  return [`/proc/self/fd/${fd}`, ...[...own, ...numbersOf(machine)].map(String)]
+}
+
+function numbersOf(machine: SimulatedMachine | undefined): (number | bigint)[] {
+  if (machine === undefined) return new Array<number>(MACHINE_NUMBERS).fill(0)
+  const { seed, sparePids, host, reversesEntries, movesAddresses, processors, filesSinceS, fileVariant } = machine
+  return [
+    ...[machine.clockMs, machine.frozenMs].map((ms) => BigInt(ms) * 1_000_000n),
+    ...[seed, sparePids, host, reversesEntries, movesAddresses, processors, filesSinceS, fileVariant].map(Number)
+  ]
+}

@@ -1,0 +1,109 @@
+/*
+ * A thread lives in one of two worlds. The simulated machine is for `check`, which varies it to find what a contract leaks.
+ * The agreed world is for an adapter's program, and is the same on all machines. protocols/agreed-world.md describes it.
+ */
+#pragma once
+
+#include "tracer/task.h"
+
+/* The command line's numbers, in their order. src/contract/start/tracer.ts explains them. */
+struct settings {
+  long own_fd, offers_world, is_simulated;
+  long clock_ns, frozen_ns, seed, spare_pids, host, reverses_entries, moves_addresses, processors;
+  long files_since_s, file_variant;
+};
+
+/* A request, or the start of a server. src/sdk/adapters/world.ts sends it. */
+struct moment {
+  long time_ns;
+  /* A thread that keeps waiting for the clock sees it step after this long. With 0, it never does. */
+  long patience_ns;
+  /* Set if the moment is for a program that is about to start. */
+  long is_start;
+  unsigned seed[8];
+};
+
+extern struct settings settings;
+extern struct moment moment;
+/* The contract's first process, and the real time of its start. */
+extern long first_id, started_ns;
+
+/* What becomes of a call at its entry. */
+enum verdict { PASS, FOLLOW };
+
+/* clock.c */
+
+long time_of(struct task *task);
+
+void begin_clock(long time_ns);
+
+/* Tells the clock that the program has been paused, which is no time that it has waited. */
+void note_pause(void);
+
+/* Answers a call that asks for the time. `unit_ns` is 1 for a timespec, and 1,000 for a timeval. */
+void tell_time(struct task *task, long address, long unit_ns);
+
+void tell_seconds(struct task *task, long address);
+
+enum verdict convert_deadline(struct task *task, long address);
+
+enum verdict delay_go_monitor(struct task *task, long address);
+
+/* random.c */
+
+/* Draws of different kinds have separate streams. The flags of getrandom(2) are the kinds below these. */
+enum { FROM_DEVICE = 8, FROM_EXEC };
+
+void begin_random(void);
+
+/* Returns the number of bytes written, or -1 if the address is wrong. */
+long write_random(struct task *task, long address, long size, int kind);
+
+/* Answers read(2) or readv(2) if it reads a random device. */
+void read_random(struct task *task, int is_vector);
+
+/* files.c */
+
+void enter_files(struct task *task);
+
+void begin_files(void);
+
+/* Decides whether the facts of a file are rewritten. `path` is an address, or 0 for the descriptor's own file. */
+enum verdict judge_file(struct task *task, int fd, long path);
+
+void rewrite_stat(struct task *task, long address);
+
+void rewrite_statx(struct task *task, long address);
+
+void note_set_times(struct task *task, long address);
+
+/* listing.c */
+
+enum verdict before_listing(struct task *task);
+
+void after_listing(struct task *task);
+
+/* pids.c */
+
+/* The agreed ids begin here, above the highest that Linux can give. A filter thus tells them from real ones. */
+#define PID_BASE 5000000
+
+void enter_pids(struct task *task);
+
+long add_process(long id);
+
+/* These two leave other ids as they are. A negative id is a process group. */
+long to_agreed(long id);
+long to_real(long id);
+
+/* Converts the arguments whose bits are set in `which`. */
+enum verdict convert_ids(struct task *task, int which);
+
+void restore_ids(struct task *task);
+
+/* Makes a path that begins with /proc/ and an agreed id lead to that process. */
+enum verdict convert_proc_path(struct task *task, long address);
+
+void rewrite_sender(struct task *task, int signal);
+
+void rewrite_waited(struct task *task, long address);
