@@ -121,8 +121,8 @@ export class ContractRunner {
   }
 
   /** True if the last ledger ran a server whose generators agree with other nodes' only after a common start. */
-  get sharesGenerators(): boolean {
-    return this.#world.sharesGenerators
+  get needsCommonStart(): boolean {
+    return this.#world.needsCommonStart
   }
 
   /** Whether the tracer works here. No execution may be under way. */

@@ -3,7 +3,7 @@ import { isDeepStrictEqual } from 'node:util'
 import type { WrittenFile } from '../../system/file-writes.js'
 import { findFailure, specOf } from '../fdlist/run.js'
 import type { Exit } from '../process/start.js'
-import { adapterOf, sharesGenerators } from '../run/agreed-world.js'
+import { adapterOf, needsCommonStart } from '../run/agreed-world.js'
 import type { RunContext, RunResult } from '../run/types.js'
 import type { RunningContract, StartSpec } from '../start/types.js'
 import { AnswerReader, encodeExecution, FrameFault, headOf } from './frames.js'
@@ -64,7 +64,7 @@ export class ResidentInterface {
       clock?.finish()
       supervisor.settleLogs(process.logs, exit)
       // A server that starts anew on one node alone gets other random bytes there.
-      const isKept = options.keepsResident !== false || sharesGenerators(spec, execution.program ?? options)
+      const isKept = options.keepsResident !== false || needsCommonStart(execution, options)
       if (!last.isDone || supervisor.failure !== null || !isKept) await this.stop()
     }
   }

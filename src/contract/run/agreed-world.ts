@@ -26,13 +26,13 @@ export function adapterOf({ settings = [] }: Program): string | null {
 }
 
 /** A server seeds its runtime's generators when it starts. They agree only if all nodes start it for the same request. */
-export const sharesGenerators = ({ tracing }: Pick<StartSpec, 'tracing'>, program: Program): boolean =>
-  tracing?.offersWorld === true && adapterOf(program) === 'http'
+export const needsCommonStart = ({ secret, program }: Execution, original: Program): boolean =>
+  secret !== undefined && adapterOf(program ?? original) === 'http'
 
 /** Its fields tell of the last execution. */
 export class AgreedWorld {
   lack: WorldLack | null = null
-  sharesGenerators = false
+  needsCommonStart = false
   readonly #options: RunnerOptions
   readonly #tools: RunTools
   #canTrace: boolean | null = null
@@ -52,7 +52,7 @@ export class AgreedWorld {
     const isWanted = adapterOf(program) !== null && this.#options.readOnly === undefined
     const cause = isWanted ? await this.#findCause(execution, makeRoom) : null
     const traced = isWanted && cause === null ? { tracing: { offersWorld: true } } : {}
-    this.sharesGenerators = sharesGenerators(traced, program)
+    this.needsCommonStart = needsCommonStart(execution, this.#options)
     const lack = cause && {
       found: `the adapted program gets no agreed clock and random bytes, because ${LACKS[cause][0]}`,
       remedy: LACKS[cause][1]
