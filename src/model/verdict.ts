@@ -18,6 +18,15 @@ export interface Verdict extends Pick<LedgerProof, 'genesis' | 'milestones'> {
   signatures: string[]
 }
 
+/** No batch has this id. A claim with it says that the signer's clock has reached `expiryMs`. */
+export const CLOCK_ID: Hash = '0'.repeat(64)
+
+/** A quorum of validators has signed that their clocks have reached this time. */
+export interface TimeProof {
+  timeMs: number
+  verdict: Verdict
+}
+
 const bytesOf = (hex: string): number[] => (hex.match(/../g) ?? []).map((pair) => Number.parseInt(pair, 16))
 
 export function encodeClaim({ id, expiryMs, recoveredAt }: Claim): Uint8Array {

@@ -12,7 +12,7 @@ import { Signer } from '../crypto/index.js'
 import { wireOf } from '../model/wire.js'
 import { DEFAULT_LIMITS as NETWORK_LIMITS, openNetwork } from '../network/index.js'
 import { createSubscribeCalls } from '../users/events/by-web-socket.js'
-import { RequestCalls } from '../users/index.js'
+import { RequestCalls, TimeCalls } from '../users/index.js'
 import type { Requests } from '../users/requests/types.js'
 import { CloseTimes } from './close-times.js'
 import { openPrograms } from './deploy/index.js'
@@ -230,7 +230,11 @@ async function assemble(config: NodeConfig, log: Logger, lifecycle: Lifecycle): 
   await serveJoining(network, config, ledgers, log)
 
   // Peers are admitted this late because their traffic would slow down every step above.
-  const calls = [new RequestCalls(requests, () => users.requestTerms), createSubscribeCalls(subscriptions)]
+  const calls = [
+    new RequestCalls(requests, () => users.requestTerms),
+    createSubscribeCalls(subscriptions),
+    new TimeCalls(signed.proveTime)
+  ]
   await joinedId.whenProven(async () => {
     if (!signal.aborted && !lifecycle.isDraining) await users.listen(source, reads, hpPort, http, calls)
   })

@@ -12,6 +12,7 @@ export { challengeOf, inputIdOf, NONCE_BYTES, verifyUserProof } from './proof.js
 export type { Call, CallService } from './prototype/calls.js'
 export { createPrototypeProtocol, prototypeProtocol } from './prototype/protocol.js'
 export { RequestCalls, type RequestTerms } from './prototype/request-calls.js'
+export { TimeCalls } from './prototype/time-calls.js'
 export {
   type OrderedReads,
   READS_PER_USER,

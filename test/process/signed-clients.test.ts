@@ -39,6 +39,18 @@ it('`client` signs, verifies, and writes receipts that `verify` accepts', async 
   expect(strange).toMatchObject({ code: 1, stderr: expect.stringContaining(`of the network ${network}`) })
 }, 300_000)
 
+it.each([-20, 20])(
+  '`client --network` sends although its clock is off by %i minutes',
+  async (minutes) => {
+    const preload = join(cluster.dir, `clock${minutes}.cjs`)
+    await writeFile(preload, `const { now } = Date\nDate.now = () => now() + ${minutes} * 60_000\n`)
+    const command = ['client', observer.userUrl, '--timeout', '100', '--network', network, '--request', 'bytes']
+    const args = ['--require', preload, fileOf('../../dist/cli/bin.cjs'), ...command]
+    expect((await promisify(execFile)(process.execPath, args)).stdout).toBe('0x00ff\n')
+  },
+  300_000
+)
+
 it('a QuorumClient works where only signed inputs count', async () => {
   const client = await QuorumClient.connect([validator.userUrl, observer.userUrl], { agree: 2 })
   onTestFinished(() => client.close())

@@ -5,6 +5,7 @@ function caughtBy(test: string, rows: [name: string, file: string, from: string,
 }
 
 const BATCH = 'client/signed/batch.ts'
+const CLOCK = 'client/signed/proven-clock.ts'
 const FLIGHTS = 'client/signed/flights.ts'
 const OUTBOX = 'client/signed/outbox.ts'
 const REQUEST_CALLS = 'users/prototype/request-calls.ts'
@@ -29,6 +30,11 @@ export const CLIENT_MUTANTS: UnitMutant[] = [
     ['a node chooses the network', BATCH, 'bareIdOf(settings.network ?? network)', 'network'],
     ['an abandoned branch may answer', BATCH, 'recovery === null && recoveries?.length', 'false'],
     ['a forgotten resend had no effect', BATCH, ' && this.#submissions === 1', '']
+  ]),
+  ...caughtBy('test/unit/client/wrong-clock.test.ts', [
+    ["one network's time counts in another", CLOCK, 'networkId === this.#proven.networkId', 'true'],
+    ['a proof moves the clock without limit', CLOCK, 'provenMs - ownMs <= CLOCK_LIMITS.correctionMs', 'true'],
+    ['a few validators prove the time', 'client/receipts/verdict.ts', 'id === CLOCK_ID', 'false']
   ]),
   ...caughtBy('test/unit/client/sends.test.ts', [
     ['send signs in every network', 'client/signed/sends.ts', 'terms?.signedOnly === true', 'terms !== null'],

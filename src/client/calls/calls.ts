@@ -11,7 +11,7 @@ const CANCEL = 0
 const ANSWER = 0
 const PART = 2
 /** A refusal may hold a proof with a thousand milestones. */
-const REFUSAL_BOUNDS: JsonBounds = { structure: 1024 * 1024, depth: 8 }
+export const REFUSAL_BOUNDS: JsonBounds = { structure: 1024 * 1024, depth: 8 }
 
 export interface Refusal {
   code: string

@@ -1,10 +1,10 @@
-/** Checks the validators' word that a batch had no effect. protocols/outcomes.md has the argument. */
+/** Checks the validators' word that a batch had no effect, or that a time has come. protocols/outcomes.md has the argument. */
 import { bytesToHex, hexToBytes } from '@noble/hashes/utils.js'
 import { scanRequestBatch } from '../../codec/request-batch.js'
 import { quorumOf, safeFaults } from '../../consensus/quorum.js'
-import { parseNetworkId } from '../../model/network-id.js'
-import { signedBytesOf } from '../../model/verdict.js'
-import { ReceiptError } from './error.js'
+import { bareIdOf, parseNetworkId } from '../../model/network-id.js'
+import { CLOCK_ID, type Claim, signedBytesOf, type TimeProof } from '../../model/verdict.js'
+import { malformed, ReceiptError } from './error.js'
 import { isSignedBy, proveValidators } from './ledgers.js'
 import { taggedHash } from './messages.js'
 import { fromBase64, parseVerdict } from './parse.js'
@@ -17,11 +17,31 @@ export function checkVerdict(
   { user, content }: { user: string; content: Uint8Array },
   options: Omit<VerifyOptions, 'expect'>
 ): void {
-  const trusted = parseNetworkId(options.network)
   const { networkId, expiryMs, isSole } = scanRequestBatch(content)
   // The log knows a sole batch by another name, so validators would call its id expired even after it has run.
   if (isSole) throw new ReceiptError('other_request', 'a sole batch gets no verdict')
-  if (trusted?.bare !== networkId) throw new ReceiptError('other_network', 'the request is signed for another network')
+  if (bareIdOf(options.network) !== networkId)
+    throw new ReceiptError('other_network', 'the request is signed for another network')
+  const id = bytesToHex(taggedHash('hp-p2p/request-id/1', hexToBytes(user), content))
+  checkClaim(verdict, { id, expiryMs }, options)
+}
+
+/** Returns a time that the clocks of a quorum of validators have reached. @throws ReceiptError */
+export function checkTimeProof(proof: unknown, options: Omit<VerifyOptions, 'expect'>): number {
+  const { timeMs = -1, verdict } = (proof ?? {}) as Partial<TimeProof>
+  if (!Number.isSafeInteger(timeMs) || timeMs < 0) throw malformed('"timeMs" must be a whole number')
+  checkClaim(verdict, { id: CLOCK_ID, expiryMs: timeMs }, options)
+  return timeMs
+}
+
+function checkClaim(
+  verdict: unknown,
+  { id, expiryMs }: Omit<Claim, 'recoveredAt'>,
+  options: Omit<VerifyOptions, 'expect'>
+): void {
+  const trusted = parseNetworkId(options.network)
+  if (trusted === null) throw new ReceiptError('other_network', "the network's id is malformed")
+  const networkId = trusted.bare
   const recoveries = (options.recoveries ?? []).map(recoveryOption)
   const { signatures, ...lineage } = parseVerdict(verdict)
   const hashes = recoveries.map(({ hash }) => hash)
@@ -29,13 +49,14 @@ export function checkVerdict(
   if (recoveries.some(({ seq }) => recovery === null || seq > recovery.seq))
     throw new ReceiptError('abandoned', 'it comes from the ledgers that a recovery abandoned')
   const { unl, threshold, recoveredAt } = config
-  const id = bytesToHex(taggedHash('hp-p2p/request-id/1', hexToBytes(user), content))
   const bytes = signedBytesOf(networkId, { id, expiryMs, recoveredAt })
   const signers = unl.filter((key, index) => {
     const signature = signatures[index] ?? ''
     return signature !== '' && isSignedBy(key, bytes, fromBase64(signature, 'signatures', 64))
   })
-  const needed = Math.max(0, safeFaults(unl.length, quorumOf(unl.length, threshold))) + 1
+  const quorum = quorumOf(unl.length, threshold)
+  // An honest validator's ledgers are right, but its clock may be wrong.
+  const needed = id === CLOCK_ID ? quorum : Math.max(0, safeFaults(unl.length, quorum)) + 1
   if (signers.length < needed)
     throw new ReceiptError('unsigned', `${signers.length} validators have signed it, but ${needed} are needed`)
   findWeakestSigners([...steps, { seq: Number.POSITIVE_INFINITY, signers }], trusted.named)

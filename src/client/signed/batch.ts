@@ -11,6 +11,7 @@ import type { Settings } from '../options.js'
 import { checkVerdict } from '../receipts/verdict.js'
 import { verifyReceipt } from '../receipts/verify.js'
 import { type Answers, decodeAnswers, type NoAnswers, type Reply, readRefusal } from './outcome.js'
+import { ProvenClock } from './proven-clock.js'
 import { Terms } from './terms.js'
 import { decodeTicket, encodeTicket } from './ticket.js'
 
@@ -44,13 +45,16 @@ export const batchBytesOf = (message: Uint8Array): number =>
 
 /** Makes the batches of one client. Their nonces rise, so a ledger runs them in the order in which they were made. */
 export class BatchMaker {
+  readonly clock: ProvenClock
   readonly #nonce = randomBytes(REQUEST_BATCH.nonceBytes).fill(0, 8)
   #count = 0n
 
   constructor(
     private readonly keyPair: KeyPair,
     private readonly settings: Settings
-  ) {}
+  ) {
+    this.clock = new ProvenClock(settings)
+  }
 
   make({ network, nodeMs, lifeMs, isRaw, wantsReceipts, messages }: BatchParts): SignedBatch {
     const { settings } = this
@@ -58,7 +62,7 @@ export class BatchMaker {
     // A node may name one network when the client connects, and then another.
     const networkId = bareIdOf(settings.network ?? network)
     // Programs that do not insist on signatures worked with any clock before requests were signed, and must go on.
-    const ownMs = settings.sign === true ? Date.now() : nodeMs
+    const ownMs = settings.sign === true ? this.clock.nowMs(networkId) : nodeMs
     // The earlier clock counts: a node cannot lengthen the life, and a machine whose clock is ahead still works.
     const expiryMs = Math.min(ownMs, nodeMs) + lifeMs
     const content = encodeRequestBatch({ networkId, expiryMs, nonce: this.#nonce, isRaw, messages })

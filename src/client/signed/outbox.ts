@@ -42,6 +42,7 @@ export class Outbox {
   #isFlushing = false
   /** True once a closing client has waited long enough for the outcomes that hold unsigned inputs back. */
   #isOverdue = false
+  #isAskingTime = false
   #signing = 0
   #sealedMs = 0
   #timer: ReturnType<typeof setTimeout> | undefined
@@ -193,11 +194,23 @@ export class Outbox {
         const gatherMs = isRaw || this.#isFlushing ? 0 : this.#flights.size * GATHER_MS
         const waitMs = Math.max(this.#queue.waitMs, this.#sealedMs + gatherMs - performance.now())
         if (waitMs > 0) return waitMs
-        void this.#seal(terms)
+        if (!this.#awaitsTime(calls, terms, head.request.lifeMs)) void this.#seal(terms)
         break
       }
     }
     return Number.POSITIVE_INFINITY
+  }
+
+  /** A batch is never signed anew, so a clock that is behind must be put right first. */
+  #awaitsTime(calls: Calls, terms: Terms, lifeMs: number): boolean {
+    if (this.#isAskingTime) return true
+    const proof = this.options.maker.clock.catchUp([calls], terms, lifeMs)
+    this.#isAskingTime = proof !== null
+    void proof?.then(() => {
+      this.#isAskingTime = false
+      this.#pump()
+    })
+    return this.#isAskingTime
   }
 
   async #seal(terms: Terms): Promise<void> {

@@ -64,9 +64,13 @@ export class QuorumSigner {
     const signed = this.#last.then(async () => {
       await this.#takeRoom(ending)
       // At least one honest node has reached this time, and slow clocks of the others cannot shorten the life.
-      const nodeMs = carriers.map(({ terms }) => terms.nodeMs).sort((a, b) => b - a)[this.agree - 1] as number
+      const timeOfNodes = () =>
+        carriers.map(({ terms }) => terms.nodeMs).sort((a, b) => b - a)[this.agree - 1] as number
       const { network } = (carriers[0] as Carrier).terms
       const { payload, lifeMs, wantsReceipt } = request
+      const nodes = carriers.map(({ calls }) => calls)
+      await this.#maker.clock.catchUp(nodes, { network, nodeMs: timeOfNodes() }, lifeMs)
+      const nodeMs = timeOfNodes()
       const wantsReceipts = wantsReceipt || this.knowsNetwork
       const batch = this.#maker.make({ network, nodeMs, lifeMs, isRaw: false, wantsReceipts, messages: [payload] })
       await this.#maker.sign(batch, request.onTicket)

@@ -1,5 +1,6 @@
 /** Gives signed requests their outcomes and receipts. */
 import type { Ledger } from '../../model/index.js'
+import type { TimeProof } from '../../model/verdict.js'
 import type { Requests } from '../../users/requests/types.js'
 import type { LedgerFollower } from '../driver/chain.js'
 import type { UserInputs } from '../inputs/user-inputs.js'
@@ -21,6 +22,7 @@ export interface SignedRequests extends LedgerFollower {
   readonly requests: Requests
   /** Must hear of each ledger's settlement. */
   readonly results: LedgerResults
+  proveTime(): Promise<TimeProof | null>
   /** Starts the services for peers. */
   serve(): Promise<void>
 }
@@ -39,6 +41,7 @@ export function createSignedRequests(parts: SignedRequestsParts): SignedRequests
   return {
     requests: young,
     results,
+    proveTime: () => requests.proveTime(),
     serve: async () => void (await Promise.all([nextLedger.serve(), requests.serve()])),
     ledgerClosed: (ledger: Ledger) => {
       nextLedger.ledgerClosed(ledger)

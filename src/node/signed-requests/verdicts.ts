@@ -5,7 +5,15 @@ import { openBatch } from '../../codec/index.js'
 import { quorumOf, safeFaults } from '../../consensus/quorum.js'
 import { type Signer, verifySignature } from '../../crypto/index.js'
 import type { Hash, PublicKey } from '../../model/index.js'
-import { CLAIM_BYTES, type Claim, decodeClaim, encodeClaim, signedBytesOf } from '../../model/verdict.js'
+import {
+  CLAIM_BYTES,
+  CLOCK_ID,
+  type Claim,
+  decodeClaim,
+  encodeClaim,
+  signedBytesOf,
+  type TimeProof
+} from '../../model/verdict.js'
 import { type Network, RequestError } from '../../network/index.js'
 import type { NotExecuted, Outcome, Requests, Submission } from '../../users/requests/types.js'
 import type { Chain } from '../driver/chain.js'
@@ -24,7 +32,9 @@ export const VERDICT_LIMITS = {
   /** A validator may be a moment behind the node that asks. */
   waitMs: 3000,
   pollMs: 50,
-  askMs: 5000
+  askMs: 5000,
+  /** All users share one proof of the time for this long, so they cannot make a node ask more often. */
+  timeProofMs: 1000
 }
 
 export interface VerdictsOptions {
@@ -45,11 +55,12 @@ const busy = (reason: string, { seq }: NotExecuted): Outcome => ({
   ...(seq !== undefined && { seq })
 })
 
-/** Backs "no effect" with the signatures of validators, and gives this node's own. See protocols/outcomes.md. */
+/** Backs "no effect" and the time with the signatures of validators, and gives this node's own. See protocols/outcomes.md. */
 export class Verdicts implements Requests {
   readonly #options: VerdictsOptions
   /** The origin of each verdict that is being gathered. */
   readonly #gathering: string[] = []
+  #time: { proof: Promise<TimeProof | null>; untilMs: number } | null = null
 
   constructor(options: VerdictsOptions) {
     this.#options = options
@@ -83,6 +94,32 @@ export class Verdicts implements Requests {
     }
   }
 
+  /** Gives null if too few validators confirm this node's clock. */
+  proveTime(): Promise<TimeProof | null> {
+    if (this.#time !== null && performance.now() < this.#time.untilMs) return this.#time.proof
+    const proof = this.#gatherTime().catch((error: unknown) => {
+      this.#options.log.warn(`the time cannot be proven: ${messageOf(error)}`)
+      return null
+    })
+    const time = { proof, untilMs: Number.POSITIVE_INFINITY }
+    this.#time = time
+    return proof.finally(() => {
+      time.untilMs = performance.now() + VERDICT_LIMITS.timeProofMs
+    })
+  }
+
+  async #gatherTime(): Promise<TimeProof | null> {
+    const config = this.#options.chain.agreed
+    const { unl, threshold, recoveredAt = 0 } = config
+    const quorum = quorumOf(unl.length, threshold)
+    const lineage = await this.#options.proofs.proveValidators(config)
+    const timeMs = Date.now()
+    const asker = { origin: '', signal: new AbortController().signal }
+    const signed = await this.#gather({ id: CLOCK_ID, expiryMs: timeMs, recoveredAt }, unl, quorum, asker)
+    if (signed.size < quorum) return null
+    return { timeMs, verdict: { ...lineage, signatures: unl.map((key) => signed.get(key) ?? '') } }
+  }
+
   debugCollections(): Record<string, unknown> {
     return { ...this.#options.outcomes.debugCollections(), gathering: this.#gathering }
   }
@@ -104,7 +141,7 @@ export class Verdicts implements Requests {
     claim: Claim,
     unl: readonly PublicKey[],
     quorum: number,
-    { origin, signal }: Submission
+    { origin, signal }: Pick<Submission, 'origin' | 'signal'>
   ): Promise<Map<PublicKey, string>> {
     const { networkId, signer, network, peers } = this.#options
     const reached = new Set([signer.publicKey, ...peers.validators()])
@@ -125,22 +162,30 @@ export class Verdicts implements Requests {
     })
   }
 
-  /** Returns no bytes unless this node's own ledgers show that the claim is true. */
+  /** Returns no bytes unless this node's own ledgers, or its own clock, show that the claim is true. */
   async #sign(claim: Claim, origin: string, asked: AbortSignal): Promise<Uint8Array> {
-    const { outcomes, chain, signer, networkId } = this.#options
+    const { chain, signer, networkId } = this.#options
     const waiting = new AbortController()
     const abort = (): void => waiting.abort()
     const timer = setTimeout(abort, VERDICT_LIMITS.waitMs)
     asked.addEventListener('abort', abort)
-    let outcome: Outcome | null = null
+    let holds: boolean | null = null
     while (!waiting.signal.aborted) {
-      outcome = await outcomes.inquire(claim.id, claim.expiryMs, origin, waiting.signal)
-      if (outcome !== null && (outcome.status !== 'unknown' || outcome.code !== 'busy')) break
+      holds = await this.#judge(claim, origin, waiting.signal)
+      if (holds !== null) break
       await new Promise((resolve) => setTimeout(resolve, VERDICT_LIMITS.pollMs))
     }
     clearTimeout(timer)
     asked.removeEventListener('abort', abort)
-    const isTrue = outcome?.status === 'not_executed' && claim.recoveredAt === (chain.agreed.recoveredAt ?? 0)
+    const isTrue = holds === true && claim.recoveredAt === (chain.agreed.recoveredAt ?? 0)
     return isTrue ? signer.sign(signedBytesOf(networkId, claim)) : NOTHING
+  }
+
+  /** Null if this node cannot tell yet. */
+  async #judge({ id, expiryMs }: Claim, origin: string, signal: AbortSignal): Promise<boolean | null> {
+    if (id === CLOCK_ID) return Date.now() >= expiryMs ? true : null
+    const outcome = await this.#options.outcomes.inquire(id, expiryMs, origin, signal)
+    if (outcome === null || (outcome.status === 'unknown' && outcome.code === 'busy')) return null
+    return outcome.status === 'not_executed'
   }
 }

@@ -5,9 +5,10 @@ import { openBatch } from '../../../src/codec/index.js'
 import { answerHashes } from '../../../src/codec/receipts/answers-record.js'
 import { decodeRequestBatch } from '../../../src/codec/request-batch.js'
 import { verifySignature } from '../../../src/crypto/index.js'
+import type { TimeProof } from '../../../src/model/verdict.js'
 import { LedgerProofs } from '../../../src/node/signed-requests/ledger-proofs.js'
 import { pathsOf } from '../../../src/node/signed-requests/request-service.js'
-import { createPrototypeProtocol, RequestCalls, type RequestTerms } from '../../../src/users/index.js'
+import { createPrototypeProtocol, RequestCalls, type RequestTerms, TimeCalls } from '../../../src/users/index.js'
 import type { Answered, Outcome, Submission } from '../../../src/users/requests/types.js'
 import { PaperNetwork, type Ran } from '../receipts/rig.js'
 import { startServer, type TestServer } from '../users/helpers.js'
@@ -45,7 +46,11 @@ export class PaperNodes {
     return { ...answered, proof: { ledger: await new LedgerProofs(this.network).prove(answers), paths } }
   }
 
-  async start(carry: Carry = this.run, terms: Partial<RequestTerms> = {}): Promise<TestServer & { got: Submission[] }> {
+  async start(
+    carry: Carry = this.run,
+    terms: Partial<RequestTerms> = {},
+    proveTime?: () => Promise<TimeProof | null>
+  ): Promise<TestServer & { got: Submission[] }> {
     const got: Submission[] = []
     const submit = async (submission: Submission) => {
       got.push(submission)
@@ -54,7 +59,8 @@ export class PaperNodes {
     const limits = { messageBytes: 65_536, messagesPerMinute: terms.messagesPerMinute ?? 100_000 }
     const usual = { networkId: this.network.id, takesRequests: true, signedOnly: false, inputBytes: 65_536, ...limits }
     const calls = new RequestCalls({ submit }, () => ({ ...usual, timeMs: Date.now(), ...terms }))
-    const node = await startServer({ limits, protocol: createPrototypeProtocol(undefined, [calls]) })
+    const services = proveTime === undefined ? [calls] : [calls, new TimeCalls(proveTime)]
+    const node = await startServer({ limits, protocol: createPrototypeProtocol(undefined, services) })
     onTestFinished(() => node.server.stop())
     return { ...node, got }
   }

@@ -1,7 +1,7 @@
 import { pino } from 'pino'
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
-import { checkVerdict } from '../../../src/client/receipts/verdict.js'
-import { encodeClaim } from '../../../src/model/verdict.js'
+import { checkTimeProof, checkVerdict } from '../../../src/client/receipts/verdict.js'
+import { CLOCK_ID, encodeClaim } from '../../../src/model/verdict.js'
 import { LedgerProofs } from '../../../src/node/signed-requests/ledger-proofs.js'
 import { VERDICT_LIMITS, Verdicts, type VerdictsOptions } from '../../../src/node/signed-requests/verdicts.js'
 import type { NotExecuted, Outcome } from '../../../src/users/requests/types.js'
@@ -44,7 +44,7 @@ async function startValidators(known: (Outcome | null)[]) {
   const submit = () => nodes[0]!.submit({ ...batch, origin: '198.51.100.1', signal })
   const check = ({ verdict }: NotExecuted) => checkVerdict(verdict, batch, { network: paper.id })
   const ask = (request: Uint8Array) => [...handlers.values()][0]!(request, 'peer', signal)
-  return { submit, check, ask }
+  return { submit, check, ask, handlers, network: paper.id, proveTime: () => nodes[0]!.proveTime() }
 }
 
 async function settle<T>(promise: Promise<T>): Promise<T> {
@@ -76,4 +76,26 @@ it('signs nothing about another branch, refuses what is no claim, and bounds the
     await expect(ask(bytes)).rejects.toThrow('no claim')
   const outcomes = await settle(Promise.all([submit(), submit(), submit()]))
   expect(outcomes).toMatchObject([{ code: 'expired' }, { code: 'expired' }, { code: 'busy' }])
+})
+
+it('signs a time only once its own clock has reached it, whatever its ledgers say', async () => {
+  const { ask } = await startValidators([EXPIRED, EXPIRED, EXPIRED, EXPIRED])
+  const claims = [-60_000, 1000, VERDICT_LIMITS.waitMs + 1000].map((aheadMs) =>
+    ask(encodeClaim({ id: CLOCK_ID, expiryMs: Date.now() + aheadMs, recoveredAt: 0 }))
+  )
+  expect((await settle(Promise.all(claims))).map(({ length }) => length)).toEqual([64, 64, 0])
+})
+
+it('proves its time with a quorum, once for all who ask together', async () => {
+  const { proveTime, handlers, network } = await startValidators([null, null, null, null])
+  const [, second, third] = [...handlers.keys()] as [string, string, string]
+  const refuse = vi.fn(async () => new Uint8Array())
+  handlers.set(second, refuse)
+  const nowMs = Date.now()
+  const proofs = [...(await Promise.all([proveTime(), proveTime()])), await proveTime()]
+  expect(proofs.map((proof) => checkTimeProof(proof, { network }))).toEqual([nowMs, nowMs, nowMs])
+  expect(refuse).toHaveBeenCalledOnce()
+  handlers.set(third, refuse)
+  await vi.advanceTimersByTimeAsync(VERDICT_LIMITS.timeProofMs)
+  expect(await settle(proveTime())).toBeNull()
 })

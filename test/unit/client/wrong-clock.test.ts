@@ -1,0 +1,113 @@
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import { QuorumClient } from '../../../src/client/node.js'
+import { CLOCK_LIMITS } from '../../../src/client/signed/proven-clock.js'
+import { decodeRequestBatch } from '../../../src/codec/request-batch.js'
+import { CLOCK_ID, signedBytesOf, type TimeProof } from '../../../src/model/verdict.js'
+import { LedgerProofs } from '../../../src/node/signed-requests/ledger-proofs.js'
+import type { Submission } from '../../../src/users/requests/types.js'
+import { SIGNERS } from '../ledger/chain.js'
+import { configOf, PaperNetwork } from '../receipts/rig.js'
+import { connect, PaperNodes, silence } from './paper-nodes.js'
+
+const LAG_MS = 600_000
+const LIFE_MS = 45_000
+
+async function proofOf(paper: PaperNetwork, timeMs: number, signers = 3, id = CLOCK_ID): Promise<TimeProof> {
+  const bytes = signedBytesOf(paper.id, { id, expiryMs: timeMs, recoveredAt: 0 })
+  const signatures = paper.config.unl.map((key, index) => {
+    const signer = index < signers ? SIGNERS.find(({ publicKey }) => publicKey === key) : undefined
+    return Buffer.from(signer?.sign(bytes) ?? []).toString('base64')
+  })
+  return { timeMs, verdict: { ...(await new LedgerProofs(paper).proveValidators(paper.config)), signatures } }
+}
+
+/** How far the batch's life begins after this machine's clock, in whole multiples of the lag. */
+const correctionOf = ({ content }: Submission) =>
+  Math.round((decodeRequestBatch(content).expiryMs - LIFE_MS - Date.now()) / LAG_MS) + 0
+
+describe('a client that insists on signatures, and whose clock is behind', () => {
+  it.each(['sign', 'network'])('with `%s`, asks once for a proof, and keeps the order', async (option) => {
+    const nodes = new PaperNodes()
+    const timeMs = Date.now() + LAG_MS
+    const prove = vi.fn(() => proofOf(nodes.network, timeMs))
+    const node = await nodes.start(undefined, { timeMs }, prove)
+    const client = await connect([node], option === 'sign' ? { sign: true } : { network: nodes.network.id })
+    await Promise.all([client.request('a'), client.requestRaw('b')])
+    await client.request('c')
+    expect([nodes.executed, node.got.map(correctionOf)]).toEqual([
+      [['a'], ['b'], ['c']],
+      [1, 1, 1]
+    ])
+    expect(prove).toHaveBeenCalledOnce()
+  })
+
+  type Forge = (paper: PaperNetwork, timeMs: number) => Promise<TimeProof | null>
+  it.each<[string, Forge]>([
+    ['nothing', async () => null],
+    ['nonsense', async (_, timeMs) => ({ timeMs }) as TimeProof],
+    ['less than a quorum', (paper, timeMs) => proofOf(paper, timeMs, 2)],
+    ['signatures of an earlier time', async (paper, timeMs) => ({ ...(await proofOf(paper, Date.now())), timeMs })],
+    ['an old proof', (paper) => proofOf(paper, Date.now() - LAG_MS)],
+    ['the verdict on a batch', (paper, timeMs) => proofOf(paper, timeMs, 4, 'ab'.repeat(32))],
+    ['a network of its own', (_, timeMs) => proofOf(new PaperNetwork(configOf(SIGNERS.slice(0, 1))), timeMs)],
+    ['a time beyond the limit', (paper, timeMs) => proofOf(paper, timeMs + CLOCK_LIMITS.correctionMs)]
+  ])('keeps its own clock if the node shows %s', async (_, forge) => {
+    const nodes = new PaperNodes()
+    const timeMs = Date.now() + LAG_MS
+    const node = await nodes.start(undefined, { timeMs }, () => forge(nodes.network, timeMs))
+    await (await connect([node], { sign: true })).request('a')
+    expect(node.got.map(correctionOf)).toEqual([0])
+  })
+
+  it('goes as far as the proof, and not as far as the node says', async () => {
+    const nodes = new PaperNodes()
+    const prove = () => proofOf(nodes.network, Date.now() + LAG_MS)
+    const node = await nodes.start(undefined, { timeMs: Date.now() + 5 * LAG_MS }, prove)
+    const client = await connect([node], { sign: true })
+    await client.request('a')
+    // The user sets the clock, which must not add the lag a second time.
+    const setMs = Date.now() + LAG_MS
+    const clock = vi.spyOn(Date, 'now').mockReturnValue(setMs)
+    await client.request('b').finally(() => clock.mockRestore())
+    expect(node.got.map(correctionOf)).toEqual([1, 1])
+  })
+
+  it("does not carry the time of a liar's own network over to the real one", async () => {
+    const [real, forged] = [new PaperNodes(), new PaperNodes(new PaperNetwork(configOf(SIGNERS.slice(0, 1))))]
+    const timeMs = Date.now() + LAG_MS
+    const first = await forged.start(undefined, { timeMs }, () => proofOf(forged.network, timeMs))
+    const second = await real.start(undefined, { timeMs })
+    const client = await connect([first, second], { sign: true })
+    await client.request('a')
+    const moved = new Promise((resolve) => client.on('open', ({ url }) => url === second.url && resolve(url)))
+    await first.server.stop()
+    await moved
+    await client.request('b')
+    expect([...first.got, ...second.got].map(correctionOf)).toEqual([1, 0])
+  })
+
+  it('as a QuorumClient, takes the proof of any node', async () => {
+    const nodes = new PaperNodes()
+    const timeMs = Date.now() + LAG_MS
+    const provers = [silence, async () => null, () => proofOf(nodes.network, timeMs)]
+    const started = await Promise.all(provers.map((prove) => nodes.start(undefined, { timeMs }, prove)))
+    const client = await QuorumClient.connect(
+      started.map(({ url }) => url),
+      { sign: true, agree: 3 }
+    )
+    onTestFinished(() => client.close())
+    expect(await client.request('a')).toBe('A')
+    expect(started.flatMap(({ got }) => got.map(correctionOf))).toEqual([1, 1, 1])
+  })
+})
+
+it('a client whose clock is right or ahead asks for no proof', async () => {
+  const prove = vi.fn(silence)
+  const nodes = new PaperNodes()
+  for (const lags of [0, -1]) {
+    const node = await nodes.start(undefined, { timeMs: Date.now() + lags * LAG_MS }, prove)
+    await (await connect([node], { sign: true })).request('a')
+    expect(node.got.map(correctionOf)).toEqual([lags])
+  }
+  expect(prove).not.toHaveBeenCalled()
+})
