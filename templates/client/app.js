@@ -1,4 +1,5 @@
 import { HotPocketClient, loadOrCreateStoredKey } from './hp-client.js'
+import { offerRecovery } from './key.js'
 
 const form = document.querySelector('form')
 
@@ -28,6 +29,7 @@ async function start() {
   // The node that served this page. Add other nodes to the list, and the client moves on when one is down.
   const nodes = [new URL('.', location.href).href.replace(/^http/, 'ws')]
   const keyPair = await loadOrCreateStoredKey()
+  offerRecovery(keyPair)
   // Each request is signed, and runs exactly once. Add `network: 'ID'` with the whole id that `hp-p2p status`
   // shows, which names the validators too, and the page also verifies each answer.
   const client = await HotPocketClient.connect(nodes, { keyPair, sign: true, maxDelayMs: 2000 })

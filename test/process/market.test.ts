@@ -56,7 +56,7 @@ describe('the example market', { timeout: 600_000, ...needs('c++', HAS_SQLITE), 
   }, 600_000)
 
   it('has the right types, and passes its own tests', () => {
-    expect(report).toMatch(/ pass 5\n. fail 0\n/)
+    expect(report).toMatch(/ pass 6\n. fail 0\n/)
   })
 
   it('serves two users in Chromium while a node is killed', needs('Chromium', HAS_BROWSER), async () => {
@@ -123,6 +123,23 @@ describe('the example market', { timeout: 600_000, ...needs('c++', HAS_SQLITE), 
     const text = await readFile(file, 'utf8')
     await check(text, /Verified/)
     await check(text.replaceAll('coins\\":100', 'coins\\":900'), /Not valid: the validators did not agree/)
+
+    // Bob's laptop gets a key of its own, and revokes the phone. The phone then becomes Ada by her phrase.
+    const laptop = await (await phone.browser()!.newContext()).newPage()
+    laptop.setDefaultTimeout(2 * PATIENCE_MS)
+    await laptop.goto(bob.url())
+    const key = String(await laptop.getByLabel("This device's key").textContent())
+    await submit(bob, 'Add a device', { 'Public key': ` ${key} `, 'Public label': 'Laptop' })
+    await bob.getByText('(not linked yet)').waitFor()
+    await submit(laptop, 'Link', { Account: 'bob' })
+    await expectCoins(laptop, '1,068')
+    await submit(laptop, 'Revoke', {})
+    await bob.getByRole('form', { name: 'Join' }).waitFor()
+    await ada.getByRole('button', { name: 'Show the recovery phrase' }).click()
+    const phrase = String(await ada.getByRole('region', { name: 'Your key' }).getByRole('code').textContent())
+    await submit(bob, 'Restore', { 'Recovery phrase': phrase })
+    await expectCoins(bob, '907')
+    await bob.getByRole('button', { name: 'Switch back to' }).waitFor()
     expect(errors.filter((error) => !error.startsWith('WebSocket connection'))).toEqual([])
   })
 })

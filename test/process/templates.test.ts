@@ -167,6 +167,22 @@ describe('dev', { timeout: 600_000 }, () => {
     const user = await readUser()
     await page.reload()
     expect(await readUser()).toBe(user)
+
+    await page.getByText('Show the recovery phrase').click()
+    const phrase = String(await page.getByText(/^(\w+ ){23}\w+$/).textContent())
+    await page.evaluate(() => localStorage.clear())
+    await page.reload()
+    const stranger = await readUser()
+    const restore = async (typed: string) => {
+      await page.getByLabel('Recovery phrase').fill(typed)
+      await page.getByRole('button', { name: 'Restore' }).click()
+    }
+    await restore(phrase.replace(/\w+/, 'xyzzy'))
+    await page.getByRole('alert').getByText('Word 1, "xyzzy"').waitFor()
+    await restore(phrase.toUpperCase().replaceAll(' ', '\n'))
+    await page.getByText(`as ${user}`).waitFor()
+    await page.getByRole('button', { name: `Switch back to ${stranger}` }).click()
+    await page.getByText(`as ${stranger}`).waitFor()
     expect(errors).toEqual([])
   })
 

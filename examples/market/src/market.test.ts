@@ -55,6 +55,29 @@ test('a lot without bids closes while nobody sends anything', async () => {
   assert.equal(network.events.filter(({ topic }) => topic === 'market/unsold').length, 5)
 })
 
+test('an account gets a second device, which revokes the first', async () => {
+  const { network, ada, bob } = await openMarket()
+  const [phone, thief] = [network.user('Phone'), network.user('Thief')]
+  const pay = { do: 'pay', to: 'Bob', coins: 100 }
+  await assert.rejects(phone.request({ do: 'link', name: 'Ada' }), { message: /on a device of Ada first/ })
+  // An invitation alone gives nothing, and takes nothing from a key that has an account.
+  for (const { key } of [phone, bob, thief]) await ada.request({ do: 'invite', key, label: 'Phone' })
+  await assert.rejects(phone.request(pay), { message: 'Join the market first' })
+  await assert.rejects(bob.request({ do: 'link', name: 'Ada' }), { message: /joined already, as Bob/ })
+  await phone.request({ do: 'link', name: 'ada' })
+  await phone.request(pay)
+  assert.deepEqual(await coinsOf(ada, phone, bob), [900, 900, 1100])
+
+  await assert.rejects(bob.request({ do: 'revoke', key: ada.key }), { message: 'You have no such device' })
+  await assert.rejects(phone.request({ do: 'revoke', key: phone.key }), { message: /from another one/ })
+  await phone.request({ do: 'revoke', key: ada.key })
+  await assert.rejects(ada.request(pay), { message: 'Join the market first' })
+  await assert.rejects(ada.request({ do: 'join', name: 'Eve' }), { message: /was revoked/ })
+  for (const user of [ada, thief])
+    await assert.rejects(user.request({ do: 'link', name: 'Ada' }), { message: /on a device of Ada first/ })
+  assert.equal((await phone.read<View>('view')).devices.length, 1)
+})
+
 test('bad orders are refused with a reason', async () => {
   const { network, ada } = await openMarket()
   const stranger = network.user('Dan')
@@ -74,14 +97,16 @@ test('bad orders are refused with a reason', async () => {
   await Promise.all(refusals.map(([user, order, message]) => assert.rejects(user.request(order), { message })))
 })
 
-test('the second migration keeps what a running market has', async () => {
+test('the migrations keep what a running market has', async () => {
+  const { key } = (await startNetwork(CONTRACT)).user('Ada')
   const network = await startNetwork(CONTRACT, {
     seedAfter: 1,
     seed: ({ db }) =>
-      db.exec(`INSERT INTO account VALUES ('a', 'Ada', 1020), ('b', 'Bob', 980);
+      db.exec(`INSERT INTO account VALUES ('${key}', 'Ada', 1020), ('b', 'Bob', 980);
                INSERT INTO lot VALUES (1, 'Lamp', 'Ada', 'Bob', 20, 1000, 1)`)
   })
-  const { lots, activity } = await network.user('Cy').read<View>('view')
+  const { lots, activity, devices } = await network.user('Ada').read<View>('view')
+  assert.deepEqual(devices, [{ key, account: 'Ada', label: 'First device', isLinked: 1 }])
   assert.equal(lots[0]?.bids, 1)
   assert.deepEqual(activity, [{ id: 1, time: 1000, kind: 'won', who: 'Bob', whom: 'Ada', coins: 20, text: 'Lamp' }])
 })

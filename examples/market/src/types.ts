@@ -5,6 +5,7 @@ export const LIMITS = {
   name: 24,
   text: 60,
   seconds: { least: 5, most: 7 * 24 * 3600 },
+  devices: 10,
   lotsOfSeller: 5,
   openLots: 60,
   /** A view holds only so many of these, however large the market grows. */
@@ -16,8 +17,21 @@ export type Order =
   | { do: 'pay'; to: string; coins: number; note: string }
   | { do: 'sell'; title: string; price: number; seconds: number }
   | { do: 'bid'; lot: number; coins: number }
+  | { do: 'invite'; key: string; label: string }
+  | { do: 'link'; name: string }
+  | { do: 'revoke'; key: string }
+
+export interface Device {
+  key: string
+  /** The account's name. */
+  account: string
+  label: string
+  /** 0 while the key is only invited. */
+  isLinked: 0 | 1
+}
 
 export interface Account {
+  /** The key that opened the account. It identifies the account, but only a linked device may act for it. */
   key: string
   name: string
   /** Without the coins of leading bids, which the market holds. */
@@ -42,7 +56,7 @@ export interface Lot {
 export interface Activity {
   id: number
   time: number
-  kind: 'joined' | 'paid' | 'offered' | 'bid' | 'won' | 'unsold'
+  kind: 'joined' | 'paid' | 'offered' | 'bid' | 'won' | 'unsold' | 'invited' | 'linked' | 'revoked'
   who: string
   whom: string | null
   coins: number | null
@@ -54,6 +68,8 @@ export interface Activity {
 export interface View {
   /** The reader's account comes first, if there is one. */
   accounts: Account[]
+  /** Those of the reader's account. */
+  devices: Device[]
   lots: Lot[]
   activity: Activity[]
 }
@@ -63,6 +79,8 @@ export interface Change {
   activity: Activity
   accounts: Account[]
   lot: Lot | null
+  /** All devices of the account that acted, if they changed. */
+  devices?: Device[]
 }
 
 export const leastBidOf = (lot: Lot): number => (lot.bidder === null ? lot.price : lot.price + 1)

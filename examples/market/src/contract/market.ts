@@ -10,26 +10,31 @@ import {
   type Order,
   type View
 } from '../types.js'
+import { Devices } from './devices.js'
 
-type Details = Partial<Pick<Activity, 'whom' | 'coins' | 'text'>>
+type Details = Partial<Pick<Activity, 'whom' | 'coins' | 'text'>> & Pick<Change, 'devices'>
 
 export class Market {
   readonly #ledger: Ledger
   readonly #db: Database
+  readonly #devices: Devices
 
   constructor(ledger: Ledger) {
     this.#ledger = ledger
     this.#db = ledger.db
+    this.#devices = new Devices(ledger.db)
   }
 
   view(user: string): View {
     const { traders, closedLots, activity } = LIMITS.shown
     const all = <Row>(sql: string, ...values: unknown[]) => this.#db.prepare<Row>(sql).all(...values)
+    const own = this.#devices.accountOf(user)
     return {
       accounts: [
-        ...all<Account>('SELECT * FROM account WHERE key = ?', user),
-        ...all<Account>('SELECT * FROM account WHERE key != ? ORDER BY rowid DESC LIMIT ?', user, traders)
+        ...(own === undefined ? [] : [own]),
+        ...all<Account>('SELECT * FROM account WHERE key != ? ORDER BY rowid DESC LIMIT ?', own?.key ?? '', traders)
       ],
+      devices: own === undefined ? [] : this.#devices.of(own),
       lots: [
         ...all<Lot>('SELECT * FROM lot WHERE isClosed = 0 ORDER BY closes, id'),
         ...all<Lot>('SELECT * FROM lot WHERE isClosed = 1 ORDER BY closes DESC, id DESC LIMIT ?', closedLots)
@@ -39,12 +44,20 @@ export class Market {
   }
 
   carryOut(user: string, order: Order): Change {
-    const account = this.#db.prepare<Account>('SELECT * FROM account WHERE key = ?').get(user)
-    if (order.do === 'join') {
+    const account = this.#devices.accountOf(user)
+    if (order.do === 'join' || order.do === 'link') {
       if (account !== undefined) throw new Refusal(`You have joined already, as ${account.name}`)
-      return this.#join(user, order.name)
+      return order.do === 'join' ? this.#join(user, order.name) : this.#link(user, order.name)
     }
     if (account === undefined) throw new Refusal('Join the market first')
+    if (order.do === 'invite') {
+      this.#devices.invite(account, order.key, order.label)
+      return this.#publishDevices('invited', account)
+    }
+    if (order.do === 'revoke') {
+      this.#devices.revoke(account, order.key, user)
+      return this.#publishDevices('revoked', account)
+    }
     if (order.do === 'pay') return this.#pay(account, order)
     return order.do === 'sell' ? this.#sell(account, order) : this.#bid(account, order)
   }
@@ -62,9 +75,20 @@ export class Market {
 
   #join(key: string, name: string): Change {
     if (this.#find(name) !== undefined) throw new Refusal(`The name ${name} is taken`)
+    if (this.#db.prepare('SELECT 1 FROM account WHERE key = ?').get(key) !== undefined)
+      throw new Refusal('This key has opened an account before, and was revoked')
     const account = { key, name, coins: LIMITS.firstCoins }
     this.#db.prepare('INSERT INTO account VALUES (?, ?, ?)').run(key, name, account.coins)
-    return this.#publish('joined', name, {}, [account])
+    this.#devices.invite(account, key, 'First device')
+    this.#devices.link(account, key)
+    return this.#publishDevices('joined', account)
+  }
+
+  #link(key: string, name: string): Change {
+    const account = this.#find(name)
+    if (account === undefined) throw new Refusal(`Nobody is called ${name}`)
+    this.#devices.link(account, key)
+    return this.#publishDevices('linked', account)
   }
 
   #pay(payer: Account, { to, coins, note }: Extract<Order, { do: 'pay' }>): Change {
@@ -119,11 +143,15 @@ export class Market {
     return this.#db.prepare<Lot>(`${sql} RETURNING *`).get(...values) as Lot
   }
 
+  #publishDevices(kind: Activity['kind'], account: Account): Change {
+    return this.#publish(kind, account.name, { devices: this.#devices.of(account) }, [account])
+  }
+
   #publish(kind: Activity['kind'], who: string, details: Details, accounts: Account[], lot: Lot | null = null): Change {
-    const { whom = null, coins = null, text = null } = details
+    const { whom = null, coins = null, text = null, ...more } = details
     const insert = 'INSERT INTO activity (time, kind, who, whom, coins, text) VALUES (?, ?, ?, ?, ?, ?) RETURNING *'
     const activity = this.#db.prepare<Activity>(insert).get(this.#ledger.time, kind, who, whom, coins, text) as Activity
-    const change = { activity, accounts, lot }
+    const change = { activity, accounts, lot, ...more }
     this.#ledger.emit(`market/${kind}`, change)
     return change
   }

@@ -29,5 +29,16 @@ export const migrations = [
      text TEXT
    ) STRICT;
    INSERT INTO activity (time, kind, who, whom, coins, text)
-     SELECT closes, 'won', bidder, seller, price, title FROM lot WHERE isClosed AND bidder IS NOT NULL ORDER BY closes, id`
+     SELECT closes, 'won', bidder, seller, price, title FROM lot WHERE isClosed AND bidder IS NOT NULL ORDER BY closes, id`,
+
+  // The key that opened an account becomes its first device.
+  `CREATE TABLE device (
+     key TEXT NOT NULL,
+     account TEXT NOT NULL REFERENCES account (name),
+     label TEXT NOT NULL,
+     isLinked INTEGER NOT NULL,
+     PRIMARY KEY (account, key)
+   ) STRICT;
+   CREATE UNIQUE INDEX device_by_key ON device (key) WHERE isLinked;
+   INSERT INTO device SELECT key, name, 'First device', 1 FROM account ORDER BY rowid`
 ]

@@ -20,6 +20,8 @@ const whole = (what: string, least = 1, most = 1_000_000_000) => {
 }
 
 const name = text('A name', 1, LIMITS.name)
+const keyRule = 'A public key has 64 hex digits'
+const key = v.pipe(v.string(keyRule), v.trim(), v.regex(/^[0-9a-fA-F]{64}$/, keyRule), v.toLowerCase())
 const coins = whole('An amount')
 const seconds = whole('The time in seconds', LIMITS.seconds.least, LIMITS.seconds.most)
 const missing = ({ expected }: { expected: string }) => `The order lacks ${expected}`
@@ -30,9 +32,12 @@ const schema = v.variant(
     v.object({ do: v.literal('join'), name }, missing),
     v.object({ do: v.literal('pay'), to: name, coins, note: v.optional(text('A note', 0, LIMITS.text), '') }, missing),
     v.object({ do: v.literal('sell'), title: text('A title', 1, LIMITS.text), price: coins, seconds }, missing),
-    v.object({ do: v.literal('bid'), lot: whole('A lot'), coins }, missing)
+    v.object({ do: v.literal('bid'), lot: whole('A lot'), coins }, missing),
+    v.object({ do: v.literal('invite'), key, label: text('A label', 1, LIMITS.name) }, missing),
+    v.object({ do: v.literal('link'), name }, missing),
+    v.object({ do: v.literal('revoke'), key }, missing)
   ],
-  'Send "view", or an object whose "do" is join, pay, sell or bid'
+  'Send "view", or an object whose "do" is join, pay, sell or bid, or for devices invite, link or revoke'
 )
 
 export function parseOrder(message: unknown): Order {

@@ -10,6 +10,12 @@ export function Sentence({ kind, who, whom, coins, text }: Activity) {
     </>
   )
   if (kind === 'joined') return <>{name(who)} joined</>
+  if (kind === 'invited' || kind === 'linked' || kind === 'revoked')
+    return (
+      <>
+        {name(who)} {kind} a device
+      </>
+    )
   if (kind === 'paid')
     return (
       <>

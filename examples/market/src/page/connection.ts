@@ -1,8 +1,9 @@
-import { HotPocketClient, loadOrCreateStoredKey } from 'hp-p2p/client'
+import { HotPocketClient, type KeyPair, loadOrCreateStoredKey } from 'hp-p2p/client'
 import { type Change, LIMITS, type View } from '../types.js'
 
 export interface Connection {
   client: HotPocketClient
+  keyPair: KeyPair
   /** The network's id. */
   network: string
   /** The node's time in seconds, since this device's clock may be wrong. */
@@ -16,7 +17,7 @@ async function fetchJson<Value>(path: string): Promise<Value> {
 }
 
 export async function connect(): Promise<Connection> {
-  if (!isSecureContext) throw new Error('Browsers sign only on localhost or over HTTPS.')
+  const keyPair = await loadOrCreateStoredKey()
   const [given, info] = await Promise.all([
     fetchJson<{ id: string | null; nodes: string[] }>('network.json'),
     fetchJson<{ network: string; timeMs: number }>('v1/info')
@@ -26,20 +27,25 @@ export async function connect(): Promise<Connection> {
   const ownNode = new URL('.', location.href).href.replace(/^http/, 'ws')
   const others = given.nodes.filter((url) => new URL(url).href !== ownNode)
   // With the network's id, the client signs every request, and resends it to another node if this one goes down.
-  const client = await HotPocketClient.connect([ownNode, ...others], {
-    network,
-    keyPair: await loadOrCreateStoredKey(),
-    maxDelayMs: 3000
-  })
-  return { client, network, now: () => (info.timeMs + performance.now() - loadedMs) / 1000 }
+  const client = await HotPocketClient.connect([ownNode, ...others], { network, keyPair, maxDelayMs: 3000 })
+  return { client, keyPair, network, now: () => (info.timeMs + performance.now() - loadedMs) / 1000 }
 }
 
-function apply(view: View, { activity, accounts, lot }: Change): View {
+function devicesAfter(view: View, { activity, devices }: Change, publicKey: string): View['devices'] {
+  if (devices === undefined) return view.devices
+  if (devices.some(({ key, isLinked }) => key === publicKey && isLinked)) return devices
+  // The change is of somebody else's account, or this device has been revoked.
+  return view.devices[0]?.account === activity.who ? [] : view.devices
+}
+
+function apply(view: View, change: Change, publicKey: string): View {
+  const { activity, accounts, lot } = change
   const lots = lot === null ? view.lots : [lot, ...view.lots.filter(({ id }) => id !== lot.id)]
   const open = lots.filter(({ isClosed }) => !isClosed).sort((a, b) => a.closes - b.closes || a.id - b.id)
   const closed = lots.filter(({ isClosed }) => isClosed).slice(0, LIMITS.shown.closedLots)
   return {
     accounts: [...accounts, ...view.accounts.filter(({ key }) => !accounts.some((other) => other.key === key))],
+    devices: devicesAfter(view, change, publicKey),
     lots: [...open, ...closed],
     activity: [activity, ...view.activity].slice(0, LIMITS.shown.activity)
   }
@@ -47,11 +53,11 @@ function apply(view: View, { activity, accounts, lot }: Change): View {
 
 /** Reads the market once, and then follows exactly the events after that state, also across nodes. */
 export async function follow({ client }: Connection, show: (view: View) => void): Promise<void> {
-  let view: View = { accounts: [], lots: [], activity: [] }
+  let view: View = { accounts: [], devices: [], lots: [], activity: [] }
   const update = (next: View) => {
     view = next
     show(view)
   }
   const events = await client.subscribe('market/*', { read: 'view', onState: (state) => update(state as View) })
-  for await (const { value } of events) update(apply(view, value as Change))
+  for await (const { value } of events) update(apply(view, value as Change, client.publicKey))
 }

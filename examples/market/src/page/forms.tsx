@@ -10,7 +10,7 @@ interface OrderFormProps {
   action: string
   send: Send
   orderOf: (field: (name: string) => string) => Order
-  children: ComponentChildren
+  children?: ComponentChildren
 }
 
 export const messageOf = (error: unknown): string => (error instanceof Error ? error.message : String(error))

@@ -4,6 +4,7 @@ import type { View } from '../types.js'
 import { Feed } from './activity.js'
 import { type Connection, connect, follow } from './connection.js'
 import { Join, messageOf, Pay, Sell, type Send } from './forms.js'
+import { DeviceList, LinkDevice, YourKey } from './keys.js'
 import { LotCard } from './lots.js'
 import { Receipts, useReceipts } from './receipts.js'
 
@@ -28,9 +29,9 @@ function Status({ client }: Connection) {
 }
 
 function Market({ connection, view }: { connection: Connection; view: View }) {
-  const { client, network, now } = connection
+  const { client, keyPair, network, now } = connection
   const [receipts, addReceipt] = useReceipts(network)
-  const me = view.accounts.find(({ key }) => key === client.publicKey)
+  const me = view.accounts.find(({ name }) => name === view.devices[0]?.account)
   // The answer is not applied to the view: the order's event does that, in the same order for all users.
   const send: Send = async (order) => addReceipt((await client.request(order, { receipt: true })).receipt)
   return (
@@ -62,6 +63,14 @@ function Market({ connection, view }: { connection: Connection; view: View }) {
               <Pay send={send} others={view.accounts.filter((account) => account !== me)} />
             </div>
           )}
+          <div class="pair">
+            {me === undefined ? (
+              <LinkDevice publicKey={client.publicKey} send={send} />
+            ) : (
+              <DeviceList devices={view.devices} publicKey={client.publicKey} send={send} />
+            )}
+            <YourKey keyPair={keyPair} />
+          </div>
         </div>
         <div class="column">
           <Receipts receipts={receipts} network={network} />
