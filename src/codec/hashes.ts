@@ -9,6 +9,7 @@ import type {
   PublicKey,
   UserOutput
 } from '../model/index.js'
+import { rulesOf } from '../model/inputs/index.js'
 import { ANSWERS_KEY } from '../model/reserved-keys.js'
 import { carriedIn, type Retry } from '../model/retry.js'
 import { checkHex, checkInteger, HASH_BYTES, hexToBytes, KEY_BYTES, writeHash } from './canonical.js'
@@ -115,18 +116,18 @@ export function inputsHashOf(inputs: readonly LedgerInput[]): Hash {
   const rows = Buffer.alloc(inputs.length * ROW.bytes)
   let at = 0
   let lastUser: PublicKey | undefined
-  for (const { user, id, content, untilSeq, signed, batch } of inputs) {
+  for (const input of inputs) {
+    const { user, id, untilSeq } = input
+    const rules = rulesOf(input)
     if (at > 0 && user === lastUser) rows.copyWithin(at, at - ROW.bytes, at - ROW.bytes + KEY_BYTES)
     else writeHash(rows, at, user, 'user key')
     writeHash(rows, at + ROW.id, id, 'input id')
-    // A batch's id covers its content, and not its signature.
-    rows.write(contentHashOf(batch?.signature ?? content), at + ROW.content, HASH_BYTES, 'hex')
+    rows.write(contentHashOf(rules.hashedBytesOf(input)), at + ROW.content, HASH_BYTES, 'hex')
     if (untilSeq !== 0) {
       rows.writeBigUInt64BE(BigInt(checkInteger(untilSeq, 0, Number.MAX_SAFE_INTEGER, 'untilSeq')), at + ROW.untilSeq)
     }
-    // The first byte of untilSeq is always zero. It marks a signed input, so that no peer can strip a signature.
-    if (signed !== undefined) rows[at + ROW.untilSeq] = 1
-    if (batch !== undefined) rows[at + ROW.untilSeq] = 2
+    // The first byte of untilSeq is always zero, which leaves room for the kind.
+    rows[at + ROW.untilSeq] = rules.mark
     lastUser = user
     at += ROW.bytes
   }

@@ -7,6 +7,7 @@ import type {
   PublicKey,
   VoteSignature
 } from '../model/index.js'
+import { signatureOf } from '../model/inputs/index.js'
 import { carriedIn, type Retry } from '../model/retry.js'
 import {
   bytesToHex,
@@ -97,11 +98,12 @@ export function encodeInputsPart(body: LedgerBody): Uint8Array {
   const indices = all.map((input) => indexOf.get(input.user) ?? Number.POSITIVE_INFINITY)
   checkInputs(all, indices, body.users.length)
   const ids = Buffer.allocUnsafe(all.length * HASH_BYTES)
-  const inputs = all.map(({ id, content, untilSeq, signed, batch }, position) => {
+  const inputs = all.map((input, position) => {
+    const { id, content, untilSeq } = input
     const at = position * HASH_BYTES
     writeHash(ids, at, id, 'ledger body: input id')
     const user = indices[position] as number
-    return { user, id: ids.subarray(at, at + HASH_BYTES), content, untilSeq, signature: (signed ?? batch)?.signature }
+    return { user, id: ids.subarray(at, at + HASH_BYTES), content, untilSeq, signature: signatureOf(input) }
   })
   return pb.LedgerBody.encode({ users: [], inputs, retry: body.retry && retryToPb(body.retry) })
 }
@@ -123,7 +125,7 @@ export function decodeLedgerBody(bytes: Uint8Array): LedgerBody {
 
 function inputFromPb({ user, id, content, untilSeq, signature }: pb.LedgerInput, users: PublicKey[]): LedgerInput {
   const input = { user: users[user] ?? '', id: bytesToHex(id, HASH_BYTES, 'ledger body: input id'), content, untilSeq }
-  if (signature === undefined) return input
+  if (signature === undefined) return { kind: 'unsigned', ...input }
   const opened = isRequestBatch(content)
     ? openBatch(input.user, content, signature)
     : openSignedInput(content, signature)

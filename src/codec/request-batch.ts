@@ -35,7 +35,7 @@ const AT = { networkId: 17, expiryMs: 49, nonce: 57, flags: 73 }
 const RAW_FLAG = 1
 const SOLE_FLAG = 2
 
-/** True if the bytes begin as a batch does. An unsigned input may begin so too: in a ledger, ask for `input.batch`. */
+/** True if the bytes begin as a batch does. An unsigned input may begin so too: in a ledger, ask for `input.kind`. */
 export function isRequestBatch(bytes: Uint8Array): boolean {
   return PREFIX.every((byte, index) => bytes[index] === byte)
 }

@@ -1,7 +1,7 @@
 /** A batch of requests as an input of proposals and ledgers. */
 import { toHex } from '../crypto/hex.js'
 import { taggedHash } from '../crypto/index.js'
-import type { BatchSignature, Hash, PublicKey } from '../model/index.js'
+import type { Hash, Input, PublicKey } from '../model/index.js'
 import { checkLength, hexToBytes, KEY_BYTES, SIGNATURE_BYTES } from './canonical.js'
 import { scanRequestBatch } from './request-batch.js'
 
@@ -24,10 +24,10 @@ export function openBatch(
   user: PublicKey,
   content: Uint8Array,
   signature: Uint8Array
-): { id: Hash; batch: BatchSignature } {
+): Pick<Input<'batch'>, 'kind' | 'id' | 'batch'> {
   checkLength(signature, SIGNATURE_BYTES, 'request batch: signature')
   const { networkId, expiryMs, nonce, isSole, count } = scanRequestBatch(content)
   const claim = isSole && { claim: claimOf(user, expiryMs) }
   const batch = { signature, networkId, expiryMs, nonce: toHex(nonce), requests: count, ...claim }
-  return { id: batchIdOf(user, content), batch }
+  return { kind: 'batch', id: batchIdOf(user, content), batch }
 }

@@ -1,8 +1,10 @@
 /** Inputs that their users have signed, in HotPocket's containers. protocols/consensus.md has the rules. */
+
 import { isUtf8 } from 'node:buffer'
 import { parseJson } from '../base/json.js'
 import { blake3Hex, verifySignature } from '../crypto/index.js'
-import type { Hash, InputSignature, LedgerInput } from '../model/index.js'
+import type { Input } from '../model/index.js'
+import { isSigned, signatureOf } from '../model/inputs/index.js'
 import { readBsonFields } from './bson-fields.js'
 import { CodecError, checkLength, SIGNATURE_BYTES } from './canonical.js'
 import { isSimpleContainer, STRUCTURE_BOUNDS, STRUCTURE_BYTES } from './structure.js'
@@ -30,21 +32,24 @@ export function decodeInputContainer(container: Uint8Array): InputContainer {
 }
 
 /** Reads what consensus needs from a container. The signature is not verified here. @throws CodecError */
-export function openSignedInput(container: Uint8Array, signature: Uint8Array): { id: Hash; signed: InputSignature } {
+export function openSignedInput(
+  container: Uint8Array,
+  signature: Uint8Array
+): Pick<Input<'signed'>, 'kind' | 'id' | 'signed'> {
   checkLength(signature, SIGNATURE_BYTES, 'input signature')
   const { nonce, maxSeq } = decodeInputContainer(container)
-  return { id: blake3Hex(signature), signed: { signature, nonce, maxSeq } }
+  return { kind: 'signed', id: blake3Hex(signature), signed: { signature, nonce, maxSeq } }
 }
 
 /** True for an input that carries a signature other than its user's. */
-export function isForged(input: Pick<LedgerInput, 'user' | 'content' | 'signed' | 'batch'>): boolean {
-  const signed = input.signed ?? input.batch
-  return signed !== undefined && !verifySignature(input.user, input.content, signed.signature)
+export function isForged(input: Input): boolean {
+  const signature = signatureOf(input)
+  return signature !== undefined && !verifySignature(input.user, input.content, signature)
 }
 
-/** The bytes that the contract gets. */
-export function inputMessageOf({ content, signed }: Pick<LedgerInput, 'content' | 'signed'>): Uint8Array {
-  return signed === undefined ? content : decodeInputContainer(content).input
+/** The bytes that the contract gets. A batch is left whole. */
+export function inputMessageOf(input: Input): Uint8Array {
+  return isSigned(input) ? decodeInputContainer(input.content).input : input.content
 }
 
 function readJsonFields(bytes: Buffer): (Uint8Array | bigint | undefined)[] {

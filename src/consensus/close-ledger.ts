@@ -20,12 +20,13 @@ import type {
   ProposalInput,
   PublicKey
 } from '../model/index.js'
+import { isBatch, isSigned, requestsIn } from '../model/inputs/index.js'
 import { carriedIn, workOf } from '../model/retry.js'
 import { WIRE, wireOf } from '../model/wire.js'
 import { roomBeside } from './input-room.js'
-import { advanceNonces, isPremature, isSigned, isStale, NO_NONCES, type Nonces, orderByNonce } from './nonces.js'
+import { advanceNonces, isPremature, isStale, NO_NONCES, type Nonces, orderByNonce } from './nonces.js'
 import { quorumOf, safeFaults } from './quorum.js'
-import { admitBatches, isBatch, orderBatches } from './request-batches.js'
+import { admitBatches, orderBatches } from './request-batches.js'
 import { chooseLanes, planRetries, type RetryPlan, type Unsettled, unsettledOf } from './retries.js'
 import { advanceTaken, linkAfter, type TakenLog, takenLogAt } from './taken-log.js'
 import { applyTrial, isOnTrial } from './trial.js'
@@ -279,6 +280,23 @@ function mayTake({ seq, forwarded }: LedgerTip, { id, untilSeq }: ProposalInput)
   return untilSeq > seq && untilSeq <= seq + LIMITS.forwardLedgers && !forwarded.has(id)
 }
 
+/** @param batches the ids of the batches that the ledger may take */
+function isAdmitted(
+  tip: LedgerTip,
+  { signedOnly }: ConsensusConfig,
+  batches: ReadonlySet<Hash>,
+  input: ProposalInput
+): boolean {
+  switch (input.kind) {
+    case 'unsigned':
+      return !signedOnly
+    case 'signed':
+      return !(isStale(tip, input) || isPremature(tip, input))
+    case 'batch':
+      return batches.has(input.id)
+  }
+}
+
 /**
  * Returns what is hashed with a user's key to give that user's place. Everybody knows the last ledger, and could try
  * keys until one comes first. Nobody knows the proposals before they are made: they hold the other users' inputs.
@@ -327,7 +345,6 @@ function chooseInputs(
   batches: ReadonlySet<Hash>,
   carried: LedgerInput[]
 ): LedgerInput[] {
-  const { signedOnly } = config
   const seed = seedOfOrder(tip, candidate, config)
   const queues = new Map<PublicKey, UserQueue>()
   const seen = new Set<Hash>()
@@ -335,9 +352,7 @@ function chooseInputs(
   for (const proposal of candidate) {
     for (const input of proposal.inputs) {
       if (busy.has(input.user) || seen.has(input.id) || !mayTake(tip, input)) continue
-      if (isBatch(input)) {
-        if (!batches.has(input.id)) continue
-      } else if (isSigned(input) ? isStale(tip, input) || isPremature(tip, input) : signedOnly) continue
+      if (!isAdmitted(tip, config, batches, input)) continue
       seen.add(input.id)
       let queue = queues.get(input.user)
       if (queue === undefined) {
@@ -357,12 +372,13 @@ function chooseInputs(
     for (const queue of active) {
       const input = queue.waiting[turn]
       if (input === undefined || input.content.length > bytesLeft) continue
-      const requests = input.batch?.requests ?? 0
-      if (Math.max(1, requests) > inputsLeft || requests > queue.requestsLeft) continue
+      const requests = requestsIn(input)
+      const batched = isBatch(input) ? requests : 0
+      if (requests > inputsLeft || batched > queue.requestsLeft) continue
       if (turn === 0 && usersLeft-- <= 0) break
       bytesLeft -= input.content.length
-      inputsLeft -= Math.max(1, requests)
-      queue.requestsLeft -= requests
+      inputsLeft -= requests
+      queue.requestsLeft -= batched
       queue.taken.push(input)
       next.push(queue)
     }

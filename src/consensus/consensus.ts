@@ -9,6 +9,7 @@ import type {
   PublicKey,
   Vote
 } from '../model/index.js'
+import { isBatch } from '../model/inputs/index.js'
 import { WIRE } from '../model/wire.js'
 import { wireNeededBy } from '../model/wire-needs.js'
 import { type LedgerTip, nextTip } from './close-ledger.js'
@@ -26,7 +27,6 @@ import {
 import { Pace } from './pace.js'
 import { Punctuality } from './punctuality.js'
 import { quorumOf } from './quorum.js'
-import { isBatch } from './request-batches.js'
 import { ResultTally } from './result-tally.js'
 import { Silence, type SilenceReason } from './silence.js'
 import { extendTaken, knowsLiveBatches } from './taken-log.js'

@@ -1,6 +1,8 @@
 /** How much a ledger may take beside the inputs that it carries. protocols/retries.md has the argument. */
+
 import { LIMITS } from '../codec/limits.js'
 import type { ConsensusConfig, LedgerInput } from '../model/index.js'
+import { requestsIn } from '../model/inputs/index.js'
 import { WIRE, wireOf } from '../model/wire.js'
 import { CROWDED_FAMILIES } from './retries.js'
 
@@ -23,7 +25,7 @@ export function roomBeside(carried: LedgerInput[], config: ConsensusConfig): Inp
   const leftBelow = (used: number, reserve: number, limit: number): number =>
     leftOf(used, limit - reserves * reserve, reserve, limit)
   const bytes = carried.reduce((sum, { content }) => sum + content.length, 0)
-  const inputs = carried.reduce((sum, { batch }) => sum + (batch?.requests ?? 1), 0)
+  const inputs = carried.reduce((sum, input) => sum + requestsIn(input), 0)
   const users = new Set(carried.map(({ user }) => user)).size
   return {
     // One input may be as large as the config's limit, so the reserves for bytes lie above that limit.

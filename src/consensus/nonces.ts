@@ -2,8 +2,10 @@
  * The rules for signed inputs. An input is valid for at most `LIMITS.forwardLedgers` ledgers, and its user's last nonce
  * is remembered for as long. No signature is therefore taken twice, and no input after a later one of its user.
  */
+
 import { LIMITS } from '../codec/limits.js'
-import type { Hash, LedgerInput, PublicKey } from '../model/index.js'
+import type { Hash, Input, PublicKey } from '../model/index.js'
+import { isSigned } from '../model/inputs/index.js'
 
 /** A user's last signed input, and the ledger that took it. */
 export interface LastNonce {
@@ -20,26 +22,26 @@ export interface NonceWindow {
   nonces: Nonces
 }
 
-type Input = Pick<LedgerInput, 'user' | 'id' | 'signed'>
-
 export const NO_NONCES: Nonces = new Map()
 
 /** Returns the nonces to remember after ledger `seq`, which holds `inputs`. */
 export function advanceNonces(nonces: Nonces, seq: number, inputs: readonly Input[]): Nonces {
   const next = new Map<PublicKey, LastNonce>()
   for (const [user, last] of nonces) if (last.seq + LIMITS.forwardLedgers > seq + 1) next.set(user, last)
-  for (const { user, id, signed } of inputs) if (signed !== undefined) next.set(user, { nonce: signed.nonce, id, seq })
+  for (const { user, id, signed } of inputs.filter(isSigned)) next.set(user, { nonce: signed.nonce, id, seq })
   return next.size === 0 ? NO_NONCES : next
 }
 
 /** True for a signed input that has expired, or whose nonce is used up. */
-export function isStale({ seq, nonces }: NonceWindow, { user, signed }: Input): boolean {
-  return signed !== undefined && (signed.maxSeq <= seq || signed.nonce <= (nonces.get(user)?.nonce ?? 0n))
+export function isStale({ seq, nonces }: NonceWindow, input: Input): boolean {
+  if (!isSigned(input)) return false
+  const { user, signed } = input
+  return signed.maxSeq <= seq || signed.nonce <= (nonces.get(user)?.nonce ?? 0n)
 }
 
 /** True for a signed input that would still be valid when its nonce is forgotten. */
-export function isPremature({ seq }: NonceWindow, { signed }: Input): boolean {
-  return signed !== undefined && signed.maxSeq > seq + LIMITS.forwardLedgers
+export function isPremature({ seq }: NonceWindow, input: Input): boolean {
+  return isSigned(input) && input.signed.maxSeq > seq + LIMITS.forwardLedgers
 }
 
 /** Orders one user's inputs: the unsigned as they came, then the signed by nonce. The lowest id wins a shared nonce. */
@@ -50,10 +52,6 @@ export function orderByNonce<T extends Input>(inputs: T[]): T[] {
   return [...inputs.filter((input) => !isSigned(input)), ...distinct]
 }
 
-export function isSigned({ signed }: Pick<Input, 'signed'>): boolean {
-  return signed !== undefined
-}
-
-function nonceOf(input: Input | undefined): bigint {
-  return input?.signed?.nonce ?? 0n
+function nonceOf(input: Input<'signed'> | undefined): bigint {
+  return input?.signed.nonce ?? 0n
 }

@@ -2,11 +2,13 @@
  * The rules for batches of signed requests. A ledger takes a batch only within its life, and the log of taken batches
  * remembers it for at least as long. No batch is therefore taken twice. protocols/requests.md has the argument.
  */
+
 import { REQUEST_BATCH } from '../codec/request-batch.js'
-import type { BatchSignature, Hash, LedgerInput, Proposal, PublicKey } from '../model/index.js'
+import type { Hash, Input, LedgerInput, Proposal, PublicKey } from '../model/index.js'
+import { isBatch } from '../model/inputs/index.js'
 import { findTaken, isCrowded, loggedIdOf, type TakenLog } from './taken-log.js'
 
-export type BatchInput = LedgerInput & { batch: BatchSignature }
+export type BatchInput = LedgerInput<'batch'>
 
 /** What the rules need of the last ledger. */
 interface Tip {
@@ -18,15 +20,11 @@ interface Tip {
 
 export type BatchObstacle = 'other-network' | 'expired' | 'premature' | 'taken'
 
-export function isBatch<T extends Pick<LedgerInput, 'batch'>>(input: T): input is T & { batch: BatchSignature } {
-  return input.batch !== undefined
-}
-
 /** Why a ledger with the time `timeMs` after `tip` must not take the batch, or null. */
 export function findObstacle(
   { networkId, taken }: Pick<Tip, 'networkId' | 'taken'>,
   timeMs: number,
-  input: Pick<BatchInput, 'id' | 'batch'>
+  input: Input<'batch'>
 ): BatchObstacle | null {
   const [id, batch] = [loggedIdOf(input), input.batch]
   if (batch.networkId !== networkId) return 'other-network'

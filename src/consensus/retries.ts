@@ -2,8 +2,10 @@
  * Decides what runs again after an execution without effect, so that a bad request costs only itself.
  * protocols/retries.md has the rules and the argument.
  */
+
 import { RETRY_LIMITS } from '../codec/limits.js'
 import type { AgreedResult, Ledger, LedgerInput, Proposal, PublicKey } from '../model/index.js'
+import { requestsIn } from '../model/inputs/index.js'
 import {
   type RequestReport,
   type Retry,
@@ -211,8 +213,8 @@ function fitsOf({ reports }: Findings): number {
 /** How many of the first inputs hold at most this many requests, but at least one. */
 function countFitting(inputs: LedgerInput[], requests: number): number {
   let left = requests
-  const beyond = inputs.findIndex(({ batch }) => {
-    left -= batch?.requests ?? 1
+  const beyond = inputs.findIndex((input) => {
+    left -= requestsIn(input)
     return left < 0
   })
   return beyond < 0 ? inputs.length : Math.max(1, beyond)

@@ -2,9 +2,11 @@
  * The log of taken batches. Each ledger with batches adds a record of their ids, and each header links to the newest
  * record. A node can therefore take the records from anybody. protocols/requests.md has the argument.
  */
+
 import { REQUEST_BATCH } from '../codec/request-batch.js'
 import { takenLinkOf } from '../codec/taken-record.js'
 import type { Hash, Ledger, LedgerInput, TakenLink, TakenRecord } from '../model/index.js'
+import { type Input, isBatch } from '../model/inputs/index.js'
 
 export const TAKEN_LIMITS = {
   /** Once the live records hold this many ids, ledgers take batches only as their time passes. */
@@ -35,7 +37,7 @@ export function takenLogAt(link: TakenLink | undefined): TakenLog {
 }
 
 /** What the log holds of a batch. Sole batches with one claim thus count as one batch. */
-export const loggedIdOf = ({ id, batch }: Pick<LedgerInput, 'id' | 'batch'>): Hash => batch?.claim ?? id
+export const loggedIdOf = ({ id, batch }: Pick<Input<'batch'>, 'id' | 'batch'>): Hash => batch.claim ?? id
 
 /** The record that ledger `seq` adds after `before`, or null if it has no batches. */
 export function recordOf(
@@ -45,8 +47,7 @@ export function recordOf(
 ): TakenRecord | null {
   const ids: Hash[] = []
   let untilMs = before?.untilMs ?? 0
-  for (const { id, batch } of inputs) {
-    if (batch === undefined) continue
+  for (const { id, batch } of inputs.filter(isBatch)) {
     ids.push(loggedIdOf({ id, batch }))
     untilMs = Math.max(untilMs, batch.expiryMs)
   }

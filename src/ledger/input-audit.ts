@@ -1,11 +1,13 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { inputsHashOf, isForged, LIMITS, REQUEST_BATCH } from '../codec/index.js'
 import { advanceNonces, isPremature, isStale, NO_NONCES } from '../consensus/nonces.js'
-import { type BatchObstacle, compareBatches, findObstacle, isBatch } from '../consensus/request-batches.js'
+import { type BatchObstacle, compareBatches, findObstacle } from '../consensus/request-batches.js'
 import { advanceTaken, linkAfter, loggedIdOf, type TakenLog, takenLogAt } from '../consensus/taken-log.js'
 import type { ConsensusConfig, Hash, Ledger, LedgerInput } from '../model/index.js'
+import { isBatch, isSigned, isUnsigned, requestsIn } from '../model/inputs/index.js'
 import { carriedIn, waitingIn, workOf } from '../model/retry.js'
 import { WIRE, wireOf } from '../model/wire.js'
+import { wireOfInput } from '../model/wire-needs.js'
 
 /** A running node verifies its chain too, and must keep voting meanwhile. */
 const SIGNATURES_PER_TURN = 50
@@ -34,9 +36,8 @@ export class InputAudit {
     const { seq } = header
     const window = { seq: seq - 1, nonces: this.#nonces }
     for (const [index, input] of inputs.entries()) {
-      const isSigned = input.signed !== undefined || isBatch(input)
-      if (!isSigned && config.signedOnly) return `input ${input.id} is not signed`
-      if (isSigned && (index + 1) % SIGNATURES_PER_TURN === 0) await nextTurn()
+      if (isUnsigned(input) && config.signedOnly) return `input ${input.id} is not signed`
+      if (!isUnsigned(input) && (index + 1) % SIGNATURES_PER_TURN === 0) await nextTurn()
       if (isForged(input)) return `the signature of input ${input.id} is not that of its user`
       if (isPremature(window, input)) return `input ${input.id} is valid for too long`
       if (isStale(window, input) || isOvertaken(input, inputs[index - 1])) {
@@ -59,12 +60,12 @@ export class InputAudit {
       const isInOrder =
         before === undefined || !isBatch(before) || (isBatch(input) && compareBatches(before, input) < 0)
       if (!isInOrder) return `input ${input.id} is not in the order of its user's nonces`
-      requests += input.batch?.requests ?? 1
-      userRequests = (before === undefined ? 0 : userRequests) + (input.batch?.requests ?? 0)
+      requests += requestsIn(input)
+      userRequests = (before === undefined ? 0 : userRequests) + (isBatch(input) ? requestsIn(input) : 0)
       if (requests > LIMITS.inputsPerLedger || userRequests > REQUEST_BATCH.userMessages)
         return 'it has too many requests'
       if (!isBatch(input)) continue
-      const wire = input.batch.claim === undefined ? WIRE.requestBatches : WIRE.soleBatches
+      const wire = wireOfInput(input)
       if (wireOf(config) < wire) return `batch ${input.id} needs wire version ${wire}`
       if (logged.has(loggedIdOf(input))) return `batch ${input.id} has the claim of another batch in the ledger`
       logged.add(loggedIdOf(input))
@@ -94,6 +95,7 @@ function findRetryProblem(ledger: Ledger, previous: Ledger | null, config: Conse
   return foreign === undefined ? null : `input ${foreign.id} waits here, and was not left by the ledger before`
 }
 
-function isOvertaken({ user, signed }: LedgerInput, before: LedgerInput | undefined): boolean {
-  return before?.user === user && before.signed !== undefined && (signed?.nonce ?? 0n) <= before.signed.nonce
+function isOvertaken(input: LedgerInput, before: LedgerInput | undefined): boolean {
+  if (before?.user !== input.user || !isSigned(before)) return false
+  return !isSigned(input) || input.signed.nonce <= before.signed.nonce
 }

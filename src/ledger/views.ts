@@ -138,8 +138,8 @@ function listUsers({ users, inputs }: Ledger): LedgerView['userList'] {
 }
 
 function viewInput(input: LedgerInput): InputView {
+  if (input.kind !== 'batch') return { id: input.id, ...viewContent(inputMessageOf(input)) }
   const { id, content, batch } = input
-  if (batch === undefined) return { id, ...viewContent(inputMessageOf(input)) }
   const first = decodeRequestBatch(content).messages[0] as Uint8Array
   return { id, ...viewContent(first), batch: { requests: batch.requests, expiry: isoTime(batch.expiryMs) } }
 }

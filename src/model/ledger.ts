@@ -1,6 +1,7 @@
 import type { ConsensusConfig } from './config.js'
 import type { AgreedResult } from './execution.js'
 import type { Hash, PublicKey } from './ids.js'
+import type { Input, InputKind } from './inputs/index.js'
 import type { Stop } from './stop.js'
 
 export interface LedgerHeader {
@@ -40,38 +41,9 @@ export interface TakenRecord {
   before?: TakenLink
 }
 
-/** A user's signature over an input container, and what the container says. */
-export interface InputSignature {
-  signature: Uint8Array
-  nonce: bigint
-  /** The last ledger that may take the input. */
-  maxSeq: number
-}
-
-/** A user's signature over a batch of requests, and what the batch says. */
-export interface BatchSignature {
-  signature: Uint8Array
-  networkId: Hash
-  /** The time of the last ledger that may take the batch, ms since the epoch. */
-  expiryMs: number
-  /** 32 hex digits. */
-  nonce: string
-  /** The number of its messages. */
-  requests: number
-  /** Only a sole batch has this. Ledgers take at most one batch with each claim. */
-  claim?: Hash
-}
-
-export interface LedgerInput {
-  user: PublicKey
-  id: Hash
-  content: Uint8Array
+export type LedgerInput<Kind extends InputKind = InputKind> = Input<Kind> & {
   /** The last ledger that may take a forwarded input. It is 0 for the inputs of a validator's own users. */
   untilSeq: number
-  /** The content of a signed input is its exact container, and its id is the hash of the signature. */
-  signed?: InputSignature
-  /** Present instead of `signed` if the content is a batch of requests. Its id is a hash of user and content. */
-  batch?: BatchSignature
 }
 
 export interface Ledger {

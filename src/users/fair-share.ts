@@ -1,3 +1,4 @@
+import { requestsIn, rulesOf } from '../model/inputs/index.js'
 import type { PendingInput } from './types.js'
 
 /**
@@ -22,11 +23,11 @@ export const FAIR_SHARE: Readonly<FairShare> = {
 export function createShareFilter(share: FairShare, factor: number): (input: PendingInput) => boolean {
   const taken = new Map<string, { inputs: number; bytes: number }>()
   const all = { inputs: 0, bytes: 0 }
-  return ({ user, account = user, content, signed, batch }) => {
-    // A signed input would expire while it waits for its share.
-    if (signed !== undefined) return true
+  return (input) => {
+    if (rulesOf(input).expiresSoon) return true
+    const { user, account = user, content } = input
     const own = taken.get(account)
-    const requests = batch?.requests ?? 1
+    const requests = requestsIn(input)
     const inputs = (own?.inputs ?? 0) + requests
     const bytes = (own?.bytes ?? 0) + content.length
     const isWithin =

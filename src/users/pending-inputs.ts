@@ -1,4 +1,5 @@
 import type { Hash, ProposalUser, PublicKey } from '../model/index.js'
+import { hasSession, requestsIn, rulesOf } from '../model/inputs/index.js'
 import { CostBook } from './cost-book.js'
 import { createShareFilter, FAIR_SHARE, type FairShare } from './fair-share.js'
 import { DEFAULT_PENDING_LIMITS, type PendingLimits } from './limits.js'
@@ -90,12 +91,12 @@ export class PendingInputs {
   add(
     source: InputSource,
     content: Uint8Array,
-    signature?: Required<Pick<PendingInput, 'id' | 'signed'>>
+    signature?: Pick<PendingInput<'signed'>, 'kind' | 'id' | 'signed'>
   ): PendingVerdict {
     const { user, sessionId, ordinal } = source
-    const id = signature?.id ?? inputIdOf(user, sessionId, ordinal, content)
+    const named = signature ?? { kind: 'unsigned' as const, id: inputIdOf(user, sessionId, ordinal, content) }
     if (source.address !== undefined) this.costs.arrived(user, source.address)
-    return this.addInput({ user, ordinal, id, content, ...signature }, source)
+    return this.addInput({ user, ordinal, content, ...named }, source)
   }
 
   /** Queues an input that has its id. A batch of requests has no session. */
@@ -104,7 +105,7 @@ export class PendingInputs {
     const reason = this.#closedReason ?? this.#reasonToRefuse(this.#queues.get(user), content.length)
     if (reason !== null) return { taken: false, reason }
     if (this.#entries.has(id)) return { taken: false, reason: 'this input is waiting already' }
-    const queue = this.#queues.get(user) ?? this.#createQueue(user, input.signed !== undefined)
+    const queue = this.#queues.get(user) ?? this.#createQueue(user, rulesOf(input).expiresSoon)
     const entry: Entry = { input, session, queue, isHeld: false }
     queue.entries.add(entry)
     queue.bytes += content.length
@@ -136,8 +137,8 @@ export class PendingInputs {
     const isLong = connected.length > Math.min(LONG_LIST_USERS, maxListed)
     const users = isLong ? this.#listUsers(connected, chosen, maxListed) : this.#mergeUsers(connected)
     const inputs: PendingInput[] = []
-    for (const { key } of users) inputs.push(...(chosen.get(key) ?? []).filter(({ batch }) => !batch))
-    for (const own of chosen.values()) inputs.push(...own.filter(({ batch }) => batch))
+    for (const { key } of users) inputs.push(...(chosen.get(key) ?? []).filter(hasSession))
+    for (const own of chosen.values()) inputs.push(...own.filter((input) => !hasSession(input)))
     for (const { id } of inputs) (this.#entries.get(id) as Entry).wasSelected = true
     return { users, inputs }
   }
@@ -308,12 +309,12 @@ export class PendingInputs {
       turns = turns.filter(({ user, next }) => {
         const { value: input } = next.next()
         if (input === undefined || input.content.length > bytesLeft || inputsLeft < 1 || !fits(input)) return false
-        if (!hasTime(user, input.batch?.requests ?? 1)) return false
+        if (!hasTime(user, requestsIn(input))) return false
         const list = chosen.get(user)
         if (list === undefined) chosen.set(user, [input])
         else list.push(input)
         bytesLeft -= input.content.length
-        inputsLeft -= input.batch?.requests ?? 1
+        inputsLeft -= requestsIn(input)
         return true
       })
     }

@@ -1,5 +1,5 @@
 import type { Logger } from 'pino'
-import type { BatchSignature, Hash, InputSignature, ProposalUser, PublicKey } from '../model/index.js'
+import type { Hash, Input, InputKind, ProposalUser, PublicKey } from '../model/index.js'
 import type { HttpService, HttpStatus } from './http/types.js'
 import type { UserLimits } from './limits.js'
 import type { TlsFiles } from './port.js'
@@ -75,13 +75,8 @@ export interface UserServerStatus {
 }
 
 /** One input as it goes into a proposal; the same object until it is in a ledger. */
-export interface PendingInput {
-  readonly user: PublicKey
+export type PendingInput<Kind extends InputKind = InputKind> = Readonly<Input<Kind>> & {
   readonly ordinal: number
-  readonly id: Hash
-  readonly content: Uint8Array
-  readonly signed?: InputSignature
-  readonly batch?: BatchSignature
   /** Whose share of a proposal it takes, if not its user's. This never leaves the node. */
   readonly account?: string
 }

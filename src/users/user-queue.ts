@@ -1,5 +1,7 @@
 /** The waiting inputs of one user. */
+
 import type { UserProof } from '../model/index.js'
+import { rulesOf } from '../model/inputs/index.js'
 import type { PendingInput } from './types.js'
 
 export interface Session {
@@ -39,6 +41,6 @@ export function oldestSessionOf(queue: UserQueue): Session | null {
 export function* inputsOfOldestSession(queue: UserQueue): Generator<PendingInput, undefined> {
   const sessionId = oldestSessionOf(queue)?.sessionId
   for (const { session, input } of queue.entries) {
-    if (session === null || session.sessionId === sessionId || input.signed) yield input
+    if (!rulesOf(input).isBoundToSession || session?.sessionId === sessionId) yield input
   }
 }

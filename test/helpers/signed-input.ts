@@ -3,12 +3,7 @@ import type { Signer } from '../../src/crypto/index.js'
 import type { LedgerInput } from '../../src/model/index.js'
 
 /** An input in a JSON container, as a ledger has it. */
-export function signInput(
-  signer: Signer,
-  text: string,
-  nonce: number,
-  maxSeq: number
-): Required<Omit<LedgerInput, 'batch'>> {
+export function signInput(signer: Signer, text: string, nonce: number, maxSeq: number): LedgerInput<'signed'> {
   const content = Buffer.from(JSON.stringify({ input: text, nonce, max_ledger_seq_no: maxSeq }))
   return { user: signer.publicKey, content, untilSeq: 0, ...openSignedInput(content, signer.sign(content)) }
 }

@@ -14,8 +14,9 @@ export class BatchHistory {
   /** Takes the ledgers in order. @returns why this one must not be as it is, or null */
   add({ header: { seq, timeMs, networkId }, inputs }: Ledger): string | null {
     this.#newest = seq
-    for (const [index, { id, user, batch }] of inputs.entries()) {
-      if (batch === undefined) continue
+    for (const [index, input] of inputs.entries()) {
+      if (input.kind !== 'batch') continue
+      const { id, user, batch } = input
       const before = inputs[index - 1]
       this.#taken.set(batch.claim ?? id, seq)
       if (batch.claim !== undefined) {
@@ -25,7 +26,8 @@ export class BatchHistory {
       if (batch.networkId !== networkId) return `ledger ${seq} has a batch of another network`
       if (batch.expiryMs < timeMs) return `ledger ${seq} has an expired batch`
       if (batch.expiryMs > timeMs + LIFE_MS) return `ledger ${seq} has a batch that lives too long`
-      if (before?.user === user && (before.batch?.nonce ?? '') > batch.nonce) return `ledger ${seq} has falling nonces`
+      if (before?.user === user && before.kind === 'batch' && before.batch.nonce > batch.nonce)
+        return `ledger ${seq} has falling nonces`
     }
     for (const [id, told] of this.#told) {
       const problem = this.#judge(id, told)

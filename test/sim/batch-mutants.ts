@@ -18,7 +18,12 @@ const INTAKE = 'node/inputs/batch-intake.ts'
 /** Faults in the rules for batches of signed requests that runs of whole nodes would hardly reach. */
 export const BATCH_UNIT_MUTANTS: UnitMutant[] = [
   ofCodec(['a login challenge can be a batch', 'codec/request-batch.ts', "request/1'), 0xff)", "request/1'), 0)"]),
-  ofCodec(['a header does not cover the signature', 'codec/hashes.ts', 'batch?.signature ?? content', 'content']),
+  ofCodec([
+    'a header does not cover the signature',
+    'model/inputs/batch.ts',
+    'hashedBytesOf: ({ batch }) => batch.signature',
+    'hashedBytesOf: ({ content }) => content'
+  ]),
   ofRules([
     'a validator that lacks records votes on batches',
     'consensus/consensus.ts',
@@ -40,22 +45,27 @@ export const BATCH_UNIT_MUTANTS: UnitMutant[] = [
   ofIntake([
     'peers may bring a forged one',
     'node/driver/user-proofs.ts',
-    ' && input.batch === undefined) continue',
-    ') continue'
+    'isUnsigned(input)) continue',
+    "input.kind !== 'signed') continue"
   ]),
-  ofRules(['they count before wire version 6', 'model/wire-needs.ts', 'batch !== undefined', 'false']),
+  ofRules(['they count before wire version 6', 'model/inputs/batch.ts', "'requestBatches'", "'oldest'"]),
   ofRules(['any record extends the log', LOG, 'if (!isLinkedBy(record, missing)) continue', '']),
   ofRules(['expired records crowd the log', LOG, 'return live >= TAKEN_LIMITS.crowdedIds', 'return true']),
   ofRules(['a crowded log grows freely', 'consensus/request-batches.ts', 'admitted.size >= room', 'false']),
   ofRules(['a short life overtakes a long one', 'consensus/request-batches.ts', ' && !waiting.has(input.user)', '']),
-  ofRules(["a user's requests are not counted", 'consensus/close-ledger.ts', 'queue.requestsLeft -= requests', '']),
+  ofRules(["a user's requests are not counted", 'consensus/close-ledger.ts', 'queue.requestsLeft -= batched', '']),
   ofIntake([
     'a resend needs no signature',
     INTAKE,
     'if (!this.#partners.proofs',
     'if (isNew && !this.#partners.proofs'
   ]),
-  ofIntake(['one valid signature vouches for any', 'node/driver/user-proofs.ts', 'id + toHex(batch.signature)', 'id']),
+  ofIntake([
+    'one valid signature vouches for any',
+    'node/driver/user-proofs.ts',
+    'id + toHex(input.batch.signature)',
+    'id'
+  ]),
   ofIntake(['one origin may fill the queue', 'node/inputs/origin-shares.ts', 'own.batches < room', '0 < room']),
   ofIntake(['a taken batch calls for ledgers', 'node/forwarding/inbox.ts', ' || isFutile(tip, input))', ')']),
   ofStore([

@@ -235,7 +235,13 @@ export class HonestNode implements Peer {
     const { random } = this.#world
     const user = random.pick(this.users).key
     const id = idOf(`input ${this.#disk.inputsTaken++} of ${user}`)
-    this.#memory.inputs.push({ user, id, content: new Uint8Array(random.between(1, 15)), untilSeq: 0 })
+    this.#memory.inputs.push({
+      kind: 'unsigned',
+      user,
+      id,
+      content: new Uint8Array(random.between(1, 15)),
+      untilSeq: 0
+    })
     this.#apply({ type: 'inputs-waiting' })
   }
 
@@ -521,13 +527,16 @@ export class HonestNode implements Peer {
     world.ledgerClosed(this.index, closed)
     const executed = new Set(closed.ledger.inputs.map(({ id }) => id))
     memory.inputs = memory.inputs.filter(({ id }) => !executed.has(id))
-    memory.forwarded = memory.forwarded.filter(({ untilSeq, signed }) => (signed?.maxSeq ?? untilSeq) + 3 > seq)
+    memory.forwarded = memory.forwarded.filter(
+      (input) => (input.kind === 'signed' ? input.signed.maxSeq : input.untilSeq) + 3 > seq
+    )
     const { config } = closed.ledger
     if (config !== null) this.#disk.wishes = this.#disk.wishes.filter((wish) => !isFulfilled(wish, config))
     for (const [hash, proposal] of memory.proposals) if (proposal.seq < seq) memory.proposals.delete(hash)
     this.#executeTip()
     // A restart may bring back a signed input that expires. Alone, the node would close ledgers for it while no time passes.
-    const isDue = ({ signed }: ProposalInput): boolean => memory.core.unl.length > 1 || (signed?.maxSeq ?? seq) >= seq
+    const isDue = (input: ProposalInput): boolean =>
+      memory.core.unl.length > 1 || input.kind !== 'signed' || input.signed.maxSeq >= seq
     if (memory.inputs.some(isDue)) this.#apply({ type: 'inputs-waiting' })
   }
 

@@ -89,12 +89,7 @@ export const RETRY_MUTANTS: UnitMutant[] = [
   ofService(['a waiting batch counts as failed', RESULTS, "(status === 'repeated' ? workOf(ledger) : [])", '[]']),
   ofService(['a batch waits for ever after a recovery', RESULTS, 'ledger.config?.recoveredAt === seq', 'false']),
   ofService(['following a retry is free', RESULTS, 'onPassed(loadedBytes)', '']),
-  ofShares([
-    'a new key has a clean record',
-    'users/pending-inputs.ts',
-    '!hasTime(user, input.batch?.requests ?? 1)',
-    'false'
-  ]),
+  ofShares(['a new key has a clean record', 'users/pending-inputs.ts', '!hasTime(user, requestsIn(input))', 'false']),
   testedBy('unit/node/read-queue')([
     'reads that hang fill every place',
     'node/reads/read-queue.ts',

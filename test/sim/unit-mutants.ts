@@ -71,7 +71,7 @@ export const UNIT_MUTANTS: UnitMutant[] = [
   },
   {
     name: 'signed input taken before all validators can read it',
-    replacements: [{ file: 'model/wire-needs.ts', from: '? WIRE.signedInputs :', to: '? WIRE.oldest :' }],
+    replacements: [{ file: 'model/inputs/signed.ts', from: "'signedInputs'", to: "'oldest'" }],
     test: 'test/unit/node/signed-inputs.test.ts'
   },
   {
@@ -166,7 +166,7 @@ export const UNIT_MUTANTS: UnitMutant[] = [
   },
   {
     name: 'unsigned input taken where signatures are demanded',
-    replacements: [{ file: 'consensus/close-ledger.ts', from: ': signedOnly)', to: ': false)' }],
+    replacements: [{ file: 'consensus/close-ledger.ts', from: 'return !signedOnly', to: 'return true' }],
     test: 'test/unit/consensus/signed.test.ts'
   },
   {

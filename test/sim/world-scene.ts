@@ -29,6 +29,7 @@ export function createScene(world: World): Scene {
     lie: (index, numbers) => {
       const user = blake3Hex(Buffer.from(`user 0 of ${index}`))
       const inputs = numbers.map((number) => ({
+        kind: 'unsigned' as const,
         user,
         id: blake3Hex(Buffer.from(`lie ${number} of ${index}`)),
         content: new Uint8Array(5),

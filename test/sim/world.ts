@@ -205,7 +205,7 @@ export class World {
       ['quorum changed', after.threshold !== before.threshold],
       ['time held up by the ledger before', timeMs === (this.checks.closedAt(seq - 1)?.ledger.header.timeMs ?? 0) + 1],
       ['forwarded input taken', ledger.inputs.some(({ untilSeq }) => untilSeq > 0)],
-      ['signed input taken', ledger.inputs.some(({ signed }) => signed)],
+      ['signed input taken', ledger.inputs.some(({ kind }) => kind === 'signed')],
       ['UNL changed by the contract', after.patch !== before.patch && after.unl.length !== before.unl.length],
       ['more than ten validators', before.unl.length > 10],
       ['one validator', before.unl.length === 1]
@@ -292,6 +292,7 @@ export class World {
     const { random, forwarded } = this
     const nonce = BigInt(forwarded.length + random.between(1, 4))
     const input: ProposalInput = {
+      kind: 'signed',
       user: keyOf(`signing user ${random.between(0, 1)}`),
       id: idOf(`signed ${forwarded.length}`),
       content: new Uint8Array(random.between(1, 15)),
@@ -309,6 +310,7 @@ export class World {
     this.clock.schedule(this.random.fraction() * 2 * forwardEveryMs, () => {
       const { random } = this
       const input: ProposalInput = {
+        kind: 'unsigned',
         user: idOf(`user ${random.between(0, 1)} of an observer`),
         id: idOf(`forwarded ${this.forwarded.length}`),
         content: new Uint8Array(random.between(1, 15)),

@@ -17,6 +17,7 @@ import {
   type Signed
 } from '../../codec/index.js'
 import type { Hash, ProposalInput, ProposalUser, PublicKey } from '../../model/index.js'
+import { hasSession, signatureOf } from '../../model/inputs/index.js'
 import { challengeOf, inputIdOf, type Selection } from '../../users/index.js'
 import type { UserProofs } from './user-proofs.js'
 
@@ -137,18 +138,20 @@ export function identifyInputs(
     if (signature !== undefined) return { user: key, content, untilSeq, ...openSignedInput(content, signature) }
     const challenge = challenges[index] ?? challengeOf(networkId, node, proof.expiryMs, proof.nonce)
     challenges[index] = challenge
-    return { user: key, id: inputIdOf(key, challenge, ordinal, content), content, untilSeq }
+    return { kind: 'unsigned', user: key, id: inputIdOf(key, challenge, ordinal, content), content, untilSeq }
   })
 }
 
 /** Puts inputs into their wire form, which names each user by their index in `users`, or a batch's by key. */
 export function indexInputs({ users, inputs }: Selection): ForwardBatch['inputs'] {
   const index = new Map(users.map(({ key }, position) => [key, position]))
-  return inputs.map(({ user, ordinal, content, signed, batch }) =>
-    batch === undefined
-      ? { user: index.get(user) as number, ordinal, content, signature: signed?.signature }
-      : { user: 0, ordinal: 0, content, signature: batch.signature, key: hexToBytes(user, KEY_BYTES, 'user key') }
-  )
+  return inputs.map((input) => {
+    const { user, ordinal, content } = input
+    const signature = signatureOf(input)
+    return hasSession(input)
+      ? { user: index.get(user) as number, ordinal, content, signature }
+      : { user: 0, ordinal: 0, content, signature, key: hexToBytes(user, KEY_BYTES, 'user key') }
+  })
 }
 
 export function contentBytesOf(inputs: readonly { content: Uint8Array }[]): number {

@@ -12,6 +12,7 @@ import {
   SIGNING_DOMAINS
 } from '../../codec/index.js'
 import type { Hash, Proposal, ProposalInput, ProposalUser, PublicKey } from '../../model/index.js'
+import { hasSession } from '../../model/inputs/index.js'
 import type { Selection } from '../../users/index.js'
 import { type BatchBook, contentBytesOf, type ForwardedBatch, isInTime } from './batches.js'
 
@@ -37,7 +38,7 @@ export function capUsers(selection: Selection): Selection {
   const kept = new Set([...first, ...others].slice(0, PROPOSAL_LIMITS.users).map(({ key }) => key))
   return {
     users: users.filter(({ key }) => kept.has(key)),
-    inputs: inputs.filter(({ user, batch }) => batch !== undefined || kept.has(user))
+    inputs: inputs.filter((input) => !hasSession(input) || kept.has(input.user))
   }
 }
 

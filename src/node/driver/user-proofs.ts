@@ -3,6 +3,7 @@ import { CodecError, isForged, PROPOSAL_LIMITS } from '../../codec/index.js'
 import { toHex } from '../../crypto/hex.js'
 import { blake3Hex } from '../../crypto/index.js'
 import type { Hash, ProposalInput, ProposalUser, PublicKey } from '../../model/index.js'
+import { isBatch, isUnsigned } from '../../model/inputs/index.js'
 import { verifyUserProof } from '../../users/index.js'
 
 /** Valid proofs are cached, so that a user costs one signature check per connection instead of one per ledger. */
@@ -45,7 +46,7 @@ export class UserProofs {
   async checkInputs(inputs: readonly ProposalInput[]): Promise<void> {
     let checked = 0
     for (const input of inputs) {
-      if (input.signed === undefined && input.batch === undefined) continue
+      if (isUnsigned(input)) continue
       const name = nameOf(input)
       if (this.#inputs.has(name)) continue
       if (isForged(input)) throw new CodecError('malformed', `input ${input.id} is not signed by user ${input.user}`)
@@ -66,6 +67,6 @@ export class UserProofs {
 
 /** Covers user, content and signature. A container's id stands for the last, and a batch's id for the first two. */
 function nameOf(input: ProposalInput): string {
-  const { user, id, batch } = input
-  return batch === undefined ? user + id + blake3Hex(input.content) : id + toHex(batch.signature)
+  const { user, id } = input
+  return isBatch(input) ? id + toHex(input.batch.signature) : user + id + blake3Hex(input.content)
 }

@@ -1,6 +1,7 @@
 import { splitOutput } from '../../codec/index.js'
 import type { Executions } from '../../ledger/index.js'
 import type { Hash, Ledger, PublicKey, UserOutput } from '../../model/index.js'
+import { hasSession } from '../../model/inputs/index.js'
 import { usersOutputsOf } from '../../model/reserved-keys.js'
 import { workOf } from '../../model/retry.js'
 import type { UserNotice, UserServer } from '../../users/index.js'
@@ -142,8 +143,7 @@ function lossOf(settlement: Settlement): UserNotice | null {
 /** Batches of signed requests are left out, because their senders get an outcome instead of notices. */
 function inputIdsByUser(ledger: Ledger): Map<PublicKey, Hash[]> {
   const ids = new Map<PublicKey, Hash[]>()
-  for (const { user, id, batch } of workOf(ledger)) {
-    if (batch !== undefined) continue
+  for (const { user, id } of workOf(ledger).filter(hasSession)) {
     const own = ids.get(user)
     if (own === undefined) ids.set(user, [id])
     else own.push(id)

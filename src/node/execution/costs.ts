@@ -1,5 +1,7 @@
 /** Turns an execution into what it has cost by user, for the node's fair share. */
+
 import type { LedgerHeader, PublicKey } from '../../model/index.js'
+import { requestsIn } from '../../model/inputs/index.js'
 import { runningGroupOf, workOf } from '../../model/retry.js'
 import { COST_LIMITS } from '../../users/cost-book.js'
 import type { Run } from './run.js'
@@ -17,8 +19,9 @@ export function spentIn(
   const spent: Spent = new Map()
   if (result.report === undefined) return spent
   const isKept = next.result.status === 'ok'
-  for (const { user, batch } of workOf(ledger)) {
-    const requests = (spent.get(user)?.requests ?? 0) + (batch?.requests ?? 1)
+  for (const input of workOf(ledger)) {
+    const { user } = input
+    const requests = (spent.get(user)?.requests ?? 0) + requestsIn(input)
     spent.set(user, { requests, ms: isKept ? (costs?.get(user) ?? 0) : FAILURE_MS * requests })
   }
   // Refusing a stopped request is quick, and must not clear its user's record.

@@ -1,4 +1,5 @@
 /** How a ledger's signed requests reach the contract, and how their answers are recorded and read back. */
+
 import { isUtf8 } from 'node:buffer'
 import { UINT32_MAX } from '../../codec/canonical.js'
 import { inputMessageOf, splitOutput } from '../../codec/index.js'
@@ -9,6 +10,7 @@ import { loggedIdOf } from '../../consensus/taken-log.js'
 import type { ExecutionUser, StoppedRequests } from '../../contract/index.js'
 import { taggedHash } from '../../crypto/index.js'
 import type { ConsensusConfig, Hash, Ledger, PublicKey, RequestAnswer, UserOutput } from '../../model/index.js'
+import { isBatch } from '../../model/inputs/index.js'
 import { ANSWERS_KEY } from '../../model/reserved-keys.js'
 import { runningGroupOf, type StopCause, workOf } from '../../model/retry.js'
 import { WIRE, wireOf } from '../../model/wire.js'
@@ -55,7 +57,7 @@ export function stoppedIn(ledger: Ledger): StoppedRequests[] | undefined {
   }))
 }
 
-export const hasBatches = (ledger: Ledger): boolean => workOf(ledger).some(({ batch }) => batch !== undefined)
+export const hasBatches = (ledger: Ledger): boolean => workOf(ledger).some(isBatch)
 
 /** A ledger is opened before its execution and after it. */
 const opened = new WeakMap<Ledger, Map<Hash, OpenedBatch>>()
@@ -64,8 +66,7 @@ function openBatches(ledger: Ledger, config: Interface): Map<Hash, OpenedBatch> 
   const batches = opened.get(ledger) ?? new Map<Hash, OpenedBatch>()
   if (batches.size > 0) return batches
   let first = 0
-  for (const { id, user, content, batch } of workOf(ledger)) {
-    if (batch === undefined) continue
+  for (const { id, user, content } of workOf(ledger).filter(isBatch)) {
     const { messages, isRaw } = decodeRequestBatch(content)
     const count = messages.length
     batches.set(id, { user, first, count, content, messages, isRaw: isRaw || config.interface === 'hotpocket' })
@@ -193,13 +194,14 @@ export class RecordedAnswers {
 
   private constructor(ledger: Ledger, config: Interface, outputs: readonly UserOutput[], record: AnswersRecord) {
     let first = 0
-    for (const { id, user, batch } of workOf(ledger)) {
-      if (batch === undefined) this.#mixed.add(user)
+    for (const input of workOf(ledger)) {
+      if (!isBatch(input)) this.#mixed.add(input.user)
       else {
+        const { id, user, batch } = input
         const sole = batch.claim !== undefined && { sole: { id, nonce: batch.nonce } }
         this.batches.set(loggedIdOf({ id, batch }), { user, first, count: batch.requests, ...sole })
+        first += batch.requests
       }
-      first += batch?.requests ?? 0
     }
     this.record = record
     this.outputs = outputs

@@ -1,10 +1,11 @@
 import type { Logger } from 'pino'
 import { CodecError, LIMITS, PROPOSAL_LIMITS, partHashOf } from '../../codec/index.js'
 import type { LedgerTip } from '../../consensus/close-ledger.js'
-import { isPremature, isSigned, isStale } from '../../consensus/nonces.js'
-import { findObstacle, isBatch } from '../../consensus/request-batches.js'
+import { isPremature, isStale } from '../../consensus/nonces.js'
+import { findObstacle } from '../../consensus/request-batches.js'
 import { knowsLiveBatches } from '../../consensus/taken-log.js'
 import type { Hash, Ledger, ProposalInput, PublicKey } from '../../model/index.js'
+import { isBatch, isSigned, isUnsigned } from '../../model/inputs/index.js'
 import { type BatchBook, type ForwardedBatch, isInTime, type OpenedBatch } from '../driver/batches.js'
 import { BatchSelection, type ForwardRoom } from './batch-selection.js'
 import type { ForwardAnswer, ForwardRequest } from './wire.js'
@@ -295,13 +296,12 @@ export class ForwardInbox {
     if (refusesSigned?.() && inputs.some(isSigned)) return 'signed inputs must wait until all validators are updated'
     if (inputs.some(isBatch)) {
       if (refusesBatches?.()) return 'signed requests must wait until all validators are updated'
-      if (refusesSole?.() && inputs.some(({ batch }) => batch?.claim !== undefined))
+      if (refusesSole?.() && inputs.some((input) => isBatch(input) && input.batch.claim !== undefined))
         return 'sole batches must wait until all validators are updated'
       if (!knowsLiveBatches(tip())) return 'this validator does not know yet which signed requests were taken'
     }
-    const areSigned = inputs.every((input) => isSigned(input) || isBatch(input))
-    if (refusesUnsigned?.() && !areSigned) return 'this network takes only signed inputs'
-    if (inputs.some(({ signed }) => signed !== undefined && signed.maxSeq < knownFrom)) {
+    if (refusesUnsigned?.() && inputs.some(isUnsigned)) return 'this network takes only signed inputs'
+    if (inputs.some((input) => isSigned(input) && input.signed.maxSeq < knownFrom)) {
       return 'a ledger that is damaged or missing here may have its signed inputs'
     }
     return inputs.some((input) => isPremature(tip(), input)) ? 'a signed input is valid for too long' : null

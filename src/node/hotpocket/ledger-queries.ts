@@ -89,7 +89,7 @@ export class LedgerQueries {
       result.inputs = inputs.map((input) => ({
         pubkey: keyBytes(input.user),
         hash: hashBytes(input.id),
-        nonce: input.signed?.nonce ?? 0,
+        nonce: input.kind === 'signed' ? input.signed.nonce : 0,
         blob: isShown(input) ? inputMessageOf(input) : new Uint8Array(0)
       }))
     }

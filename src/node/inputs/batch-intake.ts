@@ -5,6 +5,7 @@ import { CodecError, openBatch, REQUEST_BATCH } from '../../codec/index.js'
 import { type BatchInput, findObstacle } from '../../consensus/request-batches.js'
 import { coversExpiry, findTaken, knowsLiveBatches, loggedIdOf, type TakenLog } from '../../consensus/taken-log.js'
 import type { Hash, Ledger, PublicKey } from '../../model/index.js'
+import { isBatch } from '../../model/inputs/index.js'
 import type { PendingInputs } from '../../users/index.js'
 import { OriginShares } from './origin-shares.js'
 
@@ -169,7 +170,8 @@ export class BatchIntake {
   /** Call this after the ledger's inputs, and those that a new config forbids, have left `PendingInputs`. */
   ledgerClosed({ header: { seq, timeMs }, inputs }: Ledger): void {
     this.#last = { seq, timeMs }
-    for (const id of inputs.map(loggedIdOf)) if (this.#release(id)) this.events.emit('taken', { id, seq })
+    for (const id of inputs.filter(isBatch).map(loggedIdOf))
+      if (this.#release(id)) this.events.emit('taken', { id, seq })
     for (const [id, { input, isOneTime, sinceSeq }] of this.#waiting) {
       const { expiryMs } = input.batch
       if (expiryMs <= timeMs) {
@@ -217,8 +219,8 @@ export class BatchIntake {
   }
 
   #queue(input: BatchInput, origin: string, isOneTime: boolean): OfferVerdict | null {
-    const { user, id, content, batch } = input
-    const pending = { user, ordinal: 0, id, content, batch, ...(isOneTime && { account: origin }) }
+    const { kind, user, id, content, batch } = input
+    const pending = { kind, user, ordinal: 0, id, content, batch, ...(isOneTime && { account: origin }) }
     const verdict = this.#options.pending.addInput(pending, null)
     if (!verdict.taken) return refuse('busy', verdict.reason)
     this.#waiting.set(loggedIdOf(input), { input, origin, isOneTime, sinceSeq: this.#last.seq })

@@ -2,7 +2,8 @@ import { BoundedMap } from '../../base/collections/index.js'
 import { CodecError, decodeInputContainer, isForged, LIMITS } from '../../codec/index.js'
 import { advanceNonces, isStale, type NonceWindow } from '../../consensus/nonces.js'
 import { blake3Hex } from '../../crypto/index.js'
-import type { Hash, Ledger, LedgerInput, PublicKey } from '../../model/index.js'
+import type { Hash, Input, Ledger, PublicKey } from '../../model/index.js'
+import { isSigned } from '../../model/inputs/index.js'
 import type { InputSource, PendingInputs } from '../../users/index.js'
 
 const UNREPORTED_MAX = 4096
@@ -35,7 +36,7 @@ export interface ChainAtStart extends NonceWindow {
   knownFrom?: number
 }
 
-interface Submission extends Required<Pick<LedgerInput, 'user' | 'id' | 'content' | 'signed'>> {
+interface Submission extends Input<'signed'> {
   /** The size of the message inside the container. */
   bytes: number
   onStatus: (status: InputStatus) => void
@@ -98,7 +99,7 @@ export class SignedInputs {
   ledgerClosed({ header: { seq }, hash, inputs }: Ledger): void {
     this.#window = { seq, nonces: advanceNonces(this.#window.nonces, seq, inputs) }
     const accepted: InputStatus = { status: 'accepted', seq, hash }
-    for (const { id, signed } of inputs) if (signed !== undefined) this.#unreported.set(id, accepted)
+    for (const { id } of inputs.filter(isSigned)) this.#unreported.set(id, accepted)
     if (this.#waiting.size === 0) return
     const taken = new Set(inputs.map(({ id }) => id))
     for (const waiting of this.#waiting.values()) {
@@ -144,7 +145,7 @@ export class SignedInputs {
   #queue(source: InputSource, submission: Submission): RejectionReason | null {
     const { user, id, content, signed, bytes } = submission
     if (this.#pending.isClosed) return 'node_stopping'
-    if (!this.#pending.add(source, content, { id, signed }).taken) return 'round_inputs_overflow'
+    if (!this.#pending.add(source, content, { kind: 'signed', id, signed }).taken) return 'round_inputs_overflow'
     const waiting = this.#waiting.get(user) ?? { byNonce: new Map(), bytes: 0 }
     waiting.byNonce.set(signed.nonce, submission)
     waiting.bytes += bytes
@@ -166,7 +167,13 @@ export class SignedInputs {
 function open(content: Uint8Array, signature: Uint8Array): Omit<Submission, 'user' | 'onStatus'> | null {
   try {
     const { input, nonce, maxSeq } = decodeInputContainer(content)
-    return { id: blake3Hex(signature), content, signed: { signature, nonce, maxSeq }, bytes: input.length }
+    return {
+      kind: 'signed',
+      id: blake3Hex(signature),
+      content,
+      signed: { signature, nonce, maxSeq },
+      bytes: input.length
+    }
   } catch (error) {
     if (error instanceof CodecError) return null
     throw error

@@ -2,6 +2,7 @@ import type { Logger } from 'pino'
 import { PROPOSAL_LIMITS } from '../../codec/index.js'
 import type { NodeConfig } from '../../config/index.js'
 import type { Hash, Ledger, LedgerInput, ProposalUser } from '../../model/index.js'
+import { hasSession } from '../../model/inputs/index.js'
 import { carriedIn, waitingIn, workOf } from '../../model/retry.js'
 import { WIRE, wireOf } from '../../model/wire.js'
 import type { HttpService } from '../../users/http/types.js'
@@ -187,7 +188,7 @@ export class UserInputs {
   /** Drops the inputs that no other node has seen, and tells their users. Returns how many. */
   dropUnproposed(): number {
     const dropped = this.pending.dropUnselected()
-    for (const { user, id, content } of dropped.filter(({ batch }) => batch === undefined))
+    for (const { user, id, content } of dropped.filter(hasSession))
       this.server?.notify(user, { notice: 'input_dropped', id, bytes: content.length, reason: STOPPING })
     this.signed.rejectDropped()
     this.batches.reportDropped(STOPPING)
@@ -220,8 +221,9 @@ export class UserInputs {
   /** Drops the inputs that no ledger can take under the new config, and tells their users. */
   #dropTooLarge(): void {
     const inputBytes = this.inputBytes
-    this.pending.setInputBytes(inputBytes, ({ user, id, content, batch }) => {
-      if (batch !== undefined) return
+    this.pending.setInputBytes(inputBytes, (input) => {
+      if (!hasSession(input)) return
+      const { user, id, content } = input
       const reason = `an input may have at most ${inputBytes} bytes at this node now`
       this.server?.notify(user, { notice: 'input_dropped', id, bytes: content.length, reason })
     })

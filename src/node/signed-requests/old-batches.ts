@@ -78,7 +78,7 @@ export async function searchLedgers(
     if (header?.taken?.hash === taken.hash) continue
     const inputs = (await ledgers.get(seq))?.ledger.inputs
     if (inputs === undefined) return UNKNOWN
-    if (inputs.some((input) => loggedIdOf(input) === id)) return { status: 'taken', seq }
+    if (inputs.some((input) => input.kind === 'batch' && loggedIdOf(input) === id)) return { status: 'taken', seq }
   }
   return UNKNOWN
 }

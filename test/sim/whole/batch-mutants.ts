@@ -41,7 +41,7 @@ export const BATCH_MUTANTS: WholeMutant[] = [
     LYING
   ),
   mutant('one ledger takes two with a claim', [RULES, '!logged.has(loggedIdOf(input))', 'true'], ['batch'], RIVALS),
-  mutant('the log forgets claims', [LOG, 'batch?.claim ?? id', 'id'], ['batch'], RIVALS),
+  mutant('the log forgets claims', [LOG, 'batch.claim ?? id', 'id'], ['batch'], RIVALS),
   mutant('an expired batch is taken', [RULES, 'batch.expiryMs < timeMs', 'false'], ['batch'], LYING),
   mutant(
     'a batch may live for any time',

@@ -97,7 +97,10 @@ export class RetryChecks {
     const work = workOf(ledger)
     for (const input of work) {
       this.#open.get(input.user)?.shift()
-      this.#settled.set(loggedIdOf(input), { seq, status: hasEffect ? 'ok' : result.status })
+      this.#settled.set(input.kind === 'batch' ? loggedIdOf(input) : input.id, {
+        seq,
+        status: hasEffect ? 'ok' : result.status
+      })
     }
     if (hasEffect || !this.#reported.has(seq) || this.#unreported.has(seq) || !this.#expectsRetries) return null
     if (timeMs >= (runningGroupOf(ledger)?.untilMs ?? Number.POSITIVE_INFINITY)) {

@@ -184,11 +184,12 @@ export class WholeScene implements Scene {
     const batches = [...new Set(forwarded.flatMap(({ id }) => this.#batchOf.get(id) ?? []))]
     const users = encodeUserList(unsigned.users)
     const index = new Map(unsigned.users.map(({ key }, position) => [key, position]))
-    const list = own.map(({ user, id, content, batch }) =>
-      batch === undefined
-        ? { user: index.get(user) as number, ordinal: this.#ordinals.get(id) as number, content }
-        : { user: 0, ordinal: 0, content, signature: batch.signature, key: Buffer.from(user, 'hex') }
-    )
+    const list = own.map((input) => {
+      const { user, id, content } = input
+      return input.kind === 'batch'
+        ? { user: 0, ordinal: 0, content, signature: input.batch.signature, key: Buffer.from(user, 'hex') }
+        : { user: index.get(user) as number, ordinal: this.#ordinals.get(id) as number, content }
+    })
     const inputs = encodeInputList(list)
     const { seq, lcl, timeMs, result, wishes } = unsigned
     const payload = encodeProposalPayload({
@@ -231,7 +232,7 @@ export class WholeScene implements Scene {
       const content = Buffer.from(this.#stage.healed === null ? text : `add by a liar ${number}`)
       const id = inputIdOf(user, challenge, number, content)
       this.#ordinals.set(id, number)
-      return { user, id, content, untilSeq: 0 }
+      return { kind: 'unsigned' as const, user, id, content, untilSeq: 0 }
     })
     this.#stage.checks.liesBy(user)
     return {

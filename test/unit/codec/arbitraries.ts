@@ -74,6 +74,7 @@ export const body: fc.Arbitrary<{ users: string[]; inputs: LedgerInput[] }> = so
     .tuple(fc.shuffledSubarray(users), fc.uniqueArray(hash, { maxLength: 24 }), fc.array(content, { maxLength: 24 }))
     .map(([order, ids, contents]) => {
       const inputs = ids.slice(0, contents.length).map((id, index) => ({
+        kind: 'unsigned' as const,
         user: order[index % Math.max(1, order.length)] ?? '',
         id,
         content: contents[index] as Uint8Array,

@@ -26,8 +26,8 @@ const hex = (bytes: Uint8Array) => Buffer.from(bytes).toString('hex')
 const signers = [1, 2, 3, 4].map((seed) => new Signer(createKeyPair(Buffer.alloc(32, seed))))
 const users = ['11'.repeat(32), '22'.repeat(32)]
 const inputs: LedgerInput[] = [
-  { user: users[1] as string, id: 'aa'.repeat(32), content: Buffer.from('hello'), untilSeq: 0 },
-  { user: users[0] as string, id: 'bb'.repeat(32), content: Buffer.from([0, 255]), untilSeq: 9 }
+  { kind: 'unsigned', user: users[1] as string, id: 'aa'.repeat(32), content: Buffer.from('hello'), untilSeq: 0 },
+  { kind: 'unsigned', user: users[0] as string, id: 'bb'.repeat(32), content: Buffer.from([0, 255]), untilSeq: 9 }
 ]
 const genesis: Genesis = {
   contractId: '3c349abe-4d70-4f50-9fa6-018f1f2530ab',
@@ -66,8 +66,8 @@ function compute(): Record<string, string> {
   const signatures = signers.map((signer) => ({ validator: signer.publicKey, signature: signer.sign(signed) }))
   const certificate = { seq: 1, attempt: 3, hash: ledger.hash, signatures }
   const outputs = [
-    { user: users[1] as string, content: Buffer.from('second') },
-    { user: users[0] as string, content: Buffer.from('first') }
+    { kind: 'unsigned', user: users[1] as string, content: Buffer.from('second') },
+    { kind: 'unsigned', user: users[0] as string, content: Buffer.from('first') }
   ]
   return {
     genesis: hex(encodeGenesis(genesis)),

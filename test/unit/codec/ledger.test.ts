@@ -233,6 +233,7 @@ describe('values that are not allowed', () => {
 
   it('bodies out of order', () => {
     const input = (user: number, id: number) => ({
+      kind: 'unsigned' as const,
       user: key(user),
       id: key(id),
       content: new Uint8Array(1),
@@ -282,8 +283,8 @@ describe('values that are not allowed', () => {
 
 describe('hashes', () => {
   it('depend on order and on every byte of the inputs', () => {
-    const a = { user: key(1), id: key(1), content: Buffer.from('a'), untilSeq: 0 }
-    const b = { user: key(2), id: key(2), content: Buffer.from('b'), untilSeq: 0 }
+    const a = { kind: 'unsigned' as const, user: key(1), id: key(1), content: Buffer.from('a'), untilSeq: 0 }
+    const b = { kind: 'unsigned' as const, user: key(2), id: key(2), content: Buffer.from('b'), untilSeq: 0 }
     const other = { ...a, content: Buffer.from('c') }
     const forwarded = { ...a, untilSeq: 7 }
     const hashes = [[a, b], [b, a], [a], [other, b], [forwarded, b], []].map(inputsHashOf)
@@ -294,8 +295,8 @@ describe('hashes', () => {
   })
 
   it('take outputs in any order and without those that have none', () => {
-    const a = { user: key(1), content: Buffer.from('a') }
-    const b = { user: key(2), content: Buffer.from('b') }
+    const a = { kind: 'unsigned' as const, user: key(1), content: Buffer.from('a') }
+    const b = { kind: 'unsigned' as const, user: key(2), content: Buffer.from('b') }
     const none = { user: key(3), content: new Uint8Array(0) }
     expect(outputsRootOf([b, none, a])).toBe(outputsRootOf([a, b]))
     expect(outputsRootOf([none])).toBe(EMPTY_OUTPUTS_ROOT)
@@ -307,6 +308,7 @@ describe('hashes', () => {
     const inputs = Array.from({ length: LIMITS.inputsPerLedger }, (_, index) => ({
       user: users[Math.floor(index / 16)] as string,
       id: key(index),
+      kind: 'unsigned' as const,
       content: new Uint8Array(1),
       untilSeq: 0
     }))

@@ -69,7 +69,8 @@ describe('a signature serves one purpose', () => {
 describe('a ledger binds a batch', () => {
   const reread = (each: LedgerInput) =>
     decodeLedgerBody(encodeLedgerBody({ users: [each.user], inputs: [each] })).inputs
-  const { batch, ...stripped } = input
+  const { batch, ...rest } = input
+  const stripped = { ...rest, kind: 'unsigned' as const }
 
   it('with its user and its content', () => {
     expect(reread(input)).toMatchObject([{ id: input.id, batch: { expiryMs: 5, requests: 1, networkId } }])
@@ -84,7 +85,7 @@ describe('a ledger binds a batch', () => {
   })
 
   it('and an unsigned input that looks like one stays unsigned', () => {
-    expect(reread(stripped)[0]?.batch).toBeUndefined()
+    expect(reread(stripped)[0]?.kind).toBe('unsigned')
   })
 })
 

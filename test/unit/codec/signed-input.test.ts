@@ -74,7 +74,8 @@ describe('a ledger binds the signature of an input', () => {
   const reread = (one: typeof input) => decodeLedgerBody(encodeLedgerBody({ users: [one.user], inputs: [one] })).inputs
 
   it('against removal', () => {
-    const { signed: _, ...stripped } = input
+    const { signed: _, ...rest } = input
+    const stripped = { ...rest, kind: 'unsigned' as const }
     expect(inputsHashOf(reread(input))).toBe(inputsHashOf([input]))
     expect(inputsHashOf([stripped])).not.toBe(inputsHashOf([input]))
   })

@@ -73,7 +73,13 @@ export function makeProposal(validator: PublicKey, parts: ProposalParts = {}): P
     timeMs,
     result,
     users: keys.map((key) => ({ key, proof: { expiryMs: 0, nonce: new Uint8Array(16), signature: SIGNATURE } })),
-    inputs: inputs.map(({ user, id, bytes = 10 }) => ({ user, id, content: new Uint8Array(bytes), untilSeq: 0 })),
+    inputs: inputs.map(({ user, id, bytes = 10 }) => ({
+      kind: 'unsigned',
+      user,
+      id,
+      content: new Uint8Array(bytes),
+      untilSeq: 0
+    })),
     wishes: []
   }
 }

@@ -11,6 +11,7 @@ const CONFIG: ConsensusConfig = { ...makeConfig(4), ledgerInputBytes: 8 * MIB, w
 /** Inputs that use up all three kinds of room. Only their sizes are real. */
 function fill({ bytes, inputs, users }: InputRoom, name: number): LedgerInput[] {
   return Array.from({ length: users }, (_, index) => ({
+    kind: 'batch',
     user: `${name} ${index}`,
     content: { length: index === 0 ? bytes : 0 },
     batch: { requests: index === 0 ? inputs - users + 1 : 1 }

@@ -24,7 +24,14 @@ const LIFE = REQUEST_BATCH.lifeMs
 function batch(name: string, parts: Partial<BatchInput['batch']> & { user?: string } = {}): BatchInput {
   const { user = name, ...rest } = parts
   const facts = { signature: new Uint8Array(64), networkId: TIP.networkId, expiryMs: 5000, nonce: '0', requests: 1 }
-  return { user: hashOf(user), id: hashOf(name), content: new Uint8Array(0), untilSeq: 0, batch: { ...facts, ...rest } }
+  return {
+    kind: 'batch',
+    user: hashOf(user),
+    id: hashOf(name),
+    content: new Uint8Array(0),
+    untilSeq: 0,
+    batch: { ...facts, ...rest }
+  }
 }
 
 function close(tip: LedgerTip, timeMs: number, lists: LedgerInput[][], config: ConsensusConfig = CONFIG): Ledger {
@@ -61,7 +68,13 @@ describe('a ledger', () => {
 
   it("runs a user's batches by nonce after the other inputs, however they came", () => {
     const [first, second, third] = ['1', '2', '3'].map((nonce) => batch(nonce, { user: 'u', nonce }))
-    const unsigned = { user: hashOf('u'), id: hashOf('plain'), content: new Uint8Array(1), untilSeq: 0 }
+    const unsigned = {
+      kind: 'unsigned' as const,
+      user: hashOf('u'),
+      id: hashOf('plain'),
+      content: new Uint8Array(1),
+      untilSeq: 0
+    }
     const lists = [[third!, { ...first!, untilSeq: 20 }, unsigned], [second!]]
     expect(close(TIP, 2000, lists).inputs).toEqual([unsigned, first, second, third])
     expect(close(TIP, 2000, lists, { ...CONFIG, signedOnly: true }).inputs).toEqual([first, second, third])

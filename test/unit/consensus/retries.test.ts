@@ -55,7 +55,13 @@ class Network {
 
   send(node: number, user: string, ...requests: string[]): void {
     const content = Buffer.from(requests.join('\n'))
-    this.#queues[node]?.push({ user: hashOf(user), id: hashOf(`${user} ${requests}`), content, untilSeq: 0 })
+    this.#queues[node]?.push({
+      kind: 'unsigned',
+      user: hashOf(user),
+      id: hashOf(`${user} ${requests}`),
+      content,
+      untilSeq: 0
+    })
     for (const request of requests) this.#sentMs.set(request, this.nowMs)
   }
 

@@ -36,7 +36,13 @@ describe('a signed input', () => {
 
   it('is all that a network takes which demands signatures', () => {
     const signed = signInput(user, 'mine', 1, TIP.seq + 1)
-    const invented = { user: user.publicKey, id: hashOf('invented'), content: signed.content, untilSeq: 0 }
+    const invented = {
+      kind: 'unsigned' as const,
+      user: user.publicKey,
+      id: hashOf('invented'),
+      content: signed.content,
+      untilSeq: 0
+    }
     expect(close({ inputs: [signed, invented] }).inputs).toEqual([invented, signed])
     expect(close({ inputs: [signed, invented] }, { ...CONFIG, signedOnly: true }).inputs).toEqual([signed])
   })

@@ -70,7 +70,7 @@ export interface Content {
 
 export function input(user: string, text: string): LedgerInput {
   const content = Buffer.from(text)
-  return { user, id: blake3Hex(Buffer.from(`${user}:${text}`)), content, untilSeq: 0 }
+  return { kind: 'unsigned', user, id: blake3Hex(Buffer.from(`${user}:${text}`)), content, untilSeq: 0 }
 }
 
 /** The next ledger of a store. */

@@ -46,7 +46,7 @@ function withLargeInput(): Content {
   const user = USERS[0] as string
   return {
     users: [user],
-    inputs: [{ user, id: randomBytes(32).toString('hex'), content: randomBytes(MIB), untilSeq: 0 }]
+    inputs: [{ kind: 'unsigned', user, id: randomBytes(32).toString('hex'), content: randomBytes(MIB), untilSeq: 0 }]
   }
 }
 

@@ -12,7 +12,7 @@ const ABSENT = 'cd'.repeat(32)
 const ids = ['01'.repeat(32), '02'.repeat(32)]
 
 function settlementOf(seq: number, timeMs = seq): Settlement {
-  const inputs = ids.map((id) => ({ user: USER, id }))
+  const inputs = ids.map((id) => ({ kind: 'unsigned', user: USER, id }))
   const ledger = {
     hash: String(timeMs).padStart(64, '0'),
     header: { seq, timeMs, result: {} },

@@ -158,7 +158,13 @@ it.each([
       void published.push([decodeConsensusMessage(bytes, OPTIONS.maxGossipBytes).type, deferred.toSorted()])
   })
   const [user] = makeUsers(1) as [ProposalUser]
-  const input = { user: user.key, ordinal: 0, id: '04'.repeat(32), content: Buffer.from('input') }
+  const input = {
+    kind: 'unsigned' as const,
+    user: user.key,
+    ordinal: 0,
+    id: '04'.repeat(32),
+    content: Buffer.from('input')
+  }
   const draft = { seq: 1, lcl: genesis.hash, timeMs: 1, result: UNCHANGED, wishes: [] }
   const proposals = [0, 1, 2].map((index) => {
     const users = index === withUser || index === withListener ? [user] : []

@@ -182,7 +182,7 @@ class Rig {
   }
 
   close(seq: number, { hasInput = false, executed = seq - 1, agreed = {} as Partial<AgreedResult> } = {}): void {
-    const input = { user: USER, id: hashOf(seq), content: Buffer.from('input'), untilSeq: 0 }
+    const input = { kind: 'unsigned' as const, user: USER, id: hashOf(seq), content: Buffer.from('input'), untilSeq: 0 }
     const ledger = ledgerOf(seq, hasInput ? [input] : [], executed)
     Object.assign(ledger.header.result, agreed)
     this.ledgers.set(seq, ledger)

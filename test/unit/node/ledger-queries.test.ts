@@ -14,7 +14,7 @@ const configOf = (mode: string) => applyPatch(BASE, { bin_path: 'contract', cons
 /** Returns a function that asks for the inputs of a ledger with one input. */
 function open(content: Buffer, modeThen = 'public', modeNow = 'public') {
   const header = { seq: 5, timeMs: 1, prevHash: HASH, result: { stateRoot: HASH, configHash: HASH, outputsRoot: HASH } }
-  const ledger = { header, hash: HASH, users: [HASH], inputs: [{ user: HASH, id: HASH, content }] }
+  const ledger = { header, hash: HASH, users: [HASH], inputs: [{ kind: 'unsigned', user: HASH, id: HASH, content }] }
   const { signal } = new AbortController()
   const queries = new LedgerQueries({
     ledgers: { get: async () => ({ ledger }), configAt: async () => configOf(modeThen) },

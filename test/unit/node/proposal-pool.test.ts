@@ -43,7 +43,7 @@ function draftWithUser(node: string, content: Uint8Array): ProposalDraft {
   const proof = { expiryMs: 99, nonce, signature: new Signer(user).sign(Buffer.from(challenge)) }
   const selection = {
     users: [{ key: user.publicKey, proof }],
-    inputs: [{ user: user.publicKey, ordinal: 0, id: '00'.repeat(32), content }]
+    inputs: [{ kind: 'unsigned' as const, user: user.publicKey, ordinal: 0, id: '00'.repeat(32), content }]
   }
   return { ...draft, selection }
 }

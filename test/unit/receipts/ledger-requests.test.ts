@@ -134,7 +134,7 @@ describe('the record of answers', () => {
 
   it('leaves the outputs and the root of a ledger without signed requests as they were', () => {
     const network = new PaperNetwork()
-    const lookalike = { ...network.batch(ALICE, ['a']), batch: undefined } as never
+    const lookalike = { ...network.batch(ALICE, ['a']), kind: 'unsigned' as const }
     const ledger = network.close({ inputs: [input(BOB, 'x'), lookalike] })
     const outputs = [{ user: ALICE, content: utf8('a') }]
     expect(recordAnswers(ledger, network.config, outputs)).toBe(outputs)

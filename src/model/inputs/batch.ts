@@ -1,0 +1,34 @@
+import type { Hash } from '../ids.js'
+import type { InputBase, InputRules } from './rules.js'
+
+/** A user's signature over a batch of requests, and what the batch says. */
+export interface BatchSignature {
+  signature: Uint8Array
+  networkId: Hash
+  /** The time of the last ledger that may take the batch, ms since the epoch. */
+  expiryMs: number
+  /** 32 hex digits. */
+  nonce: string
+  /** The number of its messages. */
+  requests: number
+  /** Only a sole batch has this. Ledgers take at most one batch with each claim. */
+  claim?: Hash
+}
+
+/** A batch of signed requests. Its id is a hash of user and content. */
+export interface BatchInput extends InputBase {
+  kind: 'batch'
+  batch: BatchSignature
+}
+
+export const BATCH_RULES: InputRules<BatchInput> = {
+  mark: 2,
+  hasSession: false,
+  isBoundToSession: false,
+  expiresSoon: false,
+  signatureOf: ({ batch }) => batch.signature,
+  // The id covers the content, and not the signature.
+  hashedBytesOf: ({ batch }) => batch.signature,
+  requestsIn: ({ batch }) => batch.requests,
+  featureOf: ({ batch }) => (batch.claim === undefined ? 'requestBatches' : 'soleBatches')
+}

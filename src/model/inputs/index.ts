@@ -1,0 +1,34 @@
+/** The kinds of inputs. Each has a module beside this one, with its type and its rules. */
+import { BATCH_RULES, type BatchInput } from './batch.js'
+import type { InputRules } from './rules.js'
+import { SIGNED_RULES, type SignedInput } from './signed.js'
+import { UNSIGNED_RULES, type UnsignedInput } from './unsigned.js'
+
+export type { BatchSignature } from './batch.js'
+export type { InputSignature } from './signed.js'
+
+interface Inputs {
+  unsigned: UnsignedInput
+  signed: SignedInput
+  batch: BatchInput
+}
+
+export type InputKind = keyof Inputs
+export type Input<Kind extends InputKind = InputKind> = Inputs[Kind]
+
+const RULES: { [Kind in InputKind]: InputRules<Input<Kind>> } = {
+  unsigned: UNSIGNED_RULES,
+  signed: SIGNED_RULES,
+  batch: BATCH_RULES
+}
+
+/** Give these rules no other input than this one. */
+export const rulesOf = (input: Input): InputRules<Input> => RULES[input.kind]
+
+export const requestsIn = (input: Input): number => rulesOf(input).requestsIn(input)
+export const signatureOf = (input: Input): Uint8Array | undefined => rulesOf(input).signatureOf(input)
+export const hasSession = (input: Input): boolean => rulesOf(input).hasSession
+
+export const isUnsigned = <T extends Input>(input: T): input is T & UnsignedInput => input.kind === 'unsigned'
+export const isSigned = <T extends Input>(input: T): input is T & SignedInput => input.kind === 'signed'
+export const isBatch = <T extends Input>(input: T): input is T & BatchInput => input.kind === 'batch'
