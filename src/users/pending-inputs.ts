@@ -2,6 +2,7 @@ import type { Hash, ProposalUser, PublicKey } from '../model/index.js'
 import { hasSession, requestsIn, rulesOf } from '../model/inputs/index.js'
 import { CostBook } from './cost-book.js'
 import { createShareFilter, FAIR_SHARE, type FairShare } from './fair-share.js'
+import { type InputOutcome, InputWatchers } from './input-outcomes.js'
 import { DEFAULT_PENDING_LIMITS, type PendingLimits } from './limits.js'
 import { PipeliningThrottle } from './pipelining-throttle.js'
 import { inputIdOf } from './proof.js'
@@ -17,9 +18,10 @@ const LONG_LIST_USERS = 256
 /** Each user's high-water mark once the node's capacity is half used. */
 const CROWDED_INPUTS = 16
 
-/** Inputs taken from the users of this node that are in no ledger yet. */
+/** Inputs taken from the users of this node that are in no ledger yet. Each leaves with one outcome, which `watchers` hear. */
 export class PendingInputs {
   readonly costs = new CostBook()
+  readonly watchers = new InputWatchers()
   #limits: PendingLimits
   /** The first user has waited longest for a ledger, and is served first. */
   readonly #queues = new Map<PublicKey, UserQueue>()
@@ -34,7 +36,6 @@ export class PendingInputs {
   readonly #isPipelining = (user: PublicKey): boolean => this.#queues.get(user)?.isPipelined === true
 
   readonly #userList: StableUserList
-  #onTooLarge: (input: PendingInput) => void = () => {}
 
   /** @param now a monotonic clock, in ms */
   constructor(
@@ -151,16 +152,10 @@ export class PendingInputs {
     }
   }
 
-  /** Removes an input that no ledger can take any more. An unknown id is ignored. */
-  drop(id: Hash): void {
-    const entry = this.#entries.get(id)
-    if (entry !== undefined) this.#remove(entry)
-  }
-
-  /** Removes and returns the inputs that have never left this node. */
+  /** Drops, for a stop, the inputs that have never left this node, and returns them. */
   dropUnselected(): PendingInput[] {
     const entries = [...this.#entries.values()].filter(({ wasSelected }) => !wasSelected)
-    for (const entry of entries) this.#remove(entry)
+    for (const entry of entries) this.#end(entry, { status: 'dropped', cause: 'stopping' })
     return entries.map(({ input }) => input)
   }
 
@@ -175,25 +170,23 @@ export class PendingInputs {
   }
 
   /**
-   * Removes the inputs that a closed ledger holds.
+   * Removes the inputs that a closed ledger holds, and those whose watchers find that they wait in vain.
    *
    * @param inputs all inputs of the ledger, including those from other nodes
    * @param beganMs when the ledger was first proposed, by the constructor's clock
-   * @returns how many inputs were removed
+   * @returns how many of the ledger's inputs waited here
    */
   ledgerClosed(inputs: readonly ClosedInput[], beganMs = this.#now()): number {
     const authors = inputs.map(({ user }) => user)
     this.#throttle.ledgerClosed(authors, this.#isPipelining, beganMs)
-    let count = 0
-    const served = new Set<PublicKey>()
+    const taken: PendingInput[] = []
     for (const { id } of inputs) {
       const entry = this.#entries.get(id)
       if (entry === undefined) continue
       this.#remove(entry)
-      served.add(entry.input.user)
-      count += 1
+      taken.push(entry.input)
     }
-    for (const user of served) {
+    for (const user of new Set(taken.map(({ user }) => user))) {
       const queue = this.#queues.get(user)
       if (queue === undefined) continue
       this.#queues.delete(user)
@@ -204,7 +197,12 @@ export class PendingInputs {
       queue.isPipelined = true
       this.#countFree(queue, 1)
     }
-    return count
+    for (const input of taken) this.watchers.report(input, { status: 'taken' })
+    for (const entry of this.#entries.values()) {
+      const outcome = this.watchers.findOutcome(entry.input)
+      if (outcome !== null) this.#end(entry, outcome)
+    }
+    return taken.length
   }
 
   ledgerExecuted(): void {
@@ -239,9 +237,8 @@ export class PendingInputs {
    * Changes the size limit of an input, and drops larger inputs. A held input is dropped only on release, because a
    * ledger may still take it.
    */
-  setInputBytes(maxBytes: number, onDropped: (input: PendingInput) => void): void {
+  setInputBytes(maxBytes: number): void {
     this.#limits = { ...this.#limits, inputBytes: maxBytes }
-    this.#onTooLarge = onDropped
     const waiting = [...this.#queues.values()].flatMap(({ entries }) => [...entries])
     for (const entry of waiting) if (!entry.isHeld) this.#dropIfTooLarge(entry)
   }
@@ -358,8 +355,12 @@ export class PendingInputs {
 
   #dropIfTooLarge(entry: Entry): void {
     if (entry.input.content.length <= this.#limits.inputBytes) return
+    this.#end(entry, { status: 'dropped', cause: 'too-large' })
+  }
+
+  #end(entry: Entry, outcome: InputOutcome): void {
     this.#remove(entry)
-    this.#onTooLarge(entry.input)
+    this.watchers.report(entry.input, outcome)
   }
 
   #setHeld(entry: Entry, isHeld: boolean): void {

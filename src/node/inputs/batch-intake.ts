@@ -4,9 +4,10 @@ import { addressGroupOf } from '../../base/rates/address.js'
 import { CodecError, openBatch, REQUEST_BATCH } from '../../codec/index.js'
 import { type BatchInput, findObstacle } from '../../consensus/request-batches.js'
 import { coversExpiry, findTaken, knowsLiveBatches, loggedIdOf, type TakenLog } from '../../consensus/taken-log.js'
-import type { Hash, Ledger, PublicKey } from '../../model/index.js'
+import type { Hash, Input, Ledger, PublicKey } from '../../model/index.js'
 import { isBatch } from '../../model/inputs/index.js'
 import type { PendingInputs } from '../../users/index.js'
+import { type DropCause, type InputOutcome, STOPPING } from '../../users/input-outcomes.js'
 import { OriginShares } from './origin-shares.js'
 
 /** A batch that expires too late for this many ledgers is dropped: this node's clock is then ahead of the network's. */
@@ -89,14 +90,13 @@ export interface BatchPartners {
 }
 
 interface Waiting {
-  input: BatchInput
   origin: string
   isOneTime: boolean
   /** The last ledger when it came. */
   sinceSeq: number
 }
 
-/** Checks and queues batches of signed requests, and tells what became of each. */
+/** Checks and queues batches of signed requests, and words their outcomes as events. */
 export class BatchIntake {
   readonly events = new Emitter<BatchEvents>((err, name) =>
     this.#options.log.error({ err }, `a listener for ${name} batches failed`)
@@ -107,10 +107,16 @@ export class BatchIntake {
   #partners!: BatchPartners
   /** The last stored ledger. */
   #last: { seq: number; timeMs: number }
+  /** The logged ids of its batches, as far as they wait here. */
+  #justTaken: ReadonlySet<Hash> = new Set()
 
   constructor(options: BatchIntakeOptions) {
     this.#options = options
     this.#last = { seq: options.tip.seq, timeMs: options.tip.timeMs }
+    options.pending.watchers.add('batch', {
+      findOutcome: (input) => this.#findOutcome(input),
+      onOutcome: (input, outcome) => this.#settle(input, outcome)
+    })
   }
 
   /** Must be called before the first batch and the first ledger. */
@@ -167,27 +173,15 @@ export class BatchIntake {
     return { status: expiryMs <= this.#last.timeMs ? 'expired' : 'open' }
   }
 
-  /** Call this after the ledger's inputs, and those that a new config forbids, have left `PendingInputs`. */
+  /** Call this before `PendingInputs` hears of the ledger. */
   ledgerClosed({ header: { seq, timeMs }, inputs }: Ledger): void {
     this.#last = { seq, timeMs }
-    for (const id of inputs.filter(isBatch).map(loggedIdOf))
-      if (this.#release(id)) this.events.emit('taken', { id, seq })
-    for (const [id, { input, isOneTime, sinceSeq }] of this.#waiting) {
-      const { expiryMs } = input.batch
-      if (expiryMs <= timeMs) {
-        this.#release(id)
-        this.events.emit('expired', { id })
-      } else if (!this.#options.pending.has(input.id)) this.#drop(id, 'the batch is larger than this node takes now')
-      else if (isOneTime && this.#mustBeSole(input)) this.#drop(id, UPDATED)
-      else if (expiryMs > timeMs + REQUEST_BATCH.lifeMs && seq >= sinceSeq + PREMATURE_LEDGERS) {
-        this.#drop(id, `the batch expires more than ${REQUEST_BATCH.lifeMs} ms after the ledgers' time, ${timeMs}`)
-      }
-    }
-  }
-
-  /** Reports the batches that a stop has taken out of `PendingInputs`. */
-  reportDropped(reason: string): void {
-    for (const [id, { input }] of this.#waiting) if (!this.#options.pending.has(input.id)) this.#drop(id, reason)
+    this.#justTaken = new Set(
+      inputs
+        .filter(isBatch)
+        .map(loggedIdOf)
+        .filter((id) => this.#waiting.has(id))
+    )
   }
 
   #findRefusal(input: BatchInput, origin: string, isOneTime: boolean): OfferVerdict | null {
@@ -214,7 +208,7 @@ export class BatchIntake {
   }
 
   /** Nodes make a sole batch of this one-time request by now, and ledgers would take both. */
-  #mustBeSole({ batch }: BatchInput): boolean {
+  #mustBeSole({ batch }: Input<'batch'>): boolean {
     return batch.claim === undefined && batch.expiryMs > this.#options.soleAfterMs()
   }
 
@@ -223,25 +217,48 @@ export class BatchIntake {
     const pending = { kind, user, ordinal: 0, id, content, batch, ...(isOneTime && { account: origin }) }
     const verdict = this.#options.pending.addInput(pending, null)
     if (!verdict.taken) return refuse('busy', verdict.reason)
-    this.#waiting.set(loggedIdOf(input), { input, origin, isOneTime, sinceSeq: this.#last.seq })
+    this.#waiting.set(loggedIdOf(input), { origin, isOneTime, sinceSeq: this.#last.seq })
     this.#shares.count(origin, content.length, 1)
     this.#options.onQueued()
     return null
   }
 
-  #drop(id: Hash, reason: string): void {
-    this.#release(id)
-    this.events.emit('dropped', { id, reason })
+  #findOutcome(input: Input<'batch'>): InputOutcome | null {
+    const id = loggedIdOf(input)
+    const waiting = this.#waiting.get(id)
+    const { seq, timeMs } = this.#last
+    const { expiryMs } = input.batch
+    if (waiting === undefined) return null
+    // The queue knows a batch by its own id, and so misses a rival with the same claim.
+    if (this.#justTaken.has(id)) return { status: 'taken' }
+    if (expiryMs <= timeMs) return { status: 'expired', cause: 'life' }
+    if (waiting.isOneTime && this.#mustBeSole(input)) return { status: 'dropped', cause: 'updated' }
+    const isPremature = expiryMs > timeMs + REQUEST_BATCH.lifeMs && seq >= waiting.sinceSeq + PREMATURE_LEDGERS
+    return isPremature ? { status: 'dropped', cause: 'premature' } : null
   }
 
-  /** @returns false if the batch did not wait here */
-  #release(id: Hash): boolean {
+  #settle(input: Input<'batch'>, outcome: InputOutcome): void {
+    const id = loggedIdOf(input)
     const waiting = this.#waiting.get(id)
-    if (waiting === undefined) return false
+    if (waiting === undefined) return
     this.#waiting.delete(id)
-    this.#options.pending.drop(waiting.input.id)
-    this.#shares.count(waiting.origin, waiting.input.content.length, -1)
-    return true
+    this.#shares.count(waiting.origin, input.content.length, -1)
+    if (outcome.status === 'taken') this.events.emit('taken', { id, seq: this.#last.seq })
+    else if (outcome.status === 'expired') this.events.emit('expired', { id })
+    else this.events.emit('dropped', { id, reason: this.#reasonOf(outcome.cause) })
+  }
+
+  #reasonOf(cause: DropCause): string {
+    switch (cause) {
+      case 'stopping':
+        return STOPPING
+      case 'too-large':
+        return 'the batch is larger than this node takes now'
+      case 'updated':
+        return UPDATED
+      case 'premature':
+        return `the batch expires more than ${REQUEST_BATCH.lifeMs} ms after the ledgers' time, ${this.#last.timeMs}`
+    }
   }
 }
 

@@ -5,6 +5,7 @@ import { blake3Hex } from '../../crypto/index.js'
 import type { Hash, Input, Ledger, PublicKey } from '../../model/index.js'
 import { isSigned } from '../../model/inputs/index.js'
 import type { InputSource, PendingInputs } from '../../users/index.js'
+import type { InputOutcome } from '../../users/input-outcomes.js'
 
 const UNREPORTED_MAX = 4096
 
@@ -48,7 +49,7 @@ interface Waiting {
   bytes: number
 }
 
-/** Checks and queues the signed inputs of this node's users, and reports once what became of each. */
+/** Checks and queues the signed inputs of this node's users, and words their outcomes as HotPocket does. */
 export class SignedInputs {
   readonly #pending: PendingInputs
   readonly #onQueued: () => void
@@ -58,6 +59,8 @@ export class SignedInputs {
   readonly #unreported = new BoundedMap<Hash, InputStatus>(UNREPORTED_MAX)
   readonly #isSupported: () => boolean
   #window: NonceWindow
+  /** That of the last ledger. No input is taken before the first has closed. */
+  #hash: Hash = ''
 
   /** @param isSupported whether the wire version in force has signed inputs */
   constructor(
@@ -71,6 +74,10 @@ export class SignedInputs {
     this.#window = { seq, nonces }
     this.#knownFrom = knownFrom
     this.#onQueued = onQueued
+    pending.watchers.add('signed', {
+      findOutcome: (input) => this.#findOutcome(input),
+      onOutcome: (input, outcome) => this.#settle(input, outcome)
+    })
   }
 
   /** Keeps `container` and `signature` without a copy. @returns false when the input was rejected at once */
@@ -95,30 +102,12 @@ export class SignedInputs {
     return reason === null
   }
 
-  /** Call this after the ledger's inputs, and those that a new config forbids, have left `PendingInputs`. */
+  /** Call this before `PendingInputs` hears of the ledger. */
   ledgerClosed({ header: { seq }, hash, inputs }: Ledger): void {
+    this.#hash = hash
     this.#window = { seq, nonces: advanceNonces(this.#window.nonces, seq, inputs) }
     const accepted: InputStatus = { status: 'accepted', seq, hash }
     for (const { id } of inputs.filter(isSigned)) this.#unreported.set(id, accepted)
-    if (this.#waiting.size === 0) return
-    const taken = new Set(inputs.map(({ id }) => id))
-    for (const waiting of this.#waiting.values()) {
-      for (const submission of waiting.byNonce.values()) {
-        const reason = this.#findLateReason(submission)
-        if (taken.has(submission.id)) this.#settle(waiting, submission, accepted)
-        else if (reason !== null) this.#settle(waiting, submission, { status: 'rejected', reason })
-      }
-    }
-  }
-
-  /** Reports the inputs that a stop has taken out of `PendingInputs`. */
-  rejectDropped(): void {
-    for (const waiting of this.#waiting.values()) {
-      for (const submission of waiting.byNonce.values()) {
-        if (!this.#pending.has(submission.id))
-          this.#settle(waiting, submission, { status: 'rejected', reason: 'node_stopping' })
-      }
-    }
   }
 
   /** The order of the checks is part of the protocol. The costly one comes last. */
@@ -136,10 +125,9 @@ export class SignedInputs {
     return isForged(submission) ? 'bad_sig' : null
   }
 
-  #findLateReason(submission: Submission): RejectionReason | null {
-    if (submission.signed.maxSeq <= this.#window.seq) return 'max_ledger_expired'
-    if (isStale(this.#window, submission)) return 'nonce_expired'
-    return this.#pending.has(submission.id) ? null : 'round_inputs_overflow'
+  #findOutcome(input: Input<'signed'>): InputOutcome | null {
+    if (input.signed.maxSeq <= this.#window.seq) return { status: 'expired', cause: 'life' }
+    return isStale(this.#window, input) ? { status: 'expired', cause: 'nonce' } : null
   }
 
   #queue(source: InputSource, submission: Submission): RejectionReason | null {
@@ -154,13 +142,26 @@ export class SignedInputs {
     return null
   }
 
-  #settle(waiting: Waiting, { user, id, signed, bytes, onStatus }: Submission, status: InputStatus): void {
-    this.#pending.drop(id)
+  #settle({ user, id, signed }: Input<'signed'>, outcome: InputOutcome): void {
+    const waiting = this.#waiting.get(user)
+    const submission = waiting?.byNonce.get(signed.nonce)
+    if (waiting === undefined || submission === undefined) return
     this.#unreported.delete(id)
     waiting.byNonce.delete(signed.nonce)
-    waiting.bytes -= bytes
+    waiting.bytes -= submission.bytes
     if (waiting.byNonce.size === 0) this.#waiting.delete(user)
-    onStatus(status)
+    submission.onStatus(this.#statusOf(outcome))
+  }
+
+  #statusOf(outcome: InputOutcome): InputStatus {
+    switch (outcome.status) {
+      case 'taken':
+        return { status: 'accepted', seq: this.#window.seq, hash: this.#hash }
+      case 'expired':
+        return { status: 'rejected', reason: outcome.cause === 'life' ? 'max_ledger_expired' : 'nonce_expired' }
+      case 'dropped':
+        return { status: 'rejected', reason: outcome.cause === 'stopping' ? 'node_stopping' : 'round_inputs_overflow' }
+    }
   }
 }
 

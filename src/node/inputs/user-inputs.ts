@@ -1,8 +1,7 @@
 import type { Logger } from 'pino'
 import { PROPOSAL_LIMITS } from '../../codec/index.js'
 import type { NodeConfig } from '../../config/index.js'
-import type { Hash, Ledger, LedgerInput, ProposalUser } from '../../model/index.js'
-import { hasSession } from '../../model/inputs/index.js'
+import type { Hash, Input, Ledger, LedgerInput, ProposalUser } from '../../model/index.js'
 import { carriedIn, waitingIn, workOf } from '../../model/retry.js'
 import { WIRE, wireOf } from '../../model/wire.js'
 import type { HttpService } from '../../users/http/types.js'
@@ -17,6 +16,7 @@ import {
   readCertificate,
   UserServer
 } from '../../users/index.js'
+import { type InputOutcome, STOPPING } from '../../users/input-outcomes.js'
 import type { CallService } from '../../users/prototype/calls.js'
 import type { Chain } from '../driver/chain.js'
 import { BatchIntake } from './batch-intake.js'
@@ -28,7 +28,6 @@ const BUSY_MS = 1000
 const BURST_MS = 2
 /** An answer that has not come after this many ledgers is no longer awaited at a stop. */
 const AWAITED_LEDGERS = 256
-const STOPPING = 'the node is stopping: send the input to another node'
 const SIGNED_ONLY =
   "this network takes only signed inputs: use `request` of a client of release 0.3 or later, or the node's hpport"
 
@@ -72,6 +71,8 @@ export class UserInputs {
   constructor(options: UserInputsOptions) {
     this.#options = options
     this.pending = new PendingInputs({ inputBytes: this.inputBytes })
+    for (const kind of ['unsigned', 'signed'] as const)
+      this.pending.watchers.add(kind, { onOutcome: (input, outcome) => this.#notify(input, outcome) })
     this.signed = new SignedInputs(
       this.pending,
       options.chain.agreed.unl.length === 1 ? options.tip : { ...options.tip, knownFrom: 0 },
@@ -166,12 +167,12 @@ export class UserInputs {
     const { inputs, config } = ledger
     if (inputs.length > 0) this.#busyUntilMs = performance.now() + BUSY_MS
     this.#followOwn(ledger)
+    this.signed.ledgerClosed(ledger)
+    this.batches.ledgerClosed(ledger)
     if (this.pending.ledgerClosed(inputs, beganMs) > 0) this.#unanswered.add(ledger.header.seq)
     this.#unanswered.delete(ledger.header.seq - AWAITED_LEDGERS)
     // The inputs of this ledger have left the queue by now: they are executed however large they are.
-    if (config !== null) this.#dropTooLarge()
-    this.signed.ledgerClosed(ledger)
-    this.batches.ledgerClosed(ledger)
+    if (config !== null) this.pending.setInputBytes(this.inputBytes)
     this.server?.readOn((user) => this.pending.isRelieved(user))
   }
 
@@ -187,12 +188,7 @@ export class UserInputs {
 
   /** Drops the inputs that no other node has seen, and tells their users. Returns how many. */
   dropUnproposed(): number {
-    const dropped = this.pending.dropUnselected()
-    for (const { user, id, content } of dropped.filter(hasSession))
-      this.server?.notify(user, { notice: 'input_dropped', id, bytes: content.length, reason: STOPPING })
-    this.signed.rejectDropped()
-    this.batches.reportDropped(STOPPING)
-    return dropped.length
+    return this.pending.dropUnselected().length
   }
 
   async stop(): Promise<void> {
@@ -218,15 +214,12 @@ export class UserInputs {
     }, BURST_MS)
   }
 
-  /** Drops the inputs that no ledger can take under the new config, and tells their users. */
-  #dropTooLarge(): void {
-    const inputBytes = this.inputBytes
-    this.pending.setInputBytes(inputBytes, (input) => {
-      if (!hasSession(input)) return
-      const { user, id, content } = input
-      const reason = `an input may have at most ${inputBytes} bytes at this node now`
-      this.server?.notify(user, { notice: 'input_dropped', id, bytes: content.length, reason })
-    })
+  /** The prototype's protocol tells only of a drop. An input that was taken gets its notice after the execution. */
+  #notify({ user, id, content }: Input, outcome: InputOutcome): void {
+    if (outcome.status !== 'dropped') return
+    const reason =
+      outcome.cause === 'stopping' ? STOPPING : `an input may have at most ${this.inputBytes} bytes at this node now`
+    this.server?.notify(user, { notice: 'input_dropped', id, bytes: content.length, reason })
   }
 
   /** The size of the largest input that this node takes. */

@@ -82,7 +82,7 @@ export const BATCH_MUTANTS: WholeMutant[] = [
   ),
   mutant(
     'a node says by its own clock that a batch never ran',
-    [INTAKE, 'if (expiryMs <= timeMs) {', 'if (expiryMs <= this.nowMs) {'],
+    [INTAKE, 'if (expiryMs <= timeMs) ', 'if (expiryMs <= this.nowMs) '],
     ['batch'],
     { ...SENDING, skewMs: 2000 }
   ),

@@ -77,8 +77,8 @@ class Entrance {
   close(timeMs: number, ...inputs: BatchInput[]): void {
     const ledger = closeLedger(this.tip, [{ ...makeProposal(CONFIG.unl[0]!, { timeMs }), inputs }], CONFIG)
     this.tip = nextTip(this.tip, ledger)
-    this.pending.ledgerClosed(ledger.inputs)
     this.intake.ledgerClosed(ledger)
+    this.pending.ledgerClosed(ledger.inputs)
     this.inbox.ledgerClosed(ledger)
   }
 
@@ -118,7 +118,6 @@ describe('the intake', () => {
     node.offer(sign())
     node.pending.close('stopping')
     node.pending.dropUnselected()
-    node.intake.reportDropped('stopping')
     expect([node.told, node.offer(sign())]).toMatchObject([['dropped'], { code: 'stopping' }])
     node.isUpdated = false
     expect(node.offer(sign())).toMatchObject({ code: 'not_updated' })

@@ -33,8 +33,8 @@ function makeNode(knownFrom = 0, isSupported = true) {
     return answers
   }
   const close = (seq: number, ...taken: Input[]) => {
-    pending.ledgerClosed(taken)
     inputs.ledgerClosed({ ...makeLedger(seq), inputs: taken } as Ledger)
+    pending.ledgerClosed(taken)
   }
   return { pending, submit, close }
 }
@@ -62,7 +62,7 @@ describe('a submitted input', () => {
     expect(submit(sign(2))).toEqual(['already_submitted'])
     close(12)
     expect(pending.size).toBe(1)
-    pending.setInputBytes(1, () => {})
+    pending.setInputBytes(1)
     close(13)
     expect(answers).toEqual([[11], ['nonce_expired'], ['max_ledger_expired'], ['round_inputs_overflow']])
   })

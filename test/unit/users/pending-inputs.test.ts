@@ -218,7 +218,8 @@ describe('pending inputs', () => {
     pool.add(sourceOf(0, 0, 1), bytes(5))
     pool.add(sourceOf(1, 0, 0), bytes(51))
     const dropped: string[] = []
-    pool.setInputBytes(50, ({ user }) => dropped.push(user))
+    pool.watchers.add('unsigned', { onOutcome: ({ user }) => dropped.push(user) })
+    pool.setInputBytes(50)
     expect(dropped).toEqual([USERS[1]])
     expect(pool.select(50, []).inputs.map(({ content }) => content.length)).toEqual([50])
     expect(pool.bytes).toBe(55)
@@ -232,7 +233,8 @@ describe('pending inputs', () => {
       return verdict.taken ? verdict.id : ''
     }) as [string, string, string]
     const dropped: string[] = []
-    const limit = (maxBytes: number) => pool.setInputBytes(maxBytes, ({ id }) => dropped.push(id))
+    pool.watchers.add('unsigned', { onOutcome: ({ id }, { status }) => status === 'dropped' && dropped.push(id) })
+    const limit = (maxBytes: number) => pool.setInputBytes(maxBytes)
     pool.hold([taken, late, fits])
     limit(50)
     expect([pool.size, dropped]).toEqual([3, []])
@@ -242,6 +244,29 @@ describe('pending inputs', () => {
     limit(51)
     pool.release([fits])
     expect([pool.hasSelectable, dropped]).toEqual([true, [late]])
+  })
+
+  it('report one outcome for each input, however its wait ends', () => {
+    const pool = new PendingInputs()
+    const told: string[] = []
+    pool.watchers.add('unsigned', {
+      findOutcome: ({ ordinal }) => (ordinal <= 1 ? { status: 'expired', cause: 'life' } : null),
+      onOutcome: ({ id, ordinal }, outcome) => told.push(`${ordinal} ${Object.values(outcome)} ${pool.has(id)}`)
+    })
+    const ids = [1, 1, 51, 1].map((size, ordinal) => {
+      const verdict = pool.add(sourceOf(0, 0, ordinal), bytes(size))
+      return verdict.taken ? verdict.id : ''
+    })
+    pool.ledgerClosed([{ user: USERS[0] as string, id: ids[0] as string }])
+    pool.setInputBytes(50)
+    pool.dropUnselected()
+    pool.ledgerClosed(ids.map((id) => ({ user: USERS[0] as string, id })))
+    expect(told).toEqual([
+      '0 taken false',
+      '1 expired,life false',
+      '2 dropped,too-large false',
+      '3 dropped,stopping false'
+    ])
   })
 
   it('hold back what goes by another road, and whatever comes after it of the same user', () => {
