@@ -7,6 +7,7 @@ import { RETRY_LIMITS } from '../codec/limits.js'
 import type { AgreedResult, Ledger, LedgerInput, Proposal, PublicKey } from '../model/index.js'
 import { requestsIn } from '../model/inputs/index.js'
 import {
+  hasEffect,
   type RequestReport,
   type Retry,
   type RetryGroup,
@@ -69,11 +70,11 @@ export function planRetries(last: Unsettled = NOTHING, findings: Findings): Retr
   const { timeMs, execTimeoutMs } = findings
   const untilMs = timeMs + Math.max(PATIENCE_MS, 2 * execTimeoutMs)
   const group = last.group ?? { inputs: ran, count: ran.length, stops: [], untilMs, credit: creditOf(ran), proposer }
-  const hasEffect = findings.status === 'ok' || findings.status === 'state-only'
+  const isKept = hasEffect(findings.status)
   // Splits leave a place for each family that may still come.
   const room = RETRY_LIMITS.groups - waiting.length - (CROWDED_FAMILIES - countFamilies([...waiting, group]))
-  const repeated = hasEffect || ran.length === 0 ? null : repeat(group, findings, room)
-  const groups = [...waiting, ...(repeated ?? restOf(group, hasEffect, findings))]
+  const repeated = isKept || ran.length === 0 ? null : repeat(group, findings, room)
+  const groups = [...waiting, ...(repeated ?? restOf(group, isKept, findings))]
     .map(charge)
     .map((each) => (isOver(each, timeMs) ? { ...each, count: each.inputs.length } : each))
   // New inputs and groups alternate, so neither can starve the other.
@@ -125,11 +126,11 @@ function partOf(group: RetryGroup, inputs: LedgerInput[]): RetryGroup {
 }
 
 /** What is left of a group whose first inputs have their outcome. */
-function restOf(group: RetryGroup, hasEffect: boolean, findings: Findings): RetryGroup[] {
+function restOf(group: RetryGroup, isKept: boolean, findings: Findings): RetryGroup[] {
   const rest = group.inputs.slice(group.count)
   if (rest.length === 0) return []
   // After a failure, the input that caused it is gone.
-  const next = hasEffect ? Math.min(2 * group.count, countFitting(rest, fitsOf(findings))) : rest.length
+  const next = isKept ? Math.min(2 * group.count, countFitting(rest, fitsOf(findings))) : rest.length
   return [{ ...group, inputs: rest, count: next, stops: [] }]
 }
 

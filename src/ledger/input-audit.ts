@@ -5,7 +5,7 @@ import { type BatchObstacle, compareBatches, findObstacle } from '../consensus/r
 import { advanceTaken, linkAfter, loggedIdOf, type TakenLog, takenLogAt } from '../consensus/taken-log.js'
 import type { ConsensusConfig, Hash, Ledger, LedgerInput } from '../model/index.js'
 import { isBatch, isSigned, isUnsigned, requestsIn } from '../model/inputs/index.js'
-import { carriedIn, waitingIn, workOf } from '../model/retry.js'
+import { carriedIn, hasEffect, sortByOutcome } from '../model/retry.js'
 import { WIRE, wireOf } from '../model/wire.js'
 import { wireOfInput } from '../model/wire-needs.js'
 
@@ -83,13 +83,12 @@ function findRetryProblem(ledger: Ledger, previous: Ledger | null, config: Conse
   const { retry, result } = ledger.header
   if (retry === undefined) return null
   if (wireOf(config) < WIRE.retries) return `its waiting inputs need wire version ${WIRE.retries}`
-  if (retry.repeats && result.status !== 'failed' && result.status !== 'void')
-    return 'it repeats inputs that have taken effect'
+  if (retry.repeats && hasEffect(result.status)) return 'it repeats inputs that have taken effect'
   if (retry.runs && ledger.inputs.length > 0) return 'it takes inputs that it does not run'
   const carried = carriedIn(ledger.retry)
   if (previous === null)
     return carried.some(isForged) ? 'the signature of a waiting input is not that of its user' : null
-  const open = [...waitingIn(previous), ...(retry.repeats ? workOf(previous) : [])]
+  const { open } = sortByOutcome(previous, retry.repeats)
   const hashes = new Set(open.map((input) => inputsHashOf([input])))
   const foreign = carried.find((input) => !hashes.has(inputsHashOf([input])))
   return foreign === undefined ? null : `input ${foreign.id} waits here, and was not left by the ledger before`

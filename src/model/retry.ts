@@ -1,4 +1,5 @@
 /** How ledgers run inputs again after an execution without effect. protocols/retries.md has the rules. */
+import type { AgreedResult } from './execution.js'
 import type { Ledger, LedgerHeader, LedgerInput, Retry, RetryGroup } from './ledger.js'
 
 export * from './stop.js'
@@ -25,4 +26,19 @@ export function carriedIn(retry: Pick<Retry, 'groups'> | undefined): LedgerInput
 /** The inputs that a ledger holds for later ledgers. */
 export function waitingIn(ledger: Body): LedgerInput[] {
   return carriedIn(ledger.retry).slice(runningGroupOf(ledger)?.count ?? 0)
+}
+
+/** An execution without effect is the only one that may be repeated. */
+export function hasEffect(status: AgreedResult['status']): boolean {
+  return status === 'ok' || status === 'state-only'
+}
+
+/**
+ * What has become of a ledger's inputs: those that have the outcome of its execution, and those that a later ledger runs.
+ *
+ * @param isRepeated the flag `repeats` of the next header
+ */
+export function sortByOutcome(ledger: Body, isRepeated: boolean): { settled: LedgerInput[]; open: LedgerInput[] } {
+  const [work, waiting] = [workOf(ledger), waitingIn(ledger)]
+  return isRepeated ? { settled: [], open: [...waiting, ...work] } : { settled: work, open: waiting }
 }

@@ -20,12 +20,7 @@ const CLOCK = 'contract/run/marks.ts'
 
 /** Faults in the rules by which a bad request costs only itself. */
 export const RETRY_MUTANTS: UnitMutant[] = [
-  ofRules([
-    'inputs that took effect run again',
-    RULES,
-    'hasEffect || ran.length === 0 ? null',
-    'ran.length === 0 ? null'
-  ]),
+  ofRules(['inputs that took effect run again', RULES, 'isKept || ran.length === 0 ? null', 'ran.length === 0 ? null']),
   ofRules([
     'one validator can blame a request',
     RULES,
@@ -86,7 +81,7 @@ export const RETRY_MUTANTS: UnitMutant[] = [
     'this.#followOwn(ledger)',
     ''
   ]),
-  ofService(['a waiting batch counts as failed', RESULTS, "(status === 'repeated' ? workOf(ledger) : [])", '[]']),
+  ofService(['a waiting batch counts as failed', RESULTS, "ledger, status === 'repeated')", 'ledger, false)']),
   ofService(['a batch waits for ever after a recovery', RESULTS, 'ledger.config?.recoveredAt === seq', 'false']),
   ofService(['following a retry is free', RESULTS, 'onPassed(loadedBytes)', '']),
   ofShares(['a new key has a clean record', 'users/pending-inputs.ts', '!hasTime(user, requestsIn(input))', 'false']),

@@ -3,7 +3,7 @@ import { messageOf } from '../../base/thrown.js'
 import { loggedIdOf } from '../../consensus/taken-log.js'
 import type { Hash, LedgerInput, LedgerProof } from '../../model/index.js'
 import { isBatch } from '../../model/inputs/index.js'
-import { carriedIn, waitingIn, workOf } from '../../model/retry.js'
+import { carriedIn, sortByOutcome } from '../../model/retry.js'
 import type { NotExecuted, Unknown } from '../../users/requests/types.js'
 import type { Chain } from '../driver/chain.js'
 import type { Settlement } from '../execution/answers.js'
@@ -206,9 +206,10 @@ function settledOf(settlement: Settlement, answers: RecordedAnswers | null): Set
     return { result: { status: 'not_executed', code: 'failed', reason, seq }, carried: NONE }
   }
   const idsOf = (inputs: LedgerInput[]) => new Set(inputs.filter(isBatch).map(loggedIdOf))
-  const carried = idsOf([...waitingIn(ledger), ...(status === 'repeated' ? workOf(ledger) : [])])
+  const { settled, open } = sortByOutcome(ledger, status === 'repeated')
+  const carried = idsOf(open)
   const result = resultOf(settlement, answers)
-  return result.status === 'not_executed' ? { result, carried, ran: idsOf(workOf(ledger)) } : { result, carried }
+  return result.status === 'not_executed' ? { result, carried, ran: idsOf(settled) } : { result, carried }
 }
 
 function resultOf(settlement: Settlement, answers: RecordedAnswers | null): LedgerResult {
