@@ -35,10 +35,11 @@ for (const [name, js] of Object.entries({ contract: HEADING, testing: TESTING_HE
 const DIVIDER = '// The entry point\n'
 const read = (name) =>
   readFileSync(`dist/sdk/${name}.d.ts`, 'utf8').replace(/^(import|export) .* from '\.\.?\/.*\n/gm, '')
-writeFileSync('dist/sdk/contract.d.ts', read('node/api') + DIVIDER + read('contract').split(DIVIDER).at(-1))
+const apiTypes = read('node/api') + read('node/file-answer')
+writeFileSync('dist/sdk/contract.d.ts', apiTypes + DIVIDER + read('contract').split(DIVIDER).at(-1))
 
 // The harness has a ledger's types too, and does not export them.
-const ledgerTypes = `${read('node/api').replace(/^export /gm, '')}export {};\n`
+const ledgerTypes = `${apiTypes.replace(/^export /gm, '')}export {};\n`
 writeFileSync(
   'dist/sdk/testing.d.ts',
   ledgerTypes + read('testing/api') + DIVIDER + read('testing').split(DIVIDER).at(-1)

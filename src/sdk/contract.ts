@@ -9,6 +9,7 @@ import { Tree } from './node/tree.js'
 import { withoutExit } from './node/unfinished.js'
 
 export * from './node/api.js'
+export { FileAnswer } from './node/file-answer.js'
 
 /**
  * Runs the contract: calls `handle` for each message in the agreed order, and sends its result as the answer. In a resident

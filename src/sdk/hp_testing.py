@@ -119,8 +119,8 @@ _served: dict[Path, dict] = {}
 _loading: list[Path] = []
 
 
-def _serve(handle: Callable, *, raw: bool = False, on_ledger: Callable | None = None, migrations: list = ()) -> None:
-    _served[_loading[-1]] = {"handle": handle, "raw": raw, "on_ledger": on_ledger, "migrations": migrations}
+def _serve(handle: Callable, *, raw: bool = False, on_ledger: Callable | None = None, migrations: list = (), may_upload: Callable | None = None) -> None:
+    _served[_loading[-1]] = {"handle": handle, "raw": raw, "on_ledger": on_ledger, "migrations": migrations, "may_upload": may_upload}
 
 
 class _Program:
@@ -154,7 +154,9 @@ class _Program:
         """Runs one ledger or read in the current folder. Returns each user's output, and the events."""
         parts = {**self.parts, **instead}
         ledger = self.library.Ledger(facts, users, self.library._Tree(), line, parts["raw"])
-        self.library._execute(ledger, lambda user: inputs.get(user, b""), parts["handle"], parts["on_ledger"], parts["migrations"])
+        # A library of release 0.3 knows no uploads.
+        more = [parts["may_upload"]] if parts["may_upload"] else []
+        self.library._execute(ledger, lambda user: inputs.get(user, b""), parts["handle"], parts["on_ledger"], parts["migrations"], *more)
         return {**{user: bytes(output) for user, output in ledger._outputs.items()}, "events": bytes(ledger._events)}
 
 
@@ -251,7 +253,18 @@ class User:
         """Runs the message as a read, and returns the answer or raises `Refused`."""
         raw = self._network._program.parts["raw"]
         output = self._network._read(self.key, _bytes_of(message) + (b"" if raw else b"\n"), {})
-        return _value_or_refusal(dict(_parse_answers(output, raw)).get(b"-"))
+        return _value_or_refusal(next((answer for _, answer in _parse_answers(output, raw)), None))
+
+    def upload(self, content: bytes, message: object = "", *, name: str = "file", type: str = "") -> object:
+        """Uploads a file with the message, as the client library does. Returns the handler's answer, or raises `Refused`."""
+        head = b"\xffhp-upload/1 %s " % _hash_of(f"upload {self._network._seq}")[:32].encode()
+        self.request(head + b"begin %d\n%s\n%s\n%s" % (len(content), name.encode(), type.encode(), _bytes_of(message)))
+        self.request(head + b"piece 0\n" + content)
+        try:
+            return self.request(head + b"end 0\n" + _bytes_of(message))
+        except Refused:
+            self.request(head + b"cancel 0\n")
+            raise
 
 
 class Network:

@@ -42,6 +42,7 @@ const LIBRARIES: Record<string, Library> = {
       describeExports(['sdk/contract.d.ts', 'sdk/testing.d.ts'], {
         'Serve requests': ['serve', 'ServeOptions', 'Handler', 'Request', 'Refusal', 'Ledger'],
         'Keep data': ['State', 'RangeOptions', 'Range', 'Database', 'Statement'],
+        'Take and serve files': ['UploadedFile', 'Files', 'FileAnswer'],
         'Talk to the other nodes': ['PartyLine'],
         'Stay within limits': ['limits'],
         'Test a contract': ['startNetwork', 'TestOptions', 'TestNetwork', 'TestUser', 'TestValidator']
@@ -58,6 +59,7 @@ const LIBRARIES: Record<string, Library> = {
         describeCheckedPython('dist/sdk/hp_contract.py', {
           'Serve requests': ['serve', 'Request', 'Refusal', 'Ledger'],
           'Keep data': ['State'],
+          'Take and serve files': ['Files', 'FileAnswer'],
           'Talk to the other nodes': ['PartyLine'],
           'Stay within limits': ['Limits']
         }),

@@ -1,4 +1,5 @@
 // What a contract sees of the library.
+import type { FileAnswer } from './file-answer.js'
 
 /**
  * The library keeps a ledger within these limits, so that only the request that would exceed one fails, and not the whole
@@ -24,7 +25,17 @@ export const limits = {
   /** The most bytes that one node sends on the party line in a ledger: 4 MiB. */
   partyBytes: 4 * 1024 * 1024,
   /** How long a ledger may wait on the party line in all: 15 s, which is half of the time that an execution may take. */
-  partyWaitMs: 15_000
+  partyWaitMs: 15_000,
+  /** The most bytes of one uploaded file: 100 MiB. */
+  fileBytes: 100 * 1024 * 1024,
+  /** The most unfinished uploads of one user: 8. */
+  userUploads: 8,
+  /** The most unfinished uploads of all users: 256. */
+  uploads: 256,
+  /** The most bytes that all unfinished uploads have announced: 2 GiB. */
+  uploadBytes: 2 * 1024 * 1024 * 1024,
+  /** An unfinished upload is deleted when it has rested for this long: one hour. */
+  uploadSeconds: 3600
 }
 
 /**
@@ -50,6 +61,28 @@ export interface Request {
   json<Value = unknown>(): Value
   /** True in a read, which runs on one node and cannot change the state. */
   readOnly: boolean
+  /** The file that came with the message, if it was an upload. It stays in `ledger.files` unless the request fails. */
+  file?: UploadedFile
+}
+
+/** What is known of an uploaded file. The user has chosen its name and type. */
+export interface UploadedFile {
+  /** 32 hex digits, by which `ledger.files` knows the file. */
+  id: string
+  /** The file's name, which may be any text. */
+  name: string
+  /** The media type, which may be empty. */
+  type: string
+  /** The number of bytes. */
+  size: number
+}
+
+/** The files that users have uploaded. A request that fails changes nothing, and a read cannot delete. */
+export interface Files {
+  /** Returns a file without reading its bytes. Throws a `Refusal` if there is no such file. */
+  get(id: string): FileAnswer
+  /** Removes a file, if it exists. */
+  delete(id: string): void
 }
 
 /** The ledger (block) that is being executed, and all that a contract can do in it. Use it only until your handler ends. */
@@ -58,6 +91,8 @@ export interface Ledger {
   state: State
   /** The SQLite database `state/db.sqlite`. A request that fails changes nothing in it, and a read cannot change it. */
   readonly db: Database
+  /** The files that users have uploaded. */
+  files: Files
   /** Exchanges values with the same contract on the other nodes. A read cannot use it. */
   party: PartyLine
   /** The ledger's time in seconds since 1970, which is the same on all nodes. Use it in place of the clock. */
@@ -99,6 +134,11 @@ export interface ServeOptions {
   raw?: boolean
   /** Runs after the requests of each execution, even if there were none. If it throws, its changes are undone. */
   onLedger?: (ledger: Ledger) => unknown
+  /**
+   * Returns true to allow an upload. It is asked before the first byte is stored, and again before the handler gets the
+   * message with the whole file. Without it, the contract takes no uploads.
+   */
+  mayUpload?: (request: Request & { file: UploadedFile }, ledger: Ledger) => boolean | Promise<boolean>
   /**
    * SQL scripts or functions that set up or change your data. Each runs once, before the requests of the first ledger whose
    * program lists it. Add new ones at the end, and never remove one. If a migration fails, the whole ledger fails.

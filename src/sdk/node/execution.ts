@@ -1,7 +1,19 @@
-import { type Handler, type Ledger, limits, Refusal, type ServeOptions } from './api.js'
+import {
+  type Handler,
+  type Ledger,
+  limits,
+  Refusal,
+  type Request,
+  type ServeOptions,
+  type UploadedFile
+} from './api.js'
 import { fs, loadBuiltin } from './builtins.js'
 import { Transaction } from './database.js'
 import { encodeEvent } from './events.js'
+import { FileAnswer } from './file-answer.js'
+import { FileDisk } from './file-disk.js'
+import { encodeFileOfRead, openPartQuestion } from './file-parts.js'
+import { FileStore } from './files.js'
 import { encode, type Message, splitMessages } from './framing.js'
 import { ledgerSecrets } from './ledger-secrets.js'
 import { type BudgetFacts, marks } from './marks.js'
@@ -12,6 +24,7 @@ import { Store } from './state.js'
 import { countMigrations, MIGRATIONS } from './state-files.js'
 import type { Tree } from './tree.js'
 import { settled } from './unfinished.js'
+import { UPLOAD_MARK, Uploads } from './uploads.js'
 
 /** What the node says about a ledger or a read. */
 export interface Facts extends BudgetFacts {
@@ -60,6 +73,8 @@ export class Execution {
   readonly #outputs = new Outputs()
   readonly #state: Store
   readonly #transaction: Transaction
+  readonly #fileDisk: FileDisk
+  readonly #uploads: Uploads
   readonly #party: Party
   readonly #ledger: Ledger
   #request: object | null = null
@@ -79,6 +94,9 @@ export class Execution {
     this.#party = new Party(facts.unl, facts.pubkey, job.line)
     const transaction = new Transaction(this.#readOnly, Number(facts.time), checkInTime)
     this.#transaction = transaction
+    this.#fileDisk = new FileDisk(this.#readOnly)
+    const files = new FileStore(this.#fileDisk, checkInTime)
+    this.#uploads = new Uploads(this.#fileDisk, files, Number(facts.time))
     let draws = 0
     this.#ledger = {
       time: Number(facts.time),
@@ -87,6 +105,7 @@ export class Execution {
       users: [...users],
       node: facts.pubkey,
       state: this.#state,
+      files,
       party: this.#party,
       get db() {
         return transaction.db
@@ -128,6 +147,8 @@ export class Execution {
     if (!this.#readOnly) {
       const refusal = await this.#transact(() => onLedger?.(this.#ledger))
       if (refusal !== null) console.error(`onLedger: ${refusal.message}`)
+      if (this.#contract.mayUpload !== undefined) this.#uploads.dropAbandoned()
+      this.#fileDisk.save()
       this.#state.save()
     }
     this.#transaction.commit(this.#job.leaveToNode)
@@ -155,9 +176,10 @@ export class Execution {
 
   async #serveUser(user: string, place: number, isMigrated: boolean): Promise<void> {
     const [readOnly, isRaw] = [this.#readOnly, this.#isRaw]
-    const input = this.#job.inputOf(user)
+    const given = this.#job.inputOf(user)
+    const [question, input] = readOnly && !isRaw ? openPartQuestion(given) : [null, given]
     if (input === '' && !readOnly) return
-    const whole = (): Message[] => [{ id: '-', payload: isRaw ? input : input.replace(/\n$/, '') }]
+    const whole = (): Message[] => [{ id: question?.id ?? '-', payload: isRaw ? input : input.replace(/\n$/, '') }]
     let count = 0
     for (const { id, payload, quote = '' } of isRaw || readOnly ? whole() : splitMessages(input)) {
       let checkUse = (): void => {}
@@ -166,19 +188,35 @@ export class Execution {
         const stopped = marks.request(user, place, count)
         if (++count > limits.userMessages) throw new Refusal('too many messages in one ledger')
         if (stopped !== undefined) throw new Refusal(stopped)
-        const [request, check] = requestOf(user, payload, readOnly)
-        checkUse = check
-        return this.#contract.handle(request, this.#ledger)
+        const open = (message: string | null): Request => {
+          const [request, check] = requestOf(user, message, readOnly)
+          checkUse = check
+          return request
+        }
+        if (!readOnly && !isRaw && payload?.startsWith(UPLOAD_MARK)) return this.#serveUpload(user, payload, open)
+        return this.#contract.handle(open(payload), this.#ledger)
       }
       const refusal = await this.#transact(ask, (answer) => {
         if (answer instanceof Error) throw answer
         checkUse()
-        const isSent = this.#outputs.add(user, quote + encode(id, answer, isRaw), SHARE.answer)
-        if (!isSent) throw new Refusal('the answer is too large')
+        const isFile = readOnly && !isRaw && answer instanceof FileAnswer
+        // Under the question's id, bytes that users control would pass for a file.
+        if (question !== null && !isFile) throw new Refusal('the answer is no file')
+        const encoded = isFile ? encodeFileOfRead(answer, question) : encode(id, answer, isRaw)
+        if (!this.#outputs.add(user, quote + encoded, SHARE.answer)) throw new Refusal('the answer is too large')
       })
       if (refusal !== null) this.#outputs.add(user, quote + encode(id, refusal, isRaw), SHARE.error)
       if (count > limits.userMessages) break
     }
+  }
+
+  #serveUpload(user: string, payload: string, open: (message: string) => Request): Promise<unknown> {
+    const { mayUpload, handle } = this.#contract
+    if (mayUpload === undefined)
+      throw new Refusal('this contract takes no uploads: give `serve` the option `mayUpload`')
+    const withFile = (call: typeof mayUpload | Handler) => (message: string, file: UploadedFile) =>
+      call(Object.assign(open(message), { file }), this.#ledger)
+    return this.#uploads.serve(user, payload, withFile(mayUpload), withFile(handle))
   }
 
   /** Runs one request, and undoes its effects if `work` or `finish` fails. */
@@ -198,6 +236,7 @@ export class Execution {
     }
     this.#request = null
     this.#state.endRequest(refusal === null)
+    this.#fileDisk.endRequest(refusal === null)
     this.#transaction.endRequest(refusal === null)
     return refusal
   }

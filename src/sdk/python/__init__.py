@@ -5,9 +5,10 @@
 docs/contracts.md of hp-p2p is the manual, and protocols/messages.md has the formats.
 """
 
+from .file_answer import FileAnswer
 from .ledger import Ledger
 from .limits import Limits, Refusal
 from .request import Request
 from .serving import serve
 
-__all__ = ["Ledger", "Limits", "Refusal", "Request", "serve"]
+__all__ = ["FileAnswer", "Ledger", "Limits", "Refusal", "Request", "serve"]

@@ -5,16 +5,19 @@ from __future__ import annotations
 import sys
 from collections.abc import Callable, Sequence
 
+from .file_answer import FileAnswer, _encode_file_of_read, _open_part_question
+from .files import Files, _FileDisk
 from .framing import _encode, _encode_event, _split_messages
 from .limits import Limits, Refusal
 from .lines import _Channel, _DescriptorLine
 from .marks import _Marks
 from .party import PartyLine
-from .request import Request, _request_of
+from .request import _request_of
 from .state import State
 from .state_files import _count_migrations
 from .transaction import _Transaction
 from .tree import _Tree
+from .uploads import _UPLOAD_MARK, _Uploads
 from .values import _refuse_coroutine
 
 TYPE_CHECKING = False
@@ -39,6 +42,9 @@ class Ledger:
         self.unl: list[str] = facts["unl"]  # The validators' public keys: the validator list (UNL).
         self.node: str = facts["pubkey"]  # This node's public key. Keep it out of answers and the state.
         self.users: list[str] = users  # Whom `send` can reach: all with a message in this ledger, and some connected users.
+        self._file_disk = _FileDisk(self._read_only)
+        self.files: Files = Files(self._file_disk, self._check_in_time)  # The files that users have uploaded.
+        self._uploads = _Uploads(self._file_disk, self.files, self.time)
         self._raw = raw
         self._order: list[int] | range = facts.get("order", range(len(users)))
         self._transaction = _Transaction(self._read_only, self.time, self._check_in_time)
@@ -148,6 +154,7 @@ class Ledger:
             refusal = self._refusal_of(error)
         self._is_in_request = False
         self.state._end_request(refusal is None)
+        self._file_disk.end_request(refusal is None)
         self._transaction.end_request(refusal is None)
         return refusal
 
@@ -162,7 +169,16 @@ class Ledger:
         traceback.print_exc()
         return Refusal("the contract failed on this request")
 
-    def _serve_user(self, user: str, place: int, data: bytes, handle: Callable[[Request, Ledger], object]) -> None:
+    def _serve_user(self, user: str, place: int, data: bytes, handle: Callable, may_upload: Callable | None) -> None:
+        def call(function: Callable, message: bytes, file: dict | None = None) -> object:
+            request = _request_of(user, message, self._read_only)
+            request.file = file
+            value = _refuse_coroutine(function(request, self))
+            if isinstance(value, Exception):
+                raise value
+            request._check_use()
+            return value
+
         def answer() -> None:
             if reason := self._marks.request(user, place, count - 1):
                 raise Refusal(reason)
@@ -170,17 +186,27 @@ class Ledger:
                 raise Refusal("too many messages in one ledger")
             if payload is None:
                 raise Refusal("malformed frame")
-            request = _request_of(user, payload, self._read_only)
-            value = _refuse_coroutine(handle(request, self))
-            if isinstance(value, Exception):
-                raise value
-            request._check_use()
-            if not self._write(user, quote + _encode(request_id, value, self._raw), _ANSWER_SHARE):
+            if self._read_only or self._raw or not payload.startswith(_UPLOAD_MARK):
+                value = call(handle, payload)
+            elif may_upload is None:
+                raise Refusal("this contract takes no uploads: give `serve` the option `may_upload`")
+            else:
+                value = self._uploads.serve(user, payload, lambda *both: call(may_upload, *both), lambda *both: call(handle, *both))
+            if isinstance(value, FileAnswer) and gives_files:
+                encoded = _encode_file_of_read(value, question)
+            elif question:
+                # Under the question's id, bytes that users control would pass for a file.
+                raise Refusal("the answer is no file")
+            else:
+                encoded = _encode(request_id, value._about() if isinstance(value, FileAnswer) else value, self._raw)
+            if not self._write(user, quote + encoded, _ANSWER_SHARE):
                 raise Refusal("the answer is too large")
 
+        gives_files = self._read_only and not self._raw
+        question, data = _open_part_question(data) if gives_files else (None, data)
         messages = _split_messages(data)
         if self._raw or self._read_only:
-            messages = iter([(b"-", data[:-1] if data.endswith(b"\n") and not self._raw else data, b"")])
+            messages = iter([(question[0] if question else b"-", data[:-1] if data.endswith(b"\n") and not self._raw else data, b"")])
         for count, (request_id, payload, quote) in zip(range(1, Limits.user_messages + 2), messages):
             if refusal := self._transact(answer):
                 self._write(user, quote + _encode(request_id, refusal, self._raw), _ERROR_SHARE)

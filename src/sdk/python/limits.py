@@ -19,6 +19,11 @@ class Limits:
     party_message_bytes = 131072  # The most bytes of one message on the party line.
     party_bytes = 4 << 20  # The most bytes that one node sends on the party line in a ledger.
     party_wait_seconds = 15.0  # How long a ledger may wait on the party line in all: half of an execution's time.
+    file_bytes = 100 << 20  # The most bytes of one uploaded file.
+    user_uploads = 8  # The most unfinished uploads of one user.
+    uploads = 256  # The most unfinished uploads of all users.
+    upload_bytes = 2 << 30  # The most bytes that all unfinished uploads have announced.
+    upload_seconds = 3600  # An unfinished upload is deleted when it has rested for this long.
 
 
 class Refusal(Exception):

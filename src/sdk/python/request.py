@@ -23,6 +23,7 @@ class Request:
         self.bytes: bytes = data  # The message as the user sent it.
         self.text: str = data.decode(errors="replace")  # The message, decoded as UTF-8.
         self.read_only: bool = read_only  # True in a read, which runs on one node and cannot change the state.
+        self.file: dict | None = None  # For an upload, the file's `id`, `name`, `type` and `size`. The user has chosen name and type.
 
     def json(self) -> object:
         """Parses the message. Raises a `Refusal` if it is not JSON in UTF-8, or is nested more than 128 deep."""

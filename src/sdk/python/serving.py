@@ -24,7 +24,14 @@ def _refuse_unmigrated(*_: object) -> Refusal:
     return Refusal("the state is not migrated yet: read again after the next ledger")
 
 
-def _execute(ledger: Ledger, input_of: Callable[[str], bytes], handle: Callable, on_ledger: Callable | None, migrations: Sequence) -> None:
+def _execute(
+    ledger: Ledger,
+    input_of: Callable[[str], bytes],
+    handle: Callable,
+    on_ledger: Callable | None,
+    migrations: Sequence,
+    may_upload: Callable | None = None,
+) -> None:
     """Serves all requests and saves the state."""
     if not ledger._migrate(migrations):
         handle = _refuse_unmigrated
@@ -32,11 +39,15 @@ def _execute(ledger: Ledger, input_of: Callable[[str], bytes], handle: Callable,
     for place in ledger._order:
         user = users[place]
         if (data := input_of(user)) or ledger._read_only:
-            ledger._serve_user(user, place, data, handle)
+            ledger._serve_user(user, place, data, handle, may_upload)
     ledger._marks.write(_Marks.END)
     if not ledger._read_only:
         if on_ledger and (refusal := ledger._transact(lambda: _refuse_coroutine(on_ledger(ledger)))):
             print(f"on_ledger: {refusal}", file=sys.stderr)
+        if may_upload:
+            ledger._uploads.drop_abandoned()
+            ledger._file_disk.end_request(True)
+        ledger._file_disk.save()
         ledger.state._save()
     ledger._file_writes = ledger._transaction.commit(ledger._node_writes)
 
@@ -84,6 +95,7 @@ def serve(
     raw: bool = False,
     on_ledger: Callable[[Ledger], object] | None = None,
     migrations: Sequence[str | Callable[[Ledger], object]] = (),
+    may_upload: Callable[[Request, Ledger], bool] | None = None,
 ) -> None:
     """Runs the contract: calls `handle(request, ledger)` for each message in the agreed order.
 
@@ -95,6 +107,9 @@ def serve(
 
     `migrations` are SQL scripts or functions that set up or change your data. Each runs once, before the requests of the
     first ledger whose program lists it. Add new ones at the end, and never remove one. If one fails, the whole ledger fails.
+
+    `may_upload(request, ledger)` returns True to allow an upload. It is asked before the first byte is stored, and again
+    before the handler gets the message with the whole file. Without it, the contract takes no uploads.
 
     `raw` is for clients of the Hot Pocket prototype. It takes all of a user's input in a ledger as one message, and writes
     the answer without a frame or line end.
@@ -108,7 +123,7 @@ def serve(
         # Each request that uses up its budget runs during one of the repetitions.
         budget = ledger._marks.budget_seconds
         faulthandler.dump_traceback_later(min(_STUCK_SECONDS, 0.75 * (budget or 60)), repeat=budget > 0, file=2)
-        _execute(ledger, input_of, handle, on_ledger, migrations)
+        _execute(ledger, input_of, handle, on_ledger, migrations, may_upload)
         faulthandler.cancel_dump_traceback_later()
 
     if "resident" in given:

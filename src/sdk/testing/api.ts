@@ -53,6 +53,8 @@ export interface TestUser {
   request<Answer = unknown>(message: unknown): Promise<Answer>
   /** Runs the message as a read, and returns the answer. */
   read<Answer = unknown>(message: unknown): Promise<Answer>
+  /** Uploads a `File` or `Blob` with the message, as the client library does, and returns the handler's answer. */
+  upload<Answer = unknown>(file: Blob & { name?: string }, message?: unknown): Promise<Answer>
 }
 
 /** A validator that a test can stop, or make lie. */

@@ -7,6 +7,7 @@ import type { Facts } from '../node/execution.js'
 import type { Parts } from '../node/harness-hook.js'
 import { EVENTS } from '../node/outputs.js'
 import type { Line } from '../node/party.js'
+import { UPLOAD_MARK } from '../node/uploads.js'
 import type { TestNetwork, TestOptions, TestUser, TestValidator } from './api.js'
 import { type Files, inFolders, inTurn, readFiles } from './folders.js'
 import { type Answer, bytesOfMessage, frameRequest, parseAnswers, parseEvents, valueOrRefusal } from './messages.js'
@@ -89,7 +90,8 @@ export class SimulatedNetwork implements TestNetwork {
         const isRaw = this.#program.parts.raw === true
         const output = await this.#read(key, bytesOfMessage(message) + (isRaw ? '' : '\n'))
         return valueOrRefusal(parseAnswers(output, isRaw)[0]) as Value
-      }
+      },
+      upload: async <Value>(file: Blob, message: unknown = '') => (await this.#upload(key, file, message)) as Value
     }
     this.#users.set(key, user)
     return user
@@ -138,6 +140,18 @@ export class SimulatedNetwork implements TestNetwork {
     const answer = (await answers).get(key)?.find((each) => each.id === id)
     if (answer === undefined && !isRaw) throw new Error('the contract gave no answer: the ledger was over its limits')
     return valueOrRefusal(answer)
+  }
+
+  async #upload(key: string, file: Blob & { name?: string }, message: unknown): Promise<unknown> {
+    const head = `${UPLOAD_MARK}${hashOf(`upload ${++this.#requests}`).slice(0, 32)}`
+    const send = (step: string, ...body: unknown[]) =>
+      this.#request(key, `${head} ${step}\n${body.map(bytesOfMessage).join('')}`)
+    await send(`begin ${file.size}`, `${file.name ?? 'file'}\n${file.type}\n`, message)
+    await send('piece 0', new Uint8Array(await file.arrayBuffer()))
+    return await send('end 0', message).catch(async (error: unknown) => {
+      await send('cancel 0')
+      throw error
+    })
   }
 
   #factsOf(index: number): Facts {

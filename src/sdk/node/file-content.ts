@@ -1,0 +1,8 @@
+/** Bytes that need not be in memory. The hash changes whenever they do. */
+export interface FileContent {
+  hash(): string
+  read(start: number, end: number): Buffer
+}
+
+/** The content of each `FileAnswer`. */
+export const contents = new WeakMap<object, FileContent>()
