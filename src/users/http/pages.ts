@@ -1,9 +1,8 @@
 /** Serves the program's page, as protocols/http.md specifies. */
 import isFresh from 'fresh'
 import { lookup } from 'mrmime'
-import parseRange from 'range-parser'
-import { HttpError } from './errors.js'
 import type { Exchange } from './exchange.js'
+import { findRange } from './ranges.js'
 import type { HttpFallback } from './types.js'
 
 /** A download holds this much memory, and no file descriptor, while it waits for its reader. */
@@ -81,16 +80,4 @@ async function sendFile(exchange: Exchange, file: PageFile, type: string): Promi
     // A broken download is better than one that mixes two versions.
     if (piece === null || !(await exchange.write(piece))) return exchange.terminate()
   }
-}
-
-/** Returns null for the whole file, which also answers a malformed range and a request for several. */
-function findRange(exchange: Exchange, bytes: number, etag: string): { start: number; end: number } | null {
-  const header = exchange.header('range') ?? ''
-  const [, first, last] = /^bytes=(\d*)-(\d*)$/.exec(header) ?? []
-  if ((!first && !last) || bytes === 0 || (exchange.header('if-range') ?? etag) !== etag) return null
-  if (first === '' && Number(last) >= bytes) return null
-  const ranges = parseRange(bytes, header)
-  if (typeof ranges !== 'number') return ranges[0] ?? null
-  const headers = { 'Content-Range': `bytes */${bytes}` }
-  throw new HttpError(416, 'bad_range', `the file has ${bytes} bytes: ask for a range within them`, { headers })
 }

@@ -6,7 +6,7 @@ import type { Exchange } from '../exchange.js'
 import type { AnsweredBatch } from './calls.js'
 import type { ApiNode } from './types.js'
 
-/** A contract chooses among these three types only, and a browser runs none of them. */
+/** A browser runs none of these types. */
 const HEADERS_OF_KIND = {
   text: { 'Content-Type': 'text/plain; charset=utf-8' },
   json: { 'Content-Type': 'application/json' },
@@ -19,11 +19,14 @@ const isAnswerKind = (kind: string): kind is AnswerKind => kind === 'error' || k
 
 const toBuffer = ({ buffer, byteOffset, length }: Uint8Array): Buffer => Buffer.from(buffer, byteOffset, length)
 
+export const contractError = (payload: Uint8Array): HttpError =>
+  new HttpError(422, 'contract_error', toBuffer(payload).toString(), { effect: 'none' })
+
 /** Sends an answer's bytes as they are. Rejects with an HttpError if the answer is the contract's error. */
 export async function sendAnswer(exchange: Exchange, answer: RequestAnswer | null): Promise<void> {
   if (answer === null) return await exchange.send(204, {})
   const { kind, payload } = answer
-  if (kind === 'error') throw new HttpError(422, 'contract_error', toBuffer(payload).toString(), { effect: 'none' })
+  if (kind === 'error') throw contractError(payload)
   await exchange.send(200, HEADERS_OF_KIND[kind], payload)
 }
 

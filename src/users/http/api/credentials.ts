@@ -3,6 +3,8 @@ import { REQUEST_BATCH } from '../../../codec/request-batch.js'
 import { verifySignature } from '../../../crypto/index.js'
 import type { Hash, PublicKey } from '../../../model/index.js'
 import { badRequest, HttpError } from '../errors.js'
+import type { Exchange } from '../exchange.js'
+import type { ApiNode } from './types.js'
 
 /** No UTF-8 text has the byte FF, so a signed login challenge is never a signed read. */
 const READ_PREFIX = Buffer.from('hp-p2p/read/1\xff', 'latin1')
@@ -33,11 +35,37 @@ export function checkSignature({ user, signature }: Credentials, bytes: Uint8Arr
 }
 
 /** Whoever sees a signed read can repeat it, so it must expire soon. @throws HttpError */
-export function parseReadExpiry(text: string | undefined, nowMs: number): number {
+export function parseReadExpiry(
+  text: string | undefined,
+  nowMs: number,
+  lifeMs: number = REQUEST_BATCH.lifeMs
+): number {
   const expiryMs = /^\d{1,15}$/.test(text ?? '') ? Number(text) : Number.NaN
-  if (expiryMs >= nowMs && expiryMs <= nowMs + REQUEST_BATCH.lifeMs) return expiryMs
-  const span = `from this node's time, ${nowMs}, to ${REQUEST_BATCH.lifeMs / 1000} s later`
+  if (expiryMs >= nowMs && expiryMs <= nowMs + lifeMs) return expiryMs
+  const span = `from this node's time, ${nowMs}, to ${lifeMs / 1000} s later`
   throw new HttpError(400, 'bad_expiry', `HP-Expiry must be a time in ms ${span}: sign the read again`)
+}
+
+/** A page shows a link long before somebody follows it. The client's longest life is a day, and nodes' times differ. */
+const LINK_LIFE_MS = 25 * 3_600_000
+
+/** Returns the user who has signed a read, in its headers or else in its query. @throws HttpError */
+export function provenReader(
+  exchange: Pick<Exchange, 'header' | 'parameters'>,
+  { networkId, now }: Pick<ApiNode, 'networkId' | 'now'>,
+  message: Uint8Array
+): PublicKey | undefined {
+  const isLink = ['user', 'signature', 'expiry'].some((name) => exchange.parameters.has(name))
+  const inQuery: Headers = (name) => exchange.parameters.get(name.replace('hp-', ''))?.toString() ?? ''
+  const credentials = parseCredentials(isLink ? inQuery : (name) => exchange.header(name))
+  if (credentials === null) return undefined
+  const expiryText = isLink ? inQuery('expiry') : exchange.header('hp-expiry')
+  if (isLink && Number.parseInt(expiryText ?? '', 10) < now())
+    throw new HttpError(400, 'bad_expiry', 'this link has expired: get a new one, for example by reloading its page')
+  const expiryMs = parseReadExpiry(expiryText, now(), isLink ? LINK_LIFE_MS : undefined)
+  const signed = encodeSignedRead(networkId, expiryMs, message)
+  checkSignature(credentials, signed, 'this read, as protocols/http.md encodes it')
+  return credentials.user
 }
 
 /** The bytes that a user signs for a read. */

@@ -9,17 +9,19 @@ import { isSwitchedOn } from '../target.js'
 import type { HttpRoute } from '../types.js'
 import { plainAnswer, readAnswerOf, sendAnswer, sendAnswers, sendReceipt } from './answers.js'
 import { ANSWER_WAIT_MS, type HttpCalls } from './calls.js'
-import { type Credentials, checkSignature, encodeSignedRead, parseCredentials, parseReadExpiry } from './credentials.js'
+import { type Credentials, parseCredentials, provenReader } from './credentials.js'
+import { sendIfFile } from './file-answer.js'
 import { createRetryKey, parseRetryKey, type RetryKey } from './one-time.js'
 import type { ApiNode } from './types.js'
 
 const LINE_END = Buffer.from('\n')
+const READ_PARAMETERS = ['message', 'raw', 'after', 'user', 'expiry', 'signature']
 
 export function createApiRoutes(node: ApiNode, calls: HttpCalls): HttpRoute[] {
   const api = new Api(node, calls)
   return [
     { path: '/v1/request', methods: ['POST'], parameters: ['receipt', 'raw'], handle: (each) => api.request(each) },
-    { path: '/v1/read', methods: ['GET', 'POST'], parameters: ['message', 'raw'], handle: (each) => api.read(each) },
+    { path: '/v1/read', methods: ['GET', 'POST'], parameters: READ_PARAMETERS, handle: (each) => api.read(each) },
     { path: '/v1/info', methods: ['GET'], parameters: [], handle: (each) => api.info(each) },
     { path: '/v1/openapi.json', methods: ['GET'], parameters: [], handle: (each) => api.describe(each) }
   ]
@@ -50,21 +52,19 @@ class Api {
   }
 
   async read(exchange: Exchange): Promise<void> {
-    const credentials = parseCredentials((name) => exchange.header(name))
     const isRaw = isSwitchedOn(exchange.parameters, 'raw')
     const inQuery = exchange.parameters.get('message')
     if ((exchange.method === 'POST') === (inQuery !== undefined))
       throw badRequest('a read needs exactly one message: use GET /v1/read?message=..., or POST it as the body')
     const message = inQuery ?? (await exchange.body())
-    if (credentials !== null) {
-      const expiryMs = parseReadExpiry(exchange.header('hp-expiry'), this.node.now())
-      const signed = encodeSignedRead(this.node.networkId, expiryMs, message)
-      checkSignature(credentials, signed, 'this read, as protocols/http.md encodes it')
-      exchange.shares.countUser(exchange.address, credentials.user)
-    }
-    const input = isRaw ? message : Buffer.concat([message, LINE_END])
-    const output = Buffer.concat(await this.calls.read(exchange, input, credentials?.user))
-    await sendAnswer(exchange, isRaw ? plainAnswer(output) : readAnswerOf(output, this.node))
+    const user = provenReader(exchange, this.node, message)
+    if (user !== undefined) exchange.shares.countUser(exchange.address, user)
+    const read = async (...input: Uint8Array[]) =>
+      Buffer.concat(await this.calls.read(exchange, Buffer.concat(input), user))
+    if (isRaw) return await sendAnswer(exchange, plainAnswer(await read(message)))
+    const output = await read(message, LINE_END)
+    const isSent = await sendIfFile(exchange, output, (prefix) => read(prefix, message, LINE_END), this.node)
+    if (!isSent) await sendAnswer(exchange, readAnswerOf(output, this.node))
   }
 
   info(exchange: Exchange): Promise<void> {

@@ -1,0 +1,15 @@
+import parseRange from 'range-parser'
+import { HttpError } from './errors.js'
+import type { Exchange } from './exchange.js'
+
+/** Returns null for the whole file, which also answers a malformed range and a request for several. */
+export function findRange(exchange: Exchange, bytes: number, etag: string): { start: number; end: number } | null {
+  const header = exchange.header('range') ?? ''
+  const [, first, last] = /^bytes=(\d*)-(\d*)$/.exec(header) ?? []
+  if ((!first && !last) || bytes === 0 || (exchange.header('if-range') ?? etag) !== etag) return null
+  if (first === '' && Number(last) >= bytes) return null
+  const ranges = parseRange(bytes, header)
+  if (typeof ranges !== 'number') return ranges[0] ?? null
+  const headers = { 'Content-Range': `bytes */${bytes}` }
+  throw new HttpError(416, 'bad_range', `the file has ${bytes} bytes: ask for a range within them`, { headers })
+}
