@@ -21,6 +21,7 @@ const GROUPS = {
     'fromRecoveryPhrase',
     'KeyPair'
   ],
+  Files: ['UploadOptions', 'LinkOptions'],
   Events: ['Subscription', 'ContractEvent', 'SubscribeOptions', 'Gap'],
   Receipts: ['WithReceipt', 'verifyReceipt', 'VerifyOptions', 'Proven', 'ReceiptError', 'ReceiptErrorCode', 'Receipt'],
   'Several nodes': ['QuorumClient', 'QuorumOptions'],

@@ -6,6 +6,8 @@ import { dialFirst, redial } from './dialing.js'
 import { HotPocketClientError } from './errors.js'
 import type { SubscribeOptions, Subscription } from './events/subscription.js'
 import { Subscriptions } from './events/subscriptions.js'
+import { type LinkOptions, makeLink } from './files/link.js'
+import { Uploader, type UploadOptions } from './files/uploader.js'
 import {
   answerOfRead,
   copyMessage,
@@ -64,6 +66,7 @@ export class HotPocketClient {
   readonly #line = new CallLine((reason) => this.#leave(reason))
   /** The calls that wait for the next connection. */
   readonly #unsent = new Waiters<object, null, null>()
+  readonly #uploader = new Uploader(this.#line, (message, options) => this.request(message, options))
   readonly #outbox: Outbox
   readonly #sends: Sends
   readonly #echoes: Echoes
@@ -234,6 +237,23 @@ export class HotPocketClient {
       const bytes = await readAnywhere(this.#readHost, encodeMessage(input), afterOf(options), signal)
       return { bytes, text: tryDecodeText(bytes) }
     })
+  }
+
+  /**
+   * Stores a file in the contract, whose handler then gets the message with `request.file`, once. Resolves with the
+   * handler's answer. The upload goes on after a lost connection, also at another node.
+   */
+  upload<Answer = unknown>(
+    file: Blob | Uint8Array,
+    message: Message = '',
+    options: UploadOptions = {}
+  ): Promise<Answer> {
+    return this.#uploader.upload(file, message, options) as Promise<Answer>
+  }
+
+  /** Returns an address at the present node that runs this one read as this user, for whoever has it, until it expires. */
+  link(message: Message, options: LinkOptions = {}): Promise<string> {
+    return makeLink(this.#line, { keyPair: this.#keyPair, keyTools: this.#options.keyTools }, message, options)
   }
 
   /**

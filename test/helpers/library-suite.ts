@@ -46,6 +46,8 @@ export class ContractDriver {
   events = ''
   /** False plays a node before wire version 6. */
   takesEvents = true
+  user = KEY
+  time = 86_400
   readonly #dir: string
   readonly #argv: readonly string[]
   readonly #isResident: boolean
@@ -74,10 +76,14 @@ export class ContractDriver {
     return this.#execute(Buffer.concat(frames), false)
   }
 
+  /** Returns all that the contract writes for this input. */
+  output(input: Buffer, readonly: boolean): Promise<Buffer> {
+    const facts = { lcl: KEY, time: `${this.time}`, unl: [KEY], pubkey: KEY, readonly }
+    return this.#isResident ? this.#runResident(facts, input) : this.#runOnce(facts, input)
+  }
+
   async #execute(input: Buffer, readonly: boolean): Promise<{ kind: string; payload: Buffer }[]> {
-    const facts = { lcl: KEY, time: '86400', unl: [KEY], pubkey: KEY, readonly }
-    const output = await (this.#isResident ? this.#runResident(facts, input) : this.#runOnce(facts, input))
-    return splitFrames(output)
+    return splitFrames(await this.output(input, readonly))
       .filter(isFrame)
       .map(({ kind, payload }) => ({ kind, payload: Buffer.from(payload) }))
   }
@@ -105,7 +111,10 @@ export class ContractDriver {
     const files = { heard: '', said: '', input, output: '', events: '' }
     const fds = Object.entries(files).map(([name, text]) => this.#open(name, text))
     const events = this.takesEvents && !facts.readonly && { events: 7 }
-    const [code] = await once(this.#spawn({ ...facts, ...events, npl: [3, 4], user: { [KEY]: [5, 6] } }, fds), 'close')
+    const [code] = await once(
+      this.#spawn({ ...facts, ...events, npl: [3, 4], user: { [this.user]: [5, 6] } }, fds),
+      'close'
+    )
     if (code !== 0) throw new Error(`failed: ${this.log}`)
     this.events = readFileSync(join(this.#dir, 'events'), 'utf8')
     return readFileSync(join(this.#dir, 'output'))
@@ -117,9 +126,13 @@ export class ContractDriver {
     const frame = (head: string, body: string | Buffer) =>
       Buffer.concat([Buffer.from(`${head} ${Buffer.byteLength(body)}\n`), Buffer.from(body)])
     const more = facts.readonly ? { state: `${++reads}` } : this.takesEvents && { events: true }
-    const ledger = JSON.stringify({ ...facts, users: [KEY], ...more })
+    const ledger = JSON.stringify({ ...facts, users: [this.user], ...more })
     source?.write(
-      Buffer.concat([frame(`party ${KEY}`, '1.0 "stale"'), frame(`input ${KEY}`, input), frame('ledger -', ledger)])
+      Buffer.concat([
+        frame(`party ${KEY}`, '1.0 "stale"'),
+        frame(`input ${this.user}`, input),
+        frame('ledger -', ledger)
+      ])
     )
     return new Promise((resolve, reject) => {
       let text = ''

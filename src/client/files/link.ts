@@ -1,0 +1,54 @@
+/** Makes the address of a signed read, as protocols/http.md specifies. */
+import { bytesToHex, concatBytes, hexToBytes } from '@noble/hashes/utils.js'
+import type { Calls } from '../calls/calls.js'
+import type { CallLine } from '../calls/line.js'
+import { copyMessage, encodeMessage, type Message } from '../frames.js'
+import type { KeyPair, KeyTools } from '../keys.js'
+import { cannotSign, Terms } from '../signed/terms.js'
+import { type CallOptions, withDeadline } from '../waiting.js'
+
+/** The options of `link`. */
+export interface LinkOptions extends CallOptions {
+  /** How long the link works. The default is one hour, and the maximum is one day. */
+  lifeMs?: number
+}
+
+const LIFE_MS = { usual: 3_600_000, most: 86_400_000 }
+
+export async function makeLink(
+  line: CallLine,
+  { keyPair, keyTools }: { keyPair: KeyPair; keyTools: KeyTools },
+  message: Message,
+  options: LinkOptions
+): Promise<string> {
+  const { lifeMs = LIFE_MS.usual } = options
+  if (!Number.isInteger(lifeMs) || lifeMs < 1 || lifeMs > LIFE_MS.most)
+    throw new RangeError(`lifeMs must be a whole number from 1 to ${LIFE_MS.most}`)
+  const bytes = copyMessage(message)
+  const calls = await connected(line, options)
+  const terms = Terms.of(calls)
+  if (terms === null) throw cannotSign(calls.url)
+  const expiry = terms.nodeMs + lifeMs
+  const facts = hexToBytes(`ff${terms.network}${expiry.toString(16).padStart(16, '0')}`)
+  const signature = await keyTools.sign(concatBytes(encodeMessage('hp-p2p/read/1'), facts, bytes), keyPair)
+  const proof = `user=${keyPair.publicKey}&expiry=${expiry}&signature=${bytesToHex(signature)}`
+  const base = calls.url.replace(/^ws/, 'http').replace(/\/*([?#].*)?$/, '')
+  return `${base}/v1/read?message=${Array.from(bytes, escapeByte).join('')}&after=${line.seen.seq}&${proof}`
+}
+
+function escapeByte(byte: number): string {
+  const character = String.fromCharCode(byte)
+  return /[\w.-]/.test(character) ? character : `%${byte.toString(16).padStart(2, '0')}`
+}
+
+function connected(line: CallLine, options: CallOptions): Promise<Calls> {
+  let unfollow = (): void => {}
+  return withDeadline(
+    options,
+    (ending) =>
+      new Promise<Calls>((up, ended) => {
+        ending.addEventListener('abort', () => ended(ending.reason))
+        unfollow = line.follow({ up, ended })
+      })
+  ).finally(() => unfollow())
+}

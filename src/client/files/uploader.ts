@@ -1,0 +1,170 @@
+/** Sends a file as a series of requests, as protocols/files.md specifies. */
+import { bytesToHex, concatBytes, randomBytes } from '@noble/hashes/utils.js'
+import type { CallLine } from '../calls/line.js'
+import { HotPocketClientError, isUncertain } from '../errors.js'
+import { copyMessage, encodeMessage, type Message } from '../frames.js'
+import type { RequestOptions } from '../signed/request.js'
+import { Terms } from '../signed/terms.js'
+import { Waiters, withDeadline } from '../waiting.js'
+
+/** The options of `upload`. */
+export interface UploadOptions {
+  /** The file's name. The default is that of the `File`, or else `file`. */
+  name?: string
+  /** The media type. The default is that of the `File` or `Blob`. */
+  type?: string
+  /** Gets the number of bytes that the network has stored so far, and the file's size. */
+  onProgress?: (stored: number, size: number) => void
+  /** How long the upload may make no progress, as while no node can be reached. The default is 600,000. */
+  timeoutMs?: number
+  /** Ends the upload when it is aborted. */
+  signal?: AbortSignal
+}
+
+interface UploadHost {
+  line: CallLine
+  request(message: Uint8Array, options: RequestOptions): Promise<unknown>
+}
+
+/** Larger pieces would make the other requests of their ledgers wait. */
+const PIECE_BYTES = { least: 16 * 1024, first: 128 * 1024, most: 1024 * 1024 }
+/** Room for the heads of a step and its batch. */
+const HEAD_BYTES = 512
+/** A piece should travel well within the time after which the client gives a node up. */
+const TRAVEL_MS = { short: 2000, long: 5000 }
+const TIMEOUT_MS = 600_000
+const LIFE_MS = 60_000
+const ATTEMPTS = 5
+const PAUSE_MS = 250
+const PASSING = ['no_effect', 'input_refused', 'too_much_unsent']
+const NO_UPLOADS =
+  'the contract takes no uploads: it needs the option `mayUpload`, and a library for Node.js or Python that is newer than release 0.3'
+
+/** Runs one client's uploads one after another, so that they stay within a contract's bound for one user. */
+export class Uploader {
+  readonly #queue = new Waiters<object, null, null>()
+  readonly #host: UploadHost
+  #isBusy = false
+
+  constructor(line: CallLine, request: UploadHost['request']) {
+    this.#host = { line, request }
+  }
+
+  async upload(file: Blob | Uint8Array, message: Message, options: UploadOptions): Promise<unknown> {
+    const blob = ArrayBuffer.isView(file) ? new Blob([file as Uint8Array<ArrayBuffer>]) : file
+    if (typeof blob?.arrayBuffer !== 'function') throw new TypeError('upload takes a File, a Blob or a Uint8Array')
+    const upload = new Upload(this.#host, blob, copyMessage(message), options)
+    if (this.#isBusy)
+      await withDeadline({ ...options, timeoutMs: Number.POSITIVE_INFINITY }, (end) => this.#queue.wait({}, null, end))
+    this.#isBusy = true
+    try {
+      return await upload.run()
+    } finally {
+      const [next] = this.#queue.values()
+      this.#isBusy = next !== undefined
+      next?.resolve(null)
+    }
+  }
+}
+
+class Upload {
+  readonly #key = bytesToHex(randomBytes(16))
+  #mayHaveBegun = false
+
+  constructor(
+    private readonly host: UploadHost,
+    private readonly blob: Blob & { name?: string },
+    private readonly message: Uint8Array,
+    private readonly options: UploadOptions
+  ) {}
+
+  async run(): Promise<unknown> {
+    try {
+      await this.#sendBytes().catch((error: unknown) => {
+        throw asUnfinished(error)
+      })
+      // This is the only step that must not run twice. It is one request, and is renewed only if it had no effect.
+      return await this.#send('end 0', this.message, PASSING)
+    } catch (error) {
+      const mayStillEnd = error instanceof HotPocketClientError && error.ticket !== undefined
+      if (this.#mayHaveBegun && !mayStillEnd) this.host.request(this.#encode('cancel 0'), {}).catch(() => {})
+      throw error
+    }
+  }
+
+  async #sendBytes(): Promise<void> {
+    const { blob, options } = this
+    let beganMs = performance.now()
+    let stored = 0
+    await this.#begin()
+    // This much of a step's time is not spent on its bytes.
+    let baseMs = performance.now() - beganMs
+    options.onProgress?.(stored, blob.size)
+    for (let length = PIECE_BYTES.first; stored < blob.size; ) {
+      const { calls } = this.host.line
+      const batchBytes = (calls && Terms.of(calls)?.batchBytes) ?? PIECE_BYTES.least
+      const room = Math.max(1, batchBytes - HEAD_BYTES)
+      const bytes = new Uint8Array(await blob.slice(stored, stored + Math.min(length, room)).arrayBuffer())
+      beganMs = performance.now()
+      // A piece does not reach the contract's own code, so even its refusal may only come from a ledger that was too full.
+      const answer = await this.#send(`piece ${stored}`, bytes, [
+        ...PASSING,
+        'closed',
+        'unknown_outcome',
+        'contract_error'
+      ])
+      if (bytes.length === 0 || Object(answer).received !== stored + bytes.length)
+        throw new HotPocketClientError('bad_answer', 'the contract has not stored the piece that was sent')
+      stored += bytes.length
+      const tookMs = performance.now() - beganMs
+      baseMs = Math.min(baseMs, tookMs)
+      if (tookMs - baseMs < TRAVEL_MS.short) length = Math.min(2 * length, PIECE_BYTES.most)
+      if (tookMs - baseMs > TRAVEL_MS.long) length = Math.max(length / 2, PIECE_BYTES.least)
+      options.onProgress?.(stored, blob.size)
+    }
+  }
+
+  async #begin(): Promise<void> {
+    const { name = this.blob.name ?? 'file', type = this.blob.type } = this.options
+    const about = new TextEncoder().encode(`${name.replace(/\n/g, ' ')}\n${type.replace(/\n/g, ' ')}\n`)
+    const retried = [...PASSING, 'closed', 'unknown_outcome']
+    const answer = await this.#send(`begin ${this.blob.size}`, concatBytes(about, this.message), retried).catch(
+      (error: unknown) => {
+        if (!(error instanceof HotPocketClientError)) throw error
+        // That is how contracts that know no uploads fail on the first byte of a step.
+        if (error.code === 'no_answer' || error.message === 'the message is not UTF-8')
+          throw new HotPocketClientError('unsupported', NO_UPLOADS, { cause: error })
+        this.#mayHaveBegun = error.ticket !== undefined
+        throw error
+      }
+    )
+    if (Object(answer).received !== 0) throw new HotPocketClientError('unsupported', NO_UPLOADS)
+    this.#mayHaveBegun = true
+  }
+
+  /** @param retried the codes of the errors after which the step is sent again */
+  async #send(step: string, body: Uint8Array, retried: string[]): Promise<unknown> {
+    const { signal, timeoutMs = TIMEOUT_MS } = this.options
+    const message = this.#encode(step, body)
+    for (let attempt = 1; ; attempt++) {
+      try {
+        return await this.host.request(message, { ...(signal && { signal }), timeoutMs, lifeMs: LIFE_MS })
+      } catch (error) {
+        if (attempt === ATTEMPTS || !(error instanceof HotPocketClientError && retried.includes(error.code)))
+          throw error
+        await new Promise((resolve) => setTimeout(resolve, PAUSE_MS * 2 ** (attempt - 1)))
+      }
+    }
+  }
+
+  #encode(step: string, body: Uint8Array = new Uint8Array()): Uint8Array {
+    return concatBytes(Uint8Array.of(0xff), encodeMessage(`hp-upload/1 ${this.#key} ${step}\n`), body)
+  }
+}
+
+/** Before the last step, the handler has not run. The ticket of an earlier step would suggest that it may have. */
+function asUnfinished(error: unknown): unknown {
+  if (!isUncertain(error) || (error.ticket === undefined && error.code !== 'timeout')) return error
+  const code = error.code === 'aborted' ? 'aborted' : 'no_effect'
+  return new HotPocketClientError(code, `the upload was not finished: ${error.message}`, { url: error.url })
+}

@@ -1,0 +1,58 @@
+import { expect, it } from 'vitest'
+import { CallLine } from '../../../src/client/calls/line.js'
+import { type ClientErrorCode, HotPocketClientError, withTicket } from '../../../src/client/errors.js'
+import { Uploader } from '../../../src/client/files/uploader.js'
+
+const FILE = new Uint8Array(10)
+const certain = (code: ClientErrorCode, message: string = code) => new HotPocketClientError(code, message)
+const uncertain = (code: ClientErrorCode) => withTicket(certain(code), () => 'ticket')
+
+/** @param replies what the first attempts at each step end with */
+function start(replies: Record<string, unknown[]>) {
+  const steps: string[] = []
+  const uploader = new Uploader(new CallLine(() => false), async (message) => {
+    const step = Buffer.from(message).toString().split(' ')[2] as string
+    steps.push(step)
+    const reply = replies[step]?.shift() ?? { begin: { received: 0 }, piece: { received: 10 } }[step] ?? 'done'
+    if (reply instanceof Error) throw reply
+    return await reply
+  })
+  const upload = (options = {}) =>
+    uploader.upload(FILE, '', options).catch(({ code, ticket }: HotPocketClientError) => `${code} ${ticket}`)
+  return { steps, upload }
+}
+
+it.each<[string, Record<string, unknown[]>, string, string]>([
+  ['repeats a piece of unknown fate', { piece: [uncertain('unknown_outcome')] }, 'done', 'begin piece piece end'],
+  ['renews an end without effect', { end: [certain('no_effect')] }, 'done', 'begin piece end end'],
+  [
+    'never renews an end of unknown fate',
+    { end: [uncertain('unknown_outcome')] },
+    'unknown_outcome ticket',
+    'begin piece end'
+  ],
+  ["gives no piece's ticket", { piece: [uncertain('timeout')] }, 'no_effect undefined', 'begin piece cancel'],
+  ['frees its place when aborted', { piece: [uncertain('aborted')] }, 'aborted undefined', 'begin piece cancel'],
+  ['notices a lost piece', { piece: [{ received: 0 }] }, 'bad_answer undefined', 'begin piece cancel'],
+  ['stops at a contract that echoes', { begin: [FILE] }, 'unsupported undefined', 'begin'],
+  [
+    'names an old library',
+    { begin: [certain('contract_error', 'the message is not UTF-8')] },
+    'unsupported undefined',
+    'begin'
+  ]
+])('an upload %s', async (_, replies, result, expected) => {
+  const { steps, upload } = start(replies)
+  expect([await upload(), steps.join(' ')]).toEqual([result, expected])
+})
+
+it('an upload that waits for its turn can be aborted', async () => {
+  let finish = (_: string): void => {}
+  const { upload } = start({ end: [new Promise((resolve) => (finish = resolve))] })
+  const abort = new AbortController()
+  const [first, second, third] = [upload(), upload({ signal: abort.signal }), upload()]
+  abort.abort()
+  expect(await second).toBe('aborted undefined')
+  finish('first')
+  expect([await first, await third]).toEqual(['first', 'done'])
+})
