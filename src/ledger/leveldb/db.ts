@@ -4,6 +4,7 @@ import { ClassicLevel } from 'classic-level'
 import { LevelDatastore } from 'datastore-level'
 import type { Key } from 'interface-datastore'
 import type { Logger } from 'pino'
+import { syncDir } from '../../base/durable-file.js'
 import { exists } from '../../base/files.js'
 import { SetAside } from '../../base/set-aside.js'
 import { messageOf } from '../../base/thrown.js'
@@ -123,6 +124,8 @@ export class LedgerDb {
     const batch = ops.map((op) => ({ ...op, key: op.key.toString() }))
     try {
       await this.#level.batch(batch, { sync: options.sync })
+      // On macOS, LevelDB's sync leaves the data in the drive's cache. Any sync by Node.js empties that whole cache.
+      if (options.sync && process.platform === 'darwin') await syncDir(this.path)
     } catch (error) {
       this.#failed = await writeError(storeError(error, this.path), this.path)
       throw this.#failed
