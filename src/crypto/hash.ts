@@ -1,14 +1,14 @@
-import { Blake3Hasher, blake3 as nativeBlake3 } from '@napi-rs/blake-hash'
 import type { Hash } from '../model/index.js'
+import { BLAKE3 } from './blake3-library.js'
 
 /** The shared hasher returns strings, because a Buffer made by native code is costly to collect. */
-const shared = new Blake3Hasher()
+const shared = new BLAKE3.Blake3Hasher()
 /** Small parts are gathered here, because a call into native code takes longer than a copy. */
 const scratch = new Uint8Array(4096)
 
 /** BLAKE3-256 of `data`, 32 bytes. */
 export function blake3(data: Uint8Array): Buffer {
-  return nativeBlake3(data)
+  return BLAKE3.blake3(data)
 }
 
 export const CHECKSUM_BYTES = 8
@@ -52,6 +52,6 @@ function hashParts(prefixBytes: number, parts: Uint8Array[]): Hash {
 
 /** A BLAKE3-256 hasher for data that comes in pieces. */
 export function createHasher(): { update(data: Uint8Array): void; digest(): Buffer } {
-  const hasher = new Blake3Hasher()
+  const hasher = new BLAKE3.Blake3Hasher()
   return { update: (data) => void hasher.update(data), digest: () => hasher.digestBuffer() }
 }

@@ -1,3 +1,4 @@
+export { BLAKE3_WARNINGS } from './blake3-library.js'
 export { blake3, blake3Hex, CHECKSUM_BYTES, checksumOf, createHasher, taggedHash } from './hash.js'
 export { toHex } from './hex.js'
 export {

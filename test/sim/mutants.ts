@@ -337,7 +337,7 @@ export async function loadMutant(mutant: Pick<Mutant, 'replacements'>): Promise<
     stdin: { contents: ENTRY, resolveDir: CONSENSUS },
     bundle: true,
     platform: 'node',
-    external: ['@napi-rs/blake-hash'],
+    define: { 'import.meta.url': JSON.stringify(import.meta.url) },
     plugins: [mutate],
     write: false,
     logLevel: 'error'

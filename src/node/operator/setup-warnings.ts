@@ -1,5 +1,6 @@
 import { findWeakValidator } from '../../codec/index.js'
 import { describeSilence } from '../../consensus/silence.js'
+import { BLAKE3_WARNINGS } from '../../crypto/index.js'
 import type { ConsensusConfig } from '../../model/index.js'
 import { timeAheadMs } from './agreed-time.js'
 import type { NodeView } from './node-view.js'
@@ -70,4 +71,5 @@ export function logStart(node: NodeView): void {
   // An established validator gets no warning about absent peers, which may be down for good reasons.
   const isNew = seq === 0 || !driver.isValidator
   for (const words of isNew ? setupWarnings(node) : describeWeakValidators(agreed)) log.warn(words)
+  for (const words of BLAKE3_WARNINGS) log.warn(words)
 }

@@ -4,11 +4,9 @@ import * as itPipe from 'it-pipe'
 import snappyjs from 'snappyjs'
 import * as uint8arraylist from 'uint8arraylist'
 import * as valibot from 'valibot'
-import { QUICK_HASH } from './quick-hash.js'
 
 /** Packages that hold no clock, no disk and no network: the simulated nodes use them as they are. */
 export const PACKAGES: ReadonlyMap<string, unknown> = new Map<string, unknown>([
-  ['@napi-rs/blake-hash', QUICK_HASH],
   ['datastore-level', { ...datastoreLevel }],
   ['interface-datastore', { ...interfaceDatastore }],
   ['it-pipe', { ...itPipe }],

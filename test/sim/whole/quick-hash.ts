@@ -1,5 +1,5 @@
-import * as native from '@napi-rs/blake-hash'
 import { createBLAKE3 } from 'hash-wasm'
+import { BLAKE3 as native } from '../../../src/crypto/blake3-library.js'
 
 /** Above this the native code is faster, below it the call into it takes most of the time. */
 const SMALL_BYTES = 4096
@@ -13,5 +13,5 @@ export function quickHash(data: Uint8Array): Buffer {
   return Buffer.from(hash.buffer, hash.byteOffset, hash.length)
 }
 
-/** In place of the package @napi-rs/blake-hash. */
+/** In place of the node's BLAKE3. */
 export const QUICK_HASH = { ...native, blake3: quickHash }

@@ -11,6 +11,7 @@ import { DEFAULT_LIMITS as NETWORK_LIMITS } from '../../../src/network/limits.js
 import type { ProposalPool } from '../../../src/node/driver/proposal-pool.js'
 import type { Executor } from '../../../src/node/execution/executor.js'
 import type { UserServerOptions } from '../../../src/users/index.js'
+import { QUICK_HASH } from './quick-hash.js'
 import { SIM_KEYS } from './quick-keys.js'
 import { runningProcess } from './running.js'
 import { SimNetwork } from './sim-network.js'
@@ -54,6 +55,7 @@ export const STAND_INS: ReadonlyMap<string, object> = new Map(
     'base/command-log': { commandLog: () => ({}) },
     'config/index': { ...settings, contractPaths, isDeployed, findOriginalRoot },
     'contract/index': { ContractRunner: SimRunner, ContractError, DEFAULT_LIMITS: CONTRACT_LIMITS },
+    'crypto/blake3-library': { BLAKE3: QUICK_HASH, BLAKE3_WARNINGS: [] },
     'crypto/keys': SIM_KEYS,
     'network/index': {
       openNetwork,

@@ -1,5 +1,6 @@
 import { blake3 } from 'hash-wasm'
 import { expect, it } from 'vitest'
+import { BLAKE3, BLAKE3_WARNINGS, PORTABLE_BLAKE3 } from '../../../src/crypto/blake3-library.js'
 import { checksumOf, taggedHash } from '../../../src/crypto/index.js'
 
 it('hashes parts of any sizes as another library hashes them in one piece', async () => {
@@ -9,6 +10,21 @@ it('hashes parts of any sizes as another library hashes them in one piece', asyn
       const parts = [Buffer.alloc(first, 'abc'), Buffer.alloc(second, 'defgh'), Buffer.from('end')]
       expect(taggedHash('tag', ...parts)).toBe(await blake3(Buffer.concat([Buffer.from('tag\0'), ...parts])))
       expect(checksumOf(...parts).toString('hex')).toBe(await blake3(Buffer.concat(parts), 64))
+    }
+  }
+})
+
+it('hashes in JavaScript as in machine code, also in pieces and after a reset', () => {
+  expect(BLAKE3_WARNINGS).toEqual([])
+  const hashers = [new BLAKE3.Blake3Hasher(), new PORTABLE_BLAKE3.Blake3Hasher()]
+  for (const size of [0, 1, 64, 1023, 1024, 1025, 70_000]) {
+    const data = Buffer.alloc(size + 3, 'abcde').subarray(3)
+    const expected = BLAKE3.blake3(data)
+    expect(PORTABLE_BLAKE3.blake3(data)).toEqual(expected)
+    for (const hasher of hashers) {
+      hasher.reset()
+      for (const piece of [data.subarray(0, 70), data.subarray(70)]) hasher.update(piece)
+      expect([hasher.digest('hex'), hasher.digestBuffer()]).toEqual([expected.toString('hex'), expected])
     }
   }
 })
