@@ -81,13 +81,6 @@ const replacing = (filter, text, replacement) => ({
   }
 })
 
-/** The peer store sorts only to compare records. `localeCompare` would load megabytes of collation tables for that. */
-const plainOrder = replacing(
-  /@libp2p\/peer-store\/dist\/src\/utils\/(to-peer-pb|dedupe-addresses)\.js$/,
-  'a.localeCompare(b)',
-  'Number(a > b) - Number(a < b)'
-)
-
 /** libsodium's wrapper is bundled, and loads the copy of its machine code that bundle.mjs makes. */
 const sodium = [
   replacing(/src\/crypto\/sodium\.ts$/, "createRequire(import.meta.url)('sodium-native')", "require('sodium-native')"),
@@ -108,5 +101,5 @@ const unchangedHost = [
   replacing(/mortice\/dist\/src\/mortice\.js$/, 'implementation = impl(opts)', 'implementation = new EventTarget()')
 ]
 
-export const PLUGINS = [lazyBuiltins, sharedBuiltins, lazyLibraries, levelBinding, plainOrder, ...sodium]
+export const PLUGINS = [lazyBuiltins, sharedBuiltins, lazyLibraries, levelBinding, ...sodium]
 export const LIBRARY_PLUGINS = [...sodium, ...unchangedHost]

@@ -8,11 +8,12 @@ import { build } from 'esbuild'
 import './bundle-contract-library.mjs'
 import './join-python-library.mjs'
 import { LIBRARY_PLUGINS, PLUGINS } from './bundle-plugins.mjs'
+import { billOf, findBundled, licensesOf } from './bundled-packages.mjs'
 import { pruneTypes } from './prune-types.mjs'
 
 const OUT = 'dist/program'
 const LIBRARY = 'dist/library'
-const OUTSIDE = ['@napi-rs/blake-hash', 'koffi', '@libp2p/webrtc']
+const OUTSIDE = ['koffi', '@libp2p/webrtc']
 
 for (const folder of [OUT, LIBRARY]) rmSync(folder, { recursive: true, force: true })
 const { metafile } = await build({
@@ -110,23 +111,6 @@ const page = await build({
   logLevel: 'warning'
 })
 
-/** Folder of the package that a file of node_modules belongs to. */
-const packageOf = (path) => /^(?:.*\/)?node_modules\/(?:@[^/]+\/)?[^/]+/.exec(path)?.[0]
-
-/** The licences of the packages that a bundle contains. */
-function licencesOf({ inputs }) {
-  const packages = new Set(Object.keys(inputs).flatMap((path) => packageOf(path) ?? []))
-  const notices = [...packages].sort().map((folder) => {
-    const { name, version, license } = JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8'))
-    const files = readdirSync(folder).filter((file) => /^(licen[cs]e|notice|copying)/i.test(file))
-    const texts = files.map((file) => readFileSync(join(folder, file), 'utf8').trim())
-    return [`${name} ${version} (${license})`, ...texts].join('\n\n')
-  })
-  return `${notices.join(`\n\n${'-'.repeat(80)}\n\n`)}\n`
-}
-const inputs = { ...metafile.inputs, ...library.metafile.inputs, ...page.metafile.inputs }
-writeFileSync(join(OUT, 'LICENSES.txt'), licencesOf({ inputs }))
-
 // A page imports the client library as this one file, and thus needs no bundler.
 const client = await build({
   entryPoints: ['src/client/index.ts'],
@@ -138,5 +122,9 @@ const client = await build({
   metafile: true,
   write: false
 })
-const heading = `/*! The hp-p2p client library (MIT). It contains:\n\n${licencesOf(client.metafile)}*/\n`
+const heading = `/*! The hp-p2p client library (MIT). It contains:\n\n${licensesOf(findBundled(client.metafile))}*/\n`
 writeFileSync(join(OUT, 'hp-client.js'), heading + client.outputFiles[0].text)
+
+const bundled = findBundled(metafile, library.metafile, page.metafile, client.metafile)
+writeFileSync(join(OUT, 'LICENSES.txt'), licensesOf(bundled))
+writeFileSync(join(OUT, 'sbom.cdx.json'), billOf(bundled))
