@@ -19,8 +19,8 @@ cpSync(join(PACKAGE_DIR, 'test/fixtures/files'), join(project, 'bin'), { recursi
 for (const [path, text] of await renderLibraries(['node', 'python'])) writeFileSync(join(project, path), text)
 
 const COMMANDS = {
-  node: ['node', join(project, 'bin/contract.mjs')],
-  python: ['python3', '-B', join(project, 'bin/contract.py')]
+  node: { interpreter: ['node'], contract: join(project, 'bin/contract.mjs') },
+  python: { interpreter: ['python3', '-B'], contract: join(project, 'bin/contract.py') }
 }
 const MIB = 1024 * 1024
 const FULL = '! too many uploads are under way: try again in a minute'
@@ -33,13 +33,12 @@ const step = (key: number, name: string, body: string | Buffer = '') =>
   ])
 const begin = (key: number, size: number, message = '') => step(key, `begin ${size}`, `é.txt\ntext/plain\n${message}`)
 
-async function start(language: keyof typeof COMMANDS) {
+async function start(language: keyof typeof COMMANDS, program = COMMANDS[language].contract) {
   const dir = await makeTempDir()
   mkdirSync(join(dir, 'state'))
-  const [writer, reader] = [0, 1].map(() => new ContractDriver(dir, COMMANDS[language], true)) as [
-    ContractDriver,
-    ContractDriver
-  ]
+  const [writer, reader] = [0, 1].map(
+    () => new ContractDriver(dir, [...COMMANDS[language].interpreter, program], true)
+  ) as [ContractDriver, ContractDriver]
   const send = async (...messages: (string | Buffer)[]) =>
     (await writer.send(messages)).map((answer) =>
       answer.kind === 'error' ? `! ${answer.payload}` : decodeAnswer(answer as RequestAnswer)
@@ -234,3 +233,20 @@ print(network.user("alice").read("get " + file["id"]), network.inspect(lambda le
   const { stdout, stderr } = spawnSync('python3', ['-B', '-c', script], { cwd: project, encoding: 'utf8' })
   expect(stdout + stderr).toBe("{'name': 'a.txt', 'size': 5, 'type': ''} b'hello'\n")
 })
+
+for (const [language, fence, file] of [
+  ['node', 'js', 'sample.mjs'],
+  ['python', 'python', 'sample.py']
+] as const) {
+  it(`the manual's contract for ${language} keeps a file for its owner`, needsLanguage(language), async () => {
+    const [, code = ''] = readFileSync(join(PACKAGE_DIR, 'docs/files.md'), 'utf8').split(`\`\`\`${fence}\n`)
+    const program = join(project, 'bin', file)
+    writeFileSync(program, code.slice(0, code.indexOf('```')))
+    const { writer, send } = await start(language, program)
+    const steps = [begin(1, 26 * MIB), begin(1, 2), step(1, 'piece 0', 'hi'), step(1, 'end 0')]
+    const [tooLarge, , , id] = await send(...steps)
+    expect([tooLarge, ...(await send(`${id}`))]).toMatchObject(['! you may not upload this file', { size: 2 }])
+    writer.user = 'b'.repeat(64)
+    expect(await send(`${id}`)).toEqual(['! this is not your file'])
+  })
+}

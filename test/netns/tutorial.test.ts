@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import { makeTempDir } from '../helpers/cluster.js'
 import { MAIN } from '../helpers/node-process.js'
+import { showsIn } from '../helpers/shown-output.js'
 import { waitUntil } from '../helpers/wait.js'
 import { createInternet, describeLab, onCleanup } from './setup.js'
 
@@ -18,15 +19,6 @@ const steps = [...PAGE.matchAll(/```console\n(.*?)```/gs)]
     const [, machine = '', command = '', shown = ''] = /^(\w+)\$ ([^\n]*)\n(.*)$/s.exec(step) ?? []
     return { machine, command, shown }
   })
-
-/** A shown line must be printed. In it, `…` stands for any text, and spaces for any number of them. */
-function showsIn(printed: string, shown: string): boolean {
-  return shown.split('\n').every((line) => {
-    const parts = line.trim().split('…')
-    const pattern = parts.map((part) => part.replace(/[^\w ]/g, '\\$&').replace(/ +/g, ' +')).join('.*')
-    return new RegExp(pattern).test(printed)
-  })
-}
 
 describeLab('the tutorial', () => {
   it('works as printed', { timeout: 600_000 }, async () => {
