@@ -6,6 +6,7 @@ import { outputsRootOf } from '../codec/index.js'
 import { LocalResult } from '../compare/result.js'
 import { contractPaths, type NodeConfig } from '../config/index.js'
 import type { ContractLimits, ContractRunner, Execution, ExecutionOutcome } from '../contract/index.js'
+import { executeUndoing } from '../contract/run/undo.js'
 import { LOG_FILES } from '../logs/index.js'
 import type { Hash, Ledger } from '../model/index.js'
 import { contractLimits, createRunner, type RunnerPlace } from '../node/disk.js'
@@ -72,9 +73,12 @@ export class ScratchNode {
     signal.addEventListener('abort', kill)
     runner.setLimits({ ...contractLimits(config, execution.config ?? config.consensus), ...limits })
     const continues = this.#leftRoot === state.committedRoot
-    const outcome = await runner
-      .execute({ continues, isUntimed: true, ...execution })
-      .finally(() => signal.removeEventListener('abort', kill))
+    const rollBack = () => state.rollback().then(() => !signal.aborted)
+    const outcome = await executeUndoing((each) => runner.execute(each), rollBack, {
+      continues,
+      isUntimed: true,
+      ...execution
+    }).finally(() => signal.removeEventListener('abort', kill))
     signal.throwIfAborted()
     const failure = outcome.reason ?? (await this.#scan(outcome))
     const before = state.committedTree

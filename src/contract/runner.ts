@@ -182,7 +182,7 @@ export class ContractRunner {
     try {
       const outcome = await done
       if (this.#isStopped) throw new ContractError('stopped', 'the contract was stopped')
-      if (outcome.status === 'failed') this.#logFailure(execution, outcome)
+      if (outcome.status === 'failed' && outcome.undo === undefined) this.#logFailure(execution, outcome)
       return outcome
     } catch (error) {
       // A start that `stop` interrupted also counts as stopped.

@@ -69,10 +69,19 @@ export interface StoppedRequests {
   reason: string
 }
 
+/** A request that the program has asked the node to undo, in an earlier run of the same execution. */
+export interface UndoneRequest {
+  user: PublicKey
+  index: number
+  /** What the program has noted, in base64. */
+  note: string
+}
+
 export interface Execution {
   /** The order in which to serve the users with input, as their places among the sorted keys. Without it, the keys decide. */
   order?: number[] | undefined
   stopped?: StoppedRequests[] | undefined
+  undone?: UndoneRequest[]
   /** Requests may exceed their budget, because the network has already kept this execution. */
   isUntimed?: boolean
   program?: DeployedProgram
@@ -113,6 +122,8 @@ export interface ExecutionOutcome {
   sqliteVersion?: string | undefined
   /** Present if the program has marked a request. */
   report?: RequestReport | undefined
+  /** The program has ended the run to have its request undone. `ledgerMs` is the time that all runs may take. */
+  undo?: { note: string; ledgerMs: number }
   /** The failure may come from what an earlier execution has left in a resident program. A new process would show it. */
   mayBeInherited?: boolean
   /** Roughly how long each user's marked requests took, in ms. Quick requests are missing. */

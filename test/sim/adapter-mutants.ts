@@ -28,8 +28,14 @@ export const ADAPTER_MUTANTS: UnitMutant[] = [
   parsed('a caller names a user with an underscore', HEADERS, '|[^a-z0-9-]/', '/'),
   parsed("a node's clock reaches a response", HEADERS, '^(date|server', '^(server'),
   parsed('a header says where a message ends', 'sdk/adapters/http/message.ts', '|content-length|', '|'),
-  piped('a failed request keeps its writes', STDIO, 'before.restore()', 'true'),
-  piped('a torn state is agreed', STDIO, '!isUndone && run.cut !== null', 'false'),
+  piped('a failed request keeps its writes', STDIO, 'findSince(beganNs) !== null', 'findSince(beganNs) === ""'),
+  piped('a removed file is no write', 'sdk/adapters/changes.ts', 'return folderFound', 'return null'),
+  piped(
+    'a torn state is agreed',
+    STDIO,
+    'retries.areOffered ? retries.undo(failure) : failLedger(',
+    'retries.areOffered ? retries.undo(failure) : String('
+  ),
   piped('standard error reaches a refusal', STDIO, 'this.#options.stderr && ', ''),
   piped('one user hangs again and again', BUDGET, 'this.#timedOut.has(user)', 'false'),
   piped('hanging requests use up the ledger', BUDGET, 'this.#timedOut.size >= TIMEOUTS_MAX', 'false'),
@@ -42,13 +48,23 @@ export const ADAPTER_MUTANTS: UnitMutant[] = [
     'if (log.readUInt32BE(at + 4) === 0) continue',
     ''
   ),
-  served("a crashed request's writes stay", WRITER, 'await this.#undo(before, text)', 'await this.stop()'),
-  served('a server whose start writes is kept', WRITER, '!before.isUnchanged()', 'false'),
+  served("a crashed request's writes stay", WRITER, 'await retries.undo(failure)', 'return failure'),
+  served(
+    'a server whose start writes is kept',
+    WRITER,
+    'this.#isForOneLedger = !retries.areOffered &&',
+    'this.#isForOneLedger = false &&'
+  ),
   served('a server that only listens is ready', 'sdk/adapters/http/server.ts', 'probe.end()', 'probe.destroy()'),
-  served('a write-ahead log is agreed', WRITER, 'listLogged().forEach(checkpoint)', ''),
+  served('a write-ahead log is agreed', WRITER, 'due.forEach(leaveEmptyLog)', ''),
   served('a server listens for everybody', 'sdk/adapters/http/server.ts', '!hasOwnNetwork()', 'false'),
-  served("a read sees an earlier read's writes", READER, 'written.length > 0 || typeof', 'typeof'),
-  served('a reader keeps a stale server', READER, '} else await this.stop()', '}'),
+  served("a read sees an earlier read's writes", READER, 'writes.length === 0 && !this', '!this'),
+  served(
+    'a reader keeps a stale server',
+    READER,
+    'databases === null || !(await this.#refresh(server.pids(), databases))',
+    'false'
+  ),
   routed("a program commands the operator's proxy", ROUTE, '!NOT_FROM_PROGRAMS.test(name)', 'true'),
   routed("a caller's address enters the ledger", ROUTE, 'isFromCallers(name) && ', ''),
   routed("a proxy's mark makes a repetition a new request", HEADERS, ' && !OF_PROXIES.test(name)', ''),

@@ -3,6 +3,7 @@ import { readFile } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
 import type { Command } from 'commander'
 import type { CheckReport } from '../../audit/check/check.js'
+import type { Need } from '../../audit/check/survey.js'
 import { formatCount } from '../../base/format.js'
 import { messageOf } from '../../base/thrown.js'
 import { CAUSES, USUAL_CAUSES } from '../../compare/causes.js'
@@ -66,7 +67,12 @@ function shorten(line: string): string {
   return text.length > PRINTED_LINE_MAX ? `${text.slice(0, PRINTED_LINE_MAX)}…` : text
 }
 
-function formatReport({ ok, ledgers, leaks, staleRead }: CheckReport, settings: unknown): string[] {
+function formatReport(report: CheckReport & { needs?: Need[] }, settings: unknown): string[] {
+  const needs = (report.needs ?? []).flatMap(({ problem, remedy }) => [problem, `  remedy: ${remedy}`])
+  return [...formatRuns(report, settings), ...needs]
+}
+
+function formatRuns({ ok, ledgers, leaks, staleRead }: CheckReport, settings: unknown): string[] {
   if (staleRead !== undefined) return describeStaleRead(staleRead)
   if (ok)
     return [`no difference found: ${formatCount(ledgers.length, 'ledger')} gave the same results in both environments`]
@@ -90,6 +96,7 @@ async function runCheck(named: string, options: CheckOptions): Promise<void> {
   const given = [...(options.input ?? []), ...(options.inputs === undefined ? [] : await readInputFile(options.inputs))]
   const isHotPocket = options.interface === undefined ? isDevkitFolder(named) : options.interface === 'hotpocket'
   const { checkContract } = await import('../../audit/check/check.js')
+  const { surveyProgram } = await import('../../audit/check/survey.js')
   let settings: unknown
   const report = await untilSignal((signal) =>
     inWorkFolder('check', async (workDir) => {
@@ -104,18 +111,20 @@ async function runCheck(named: string, options: CheckOptions): Promise<void> {
       settings = keys.binsettings
       if (note !== null) printNote(note)
       const inputs = (given.length > 0 ? given : sample).map((text) => Buffer.from(text))
-      return await checkContract({ binary, binargs, extra: keys, install }, inputs, {
-        ...options,
-        isHotPocket,
-        workDir,
-        signal
-      })
+      const subject = { binary, binargs, extra: keys, install }
+      const { needs, notes } = await surveyProgram(subject, inputs, workDir, signal)
+      // Further rounds would show nothing new of a program that cannot keep its data.
+      const rounds = needs.length > 0 ? 1 : options.rounds
+      const runs = await checkContract(subject, inputs, { rounds, isHotPocket, workDir, signal })
+      return { ...runs, notes: [...runs.notes, ...notes], ...(needs.length > 0 && { ok: false, needs }) }
     })
   )
   if (options.json) printValue(report)
   else printLine(printableLines(formatReport(report, settings).join('\n')))
   for (const note of report.notes) printNote(`note: ${note}`)
   if (!report.hasEffect && !isHotPocket && mayNeedAdapter(settings)) printNote(ADAPTER_HINT)
+  if (report.needs !== undefined)
+    throw new CliError('the program would lose data: change its contract.json, and check again')
   if (report.leaks.length > 0) throw new CliError('the contract is not deterministic')
   if (report.staleRead !== undefined) throw new CliError('the contract answers reads with outdated values')
   if (!report.ok) throw new CliError('the contract failed, so the check is incomplete: --input sends other inputs')

@@ -15,6 +15,7 @@ import { findJsonProblem } from '../../config/json.js'
 import { showValue, WrongValue } from '../../config/specs.js'
 import type { AdapterOptions } from '../../sdk/adapters/options.js'
 import { type AdapterChoice, readAdapterOptions } from './adapters/choice.js'
+import { readDataPaths } from './adapters/data.js'
 
 export const CONTRACT_JSON = 'contract.json'
 const FILE_BYTES_MAX = 1024 * 1024
@@ -35,6 +36,7 @@ export interface ContractJson extends Record<string, unknown> {
   unsignedinputs?: 'auto' | 'on' | 'off'
   adapter?: AdapterChoice
   adapteroptions?: Partial<AdapterOptions>
+  data?: string[]
 }
 
 type Read = (value: unknown) => unknown
@@ -73,6 +75,7 @@ const KEYS = new Map<string, Read>([
   ],
   ['unsignedinputs', CONFIG_KEYS.unsignedinputs.read],
   ['adapteroptions', readAdapterOptions],
+  ['data', readDataPaths],
   ...[...SETTING_KEYS].map(([key, { read }]): [string, Read] => [key, read])
 ])
 

@@ -17,6 +17,7 @@ import {
 import { CliError } from '../errors.js'
 import { printNote } from '../terminal/output.js'
 import { isAdapter } from './adapters/choice.js'
+import { markFolders, withEmptyFolders } from './adapters/data.js'
 import { findLoneProgram } from './adapters/lone-program.js'
 import { adviseOnFolder, adviseOnNeighbours } from './adapters/own-folder.js'
 import { type Adapter, mergeListings, unwrap, wrap } from './adapters/wrap.js'
@@ -155,7 +156,11 @@ async function prepareProject(folder: string, options: PrepareOptions): Promise<
     return { ...other, notes: [`${build?.[0]} is not installed: ${other.name} runs instead of ${name}`] }
   }
   const choice = options.adapter ?? json.adapter
-  const adapter = isAdapter(choice) ? { name: choice, options: json.adapteroptions ?? {} } : null
+  const data = await markFolders(json.data ?? [], root)
+  if (data.length > 0 && !isAdapter(choice))
+    throw new CliError('data in contract.json needs an adapter: a contract of your own keeps its data in state/')
+  const adapterOptions = { ...json.adapteroptions, ...(data.length > 0 && { data }) }
+  const adapter = isAdapter(choice) ? { name: choice, options: adapterOptions } : null
   const listing = await list(join(root, 'bin'), [root, folder], options.signal)
   const written = { binary: json.binary, args: json.binargs, settings: toSettings({ ...json, adapter: 'none' }) }
   const command = await applyOptions(written, { ...options, adapter: choice ?? 'none' }, folder, listing)
@@ -192,7 +197,11 @@ async function prepareProject(folder: string, options: PrepareOptions): Promise<
     notes.push(`a contract library could not use the first state: ${words}`)
   }
   const whole = await withPage(listing, root, (page) => list(page, [root, folder], options.signal))
-  const program = assemble(...(await adapt(adapter, command, whole)), firstState, notes)
+  const program = assemble(
+    ...(await adapt(adapter, command, await withEmptyFolders(whole, data, root, options.workDir))),
+    firstState,
+    notes
+  )
   return { name, description, sample, wantsSignedOnly: json.unsignedinputs === 'off', ...program }
 }
 

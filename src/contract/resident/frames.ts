@@ -6,10 +6,11 @@ import { takesEvents, withEvents } from '../run/events.js'
 import type { Execution } from '../types.js'
 import { WRITE_LIMITS } from './writes.js'
 
-const HEAD = /^(?:output ([0-9a-f]{64})|(party|write|sqlite|events|done) -) (0|[1-9]\d{0,14})\n/
+const HEAD = /^(?:output ([0-9a-f]{64})|(party|write|sqlite|events|undo|done) -) (0|[1-9]\d{0,14})\n/
 /** No head that fits the pattern is longer. */
 const HEAD_BYTES = 96
 const VERSION_BYTES_MAX = 32
+const NOTE_BYTES_MAX = 32 * 1024
 const NOTHING = Buffer.alloc(0)
 
 export const STANDARD_INPUT = Buffer.from('{"hotpocket": 0.1, "mver": 1, "resident": [3, 4], "type": "binexec"}\n')
@@ -31,6 +32,7 @@ export function encodeExecution(execution: Execution, pubkey: PublicKey, isRead:
   const ledger = JSON.stringify({
     ...budgeted,
     events,
+    undone: budgeted && !isRead ? (execution.undone ?? []) : undefined,
     lcl,
     order: execution.order,
     pubkey,
@@ -69,6 +71,8 @@ class Bytes {
 /** Reads what a contract sends in one execution. Each length is checked before any of its bytes is kept. */
 export class AnswerReader {
   isDone = false
+  /** The note of the frame `undo`, which ends the run. */
+  undoNote: Buffer | null = null
   readonly #limits: ContractLimits
   readonly #users: ReadonlySet<PublicKey>
   readonly #onParty: ((message: Uint8Array) => void) | null
@@ -79,6 +83,7 @@ export class AnswerReader {
   #outputBytes = 0
   #writeBytes = 0
   #sqliteVersion: Bytes | undefined
+  #note: Bytes | undefined
   #partialHead: Buffer = NOTHING
   #body: { into: Bytes; missing: number; isParty: boolean } | null = null
 
@@ -109,7 +114,8 @@ export class AnswerReader {
   take(chunk: Buffer): number {
     let rest = this.#partialHead.length === 0 ? chunk : Buffer.concat([this.#partialHead, chunk])
     this.#partialHead = NOTHING
-    while (rest.length > 0 && !this.isDone) rest = this.#body === null ? this.#takeHead(rest) : this.#takeBody(rest)
+    while (rest.length > 0 && !this.isDone && this.undoNote === null)
+      rest = this.#body === null ? this.#takeHead(rest) : this.#takeBody(rest)
     return rest.length
   }
 
@@ -127,6 +133,7 @@ export class AnswerReader {
     else if (kind === 'write') this.#body = { into: this.#admitWrite(missing), missing, isParty: false }
     else if (kind === 'events') this.#body = { into: this.#admitEvents(missing), missing, isParty: false }
     else if (kind === 'sqlite') this.#body = { into: this.#admitVersion(missing), missing, isParty: false }
+    else if (kind === 'undo') this.#body = { into: this.#admitNote(missing), missing, isParty: false }
     else if (missing === 0) this.#finish()
     else throw new FrameFault('it wrote a malformed frame')
     return bytes.subarray(head.length)
@@ -139,6 +146,7 @@ export class AnswerReader {
     body.missing -= part.length
     if (body.missing === 0) {
       this.#body = null
+      if (body.into === this.#note) this.undoNote = body.into.content
       // As under `fdlist`, an empty message is none, and those of a read go nowhere.
       if (body.isParty && body.into.length > 0) this.#onParty?.(body.into.content)
     }
@@ -174,6 +182,13 @@ export class AnswerReader {
     this.#outputBytes += bytes
     if (this.#outputBytes > ledgerOutputBytes)
       throw new FrameFault(`output limit of ${ledgerOutputBytes} bytes for a ledger`)
+  }
+
+  #admitNote(bytes: number): Bytes {
+    if (this.#onParty === null || bytes === 0 || bytes > NOTE_BYTES_MAX)
+      throw new FrameFault('it wrote a malformed frame')
+    this.#note = new Bytes()
+    return this.#note
   }
 
   #admitVersion(bytes: number): Bytes {

@@ -2,14 +2,17 @@ import { readFileSync } from 'node:fs'
 import { errorCodeOf } from '../../base/thrown.js'
 
 const WRITABLE_AND_SHARED = /^\S+ .w.s .*\/state\//m
+const BUT_NO_INDEX = /^\S+ .w.s .*\/state\/.*(?<!-shm)$/m
 
 /**
  * True if the process may hold a file of the state in a writable, shared mapping. Only the first write to such a page
  * changes the file's times, so a scan would miss the writes of later ledgers.
+ *
+ * @param resetsIndexes the program overwrites SQLite's files `-shm` at the end of each execution, as an adapter does
  */
-export function mapsStateForWriting(pid: number): boolean {
+export function mapsStateForWriting(pid: number, resetsIndexes = false): boolean {
   try {
-    return WRITABLE_AND_SHARED.test(readFileSync(`/proc/${pid}/maps`, 'latin1'))
+    return (resetsIndexes ? BUT_NO_INDEX : WRITABLE_AND_SHARED).test(readFileSync(`/proc/${pid}/maps`, 'latin1'))
   } catch (error) {
     return errorCodeOf(error) !== 'ENOENT' && errorCodeOf(error) !== 'ESRCH'
   }

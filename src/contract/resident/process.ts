@@ -36,6 +36,7 @@ export class ResidentProcess {
   onData: ((chunk: Buffer) => void) | null = null
   /** Awaiting `ended` in each execution would keep all of them in memory until the program's end. */
   onEnded: (exit: Exit | Error) => void = () => {}
+  isAdapter = false
   /** Resolves when all processes are gone and all that they wrote is read. */
   readonly ended: Promise<Exit | Error>
   readonly toContract: Socket
@@ -158,7 +159,7 @@ export class ResidentProcess {
       this.#stopped.push(...running)
       // A second look would cost as much as a small execution, and a lone process rarely forks at this very moment.
       if (running.length > 0 && this.#stopped.length > 1) continue
-      if (this.#spec.view?.isReadOnly !== true && pids.some(mapsStateForWriting)) break
+      if (this.#spec.view?.isReadOnly !== true && pids.some((pid) => mapsStateForWriting(pid, this.isAdapter))) break
       this.#cpuSeconds = cpuSeconds
       this.#watchPause()
       return

@@ -16,6 +16,9 @@ import { applyWrites } from './writes.js'
  */
 const LIFETIME_MS = 5 * 60_000
 const DONE: Exit = { exitCode: 0, signal: null }
+const UNDO = 'a request has failed, and its writes are undone'
+/** An adapter gets this long to stop its server in order. */
+const FAREWELL_MS = 6000
 const EARLY_EXIT = 'it exited without the frame "done": a resident program needs a current library, and must not exit'
 
 /** The rules of the party line for a resident program. */
@@ -57,12 +60,15 @@ export class ResidentInterface {
         onEnded: () => partyLine.stopDelivery()
       })
       const reason = supervisor.failure ?? (last.isDone ? null : (findFailure(exit, spec.binary) ?? EARLY_EXIT))
-      if (reason !== null) return { ...exit, reason, outputs: [] }
+      const note = reason === UNDO ? last.undoNote?.toString('base64') : undefined
+      const undo = note !== undefined && clock !== null && { undo: { note, ledgerMs: clock.ledgerMs } }
+      if (reason !== null) return { ...exit, reason, outputs: [], ...undo }
       const [outputs = [], ...following] = readers.map((reader) => reader.outputs)
       return { ...exit, reason, outputs, following, written, sqliteVersion: last.sqliteVersion }
     } finally {
       clock?.finish()
       supervisor.settleLogs(process.logs, exit)
+      if (!isRead && process.isAdapter) context.tools.adapterWarnings.pass(process.logs[1].tail, execution.seq)
       // A server that starts anew on one node alone gets other random bytes there.
       const isKept = options.keepsResident !== false || needsCommonStart(execution, options)
       if (!last.isDone || supervisor.failure !== null || !isKept) await this.stop()
@@ -91,11 +97,37 @@ export class ResidentInterface {
       kept.process.logs[1].continueIn(tools.stderr.open())
       return kept.process
     }
+    if (kept?.process.isUsable() && kept.process.hasMarks && execution.continues)
+      await bidFarewell(kept.process, context)
     await this.stop()
     const process = await ResidentProcess.start(context, specOf(context))
+    process.isAdapter = adapterOf(execution.program ?? context.options) !== null
     this.#kept = { process, spec, period }
     return process
   }
+}
+
+/** The end of its frames lets an adapter stop its server in order. What the server saves belongs to the coming execution. */
+async function bidFarewell(process: ResidentProcess, context: RunContext): Promise<void> {
+  const { options, execution, supervisor, spec, tools } = context
+  if (options.readOnly !== undefined || options.intercept !== undefined || !process.isAdapter) return
+  process.logs[0].continueIn(tools.stdout.open())
+  process.logs[1].continueIn(tools.stderr.open())
+  const timer = setTimeout(() => process.kill(), FAREWELL_MS)
+  const ending: RunningContract = {
+    measure: (max) => process.measure(max),
+    kill: () => process.kill(),
+    whenEnded: () => process.ended.then(() => DONE),
+    clear: async () => true,
+    canReuseOutputs: () => false
+  }
+  const onStarted = (): void => {
+    process.resume()
+    process.toContract.destroy()
+  }
+  await supervisor.attend(ending, spec.limits, { onStarted }).finally(() => clearTimeout(timer))
+  supervisor.settleLogs(process.logs, DONE)
+  tools.adapterWarnings.pass(process.logs[1].tail, execution.seq)
 }
 
 /**
@@ -116,6 +148,7 @@ function asExecution(
         let rest = chunk
         for (const reader of readers) {
           if (!reader.isDone) rest = rest.subarray(rest.length - reader.take(rest))
+          if (reader.undoNote !== null) throw new FrameFault(UNDO)
           if (!reader.isDone) return
         }
         if (rest.length > 0) process.kill()

@@ -34,7 +34,7 @@ export function explainProgram(stderr: string): string | null {
   if (NO_LIBRARY.test(stderr))
     return 'The library does not know this way of starting. Those for Rust and C cannot be resident: remove "resident" from contract.json.'
   if (NO_DATABASE.test(stderr) || WRITE_IN_BIN.test(stderr))
-    return 'If the program keeps data beside its own files, as with __dirname or __file__: those are read-only. Keep data in the state, which is the working directory under an adapter, and otherwise state/.'
+    return 'If the program keeps data beside its own files, as with __dirname or __file__: those are read-only. Under an adapter, name those paths in "data" of contract.json. Otherwise keep data in state/.'
   if (NO_SERVER.test(stderr))
     return 'The command must start a server and stay in the foreground. A Flask application without app.run() needs "binargs": ["-m", "flask", "--app", "app", "run"].'
   if (FLASK_DEBUGGER.test(stderr))

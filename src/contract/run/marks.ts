@@ -146,6 +146,11 @@ export class RequestClock {
     return `a timer or other work of an earlier execution took longer than the budget of ${this.#budget.ms} ms`
   }
 
+  /** The time that the requests of the execution may take together. */
+  get ledgerMs(): number {
+    return LEDGER_BUDGETS * this.#budgetMs
+  }
+
   get #budgetMs(): number {
     return (!this.#budget.isSet && this.#last?.budgetMs) || this.#budget.ms
   }

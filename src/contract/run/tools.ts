@@ -11,6 +11,7 @@ import { DEFAULT_SANDBOX } from '../sandbox/types.js'
 import { Starter } from '../start/starter.js'
 import { chooseTempDir, TempFiles } from '../temp-files.js'
 import type { RunnerOptions } from '../types.js'
+import { AdapterWarnings } from './adapter-warnings.js'
 
 export type RunTools = ReturnType<typeof createRunTools>
 
@@ -38,5 +39,6 @@ export function createRunTools(options: RunnerOptions) {
   // A process can have only one tracer, and `check` and `replay` bring their own.
   const mayTrace = options.intercept === undefined
   const starter = new Starter({ ...shared, sandbox, dir, log, mayTrace, startsAhead })
-  return { ...shared, sandbox, starter, outputs: new OutputFiles(files, libc), stdout, stderr }
+  const adapterWarnings = new AdapterWarnings(log)
+  return { ...shared, sandbox, starter, outputs: new OutputFiles(files, libc), stdout, stderr, adapterWarnings }
 }

@@ -1,4 +1,5 @@
 import { ContractError, type ContractRunner, type Execution, type ExecutionOutcome } from '../../contract/index.js'
+import { executeUndoing } from '../../contract/run/undo.js'
 import type { Lifecycle } from '../lifecycle.js'
 import { pause } from '../pause.js'
 import type { StateRepair } from './state-repair.js'
@@ -16,16 +17,18 @@ interface Parts {
  */
 export async function executeUncut(parts: Parts, execution: Execution): Promise<ExecutionOutcome | ContractError> {
   const { runner, stateRepair, lifecycle } = parts
+  const rollBack = async () => !lifecycle.signal.aborted && (await stateRepair.rollBack())
+  const execute = (first: Execution) => executeUndoing((each) => runner.execute(each), rollBack, first)
   try {
-    const outcome = await runner.execute(execution)
+    const outcome = await execute(execution)
     const isSignalled = outcome.signal === 'SIGKILL' || outcome.signal === 'SIGTERM'
     // The node may hear of the contract's end before it handles its own signal.
     if (isSignalled) await pause(0, lifecycle.signal)
     // The other nodes must not hear a second run on the party line.
     const isInherited = outcome.mayBeInherited === true && outcome.nplMessages === 0
     if (!isInherited && !(isSignalled && lifecycle.isDraining)) return outcome
-    if (lifecycle.signal.aborted || !(await stateRepair.rollBack())) return outcome
-    return await runner.execute({ ...execution, continues: false })
+    if (!(await rollBack())) return outcome
+    return await execute({ ...execution, continues: false })
   } catch (error) {
     if (error instanceof ContractError) return error
     throw error

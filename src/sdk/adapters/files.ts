@@ -1,12 +1,10 @@
-import { type BigIntStats, lstatSync, opendirSync } from 'node:fs'
+import { accessSync, type BigIntStats, constants, lstatSync, opendirSync, statfsSync } from 'node:fs'
 
 /** A folder's entries by their paths in it. A folder comes before its content. */
 export type Entries = Map<string, BigIntStats>
 
-/** Lists all below `root`, without following links. Returns null if there are more than `max` entries. */
-export function listEntries(root: string, max: number): Entries | null
-export function listEntries(root: string): Entries
-export function listEntries(root: string, max = Number.POSITIVE_INFINITY): Entries | null {
+/** Lists all below `root`, without following links. */
+export function listEntries(root: string): Entries {
   const entries: Entries = new Map()
   const folders = ['']
   for (const folder of folders) {
@@ -17,7 +15,7 @@ export function listEntries(root: string, max = Number.POSITIVE_INFINITY): Entri
         // A server may be removing a journal just now.
         const stats = lstatSync(`${root}/${path}`, { bigint: true, throwIfNoEntry: false })
         if (stats === undefined) continue
-        if (entries.set(path, stats).size > max) return null
+        entries.set(path, stats)
         if (stats.isDirectory()) folders.push(`${path}/`)
       }
     } finally {
@@ -27,10 +25,18 @@ export function listEntries(root: string, max = Number.POSITIVE_INFINITY): Entri
   return entries
 }
 
-export function bytesOfFiles(entries: Entries): number {
-  let bytes = 0
-  for (const stats of entries.values()) if (stats.isFile()) bytes += Number(stats.size)
-  return bytes
+export function roomIn(folder: string): number {
+  const { bavail, bsize } = statfsSync(folder)
+  return bavail * bsize
+}
+
+export function isWritable(folder: string): boolean {
+  try {
+    accessSync(folder, constants.W_OK)
+    return true
+  } catch {
+    return false
+  }
 }
 
 function stampOf(stats: BigIntStats | undefined): string {

@@ -3,7 +3,7 @@ import { Refusal, serve } from '../contract.js'
 import { marks } from '../node/marks.js'
 import { HttpAdapter } from './http/adapter.js'
 import { DEFAULT_OPTIONS, parseArguments } from './options.js'
-import { failLedger } from './program.js'
+import { failLedger, flushWarnings } from './program.js'
 import { StdioAdapter } from './stdio.js'
 import { runWasi } from './wasi.js'
 
@@ -15,7 +15,7 @@ if (command === null) throw new Error('usage: hp-adapter.mjs stdio|http [key=val
 const Adapter = command.name === 'http' ? HttpAdapter : StdioAdapter
 const options = { ...DEFAULT_OPTIONS, ...command.options }
 const adapter = new Adapter(command.words, options)
-// The adapter's own timeout comes first, because it spares the ledger a retry. It also needs time to undo the request.
+// The adapter's own timeout comes first, because it spares the network a retry.
 marks.proposedMs = 1500 * options.timeout + 500
 
 /** After a fault of the adapter itself, as on a full disk, nobody knows what the state holds. */
@@ -25,6 +25,7 @@ function fail(error: unknown): never {
 }
 
 await serve((request, ledger) => adapter.handle(request, ledger).catch(fail), {
-  onLedger: () => adapter.endLedger().catch(fail)
+  onLedger: () => adapter.endLedger().then(flushWarnings, fail)
 })
 if (adapter instanceof HttpAdapter) await adapter.close()
+flushWarnings()

@@ -11,6 +11,8 @@ const OWN_KIB = 192 * 1024
 export interface Start extends Pick<SpawnOptions, 'stdio' | 'detached'> {
   /** The state, or a copy of it that has a bin/ beside it. */
   stateDir: string
+  /** The mirror of bin/, if the program has data beside its code. */
+  bin?: string | undefined
   env: Record<string, string>
   /** Set for a run that serves one request, and ends. */
   cpuSeconds?: number
@@ -23,7 +25,7 @@ function findMemoryKib(): number | null {
 }
 
 /** A relative path is the same on all nodes, should the program print it. It fails only where the state is a link. */
-function findBin(stateDir: string): string {
+export function findBin(stateDir: string): string {
   const beside = `${stateDir}/../bin`
   return existsSync(beside) && realpathSync.native(beside) === realpathSync.native('bin') ? '../bin' : resolve('bin')
 }
@@ -35,7 +37,7 @@ export function relocate(word: string, bin: string): string {
   )
 }
 
-function findCommand([program = '', ...args]: readonly string[], bin: string): string[] {
+export function findCommand([program = '', ...args]: readonly string[], bin: string): string[] {
   const words = [program, ...args].map((word) => relocate(word, bin))
   if (program.endsWith('.wasm'))
     return [process.execPath, '--no-warnings', join(bin, basename(ADAPTER_FILE)), 'wasi', ...words]
@@ -49,12 +51,15 @@ export const NOT_FOUND = 127
 
 const memoryKib = findMemoryKib()
 
-export function startProgram(words: readonly string[], { stateDir, env, cpuSeconds, ...options }: Start): ChildProcess {
-  const bin = findBin(stateDir)
+export function startProgram(
+  words: readonly string[],
+  { stateDir, bin: mirror, env, cpuSeconds, ...options }: Start
+): ChildProcess {
+  const bin = mirror ?? findBin(stateDir)
   const limits = [memoryKib && `ulimit -d ${memoryKib}`, cpuSeconds && `ulimit -t ${cpuSeconds} 2>/dev/null`]
   const script = [...limits.filter(Boolean), 'unset PWD OLDPWD', 'exec "$@"'].join('; ')
   // pip installs a project's packages into bin/.
-  const paths = { PYTHONPATH: [env.PYTHONPATH ?? [], resolve('bin')].flat().join(':') }
+  const paths = { PYTHONPATH: [env.PYTHONPATH ?? [], mirror ?? resolve('bin')].flat().join(':'), HP_BIN: bin }
   const agreed = world.beginStart(cpuSeconds !== undefined)
   const [file = '', ...args] = [...agreed.prefix, '/bin/sh', '-c', script, 'sh', ...findCommand(words, bin)]
   return spawn(file, args, {
@@ -64,9 +69,9 @@ export function startProgram(words: readonly string[], { stateDir, env, cpuSecon
   })
 }
 
-export function killQuietly(pid: number): void {
+export function signalQuietly(pid: number, signal: NodeJS.Signals): void {
   try {
-    process.kill(pid, 'SIGKILL')
+    process.kill(pid, signal)
   } catch {
     // It has ended by itself.
   }
@@ -76,4 +81,16 @@ export function killQuietly(pid: number): void {
 export function failLedger(reason: string): never {
   console.error(`[adapter] The ledger fails: ${reason}`)
   process.exit(1)
+}
+
+const warnings = new Set<string>()
+
+/** The node copies such lines into its own log. It reads only the end of what was printed, so they wait for `flushWarnings`. */
+export function warnOperator(text: string): void {
+  warnings.add(text)
+}
+
+export function flushWarnings(): void {
+  for (const text of warnings) console.error(`[adapter] Warning: ${text}`)
+  warnings.clear()
 }

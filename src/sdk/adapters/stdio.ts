@@ -2,15 +2,30 @@
 import { isUtf8 } from 'node:buffer'
 import { type Ledger, Refusal, type Request } from '../contract.js'
 import { ANSWER_BYTES_MAX, LedgerBudget, NO_ROOM, toAnswer } from './budget.js'
+import { Changes, fileClock, nextFileTime } from './changes.js'
+import { listGroup } from './http/machine.js'
+import { findMissing } from './installed.js'
+import { describeStray, Mirror } from './mirror.js'
 import type { AdapterOptions } from './options.js'
-import { failLedger, killQuietly, NOT_FOUND, startProgram } from './program.js'
-import { UndoPoint } from './undo.js'
+import { failLedger, NOT_FOUND, signalQuietly, startProgram, warnOperator } from './program.js'
+import { awaitEnd, endProcesses, Quiet } from './quiet.js'
+import { saveSurvey } from './survey.js'
+import { CANNOT_UNDO, retries } from './undo-request.js'
 import { checkpoint, findLogged } from './wal.js'
+import { world } from './world.js'
 
 const ERROR_BYTES_MAX = 4096
 const LF = 0x0a
 /** A run that has lost its adapter ends at this multiple of its timeout, in CPU time. */
 const ORPHAN_FACTOR = 16
+/** Without the option `linger`, a request waits this long for the processes that its program has left behind. */
+const LEFTOVERS_MS = 1000
+
+/** What the user is told of a failed request. */
+interface Failure {
+  text: string
+  isTimeout: boolean
+}
 
 interface Run {
   stdout: Buffer
@@ -37,7 +52,12 @@ export class StdioAdapter {
   readonly #words: readonly string[]
   readonly #options: AdapterOptions
   readonly #stateDir: string
+  #mirror: Mirror | undefined
   #budget: LedgerBudget | null = null
+  /** Once a request of the ledger has failed, it pays to wait a moment before each, to tell its writes from earlier ones. */
+  #hasFailure = false
+  /** The node starts the adapter of a newly deployed program with this variable. */
+  #isOnTrial = process.env.HP_TRIAL === '1'
 
   constructor(words: readonly string[], options: AdapterOptions, stateDir = 'state') {
     this.#words = words
@@ -53,27 +73,63 @@ export class StdioAdapter {
     if (refusal !== null) throw new Refusal(refusal)
     if (followsRun) findLogged(this.#stateDir).forEach(checkpoint)
     const number = String(this.#budget?.requests ?? 0)
-    const before = readOnly ? null : new UndoPoint(this.#stateDir)
+    this.#mirror ??= new Mirror(this.#options, this.#stateDir, readOnly ? 'adapter-read-program' : 'adapter-program')
+    this.#mirror.attach(this.#stateDir, readOnly)
+    const noted = readOnly ? undefined : retries.noted<Failure>()
+    if (noted !== undefined) {
+      // The later requests must get the same time and bytes as on a node that has had nothing to undo.
+      world.beginRequest()
+      throw this.#refuse(user, noted)
+    }
+    const isExact = !readOnly && (this.#hasFailure || !retries.areOffered)
+    const beganNs = isExact ? await nextFileTime() : fileClock()
     const time = String(ledger.time)
     const env = { HP_USER: user, HP_TIME: time, SOURCE_DATE_EPOCH: time, HP_LEDGER: ledger.hash, HP_REQUEST: number }
     const run = await this.#run(withLineEnd(request.bytes), { ...env, ...(readOnly && { HP_READONLY: '1' }) })
-    if (run.cut === 'time') this.#budget?.noteTimeout(user)
     if (run.stderr.length > 0) console.error(run.stderr.toString().trimEnd())
     if (run.cut !== null || run.failure?.includes('not found')) console.error(`[adapter] ${run.failure}`)
     const said = this.#options.stderr && run.cut === null ? run.stderr : Buffer.alloc(0)
     const answer = withoutLineEnd(Buffer.concat([run.stdout, said]))
-    const failure = run.failure ?? (this.#budget?.book(user, answer) === false ? NO_ROOM : null)
-    if (failure === null) return toAnswer(answer)
-    const isUndone = before === null || ((before.isWhole || run.cut !== null) && before.restore())
-    if (!isUndone && run.cut !== null) failLedger(`${failure}, and the state is too large to undo its writes`)
+    const stray = readOnly || run.failure !== null ? null : this.#mirror.collect()
+    if (stray !== null) console.error(`[adapter] ${describeStray(stray)}`)
+    const fault = run.failure ?? (stray && describeStray(stray))
+    const reason = fault ?? (this.#budget?.book(user, answer) === false ? NO_ROOM : null)
+    if (reason === null) return toAnswer(answer)
     const details = said.length > 0 ? `: ${said.toString().trim()}` : ''
-    throw new Refusal(`${failure}${isUndone ? '' : ' (what it wrote stays, because the state is large)'}${details}`)
+    const failure = { text: reason + details, isTimeout: run.cut === 'time' }
+    // Most failures have written nothing, as after a mistake in the input, and cost the other requests nothing.
+    if (!readOnly && !this.#options.survey && new Changes(this.#stateDir).findSince(beganNs) !== null)
+      await (retries.areOffered ? retries.undo(failure) : failLedger(`${reason}, ${CANNOT_UNDO}`))
+    throw this.#refuse(user, failure)
   }
 
   async endLedger(): Promise<void> {
+    const missing = this.#isOnTrial ? findMissing(this.#words, this.#stateDir) : null
+    if (missing !== null) failLedger(`${missing} is not installed, or cannot be started`)
+    this.#isOnTrial = false
     if (this.#budget === null) return
     this.#budget = null
+    this.#hasFailure = false
     findLogged(this.#stateDir).forEach(checkpoint)
+    if (this.#options.survey) saveSurvey(this.#stateDir, { beside: this.#mirror?.survey() ?? [] })
+  }
+
+  #refuse(user: string, { text, isTimeout }: Failure): Refusal {
+    this.#hasFailure = true
+    if (isTimeout) this.#budget?.noteTimeout(user)
+    return new Refusal(text)
+  }
+
+  /** A program may leave its saving to a process in the background. */
+  async #awaitLeftovers(group: number, endMs: number): Promise<void> {
+    const pids = () => listGroup(group)
+    const leftMs = () => Math.max(0, endMs - performance.now())
+    if (await awaitEnd(pids, Math.min(this.#options.linger ?? LEFTOVERS_MS, leftMs()))) return
+    await new Quiet(pids).wait(leftMs())
+    await endProcesses(pids, Math.min(LEFTOVERS_MS, leftMs()))
+    warnOperator(
+      'the program has left a process behind, which was stopped. If that saves by a timer, set the option `linger` in "adapteroptions" of contract.json'
+    )
   }
 
   /** The program leads a process group, which ends with it. */
@@ -82,12 +138,14 @@ export class StdioAdapter {
     const cpuSeconds = ORPHAN_FACTOR * timeout
     const child = startProgram(this.#words, {
       stateDir: this.#stateDir,
+      bin: this.#mirror?.bin,
       env,
       stdio: 'pipe',
       detached: true,
       cpuSeconds
     })
-    const killGroup = (): unknown => child.pid !== undefined && killQuietly(-child.pid)
+    const endMs = performance.now() + timeout * 1000
+    const killGroup = (): unknown => child.pid !== undefined && signalQuietly(-child.pid, 'SIGKILL')
     const stdout: Buffer[] = []
     let [stdoutBytes, stderr] = [0, Buffer.alloc(0)]
     let cut: Pick<Run, 'cut' | 'failure'> | null = null
@@ -110,9 +168,11 @@ export class StdioAdapter {
     return new Promise((resolve) => {
       // Only this node lacks the processes or the memory, so the request must not be blamed.
       child.on('error', (error) => failLedger(`the program could not be started: ${error.message}`))
-      child.on('close', (code, signal) => {
+      child.on('close', async (code, signal) => {
         clearTimeout(timer)
-        killGroup()
+        const group = child.pid as number
+        if (cut === null && code === 0) await this.#awaitLeftovers(group, endMs)
+        else await endProcesses(() => listGroup(group), 0)
         resolve({
           stdout: Buffer.concat(stdout),
           stderr,

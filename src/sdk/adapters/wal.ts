@@ -11,12 +11,17 @@ import {
   LOG_HEAD_BYTES,
   pageBytesOf
 } from '../node/committed-pages.js'
+import type { OpenFile } from './http/machine.js'
 
 /** The lowest bit says that the checksums take words as big-endian. */
 const MAGIC = 0x377f0682
 const DATABASE_MARK = 'SQLite format 3\0'
 /** This byte of a database is 2 in WAL mode. */
 const WRITE_VERSION_AT = 18
+/** The size of an index for up to 4,062 frames. */
+const INDEX_BYTES = 32_768
+/** Each process that has the index mapped holds a shared lock on this byte of it. Transactions lock the bytes before it. */
+const PRESENCE_LOCK = 'READ 128 128'
 
 /** A log may hold committed writes that cannot be told from rolled-back ones. */
 export class UnreadableLog extends Error {}
@@ -105,6 +110,11 @@ export function findLogged(root: string): string[] {
  * answered commits that lack them.
  */
 export function checkpoint(database: string): void {
+  applyLog(database)
+  for (const suffix of ['-wal', '-shm']) fs.rmSync(database + suffix, { force: true })
+}
+
+function applyLog(database: string): void {
   const hasIndex = fs.statSync(`${database}-shm`, { throwIfNoEntry: false }) !== undefined
   const index = hasIndex ? fs.readFileSync(`${database}-shm`) : undefined
   const committed = readCommitted(fs.readFileSync(`${database}-wal`), index)
@@ -118,5 +128,48 @@ export function checkpoint(database: string): void {
       fs.closeSync(fd)
     }
   }
-  for (const suffix of ['-wal', '-shm']) fs.rmSync(database + suffix, { force: true })
+}
+
+const sizeOf = (path: string): number | undefined => fs.lstatSync(path, { throwIfNoEntry: false })?.size
+
+/** True if the log is as `emptyLog` leaves it, or the file is no database in WAL mode any longer. */
+export function isAtRest(database: string): boolean {
+  if (journalModeOf(database) !== 'wal') return true
+  if (sizeOf(`${database}-wal`) !== 0 || sizeOf(`${database}-shm`) !== INDEX_BYTES) return false
+  return fs.readFileSync(`${database}-shm`).equals(Buffer.alloc(INDEX_BYTES))
+}
+
+/**
+ * True if the log can be emptied under the processes that hold these files. They must be outside any transaction, and
+ * keep their index in the shared file, which must not shrink under their mapping.
+ */
+export function isIdleIn(open: OpenFile[], database: string): boolean {
+  const real = fs.realpathSync(database)
+  const locksOn = (suffix: string) => open.flatMap(({ path, locks }) => (path === real + suffix ? locks() : []))
+  if (!open.some(({ path }) => path === `${real}-wal`)) return !locksOn('').some((lock) => lock.startsWith('WRITE'))
+  const locks = locksOn('-shm')
+  return locks.length > 0 && locks.every((lock) => lock === PRESENCE_LOCK) && sizeOf(`${real}-shm`) === INDEX_BYTES
+}
+
+/**
+ * Drops the log's content, and fills the index with zeros. SQLite takes such an index for damaged: it builds a new one
+ * from the log, and forgets the pages that it has cached. Both files stay the ones that a server has open.
+ */
+export function emptyLog(database: string): void {
+  if (journalModeOf(database) !== 'wal') return
+  fs.writeFileSync(`${database}-wal`, '')
+  const fd = fs.openSync(`${database}-shm`, fs.constants.O_RDWR | fs.constants.O_CREAT)
+  try {
+    fs.writeFileSync(fd, Buffer.alloc(INDEX_BYTES))
+    fs.ftruncateSync(fd, INDEX_BYTES)
+  } finally {
+    fs.closeSync(fd)
+  }
+}
+
+/** Like `checkpoint`, but a server that `isIdleIn` the database may keep it open. */
+export function leaveEmptyLog(database: string): void {
+  if (journalModeOf(database) !== 'wal') return
+  if (sizeOf(`${database}-wal`) !== undefined) applyLog(database)
+  emptyLog(database)
 }

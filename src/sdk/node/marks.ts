@@ -9,6 +9,8 @@ export interface BudgetFacts {
   marks?: number
   /** The messages from `first` to `last` of these users must be refused. */
   stopped?: { user: string; first: number; last: number; reason: string }[]
+  /** Present if the node takes the frame `undo`: the notes of this execution's earlier runs, in base64. */
+  undone?: { user: string; index: number; note: string }[]
 }
 
 const KINDS = { request: 1, wait: 2, end: 3, leftover: 4 }
@@ -20,6 +22,8 @@ class Marks {
   proposedMs = 0
   /** Hears with each mark after how long the program counts as stuck, or 0 if it only waits. */
   onProgress: (stuckMs: number) => void = () => {}
+  /** The message that was marked last. */
+  current = { user: '', index: 0 }
   readonly #mark = Buffer.alloc(12)
   #facts: BudgetFacts = {}
   #kind = 0
@@ -31,6 +35,10 @@ class Marks {
     return budget === undefined ? STUCK_MS : Math.min(STUCK_MS, 0.5 * (this.proposedMs || budget))
   }
 
+  get facts(): BudgetFacts {
+    return this.#facts
+  }
+
   begin(facts: BudgetFacts): void {
     this.#facts = facts
     this.#kind = this.#waits = 0
@@ -38,6 +46,7 @@ class Marks {
 
   /** Marks a message, and returns the reason if the nodes have agreed that it must not run. @param place of the user in `users` */
   request(user: string, place: number, index: number): string | undefined {
+    this.current = { user, index }
     this.#mark.writeUInt16BE(place, 2)
     this.#mark.writeUInt32BE(index, 4)
     this.#mark.writeUInt32BE(this.proposedMs, 8)

@@ -45,9 +45,9 @@ describe('an existing application', () => {
   })
 
   it.each([
-    ['sqlite3.OperationalError: unable to open database file', 'Keep data in the state'],
-    ["OSError: [Errno 30] Read-only file system: '/n/bin/instance'", 'Keep data in the state'],
-    ["Error: EROFS: read-only file system, mkdir '../bin/uploads'", 'Keep data in the state'],
+    ['sqlite3.OperationalError: unable to open database file', 'name those paths in "data"'],
+    ["OSError: [Errno 30] Read-only file system: '/n/bin/instance'", 'name those paths in "data"'],
+    ["Error: EROFS: read-only file system, mkdir '../bin/uploads'", 'name those paths in "data"'],
     ['[adapter] the server ended with 0 before it listened', 'must start a server'],
     ['# Fatal process out of memory: Failed to reserve virtual memory for CodeRange', 'set contractmemory'],
     [' * Debugger is active!', 'debug mode off']

@@ -7,6 +7,7 @@ import { parseRequest, parseResponse, STARTING } from '../../../src/sdk/adapters
 import { ReadServer } from '../../../src/sdk/adapters/http/reader.js'
 import { LedgerServer } from '../../../src/sdk/adapters/http/writer.js'
 import { DEFAULT_OPTIONS } from '../../../src/sdk/adapters/options.js'
+import { retries } from '../../../src/sdk/adapters/undo-request.js'
 import { makeTempDir } from '../../helpers/cluster.js'
 import { NEEDS_LINUX, NEEDS_PYTHON } from '../../helpers/needs.js'
 
@@ -29,7 +30,7 @@ async function open(words = SERVER) {
   const dir = await makeTempDir()
   const [state = '', own = '', other = ''] = ['state', 'w', 'r'].map((name) => join(dir, name))
   for (const folder of [state, own, other]) mkdirSync(folder)
-  const options = { ...DEFAULT_OPTIONS, timeout: 600 }
+  const options = { ...DEFAULT_OPTIONS, timeout: 600, linger: 0 }
   const writer = new LedgerServer(words, options, state, own)
   const reader = new ReadServer(words, options, state, other, join(dir, 'copy'))
   onTestFinished(async () => void (await Promise.all([writer.stop(), reader.stop()])))
@@ -60,19 +61,30 @@ describe('the server of the ledgers', () => {
     expect(await ask('GET /twice')).toMatchObject({ status: 200, text: 'a' })
   })
 
-  it('loses only the request in which it crashes, floods or hangs', async () => {
+  it('loses only the request in which it crashes, floods or hangs without a write', async () => {
     const { ask, fileOf, options } = await open()
     await ask('POST /last one')
     expect((await ask('POST / two')).status).toBe(200)
-    expect((await ask('POST /crash lost')).status).toBe(502)
-    expect((await ask('POST /flood lost')).text).toContain('more than 6291456 bytes')
+    expect((await ask('POST /crash')).status).toBe(502)
+    expect((await ask('POST /flood')).text).toContain('more than 6291456 bytes')
     expect(JSON.parse((await ask('GET /')).text).notes).toBe('onetwo')
     options.timeout = 0.2
-    expect((await ask('POST /hang lost')).status).toBe(504)
+    expect((await ask('POST /hang')).status).toBe(504)
     expect(fileOf('notes')).toBe('onetwo')
   })
 
-  it('starts in each ledger if its start writes, as it does on a node that has just restarted', async () => {
+  it('has the node undo a request in which it crashes, and tries that once on a new server', async () => {
+    const { ask } = await open()
+    vi.spyOn(retries, 'areOffered', 'get').mockReturnValue(true)
+    const undo = vi.spyOn(retries, 'undo').mockRejectedValue(new Error('undone'))
+    const noted = vi.spyOn(retries, 'noted').mockImplementation(() => undo.mock.lastCall?.[0])
+    await ask('POST / one')
+    for (let run = 0; run < 2; run++) await expect(ask('POST /crash lost')).rejects.toThrow('undone')
+    expect((await ask('POST /crash lost')).status).toBe(502)
+    expect([undo.mock.calls.length, noted.mock.calls.length]).toEqual([2, 4])
+  })
+
+  it('starts in each ledger if its start writes, in a network that cannot restart all servers together', async () => {
     const { ask, writer, fileOf } = await open([...SERVER, 'counts-starts'])
     for (const ledger of [['GET /', 'GET /'], [], ['GET /']]) {
       for (const text of ledger) await ask(text)
@@ -93,10 +105,9 @@ import time; time.sleep(0.3); open("starts", "a", buffering=1).write("x\\n"); se
     expect(fileOf('starts')).toBe('x\nx\nx\n')
   })
 
-  it('leaves nothing of a start that fails', async () => {
-    const { ask, state } = await open(['sh', '-c', 'echo > half; exit 3'])
+  it('tells why it does not start', async () => {
+    const { ask } = await open(['sh', '-c', 'exit 3'])
     expect(await ask('GET /')).toMatchObject({ status: 503, text: expect.stringContaining('ended with 3') })
-    expect(existsSync(join(state, 'half'))).toBe(false)
   })
 
   it('may not listen where others could reach it', NEEDS_LINUX, async () => {
@@ -105,12 +116,12 @@ import time; time.sleep(0.3); open("starts", "a", buffering=1).write("x\\n"); se
     expect(await ask('GET /')).toMatchObject({ status: 503, text: expect.stringContaining('others on this machine') })
   })
 
-  it('leaves no write-ahead log in the state, and readers open its database', NEEDS_PYTHON, async () => {
-    const { ask, read, writer, state } = await open(['/usr/bin/python3', '-c', PYTHON_SERVER])
+  it('leaves only an empty write-ahead log in the state, and readers open its database', NEEDS_PYTHON, async () => {
+    const { ask, read, writer, fileOf } = await open(['/usr/bin/python3', '-c', PYTHON_SERVER])
     for (const count of [1, 2]) {
       expect((await ask('POST /')).text).toBe(`${count} 127.0.0.1`)
       await writer.endLedger()
-      expect(['db-wal', 'db-shm'].filter((name) => existsSync(join(state, name)))).toEqual([])
+      expect(['db-wal', 'db-shm'].map(fileOf)).toEqual(['', '\0'.repeat(32_768)])
     }
     expect((await read('GET /', 'one')).text).toBe('2 127.0.0.1')
   })

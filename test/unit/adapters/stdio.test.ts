@@ -1,15 +1,14 @@
-import { existsSync, readdirSync, readFileSync, readlinkSync, symlinkSync, truncateSync } from 'node:fs'
+import { readdirSync, readFileSync, readlinkSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
+import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { ANSWER_BYTES_MAX, LedgerBudget } from '../../../src/sdk/adapters/budget.js'
 import { type AdapterOptions, DEFAULT_OPTIONS } from '../../../src/sdk/adapters/options.js'
 import { StdioAdapter } from '../../../src/sdk/adapters/stdio.js'
-import { UNDO } from '../../../src/sdk/adapters/undo.js'
+import { retries } from '../../../src/sdk/adapters/undo-request.js'
 import { makeTempDir } from '../../helpers/cluster.js'
 import { writeTree } from '../../helpers/trees.js'
 
 const LEDGER = { time: 1234, hash: 'abcd' }
-const DAMAGE = 'echo changed > a; rm folder/b link; rmdir folder; mkdir new; echo > new/c; echo > folder;'
 
 /** The adapted program is a shell, so each message is a script. */
 async function open(options: Partial<AdapterOptions> = {}, words = ['sh']) {
@@ -47,16 +46,16 @@ describe('the stdio adapter', () => {
     ['exit 3', 'the program exited with 3'],
     ['kill -9 $$', 'the program was killed by SIGKILL'],
     ['yes', `the program wrote more than ${ANSWER_BYTES_MAX} bytes`]
-  ])('undoes a request that ends in `%s`, and serves the next', async (end, message) => {
+  ])('refuses a request that ends in `%s`, and serves the next', async (end, message) => {
     const { state, ask } = await open()
-    await expect(ask(`${DAMAGE} echo private >&2; ${end}`)).rejects.toMatchObject({ name: 'Refusal', message })
+    await expect(ask(`echo private >&2; ${end}`)).rejects.toMatchObject({ name: 'Refusal', message })
     expectUntouched(state)
     expect(await ask('cat a')).toBe('first')
   })
 
   it('ends a hanging program with its children, and the rest of its user’s ledger', async () => {
     const { state, adapter, ask } = await open({ timeout: 0.2 })
-    await expect(ask(`${DAMAGE} sleep 1000 & sleep 1000`)).rejects.toThrow('took more than')
+    await expect(ask('sleep 1000 & sleep 1000')).rejects.toThrow('took more than')
     expectUntouched(state)
     await expect(ask('sleep 1000')).rejects.toThrow('an earlier request of yours')
     await adapter.endLedger()
@@ -69,16 +68,35 @@ describe('the stdio adapter', () => {
     await expect(ask('echo why >&2; exit 1')).rejects.toThrow('the program exited with 1: why')
   })
 
-  it('says that a large state keeps the writes of a failure, and fails the ledger after a cut', async () => {
-    const { state, ask } = await open()
-    truncateSync(join(state, 'a'), UNDO.bytes + 1)
-    await expect(ask('echo > kept; exit 1')).rejects.toThrow('what it wrote stays')
-    expect(existsSync(join(state, 'kept'))).toBe(true)
-    await expect(ask('yes')).rejects.toThrow('wrote more than')
+  it.each([
+    'echo > a',
+    'rm folder/b',
+    'mkdir new',
+    'mv link other',
+    'chmod +x a',
+    'echo x > a; touch -t 200101010000 a'
+  ])('has the node undo a failed request that has done `%s`, and gives its refusal in the next run', async (damage) => {
+    const { ask, state } = await open()
+    const undo = vi.spyOn(retries, 'undo').mockRejectedValue(new Error('undone'))
+    vi.spyOn(retries, 'areOffered', 'get').mockReturnValue(true)
+    await expect(ask(`${damage}; exit 1`)).rejects.toThrow('undone')
+    vi.spyOn(retries, 'noted').mockReturnValue(undo.mock.lastCall?.[0])
+    await expect(ask('echo > ran')).rejects.toThrow('the program exited with 1')
+    expect(readdirSync(state)).not.toContain('ran')
+  })
+
+  it('fails the ledger where the nodes cannot undo a request, and the trial of a program that is missing', async () => {
     vi.spyOn(process, 'exit').mockImplementation(() => {
       throw new Error('the ledger fails')
     })
-    await expect(ask('echo > torn; yes')).rejects.toThrow('the ledger fails')
+    await expect((await open()).ask('echo > torn; exit 1')).rejects.toThrow('the ledger fails')
+    vi.stubEnv('HP_TRIAL', '1')
+    onTestFinished(() => void vi.unstubAllEnvs())
+    await (await open()).adapter.endLedger()
+    await expect((await open({}, ['no-such-program'])).adapter.endLedger()).rejects.toThrow('the ledger fails')
+    const { adapter, state } = await open({}, ['state/script'])
+    writeFileSync(join(state, 'script'), '#!/usr/bin/env no-such-interpreter\n', { mode: 0o755 })
+    await expect(adapter.endLedger()).rejects.toThrow('the ledger fails')
   })
 })
 

@@ -12,6 +12,7 @@ import { type Listing, listProgram } from '../../../node/program/listing.js'
 import { byPath, type ProgramCommand } from '../../../node/program/manifest.js'
 import { ADAPTER_FILE, type AdaptedCommand, parseArguments, toArguments } from '../../../sdk/adapters/options.js'
 import { CliError } from '../../errors.js'
+import { withFirstData } from './data.js'
 
 const ADAPTER_SOURCE = join(PACKAGE_DIR, 'dist', 'program', basename(ADAPTER_FILE))
 /** No contract directory is made yet, so nothing lies in this one. */
@@ -79,7 +80,7 @@ export async function wrap(
     throw new CliError(words)
   }
   const own = await listProgram(ADAPTER_SOURCE, { findBar: () => null, onProblem })
-  return [{ binary: 'node', args, settings }, mergeListings(listing, own)]
+  return [{ binary: 'node', args, settings }, mergeListings(withFirstData(listing, adapter.options.data ?? []), own)]
 }
 
 /** The reverse of `wrap`, for a deploy that keeps the command in force. */

@@ -1,7 +1,8 @@
 /** The http adapter: a resident web server gets each message as a request. */
-import { accessSync, constants, rmSync } from 'node:fs'
+import { rmSync } from 'node:fs'
 import { type Ledger, Refusal, type Request } from '../../contract.js'
 import { LedgerBudget, toAnswer } from '../budget.js'
+import { isWritable } from '../files.js'
 import type { AdapterOptions } from '../options.js'
 import { headersForServer } from './headers.js'
 import { makePrivateFolder } from './machine.js'
@@ -19,14 +20,7 @@ function readRequest(bytes: Buffer): HttpRequest {
 }
 
 /** Without a sandbox, a reader works in its replica's folder, which the node removes with all that is in it. */
-function placeCopy(folder: string): string {
-  try {
-    accessSync('.', constants.W_OK)
-    return 'adapter-copy'
-  } catch {
-    return `${folder}/copy`
-  }
-}
+const placeCopy = (folder: string): string => (isWritable('.') ? 'adapter-copy' : `${folder}/copy`)
 
 export class HttpAdapter {
   readonly #requestsMax: number

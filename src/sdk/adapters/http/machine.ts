@@ -7,6 +7,7 @@ const OWN_HOSTS = '127.0.0.1 localhost contract\n'
 const LISTENING = '0A'
 const FOLDER = /^hp-adapter-(\d+)-\w{6}$/
 const HAS_PROC = fs.existsSync('/proc/self/stat')
+const HAS_CHILDREN = fs.existsSync('/proc/thread-self/children')
 
 /** Processes end, and take their files with them, at any time. */
 function orElse<T>(read: () => T, fallback: T): T {
@@ -40,15 +41,86 @@ export const birthOf = (pid: number): string => statOf(pid)[19] ?? ''
 function listParents(): number[][] {
   if (HAS_PROC)
     return listNames('/proc').flatMap((name) => (/^\d/.test(name) ? [[+name, Number(statOf(name)[1])]] : []))
-  const lines = orElse(() => execFileSync('ps', ['-A', '-o', 'pid=', '-o', 'ppid='], { encoding: 'latin1' }), '')
-  return lines.split('\n').map((line) => line.trim().split(/\s+/).map(Number))
+  return askPs(['pid', 'ppid']).map((fields) => fields.map(Number))
+}
+
+function askPs(fields: string[]): string[][] {
+  const args = ['-A', ...fields.flatMap((field) => ['-o', `${field}=`])]
+  const lines = orElse(() => execFileSync('ps', args, { encoding: 'latin1' }), '')
+  return lines.split('\n').map((line) => line.trim().split(/\s+/))
+}
+
+function listChildren(pid: number): number[] {
+  const texts = listNames(`/proc/${pid}/task`).map((thread) => readText(`/proc/${pid}/task/${thread}/children`))
+  return texts.join(' ').split(' ').filter(Boolean).map(Number)
 }
 
 /** Lists these processes and all that descend from them. */
 export function withDescendants(pids: number[]): number[] {
-  const [family, parents] = [new Set(pids), listParents()]
-  for (const member of family) for (const [pid = 0, parent] of parents) if (parent === member) family.add(pid)
+  const [family, parents] = [new Set(pids), HAS_CHILDREN ? [] : listParents()]
+  for (const member of family) {
+    for (const pid of HAS_CHILDREN ? listChildren(member) : []) family.add(pid)
+    for (const [pid = 0, parent] of parents) if (parent === member) family.add(pid)
+  }
   return [...family]
+}
+
+/** Lists the living processes of a process group. */
+export function listGroup(group: number): number[] {
+  if (!orElse(() => process.kill(-group, 0), false)) return []
+  if (!HAS_PROC) return askPs(['pid', 'pgid']).flatMap(([pid, pgid]) => (Number(pgid) === group ? Number(pid) : []))
+  return listNames('/proc')
+    .flatMap((name) => (/^\d/.test(name) && Number(statOf(name)[2]) === group ? Number(name) : []))
+    .filter(isAlive)
+}
+
+export interface Thread {
+  id: string
+  name: string
+  /** It runs, waits for the disk, or waits for its tracer. */
+  isBusy: boolean
+  isStopped: boolean
+  /** Changes whenever the thread has run. */
+  runs: string
+}
+
+function threadOf(id: string, name: string, state: string, runs: string): Thread {
+  return { id, name, runs, isBusy: /[RDUt]/.test(state), isStopped: /[TtZX]/.test(state) }
+}
+
+/** Without /proc, a process stands for all its threads. */
+export function listThreads(pids: number[]): Thread[] {
+  if (!HAS_PROC) {
+    const own = askPs(['pid', 'state', 'time']).filter(([pid]) => pids.includes(Number(pid)))
+    return own.map(([pid = '', state = '', time = '']) => threadOf(pid, '', state.charAt(0), time))
+  }
+  return pids.flatMap((pid) =>
+    listNames(`/proc/${pid}/task`).map((id) => {
+      const text = readText(`/proc/${pid}/task/${id}/status`)
+      const [, name = '', state = 'X'] = /^Name:\t(.*)[\s\S]*?^State:\t(\w)/m.exec(text) ?? []
+      return threadOf(id, name, state, text.match(/ctxt_switches:.*/g)?.join() ?? '')
+    })
+  )
+}
+
+export interface OpenFile {
+  path: string
+  /** Each is the kind, the first byte and the last, such as `READ 128 128`. */
+  locks(): string[]
+}
+
+/** Returns null where the system does not tell. */
+export function listOpenFiles(pids: number[]): OpenFile[] | null {
+  if (!HAS_PROC && pids.length > 0) return null
+  return pids.flatMap((pid) =>
+    listNames(`/proc/${pid}/fd`).map((fd) => ({
+      path: orElse(() => fs.readlinkSync(`/proc/${pid}/fd/${fd}`), ''),
+      locks: () =>
+        [...readText(`/proc/${pid}/fdinfo/${fd}`).matchAll(/^lock:.* (READ|WRITE) .* (\w+) (\w+)$/gm)].map((found) =>
+          found.slice(1).join(' ')
+        )
+    }))
+  )
 }
 
 export interface TcpListener {
@@ -58,9 +130,7 @@ export interface TcpListener {
 
 /** Lists where these processes listen, the lowest port first. Only Linux tells. */
 export function findTcpListeners(pids: number[]): TcpListener[] {
-  const targetsOf = (pid: number) =>
-    listNames(`/proc/${pid}/fd`).map((fd) => orElse(() => fs.readlinkSync(`/proc/${pid}/fd/${fd}`), ''))
-  const held = new Set(pids.flatMap(targetsOf))
+  const held = new Set(listOpenFiles(pids)?.map(({ path }) => path))
   return `${readText('/proc/net/tcp')}${readText('/proc/net/tcp6')}`
     .split('\n')
     .map((line) => line.trim().split(/\s+/))

@@ -3,7 +3,8 @@ import { existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { connect, type NetConnectOpts, type Socket } from 'node:net'
 import { setTimeout as delay } from 'node:timers/promises'
 import { marks } from '../../node/marks.js'
-import { killQuietly, NOT_FOUND, startProgram } from '../program.js'
+import { NOT_FOUND, startProgram, warnOperator } from '../program.js'
+import { endProcesses, Quiet } from '../quiet.js'
 import { birthOf, findTcpListeners, hasOwnNetwork, isAlive, withDescendants } from './machine.js'
 import { HEAD_BYTES_MAX } from './message.js'
 import { PRELOADS } from './preloads.js'
@@ -11,6 +12,8 @@ import { PRELOADS } from './preloads.js'
 const POLL_MS = 10
 /** A look at all processes costs more than a try of the socket. */
 const POLLS_PER_SEARCH = 4
+/** A request that has used up its time still gets this long to go quiet. */
+const SETTLE_MS_MIN = 500
 /** The server may read this port, so it is the same on all nodes. */
 const PORT = '8000'
 
@@ -28,11 +31,12 @@ export class WebServer {
   readonly #socketPath: string
   /** Workers are remembered with their births, because a crash of their parent hides them. */
   readonly #family = new Map<number, string>()
+  readonly #quiet = new Quiet(() => this.pids())
   #exit: string | null = null
   #probe: Socket | null = null
 
-  /** @param folder a private folder, whose `server` is replaced */
-  constructor(words: readonly string[], stateDir: string, folder: string) {
+  /** @param folder a private folder, whose `server` is replaced. @param bin the mirror of bin/, if there is one */
+  constructor(words: readonly string[], stateDir: string, folder: string, bin?: string) {
     const own = `${folder}/server`
     rmSync(own, { recursive: true, force: true })
     mkdirSync(own)
@@ -49,7 +53,7 @@ export class WebServer {
       // Express would put stack traces, with this node's paths, into its error pages.
       NODE_ENV: 'production'
     }
-    this.#child = startProgram(words, { stateDir, env, stdio: ['ignore', 'inherit', 'inherit'] })
+    this.#child = startProgram(words, { stateDir, bin, env, stdio: ['ignore', 'inherit', 'inherit'] })
       .on('error', () => (this.#exit ??= 'could not be started'))
       .on('exit', (code, signal) => {
         this.#exit ??= code === NOT_FOUND ? 'was not found' : `ended with ${code ?? signal}`
@@ -58,7 +62,7 @@ export class WebServer {
   }
 
   get hasEnded(): boolean {
-    return this.#exit !== null
+    return this.#exit !== null || !isAlive(this.#child.pid ?? 0)
   }
 
   /** Returns false if the server takes no connection within this time. @throws StartFailure */
@@ -77,7 +81,7 @@ export class WebServer {
 
   #search(isDue: boolean): void {
     const isOnSocket = existsSync(this.#socketPath)
-    const listeners = isOnSocket || isDue ? findTcpListeners(this.#findFamily()) : []
+    const listeners = isOnSocket || isDue ? findTcpListeners(this.pids()) : []
     if (listeners.length > 0 && !hasOwnNetwork()) throw new StartFailure(SHARED_NETWORK)
     const listener = listeners.find(({ port }) => port === Number(PORT)) ?? listeners[0]
     const address = isOnSocket ? { path: this.#socketPath } : listener
@@ -95,24 +99,35 @@ export class WebServer {
     probe.on('close', (hadError) => {
       this.#probe = null
       if (hadError) return
-      this.#findFamily()
+      this.pids()
       this.address = address
     })
   }
 
-  /** Kills all its processes, and waits until they can write no more. What a shutdown wrote would differ between nodes. */
-  async kill(): Promise<void> {
-    const pids = this.#findFamily()
-    pids.forEach(killQuietly)
-    while (pids.some(isAlive)) await delay(1)
+  /** Waits until the server has gone quiet. */
+  async settle(limitMs: number, holdMs = 0): Promise<void> {
+    if (await this.#quiet.wait(Math.max(limitMs, SETTLE_MS_MIN), holdMs)) return
+    warnOperator(
+      'the server stays busy after it has responded. What it writes then can be lost, or make the nodes differ'
+    )
   }
 
-  #findFamily(): number[] {
+  /** Lets the server save and end by itself, and kills what is left after this time. */
+  stop(graceMs: number): Promise<void> {
+    return endProcesses(() => this.pids(), graceMs)
+  }
+
+  /** Kills all its processes, and waits until they can write no more. */
+  kill(): Promise<void> {
+    return this.stop(0)
+  }
+
+  pids(): number[] {
     const { pid } = this.#child
     const known = [...this.#family].flatMap(([member, birth]) =>
       birth !== '' && birth === birthOf(member) ? member : []
     )
-    const pids = withDescendants(pid === undefined || this.hasEnded ? known : [pid, ...known])
+    const pids = withDescendants(pid === undefined || this.#exit !== null ? known : [pid, ...known])
     for (const member of pids) this.#family.set(member, birthOf(member))
     return pids
   }

@@ -1,95 +1,233 @@
-import type { NetConnectOpts } from 'node:net'
+import { marks } from '../../node/marks.js'
 import { type LedgerBudget, NO_ROOM } from '../budget.js'
+import { Changes, fileClock, nextFileTime } from '../changes.js'
+import { describeStray, Mirror } from '../mirror.js'
 import type { AdapterOptions } from '../options.js'
 import { failLedger } from '../program.js'
-import { UndoPoint } from '../undo.js'
-import { checkpoint, findLogged } from '../wal.js'
+import { whileStopped } from '../quiet.js'
+import { saveSurvey } from '../survey.js'
+import { CANNOT_UNDO, retries } from '../undo-request.js'
+import { findLogged, isAtRest, isIdleIn, leaveEmptyLog } from '../wal.js'
 import { world } from '../world.js'
 import { exchange } from './exchange.js'
-import type { HttpRequest } from './message.js'
+import { type LateWrite, LateWrites } from './late-writes.js'
+import { listOpenFiles } from './machine.js'
+import { type HttpRequest, parseResponse } from './message.js'
 import { describeMiss, ownResponse, toMessage } from './responses.js'
 import { StartFailure, WebServer } from './server.js'
 
 /** A start may take this many times as long as a request. */
 const START_FACTOR = 3
+/** At a ledger's end, the server must sleep for this long. That covers work which is only put off, as by `setTimeout(save)`. */
+const HOLD_MS = 5
+
+/** How a request has failed. `again` gives it a second try on a new server, and `start` holds for the rest of the ledger. */
+interface Failure {
+  kind: 'again' | 'start' | 'time' | 'other'
+  status: number
+  text: string
+}
 
 /** Serves the requests of ledgers. The server starts with the first of them, so an idle ledger never changes the state. */
 export class LedgerServer {
+  readonly #mirror: Mirror
+  readonly #changes: Changes
+  readonly #late: LateWrites
   #server: WebServer | null = null
-  /** The server's start has written. Every node must then start it in the same ledgers, so none keeps it. */
+  /** The server's start has written, in a network whose nodes cannot restart their servers together. So none keeps it. */
   #isForOneLedger = false
   /** Why the server did not start in this ledger. */
   #startFailure: string | null = null
+  /** Between ledgers, the time from which a write is overdue. */
+  #restsSinceNs: bigint | null = null
+  /** When the last start of the server began. */
+  #beganNs = 0n
+  /** The databases that have had a write-ahead log. */
+  readonly #logged = new Set<string>()
 
   constructor(
     private readonly words: readonly string[],
     private readonly options: AdapterOptions,
     private readonly stateDir: string,
     private readonly folder: string
-  ) {}
+  ) {
+    this.#mirror = new Mirror(options, stateDir, 'adapter-program')
+    this.#changes = new Changes(stateDir)
+    this.#late = new LateWrites(options, (timeNs) => {
+      this.#collect()
+      return this.#changes.findSince(timeNs)
+    })
+  }
 
   async serve(request: HttpRequest, user: string, budget: LedgerBudget): Promise<Buffer> {
-    const { timeout } = this.options
-    const isKept = this.#server !== null
-    const address = await this.#start()
-    if (address === null) return ownResponse(503, String(this.#startFailure))
-    const before = new UndoPoint(this.stateDir)
-    world.beginRequest()
-    const result = toMessage(await exchange(address, request, timeout * 1000), request)
-    if (typeof result !== 'string' && budget.book(user, result)) return result
-    const [status, text] = typeof result === 'string' ? describeMiss(result, timeout) : [503, NO_ROOM]
-    await this.#undo(before, text)
-    // The server may have been dying of an earlier request, which a node that has just started it would not see.
-    if (result === 'broken' && isKept) return await this.serve(request, user, budget)
-    console.error(`[adapter] ${text}`)
-    if (result === 'time') budget.noteTimeout(user)
-    return ownResponse(status, `${text}; the request had no effect`)
+    await this.#wake()
+    let result: Buffer | Failure | undefined = retries.noted<Failure>()
+    if (result?.kind === 'again') await this.#shutDown()
+    if (result === undefined) result = await this.#try(request, user, budget)
+    if (!Buffer.isBuffer(result) && result.kind === 'again') result = await this.#try(request, user, budget)
+    if (Buffer.isBuffer(result)) return result
+    const { kind, status, text } = result
+    if (kind !== 'start' || this.#startFailure === null) console.error(`[adapter] ${text}`)
+    if (kind === 'time') budget.noteTimeout(user)
+    if (kind !== 'start') return ownResponse(status, `${text}; the request had no effect`)
+    this.#startFailure = text
+    return ownResponse(status, text)
   }
 
   /** Starts the server without a request. Many servers migrate their data then, and one that cannot must fail its trial. */
   async prove(): Promise<void> {
-    if ((await this.#start()) === null) failLedger(String(this.#startFailure))
+    const server = await this.#start()
+    if (typeof server === 'string') failLedger(server)
     await this.endLedger()
   }
 
-  /** A write-ahead log must not be part of the agreed state, and can be removed only while no server has it open. */
+  /** Leaves the state with all that the server has acknowledged, and in a form that is the same on all nodes. */
   async endLedger(): Promise<void> {
+    const { timeout, shutdown, survey } = this.options
+    const server = this.#server
+    const hadRequests = this.#restsSinceNs === null
     this.#startFailure = null
-    const listLogged = () => findLogged(this.stateDir)
-    if (!this.#isForOneLedger && listLogged().length === 0) return
-    await this.stop()
-    this.#isForOneLedger = false
-    listLogged().forEach(checkpoint)
+    await this.#wake()
+    if (server !== null && hadRequests) {
+      await server.settle(timeout * 1000, HOLD_MS)
+      const late = await this.#late.linger()
+      await server.settle(timeout * 1000)
+      if (survey) return await this.#endSurvey(late)
+      if (shutdown || this.#isForOneLedger) await this.#shutDown()
+    } else if (survey && hadRequests) return await this.#endSurvey(null)
+    const stray = this.#collect()
+    if (stray !== null) this.#late.noteOverdue(stray, 'beside its code')
+    await this.#restLogs()
+    this.#late.endLedger()
+    this.#restsSinceNs = fileClock() + 1n
   }
 
+  /** Stops the server in order. The node asks for that before an execution, whose result then has what the server saves. */
   async stop(): Promise<void> {
+    if (this.#server === null) return
+    await this.#wake()
+    const beganNs = await nextFileTime()
+    await this.#shutDown()
+    const path = this.#changes.findSince(beganNs)
+    if (path?.endsWith('/') === false) this.#late.noteOverdue(path, 'when it was stopped')
+    await this.#restLogs()
+  }
+
+  async #try(request: HttpRequest, user: string, budget: LedgerBudget): Promise<Buffer | Failure> {
+    if (this.#startFailure !== null) return { kind: 'start', status: 503, text: this.#startFailure }
+    const { timeout } = this.options
+    if (this.#server?.hasEnded) await this.#shutDown()
+    const isKept = this.#server !== null
+    const server = this.#server ?? (await this.#start())
+    if (typeof server === 'string') return await this.#fail({ kind: 'start', status: 503, text: server }, this.#beganNs)
+    const beganNs = retries.areOffered ? fileClock() : await nextFileTime()
+    const endMs = performance.now() + timeout * 1000
+    world.beginRequest()
+    const result = server.address
+      ? toMessage(await exchange(server.address, request, timeout * 1000), request)
+      : 'broken'
+    if (typeof result === 'string') {
+      // The server may have been dying of an earlier request, which a node that has just started it would not see.
+      const kind = result === 'broken' && isKept ? 'again' : result === 'time' ? 'time' : 'other'
+      const [status, text] = describeMiss(result, timeout)
+      return await this.#fail({ kind, status, text }, beganNs)
+    }
+    await server.settle(endMs - performance.now())
+    const stray = this.#collect()
+    if (stray !== null) return await this.#fail({ kind: 'other', status: 502, text: describeStray(stray) }, beganNs)
+    if (!budget.book(user, result)) return await this.#fail({ kind: 'other', status: 503, text: NO_ROOM }, beganNs)
+    this.#late.noteResponse(request, parseResponse(result).status, beganNs)
+    return result
+  }
+
+  /** What a server has in memory cannot be taken back, so all nodes run the ledger again even if no file has changed. */
+  async #fail(failure: Failure, beganNs: bigint): Promise<Failure> {
     await this.#server?.kill()
     this.#server = null
+    if (retries.areOffered && !this.options.survey) await retries.undo(failure)
+    if (!this.options.survey && this.#changes.findSince(beganNs) !== null) failLedger(`${failure.text}, ${CANNOT_UNDO}`)
+    return failure
   }
 
-  async #start(): Promise<NetConnectOpts | null> {
-    if (this.#server !== null || this.#startFailure !== null) return this.#server?.address ?? null
-    findLogged(this.stateDir).forEach(checkpoint)
+  /** Returns the reason if the server does not start. */
+  async #start(): Promise<WebServer | string> {
+    this.#mirror.attach(this.stateDir)
+    this.#closeLogs()
     const seconds = START_FACTOR * this.options.timeout
-    const before = new UndoPoint(this.stateDir)
-    const server = new WebServer(this.words, this.stateDir, this.folder)
+    this.#beganNs = await nextFileTime()
+    const server = new WebServer(this.words, this.stateDir, this.folder, this.#mirror.bin)
     this.#server = server
     try {
-      if (!(await server.waitUntilListening(seconds * 1000)))
-        throw new StartFailure(`the server did not listen within ${seconds} s`)
+      if (!(await server.waitUntilListening(seconds * 1000))) return `the server did not listen within ${seconds} s`
     } catch (error) {
-      if (!(error instanceof StartFailure)) throw error
-      console.error(`[adapter] ${error.message}`)
-      this.#startFailure = error.message
-      await this.#undo(before, error.message)
-      return null
+      if (error instanceof StartFailure) return error.message
+      throw error
     }
-    this.#isForOneLedger ||= !before.isUnchanged()
-    return server.address
+    await marks.uncounted(server.settle(this.options.timeout * 1000))
+    const stray = this.#collect()
+    if (stray !== null) return describeStray(stray)
+    this.#isForOneLedger = !retries.areOffered && this.#changes.findSince(this.#beganNs) !== null
+    return server
   }
 
-  async #undo(before: UndoPoint, why: string): Promise<void> {
-    await this.stop()
-    if (!before.restore()) failLedger(`${why}, and the state is too large to undo its writes`)
+  #collect(): string | null {
+    return this.#mirror.collect(() => this.#server?.pids() ?? [])
+  }
+
+  /** The server has stood still since the last ledger, and its timers that are due run now. */
+  async #wake(): Promise<void> {
+    const sinceNs = this.#restsSinceNs
+    this.#restsSinceNs = null
+    if (sinceNs === null || this.#server === null) return
+    await this.#server.settle(this.options.timeout * 1000)
+    this.#collect()
+    const path = this.#changes.findSince(sinceNs)
+    if (path !== null) this.#late.noteOverdue(path, 'after the ledger of its last request had ended')
+  }
+
+  async #shutDown(): Promise<void> {
+    await this.#server?.stop(this.options.timeout * 1000)
+    this.#server = null
+    this.#collect()
+  }
+
+  /** No server may run. */
+  #closeLogs(): void {
+    for (const database of findLogged(this.stateDir)) this.#logged.add(database)
+    for (const database of this.#logged) if (!isAtRest(database)) leaveEmptyLog(database)
+  }
+
+  /**
+   * A write-ahead log differs between nodes, so its pages go into the database. Whether the log exists depends on when a
+   * server has opened its database, so it stays as an empty file.
+   */
+  async #restLogs(): Promise<void> {
+    for (const database of findLogged(this.stateDir)) this.#logged.add(database)
+    const due = [...this.#logged].filter((database) => !isAtRest(database))
+    if (due.length === 0) return
+    const pids = this.#server?.pids() ?? []
+    const isDone = await whileStopped(pids, () => {
+      const open = listOpenFiles(pids)
+      if (open === null || !due.every((database) => isIdleIn(open, database))) return false
+      due.forEach(leaveEmptyLog)
+      return true
+    })
+    if (isDone) return
+    await this.#shutDown()
+    this.#closeLogs()
+  }
+
+  async #endSurvey(late: LateWrite | null): Promise<void> {
+    const { hasTraceless } = this.#late
+    const beganNs = await nextFileTime()
+    const beside = this.#mirror.survey()
+    await this.#shutDown()
+    const atShutdown = this.#changes.findSince(beganNs)
+    saveSurvey(this.stateDir, {
+      beside: [...new Set([...beside, ...this.#mirror.survey()])],
+      late,
+      hasTraceless,
+      atShutdown
+    })
   }
 }

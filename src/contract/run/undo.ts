@@ -1,0 +1,46 @@
+/** Runs an execution again when its program asks the node to undo a request. protocols/retries.md specifies it. */
+import type { PublicKey } from '../../model/index.js'
+import type { Execution, ExecutionOutcome, UndoneRequest } from '../types.js'
+
+/** An execution that the network has kept is not timed, so only this bounds its runs. */
+const UNDONE_MAX = 4096
+/** An adapter first tries a request on a new server, and then gives it up. */
+const PER_REQUEST_MAX = 2
+
+/**
+ * A request that is undone here costs the others no further ledger. When the runs have taken the time of a ledger, the
+ * last one counts as failed, and the network's retries take over.
+ *
+ * @param rollBack restores the state from before the execution, and returns false if it cannot
+ */
+export async function executeUndoing(
+  execute: (execution: Execution) => Promise<ExecutionOutcome>,
+  rollBack: () => Promise<boolean>,
+  execution: Execution
+): Promise<ExecutionOutcome> {
+  const undone: UndoneRequest[] = []
+  const wasted = new Map<PublicKey, number>()
+  let spentMs = 0
+  for (let outcome = await execute(execution); ; ) {
+    const { undo, report, durationMs, nplMessages } = outcome
+    const { user, index = 0 } = report?.suspect ?? {}
+    // The other nodes must not hear a second run on the party line.
+    if (undo === undefined || user === undefined || nplMessages > 0) return withCosts(outcome, wasted, spentMs)
+    const times = undone.filter((each) => each.user === user && each.index === index).length
+    const hasTime = execution.isUntimed === true || spentMs + durationMs < undo.ledgerMs
+    if (!hasTime || times >= PER_REQUEST_MAX || undone.length >= UNDONE_MAX || !(await rollBack()))
+      return withCosts(outcome, wasted, spentMs)
+    spentMs += durationMs
+    wasted.set(user, (wasted.get(user) ?? 0) + durationMs)
+    undone.push({ user, index, note: undo.note })
+    outcome = await execute({ ...execution, continues: false, undone: [...undone] })
+  }
+}
+
+/** A run that was given up counts as the cost of the user whose request has ended it. */
+function withCosts(outcome: ExecutionOutcome, wasted: Map<PublicKey, number>, spentMs: number): ExecutionOutcome {
+  if (wasted.size === 0) return outcome
+  const costs = new Map(outcome.costs)
+  for (const [user, ms] of wasted) costs.set(user, (costs.get(user) ?? 0) + ms)
+  return { ...outcome, costs, durationMs: outcome.durationMs + spentMs }
+}

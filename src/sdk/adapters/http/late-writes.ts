@@ -1,0 +1,96 @@
+/** Waits for what a server saves by a timer, after it has responded and gone quiet. */
+import { setTimeout as delay } from 'node:timers/promises'
+import { fileClock } from '../changes.js'
+import type { AdapterOptions } from '../options.js'
+import { warnOperator } from '../program.js'
+import { type HttpRequest, isSafe } from './message.js'
+
+/** Without the option `linger`, a ledger waits this long if a request was acknowledged and has written nothing. */
+const GUESS_MS = 1000
+/** Searches and queries write nothing either. So the adapter waits in vain only this often, for one route and for all. */
+const IN_VAIN_MAX = { route: 2, all: 16 }
+/** `check` waits this long, to find the timers that the guess would miss. */
+const SURVEY_MS = 5000
+const POLL_MS = 50
+
+const REMEDY = 'run `hp-p2p check`, and set the option `linger` or `shutdown` in "adapteroptions" of contract.json'
+
+export interface LateWrite {
+  path: string
+  /** Since the last response. */
+  afterMs: number
+}
+
+export class LateWrites {
+  readonly #inVain = new Map<string, number>()
+  #allInVain = 0
+  /** The routes of this ledger's requests that were acknowledged and have left no trace. */
+  readonly #traceless = new Set<string>()
+  #hasAcknowledged = false
+  #savesLate = false
+
+  /** @param findSince returns a path of the state that was written at this time or later */
+  constructor(
+    private readonly options: AdapterOptions,
+    private readonly findSince: (timeNs: bigint) => string | null
+  ) {}
+
+  /** True if a request of this ledger was acknowledged, and nothing has been written for it. */
+  get hasTraceless(): boolean {
+    return this.#traceless.size > 0
+  }
+
+  /** Hears of a response, once the server is quiet. */
+  noteResponse({ method, target }: HttpRequest, status: number, beganNs: bigint): void {
+    if (isSafe(method) || status >= 400) return
+    this.#hasAcknowledged = true
+    const route = `${method} ${/^\/[^/?\d]*/.exec(target)?.[0]}`
+    const isOpen = (this.#inVain.get(route) ?? 0) < IN_VAIN_MAX.route && this.#allInVain < IN_VAIN_MAX.all
+    const isWanted = this.options.survey || (this.options.linger === undefined && !this.options.shutdown)
+    if (isWanted && isOpen && !this.#traceless.has(route) && this.findSince(beganNs) === null)
+      this.#traceless.add(route)
+  }
+
+  /** Waits after a ledger's last request, and returns the last write of that time. */
+  async linger(): Promise<LateWrite | null> {
+    const { linger, survey } = this.options
+    if (!survey && linger !== undefined) return await delay(linger, null)
+    const isDue = this.#hasAcknowledged && (survey || this.#savesLate || this.hasTraceless)
+    const late = isDue ? await this.#watch(survey ? SURVEY_MS : GUESS_MS) : null
+    if (late === null) {
+      for (const route of this.#traceless) this.#inVain.set(route, (this.#inVain.get(route) ?? 0) + 1)
+      if (this.hasTraceless) this.#allInVain++
+      return null
+    }
+    if (!this.#savesLate)
+      warnOperator(
+        `the server wrote ${late.path} ${late.afterMs} ms after its response. That write is kept, but a later one may be lost: ${REMEDY}`
+      )
+    this.#savesLate = true
+    this.#traceless.clear()
+    return late
+  }
+
+  endLedger(): void {
+    this.#hasAcknowledged = false
+    this.#traceless.clear()
+  }
+
+  /** Tells of a write that has come after its ledger was over. */
+  noteOverdue(path: string, when: string): void {
+    this.#savesLate = true
+    warnOperator(`the server wrote ${path} ${when}. Such a write can be lost, or make the nodes differ: ${REMEDY}`)
+  }
+
+  async #watch(waitMs: number): Promise<LateWrite | null> {
+    const startMs = performance.now()
+    let [sinceNs, late] = [fileClock() + 1n, null as LateWrite | null]
+    while (performance.now() - startMs < waitMs) {
+      await delay(POLL_MS)
+      const [nowNs, path] = [fileClock(), this.findSince(sinceNs)]
+      if (path !== null) late = { path, afterMs: Math.round(performance.now() - startMs) }
+      sinceNs = nowNs
+    }
+    return late
+  }
+}

@@ -1,0 +1,199 @@
+/**
+ * A reader's private view of the state. Many servers write when they start or open a database, so it is a copy. What has
+ * no room is a link to the state itself, which cannot be written.
+ */
+import * as fs from 'node:fs'
+import { dirname, resolve } from 'node:path'
+import { isMadeByReading } from '../changes.js'
+import { type Entries, findWritten, listEntries, roomIn } from '../files.js'
+import { emptyLog, journalModeOf } from '../wal.js'
+
+/** A file takes at least this much room. */
+const BLOCK_BYTES = 4096
+const CHUNK_BYTES = 256 * 1024
+const PAGE_BYTES_MIN = 512n
+/** A folder with more entries than this is linked as a whole if it has no room, unless it holds a database. */
+const LINKS_MAX = 256
+/** SQLite reads a database anew when this number of its header changes. The second place says that the header's size is valid. */
+const COUNTER_AT = [24, 92]
+
+type Way = 'folder' | 'copy' | 'link'
+
+const parentOf = (path: string): string => (path.includes('/') ? dirname(path) : '')
+
+/** Chooses what is copied: databases first, then the smallest. A folder comes before its content. */
+function plan(entries: Entries, room: number, isDatabase: (path: string) => boolean): Map<string, Way> {
+  const [children, costs, first] = [new Map<string, string[]>(), new Map<string, number>(), new Set<string>()]
+  for (const [path, stats] of [...entries].reverse()) {
+    const [parent, cost] = [
+      parentOf(path),
+      (costs.get(path) ?? 0) + BLOCK_BYTES + (stats.isFile() ? Number(stats.size) : 0)
+    ]
+    costs.set(path, cost).set(parent, (costs.get(parent) ?? 0) + cost)
+    if (!children.get(parent)?.push(path)) children.set(parent, [path])
+  }
+  for (const path of (costs.get('') ?? 0) > room ? entries.keys() : []) {
+    if (isDatabase(path)) for (let each = path; each !== ''; each = parentOf(each)) first.add(each)
+  }
+  const ways = new Map<string, Way>()
+  const costOf = (path: string) => costs.get(path) ?? 0
+  const visit = (folder: string): void => {
+    const inner = children.get(folder) ?? []
+    for (const path of inner.sort((a, b) => Number(first.has(b)) - Number(first.has(a)) || costOf(a) - costOf(b))) {
+      const isFolder = entries.get(path)?.isDirectory() === true
+      const isOpened = isFolder && (first.has(path) || (children.get(path)?.length ?? 0) <= LINKS_MAX)
+      const way = costOf(path) > room && !isOpened ? 'link' : isFolder ? 'folder' : 'copy'
+      ways.set(path, way)
+      if (way !== 'link') room -= isFolder ? BLOCK_BYTES : costOf(path)
+      if (way === 'folder') visit(path)
+    }
+  }
+  visit('')
+  return ways
+}
+
+/** Writes only the chunks that differ. The file stays the one that the server has open. */
+function updateInPlace(from: string, to: string): void {
+  const [source, target] = [fs.openSync(from, 'r'), fs.openSync(to, 'r+')]
+  const [wanted, present] = [Buffer.alloc(CHUNK_BYTES), Buffer.alloc(CHUNK_BYTES)]
+  try {
+    const counter = Buffer.alloc(4)
+    fs.readSync(target, counter, 0, 4, COUNTER_AT[0] as number)
+    let at = 0
+    for (let size = 1; size > 0; at += size) {
+      size = fs.readSync(source, wanted, 0, CHUNK_BYTES, at)
+      const had = present.subarray(0, fs.readSync(target, present, 0, size, at))
+      if (!had.equals(wanted.subarray(0, size))) fs.writeSync(target, wanted, 0, size, at)
+    }
+    fs.ftruncateSync(target, at)
+    // The server's own writes have raised the counter too, so the agreed one may be a value that it has already seen.
+    counter.writeUInt32BE((counter.readUInt32BE() + 1) >>> 0)
+    for (const place of COUNTER_AT) if (place < at) fs.writeSync(target, counter, 0, 4, place)
+  } finally {
+    for (const fd of [source, target]) fs.closeSync(fd)
+  }
+}
+
+export class StateCopy {
+  readonly dir: string
+  readonly #stateDir: string
+  /** The state's files when they were last listed. */
+  #agreed: Entries = new Map()
+  #ways = new Map<string, Way>()
+  /** The paths of the state that have changed since the copy has followed them. */
+  readonly #changed = new Set<string>()
+  /** The copy's files after the adapter's last look. */
+  #copied: Entries = new Map()
+  /** What the server has written to the copy. */
+  readonly #written = new Set<string>()
+  readonly #linkedInodes = new Map<string, bigint | undefined>()
+  #room: number | null = null
+
+  /** @param folder is replaced */
+  constructor(
+    stateDir: string,
+    private readonly folder: string,
+    private readonly roomMax = Number.POSITIVE_INFINITY
+  ) {
+    this.#stateDir = resolve(stateDir)
+    this.dir = `${folder}/state`
+  }
+
+  /** True if the state has changed since the copy has followed it. */
+  get isBehind(): boolean {
+    return this.#changed.size > 0
+  }
+
+  /** Lists the state again. */
+  look(): void {
+    const now = listEntries(this.#stateDir)
+    for (const path of findWritten(this.#agreed, now)) this.#changed.add(path)
+    this.#agreed = now
+  }
+
+  /** Returns what the server has written since the last call. It is taken back by the next `refresh` or `rebuild`. */
+  findWrites(): string[] {
+    const [before, now] = [this.#copied, listEntries(this.dir)]
+    this.#copied = now
+    const all = findWritten(before, now)
+    for (const path of all) this.#written.add(path)
+    return all.filter((path) => !isMadeByReading(path, now.get(path)?.size))
+  }
+
+  /**
+   * Lists the databases that must be brought up to date, for these writes and for the changes of the state. Returns null
+   * if other files must be, which a server may remember.
+   */
+  findDatabases(writes: string[]): string[] | null {
+    const paths = [...this.#changed, ...writes].map((path) => path.replace(/-(wal|shm|journal)$/, ''))
+    const isLinked = (path: string) => this.#ways.get(path) === 'link'
+    const isKept = (path: string) => {
+      const mode = journalModeOf(`${this.#stateDir}/${path}`)
+      if (mode === null) return false
+      // The node replaces a file of its replica by another one at times, which an open database would not notice.
+      if (isLinked(path)) return this.#linkedInodes.get(path) === this.#agreed.get(path)?.ino
+      const growth = Number((this.#agreed.get(path)?.size ?? 0n) - (this.#copied.get(path)?.size ?? 0n))
+      return mode === journalModeOf(`${this.dir}/${path}`) && growth <= roomIn(this.dir) / 4
+    }
+    const databases = [...new Set(paths)]
+    return databases.every(isKept) ? databases.filter((path) => !isLinked(path)) : null
+  }
+
+  /** Brings databases up to date under a server that has them open. It must stand still outside any transaction. */
+  refresh(databases: string[]): void {
+    for (const path of databases) {
+      updateInPlace(`${this.#stateDir}/${path}`, `${this.dir}/${path}`)
+      emptyLog(`${this.dir}/${path}`)
+      this.#written.add(path)
+    }
+    for (const path of this.#changed) this.#written.add(path)
+    this.#changed.clear()
+    this.#copied = listEntries(this.dir)
+  }
+
+  /** Makes the copy equal to the state. No server may run. Returns false if more is left to do after this time. */
+  rebuild(limitMs: number): boolean {
+    const endMs = performance.now() + limitMs
+    this.#room ??= this.#open()
+    this.findWrites()
+    const isDatabase = (path: string) =>
+      Number(this.#agreed.get(path)?.size) > 0 &&
+      (this.#agreed.get(path)?.size as bigint) % PAGE_BYTES_MIN === 0n &&
+      journalModeOf(`${this.#stateDir}/${path}`) !== null
+    const ways = plan(this.#agreed, this.#room, isDatabase)
+    for (const path of this.#copied.keys()) {
+      const isRight = ways.get(path) === this.#ways.get(path) && !this.#changed.has(path) && !this.#written.has(path)
+      if (!isRight || !ways.has(path)) fs.rmSync(`${this.dir}/${path}`, { recursive: true, force: true })
+    }
+    this.#ways = ways
+    this.#changed.clear()
+    this.#written.clear()
+    const present = listEntries(this.dir)
+    let isWhole = true
+    for (const [path, way] of ways) {
+      if (way === 'link') this.#linkedInodes.set(path, this.#agreed.get(path)?.ino)
+      if (present.has(path)) continue
+      isWhole &&= performance.now() < endMs
+      if (isWhole) this.#make(path, way)
+    }
+    this.#copied = listEntries(this.dir)
+    return isWhole
+  }
+
+  #make(path: string, way: Way): void {
+    const [from, to] = [`${this.#stateDir}/${path}`, `${this.dir}/${path}`]
+    if (way === 'folder') fs.mkdirSync(to)
+    else if (way === 'link') fs.symlinkSync(from, to)
+    else if (this.#agreed.get(path)?.isSymbolicLink()) fs.symlinkSync(fs.readlinkSync(from), to)
+    else fs.copyFileSync(from, to, fs.constants.COPYFILE_FICLONE)
+  }
+
+  /** Returns the room for the copy. The node restarts a program that fills three quarters of /tmp. */
+  #open(): number {
+    fs.rmSync(this.folder, { recursive: true, force: true })
+    fs.mkdirSync(this.folder, { mode: 0o700 })
+    fs.mkdirSync(this.dir)
+    fs.symlinkSync(resolve(this.#stateDir, '../bin'), `${this.folder}/bin`)
+    return Math.min(roomIn(this.dir) / 2, this.roomMax)
+  }
+}

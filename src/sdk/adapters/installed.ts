@@ -1,0 +1,40 @@
+/** Finds out whether a program can be started, without running it. A run without a request could do anything. */
+import * as fs from 'node:fs'
+import { basename, resolve } from 'node:path'
+import { findBin, findCommand } from './program.js'
+
+const SHEBANG_BYTES = 256
+
+function isExecutable(path: string): boolean {
+  try {
+    fs.accessSync(path, fs.constants.X_OK)
+    return fs.statSync(path).isFile()
+  } catch {
+    return false
+  }
+}
+
+function findInterpreters(path: string): string[] {
+  const head = Buffer.alloc(SHEBANG_BYTES)
+  const fd = fs.openSync(path, 'r')
+  try {
+    fs.readSync(fd, head)
+  } finally {
+    fs.closeSync(fd)
+  }
+  const [, first, second] = /^#![ \t]*(\S+)(?:[ \t]+([^-\s=][^\s=]*)\s)?/.exec(head.toString()) ?? []
+  if (first === undefined) return []
+  return basename(first) === 'env' && second !== undefined ? [first, second] : [first]
+}
+
+/** Returns the name of the program, or of its script's interpreter, if that is missing. */
+export function findMissing(words: readonly string[], stateDir: string): string | null {
+  const find = (name: string): string | undefined => {
+    const folders = name.includes('/') ? [''] : (process.env.PATH ?? '').split(':')
+    return folders.map((folder) => resolve(stateDir, folder, name)).find(isExecutable)
+  }
+  const [program = ''] = findCommand(words, findBin(stateDir))
+  const path = find(program)
+  if (path === undefined) return words[0] ?? ''
+  return findInterpreters(path).find((name) => find(name) === undefined) ?? null
+}

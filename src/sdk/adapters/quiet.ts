@@ -1,0 +1,85 @@
+/** Finds out when a program has done all that a request has set off, whatever its language. */
+import { setTimeout as delay, setImmediate as nextTurn } from 'node:timers/promises'
+import { isAlive, listThreads, type Thread } from './http/machine.js'
+import { signalQuietly } from './program.js'
+
+/** Most programs are quiet within microseconds, and a timer takes a millisecond. */
+const QUICK_LOOKS = 3
+/** The JVM compiles in the background for many seconds after its start. */
+const NEVER_WRITES = /CompilerThre/
+
+export class Quiet {
+  /** Threads that have been busy for a whole wait. They are not awaited again. */
+  readonly #restless = new Set<string>()
+
+  /** @param pids lists the program's processes */
+  constructor(private readonly pids: () => number[]) {}
+
+  /**
+   * Waits until all threads sleep, and none has run between two looks. No work is then on its way from one thread to
+   * another. Returns false if that has not happened in time.
+   *
+   * @param holdMs lies between the two looks, for work that waits for a very short timer
+   */
+  async wait(limitMs: number, holdMs = 0): Promise<boolean> {
+    const endMs = performance.now() + limitMs
+    const busyLooks = new Map<string, number>()
+    let before = this.#look()
+    for (let look = 1; ; look++) {
+      if (holdMs > 0 || look > QUICK_LOOKS) await delay(Math.max(1, holdMs))
+      else await nextTurn()
+      const now = this.#look()
+      const busy = [...now].filter(([id, { isBusy, runs }]) => isBusy || before.get(id)?.runs !== runs)
+      if (busy.length === 0 && now.size === before.size) return true
+      for (const [id] of busy) busyLooks.set(id, (busyLooks.get(id) ?? 0) + 1)
+      before = now
+      // A thread that wakes often, as a runtime's monitor does, would never sleep through the hold.
+      holdMs = 0
+      if (performance.now() < endMs) continue
+      for (const [id, count] of busyLooks) if (look > QUICK_LOOKS && count > look / 2) this.#restless.add(id)
+      return false
+    }
+  }
+
+  #look(): Map<string, Thread> {
+    const threads = listThreads(this.pids()).filter(
+      ({ id, name }) => !this.#restless.has(id) && !NEVER_WRITES.test(name)
+    )
+    return new Map(threads.map((thread) => [thread.id, thread]))
+  }
+}
+
+/** Returns false if a process is still alive after this time. */
+export async function awaitEnd(pids: () => number[], limitMs: number): Promise<boolean> {
+  const endMs = performance.now() + limitMs
+  while (pids().some(isAlive)) {
+    if (performance.now() >= endMs) return false
+    await delay(2)
+  }
+  return true
+}
+
+/** Ends processes, and waits until they can write no more. With a grace they get SIGTERM first, so that they can save. */
+export async function endProcesses(pids: () => number[], graceMs: number): Promise<void> {
+  if (graceMs > 0) for (const pid of pids()) signalQuietly(pid, 'SIGTERM')
+  if (await awaitEnd(pids, graceMs)) return
+  for (let left = pids(); left.some(isAlive); left = pids()) {
+    for (const pid of left) signalQuietly(pid, 'SIGKILL')
+    await delay(1)
+  }
+}
+
+/** Runs `work` while the processes stand still. */
+export async function whileStopped<Result>(pids: number[], work: () => Result): Promise<Result> {
+  for (const pid of pids) signalQuietly(pid, 'SIGSTOP')
+  try {
+    for (let look = 0; !listThreads(pids).every(({ isStopped }) => isStopped); look++) {
+      await (look < QUICK_LOOKS ? nextTurn() : delay(1))
+      // The node continues all processes when an execution begins.
+      for (const pid of pids) signalQuietly(pid, 'SIGSTOP')
+    }
+    return work()
+  } finally {
+    for (const pid of pids) signalQuietly(pid, 'SIGCONT')
+  }
+}

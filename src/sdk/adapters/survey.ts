@@ -1,0 +1,20 @@
+/** What an adapter finds out for `check`, in a run in which the program may write beside its code. */
+import { writeFileSync } from 'node:fs'
+
+export interface Survey {
+  /** What the program has written beside its code, other than data. Folders end with a slash. */
+  beside: string[]
+  /** The last write after the server had responded and gone quiet. */
+  late?: { path: string; afterMs: number } | null
+  /** True if a request was acknowledged, and nothing was written for it while the server ran. */
+  hasTraceless?: boolean
+  /** A path that the server wrote when it was stopped. */
+  atShutdown?: string | null
+}
+
+/** The adapter leaves its findings in this file of the state, where no flood of the program's log can hide them. */
+export const SURVEY_FILE = '.hp-survey.json'
+
+export function saveSurvey(stateDir: string, survey: Survey): void {
+  writeFileSync(`${stateDir}/${SURVEY_FILE}`, JSON.stringify(survey))
+}
