@@ -8,7 +8,9 @@ import { TrustedProxies } from '../base/rates/proxies.js'
 import { type Arrival, ConnectionRates } from './connection-rates.js'
 import type { Caller } from './http/exchange.js'
 import type { HttpFront } from './http/front.js'
+import { IDLE_MS } from './http/idle.js'
 import type { Origins } from './http/origins.js'
+import { hasOneHost, ONE_HOST } from './http/target.js'
 import { fragmentsMax, type UserLimits } from './limits.js'
 import { nameOf, type Port } from './port.js'
 import { UserWebSocket } from './web-socket.js'
@@ -97,6 +99,7 @@ export class Listener {
     try {
       for (const port of this.#options.ports) {
         await port.listen(this.#socketsMax, {
+          idleMs: this.#options.proxies?.length ? IDLE_MS.behindProxy : IDLE_MS.direct,
           connection: (socket) => this.#admit(socket),
           upgrade: (request, socket, head, decline) => {
             const upgrade = () => this.#upgrade(port, request, socket, head)
@@ -147,8 +150,10 @@ export class Listener {
 
   /** Counts a socket against the limits of an address. Returns false if it must be dropped. */
   #countFor(group: string, socket: Socket): boolean {
+    const { limits, http } = this.#options
     const count = this.#socketsOf.get(group) ?? 0
-    if (count >= this.#options.limits.connectionsPerAddress + REFUSAL_SOCKETS) return false
+    const hasMadeRoom = count >= limits.connectionsPerAddress && http?.front.closeIdle(group)
+    if (count >= limits.connectionsPerAddress + REFUSAL_SOCKETS && !hasMadeRoom) return false
     const arrival = this.arrive(group)
     if (arrival === 'dropped') return false
     const name = nameOf(socket)
@@ -196,6 +201,7 @@ export class Listener {
     // The socket has no other error listener until the upgrade is done.
     const ignore = (): void => {}
     socket.on('error', ignore)
+    if (!hasOneHost(request)) return void this.#refuse(socket, '400 Bad Request', ONE_HOST)
     if (!this.#options.origins.allowsWebSocket(request.headers.origin))
       return void this.#refuse(socket, '403 Forbidden', "this page's origin is not among the node's puborigins")
     if (this.#options.isFlooded()) {

@@ -1,6 +1,7 @@
 import { createServer, type Server as HttpServer, type IncomingMessage, type RequestListener } from 'node:http'
 import { createServer as createTlsServer, type Server as TlsServer } from 'node:https'
 import { type AddressInfo, createServer as createTcpServer, type Server, type Socket } from 'node:net'
+import { internalsOf } from '../base/internals.js'
 import { errorCodeOf, messageOf } from '../base/thrown.js'
 
 export interface TlsFiles {
@@ -28,6 +29,8 @@ export interface PortEvents {
   upgrade(request: IncomingMessage, socket: Socket, head: Buffer, decline: () => void): void
   /** Without it, the port serves only WebSockets. It must bound the time of a body itself. */
   request?: RequestListener | undefined
+  /** How long a connection may wait for its next request, ms. */
+  idleMs: number
 }
 
 /** Why the server could not listen; `message` names the address and the remedy. */
@@ -92,6 +95,8 @@ export class Port {
     for (const http of [this.#plain, this.#secure].filter((each) => each !== null)) {
       // Node.js ignores the headers beyond this count, so a client could push a proxy's out. Their bytes are bounded.
       http.maxHeadersCount = 0
+      http.keepAliveTimeout = events.idleMs
+      if (events.request !== undefined) answerHalfClosed(http)
       http.on('upgrade', (request: IncomingMessage, socket: Socket, head: Buffer) => {
         clearTimeout(this.#deadlines.get(nameOf(socket)))
         events.upgrade(request, socket, head, () => declineUpgrade(http, request, socket, head))
@@ -165,6 +170,17 @@ export class Port {
       socket.resume()
     })
   }
+}
+
+/**
+ * A caller that has closed its sending side may still want the answer (RFC 9112, 9.6). Node.js would close the connection,
+ * and its only switch against that is undocumented. With it, the connection closes after the last response.
+ */
+function answerHalfClosed(server: HttpServer | TlsServer): void {
+  internalsOf<{ httpAllowHalfOpen: boolean }>('Node.js', server, ['httpAllowHalfOpen']).httpAllowHalfOpen = true
+  server.on('secureConnection', (socket) => {
+    socket.allowHalfOpen = true
+  })
 }
 
 /** Names a connection by its two ends, because TLS wraps the socket object. */

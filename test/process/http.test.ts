@@ -42,6 +42,7 @@ it('HTTP serves a plain contract, then a deployed project with its page, also at
   await cluster.waitUntilReady()
   await deploy('two')
   await waitUntil('the new page', async () => (await textOf(call(second, '/'))) === 'two')
+  expect(await textOf(call(second, '/tenders/1', { headers: { Accept: 'text/html' } }))).toBe('two')
   const etag = (await call(second, '/')).headers.get('etag') as string
   expect((await call(first, '/', { headers: { 'If-None-Match': etag } })).status).toBe(304)
 
@@ -56,6 +57,11 @@ it('HTTP serves a plain contract, then a deployed project with its page, also at
   const rivals = await Promise.all([post(first, 'get', contested), post(second, 'get ', contested)])
   const reasons = await Promise.all(rivals.map((response) => response.text()))
   expect(reasons.filter((text) => text.includes('key_reused'))).toHaveLength(1)
+
+  const uuid = { 'Idempotency-Key': crypto.randomUUID() }
+  const ledgerOf = async (node: NodeProcess) => (await post(node, 'get', uuid)).headers.get('hp-ledger')
+  const ledgers = [...(await Promise.all([first, second].map(ledgerOf))), await ledgerOf(second)]
+  expect(ledgers).toEqual(Array(3).fill(String(Number(ledgers[0]))))
 
   const { network, timeMs } = await jsonOf(call(second, '/v1/info'))
   const receipt = await jsonOf(post(second, 'add 2', key, '?receipt'))

@@ -11,6 +11,7 @@ const ROUTES = 'users/http/api/routes.ts'
 const FRONT = 'users/http/front.ts'
 const ORIGINS = 'users/http/origins.ts'
 const SHARES = 'users/http/shares.ts'
+const UNDATED = 'node/http/undated-keys.ts'
 const PAGE_FILES = 'node/http/page-files.ts'
 
 /** Faults in HTTP on the users' port: proofs, repetitions, origins, shares and the page. */
@@ -42,8 +43,19 @@ export const HTTP_MUTANTS: UnitMutant[] = [
     ['a live connection has no rate', FRONT, 'this.#context.shares.countCall(exchange.address)', ''],
     ['HTTP takes the places of WebSockets', FRONT, ' + this.#options.webSockets()', ''],
     ['a chunked body has no limit', 'users/http/body.ts', 'length + piece.length > messageBytes', 'false'],
+    ['a body unpacks without bound', 'users/http/body.ts', 'length > limits.messageBytes', 'false'],
     ['an upgrade overtakes a response', FRONT, 'if (line === undefined) return void next()', 'return void next()'],
     ['a stop cuts requests off', 'users/port.ts', 'closeIdleConnections', 'closeAllConnections']
+  ]),
+  ...caughtBy('undated-keys', [
+    ['a UUID runs again at its next expiry', UNDATED, 'if (known !== undefined) return known', ''],
+    [
+      'a halt wipes out the UUIDs',
+      UNDATED,
+      'Math.min(pauseMs, header.timeMs - before.timeMs)',
+      'header.timeMs - before.timeMs'
+    ],
+    ['a UUID in a missing ledger is new', UNDATED, 'if (!isWhole) throw', 'if (false) throw']
   ]),
   ...caughtBy('form', [
     [

@@ -4,6 +4,8 @@ import { formatBytes, formatCount } from '../../base/format.js'
 import { shellWord } from '../../base/shell-word.js'
 import { isNeed } from '../../config/index.js'
 import { findDeployedBinary } from '../../node/program/command.js'
+import { PAGE_FOLDER } from '../../node/program/page.js'
+import { hasHashedName } from '../../users/http/hashed-names.js'
 
 const LISTED_MAX = 40
 
@@ -49,19 +51,31 @@ function describeSettings(from: ProgramView, to: ProgramView): [string, string[]
   return [...describe('runs with', (setting) => !isNeed(setting)), ...describe('asks for', isNeed)]
 }
 
+/** A page's file whose name looks hashed should never change, because browsers do not ask for it again. */
+function describeStale(changes: FileChange[]): [string, string[]][] {
+  const page = `bin/${PAGE_FOLDER}/`
+  const paths = changes
+    .filter(({ kind, path }) => kind === 'changed' && path.startsWith(page) && hasHashedName(path.slice(page.length)))
+    .map(({ path }) => `public/${path.slice(page.length)}`)
+  const remedy = 'these names look hashed, so browsers keep the old content for a year: rename the files'
+  return paths.length === 0 ? [] : [['warning', [remedy, ...paths.slice(0, LISTED_MAX)]]]
+}
+
 /** Describes the step from one program to another, as fields for `printFields`. `original` starts the first program. */
 export async function describeChanges(
   from: ProgramView,
   to: ProgramView,
   original = ''
 ): Promise<[string, string | string[]][]> {
-  const lines = findChanges(from, to).map(({ kind, path }) => `${kind.padEnd(7)} ${path}`)
+  const changes = findChanges(from, to)
+  const lines = changes.map(({ kind, path }) => `${kind.padEnd(7)} ${path}`)
   const more = lines.length > LISTED_MAX ? [`and ${lines.length - LISTED_MAX} more: --dry-run --json lists all`] : []
   const bytes = to.files.reduce((sum, file) => sum + file.bytes, 0)
   return [
     ['command', await describeCommand(from, to, original)],
     ...describeSettings(from, to),
     ['size', `${formatCount(to.files.length, 'file')}, ${formatBytes(bytes)}`],
-    ['changes', lines.length === 0 ? 'no file differs' : [...lines.slice(0, LISTED_MAX), ...more]]
+    ['changes', lines.length === 0 ? 'no file differs' : [...lines.slice(0, LISTED_MAX), ...more]],
+    ...describeStale(changes)
   ]
 }

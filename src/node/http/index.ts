@@ -7,7 +7,7 @@ import type { EventService } from '../../users/events/types.js'
 import { HttpCalls } from '../../users/http/api/calls.js'
 import { createApiRoutes } from '../../users/http/api/routes.js'
 import type { ApiNode } from '../../users/http/api/types.js'
-import { createPageFallback } from '../../users/http/pages.js'
+import { createPageFallbacks } from '../../users/http/pages.js'
 import type { HttpFallback, HttpRoute, HttpService } from '../../users/http/types.js'
 import type { Requests } from '../../users/requests/types.js'
 import type { Programs } from '../deploy/programs.js'
@@ -15,6 +15,7 @@ import type { Chain } from '../driver/chain.js'
 import type { UserInputs } from '../inputs/user-inputs.js'
 import { PageFiles } from './page-files.js'
 import { ProgramInForce, type ProgramParts } from './program-in-force.js'
+import { UndatedKeys } from './undated-keys.js'
 import { createAdapterFallback } from './web-adapter.js'
 
 export interface HttpParts extends ProgramParts {
@@ -29,6 +30,7 @@ export interface HttpParts extends ProgramParts {
 export function createHttpService(parts: HttpParts): HttpService {
   const { config, networkId, ledgers, chain, users, requests, reads } = parts
   const program = new ProgramInForce(parts)
+  const undatedKeys = new UndatedKeys(ledgers)
   const node: ApiNode = {
     networkId,
     nodeKey: config.keys.publicKey,
@@ -49,6 +51,7 @@ export function createHttpService(parts: HttpParts): HttpService {
     readsFrames: () => program.readsFrames(),
     answerOfRead,
     soleAfterMs: () => chain.dates.soleAfterMs,
+    expiryOf: (user) => undatedKeys.expiryOf(user),
     now: () => users.batches.nowMs
   }
   const calls = new HttpCalls(node)
@@ -58,9 +61,7 @@ export function createHttpService(parts: HttpParts): HttpService {
     program.use(
       async (_, installed) => (installed.program ?? config.contract).settings?.includes('adapter=http') === true
     )
-  const fallbacks: HttpFallback[] = [
-    createPageFallback((names) => program.use((bin) => page.find(bin, names))),
-    createAdapterFallback(node, calls, hasAdapter)
-  ]
+  const { files, deepLinks } = createPageFallbacks((names) => program.use((bin) => page.find(bin, names)))
+  const fallbacks: HttpFallback[] = [files, createAdapterFallback(node, calls, hasAdapter), deepLinks]
   return { routes, fallbacks }
 }

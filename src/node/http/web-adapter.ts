@@ -27,6 +27,7 @@ import {
 } from '../../users/http/api/credentials.js'
 import { parseRetryKey, type RetryKey } from '../../users/http/api/one-time.js'
 import type { ApiNode } from '../../users/http/api/types.js'
+import { isGzip } from '../../users/http/body.js'
 import { badRequest, HttpError } from '../../users/http/errors.js'
 import type { Exchange } from '../../users/http/exchange.js'
 import type { HttpFallback } from '../../users/http/types.js'
@@ -83,7 +84,10 @@ function readMessage(bytes: Uint8Array): HttpRequest {
 
 /** What the adapter would drop stays out of the ledger, such as the caller's address that a proxy has added. */
 function toRequest(exchange: Exchange, method: string, body: Buffer, without = ''): HttpRequest {
-  const headers = pairUp(exchange.request.rawHeaders).filter(([name]) => isFromCallers(name) && name !== without)
+  const headers = pairUp(exchange.request.rawHeaders)
+    .filter(([name]) => isFromCallers(name) && name !== without)
+    // The node has unpacked such a body.
+    .filter(([name, value]) => !isGzip({ [name]: value }))
   return { method, target: targetOf(exchange), headers, body }
 }
 
@@ -118,10 +122,11 @@ function isStarting(answer: RequestAnswer | null): boolean {
   return toResponse(answer).headers.some(([name, value]) => name === STARTING[0] && value === STARTING[1])
 }
 
-/** A key of another form is the application's own. */
+/** A key of another form is the application's own, and so is a UUID, which applications commonly ask for. */
 function findRetryKey(exchange: Exchange): RetryKey | undefined {
   try {
-    return parseRetryKey(exchange.header('idempotency-key') ?? '')
+    const key = parseRetryKey(exchange.header('idempotency-key') ?? '')
+    return key.expiryMs === null ? undefined : key
   } catch {
     return undefined
   }

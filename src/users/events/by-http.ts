@@ -3,6 +3,7 @@ import { afterOf } from '../http/api/after.js'
 import type { HttpCalls } from '../http/api/calls.js'
 import { badRequest, HttpError } from '../http/errors.js'
 import type { Exchange } from '../http/exchange.js'
+import { sendError } from '../http/router.js'
 import { API_PREFIX, type HttpRoute } from '../http/types.js'
 import { encodeStatus } from './chunks.js'
 import { checkRequest, type SubscriptionRequest } from './request.js'
@@ -13,6 +14,9 @@ const CONTENT_TYPE = 'text/event-stream'
 const HEADERS = { 'Content-Type': `${CONTENT_TYPE}; charset=utf-8`, 'X-Accel-Buffering': 'no' }
 /** Browsers return after a time in this range, so that they do not all come at once. */
 const RETRY_MS = { least: 1000, spread: 3000 }
+/** The stream has these codes beside `busy`, which stands for all limits. */
+const PASSING_CODES = ['off', 'unavailable', 'stopping', 'internal'] as const
+const PROBES_MS = [0, 20, 200, 1000, 5000]
 
 /** Events have no name, so that `onmessage` gets them and nothing else. */
 export const SERVER_SENT: StreamFormat = {
@@ -34,6 +38,12 @@ export function createEventsRoute(events: EventService, calls: Pick<HttpCalls, '
     path: `${API_PREFIX}events`,
     methods: ['GET'],
     parameters: ['topics', 'cursor', 'read'],
+    refuse: (exchange, error) => {
+      const isPassing = error.status === 429 || error.status >= 500
+      if (!isPassing || !isEventSource(exchange)) return sendError(exchange, error)
+      const code = PASSING_CODES.find((each) => each === error.code) ?? 'busy'
+      return refuseInStream(exchange, { code, reason: error.message, isFinal: false })
+    },
     handle: async (exchange) => {
       const request = parseParameters(exchange.parameters, exchange.header('last-event-id'))
       if (typeof request === 'string') throw badRequest(request)
@@ -44,10 +54,16 @@ export function createEventsRoute(events: EventService, calls: Pick<HttpCalls, '
       const readState =
         read === null ? undefined : () => events.readState(calls.nobodyOf(exchange), read, signal, after)
       let written: Promise<unknown> | undefined
+      let isWriting = false
+      const stopProbing = probeHalfClosed(exchange, () => isWriting)
       const refusal = await new Promise<Refusal | null>((end) => {
         signal.addEventListener('abort', () => end(null))
         const write = (bytes: Buffer, sent: () => void): void => {
-          written = send(exchange, bytes).then(sent)
+          isWriting = true
+          written = send(exchange, bytes).then(() => {
+            isWriting = false
+            sent()
+          })
         }
         const refused = events.subscribe({
           ...request,
@@ -59,10 +75,11 @@ export function createEventsRoute(events: EventService, calls: Pick<HttpCalls, '
           refuse: end
         })
         if (refused !== null || signal.aborted) end(refused)
-      })
+      }).finally(stopProbing)
       // A large message leaves in pieces, and a refusal between them would take over its id.
       await written
-      if (refusal !== null) await refuse(exchange, refusal)
+      if (refusal !== null && exchange.status === null) throw errorOfRefusal(refusal)
+      if (refusal !== null) await refuseInStream(exchange, refusal)
       else if (exchange.status === null) await send(exchange, Buffer.alloc(0))
     }
   }
@@ -79,9 +96,31 @@ export function errorOfRefusal({ code, reason, isFinal }: Refusal): HttpError {
   return isFinal ? new HttpError(422, code, reason) : new HttpError(503, code, reason, { retryAfterMs: 1000 })
 }
 
-/** A browser gives up for good at any other status than 200, so it hears of a passing trouble within the stream. */
-async function refuse(exchange: Exchange, refusal: Refusal): Promise<void> {
-  const isInStream = exchange.status !== null || (!refusal.isFinal && exchange.header('accept')?.includes(CONTENT_TYPE))
-  if (!isInStream) throw errorOfRefusal(refusal)
+/** A browser gives up for good at any other status than 200, so it must hear of a passing trouble within the stream. */
+const isEventSource = (exchange: Exchange): boolean =>
+  exchange.method === 'GET' && exchange.header('accept')?.includes(CONTENT_TYPE) === true
+
+async function refuseInStream(exchange: Exchange, refusal: Refusal): Promise<void> {
   await send(exchange, encodeStatus({ type: 'refused', ...refusal }, SERVER_SENT))
+}
+
+/**
+ * A subscriber who has left looks like one who has only closed its sending side, until a write fails. A few comments find
+ * that out long before the stream's next message would. Returns the function that stops them.
+ */
+function probeHalfClosed(exchange: Exchange, isWriting: () => boolean): () => void {
+  const { socket } = exchange.request
+  let timers: NodeJS.Timeout[] = []
+  const probe = (): void => {
+    if (exchange.status !== null && !isWriting()) void exchange.write(':\n\n')
+  }
+  const start = (): void => {
+    timers = PROBES_MS.map((ms) => setTimeout(probe, ms))
+  }
+  if (socket.readableEnded) start()
+  else socket.once('end', start)
+  return () => {
+    socket.off('end', start)
+    timers.forEach(clearTimeout)
+  }
 }

@@ -1,4 +1,6 @@
-import type { IncomingMessage } from 'node:http'
+import type { IncomingHttpHeaders, IncomingMessage } from 'node:http'
+import { createGunzip } from 'node:zlib'
+import { messageOf } from '../../base/thrown.js'
 import { fragmentsMax, type UserLimits } from '../limits.js'
 import { badRequest, HttpError } from './errors.js'
 
@@ -19,9 +21,31 @@ const tooLarge = (bytes: number) =>
 /** Refuses a body by its headers alone, before the caller is asked for it. @throws HttpError */
 export function checkBodyHeaders({ headers }: IncomingMessage, { messageBytes }: UserLimits): void {
   if (Number(headers['content-length']) > messageBytes) throw tooLarge(messageBytes)
-  const isPlain = /^(identity)?$/i.test(headers['content-encoding'] ?? '')
-  if (!isPlain || !/^(chunked)?$/i.test(headers['transfer-encoding'] ?? ''))
-    throw new HttpError(415, 'encoded_body', 'the node does not unpack bodies: send the body uncompressed')
+  const isKnown = isGzip(headers) || /^(identity)?$/i.test(headers['content-encoding'] ?? '')
+  if (isKnown && /^(chunked)?$/i.test(headers['transfer-encoding'] ?? '')) return
+  const reason = 'the node unpacks only "Content-Encoding: gzip": use that, or send the body uncompressed'
+  throw new HttpError(415, 'encoded_body', reason, { headers: { 'Accept-Encoding': 'gzip' } })
+}
+
+export const isGzip = (headers: IncomingHttpHeaders): boolean => /^(x-)?gzip$/i.test(headers['content-encoding'] ?? '')
+
+/** Unpacks piece by piece, and stops at the limit of any body. Rejects with an HttpError. */
+export async function unpackBody(packed: Buffer, { limits, signal, onGrown }: BodyOptions): Promise<Buffer> {
+  const pieces: Buffer[] = []
+  let length = 0
+  try {
+    for await (const piece of createGunzip().end(packed) as AsyncIterable<Buffer>) {
+      length += piece.length
+      if (length > limits.messageBytes) throw tooLarge(limits.messageBytes)
+      onGrown(piece.length)
+      signal.throwIfAborted()
+      pieces.push(piece)
+    }
+  } catch (error) {
+    if (error instanceof HttpError) throw error
+    throw badRequest(`the body is not gzip (${messageOf(error)}): compress it, or leave out Content-Encoding`)
+  }
+  return Buffer.concat(pieces)
 }
 
 /** Memory grows with what has arrived, not with what was announced. Rejects with an HttpError. */

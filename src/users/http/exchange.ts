@@ -1,6 +1,6 @@
 import type { IncomingMessage, OutgoingHttpHeaders, ServerResponse } from 'node:http'
 import type { UserLimits } from '../limits.js'
-import { checkBodyHeaders, readBody } from './body.js'
+import { checkBodyHeaders, isGzip, readBody, unpackBody } from './body.js'
 import { HttpError } from './errors.js'
 import type { HttpShares } from './shares.js'
 
@@ -97,7 +97,7 @@ export class Exchange implements Caller {
     if (!this.#response.headersSent) this.#response.setHeader(name, value)
   }
 
-  /** The whole body, of at most `pubmaxsize` bytes. Rejects with an HttpError. */
+  /** The whole body, unpacked, of at most `pubmaxsize` bytes. Rejects with an HttpError. */
   body(): Promise<Buffer> {
     this.#body ??= this.#readBody()
     return this.#body
@@ -173,7 +173,13 @@ export class Exchange implements Caller {
     const { request, limits, signal } = this
     checkBodyHeaders(request, limits)
     if (request.httpVersion === '1.1' && this.header('expect') !== undefined) this.#response.writeContinue()
-    const body = await readBody(request, { limits, signal, onGrown: (bytes) => this.#hold(bytes) })
+    const sent = await readBody(request, { limits, signal, onGrown: (bytes) => this.#hold(bytes) })
+    const onUnpacked = (bytes: number): void => {
+      // A small body can unpack to megabytes, so each piece of 16 KiB counts like a request.
+      this.shares.countCall(this.address)
+      this.#hold(bytes)
+    }
+    const body = isGzip(request.headers) ? await unpackBody(sent, { limits, signal, onGrown: onUnpacked }) : sent
     this.shares.noteBody(body.length)
     return body
   }

@@ -4,6 +4,7 @@ import type { Logger } from 'pino'
 import type { UserLimits } from '../limits.js'
 import { HttpError, stopping } from './errors.js'
 import { type Caller, Exchange, type ExchangeContext, within } from './exchange.js'
+import { IdleSockets } from './idle.js'
 import type { Origins } from './origins.js'
 import { aim, route, sendError } from './router.js'
 import { HttpShares, type SharedRates, Tally, tooManyNew } from './shares.js'
@@ -38,8 +39,7 @@ export class HttpFront {
   readonly #options: HttpFrontOptions
   readonly #context: ExchangeContext
   readonly #lines = new Map<Socket, Line>()
-  /** The sockets without a request, oldest first. */
-  readonly #idle = new Set<Socket>()
+  readonly #idle = new IdleSockets()
   /** An exchange stays until its handler ends, even if its caller has gone. */
   readonly #open = new Set<Exchange>()
   readonly #openOf = new Tally()
@@ -83,7 +83,7 @@ export class HttpFront {
       this.#open.delete(exchange)
       this.#openOf.add(address, -1)
       line.exchanges.delete(exchange)
-      if (line.exchanges.size === 0 && this.#lines.has(socket)) this.#idle.add(socket)
+      if (line.exchanges.size === 0 && this.#lines.has(socket)) this.#idle.add(socket, address)
     })
   }
 
@@ -106,13 +106,20 @@ export class HttpFront {
 
   /** Closes a connection if a new WebSocket needs its place: an idle one, or else one of the address that has most. */
   makeRoom(): void {
-    if (!this.#isFull || this.#closeIdle()) return
+    if (!this.#isFull || this.closeIdle()) return
     let chosen: Exchange | undefined
     for (const exchange of this.exchanges) {
       const isHeavier = chosen === undefined || this.#openOf.of(exchange.address) >= this.#openOf.of(chosen.address)
       if (isHeavier && this.#lines.has(exchange.request.socket)) chosen = exchange
     }
     if (chosen !== undefined) this.#close(chosen.request.socket)
+  }
+
+  /** Closes the connection that has been idle longest, of all or of one address. Returns false if there is none. */
+  closeIdle(address?: string): boolean {
+    const oldest = this.#idle.findOldest(address)
+    if (oldest !== undefined) this.#close(oldest)
+    return oldest !== undefined
   }
 
   /** Refuses further requests. Those that are being served go on. */
@@ -145,12 +152,6 @@ export class HttpFront {
     return line
   }
 
-  #closeIdle(): boolean {
-    const [oldest] = this.#idle
-    if (oldest !== undefined) this.#close(oldest)
-    return oldest !== undefined
-  }
-
   #close(socket: Socket): void {
     socket.destroy()
     this.#lines.get(socket)?.forget()
@@ -180,7 +181,7 @@ export class HttpFront {
       const reason = `more than ${connectionsPerAddress} open requests from one address: wait for answers`
       return new HttpError(429, 'too_many', reason, retry)
     }
-    if (!this.#isFull || this.#closeIdle()) return null
+    if (!this.#isFull || this.closeIdle()) return null
     return new HttpError(503, 'busy', `this node has its ${connections} connections: try another node or later`, retry)
   }
 
@@ -193,6 +194,8 @@ export class HttpFront {
     // Only a broken connection tells a caller that a response is incomplete.
     if (exchange.status !== null || exchange.request.socket.destroyed) return exchange.terminate()
     const reason = 'the node failed, and its log says why: ask another node'
-    await sendError(exchange, isExpected ? error : new HttpError(500, 'internal', reason, { effect: 'unknown' }))
+    const refusal = isExpected ? error : new HttpError(500, 'internal', reason, { effect: 'unknown' })
+    const found = this.#options.service.routes.find(({ path }) => path === exchange.path)
+    await (found?.refuse ?? sendError)(exchange, refusal)
   }
 }

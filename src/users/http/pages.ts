@@ -1,27 +1,21 @@
 /** Serves the program's page, as protocols/http.md specifies. */
 import isFresh from 'fresh'
 import { lookup } from 'mrmime'
+import { CompressedFiles, chooseCoding, isCompressible } from './compression.js'
 import type { Exchange } from './exchange.js'
+import { hasHashedName } from './hashed-names.js'
 import { findRange } from './ranges.js'
-import type { HttpFallback } from './types.js'
+import type { HttpFallback, PageFile } from './types.js'
 
 /** A download holds this much memory, and no file descriptor, while it waits for its reader. */
 const PIECE_BYTES = 64 * 1024
+const FOR_GOOD = 'public, max-age=31536000, immutable'
+const UNKNOWN_TYPE = 'application/octet-stream'
 const PAGE_HEADERS = {
   'Accept-Ranges': 'bytes',
-  // Browsers ask again each time, so a deploy shows at once.
-  'Cache-Control': 'no-cache',
   'X-Content-Type-Options': 'nosniff',
   // A page signs with its user's key, so no foreign site may frame it and steer the clicks.
   'X-Frame-Options': 'SAMEORIGIN'
-}
-
-export interface PageFile {
-  bytes: number
-  /** Of the content, and thus the same at every node. */
-  hash: string
-  /** Returns null if a deploy has replaced the file. */
-  read(offset: number, length: number): Promise<Uint8Array | null>
 }
 
 /** @param names a path below the page's folder, as `namesOf` gives it */
@@ -41,38 +35,84 @@ export function namesOf(path: string): string[] | null {
 export function mediaTypeOf(name: string): string {
   const type = (name.includes('.') ? lookup(name) : undefined) ?? (/\.ico$/i.test(name) ? 'image/x-icon' : undefined)
   // The library's table is a plain object, in which a name such as `x.constructor` finds something.
-  if (typeof type !== 'string') return 'application/octet-stream'
+  if (typeof type !== 'string') return UNKNOWN_TYPE
   return type.startsWith('text/') ? `${type}; charset=utf-8` : type
 }
 
-export function createPageFallback(find: FindPageFile): HttpFallback {
-  return async (exchange) => {
-    const names = ['GET', 'HEAD'].includes(exchange.method) ? namesOf(exchange.path) : null
+const namesIn = ({ method, path }: Exchange): string[] | null =>
+  ['GET', 'HEAD'].includes(method) ? namesOf(path) : null
+
+/** The files come before a program's own server, and the deep links after it. */
+export function createPageFallbacks(find: FindPageFile): { files: HttpFallback; deepLinks: HttpFallback } {
+  const compressed = new CompressedFiles()
+  const files: HttpFallback = async (exchange) => {
+    const names = namesIn(exchange)
     const found = names === null ? null : await find(names)
     if (names === null || found === null) return false
-    const name = names.at(-1) as string
-    if (found !== 'folder') await sendFile(exchange, found, mediaTypeOf(name))
-    else if (exchange.path.endsWith('/') || (await find([...names, 'index.html'])) === null) return false
+    if (found !== 'folder') {
+      exchange.setHeader('Vary', 'Accept-Encoding')
+      await sendFile(exchange, found, names, compressed)
+    } else if (exchange.path.endsWith('/') || (await find([...names, 'index.html'])) === null) return false
     else {
       // A relative address stays on this host, and holds behind a proxy that adds a prefix.
-      const location = `./${encodeURIComponent(name)}/${exchange.query === '' ? '' : `?${exchange.query}`}`
-      await exchange.send(307, { Location: location })
+      const name = encodeURIComponent(names.at(-1) as string)
+      await exchange.send(307, { Location: `./${name}/${exchange.query === '' ? '' : `?${exchange.query}`}` })
     }
     return true
   }
+  const deepLinks: HttpFallback = async (exchange) => {
+    const names = namesIn(exchange)
+    if (names === null || !isDeepLink(exchange)) return false
+    const prerendered = [...names.slice(0, -1), `${names.at(-1)}.html`]
+    for (const shown of [prerendered, ['200.html'], ['404.html'], ['index.html']]) {
+      const found = await find(shown)
+      if (found === null || found === 'folder') continue
+      exchange.setHeader('Vary', 'Accept, Accept-Encoding')
+      await sendFile(exchange, found, shown, compressed, shown.join() === '404.html')
+      return true
+    }
+    return false
+  }
+  return { files, deepLinks }
 }
 
-async function sendFile(exchange: Exchange, file: PageFile, type: string): Promise<void> {
-  const etag = `"${file.hash.slice(0, 32)}"`
-  const headers = { ...PAGE_HEADERS, ETag: etag }
+/** A browser asks for HTML only when it opens a page. A script or an image that is missing must not get one. */
+function isDeepLink(exchange: Exchange): boolean {
+  const isFile = mediaTypeOf(exchange.path.slice(exchange.path.lastIndexOf('/'))) !== UNKNOWN_TYPE
+  return !isFile && /text\/html/i.test(exchange.header('accept') ?? '')
+}
+
+async function sendFile(
+  exchange: Exchange,
+  plain: PageFile,
+  names: string[],
+  compressed: CompressedFiles,
+  isNotFound = false
+): Promise<void> {
+  const type = mediaTypeOf(names.at(-1) as string)
+  const isRanged = !isNotFound && exchange.header('range') !== undefined
+  const mayPack = !isRanged && isCompressible(type, plain.bytes)
+  const coding = mayPack ? chooseCoding(exchange.header('accept-encoding')) : null
+  // The compressed bytes differ between versions of zlib, so their tag is weak.
+  const etag = `${coding === null ? '' : 'W/'}"${plain.hash.slice(0, 32)}"`
+  const headers = {
+    ...PAGE_HEADERS,
+    // Browsers ask for other files again each time, so a deploy shows at once.
+    'Cache-Control': hasHashedName(names.join('/')) ? FOR_GOOD : 'no-cache',
+    ETag: etag
+  }
   // `fetch` adds "Cache-Control: no-cache" to a conditional request, which the library would take for a reload.
-  if (isFresh({ 'if-none-match': exchange.header('if-none-match') }, { etag })) return await exchange.send(304, headers)
-  const range = findRange(exchange, file.bytes, etag)
+  if (!isNotFound && isFresh({ 'if-none-match': exchange.header('if-none-match') }, { etag }))
+    return await exchange.send(304, headers)
+  const file = coding === null ? plain : await compressed.get(plain, coding)
+  if (file === null) return exchange.terminate()
+  const range = isRanged ? findRange(exchange, file.bytes, etag) : null
   const { start, end } = range ?? { start: 0, end: file.bytes - 1 }
-  exchange.begin(range === null ? 200 : 206, {
+  exchange.begin(isNotFound ? 404 : range === null ? 200 : 206, {
     ...headers,
     'Content-Type': type,
     'Content-Length': end + 1 - start,
+    ...(coding && { 'Content-Encoding': coding }),
     ...(range && { 'Content-Range': `bytes ${start}-${end}/${file.bytes}` })
   })
   for (let at = start; at <= end && exchange.method !== 'HEAD'; at += PIECE_BYTES) {

@@ -1,6 +1,6 @@
-import { HttpError } from './errors.js'
+import { badRequest, HttpError } from './errors.js'
 import type { Exchange } from './exchange.js'
-import { parseQuery, parseTarget } from './target.js'
+import { hasOneHost, ONE_HOST, parseQuery, parseTarget } from './target.js'
 import { API_PREFIX, type HttpRoute, type HttpService } from './types.js'
 
 /** A browser that is led to such an answer shows it as data, and runs nothing. */
@@ -18,8 +18,9 @@ const NO_PAGE = `the program has no web page; this port speaks WebSocket, and ha
 /** Reads the target, and sets the headers that even a refusal of this request has. @throws HttpError */
 export function aim(exchange: Exchange): void {
   Object.assign(exchange, parseTarget(exchange.request.url ?? ''))
-  if (!exchange.path.startsWith(API_PREFIX)) return
-  for (const [name, value] of Object.entries({ ...INERT_HEADERS, ...CORS_HEADERS })) exchange.setHeader(name, value)
+  if (exchange.path.startsWith(API_PREFIX))
+    for (const [name, value] of Object.entries({ ...INERT_HEADERS, ...CORS_HEADERS })) exchange.setHeader(name, value)
+  if (!hasOneHost(exchange.request)) throw badRequest(ONE_HOST)
 }
 
 /** Hands an exchange to its route, or else to the fallbacks. Rejects with an HttpError. */

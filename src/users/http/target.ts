@@ -1,3 +1,4 @@
+import type { IncomingMessage } from 'node:http'
 import { badRequest } from './errors.js'
 
 export interface Target {
@@ -9,6 +10,20 @@ export interface Target {
 
 const ABSOLUTE = /^https?:\/\/[^/?]*/i
 const ESCAPE = /%([0-9a-f]{2})/gi
+/** The characters of a URI's host and port. */
+const HOST = /^[\w.~!$&'()*+,;=%:[\]-]*$/
+/**
+ * What callers add to get past caches: the usual names, or a bare number. Other unknown parameters are refused, because a
+ * misspelt `cursor` or an unescaped `&` in a message would otherwise go unnoticed.
+ */
+const CACHE_BUSTER = /^(_\w*|[\d.]+|[rtv]|ts|cb|rnd|rand|random|timestamp|(no_?|bust_?)?cache|(cache[_-]?)?bust(er)?)$/i
+
+export const ONE_HOST = 'a request must have one Host header, with one host in it'
+
+/** With two, a proxy could act on one and the node on the other (RFC 9112, 3.2). Node.js itself refuses a missing one. */
+export function hasOneHost({ headersDistinct: { host = [] } }: IncomingMessage): boolean {
+  return host.length <= 1 && HOST.test(host[0] ?? '')
+}
 
 /** Splits a request's target. Nothing is normalised, so a path means here what it meant to a proxy. @throws HttpError */
 export function parseTarget(url: string): Target {
@@ -24,8 +39,11 @@ export function parseQuery(query: string, names: readonly string[]): Map<string,
   for (const pair of query.split('&').filter((each) => each !== '')) {
     const [name = '', ...rest] = pair.split('=')
     if (!names.includes(name)) {
-      const known = names.length === 0 ? 'leave the query out' : `use only ${names.join(', ')}`
-      throw badRequest(`this route has no parameter ${JSON.stringify(name.slice(0, 40))}: ${known}`)
+      if (CACHE_BUSTER.test(name)) continue
+      const known = names.length === 0 ? 'use no query' : `use only ${names.join(', ')}`
+      throw badRequest(
+        `this route has no parameter ${JSON.stringify(name.slice(0, 40))}: ${known}, or "_" to get past a cache`
+      )
     }
     if (values.has(name)) throw badRequest(`the parameter ${name} is given twice: give it once`)
     const spaced = rest.join('=').replaceAll('+', ' ')

@@ -1,3 +1,4 @@
+import type { HttpError } from './errors.js'
 import type { Exchange } from './exchange.js'
 
 /** Paths below this belong to the node, and all others to the program. */
@@ -9,14 +10,24 @@ export interface HttpRoute {
   path: string
   /** GET includes HEAD. The router answers OPTIONS. */
   methods: readonly ('GET' | 'POST')[]
-  /** The names that the query may have. The router refuses others, and repeated ones. */
+  /** The names that the query may have. The router refuses repeated ones, and others unless they only bust caches. */
   parameters: readonly string[]
   /** The response ends when this settles. An HttpError becomes the answer. */
   handle(exchange: Exchange): Promise<void>
+  /** Sends this path's errors in the place of `sendError`, also those that come before `handle`. */
+  refuse?(exchange: Exchange, error: HttpError): Promise<void>
 }
 
 /** Serves paths outside the API. It returns false to leave the request to the next fallback. */
 export type HttpFallback = (exchange: Exchange) => Promise<boolean>
+
+export interface PageFile {
+  bytes: number
+  /** Of the content, and thus the same at every node. */
+  hash: string
+  /** Returns null if a deploy has replaced the file. */
+  read(offset: number, length: number): Promise<Uint8Array | null>
+}
 
 export interface HttpService {
   routes: readonly HttpRoute[]

@@ -1,4 +1,5 @@
 import { join } from 'node:path'
+import { gzipSync } from 'node:zlib'
 import { answerOfRead } from '../../../src/client/frames.js'
 import { encodeRequestBatch } from '../../../src/codec/request-batch.js'
 import { toHex, verifySignature } from '../../../src/crypto/index.js'
@@ -8,7 +9,7 @@ import { parseRetryKey } from '../../../src/users/http/api/one-time.js'
 import { createApiRoutes } from '../../../src/users/http/api/routes.js'
 import type { ApiNode } from '../../../src/users/http/api/types.js'
 import { HttpError } from '../../../src/users/http/errors.js'
-import { createPageFallback, mediaTypeOf, namesOf } from '../../../src/users/http/pages.js'
+import { createPageFallbacks, mediaTypeOf, namesOf } from '../../../src/users/http/pages.js'
 import { parseQuery, parseTarget } from '../../../src/users/http/target.js'
 import { UserServer } from '../../../src/users/index.js'
 import { claim, target } from '../engine/target.js'
@@ -17,6 +18,7 @@ import { SIGNERS, silent, UNL, utf8 } from './shared.js'
 import { exchange, LIMITS } from './users.js'
 
 const NOW_MS = 1_800_000_000_000
+const PACKED = gzipSync('add 5')
 const KEY = '1800000000-0123456789abcdef'
 const PAGE = Buffer.from('0123456789')
 
@@ -51,6 +53,7 @@ async function openServer(faults: string[]): Promise<UserServer> {
       signedOnly: false,
       inputBytes: LIMITS.messageBytes
     }),
+    expiryOf: async () => NOW_MS + 1,
     soleAfterMs: () => 0,
     invitesOneTimeUsers: () => false,
     readsFrames: async () => true,
@@ -61,7 +64,7 @@ async function openServer(faults: string[]): Promise<UserServer> {
     if (offset < 0 || offset + length > PAGE.length) faults.push('a range lies outside its file')
     return PAGE.subarray(offset, offset + length)
   }
-  const page = createPageFallback(async ([name]) => (name === 'a' ? { bytes: PAGE.length, hash: 'ab', read } : null))
+  const page = createPageFallbacks(async ([name]) => (name === 'a' ? { bytes: PAGE.length, hash: 'ab', read } : null))
   const server = new UserServer({
     host: '127.0.0.1',
     port: 0,
@@ -70,7 +73,7 @@ async function openServer(faults: string[]): Promise<UserServer> {
     limits: { ...LIMITS, messagesPerMinute: 1e9 },
     log: silent,
     onInput: () => ({ taken: true }),
-    http: { routes: createApiRoutes(node, new HttpCalls(node)), fallbacks: [page] }
+    http: { routes: createApiRoutes(node, new HttpCalls(node)), fallbacks: [page.files, page.deepLinks] }
   })
   await server.start()
   return server
@@ -108,7 +111,10 @@ export const httpTargets = [
     run: (input) => {
       const [header = '', expiry, user, signature] = latin1(input).split('\n')
       const key = parseRetryKey(header)
-      claim(/^[\w.-]+$/.test(key.text) && Number.isSafeInteger(key.expiryMs), 'a key does not fit a header or a batch')
+      claim(
+        /^[\w.-]+$/.test(key.text) && Number.isSafeInteger(key.expiryMs ?? 0),
+        'a key does not fit a header or a batch'
+      )
       claim(Math.abs(parseReadExpiry(expiry, NOW_MS) - NOW_MS - 150_000) <= 150_000, 'a read lives at another time')
       const credentials = parseCredentials((name) => (name === 'hp-user' ? user : signature))
       if (credentials === null) return 'nobody'
@@ -137,6 +143,8 @@ export const httpTargets = [
           ask('GET /v1/read?message=a', [`HP-Expiry: ${NOW_MS}`, ...proof]),
           ask('GET /v1/info', ['Connection: Upgrade', 'Upgrade: h2c'], ask('HEAD /a')),
           ask('GET /a', [], ask('GET /v1/info', ['Connection: Upgrade', 'Upgrade: h2c'])),
+          ask('POST /v1/request', ['Content-Encoding: gzip', `Content-Length: ${PACKED.length}`], PACKED),
+          ask('GET /b', ['Accept: text/html', 'Accept-Encoding: br;q=0.5, *']),
           ask('GET /a', ['Range: bytes=2-4', 'If-Range: "ab"', 'If-None-Match: W/"cd", "ef"'])
         ],
         run: async (input) => {

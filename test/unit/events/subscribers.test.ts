@@ -20,7 +20,7 @@ async function readWithSeq(_user: string, content: Uint8Array) {
   return { outputs: [content], seq: 1 }
 }
 
-async function serve(ledgers = LEDGERS, change = (_bytes: Buffer): Buffer => _bytes) {
+async function serve(ledgers = LEDGERS, change = (_bytes: Buffer): Buffer => _bytes, limits = {}) {
   const node = startNode(new MemoryArchive([...ledgers]))
   const service: EventService = {
     subscribe: (subscriber) =>
@@ -28,6 +28,7 @@ async function serve(ledgers = LEDGERS, change = (_bytes: Buffer): Buffer => _by
     readState: (user, message, signal) => readState({ readWithSeq }, user, message, signal)
   }
   const { server, url } = await startServer({
+    limits,
     protocol: createPrototypeProtocol(undefined, [createSubscribeCalls(service)]),
     http: { routes: [createEventsRoute(service, { nobodyOf: () => 'nobody' })], fallbacks: [] }
   })
@@ -153,6 +154,24 @@ describe('server-sent events', () => {
     expect(String(await until('')).match(/"value"/g)).toHaveLength(1)
     request.destroy()
     await waitUntil('the end', () => node.hub.size === 0)
+  })
+
+  it('tell a browser to return to a full node', async () => {
+    const { url } = await serve(LEDGERS, undefined, { connections: 1 })
+    await open(url, '')
+    expect((await open(url, '')).response.statusCode).toBe(503)
+    const browser = await open(url, '', { Accept: 'text/event-stream' })
+    expect(browser.response).toMatchObject({ statusCode: 200, headers: { 'access-control-allow-origin': '*' } })
+    expect(await browser.until('}\n\n')).toMatch(/^event: refused\ndata: .*"code":"busy".*"isFinal":false/)
+  })
+
+  it('go on for a caller who has closed its sending side', async () => {
+    const node = await serve([''])
+    const { response, until } = await open(node.url, '')
+    response.socket.end()
+    await until('\n:\n\n')
+    node.close('a 7\n')
+    await until('"value":7')
   })
 
   it('are refused by status, but within the stream where a browser should return', async () => {

@@ -9,7 +9,7 @@ import { badRequest, HttpError } from '../errors.js'
 import type { Exchange } from '../exchange.js'
 import { afterOf } from './after.js'
 import { type Credentials, checkSignature } from './credentials.js'
-import { createRetryKey, type RetryKey, type SignedBatch, signOnce, signSole } from './one-time.js'
+import { createRetryKey, type RetryKey, type SignedBatch, signOnce, signSole, soleUserOf } from './one-time.js'
 import { errorOfOutcome, errorOfRead } from './outcomes.js'
 import type { ApiNode } from './types.js'
 
@@ -18,6 +18,7 @@ export const ANSWER_WAIT_MS = 30_000
 /** Each receipt repeats its ledger's proof, so a small batch could ask for a huge response. */
 export const RECEIPTS_MAX = 32
 const REMEMBERED = 65_536
+const EXPIRIES_TRIED = 3
 
 export interface RequestOptions {
   /** The contract gets the message without a frame, and its whole output is the answer. */
@@ -34,6 +35,9 @@ export interface RequestOptions {
 }
 
 export type AnsweredBatch = Answered & SignedBatch
+type SubmitOnce = (expiryMs: number, isSole: boolean) => Promise<AnsweredBatch>
+
+const hasCode = (error: unknown, code: string): boolean => error instanceof HttpError && error.code === code
 
 /** Takes HTTP callers' messages to the contract, within their shares. Every method rejects with an HttpError. */
 export class HttpCalls {
@@ -60,25 +64,40 @@ export class HttpCalls {
       throw new HttpError(413, 'too_large', `a message may have at most ${most} bytes at this node: send less`)
     const { isRaw = false, wantsReceipts = false, essence, remedy, key = createRetryKey(now(), false) } = options
     if (remedy === undefined) exchange.setHeader('Idempotency-Key', key.text)
-    const mustBeSole = (): boolean => key.expiryMs > this.#node.soleAfterMs()
-    const submit = (): Promise<AnsweredBatch> => {
-      const isSole = mustBeSole()
+    const submit = (expiryMs: number, isSole: boolean): Promise<AnsweredBatch> => {
       const alike =
         isSole || essence === undefined ? '' : ', and with the same Host, headers and bytes, or it is a new request'
       const repeat =
         remedy ?? `repeat it, here or at another node, with the header "Idempotency-Key: ${key.text}"${alike}`
       const batch = isSole
-        ? signSole(networkId, key, { message, isRaw, essence })
-        : signOnce(networkId, key, { message: options.olderMessage?.() ?? message, isRaw })
+        ? signSole(networkId, { ...key, expiryMs }, { message, isRaw, essence })
+        : signOnce(networkId, { ...key, expiryMs }, { message: options.olderMessage?.() ?? message, isRaw })
       return this.#submit(exchange, batch, wantsReceipts, repeat)
     }
     return await exchange.shares.withPlace(exchange.address, 1, () =>
-      submit().catch((error: unknown) => {
-        // A new network holds a request until its wire version has risen. The request then needs the other form.
-        if (error instanceof HttpError && error.code === 'not_updated' && mustBeSole()) return submit()
-        throw error
-      })
+      key.expiryMs === null ? this.#submitUndated(soleUserOf(key), submit) : this.#submitDated(key.expiryMs, submit)
     )
+  }
+
+  #submitDated(expiryMs: number, submit: SubmitOnce): Promise<AnsweredBatch> {
+    const mustBeSole = (): boolean => expiryMs > this.#node.soleAfterMs()
+    return submit(expiryMs, mustBeSole()).catch((error: unknown) => {
+      // A new network holds a request until its wire version has risen. The request then needs the other form.
+      if (hasCode(error, 'not_updated') && mustBeSole()) return submit(expiryMs, true)
+      throw error
+    })
+  }
+
+  /** The next expiry may be a moment away. Once it has passed without the batch, the one after it is safe. */
+  async #submitUndated(user: PublicKey, submit: SubmitOnce): Promise<AnsweredBatch> {
+    for (let count = 0; count < EXPIRIES_TRIED; count++) {
+      try {
+        return await submit(await this.#node.expiryOf(user), true)
+      } catch (error) {
+        if (!hasCode(error, 'expired')) throw error
+      }
+    }
+    throw new HttpError(503, 'busy', 'no ledger has taken the request: send it again', { retryAfterMs: 1000 })
   }
 
   /** Runs a batch that its user has signed. */

@@ -2,13 +2,14 @@
 import { createHash, randomBytes } from 'node:crypto'
 import { encodeRequestBatch, REQUEST_BATCH } from '../../../codec/request-batch.js'
 import { createKeyPair, Signer } from '../../../crypto/index.js'
-import type { Hash } from '../../../model/index.js'
+import type { Hash, PublicKey } from '../../../model/index.js'
 import type { Submission } from '../../requests/types.js'
 import { badRequest } from '../errors.js'
 
 /** This leaves room for clocks that differ, within the longest life of a batch. */
 export const ONE_TIME_LIFE_MS = 120_000
 const KEY = /^(\d{10})-[\w-]{16,100}(\.line)?$/
+const UUID = /^[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}(\.line)?$/i
 const NOTHING = new Uint8Array(0)
 
 export type SignedBatch = Pick<Submission, 'user' | 'content' | 'signature' | 'isOneTime'>
@@ -16,18 +17,22 @@ export type SignedBatch = Pick<Submission, 'user' | 'content' | 'signature' | 'i
 /** All that a one-time batch needs beside its message. Every node therefore makes the same batch of the same request. */
 export interface RetryKey {
   text: string
-  expiryMs: number
+  /** Null for a UUID, whose expiry follows from the ledgers. */
+  expiryMs: number | null
   /** The first attempt gave the contract a plain line, so each repetition must. */
   isLine: boolean
 }
 
+export type DatedKey = RetryKey & { expiryMs: number }
+
 /** @throws HttpError */
 export function parseRetryKey(header: string): RetryKey {
   const text = header.replace(/^"(.*)"$/, '$1')
+  if (UUID.test(text)) return { text: text.toLowerCase(), expiryMs: null, isLine: /\.line$/i.test(text) }
   const [, seconds, line] = KEY.exec(text) ?? []
   if (seconds === undefined)
     throw badRequest(
-      'Idempotency-Key must be the time in seconds, a dash, and 16 to 100 random letters, digits or dashes: use "$(date +%s)-$(openssl rand -hex 16)"'
+      'Idempotency-Key must be a UUID, or the time in seconds, a dash, and 16 to 100 random letters, digits or dashes: use "$(date +%s)-$(openssl rand -hex 16)"'
     )
   return { text, expiryMs: Number(seconds) * 1000 + ONE_TIME_LIFE_MS, isLine: line !== undefined }
 }
@@ -52,21 +57,25 @@ function sign(seed: Uint8Array, content: Uint8Array): SignedBatch {
   return { user: signer.publicKey, content, signature: signer.sign(content), isOneTime: true }
 }
 
+const soleNameOf = (key: RetryKey): string => key.text.replace(/\.line$/, '')
+const soleSeedOf = (key: RetryKey): Buffer => sha256(`hp-p2p/one-time/2 ${soleNameOf(key)}`)
+
+export const soleUserOf = (key: RetryKey): PublicKey => createKeyPair(soleSeedOf(key)).publicKey
+
 /** The user follows from the key alone, so ledgers take one batch of all that are made with it, whatever they hold. */
-export function signSole(networkId: Hash, key: RetryKey, request: OneTimeRequest): SignedBatch {
+export function signSole(networkId: Hash, key: DatedKey, request: OneTimeRequest): SignedBatch {
   const { message, isRaw, essence = message } = request
-  const text = key.text.replace(/\.line$/, '')
-  const nonce = sha256(`hp-p2p/one-time-nonce/1 ${text} ${Number(isRaw)}`, essence).subarray(
+  const nonce = sha256(`hp-p2p/one-time-nonce/1 ${soleNameOf(key)} ${Number(isRaw)}`, essence).subarray(
     0,
     REQUEST_BATCH.nonceBytes
   )
   const { expiryMs } = key
   const content = encodeRequestBatch({ networkId, expiryMs, nonce, isRaw, isSole: true, messages: [message] })
-  return sign(sha256(`hp-p2p/one-time/2 ${text}`), content)
+  return sign(soleSeedOf(key), content)
 }
 
 /** Makes the batch that release 0.3 makes. With other bytes, the same key gives another user. */
-export function signOnce(networkId: Hash, key: RetryKey, { message, isRaw }: OneTimeRequest): SignedBatch {
+export function signOnce(networkId: Hash, key: DatedKey, { message, isRaw }: OneTimeRequest): SignedBatch {
   const nonce = new Uint8Array(REQUEST_BATCH.nonceBytes)
   const content = encodeRequestBatch({ networkId, expiryMs: key.expiryMs, nonce, isRaw, messages: [message] })
   return sign(sha256(`hp-p2p/one-time/1 ${key.text} `, content), content)

@@ -114,6 +114,8 @@ class Api {
     const isLine = !exchange.parameters.has('raw') && !(await this.node.readsFrames())
     if (given === undefined) return createRetryKey(this.node.now(), isLine)
     if (!isLine) return given
+    // A UUID always makes a sole batch, of which no second form can run.
+    if (given.expiryMs === null) return { ...given, isLine }
     throw badRequest(
       'this contract has no library, so it gets plain lines: end a new Idempotency-Key with ".line". To repeat a request to an earlier program, add ?raw=false'
     )

@@ -30,6 +30,8 @@ export interface ApiNode {
   answerOfRead(output: Uint8Array): { kind: string; payload: Uint8Array }
   /** An unsigned request that expires after this time becomes a sole batch. Infinite while the network has none. */
   soleAfterMs(): number
+  /** The expiry for the one-time user of a key that has no time. Rejects with an HttpError. */
+  expiryOf(user: PublicKey): Promise<number>
   /** The likely time of the next ledger, from which expiries count, ms. */
   now(): number
 }

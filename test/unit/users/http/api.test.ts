@@ -43,6 +43,24 @@ describe('an unsigned request', () => {
     expect(faultOf(await first.ask('/v1/request', withKey('no-time-in-this-long-key')))).toBe('400 bad_request refused')
   })
 
+  it('with a UUID takes the next expiry once one has passed, and is never said to have expired', async () => {
+    const { ask, node } = await startHttp()
+    const { decide } = node
+    let lapses = 1
+    node.hasLibrary = false
+    node.expiryOf = async () => NOW_MS + node.submitted.length
+    node.decide = async (submission) =>
+      lapses-- > 0 ? { status: 'not_executed', code: 'expired', reason: 'late' } : await decide(submission)
+    const key = crypto.randomUUID()
+    expect((await ask('/v1/request', withKey(key))).text).toBe('add 5\n')
+    await ask('/v1/request', withKey(key.toUpperCase()))
+    const batches = node.submitted.map(({ content }) => decodeRequestBatch(content))
+    expect(batches.map(({ expiryMs, isSole }) => isSole && expiryMs - NOW_MS)).toEqual([0, 1, 2])
+    expect(new Set(node.submitted.map(({ user }) => user)).size).toBe(1)
+    lapses = 99
+    expect(faultOf(await ask('/v1/request', withKey(key)))).toBe('503 busy refused')
+  })
+
   it('is the batch of release 0.3 while a node of that release may have made it', async () => {
     const { ask, node } = await startHttp()
     node.soleAfterMs = () => NOW_MS + 120_000
@@ -201,7 +219,7 @@ it('refuses what it does not understand, and runs nothing', async () => {
     await ask('/v1/request?reciept', ADD),
     await ask('/v1/request?raw&raw', ADD),
     await ask('/v1/request?raw=maybe', ADD),
-    await ask('/v1/request', { ...ADD, headers: { 'Content-Encoding': 'gzip' } }),
+    await ask('/v1/request', { ...ADD, headers: { 'Content-Encoding': 'br' } }),
     await ask('/v1/read'),
     await ask('/v1/read?message=a', ADD),
     await ask('/v1/other'),
@@ -210,6 +228,15 @@ it('refuses what it does not understand, and runs nothing', async () => {
   expect(replies.map(({ status }) => status)).toEqual([405, 400, 400, 400, 400, 415, 400, 400, 404, 426])
   expect(replies[0]?.headers.allow).toBe('POST, OPTIONS')
   expect([node.submitted, node.readers]).toEqual([[], []])
+})
+
+it('a parameter that only gets past caches is ignored, and a misspelt one is not', async () => {
+  const { ask, node } = await startHttp()
+  const statusOf = async (query: string) => (await ask(`/v1/read?message=get&${query}`)).status
+  for (const query of ['_=1798311383678', 't=1&t=2', '0.5821', 'cacheBust=a', 'nocache'])
+    expect(await statusOf(query), query).toBe(200)
+  expect([await statusOf('aftr=3'), await statusOf('rest+of+the+message')]).toEqual([400, 400])
+  expect(new Set(node.readers.map(({ input }) => input))).toEqual(new Set(['get\n']))
 })
 
 describe('web pages', () => {

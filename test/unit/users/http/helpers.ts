@@ -20,6 +20,7 @@ export interface Reply {
   status: number
   headers: IncomingHttpHeaders
   text: string
+  bytes: Buffer
 }
 
 export interface Ask {
@@ -40,6 +41,7 @@ export class FakeNode implements ApiNode {
   answerOfRead = answerOfRead
   now = () => NOW_MS
   soleAfterMs = () => 0
+  expiryOf = async (_user: string) => NOW_MS + 1
   decide = async ({ content }: Submission): Promise<Outcome> => {
     const answers = decodeRequestBatch(content).messages.map((payload) => ({ kind: 'text' as const, payload }))
     return { status: 'answered', seq: 7, answers }
@@ -90,7 +92,10 @@ export async function startHttp(options: Parameters<typeof startServer>[0] = {},
       const target = { host: '127.0.0.1', port, path, method, headers, agent: false, ca: options.tls?.cert }
       const sent = (options.tls === undefined ? request : requestTls)(target, (response) => {
         const reply = { status: response.statusCode as number, headers: response.headers }
-        response.toArray().then((parts) => resolve({ ...reply, text: Buffer.concat(parts).toString() }), reject)
+        response
+          .toArray()
+          .then((parts) => Buffer.concat(parts))
+          .then((bytes) => resolve({ ...reply, bytes, text: String(bytes) }), reject)
       })
       sent.on('error', reject).end(body)
     })

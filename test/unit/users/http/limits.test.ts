@@ -1,5 +1,7 @@
 import { once } from 'node:events'
-import { setImmediate as nextTurn } from 'node:timers/promises'
+import { setTimeout as delay, setImmediate as nextTurn } from 'node:timers/promises'
+import { connect as connectTls } from 'node:tls'
+import { gzipSync } from 'node:zlib'
 import { pino } from 'pino'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { takenLogAt } from '../../../../src/consensus/taken-log.js'
@@ -90,7 +92,7 @@ describe('shares', () => {
     node.stall()
     const { socket } = open(post('a'))
     await waitUntil('the request', () => node.submitted.length === 1)
-    socket.destroy()
+    socket.resetAndDestroy()
     await waitUntil('the close', () => server.status().http?.connections === 0)
     node.decide = async () => ({ status: 'answered', seq: 1, answers: [null] })
     expect((await ask('/v1/request', ADD)).status).toBe(429)
@@ -136,6 +138,26 @@ describe('a body', () => {
     await broken.closed
     await opened(0)
     expect([node.submitted, server.status().bufferedBytes]).toEqual([[], 0])
+  })
+
+  it('may come in gzip, and is bounded when it is unpacked', async () => {
+    const { ask, node, server, opened } = await startHttp({ limits: { messageBytes: 50_000 } })
+    const send = (body: Uint8Array) => ask('/v1/request', { body, headers: { 'Content-Encoding': 'gzip' } })
+    const packed = gzipSync('a'.repeat(50_000))
+    expect((await send(packed)).text).toBe('a'.repeat(50_000))
+    expect(faultOf(await send(gzipSync(Buffer.alloc(30_000_000))))).toBe('413 too_large refused')
+    for (const broken of [packed.subarray(0, -4), Buffer.from('add 5')])
+      expect(faultOf(await send(broken))).toBe('400 bad_request refused')
+    await opened(0)
+    expect([node.submitted.length, server.status().bufferedBytes]).toEqual([1, 0])
+  })
+
+  it('in gzip costs its address as much as it unpacks to', async () => {
+    const { ask } = await startHttp({
+      limits: { messageBytes: 1e6, addressConnectionsPerSecond: 1, connectionsPerAddress: 2 }
+    })
+    const packed = { body: gzipSync(Buffer.alloc(1e6)), headers: { 'Content-Encoding': 'gzip' } }
+    expect(faultOf(await ask('/v1/read', packed))).toBe('429 too_many refused')
   })
 
   it('may take long while it keeps arriving', async () => {
@@ -220,6 +242,49 @@ describe('a connection', () => {
     expect(warnings).toEqual([])
   })
 
+  it('that has closed its sending side gets its answers, and then ends', async () => {
+    const { open, node } = await startHttp()
+    const { decide } = node
+    node.decide = (submission) => delay(20).then(() => decide(submission))
+    const caller = open()
+    caller.socket.end(post('one') + post('two'))
+    expect(await caller.closed).toMatch(/one.*two$/s)
+    const idle = open(INFO)
+    await idle.hear(/limits/)
+    idle.socket.end()
+    await idle.closed
+  })
+
+  it('gets 400 for two hosts, also if it asks for a WebSocket', async () => {
+    const { open } = await startHttp()
+    const upgrade = [
+      'Connection: Upgrade',
+      'Upgrade: websocket',
+      'Sec-WebSocket-Version: 13',
+      `Sec-WebSocket-Key: ${'A'.repeat(22)}==`
+    ]
+    for (const text of [
+      post('a', 'host: localhost'),
+      head('GET /', 'Host: b', ...upgrade),
+      INFO.replace('localhost', 'a, b')
+    ])
+      expect(await open(text).hear(/one host/)).toMatch(/^HTTP\/1.1 400/)
+  })
+
+  it("stays longer than a proxy's pool keeps it, but gives way to a new one of its address", async () => {
+    const behind = await startHttp({ proxies: ['127.0.0.1'] })
+    await behind.open(INFO).hear(/Keep-Alive: timeout=960\r/)
+    const { open } = await startHttp({
+      limits: { connectionsPerAddress: 1, addressConnectionsPerSecond: 1000 },
+      now: Date.now
+    })
+    const idle = open(INFO)
+    await idle.hear(/Keep-Alive: timeout=130\r.*limits/s)
+    await delay(5)
+    await open(INFO).hear(/limits/)
+    await idle.closed
+  })
+
   it('is closed if it says nothing, or never ends its headers', async () => {
     const { open } = await startHttp({ limits: { handshakeMs: 20 } })
     const heard = await Promise.all([open().closed, open(INFO.slice(0, -2)).closed])
@@ -227,8 +292,13 @@ describe('a connection', () => {
   })
 
   it('may use TLS', needs('openssl', hasOpenssl), async () => {
-    const { ask } = await startHttp({ tls: createCertificate() })
+    const tls = createCertificate()
+    const { ask, node, server } = await startHttp({ tls })
     for (const each of [ADD, H2C]) expect((await ask('/v1/request', each)).text).toBe('add 5')
+    const { decide } = node
+    node.decide = (submission) => delay(20).then(() => decide(submission))
+    const halfClosed = connectTls({ host: '127.0.0.1', port: server.address()?.port, ca: tls.cert }).end(post('one'))
+    expect((await halfClosed.toArray()).join('')).toMatch(/one$/)
   })
 })
 

@@ -1,10 +1,11 @@
 import { mkdir, rm, symlink, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
+import { brotliDecompressSync, gunzipSync } from 'node:zlib'
 import { describe, expect, it } from 'vitest'
 import { prepareProgram, writeBin } from '../../../../src/cli/project/prepare.js'
 import { holdsLibrary } from '../../../../src/node/http/frames-in-program.js'
 import { PageFiles } from '../../../../src/node/http/page-files.js'
-import { createPageFallback } from '../../../../src/users/http/pages.js'
+import { createPageFallbacks } from '../../../../src/users/http/pages.js'
 import { makeTempDir } from '../../../helpers/cluster.js'
 import { startHttp } from './helpers.js'
 
@@ -22,7 +23,7 @@ async function serve(files: Record<string, string>) {
   const dir = await folderWith(files)
   const page = new PageFiles()
   const find = (names: string[]) => page.find(join(dir, 'bin'), names)
-  return { dir, find, ...(await startHttp({}, [createPageFallback(find)])) }
+  return { dir, find, ...(await startHttp({}, Object.values(createPageFallbacks(find)))) }
 }
 
 describe('the page', () => {
@@ -88,6 +89,67 @@ describe('the page', () => {
     await writeFile(join(dir, 'bin/hp-public/a'), 'deployed')
     expect(typeof begun === 'object' && (await begun?.read(0, 1))).toBeNull()
     expect((await ask('/a', again)).text).toBe('deployed')
+  })
+})
+
+describe('a page from a bundler', () => {
+  const opened = { headers: { Accept: 'text/html,application/xhtml+xml,*/*;q=0.8' } }
+  const servePage = (...names: string[]) =>
+    serve(Object.fromEntries(names.map((name) => [`bin/hp-public/${name}`, name])))
+
+  it('answers a deep link, but no missing asset and no call of a script', async () => {
+    const { ask } = await servePage('index.html', 'assets/a.js')
+    for (const path of ['/tenders/1', '/tenders/1/?a=b', '/users/ann.lee', '/assets'])
+      expect(await ask(path, opened), path).toMatchObject({
+        status: 200,
+        text: 'index.html',
+        headers: { 'cache-control': 'no-cache', vary: 'Accept, Accept-Encoding' }
+      })
+    for (const path of ['/assets/b.js', '/logo.PNG', '/old.html', '/v1/other', '/.env'])
+      expect((await ask(path, opened)).status, path).toBe(404)
+    expect((await ask('/tenders/1', { headers: { Accept: '*/*' } })).status).toBe(404)
+    expect((await ask('/tenders/1', { ...opened, body: 'x' })).status).toBe(404)
+  })
+
+  it('prefers the pages that generators make for a path, for all others, and for none', async () => {
+    const site = await servePage('index.html', '404.html', 'blog/one.html')
+    expect(await site.ask('/blog/one', opened)).toMatchObject({ status: 200, text: 'blog/one.html' })
+    const again = { headers: { ...opened.headers, 'If-None-Match': '*', Range: 'bytes=0-1' } }
+    expect(await site.ask('/blog/two', again)).toMatchObject({ status: 404, text: '404.html' })
+    const application = await servePage('index.html', '404.html', '200.html')
+    expect(await application.ask('/blog/two', opened)).toMatchObject({ status: 200, text: '200.html' })
+  })
+
+  it('is compressed as the caller prefers, except in ranges and images', async () => {
+    const content = Array.from({ length: 200_000 }, (_, index) => index).join()
+    const { ask, dir } = await serve({ 'bin/hp-public/a.js': content, 'bin/hp-public/a.png': content })
+    const get = (coding: string, more = {}, path = '/a.js') =>
+      ask(path, { headers: { 'Accept-Encoding': coding, ...more } })
+    const [br, gzip] = await Promise.all([get('gzip, deflate, br'), get('GZIP, br;q=0.5')])
+    expect([brotliDecompressSync(br.bytes), gunzipSync(gzip.bytes)].map((each) => String(each) === content)).toEqual([
+      true,
+      true
+    ])
+    expect(br.headers).toMatchObject({
+      'content-encoding': 'br',
+      vary: 'Accept-Encoding',
+      etag: expect.stringMatching(/^W/)
+    })
+    expect((await get('br', { 'If-None-Match': br.headers.etag })).status).toBe(304)
+    for (const plain of [get(''), get('gzip;q=0'), get('zstd'), get('identity, *;q=0.1'), get('br', {}, '/a.png')])
+      expect((await plain).text === content).toBe(true)
+    expect((await get('br', { Range: 'bytes=0-2' })).text).toBe('0,1')
+    await rm(join(dir, 'bin/hp-public/a.js'))
+    await writeFile(join(dir, 'bin/hp-public/a.js'), 'b'.repeat(2000))
+    expect(String(gunzipSync((await get('gzip')).bytes))).toBe('b'.repeat(2000))
+  })
+
+  it('is cached for good only under a hashed name', async () => {
+    const { ask } = await servePage('assets/index-BxK3fa_9.js', 'assets/app-settings.js')
+    const cacheOf = async (path: string) => (await ask(path)).headers['cache-control']
+    expect(await cacheOf('/assets/index-BxK3fa_9.js')).toBe('public, max-age=31536000, immutable')
+    expect(await cacheOf('/assets/app-settings.js')).toBe('no-cache')
+    expect(await cacheOf('/assets/index-CyL4gb_0.js')).toBe('no-store')
   })
 })
 

@@ -1,0 +1,63 @@
+import { promisify } from 'node:util'
+import { brotliCompress, constants, gzip } from 'node:zlib'
+import { BoundedMap } from '../../base/collections/index.js'
+import type { PageFile } from './types.js'
+
+const TEXT = /^text\/|[/+](json|xml|javascript|wasm)$|^font\/(ttf|otf)$/
+/** A smaller file fits into one packet anyway. */
+const FILE_BYTES = { least: 1024, most: 16 * 1024 * 1024 }
+const KEPT = { files: 4096, bytes: 32 * 1024 * 1024 }
+/** Brotli's default takes seconds for a large bundle. */
+const BROTLI = { params: { [constants.BROTLI_PARAM_QUALITY]: 5 } }
+
+const COMPRESS = {
+  br: (bytes: Uint8Array) => promisify(brotliCompress)(bytes, BROTLI),
+  gzip: (bytes: Uint8Array) => promisify(gzip)(bytes)
+}
+
+export type Coding = keyof typeof COMPRESS
+
+export const isCompressible = (type: string, bytes: number): boolean =>
+  TEXT.test(type) && bytes >= FILE_BYTES.least && bytes <= FILE_BYTES.most
+
+/** The coding that the caller prefers, or null for the file as it is (RFC 9110, 12.5.3). */
+export function chooseCoding(acceptEncoding = ''): Coding | null {
+  const weights = new Map<string, number>()
+  for (const entry of acceptEncoding.toLowerCase().split(',')) {
+    const [name = '', weight = 'q=1'] = entry.split(';').map((each) => each.trim())
+    weights.set(name, Number(weight.replace(/^q=/, '')) || 0)
+  }
+  const weightOf = (name: string): number => weights.get(name) ?? weights.get('*') ?? 0
+  const best = weightOf('gzip') > weightOf('br') ? 'gzip' : 'br'
+  return weightOf(best) > 0 && weightOf(best) >= weightOf('identity') ? best : null
+}
+
+/** Compresses each file once, and one at a time, because the ledgers' storage shares the threads. */
+export class CompressedFiles {
+  readonly #kept = new BoundedMap<string, Buffer>(KEPT.files, { max: KEPT.bytes, of: ({ length }) => length })
+  #last: Promise<unknown> = Promise.resolve()
+
+  /** Resolves with null if a deploy has replaced the file. */
+  async get(file: PageFile, coding: Coding): Promise<PageFile | null> {
+    const key = `${coding} ${file.hash}`
+    const packed = this.#kept.get(key) ?? (await this.#inTurn(() => this.#compress(key, file, coding)))
+    if (packed === null) return null
+    this.#kept.set(key, packed)
+    return { bytes: packed.length, hash: file.hash, read: async (at, length) => packed.subarray(at, at + length) }
+  }
+
+  #inTurn<T>(work: () => Promise<T>): Promise<T> {
+    const result = this.#last.then(work)
+    this.#last = result.catch(() => {})
+    return result
+  }
+
+  async #compress(key: string, file: PageFile, coding: Coding): Promise<Buffer | null> {
+    const known = this.#kept.get(key)
+    if (known !== undefined) return known
+    const bytes = await file.read(0, file.bytes)
+    const packed = bytes && (await COMPRESS[coding](bytes))
+    if (packed !== null) this.#kept.set(key, packed)
+    return packed
+  }
+}

@@ -1,0 +1,34 @@
+import type { Socket } from 'node:net'
+
+/**
+ * How long a connection may wait for its next request. The caller must give up first, or its request could meet the
+ * closing. Most pools do so within two minutes, and those of cloud proxies within fifteen.
+ */
+export const IDLE_MS = { direct: 130_000, behindProxy: 960_000 }
+
+/** The connections without a request. They give way whenever a limit on connections is reached. */
+export class IdleSockets {
+  /** Oldest first. */
+  readonly #addressOf = new Map<Socket, string>()
+  readonly #socketsOf = new Map<string, Set<Socket>>()
+
+  add(socket: Socket, address: string): void {
+    this.delete(socket)
+    this.#addressOf.set(socket, address)
+    this.#socketsOf.set(address, (this.#socketsOf.get(address) ?? new Set<Socket>()).add(socket))
+  }
+
+  delete(socket: Socket): void {
+    const address = this.#addressOf.get(socket)
+    if (address === undefined) return
+    this.#addressOf.delete(socket)
+    const sockets = this.#socketsOf.get(address)
+    if (sockets?.delete(socket) && sockets.size === 0) this.#socketsOf.delete(address)
+  }
+
+  /** @param address narrows the choice to the connections that it has used last */
+  findOldest(address?: string): Socket | undefined {
+    const [oldest] = address === undefined ? this.#addressOf.keys() : (this.#socketsOf.get(address) ?? [])
+    return oldest
+  }
+}

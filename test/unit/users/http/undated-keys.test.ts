@@ -1,0 +1,64 @@
+import { expect, it } from 'vitest'
+import { REQUEST_BATCH } from '../../../../src/codec/index.js'
+import { UNDATED_KEYS, UndatedKeys } from '../../../../src/node/http/undated-keys.js'
+import type { SearchedLedgers } from '../../../../src/node/signed-requests/old-batches.js'
+import { NOW_MS } from './helpers.js'
+
+/** A chain that takes sole batches by the rule of protocols/requests.md. */
+function makeChain() {
+  const chain = [
+    { header: { seq: 0, timeMs: NOW_MS } as { seq: number; timeMs: number; taken?: object }, inputs: [] as object[] }
+  ]
+  const claims = new Set<string>()
+  const runs: string[] = []
+  const close = (afterMs: number, ...offers: [user: string, expiryMs: number][]): void => {
+    const last = chain.at(-1)!.header
+    const [seq, timeMs] = [last.seq + 1, last.timeMs + afterMs]
+    const inputs = offers.flatMap(([user, expiryMs]) => {
+      const claim = `${user} ${expiryMs}`
+      if (expiryMs < timeMs || expiryMs > timeMs + REQUEST_BATCH.lifeMs || claims.has(claim)) return []
+      claims.add(claim)
+      runs.push(user)
+      return { kind: 'batch', user, batch: { claim, expiryMs } }
+    })
+    const taken = inputs.length > 0 ? { hash: String(seq) } : last.taken
+    chain.push({ header: { seq, timeMs, ...(taken && { taken }) }, inputs })
+  }
+  /** @param view may be changed, to let the node fall behind */
+  const startNode = (view = { first: 0, lag: 0 }, limits = {}) => {
+    const at = (seq: number) => (seq < view.first ? undefined : chain[seq])
+    const ledgers = {
+      tip: () => ({ seq: Math.max(0, chain.length - 1 - view.lag) }),
+      header: async (seq: number) => at(seq)?.header ?? null,
+      get: async (seq: number) => (at(seq) ? { ledger: at(seq) } : null)
+    }
+    return new UndatedKeys(ledgers as unknown as SearchedLedgers, { ...UNDATED_KEYS, ...limits })
+  }
+  return { close, startNode, runs }
+}
+
+it('runs a request once that is repeated for an hour, at current, lagging and restarted nodes, and across a halt', async () => {
+  const { close, startNode, runs } = makeChain()
+  const [current, lagging] = [startNode(), startNode({ first: 0, lag: 3 })]
+  const users: string[] = []
+  for (let seq = 1; seq <= 70; seq++) {
+    if (seq <= 30) users.push(`user${seq}`)
+    const offers: [string, number][] = []
+    for (const node of [lagging, current, startNode()])
+      for (const user of users) offers.push([user, await node.expiryOf(user)])
+    close(seq === 20 ? 86_400_000 : 49_999, ...offers)
+  }
+  expect(runs.toSorted()).toEqual(users.toSorted())
+})
+
+it('takes no new key at a node that lacks ledgers of the last hour, or has had to forget keys of it', async () => {
+  const { close, startNode } = makeChain()
+  close(1000)
+  expect(await startNode({ first: 1, lag: 0 }).expiryOf('a')).toBeGreaterThan(NOW_MS)
+  const expiryMs = await startNode().expiryOf('a')
+  for (const user of ['a', 'b', 'c']) close(1000, [user, expiryMs])
+  const unable = () => [startNode({ first: 3, lag: 0 }), startNode(undefined, { count: 2 })]
+  for (const node of unable()) await expect(node.expiryOf('a')).rejects.toMatchObject({ status: 503 })
+  for (let minute = 0; minute < 66; minute++) close(60_000)
+  for (const node of unable()) expect(await node.expiryOf('d')).toBeGreaterThan(expiryMs)
+})
