@@ -60,9 +60,10 @@ const library = await build({
   // Node.js 20 lacks this function, and the library must not add it to the globals of its host.
   define: { 'Promise.withResolvers': 'WITH_RESOLVERS' },
   // Bundled CommonJS modules need a `require` for the modules of Node.js.
+  // Users bundle this file again. webpack would try to follow a `createRequire` that it sees, and CommonJS has no URL.
   banner: {
-    js: `import { createRequire as requireFrom } from 'node:module'
-const MODULE_URL = import.meta.url, require = requireFrom(MODULE_URL);
+    js: `import nodeModule from 'node:module'
+const MODULE_URL = import.meta.url ?? process.execPath, require = Reflect.get(nodeModule, 'createRequire')(MODULE_URL);
 function WITH_RESOLVERS() {
   let resolve, reject
   const promise = new Promise((...given) => ([resolve, reject] = given))
@@ -116,7 +117,8 @@ const client = await build({
   entryPoints: ['src/client/index.ts'],
   bundle: true,
   format: 'esm',
-  target: 'es2022',
+  // test/process/bundlers.test.ts checks the functions that the client calls against the same browsers.
+  target: ['chrome115', 'firefox115', 'safari16'],
   minify: true,
   legalComments: 'none',
   metafile: true,

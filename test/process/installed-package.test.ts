@@ -1,11 +1,10 @@
-import { execFile } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { cp, mkdir, readdir, readFile, stat, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
-import { promisify } from 'node:util'
 import { beforeAll, describe, expect, it } from 'vitest'
 import { PACKAGE_DIR } from '../../src/base/package.js'
 import { makeTempDir } from '../helpers/cluster.js'
+import { pack, run } from '../helpers/pack.js'
 import { findFreeRow } from '../helpers/ports.js'
 import { NEEDS_REGISTRY } from '../helpers/registry.js'
 import { readSurface } from '../helpers/surface.js'
@@ -15,28 +14,8 @@ type Lock = { packages: Record<string, { version: string; inBundle?: boolean }> 
 const readJson = async (...path: string[]) => JSON.parse(await readFile(join(...path), 'utf8'))
 const root = await makeTempDir()
 const app = join(root, 'app')
-const { scripts: _, ...manifest } = await readJson(PACKAGE_DIR, 'package.json')
+const manifest = await readJson(PACKAGE_DIR, 'package.json')
 const tested: Lock = await readJson(PACKAGE_DIR, 'package-lock.json')
-
-async function run(cwd: string, command: string, ...args: string[]): Promise<string> {
-  const env = { ...process.env, npm_config_update_notifier: 'false' }
-  const running = promisify(execFile)(command, args, { cwd, env })
-  running.child.stdin?.end()
-  const { stdout } = await running.catch((error) => {
-    throw new Error(error.message + error.stdout)
-  })
-  return stdout
-}
-
-/** A copy without scripts is packed, because `prepare` would rebuild the program under the other tests. */
-async function pack(): Promise<string> {
-  const copy = join(root, 'copy')
-  const bundled = Object.keys(tested.packages).filter((path) => tested.packages[path]?.inBundle)
-  const own = (await readdir(PACKAGE_DIR)).filter((name) => !['.git', 'node_modules', 'test'].includes(name))
-  for (const path of [...own, ...bundled]) await cp(join(PACKAGE_DIR, path), join(copy, path), { recursive: true })
-  await writeFile(join(copy, 'package.json'), JSON.stringify(manifest))
-  return join(root, (await run(root, 'npm', 'pack', '--silent', copy)).trim())
-}
 
 describe('the package, installed from its tarball', {
   ...NEEDS_REGISTRY,
@@ -47,7 +26,7 @@ describe('the package, installed from its tarball', {
   beforeAll(async () => {
     await mkdir(app)
     await writeFile(join(app, 'package.json'), '{ "type": "module" }')
-    await run(app, 'npm', 'install', '--engine-strict', '--no-audit', await pack())
+    await run(app, 'npm', 'install', '--engine-strict', '--no-audit', await pack(root))
   }, 600_000)
 
   it('has only versions that were tested', async () => {
