@@ -81,6 +81,9 @@ for (const library of LIBRARIES) {
         const today = close(WIRE.unforeseenOrder)
         expect(today.agreed[0]).not.toBe(SENDERS[0])
         expect(await served(today)).toEqual(today.agreed)
+        // After a deploy, any program can be told of a stop. Those that search their standard input must not trip over it.
+        const stopped = [{ user: LISTENERS[0] as string, first: 0, last: 0, reason: 'time lcl user readonly true' }]
+        expect(await served({ ...today, execution: { ...today.execution, stopped } })).toEqual(today.agreed)
         expect(await served(close(WIRE.unforeseenOrder - 1))).toEqual(SENDERS.toSorted())
       }
     }, 180_000)

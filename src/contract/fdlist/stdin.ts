@@ -5,6 +5,9 @@ import type { Execution } from '../types.js'
 /** Both directions are named from the contract's side. */
 export type FdPair = [read: number, write: number]
 
+/** Holds the place of the list of stops. */
+const STOPPED = '?'
+
 /**
  * The JSON object on the contract's standard input, as the prototype writes it: keys sorted, indented by one space,
  * `time` in whole seconds as a string.
@@ -29,13 +32,25 @@ export function encodeFdList(
     order: execution.order,
     pubkey: publicKey,
     ...(isReadOnly && { readonly: true }),
-    stopped: budgeted?.stopped,
+    stopped: budgeted?.stopped && STOPPED,
     time: String(Math.floor(execution.timeMs / 1000)),
     type: 'binexec',
     unl: execution.unl
   }
-  const text = JSON.stringify(list, null, 1)
+  const text = JSON.stringify(list, null, 1).replace(`"${STOPPED}"`, () => encodeStops(budgeted?.stopped ?? []))
   return Buffer.from(`${text.slice(0, -'\n}'.length)},\n "user": ${encodeUsers(users)}\n}`)
+}
+
+/**
+ * Writes each string as escapes, which a JSON parser reads as usual. Programs in C and Rust find the object's keys by
+ * searching its text, and would take the `user` of a stop, or the word "time" in its reason, for one of them.
+ */
+function encodeStops(stops: NonNullable<Execution['stopped']>): string {
+  const escaped = (unit: string): string => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`
+  const encode = (value: string | number): string =>
+    typeof value === 'string' ? `"${value.replace(/./gs, escaped)}"` : String(value)
+  const objects = stops.map((stop) => Object.entries(stop).map(([name, value]) => `${encode(name)}: ${encode(value)}`))
+  return `[${objects.map((members) => `{${members.join(', ')}}`).join(', ')}]`
 }
 
 /** Sorts by key. This takes a tenth of JSON.stringify's time, which matters with thousands of users in every ledger. */
