@@ -30,6 +30,7 @@ export class PendingInputs {
   readonly #free = { patient: 0, pipelined: 0, expiring: 0 }
   #bytes = 0
   #closedReason: string | null = null
+  #deferred: ReadonlySet<PublicKey> = new Set()
   readonly #share: FairShare
   readonly #now: () => number
   readonly #throttle: PipeliningThrottle
@@ -150,6 +151,11 @@ export class PendingInputs {
       const entry = this.#entries.get(id)
       if (entry !== undefined) this.#setHeld(entry, true)
     }
+  }
+
+  /** Selects no inputs of these users until the next call. Ledgers would leave them out, so they would only take up room. */
+  defer(users: ReadonlySet<PublicKey>): void {
+    this.#deferred = users
   }
 
   /** Drops, for a stop, the inputs that have never left this node, and returns them. */
@@ -300,6 +306,7 @@ export class PendingInputs {
     let inputsLeft = maxInputs
     let turns = [...this.#queues]
       .filter(([, { held, isPipelined, expires }]) => held === 0 && (expires || !(isPipelined && mustWait)))
+      .filter(([user]) => !this.#deferred.has(user))
       .slice(0, maxUsers)
       .map(([user, queue]) => ({ user, next: inputsOfOldestSession(queue) }))
     while (turns.length > 0 && inputsLeft > 0) {

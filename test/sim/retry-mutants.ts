@@ -10,6 +10,7 @@ const testedBy =
 const ofRules = testedBy('unit/consensus/retries')
 const ofShares = testedBy('unit/users/cost-book')
 const ofClock = testedBy('unit/contract/request-clock')
+const ofProposals = testedBy('unit/node/proposals-beside-groups')
 const ofService = testedBy('unit/receipts/service')
 
 const RESULTS = 'node/signed-requests/ledger-results.ts'
@@ -85,6 +86,9 @@ export const RETRY_MUTANTS: UnitMutant[] = [
   ofService(['a batch waits for ever after a recovery', RESULTS, 'ledger.config?.recoveredAt === seq', 'false']),
   ofService(['following a retry is free', RESULTS, 'onPassed(loadedBytes)', '']),
   ofShares(['a new key has a clean record', 'users/pending-inputs.ts', '!hasTime(user, requestsIn(input))', 'false']),
+  ofProposals(['users in groups fill the proposals', 'users/pending-inputs.ts', '!this.#deferred.has(user)', 'true']),
+  ofProposals(['own users lose their turn unseen', 'node/forwarding/composer.ts', 'if (!isSameTurn) ', '']),
+  ofProposals(['observers lose their turn unseen', 'node/forwarding/inbox.ts', ' && !isSameTurn', '']),
   testedBy('unit/node/read-queue')([
     'reads that hang fill every place',
     'node/reads/read-queue.ts',

@@ -11,6 +11,8 @@ export interface Supply {
   /** False while the pending inputs are forwarded instead. Defaults to true. */
   takesOwn?: boolean
   inbox: ForwardInbox
+  /** No ledger has looked at the inputs of the last proposal, so whoever came first there comes first again. */
+  isSameTurn?: boolean
   /** The connected users of this node. */
   users: ProposalUser[]
   /** Input bytes of a ledger. */
@@ -29,20 +31,19 @@ export function observerPlaces(listeners: number): number {
  * so that neither kind starves.
  */
 export class Composer {
-  #ownFirst = true
+  #ownFirst = false
 
   compose(seq: number, supply: Supply): ProposalContent {
-    const { inbox, inputBytes } = supply
+    const { inbox, inputBytes, isSameTurn = false } = supply
     const room = { bytes: inputBytes, inputs: PROPOSAL_LIMITS.inputs }
-    const ownFirst = this.#ownFirst
-    this.#ownFirst = !ownFirst
-    if (ownFirst) {
+    if (!isSameTurn) this.#ownFirst = !this.#ownFirst
+    if (this.#ownFirst) {
       const own = this.#selectOwn(supply, room.bytes, room.inputs)
       const bytes = own.inputs.reduce((sum, { content }) => sum + content.length, 0)
       const left = { bytes: room.bytes - bytes, inputs: room.inputs - own.inputs.length }
-      return { ...own, forwards: inbox.select(seq, left) }
+      return { ...own, forwards: inbox.select(seq, left, isSameTurn) }
     }
-    const forwards = inbox.select(seq, room)
+    const forwards = inbox.select(seq, room, isSameTurn)
     const used = sizeOf(forwards)
     return { ...this.#selectOwn(supply, room.bytes - used.bytes, room.inputs - used.inputs), forwards }
   }

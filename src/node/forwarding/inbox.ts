@@ -116,6 +116,7 @@ export class ForwardInbox {
   readonly #limits: InboxLimits
   /** The first observer has waited longest for its turn. */
   readonly #observers = new Map<PublicKey, Observer>()
+  #hasSelected = false
   /** For each input that is in no ledger yet, the batches that contain it. */
   readonly #missing = new Map<Hash, Set<Waiting>>()
   /** Observers whose batches are being fetched, with their sources. */
@@ -159,7 +160,9 @@ export class ForwardInbox {
    * Selects batches for ledger `seq`, round-robin by observer, as long as they fit. Lists of idle users come last.
    * Nothing is removed.
    */
-  select(seq: number, room: ForwardRoom): ForwardedBatch[] {
+  select(seq: number, room: ForwardRoom, isSameTurn = false): ForwardedBatch[] {
+    if (this.#hasSelected && !isSameTurn) this.#rotate()
+    this.#hasSelected = true
     const selection = new BatchSelection(seq, room)
     let turns = [...this.#observers.values()].map(({ batches }) => batches.values())
     while (turns.length > 0) {
@@ -170,7 +173,6 @@ export class ForwardInbox {
       })
     }
     for (const { presence } of this.#observers.values()) if (presence !== null) selection.add(presence.batch)
-    this.#rotate()
     return selection.batches
   }
 

@@ -1,4 +1,5 @@
 import { listenersPerValidator } from '../../consensus/close-ledger.js'
+import type { Signer } from '../../crypto/index.js'
 import type { Ledger } from '../../model/index.js'
 import { waitingIn } from '../../model/retry.js'
 import type { Chain, LedgerFollower } from '../driver/chain.js'
@@ -9,6 +10,7 @@ import type { Forwarding } from '../forwarding/forwarding.js'
 import type { UserInputs } from './user-inputs.js'
 
 export interface ProposalSourceOptions {
+  signer: Pick<Signer, 'publicKey'>
   users: Pick<UserInputs, 'pending' | 'connected' | 'ledgerClosed'>
   forwarding: Forwarding
   chain: Pick<Chain, 'agreed'>
@@ -28,6 +30,8 @@ export class ProposalSource implements LedgerFollower {
   hasProposed = false
   readonly #options: ProposalSourceOptions
   readonly #composer = new Composer()
+  /** While groups wait, few ledgers look at this validator's inputs. The turns in its proposals move on only with those. */
+  #isSameTurn = false
   #offerTimer: NodeJS.Timeout | undefined
   #nudgeTimer: NodeJS.Timeout | undefined
 
@@ -75,7 +79,10 @@ export class ProposalSource implements LedgerFollower {
     // Own inputs in this proposal could not be forwarded until its ledger has closed, most likely without them.
     this.hasProposed = !driver.isLeftOut
     if (this.hasProposed) forwarding.forwarder.proposing(seq)
+    const isSameTurn = this.#isSameTurn
+    this.#isSameTurn = true
     return this.#composer.compose(seq, {
+      isSameTurn,
       takesOwn: this.hasProposed,
       pending: users.pending,
       inbox: forwarding.inbox,
@@ -87,8 +94,9 @@ export class ProposalSource implements LedgerFollower {
 
   /** Removes the ledger's inputs from all queues, and announces the inputs that are left. */
   ledgerClosed(ledger: Ledger, beganMs: number): void {
-    const { users, forwarding, chain, driver } = this.#options
+    const { users, forwarding, chain, driver, signer } = this.#options
     this.hasProposed = false
+    if (ledger.retry === undefined || ledger.retry.proposer === signer.publicKey) this.#isSameTurn = false
     users.ledgerClosed(ledger, beganMs)
     forwarding.inbox.ledgerClosed(ledger)
     forwarding.forwarder.ledgerClosed(ledger, chain.agreed.unl)

@@ -167,6 +167,7 @@ export class UserInputs {
     const { inputs, config } = ledger
     if (inputs.length > 0) this.#busyUntilMs = performance.now() + BUSY_MS
     this.#followOwn(ledger)
+    this.pending.defer(new Set(carriedIn(ledger.retry).map(({ user }) => user)))
     this.signed.ledgerClosed(ledger)
     this.batches.ledgerClosed(ledger)
     if (this.pending.ledgerClosed(inputs, beganMs) > 0) this.#unanswered.add(ledger.header.seq)

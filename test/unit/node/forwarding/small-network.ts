@@ -111,7 +111,12 @@ export class SmallNode {
       closes: { oldestSynced: (seq) => seq - 20 },
       ...parts
     })
-    this.source = new ProposalSource({ ...parts, forwarding: this.forwarding, signal: this.#stopping.signal })
+    this.source = new ProposalSource({
+      ...parts,
+      signer: this.signer,
+      forwarding: this.forwarding,
+      signal: this.#stopping.signal
+    })
     this.driver.connect({ ...IDLE_PARTNERS, source: { compose: (seq) => this.#compose(seq) } })
     await this.forwarding.start()
     this.driver.start()
