@@ -6,7 +6,7 @@ import * as fs from 'node:fs'
 import { basename, dirname, extname, join, resolve } from 'node:path'
 import { FIRST_DATA, findFirstContent, innerPathOf, isThere, provideData } from './data.js'
 import { findWritten, isWritable, listEntries, roomIn } from './files.js'
-import { listOpenFiles } from './http/machine.js'
+import { hasOwnTmp, listOpenFiles } from './http/machine.js'
 import type { AdapterOptions } from './options.js'
 
 /** All of the mirror has this time, so it looks the same on all nodes, and any change of a folder shows. */
@@ -15,8 +15,6 @@ const BLOCK_BYTES = 4096
 const PYTHON_CACHE = '__pycache__'
 const CODE = /\.([cm]?js|py|php|rb|pl|lua|sh|jar|class|so|node|wasm)$/
 
-/** The sandbox has this link, and a /tmp of its own. */
-const hasOwnTmp = (): boolean => isThere('/dev/shm') && fs.realpathSync('/dev/shm') === '/tmp'
 const parentOf = (path: string): string => (path.includes('/') ? dirname(path) : '')
 
 /** Lists what pip has installed into a folder. */

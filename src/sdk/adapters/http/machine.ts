@@ -6,6 +6,7 @@ import * as fs from 'node:fs'
 const OWN_HOSTS = '127.0.0.1 localhost contract\n'
 const LISTENING = '0A'
 const FOLDER = /^hp-adapter-(\d+)-\w{6}$/
+const FIXED_FOLDER = '/tmp/hp-adapter'
 const HAS_PROC = fs.existsSync('/proc/self/stat')
 const HAS_CHILDREN = fs.existsSync('/proc/thread-self/children')
 
@@ -23,6 +24,9 @@ const listNames = (path: string): string[] => orElse(() => fs.readdirSync(path),
 
 /** True if nobody outside this contract can connect to its loopback. */
 export const hasOwnNetwork = (): boolean => readText('/etc/hosts') === OWN_HOSTS
+
+/** Only the sandbox has this link. Its /tmp is new for each start of the adapter. */
+export const hasOwnTmp = (): boolean => orElse(() => fs.readlinkSync('/dev/shm'), '') === '/tmp'
 
 /** The fields of /proc/PID/stat after the name: state, parent, and so on. */
 function statOf(pid: number | string): string[] {
@@ -147,6 +151,8 @@ export function findTcpListeners(pids: number[]): TcpListener[] {
  * SIGKILL, so without a sandbox each adapter removes the folders of ended ones.
  */
 export function makePrivateFolder(): string {
+  // The program sees this path, so it is the same on all nodes where it can be.
+  if (hasOwnTmp()) return fs.mkdirSync(FIXED_FOLDER, { recursive: true, mode: 0o700 }) ?? FIXED_FOLDER
   for (const name of listNames('/tmp')) {
     const [path, pid] = [`/tmp/${name}`, FOLDER.exec(name)?.[1]]
     const isOwn = pid !== undefined && orElse(() => fs.lstatSync(path).uid === process.getuid?.(), false)
