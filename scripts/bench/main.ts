@@ -4,6 +4,7 @@ const BENCHES: Record<string, () => Promise<unknown>> = {
   attack: () =>
     /--on[ =]requests\b/.test(process.argv.join(' ')) ? import('./bad-requests.js') : import('./attack.js'),
   bank: () => import('./bank/index.js'),
+  calls: () => import('./calls.js'),
   chart: () => import('./bank/draw.js'),
   events: () => import('./events.js'),
   reads: () => import('./reads.js'),
