@@ -15,9 +15,9 @@ export interface DiskRoom {
 
 /** Throws a system error if the path cannot be examined. */
 export function measureDisk(path: string): DiskRoom {
-  const { blocks, bfree, bavail, bsize, files: inodes, ffree: freeInodes } = fs.statfsSync(path)
+  const { type, blocks, bfree, bavail, bsize, files: inodes, ffree: freeInodes } = fs.statfsSync(path)
   if (blocks === 0) return { totalBytes: Infinity, freeBytes: Infinity, usedBytes: 0, inodes, freeInodes }
-  const unit = readBlockUnit(path) || bsize
+  const unit = blockUnitOf(path, `${type} ${bsize} ${blocks}`) || bsize
   return { totalBytes: blocks * unit, freeBytes: bavail * unit, usedBytes: (blocks - bfree) * unit, inodes, freeInodes }
 }
 
@@ -29,6 +29,18 @@ export function measureSizedDisk(path: string): DiskRoom | null {
   } catch {
     return null
   }
+}
+
+const UNITS_MAX = 64
+/** The units of the file systems that were measured, by the path and by what tells one file system from another. */
+const units = new Map<string, number>()
+
+function blockUnitOf(path: string, traits: string): number {
+  const key = `${traits} ${path}`
+  const unit = units.get(key) || readBlockUnit(path)
+  if (units.size >= UNITS_MAX) units.clear()
+  units.set(key, unit)
+  return unit
 }
 
 type Statvfs = (path: string, facts: BigUint64Array) => number

@@ -17,7 +17,7 @@ export const MACHINE_MUTANTS: UnitMutant[] = [
   ...caughtBy('state/odd-disks', [
     ['mapped writes are not tried', 'state/scan/file-times.ts', ' && isNoticed(file, zeroThroughMapping)', ''],
     ['a clock that is ahead is trusted', 'state/scan/file-times.ts', "!== 'before-ctime'", "!== 'always'"],
-    ['blocks count in f_bsize', 'system/disk-room.ts', 'readBlockUnit(path) || bsize', 'bsize']
+    ['blocks count in f_bsize', 'system/disk-room.ts', 'units.get(key) || readBlockUnit(path)', '0']
   ]),
   ...caughtBy('codec/protobuf', [
     ['packed lists are dropped', 'codec/protobuf/reader.ts', "field?.presence === 'repeated' &&", 'false &&']

@@ -18,6 +18,9 @@ export const SANDBOX_MUTANTS: UnitMutant[] = [
     ['a contract gets its real log', 'run/supervisor.ts', '(spec, given, start)', '(spec, channels.fds, start)'],
     ['a flood fills the log', 'run/log-pipe.ts', 'this.#maxBytes = maxBytes', 'this.#maxBytes = 2 ** 30']
   ]),
+  ...caughtBy('resident', [
+    ['a new process goes unseen', 'sandbox/processes.ts', 'countNeighbours(init) === this.#listed.size', 'true']
+  ]),
   ...caughtBy('runtimes', [
     ['a home counts as an installation', RUNTIMES, '!isPersonal && ', ''],
     ['a library folder may lead to a home', RUNTIMES, ' && !holdsHome(path)', ''],

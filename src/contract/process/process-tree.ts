@@ -1,4 +1,4 @@
-import { closeSync, openSync, readdirSync, readFileSync, readSync } from 'node:fs'
+import { closeSync, openSync, readdirSync, readSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
 import { usesLinux } from '../../system/platform.js'
 import { withSpareDescriptor } from './spare-descriptor.js'
@@ -10,6 +10,7 @@ const TICKS_PER_SECOND = 100
 const MAPPING_BYTES_MAX = 8192
 
 let knownPageBytes = 0
+const page = Buffer.alloc(4096)
 
 export interface ProcessUsage {
   pid: number
@@ -133,6 +134,11 @@ export function listDescendants(root: number, max: number): number[] {
   return pids.slice(0, max)
 }
 
+/** Counts the processes of the pid namespace whose /proc this process sees, zombies included. Returns 0 if it cannot. */
+export function countNeighbours(pid: number): number {
+  return readDir(`/proc/${pid}/root/proc`).filter((name) => /^\d+$/.test(name)).length
+}
+
 /** Lists the children of one thread, including zombies. Adopted orphans belong to the main thread. */
 export function listChildren(pid: number, thread = pid): number[] {
   const children = readProc(`/proc/${pid}/task/${thread}/children`) ?? ''
@@ -178,9 +184,24 @@ function readFirstMapping(): string {
 
 function readProc(path: string): string | null {
   try {
-    return withSpareDescriptor(() => readFileSync(path, 'latin1'))
+    return withSpareDescriptor(() => readLines(path))
   } catch {
     return null
+  }
+}
+
+/** The kernel fills a page with whole entries for each read, so a read of less than half a page was the last. */
+function readLines(path: string): string {
+  const fd = openSync(path, 'r')
+  try {
+    let text = ''
+    for (;;) {
+      const bytes = readSync(fd, page)
+      text += page.toString('latin1', 0, bytes)
+      if (bytes < page.length / 2) return text
+    }
+  } finally {
+    closeSync(fd)
   }
 }
 

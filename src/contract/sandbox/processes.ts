@@ -4,7 +4,7 @@ import type { BoundLibc } from '../../system/libc.js'
 import { type ControlGroup, taskLimit } from '../process/control-group.js'
 import { GONE_WAIT_MS, sendKill } from '../process/kill.js'
 import { type Processes, type ProcessTotals, sumWithin } from '../process/process-group.js'
-import { listDescendants, readUsage, sumUsage } from '../process/process-tree.js'
+import { countNeighbours, listDescendants, readUsage, sumUsage } from '../process/process-tree.js'
 import type { SandboxLaunch } from './launch.js'
 import { countSupervisors } from './types.js'
 
@@ -23,6 +23,8 @@ export class SandboxProcesses implements Processes {
   readonly #supervisors: number
   /** The sandbox's init process. Its start time guards against pid reuse. */
   #first: { pid: number; startTicks: number } | null = null
+  /** What the last walk has found, with the start times. */
+  #listed = new Map<number, number>()
 
   constructor(leader: number, launch: SandboxLaunch, libc: BoundLibc, group: ControlGroup | null) {
     this.leader = leader
@@ -35,8 +37,7 @@ export class SandboxProcesses implements Processes {
   measure(max: number): ProcessTotals {
     const first = this.#find()
     if (first === null) return sumUsage([])
-    const all = listDescendants(first, taskLimit({ processes: max }) + this.#supervisors + 1)
-    const [init, ...pids] = all.slice(this.#supervisors - 1)
+    const [init, ...pids] = this.#list(first, max)
     // Until the contract's process exists, the init process may still see the host's /tmp.
     if (init === undefined || pids.length === 0) return sumUsage([])
     const totals = sumWithin(pids, max)
@@ -44,6 +45,23 @@ export class SandboxProcesses implements Processes {
     const { cpuSeconds = 0, childrenCpuSeconds = 0 } = readUsage(init) ?? {}
     totals.cpuSeconds += cpuSeconds + childrenCpuSeconds
     return { ...totals, tmpBytes: measureTmp(init) }
+  }
+
+  /**
+   * The init process and its descendants. A walk reads a file for every thread, so it is spared while the sandbox has as
+   * many processes as the last walk found, and all of those still exist.
+   */
+  #list(first: number, max: number): number[] {
+    const [init] = this.#listed.keys()
+    const isSame =
+      init !== undefined &&
+      countNeighbours(init) === this.#listed.size &&
+      [...this.#listed].every(([pid, startTicks]) => readUsage(pid)?.startTicks === startTicks)
+    if (!isSame) {
+      const all = listDescendants(first, taskLimit({ processes: max }) + this.#supervisors + 1)
+      this.#listed = new Map(all.slice(this.#supervisors - 1).map((pid) => [pid, readUsage(pid)?.startTicks ?? -1]))
+    }
+    return [...this.#listed.keys()]
   }
 
   kill(): boolean {

@@ -92,7 +92,11 @@ describe.for(WAYS)('a resident program, by $name', ({ name, needs, options, lack
     writeFileSync(ticks, '')
     const grow = 'for (const { size } = fs.statSync("state/ticks"); fs.statSync("state/ticks").size === size; );'
     const script = 'while :; do printf x >>state/ticks; done'
-    await run(`require('child_process').spawn('/bin/sh', ['-c', '${script}'], { stdio: 'ignore' }); ${grow}`)
+    const spawn = (script: string) =>
+      `require('child_process').spawn('/bin/sh', ['-c', '${script}'], { stdio: 'ignore' })`
+    // The node knows the program's processes from an earlier ledger, and must notice the new one.
+    await run(`${spawn('exec sleep 1000')}`)
+    await run(`${spawn(script)}; ${grow}`)
     // A running child would write thousands of bytes between two looks.
     let [size, looks] = [-1, 0]
     await until(() => {
@@ -100,7 +104,7 @@ describe.for(WAYS)('a resident program, by $name', ({ name, needs, options, lack
       size = statSync(ticks).size
       return looks > 30
     })
-    expect(await run(grow)).toBe('2')
+    expect(await run(grow)).toBe('3')
   })
 
   if (isSandboxed) {
