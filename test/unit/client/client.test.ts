@@ -334,7 +334,9 @@ it('the browser entry imports nothing of Node', () => {
     '@noble/ed25519',
     '@noble/hashes/blake3.js',
     '@noble/hashes/sha2.js',
-    '@noble/hashes/utils.js'
+    '@noble/hashes/utils.js',
+    '@scure/bip39',
+    '@scure/bip39/wordlists/english.js'
   ])
 })
 
