@@ -20,7 +20,7 @@ import type {
   WishResult
 } from './operations.js'
 import { closedError } from './owner.js'
-import type { DeploymentsView, InvitationRequest, ProgramView } from './rollout.js'
+import type { DeploymentsView, GuestRow, InvitationRequest, ProgramView } from './rollout.js'
 import { adminSocketPath, shortSocketPath } from './socket-path.js'
 import type {
   ConsoleLink,
@@ -48,6 +48,7 @@ export interface AdminAnswers {
   '/v1/peers': PeerRow[]
   '/v1/verify': VerifyResult
   '/v1/unl': UnlView
+  '/v1/guests': GuestRow[]
   '/v1/config': ConfigView
   '/v1/programs': DeploymentsView
   '/v1/state': StateView
@@ -68,6 +69,8 @@ export interface AdminPosts {
   '/v1/peers/connect': { body: { address: string }; answer: { publicKey: PublicKey } }
   '/v1/peers/ban': { body: BanRequest; answer: { publicKey: PublicKey; untilMs: number } }
   '/v1/peers/unban': { body: { peer: string }; answer: { publicKey: PublicKey; wasBanned: boolean } }
+  '/v1/peers/admit': { body: { peer: string }; answer: { publicKey: PublicKey } }
+  '/v1/peers/expel': { body: { peer: string }; answer: { publicKey: PublicKey } }
   '/v1/ping': { body: { peer: string; count?: number }; answer: PingResult }
   '/v1/backup': { body: BackupRequest; answer: BackupResult }
   '/v1/export': { body: ExportRequest; answer: ExportView }

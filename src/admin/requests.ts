@@ -38,14 +38,18 @@ const WISH = v.strictObject({
 })
 const CONSOLE = v.strictObject({ port: v.optional(v.pipe(v.number(), v.integer(), v.minValue(1), v.maxValue(65535))) })
 const PROGRAM = v.strictObject({ hash })
-const INVITATION = v.strictObject({ key, expiresMs: v.pipe(v.number(), v.safeInteger()) })
+const INVITATION = v.strictObject({
+  key,
+  expiresMs: v.pipe(v.number(), v.safeInteger()),
+  admits: v.optional(v.picklist(['validator', 'observer']))
+})
 const CONNECT = v.strictObject({ address })
 const BAN = v.strictObject({
   peer,
   reason: v.optional(v.pipe(v.string(), v.minLength(1), v.maxLength(200))),
   seconds: v.optional(v.pipe(v.number(), v.minValue(1), v.maxValue(MAX_BAN_S)))
 })
-const UNBAN = v.strictObject({ peer })
+const ONE_PEER = v.strictObject({ peer })
 const PING = v.strictObject({
   peer,
   count: v.optional(v.pipe(v.number(), v.integer(), v.minValue(1), v.maxValue(MAX_PINGS)), 1)
@@ -110,7 +114,7 @@ export const OPERATIONS: ReadonlyMap<string, Operation> = new Map<string, Operat
   ],
   [
     '/v1/invitations',
-    operation('Approves the holder of an invitation as a validator.', INVITATION, (source, request) =>
+    operation('Approves the holder of an invitation.', INVITATION, (source, request) =>
       source.approveInvitation(request)
     )
   ],
@@ -132,7 +136,17 @@ export const OPERATIONS: ReadonlyMap<string, Operation> = new Map<string, Operat
   ],
   [
     '/v1/peers/unban',
-    operation('Lets a banned peer connect again.', UNBAN, (source, request) => source.unbanPeer(request.peer))
+    operation('Lets a banned peer connect again.', ONE_PEER, (source, request) => source.unbanPeer(request.peer))
+  ],
+  [
+    '/v1/peers/admit',
+    operation("Lets a node into the closed network as this validator's guest.", ONE_PEER, (source, request) =>
+      source.admitGuest(request.peer)
+    )
+  ],
+  [
+    '/v1/peers/expel',
+    operation('Shuts a guest of this validator out.', ONE_PEER, (source, request) => source.expelGuest(request.peer))
   ],
   [
     '/v1/ping',

@@ -49,6 +49,18 @@ export interface InvitationRequest {
   /** The public half of the invitation's key. The node never learns the secret half. */
   key: PublicKey
   expiresMs: number
+  /** Set on the node that makes the invitation, which then is the host of its holder. Release 0.3 refuses this field. */
+  admits?: 'validator' | 'observer' | undefined
+}
+
+/** A node that may enter a closed network because a validator vouches for it. */
+export interface GuestRow {
+  publicKey: PublicKey
+  /** That validator. */
+  host: PublicKey
+  /** When the invitation of a future validator expires. Null for an observer. */
+  untilMs: number | null
+  connected: boolean
 }
 
 /** Deploys and invitations. Each operation throws `AdminError` 'refused' with the reason. */
@@ -59,4 +71,7 @@ export interface RolloutOperations {
   /** Gives this validator's consent to the node that uses an invitation. A repeated call returns that node's key. */
   approveInvitation(request: InvitationRequest): Promise<{ holder: PublicKey | null }>
   revokeInvitations(): Promise<{ revoked: number }>
+  guests(): GuestRow[]
+  admitGuest(peer: string): Promise<{ publicKey: PublicKey }>
+  expelGuest(peer: string): Promise<{ publicKey: PublicKey }>
 }

@@ -81,6 +81,7 @@ export const READS: ReadonlyMap<string, Read> = new Map<string, Read>([
     '/v1/unl',
     { doc: 'The validator list (UNL), and the approvals of changes to it.', answer: (source) => source.unl() }
   ],
+  ['/v1/guests', { doc: 'The nodes that validators let into a closed network.', answer: (source) => source.guests() }],
   ['/v1/config', { doc: "The network's current settings.", answer: (source) => source.config() }],
   ['/v1/programs', { doc: 'The programs that are deployed or approved.', answer: (source) => source.deployments() }],
   ['/v1/doctor', { doc: 'The findings of `hp-p2p doctor`. This takes a few seconds.', answer: getDoctor }],

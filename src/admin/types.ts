@@ -84,6 +84,8 @@ export interface NodeStatus {
   /** The id to publish, which names the present validators too. Nodes of release 0.3 do not send it. */
   fullNetworkId?: string
   contractId: string
+  /** The node admits only validators and their guests. Nodes of release 0.3 do not send this field. */
+  isClosed?: boolean
   role: NodeRole
   /** Hash of the last closed ledger. */
   lcl: Hash

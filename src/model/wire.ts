@@ -24,6 +24,8 @@ export const WIRE = {
   wishLists: 7,
   trials: 7,
   secrets: 7,
+  guests: 7,
+  fullInvitations: 7,
   unforeseenOrder: 7,
   soleBatches: 7
 } as const

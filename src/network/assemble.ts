@@ -22,7 +22,7 @@ import { openPeerStore } from './peers/database.js'
 import { Peers } from './peers/peers.js'
 import { isFromStranger } from './peers/restriction.js'
 import { Greeter } from './protocols/greeter.js'
-import { Inviter, JOIN_PROTOCOL } from './protocols/invitation.js'
+import { ENTRY_PROTOCOL, Inviter, JOIN_PROTOCOL } from './protocols/invitation.js'
 import { PeerExchange } from './protocols/peer-exchange.js'
 import { StatusExchange } from './protocols/status-exchange.js'
 import { NatStatus } from './reach/nat-status.js'
@@ -102,6 +102,9 @@ async function buildParts(context: Context, store: LevelDatastore, privateKey: P
     const invitation = options.node.invitation.bind(options.node)
     const inviter = new Inviter(invitation, (connection) => isFromStranger(context, connection), log)
     await node.handle(JOIN_PROTOCOL, inviter.onStream, { maxInboundStreams: 4 })
+    const enter = options.node.enter?.bind(options.node)
+    if (options.restrict && enter !== undefined)
+      await node.handle(ENTRY_PROTOCOL, inviter.entryFor(enter), { maxInboundStreams: 4 })
   }
 
   return {

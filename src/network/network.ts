@@ -322,12 +322,16 @@ export class Network {
   /** Dials the new validators. With `restrict`, disconnects the peers that are no longer allowed. */
   setMembers(unl: readonly PublicKey[]): void {
     this.#parts.members.setValidators(unl)
+    this.reviewGuests(unl)
+    this.updateSelf()
+  }
+
+  /** Disconnects the peers that `restrict` no longer allows, and dials those that it may have refused so far. */
+  reviewGuests(welcome: readonly PublicKey[]): void {
     for (const { publicKey } of this.#parts.peers.all()) {
       if (this.#parts.admission.isRestricted(publicKey))
         this.disconnect(publicKey, 'no longer on the list of this node')
     }
-    // A peer that was refused as a stranger may be welcome now.
-    for (const key of unl) if (!this.#parts.scores.isBanned(key)) this.#parts.dialer.resetBackoff(key)
-    this.updateSelf()
+    for (const key of welcome) if (!this.#parts.scores.isBanned(key)) this.#parts.dialer.resetBackoff(key)
   }
 }

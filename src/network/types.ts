@@ -223,6 +223,10 @@ export interface LocalNode {
   isBusy?(): boolean
   /** The answer to strangers who want to join. Without it they get none. */
   invitation?(): Uint8Array
+  /** Whether `restrict` lets this peer in, although it is neither a validator nor in `observers`. */
+  isGuest?(peer: PublicKey): boolean
+  /** Makes a stranger a guest if its claim to an invitation holds. Returns the reason of a refusal, or null. */
+  enter?(claim: Uint8Array, from: PublicKey): string | null
 }
 
 export interface NetworkOptions {
@@ -240,7 +244,7 @@ export interface NetworkOptions {
   announce?: string[]
   /** Multiaddrs with or without /p2p; dialled for ever. */
   peers: string[]
-  /** Only members of the UNL and `observers` may connect. */
+  /** Only members of the UNL, guests and `observers` may connect. */
   restrict?: boolean
   observers?: PublicKey[]
   /** Whether others can dial this node; 'auto' asks peers to try. */

@@ -4,6 +4,7 @@ import { contractPaths, type NodeConfig } from '../config/index.js'
 import type { NetworkOptions } from '../network/index.js'
 import type { Disk } from './disk.js'
 import { describeNetwork } from './genesis.js'
+import type { Guests } from './governance/guests.js'
 import type { WireUpgrade } from './governance/wire-upgrade.js'
 import { keepsFullHistory } from './history/full-history.js'
 import type { UserInputs } from './inputs/user-inputs.js'
@@ -14,7 +15,7 @@ import type { OwnHandicaps } from './operator/own-handicaps.js'
 export function networkOptions(
   config: NodeConfig,
   disk: Disk,
-  { users, wire, handicaps }: { users: UserInputs; wire: WireUpgrade; handicaps: OwnHandicaps },
+  { users, wire, handicaps, guests }: { users: UserInputs; wire: WireUpgrade; handicaps: OwnHandicaps; guests: Guests },
   log: Logger
 ): NetworkOptions {
   const { networkId, genesis, ledgers, chain } = disk
@@ -38,7 +39,9 @@ export function networkOptions(
       oldestWire: (peer) => wire.oldestFor(peer),
       judgeBranch: (theirs) => disk.recoveries.judge(theirs),
       isBusy: () => users.isBusy,
-      invitation: () => invitationOf(genesis, ledgers.tip().seq)
+      invitation: () => invitationOf(genesis, ledgers.tip().seq),
+      isGuest: (peer) => guests.has(peer),
+      enter: (claim, from) => guests.enter(claim, from)
     },
     listen: { host: reach.host, wsPort: reach.wsPort, tcpPort: reach.tcpPort },
     dataDir: contractPaths(config.dir).hist,

@@ -34,6 +34,8 @@ import { connectPartyLine } from './execution/party-line.js'
 import { PassedOver } from './execution/passed-over.js'
 import { StateRepair } from './execution/state-repair.js'
 import { Forwarding } from './forwarding/forwarding.js'
+import { GuestLists } from './governance/guest-lists.js'
+import { Guests } from './governance/guests.js'
 import { Invitations } from './governance/invitations.js'
 import { WireUpgrade } from './governance/wire-upgrade.js'
 import { Wishes } from './governance/wishes.js'
@@ -100,7 +102,9 @@ async function assemble(config: NodeConfig, log: Logger, lifecycle: Lifecycle): 
   const wire = new WireUpgrade(chain, signer.publicKey, log, disk.tip.seq)
   const users = new UserInputs({ config, networkId, chain, wire, tip: { ...disk.tip, knownFrom }, log })
   const handicaps = new OwnHandicaps()
-  const network = await openNetwork(networkOptions(config, disk, { users, wire, handicaps }, log))
+  const lists = await GuestLists.open({ self: signer.publicKey, ledgers, chain })
+  const guests = new Guests({ lists, chain, isClosed: config.network.restrict, signal, log })
+  const network = await openNetwork(networkOptions(config, disk, { users, wire, handicaps, guests }, log))
   wire.connect(network)
   disk.recoveries.connect(network)
   lifecycle.onStop('network', () => network.stop())
@@ -146,6 +150,7 @@ async function assemble(config: NodeConfig, log: Logger, lifecycle: Lifecycle): 
   const programs = await openPrograms({ ...baseFor('deploy'), wishes })
   const trials = await Trials.open({ ...baseFor('deploy'), wishes })
   const invitations = await Invitations.open(base)
+  await guests.connect(network, invitations)
   wishes.addSources(invitations, wire)
   const { publicKey } = signer
   wishes.guardWith(
@@ -211,6 +216,7 @@ async function assemble(config: NodeConfig, log: Logger, lifecycle: Lifecycle): 
     new LeftOutListeners(baseFor('users')),
     wishes,
     invitations,
+    guests,
     taken,
     createJournalTrust(disk, driver, log),
     ...(hpPort === undefined ? [] : [hpPort.events])
@@ -259,6 +265,7 @@ async function assemble(config: NodeConfig, log: Logger, lifecycle: Lifecycle): 
     wire,
     handicaps,
     invitations,
+    guests,
     pool,
     reads,
     driver,

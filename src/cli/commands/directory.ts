@@ -8,18 +8,20 @@ import { shellWord } from '../../base/shell-word.js'
 import { CONFIG_KEY_NAMES, CONFIG_KEYS, contractPaths, createContractDir, loadConfig } from '../../config/index.js'
 import { WIRE } from '../../model/wire.js'
 import { hasSecretName } from '../../node/program/left-out.js'
+import { byPath } from '../../node/program/manifest.js'
 import { readDevkitFolder } from '../devnet/devkit.js'
 import { CliError, usageError } from '../errors.js'
 import { identify } from '../operator/identity.js'
 import { untilSignal } from '../operator/long-task.js'
 import { adviseOnKey, loadRekey, readAgreed } from '../operator/new-key.js'
 import { loadNode } from '../operator/node-api.js'
-import { findContract } from '../operator/own-program.js'
+import { warnIfExposed } from '../operator/open-network.js'
+import { findContract, findImportsBehind } from '../operator/own-program.js'
 import { addPortOptions, type JsonOption, type PortOptions, requireContractDir } from '../options.js'
 import { type AdapterChoice, adapterOption, isAdapter } from '../project/adapters/choice.js'
 import { readContractJson } from '../project/contract-json.js'
 import { addGrantOptions, decideOnNeeds, type GrantOptions } from '../project/grants.js'
-import { listSome, type PrepareOptions, prepareProgram, writeProgram } from '../project/prepare.js'
+import { listSome, type PrepareOptions, type Program, prepareProgram, writeProgram } from '../project/prepare.js'
 import { printable, printFields, printLine, printNote, printValue } from '../terminal/output.js'
 import { inWorkFolder } from '../work-folder.js'
 
@@ -27,6 +29,7 @@ interface NewOptions extends PortOptions, GrantOptions {
   binary?: string
   binargs?: string
   adapter?: AdapterChoice
+  closed?: boolean
   contractid?: string
   hotpocket?: string
   json?: boolean
@@ -69,17 +72,26 @@ async function createForHotPocket(dir: string, folder: string, options: NewOptio
   printNote(`note: a devnet would also set ${printable(left.join(', '))}; put into cfg/hp.cfg what the contract needs`)
 }
 
+/** Joins the programs of single files, which all have the same command. */
+function joinFiles(first: Program, second: Program): Program {
+  const files = [...first.manifest.files, ...second.manifest.files].sort(byPath)
+  const isOfSecond = (path: string) => second.manifest.files.some((file) => file.path === path)
+  const sourceOf = (path: string) => (isOfSecond(path) ? second : first).sourceOf(path)
+  return { ...first, manifest: { ...first.manifest, files }, sourceOf, notes: [...first.notes, ...second.notes] }
+}
+
 /** Makes the directory only when the program is built, checked, and its needs are decided. */
 async function createWithProgram(
   dir: string,
-  path: string,
+  paths: string[],
   options: NewOptions & Pick<PrepareOptions, 'command'>,
   extra: object
 ): Promise<void> {
   await untilSignal((signal) =>
     inWorkFolder('build', async (workDir) => {
       const { binary: _, ...given } = options
-      const program = await prepareProgram(path, { ...given, workDir, signal, mayFallBack: true })
+      const preparing = paths.map((path) => prepareProgram(path, { ...given, workDir, signal, mayFallBack: true }))
+      const program = (await Promise.all(preparing)).reduce(joinFiles)
       const { binary, args: binargs, settings } = program.manifest
       const keys = { ...extra, ...(settings && { binsettings: settings }), ...decideOnNeeds(settings, options) }
       await createContractDir(dir, { ...options, binary, binargs, extra: keys })
@@ -104,15 +116,28 @@ async function runNew(dir: string, options: NewOptions): Promise<void> {
     throw usageError(`${project} names its arguments in contract.json: leave out --binargs`)
   if (isAdapter(options.adapter) && options.binary === undefined) throw usageError('--adapter needs --binary')
   const whole = project ?? (isAdapter(options.adapter) ? (options.binary as string) : null)
-  const { program, ...contract } = await findContract(whole === null ? options.binary : undefined, options.binargs)
+  const { files, ...contract } = await findContract(whole === null ? options.binary : undefined, options.binargs)
+  const [program, ...brought] = files
   const extra = {
     ...(project !== null && (await foundingKeysOf(project))),
+    ...(options.closed && { restrict: true }),
     ...(options.contractid !== undefined && { contractid: options.contractid })
   }
-  if (whole !== null) await createWithProgram(dir, whole, options, extra)
-  else if (program !== null) {
+  if (whole !== null) await createWithProgram(dir, [whole], options, extra)
+  else if (program !== undefined) {
     const command = { binary: contract.binary as string, args: CONFIG_KEYS.binargs.read(contract.binargs ?? []) }
-    await createWithProgram(dir, program, { ...options, command }, extra)
+    await createWithProgram(dir, files, { ...options, command }, extra)
+    if (brought.length > 0)
+      printNote(
+        printable(`note: the program gets a read-only copy of ${listSome(brought)}, which every peer can fetch`)
+      )
+    const behind = await findImportsBehind(files)
+    if (behind.length > 0)
+      printNote(
+        printable(
+          `warning: the script imports ${listSome(behind)}: copy that into ${join(dir, 'bin')}, or it will fail`
+        )
+      )
   } else {
     const keys = { ...extra, ...decideOnNeeds([], options) }
     if (options.hotpocket === undefined) await createContractDir(dir, { ...options, ...contract, extra: keys })
@@ -122,6 +147,8 @@ async function runNew(dir: string, options: NewOptions): Promise<void> {
   const config = ready ?? (await loadConfig(dir, { checkFiles: false }))
   const { binary } = config.contract
   const id = identify(config)
+  const remedy = 'make it with --closed, or set "restrict": true in cfg/hp.cfg'
+  warnIfExposed(config.contract.settings, config.network.restrict, remedy)
   if (options.json) return printValue({ dir, ...id, binary })
   const copied = program && `${join(dir, 'bin', basename(program))}, copied from ${program}`
   const built = project
@@ -182,7 +209,7 @@ export function addDirectoryCommands(program: Command): void {
     )
     .option(
       '--binargs <args>',
-      "the program's arguments, split on spaces; an interpreter's script, such as contract.py, is copied to bin/"
+      "the program's arguments, split on spaces; the files among them, such as contract.py, are copied to bin/"
     )
     .addOption(adapterOption())
     .addOption(
@@ -192,6 +219,7 @@ export function addDirectoryCommands(program: Command): void {
       ).conflicts(['binary', 'binargs', 'adapter'])
     )
   addGrantOptions(addPortOptions(create))
+    .option('--closed', 'admit only invited nodes, so that strangers get no ledgers, state or program')
     .option('--contractid <text>', 'name of the contract, the same on every node')
     .option('--json', 'print JSON')
     .addHelpText(

@@ -3,6 +3,8 @@ import { type Command, InvalidArgumentError, Option } from 'commander'
 import { adminPost, adminRequest, type NodeStatus } from '../../admin/index.js'
 import { formatCount } from '../../base/format.js'
 import { readRecoveries } from '../../config/index.js'
+import { parseNetworkId } from '../../model/network-id.js'
+import { WIRE, wireOf } from '../../model/wire.js'
 import { ipOf, isLoopback, parseAddress } from '../../network/addresses/addresses.js'
 import { isPublicIp } from '../../network/addresses/ip.js'
 import { CliError, usageError } from '../errors.js'
@@ -15,6 +17,7 @@ interface InviteOptions {
   address?: string[]
   /** In ms. */
   expires: number
+  observer?: boolean
   revoke?: boolean
   json?: boolean
 }
@@ -65,28 +68,41 @@ async function revoke(dirs: string[], { json }: InviteOptions): Promise<void> {
 async function runInvite(dirs: string[], options: InviteOptions): Promise<void> {
   for (const dir of dirs) await requireContractDir(dir)
   if (options.revoke) return await revoke(dirs, options)
+  const isForObserver = options.observer === true
+  if (isForObserver && dirs.length > 1) throw usageError('an observer needs only one validator: name one directory')
   const status = await adminRequest(dirs[0] as string, '/v1/status')
   const { networkId, fullNetworkId, publicKey: inviter, quorum } = status
   if (networkId === null) throw new CliError('the node is still starting: try again')
   const addresses = chooseAddresses(status, options.address)
   const expiresMs = Date.now() + options.expires
-  const invitation = { networkId, inviter, addresses, seed: randomBytes(SEED_BYTES), expiresMs }
-  await approveOn(dirs, invitation)
+  if (isForObserver && status.isClosed === undefined)
+    throw new CliError('the node runs an older release, which cannot invite observers: restart it with this one')
+  // Operators of an older release must be able to read the line, as long as they can be in the network.
+  const { agreed } = await adminRequest(dirs[0] as string, '/v1/config')
+  const validators = (wireOf(agreed) >= WIRE.fullInvitations && parseNetworkId(fullNetworkId)?.named) || undefined
+  const seed = randomBytes(SEED_BYTES)
+  const invitation = { networkId, inviter, addresses, seed, expiresMs, validators, isForObserver }
+  await approveOn(dirs, invitation, isForObserver ? 'observer' : status.isClosed ? 'validator' : undefined)
   const line = formatInvitation(invitation)
-  const approvalsMissing = Math.max(0, quorum.needed - dirs.length)
+  const approvalsMissing = isForObserver ? 0 : Math.max(0, quorum.needed - dirs.length)
   if (options.json)
     return printValue({ invitation: line, networkId, fullNetworkId, addresses, expiresMs, approvalsMissing })
   printLine(line)
-  printNote(`\nThis line admits one validator, until ${formatTime(expiresMs)}. Keep it secret.`)
+  const role = isForObserver ? 'observer' : 'validator'
+  printNote(`\nThis line admits one ${role}, until ${formatTime(expiresMs)}. Keep it secret.`)
+  if (status.isClosed)
+    printNote("Whoever holds it can read all of the closed network's ledgers, with its users' requests.")
   printNote(`It leads to ${addresses.join(', ')}; use --address for another address.`)
   const scope = SCOPES.find((each) => addresses.some((address) => scopeOf(address) === each))
   if (scope !== 'everywhere' && options.address === undefined)
     printNote(
       `That works only within ${scope}. For a node elsewhere, invite again with --address <public host>:<port>.`
     )
-  printNote(
-    `The network's id is ${fullNetworkId ?? networkId}\nIt changes when the new validator is admitted: then give your users the one that \`hp-p2p status\` shows.`
-  )
+  if (validators === undefined) printNote(`The network's id is ${fullNetworkId ?? networkId}`)
+  if (!isForObserver)
+    printNote(
+      "The network's id changes when the new validator is admitted: then give your users the one that `hp-p2p status` shows."
+    )
   // The line names no recovery, because the new operator must accept each one knowingly.
   const flags = (await readRecoveries(dirs[0] as string)).map((hash) => ` --recovery ${hash}`).join('')
   printNote(`On the new machine: hp-p2p join <new dir> <line>${flags}`)
@@ -110,6 +126,7 @@ export function addInviteCommand(program: Command): void {
     .addOption(
       new Option('--expires <time>', 'how long the line is valid').argParser(readDuration).default(DAY_MS, '24h')
     )
+    .option('--observer', 'invite an observer, which needs no quorum; only a closed network requires that')
     .option('--revoke', 'withdraw the approval of all open invitations')
     .option('--json', 'print JSON')
     .addHelpText('after', '\nExample:\n  hp-p2p invite ./node1 --address node1.example:22860')

@@ -6,7 +6,7 @@ import { errorCodeOf } from '../../base/thrown.js'
 import { HISTORY_MIN, LOG_LEVELS, type NodeConfig } from '../../config/index.js'
 import type { Joined, JoinOptions, NodeProgress, RunningNode } from '../../node/index.js'
 import { CliError, EXIT } from '../errors.js'
-import { type Invitation, isInvitation, parseInvitation } from '../operator/invitation-line.js'
+import { type Invitation, isInvitation, networkIdIn, parseInvitation } from '../operator/invitation-line.js'
 import { loadNode } from '../operator/node-api.js'
 import { type RecoveryOption, recoveryOption } from '../operator/recovery-option.js'
 import { describeSupport } from '../operator/wishes.js'
@@ -108,10 +108,17 @@ async function joinAny([address = '', ...others]: string[], options: Omit<JoinOp
   }
 }
 
+/** A bare `--network` must not weaken the check that the line's full id gives. */
+function chooseNetworkId(given: string | undefined, invitation: Invitation | undefined): string | null {
+  if (invitation === undefined) return given ?? null
+  return given === undefined || given === invitation.networkId ? networkIdIn(invitation) : given
+}
+
 async function runJoin(dir: string, given: string, options: JoinCommandOptions): Promise<void> {
   const invitation = isInvitation(given) ? parseInvitation(given) : undefined
   const addresses = invitation === undefined ? [nodeAddress(given)] : await addressesOf(invitation)
-  const network = options.network ?? invitation?.networkId ?? null
+  const network = chooseNetworkId(options.network, invitation)
+  const isCandidate = invitation !== undefined && !invitation.isForObserver
   const aborting = new AbortController()
   const release = onStopSignal((name) => {
     if (aborting.signal.aborted && URGENT_SIGNALS.includes(name)) exitNow(EXIT.failed)
@@ -150,7 +157,8 @@ async function runJoin(dir: string, given: string, options: JoinCommandOptions):
       `Only ${addresses[0]} vouches for this network. Compare the network id and the contract with another operator. To make join check the id, add: --network ${joined.networkId}`
     )
   }
-  const goal = invitation === undefined ? 'follows as an observer' : 'asks to become a validator'
+  if (joined.isClosed) printNote('The network is closed, so this node admits only validators and their guests too.')
+  const goal = isCandidate ? 'asks to become a validator' : 'follows as an observer'
   if (!options.start) return printLine(`Next: \`hp-p2p run ${shellWord(dir)}\`; it copies the state and ${goal}.`)
   let current: RunningNode | null = null
   await runNode(dir, {
@@ -160,7 +168,7 @@ async function runJoin(dir: string, given: string, options: JoinCommandOptions):
       current = node
       if (!isFirst) return
       void followProgress(() => current as RunningNode).then(async () => {
-        if (invitation !== undefined) return await followAdmission(() => current as RunningNode)
+        if (isCandidate) return await followAdmission(() => current as RunningNode)
         printLine(`The node follows the network as an observer. To make it a validator, the operators of a quorum run:`)
         printLine(`  hp-p2p unl add <their directory> ${joined.publicKey}`)
       })
@@ -187,7 +195,7 @@ export function addJoinCommand(program: Command): void {
     .addOption(new Option('--loglevel <level>', 'what to log').choices(LOG_LEVELS))
     .addHelpText(
       'after',
-      '\n<address> is a line from `hp-p2p invite`, or the address of any node to join as an observer.\n\nExample:\n  hp-p2p join ./mynode hpinvite1_...\n  hp-p2p join ./mynode /dns4/node.example/tcp/22860/ws/p2p/12D3KooW...'
+      '\n<address> is a line from `hp-p2p invite`, or the address of any node of an open network to join as an observer.\n\nExample:\n  hp-p2p join ./mynode hpinvite1_...\n  hp-p2p join ./mynode /dns4/node.example/tcp/22860/ws/p2p/12D3KooW...'
     )
     .action(runJoin)
 }

@@ -1,12 +1,13 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import type { Command } from 'commander'
-import { adminPost, adminRequest, MAX_BAN_S, MAX_PINGS } from '../../admin/index.js'
+import { adminPost, adminRequest, type GuestRow, MAX_BAN_S, MAX_PINGS } from '../../admin/index.js'
 import { CliError } from '../errors.js'
-import { loadNames, resolveName, saveName } from '../operator/node-names.js'
+import { loadNames, resolveName, saveName, withName } from '../operator/node-names.js'
 import { formatPeers, formatWidePeers, shortKey } from '../operator/peer-table.js'
 import { type JsonOption, nodeAddress, requireContractDir, seconds, wholeNumber } from '../options.js'
-import { formatJson, formatMs, formatTime, printLine, printValue } from '../terminal/output.js'
+import { formatJson, formatMs, formatTime, formatYesNo, printLine, printValue } from '../terminal/output.js'
 import { readPeer } from '../terminal/pasted.js'
+import { formatTable } from '../terminal/table.js'
 
 /** Dialling an unresponsive address takes long. */
 const CONNECT_TIMEOUT_MS = 60_000
@@ -81,6 +82,29 @@ async function runUnban(dir: string, peer: string, options: JsonOption): Promise
   printLine(`${answer.publicKey} ${answer.wasBanned ? 'may connect again' : 'was not banned'}`)
 }
 
+async function runGuests(dir: string, options: JsonOption): Promise<void> {
+  await requireContractDir(dir)
+  const guests = await adminRequest(dir, '/v1/guests')
+  if (options.json) return printValue(guests)
+  if (guests.length === 0) return printLine('no guests are known')
+  const names = await loadNames(dir)
+  printLine(
+    formatTable<GuestRow>(guests, [
+      { title: 'guest', value: ({ publicKey }) => withName(publicKey, names), wraps: true },
+      { title: 'host', value: ({ host }) => names[host] ?? shortKey(host) },
+      { title: 'connected', value: ({ connected }) => formatYesNo(connected) },
+      { title: 'until', value: ({ untilMs }) => (untilMs === null ? '-' : formatTime(untilMs)) }
+    ])
+  )
+}
+
+async function changeGuest(verb: 'admit' | 'expel', dir: string, peer: string, options: JsonOption): Promise<void> {
+  await requireContractDir(dir)
+  const answer = await adminPost(dir, `/v1/peers/${verb}`, { peer: await resolveName(dir, peer) })
+  if (options.json) return printValue(answer)
+  printLine(`${answer.publicKey} is ${verb === 'admit' ? "this validator's guest" : 'shut out'}`)
+}
+
 /** Only the start of a key, or a peer id, needs the running node. */
 async function findKey(dir: string, peer: string): Promise<string> {
   const word = await resolveName(dir, peer)
@@ -137,7 +161,7 @@ export function addPeersCommands(program: Command): void {
     .command('peers')
     .enablePositionalOptions()
     .argument('<dir>', 'the contract directory; write ./connect for a directory named like a subcommand')
-    .description('List the peers that a running node knows, or connect to, name, ban or unban a peer.')
+    .description('List the peers that a running node knows, or connect to, name, ban or admit a peer.')
     .option('--watch [seconds]', `refresh the list, every ${DEFAULT_WATCH_S} s unless given`, seconds)
     .option('--wide', 'all columns, with whole keys, peer ids and addresses')
     .option('--json', 'print JSON; with --watch, one line for each refresh')
@@ -175,6 +199,24 @@ export function addPeersCommands(program: Command): void {
     .option('--json', 'print JSON')
     .addHelpText('after', '\nExample:\n  hp-p2p peers unban ./node1 3f1a9c')
     .action(runUnban)
+  peers
+    .command('guests <dir>')
+    .description('List the nodes that may enter a closed network besides its validators, each with its host.')
+    .option('--json', 'print JSON')
+    .addHelpText('after', '\nExample:\n  hp-p2p peers guests ./node1')
+    .action(runGuests)
+  for (const [verb, description] of [
+    ['admit', "Let an existing node into a closed network as this validator's guest. A new node needs `invite`."],
+    ['expel', 'Shut a guest of this validator out of a closed network.']
+  ] as const)
+    peers
+      .command(verb)
+      .argument('<dir>', 'the directory of a running validator')
+      .argument('<peer>', PEER, readPeer)
+      .description(description)
+      .option('--json', 'print JSON')
+      .addHelpText('after', `\nExample:\n  hp-p2p peers ${verb} ./node1 3f1a9c`)
+      .action((dir: string, peer: string, options: JsonOption) => changeGuest(verb, dir, peer, options))
   program
     .command('ping')
     .argument('<dir>', 'the contract directory')

@@ -96,7 +96,7 @@ export function addUnlCommands(program: Command): void {
   addWishOptions(unl.command('remove'))
     .argument('<dir...>', 'contract directories, then the public key')
     .usage('[options] <dir...> <key>')
-    .description('Approve the removal of a validator, which goes on as an observer.')
+    .description('Approve the removal of a validator, which goes on as an observer unless the network is closed.')
     .addHelpText('after', `${ABOUT}\nExample:\n  hp-p2p unl remove ./node1 KEY --wait`)
     .action((words: string[], options: WishOptions) => runChange('remove-validator', words, options))
 }

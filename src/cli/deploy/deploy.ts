@@ -16,12 +16,14 @@ import { WIRE } from '../../model/wire.js'
 import { findStoredFaults } from '../../node/deploy/fault-watch.js'
 import { findLastDeploy, isUndone, withoutUndone } from '../../node/deploy/history.js'
 import { ProgramStore } from '../../node/deploy/store.js'
+import { CLOSING_ADVICE } from '../../node/program/exposure.js'
 import { copyFiles } from '../../node/program/files.js'
 import { type FaultyFile, findFaults } from '../../node/program/known-faults.js'
 import { type ContractManifest, describeTooNew, manifestHash, withFilesForLinks } from '../../node/program/manifest.js'
 import { CliError, usageError } from '../errors.js'
 import { LONG_TASK_TIMEOUT_MS, untilSignal } from '../operator/long-task.js'
 import { loadNames } from '../operator/node-names.js'
+import { warnIfExposed } from '../operator/open-network.js'
 import { describePending, nameProgram, type WishOptions, waitMsOf, wishOn } from '../operator/wishes.js'
 import type { JsonOption } from '../options.js'
 import { isAdapter } from '../project/adapters/choice.js'
@@ -110,6 +112,7 @@ export async function deploy(dirs: string[], named: string, options: DeployOptio
         )
       if (target.wantsSignedOnly && !(await adminRequest(dir, '/v1/config')).agreed.signedOnly)
         printNote(TAKES_UNSIGNED)
+      warnIfExposed(target.program.settings, (await adminRequest(dir, '/v1/status')).isClosed !== false, CLOSING_ADVICE)
       // Naming the program in force takes an approval back, which must always be possible.
       for (const each of target.hash === inForce ? [] : dirs) {
         refuseDestructive(target.faulty ?? (await findStoredFaults(each, target.hash)), each)

@@ -1,13 +1,24 @@
-import { CodecError, checkInteger, checkLength, decodeCanonical, hashOf, hashToBytes } from '../../codec/index.js'
+import {
+  bytesToHex,
+  CodecError,
+  checkInteger,
+  checkLength,
+  decodeCanonical,
+  hashOf,
+  hashToBytes,
+  LIMITS
+} from '../../codec/index.js'
 import * as pb from '../../codec/pb/join.js'
 import { blake3Hex } from '../../crypto/index.js'
 import type { Hash, PublicKey } from '../../model/index.js'
+import { formatNetworkId, type NamedValidators, parseNetworkId } from '../../model/network-id.js'
 import { CliError, usageError } from '../errors.js'
 import { formatTime } from '../terminal/output.js'
 import { INVITATION_PREFIX } from '../terminal/pasted.js'
 
 const CHECKSUM_BYTES = 4
-const BYTES_MAX = 2048
+const BYTES_MAX = 4096
+const PREFIX_BYTES = 12
 const PASTED_CHARS_MAX = 8192
 const DATE_MAX_MS = 8.64e15
 export const ADDRESSES_MAX = 4
@@ -21,6 +32,9 @@ export interface Invitation {
   /** The secret of the invitation's key. */
   seed: Uint8Array
   expiresMs: number
+  /** With these, the line carries the full id. Release 0.3 cannot read such a line. */
+  validators?: NamedValidators | undefined
+  isForObserver?: boolean
 }
 
 const checksumOf = (body: Uint8Array): Buffer => Buffer.from(blake3Hex(body), 'hex').subarray(0, CHECKSUM_BYTES)
@@ -29,10 +43,16 @@ export function isInvitation(text: string): boolean {
   return findPieces(text) !== null
 }
 
-export function formatInvitation({ networkId, inviter, seed, ...rest }: Invitation): string {
+export function formatInvitation({ networkId, inviter, seed, validators, ...rest }: Invitation): string {
   const keys = { networkId: hashToBytes(networkId), inviter: hashToBytes(inviter), seed }
-  const body = pb.InvitationLine.encode({ ...keys, ...rest })
+  const named = validators && { ...validators, prefixes: validators.prefixes.map((each) => Buffer.from(each, 'hex')) }
+  const body = pb.InvitationLine.encode({ ...keys, ...rest, validators: named })
   return INVITATION_PREFIX + Buffer.concat([body, checksumOf(body)]).toString('base64url')
+}
+
+/** The id with which the new node verifies the network. */
+export function networkIdIn({ networkId, validators }: Invitation): string {
+  return validators === undefined ? networkId : formatNetworkId(networkId, validators)
 }
 
 /** Returns the runs of base64url after the prefix, or null without a prefix. A line break may split the prefix too. */
@@ -84,12 +104,19 @@ function decode(bytes: Buffer): Invitation | null {
   const body = bytes.subarray(0, -CHECKSUM_BYTES)
   if (!checksumOf(body).equals(bytes.subarray(-CHECKSUM_BYTES))) return null
   try {
-    const bounds = { name: 'invitation', maxBytes: BYTES_MAX, limits: { addresses: ADDRESSES_MAX } }
+    const limits = { addresses: ADDRESSES_MAX, validators: { prefixes: LIMITS.validators } }
+    const bounds = { name: 'invitation', maxBytes: BYTES_MAX, limits }
     const line = decodeCanonical(pb.InvitationLine, body, bounds)
     checkLength(line.seed, SEED_BYTES, 'seed')
     checkInteger(line.addresses.length, 1, ADDRESSES_MAX, 'addresses')
     checkInteger(line.expiresMs, 0, DATE_MAX_MS, 'expiry')
-    return { ...line, networkId: hashOf(line.networkId, 'network id'), inviter: hashOf(line.inviter, 'inviter') }
+    const validators = line.validators && {
+      ...line.validators,
+      prefixes: line.validators.prefixes.map((each) => bytesToHex(each, PREFIX_BYTES, 'validator'))
+    }
+    const keys = { networkId: hashOf(line.networkId, 'network id'), inviter: hashOf(line.inviter, 'inviter') }
+    const invitation = { ...line, ...keys, validators }
+    return parseNetworkId(networkIdIn(invitation)) === null ? null : invitation
   } catch (error) {
     if (error instanceof CodecError) return null
     throw error

@@ -1,8 +1,8 @@
 import { setTimeout as delay } from 'node:timers/promises'
-import { adminPost, adminRequest } from '../../admin/index.js'
+import { adminPost, adminRequest, type InvitationRequest } from '../../admin/index.js'
 import { createKeyPair } from '../../crypto/index.js'
 import type { PublicKey } from '../../model/index.js'
-import { CliError } from '../errors.js'
+import { CliError, usageError } from '../errors.js'
 import { requireContractDir } from '../options.js'
 import { formatTime, printLine, printValue } from '../terminal/output.js'
 import type { Invitation } from './invitation-line.js'
@@ -10,14 +10,23 @@ import { describeSupport, type WishOptions, waitMsOf } from './wishes.js'
 
 const POLL_MS = 500
 
-/** Gives the consent of the validators in `dirs` to an invitation. Returns the node that has used it, or null. */
-export async function approveOn(dirs: string[], { networkId, seed, expiresMs }: Invitation): Promise<PublicKey | null> {
+/**
+ * Gives the consent of the validators in `dirs` to an invitation. Returns the node that has used it, or null.
+ *
+ * @param admits makes the first of them the host of that node
+ */
+export async function approveOn(
+  dirs: string[],
+  { networkId, seed, expiresMs }: Invitation,
+  admits?: InvitationRequest['admits']
+): Promise<PublicKey | null> {
   let holder: PublicKey | null = null
   for (const dir of dirs) {
     await requireContractDir(dir)
     if ((await adminRequest(dir, '/v1/id')).networkId !== networkId)
       throw new CliError(`the invitation is for network ${networkId}, and ${dir} belongs to another`)
-    const answer = await adminPost(dir, '/v1/invitations', { key: createKeyPair(seed).publicKey, expiresMs })
+    const request = { key: createKeyPair(seed).publicKey, expiresMs, ...(dir === dirs[0] && { admits }) }
+    const answer = await adminPost(dir, '/v1/invitations', request)
     holder ??= answer.holder
   }
   return holder
@@ -25,6 +34,8 @@ export async function approveOn(dirs: string[], { networkId, seed, expiresMs }: 
 
 /** This is `unl add` for an invitation. */
 export async function addInvited(dirs: string[], invitation: Invitation, options: WishOptions): Promise<void> {
+  if (invitation.isForObserver)
+    throw usageError('this invitation is for an observer, and needs no approval. To make it a validator, name its key')
   const endMs = Date.now() + waitMsOf(options)
   let holder = await approveOn(dirs, invitation)
   if (!options.json)

@@ -1,8 +1,8 @@
 import { constants } from 'node:fs'
-import { access, realpath } from 'node:fs/promises'
+import { access, readFile, realpath } from 'node:fs/promises'
 import { basename, delimiter, dirname, isAbsolute, join, resolve } from 'node:path'
 import { adviseOnNotExecutable } from '../../base/executable.js'
-import { isReachable, statOrNull } from '../../base/files.js'
+import { isFile, isReachable, statOrNull } from '../../base/files.js'
 import { shellWord } from '../../base/shell-word.js'
 import { findInPath } from '../../config/index.js'
 import { isInSystem } from '../../contract/sandbox/system-paths.js'
@@ -11,6 +11,14 @@ import { CliError } from '../errors.js'
 
 /** Matches a path in the new contract directory, where the operator will put the program later. */
 const LATER = /^(\.\/)?(bin|state)\/./
+
+const INTERPRETER =
+  /^(python|pypy|node|nodejs|deno|bun|ruby|perl|php|java|lua|luajit|[bd]?a?sh|zsh|Rscript|dotnet)[\d.]*$/
+const SCRIPT = /\.(py|[cm]?[jt]s|sh|rb|pl|php|lua|jar|R|dll)['"]?$/
+const PYTHON_IMPORT = /^[ \t]*(?:from|import)[ \t]+(\w+)/gm
+const NODE_IMPORT = /\b(?:from|import|require)[ (]{0,3}['"](\.\.?\/[^'"\n\0]{1,200})['"]/g
+
+const isInterpreter = (path: string): boolean => INTERPRETER.test(basename(path))
 
 /** Throws CliError unless the file that an option names can be started as a contract. */
 export async function checkProgram(option: string, path: string): Promise<void> {
@@ -39,24 +47,82 @@ async function missingError(written: string): Promise<CliError> {
   return new CliError(`--binary: there is no program ${resolve(written)}: correct the path; ${later}`)
 }
 
+/**
+ * Returns the absolute path of a program that must stay where it is, or null for one that is copied. A relative path
+ * names the user's own program, unless it leads to an installed interpreter, as venv/bin/python does.
+ */
+export async function findInstalledPath(written: string): Promise<string | null> {
+  const path = resolve(written)
+  if (!(await isInstalled(path))) return null
+  if (isAbsolute(written)) return written
+  const real = await realpath(path)
+  if (![path, real].some(isInterpreter)) return null
+  // Python finds a virtual environment by the path of the link.
+  return (await isReachable(join(path, '../../pyvenv.cfg'))) ? path : real
+}
+
+/** Splits an argument such as `--config=app.json` into its option and its value. Any other is all value. */
+export function splitOption(word: string): [option: string, value: string] {
+  const option = /^-[\w.-]+=/.exec(word)?.[0] ?? ''
+  return [option, word.slice(option.length)]
+}
+
+/** Gives each of the user's files its place in bin/. */
+export class OwnFiles {
+  readonly #byPlace = new Map<string, string>()
+
+  get paths(): string[] {
+    return [...this.#byPlace.values()]
+  }
+
+  take(word: string): string {
+    const [place, path] = [`bin/${basename(word)}`, resolve(word)]
+    if ((this.#byPlace.get(place) ?? path) !== path) throw new CliError(`two files would become ${place}: rename one`)
+    this.#byPlace.set(place, path)
+    return place
+  }
+}
+
 /** The contract that `new` was given, in the terms of hp.cfg. */
 export interface NamedContract {
   binary: string | undefined
-  binargs: string | undefined
-  /** The user's own file that must be copied into bin/ of the new directory, or null. */
-  program: string | null
+  binargs: string | string[] | undefined
+  /** The user's own files, which must be copied into bin/ of the new directory. The program or script comes first. */
+  files: string[]
 }
 
-/** Finds an interpreter's script, which is the first argument that names a file. */
-async function findScript(binary: string, binargs: string): Promise<NamedContract> {
-  const words = binargs.split(/\s+/)
-  for (const [index, word] of words.entries()) {
-    const path = resolve(word)
-    if (word === '' || !(await statOrNull(path))?.isFile()) continue
-    if (isAbsolute(word) && (await isInstalled(path))) break
-    return { binary, binargs: words.with(index, `bin/${basename(path)}`).join(' '), program: path }
+const AS_PROJECT = 'put it into the bin/ of a project, such as `hp-p2p init` makes, and name that project with --binary'
+
+/** The node starts the interpreter in another folder, where a name that is not copied means nothing. */
+async function refuseLostScript(args: string[]): Promise<void> {
+  const at = args.findIndex((word) => !word.startsWith('-'))
+  const [option, word] = [args[at - 1] ?? '', args[at]]
+  if (word === undefined || isAbsolute(word) || LATER.test(word) || /^(-[cepr]|--eval|--print)$/.test(option)) return
+  const top = word.split('.')[0] as string
+  if (option === '-m' && ((await isReachable(resolve(top))) || (await isReachable(resolve(`${top}.py`)))))
+    throw new CliError(`--binargs names the module ${word} of this folder, which the node would not get: ${AS_PROJECT}`)
+  if (option === '-m') return
+  if ((await statOrNull(resolve(word)))?.isDirectory())
+    throw new CliError(`--binargs names the folder ${word}, which the node would not get: ${AS_PROJECT}`)
+  const later = `for one that comes later name its place in the new directory, such as bin/${basename(word)}`
+  if (SCRIPT.test(word))
+    throw new CliError(`--binargs: there is no script ${resolve(word)}: correct the path; ${later}`)
+}
+
+/** Every argument that names a file here brings that file along. */
+async function takeArguments(binary: string, binargs: string | undefined, files: OwnFiles): Promise<NamedContract> {
+  const text = binargs?.trim() ?? ''
+  const words = (await isFile(text)) ? [text] : text.split(/\s+/).filter(Boolean)
+  const args: string[] = []
+  for (const word of words) {
+    const [option, value] = splitOption(word)
+    // Beside a program, a path in the state means the node's state.
+    const isState = files.paths.length > 0 && /^(\.\/)?state\//.test(value)
+    const isOwn = !isState && (await isFile(value)) && !(isAbsolute(value) && (await isInstalled(value)))
+    args.push(isOwn ? option + files.take(value) : word)
   }
-  return { binary, binargs, program: null }
+  if (isInterpreter(binary)) await refuseLostScript(args)
+  return { binary, binargs: files.paths.length === 0 ? binargs : args, files: files.paths }
 }
 
 /**
@@ -64,17 +130,32 @@ async function findScript(binary: string, binargs: string): Promise<NamedContrac
  * fills later. Throws CliError for anything else.
  */
 export async function findContract(binary: string | undefined, binargs: string | undefined): Promise<NamedContract> {
-  const named = { binary, binargs, program: null }
-  if (binary === undefined) return named
+  if (binary === undefined) return { binary, binargs, files: [] }
+  const files = new OwnFiles()
   const path = resolve(binary)
   const found = await statOrNull(path)
   if (found?.isFile() !== true) {
-    if (!binary.includes('/') && (await findInPath(binary)) !== null) return findScript(binary, binargs ?? '')
+    if (!binary.includes('/') && (await findInPath(binary)) !== null) return takeArguments(binary, binargs, files)
     if (found?.isDirectory()) throw new CliError(`--binary ${binary} is a folder: name the program in it`)
-    if (LATER.test(binary)) return named
+    if (LATER.test(binary)) return takeArguments(binary, binargs, files)
     throw await missingError(binary)
   }
   await checkProgram(`--binary ${binary}`, path)
-  if (isAbsolute(binary) && (await isInstalled(path))) return findScript(binary, binargs ?? '')
-  return { binary: `bin/${basename(path)}`, binargs, program: path }
+  return takeArguments((await findInstalledPath(binary)) ?? files.take(binary), binargs, files)
+}
+
+/** Finds the modules beside a script that it imports by name, and that are not copied with it. */
+export async function findImportsBehind(files: string[]): Promise<string[]> {
+  const behind = new Set<string>()
+  for (const file of files.filter((each) => /\.(py|[cm]?[jt]s)$/.test(each))) {
+    const text = await readFile(file, 'utf8')
+    const isPython = file.endsWith('.py')
+    for (const [, name = ''] of text.matchAll(isPython ? PYTHON_IMPORT : NODE_IMPORT)) {
+      for (const ending of isPython ? ['.py', '/__init__.py'] : ['', '.js']) {
+        const path = join(dirname(file), name + ending)
+        if (!files.includes(path) && (await isReachable(path))) behind.add(name + ending)
+      }
+    }
+  }
+  return [...behind].sort()
 }

@@ -80,20 +80,36 @@ export const StartRequest = new MessageType<StartRequest>(() => ({ ledgers: 0 })
   [1, 'ledgers', 'uint32']
 ])
 
+export interface NamedValidators {
+  since: number
+  needed: number
+  prefixes: Uint8Array[]
+}
+
+export const NamedValidators = new MessageType<NamedValidators>(() => ({ since: 0, needed: 0, prefixes: [] }), [
+  [1, 'since', 'uint64'],
+  [2, 'needed', 'uint32'],
+  [3, 'prefixes', 'bytes', 'repeated']
+])
+
 export interface InvitationLine {
   networkId: Uint8Array
   inviter: Uint8Array
   addresses: string[]
   seed: Uint8Array
   expiresMs: number
+  validators?: NamedValidators
+  isForObserver: boolean
 }
 
-export const InvitationLine = new MessageType<InvitationLine>(() => ({ networkId: NO_BYTES, inviter: NO_BYTES, addresses: [], seed: NO_BYTES, expiresMs: 0 }), [
+export const InvitationLine = new MessageType<InvitationLine>(() => ({ networkId: NO_BYTES, inviter: NO_BYTES, addresses: [], seed: NO_BYTES, expiresMs: 0, isForObserver: false }), [
   [1, 'networkId', 'bytes'],
   [2, 'inviter', 'bytes'],
   [3, 'addresses', 'string', 'repeated'],
   [4, 'seed', 'bytes'],
-  [5, 'expiresMs', 'uint64']
+  [5, 'expiresMs', 'uint64'],
+  [6, 'validators', NamedValidators, 'optional'],
+  [7, 'isForObserver', 'bool']
 ])
 
 export interface Claim {
@@ -106,4 +122,28 @@ export const Claim = new MessageType<Claim>(() => ({ key: NO_BYTES, signature: N
   [1, 'key', 'bytes'],
   [2, 'signature', 'bytes'],
   [3, 'stage', 'uint32']
+])
+
+export interface Guest {
+  key: Uint8Array
+  untilMs: number
+}
+
+export const Guest = new MessageType<Guest>(() => ({ key: NO_BYTES, untilMs: 0 }), [
+  [1, 'key', 'bytes'],
+  [2, 'untilMs', 'uint64']
+])
+
+export interface GuestList {
+  guests: Guest[]
+  seq: number
+  since: number
+  isClosed: boolean
+}
+
+export const GuestList = new MessageType<GuestList>(() => ({ guests: [], seq: 0, since: 0, isClosed: false }), [
+  [1, 'guests', Guest, 'repeated'],
+  [2, 'seq', 'uint64'],
+  [3, 'since', 'uint64'],
+  [4, 'isClosed', 'bool']
 ])

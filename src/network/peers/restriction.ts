@@ -1,4 +1,4 @@
-/** With `restrict`, a node admits only validators and listed observers, and describes its network to nobody else. */
+/** With `restrict`, a node admits only validators, guests and listed observers, and describes its network to nobody else. */
 import type { Connection } from '@libp2p/interface'
 import type { Registrar } from '@libp2p/interface-internal'
 import type { PublicKey } from '../../model/index.js'
@@ -13,11 +13,12 @@ type Rules = Pick<Context, 'options' | 'members'>
 export const RESTRICTED: HelloVerdict = {
   accepted: false,
   code: 'restricted',
-  reason: 'this node takes only validators and the observers on its list'
+  reason: 'this node takes only validators and their guests: a validator can admit you with `hp-p2p peers admit`'
 }
 
 export function isRestricted({ options, members }: Rules, peer: PublicKey): boolean {
-  return options.restrict && !members.isValidator(peer) && !options.observers.includes(peer)
+  if (!options.restrict || members.isValidator(peer)) return false
+  return !options.observers.includes(peer) && options.node.isGuest?.(peer) !== true
 }
 
 /** For the protocols that are open before hello. */

@@ -4,7 +4,7 @@
  */
 import { circuitRelayTransport } from '@libp2p/circuit-relay-v2'
 import { identify } from '@libp2p/identify'
-import type { Connection, Stream } from '@libp2p/interface'
+import type { Connection, Stream, StreamHandler } from '@libp2p/interface'
 import { tcp } from '@libp2p/tcp'
 import { multiaddr } from '@multiformats/multiaddr'
 import { createLibp2p } from 'libp2p'
@@ -14,6 +14,7 @@ import { TokenBucket } from '../../base/rates/token-bucket.js'
 import { toError } from '../../base/thrown.js'
 import { LIMITS } from '../../codec/limits.js'
 import type { KeyPair } from '../../crypto/index.js'
+import type { PublicKey } from '../../model/index.js'
 import { ipOf, parseAddress } from '../addresses/addresses.js'
 import { toPrivateKey, toPublicKey } from '../addresses/peer-id.js'
 import { NetworkError } from '../errors.js'
@@ -25,16 +26,29 @@ import { Deadline } from '../wire/deadline.js'
 import { FRAME_ERROR, FRAME_MESSAGE, FrameReader, finishStream, writeFrame } from '../wire/frames.js'
 
 export const JOIN_PROTOCOL = '/hp/join/1'
+/** The same for a closed network, where the asking node must show a claim to an invitation first. */
+export const ENTRY_PROTOCOL = '/hp/entry/1'
 
 /** An invitation is a genesis and a ledger's number. */
 export const MAX_INVITATION_BYTES = LIMITS.genesisBytes + 16
+const MAX_CLAIM_BYTES = 128
+const MAX_REASON_CHARS = 200
 const ANSWER_TIMEOUT_MS = 5000
 /** The rates are low because each new node asks only once. */
 const PER_ADDRESS = { perSecond: 1, burst: 10 }
 const IN_ALL = { perSecond: 50, burst: 200 }
 const ADDRESSES_MAX = 4096
 const RESTRICTED_REMEDY =
-  'refuses nodes that it does not know ("restrict"): join through a node without that setting, and then have your key listed in "observers"'
+  'is in a closed network ("restrict"): join with a line that a validator has made by `hp-p2p invite`, or by `hp-p2p invite --observer`'
+
+type FindRefusal = (deadline: Deadline) => Promise<string | null>
+
+async function readOne(stream: Stream, maxBytes: number, deadline: Deadline) {
+  const reader = new FrameReader(stream)
+  const frame = await reader.read(maxBytes, deadline)
+  reader.detach()
+  return frame
+}
 
 export class Inviter {
   readonly #invitation: () => Uint8Array
@@ -53,13 +67,27 @@ export class Inviter {
     this.#log = log
   }
 
-  readonly onStream = (stream: Stream, connection: Connection): void => {
+  readonly onStream: StreamHandler = (stream, connection) =>
+    this.#serve(stream, connection, async () => (this.#isStranger(connection) ? '' : null))
+
+  /** @param enter judges a claim, and returns the reason of a refusal, or null */
+  entryFor(enter: (claim: Uint8Array, from: PublicKey) => string | null): StreamHandler {
+    return (stream, connection) =>
+      this.#serve(stream, connection, async (deadline) => {
+        const frame = await readOne(stream, MAX_CLAIM_BYTES, deadline)
+        const from = toPublicKey(connection.remotePeer)
+        if (frame?.kind !== FRAME_MESSAGE || from === null) throw new Error('it has shown no claim')
+        return enter(frame.body, from)
+      })
+  }
+
+  #serve(stream: Stream, connection: Connection, findRefusal: FindRefusal): void {
     const from = connection.remoteAddr.toString()
     if (!this.#mayAsk(ipOf(from) ?? from)) {
       stream.abort(new Error('asked too often'))
       return
     }
-    this.#answer(stream, connection).catch((error: unknown) => {
+    this.#answer(stream, findRefusal).catch((error: unknown) => {
       stream.abort(toError(error))
       this.#log.debug({ err: error }, 'a stranger who asked for the network went away')
     })
@@ -70,10 +98,11 @@ export class Inviter {
     return bucket.take() && this.#all.take()
   }
 
-  async #answer(stream: Stream, connection: Connection): Promise<void> {
+  async #answer(stream: Stream, findRefusal: FindRefusal): Promise<void> {
     const deadline = new Deadline(ANSWER_TIMEOUT_MS, undefined, true)
     try {
-      if (this.#isStranger(connection)) await writeFrame(stream, FRAME_ERROR, new Uint8Array(0), deadline)
+      const refusal = await findRefusal(deadline)
+      if (refusal !== null) await writeFrame(stream, FRAME_ERROR, Buffer.from(refusal), deadline)
       else await writeFrame(stream, FRAME_MESSAGE, this.#invitation(), deadline)
       await finishStream(stream)
     } finally {
@@ -84,6 +113,8 @@ export class Inviter {
 
 export interface AskOptions {
   keyPair: KeyPair
+  /** Is shown if the node is closed. */
+  claim?: Uint8Array | undefined
   timeoutMs: number
   signal?: AbortSignal
 }
@@ -95,8 +126,8 @@ export interface AskOptions {
  */
 export async function askForInvitation(
   address: string,
-  { keyPair, timeoutMs, signal }: AskOptions
-): Promise<{ invitation: Uint8Array; peer: string }> {
+  { keyPair, claim, timeoutMs, signal }: AskOptions
+): Promise<{ invitation: Uint8Array; peer: string; isClosed: boolean }> {
   parseAddress(address)
   provideWithResolvers()
   const node = await createLibp2p({
@@ -115,14 +146,15 @@ export async function askForInvitation(
     const connection = await node.dial(multiaddr(address), { signal: deadline.signal })
     const peer = toPublicKey(connection.remotePeer)
     if (peer === null) throw new Error('its key is no ed25519 key of a node')
-    const stream = await connection.newStream(JOIN_PROTOCOL, { signal: deadline.signal, runOnLimitedConnection: true })
-    const reader = new FrameReader(stream)
-    const frame = await reader.read(MAX_INVITATION_BYTES, deadline)
-    reader.detach()
-    if (frame?.kind === FRAME_ERROR) throw new NetworkError('refused', `${address} ${RESTRICTED_REMEDY}`)
-    if (frame === null || frame.kind !== FRAME_MESSAGE) throw new Error('it closed the stream without an answer')
-    await finishStream(stream)
-    return { invitation: frame.body, peer }
+    const open = await ask(connection, JOIN_PROTOCOL, null, deadline)
+    if (!open.isRefused) return { invitation: open.body, peer, isClosed: false }
+    if (claim === undefined) throw new NetworkError('refused', `${address} ${RESTRICTED_REMEDY}`)
+    const closed = await ask(connection, ENTRY_PROTOCOL, claim, deadline)
+    if (!closed.isRefused) return { invitation: closed.body, peer, isClosed: true }
+    const reason = Buffer.from(closed.body)
+      .toString('latin1', 0, MAX_REASON_CHARS)
+      .replace(/[^ -~]/g, '?')
+    throw new NetworkError('refused', `the invitation is not accepted (${reason}): \`hp-p2p invite\` makes a new one`)
   } catch (error) {
     if (signal?.aborted === true) throw signal.reason
     if (error instanceof NetworkError && error.code === 'refused') throw error
@@ -133,6 +165,18 @@ export async function askForInvitation(
     deadline.clear()
     await node.stop()
   }
+}
+
+async function ask(connection: Connection, protocol: string, request: Uint8Array | null, deadline: Deadline) {
+  const stream = await connection.newStream(protocol, { signal: deadline.signal, runOnLimitedConnection: true })
+  const [frame] = await Promise.all([
+    readOne(stream, MAX_INVITATION_BYTES, deadline),
+    request && writeFrame(stream, FRAME_MESSAGE, request, deadline)
+  ])
+  if (frame?.kind !== FRAME_MESSAGE && frame?.kind !== FRAME_ERROR)
+    throw new Error('it closed the stream without an answer')
+  await finishStream(stream)
+  return { body: frame.body, isRefused: frame.kind === FRAME_ERROR }
 }
 
 function wordsOf(error: unknown): string {

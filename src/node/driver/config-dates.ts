@@ -53,6 +53,11 @@ export class ConfigDates {
     return wireOf(this.#config) < WIRE.soleBatches ? Number.POSITIVE_INFINITY : this.#soleAfterMs
   }
 
+  /** The last ledger that changed who can close a ledger, or 0. */
+  get validatorsSince(): number {
+    return this.#validatorsSince
+  }
+
   /** The id that names the network and its present validators. */
   fullIdOf(networkId: Hash): string {
     const { unl, threshold } = this.#config

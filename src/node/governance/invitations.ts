@@ -6,6 +6,8 @@ import type { Chain, LedgerFollower } from '../driver/chain.js'
 import { CLAIM_BYTES, openClaim } from '../join/claims.js'
 import { JOIN_SERVICES } from '../join/join-services.js'
 import { type MetaStore, readStored, writeStored } from '../stored-json.js'
+import type { Guest } from './guest-lists.js'
+import type { Guests } from './guests.js'
 import type { WishSource } from './wishes.js'
 
 const META = 'invitations'
@@ -19,7 +21,9 @@ const ENTRY = v.object({
   key: v.string(),
   expiresMs: v.number(),
   holder: v.nullable(v.string()),
-  isClosed: v.boolean()
+  isClosed: v.boolean(),
+  /** Only the validator that has made an invitation lets its holder into a closed network. */
+  admits: v.optional(v.picklist(['validator', 'observer']))
 })
 type Entry = v.InferOutput<typeof ENTRY>
 
@@ -32,10 +36,13 @@ export interface InvitationsOptions {
 
 /** The invitations that this operator has approved. Each is this validator's wish for one node, while that node is ready. */
 export class Invitations implements LedgerFollower, WishSource {
+  host: Pick<Guests, 'announce' | 'setObserver' | 'lists'> | null = null
   readonly #options: InvitationsOptions
   #entries: Entry[]
   /** The times are by performance.now(). */
   readonly #readyUntil = new WeakMap<Entry, number>()
+  /** The node that has last shown an unused invitation. A repeated `join` comes with a new key. */
+  readonly #visitors = new WeakMap<Entry, PublicKey>()
 
   private constructor(options: InvitationsOptions, entries: Entry[]) {
     this.#options = options
@@ -52,7 +59,7 @@ export class Invitations implements LedgerFollower, WishSource {
   }
 
   /** Returns the node that has taken the invitation, or null. */
-  async approve({ key, expiresMs }: InvitationRequest): Promise<PublicKey | null> {
+  async approve({ key, expiresMs, admits }: InvitationRequest): Promise<PublicKey | null> {
     const known = this.#current().find((entry) => entry.key === key)
     if (known?.isClosed && !this.#isSpent(known))
       throw new AdminError('refused', 'this invitation is used up or revoked: `hp-p2p invite` makes a new one')
@@ -63,14 +70,43 @@ export class Invitations implements LedgerFollower, WishSource {
         throw new AdminError('refused', `${INVITATIONS_MAX} invitations are open: \`hp-p2p invite --revoke\` ends them`)
       this.#entries.splice(closed, 1)
     }
-    this.#entries.push({ key, expiresMs, holder: null, isClosed: false })
+    this.#entries.push({ key, expiresMs, holder: null, isClosed: false, ...(admits && { admits }) })
     await this.#save()
     return null
   }
 
   /** Closes all open invitations, or those of one holder, and returns their number. */
-  revoke(holder?: PublicKey): Promise<number> {
-    return this.#close((entry) => holder === undefined || entry.holder === holder)
+  async revoke(holder?: PublicKey): Promise<number> {
+    const count = await this.#close((entry) => holder === undefined || entry.holder === holder)
+    if (count > 0) await this.host?.announce()
+    return count
+  }
+
+  /** The nodes that wait to become validators by an invitation that this node has made. */
+  holders(): Guest[] {
+    return this.#current().flatMap(({ holder, isClosed, admits, expiresMs }) =>
+      holder === null || isClosed || admits === undefined ? [] : { key: holder, untilMs: expiresMs }
+    )
+  }
+
+  /** The nodes that are joining just now. Only this node admits them. */
+  visitors(): PublicKey[] {
+    return this.#current().flatMap((entry) =>
+      entry.holder === null && !entry.isClosed ? (this.#visitors.get(entry) ?? []) : []
+    )
+  }
+
+  /** Takes the claim of a stranger to a closed network. Returns the reason of a refusal, or null. */
+  enter(request: Uint8Array, from: PublicKey): string | null {
+    try {
+      const entry = this.#find(openClaim(request, this.#options.networkId, from).key, from)
+      if (entry.admits === undefined) return 'this validator has not made it for a closed network'
+      this.#visitors.set(entry, from)
+      return null
+    } catch (error) {
+      if (error instanceof RequestError) return error.message
+      throw error
+    }
   }
 
   async ledgerClosed({ config }: Pick<Ledger, 'config'>): Promise<void> {
@@ -87,17 +123,33 @@ export class Invitations implements LedgerFollower, WishSource {
 
   async #onClaim(request: Uint8Array, from: PublicKey): Promise<Uint8Array> {
     const { key, stage } = openClaim(request, this.#options.networkId, from)
+    // A claim that got no answer is repeated, and an observer's invitation is closed by then.
+    const isTaken = (each: Entry) => each.key === key && each.admits === 'observer' && each.holder === from
+    if (stage === 'take' && this.#current().some(isTaken)) return new Uint8Array()
+    const entry = this.#find(key, from)
+    if (entry.admits === 'observer' && this.host?.lists.hasRoomFor(from) === false)
+      throw new RequestError('refused', 'this validator has all the guests that it takes')
+    if (stage !== 'check' && entry.holder === null) await this.#bind(entry, from)
+    if (stage === 'ready') this.#readyUntil.set(entry, performance.now() + READY_MS)
+    return new Uint8Array()
+  }
+
+  /** @throws RequestError unless the invitation is open to this node */
+  #find(key: PublicKey, from: PublicKey): Entry {
     const entry = this.#current().find((each) => each.key === key)
     if (entry === undefined) throw new RequestError('refused', 'it has expired, or this validator has not approved it')
     if (entry.holder !== null && entry.holder !== from) throw new RequestError('refused', 'another node has used it')
     if (entry.isClosed) throw new RequestError('refused', 'it is used up or revoked')
-    if (stage !== 'check' && entry.holder === null) {
-      entry.holder = from
-      entry.isClosed = this.#isSpent(entry)
-      await this.#save()
-    }
-    if (stage === 'ready') this.#readyUntil.set(entry, performance.now() + READY_MS)
-    return new Uint8Array()
+    return entry
+  }
+
+  async #bind(entry: Entry, holder: PublicKey): Promise<void> {
+    const isObserver = entry.admits === 'observer'
+    entry.holder = holder
+    entry.isClosed = isObserver || this.#isSpent(entry)
+    // The observer must be a guest from the moment in which it is no visitor.
+    await Promise.all([this.#save(), isObserver && this.host?.setObserver(holder, true)])
+    if (entry.admits === 'validator') await this.host?.announce()
   }
 
   #isSpent({ holder }: Entry): boolean {

@@ -23,6 +23,8 @@ export const JOIN_SERVICES = {
   contract: 'contract',
   start: 'start',
   claim: 'claim',
+  guests: 'guests',
+  guestsChanged: 'guests-changed',
   program: 'program',
   settings: 'settings'
 } as const

@@ -38,11 +38,20 @@ import {
 import { beginJournal } from '../driver/journal-note.js'
 import { NodeError } from '../errors.js'
 import { describeNetwork } from '../genesis.js'
+import { saveInviter } from '../governance/guest-lists.js'
 import { pause } from '../pause.js'
 import { chooseCommand } from '../program/command.js'
 import { type ContractManifest, manifestHash } from '../program/manifest.js'
 import { describeJoinGap } from '../recovery/gap.js'
-import { type Claim, type ClaimStage, createClaim, type InvitationSecret, saveClaim, sendClaim } from './claims.js'
+import {
+  type Claim,
+  type ClaimStage,
+  createClaim,
+  encodeClaim,
+  type InvitationSecret,
+  saveClaim,
+  sendClaim
+} from './claims.js'
 import { FileFetch } from './fetch-files.js'
 import { checkNamedValidators } from './named-validators.js'
 import { askForSettings } from './settings.js'
@@ -61,8 +70,8 @@ export interface JoinOptions {
   network: string | null
   /** The hashes of the recoveries that the operator accepts. */
   recoveries?: Hash[] | undefined
-  /** With an invitation, the node asks to become a validator once it has caught up. */
-  invitation?: InvitationSecret | undefined
+  /** Unless the invitation is for an observer, the node asks to become a validator once it has caught up. */
+  invitation?: (InvitationSecret & { networkId: Hash; isForObserver?: boolean }) | undefined
   /** Ledgers before the last one that are fetched in full; Infinity for all. */
   ledgers: number
   /** Further keys of hp.cfg. */
@@ -86,6 +95,8 @@ export interface Joined {
   contract: ContractManifest
   /** The ledger to begin after; 0 for the genesis. */
   base: number
+  /** The inviting node admits no strangers, so the new one does not either. */
+  isClosed: boolean
   warnings: string[]
 }
 
@@ -114,9 +125,11 @@ export async function prepareJoin(options: JoinOptions): Promise<Joined> {
 }
 
 async function prepareIn(dir: string, options: JoinOptions): Promise<Joined> {
-  const { address, signal, onStep } = options
+  const { address, invitation, signal, onStep } = options
   const keyPair = createKeyPair()
-  const invited = await askForInvitation(address, { keyPair, timeoutMs: INVITATION_TIMEOUT_MS, signal })
+  const claim = invitation && createClaim(invitation, invitation.networkId, keyPair.publicKey)
+  const asking = { keyPair, claim: claim && encodeClaim(claim, 'check'), timeoutMs: INVITATION_TIMEOUT_MS, signal }
+  const invited = await askForInvitation(address, asking)
   const genesis = readInvitation(invited.invitation, address)
   const networkId = networkIdOf(genesis)
   if (options.network !== null && bareIdOf(options.network) !== networkId) {
@@ -133,9 +146,9 @@ async function prepareIn(dir: string, options: JoinOptions): Promise<Joined> {
     })
     try {
       await waitForPeer(network, invited.peer, AbortSignal.any([signal, branch.signal]))
-      const claim = options.invitation && createClaim(options.invitation, networkId, keyPair.publicKey)
-      const fetched = await fetchAll({ network, peer: invited.peer, dir, genesis, keyPair, claim }, options)
-      return { publicKey: keyPair.publicKey, networkId, contractId: genesis.contractId, ...fetched }
+      const { peer, isClosed } = invited
+      const fetched = await fetchAll({ network, peer, isClosed, dir, genesis, keyPair, claim }, options)
+      return { publicKey: keyPair.publicKey, networkId, contractId: genesis.contractId, isClosed, ...fetched }
     } finally {
       await network.stop()
     }
@@ -145,6 +158,7 @@ async function prepareIn(dir: string, options: JoinOptions): Promise<Joined> {
 interface Parts {
   network: Network
   peer: PublicKey
+  isClosed: boolean
   dir: string
   genesis: Genesis
   keyPair: KeyPair
@@ -177,6 +191,7 @@ async function fetchAll(
       ...(contract.settings && { binsettings: contract.settings }),
       ...granted,
       ...options.config,
+      ...(parts.isClosed && { restrict: true }),
       ...(options.recoveries !== undefined && { recoveries: options.recoveries }),
       peers: [options.address]
     }
@@ -289,7 +304,8 @@ async function storeStart(parts: Parts, options: JoinOptions): Promise<number> {
   const { dir, genesis } = parts
   return await withOpen(LedgerStore.open(contractPaths(dir).ledgers, { log, recoveries }), async (store) => {
     await store.putGenesis(genesis)
-    if (parts.claim !== undefined) await saveClaim(store, parts.claim)
+    if (parts.claim !== undefined && !options.invitation?.isForObserver) await saveClaim(store, parts.claim)
+    if (parts.isClosed) await saveInviter(store, parts.peer, parts.network.peer(parts.peer).seq ?? 0)
     await beginJournal(store, contractPaths(dir).journal, parts.keyPair.publicKey)
     const start = await takeStart(store, { ...parts, ledgers, log, signal })
     const note = await checkNamedValidators(store, options.network)

@@ -24,9 +24,12 @@ export async function seekAdmission(node: NodeView, isSynced: () => boolean): Pr
     await pause(INTERVAL_MS, signal)
   }
   if (signal.aborted) return
+  const outcome = node.config.network.restrict
+    ? `the closed network shuts this node out until a validator runs \`hp-p2p peers admit <dir> ${publicKey}\`. It then`
+    : 'this node'
   if (!chain.isValidator(publicKey))
     log.warn(
-      `the invitation has expired: this node stays an observer until a quorum of validators runs \`hp-p2p unl add <dir> ${publicKey}\``
+      `the invitation has expired: ${outcome} stays an observer until a quorum of validators runs \`hp-p2p unl add <dir> ${publicKey}\``
     )
   await saveClaim(ledgers, null)
 }

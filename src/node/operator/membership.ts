@@ -17,6 +17,7 @@ import type { ConfigWish, PublicKey } from '../../model/index.js'
 import { targetOfWish } from '../../model/wish-target.js'
 import type { PendingChange } from '../governance/wishes.js'
 import { prepareApproval } from './deploys.js'
+import { describeLostGuests } from './guests.js'
 import { type NodeView, quorumStatus } from './node-view.js'
 import { findDanger } from './quorum-guard.js'
 
@@ -99,6 +100,7 @@ export async function wish(node: NodeView, { wish: wanted, force = false }: Wish
     const danger = wanted.kind === 'program' ? null : findDanger(node, wanted, next)
     if (danger !== null && !force) throw new AdminError('refused', danger)
     if (danger !== null) notes.push(danger)
+    if (wanted.kind === 'remove-validator') notes.push(...describeLostGuests(node, wanted.key))
   }
   try {
     const revoked = wanted.kind === 'remove-validator' ? await node.invitations.revoke(wanted.key) : 0
@@ -122,12 +124,6 @@ export async function approveInvitation(
   request: InvitationRequest
 ): Promise<{ holder: PublicKey | null }> {
   if (!node.driver.isValidator) throw new AdminError('refused', 'this node is an observer: only validators invite')
-  if (node.config.network.restrict) {
-    throw new AdminError(
-      'refused',
-      'with "restrict" this node admits no unknown key: invite on another validator, then list the key in "observers" and `unl add` it'
-    )
-  }
   return { holder: await node.invitations.approve(request) }
 }
 

@@ -17,6 +17,7 @@ import type { Backlog } from '../execution/backlog.js'
 import type { Executor } from '../execution/executor.js'
 import type { PassedOver } from '../execution/passed-over.js'
 import type { StateRepair } from '../execution/state-repair.js'
+import type { Guests } from '../governance/guests.js'
 import type { Invitations } from '../governance/invitations.js'
 import type { WireUpgrade } from '../governance/wire-upgrade.js'
 import type { Wishes } from '../governance/wishes.js'
@@ -40,6 +41,7 @@ export interface NodeView {
   readonly programs: Programs
   readonly trials: Trials
   readonly invitations: Invitations
+  readonly guests: Guests
   readonly handicaps: OwnHandicaps
   readonly wire: WireUpgrade
   readonly state: StateStore

@@ -17,6 +17,7 @@ import { peerToMultiaddr } from '../../config/index.js'
 import type { PublicKey } from '../../model/index.js'
 import { NetworkError, toPublicKey } from '../../network/index.js'
 import { describeProgram, viewDeployments } from './deploys.js'
+import { admitGuest, expelGuest, viewGuests } from './guests.js'
 import { approveInvitation, wish } from './membership.js'
 import type { NodeView } from './node-view.js'
 import { compareStates } from './state-diff.js'
@@ -32,6 +33,9 @@ export function createOperations(node: NodeView): AdminOperations {
     describeProgram: (hash, signal) => describeProgram(node, hash, signal),
     approveInvitation: (request) => approveInvitation(node, request),
     revokeInvitations: async () => ({ revoked: await node.invitations.revoke() }),
+    guests: () => viewGuests(node),
+    admitGuest: (peer) => admitGuest(node, findPeer(node, peer)),
+    expelGuest: (peer) => expelGuest(node, findPeer(node, peer)),
     connectPeer: (address) => connectPeer(node, address),
     banPeer: (request) => banPeer(node, request),
     unbanPeer: (peer) => {
@@ -50,9 +54,10 @@ function findPeer(node: NodeView, text: string): PublicKey {
   const name = text.toLowerCase()
   if (/^[0-9a-f]{64}$/.test(name)) return notSelf(node, name)
   if (PREFIX.test(name)) {
-    const found = node.network.peers().filter(({ publicKey }) => publicKey.startsWith(name))
+    const known = new Set([...node.network.peers(), ...viewGuests(node)].map(({ publicKey }) => publicKey))
+    const found = [...known].filter((key) => key.startsWith(name))
     const [first] = found
-    if (first !== undefined && found.length === 1) return first.publicKey
+    if (first !== undefined && found.length === 1) return first
     const why = found.length === 0 ? 'no known peer has a key' : `${found.length} peers have keys`
     throw new AdminError('bad-request', `${why} that begins with ${name}: \`hp-p2p peers\` shows them`)
   }

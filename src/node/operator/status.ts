@@ -66,6 +66,7 @@ function statusOf(node: NodeView): NodeStatus {
     networkId: node.networkId,
     fullNetworkId: node.chain.dates.fullIdOf(node.networkId),
     contractId: node.genesis.contractId,
+    isClosed: node.config.network.restrict,
     role: driver.isValidator ? 'validator' : 'observer',
     lcl: ledgers.tip().hash,
     seq: ledgers.tip().seq,

@@ -10,6 +10,7 @@ import { blake3 } from '../../../src/crypto/index.js'
 import { type Network, RequestError } from '../../../src/network/index.js'
 import { ProgramStore } from '../../../src/node/deploy/store.js'
 import { servePrograms } from '../../../src/node/deploy/transfer.js'
+import { decodeGuestList, encodeGuestList } from '../../../src/node/governance/guests.js'
 import { createClaim, encodeClaim, openClaim } from '../../../src/node/join/claims.js'
 import {
   decodeManifest,
@@ -120,13 +121,22 @@ export const rolloutTargets = [
         ...SECRET,
         networkId: hashToBytes(NETWORK_ID),
         inviter: hashToBytes(OTHER),
-        addresses
+        addresses,
+        ...(addresses.length > 1 && { validators: { since: 7, needed: 1, prefixes: [Buffer.alloc(12, 1)] } })
       })
     ),
     run: (input) => {
       const line = `hpinvite1_${Buffer.concat([input, blake3(input).subarray(0, 4)]).toString('base64url')}`
       claim(formatInvitation(parseInvitation(line)) === line, 'what was read gives another line')
     }
+  })),
+  target('guest-list', "a validator's list of guests is refused or canonical", () => ({
+    shape: 'protobuf',
+    errors: [CodecError],
+    seeds: [[HOLDER], [HOLDER, OTHER]].map((keys) =>
+      encodeGuestList({ guests: keys.map((key, untilMs) => ({ key, untilMs })), seq: 9, since: 3, isClosed: true })
+    ),
+    run: canonical(decodeGuestList, encodeGuestList)
   })),
   target(
     'claim',

@@ -1,6 +1,6 @@
 import { execFileSync, spawn } from 'node:child_process'
 import { existsSync } from 'node:fs'
-import { chmod, mkdir, mkdtemp, readdir, rm, writeFile } from 'node:fs/promises'
+import { chmod, mkdir, mkdtemp, readdir, rm, symlink, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
@@ -86,6 +86,55 @@ describe('new', () => {
     const { code, err } = await runNew('node', '--binary', binary)
     expect([code, err]).toEqual([1, expect.stringMatching(words)])
     expect(existsSync(join(base, 'node'))).toBe(false)
+  })
+
+  it('keeps the interpreter of a virtual environment where it is', needs('python3', existsSync(PYTHON)), async () => {
+    execFileSync(PYTHON, ['-m', 'venv', '--without-pip', 'venv'], { cwd: base })
+    await writeFile(join(base, 'prefix.py'), 'import sys\nprint(sys.prefix)\n')
+    const command = ['--binary', 'venv/bin/python', '--binargs', '-u prefix.py']
+    expect(await runNew('node', ...command)).toMatchObject({ code: 0, err: '' })
+    expect(await startContract(join(base, 'node'))).toBe(`${join(base, 'venv')}\n`)
+    await runNew('adapted', ...command, '--adapter', 'stdio', '--deny', 'sandboxpaths')
+    const { args } = (await loadConfig(join(base, 'adapted'))).contract
+    expect(args.slice(-3)).toEqual([join(base, 'venv/bin/python'), '-u', 'bin/prefix.py'])
+  })
+
+  it.each([
+    ['./sh', 'my script.sh'],
+    ['./runner', 'contract.sh'],
+    ['sh', 'runner contract.sh'],
+    ['./by-option', '--script=contract.sh']
+  ])('runs --binary %s --binargs "%s" as the shell would', async (binary, binargs) => {
+    await symlink('/bin/sh', join(base, 'sh'))
+    await writeFile(join(base, 'my script.sh'), 'echo works\n')
+    await writeFile(join(base, 'runner'), '#!/bin/sh\nexec sh "$1"\n', { mode: 0o755 })
+    await writeFile(join(base, 'by-option'), '#!/bin/sh\nexec sh "$(echo "$1" | cut -d= -f2)"\n', { mode: 0o755 })
+    expect((await runNew('node', '--binary', binary, `--binargs=${binargs}`)).code).toBe(0)
+    expect(await startContract(join(base, 'node'))).toBe('works\n')
+  })
+
+  it.each([
+    ['-u contrat.py', /there is no script .*\/contrat\.py: correct the path/],
+    ['folder', /names the folder folder, which the node would not get/],
+    ['-m contract', /names the module contract of this folder/]
+  ])('with --binargs "%s" makes nothing and says why', async (binargs, words) => {
+    await mkdir(join(base, 'folder'))
+    const { code, err } = await runNew('node', '--binary', '/bin/sh', `--binargs=${binargs}`)
+    expect([code, err, existsSync(join(base, 'node'))]).toEqual([1, expect.stringMatching(words), false])
+  })
+
+  it('names the modules that a script leaves behind', async () => {
+    await writeFile(join(base, 'main.py'), 'import json\nfrom contract import run\n')
+    expect((await runNew('node', '--binary', '/bin/sh', '--binargs', 'main.py')).err).toContain(
+      'imports contract.py: copy'
+    )
+  })
+
+  it('warns of a web server in an open network', async () => {
+    const server = ['--binary', 'contract.sh', '--adapter', 'http']
+    expect((await runNew('open', ...server)).err).toMatch(/^warning: the network is open.*passwords.*--closed/)
+    expect(await runNew('closed', ...server, '--closed')).toMatchObject({ code: 0, err: '' })
+    expect((await loadConfig(join(base, 'closed'))).network.restrict).toBe(true)
   })
 
   it('says which program of an interpreter is to be put into bin/', async () => {

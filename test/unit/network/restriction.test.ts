@@ -29,7 +29,7 @@ it('a restricted node gives its genesis only to those on its list', { timeout: T
   const listed = createKeyPair()
   const { address } = await startRestricted([listed.publicKey])
   const ask = (keyPair = createKeyPair()) => askForInvitation(address, { keyPair, timeoutMs: TIMEOUT_MS })
-  await expect(ask()).rejects.toThrow(/"restrict".*join through a node without/)
+  await expect(ask()).rejects.toThrow(/"restrict".*hp-p2p invite/)
   expect(Buffer.from((await ask(listed)).invitation).toString()).toBe(SECRET)
 })
 

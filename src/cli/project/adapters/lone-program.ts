@@ -1,12 +1,12 @@
 /** An unmodified program that is named on the command line, without a project. */
-import { basename, extname, isAbsolute, resolve } from 'node:path'
+import { extname, resolve } from 'node:path'
 import { isFile } from '../../../base/files.js'
 import { findInPath } from '../../../config/index.js'
 import { isExecutable } from '../../../contract/sandbox/bwrap.js'
 import { isInSystem } from '../../../contract/sandbox/system-paths.js'
 import type { ProgramCommand } from '../../../node/program/manifest.js'
 import { CliError } from '../../errors.js'
-import { checkProgram, isInstalled } from '../../operator/own-program.js'
+import { checkProgram, findInstalledPath, OwnFiles, splitOption } from '../../operator/own-program.js'
 import { splitWords } from './choice.js'
 
 /** What starts a file that cannot start by itself. The adapter runs a WASI module. */
@@ -28,20 +28,16 @@ export interface LoneProgram {
 
 /** The program may be installed, or be the user's own file. An argument that names a file here brings that file along. */
 export async function findLoneProgram(named: string, binargs = ''): Promise<LoneProgram> {
-  const files = new Map<string, string>()
-  const take = (word: string): string => {
-    const [place, path] = [`bin/${basename(word)}`, resolve(word)]
-    if ((files.get(place) ?? path) !== path) throw new CliError(`two files would become ${place}: rename one`)
-    files.set(place, path)
-    return place
-  }
+  const files = new OwnFiles()
+  const take = (word: string) => files.take(word)
   const words = await findStart(named, take)
   for (const word of splitWords(binargs)) {
-    const isOwn = !/^(\.\/)?state\//.test(word) && !isInSystem(resolve(word)) && (await isFile(word))
-    words.push(isOwn ? take(word) : word)
+    const [option, value] = splitOption(word)
+    const isOwn = !/^(\.\/)?state\//.test(value) && !isInSystem(resolve(value)) && (await isFile(value))
+    words.push(isOwn ? option + take(value) : word)
   }
   const [binary = '', ...args] = words
-  return { command: { binary, args }, files: [...files.values()] }
+  return { command: { binary, args }, files: files.paths }
 }
 
 async function findStart(named: string, take: (word: string) => string): Promise<string[]> {
@@ -55,5 +51,5 @@ async function findStart(named: string, take: (word: string) => string): Promise
   const runner = RUNNERS[extname(path)]
   if (runner !== undefined && (/\.(jar|wasm)$/.test(path) || !isExecutable(path))) return [...runner, take(path)]
   await checkProgram(named, path)
-  return [isAbsolute(named) && (await isInstalled(path)) ? named : take(path)]
+  return [(await findInstalledPath(named)) ?? take(path)]
 }

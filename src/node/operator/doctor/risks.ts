@@ -3,6 +3,7 @@ import type { DoctorCheck } from '../../../admin/index.js'
 import { abbreviate } from '../../../base/format.js'
 import type { PeerInfo } from '../../../network/index.js'
 import { keepsFullHistory } from '../../history/full-history.js'
+import { CLOSING_ADVICE, describeExposure } from '../../program/exposure.js'
 import { findDateFault } from '../certificate-dates.js'
 import type { NodeView } from '../node-view.js'
 import { check } from './check.js'
@@ -32,8 +33,18 @@ export function examineHistory(isOwnFull: boolean, peers: Keeper[]): DoctorCheck
   return [check('history', 'warning', found, advice)]
 }
 
-export function examineRisks({ users, config, ledgers, network }: NodeView): DoctorCheck[] {
+function examineExposure({ config, programs, guests }: NodeView): DoctorCheck[] {
+  const open = guests.openPeers.map((key) => abbreviate(key))
+  if (config.network.restrict && open.length === 0) return []
+  const cause = config.network.restrict ? `strangers may connect to ${open.join(', ')}` : 'the network is open'
+  const found = describeExposure(programs.settingsOr(config.contract.settings), cause)
+  return found === null ? [] : [check('network', 'warning', found, CLOSING_ADVICE)]
+}
+
+export function examineRisks(node: NodeView): DoctorCheck[] {
+  const { users, config, ledgers, network } = node
   return [
+    ...examineExposure(node),
     ...examineCertificate(users.server?.certificate),
     ...examineHistory(keepsFullHistory(config, ledgers), network.peers())
   ]

@@ -1,0 +1,7 @@
+export const CLOSING_ADVICE = 'set "restrict": true in hp.cfg on all nodes (SECURITY.md, "A closed network")'
+
+/** Says what strangers can take from a web server whose network is open. Returns null for any other program. */
+export function describeExposure(settings: readonly string[] | undefined, cause: string): string | null {
+  if (settings?.includes('adapter=http') !== true) return null
+  return `${cause}, so anybody who reaches a peer port can read the passwords and cookies that users send to the web server, and can compute its session ids`
+}
