@@ -49,12 +49,15 @@ export function ledgerHashOf(header: LedgerHeader): Hash {
 
 /** Hash of a ledger from the exact bytes of its header, and what they decode to. */
 export function ledgerHashOfBytes(bytes: Uint8Array, header: LedgerHeader): Hash {
-  return taggedHash(header.taken === undefined ? HASH_DOMAINS.ledger : SUMMARY_DOMAIN, hashedHeaderOf(header, bytes))
+  return taggedHash(hasSummary(header) ? SUMMARY_DOMAIN : HASH_DOMAINS.ledger, hashedHeaderOf(header, bytes))
 }
 
-/** The bytes of which a ledger's hash is made. From a network's first signed request on, they are the header's summary. */
+/** Receipts show the hashed bytes to users, who must see neither hashes of other users' data nor salted proposals. */
+const hasSummary = ({ taken, isSalted }: LedgerHeader): boolean => taken !== undefined || isSalted === true
+
+/** The bytes of which a ledger's hash is made: the header, or its summary. */
 export function hashedHeaderOf(header: LedgerHeader, bytes = encodeLedgerHeader(header)): Uint8Array {
-  if (header.taken === undefined) return bytes
+  if (!hasSummary(header)) return bytes
   const { networkId, seq, result, proposals } = header
   const summary = {
     networkId: Buffer.from(networkId, 'hex'),

@@ -48,6 +48,7 @@ export function encodeLedgerHeader(header: LedgerHeader): Uint8Array {
     configHash: bytes(header.result.configHash, 'configHash'),
     support: header.support,
     proposals: header.proposals.map((hash) => bytes(hash, 'hash in proposals')),
+    isSalted: header.isSalted ?? false,
     taken: toPbTakenLink(header.taken),
     retry: header.retry && { ...header.retry, hash: bytes(header.retry.hash, 'hash of the groups') }
   })
@@ -81,6 +82,7 @@ export function decodeLedgerHeader(bytes: Uint8Array): LedgerHeader {
     },
     support: message.support,
     proposals: message.proposals.map((hash) => hex(hash, 'hash in proposals')),
+    ...(message.isSalted && { isSalted: true }),
     ...(message.taken && { taken: fromPbTakenLink(message.taken) }),
     ...(message.retry && { retry: { ...message.retry, hash: hex(message.retry.hash, 'hash of the groups') } })
   }

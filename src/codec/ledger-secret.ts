@@ -1,8 +1,15 @@
 /** What nodes know of a ledger and users do not. protocols/ledger.md has the argument. */
-import { taggedHash } from '../crypto/index.js'
+import { type Signer, taggedHash } from '../crypto/index.js'
 import type { Hash, LedgerHeader } from '../model/index.js'
+import { PROPOSAL_LIMITS } from './proposal.js'
 
+const SALT_DOMAIN = 'hp-p2p/proposal-salt/1'
 const SECRET_DOMAIN = 'hp-p2p/ledger-secret/1'
+
+/** The salt of a validator's proposal for the ledger after `lcl`. It is derived, so it needs no source of randomness. */
+export function saltOf(signer: Signer, lcl: Hash): Uint8Array {
+  return signer.derive(SALT_DOMAIN, Buffer.from(lcl, 'hex')).subarray(0, PROPOSAL_LIMITS.saltBytes)
+}
 
 /** The proposals are salted from wire version 7 on, and no user sees their hashes. */
 export function ledgerSecretOf({ proposals }: Pick<LedgerHeader, 'proposals'>): Hash {

@@ -44,6 +44,7 @@ export const PROPOSAL_LIMITS = {
   /** A proposal with all its parts. */
   messageBytes: 77 * 1024 * 1024,
   nonceBytes: 16,
+  saltBytes: 16,
   /** Ledger times rise strictly. This limit leaves room for later ledgers even after a false time was agreed. */
   timeMs: 2 ** 52
 } as const
@@ -67,6 +68,8 @@ export interface ProposalPayload {
   slow?: PublicKey[]
   /** Wish lists of other validators, ascending by key. Absent if there are none. */
   wishLists?: Signed[]
+  /** Keeps users from guessing the proposal's hash. */
+  salt?: Uint8Array
 }
 
 export interface ProposalListInput {
@@ -100,7 +103,8 @@ export function encodeProposalPayload(payload: ProposalPayload): Uint8Array {
     wishes: encodeWishes(payload.wishes),
     forwards: payload.forwards.map(hashToBytes),
     slow: (payload.slow ?? []).map((key) => hexToBytes(key, KEY_BYTES, 'slow validator')),
-    wishLists: (payload.wishLists ?? []).map(toPbSigned)
+    wishLists: (payload.wishLists ?? []).map(toPbSigned),
+    salt: payload.salt ?? new Uint8Array(0)
   })
 }
 
@@ -125,6 +129,8 @@ export function decodeProposalPayload(payload: Uint8Array): ProposalPayload {
     wishLists.map(({ key }) => key),
     'proposal: wish lists'
   )
+  const { salt } = message
+  if (salt.length > 0) checkLength(salt, PROPOSAL_LIMITS.saltBytes, 'proposal: salt')
   return {
     networkId: hashOf(message.networkId, name),
     seq: message.seq,
@@ -136,7 +142,8 @@ export function decodeProposalPayload(payload: Uint8Array): ProposalPayload {
     wishes: decodeWishes(message.wishes),
     forwards,
     ...(slow.length === 0 ? {} : { slow }),
-    ...(wishLists.length === 0 ? {} : { wishLists })
+    ...(wishLists.length === 0 ? {} : { wishLists }),
+    ...(salt.length === 0 ? {} : { salt })
   }
 }
 

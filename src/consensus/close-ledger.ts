@@ -143,6 +143,7 @@ export function closeLedger(tip: LedgerTip, proposals: Proposal[], config: Conse
     result: changed === null ? result : { ...result, configHash: configHashOf(changed) },
     support,
     proposals: candidate.map((proposal) => proposal.hash).sort(compare),
+    ...(candidate.some(({ salt }) => salt !== undefined) && { isSalted: true as const }),
     ...(taken && { taken }),
     ...(retry && {
       retry: { hash: retryHashOf(retry), repeats: plan.repeats, runs: !isOnTrial(changed) && inputs.length === 0 }

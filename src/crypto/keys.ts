@@ -1,6 +1,7 @@
 import { createPrivateKey, createPublicKey, type KeyObject, randomBytes, sign, verify } from 'node:crypto'
 import { BoundedMap } from '../base/collections/index.js'
 import type { PublicKey } from '../model/index.js'
+import { taggedHash } from './hash.js'
 import { toHex } from './hex.js'
 import { loadSodium } from './sodium.js'
 import { isPublicKey, isSmallOrder } from './weak-keys.js'
@@ -49,6 +50,11 @@ export class Signer {
     const seed = pair.secretKey.subarray(0, 32)
     // The public half is derived again, because signatures with a wrong half would reveal the secret.
     this.#secretKey = createKeyPair(seed).secretKey
+  }
+
+  /** Returns 32 bytes that only the holder of this key can compute, and that reveal nothing of the key. */
+  derive(domain: string, data: Uint8Array): Uint8Array {
+    return Buffer.from(taggedHash(domain, this.#secretKey.subarray(0, SEED_BYTES), data), 'hex')
   }
 
   /** ed25519 signature of the exact bytes, 64 bytes. */

@@ -18,6 +18,8 @@ export interface LedgerHeader {
   support: number
   /** Hashes of the candidate's proposals, ascending. */
   proposals: Hash[]
+  /** One of the proposals has a salt. Their hashes then make the ledger's secret, and must reach no user. */
+  isSalted?: true
   /** Absent until a ledger has taken a batch of requests. */
   taken?: TakenLink
   /** Present while inputs of earlier ledgers wait to run again. */

@@ -38,6 +38,8 @@ export interface Proposal {
   slow?: PublicKey[]
   /** The wish lists of other validators. Absent if there are none. */
   carried?: WishList[]
+  /** Keeps users from guessing the proposal's hash. */
+  salt?: Uint8Array
 }
 
 /** Wishes that a validator has signed apart from a proposal, so that any proposal may carry them. */

@@ -6,16 +6,17 @@ import { WIRE } from './wire.js'
  * The oldest wire version whose releases can read a proposal or attestation. One that needs more than the version in
  * force must not count, since older validators could not vote for its ledger. They would also blame whoever relays it.
  */
-export function wireNeededBy({ result, slow, inputs = [] }: Pick<Attestation, 'result'> & Partial<Proposal>): number {
+export function wireNeededBy({ inputs = [], ...rest }: Pick<Attestation, 'result'> & Partial<Proposal>): number {
   const ofInputs = inputs.reduce<number>((most, input) => Math.max(most, wireOfInput(input)), WIRE.oldest)
-  return Math.max(ofInputs, wireBesideInputs({ result, slow }))
+  return Math.max(ofInputs, wireBesideInputs(rest))
 }
 
 export function wireOfInput(input: Input): number {
   return WIRE[rulesOf(input).featureOf(input)]
 }
 
-function wireBesideInputs({ result, slow }: Pick<Proposal, 'result' | 'slow'>): number {
+function wireBesideInputs({ result, slow, salt }: Pick<Proposal, 'result' | 'slow' | 'salt'>): number {
+  if (salt !== undefined) return WIRE.secrets
   if (result.report !== undefined) return WIRE.retries
   if (result.config?.fallback !== undefined) return WIRE.trials
   if (slow !== undefined) return WIRE.slowValidators

@@ -134,9 +134,9 @@ describe('a closed network with a web server', { timeout: 300_000 }, () => {
     for (const name of Object.values(HotPocket.events)) other.client.on(name, (event) => seen.push(event))
     for (const channel of ['ledger_event', 'unl_change', 'health_event']) await other.client.subscribe(channel)
     const events = await call(first, '/v1/events?from=1', { signal: AbortSignal.timeout(250_000) })
-    let stream = ''
+    const chunks: Buffer[] = []
     const reading = new AbortController()
-    const sink = new WritableStream({ write: (chunk) => void (stream += Buffer.from(chunk).toString()) })
+    const sink = new WritableStream({ write: (chunk) => void chunks.push(Buffer.from(chunk)) })
     void events.body?.pipeTo(sink, { signal: reading.signal }).catch(() => {})
 
     const login = { method: 'POST', body: `password=${PASSWORD}`, headers: { cookie: `id=${COOKIE}` } }
@@ -177,7 +177,7 @@ describe('a closed network with a web server', { timeout: 300_000 }, () => {
     }
     reading.abort()
     await user.close()
-    const text = spell([seen, stream]).join('\n')
+    const text = spell([seen, Buffer.concat(chunks)]).join('\n')
     expect(text).toContain('server.cjs')
     expect(text).toContain((await adminRequest(first.dir, '/v1/ledgers/2')).hash)
     expect(hidden.filter((each) => text.includes(each))).toEqual([])

@@ -35,6 +35,17 @@ export const OUTSIDER_MUTANTS: UnitMutant[] = [
   ...caughtBy('test/unit/cli/devkit.test.ts', [
     ['a new network outruns its inputs', 'cli/devnet/override.ts', 'own.roundtime ?? keys.roundtime', '0']
   ]),
+  ...caughtBy('test/unit/node/ledger-secret.test.ts', [
+    ['a proposal has no salt', 'node/driver/proposal-pool.ts', 'draft.isSalted ?', 'false ?'],
+    ['a salt counts beside 0.3', 'model/wire-needs.ts', 'salt !== undefined', 'false'],
+    ['a guessable ledger has a secret', 'node/execution/run.ts', 'ledger.header.isSalted ?', 'true ?'],
+    ['a receipt shows the proposals', 'codec/hashes.ts', ' || isSalted === true', '']
+  ]),
+  ...caughtBy('test/unit/node/guests.test.ts', [
+    ['an approver lets a stranger in', 'node/governance/invitations.ts', 'entry.admits === undefined', 'false'],
+    ['an outdated list counts', 'node/join/guest-lists.ts', 'seq < chain.dates.validatorsSince', 'false'],
+    ['a guest never expires', 'node/join/guest-lists.ts', 'Date.now() < untilMs', 'true']
+  ]),
   ...caughtBy('test/unit/network/restriction.test.ts', [
     ['a stranger gets the genesis', 'network/protocols/invitation.ts', 'this.#isStranger(connection)', 'false'],
     ['a stranger gets the true hello', 'network/protocols/greeter.ts', 'helloForStranger(hello, theirs)', 'hello'],

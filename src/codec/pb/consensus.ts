@@ -72,9 +72,10 @@ export interface Proposal {
   forwards: Uint8Array[]
   slow: Uint8Array[]
   wishLists: Signed[]
+  salt: Uint8Array
 }
 
-export const Proposal = new MessageType<Proposal>(() => ({ networkId: NO_BYTES, seq: 0, lcl: NO_BYTES, timeMs: 0, usersHash: NO_BYTES, inputsHash: NO_BYTES, wishes: [], forwards: [], slow: [], wishLists: [] }), [
+export const Proposal = new MessageType<Proposal>(() => ({ networkId: NO_BYTES, seq: 0, lcl: NO_BYTES, timeMs: 0, usersHash: NO_BYTES, inputsHash: NO_BYTES, wishes: [], forwards: [], slow: [], wishLists: [], salt: NO_BYTES }), [
   [1, 'networkId', 'bytes'],
   [2, 'seq', 'uint64'],
   [3, 'lcl', 'bytes'],
@@ -85,7 +86,8 @@ export const Proposal = new MessageType<Proposal>(() => ({ networkId: NO_BYTES, 
   [8, 'wishes', ConfigWish, 'repeated'],
   [9, 'forwards', 'bytes', 'repeated'],
   [10, 'slow', 'bytes', 'repeated'],
-  [11, 'wishLists', Signed, 'repeated']
+  [11, 'wishLists', Signed, 'repeated'],
+  [12, 'salt', 'bytes']
 ])
 
 export interface Attestation {

@@ -94,9 +94,10 @@ export interface LedgerHeader {
   proposals: Uint8Array[]
   taken?: TakenLink
   retry?: RetryLink
+  isSalted: boolean
 }
 
-export const LedgerHeader = new MessageType<LedgerHeader>(() => ({ version: 0, networkId: NO_BYTES, seq: 0, prevHash: NO_BYTES, timeMs: 0, usersHash: NO_BYTES, inputsHash: NO_BYTES, resultStatus: 0, stateRoot: NO_BYTES, outputsRoot: NO_BYTES, configHash: NO_BYTES, support: 0, proposals: [] }), [
+export const LedgerHeader = new MessageType<LedgerHeader>(() => ({ version: 0, networkId: NO_BYTES, seq: 0, prevHash: NO_BYTES, timeMs: 0, usersHash: NO_BYTES, inputsHash: NO_BYTES, resultStatus: 0, stateRoot: NO_BYTES, outputsRoot: NO_BYTES, configHash: NO_BYTES, support: 0, proposals: [], isSalted: false }), [
   [1, 'version', 'uint32'],
   [2, 'networkId', 'bytes'],
   [3, 'seq', 'uint64'],
@@ -111,7 +112,8 @@ export const LedgerHeader = new MessageType<LedgerHeader>(() => ({ version: 0, n
   [12, 'support', 'uint32'],
   [13, 'proposals', 'bytes', 'repeated'],
   [14, 'taken', TakenLink, 'optional'],
-  [15, 'retry', RetryLink, 'optional']
+  [15, 'retry', RetryLink, 'optional'],
+  [16, 'isSalted', 'bool']
 ])
 
 export interface Stop {

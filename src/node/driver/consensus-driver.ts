@@ -366,7 +366,8 @@ export class ConsensusDriver {
     const selection = this.#partners.source.compose(seq)
     const wishes = this.#options.wishes.own
     const wishLists = this.#options.pool.wishBook.toCarry(this.tip, this.config, wishes)
-    return this.#own.propose({ seq, lcl, result, timeMs: Date.now(), selection, wishes, slow, wishLists })
+    const isSalted = this.#core.wire >= WIRE.secrets
+    return this.#own.propose({ seq, lcl, result, timeMs: Date.now(), selection, wishes, slow, wishLists, isSalted })
   }
 
   #performOther(effect: ConsensusEffect): void {

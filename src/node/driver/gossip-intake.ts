@@ -138,7 +138,7 @@ export class GossipIntake {
   }
 
   /** Passes on nothing that older peers could not read, although it may be right for the next ledger. */
-  #ifReadable(payload: Pick<ProposalPayload, 'result' | 'slow' | 'wishLists'>, verdict: Verdict): Verdict {
+  #ifReadable(payload: Pick<ProposalPayload, 'result' | 'slow' | 'wishLists' | 'salt'>, verdict: Verdict): Verdict {
     if (verdict === 'reject') return verdict
     if (payload.wishLists !== undefined && this.#options.core.wire < WIRE.wishLists) return 'ignore'
     return wireNeededBy(payload) > this.#options.core.wire ? 'ignore' : verdict

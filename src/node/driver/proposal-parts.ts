@@ -49,7 +49,7 @@ export function toProposal(
   inputs: ProposalInput[],
   forwards: readonly ForwardedBatch[]
 ): Proposal {
-  const { seq, lcl, timeMs, result, wishes, slow, wishLists } = payload
+  const { seq, lcl, timeMs, result, wishes, slow, wishLists, salt } = payload
   return {
     hash: proposalHashOf(signed),
     validator: signed.key,
@@ -60,6 +60,7 @@ export function toProposal(
     users: uniteUsers(users, forwards),
     inputs: forwards.length === 0 ? inputs : [...inputs, ...forwards.flatMap((batch) => batch.inputs)],
     wishes,
+    ...(salt === undefined ? {} : { salt }),
     ...(slow === undefined ? {} : { slow }),
     ...(wishLists === undefined ? {} : { carried: wishLists.map(decodeWishList) })
   }

@@ -17,6 +17,7 @@ import {
   type Signed,
   signPayload
 } from '../../codec/index.js'
+import { saltOf } from '../../codec/ledger-secret.js'
 import type { Signer } from '../../crypto/index.js'
 import type { ConfigWish, ExecutionResult, Hash, Proposal, ProposalUser, PublicKey } from '../../model/index.js'
 import { BatchBook, contentBytesOf, identifyInputs, indexInputs } from './batches.js'
@@ -72,6 +73,7 @@ export interface ProposalDraft {
   slow?: PublicKey[]
   /** Wish lists of other validators. */
   wishLists?: Signed[]
+  isSalted?: boolean
 }
 
 export interface OwnProposal {
@@ -136,7 +138,8 @@ export class ProposalPool {
       wishes: draft.wishes,
       forwards: forwards.map(({ hash }) => hash),
       ...(draft.slow?.length ? { slow: draft.slow } : {}),
-      ...(draft.wishLists?.length ? { wishLists: draft.wishLists } : {})
+      ...(draft.wishLists?.length ? { wishLists: draft.wishLists } : {}),
+      ...(draft.isSalted ? { salt: saltOf(signer, draft.lcl) } : {})
     }
     const signed = signPayload(SIGNING_DOMAINS.proposal, encodeProposalPayload(payload), signer)
     const whole = { signed, parts: [usersPart.part, inputsPart, ...forwards.map(({ part }) => part)] }

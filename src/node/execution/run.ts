@@ -11,7 +11,6 @@ import type {
   LedgerHeader,
   UserOutput
 } from '../../model/index.js'
-import { WIRE, wireOf } from '../../model/wire.js'
 import { orderOf, recordAnswers, stoppedIn, usersOf } from './ledger-requests.js'
 
 /** A ledger's outcome on this node. The next ledger says whether the network agrees. */
@@ -114,7 +113,7 @@ export function describeResult({ status, stateRoot, outputsRoot }: AgreedResult)
 export function executionOf(ledger: Ledger, config: ConsensusConfig): Execution {
   const { seq, timeMs } = ledger.header
   const [stopped, order] = [stoppedIn(ledger), orderOf(ledger, config)]
-  const secret = wireOf(config) >= WIRE.secrets ? ledgerSecretOf(ledger.header) : undefined
+  const secret = ledger.header.isSalted ? ledgerSecretOf(ledger.header) : undefined
   const users = usersOf(ledger, config)
   return { seq, lcl: ledger.hash, secret, timeMs, unl: config.unl, users, config, stopped, order }
 }

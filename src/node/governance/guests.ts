@@ -6,9 +6,9 @@ import type { Ledger, PublicKey } from '../../model/index.js'
 import { WIRE } from '../../model/wire.js'
 import type { Network } from '../../network/index.js'
 import type { Chain, LedgerFollower } from '../driver/chain.js'
+import { GUESTS_MAX, type GuestList, type GuestLists } from '../join/guest-lists.js'
 import { JOIN_SERVICES } from '../join/join-services.js'
 import { pause } from '../pause.js'
-import { GUESTS_MAX, type GuestList, type GuestLists } from './guest-lists.js'
 import type { Invitations } from './invitations.js'
 
 const ANSWER_BYTES = 64 * GUESTS_MAX

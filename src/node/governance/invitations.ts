@@ -4,10 +4,9 @@ import type { ConfigWish, Hash, Ledger, PublicKey } from '../../model/index.js'
 import { type Network, RequestError } from '../../network/index.js'
 import type { Chain, LedgerFollower } from '../driver/chain.js'
 import { CLAIM_BYTES, openClaim } from '../join/claims.js'
+import type { Guest, GuestLists } from '../join/guest-lists.js'
 import { JOIN_SERVICES } from '../join/join-services.js'
 import { type MetaStore, readStored, writeStored } from '../stored-json.js'
-import type { Guest } from './guest-lists.js'
-import type { Guests } from './guests.js'
 import type { WishSource } from './wishes.js'
 
 const META = 'invitations'
@@ -27,6 +26,13 @@ const ENTRY = v.object({
 })
 type Entry = v.InferOutput<typeof ENTRY>
 
+/** The part that lets the holders of invitations into a closed network. */
+interface Host {
+  readonly lists: Pick<GuestLists, 'hasRoomFor'>
+  announce(): Promise<void>
+  setObserver(key: PublicKey, isGuest: boolean): Promise<unknown>
+}
+
 export interface InvitationsOptions {
   networkId: Hash
   ledgers: MetaStore
@@ -36,7 +42,7 @@ export interface InvitationsOptions {
 
 /** The invitations that this operator has approved. Each is this validator's wish for one node, while that node is ready. */
 export class Invitations implements LedgerFollower, WishSource {
-  host: Pick<Guests, 'announce' | 'setObserver' | 'lists'> | null = null
+  host: Host | null = null
   readonly #options: InvitationsOptions
   #entries: Entry[]
   /** The times are by performance.now(). */

@@ -1,6 +1,6 @@
 import { EMPTY_OUTPUTS_ROOT } from '../../codec/index.js'
 import { blake3Hex } from '../../crypto/index.js'
-import type { Hash, Ledger } from '../../model/index.js'
+import type { Hash, Ledger, LedgerInput } from '../../model/index.js'
 import { hashBytes, type Message } from '../../users/hotpocket/values.js'
 
 export const NO_HASH: Hash = '0'.repeat(64)
@@ -8,6 +8,14 @@ export const NO_HASH: Hash = '0'.repeat(64)
 /** HotPocket's ledger 0 consists of zeros, so its hash is shown as zeros wherever it appears. */
 export function shownHash(seq: number, hash: Hash): Buffer {
   return hashBytes(seq <= 0 ? NO_HASH : hash)
+}
+
+/**
+ * Release 0.3 puts a request over HTTP into a batch without a nonce, whose id would confirm a guess of a password in it.
+ * Such a batch is named by its signature, as HotPocket's inputs are.
+ */
+export function shownIdOf(input: LedgerInput): Hash {
+  return input.kind === 'batch' && /^0+$/.test(input.batch.nonce) ? blake3Hex(input.batch.signature) : input.id
 }
 
 /** A ledger as events and queries show it. */
@@ -21,7 +29,7 @@ export function ledgerFields({ header, hash, users, inputs }: Ledger): Message {
     state_hash: shownHash(seq, result.stateRoot),
     config_hash: shownHash(seq, result.configHash),
     user_hash: hashOfList(users.map((key) => `ed${key}`)),
-    input_hash: hashOfList(inputs.map(({ id }) => id)),
+    input_hash: hashOfList(inputs.map(shownIdOf)),
     output_hash: hashBytes(result.outputsRoot === EMPTY_OUTPUTS_ROOT ? NO_HASH : result.outputsRoot)
   }
 }

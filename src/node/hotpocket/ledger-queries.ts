@@ -11,7 +11,7 @@ import type { LedgerQuery } from '../../users/hotpocket/types.js'
 import { hashBytes, keyBytes, type Message } from '../../users/hotpocket/values.js'
 import type { Chain } from '../driver/chain.js'
 import { pause } from '../pause.js'
-import { ledgerFields, NO_HASH } from './ledger-fields.js'
+import { ledgerFields, NO_HASH, shownIdOf } from './ledger-fields.js'
 import { outputHashOf } from './output-tree.js'
 
 export const QUERY_LIMITS = {
@@ -88,7 +88,7 @@ export class LedgerQueries {
     if (query.inputs) {
       result.inputs = inputs.map((input) => ({
         pubkey: keyBytes(input.user),
-        hash: hashBytes(input.id),
+        hash: hashBytes(shownIdOf(input)),
         nonce: input.kind === 'signed' ? input.signed.nonce : 0,
         blob: isShown(input) ? inputMessageOf(input) : new Uint8Array(0)
       }))

@@ -38,7 +38,6 @@ import {
 import { beginJournal } from '../driver/journal-note.js'
 import { NodeError } from '../errors.js'
 import { describeNetwork } from '../genesis.js'
-import { saveInviter } from '../governance/guest-lists.js'
 import { pause } from '../pause.js'
 import { chooseCommand } from '../program/command.js'
 import { type ContractManifest, manifestHash } from '../program/manifest.js'
@@ -53,6 +52,7 @@ import {
   sendClaim
 } from './claims.js'
 import { FileFetch } from './fetch-files.js'
+import { saveInviter } from './guest-lists.js'
 import { checkNamedValidators } from './named-validators.js'
 import { askForSettings } from './settings.js'
 import { takeStart } from './take-start.js'

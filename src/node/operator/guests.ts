@@ -2,7 +2,7 @@
 import { AdminError, type GuestRow } from '../../admin/index.js'
 import { findKeyFault } from '../../crypto/index.js'
 import type { PublicKey } from '../../model/index.js'
-import { OBSERVERS_MAX } from '../governance/guest-lists.js'
+import { OBSERVERS_MAX } from '../join/guest-lists.js'
 import type { NodeView } from './node-view.js'
 
 export function viewGuests({ guests, network }: NodeView): GuestRow[] {

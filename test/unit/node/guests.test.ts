@@ -3,10 +3,10 @@ import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 
 import { createKeyPair } from '../../../src/crypto/index.js'
 import { WIRE } from '../../../src/model/wire.js'
 import type { Network } from '../../../src/network/index.js'
-import { GuestLists, OBSERVERS_MAX, saveInviter } from '../../../src/node/governance/guest-lists.js'
 import { Guests } from '../../../src/node/governance/guests.js'
 import { Invitations } from '../../../src/node/governance/invitations.js'
 import { type ClaimStage, createClaim, encodeClaim } from '../../../src/node/join/claims.js'
+import { GuestLists, OBSERVERS_MAX, saveInviter } from '../../../src/node/join/guest-lists.js'
 import { GENESIS } from '../ledger/chain.js'
 
 type Handler = (request: Uint8Array, from: string) => Promise<Uint8Array>

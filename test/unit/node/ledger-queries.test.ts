@@ -12,9 +12,9 @@ const BASE = { ...numbers, unl: [createKeyPair().publicKey], interface: 'hotpock
 const configOf = (mode: string) => applyPatch(BASE, { bin_path: 'contract', consensus: { mode } }).config
 
 /** Returns a function that asks for the inputs of a ledger with one input. */
-function open(content: Buffer, modeThen = 'public', modeNow = 'public') {
+function open(content: Buffer, modeThen = 'public', modeNow = 'public', kind: object = { kind: 'unsigned' }) {
   const header = { seq: 5, timeMs: 1, prevHash: HASH, result: { stateRoot: HASH, configHash: HASH, outputsRoot: HASH } }
-  const ledger = { header, hash: HASH, users: [HASH], inputs: [{ kind: 'unsigned', user: HASH, id: HASH, content }] }
+  const ledger = { header, hash: HASH, users: [HASH], inputs: [{ ...kind, user: HASH, id: HASH, content }] }
   const { signal } = new AbortController()
   const queries = new LedgerQueries({
     ledgers: { get: async () => ({ ledger }), configAt: async () => configOf(modeThen) },
@@ -32,6 +32,19 @@ it.each([
   ['public', 'private', 0]
 ])('of an input sent in %s mode, a stranger in %s mode sees %i bytes', async (then, now, length) => {
   expect(await open(Buffer.from('secret'), then, now)('stranger')).toHaveProperty('0.inputs.0.blob.length', length)
+})
+
+it('shows no hash of a batch without a nonce that would confirm a guess of its content', async () => {
+  const ask = async (nonce: string, signature: number) => {
+    const batch = { nonce, signature: Buffer.alloc(64, signature) }
+    const [ledger] = (await open(Buffer.alloc(1), 'private', 'private', { kind: 'batch', batch })('stranger')) as [
+      { input_hash: Buffer; inputs: [{ hash: Buffer }] }
+    ]
+    return [ledger.inputs[0].hash, ledger.input_hash].map((hash) => hash.toString('hex'))
+  }
+  expect((await ask('07'.repeat(16), 1))[0]).toBe(HASH)
+  const [one, other] = [await ask('00'.repeat(16), 1), await ask('00'.repeat(16), 2)]
+  expect(new Set([...one, ...other, HASH]).size).toBe(5)
 })
 
 it('an answer that would be too large fails', async () => {
