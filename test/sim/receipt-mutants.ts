@@ -53,7 +53,7 @@ export const RECEIPT_MUTANTS: UnitMutant[] = [
   breaking('node/execution/ledger-requests.ts', 'verify')('the other outputs have no salt', "proposals.join('')", "''"),
   breaking('codec/hashes.ts', 'verify')(
     'the whole header is shown',
-    'if (header.taken === undefined) return bytes',
+    'if (!hasSummary(header)) return bytes',
     'if (header.seq >= 0) return bytes'
   ),
   breaking('node/execution/request-frames.ts', 'ledger-requests')(

@@ -367,7 +367,7 @@ export class ConsensusDriver {
     const wishes = this.#options.wishes.own
     const wishLists = this.#options.pool.wishBook.toCarry(this.tip, this.config, wishes)
     const isSalted = this.#core.wire >= WIRE.secrets
-    return this.#own.propose({ seq, lcl, result, timeMs: Date.now(), selection, wishes, slow, wishLists, isSalted })
+    return this.#own.propose({ seq, lcl, result, timeMs: Date.now(), selection, wishes, isSalted, slow, wishLists })
   }
 
   #performOther(effect: ConsensusEffect): void {

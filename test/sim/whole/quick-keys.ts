@@ -37,6 +37,10 @@ class EitherSigner {
     if (this.#real !== null) signers.set(pair, this.#real)
   }
 
+  derive(domain: string, data: Uint8Array): Uint8Array {
+    return this.#real?.derive(domain, data) ?? quickSignature(this.publicKey, data).subarray(0, 32)
+  }
+
   sign(data: Uint8Array): Uint8Array {
     return this.#real?.sign(data) ?? quickSignature(this.publicKey, data)
   }
