@@ -9,6 +9,7 @@ import type { ConsensusDriver } from '../driver/consensus-driver.js'
 import type { Lifecycle } from '../lifecycle.js'
 import type { Answers } from './answers.js'
 import type { Backlog } from './backlog.js'
+import type { CommonStartOptions } from './common-start.js'
 import type { PassedOver } from './passed-over.js'
 import type { Run } from './run.js'
 import type { StateRepair } from './state-repair.js'
@@ -29,7 +30,7 @@ export interface ExecutionObserver {
   differed(seq: number): void
 }
 
-export interface ExecutorOptions {
+export interface ExecutorOptions extends Pick<CommonStartOptions, 'networkId' | 'users'> {
   config: NodeConfig
   ledgers: LedgerStore
   state: StateStore

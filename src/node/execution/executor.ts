@@ -16,6 +16,7 @@ import { readConfig, readToExecute } from '../driver/read-chain.js'
 import { NodeError } from '../errors.js'
 import { pause } from '../pause.js'
 import { AgreedState } from './agreed-state.js'
+import { CommonStart } from './common-start.js'
 import { spentIn } from './costs.js'
 import { executeUncut } from './cut-off.js'
 import type { ExecutionObserver, ExecutorOptions, Installed, LastExecution } from './executor-options.js'
@@ -52,6 +53,7 @@ export class Executor implements LedgerFollower {
   isInAgreement = false
   readonly #options: ExecutorOptions
   readonly #signal: AbortSignal
+  readonly #commonStart: CommonStart
   #lastExecution: LastExecution | null = null
   /** The run that waits for the next ledger. */
   #unsettled: Run | null = null
@@ -73,6 +75,7 @@ export class Executor implements LedgerFollower {
     this.#options = options
     this.agreedState = new AgreedState(options.state)
     this.#signal = options.lifecycle.signal
+    this.#commonStart = new CommonStart({ ...options, signal: this.#signal })
   }
 
   get lastExecution(): LastExecution | null {
@@ -225,6 +228,7 @@ export class Executor implements LedgerFollower {
     const { config, runner, lifecycle, log } = this.#options
     const { seq } = ledger.header
     const startMs = performance.now()
+    if (runner.needsCommonStart && (await this.#commonStart.isDue(ledger))) this.#agreedRun = null
     this.#signal.throwIfAborted()
     runner.setLimits(contractLimits(config, agreed))
     const continues = this.#agreedRun === ledger.header.result.stateRoot
@@ -343,6 +347,7 @@ export class Executor implements LedgerFollower {
     const retry = await orNull(this.#execute(ledger, true))
     if (retry !== null && (await this.#commit(retry, agreed))) return true
     await stateRepair.rollBack()
+    await this.#commonStart.ask(seq)
     return false
   }
 

@@ -1,0 +1,90 @@
+/**
+ * An adapted server seeds its runtime's generators when it starts, so a node that has started it alone keeps differing. Such a
+ * node submits a request, and in the ledger that runs it every node starts anew. See protocols/agreed-world.md.
+ */
+import type { Logger } from 'pino'
+import { TokenBucket } from '../../base/rates/token-bucket.js'
+import { ledgerSecretOf } from '../../codec/ledger-secret.js'
+import { encodeRequestBatch, REQUEST_BATCH } from '../../codec/request-batch.js'
+import type { ContractRunner } from '../../contract/index.js'
+import { createKeyPair, Signer, taggedHash } from '../../crypto/index.js'
+import { type LedgerStore, orNull } from '../../ledger/index.js'
+import type { Hash, Ledger, LedgerHeader, LedgerInput } from '../../model/index.js'
+import { workOf } from '../../model/retry.js'
+import type { BatchIntake } from '../inputs/batch-intake.js'
+import { pause } from '../pause.js'
+
+const KEY_DOMAIN = 'hp-p2p/common-start/1'
+const MESSAGE = /^hp-p2p common start (\d{16})$/
+const messageOf = (seq: number): Buffer => Buffer.from(`hp-p2p common start ${String(seq).padStart(16, '0')}`)
+const MESSAGE_AT = REQUEST_BATCH.headBytes + REQUEST_BATCH.lengthBytes
+const BATCH_BYTES = MESSAGE_AT + messageOf(0).length
+const LIFE_MS = 60_000
+/** A node that differs for another reason, such as another version of a runtime, must not keep all servers starting. */
+const ASKS = { perSecond: 1 / 60, burst: 6 }
+const WAIT_MS = 5000
+const POLL_MS = 5
+
+export interface CommonStartOptions {
+  networkId: Hash
+  runner: Pick<ContractRunner, 'needsCommonStart'>
+  ledgers: Pick<LedgerStore, 'header' | 'tip'>
+  users: { batches: Pick<BatchIntake, 'offer' | 'takenIn'> }
+  signal: AbortSignal
+  log: Logger
+}
+
+/** Only nodes know a ledger's secret, so no user can sign with this key. */
+const keysOf = (header: LedgerHeader) =>
+  createKeyPair(Buffer.from(taggedHash(KEY_DOMAIN, Buffer.from(ledgerSecretOf(header), 'hex')), 'hex'))
+
+export class CommonStart {
+  readonly #options: CommonStartOptions
+  readonly #asks = new TokenBucket(ASKS.perSecond, ASKS.burst)
+
+  constructor(options: CommonStartOptions) {
+    this.#options = options
+  }
+
+  /** True if a node has asked all to start anew for this ledger. */
+  async isDue(ledger: Ledger): Promise<boolean> {
+    for (const input of workOf(ledger)) {
+      if (input.content.length !== BATCH_BYTES || !(await this.#isOfNode(input))) continue
+      this.#options.log.info(
+        `all nodes start the server anew for ledger ${ledger.header.seq}, as one of them has asked`
+      )
+      return true
+    }
+    return false
+  }
+
+  /**
+   * Call this when the result of ledger `seq` has differed here, before the agreed state is copied. In a busy network it waits
+   * for the ledger that takes the request. The copy then arrives while the others start their servers, and is the only one.
+   */
+  async ask(seq: number): Promise<void> {
+    const { runner, ledgers, users, networkId, signal, log } = this.#options
+    if (!runner.needsCommonStart || !this.#asks.take()) return
+    const header = await orNull(ledgers.header(ledgers.tip().seq))
+    if (header === null) return
+    // Nodes that ask at the same ledger make the same batch, which ledgers take once.
+    const [signer, expiryMs] = [new Signer(keysOf(header)), header.timeMs + LIFE_MS]
+    const nonce = new Uint8Array(REQUEST_BATCH.nonceBytes)
+    const content = encodeRequestBatch({ networkId, expiryMs, nonce, isRaw: false, messages: [messageOf(header.seq)] })
+    const verdict = users.batches.offer(signer.publicKey, content, signer.sign(content), 'this node')
+    if (verdict.status === 'refused') return log.info(`this node cannot ask for a common start: ${verdict.reason}`)
+    log.info('this node asks all nodes to start the server anew, so that its generators agree again')
+    // An idle network closes no ledger until this node proposes, which it cannot do without the state.
+    const isBusy = ledgers.tip().seq > seq + 1
+    const endMs = performance.now() + (isBusy ? WAIT_MS : 0)
+    const isOpen = () => users.batches.takenIn(verdict.id, expiryMs).status === 'open'
+    while (!signal.aborted && performance.now() < endMs && isOpen()) await pause(POLL_MS, signal)
+  }
+
+  async #isOfNode({ user, content, batch }: LedgerInput): Promise<boolean> {
+    const seq = MESSAGE.exec(Buffer.from(content.subarray(MESSAGE_AT)).toString('latin1'))?.[1]
+    if (batch === undefined || seq === undefined || Number(seq) > this.#options.ledgers.tip().seq) return false
+    const header = await orNull(this.#options.ledgers.header(Number(seq)))
+    return header !== null && keysOf(header).publicKey === user
+  }
+}
