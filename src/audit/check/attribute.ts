@@ -2,7 +2,7 @@
 import type { Cause } from '../../compare/causes.js'
 import { type Comparison, compareResults, type Difference } from '../../compare/compare.js'
 import type { ScratchRun } from '../scratch-node.js'
-import type { Lab } from './lab.js'
+import { isWebServer, type Lab } from './lab.js'
 import type { Step } from './scenario.js'
 import { FIRST_WORLD, SECOND_WORLD, SEEDS, VARIATIONS, type World } from './world.js'
 
@@ -15,6 +15,8 @@ export interface Leak extends Comparison {
   /** Null if the cause could not be isolated. */
   cause: Cause | null
 }
+
+type Variation = (typeof VARIATIONS)[number]
 
 /** Runs the ledgers with one change, and returns the last results without and with it. */
 type Trial = (change: Partial<World>) => Promise<[ScratchRun, ScratchRun]>
@@ -31,7 +33,8 @@ export async function findLeaks(lab: Lab, steps: Step[], found: Comparison, uses
   const unsteady = [...control.differences]
   const leaks = nameLeaks(usesPartyLine ? guessPaired(lab, control) : residual, control)
   const exposed = new Set<Cause>()
-  for (const [cause, change] of await findSuspects(trial, unsteady)) {
+  const variations = VARIATIONS.filter(([cause]) => cause !== 'memory' || !isWebServer(lab.subject))
+  for (const [cause, change] of await findSuspects(trial, unsteady, variations)) {
     if (exposed.has(cause)) continue
     const runs = await trial(change)
     const { differences, more } = await compare(runs)
@@ -52,15 +55,15 @@ export async function findLeaks(lab: Lab, steps: Step[], found: Comparison, uses
 }
 
 /** Tries the variations in groups first, which clears most of them in a few runs. */
-async function findSuspects(trial: Trial, unsteady: Difference[]): Promise<typeof VARIATIONS> {
+async function findSuspects(trial: Trial, unsteady: Difference[], all: Variation[]): Promise<Variation[]> {
   const isSuspect: boolean[] = []
   for (let group = 0; group < SEEDS; group++) {
     // The seeds come first in the list, so each group gets one of them.
-    const changes = VARIATIONS.filter((_, index) => index % SEEDS === group).map(([, change]) => change)
+    const changes = all.filter((_, index) => index % SEEDS === group).map(([, change]) => change)
     const { differences } = await compare(await trial(Object.assign({}, ...changes)))
     isSuspect.push(differences.some((one) => !isAmong(one, unsteady)))
   }
-  return VARIATIONS.filter((_, index) => isSuspect[index % SEEDS])
+  return all.filter((_, index) => isSuspect[index % SEEDS])
 }
 
 /** Maps take their order from random bytes, so only the values tell these two causes apart. */

@@ -8,8 +8,9 @@ import type { UserOutput } from '../../model/index.js'
 import { readsCanRemember } from '../../node/reads/checked-reader.js'
 import type { ScratchRun } from '../scratch-node.js'
 import { findLeaks, type Leak } from './attribute.js'
-import { Lab, type Subject } from './lab.js'
+import { isWebServer, Lab, type Subject, settingsOf } from './lab.js'
 import { planScenario, type Step } from './scenario.js'
+import { findServerMemory } from './server-memory.js'
 import { findStaleRead } from './stale-reads.js'
 import { describeUnchecked } from './web-notes.js'
 import { FIRST_WORLD, SECOND_WORLD } from './world.js'
@@ -60,6 +61,9 @@ export async function checkContract(
     const report = await checkOnce(lab, steps, isWebServer(subject) ? inputs : null)
     if (!report.ok) return report
     if (round + 1 < rounds) continue
+    const memory = isWebServer(subject) ? await findServerMemory(lab, steps) : null
+    if (memory !== null)
+      return { ...report, ok: false, ledgers: report.ledgers.slice(0, memory.index + 1), leaks: [memory.leak] }
     const staleRead = readsCanRemember(settingsOf(subject)) ? await findStaleRead(lab, inputs, encoded) : null
     return staleRead === null ? report : { ...report, ok: false, staleRead }
   }
@@ -79,9 +83,6 @@ async function answersFrames(lab: Lab, inputs: readonly Uint8Array[]): Promise<b
   return false
 }
 
-const settingsOf = ({ extra }: Subject): string[] => [extra?.binsettings ?? []].flat().map(String)
-const isWebServer = (subject: Subject): boolean => settingsOf(subject).includes('adapter=http')
-
 async function checkOnce(lab: Lab, steps: Step[], webRequests: readonly Uint8Array[] | null): Promise<CheckReport> {
   const hints = new Set<string>()
   const answers: (UserOutput | undefined)[] = []
@@ -89,7 +90,9 @@ async function checkOnce(lab: Lab, steps: Step[], webRequests: readonly Uint8Arr
   let found: Comparison | null = null
   let usesPartyLine = false
   let hasEffect = false
-  for await (const { step, runs, printed } of lab.run([FIRST_WORLD, SECOND_WORLD], steps)) {
+  // No node starts a server alone for long, so `findServerMemory` judges its restarts.
+  const otherWorld = { ...SECOND_WORLD, isCold: !isWebServer(lab.subject) }
+  for await (const { step, runs, printed } of lab.run([FIRST_WORLD, otherWorld], steps)) {
     const [first, second] = runs as [ScratchRun, ScratchRun]
     // An adapter outlives its program, but a program that never ran has not been checked.
     const reason = failureOf(first) ?? ADAPTER_COMPLAINT.exec(printed)?.[1] ?? null

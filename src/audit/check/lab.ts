@@ -16,6 +16,9 @@ export interface Subject extends Pick<CreateOptions, 'binary' | 'binargs' | 'ext
   install(dir: string, node: number): Promise<void>
 }
 
+export const settingsOf = ({ extra }: Subject): string[] => [extra?.binsettings ?? []].flat().map(String)
+export const isWebServer = (subject: Subject): boolean => settingsOf(subject).includes('adapter=http')
+
 /** The results of one ledger in each world of an experiment. */
 export interface StepResults {
   step: Step

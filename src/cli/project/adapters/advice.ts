@@ -35,16 +35,21 @@ export function hintOnSilence(client: Listenable, settings: unknown, show: (text
 }
 
 const IN_STATE = 'keep its data in the working directory, which is the state'
+const TIMING =
+  "look for measured durations, threads that race, and generators that no agreed bytes reach, such as Go's math/rand and java.util.Random"
+/** The clock and random numbers differ only where the agreed world is missing. */
 const REMEDIES: Record<AdapterName, Partial<Record<Cause, string>>> = {
   stdio: {
     clock: "use the variable HP_TIME instead of the clock, and of SQLite's CURRENT_TIMESTAMP and 'now'",
     random: 'derive them from the variables HP_LEDGER and HP_REQUEST',
+    timing: TIMING,
     'private-files': IN_STATE
   },
   http: {
     clock:
       "use the header Hp-Time instead of the clock, and of SQLite's CURRENT_TIMESTAMP and 'now'; a signed session cookie holds the time too",
     random: 'derive ids, salts and tokens from the headers Hp-Ledger and Hp-Request, and use a fixed secret key',
+    timing: TIMING,
     memory: 'a node restarts the server at any time: keep nothing only in its variables, such as counters or sessions',
     'private-files': IN_STATE
   }
