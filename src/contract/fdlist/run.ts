@@ -4,6 +4,7 @@ import { findShimFault, resolveBinary } from '../binary.js'
 import { startError } from '../errors.js'
 import { MessageChannel } from '../party-line/message-channel.js'
 import { describeExit, type Exit } from '../process/start.js'
+import { withAgreedPath } from '../run/agreed-world.js'
 import { linkOwnFiles } from '../run/own-files.js'
 import type { RunContext, RunResult } from '../run/types.js'
 import { isWithin } from '../sandbox/programs.js'
@@ -84,8 +85,12 @@ function prepare(context: RunContext): Prepared {
   }
 }
 
+export function specOf(context: RunContext): StartSpec {
+  return withAgreedPath(usualSpecOf(context), context)
+}
+
 /** Finds the program, and gives a read its view of the state. */
-export function specOf({ spec, options: { readOnly }, tools }: RunContext): StartSpec {
+function usualSpecOf({ spec, options: { readOnly }, tools }: RunContext): StartSpec {
   const { dir, env } = spec
   const find = (path: string) => resolveBinary(dir, path, env.PATH ?? '')
   if (readOnly === undefined) return { ...spec, binary: find(spec.binary) }

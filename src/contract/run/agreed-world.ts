@@ -1,7 +1,11 @@
 /** Decides whether an adapter's program gets the agreed clock and random bytes. protocols/agreed-world.md specifies them. */
+import { WIRE, wireOf } from '../../model/wire.js'
 import type { StartSpec } from '../start/types.js'
 import type { Execution, RunnerOptions } from '../types.js'
 import type { RunTools } from './tools.js'
+import type { RunContext } from './types.js'
+
+const AGREED_DIR = '/hp-contract'
 
 interface Program {
   settings?: string[] | undefined
@@ -28,6 +32,18 @@ export function adapterOf({ settings = [] }: Program): string | null {
 /** A server seeds its runtime's generators when it starts. They agree only if all nodes start it for the same request. */
 export const needsCommonStart = ({ secret, program }: Execution, original: Program): boolean =>
   secret !== undefined && adapterOf(program ?? original) === 'http'
+
+/**
+ * Shows an adapter the contract directory at the same path on all nodes, also in reads, because programs store absolute paths.
+ * The real path leads there too, for a program that has stored it under an earlier release.
+ */
+export function withAgreedPath(spec: StartSpec, { execution, options, tools }: RunContext): StartSpec {
+  const isInForce = execution.config !== undefined && wireOf(execution.config) >= WIRE.secrets
+  if (!isInForce || !tools.sandbox.fact.active || adapterOf(execution.program ?? options) === null) return spec
+  const mounts = spec.view?.mounts.map(({ from, at }) => ({ from, at: AGREED_DIR + at.slice(spec.dir.length) })) ?? []
+  const view = { isReadOnly: false, ...spec.view, dirAt: AGREED_DIR, mounts, links: [], keepsOldPath: true }
+  return { ...spec, view, workDir: AGREED_DIR, env: { ...spec.env, HOME: AGREED_DIR, PWD: AGREED_DIR } }
+}
 
 /** Its fields tell of the last execution. */
 export class AgreedWorld {

@@ -26,6 +26,8 @@ export interface View {
   /** Further paths of the host, which are shown read-only. */
   mounts: { from: string; at: string }[]
   links: { to: string; at: string }[]
+  /** The directory's own path is a symlink to `dirAt`, unless the sandbox shows something else there. */
+  keepsOldPath?: boolean
 }
 
 export interface LayoutOptions {
@@ -64,7 +66,7 @@ export interface Layout {
  */
 export function buildLayout(options: LayoutOptions): Layout {
   const { dir, system, readable, programLinks, secretPaths, tmpBytes } = options
-  const { dirAt = dir, isReadOnly = false, mounts = [], links = [] } = options.view ?? {}
+  const { dirAt = dir, isReadOnly = false, mounts = [], links = [], keepsOldPath = false } = options.view ?? {}
   const inside = (path: string) => (isWithin(path, dir) ? join(dirAt, relative(dir, path)) : path)
   const hidden = [...NODE_FOLDERS.map((name) => join(dir, name)), ...secretPaths]
   const host = new HostFiles()
@@ -75,6 +77,9 @@ export function buildLayout(options: LayoutOptions): Layout {
   const writable = isReadOnly ? [] : ['state', ...(isOpen ? [] : host.list(dir).slice(0, OWN_MAX))]
   const own = new Set(writable.map((name) => join(dir, name)))
   const size = tmpBytes === null ? [] : ['--size', String(tmpBytes)]
+  const taken = [dirAt, ...readable, ...programLinks.map(({ at }) => at)]
+  const isFree = !taken.some((path) => isWithin(dir, path) || isWithin(path, dir))
+  const oldPath = keepsOldPath && isFree ? [{ to: dirAt, at: dir }] : []
   const given = [
     ...system,
     ...['--proc', '/proc', ...size, '--tmpfs', '/tmp'],
@@ -87,7 +92,7 @@ export function buildLayout(options: LayoutOptions): Layout {
     ...[...own].filter(isMountable).flatMap((path) => ['--bind', path, inside(path)]),
     ...fixed.filter(isMountable).flatMap((path) => ['--ro-bind', path, inside(path)]),
     ...mounts.flatMap(({ from, at }) => ['--ro-bind', from, at]),
-    ...[...links, ...programLinks].flatMap(({ to, at }) => ['--symlink', to, at])
+    ...[...links, ...programLinks, ...oldPath].flatMap(({ to, at }) => ['--symlink', to, at])
   ]
   const masked = new Set(hidden.map((path) => placeInside(path, dir, host)).filter((path) => path !== null))
   // A hidden directory is empty and read-only, so nothing can be mounted below it.

@@ -147,6 +147,8 @@ _Noreturn void run(long *stack) {
   enum { NUMBERS = sizeof settings / sizeof(long) };
   if (stack[0] > 2 && is_equal(*words, "enter", sizeof "enter")) {
     if (SYS(pwrite64, -1, 0, 0, ORDER_OFFSET(ENTER_WORLD)) < 0 || !filter_for_agreed_world()) end(CANNOT_TRACE);
+    /* OpenSSL mixes addresses into its generator. */
+    SYS(personality, ADDR_NO_RANDOMIZE);
     execute(words + 1, environment);
   }
   if (stack[0] < NUMBERS + 2) end(CANNOT_EXECUTE);

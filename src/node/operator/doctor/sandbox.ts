@@ -3,13 +3,14 @@ import type { ContractRunner, ProcessBound, SandboxFact } from '../../../contrac
 import { check } from './check.js'
 
 /** Reports how the contract is isolated, and which features the machine lacks. */
-export function examineSurroundings({ sandbox, capabilities }: ContractRunner): DoctorCheck[] {
+export function examineSurroundings({ sandbox, capabilities, worldLack }: ContractRunner): DoctorCheck[] {
   const { processBound, portable, lacks } = capabilities
   const advice = 'update the operating system, or use one whose C library has these functions'
   return [
     ...(portable === null
       ? [examineSandbox(sandbox), examineProcessBound(processBound)]
       : [examinePortable(portable, sandbox)]),
+    ...(worldLack ? [check('agreed world', 'warning', worldLack.found, worldLack.remedy)] : []),
     ...lacks.map((lack) => check('C library', 'warning', lack, advice))
   ]
 }

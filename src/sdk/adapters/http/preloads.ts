@@ -3,6 +3,7 @@
  * server with a fixed port runs many times on one machine, and nobody else reaches it. The server still sees a client
  * on the loopback.
  */
+import { NODE_GENERATORS } from './node-generators.js'
 
 const NODE = `
 const { existsSync } = require('node:fs')
@@ -54,4 +55,4 @@ redirect()
 `
 
 /** By file name. Python imports a module of this name by itself. */
-export const PRELOADS = { 'preload.cjs': NODE, 'sitecustomize.py': PYTHON }
+export const PRELOADS = { 'preload.cjs': NODE + NODE_GENERATORS, 'sitecustomize.py': PYTHON }

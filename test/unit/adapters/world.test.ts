@@ -1,0 +1,214 @@
+// Slow: real adapters run real programs under the tracer, in real sandboxes.
+import { createCipheriv, createHmac } from 'node:crypto'
+import { mkdirSync, readdirSync, readFileSync, statSync, utimesSync, writeFileSync } from 'node:fs'
+import { constants } from 'node:os'
+import { join, resolve } from 'node:path'
+import { describe, expect, it } from 'vitest'
+import { listDescendants, readUsage } from '../../../src/contract/process/process-tree.js'
+import { loadLibc } from '../../../src/system/libc.js'
+import { needsLanguage } from '../../helpers/projects.js'
+import { build, type TestOptions, until } from '../contract/helpers.js'
+import { NEEDS_TRACER, START_MS, secretOf, useAdapter } from './world-helpers.js'
+
+const { EPERM, EACCES } = constants.errno
+const fixture = (name: string) => resolve('test/fixtures/world', name)
+const adapt = useAdapter()
+const probe = (more?: TestOptions) => adapt('stdio', ['python3', '-S', 'bin/probe.py'], [fixture('probe.py')], more)
+const server = (more?: TestOptions) => adapt('http', ['node', 'bin/server.cjs'], [fixture('server.cjs')], more)
+
+describe('a program in the agreed world', { ...NEEDS_TRACER, timeout: 300_000 }, () => {
+  it('sees the same on two machines, whatever they have run before', async () => {
+    const machines = [probe(), probe({ env: { TZ: 'Asia/Kathmandu' } })]
+    const names = Array.from({ length: 3000 }, (_, index) => `a rather long name ${index}`)
+    for (const [index, { runner, run }] of machines.entries()) {
+      mkdirSync(join(runner.dir, 'state/many'))
+      for (const name of index ? names : names.toReversed()) writeFileSync(join(runner.dir, 'state/many', name), '')
+      writeFileSync(join(runner.dir, 'state/old'), 'x')
+      utimesSync(join(runner.dir, 'state/old'), index, index)
+      await run([`for _ in range(${1 + 5 * index}): os.system(':')`])
+    }
+    const script = `
+child = subprocess.Popen(['sh', '-c', 'echo $$ $PPID; date +%s; head -c 6 </dev/urandom | base64'], stdout=-1, text=True)
+seen = dict(ms=time.time_ns() // 10**6, local=time.ctime(), bytes=os.urandom(8).hex(), hash=hash('text'), cwd=os.getcwd(),
+  pids=[os.getppid(), os.getpid(), child.pid], child=child.stdout.read().split(), host=os.uname().nodename,
+  cpus=len(os.sched_getaffinity(0)), old=list(os.stat('old')), folder=list(os.stat('many')), names=os.listdir('many'))`
+    const [one, other] = await Promise.all(machines.map(({ run }) => run([script, script])))
+    expect(other).toEqual(one)
+    const [first, second] = one ?? []
+    expect([first.ms, second.ms]).toEqual([START_MS + 1000, START_MS + 1001])
+    expect(first.names).toEqual(names.toSorted())
+    expect(first.child.slice(0, 3).map(Number)).toEqual([first.pids[2], first.pids[1], Math.floor(first.ms / 1000)])
+    expect([second.bytes === first.bytes, second.child[3] === first.child[3]]).toEqual([false, false])
+  })
+
+  it('gets the stream of ChaCha20 that the protocol names, whatever else it draws', async () => {
+    const script = 'os.urandom(5); a = os.urandom(100); os.urandom(9); seen = [a.hex(), os.urandom(100).hex()]'
+    const seed = createHmac('sha256', Buffer.from(secretOf(0), 'hex'))
+      .update('string request 0')
+      .digest()
+    const streamOf = (draw: number) =>
+      createCipheriv('chacha20', seed, Uint32Array.of(0, draw, 100, 1))
+        .update(Buffer.alloc(100))
+        .toString('hex')
+    expect(await probe().run([script])).toEqual([[streamOf(0), streamOf(1)]])
+  })
+
+  it('ends its waits for the clock, which never goes back', async () => {
+    const since = 'seen = round(1000 * (time.time() - start))'
+    const { run } = probe()
+    const [slept, timed, spun, polled] = await run([
+      `start = time.monotonic(); time.sleep(0.05); seen = time.monotonic() - start`,
+      // This waits for a deadline on the wall clock, which is years before the machine's.
+      `start = time.monotonic(); lock = ctypes.create_string_buffer(64); libc.sem_init(lock, 0, 0)
+libc.sem_timedwait(lock, (ctypes.c_long * 2)(*divmod(time.time_ns() + 5 * 10**7, 10**9))); seen = time.monotonic() - start`,
+      `start = time.time()\nwhile time.time() < start + 0.05: pass\n${since}`,
+      `start = time.time()\nwhile time.time() < start + 0.2: time.sleep(0.01)\n${since}`
+    ])
+    expect([slept > 0.049, timed > 0.049, spun >= 100, polled >= 1000]).toEqual([true, true, true, true])
+    expect([spun % 100, polled % 1000]).toEqual([0, 0])
+    const [next] = await run(['seen = time.time_ns() // 10**6'])
+    expect(next).toBeGreaterThan(START_MS + spun + polled)
+  })
+
+  it('can signal, wait for and look at its processes by their agreed ids', async () => {
+    const script = `
+child = subprocess.Popen(['sleep', '600'], start_new_session=True)
+stat = open(f'/proc/{child.pid}/stat').read()
+group = os.getpgid(child.pid)
+os.killpg(group, signal.SIGTERM)
+waited = os.waitid(os.P_PID, child.pid, os.WEXITED | os.WNOWAIT).si_pid
+seen = ['(sleep)' in stat, group == waited == child.pid, os.wait() == (child.pid, signal.SIGTERM)]
+threading.Thread(target=time.sleep, args=[600], daemon=True).start()
+seen.append(libc.setgid(os.getgid()))`
+    expect(await probe().run([script])).toEqual([[true, true, true, 0]])
+  })
+
+  it("keeps the times that it gives to files, and those of the system's files", async () => {
+    const script = `open('a', 'w').close(); os.utime('a', (5, 7)); seen = [os.stat(name).st_mtime // 1 for name in ('a', '/bin/sh')]`
+    expect(await probe().run([script])).toEqual([[7, Math.floor(statSync('/bin/sh').mtimeMs / 1000)]])
+  })
+
+  async function expectAlikeAndNew(machines: ReturnType<typeof server>[]) {
+    const serve = async ({ run }: ReturnType<typeof server>) => [
+      ...(await run(['POST /', 'POST /'])),
+      ...(await run(['POST /', 'POST /', 'POST /'])),
+      ...(await run(['POST /'], { continues: false }))
+    ]
+    const [one = [], other] = await Promise.all(machines.map(serve))
+    expect(other).toEqual(one)
+    expect(one.map(({ now }) => now - START_MS)).toEqual([0, 1, 1000, 1001, 1002, 2000])
+    expect(new Set(one.map(({ id }) => id)).size).toBe(one.length)
+    return one
+  }
+
+  it("answers alike on two machines as a Node.js server, also from OpenSSL's generator", async () => {
+    const [first] = await expectAlikeAndNew([server(), server()])
+    expect(first.id).toMatch(/^[0-9a-f]{8}-[0-9a-f]{4}-4[0-9a-f]{3}-[89ab][0-9a-f]{3}-[0-9a-f]{12}$/)
+    expect([first.math >= 0 && first.math < 1, first.die >= 1 && first.die < 7]).toEqual([true, true])
+    expect(first.part).toMatch(/^0000(?!0{16})[0-9a-f]{16}0000$/)
+  })
+
+  it('answers alike on two machines as a static Go server', needsLanguage('go'), async () => {
+    const program = build('go', ['build', '-o', '%o', fixture('server.go')], { CGO_ENABLED: '0' })
+    await expectAlikeAndNew([0, 1].map(() => adapt('http', ['bin/program'], [program])))
+  })
+
+  it('gives a Node.js server bytes that do not depend on its addresses', async () => {
+    const moved = adapt('http', ['setarch', '--addr-compat-layout', 'node', 'bin/server.cjs'], [fixture('server.cjs')])
+    const [one, other] = await Promise.all([server(), moved].map(async ({ run }) => (await run(['POST /']))[0]))
+    expect(other.key).not.toBe(one.key)
+    expect({ ...other, key: one.key }).toEqual(one)
+  })
+
+  it('sees a changed file with the time of its request, and time pass while it polls', async () => {
+    const [first, second, polled] = await server().run(['POST /', 'POST /', 'POST /poll'])
+    expect([first.changed, second.changed].map(Math.round)).toEqual([first.now, second.now])
+    expect((polled.now - second.now) % 1000).toBe(1)
+    expect(polled.now).toBeGreaterThan(second.now + 1000)
+  })
+})
+
+describe('the sandbox with the tracer', { ...NEEDS_TRACER, timeout: 300_000 }, () => {
+  /** The tracer is the contract's first process. */
+  const TRY_OUT = `
+import errno
+def refusal(act):
+    try: act(); return 0
+    except OSError as error: return error.errno
+part = (ctypes.c_long * 2)()
+seen = dict(
+  ptrace=[errno_of(libc.ptrace(request, 2, 0, 0)) for request in (0, 16, 0x4206)],
+  memory=[errno_of(call(os.getpid(), part, 1, part, 1, 0)) for call in (libc.process_vm_readv, libc.process_vm_writev)],
+  tracer=[open('/proc/2/comm').read(), refusal(lambda: open('/proc/2/mem')), refusal(lambda: os.readlink('/proc/2/fd/0'))],
+  others=[errno_of(libc.unshare(0x10000000)), errno_of(libc.chroot(b'/')), refusal(lambda: open('../bin/x', 'w')) == errno.EROFS],
+  secrets=os.listdir('../cfg'),
+  order=refusal(lambda: os.pwrite(1, bytes(56), 0x1f6870 << 32)),
+  held=[name for name in os.listdir('/proc/self/fd') if 'hp-tracer' in os.path.realpath('/proc/self/fd/' + name)])`
+
+  it('refuses to the program all that it did before, and orders too', async () => {
+    const { runner, run } = probe()
+    writeFileSync(join(runner.dir, 'cfg/hp.cfg'), 'secret')
+    expect(await run([TRY_OUT])).toEqual([
+      {
+        ptrace: [EPERM, EPERM, EPERM],
+        memory: [EPERM, EPERM],
+        tracer: ['hp-tracer\n', EACCES, EACCES],
+        others: [EPERM, EPERM, true],
+        secrets: [],
+        order: EPERM,
+        held: []
+      }
+    ])
+  })
+
+  it('gives a contract that only claims to be an adapter no way to trace, or to change the tracer', async () => {
+    const script = `
+import ctypes, os, subprocess, sys
+libc = ctypes.CDLL(None, use_errno=True)
+path = next(path for path in map('/proc/self/fd/{}'.format, range(9)) if 'hp-tracer' in os.path.realpath(path))
+path = path.replace('self', str(os.getpid()))
+try: os.write(os.open(path, os.O_WRONLY), b'x'); changed = True
+except OSError: changed = False
+second = subprocess.run([path, *'0' * 13, '/bin/true']).returncode
+print(libc.ptrace(0, 0, 0, 0), ctypes.get_errno(), changed, second, file=sys.stderr, flush=True)
+os.write(4, b'done - 0\\n'); os.read(3, 1 << 20); os.read(3, 1)`
+    const { runner, run } = probe()
+    await run([], {
+      program: { hash: '', binary: 'python3', args: ['-c', script], settings: ['adapter=stdio', 'resident=true'] }
+    })
+    expect(readFileSync(join(runner.dir, 'log/contract.stderr.log'), 'utf8')).toBe(`-1 ${EPERM} False 125\n`)
+  })
+
+  it('stops every thread between ledgers, and ends all processes with the runner', async () => {
+    const { runner, run } = server()
+    await run(['POST /beat'])
+    const [tracer, ...others] = listDescendants(
+      listDescendants(process.pid, 1000).find((pid) => readUsage(pid)?.name === 'hp-tracer') as number,
+      100
+    )
+    const statesOf = (pid: number) => readdirSync(`/proc/${pid}/task`).map((task) => readUsage(Number(task))?.state)
+    expect(others.length).toBeGreaterThanOrEqual(2)
+    await until(() => others.flatMap(statesOf).every((state) => state === 't'))
+    expect(await run(['POST /served'])).toEqual([{ served: 1 }])
+    await runner.stop()
+    expect([tracer as number, ...others].filter((pid) => readUsage(pid)?.isAlive)).toEqual([])
+  })
+})
+
+describe('without the agreed world', { ...NEEDS_TRACER, timeout: 300_000 }, () => {
+  const { createProgram: _, ...libc } = loadLibc()
+
+  it.for([
+    ['there is no sandbox', { sandbox: { mode: 'off' } }, {}],
+    ['the tracer does not work here', { libc }, {}],
+    ['the network is below wire version 7', {}, { secret: undefined }]
+  ] as const)(
+    'the program runs on the clock of the machine, and the runner says that %s',
+    async ([why, more, ledger]) => {
+      const { runner, run } = probe(more)
+      const beforeMs = Date.now()
+      expect((await run(['seen = 1000 * time.time()'], ledger))[0]).toBeGreaterThanOrEqual(beforeMs)
+      expect(runner.worldLack?.found).toContain(why)
+    }
+  )
+})
