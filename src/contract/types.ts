@@ -87,6 +87,8 @@ export interface Execution {
   program?: DeployedProgram
   /** A resident program may keep its memory: its last execution was agreed and left this state, or this is a read. */
   continues?: boolean
+  /** All nodes start a resident program anew for this ledger. */
+  renews?: boolean
   /** The root of the state that a read sees. */
   stateRoot?: Hash
   /** Further reads of the same state, which a resident program gets along with this one. All succeed or fail together. */

@@ -89,7 +89,7 @@ export class ResidentInterface {
     const { execution, spec, tools, clock } = context
     const period = Math.floor(execution.timeMs / LIFETIME_MS)
     const kept = this.#kept
-    const isSame = kept?.period === period && isDeepStrictEqual(spec, kept.spec)
+    const isSame = kept?.period === period && !execution.renews && isDeepStrictEqual(spec, kept.spec)
     // A program that began before requests had budgets lacks the descriptor for marks.
     if (kept?.process.hasMarks === (clock === null)) await this.stop()
     if (execution.continues && isSame && kept.process.isUsable()) {

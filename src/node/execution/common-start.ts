@@ -9,9 +9,8 @@ import { encodeRequestBatch, REQUEST_BATCH } from '../../codec/request-batch.js'
 import type { ContractRunner } from '../../contract/index.js'
 import { createKeyPair, Signer, taggedHash } from '../../crypto/index.js'
 import { type LedgerStore, orNull } from '../../ledger/index.js'
-import type { Hash, Ledger, LedgerHeader, LedgerInput } from '../../model/index.js'
+import type { Hash, Ledger, LedgerHeader, LedgerInput, PublicKey } from '../../model/index.js'
 import { workOf } from '../../model/retry.js'
-import type { BatchIntake } from '../inputs/batch-intake.js'
 import { pause } from '../pause.js'
 
 const KEY_DOMAIN = 'hp-p2p/common-start/1'
@@ -25,11 +24,22 @@ const ASKS = { perSecond: 1 / 60, burst: 6 }
 const WAIT_MS = 5000
 const POLL_MS = 5
 
+/** The way of a signed batch into a ledger. */
+interface Intake {
+  offer(
+    user: PublicKey,
+    content: Uint8Array,
+    signature: Uint8Array,
+    origin: string
+  ): { status: 'refused'; reason: string } | { status: 'queued' | 'taken' | 'expired' | 'unknown'; id: Hash }
+  takenIn(id: Hash, expiryMs: number): { status: string }
+}
+
 export interface CommonStartOptions {
   networkId: Hash
   runner: Pick<ContractRunner, 'needsCommonStart'>
   ledgers: Pick<LedgerStore, 'header' | 'tip'>
-  users: { batches: Pick<BatchIntake, 'offer' | 'takenIn'> }
+  users: { batches: Intake }
   signal: AbortSignal
   log: Logger
 }
@@ -81,9 +91,9 @@ export class CommonStart {
     while (!signal.aborted && performance.now() < endMs && isOpen()) await pause(POLL_MS, signal)
   }
 
-  async #isOfNode({ user, content, batch }: LedgerInput): Promise<boolean> {
+  async #isOfNode({ kind, user, content }: LedgerInput): Promise<boolean> {
     const seq = MESSAGE.exec(Buffer.from(content.subarray(MESSAGE_AT)).toString('latin1'))?.[1]
-    if (batch === undefined || seq === undefined || Number(seq) > this.#options.ledgers.tip().seq) return false
+    if (kind !== 'batch' || seq === undefined || Number(seq) > this.#options.ledgers.tip().seq) return false
     const header = await orNull(this.#options.ledgers.header(Number(seq)))
     return header !== null && keysOf(header).publicKey === user
   }

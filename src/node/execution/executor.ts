@@ -228,12 +228,12 @@ export class Executor implements LedgerFollower {
     const { config, runner, lifecycle, log } = this.#options
     const { seq } = ledger.header
     const startMs = performance.now()
-    if (runner.needsCommonStart && (await this.#commonStart.isDue(ledger))) this.#agreedRun = null
+    const renewal = runner.needsCommonStart && (await this.#commonStart.isDue(ledger)) && { renews: true }
     this.#signal.throwIfAborted()
     runner.setLimits(contractLimits(config, agreed))
     const continues = this.#agreedRun === ledger.header.result.stateRoot
     this.#agreedRun = null
-    const execution = { ...executionOf(ledger, agreed), ...installed, continues, isUntimed: isAgreed }
+    const execution = { ...executionOf(ledger, agreed), ...installed, ...renewal, continues, isUntimed: isAgreed }
     const outcome = await executeUncut(this.#options, execution)
     // The outcome says nothing about the contract when the directory has moved, or when a stop has killed the contract.
     lifecycle.directory.check()

@@ -6,6 +6,7 @@ import { DEFAULT_OPTIONS, parseArguments } from './options.js'
 import { failLedger, flushWarnings } from './program.js'
 import { StdioAdapter } from './stdio.js'
 import { runWasi } from './wasi.js'
+import { world } from './world.js'
 
 const args = process.argv.slice(2)
 if (args[0] === 'wasi') process.exit(await runWasi(args.slice(1)))
@@ -14,6 +15,7 @@ const command = parseArguments(args)
 if (command === null) throw new Error('usage: hp-adapter.mjs stdio|http [key=value...] -- <program> [argument...]')
 const Adapter = command.name === 'http' ? HttpAdapter : StdioAdapter
 const options = { ...DEFAULT_OPTIONS, ...command.options }
+if (options.world === false) world.leave()
 const adapter = new Adapter(command.words, options)
 // The adapter's own timeout comes first, because it spares the network a retry.
 marks.proposedMs = 1500 * options.timeout + 500

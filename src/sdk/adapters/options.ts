@@ -20,6 +20,8 @@ export interface AdapterOptions {
   linger?: number
   /** http: the server is stopped in order after each ledger with requests. */
   shutdown?: boolean
+  /** With false, the program sees each machine's own clock and random bytes. */
+  world?: boolean
   /** The key `data` of contract.json. */
   data?: string[]
   /** `check` sets this for the run in which it finds out what the program needs. */
@@ -32,7 +34,7 @@ const RANGES = new Map([
   ['requests', [1, 65_536]],
   ['linger', [0, 20_000]]
 ])
-const SWITCHES = ['stderr', 'restart', 'shutdown']
+const SWITCHES = ['stderr', 'restart', 'shutdown', 'world']
 
 export interface AdaptedCommand {
   name: AdapterName

@@ -38,10 +38,15 @@ const toNs = (ms: number): bigint => BigInt(ms) * 1_000_000n
 
 /** Without a tracer or a secret, as in a read, it does nothing. The program then sees this machine's clock and bytes. */
 class AgreedWorld {
-  readonly #tracer = findTracer()
+  #tracer = findTracer()
   #facts: typeof running.facts
   /** How many requests the program has got in this ledger. */
   #requests = 0
+
+  /** Lets every program run outside the world. */
+  leave(): void {
+    this.#tracer = null
+  }
 
   /**
    * Returns the words that go before a program's command, and its variables.
