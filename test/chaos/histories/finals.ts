@@ -3,6 +3,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import type { NodeProcess } from '../../helpers/node-process.js'
 import type { Watch } from '../watch.js'
 import { post } from './callers.js'
+import type { Dialect } from './dialects.js'
 import type { FinalState, History } from './history.js'
 import { CELLS, type Look, messageOf } from './register.js'
 
@@ -13,13 +14,16 @@ const LOOK_AT_ALL: Look = { verb: 'look', id: 'final', first: 0, count: CELLS }
 export async function askFinals(
   nodes: NodeProcess[],
   watch: Watch,
-  patienceMs: number
+  patienceMs: number,
+  dialect: Dialect
 ): Promise<Pick<History, 'finals' | 'order'>> {
   /** These messages change nothing, so they are sent again until the contract has replied. */
   const ask = async (node: NodeProcess, path: string, message: string): Promise<string> => {
     const endMs = performance.now() + patienceMs
     for (;;) {
-      const { kind, text } = await post(node, path, message, CALL_MS)
+      const { kind, text } = dialect.understand(
+        await post(node, path, dialect.spell(message, path === 'read'), CALL_MS)
+      )
       if (kind === 'answered') return text
       if (kind === 'refused' || performance.now() > endMs) {
         throw new Error(`the node in ${node.dir} does not answer the ${path} "${message}": ${text}`)

@@ -10,6 +10,7 @@ import { ChaosNetwork } from '../network.js'
 import { Timeline } from '../timeline.js'
 import { Watch } from '../watch.js'
 import { type Caller, HttpCaller, httpUrlOf, LibraryCaller } from './callers.js'
+import { type Dialect, PLAIN, speaking, WEB } from './dialects.js'
 import { askFinals } from './finals.js'
 import type { History } from './history.js'
 import { checkHistory, type Finding } from './model.js'
@@ -61,6 +62,8 @@ export async function runHistory(options: HistoryOptions): Promise<HistoryOutcom
     await writeRegister(project, variant, build, options.packages)
     const manifest = drawManifest(seed, {
       ...{ validators: 4, threshold: 67, hasWildClocks: false, smallDisks: [], kinds: HISTORY_FAULTS },
+      // A program gets the agreed clock and bytes only in a sandbox.
+      ...(variant.store === 'server' && { sandbox: 'auto' as const }),
       ...{ freezeMaxMs: 15_000, ...options.override }
     })
     const network = await ChaosNetwork.create(manifest, project, build)
@@ -126,18 +129,19 @@ class HistoryRun {
     await Promise.all(network.nodes.map((node) => node.start()))
     watch.start()
     await watch.untilInStep(1, PATIENCE_MS)
+    const dialect: Dialect = options.variant.store === 'server' ? WEB : PLAIN
     const callers: Caller[] = []
     const workload = new Workload(callers, options.seed, options.pauseMs, () => performance.now() - this.#startMs)
     this.history.calls = workload.calls
     try {
-      for (let index = 0; index < options.users; index++) callers.push(await this.#connect(index))
+      for (let index = 0; index < options.users; index++) callers.push(speaking(dialect, await this.#connect(index)))
       await workload.during(() => this.#rounds())
     } finally {
       this.moves = workload.moves
       await Promise.all(callers.map((caller) => caller.close()))
     }
     await watch.untilInStep(watch.newest + 1, PATIENCE_MS)
-    Object.assign(this.history, await askFinals(network.nodes, watch, PATIENCE_MS))
+    Object.assign(this.history, await askFinals(network.nodes, watch, PATIENCE_MS, dialect))
     this.isWhole = true
     await watch.stopNodes()
   }

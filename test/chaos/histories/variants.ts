@@ -13,7 +13,8 @@ const LIBRARIES = {
 export interface Variant {
   name: string
   library: keyof typeof LIBRARIES
-  store: 'state' | 'db'
+  /** With `server`, the register is an unmodified web server, and uses no library. */
+  store: 'state' | 'db' | 'server'
   isResident: boolean
 }
 
@@ -26,7 +27,7 @@ const STORES = [
   ['python', 'state']
 ] as const
 
-export const VARIANTS: Variant[] = [true, false].flatMap((isResident) =>
+const ON_LIBRARIES: Variant[] = [true, false].flatMap((isResident) =>
   STORES.map(([library, store]) => ({
     name: `${library}-${store}${isResident ? '' : '-oneshot'}`,
     library,
@@ -35,14 +36,26 @@ export const VARIANTS: Variant[] = [true, false].flatMap((isResident) =>
   }))
 )
 
+export const VARIANTS: Variant[] = [
+  ...ON_LIBRARIES,
+  { name: 'web-server', library: 'python', store: 'server', isResident: true }
+]
+
 const works = (program: string, ...args: string[]): boolean => spawnSync(program, args).status === 0
 
 /** Why this machine cannot run a variant, or null. */
 export function lackOf({ library, store }: Variant, packages?: string): string | null {
   const [program, flag] = LIBRARIES[library].tool
   if (!works(program, flag)) return `needs ${program}`
+  if (store === 'server') return works('bwrap', '--version') ? null : 'needs bubblewrap'
   if (library !== 'node' || store !== 'db' || packages !== undefined) return null
   return works('node', '-e', 'require("node:sqlite")') ? null : 'needs Node.js 22.15 or later, or better-sqlite3'
+}
+
+async function writeServer(project: string): Promise<void> {
+  await cp(new URL('../../fixtures/register/server.py', import.meta.url), join(project, 'bin/server.py'))
+  const contract = { adapter: 'http', binary: 'python3', binargs: ['bin/server.py'] }
+  await writeFile(join(project, 'contract.json'), JSON.stringify(contract))
 }
 
 /**
@@ -52,6 +65,7 @@ export function lackOf({ library, store }: Variant, packages?: string): string |
  */
 export async function writeRegister(project: string, variant: Variant, build: Build, packages?: string): Promise<void> {
   const { library, store, isResident } = variant
+  if (store === 'server') return await writeServer(project)
   const { source, target } = LIBRARIES[library]
   await promisify(execFile)(process.execPath, [build.main, 'init', project, '--template', library])
   const text = await readFile(new URL(`../../fixtures/register/${source}`, import.meta.url), 'utf8')
