@@ -14,6 +14,7 @@ I_AM_BEING_UNSAFE_RUNNING_AS_ROOT = true
 [server]
 HTTP_ADDR = 127.0.0.1
 DISABLE_SSH = true
+SSH_CREATE_AUTHORIZED_KEYS_FILE = false
 [database]
 DB_TYPE = sqlite3
 [security]
