@@ -38,6 +38,8 @@ function encode({ json, form, body }: Sent): { body: RequestInit['body']; type: 
 export class Browser {
   /** The method, status and media type of each exchange. Paths are left out, because they hold random ids. */
   readonly seen: string[] = []
+  /** The time from the last request to the end of its answer. */
+  lastMs = 0
 
   constructor(
     readonly origin: string,
@@ -46,6 +48,7 @@ export class Browser {
 
   /** @throws unless the answer has the expected status */
   async send(method: string, path: string, expected: number, sent: Sent = {}): Promise<Answer> {
+    const startMs = performance.now()
     let response = await this.#fetch(method, path, sent)
     for (let tries = 1; tries < READ_TRIES && READS.includes(method) && response.status === 503; tries++) {
       await response.body?.cancel()
@@ -53,6 +56,7 @@ export class Browser {
       response = await this.#fetch(method, path, sent)
     }
     const bytes = Buffer.from(await response.arrayBuffer())
+    this.lastMs = performance.now() - startMs
     const [{ status, headers }, text] = [response, bytes.toString()]
     for (const cookie of headers.getSetCookie()) {
       const [, name = '', value = ''] = /^([^=]*)=([^;]*)/.exec(cookie) ?? []

@@ -38,20 +38,14 @@ export class GalleryNetwork implements Site {
 
   private constructor(readonly nodes: NodeProcess[]) {}
 
-  /** Runs the project in `dir` during `use`. `prepare` may change each node's directory before its start. */
+  /** Runs the project in `dir` during `use`. */
   static async with<T>(
-    {
-      project,
-      dir,
-      nodes,
-      prepare
-    }: { project: string; dir: string; nodes: number; prepare?: (dir: string) => Promise<void> },
+    { project, dir, nodes }: { project: string; dir: string; nodes: number },
     use: (network: GalleryNetwork) => Promise<T>
   ): Promise<T> {
     const basePort = await findFreeRow(nodes * PORTS_PER_NODE)
     const { nodeDirs } = await openNetwork({ dir, nodes, contract: project, basePort })
     const made = nodeDirs.map(async (path, index) => {
-      await prepare?.(path)
       const { keys } = await loadConfig(path, { checkFiles: false })
       const pubport = basePort + index * PORTS_PER_NODE
       const ports = { pubport, peerport: pubport + 1, tcpport: pubport + 2 }
