@@ -126,6 +126,11 @@ describe('the http adapter', () => {
     expect([headers['hp-time']?.length, headers.hp_user]).toEqual([10, undefined])
     expect((await fetch(`${one}/crash`, { method: 'POST', body: 'lost' })).status).toBe(502)
     expect((await seenBy(await fetch(`${one}/`))).notes).toBe('one')
+    const cookie = `a=${'b'.repeat(16_384)}`
+    const listed = await seenBy(await fetch(`${one}/`, { method: 'PROPFIND', body: '?', headers: { cookie } }))
+    expect(listed).toMatchObject({ notes: 'one?', headers: { cookie, 'hp-readonly': '1' } })
+    const made = await seenBy(await fetch(`${other}/`, { method: 'MKCALENDAR' }))
+    expect(made).toMatchObject({ notes: 'one', headers: { 'hp-request': '1' } })
 
     const { network, timeMs } = (await (await fetch(`${other}/v1/info`)).json()) as { network: string; timeMs: number }
     const batch = { networkId: network, expiryMs: timeMs + 120_000, nonce: new Uint8Array(16), isRaw: false }

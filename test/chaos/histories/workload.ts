@@ -6,7 +6,7 @@ import { CELLS, type Command, ENDINGS, type Ending, type Look, messageOf, type W
 
 /** Each user does several things at a time. One lane makes no requests, so it goes on while the others wait. */
 const LANES = [{ requests: 1 }, { requests: 1 }, { requests: 0 }]
-/** The default of `pubmaxsize`. */
+/** `pubmaxsize` where hp.cfg does not set it. */
 const MESSAGE_BYTES = 1024 * 1024
 const REPEATS = 3
 /** Every call has a timeout far below this, so only a client that hangs reaches it. */

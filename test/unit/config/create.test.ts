@@ -20,6 +20,14 @@ afterEach(async () => {
 const modeOf = async (path: string) => (await stat(path)).mode & 0o777
 
 describe('createContractDir', () => {
+  it.each([
+    [{}, 6 * 1024 * 1024],
+    [{ ledgerbytes: 2_000_000 }, 2_000_000]
+  ])('takes uploads of some MB, as far as the ledgers of %j do', async (extra, bytes) => {
+    await createContractDir(dir, { binary: process.execPath, extra })
+    expect((await loadConfig(dir)).users.limits.messageBytes).toBe(bytes)
+  })
+
   it('makes a directory that loads, with secrets closed to others', async () => {
     const { publicKey } = await createContractDir(dir, { binary: process.execPath, binargs: 'a b', pubport: 1234 })
     expect((await readdir(dir)).sort()).toEqual(['bin', 'cfg', 'hist', 'log', 'state'])
