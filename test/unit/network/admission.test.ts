@@ -34,7 +34,9 @@ describe('a node that restricts itself', { timeout: 60_000 }, () => {
     const stranger = await startNode(other, { validators: () => unl })
     const told = nextEvent(stranger.network, 'peer:refused', ({ by }) => by === 'peer')
     await expect(stranger.network.connect(node.address)).rejects.toThrow(NetworkError)
-    expect((await told).reason).toBe('this node takes only validators and the observers on its list')
+    expect((await told).reason).toBe(
+      'this node takes only validators and their guests: a validator can admit you with `hp-p2p peers admit`'
+    )
     expect(node.network.connected().sort()).toEqual([validator.publicKey, observer.publicKey].sort())
 
     // The stranger becomes a validator, the validator leaves.
