@@ -76,7 +76,7 @@ export const contractKeys = {
   }),
   keepresident: switchKey({
     fallback: true,
-    doc: 'Keep a resident program running between executions. Turn this off to find out whether its results depend on what it keeps in memory.'
+    doc: 'Keep a resident program running between executions. Turn this off to find out whether its results depend on what it keeps in memory. A server under the http adapter is always kept.'
   }),
   checkreads: switchKey({
     fallback: false,

@@ -23,6 +23,9 @@
 #define CANNOT_TRACE 125
 #define CANNOT_EXECUTE 127
 #define SYSCALL_STOP (SIGTRAP | 0x80)
+#define ALL_OPTIONS                                                                                                  \
+  (PTRACE_O_TRACESYSGOOD | PTRACE_O_TRACESECCOMP | PTRACE_O_TRACEEXEC | PTRACE_O_TRACECLONE | PTRACE_O_TRACEFORK | \
+   PTRACE_O_TRACEVFORK | PTRACE_O_EXITKILL)
 /* Without close_range(2), descriptors are closed one by one up to this number. */
 #define DESCRIPTORS_MAX 4096
 
@@ -95,6 +98,7 @@ static enum verdict serve_call(struct task *task, int event) {
     long former = event_message(task);
     if (former != task->id) forget_task(former);
     task->replaced_size = task->converted = 0;
+    if (task->number) SYS(ptrace, PTRACE_SETOPTIONS, task->id, 0, ALL_OPTIONS);
     if (task->number || settings.is_simulated) after_exec(task, info.stack_pointer);
     return PASS;
   }
@@ -131,8 +135,8 @@ static void start_contract(char **command, char **environment) {
   if (SYS(pipe2, go, O_CLOEXEC) < 0) end(CANNOT_TRACE);
   first_id = SYS(clone, SIGCHLD);
   if (first_id == 0) become_contract(go, command, environment);
-  long options = PTRACE_O_TRACESYSGOOD | PTRACE_O_TRACESECCOMP | PTRACE_O_TRACEEXEC | PTRACE_O_TRACECLONE |
-                 PTRACE_O_TRACEFORK | PTRACE_O_TRACEVFORK | PTRACE_O_EXITKILL;
+  /* An adapter's own threads need no tracer, and each would stop twice for every pause. */
+  long options = settings.is_simulated ? ALL_OPTIONS : ALL_OPTIONS & ~PTRACE_O_TRACECLONE;
   /* The contract must not reach the memory of a process that may trace, and that holds the seed. */
   if (SYS(prctl, PR_SET_DUMPABLE, 0) < 0 || SYS(ptrace, PTRACE_SEIZE, first_id, 0, options) < 0) end(CANNOT_TRACE);
   task_of(first_id)->is_known = 1;

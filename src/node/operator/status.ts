@@ -130,6 +130,8 @@ function warningsOf(node: NodeView, standstill: Standstill | null): string[] {
   if (silence !== null) warnings.push(describeSilence(silence, node.chain.agreed.unl.length, timeAheadMs(node) > 0))
   const { sandbox, processBound, portable, lacks } = node.runner.capabilities
   warnings.push(...lacks, ...(node.runner.sandbox.leftOut ?? []))
+  const { worldLack } = node.runner
+  if (worldLack) warnings.push(`${worldLack.found}: ${worldLack.remedy}`)
   if (sandbox === 'none') warnings.push(portable ?? 'the contract runs without a sandbox')
   if (processBound === 'watch' && portable === null) {
     warnings.push(

@@ -1,7 +1,8 @@
 /** Runs a WASI module (preview 1) in Node.js itself, with the ledger's time and with agreed random bytes. */
 import { createHash } from 'node:crypto'
-import { readFileSync } from 'node:fs'
+import { openSync, readFileSync, readSync } from 'node:fs'
 import { basename } from 'node:path'
+import { PID_BASE } from './world.js'
 
 /** The compiler knows WebAssembly only together with the types of browsers. */
 declare const WebAssembly: {
@@ -21,6 +22,10 @@ export async function runWasi([file = '', ...args]: string[]): Promise<number> {
   const wasi = new WASI({ version: 'preview1', args: [basename(file), ...args], env, preopens: { '/': '.' } })
   const view = (): DataView => new DataView(instance.exports.memory.buffer)
   let [passedNs, draws] = [0n, 0]
+  // Users can foresee bytes from the ledger's hash, so those serve only where nothing else would agree.
+  const device = process.pid > PID_BASE || env.HP_READONLY === '1' ? openSync('/dev/urandom', 'r') : null
+  const secret = Buffer.alloc(device === null ? 0 : 32)
+  if (device !== null) readSync(device, secret)
 
   const calls = {
     ...wasi.wasiImport,
@@ -31,7 +36,10 @@ export async function runWasi([file = '', ...args]: string[]): Promise<number> {
     },
     random_get(at: number, length: number): number {
       const seed = `${env.HP_LEDGER} ${env.HP_REQUEST} ${draws++}`
-      new Uint8Array(view().buffer).set(createHash('shake256', { outputLength: length }).update(seed).digest(), at)
+      new Uint8Array(view().buffer).set(
+        createHash('shake256', { outputLength: length }).update(seed).update(secret).digest(),
+        at
+      )
       return SUCCESS
     }
   }

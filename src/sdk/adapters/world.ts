@@ -8,6 +8,8 @@ import { deriveSeed } from './secret.js'
 
 /** A write at this offset is the order BEGIN_MOMENT of src/native/tracer/calls.h. */
 const BEGIN_MOMENT = 0x1f6870 * 2 ** 32
+/** Only the agreed world has process ids above this. */
+export const PID_BASE = 5_000_000
 const TRACER_LINK = '/memfd:hp-tracer (deleted)'
 /** A request that waits for the wall clock sees it step after this long. */
 const PATIENCE_MS = 1000
@@ -69,7 +71,9 @@ class AgreedWorld {
     if (this.#tracer === null || facts?.secret === undefined || facts.timems === undefined) return false
     if (facts !== this.#facts) [this.#facts, this.#requests] = [facts, 0]
     const number = isRequest ? this.#requests++ : this.#requests
-    const timeNs = toNs(facts.timems + number) - (isRequest ? 0n : START_LEAD_NS)
+    // Programs seed generators and make names of the microseconds, which a ledger's time lacks.
+    const microseconds = deriveSeed(facts.secret, `time ${number}`).readUInt32BE() % 1000
+    const timeNs = toNs(facts.timems + number) + (isRequest ? BigInt(1000 * microseconds) : -START_LEAD_NS)
     const numbers = BigInt64Array.of(timeNs, toNs(isRequest ? PATIENCE_MS : START_PATIENCE_MS), BigInt(isStart))
     const seed = deriveSeed(facts.secret, `${isRequest ? 'request' : 'start'} ${number}`)
     const moment = Buffer.concat([Buffer.from(numbers.buffer), seed])

@@ -122,7 +122,7 @@ seen.append(libc.setgid(os.getgid()))`
 
   it('sees a changed file with the time of its request, and time pass while it polls', async () => {
     const [first, second, polled] = await server().run(['POST /', 'POST /', 'POST /poll'])
-    expect([first.changed, second.changed].map(Math.round)).toEqual([first.now, second.now])
+    expect([first.changed, second.changed].map(Math.floor)).toEqual([first.now, second.now])
     expect((polled.now - second.now) % 1000).toBe(1)
     expect(polled.now).toBeGreaterThan(second.now + 1000)
   })
@@ -188,7 +188,7 @@ os.write(4, b'done - 0\\n'); os.read(3, 1 << 20); os.read(3, 1)`
     )
     const statesOf = (pid: number) => readdirSync(`/proc/${pid}/task`).map((task) => readUsage(Number(task))?.state)
     expect(others.length).toBeGreaterThanOrEqual(2)
-    await until(() => others.flatMap(statesOf).every((state) => state === 't'))
+    await until(() => others.flatMap(statesOf).every((state) => state === 't' || state === 'T'))
     expect(await run(['POST /served'])).toEqual([{ served: 1 }])
     await runner.stop()
     expect([tracer as number, ...others].filter((pid) => readUsage(pid)?.isAlive)).toEqual([])

@@ -1,5 +1,4 @@
-/** Only the agreed world has process ids above this. See src/native/tracer/world.h. */
-const PID_BASE = 5_000_000
+import { PID_BASE } from '../world.js'
 
 /**
  * OpenSSL mixes addresses into its generator, and V8 is seeded from that, so their bytes agree only between equal builds. The
