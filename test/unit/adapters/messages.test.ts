@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import { agreeableHeaders, headersForServer } from '../../../src/sdk/adapters/http/headers.js'
 import { encodeRequest, type Header, parseRequest, parseResponse } from '../../../src/sdk/adapters/http/message.js'
+import { toMessage } from '../../../src/sdk/adapters/http/responses.js'
 
 const bytes = (text: string) => Buffer.from(text, 'latin1')
 
@@ -79,6 +80,15 @@ describe('a response as a message', () => {
     expect(agree({ 'last-modified': 'then', etag: '"time"', expires: 'soon' })).toEqual({})
     expect(agree({ 'set-cookie': 'a=b; Max-Age=9; Expires=soon; Path=/' })['set-cookie']).toBe('a=b; Max-Age=9; Path=/')
     expect(agree({ 'set-cookie': 'a=; Expires=1970' })['set-cookie']).toBe('a=; Expires=1970')
+  })
+
+  it("keeps a digest beside a file's time, but only in a read", () => {
+    const tagOf = (etag: string, headers: Header[]) => {
+      const response = { status: 200, headers: Object.entries({ 'last-modified': 'then', etag }), body: bytes('') }
+      return parseResponse(toMessage(response, { ...parseRequest(bytes('GET /')), headers }) as Buffer).headers
+    }
+    const [digest, read] = [`"${'ab'.repeat(32)}"`, [['hp-readonly', '1']] as Header[]]
+    expect([tagOf(digest, read), tagOf(digest, []), tagOf('"65f1-2a"', read)]).toEqual([[['etag', digest]], [], []])
   })
 
   it.each([

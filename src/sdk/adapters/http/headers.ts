@@ -12,6 +12,8 @@ const OF_PROXIES =
 /** These tell of one node's clock or software. */
 const OF_ONE_NODE =
   /^(date|server|last-modified|age|server-timing|x-runtime|x-response-time|x-process-time|x-request-id|hp-adapter)$/
+/** A tag of SHA-1's length or more. Shorter ones are often hashes of a file's time. */
+const DIGEST = /^"[0-9a-f]{40,}"$/i
 
 /** The node adds this for a caller who came over TLS. Like `Host`, it is the sender's word, and proves nothing. */
 export const OVER_TLS: Header = ['x-forwarded-proto', 'https']
@@ -46,14 +48,16 @@ function toRelative(location: string, host: string): string {
 }
 
 /** Keeps the headers that are the same on every node. */
-export function agreeableHeaders(headers: Header[], host: string): Header[] {
+export function agreeableHeaders(headers: Header[], host: string, isRead = false): Header[] {
   // A static file's tag is made of its time, and comes with that time. Other tags are made of content.
   const isFile = headerOf(headers, 'last-modified') !== undefined
+  // Calendar clients need an item's tag. Nodes need not agree on a read, so a wrong guess there cannot void a ledger.
+  const hasDigest = isRead && DIGEST.test(headerOf(headers, 'etag') ?? '')
   const hasMaxAge = /max-age=/i.test(headerOf(headers, 'cache-control') ?? '')
   const isKept = ([name]: Header) =>
     !isOfConnection(name) &&
     !OF_ONE_NODE.test(name) &&
-    !(isFile && name === 'etag') &&
+    !(isFile && !hasDigest && name === 'etag') &&
     !((isFile || hasMaxAge) && name === 'expires')
   return headers.filter(isKept).map(([name, value]) => {
     if (name === 'set-cookie') return [name, withoutExpiry(value)]

@@ -24,7 +24,9 @@ export function describeMiss(miss: Miss, timeout: number): [status: number, text
 /** The response as all nodes can agree on it. One that the node's route would refuse is a miss already here. */
 export function toMessage(response: HttpResponse | Miss, request: HttpRequest): Buffer | Miss {
   if (typeof response === 'string') return response
-  const message = encodeResponse({ ...response, headers: agreeableHeaders(response.headers, hostOf(request.headers)) })
+  const isRead = request.headers.some(([name]) => name === 'hp-readonly')
+  const headers = agreeableHeaders(response.headers, hostOf(request.headers), isRead)
+  const message = encodeResponse({ ...response, headers })
   try {
     parseResponse(message)
     return message
