@@ -3,6 +3,7 @@ import { genesisLedger } from '../../src/codec/index.js'
 import { tipOf } from '../../src/consensus/close-ledger.js'
 import { Consensus } from '../../src/consensus/consensus.js'
 import type { ConsensusEffect, ConsensusEvent } from '../../src/consensus/events.js'
+import { WIRE } from '../../src/model/wire.js'
 import { SIGNATURE } from '../../test/sim/messages.js'
 import { hashOf, makeConfig, makeProposal, RESULT } from '../../test/unit/consensus/helpers.js'
 
@@ -11,7 +12,7 @@ const INPUTS = [{ user: hashOf('user'), id: hashOf('input') }]
 const ANSWERED = { ...RESULT, outputsRoot: hashOf('output') }
 
 function simulate(validators: number): Record<string, number> {
-  const config = makeConfig(validators)
+  const config = { ...makeConfig(validators), wireVersion: WIRE.newest }
   const tip = tipOf(genesisLedger({ contractId: 'scale', config, stateRoot: RESULT.stateRoot }))
   const nodes = config.unl.map((self) => ({ self, core: new Consensus({ self, config, tip }) }))
   const inFlight: ConsensusEvent[] = []

@@ -1,5 +1,7 @@
 import { findKeyFault } from '../crypto/index.js'
+import { numberOf } from '../model/config-numbers.js'
 import type { ConfigNumber, ConsensusConfig, Genesis, PublicKey } from '../model/index.js'
+import { WIRE, wireOf } from '../model/wire.js'
 import {
   bytesToHex,
   CodecError,
@@ -29,11 +31,14 @@ export function checkConsensusConfig(config: ConsensusConfig): void {
   checkAscending(config.unl, 'config: unl')
   for (const key of Object.keys(CONFIG_RANGES) as ConfigNumber[]) {
     const { min, max } = CONFIG_RANGES[key]
-    checkInteger(config[key], min, max, `config: ${key}`)
+    checkInteger(numberOf(config, key), min, max, `config: ${key}`)
   }
   checkText(config.patch ?? '', LIMITS.patchBytes, 'config', 'patch')
   checkInteger(config.wireVersion ?? 0, 0, UINT32_MAX, 'config: wireVersion')
   checkInteger(config.recoveredAt ?? 0, 0, Number.MAX_SAFE_INTEGER, 'config: recoveredAt')
+  if (config.strictAnswers !== undefined && wireOf(config) < WIRE.strictAnswers) {
+    throw new CodecError('out-of-range', `config: strictAnswers needs wire version ${WIRE.strictAnswers}`)
+  }
   if (config.minRoundtimeMs > config.roundtimeMs) {
     throw new CodecError('out-of-range', 'config: minRoundtimeMs is larger than roundtimeMs')
   }
@@ -64,12 +69,14 @@ function configToPb(config: ConsensusConfig): pb.ConsensusConfig {
     fallback:
       config.fallback === undefined ? new Uint8Array(0) : hexToBytes(config.fallback, HASH_BYTES, 'config: fallback'),
     wireVersion: config.wireVersion ?? 0,
-    recoveredAt: config.recoveredAt ?? 0
+    recoveredAt: config.recoveredAt ?? 0,
+    strictAnswers: config.strictAnswers ?? 0
   }
 }
 
 function configFromPb(message: pb.ConsensusConfig): ConsensusConfig {
-  const { unl, contractInterface, signedOnly, patch, program, fallback, wireVersion, recoveredAt, ...numbers } = message
+  const { unl, contractInterface, signedOnly, patch, program, fallback, wireVersion, recoveredAt, ...rest } = message
+  const { strictAnswers, ...numbers } = rest
   const config: ConsensusConfig = {
     unl: unl.map((key) => bytesToHex(key, KEY_BYTES, 'config: key in unl')),
     ...numbers
@@ -81,6 +88,7 @@ function configFromPb(message: pb.ConsensusConfig): ConsensusConfig {
   if (fallback.length > 0) config.fallback = bytesToHex(fallback, HASH_BYTES, 'config: fallback')
   if (wireVersion > 0) config.wireVersion = wireVersion
   if (recoveredAt > 0) config.recoveredAt = recoveredAt
+  if (strictAnswers > 0) config.strictAnswers = strictAnswers
   checkConsensusConfig(config)
   return config
 }

@@ -74,7 +74,8 @@ export const CONFIG_NUMBERS: Record<ConfigNumber, number> = {
   ledgerOutputBytes: 7,
   nplBytes: 8,
   execTimeoutMs: 9,
-  listeners: 10
+  listeners: 10,
+  strictAnswers: 18
 }
 
 /** Every number of the consensus config: outside its range a config is refused. */
@@ -97,5 +98,6 @@ export const CONFIG_RANGES: Record<ConfigNumber, ConfigRange> = {
   },
   nplBytes: { min: 0, max: 64 * MIB, default: 4 * MIB, what: 'party line bytes of one node in one execution' },
   execTimeoutMs: { min: 1, max: 3_600_000, default: 30_000, what: 'wall time of one execution' },
+  strictAnswers: { min: 0, max: 1, default: 0, what: 'whether answers bear as many liars as the chain' },
   listeners: { min: 0, max: LIMITS.usersPerLedger, default: 1024, what: 'users without input whom a ledger names' }
 }

@@ -12,14 +12,16 @@ export const AGREED_KEYS: Record<ConfigNumber, ConfigKey> = {
   ledgerOutputBytes: 'outputbytes',
   nplBytes: 'nplbytes',
   execTimeoutMs: 'exectimeout',
-  listeners: 'listeners'
+  listeners: 'listeners',
+  strictAnswers: 'strictanswers'
 }
 
 export const AGREED_NUMBERS = Object.keys(AGREED_KEYS) as ConfigNumber[]
 
 /** Returns the keys of hp.cfg, except `unl`, with which a network begins with this config. */
 export function agreedKeysOf(config: ConsensusConfig): Record<string, unknown> {
-  const numbers = Object.fromEntries(AGREED_NUMBERS.map((name) => [AGREED_KEYS[name], config[name]]))
+  const present = AGREED_NUMBERS.filter((name) => config[name] !== undefined)
+  const numbers = Object.fromEntries(present.map((name) => [AGREED_KEYS[name], config[name]]))
   if (config.wireVersion !== undefined) numbers.wireversion = config.wireVersion
   const unsignedinputs = config.signedOnly ? 'off' : 'on'
   if (config.interface === undefined) return config.signedOnly ? { ...numbers, unsignedinputs } : numbers

@@ -172,6 +172,12 @@ const networkKeys = {
     unit: 'a number of users',
     scope: 'network',
     doc: 'How many connected users the contract can write to although they sent nothing. Each adds work to every ledger.'
+  }),
+  strictanswers: integerKey({
+    ...agreed(CONFIG_RANGES.strictAnswers),
+    unit: 'a switch',
+    scope: 'network',
+    doc: 'With 1, an answer holds with as many dishonest validators as the chain does. Five, six or eight validators then need a second ledger for it.'
   })
 }
 

@@ -163,6 +163,7 @@ function consensusOf(raw: RawConfig): ConsensusConfig {
     execTimeoutMs: raw.exectimeout,
     listeners: raw.listeners,
     ...(raw.wireversion > WIRE.oldest && { wireVersion: raw.wireversion }),
+    ...(raw.strictanswers === 1 && { strictAnswers: 1, wireVersion: Math.max(raw.wireversion, WIRE.strictAnswers) }),
     ...(isHotPocket && { interface: 'hotpocket' }),
     ...(isSignedOnly && { signedOnly: true })
   }

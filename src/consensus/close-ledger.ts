@@ -23,9 +23,10 @@ import type {
 import { isBatch, isSigned, requestsIn } from '../model/inputs/index.js'
 import { carriedIn, workOf } from '../model/retry.js'
 import { WIRE, wireOf } from '../model/wire.js'
+import { keepStrictAnswers } from './certainty.js'
 import { roomBeside } from './input-room.js'
 import { advanceNonces, isPremature, isStale, NO_NONCES, type Nonces, orderByNonce } from './nonces.js'
-import { quorumOf, safeFaults } from './quorum.js'
+import { quorumOf, safeFaults, supportNeeded } from './quorum.js'
 import { admitBatches, orderBatches } from './request-batches.js'
 import { chooseLanes, planRetries, type RetryPlan, type Unsettled, unsettledOf } from './retries.js'
 import { advanceTaken, linkAfter, type TakenLog, takenLogAt } from './taken-log.js'
@@ -116,7 +117,7 @@ export function closeLedger(tip: LedgerTip, proposals: Proposal[], config: Conse
   const timeMs = Math.max(tip.timeMs + 1, median(candidate.map((proposal) => proposal.timeMs)))
   const { result, support, requested } = agreeOnResult(tip, candidate, config)
   const wished = changeConfig(requested ?? config, candidate, quorumOf(config.unl.length, config.threshold))
-  const next = applyTrial(config, wished ?? requested, result.status)
+  const next = applyTrial(config, wished ? keepStrictAnswers(config, wished, tip.seq + 1) : requested, result.status)
   // Wishes may undo what the contract asks for.
   const changed = next === null || configHashOf(next) === tip.configHash ? null : next
   const plan = planRetries(tip.unsettled, {
@@ -245,31 +246,6 @@ function findCommonest(results: ExecutionResult[]): { result: ExecutionResult | 
 
 export function resultKeyOf({ status, stateRoot, outputsRoot, configHash, config }: ExecutionResult): string {
   return `${status} ${stateRoot} ${outputsRoot} ${configHash} ${config !== undefined}`
-}
-
-/**
- * Returns how many proposals must carry a result for it to be agreed. A majority makes the result unique. The number
- * also exceeds the tolerated Byzantine validators, so that they cannot reach it alone.
- *
- * Honest validators always reach it if the contract is deterministic and at most n - q are faulty. With c >= q and 3q >
- * 2n, they number at least c - (n - q) >= 2q - n. They are also a majority, since c / 2 >= q / 2 > n / 3 > n - q.
- *
- * @param c the proposals in the candidate, at least q
- */
-function supportNeeded(c: number, n: number, q: number): number {
-  return Math.max(Math.floor(c / 2) + 1, safeFaults(n, q) + 1)
-}
-
-/**
- * How many validators must state one result before every candidate for the next ledger agrees on it. The number may
- * exceed the size of the UNL.
- *
- * Byzantine validators among them may propose another result, and all unheard validators may be in the candidate.
- * A candidate of q proposals is the worst case: each further proposal adds one to the support, and at most one to the need.
- */
-export function certaintyNeeded({ unl, threshold }: ConsensusConfig): number {
-  const [n, q] = [unl.length, quorumOf(unl.length, threshold)]
-  return supportNeeded(q, n, q) + safeFaults(n, q) + n - q
 }
 
 /**

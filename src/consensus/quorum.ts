@@ -17,3 +17,16 @@ export function safeFaults(n: number, quorum: number): number {
 export function liveFaults(n: number, quorum: number): number {
   return n - quorum
 }
+
+/**
+ * Returns how many proposals must carry a result for it to be agreed. A majority makes the result unique. The number
+ * also exceeds the tolerated Byzantine validators, so that they cannot reach it alone.
+ *
+ * Honest validators always reach it if the contract is deterministic and at most n - q are faulty. With c >= q and 3q >
+ * 2n, they number at least c - (n - q) >= 2q - n. They are also a majority, since c / 2 >= q / 2 > n / 3 > n - q.
+ *
+ * @param c the proposals in the candidate, at least q
+ */
+export function supportNeeded(c: number, n: number, q: number): number {
+  return Math.max(Math.floor(c / 2) + 1, safeFaults(n, q) + 1)
+}

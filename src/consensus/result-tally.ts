@@ -1,5 +1,6 @@
 import type { ConsensusConfig, ExecutionResult, PublicKey } from '../model/index.js'
-import { certaintyNeeded, resultKeyOf } from './close-ledger.js'
+import { certaintyNeeded } from './certainty.js'
+import { resultKeyOf } from './close-ledger.js'
 
 /** Whether the result of the last execution is certain before the next ledger, or can still become so. */
 export type Outlook = 'certain' | 'open' | 'hopeless'

@@ -2,6 +2,7 @@ import { CodecError } from '../codec/canonical.js'
 import { checkConsensusConfig } from '../codec/genesis.js'
 import { CONFIG_NUMBERS } from '../codec/limits.js'
 import { findKeyFault } from '../crypto/index.js'
+import { numberOf, withNumber } from '../model/config-numbers.js'
 import type { ConfigWish, ConsensusConfig, Hash, Proposal, WishList } from '../model/index.js'
 import { quorumOf } from './quorum.js'
 
@@ -33,7 +34,7 @@ export function compareWishes(a: ConfigWish, b: ConfigWish): number {
 
 /** True when `config` is already as the wish would have it. */
 export function isFulfilled(wish: ConfigWish, config: ConsensusConfig): boolean {
-  if (wish.kind === 'set') return config[wish.name] === wish.value
+  if (wish.kind === 'set') return numberOf(config, wish.name) === wish.value
   if (wish.kind === 'program') return (config.program ?? ORIGINAL_PROGRAM) === wish.hash
   if (wish.kind === 'wire') return (config.wireVersion ?? 0) >= wish.version
   return config.unl.includes(wish.key) === (wish.kind === 'add-validator')
@@ -127,7 +128,7 @@ export function applyWishes(config: ConsensusConfig, wishes: ConfigWish[]): Cons
 }
 
 function applyWish(config: ConsensusConfig, wish: ConfigWish): ConsensusConfig {
-  if (wish.kind === 'set') return { ...config, [wish.name]: wish.value }
+  if (wish.kind === 'set') return withNumber(config, wish.name, wish.value)
   if (wish.kind === 'program') {
     const { program: _, ...original } = config
     return wish.hash === ORIGINAL_PROGRAM ? original : { ...original, program: wish.hash }

@@ -22,6 +22,8 @@ export interface ConsensusConfig {
   execTimeoutMs: number
   /** How many users without input a ledger may list. The contract can write to them too. */
   listeners: number
+  /** 1 if answers wait until they hold with as many liars as the chain does. Read it with `numberOf`. */
+  strictAnswers?: number
   /** How the contract is run. Absent for `fdlist`. */
   interface?: 'hotpocket'
   /** Ledgers take only inputs that their users have signed. */

@@ -15,8 +15,15 @@ export function wireOfInput(input: Input): number {
   return WIRE[rulesOf(input).featureOf(input)]
 }
 
-function wireBesideInputs({ result, slow, salt }: Pick<Proposal, 'result' | 'slow' | 'salt'>): number {
+function wireBesideInputs({
+  result,
+  slow,
+  salt,
+  wishes = []
+}: Pick<Attestation, 'result'> & Partial<Proposal>): number {
   if (salt !== undefined) return WIRE.secrets
+  if (wishes.some((wish) => wish.kind === 'set' && wish.name === 'strictAnswers')) return WIRE.strictAnswers
+  if (result.config?.strictAnswers !== undefined) return WIRE.strictAnswers
   if (result.report !== undefined) return WIRE.retries
   if (result.config?.fallback !== undefined) return WIRE.trials
   if (slow !== undefined) return WIRE.slowValidators

@@ -27,8 +27,12 @@ export const WIRE = {
   guests: 7,
   fullInvitations: 7,
   unforeseenOrder: 7,
+  strictAnswers: 7,
   soleBatches: 7
 } as const
+
+/** A network whose validators are all connected raises its version within this many ledgers of its genesis. */
+export const YOUNG_LEDGERS = 16
 
 /** Returns the wire version in force: every node understands it, and no node broadcasts anything newer. */
 export function wireOf(config: ConsensusConfig): number {

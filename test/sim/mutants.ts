@@ -182,7 +182,7 @@ const FIRST_MUTANTS: Mutant[] = [
     name: 'a result agreed by a mere majority of the candidate',
     replacements: [
       {
-        file: 'close-ledger.ts',
+        file: 'quorum.ts',
         from: 'return Math.max(Math.floor(c / 2) + 1, safeFaults(n, q) + 1)',
         to: 'return Math.floor(c / 2) + 1'
       }
@@ -196,7 +196,7 @@ const FIRST_MUTANTS: Mutant[] = [
     name: 'a result agreed by all or none',
     replacements: [
       {
-        file: 'close-ledger.ts',
+        file: 'quorum.ts',
         from: 'return Math.max(Math.floor(c / 2) + 1, safeFaults(n, q) + 1)',
         to: 'return c'
       }

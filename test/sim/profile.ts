@@ -112,8 +112,18 @@ function separateOutputs(profile: Profile): Profile {
   return { ...profile, config: { ...config, wireVersion: wire }, ownOutputsRate: random.pick([0, 0.3, 1]) }
 }
 
+/** Answers are strict where more lie than may be down. Half of the other networks for which it matters answer early. */
+function chooseAnswers(profile: Profile): Profile {
+  const { config, wire, faultMs, n, quorum, byzantine } = profile
+  if (wire < WIRE.strictAnswers) return profile
+  if (byzantine > n - quorum)
+    return config.wireVersion === undefined ? profile : { ...profile, config: { ...config, strictAnswers: 1 } }
+  if (3 * quorum === 2 * n + 1 || quorum === n || deriveRandom(faultMs, 1).chance(0.5)) return profile
+  return { ...profile, config: { ...config, wireVersion: wire } }
+}
+
 export function drawProfile(random: Random): Profile {
-  if (random.chance(0.6)) return separateOutputs(drawAny(random, drawSize(random)))
+  if (random.chance(0.6)) return chooseAnswers(separateOutputs(drawAny(random, drawSize(random))))
   const profile = drawAny(random, random.pick([4, 4, 4, 4, 5, 7]))
   // The Byzantine validator, if there is one, coordinates; otherwise the lone node does, for the lock to be needed.
   const [lucky, lone] = random.shuffle(Array.from({ length: profile.n }, (_, index) => index)) as [number, number]

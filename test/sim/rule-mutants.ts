@@ -94,11 +94,19 @@ export const RULE_MUTANTS: Mutant[] = [
   },
   {
     name: 'result certain although a validator may yet contradict itself',
-    replacements: [{ file: 'close-ledger.ts', from: ' + safeFaults(n, q) + n - q', to: ' + n - q' }],
+    replacements: [{ file: 'certainty.ts', from: 'isStrict ? safeFaults(n, q)', to: 'isStrict ? 0' }],
     firstSeed: 119,
     seedsMax: 400,
     expected: ['result'],
     needs: ({ colludes }) => colludes
+  },
+  {
+    name: 'result certain with one liar fewer than may be down',
+    replacements: [{ file: 'certainty.ts', from: ': liveFaults(n, q)', to: ': liveFaults(n, q) - 1' }],
+    firstSeed: 1,
+    seedsMax: 1500,
+    expected: ['result'],
+    needs: ({ n, quorum, byzantine, config }) => config.wireVersion === 7 && byzantine === n - quorum
   },
   {
     name: 'proposal with another result than the attested one',

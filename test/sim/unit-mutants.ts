@@ -1,6 +1,7 @@
 import { ADAPTER_MUTANTS } from './adapter-mutants.js'
 import { ADVICE_MUTANTS } from './advice-mutants.js'
 import { BATCH_UNIT_MUTANTS } from './batch-mutants.js'
+import { CERTAINTY_MUTANTS } from './certainty-mutants.js'
 import { CLIENT_MUTANTS } from './client-mutants.js'
 import { CONSOLE_MUTANTS } from './console-mutants.js'
 import { EVENT_MUTANTS } from './event-mutants.js'
@@ -60,6 +61,7 @@ export const UNIT_MUTANTS: UnitMutant[] = [
   ...PROGRESS_MUTANTS,
   ...OUTSIDER_MUTANTS,
   ...FETCH_MUTANTS,
+  ...CERTAINTY_MUTANTS,
   ...EVENT_MUTANTS,
   ...GOSSIP_MUTANTS,
   ...PATCH_MUTANTS,

@@ -11,6 +11,7 @@ import {
   readConfigText
 } from '../../config/index.js'
 import type { NodeNames } from '../../config/names.js'
+import { numberOf } from '../../model/config-numbers.js'
 import type { ConfigNumber } from '../../model/index.js'
 import { wireOf } from '../../model/wire.js'
 import { usageError } from '../errors.js'
@@ -54,7 +55,7 @@ function rowOf(config: ConfigView, number: ConfigNumber): AgreedRow {
       ? [`${change.wish.value} (${change.supporters.length} of ${change.needed})`]
       : []
   )
-  return { name, value: config.agreed[number], pending, doc: CONFIG_KEYS[name].doc }
+  return { name, value: numberOf(config.agreed, number), pending, doc: CONFIG_KEYS[name].doc }
 }
 
 function formatValue(value: unknown): string {
@@ -95,7 +96,9 @@ async function runList(dir: string, options: JsonOption): Promise<void> {
   const config = await adminRequest(dir, '/v1/config')
   const local = await readLocal(dir)
   if (options.json) {
-    const agreed = Object.fromEntries(AGREED_NUMBERS.map((number) => [AGREED_KEYS[number], config.agreed[number]]))
+    const agreed = Object.fromEntries(
+      AGREED_NUMBERS.map((number) => [AGREED_KEYS[number], numberOf(config.agreed, number)])
+    )
     const { hash, pending, role, quorum } = config
     const own = Object.fromEntries(local.map(({ name, value }) => [name, value]))
     return printValue({

@@ -76,7 +76,7 @@ export function translateOverride(override: Keys): Override {
 
 function devkitConfig(): ConsensusConfig {
   const defaults = AGREED_NUMBERS.map((name) => [name, CONFIG_RANGES[name].default])
-  const numbers = Object.fromEntries(defaults) as Record<ConfigNumber, number>
+  const { strictAnswers: _, ...numbers } = Object.fromEntries(defaults) as Record<ConfigNumber, number>
   return applyPatch({ ...numbers, unl: [], interface: 'hotpocket', signedOnly: true }, DEVKIT_PATCH).config
 }
 

@@ -20,9 +20,10 @@ export interface ConsensusConfig {
   wireVersion: number
   recoveredAt: number
   fallback: Uint8Array
+  strictAnswers: number
 }
 
-export const ConsensusConfig = new MessageType<ConsensusConfig>(() => ({ unl: [], threshold: 0, roundtimeMs: 0, minRoundtimeMs: 0, ledgerInputBytes: 0, userOutputBytes: 0, ledgerOutputBytes: 0, nplBytes: 0, execTimeoutMs: 0, listeners: 0, contractInterface: 0, signedOnly: false, patch: '', program: NO_BYTES, wireVersion: 0, recoveredAt: 0, fallback: NO_BYTES }), [
+export const ConsensusConfig = new MessageType<ConsensusConfig>(() => ({ unl: [], threshold: 0, roundtimeMs: 0, minRoundtimeMs: 0, ledgerInputBytes: 0, userOutputBytes: 0, ledgerOutputBytes: 0, nplBytes: 0, execTimeoutMs: 0, listeners: 0, contractInterface: 0, signedOnly: false, patch: '', program: NO_BYTES, wireVersion: 0, recoveredAt: 0, fallback: NO_BYTES, strictAnswers: 0 }), [
   [1, 'unl', 'bytes', 'repeated'],
   [2, 'threshold', 'uint32'],
   [3, 'roundtimeMs', 'uint32'],
@@ -39,7 +40,8 @@ export const ConsensusConfig = new MessageType<ConsensusConfig>(() => ({ unl: []
   [14, 'program', 'bytes'],
   [15, 'wireVersion', 'uint32'],
   [16, 'recoveredAt', 'uint64'],
-  [17, 'fallback', 'bytes']
+  [17, 'fallback', 'bytes'],
+  [18, 'strictAnswers', 'uint32']
 ])
 
 export interface Genesis {

@@ -318,6 +318,10 @@ export class Executor implements LedgerFollower {
     const { seq } = ledger.header
     if (result.report !== undefined) this.#options.pending.costs.record(spentIn(run, next.header))
     if (!run.isSkipped) this.isInAgreement = isConfirmed(result, agreed)
+    if (this.#certain?.seq === seq && !isConfirmed(this.#certain.result, agreed))
+      log.error(
+        `the answers of ledger ${seq} may be false: all validators reported its result, and several took that back`
+      )
     if (next.header.retry?.repeats) {
       log.info(describeRetry(seq, next))
       await answers.give({ status: 'repeated', ledger })

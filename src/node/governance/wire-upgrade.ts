@@ -1,16 +1,13 @@
 import type { Logger } from 'pino'
 import { abbreviate } from '../../base/format.js'
 import type { ConfigWish, Ledger, Proposal, PublicKey } from '../../model/index.js'
-import { WIRE, wireOf } from '../../model/wire.js'
+import { WIRE, wireOf, YOUNG_LEDGERS } from '../../model/wire.js'
 import type { Network } from '../../network/index.js'
 import type { Chain, LedgerFollower } from '../driver/chain.js'
 import { NodeError } from '../errors.js'
 import type { WishSource } from './wishes.js'
 
 type WireNetwork = Pick<Network, 'peer' | 'dropOutdated'>
-
-/** A network whose validators are all connected raises its version within this many ledgers of its genesis. */
-const YOUNG_LEDGERS = 16
 
 /** Moves the network to the newest wire version that every validator speaks. */
 export class WireUpgrade implements LedgerFollower, WishSource {

@@ -143,6 +143,9 @@ function checkPossible(node: NodeView, wanted: ConfigWish): void {
     throw new AdminError('refused', `there are ${unl.length} validators, and ${LIMITS.validators} is the most`)
   }
   if (wanted.kind !== 'set') return
+  if (wanted.name === 'strictAnswers') {
+    throw new AdminError('refused', 'answers are strict until all validators are updated: update them first')
+  }
   if (wanted.name === 'roundtimeMs' || wanted.name === 'minRoundtimeMs') {
     const inForce = `they are now ${minRoundtimeMs} and ${roundtimeMs} ms`
     throw new AdminError('refused', `the shortest time between two ledgers would be above the longest (${inForce})`)

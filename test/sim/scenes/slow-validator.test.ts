@@ -45,13 +45,10 @@ async function startWith(handicap: Handicap, n = 4, settings = {}) {
 const meanOf = (times: number[]): number => times.reduce((sum, ms) => sum + ms) / times.length
 
 test.each([
-  [4, 4],
-  [5, 5],
-  [6, 5],
-  [7, 4],
-  [8, 5]
-])('%i validators answer in %i message delays', async (n, delays) => {
-  const { asked } = await startWith(() => {}, n)
+  ...[4, 5, 6, 7, 8].map((n) => [n, 4, {}] as const),
+  ...[5, 6, 8].map((n) => [n, 5, { strictAnswers: 1 }] as const)
+])('%i validators answer in %i message delays with %j', async (n, delays, settings) => {
+  const { asked } = await startWith(() => {}, n, settings)
   expect(await asked.measure(5)).toEqual(Array(5).fill(delays * DELAY_MS))
 })
 

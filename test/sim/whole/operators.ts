@@ -1,4 +1,5 @@
 import { compareWishes, isFulfilled } from '../../../src/consensus/wishes.js'
+import { numberOf } from '../../../src/model/config-numbers.js'
 import type { ConfigWish, ConsensusConfig } from '../../../src/model/index.js'
 import { targetOfWish } from '../../../src/model/wish-target.js'
 import { Changes } from '../changes.js'
@@ -68,7 +69,7 @@ export class Operators {
 /** What takes a wish back: to wish for what is in force. */
 function inForce(wish: ConfigWish, config: ConsensusConfig): ConfigWish {
   if (isFulfilled(wish, config)) return wish
-  if (wish.kind === 'set') return { ...wish, value: config[wish.name] }
+  if (wish.kind === 'set') return { ...wish, value: numberOf(config, wish.name) }
   if (!('key' in wish)) return wish
   return { kind: wish.kind === 'add-validator' ? 'remove-validator' : 'add-validator', key: wish.key }
 }

@@ -127,7 +127,8 @@ class WholeWorld implements Stage {
     }
     this.random = this.profile.turn > 0 ? new Random(seed + this.profile.turn * 2 ** 32) : drawn
     const random = this.random
-    const { n, observers, threshold, roundtimeMs, minRoundtimeMs, history, inputEveryMs } = this.profile
+    const { n, quorum, byzantine, observers, threshold, roundtimeMs, minRoundtimeMs, history, inputEveryMs } =
+      this.profile
     this.#program = program
     useRealSignatures(this.profile.realSignatures)
     program.useSmallLimits(this.profile.hasSmallLimits && !this.profile.realSignatures)
@@ -146,6 +147,8 @@ class WholeWorld implements Stage {
       nplBytes: 1000,
       execTimeoutMs: 10_000,
       ...(this.profile.firstWire >= WIRE.upgrades && { wireVersion: this.profile.firstWire }),
+      // Early answers bear only as many liars as may be down.
+      ...(byzantine > n - quorum && this.profile.firstWire >= WIRE.strictAnswers && { strictAnswers: 1 }),
       ...(this.profile.isHotPocket && { interface: 'hotpocket' }),
       // Drawn from what is drawn already: users without input find places, or not.
       listeners: n % 3 === 0 ? 1 : 4096

@@ -50,9 +50,9 @@ describe('the ledger that deploys a program', () => {
     expect(close(RUNNING, 'fff', [DEPLOY]).config).toEqual(ON_TRIAL)
   })
 
-  it('is as older releases build it, also if it raises the wire version', () => {
+  it('begins no trial under an older wire version, also if it raises that version', () => {
     const ledger = close({ ...RUNNING, wireVersion: 6 }, 'ooo', [DEPLOY, { kind: 'wire', version: WIRE.trials }])
-    expect(ledger.config).toEqual({ ...FIRST, program: NEW })
+    expect(ledger.config).toEqual({ ...FIRST, program: NEW, strictAnswers: 1 })
     expect(ledger.inputs).toHaveLength(1)
     expect(wireNeededBy({ result: { ...RESULT, config: ON_TRIAL } })).toBe(WIRE.trials)
   })

@@ -3,6 +3,7 @@ import type { AdminSource, DoctorCheck, NodeStatus } from '../../../admin/index.
 import { AGREED_KEYS, AGREED_NUMBERS, CONFIG_KEYS, contractPaths, readNodeNames } from '../../../config/index.js'
 import type { ConsoleSource, Details, Member, Overview } from '../../../console/index.js'
 import { LOG_FILES, readLastLines, toLogEntry } from '../../../logs/index.js'
+import { numberOf } from '../../../model/config-numbers.js'
 import { examineNode } from '../doctor/running.js'
 import type { NodeView } from '../node-view.js'
 import type { Activity } from './activity.js'
@@ -53,7 +54,7 @@ function viewOverview(node: NodeView, admin: AdminSource, activity: Activity, ch
     checks: checks.map(({ name, state }) => ({ name, state })),
     settings: AGREED_NUMBERS.map((name) => {
       const key = AGREED_KEYS[name]
-      return { name, key, value: node.chain.agreed[name], doc: CONFIG_KEYS[key].doc }
+      return { name, key, value: numberOf(node.chain.agreed, name), doc: CONFIG_KEYS[key].doc }
     }),
     program: node.chain.agreed.program ?? null,
     interface: node.chain.agreed.interface ?? 'fdlist',

@@ -1,0 +1,77 @@
+import { describe, expect, test } from 'vitest'
+import { configHashOf, decodeConsensusConfig, encodeConsensusConfig } from '../../../src/codec/index.js'
+import { certaintyNeeded } from '../../../src/consensus/certainty.js'
+import { closeLedger } from '../../../src/consensus/close-ledger.js'
+import { quorumOf } from '../../../src/consensus/quorum.js'
+import type { ConfigWish, ConsensusConfig } from '../../../src/model/index.js'
+import { wireNeededBy } from '../../../src/model/wire-needs.js'
+import { hashOf, makeConfig, makeProposal, RESULT, TIP } from './helpers.js'
+
+const configOf = (n: number, threshold = 67, more: Partial<ConsensusConfig> = {}): ConsensusConfig => ({
+  ...makeConfig(n, threshold),
+  wireVersion: 7,
+  ...more
+})
+const OTHER = { ...RESULT, stateRoot: hashOf('other') }
+const strict = (value: number): ConfigWish => ({ kind: 'set', name: 'strictAnswers', value })
+
+/** Whether every candidate agrees on the result that `shown` validators have stated, when `liars` of them take it back. */
+function holds(config: ConsensusConfig, shown: number, liars: number): boolean {
+  const { unl, threshold } = config
+  const against = unl.length - shown + liars
+  for (let size = quorumOf(unl.length, threshold); size <= unl.length; size++) {
+    const candidate = unl.slice(0, size).map((key, at) => makeProposal(key, { result: at < against ? OTHER : RESULT }))
+    const { status, stateRoot } = closeLedger(TIP, candidate, config).header.result
+    if (status !== 'ok' || stateRoot !== RESULT.stateRoot) return false
+  }
+  return true
+}
+
+describe('an early answer', () => {
+  const sizes = [4, 5, 6, 7, 8, 9, 10, 11, 12].flatMap((n) => [67, 75].map((threshold) => [n, threshold] as const))
+
+  test.each(sizes)('of %i validators at %i % needs all, and bears as many liars as may be down', (n, threshold) => {
+    const config = configOf(n, threshold)
+    const liars = n - quorumOf(n, threshold)
+    expect(certaintyNeeded(config)).toBe(n)
+    expect([holds(config, n, liars), holds(config, n - 1, liars)]).toEqual([true, false])
+  })
+
+  test.each([{ strictAnswers: 1 }, { wireVersion: 6 }])('bears as many as the chain with %j', (more) => {
+    const possible = [1, 2, 3, 4, 5, 6, 7, 8, 9, 10].filter((n) => certaintyNeeded(configOf(n, 67, more)) <= n)
+    expect(possible).toEqual([1, 4, 7, 10])
+  })
+
+  test.each([2, 3, 5])('never comes where all of %i validators are needed', (n) => {
+    expect(certaintyNeeded(configOf(n, 100))).toBeGreaterThan(n)
+  })
+})
+
+describe('strict answers', () => {
+  function afterWish(config: ConsensusConfig, wish: ConfigWish, seq = 1): ConsensusConfig | null {
+    const tip = { ...TIP, seq: seq - 1, configHash: configHashOf(config) }
+    const proposals = config.unl.map((key) => ({ ...makeProposal(key, { tip }), wishes: [wish] }))
+    return closeLedger(tip, proposals, config).config
+  }
+  const update: ConfigWish = { kind: 'wire', version: 7 }
+
+  test('stay in a network of an older release, and not in one that has just begun', () => {
+    expect(afterWish(configOf(5, 67, { wireVersion: 6 }), update)?.strictAnswers).toBe(1)
+    expect(afterWish(makeConfig(5), update, 17)?.strictAnswers).toBe(1)
+    expect(afterWish(makeConfig(5), update, 16)).toEqual(configOf(5))
+  })
+
+  test('are switched by a quorum, and leave no trace in the config when off', () => {
+    const on = afterWish(configOf(5), strict(1)) as ConsensusConfig
+    expect(decodeConsensusConfig(encodeConsensusConfig(on))).toEqual(configOf(5, 67, { strictAnswers: 1 }))
+    expect(afterWish(on, strict(0))).toStrictEqual(configOf(5))
+  })
+
+  test('reach no older release, in a config or in a wish', () => {
+    for (const value of [0, 1]) {
+      expect(afterWish(configOf(5, 67, { wireVersion: 6 }), strict(value))).toBeNull()
+      expect(wireNeededBy({ result: RESULT, wishes: [strict(value)] })).toBe(7)
+    }
+    expect(() => encodeConsensusConfig(configOf(5, 67, { wireVersion: 6, strictAnswers: 1 }))).toThrow('needs wire')
+  })
+})
