@@ -210,11 +210,11 @@ const nodeKeys = {
   }),
   restrict: switchKey({
     fallback: false,
-    doc: 'Refuse every node that is neither a validator nor listed in `observers`.'
+    doc: 'Close the network: admit only the validators, their guests, and the nodes in `observers`.'
   }),
   observers: publicKeysKey({
     max: 1024,
-    doc: 'The public keys of the nodes that `restrict` admits besides the validators.'
+    doc: 'The public keys of the nodes that `restrict` admits besides the validators and their guests.'
   }),
   names: namesKey,
   reachability: wordKey({
