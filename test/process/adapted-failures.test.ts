@@ -13,7 +13,7 @@ const SERVER = `
 const fs = require('fs')
 require('http').createServer(({ method, url }, response) => {
   if (method === 'GET') return response.end(fs.readFileSync('notes'))
-  if (url === '/late') return response.end(), void setTimeout(() => fs.appendFileSync('notes', url), 100)
+  if (url === '/late') return response.end(), void setTimeout(() => fs.appendFileSync('notes', url), 600)
   fs.appendFileSync('notes', url === '/random' ? '/' + process.hrtime.bigint() : url)
   if (url === '/crash') process.exit(1)
   if (url !== '/hang') response.end()

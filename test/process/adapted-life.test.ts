@@ -2,8 +2,11 @@
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
+import { surveyProgram } from '../../src/audit/check/survey.js'
 import { brief, openAdapted, prepareAdapted } from '../helpers/adapted.js'
 import { runCli } from '../helpers/cli.js'
+import { makeTempDir } from '../helpers/cluster.js'
+import { ONLY_LONG } from '../helpers/long.js'
 import { NEEDS_PYTHON, skipFor } from '../helpers/needs.js'
 import { findSandboxLack } from '../helpers/sandbox-lack.js'
 
@@ -50,6 +53,11 @@ describe('data beside the code', () => {
       await ask('fs.writeSync(log, "appended")')
       expect(fileOf('db.json')).toBe('appended')
 
+      await ask(
+        'const up = __dirname + "/uploads"; fs.rmSync(up, { recursive: true }); fs.mkdirSync(up); fs.writeFileSync(up + "/new", "")'
+      )
+      expect(readdirSync(join(dir, 'state/uploads'))).toEqual(['new'])
+
       const [stray] = await ask(`fs.writeFileSync(${db}, "lost"); fs.writeFileSync(__dirname + "/other", "")`)
       expect(stray).toContain('502 the program wrote bin/other, which contract.json does not name in "data"')
       expect(await ask(show, `fs.rmSync(${db})`)).toEqual(['200 appended', '200 undefined'])
@@ -65,15 +73,22 @@ describe('data beside the code', () => {
     expect(answers).toEqual(['livenewvar:\ncache\n\nvar/cache:'])
   })
 
-  it('is proposed by check, as is the wait for a late write', async () => {
-    const late = 'later(() => setTimeout(() => fs.writeFileSync("late", ""), 300))'
-    const beside = 'fs.writeFileSync(__dirname + "/db.json", ""); fs.writeFileSync(__dirname + "/up/a.png", "")'
-    const sample = [`try { ${beside} } catch {}`, late].map(post)
-    const { project } = await prepareAdapted({ ...SERVER, sample }, { ...FILES, 'bin/up/readme': '' })
-    const { code, stdout } = await runCli(['check', project, '--rounds', '1'], 200_000)
-    expect(stdout).toContain('put "data": ["bin/db.json","bin/up/"] into contract.json')
-    expect(stdout).toMatch(/wrote late \d+ ms after its last response.*\n.*add "linger": \d+ to "adapteroptions"/)
-    expect(code).toBe(1)
+  const late = 'later(() => setTimeout(() => fs.writeFileSync("late", ""), 1000))'
+  const beside = 'fs.writeFileSync(__dirname + "/db.json", ""); fs.writeFileSync(__dirname + "/up/a.png", "")'
+  const sample = [`try { ${beside} } catch {}`, late].map(post)
+  const prepare = () => prepareAdapted({ ...SERVER, sample }, { ...FILES, 'bin/up/readme': '' })
+  const PROPOSAL = 'put "data": ["bin/db.json","bin/up/"] into contract.json'
+
+  it('is found by a survey, as is a late write', async () => {
+    const { binary, binargs, keys: extra, install } = (await prepare()).contract
+    const [inputs, signal] = [sample.map((text) => Buffer.from(text)), new AbortController().signal]
+    const { needs } = await surveyProgram({ binary, binargs, extra, install }, inputs, await makeTempDir(), signal)
+    expect(needs.map(({ remedy }) => remedy)).toEqual([PROPOSAL, expect.stringMatching(/^add "linger": \d+ to/)])
+  })
+
+  it('is proposed by check', ONLY_LONG, async () => {
+    const { code, stdout } = await runCli(['check', (await prepare()).project], 200_000)
+    expect([code, stdout]).toEqual([1, expect.stringContaining(PROPOSAL)])
   })
 })
 
@@ -86,9 +101,16 @@ describe('an acknowledged write', () => {
       [`fs.writeFileSync("a", ""); later(() => ${work})`, 'fs.readFileSync("slow")'].map(post)
     )
     expect(brief(answers[1] ?? '')).toBe('200 done')
-    await send([post('later(() => setTimeout(() => fs.writeFileSync("timed", "kept"), 200))')])
+    await send([post('later(() => setTimeout(() => fs.writeFileSync("timed", "kept"), 600))')])
     expect(fileOf('timed')).toBe('kept')
     expect(readFileSync(join(dir, 'log/contract.stderr.log'), 'utf8')).toMatch(/Warning: the server wrote timed \d+ ms/)
+  })
+
+  it('is awaited from a process that has left the server', NEEDS_SANDBOX, async () => {
+    const { send, fileOf } = await openAdapted({ ...SERVER, adapteroptions: { linger: 0 } }, FILES)
+    const script = '(i=0; while [ $i -lt 100000 ]; do i=$((i+1)); done; echo $i > counted) >/dev/null 2>&1 &'
+    await send([post(`require("child_process").execSync(${JSON.stringify(script)})`)])
+    expect(fileOf('counted')).toBe('100000\n')
   })
 
   it('is awaited for as long as `linger` says, and saved by a server that `shutdown` stops', async () => {

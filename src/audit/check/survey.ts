@@ -16,6 +16,7 @@ const SURVEY = v.object({
   hasTraceless: v.optional(v.boolean()),
   atShutdown: v.optional(v.nullable(v.string()))
 })
+const SURVEY_TIMEOUT_MS = 300_000
 /** A proposed wait is this many times the one that was seen, for machines that are slower. */
 const LINGER_FACTOR = 1.5
 
@@ -45,16 +46,17 @@ export async function surveyProgram(
   const command = file === ADAPTER_FILE ? parseArguments(args) : null
   if (command === null || inputs.length === 0) return { needs: [], notes: [] }
   const binargs = [ADAPTER_FILE, ...toArguments({ ...command, options: { ...command.options, survey: true } })]
+  // All inputs and the wait for late writes share one execution.
+  const extra = { ...subject.extra, exectimeout: SURVEY_TIMEOUT_MS }
   const dir = join(workDir, 'survey')
   await mkdir(dir)
   const frames = inputs.map((payload, index) => encodeFrame({ id: `${index}`, kind: 'request', payload }))
   const steps = planScenario([Buffer.concat(frames)]).slice(0, 1)
-  for await (const { node } of new Lab({ ...subject, binargs }, dir, 0, signal).run([FIRST_WORLD], steps)) {
-    // A program that fails leaves no survey, and the check itself says why.
+  for await (const { node } of new Lab({ ...subject, binargs, extra }, dir, 0, signal).run([FIRST_WORLD], steps)) {
     const text = await ifThere(readFile(join(node.state.stateDir, SURVEY_FILE), 'utf8'))
     if (text) return judgeSurvey(v.parse(SURVEY, JSON.parse(text)), command.options)
   }
-  return { needs: [], notes: [] }
+  return { needs: [], notes: ['late writes and writes beside the code were not checked, because that run has failed'] }
 }
 
 export function judgeSurvey(

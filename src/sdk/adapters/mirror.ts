@@ -6,13 +6,15 @@ import * as fs from 'node:fs'
 import { basename, dirname, extname, join, resolve } from 'node:path'
 import { FIRST_DATA, findFirstContent, innerPathOf, isThere, provideData } from './data.js'
 import { findWritten, isWritable, listEntries, roomIn } from './files.js'
-import { hasOwnTmp, listOpenFiles } from './http/machine.js'
+import { IS_SANDBOXED, listOpenFiles } from './http/machine.js'
 import type { AdapterOptions } from './options.js'
 
 /** All of the mirror has this time, so it looks the same on all nodes, and any change of a folder shows. */
 const LONG_AGO = new Date('2000-01-01T00:00:00Z')
 const BLOCK_BYTES = 4096
 const PYTHON_CACHE = '__pycache__'
+/** Programs do without these if they cannot write them. */
+const CACHE = /(^|\/)(__pycache__|\.cache)(\/|$)/
 const CODE = /\.([cm]?js|py|php|rb|pl|lua|sh|jar|class|so|node|wasm)$/
 
 const parentOf = (path: string): string => (path.includes('/') ? dirname(path) : '')
@@ -77,6 +79,7 @@ export class Mirror {
    */
   collect(pids: () => number[] = () => []): string | null {
     for (const [folder, kept] of this.#kept) {
+      this.#saveFolders(folder, pids)
       const found = this.#listForeign(folder)
       const changed = found.filter((name) => !this.#isLink(join(folder, name)))
       const stray = changed.find((name) => !this.#mayKeep(folder, name))
@@ -114,7 +117,7 @@ export class Mirror {
     const widen = (path: string, folder = `${parentOf(path)}/`) =>
       folder === '/' || this.#surveyed.has(path) || code.some((each) => each.startsWith(folder)) ? path : folder
     return findWritten(this.#surveyed, now)
-      .filter((path) => !path.includes(PYTHON_CACHE) && !isData(path))
+      .filter((path) => !CACHE.test(path) && !isData(path))
       .map((path) => (now.get(path)?.isDirectory() ? `bin/${path}/` : `bin/${widen(path)}`))
   }
 
@@ -178,6 +181,20 @@ export class Mirror {
     return isLink && fs.readlinkSync(place) === this.#targetOf(path)
   }
 
+  /** A program may remove a data folder, and make it anew. One in which it holds a file open cannot be moved. */
+  #saveFolders(parent: string, pids: () => number[]): void {
+    for (const { name } of this.#listNamed(parent).filter(({ isFolder }) => isFolder)) {
+      const path = join(parent, name)
+      const [place, target] = [this.#placeOf(path), join(this.#stateDir, path)]
+      if (fs.lstatSync(place, { throwIfNoEntry: false })?.isDirectory() !== true) continue
+      if (listOpenFiles(pids())?.some((file) => file.path.startsWith(`${fs.realpathSync(place)}/`))) continue
+      fs.rmSync(target, { recursive: true, force: true })
+      fs.cpSync(place, target, { recursive: true, verbatimSymlinks: true })
+      fs.rmSync(place, { recursive: true })
+      this.#link(path)
+    }
+  }
+
   /** A file that the program holds open must stay where it is, and is saved again each time. */
   #save(paths: string[], pids: () => number[]): void {
     if (paths.length === 0) return
@@ -196,7 +213,7 @@ export class Mirror {
     const entries = this.#listCode()
     let bytes = entries.reduce((sum, { size }) => sum + size + BLOCK_BYTES, 0)
     // A reader keeps a copy of the state in /tmp too.
-    const room = hasOwnTmp() ? roomIn('/tmp') / 2 : 0
+    const room = IS_SANDBOXED ? roomIn('/tmp') / 2 : 0
     const isInTmp = bytes <= room || !isWritable(dirname(this.#ownPlace))
     const place = isInTmp ? '/tmp/hp-program' : this.#ownPlace
     for (const entry of isInTmp ? entries.toSorted((a, b) => b.size - a.size) : []) {

@@ -25,8 +25,9 @@ const listNames = (path: string): string[] => orElse(() => fs.readdirSync(path),
 /** True if nobody outside this contract can connect to its loopback. */
 export const hasOwnNetwork = (): boolean => readText('/etc/hosts') === OWN_HOSTS
 
-/** Only the sandbox has this link. Its /tmp is new for each start of the adapter. */
-export const hasOwnTmp = (): boolean => orElse(() => fs.readlinkSync('/dev/shm'), '') === '/tmp'
+/** The sandbox has this link and this name. Its /tmp and its processes are new for each start of the adapter. */
+export const IS_SANDBOXED =
+  orElse(() => fs.readlinkSync('/dev/shm'), '') === '/tmp' && readText('/proc/sys/kernel/hostname') === 'contract\n'
 
 /** The fields of /proc/PID/stat after the name: state, parent, and so on. */
 function statOf(pid: number | string): string[] {
@@ -67,6 +68,14 @@ export function withDescendants(pids: number[]): number[] {
     for (const [pid = 0, parent] of parents) if (parent === member) family.add(pid)
   }
   return [...family]
+}
+
+/** In a sandbox, every process but the adapter and its ancestors is the program's, also one that has left its parent. */
+export function listSandboxed(): number[] {
+  if (!IS_SANDBOXED) return []
+  const own = new Set([1])
+  for (let pid = process.pid; pid > 1; pid = Number(statOf(pid)[1])) own.add(pid)
+  return listNames('/proc').flatMap((name) => (/^\d/.test(name) && !own.has(Number(name)) ? Number(name) : []))
 }
 
 /** Lists the living processes of a process group. */
@@ -152,7 +161,7 @@ export function findTcpListeners(pids: number[]): TcpListener[] {
  */
 export function makePrivateFolder(): string {
   // The program sees this path, so it is the same on all nodes where it can be.
-  if (hasOwnTmp()) return fs.mkdirSync(FIXED_FOLDER, { recursive: true, mode: 0o700 }) ?? FIXED_FOLDER
+  if (IS_SANDBOXED) return fs.mkdirSync(FIXED_FOLDER, { recursive: true, mode: 0o700 }) ?? FIXED_FOLDER
   for (const name of listNames('/tmp')) {
     const [path, pid] = [`/tmp/${name}`, FOLDER.exec(name)?.[1]]
     const isOwn = pid !== undefined && orElse(() => fs.lstatSync(path).uid === process.getuid?.(), false)

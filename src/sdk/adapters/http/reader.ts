@@ -38,9 +38,8 @@ export class ReadServer {
     this.#mirror = new Mirror(options, stateDir, 'adapter-read-program')
   }
 
-  async serve(request: HttpRequest, ledgerHash: string): Promise<Buffer> {
+  async serve(request: HttpRequest, ledgerHash: string, endMs = performance.now() + START_WAIT_MS): Promise<Buffer> {
     const { timeout } = this.options
-    const endMs = performance.now() + START_WAIT_MS
     await this.#follow(ledgerHash)
     const wasListening = Boolean(this.#server?.address)
     const server = this.#server ?? (await marks.uncounted(this.#start()))
@@ -54,6 +53,7 @@ export class ReadServer {
     }
     // What the start has written stays in the copy, as it does in the state of the ledgers' server.
     if (!wasListening) await this.#acceptStart(server)
+    if (this.#copy.isBehind) return await this.serve(request, ledgerHash, endMs)
     const result = server.address
       ? toMessage(await exchange(server.address, request, timeout * 1000), request)
       : 'broken'
@@ -77,7 +77,8 @@ export class ReadServer {
     this.#hash = hash
     const server = this.#server
     if (server === null) return
-    if (server.address === null) return this.#copy.findDatabases([])?.length === 0 ? undefined : await this.stop()
+    // A slow server would never get through its start if each write to a database began that anew.
+    if (server.address === null) return this.#copy.findDatabases([]) === null ? await this.stop() : undefined
     await server.settle(SETTLE_MS)
     const writes = [...this.#copy.findWrites(), ...(this.#mirror.isChanged() ? ['its data'] : [])]
     if (writes.length > 0) console.error(`[adapter] A read has written to ${writes[0]}, which is thrown away.`)

@@ -5,7 +5,15 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { marks } from '../../node/marks.js'
 import { NOT_FOUND, startProgram, warnOperator } from '../program.js'
 import { endProcesses, Quiet } from '../quiet.js'
-import { birthOf, findTcpListeners, hasOwnNetwork, isAlive, withDescendants } from './machine.js'
+import {
+  birthOf,
+  findTcpListeners,
+  hasOwnNetwork,
+  IS_SANDBOXED,
+  isAlive,
+  listSandboxed,
+  withDescendants
+} from './machine.js'
 import { HEAD_BYTES_MAX } from './message.js'
 import { PRELOADS } from './preloads.js'
 
@@ -123,11 +131,13 @@ export class WebServer {
   }
 
   pids(): number[] {
+    if (IS_SANDBOXED) return listSandboxed()
     const { pid } = this.#child
     const known = [...this.#family].flatMap(([member, birth]) =>
       birth !== '' && birth === birthOf(member) ? member : []
     )
     const pids = withDescendants(pid === undefined || this.#exit !== null ? known : [pid, ...known])
+    this.#family.clear()
     for (const member of pids) this.#family.set(member, birthOf(member))
     return pids
   }
