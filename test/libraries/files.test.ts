@@ -119,7 +119,9 @@ for (const language of ['node', 'python'] as const) {
         [step(1, 'cancel 0'), null],
         [begin(1, 4), '! this upload is complete already'],
         ['count', 1],
-        ['get ../../x', '! there is no such file']
+        ['get ../../x', '! there is no such file'],
+        [begin(3, 4, 'scolded'), '! not today'],
+        [step(3, 'begin 4', Buffer.from('a\n\nforbidden\xff', 'latin1')), '! the message is not UTF-8']
       ]
       const answers = await send(...cases.map(([message]) => message))
       expect(answers).toEqual(cases.map(([, answer]) => answer))

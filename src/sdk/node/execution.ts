@@ -1,12 +1,4 @@
-import {
-  type Handler,
-  type Ledger,
-  limits,
-  Refusal,
-  type Request,
-  type ServeOptions,
-  type UploadedFile
-} from './api.js'
+import { type Handler, type Ledger, limits, Refusal, type ServeOptions, type UploadedFile } from './api.js'
 import { fs, loadBuiltin } from './builtins.js'
 import { Transaction } from './database.js'
 import { encodeEvent } from './events.js'
@@ -188,13 +180,10 @@ export class Execution {
         const stopped = marks.request(user, place, count)
         if (++count > limits.userMessages) throw new Refusal('too many messages in one ledger')
         if (stopped !== undefined) throw new Refusal(stopped)
-        const open = (message: string | null): Request => {
-          const [request, check] = requestOf(user, message, readOnly)
-          checkUse = check
-          return request
-        }
-        if (!readOnly && !isRaw && payload?.startsWith(UPLOAD_MARK)) return this.#serveUpload(user, payload, open)
-        return this.#contract.handle(open(payload), this.#ledger)
+        if (!readOnly && !isRaw && payload?.startsWith(UPLOAD_MARK)) return this.#serveUpload(user, payload)
+        const [request, check] = requestOf(user, payload, readOnly)
+        checkUse = check
+        return this.#contract.handle(request, this.#ledger)
       }
       const refusal = await this.#transact(ask, (answer) => {
         if (answer instanceof Error) throw answer
@@ -210,12 +199,18 @@ export class Execution {
     }
   }
 
-  #serveUpload(user: string, payload: string, open: (message: string) => Request): Promise<unknown> {
+  #serveUpload(user: string, payload: string): Promise<unknown> {
     const { mayUpload, handle } = this.#contract
     if (mayUpload === undefined)
       throw new Refusal('this contract takes no uploads: give `serve` the option `mayUpload`')
-    const withFile = (call: typeof mayUpload | Handler) => (message: string, file: UploadedFile) =>
-      call(Object.assign(open(message), { file }), this.#ledger)
+    const withFile = (call: typeof mayUpload | Handler) => async (message: string, file: UploadedFile) => {
+      const [request, checkUse] = requestOf(user, message, false)
+      const result = await call(Object.assign(request, { file }), this.#ledger)
+      // A returned error refuses, as it does from any handler. It must not pass for the consent of `mayUpload`.
+      if (result instanceof Error) throw result
+      checkUse()
+      return result
+    }
     return this.#uploads.serve(user, payload, withFile(mayUpload), withFile(handle))
   }
 
