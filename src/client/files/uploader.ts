@@ -70,6 +70,8 @@ export class Uploader {
 class Upload {
   readonly #key = bytesToHex(randomBytes(16))
   #mayHaveBegun = false
+  /** The end of the furthest piece that has left. */
+  #sentBytes = 0
 
   constructor(
     private readonly host: UploadHost,
@@ -84,7 +86,7 @@ class Upload {
         throw asUnfinished(error)
       })
       // This is the only step that must not run twice. It is one request, and is renewed only if it had no effect.
-      return await this.#send('end 0', this.message, PASSING)
+      return await this.#send('end 0', () => this.message, PASSING)
     } catch (error) {
       const mayStillEnd = error instanceof HotPocketClientError && error.ticket !== undefined
       if (this.#mayHaveBegun && !mayStillEnd) this.host.request(this.#encode('cancel 0'), {}).catch(() => {})
@@ -101,21 +103,8 @@ class Upload {
     let baseMs = performance.now() - beganMs
     options.onProgress?.(stored, blob.size)
     for (let length = PIECE_BYTES.first; stored < blob.size; ) {
-      const { calls } = this.host.line
-      const batchBytes = (calls && Terms.of(calls)?.batchBytes) ?? PIECE_BYTES.least
-      const room = Math.max(1, batchBytes - HEAD_BYTES)
-      const bytes = new Uint8Array(await blob.slice(stored, stored + Math.min(length, room)).arrayBuffer())
       beganMs = performance.now()
-      // A piece does not reach the contract's own code, so even its refusal may only come from a ledger that was too full.
-      const answer = await this.#send(`piece ${stored}`, bytes, [
-        ...PASSING,
-        'closed',
-        'unknown_outcome',
-        'contract_error'
-      ])
-      if (bytes.length === 0 || Object(answer).received !== stored + bytes.length)
-        throw new HotPocketClientError('bad_answer', 'the contract has not stored the piece that was sent')
-      stored += bytes.length
+      stored = await this.#sendPiece(stored, length)
       const tookMs = performance.now() - beganMs
       baseMs = Math.min(baseMs, tookMs)
       if (tookMs - baseMs < TRAVEL_MS.short) length = Math.min(2 * length, PIECE_BYTES.most)
@@ -124,29 +113,47 @@ class Upload {
     }
   }
 
+  /** Returns the number of bytes that the contract has now. */
+  async #sendPiece(offset: number, length: number): Promise<number> {
+    // Each attempt is cut anew, because the client may have moved to a node that takes less.
+    const cut = async (): Promise<Uint8Array> => {
+      const { calls } = this.host.line
+      const batchBytes = (calls && Terms.of(calls)?.batchBytes) ?? PIECE_BYTES.least
+      const room = Math.max(1, batchBytes - HEAD_BYTES)
+      const bytes = new Uint8Array(await this.blob.slice(offset, offset + Math.min(length, room)).arrayBuffer())
+      this.#sentBytes = Math.max(this.#sentBytes, offset + bytes.length)
+      return bytes
+    }
+    // A piece does not reach the contract's own code, so even its refusal may only come from a ledger that was too full.
+    const retried = [...PASSING, 'closed', 'unknown_outcome', 'contract_error']
+    const { received } = Object(await this.#send(`piece ${offset}`, cut, retried))
+    // An earlier attempt of another length may be the one that was stored.
+    if (Number.isInteger(received) && received > offset && received <= this.#sentBytes) return received
+    throw new HotPocketClientError('bad_answer', 'the contract has not stored the piece that was sent')
+  }
+
   async #begin(): Promise<void> {
     const { name = this.blob.name ?? 'file', type = this.blob.type } = this.options
     const about = new TextEncoder().encode(`${name.replace(/\n/g, ' ')}\n${type.replace(/\n/g, ' ')}\n`)
     const retried = [...PASSING, 'closed', 'unknown_outcome']
-    const answer = await this.#send(`begin ${this.blob.size}`, concatBytes(about, this.message), retried).catch(
-      (error: unknown) => {
-        if (!(error instanceof HotPocketClientError)) throw error
-        // That is how contracts that know no uploads fail on the first byte of a step.
-        if (error.code === 'no_answer' || error.message === 'the message is not UTF-8')
-          throw new HotPocketClientError('unsupported', NO_UPLOADS, { cause: error })
-        this.#mayHaveBegun = error.ticket !== undefined
-        throw error
-      }
-    )
+    const body = concatBytes(about, this.message)
+    const answer = await this.#send(`begin ${this.blob.size}`, () => body, retried).catch((error: unknown) => {
+      if (!(error instanceof HotPocketClientError)) throw error
+      // That is how contracts that know no uploads fail on the first byte of a step.
+      if (error.code === 'no_answer' || error.message === 'the message is not UTF-8')
+        throw new HotPocketClientError('unsupported', NO_UPLOADS, { cause: error })
+      this.#mayHaveBegun = error.ticket !== undefined
+      throw error
+    })
     if (Object(answer).received !== 0) throw new HotPocketClientError('unsupported', NO_UPLOADS)
     this.#mayHaveBegun = true
   }
 
   /** @param retried the codes of the errors after which the step is sent again */
-  async #send(step: string, body: Uint8Array, retried: string[]): Promise<unknown> {
+  async #send(step: string, bodyOf: () => Uint8Array | Promise<Uint8Array>, retried: string[]): Promise<unknown> {
     const { signal, timeoutMs = TIMEOUT_MS } = this.options
-    const message = this.#encode(step, body)
     for (let attempt = 1; ; attempt++) {
+      const message = this.#encode(step, await bodyOf())
       try {
         return await this.host.request(message, { ...(signal && { signal }), timeoutMs, lifeMs: LIFE_MS })
       } catch (error) {

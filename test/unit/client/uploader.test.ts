@@ -1,7 +1,10 @@
+import { randomBytes } from 'node:crypto'
 import { expect, it } from 'vitest'
 import { CallLine } from '../../../src/client/calls/line.js'
 import { type ClientErrorCode, HotPocketClientError, withTicket } from '../../../src/client/errors.js'
 import { Uploader } from '../../../src/client/files/uploader.js'
+import { decodeRequestBatch } from '../../../src/codec/request-batch.js'
+import { type Carry, connect, PaperNodes, silence } from './paper-nodes.js'
 
 const FILE = new Uint8Array(10)
 const certain = (code: ClientErrorCode, message: string = code) => new HotPocketClientError(code, message)
@@ -55,4 +58,34 @@ it('an upload that waits for its turn can be aborted', async () => {
   expect(await second).toBe('aborted undefined')
   finish('first')
   expect([await first, await third]).toEqual(['first', 'done'])
+})
+
+it.each([
+  ['lost', false],
+  ['stored', true]
+])('an upload goes on at a node that takes less, after its first piece was %s', async (_, isStored) => {
+  let stored = Buffer.alloc(0)
+  const stepOf = ({ content }: Parameters<Carry>[0]) => {
+    const message = Buffer.from(decodeRequestBatch(content).messages[0] as Uint8Array)
+    const [, , verb, number] = message.toString('latin1', 0, message.indexOf('\n')).split(' ')
+    return { verb, offset: Number(number), bytes: message.subarray(message.indexOf('\n') + 1) }
+  }
+  const contract: Carry = (submission) => {
+    const { verb, offset, bytes } = stepOf(submission)
+    if (verb === 'piece' && offset === stored.length) stored = Buffer.concat([stored, bytes])
+    const payload = Buffer.from(JSON.stringify({ received: stored.length }))
+    return { status: 'answered', seq: 1, answers: [{ kind: 'json', payload }] }
+  }
+  const nodes = new PaperNodes()
+  const large = await nodes.start((submission) => {
+    if (stepOf(submission).verb === 'begin') return contract(submission)
+    if (isStored) void contract(submission)
+    void large.server.stop()
+    return silence()
+  })
+  // The other node takes less still, so the first piece fits nowhere.
+  const small = await Promise.all([8192, 8000].map((inputBytes) => nodes.start(contract, { inputBytes })))
+  const file = randomBytes(80_000)
+  await (await connect([large, ...small])).upload(file)
+  expect(stored.equals(file)).toBe(true)
 })
