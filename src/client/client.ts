@@ -67,6 +67,7 @@ export class HotPocketClient {
   /** The calls that wait for the next connection. */
   readonly #unsent = new Waiters<object, null, null>()
   readonly #uploader = new Uploader(this.#line, (message, options) => this.request(message, options))
+  readonly #maker: BatchMaker
   readonly #outbox: Outbox
   readonly #sends: Sends
   readonly #echoes: Echoes
@@ -94,8 +95,9 @@ export class HotPocketClient {
     const connection = () => this.#connection
     const parts = { user: this.publicKey, emitter: this.#emitter, outbox: () => this.#outbox, connection }
     this.#sends = new Sends(this.#line, { ...this.#options, ...parts })
+    this.#maker = new BatchMaker(keyPair, this.#options)
     this.#outbox = new Outbox(this.#line, {
-      maker: new BatchMaker(keyPair, this.#options),
+      maker: this.#maker,
       nodes: reconnect ? urls.length : 1,
       patienceMs,
       maxUnsentBytes,
@@ -253,7 +255,8 @@ export class HotPocketClient {
 
   /** Returns an address at the present node that runs this one read as this user, for whoever has it, until it expires. */
   link(message: Message, options: LinkOptions = {}): Promise<string> {
-    return makeLink(this.#line, { keyPair: this.#keyPair, keyTools: this.#options.keyTools }, message, options)
+    const signer = { keyPair: this.#keyPair, keyTools: this.#options.keyTools, maker: this.#maker }
+    return makeLink(this.#line, signer, message, options)
   }
 
   /**

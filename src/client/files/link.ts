@@ -2,8 +2,10 @@
 import { bytesToHex, concatBytes, hexToBytes } from '@noble/hashes/utils.js'
 import type { Calls } from '../calls/calls.js'
 import type { CallLine } from '../calls/line.js'
+import { HotPocketClientError } from '../errors.js'
 import { copyMessage, encodeMessage, type Message } from '../frames.js'
 import type { KeyPair, KeyTools } from '../keys.js'
+import type { BatchMaker } from '../signed/batch.js'
 import { cannotSign, Terms } from '../signed/terms.js'
 import { type CallOptions, withDeadline } from '../waiting.js'
 
@@ -17,7 +19,7 @@ const LIFE_MS = { usual: 3_600_000, most: 86_400_000 }
 
 export async function makeLink(
   line: CallLine,
-  { keyPair, keyTools }: { keyPair: KeyPair; keyTools: KeyTools },
+  { keyPair, keyTools, maker }: { keyPair: KeyPair; keyTools: KeyTools; maker: BatchMaker },
   message: Message,
   options: LinkOptions
 ): Promise<string> {
@@ -28,8 +30,15 @@ export async function makeLink(
   const calls = await connected(line, options)
   const terms = Terms.of(calls)
   if (terms === null) throw cannotSign(calls.url)
-  const expiry = terms.nodeMs + lifeMs
-  const facts = hexToBytes(`ff${terms.network}${expiry.toString(16).padStart(16, '0')}`)
+  await maker.clock.catchUp([calls], terms, lifeMs)
+  const { networkId, expiryMs: expiry, lagMs } = maker.scopeOf(terms, lifeMs)
+  if (lagMs >= lifeMs) {
+    const lag = `this machine's clock is ${Math.round(lagMs / 1000)} s behind the node's`
+    throw new HotPocketClientError('wrong_clock', `the link would have expired, because ${lag}: set the clock`, {
+      url: calls.url
+    })
+  }
+  const facts = hexToBytes(`ff${networkId}${expiry.toString(16).padStart(16, '0')}`)
   const signature = await keyTools.sign(concatBytes(encodeMessage('hp-p2p/read/1'), facts, bytes), keyPair)
   const proof = `user=${keyPair.publicKey}&expiry=${expiry}&signature=${bytesToHex(signature)}`
   const base = calls.url.replace(/^ws/, 'http').replace(/\/*([?#].*)?$/, '')

@@ -56,17 +56,24 @@ export class BatchMaker {
     this.clock = new ProvenClock(settings)
   }
 
-  make({ network, nodeMs, lifeMs, isRaw, wantsReceipts, messages }: BatchParts): SignedBatch {
+  /** For which network, and until when, this client signs anything. `lagMs` is how far its clock is behind the node's. */
+  scopeOf({ network, nodeMs }: Pick<BatchParts, 'network' | 'nodeMs'>, lifeMs: number) {
     const { settings } = this
-    new DataView(this.#nonce.buffer).setBigUint64(8, this.#count++)
     // A node may name one network when the client connects, and then another.
     const networkId = bareIdOf(settings.network ?? network)
     // Programs that do not insist on signatures worked with any clock before requests were signed, and must go on.
     const ownMs = settings.sign === true ? this.clock.nowMs(networkId) : nodeMs
     // The earlier clock counts: a node cannot lengthen the life, and a machine whose clock is ahead still works.
     const expiryMs = Math.min(ownMs, nodeMs) + lifeMs
+    return { networkId, expiryMs, lagMs: nodeMs - ownMs }
+  }
+
+  make({ lifeMs, isRaw, wantsReceipts, messages, ...said }: BatchParts): SignedBatch {
+    const { settings } = this
+    new DataView(this.#nonce.buffer).setBigUint64(8, this.#count++)
+    const { networkId, expiryMs, lagMs } = this.scopeOf(said, lifeMs)
     const content = encodeRequestBatch({ networkId, expiryMs, nonce: this.#nonce, isRaw, messages })
-    const facts = { networkId, count: messages.length, isRaw, wantsReceipts, lifeMs, lagMs: nodeMs - ownMs }
+    const facts = { networkId, count: messages.length, isRaw, wantsReceipts, lifeMs, lagMs }
     return new SignedBatch(this.keyPair.publicKey, content, { ...facts, isResumed: false, isForeign: false }, settings)
   }
 

@@ -101,6 +101,25 @@ describe('a client that insists on signatures, and whose clock is behind', () =>
   })
 })
 
+describe('a link of such a client', () => {
+  const expiryOf = (link: string) => Number(new URL(link).searchParams.get('expiry'))
+
+  it('lives no longer for a node that names a later time', async () => {
+    const node = await new PaperNodes().start(undefined, { timeMs: Date.now() + LAG_MS })
+    const client = await connect([node], { sign: true })
+    expect(expiryOf(await client.link('a'))).toBeLessThanOrEqual(Date.now() + 3_600_000)
+    await expect(client.link('a', { lifeMs: LIFE_MS })).rejects.toMatchObject({ code: 'wrong_clock' })
+  })
+
+  it('counts from a proven time', async () => {
+    const nodes = new PaperNodes()
+    const timeMs = Date.now() + LAG_MS
+    const node = await nodes.start(undefined, { timeMs }, () => proofOf(nodes.network, timeMs))
+    const link = await (await connect([node], { sign: true })).link('a', { lifeMs: LIFE_MS })
+    expect(expiryOf(link)).toBeGreaterThanOrEqual(timeMs + LIFE_MS)
+  })
+})
+
 it('a client whose clock is right or ahead asks for no proof', async () => {
   const prove = vi.fn(silence)
   const nodes = new PaperNodes()
