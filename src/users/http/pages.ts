@@ -4,7 +4,7 @@ import { lookup } from 'mrmime'
 import { CompressedFiles, chooseCoding, isCompressible } from './compression.js'
 import type { Exchange } from './exchange.js'
 import { hasHashedName } from './hashed-names.js'
-import { findRange } from './ranges.js'
+import { checkIfMatch, findRange } from './ranges.js'
 import type { HttpFallback, PageFile } from './types.js'
 
 /** A download holds this much memory, and no file descriptor, while it waits for its reader. */
@@ -12,7 +12,6 @@ const PIECE_BYTES = 64 * 1024
 const FOR_GOOD = 'public, max-age=31536000, immutable'
 const UNKNOWN_TYPE = 'application/octet-stream'
 const PAGE_HEADERS = {
-  'Accept-Ranges': 'bytes',
   'X-Content-Type-Options': 'nosniff',
   // A page signs with its user's key, so no foreign site may frame it and steer the clicks.
   'X-Frame-Options': 'SAMEORIGIN'
@@ -97,10 +96,13 @@ async function sendFile(
   const etag = `${coding === null ? '' : 'W/'}"${plain.hash.slice(0, 32)}"`
   const headers = {
     ...PAGE_HEADERS,
+    // A range is never compressed, so it cannot continue a compressed download.
+    'Accept-Ranges': coding === null ? 'bytes' : 'none',
     // Browsers ask for other files again each time, so a deploy shows at once.
     'Cache-Control': hasHashedName(names.join('/')) ? FOR_GOOD : 'no-cache',
     ETag: etag
   }
+  if (!isNotFound) checkIfMatch(exchange, etag)
   // `fetch` adds "Cache-Control: no-cache" to a conditional request, which the library would take for a reload.
   if (!isNotFound && isFresh({ 'if-none-match': exchange.header('if-none-match') }, { etag }))
     return await exchange.send(304, headers)

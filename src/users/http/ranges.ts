@@ -2,6 +2,13 @@ import parseRange from 'range-parser'
 import { HttpError } from './errors.js'
 import type { Exchange } from './exchange.js'
 
+/** Firefox resumes a download with `If-Match` in place of `If-Range`, and would else join two versions. @throws HttpError */
+export function checkIfMatch(exchange: Exchange, etag: string): void {
+  const tags = (exchange.header('if-match') ?? '*').split(',').map((tag) => tag.trim())
+  if (tags.includes('*') || (!etag.startsWith('W/') && tags.includes(etag))) return
+  throw new HttpError(412, 'file_changed', 'the file is not the version that If-Match names: get all of it again')
+}
+
 /** Returns null for the whole file, which also answers a malformed range and a request for several. */
 export function findRange(exchange: Exchange, bytes: number, etag: string): { start: number; end: number } | null {
   const header = exchange.header('range') ?? ''

@@ -4,7 +4,7 @@ import isFresh from 'fresh'
 import { tryParseJson } from '../../../base/json.js'
 import { HttpError } from '../errors.js'
 import type { Exchange } from '../exchange.js'
-import { findRange } from '../ranges.js'
+import { checkIfMatch, findRange } from '../ranges.js'
 import { contractError } from './answers.js'
 import { headersOfFile } from './file-headers.js'
 import type { ApiNode } from './types.js'
@@ -51,6 +51,7 @@ async function sendFile(exchange: Exchange, first: Part, ask: (start: number, le
   // The contract is asked again before a browser uses its copy, and no shared cache keeps one.
   const headers = { 'Accept-Ranges': 'bytes', 'Cache-Control': 'private, no-cache', ETag: etag }
   const isGet = exchange.method !== 'POST'
+  if (isGet) checkIfMatch(exchange, etag)
   if (isGet && isFresh({ 'if-none-match': exchange.header('if-none-match') }, { etag }))
     return await exchange.send(304, headers)
   const range = isGet ? findRange(exchange, size, etag) : null

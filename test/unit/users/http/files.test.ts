@@ -47,7 +47,9 @@ describe('a file as the answer of a read', () => {
     expect(faultOf(await get({ Range: 'bytes=12-' }))).toBe('416 bad_range refused')
     expect(await ask('/v1/read', { body: 'get', headers: { Range: 'bytes=3-7' } })).toMatchObject({ text: whole.text })
     expect(await get({ 'If-None-Match': etag })).toMatchObject({ status: 304, text: '' })
+    expect(await get({ Range: 'bytes=-4', 'If-Match': `"other", ${etag}` })).toMatchObject({ status: 206 })
     file.name = 'b.html'
+    expect(faultOf(await get({ Range: 'bytes=-4', 'If-Match': etag }))).toBe('412 file_changed refused')
     expect(await get({ 'If-None-Match': etag })).toMatchObject({ status: 200, text: whole.text })
   })
 

@@ -89,6 +89,7 @@ describe('the page', () => {
     await writeFile(join(dir, 'bin/hp-public/a'), 'deployed')
     expect(typeof begun === 'object' && (await begun?.read(0, 1))).toBeNull()
     expect((await ask('/a', again)).text).toBe('deployed')
+    expect((await ask('/a', { headers: { Range: 'bytes=2-', 'If-Match': headers.etag } })).status).toBe(412)
   })
 })
 
@@ -132,6 +133,7 @@ describe('a page from a bundler', () => {
     ])
     expect(br.headers).toMatchObject({
       'content-encoding': 'br',
+      'accept-ranges': 'none',
       vary: 'Accept-Encoding',
       etag: expect.stringMatching(/^W/)
     })
