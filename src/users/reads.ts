@@ -48,6 +48,16 @@ export interface OrderedReads extends Pick<Reads, 'arrived'> {
   readonly isEnabled: boolean
   /** All that this node has told its users comes from this ledger or earlier ones. */
   readonly toldSeq: number
-  /** Like `Reads.read`. The read waits until the state includes the ledger `after`, and is `unavailable` if that takes too long. */
-  readWithSeq(user: PublicKey, content: Uint8Array, signal: AbortSignal, after?: number): Promise<ReadAnswer>
+  /**
+   * Like `Reads.read`. The read waits until the state includes the ledger `after`, and is `unavailable` if that takes too long.
+   *
+   * @param payer whose turns and places the read takes, if not the user's
+   */
+  readWithSeq(
+    user: PublicKey,
+    content: Uint8Array,
+    signal: AbortSignal,
+    after?: number,
+    payer?: PublicKey
+  ): Promise<ReadAnswer>
 }

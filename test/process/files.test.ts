@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
 import { PACKAGE_DIR } from '../../src/base/package.js'
 import { HotPocketClient } from '../../src/client/node.js'
+import { READS_PER_USER } from '../../src/users/index.js'
 import { Cluster } from '../helpers/cluster.js'
 
 const SLOW = { timeoutMs: 200_000 }
@@ -49,5 +50,11 @@ it("25 MB are uploaded once through a validator's death, while others are served
   expect(Buffer.from(await (await fetch(elsewhere, { headers })).arrayBuffer())).toEqual(bytes.subarray(2e7, 2e7 + 10))
   for (const foreign of [await other.link(`get ${id}`), link.replace(/&user=.*/, '')])
     expect(await (await fetch(foreign)).json()).toMatchObject({ reason: 'not yours' })
+  // These reads wait for a ledger that does not come. They fill their sender's places, and leave the owner's free.
+  const flood = new AbortController()
+  const waiting = link.replace(/after=\d+/, 'after=999999')
+  const floodOne = () => fetch(waiting, { signal: flood.signal })
+  onTestFinished(() => flood.abort())
+  await Promise.race(Array.from({ length: READS_PER_USER + 1 }, floodOne))
   expect(await owner.read(`get ${id}`)).toEqual({ name: 'Straße.pdf', type: 'application/pdf', size: bytes.length })
 }, 600_000)

@@ -133,13 +133,13 @@ export class ContractReads implements Reads, OrderedReads {
     return (await this.readWithSeq(user, content, signal)).outputs
   }
 
-  readWithSeq(user: PublicKey, content: Uint8Array, signal: AbortSignal, after = 0): Promise<Answer> {
+  readWithSeq(user: PublicKey, content: Uint8Array, signal: AbortSignal, after = 0, payer = user): Promise<Answer> {
     if (this.#whyOff !== null) return Promise.reject(new ReadError('off', this.#whyOff))
     const { seq, timeMs } = this.#findNeeded()
     const needed = { seq: after > 0 ? Math.max(seq, after) : seq, timeMs }
     // A view would keep the socket's whole buffer alive while the read waits.
     const job = { user: { key: user, inputs: [new Uint8Array(content)] }, needed, after }
-    const answer = this.#queue.run(user, content.length, signal, job)
+    const answer = this.#queue.run(payer, content.length, signal, job)
     this.observer?.(answer)
     return answer
   }

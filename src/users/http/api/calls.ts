@@ -8,7 +8,7 @@ import type { Answered } from '../../requests/types.js'
 import { badRequest, HttpError } from '../errors.js'
 import type { Exchange } from '../exchange.js'
 import { afterOf } from './after.js'
-import { type Credentials, checkSignature } from './credentials.js'
+import { type Credentials, checkSignature, isLink } from './credentials.js'
 import { createRetryKey, type RetryKey, type SignedBatch, signOnce, signSole, soleUserOf } from './one-time.js'
 import { errorOfOutcome, errorOfRead } from './outcomes.js'
 import type { ApiNode } from './types.js'
@@ -133,9 +133,11 @@ export class HttpCalls {
    */
   async read(exchange: Exchange, message: Uint8Array, user?: PublicKey): Promise<Uint8Array[]> {
     const reader = user ?? this.nobodyOf(exchange)
-    this.#node.reads.arrived?.(reader, exchange.address)
+    // Links are passed on, and their holders must not be able to shut the user out.
+    const payer = isLink(exchange) ? this.nobodyOf(exchange) : reader
+    this.#node.reads.arrived?.(payer, exchange.address)
     const { outputs, seq } = await this.#node.reads
-      .readWithSeq(reader, message, exchange.signal, afterOf(exchange))
+      .readWithSeq(reader, message, exchange.signal, afterOf(exchange), payer)
       .catch((error) => {
         throw error instanceof ReadError ? errorOfRead(error) : error
       })

@@ -49,20 +49,23 @@ export function parseReadExpiry(
 /** A page shows a link long before somebody follows it. The client's longest life is a day, and nodes' times differ. */
 const LINK_LIFE_MS = 25 * 3_600_000
 
+export const isLink = ({ parameters }: Pick<Exchange, 'parameters'>): boolean =>
+  ['user', 'signature', 'expiry'].some((name) => parameters.has(name))
+
 /** Returns the user who has signed a read, in its headers or else in its query. @throws HttpError */
 export function provenReader(
   exchange: Pick<Exchange, 'header' | 'parameters'>,
   { networkId, now }: Pick<ApiNode, 'networkId' | 'now'>,
   message: Uint8Array
 ): PublicKey | undefined {
-  const isLink = ['user', 'signature', 'expiry'].some((name) => exchange.parameters.has(name))
+  const isInQuery = isLink(exchange)
   const inQuery: Headers = (name) => exchange.parameters.get(name.replace('hp-', ''))?.toString() ?? ''
-  const credentials = parseCredentials(isLink ? inQuery : (name) => exchange.header(name))
+  const credentials = parseCredentials(isInQuery ? inQuery : (name) => exchange.header(name))
   if (credentials === null) return undefined
-  const expiryText = isLink ? inQuery('expiry') : exchange.header('hp-expiry')
-  if (isLink && Number.parseInt(expiryText ?? '', 10) < now())
+  const expiryText = isInQuery ? inQuery('expiry') : exchange.header('hp-expiry')
+  if (isInQuery && Number.parseInt(expiryText ?? '', 10) < now())
     throw new HttpError(400, 'bad_expiry', 'this link has expired: get a new one, for example by reloading its page')
-  const expiryMs = parseReadExpiry(expiryText, now(), isLink ? LINK_LIFE_MS : undefined)
+  const expiryMs = parseReadExpiry(expiryText, now(), isInQuery ? LINK_LIFE_MS : undefined)
   const signed = encodeSignedRead(networkId, expiryMs, message)
   checkSignature(credentials, signed, 'this read, as protocols/http.md encodes it')
   return credentials.user
