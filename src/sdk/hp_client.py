@@ -30,6 +30,7 @@ __all__ = ["Client", "ClientError", "Event", "Key", "Subscription"]
 _BODY_BYTES_MAX = 256 * 1024 * 1024
 _BATCH_MESSAGES_MAX = 1024
 _LIFE_USUAL, _LIFE_MOST = 45, 240
+_CLOCK_LAG_MOST = 7200
 # A node speaks at least every 15 s in a stream of events.
 _STREAM_SILENCE = 45
 # A node closes an idle connection after some seconds, and a request on it would leave a needless doubt.
@@ -139,16 +140,20 @@ class Client:
     - `timeout` is how long a call may take, in seconds.
     - `patience` is how long the client waits for one node before it tries the next, in seconds.
     - `ssl_context` is an `ssl.SSLContext` for https:// addresses.
+    - `clock_lag` is how far this machine's clock may be behind, in seconds. Within that, the client takes the node's
+      time, so a lying node can keep a request for that much longer. It still runs at most once.
     """
 
-    def __init__(self, urls, key=None, network=None, timeout=60, patience=10, ssl_context=None):
+    def __init__(self, urls, key=None, network=None, timeout=60, patience=10, ssl_context=None, clock_lag=0):
+        if not 0 <= clock_lag <= _CLOCK_LAG_MOST:
+            raise ValueError(f"clock_lag must be from 0 to {_CLOCK_LAG_MOST} seconds")
         if isinstance(key, (str, bytes, os.PathLike)):
             raise TypeError("key must be a Key: for a file, use Key.load_or_create(path)")
         if network is not None and not str(network).strip():
             raise ClientError("wrong_network", "a network id has 64 hex digits: `hp-p2p status` shows it")
         self.key = key or Key()
         self.network = network and network.strip().lower()
-        self.timeout, self.patience = timeout, patience
+        self.timeout, self.patience, self.clock_lag = timeout, patience, clock_lag
         self._nodes = [_Node(url, ssl_context) for url in ([urls] if isinstance(urls, str) else urls)]
         if not self._nodes:
             raise ClientError("connect_failed", "no URL to connect to")
@@ -206,7 +211,7 @@ class Client:
 
         def attempt(node, wait):
             info = node.info(self.network, wait)
-            expiry = _expiry_of(node, info, _LIFE_USUAL)
+            expiry = _expiry_of(node, info, _LIFE_USUAL, self.clock_lag)
             headers = self._sign(b"hp-p2p/read/1\xff" + info.network + struct.pack(">Q", expiry) + body)
             headers.update({"HP-Expiry": expiry, "HP-After": max(after, self._seen_in(info.network))})
             try:
@@ -283,7 +288,8 @@ class Client:
         rest += b"".join(struct.pack(">I", len(message)) + message for message in messages)
 
         def sign(node, info):
-            body = b"hp-p2p/request/1\xff" + info.network + struct.pack(">Q", _expiry_of(node, info, life)) + rest
+            expiry = _expiry_of(node, info, life, self.clock_lag)
+            body = b"hp-p2p/request/1\xff" + info.network + struct.pack(">Q", expiry) + rest
             batch = _Batch(bytes.fromhex(self.key.public_key), self.key.sign(body), body)
             try:
                 if on_ticket is not None:
@@ -639,12 +645,12 @@ def _read_body(response, end):
     return bytes(body)
 
 
-def _expiry_of(node, info, life):
+def _expiry_of(node, info, life, clock_lag):
     """The earlier clock counts: a node cannot lengthen the life, and a machine whose clock is ahead still works."""
-    if info.lead_ms > life * 1000:
-        message = f"this machine's clock is {info.lead_ms // 1000} s behind that of {node.url}: set the clock"
-        raise _Retry(ClientError("wrong_clock", message), False)
-    return int((time.time() + life) * 1000) + min(0, info.lead_ms)
+    if info.lead_ms > (life + clock_lag) * 1000:
+        message = f"this machine's clock is {info.lead_ms // 1000} s behind that of {node.url}"
+        raise _Retry(ClientError("wrong_clock", f"{message}: set the clock, or give the client a clock_lag"), False)
+    return int((time.time() + life) * 1000) + min(int(clock_lag * 1000), info.lead_ms)
 
 
 def _ticket_of(batch, index):
