@@ -2,6 +2,7 @@ import type { AdminSource, NodeStatus, PeerRow, StateView, SyncState } from '../
 import { VERSION } from '../../base/package.js'
 import { contractPaths } from '../../config/index.js'
 import { describeSilence } from '../../consensus/silence.js'
+import { BLAKE3_WARNINGS } from '../../crypto/index.js'
 import { verifyChain } from '../../ledger/index.js'
 import { DUPLICATE_KEY_ADVICE } from '../../network/index.js'
 import { measureTree, type SyncProgress } from '../../state/index.js'
@@ -129,7 +130,7 @@ function warningsOf(node: NodeView, standstill: Standstill | null): string[] {
   const { silence } = node.driver
   if (silence !== null) warnings.push(describeSilence(silence, node.chain.agreed.unl.length, timeAheadMs(node) > 0))
   const { sandbox, processBound, portable, lacks } = node.runner.capabilities
-  warnings.push(...lacks, ...(node.runner.sandbox.leftOut ?? []))
+  warnings.push(...BLAKE3_WARNINGS, ...lacks, ...(node.runner.sandbox.leftOut ?? []))
   const { worldLack } = node.runner
   if (worldLack) warnings.push(`${worldLack.found}: ${worldLack.remedy}`)
   if (sandbox === 'none') warnings.push(portable ?? 'the contract runs without a sandbox')
