@@ -11,7 +11,7 @@ export function saltOf(signer: Signer, lcl: Hash): Uint8Array {
   return signer.derive(SALT_DOMAIN, Buffer.from(lcl, 'hex')).subarray(0, PROPOSAL_LIMITS.saltBytes)
 }
 
-/** The proposals are salted from wire version 7 on, and no user sees their hashes. */
-export function ledgerSecretOf({ proposals }: Pick<LedgerHeader, 'proposals'>): Hash {
-  return taggedHash(SECRET_DOMAIN, Buffer.from(proposals.join(''), 'hex'))
+/** No user sees the hashes of salted proposals. Any other ledger has no secret, because users can know its proposals. */
+export function ledgerSecretOf(header: Pick<LedgerHeader, 'proposals' | 'isSalted'>): Hash | undefined {
+  return header.isSalted ? taggedHash(SECRET_DOMAIN, Buffer.from(header.proposals.join(''), 'hex')) : undefined
 }

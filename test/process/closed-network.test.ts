@@ -172,7 +172,7 @@ describe('a closed network with a web server', { timeout: 300_000 }, () => {
     const { seq: last } = await adminRequest(first.dir, '/v1/status')
     for (let seq = 1; seq <= last; seq++) {
       const ledger = await adminRequest(first.dir, `/v1/ledgers/${seq}`)
-      hidden.push(ledgerSecretOf(ledger), ...ledger.proposals)
+      hidden.push(ledgerSecretOf({ ...ledger, isSalted: true }) as string, ...ledger.proposals)
       seen.push(await other.client.getLedgerBySeqNo(seq, true, true))
     }
     reading.abort()

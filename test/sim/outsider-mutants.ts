@@ -38,7 +38,7 @@ export const OUTSIDER_MUTANTS: UnitMutant[] = [
   ...caughtBy('test/unit/node/ledger-secret.test.ts', [
     ['a proposal has no salt', 'node/driver/proposal-pool.ts', 'draft.isSalted ?', 'false ?'],
     ['a salt counts beside 0.3', 'model/wire-needs.ts', 'salt !== undefined', 'false'],
-    ['a guessable ledger has a secret', 'node/execution/run.ts', 'ledger.header.isSalted ?', 'true ?'],
+    ['a guessable ledger has a secret', 'codec/ledger-secret.ts', 'header.isSalted ?', 'true ?'],
     ['a receipt shows the proposals', 'codec/hashes.ts', ' || isSalted === true', '']
   ]),
   ...caughtBy('test/unit/node/guests.test.ts', [

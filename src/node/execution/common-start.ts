@@ -5,9 +5,9 @@
 import type { Logger } from 'pino'
 import { TokenBucket } from '../../base/rates/token-bucket.js'
 import { ledgerSecretOf } from '../../codec/ledger-secret.js'
-import { encodeRequestBatch, REQUEST_BATCH } from '../../codec/request-batch.js'
+import { decodeRequestBatch, encodeRequestBatch, REQUEST_BATCH } from '../../codec/request-batch.js'
 import type { ContractRunner } from '../../contract/index.js'
-import { createKeyPair, Signer, taggedHash } from '../../crypto/index.js'
+import { createKeyPair, type KeyPair, Signer, taggedHash } from '../../crypto/index.js'
 import { type LedgerStore, orNull } from '../../ledger/index.js'
 import type { Hash, Ledger, LedgerHeader, LedgerInput, PublicKey } from '../../model/index.js'
 import { workOf } from '../../model/retry.js'
@@ -45,8 +45,11 @@ export interface CommonStartOptions {
 }
 
 /** Only nodes know a ledger's secret, so no user can sign with this key. */
-const keysOf = (header: LedgerHeader) =>
-  createKeyPair(Buffer.from(taggedHash(KEY_DOMAIN, Buffer.from(ledgerSecretOf(header), 'hex')), 'hex'))
+function keysOf(header: LedgerHeader): KeyPair | null {
+  const secret = ledgerSecretOf(header)
+  if (secret === undefined) return null
+  return createKeyPair(Buffer.from(taggedHash(KEY_DOMAIN, Buffer.from(secret, 'hex')), 'hex'))
+}
 
 export class CommonStart {
   readonly #options: CommonStartOptions
@@ -76,9 +79,10 @@ export class CommonStart {
     const { runner, ledgers, users, networkId, signal, log } = this.#options
     if (!runner.needsCommonStart || !this.#asks.take()) return
     const header = await orNull(ledgers.header(ledgers.tip().seq))
-    if (header === null) return
+    const keys = header && keysOf(header)
+    if (header === null || keys === null) return
     // Nodes that ask at the same ledger make the same batch, which ledgers take once.
-    const [signer, expiryMs] = [new Signer(keysOf(header)), header.timeMs + LIFE_MS]
+    const [signer, expiryMs] = [new Signer(keys), header.timeMs + LIFE_MS]
     const nonce = new Uint8Array(REQUEST_BATCH.nonceBytes)
     const content = encodeRequestBatch({ networkId, expiryMs, nonce, isRaw: false, messages: [messageOf(header.seq)] })
     const verdict = users.batches.offer(signer.publicKey, content, signer.sign(content), 'this node')
@@ -95,6 +99,8 @@ export class CommonStart {
     const seq = MESSAGE.exec(Buffer.from(content.subarray(MESSAGE_AT)).toString('latin1'))?.[1]
     if (kind !== 'batch' || seq === undefined || Number(seq) > this.#options.ledgers.tip().seq) return false
     const header = await orNull(this.#options.ledgers.header(Number(seq)))
-    return header !== null && keysOf(header).publicKey === user
+    // A former operator still knows the old secrets, so a secret serves only for a short time.
+    if (header === null || decodeRequestBatch(content).expiryMs > header.timeMs + LIFE_MS) return false
+    return keysOf(header)?.publicKey === user
   }
 }

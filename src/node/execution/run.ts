@@ -113,7 +113,7 @@ export function describeResult({ status, stateRoot, outputsRoot }: AgreedResult)
 export function executionOf(ledger: Ledger, config: ConsensusConfig): Execution {
   const { seq, timeMs } = ledger.header
   const [stopped, order] = [stoppedIn(ledger), orderOf(ledger, config)]
-  const secret = ledger.header.isSalted ? ledgerSecretOf(ledger.header) : undefined
+  const secret = ledgerSecretOf(ledger.header)
   const users = usersOf(ledger, config)
   return { seq, lcl: ledger.hash, secret, timeMs, unl: config.unl, users, config, stopped, order }
 }
