@@ -11,11 +11,13 @@ export function shownHash(seq: number, hash: Hash): Buffer {
 }
 
 /**
- * Release 0.3 puts a request over HTTP into a batch without a nonce, whose id would confirm a guess of a password in it.
- * Such a batch is named by its signature, as HotPocket's inputs are.
+ * The id of a request over HTTP would confirm a guess of a password in it. A sole batch is therefore named by its claim.
+ * Release 0.3 makes a batch without a nonce instead, which is named by its signature, as HotPocket's inputs are.
  */
 export function shownIdOf(input: LedgerInput): Hash {
-  return input.kind === 'batch' && /^0+$/.test(input.batch.nonce) ? blake3Hex(input.batch.signature) : input.id
+  if (input.kind !== 'batch') return input.id
+  const { claim, nonce, signature } = input.batch
+  return claim ?? (/^0+$/.test(nonce) ? blake3Hex(signature) : input.id)
 }
 
 /** A ledger as events and queries show it. */

@@ -5,8 +5,9 @@ import { messageOf } from '../../base/thrown.js'
 import { EMPTY_OUTPUTS_ROOT, inputMessageOf, splitOutput } from '../../codec/index.js'
 import { patchOf } from '../../contract/hotpocket/patch.js'
 import type { LedgerStore } from '../../ledger/index.js'
-import type { Ledger, PublicKey, UserOutput } from '../../model/index.js'
+import type { Ledger, LedgerInput, PublicKey, UserOutput } from '../../model/index.js'
 import { usersOutputsOf } from '../../model/reserved-keys.js'
+import { workOf } from '../../model/retry.js'
 import type { LedgerQuery } from '../../users/hotpocket/types.js'
 import { hashBytes, keyBytes, type Message } from '../../users/hotpocket/values.js'
 import type { Chain } from '../driver/chain.js'
@@ -36,6 +37,8 @@ interface Job {
   signal: AbortSignal
   reply(results: Message[] | null): void
 }
+
+const isSole = (input: LedgerInput): boolean => input.kind === 'batch' && input.batch.claim !== undefined
 
 /** Answers ledger queries one at a time, with the users taking turns. */
 export class LedgerQueries {
@@ -81,7 +84,11 @@ export class LedgerQueries {
     const inputs = query.inputs ? ledger.inputs : []
     const outputs = query.outputs ? await this.#outputsAgreedBy(ledger) : []
     const isPublic = await this.#isPublic(query.seq)
-    const isShown = (item: { user: PublicKey }): boolean => isPublic || item.user === user
+    const isOwn = (item: { user: PublicKey }): boolean => item.user === user
+    const answered = !isPublic && outputs.some(isOwn) ? await this.#workBefore(ledger) : []
+    // Whoever learns an Idempotency-Key can derive its user's key, and must not get the request or its answer by that.
+    const isOneTime = [...inputs, ...answered].some((input) => isOwn(input) && isSole(input))
+    const isShown = (item: { user: PublicKey }): boolean => isPublic || (isOwn(item) && !isOneTime)
     const bytes = [...inputs, ...outputs].filter(isShown).reduce((sum, { content }) => sum + content.length, 0)
     if (bytes > QUERY_LIMITS.blobBytes) throw new Error(`the answer would hold ${bytes} bytes`)
     // A hidden blob is empty and not absent, because a missing field throws in HotPocket's client.
@@ -109,6 +116,12 @@ export class LedgerQueries {
     const { ledgers, chain } = this.#options
     const configs = [chain.agreed, await ledgers.configAt(seq)]
     return configs.every((config) => config !== null && patchOf(config).consensus.mode === 'public')
+  }
+
+  async #workBefore({ header }: Ledger): Promise<readonly LedgerInput[]> {
+    const before = await this.#options.ledgers.get(header.seq - 1)
+    if (before === null) throw new Error('the ledger that its outputs answer is not on this node')
+    return workOf(before.ledger)
   }
 
   async #outputsAgreedBy({ header: { seq, result } }: Ledger): Promise<UserOutput[]> {

@@ -47,6 +47,34 @@ it('shows no hash of a batch without a nonce that would confirm a guess of its c
   expect(new Set([...one, ...other, HASH]).size).toBe(5)
 })
 
+it("shows nothing of an HTTP request to somebody who has only its Idempotency-Key, and so its user's key", async () => {
+  const [claim, result] = ['09'.repeat(32), { status: 'ok', stateRoot: HASH, configHash: HASH, outputsRoot: HASH }]
+  const ask = async (batch: object) => {
+    const input = { kind: 'batch', user: HASH, id: HASH, content: Buffer.from('password'), batch }
+    const ledger = { header: { seq: 5, timeMs: 1, prevHash: HASH, result }, hash: HASH, users: [HASH], inputs: [input] }
+    const [config, { signal }] = [{ ...BASE, interface: undefined }, new AbortController()]
+    const getOutputs = async () => [{ user: HASH, content: Buffer.from('session') }]
+    const queries = new LedgerQueries({
+      ledgers: { get: async () => ({ ledger }), configAt: async () => config, getOutputs },
+      chain: { agreed: config },
+      log: pino({ level: 'silent' }),
+      signal
+    } as unknown as LedgerQueriesOptions)
+    const query = { id: '', seq: 5, inputs: true, outputs: true }
+    return await new Promise((reply) => queries.add({ user: HASH, signal, reply, query }))
+  }
+  const nonce = '07'.repeat(16)
+  expect(await ask({ nonce })).toMatchObject([
+    { inputs: [{ blob: { length: 8 } }], outputs: [{ blobs: { length: 1 } }] }
+  ])
+  expect(await ask({ nonce, claim })).toMatchObject([
+    {
+      inputs: [{ blob: { length: 0 }, hash: Buffer.from(claim, 'hex') }],
+      outputs: [{ blobs: [], hash: Buffer.alloc(32) }]
+    }
+  ])
+})
+
 it('an answer that would be too large fails', async () => {
   const ask = open(Buffer.alloc(QUERY_LIMITS.blobBytes + 1))
   expect([await ask('user'), await ask('user', false)]).toMatchObject([null, [{ seq_no: 5 }]])
