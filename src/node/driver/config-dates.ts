@@ -1,7 +1,7 @@
 import { REQUEST_BATCH } from '../../codec/request-batch.js'
 import { quorumOf, safeFaults } from '../../consensus/quorum.js'
 import { decodeLinkRecord, type LedgerStore, LedgerStoreError } from '../../ledger/index.js'
-import type { ConsensusConfig, Hash, LedgerHeader } from '../../model/index.js'
+import type { ConsensusConfig, Hash, LedgerHeader, PublicKey } from '../../model/index.js'
 import { formatNetworkId, prefixOf } from '../../model/network-id.js'
 import { WIRE, wireOf } from '../../model/wire.js'
 
@@ -14,6 +14,7 @@ export class ConfigDates {
   #config: ConsensusConfig
   #validatorsSince = 0
   #soleAfterMs = 0
+  readonly #removedAt = new Map<PublicKey, number>()
 
   /** @param first the config of the genesis */
   constructor(first: ConsensusConfig) {
@@ -40,6 +41,7 @@ export class ConfigDates {
   /** Takes the next ledger that changes the config. */
   note({ seq, timeMs, taken }: Pick<LedgerHeader, 'seq' | 'timeMs' | 'taken'>, config: ConsensusConfig): void {
     if (quorumRuleOf(config) !== quorumRuleOf(this.#config)) this.#validatorsSince = seq
+    for (const key of this.#config.unl) if (!config.unl.includes(key)) this.#removedAt.set(key, seq)
     const bringsSoleBatches = wireOf(this.#config) < WIRE.soleBatches && wireOf(config) >= WIRE.soleBatches
     if (bringsSoleBatches && taken !== undefined) this.#soleAfterMs = timeMs + REQUEST_BATCH.lifeMs
     this.#config = config
@@ -56,6 +58,11 @@ export class ConfigDates {
   /** The last ledger that changed who can close a ledger, or 0. */
   get validatorsSince(): number {
     return this.#validatorsSince
+  }
+
+  /** The last ledger that removed this validator, or 0. */
+  removedAt(key: PublicKey): number {
+    return this.#removedAt.get(key) ?? 0
   }
 
   /** The id that names the network and its present validators. */

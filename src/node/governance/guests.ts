@@ -90,7 +90,11 @@ export class Guests implements LedgerFollower {
       await this.#ask(network, from)
       return NOTHING
     })
-    network.on('peer:ready', () => this.#askDue(network))
+    network.on('peer:ready', ({ publicKey }) => {
+      // A restarted peer can replace its connection without a disconnect, and has forgotten who wants its news.
+      this.#dueMs.delete(publicKey)
+      this.#askDue(network)
+    })
     const timer = setInterval(() => {
       this.review()
       this.#askDue(network)
@@ -151,7 +155,8 @@ export class Guests implements LedgerFollower {
   review(): void {
     if (!this.#options.isClosed || this.#peers === null) return
     const before = this.#admitted
-    this.#admitted = new Set([...this.lists.admitted(), ...this.#peers.invitations.visitors()])
+    const visitors = this.#peers.invitations.visitors().map(({ key }) => key)
+    this.#admitted = new Set([...this.lists.admitted(), ...visitors])
     this.#peers.network.reviewGuests([...this.#admitted].filter((key) => !before.has(key)))
   }
 

@@ -36,7 +36,7 @@ interface Host {
 export interface InvitationsOptions {
   networkId: Hash
   ledgers: MetaStore
-  chain: Pick<Chain, 'isValidator'>
+  chain: Pick<Chain, 'isValidator'> & { dates: Pick<Chain['dates'], 'removedAt'> }
   network: Pick<Network, 'handle'>
 }
 
@@ -81,9 +81,11 @@ export class Invitations implements LedgerFollower, WishSource {
     return null
   }
 
-  /** Closes all open invitations, or those of one holder, and returns their number. */
+  /** Closes all open invitations, or those by which one node has entered, and returns their number. */
   async revoke(holder?: PublicKey): Promise<number> {
-    const count = await this.#close((entry) => holder === undefined || entry.holder === holder)
+    const count = await this.#close(
+      (entry) => holder === undefined || (entry.holder ?? this.#visitors.get(entry)) === holder
+    )
     if (count > 0) await this.host?.announce()
     return count
   }
@@ -95,11 +97,12 @@ export class Invitations implements LedgerFollower, WishSource {
     )
   }
 
-  /** The nodes that are joining just now. Only this node admits them. */
-  visitors(): PublicKey[] {
-    return this.#current().flatMap((entry) =>
-      entry.holder === null && !entry.isClosed ? (this.#visitors.get(entry) ?? []) : []
-    )
+  /** The nodes that have shown an invitation without taking it. Only this node admits them. */
+  visitors(): Guest[] {
+    return this.#current().flatMap((entry) => {
+      const key = entry.holder === null && !entry.isClosed ? this.#visitors.get(entry) : undefined
+      return key === undefined ? [] : { key, untilMs: entry.expiresMs }
+    })
   }
 
   /** Takes the claim of a stranger to a closed network. Returns the reason of a refusal, or null. */
@@ -159,7 +162,9 @@ export class Invitations implements LedgerFollower, WishSource {
   }
 
   #isSpent({ holder }: Entry): boolean {
-    return holder !== null && this.#options.chain.isValidator(holder)
+    const { chain } = this.#options
+    // A node that has skipped ledgers may never have seen the holder as a validator.
+    return holder !== null && (chain.isValidator(holder) || chain.dates.removedAt(holder) > 0)
   }
 
   /** A validator that is removed later must not come back with its old invitation. */

@@ -14,8 +14,15 @@ export const GUESTS_MAX = OBSERVERS_MAX + 256
 const GUEST = v.object({ key: v.string(), untilMs: v.number() })
 export type Guest = v.InferOutput<typeof GUEST>
 
-const INVITER = v.object({ key: v.string(), untilSeq: v.number() })
-const META = { own: 'guests', inviter: 'inviter', of: (validator: PublicKey) => `guests.${prefixOf(validator)}` }
+const INVITER = v.object({ key: v.string(), untilSeq: v.number(), untilMs: v.number() })
+/** The clock of a joining node may be behind the ledgers' time. */
+const CLOCK_SLACK_MS = 60_000
+const META = {
+  own: 'guests',
+  inviter: 'inviter',
+  pruned: 'guests-pruned',
+  of: (validator: PublicKey) => `guests.${prefixOf(validator)}`
+}
 
 export interface GuestList {
   guests: Guest[]
@@ -27,13 +34,16 @@ export interface GuestList {
 
 export interface GuestListsOptions {
   self: PublicKey
-  ledgers: MetaStore & { tip(): { seq: number } }
-  chain: Pick<Chain, 'agreed' | 'isValidator'> & { dates: Pick<Chain['dates'], 'validatorsSince'> }
+  ledgers: MetaStore & { tipLink(): { header: { seq: number; timeMs: number } } }
+  chain: Pick<Chain, 'agreed' | 'isValidator'> & { dates: Pick<Chain['dates'], 'validatorsSince' | 'removedAt'> }
 }
 
-/** A new node's ledgers may end before its inviter became a validator. It admits that node until it has come as far. */
+/**
+ * A new node's ledgers may end before its inviter became a validator. It admits that node until it has come as far.
+ * Nothing proves `untilSeq`, so the time of the join is a second bound. A liar would otherwise stay after its removal.
+ */
 export function saveInviter(store: MetaStore, key: PublicKey, untilSeq: number): Promise<void> {
-  return writeStored(store, META.inviter, { key, untilSeq })
+  return writeStored(store, META.inviter, { key, untilSeq, untilMs: Date.now() + CLOCK_SLACK_MS })
 }
 
 const isLive = ({ untilMs }: Guest): boolean => untilMs === 0 || Date.now() < untilMs
@@ -69,7 +79,7 @@ export class GuestLists implements LedgerFollower {
     const { ledgers, chain } = this.#options
     const all = [...this.#observers.map((key) => ({ key, untilMs: 0 })), ...this.invited()]
     const guests = all.filter(({ key }) => !chain.isValidator(key))
-    return { guests, seq: ledgers.tip().seq, since: chain.dates.validatorsSince }
+    return { guests, seq: ledgers.tipLink().header.seq, since: chain.dates.validatorsSince }
   }
 
   /** The guests of all present validators. */
@@ -84,7 +94,8 @@ export class GuestLists implements LedgerFollower {
   /** The keys that this node admits besides the validators. */
   admitted(): Set<PublicKey> {
     const keys = new Set(this.list().map(({ key }) => key))
-    if (this.#inviter !== null && this.#options.ledgers.tip().seq < this.#inviter.untilSeq) keys.add(this.#inviter.key)
+    const [inviter, { seq, timeMs }] = [this.#inviter, this.#options.ledgers.tipLink().header]
+    if (inviter !== null && seq < inviter.untilSeq && timeMs < inviter.untilMs) keys.add(inviter.key)
     return keys
   }
 
@@ -107,7 +118,7 @@ export class GuestLists implements LedgerFollower {
     // A guest on this list may have become a validator since, and have been removed.
     if (seq < chain.dates.validatorsSince) return false
     // A guest that is missing may have become a validator in a ledger that this node lacks.
-    const isAhead = since > ledgers.tip().seq
+    const isAhead = since > ledgers.tipLink().header.seq
     const named = new Set(guests.map(({ key }) => key))
     const kept = isAhead ? (this.#lists.get(host) ?? []).filter(({ key }) => !named.has(key)) : []
     await this.#store(host, [...guests, ...kept].slice(0, GUESTS_MAX))
@@ -118,12 +129,20 @@ export class GuestLists implements LedgerFollower {
     if (config !== null) await this.#prune()
   }
 
-  /** A guest who becomes a validator leaves all lists, so that its removal shuts it out. */
+  /**
+   * A guest who becomes a validator leaves all lists, so that its removal shuts it out. A node that has skipped ledgers
+   * after a long absence may have seen neither change.
+   */
   async #prune(): Promise<void> {
-    const { chain } = this.#options
-    for (const key of this.#observers.filter((each) => chain.isValidator(each))) await this.setObserver(key, false)
-    for (const host of this.#lists.keys())
-      await this.#store(host, chain.isValidator(host) ? (this.#lists.get(host) ?? []) : [])
+    const { ledgers, chain } = this.#options
+    const [before, now] = [(await readStored(ledgers, META.pruned, v.number())) ?? 0, chain.dates.validatorsSince]
+    const isGone = (key: PublicKey): boolean => chain.isValidator(key) || chain.dates.removedAt(key) > before
+    for (const key of this.#observers.filter(isGone)) await this.setObserver(key, false)
+    for (const host of this.#lists.keys()) {
+      const guests = (this.#lists.get(host) ?? []).filter(({ key }) => !isGone(key))
+      await this.#store(host, chain.isValidator(host) ? guests : [])
+    }
+    if (now !== before) await writeStored(ledgers, META.pruned, now)
   }
 
   async #store(host: PublicKey, all: Guest[]): Promise<void> {

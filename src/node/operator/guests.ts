@@ -5,9 +5,10 @@ import type { PublicKey } from '../../model/index.js'
 import { OBSERVERS_MAX } from '../join/guest-lists.js'
 import type { NodeView } from './node-view.js'
 
-export function viewGuests({ guests, network }: NodeView): GuestRow[] {
+export function viewGuests({ guests, invitations, network, publicKey }: NodeView): GuestRow[] {
   const connected = new Set(network.connected())
-  return guests.lists.list().map(({ key, host, untilMs }) => ({
+  const visitors = invitations.visitors().map((visitor) => ({ ...visitor, host: publicKey }))
+  return [...guests.lists.list(), ...visitors].map(({ key, host, untilMs }) => ({
     publicKey: key,
     host,
     untilMs: untilMs === 0 ? null : untilMs,

@@ -3,10 +3,14 @@ import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 
 import { createKeyPair } from '../../../src/crypto/index.js'
 import { WIRE } from '../../../src/model/wire.js'
 import type { Network } from '../../../src/network/index.js'
+import { ConfigDates } from '../../../src/node/driver/config-dates.js'
 import { Guests } from '../../../src/node/governance/guests.js'
 import { Invitations } from '../../../src/node/governance/invitations.js'
 import { type ClaimStage, createClaim, encodeClaim } from '../../../src/node/join/claims.js'
 import { GuestLists, OBSERVERS_MAX, saveInviter } from '../../../src/node/join/guest-lists.js'
+import { examineExposure } from '../../../src/node/operator/doctor/risks.js'
+import { expelGuest, viewGuests } from '../../../src/node/operator/guests.js'
+import type { NodeView } from '../../../src/node/operator/node-view.js'
 import { GENESIS } from '../ledger/chain.js'
 
 type Handler = (request: Uint8Array, from: string) => Promise<Uint8Array>
@@ -25,14 +29,16 @@ class Node {
   readonly key = newKey()
   readonly handlers = new Map<string, Handler>()
   readonly #metas = new Map<string, Uint8Array>()
+  readonly listeners = new Map<string, (event: { publicKey: string }) => void>()
+  #tipMs = 0
   readonly ledgers = {
     getMeta: async (name: string) => this.#metas.get(name) ?? null,
     putMeta: async (name: string, value: Uint8Array) => void this.#metas.set(name, value),
-    tip: () => ({ seq: this.chain.dates.validatorsSince })
+    tipLink: () => ({ header: { seq: this.chain.dates.validatorsSince, timeMs: this.#tipMs } })
   }
   readonly chain = {
     agreed: GENESIS.config,
-    dates: { validatorsSince: 0 },
+    dates: new ConfigDates(GENESIS.config),
     isValidator: (key: string): boolean => this.chain.agreed.unl.includes(key)
   }
   guests!: Guests
@@ -51,7 +57,7 @@ class Node {
         await ([...up].find((node) => node.key === peer) as Node).call(name, body, key),
       connected: () => [...up].flatMap((node) => (node === this ? [] : node.key)),
       peer: () => ({ wireVersion: WIRE.newest }),
-      on: () => {},
+      on: this.listeners.set.bind(this.listeners),
       reviewGuests: () => {}
     } as unknown as Network
     const lists = await GuestLists.open({ self: key, ledgers, chain })
@@ -59,6 +65,18 @@ class Node {
     this.invitations = await Invitations.open({ networkId, ledgers, chain, network })
     await this.guests.connect(network, this.invitations)
     up.add(this)
+  }
+
+  /** What the operator's commands see of this node. */
+  get view(): NodeView {
+    const { guests, invitations, chain, key } = this
+    const config = { network: { restrict: true, observers: [] }, contract: {} }
+    const parts = {
+      network: { connected: () => [] },
+      programs: { settingsOr: () => [] },
+      log: pino({ level: 'silent' })
+    }
+    return { ...parts, guests, invitations, chain, config, publicKey: key } as unknown as NodeView
   }
 
   stop(): void {
@@ -70,10 +88,17 @@ class Node {
     return (this.handlers.get(name) as Handler)(body, from)
   }
 
+  /** Takes a milestone as a returning node does, without telling the followers of the ledgers. */
+  skipTo(unl: string[]): void {
+    const { dates } = this.chain
+    this.chain.agreed = { ...GENESIS.config, unl }
+    this.#tipMs = Date.now()
+    dates.note({ seq: dates.validatorsSince + 1, timeMs: this.#tipMs }, this.chain.agreed)
+  }
+
   async changeValidators(unl: string[]): Promise<void> {
-    const config = { ...GENESIS.config, unl }
-    this.chain.agreed = config
-    this.chain.dates.validatorsSince += 1
+    this.skipTo(unl)
+    const config = this.chain.agreed
     await this.invitations.ledgerClosed({ config })
     await this.guests.ledgerClosed({ config })
   }
@@ -140,6 +165,30 @@ describe.each(['validator', 'observer'] as const)('an invitation for a %s', (rol
     expect(admitting(ann)).toEqual([false, false])
   })
 
+  it('does not bring back a removed validator at nodes that have skipped its whole time', async () => {
+    const { host, other, unl, take, admitting } = await createPair(role)
+    await take(ann)
+    for (const node of [host, other]) node.stop()
+    for (const node of [other, host]) {
+      for (const list of [[...unl, ann], unl]) node.skipTo(list)
+      await node.start()
+      expect(node.guests.has(ann)).toBe(false)
+    }
+    await pass()
+    await host.guests.setObserver(ann, true)
+    for (const node of [host, other]) await node.start()
+    expect(admitting(ann)).toEqual([true, true])
+  })
+
+  it('lists a node that reads by it and never takes it, and lets the operator expel that node', async () => {
+    const { host, admitting } = await createPair(role)
+    host.guests.enter(claimOf(ann), ann)
+    expect(viewGuests(host.view)).toMatchObject([{ publicKey: ann, host: host.key, untilMs: secret.expiresMs }])
+    await expelGuest(host.view, ann)
+    expect(admitting(ann)).toEqual([false, false])
+    expect(host.guests.enter(claimOf(bob), bob)).toMatch(/revoked/)
+  })
+
   it('keeps its holder at a node that has yet to see it become a validator', async () => {
     const { host, unl, take, admitting } = await createPair(role)
     await take(ann)
@@ -200,10 +249,31 @@ it('lets a new node admit its inviter until it has the ledgers of that moment', 
   expect(other.guests.has(bob)).toBe(false)
 })
 
+it('shuts out an inviter that has claimed ledgers which never come', async () => {
+  const { other, unl } = await createPair('observer')
+  await saveInviter(other.ledgers, bob, Number.MAX_SAFE_INTEGER)
+  await other.start()
+  await pass(70)
+  expect(other.guests.has(bob)).toBe(true)
+  await other.changeValidators(unl)
+  expect(other.guests.has(bob)).toBe(false)
+})
+
+it('hears at once of an expulsion by a host that has come back without a disconnect', async () => {
+  const { host, other, take } = await createPair('observer')
+  await take(ann)
+  await host.start()
+  other.listeners.get('peer:ready')?.({ publicKey: host.key })
+  await pass(0)
+  await host.guests.setObserver(ann, false)
+  expect(other.guests.has(ann)).toBe(false)
+})
+
 it('finds the peers that admit strangers', async () => {
   const { host, other } = await createPair('observer')
   expect(host.guests.openPeers).toEqual([])
   await other.start(false)
   await pass(70)
   expect(host.guests.openPeers).toEqual([other.key])
+  expect(JSON.stringify(examineExposure(host.view))).toContain('strangers may connect to')
 })

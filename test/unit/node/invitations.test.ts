@@ -22,7 +22,7 @@ async function createRig() {
   const options = {
     networkId,
     ledgers: { getMeta: metas.get.bind(metas), putMeta: metas.set.bind(metas) },
-    chain: { agreed, isValidator: (key: string) => agreed.unl.includes(key) },
+    chain: { agreed, dates: { removedAt: () => 0 }, isValidator: (key: string) => agreed.unl.includes(key) },
     network: {
       handle: (_name: string, _version: number, _limits: object, given: typeof handler) => (handler = given)
     }

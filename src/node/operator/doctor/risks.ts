@@ -33,11 +33,13 @@ export function examineHistory(isOwnFull: boolean, peers: Keeper[]): DoctorCheck
   return [check('history', 'warning', found, advice)]
 }
 
-function examineExposure({ config, programs, guests }: NodeView): DoctorCheck[] {
+export function examineExposure({ config, programs, guests }: NodeView): DoctorCheck[] {
   const open = guests.openPeers.map((key) => abbreviate(key))
   if (config.network.restrict && open.length === 0) return []
   const cause = config.network.restrict ? `strangers may connect to ${open.join(', ')}` : 'the network is open'
-  const found = describeExposure(programs.settingsOr(config.contract.settings), cause)
+  // An operator who has closed the network wants it closed, whatever the program.
+  const leak = config.network.restrict ? `${cause}, and fetch the ledgers, the state and the program` : null
+  const found = describeExposure(programs.settingsOr(config.contract.settings), cause) ?? leak
   return found === null ? [] : [check('network', 'warning', found, CLOSING_ADVICE)]
 }
 
