@@ -6,6 +6,7 @@ import { cpSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:f
 import { join } from 'node:path'
 import { build } from 'esbuild'
 import './bundle-contract-library.mjs'
+import './join-go-library.mjs'
 import './join-python-library.mjs'
 import { LIBRARY_PLUGINS, PLUGINS } from './bundle-plugins.mjs'
 import { billOf, findBundled, licensesOf } from './bundled-packages.mjs'

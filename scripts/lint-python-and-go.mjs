@@ -9,7 +9,7 @@ const TOOLS = ['ruff==0.17.8', 'mypy==2.5.0']
 /** These files are older than this check. Every other one is checked. */
 const OLDER = [
   /^examples\/notes\/bin\/app\.py$/,
-  /^src\/sdk\/(hp\.go|hp_client\.py|hp_testing\.py)$/,
+  /^src\/sdk\/(hp_client\.py|hp_testing\.py)$/,
   /^templates\/(go\/contract(_test)?\.go|python\/(bin\/|test_)contract\.py)$/,
   /^test\/fixtures\/(bank\/(db|state)|clients\/(false_nodes|user)|median\/replay|sdk\/suite)\.(py|go)$/,
   /^test\/fixtures\/contracts\/(bomb|echo|hostile|leaky|litter|probe|seen)\.(py|go)$/,
@@ -19,6 +19,11 @@ const OLDER = [
 const files = ['examples', 'scripts', 'src', 'templates', 'test']
   .flatMap((folder) => readdirSync(folder, { recursive: true }).map((path) => join(folder, path)))
   .filter((path) => !path.includes('node_modules') && !OLDER.some((older) => older.test(path)))
+const GO_LIBRARY = 'src/sdk/go'
+const go = files.filter((path) => path.endsWith('.go'))
+const [goLibrary, goContracts] = [true, false].map((isOwn) =>
+  go.filter((path) => path.startsWith(GO_LIBRARY) === isOwn)
+)
 const python = files.filter((path) => path.endsWith('.py'))
 const temp = mkdtempSync(join(tmpdir(), 'hp-lint-'))
 process.on('exit', () => rmSync(temp, { recursive: true, force: true }))
@@ -49,11 +54,11 @@ function checkPython(tools) {
   ]
 }
 
-/** Each Go file is a contract, which is vetted in a project with the library. */
+/** Each other Go file is a contract, which is vetted in a project with the library. */
 function checkGo(path) {
   const project = join(temp, 'contract')
   cpSync('templates/go/go.mod', join(project, 'go.mod'))
-  cpSync('src/sdk/hp.go', join(project, 'hp/hp.go'))
+  cpSync(GO_LIBRARY, join(project, 'hp'), { recursive: true })
   cpSync(path, join(project, 'contract.go'))
   const isClean = passes('go', ['vet', '.'], { cwd: project })
   if (!isClean) console.error(`contract.go is ${path}`)
@@ -64,7 +69,7 @@ const tools = installTools()
 const hasGo = passes('go', ['version'], { stdio: 'ignore' })
 const results = [
   ...(tools === null ? [] : checkPython(tools)),
-  ...(hasGo ? files.filter((path) => path.endsWith('.go')).map(checkGo) : [])
+  ...(hasGo ? [passes('go', ['vet', ...goLibrary]), ...goContracts.map(checkGo)] : [])
 ]
 if (tools === null) console.error('Python is not checked: ruff and mypy need python3 with pip, and PyPI')
 if (!hasGo) console.error('Go is not checked: install it')

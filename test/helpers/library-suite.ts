@@ -22,7 +22,7 @@ const COPIES = {
   'test/fixtures/sdk': '.',
   'dist/sdk/contract.js': 'hp-contract.mjs',
   'dist/sdk/hp_contract.py': 'hp_contract.py',
-  'src/sdk/hp.go': 'hp/hp.go',
+  'dist/sdk/hp.go': 'hp/hp.go',
   'templates/go/go.mod': 'go.mod'
 }
 

@@ -18,7 +18,7 @@ const COPIES = {
   'test/fixtures/budget': '.',
   'dist/sdk/contract.js': 'hp-contract.mjs',
   'dist/sdk/hp_contract.py': 'hp_contract.py',
-  'src/sdk/hp.go': 'hp/hp.go',
+  'dist/sdk/hp.go': 'hp/hp.go',
   'templates/go/go.mod': 'go.mod'
 }
 const bin = await makeTempDir()

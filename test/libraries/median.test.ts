@@ -11,7 +11,7 @@ import { needsLanguage } from '../helpers/projects.js'
 const dir = await makeTempDir()
 cpSync(join(PACKAGE_DIR, 'test/fixtures/median'), dir, { recursive: true })
 cpSync(join(PACKAGE_DIR, 'dist/sdk/hp_contract.py'), join(dir, 'hp_contract.py'))
-const goLibrary = readFileSync(join(PACKAGE_DIR, 'src/sdk/hp.go'), 'utf8')
+const goLibrary = readFileSync(join(PACKAGE_DIR, 'dist/sdk/hp.go'), 'utf8')
 writeFileSync(join(dir, 'hp.go'), goLibrary.replace('package hp', 'package main'))
 
 const traces = Array.from({ length: IS_LONG ? 2000 : 60 }, (_, seed) =>

@@ -19,7 +19,7 @@ const COPIES = {
   'test/fixtures/budget': '.',
   'dist/sdk/contract.js': 'hp-contract.mjs',
   'dist/sdk/hp_contract.py': 'hp_contract.py',
-  'src/sdk/hp.go': 'hp/hp.go',
+  'dist/sdk/hp.go': 'hp/hp.go',
   'templates/go/go.mod': 'go.mod',
   'templates/c': 'c',
   'templates/rust/src': 'rust'

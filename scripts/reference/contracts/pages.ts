@@ -77,7 +77,7 @@ const LIBRARIES: Record<string, Library> = {
     fence: 'go',
     intro: 'The library is the package `hp` in your project. It has no SQLite database and no test harness.',
     describe: () =>
-      describeDeclarations('go', readGo(read('src/sdk/hp.go')), {
+      describeDeclarations('go', readGo(read('dist/sdk/hp.go')), {
         'Serve requests': ['Serve', 'ServeWith', 'Options', 'Handler', 'Request', 'Refusal', 'Ledger'],
         'Keep data': ['State', 'Range', 'Entry'],
         'Talk to the other nodes': ['PartyLine', 'PartyMessage'],

@@ -20,7 +20,7 @@ const COPIES = {
     'hp-testing.d.mts': 'dist/sdk/testing.d.ts'
   },
   python: { 'bin/hp_contract.py': 'dist/sdk/hp_contract.py', 'hp_testing.py': 'src/sdk/hp_testing.py' },
-  go: { 'hp/hp.go': 'src/sdk/hp.go' },
+  go: { 'hp/hp.go': 'dist/sdk/hp.go' },
   page: { 'public/hp-client.js': 'dist/program/hp-client.js' }
 }
 

@@ -49,7 +49,7 @@ describe('a program gets a note', () => {
       notesOf(await makeProject({ 'bin/main': await readFile(join(PACKAGE_DIR, source), 'utf8') }))
     for (const source of ['templates/c/hp.c', 'templates/rust/src/hp.rs'])
       expect(await notesWith(source)).toEqual([expect.stringContaining('a template that cannot be resident')])
-    for (const source of ['src/sdk/hp.go', 'dist/sdk/hp_contract.py', 'dist/sdk/contract.js'])
+    for (const source of ['dist/sdk/hp.go', 'dist/sdk/hp_contract.py', 'dist/sdk/contract.js'])
       expect(await notesWith(source)).toEqual([])
   })
 })

@@ -56,7 +56,7 @@ describe('a library of an older release', () => {
   })
 })
 
-it.each(['dist/sdk/contract.js', 'dist/sdk/hp_contract.py', 'src/sdk/hp.go', 'dist/program/hp-adapter.mjs'])(
+it.each(['dist/sdk/contract.js', 'dist/sdk/hp_contract.py', 'dist/sdk/hp.go', 'dist/program/hp-adapter.mjs'])(
   "today's %s has no known fault",
   async (path) => {
     expect(await faultsOf({ 'bin/app': readFileSync(join(PACKAGE_DIR, path), 'utf8'), ...rootOf('kv2') })).toEqual([])

@@ -1,0 +1,213 @@
+package hp
+
+import (
+	"bytes"
+	"encoding/binary"
+	"fmt"
+	"os"
+	"runtime"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"time"
+)
+
+// Handler returns the answer to a request: a string, a []byte, or any other value as JSON. If it returns an error or
+// panics, the request's changes of the State are undone, and the ledger's other requests go on.
+type Handler func(request *Request, ledger *Ledger) (any, error)
+
+func (l *Ledger) serveUser(user string, place int, input string, handle Handler) {
+	messages := []message{{id: "-", payload: input}}
+	if !l.raw && l.State.readOnly {
+		messages[0].payload = strings.TrimSuffix(input, "\n")
+	} else if !l.raw {
+		messages = splitMessages(input)
+	}
+	for index, m := range messages {
+		failure := l.transact(func() {
+			if reason := l.Party.marks.request(user, place, index); reason != "" {
+				panic(Refusal(reason))
+			}
+			if m.refusal != "" {
+				panic(m.refusal)
+			}
+			answer := must(handle(&Request{user, []byte(m.payload), m.payload, l.State.readOnly}, l))
+			if err, failed := answer.(error); failed {
+				panic(err)
+			}
+			if !l.write(user, m.quote+encode(m.id, answer, l.raw), answerEighths) {
+				panic(Refusal("the answer is too large"))
+			}
+		})
+		if failure != nil {
+			l.write(user, m.quote+encode(m.id, failure, l.raw), errorEighths)
+		}
+	}
+}
+
+// Options are the options of ServeWith.
+type Options struct {
+	// Raw is for clients of the Hot Pocket prototype. It takes all of a user's input in a ledger as one message, and writes
+	// the answer without a frame or line end.
+	Raw bool
+	// OnLedger runs after the requests of each execution, even if there were none. If it fails, its changes are undone.
+	OnLedger func(ledger *Ledger) error
+	// Migrations set up or change your data. Each runs once, before the requests of the first ledger whose program lists it.
+	// Add new ones at the end, and never remove one. If a migration fails, the whole ledger fails.
+	Migrations []func(ledger *Ledger) error
+}
+
+// Serve runs the contract: it calls handle for each message in the agreed order, and sends its result as the answer. In a
+// resident program Serve does not return, so use Options.OnLedger for work that follows a ledger's requests.
+func Serve(handle Handler) { ServeWith(handle, Options{}) }
+
+// facts is what the node says about a ledger or a read.
+type facts struct {
+	Lcl, Pubkey string
+	Time        int64 `json:",string"`
+	UNL         []string
+	ReadOnly    bool
+	Order       []int // The agreed order of the users with input, as their places among the sorted keys.
+	Events      any   // Present if the node takes events: their descriptor, or true for a resident program.
+	marks
+}
+
+// marks tells the node which request runs, before it runs. protocols/retries.md of hp-p2p describes the marks.
+type marks struct {
+	Marks   int // The descriptor, or 0 where requests have no budget.
+	Budget  int // In milliseconds.
+	Stopped []struct {
+		User, Reason string
+		First, Last  int64
+	}
+	last []byte // Nil outside of the requests.
+}
+
+const markRequest, markWait, markEnd = 1, 2, 3
+
+// request marks a message, and returns the reason if the nodes have agreed that it must not run.
+func (m *marks) request(user string, place, index int) string {
+	m.last = make([]byte, 12)
+	binary.BigEndian.PutUint16(m.last[2:], uint16(place))
+	binary.BigEndian.PutUint32(m.last[4:], uint32(index))
+	m.write(markRequest)
+	for _, each := range m.Stopped {
+		if each.User == user && each.First <= int64(index) && int64(index) <= each.Last {
+			return each.Reason
+		}
+	}
+	return ""
+}
+
+func (m *marks) write(kind byte) {
+	if m == nil || m.Marks == 0 || m.last == nil {
+		return
+	}
+	m.last[1] = kind
+	must(syscall.Write(m.Marks, m.last))
+	if kind == markEnd {
+		m.last = nil
+	}
+}
+
+func newLedger(given facts, users []string, store *tree, party *line, raw bool) *Ledger {
+	l := &Ledger{Time: time.Unix(given.Time, 0).UTC(), Hash: given.Lcl, UNL: given.UNL, Node: given.Pubkey, Users: users}
+	l.State = &State{readOnly: given.ReadOnly, tree: store, files: listKeyFiles()}
+	l.State.changes, l.State.undo, l.State.unsortedKeys = map[string]string{}, map[string]*string{}, map[string]bool{}
+	l.Party = &PartyLine{isRead: given.ReadOnly, line: party, marks: &given.marks, own: given.Pubkey, unl: map[string]bool{}, inbox: map[string][]*PartyMessage{}}
+	l.raw, l.mayEmit, l.outputs = raw, given.Events != nil, map[string][]byte{}
+	for _, node := range given.UNL {
+		l.Party.unl[node] = true
+	}
+	l.order = given.Order
+	for place, user := range users {
+		l.outputs[user] = nil
+		if given.Order == nil {
+			l.order = append(l.order, place)
+		}
+	}
+	return l
+}
+
+// This file says how many migrations have run.
+const migrationsFile = "state/migrations.count"
+
+// migrate returns false in a read that comes before the migrations.
+func (l *Ledger) migrate(migrations []func(*Ledger) error) bool {
+	done := 0
+	if len(migrations) > 0 && isThere(migrationsFile) {
+		text := bytes.Trim(bytes.TrimPrefix(must(os.ReadFile(migrationsFile)), byteOrderMark), " \t\r\n")
+		count, err := strconv.ParseUint(string(text), 10, 31)
+		if done = int(count); err != nil {
+			panic(migrationsFile + " is damaged: it must hold the number of migrations that have run")
+		}
+	}
+	if l.State.readOnly || done >= len(migrations) {
+		return done >= len(migrations)
+	}
+	for ; done < len(migrations); done++ {
+		if failure := l.transact(func() { check(migrations[done](l)) }); failure != nil {
+			fmt.Fprintf(os.Stderr, "migration %d failed, and the ledger with it: %v\n", done+1, failure)
+			os.Exit(1)
+		}
+	}
+	check(os.WriteFile(migrationsFile, []byte(fmt.Sprintln(done)), 0o644))
+	return true
+}
+
+// An execution that takes this long logs where it is, since the node's time limit would end it without a word.
+const stuckAfter = 5 * time.Second
+
+// watch returns a function that ends it. Each request that uses up its budget runs during one of the ticks.
+func watch(budgetMs int) func() {
+	period := stuckAfter
+	if part := time.Duration(budgetMs) * time.Millisecond * 3 / 4; part > 0 && part < period {
+		period = part
+	}
+	var isOver int32
+	var log func()
+	waited := period
+	log = func() {
+		if atomic.LoadInt32(&isOver) == 1 {
+			return
+		}
+		stacks := make([]byte, 1<<16)
+		fmt.Fprintf(os.Stderr, "the execution has run for %v, and is here:\n%s\n", waited, stacks[:runtime.Stack(stacks, true)])
+		if waited += period; budgetMs > 0 {
+			time.AfterFunc(period, log)
+		}
+	}
+	first := time.AfterFunc(period, log)
+	return func() {
+		atomic.StoreInt32(&isOver, 1)
+		first.Stop()
+	}
+}
+
+// execute serves all requests and saves the state.
+func (l *Ledger) execute(inputOf func(user string) string, handle Handler, options Options) {
+	defer watch(l.Party.marks.Budget)()
+	if !l.migrate(options.Migrations) {
+		handle = func(*Request, *Ledger) (any, error) {
+			return nil, Refusal("the state is not migrated yet: read again after the next ledger")
+		}
+	}
+	users := append([]string{}, l.Users...)
+	for _, place := range l.order {
+		user := users[place]
+		if input := inputOf(user); input != "" || l.State.readOnly {
+			l.serveUser(user, place, input, handle)
+		}
+	}
+	l.Party.marks.write(markEnd)
+	if l.State.readOnly {
+		return
+	}
+	if options.OnLedger != nil {
+		if failure := l.transact(func() { check(options.OnLedger(l)) }); failure != nil {
+			fmt.Fprintln(os.Stderr, "OnLedger:", failure)
+		}
+	}
+	l.State.save()
+}

@@ -1,0 +1,112 @@
+package hp
+
+import (
+	"crypto/sha256"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"os"
+	"regexp"
+	"runtime/debug"
+	"time"
+)
+
+// Ledger is the ledger (block) that is being executed, and all that a contract can do in it. Use it from one goroutine, and
+// only until your handler ends.
+type Ledger struct {
+	State *State     // JSON values by key.
+	Party *PartyLine // Exchanges values with the same contract on the other nodes. A read cannot use it.
+	Time  time.Time  // The ledger's time, in whole seconds. Use it in place of the clock.
+	Hash  string     // The ledger's hash, in hex.
+	UNL   []string   // The validators' public keys: the validator list.
+	Node  string     // This node's public key. It differs between nodes, so keep it out of answers and the state.
+	Users []string   // Whom Send can reach: all who have a message in this ledger, and some other connected users.
+
+	raw, mayEmit                   bool
+	draws, outputBytes, eventCount int
+	events                         []byte
+	order                          []int
+	// Outputs are held back, so that a failed request can put back what they were before it.
+	outputs, before map[string][]byte
+}
+
+// Random returns a number from 0 to below 1, which is the same on all nodes. Validators can foresee and bias it.
+func (l *Ledger) Random() float64 {
+	digest := sha256.Sum256([]byte(fmt.Sprint(l.Hash, ":", l.draws)))
+	l.draws++
+	return float64(binary.BigEndian.Uint64(digest[:])>>11) / (1 << 53)
+}
+
+// Unasked messages leave room for answers, and answers leave room for errors.
+const sendEighths, answerEighths, errorEighths = 6, 7, 8
+
+// Send sends a string, a []byte or a JSON value to a user. It returns false and sends nothing if the user is not in Users,
+// if the output is full, or in a read. A request that fails sends nothing.
+func (l *Ledger) Send(user string, value any) bool {
+	l.State.checkInTime("Ledger.Send")
+	return !l.State.readOnly && l.write(user, encode("-", value, l.raw), sendEighths)
+}
+
+var topicPattern = regexp.MustCompile(`^[\w./:-]+$`)
+
+// Emit publishes a value as an event, in JSON. Anybody can subscribe to the topic, which has 1 to 200 of the characters
+// A-Z a-z 0-9 _ . / : and -. A request that fails emits nothing. Emit fails the request in a read, and beyond the limits.
+func (l *Ledger) Emit(topic string, value any) {
+	l.State.checkInTime("Ledger.Emit")
+	switch {
+	case l.State.readOnly:
+		panic(Refusal("a read cannot emit events"))
+	case !l.mayEmit:
+		panic(Refusal("events need wire version 6: update all validators"))
+	case len(topic) > 200 || !topicPattern.MatchString(topic):
+		panic(Refusal("a topic must be 1 to 200 of the characters A-Z a-z 0-9 _ . / : -"))
+	}
+	data := toJSON(value)
+	line := topic + " " + string(data) + "\n"
+	switch {
+	case isTooDeep(data):
+		panic(Refusal("the event is nested too deeply"))
+	case len(line) > MaxEventBytes:
+		panic(Refusal("the event is too large"))
+	case l.eventCount >= MaxEvents || len(l.events)+len(line) > MaxAllEventBytes || l.outputBytes+len(line) > MaxOutputBytes/8*sendEighths:
+		panic(Refusal("too many events in one ledger"))
+	}
+	l.events = append(l.events, line...)
+	l.eventCount++
+	l.outputBytes += len(line)
+}
+
+func (l *Ledger) write(user, data string, eighths int) bool {
+	output, known := l.outputs[user]
+	if !known || len(output)+len(data) > MaxUserOutputBytes/8*eighths || l.outputBytes+len(data) > MaxOutputBytes/8*eighths {
+		return false
+	}
+	if _, saved := l.before[user]; !saved {
+		l.before[user] = output
+	}
+	l.outputs[user] = append(output, data...)
+	l.outputBytes += len(data)
+	return true
+}
+
+// transact runs work, and undoes its effects if it panics. The error is always a Refusal.
+func (l *Ledger) transact(work func()) (failure error) {
+	outputBytes, events, eventCount := l.outputBytes, l.events, l.eventCount
+	l.before, l.State.isInRequest = map[string][]byte{}, true
+	l.Party.request, l.Party.round, l.Party.Timeout = l.Party.request+1, 0, 5*time.Second
+	defer func() {
+		if thrown := recover(); thrown != nil {
+			refusal := Refusal("the contract failed on this request")
+			if err, _ := thrown.(error); !errors.As(err, &refusal) {
+				fmt.Fprintf(os.Stderr, "%v\n%s", thrown, debug.Stack())
+			}
+			for user, output := range l.before {
+				l.outputs[user] = output
+			}
+			failure, l.outputBytes, l.events, l.eventCount = refusal, outputBytes, events, eventCount
+		}
+		l.State.endRequest(failure == nil)
+	}()
+	work()
+	return nil
+}

@@ -1,0 +1,306 @@
+package hp
+
+import (
+	"fmt"
+	"os"
+	"regexp"
+	"sort"
+	"strconv"
+	"strings"
+)
+
+// The store consists of sorted lists of lines "<key>\t<value>". A stored key ends with its tab, which sorts before every
+// byte of a key. protocols/key-value.md of hp-p2p has the format.
+
+// Control characters are escaped in a way that keeps the order of keys.
+var keyEscaper, keyUnescaper = func() (*strings.Replacer, *strings.Replacer) {
+	var there, back []string
+	for control := rune(0); control < 0x20; control++ {
+		plain, escaped := string(control), "\x1f"+string(control+64)
+		there, back = append(there, plain, escaped), append(back, escaped, plain)
+	}
+	return strings.NewReplacer(there...), strings.NewReplacer(back...)
+}()
+
+func storedKeyOf(text string) string { return keyEscaper.Replace(text) + "\t" }
+func textOfKey(key string) string    { return keyUnescaper.Replace(key[:len(key)-1]) }
+func keyOfLine(line string) string   { return line[:strings.IndexByte(line, '\t')+1] }
+func divideUp(a, b int) int          { return (a + b - 1) / b }
+
+func bytesOf(lines []string) int {
+	size := len(lines)
+	for _, line := range lines {
+		size += len(line)
+	}
+	return size
+}
+
+// merge lets each change replace the line with its key, or puts it in its place.
+func merge(lines, changes []string) []string {
+	merged := make([]string, 0, len(lines)+len(changes))
+	for _, change := range changes {
+		key := keyOfLine(change)
+		end := sort.SearchStrings(lines, key)
+		merged, lines = append(append(merged, lines[:end]...), change), lines[end:]
+		if len(lines) > 0 && strings.HasPrefix(lines[0], key) {
+			lines = lines[1:]
+		}
+	}
+	return append(merged, lines...)
+}
+
+// A node of the tree. Each line of children has a child's lowest key and the name of its file. A line that ends with a tab
+// marks a deleted key.
+type node struct {
+	children, lines []string
+	cachedBytes     int
+}
+
+func damaged(name string) string {
+	return treeDir + name + " is damaged: it is cut short, or is no file of the store"
+}
+
+func parseNode(name, text string) *node {
+	lines := strings.Split(strings.TrimSuffix(text, "\n"), "\n")
+	count, err := strconv.ParseUint(lines[0], 10, 31)
+	if err != nil || int(count) >= len(lines) || !strings.HasSuffix(text, "\n") {
+		panic(damaged(name))
+	}
+	return &node{children: lines[1 : 1+count], lines: lines[1+count:]}
+}
+
+// isThere is false only for a path that does not exist. Any other fault is an error.
+func isThere(path string) bool {
+	_, err := os.Lstat(path)
+	return !os.IsNotExist(err) && must(true, err)
+}
+
+// listIfThere allows that a program has a file of its own by the folder's name.
+func listIfThere(dir string) []os.DirEntry {
+	if dir = strings.TrimSuffix(dir, "/"); !isThere(dir) || !must(os.Stat(dir)).IsDir() {
+		return nil
+	}
+	return must(os.ReadDir(dir))
+}
+
+func (n *node) format() string {
+	return strings.Join(append(append([]string{strconv.Itoa(len(n.children))}, n.children...), n.lines...), "\n") + "\n"
+}
+
+func (n *node) childAt(key string) int { return sort.SearchStrings(n.children[1:], key+"~") }
+
+// cut divides an inner node into nodes of size children each.
+func (n *node) cut(size int) (parts []*node) {
+	children, lines := n.children, n.lines
+	for len(children) > size {
+		end := sort.SearchStrings(lines, keyOfLine(children[size]))
+		parts = append(parts, &node{children: children[:size], lines: lines[:end]})
+		children, lines = children[size:], lines[end:]
+	}
+	return append(parts, &node{children: children, lines: lines})
+}
+
+func (n *node) split() (parts []*node) {
+	if count := len(n.children); count > 0 {
+		return n.cut(divideUp(count, divideUp(count, fanout)))
+	}
+	var lines []string
+	for _, line := range n.lines {
+		if !strings.HasSuffix(line, "\t") {
+			lines = append(lines, line)
+		}
+	}
+	total, size := bytesOf(lines), 0
+	for _, line := range lines {
+		// A large value gets a file of its own, so that its neighbours change without it.
+		if parts == nil || size >= divideUp(total, divideUp(total, leafBytes)) || len(line) >= leafBytes {
+			parts, size = append(parts, &node{}), 0
+		}
+		leaf := parts[len(parts)-1]
+		leaf.lines, size = append(leaf.lines, line), size+len(line)+1
+	}
+	return parts
+}
+
+const (
+	treeDir                                 = "state/kv.tree/"
+	bufferBytes, leafBytes, fanout          = 65536, 131072, 16
+	cacheBytes, lineOverhead, loadsPerSweep = 48 << 20, 16, 32
+)
+
+// tree is a B-epsilon tree of small files: changes wait in inner nodes, and move down in batches.
+type tree struct {
+	// Only the root's file ever changes, and no name is used twice. So the cache stays true from ledger to ledger.
+	cache                        map[string]*node
+	cachedBytes, loads, nextName int
+	format                       string
+	root                         *node
+}
+
+var headOfRoot = regexp.MustCompile(`^kv\d+ `)
+
+func readRoot() string {
+	if isThere(treeDir + "root") {
+		return string(must(os.ReadFile(treeDir + "root")))
+	}
+	for _, entry := range listIfThere(treeDir) {
+		if strings.Trim(entry.Name(), "0123456789") == "" {
+			panic(treeDir + "root is missing, although the store has other files")
+		}
+	}
+	return "kv1 1\n0\n"
+}
+
+func (t *tree) getRoot() *node {
+	if t.root == nil {
+		head, text, _ := strings.Cut(readRoot(), "\n")
+		// The library for Node.js begins the second format. A store keeps the one that it has.
+		format, next, _ := strings.Cut(head, " ")
+		if headOfRoot.MatchString(head) && format != "kv1" && format != "kv2" {
+			panic(treeDir + "root has a later format: use a newer library")
+		}
+		nextName, err := strconv.Atoi(next)
+		if err != nil || !headOfRoot.MatchString(head) {
+			panic(damaged("root"))
+		}
+		t.format, t.nextName, t.root = format, nextName, parseNode("root", text)
+	}
+	return t.root
+}
+
+// get returns the empty string for a key that is missing.
+func (t *tree) get(key string) string {
+	for n := t.getRoot(); ; n = t.load(n.children[n.childAt(key)]) {
+		if index := sort.SearchStrings(n.lines, key); index < len(n.lines) && strings.HasPrefix(n.lines[index], key) {
+			return strings.TrimRight(n.lines[index][len(key):], "\t")
+		}
+		if len(n.children) == 0 {
+			return ""
+		}
+	}
+}
+
+// listsAt returns the lists that may hold keys from key on, and the key from which on other lists are needed, if any.
+func (t *tree) listsAt(key string) (lists [][]string, end string) {
+	for n := t.getRoot(); ; n = t.load(n.children[n.childAt(key)]) {
+		if lists = append(lists, n.lines); len(n.children) == 0 {
+			return lists, end
+		}
+		if next := n.childAt(key) + 1; next < len(n.children) {
+			end = keyOfLine(n.children[next])
+		}
+	}
+}
+
+// A deletion's mark has a tab for this many bytes of the value, so that marks move down soon where they free much.
+const bytesPerMark = 4
+
+// withMarks weighs the deletions among the lines. A key that is missing needs no mark.
+func (t *tree) withMarks(lines []string) (changes []string) {
+	for _, line := range lines {
+		if !strings.HasSuffix(line, "\t") {
+			changes = append(changes, line)
+		} else if size := len(t.get(line)); size > bufferBytes*bytesPerMark {
+			changes = append(changes, line+strings.Repeat("\t", bufferBytes))
+		} else if size > 0 {
+			changes = append(changes, line+strings.Repeat("\t", size/bytesPerMark))
+		}
+	}
+	return changes
+}
+
+// apply writes sorted changes to the files.
+func (t *tree) apply(lines []string) {
+	changes := t.withMarks(lines)
+	if len(changes) == 0 {
+		return
+	}
+	check(os.MkdirAll(treeDir, 0o755))
+	nodes := t.update(t.getRoot(), changes)
+	for len(nodes) > 1 {
+		nodes = (&node{children: t.store(nodes, "\t")}).split()
+	}
+	t.root = append(nodes, &node{})[0]
+	// ext4 writes a file to the disk at once if it was emptied first, so the old text is overwritten instead.
+	file := must(os.OpenFile(treeDir+"root", os.O_WRONLY|os.O_CREATE, 0o644))
+	check(file.Truncate(int64(must(fmt.Fprintf(file, "%s %d\n%s", t.format, t.nextName, t.root.format())))))
+	check(file.Close())
+}
+
+// update returns the nodes that take the place of old.
+func (t *tree) update(old *node, changes []string) []*node {
+	n := &node{children: old.children, lines: merge(old.lines, changes)}
+	excess := bytesOf(n.lines) - bufferBytes
+	if len(n.children) == 0 || excess <= 0 {
+		return n.split()
+	}
+	parts := n.cut(1)
+	fullest := append([]*node{}, parts...)
+	sort.SliceStable(fullest, func(i, j int) bool { return bytesOf(fullest[i].lines) > bytesOf(fullest[j].lines) })
+	for ; excess > 0; fullest = fullest[1:] {
+		part := fullest[0]
+		start, name, _ := strings.Cut(part.children[0], "\t")
+		nodes := t.update(t.load(part.children[0]), part.lines)
+		t.forget(name)
+		check(os.Remove(treeDir + name))
+		excess -= bytesOf(part.lines)
+		part.children, part.lines = t.store(nodes, start+"\t"), nil
+	}
+	n = &node{}
+	for _, part := range parts {
+		n.children, n.lines = append(n.children, part.children...), append(n.lines, part.lines...)
+	}
+	return n.split()
+}
+
+// store writes new files, and returns their lines for the parent. The first one begins at start.
+func (t *tree) store(nodes []*node, start string) (children []string) {
+	for index, n := range nodes {
+		name, text := strconv.Itoa(t.nextName), n.format()
+		t.nextName++
+		check(os.WriteFile(treeDir+name, []byte(text), 0o644))
+		// Lines that are cut from this text keep no older text in memory.
+		t.remember(name, text)
+		if index > 0 {
+			start = keyOfLine(strings.SplitN(text, "\n", 3)[1])
+		}
+		children = append(children, start+name)
+	}
+	return children
+}
+
+func (t *tree) load(child string) *node {
+	name := child[len(keyOfLine(child)):]
+	if cached := t.cache[name]; cached != nil {
+		return cached
+	}
+	// A process that only reads is not told which files the ledgers have replaced.
+	if t.loads++; t.loads%loadsPerSweep == 0 {
+		for old := range t.cache {
+			if _, err := os.Stat(treeDir + old); err != nil {
+				t.forget(old)
+			}
+		}
+	}
+	return t.remember(strings.Clone(name), string(must(os.ReadFile(treeDir+name))))
+}
+
+func (t *tree) remember(name, text string) *node {
+	n := parseNode(name, text)
+	n.cachedBytes = len(text) + lineOverhead*len(n.lines)
+	for old := range t.cache {
+		if t.cachedBytes+n.cachedBytes <= cacheBytes {
+			break
+		}
+		t.forget(old)
+	}
+	t.cache[name], t.cachedBytes = n, t.cachedBytes+n.cachedBytes
+	return n
+}
+
+func (t *tree) forget(name string) {
+	if n := t.cache[name]; n != nil {
+		t.cachedBytes -= n.cachedBytes
+		delete(t.cache, name)
+	}
+}
