@@ -1,4 +1,4 @@
-/** `npm run bench bank` measures a bank on each library, and CometBFT, in turns. The method is in docs/development/rival.md. */
+/** `npm run bench bank` measures a bank on each library, and CometBFT, in turns. The method is in docs/development/benchmarks.md. */
 import { BANK_NAMES } from '../../../test/helpers/bank.js'
 import { parseOptions, readCount } from '../../options.js'
 import { createCometCluster } from '../rival/comet.js'

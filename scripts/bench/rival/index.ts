@@ -1,4 +1,4 @@
-/** `npm run bench rival` measures hp-p2p and CometBFT in turns. The method is in docs/development/rival.md. */
+/** `npm run bench rival` measures hp-p2p and CometBFT in turns. The method is in docs/development/benchmarks.md. */
 import { spawnSync } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { join, resolve } from 'node:path'
