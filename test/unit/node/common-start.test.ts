@@ -61,3 +61,13 @@ it.each([
 it('does not obey a former operator, who knows only old secrets', async () => {
   expect(await open(SALTED).isDue(makeBatch(SALTED, 3_600_000))).toBe(false)
 })
+
+it("does not obey a user who copies a node's message", async () => {
+  expect(await open(SALTED).isDue({ ...makeBatch(SALTED, 61_000), user: createKeyPair().publicKey })).toBe(false)
+})
+
+it('asks only a few times in a row', async () => {
+  const { start, offered } = open(SALTED)
+  for (let count = 0; count < 20; count++) await start.ask(SALTED.seq)
+  expect(offered).toHaveLength(6)
+})
