@@ -14,7 +14,9 @@ const [parsed, piped, served, routed] = [
   mutantIn('servers'),
   mutantIn('route')
 ]
+const agreed = mutantIn('world')
 
+const WORLD = 'sdk/adapters/world.ts'
 const STDIO = 'sdk/adapters/stdio.ts'
 const BUDGET = 'sdk/adapters/budget.ts'
 const HEADERS = 'sdk/adapters/http/headers.ts'
@@ -69,5 +71,17 @@ export const ADAPTER_MUTANTS: UnitMutant[] = [
   routed("a caller's address enters the ledger", ROUTE, 'isFromCallers(name) && ', ''),
   routed("a proxy's mark makes a repetition a new request", HEADERS, ' && !OF_PROXIES.test(name)', ''),
   routed("the node's key replaces the application's", ROUTE, '{ remedy: OWN_KEY_REMEDY }', '{}'),
-  routed('a signed message goes to any path', ROUTE, ' || target !== targetOf(exchange)', '')
+  routed('a signed message goes to any path', ROUTE, ' || target !== targetOf(exchange)', ''),
+  agreed('two requests get the same bytes', WORLD, 'this.#requests++', 'this.#requests'),
+  agreed(
+    'a program shows the path of its node',
+    'contract/run/agreed-world.ts',
+    'if (!isInForce ||',
+    'if (isInForce ||'
+  ),
+  {
+    name: 'adapter: a user restarts all servers',
+    replacements: [{ file: 'node/execution/common-start.ts', from: ' && keysOf(header).publicKey === user', to: '' }],
+    test: 'test/unit/node/common-start.test.ts'
+  }
 ]
