@@ -81,7 +81,7 @@ export const ADAPTER_MUTANTS: UnitMutant[] = [
   ),
   {
     name: 'adapter: a user restarts all servers',
-    replacements: [{ file: 'node/execution/common-start.ts', from: ' && keysOf(header).publicKey === user', to: '' }],
+    replacements: [{ file: 'node/execution/common-start.ts', from: '?.publicKey === user', to: ' !== null' }],
     test: 'test/unit/node/common-start.test.ts'
   }
 ]
