@@ -3,6 +3,7 @@ import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { surveyProgram } from '../../src/audit/check/survey.js'
+import { WIRE } from '../../src/model/wire.js'
 import { brief, openAdapted, prepareAdapted } from '../helpers/adapted.js'
 import { runCli } from '../helpers/cli.js'
 import { makeTempDir } from '../helpers/cluster.js'
@@ -196,6 +197,14 @@ describe('a failed request', () => {
     expect(answers.map(brief)).toEqual(Array(2).fill(expect.stringContaining('503 the server ended with 3')))
     expect(readdirSync(join(dir, 'state'))).toEqual([])
   })
+})
+
+it('the trial of a command fails if that is not installed', async () => {
+  const { send, node } = await openAdapted({ adapter: 'stdio', binary: '/usr/bin/no-such-program' }, {})
+  expect((await send([])).status).toBe('ok')
+  const config = { ...node.config.consensus, wireVersion: WIRE.newest, fallback: '0'.repeat(64) }
+  expect((await send([], { config })).status).toBe('failed')
+  expect(await node.takePrinted()).toContain('/usr/bin/no-such-program is not installed')
 })
 
 const WAL_SERVER = `
