@@ -15,7 +15,9 @@ import { findStaleRead } from './stale-reads.js'
 import { describeUnchecked } from './web-notes.js'
 import { FIRST_WORLD, SECOND_WORLD } from './world.js'
 
-const ADAPTER_COMPLAINT = /^\[adapter\] (.*)$/m
+const ADAPTER_COMPLAINT = /^\[adapter\] (?!Warning: )(.*)$/m
+/** A warning's advice to run a check is left out. */
+const ADAPTER_WARNING = /^\[adapter\] Warning: (.*?)(?:: run `hp-p2p check`.*)?$/m
 
 export interface CheckReport {
   ok: boolean
@@ -88,6 +90,7 @@ async function checkOnce(lab: Lab, steps: Step[], webRequests: readonly Uint8Arr
   const answers: (UserOutput | undefined)[] = []
   const ledgers: CheckedLedger[] = []
   let found: Comparison | null = null
+  let warning: string | undefined
   let usesPartyLine = false
   let hasEffect = false
   // No node starts a server alone for long, so `findServerMemory` judges its restarts.
@@ -100,6 +103,7 @@ async function checkOnce(lab: Lab, steps: Step[], webRequests: readonly Uint8Arr
     if (webRequests !== null) answers.push(first.result.parts.outputs[0])
     const hint = explainProgram(printed)
     if (hint !== null) hints.add(hint)
+    warning ??= ADAPTER_WARNING.exec(printed)?.[1]
     usesPartyLine ||= runs.some(({ outcome }) => outcome.nplMessages > 0)
     hasEffect ||= (await first.result.summary()).changes.size > 0
     if (fingerprintOf(first) === fingerprintOf(second)) continue
@@ -112,6 +116,7 @@ async function checkOnce(lab: Lab, steps: Step[], webRequests: readonly Uint8Arr
   if (ok && !hasEffect) notes.push('the contract wrote no output and no file: give it inputs that it understands')
   // A failure shows what the contract has printed, and the hints with it.
   if (ok) notes.push(...hints)
+  if (warning !== undefined) notes.push(warning)
   if (ok && webRequests !== null) notes.push(...describeUnchecked(webRequests, answers))
   return { ok, ledgers, leaks, hasEffect, notes }
 }

@@ -2,6 +2,7 @@ import { readdirSync, readFileSync, readlinkSync, symlinkSync, writeFileSync } f
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { ANSWER_BYTES_MAX, LedgerBudget } from '../../../src/sdk/adapters/budget.js'
+import { nextFileTime } from '../../../src/sdk/adapters/changes.js'
 import { type AdapterOptions, DEFAULT_OPTIONS } from '../../../src/sdk/adapters/options.js'
 import { StdioAdapter } from '../../../src/sdk/adapters/stdio.js'
 import { retries } from '../../../src/sdk/adapters/undo-request.js'
@@ -77,6 +78,8 @@ describe('the stdio adapter', () => {
     'echo x > a; touch -t 200101010000 a'
   ])('has the node undo a failed request that has done `%s`, and gives its refusal in the next run', async (damage) => {
     const { ask, state } = await open()
+    // The state's first files must not pass for writes of the request.
+    await nextFileTime()
     const undo = vi.spyOn(retries, 'undo').mockRejectedValue(new Error('undone'))
     vi.spyOn(retries, 'areOffered', 'get').mockReturnValue(true)
     await expect(ask(`${damage}; exit 1`)).rejects.toThrow('undone')
