@@ -13,7 +13,22 @@ export interface Message {
 
 const START = '\x1e'
 const LINE = new RegExp(`${START}[^${START}\n]*\n?|[^${START}\n]+`, 'g')
-const UNESCAPED: Record<string, string> = { '\\n': '\n', '\\s': START, '\\\\': '\\' }
+const BACKSLASH = 0x5c
+/** What `n`, `s` and a backslash mean after a backslash. */
+const UNESCAPED: Record<number, number> = { 110: 0x0a, 115: 0x1e, [BACKSLASH]: BACKSLASH }
+
+/** Returns null for an unknown escape. Its time counts against the request before, so it makes no call for each escape. */
+function unescapePayload(payload: string): string | null {
+  if (!payload.includes('\\')) return payload
+  const bytes = Buffer.from(payload, 'latin1')
+  let length = 0
+  for (let at = 0; at < bytes.length; at++) {
+    const byte = bytes[at] === BACKSLASH ? UNESCAPED[bytes[++at] ?? 0] : bytes[at]
+    if (byte === undefined) return null
+    bytes[length++] = byte
+  }
+  return bytes.toString('latin1', 0, length)
+}
 
 export function* splitMessages(input: string): Generator<Message> {
   for (const [line] of input.matchAll(LINE)) {
@@ -22,12 +37,8 @@ export function* splitMessages(input: string): Generator<Message> {
       continue
     }
     const [head = '', id = '-', kind] = /^.([\w-]{1,64}) (request|confirm) /.exec(line) ?? []
-    let isValid = head !== '' && line.endsWith('\n')
-    const payload = line.slice(head.length, -1).replace(/\\.?/gs, (pair) => {
-      isValid &&= pair in UNESCAPED
-      return UNESCAPED[pair] ?? ''
-    })
-    yield isValid ? { id, payload, quote: kind === 'confirm' ? line : '' } : { id, payload: null }
+    const payload = head !== '' && line.endsWith('\n') ? unescapePayload(line.slice(head.length, -1)) : null
+    yield payload === null ? { id, payload } : { id, payload, quote: kind === 'confirm' ? line : '' }
   }
 }
 

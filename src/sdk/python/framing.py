@@ -10,7 +10,18 @@ from .values import _is_too_deep, _is_well_formed, _to_json
 
 
 _HEAD = re.compile(rb"\x1e([\w-]{1,64}) (request|confirm) ")
-_UNESCAPED = {b"\\n": b"\n", b"\\s": b"\x1e", b"\\\\": b"\\"}
+_SWAP = bytes.maketrans(b"\\\x1e", b"\x1e\\")
+
+
+def _unescape(payload: bytes) -> bytes | None:
+    """Returns None for an unknown escape. Its time counts against the request before, so it makes no call for each escape."""
+    if b"\\" not in payload:
+        return payload
+    # A frame has no byte 1E inside, so that byte and the backslash can stand for each other until the last step.
+    swapped = payload.replace(b"\\\\", b"\x1e").replace(b"\\n", b"\n")
+    if swapped.count(b"\\") != swapped.count(b"\\s"):
+        return None
+    return swapped.replace(b"\\s", b"\\").translate(_SWAP)
 
 
 def _split_messages(data: bytes) -> Iterator[tuple[bytes | None, bytes | None, bytes]]:
@@ -23,13 +34,8 @@ def _split_messages(data: bytes) -> Iterator[tuple[bytes | None, bytes | None, b
         elif not head or not line.endswith(b"\n"):
             yield head[1] if head else b"-", None, b""
         else:
-            try:
-                payload = line[head.end() : -1]
-                if b"\\" in payload:
-                    payload = re.sub(rb"\\.?", lambda pair: _UNESCAPED[pair[0]], payload)
-                yield head[1], payload, line if head[2] == b"confirm" else b""
-            except KeyError:
-                yield head[1], None, b""
+            payload = _unescape(line[head.end() : -1])
+            yield head[1], payload, line if head[2] == b"confirm" and payload is not None else b""
 
 
 def _encode(request_id: bytes | None, value: object, raw: bool) -> bytes:

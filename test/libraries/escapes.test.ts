@@ -1,0 +1,44 @@
+import { spawnSync } from 'node:child_process'
+import { join } from 'node:path'
+import { expect, it } from 'vitest'
+import { PACKAGE_DIR } from '../../src/base/package.js'
+import { splitMessages } from '../../src/sdk/node/framing.js'
+import { needsLanguage } from '../helpers/projects.js'
+
+const wordsOf = (length: number): string[] =>
+  length === 0 ? [''] : ['', ...wordsOf(length - 1).flatMap((word) => [...'\\ns\xff'].map((letter) => letter + word))]
+
+const WORDS = wordsOf(6)
+const INPUT = WORDS.map((word) => `\x1ea request ${word}\n`).join('')
+const MEANINGS: Record<string, string> = { n: '\n', s: '\x1e', '\\': '\\' }
+const EXPECTED = WORDS.map((word) =>
+  /^(\\[ns\\]|[^\\])*$/.test(word) ? word.replace(/\\(.)/g, (_, letter: string) => `${MEANINGS[letter]}`) : null
+)
+
+function runPython(script: string): unknown {
+  const head = 'import json, sys\nfrom python.framing import _split_messages\n'
+  const options = { cwd: join(PACKAGE_DIR, 'src/sdk'), input: Buffer.from(INPUT, 'latin1') }
+  const { stdout, stderr } = spawnSync('python3', ['-B', '-c', head + script], options)
+  expect(`${stderr}`).toBe('')
+  return JSON.parse(`${stdout}`)
+}
+
+it('the library for Node.js reads every short run of escapes', () => {
+  expect(Array.from(splitMessages(INPUT), ({ payload }) => payload)).toEqual(EXPECTED)
+})
+
+it('the library for Python reads every short run of escapes', needsLanguage('python'), () => {
+  const script = `payloads = [payload for _, payload, _ in _split_messages(sys.stdin.buffer.read())]
+print(json.dumps([None if each is None else each.decode("latin1") for each in payloads]))`
+  expect(runPython(script)).toEqual(EXPECTED)
+})
+
+// A message is read before its mark, so seconds for its escapes would use up another user's budget.
+it('the library for Python makes no call for each escape', needsLanguage('python'), () => {
+  const script = `calls = []
+sys.setprofile(lambda *_: calls.append(1))
+list(_split_messages(b"\\x1ea request " + b"\\\\n" * 100_000 + b"\\n"))
+sys.setprofile(None)
+print(len(calls))`
+  expect(runPython(script)).toBeLessThan(10_000)
+})
