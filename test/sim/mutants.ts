@@ -62,7 +62,7 @@ const FIRST_MUTANTS: Mutant[] = [
   },
   {
     name: 'quorum one too small',
-    replacements: [{ file: 'quorum.ts', from: 'return Math.max(', to: 'return -1 + Math.max(' }],
+    replacements: [{ file: 'quorum.ts', from: 'Math.max(Math.floor((2 * n)', to: '-1 + Math.max(Math.floor((2 * n)' }],
     firstSeed: 1,
     seedsMax: 400,
     expected: ['certificate', 'precommit', 'fork']

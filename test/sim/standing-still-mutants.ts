@@ -6,7 +6,7 @@ const PROCESS = 'contract/resident/process.ts'
 const FIRST_LEDGER = 'node/reads/first-ledger.ts'
 
 const ROWS: [name: string, test: string, file: string, from: string, to: string][] = [
-  ['a mapped file stays mapped', RUNNER, PROCESS, 'pids.some(mapsStateForWriting)', 'false'],
+  ['a mapped file stays mapped', RUNNER, PROCESS, 'mapsStateForWriting(pid, this.isAdapter)', 'false'],
   ['a stale sandbox stays', RUNNER, PROCESS, ' && this.#contract.isStale?.() !== true', ''],
   ['/tmp fills up', RUNNER, PROCESS, 'tmpBytes > KEPT_SHARE * limits.tmpBytes', 'false'],
   ['unread frames pile up', RUNNER, PROCESS, 'this.toContract.writableLength > UNREAD_BYTES_MAX', 'false'],
