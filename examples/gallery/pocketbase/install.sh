@@ -7,6 +7,16 @@ mkdir -p bin state
 CGO_ENABLED=0 GOBIN="$PWD/bin" go install -trimpath -ldflags '-s -w' github.com/pocketbase/pocketbase/examples/base@v0.36.8
 mv bin/base bin/pocketbase
 
+# By default, a timer writes the log of requests, with their durations, to a database. This turns that log off.
+mkdir state/pb_migrations
+cat >state/pb_migrations/1_no_log.js <<'END'
+migrate((app) => {
+  const settings = app.settings()
+  settings.logs.maxDays = 0
+  app.save(settings)
+})
+END
+bin/pocketbase migrate up --dir state/pb_data
 bin/pocketbase superuser create ada@example.org gallery-secret --dir state/pb_data
 
 touch .installed

@@ -1,0 +1,42 @@
+/** Three programs of docs/gallery.md, installed from their registries. `npm run gallery` takes all twelve. */
+import { spawnSync } from 'node:child_process'
+import { describe, expect, it } from 'vitest'
+import { install } from '../gallery/install.js'
+import { visitBare, visitNetwork } from '../gallery/run.js'
+import { NODES } from '../gallery/tour.js'
+import type { Visit } from '../gallery/visit.js'
+import { jsonServer } from '../gallery/visits/node.js'
+import { fossil } from '../gallery/visits/others.js'
+import { django } from '../gallery/visits/python.js'
+import { makeTempDir } from '../helpers/cluster.js'
+import { NEEDS_PYTHON, needs, skipFor } from '../helpers/needs.js'
+import { NEEDS_REGISTRY } from '../helpers/registry.js'
+import { findTracingLack } from '../helpers/tracing-lack.js'
+
+const INSTALL_TIMEOUT_MS = 180_000
+const outputOf = (command: string, ...args: string[]): string => String(spawnSync(command, args).stdout)
+const NEEDS_PIP = needs('pip', outputOf('python3', '-m', 'pip', '--version').startsWith('pip'))
+const NEEDS_DEBIAN = needs("Debian 12's packages", outputOf('apt-cache', 'policy', 'fossil').includes(' 1:2.21-'))
+
+async function expectToWork(visit: Visit, acknowledged: number): Promise<void> {
+  const place = {
+    project: await install(visit.name, await makeTempDir(), INSTALL_TIMEOUT_MS),
+    dir: await makeTempDir()
+  }
+  const outcome = await visitNetwork(visit, await visitBare(visit, place), NODES, place)
+  expect(outcome).toMatchObject({ faults: [], lost: [], acknowledged })
+}
+
+describe('a public program on four validators, with a node and a server killed', {
+  timeout: 600_000,
+  ...skipFor(findTracingLack()),
+  ...NEEDS_REGISTRY
+}, () => {
+  it('json-server, which saves after it has responded', () => expectToWork(jsonServer, 13))
+
+  it('Django, with sessions and a database beside its code', { ...NEEDS_PYTHON, ...NEEDS_PIP }, () =>
+    expectToWork(django, 13)
+  )
+
+  it('Fossil, a C program that forks for each request', NEEDS_DEBIAN, () => expectToWork(fossil, 14))
+})
