@@ -21,6 +21,15 @@ DB_TYPE = sqlite3
 INSTALL_LOCK = true
 [session]
 PROVIDER = db
+# Gitea writes .gitconfig in a random order, and its queues log durations. Neither may be in the state.
+[git]
+HOME_PATH = /tmp/gitea-git-home
+[queue]
+TYPE = immediate
+[indexer]
+ISSUE_INDEXER_TYPE = db
+[cron]
+ENABLED = false
 [log]
 LEVEL = warn
 END
