@@ -60,13 +60,19 @@ export async function openAdapted(json: object, files: Tree, keys: object = {}) 
   }
 
   /** Reads on a replica of the state, as a node does. */
-  async function read(message: string): Promise<string> {
+  async function read(message: string, more: Partial<Execution> = {}): Promise<string> {
     await replica.update(node.state.committedTree, new AbortController().signal)
-    const execution = { ...executionOf([Buffer.from(`${message}\n`)]), continues: true, isUntimed: true }
+    const execution = {
+      ...executionOf([Buffer.from(`${message}\n`)]),
+      continues: true,
+      isUntimed: true,
+      stateRoot: node.state.committedRoot,
+      ...more
+    }
     const { outputs, reason } = await reader.execute(execution)
     const text =
       reason ?? Buffer.from(answerOfRead(Buffer.concat(outputs.map(({ content }) => content))).payload).toString()
-    return text.includes('hp-adapter: starting') ? await read(message) : text
+    return text.includes('hp-adapter: starting') ? await read(message, more) : text
   }
 
   const fileOf = (path: string): string => readFileSync(join(dir, 'state', path), 'latin1')

@@ -121,6 +121,15 @@ describe('an acknowledged write', () => {
     expect(['timed', 'saved'].map(fileOf)).toEqual(['kept', 'at the end'])
   })
 
+  it('is read, although an earlier read has come while its ledger was running', async () => {
+    const { send, read } = await openAdapted(SERVER, FILES)
+    // Both reads get the hash of the ledger that writes.
+    const isSaved = async () => brief(await read(get('fs.existsSync("saved")'), { lcl: 'ab'.repeat(32) }))
+    expect(await isSaved()).toBe('200 false')
+    await send([post('fs.writeFileSync("saved", "")')])
+    expect(await isSaved()).toBe('200 true')
+  })
+
   it('is told of when it comes too late, and saved when the node renews the program', async () => {
     const { send, fileOf, dir } = await openAdapted({ ...SERVER, adapteroptions: { linger: 0 } }, FILES)
     const signal = join(dir, 'bin/signal')

@@ -4,4 +4,4 @@ import type { Ledger } from './api.js'
 export const ledgerSecrets = new WeakMap<Pick<Ledger, 'hash'>, string>()
 
 /** What the node has said of the ledger that runs now. An adapter makes the program's clock and random bytes of it. */
-export const running: { facts?: { lcl: string; secret?: string; timems?: number } } = {}
+export const running: { facts?: { lcl: string; state?: string; secret?: string; timems?: number } } = {}

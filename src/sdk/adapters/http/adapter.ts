@@ -1,6 +1,7 @@
 /** The http adapter: a resident web server gets each message as a request. */
 import { rmSync } from 'node:fs'
 import { type Ledger, Refusal, type Request } from '../../contract.js'
+import { running } from '../../node/ledger-secrets.js'
 import { LedgerBudget, toAnswer } from '../budget.js'
 import { isWritable } from '../files.js'
 import type { AdapterOptions } from '../options.js'
@@ -48,7 +49,9 @@ export class HttpAdapter {
       return toAnswer(
         ownResponse(405, 'a read cannot change the state: send a request', ['allow', SAFE_METHODS.join(', ')])
       )
-    if (readOnly) return toAnswer(await this.#reader.serve(requestWith(['hp-readonly', '1']), ledger.hash))
+    // A ledger's hash alone is no version: reads get it with the state before its execution, and then with the one after.
+    const version = `${ledger.hash} ${running.facts?.state}`
+    if (readOnly) return toAnswer(await this.#reader.serve(requestWith(['hp-readonly', '1']), version))
     this.#budget ??= new LedgerBudget(this.#requestsMax)
     const refusal = this.#budget.admit(user)
     if (refusal !== null) return toAnswer(ownResponse(503, refusal, ['retry-after', '1']))

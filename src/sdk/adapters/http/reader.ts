@@ -22,8 +22,8 @@ export class ReadServer {
   readonly #copy: StateCopy
   readonly #mirror: Mirror
   #server: WebServer | null = null
-  /** The ledger whose state the copy knows of. */
-  #hash: string | null = null
+  /** The version of the state that the copy knows of. */
+  #version: string | null = null
 
   /** @param copyDir is replaced by the copy. @param copyBytesMax bounds the copy, beside the room on its disk */
   constructor(
@@ -38,9 +38,10 @@ export class ReadServer {
     this.#mirror = new Mirror(options, stateDir, 'adapter-read-program')
   }
 
-  async serve(request: HttpRequest, ledgerHash: string, endMs = performance.now() + START_WAIT_MS): Promise<Buffer> {
+  /** @param version changes whenever the state does */
+  async serve(request: HttpRequest, version: string, endMs = performance.now() + START_WAIT_MS): Promise<Buffer> {
     const { timeout } = this.options
-    await this.#follow(ledgerHash)
+    await this.#follow(version)
     const wasListening = Boolean(this.#server?.address)
     const server = this.#server ?? (await marks.uncounted(this.#start()))
     try {
@@ -53,12 +54,12 @@ export class ReadServer {
     }
     // What the start has written stays in the copy, as it does in the state of the ledgers' server.
     if (!wasListening) await this.#acceptStart(server)
-    if (this.#copy.isBehind) return await this.serve(request, ledgerHash, endMs)
+    if (this.#copy.isBehind) return await this.serve(request, version, endMs)
     const result = server.address
       ? toMessage(await exchange(server.address, request, timeout * 1000), request)
       : 'broken'
     if (typeof result === 'string') await this.stop()
-    if (result === 'broken' && wasListening) return await this.serve(request, ledgerHash)
+    if (result === 'broken' && wasListening) return await this.serve(request, version)
     return typeof result === 'string' ? ownResponse(...describeMiss(result, timeout)) : result
   }
 
@@ -72,9 +73,9 @@ export class ReadServer {
    * Takes back what the last read has written, and follows the state. A server may remember any file, so it starts anew
    * when one changes. Only SQLite itself notices a changed database.
    */
-  async #follow(hash: string): Promise<void> {
-    if (this.#hash !== hash) this.#copy.look()
-    this.#hash = hash
+  async #follow(version: string): Promise<void> {
+    if (this.#version !== version) this.#copy.look()
+    this.#version = version
     const server = this.#server
     if (server === null) return
     // A slow server would never get through its start if each write to a database began that anew.
