@@ -91,7 +91,10 @@ export class Lab {
     await createContractDir(dir, { ...subject, keys: validators[world.node], unl })
     await subject.install(dir, world.node)
     const config = await loadConfig(dir)
-    const now = () => (this.hasTracer ? { ...this.#step, filesSinceS: this.#sinceS } : null)
+    // An adapter finds late writes by the real times of files. Its program gets agreed times anyway.
+    const isAdapter = settingsOf(subject).some((setting) => setting.startsWith('adapter='))
+    const filesSinceS = isAdapter ? Number.MAX_SAFE_INTEGER : this.#sinceS
+    const now = () => (this.hasTracer ? { ...this.#step, filesSinceS } : null)
     const intercept = startInWorld({ ...world, seed: world.seed + this.round * (SEEDS + 1) }, now)
     return { world, installed: listOwnFiles(dir), node: await ScratchNode.open(config, { dir, intercept }) }
   }
