@@ -3,6 +3,7 @@ import { type ChildProcess, type SpawnOptions, spawn } from 'node:child_process'
 import { existsSync, readFileSync, realpathSync } from 'node:fs'
 import { basename, isAbsolute, join, resolve } from 'node:path'
 import { ADAPTER_FILE } from './options.js'
+import { wasiVariables } from './wasi.js'
 import { world } from './world.js'
 
 /** The adapter's own share of the memory limit. A program that wants the rest too then fails alone. */
@@ -62,10 +63,11 @@ export function startProgram(
   const paths = { PYTHONPATH: [env.PYTHONPATH ?? [], mirror ?? resolve('bin')].flat().join(':'), HP_BIN: bin }
   const agreed = world.beginStart(cpuSeconds !== undefined)
   const [file = '', ...args] = [...agreed.prefix, '/bin/sh', '-c', script, 'sh', ...findCommand(words, bin)]
+  const ofModule = words[0]?.endsWith('.wasm') && wasiVariables()
   return spawn(file, args, {
     ...options,
     cwd: stateDir,
-    env: { ...process.env, HOME: '/nonexistent', ...agreed.env, ...env, ...paths }
+    env: { ...process.env, HOME: '/nonexistent', ...agreed.env, ...env, ...paths, ...ofModule }
   })
 }
 

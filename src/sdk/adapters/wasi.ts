@@ -1,8 +1,9 @@
 /** Runs a WASI module (preview 1) in Node.js itself, with the ledger's time and with agreed random bytes. */
-import { createHash } from 'node:crypto'
-import { openSync, readFileSync, readSync } from 'node:fs'
+import { createHash, randomBytes } from 'node:crypto'
+import { readFileSync } from 'node:fs'
 import { basename } from 'node:path'
-import { PID_BASE } from './world.js'
+import { running } from '../node/ledger-secrets.js'
+import { deriveSeed } from './secret.js'
 
 /** The compiler knows WebAssembly only together with the types of browsers. */
 declare const WebAssembly: {
@@ -16,16 +17,20 @@ const [SUCCESS, REALTIME] = [0, 0]
 /** Each look at a clock advances it, so that a module that waits for time to pass still ends. */
 const TICK_NS = 1000n
 
+/** The variables of the process that runs a module. The module itself sees only those that begin with HP_. */
+export function wasiVariables(): Record<string, string> {
+  const secret = running.facts?.secret
+  return { WASI_SEED: secret === undefined ? '' : deriveSeed(secret, 'wasi').toString('hex') }
+}
+
 export async function runWasi([file = '', ...args]: string[]): Promise<number> {
   const { WASI } = await import('node:wasi')
   const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => name.startsWith('HP_')))
   const wasi = new WASI({ version: 'preview1', args: [basename(file), ...args], env, preopens: { '/': '.' } })
   const view = (): DataView => new DataView(instance.exports.memory.buffer)
   let [passedNs, draws] = [0n, 0]
-  // Users can foresee bytes from the ledger's hash, so those serve only where nothing else would agree.
-  const device = process.pid > PID_BASE || env.HP_READONLY === '1' ? openSync('/dev/urandom', 'r') : null
-  const secret = Buffer.alloc(device === null ? 0 : 32)
-  if (device !== null) readSync(device, secret)
+  // This is empty below wire version 7. Users can then foresee the bytes, but nothing else would agree.
+  const secret = env.HP_READONLY === '1' ? randomBytes(32) : Buffer.from(process.env.WASI_SEED ?? '', 'hex')
 
   const calls = {
     ...wasi.wasiImport,
