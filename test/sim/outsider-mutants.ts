@@ -44,7 +44,9 @@ export const OUTSIDER_MUTANTS: UnitMutant[] = [
   ...caughtBy('test/unit/node/guests.test.ts', [
     ['an approver lets a stranger in', 'node/governance/invitations.ts', 'entry.admits === undefined', 'false'],
     ['an outdated list counts', 'node/join/guest-lists.ts', 'seq < chain.dates.validatorsSince', 'false'],
-    ['a guest never expires', 'node/join/guest-lists.ts', 'Date.now() < untilMs', 'true']
+    ['a guest never expires', 'node/join/guest-lists.ts', 'Date.now() < untilMs', 'true'],
+    ['a lying inviter stays', 'node/join/guest-lists.ts', 'timeMs < inviter.untilMs', 'true'],
+    ['a skipped removal is missed', 'node/join/guest-lists.ts', 'chain.dates.removedAt(key) > before', 'false']
   ]),
   ...caughtBy('test/unit/network/restriction.test.ts', [
     ['a stranger gets the genesis', 'network/protocols/invitation.ts', 'this.#isStranger(connection)', 'false'],

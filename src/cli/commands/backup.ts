@@ -3,8 +3,9 @@ import type { Command } from 'commander'
 import { adminPost, withCommandLock } from '../../admin/index.js'
 import type { RestoreReport } from '../../backup/index.js'
 import { shellWord } from '../../base/shell-word.js'
+import { parseConfigText, readConfigText } from '../../config/index.js'
 import { LONG_TASK_TIMEOUT_MS, runLongTask } from '../operator/long-task.js'
-import { loadRekey } from '../operator/new-key.js'
+import { adviseOnEntry, loadRekey } from '../operator/new-key.js'
 import { loadBackup, orOffline } from '../operator/node-api.js'
 import { type JsonOption, requireContractDir } from '../options.js'
 import { formatRange, printFields, printLine, printNote, printValue } from '../terminal/output.js'
@@ -30,10 +31,12 @@ async function runBackup(dir: string, file: string, options: JsonOption & { keys
 }
 
 /** What an operator must know before the restored node runs. */
-function adviceOf(report: RestoreReport): string[] {
+async function adviceOf(report: RestoreReport): Promise<string[]> {
   if (report.isNewKey) {
+    const { restrict } = parseConfigText((await readConfigText(report.dir)).text)
     return [
-      `It has a new key and follows as an observer; to make it a validator: hp-p2p unl add <dir> ${report.publicKey}`
+      `It has a new key and follows as an observer; to make it a validator: hp-p2p unl add <dir> ${report.publicKey}`,
+      ...adviseOnEntry(restrict === true, report.publicKey)
     ]
   }
   const lines = [
@@ -62,7 +65,7 @@ async function runRestore(file: string, dir: string, options: JsonOption): Promi
     ['state of ledger', String(report.seq)],
     ['state root', report.stateRoot]
   ])
-  for (const line of adviceOf(report)) printNote(line)
+  for (const line of await adviceOf(report)) printNote(line)
   printLine(`Next: \`hp-p2p run ${shellWord(dir)}\`.`)
 }
 

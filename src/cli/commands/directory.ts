@@ -13,7 +13,7 @@ import { readDevkitFolder } from '../devnet/devkit.js'
 import { CliError, usageError } from '../errors.js'
 import { identify } from '../operator/identity.js'
 import { untilSignal } from '../operator/long-task.js'
-import { adviseOnKey, loadRekey, readAgreed } from '../operator/new-key.js'
+import { adviseOnEntry, adviseOnKey, loadRekey, readAgreed } from '../operator/new-key.js'
 import { loadNode } from '../operator/node-api.js'
 import { warnIfExposed } from '../operator/open-network.js'
 import { findContract, findImportsBehind } from '../operator/own-program.js'
@@ -174,7 +174,8 @@ async function runRekey(dir: string, options: JsonOption): Promise<void> {
   const agreed = await readAgreed(dir)
   await withCommandLock(dir, async () => {
     const result = await (await loadRekey()).rekeyContractDir(dir)
-    const id = identify(await loadConfig(dir, { checkFiles: false }))
+    const config = await loadConfig(dir, { checkFiles: false })
+    const id = identify(config)
     if (options.json) return printValue({ dir, oldPublicKey: result.oldPublicKey, ...id, dropped: result.dropped })
     printFields([
       ['public key', id.publicKey],
@@ -182,7 +183,8 @@ async function runRekey(dir: string, options: JsonOption): Promise<void> {
       ['old key', result.oldPublicKey ?? '-'],
       ['dropped', result.dropped.length === 0 ? '-' : result.dropped.map((name) => `hist/${name}`).join(', ')]
     ])
-    for (const line of adviseOnKey(agreed, result)) printLine(line)
+    const entry = adviseOnEntry(agreed !== null && config.network.restrict, id.publicKey)
+    for (const line of [...adviseOnKey(agreed, result), ...entry]) printLine(line)
   }).catch((error: unknown) => {
     if (!(error instanceof AdminError) || error.code !== 'already-running') throw error
     // Stopping it at once would lose a key that the network still counts on.

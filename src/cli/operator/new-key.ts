@@ -49,3 +49,7 @@ export function adviseOnKey(
   )
   return lines
 }
+
+/** A closed network refuses a new key, and so cannot even vote it in. */
+export const adviseOnEntry = (isClosed: boolean, key: string): string[] =>
+  isClosed ? [`The network is closed, so a validator must first run: hp-p2p peers admit <dir> ${key}`] : []

@@ -258,7 +258,9 @@ export class Greeter {
     }
     const { limits, dialer, peers, events } = this.#parts
     // The duplicate may be the same node before a power loss. Its old connection counts as dead after the shorter time.
-    const delayMs = verdict.code === DUPLICATE_KEY ? limits.suspectPeerAfterMs : limits.mismatchRedialMs
+    // A closed node may admit this one at any moment, and knows no address at which to tell it.
+    const isBrief = verdict.code === DUPLICATE_KEY || (by === 'peer' && verdict.code === RESTRICTED.code)
+    const delayMs = isBrief ? limits.suspectPeerAfterMs : limits.mismatchRedialMs
     dialer.postpone(publicKey, delayMs, peers.notes.lastError(publicKey)?.text ?? verdict.reason)
     events.emit('peer:refused', { publicKey, reason: verdict.reason, by })
   }

@@ -51,6 +51,17 @@ it('the hello of a restricted node tells a stranger nothing new', { timeout: TIM
   expect(received.code).toBe('restricted')
 })
 
+it('a refused node soon tries again, as it may have been admitted', { timeout: TIMEOUT_MS }, async () => {
+  const observers: string[] = []
+  const node = await startRestricted(observers)
+  const limits = { suspectPeerAfterMs: 1000, mismatchRedialMs: 10 * TIMEOUT_MS }
+  const guest = await startNode(createKeyPair(), { peers: [node.address], limits })
+  await until('the refusal', () => guest.lines().some(({ msg }) => msg.includes('refuses us')))
+  observers.push(guest.keyPair.publicKey)
+  await until('its entry', () => node.network.connected().includes(guest.keyPair.publicKey))
+  expect(node.network.connected()).toHaveLength(1)
+})
+
 it('a restricted node says no hello to a stranger that it has dialled', { timeout: TIMEOUT_MS }, async () => {
   const [node, stranger] = [await startRestricted(), await startNode(createKeyPair())]
   const heard: string[] = []
