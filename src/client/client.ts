@@ -129,6 +129,11 @@ export class HotPocketClient {
     this.#detachSignal = () => signal?.removeEventListener('abort', end)
   }
 
+  /** @internal Vue puts no proxy around an object with a tag. A proxy could not reach the private fields. */
+  get [Symbol.toStringTag](): string {
+    return 'HotPocketClient'
+  }
+
   /**
    * Connects to the first node that answers, and tries each URL once. Rejects if no node answers. A node that refuses
    * this user closes the connection later, which the events `close` and `error` report.

@@ -52,6 +52,11 @@ export class QuorumClient {
     private readonly signer: QuorumSigner
   ) {}
 
+  /** @internal Vue puts no proxy around an object with a tag. A proxy could not reach the private fields. */
+  get [Symbol.toStringTag](): string {
+    return 'QuorumClient'
+  }
+
   /** Connects to all nodes as one user. Rejects if fewer than `agree` can be reached. */
   static async connect(urls: string[], options: QuorumOptions = {}): Promise<QuorumClient> {
     const list = checkUrls(urls)

@@ -64,6 +64,11 @@ export class Subscription<Value = unknown> implements AsyncIterable<ContractEven
     })
   }
 
+  /** @internal Vue puts no proxy around an object with a tag. A proxy could not reach the private fields. */
+  get [Symbol.toStringTag](): string {
+    return 'Subscription'
+  }
+
   /** The position after the last event of the loop. It also advances while your topics have no events. */
   get cursor(): string | null {
     return this.#cursor

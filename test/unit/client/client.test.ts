@@ -4,6 +4,8 @@ import { type AddressInfo, createServer } from 'node:net'
 import { pino } from 'pino'
 import { afterEach, describe, expect, it, vi } from 'vitest'
 import { WebSocketServer } from 'ws'
+import { HotPocketClient as WebClient } from '../../../src/client/client.js'
+import { Subscription } from '../../../src/client/events/subscription.js'
 import {
   type ClientEvents,
   type ClientOptions,
@@ -14,6 +16,7 @@ import {
   webKeyTools,
   wsOpener
 } from '../../../src/client/node.js'
+import { QuorumClient } from '../../../src/client/quorum-client.js'
 import { createKeyPair, isKeyPair, verifySignature } from '../../../src/crypto/index.js'
 import { DEFAULT_USER_LIMITS, UserServer, type UserServerOptions } from '../../../src/users/index.js'
 
@@ -78,6 +81,11 @@ describe('a client', () => {
     output = nextEvent(client, 'output')
     expect(client.send(new TextEncoder().encode('bytes'))).toBe(1)
     expect(await output).toEqual({ bytes: new TextEncoder().encode('BYTES'), text: null })
+  })
+
+  it('has the tag that keeps Vue from wrapping it in a proxy, which could not reach its private fields', () => {
+    for (const kind of [WebClient, QuorumClient, Subscription])
+      expect(Object.prototype.toString.call(kind.prototype)).toBe(`[object ${kind.name}]`)
   })
 
   it('works with WebCrypto keys as in a browser', async () => {
