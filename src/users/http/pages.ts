@@ -38,14 +38,13 @@ export function mediaTypeOf(name: string): string {
   return type.startsWith('text/') ? `${type}; charset=utf-8` : type
 }
 
-const namesIn = ({ method, path }: Exchange): string[] | null =>
-  ['GET', 'HEAD'].includes(method) ? namesOf(path) : null
+const isFetch = ({ method }: Exchange): boolean => ['GET', 'HEAD'].includes(method)
 
 /** The files come before a program's own server, and the deep links after it. */
 export function createPageFallbacks(find: FindPageFile): { files: HttpFallback; deepLinks: HttpFallback } {
   const compressed = new CompressedFiles()
   const files: HttpFallback = async (exchange) => {
-    const names = namesIn(exchange)
+    const names = isFetch(exchange) ? namesOf(exchange.path) : null
     const found = names === null ? null : await find(names)
     if (names === null || found === null) return false
     if (found !== 'folder') {
@@ -60,10 +59,10 @@ export function createPageFallbacks(find: FindPageFile): { files: HttpFallback; 
     return true
   }
   const deepLinks: HttpFallback = async (exchange) => {
-    const names = namesIn(exchange)
-    if (names === null || !isDeepLink(exchange)) return false
-    const prerendered = [...names.slice(0, -1), `${names.at(-1)}.html`]
-    for (const shown of [prerendered, ['200.html'], ['404.html'], ['index.html']]) {
+    if (!(await isDeepLink(exchange, find))) return false
+    const names = namesOf(exchange.path)
+    const prerendered = names === null ? [] : [[...names.slice(0, -1), `${names.at(-1)}.html`]]
+    for (const shown of [...prerendered, ['200.html'], ['404.html'], ['index.html']]) {
       const found = await find(shown)
       if (found === null || found === 'folder') continue
       exchange.setHeader('Vary', 'Accept, Accept-Encoding')
@@ -76,9 +75,15 @@ export function createPageFallbacks(find: FindPageFile): { files: HttpFallback; 
 }
 
 /** A browser asks for HTML only when it opens a page. A script or an image that is missing must not get one. */
-function isDeepLink(exchange: Exchange): boolean {
-  const isFile = mediaTypeOf(exchange.path.slice(exchange.path.lastIndexOf('/'))) !== UNKNOWN_TYPE
-  return !isFile && /text\/html/i.test(exchange.header('accept') ?? '')
+async function isDeepLink(exchange: Exchange, find: FindPageFile): Promise<boolean> {
+  const { path } = exchange
+  if (!isFetch(exchange) || !/text\/html/i.test(exchange.header('accept') ?? '')) return false
+  const isFile = mediaTypeOf(path.slice(path.lastIndexOf('/'))) !== UNKNOWN_TYPE
+  if (!isFile && namesOf(path) !== null) return true
+  // A route may hold any text of a user, as /files/report.pdf does. Only the page's own folders can lack such a file.
+  const topEnd = path.indexOf('/', 1)
+  const top = topEnd === -1 ? null : namesOf(path.slice(0, topEnd))
+  return top !== null && (await find(top)) === null
 }
 
 async function sendFile(

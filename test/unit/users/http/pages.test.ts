@@ -112,6 +112,15 @@ describe('a page from a bundler', () => {
     expect((await ask('/tenders/1', { ...opened, body: 'x' })).status).toBe(404)
   })
 
+  it("answers a route that holds a user's text, unless it lies in a folder of the page", async () => {
+    const { ask } = await servePage('index.html', 'assets/a.js')
+    for (const name of ['report.pdf', '.bashrc', 'a%2Fb', 'a%5Cb', 'x/y.png']) {
+      expect(await ask(`/files/${name}`, opened), name).toMatchObject({ status: 200, text: 'index.html' })
+      expect((await ask(`/files/${name}`, { headers: { Accept: 'image/*,*/*' } })).status, name).toBe(404)
+      for (const folder of ['assets', '.git']) expect((await ask(`/${folder}/${name}`, opened)).status, name).toBe(404)
+    }
+  })
+
   it('prefers the pages that generators make for a path, for all others, and for none', async () => {
     const site = await servePage('index.html', '404.html', 'blog/one.html')
     expect(await site.ask('/blog/one', opened)).toMatchObject({ status: 200, text: 'blog/one.html' })
