@@ -1,6 +1,7 @@
 // The contract library for Node.js. The build makes one file of it, which has no dependencies and may be copied.
 import type { Handler, ServeOptions } from './node/api.js'
 import { fs } from './node/builtins.js'
+import { MigrationFailure } from './node/execution.js'
 import { offerToHarness } from './node/harness-hook.js'
 import { parseJson } from './node/json.js'
 import { type FdList, serveOnce } from './node/one-shot.js'
@@ -20,9 +21,16 @@ export async function serve(handle: Handler, options: ServeOptions = {}): Promis
   const given = fs.fstatSync(0).isCharacterDevice() ? undefined : parseJson(fs.readFileSync(0, 'utf8'))
   const list = given as (FdList & { resident?: [number, number] }) | undefined
   const contract = { ...options, handle, tree: new Tree() }
-  if (list?.resident !== undefined) return serveResident(list.resident, contract)
+  if (list?.resident !== undefined) return serveResident(list.resident, contract).catch(fail)
   if (list?.user === undefined) {
     throw new Error('a node with the fdlist interface must start this contract: try `hp-p2p dev`')
   }
-  await withoutExit(() => serveOnce(list, contract))
+  await withoutExit(() => serveOnce(list, contract)).catch(fail)
+}
+
+/** For an uncaught error, Node.js would quote the library's source, which hides the cause. */
+function fail(error: unknown): never {
+  if (!(error instanceof MigrationFailure)) throw error
+  console.error(error.message)
+  process.exit(1)
 }

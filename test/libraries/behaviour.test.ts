@@ -1,5 +1,6 @@
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { transformSync } from 'esbuild'
 import { describe, expect, it } from 'vitest'
 import { makeTempDir } from '../helpers/cluster.js'
 import { ContractDriver, installLibrarySuite, LIBRARIES } from '../helpers/library-suite.js'
@@ -81,6 +82,14 @@ for (const { language, interpreter, program } of LIBRARIES) {
           await expect(start(dir, 'count', 'count', 'fail').run(get)).rejects.toThrow(/migration 3 failed.*not today/)
         })
 
+        if (language === 'node') {
+          it('ends its log with the error of a failed migration', async () => {
+            const { contract } = await startEmpty('crash')
+            await expect(contract.run([])).rejects.toThrow('failed')
+            await waitUntil('the cause', () => /\nmigration 1 failed.*: old data\n$/.test(contract.log))
+          })
+        }
+
         if (language !== 'go') {
           it('fails only the request of a handler that never finishes', async () => {
             const { contract } = await startEmpty()
@@ -119,6 +128,26 @@ for (const { language, interpreter, program } of LIBRARIES) {
         }
 
         if (isResident && language === 'node') {
+          it("logs a bundle's loop at its source, wherever the source map lies", async () => {
+            const { dir } = await startEmpty()
+            const bundle = (name: string, sourcemap: 'inline' | 'external', source: string) => {
+              const { code, map } = transformSync(source, { sourcemap, sourcefile: `src/${name}.ts`, minify: true })
+              writeFileSync(join(dir, `${name}.mjs`), map === '' ? code : `${code}//# sourceMappingURL=${name}.map`)
+              writeFileSync(join(dir, `${name}.map`), map)
+            }
+            const library = JSON.stringify(join(programs, 'hp-contract.mjs'))
+            bundle('spin', 'inline', '\nexport function spin() { for (;;); }')
+            bundle(
+              'main',
+              'external',
+              `import { serve } from ${library}\nimport { spin } from './spin.mjs'\nserve(() => spin())`
+            )
+            const contract = new ContractDriver(dir, [...interpreter, join(dir, 'main.mjs')], true)
+            contract.run(['loop']).catch(() => {})
+            await waitUntil('a stack', () => contract.log.includes('is here'))
+            expect(contract.log).toMatch(/\/src\/spin\.ts:2\)\n.*\/src\/main\.ts:3\)\n.*hp-contract\.mjs:\d/)
+          })
+
           it('opens no debugger at SIGUSR1', async () => {
             const { contract } = await startEmpty()
             await contract.run([['set', 'a', 1]])

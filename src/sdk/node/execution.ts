@@ -56,6 +56,9 @@ const origin = new (loadBuiltin('node:async_hooks').AsyncLocalStorage)<object>()
 
 const isPromise = (value: unknown): value is PromiseLike<unknown> => typeof Object(value).then === 'function'
 
+/** Its message says all. The step's own error is in the log already. */
+export class MigrationFailure extends Error {}
+
 /** One ledger or read. */
 export class Execution {
   readonly #job: Job
@@ -158,8 +161,10 @@ export class Execution {
         if (index < done) continue
         const migrate = (): unknown => (typeof step === 'string' ? this.#ledger.db.exec(step) : step(this.#ledger))
         const refusal = await this.#transact(migrate)
-        if (refusal !== null)
-          throw new Error(`migration ${index + 1} failed, and the ledger with it: ${refusal.message}`)
+        if (refusal === null) continue
+        // Only the operator reads this, so it may hold the error's text, which no user gets.
+        const { message } = refusal.cause instanceof Error ? refusal.cause : refusal
+        throw new MigrationFailure(`migration ${index + 1} failed, and the ledger with it: ${message}`)
       }
     })
     fs.writeFileSync(MIGRATIONS, `${migrations.length}\n`)
@@ -242,6 +247,6 @@ export class Execution {
       return new Refusal('a read cannot change the state')
     }
     console.error(error)
-    return new Refusal('the contract failed on this request')
+    return Object.assign(new Refusal('the contract failed on this request'), { cause: error })
   }
 }

@@ -12,6 +12,23 @@ const LOOK_MS = 100
 const WATCHER = `
 const { workerData: shared } = require('node:worker_threads')
 const log = (text) => require('node:fs').writeSync(2, text + '\\n')
+// A bundle's lines mean nothing to its author. A map that cannot be read leaves them as they are.
+function readMap({ url, sourceMapURL }) {
+  try {
+    const isInline = sourceMapURL.startsWith('data:')
+    const base = isInline ? url : new URL(sourceMapURL, url)
+    const text = isInline ? Buffer.from(sourceMapURL.split(',')[1], 'base64') : require('node:fs').readFileSync(base)
+    return { base, entries: new (require('node:module').SourceMap)(JSON.parse(text)) }
+  } catch {
+    return null
+  }
+}
+function placeOf(file, { lineNumber, columnNumber }) {
+  if (file.sourceMapURL && file.map === undefined) file.map = readMap(file)
+  const { originalSource: source, originalLine } = file.map?.entries.findEntry(lineNumber, columnNumber) ?? {}
+  if (!source || !URL.canParse(source, file.map.base)) return file.url + ':' + (lineNumber + 1)
+  return new URL(source, file.map.base) + ':' + (originalLine + 1)
+}
 let [last, looks] = [0, 0]
 setInterval(() => {
   const [now, stuckMs] = [Atomics.load(shared, 0), Atomics.load(shared, 1)]
@@ -21,10 +38,10 @@ setInterval(() => {
   const session = new (require('node:inspector').Session)()
   const files = new Map()
   session.connectToMainThread()
-  session.on('Debugger.scriptParsed', ({ params }) => files.set(params.scriptId, params.url))
+  session.on('Debugger.scriptParsed', ({ params }) => files.set(params.scriptId, params))
   session.once('Debugger.paused', ({ params }) => {
     const lines = params.callFrames.map(({ functionName, location }) =>
-      '    at ' + (functionName || '<anonymous>') + ' (' + files.get(location.scriptId) + ':' + (location.lineNumber + 1) + ')')
+      '    at ' + (functionName || '<anonymous>') + ' (' + placeOf(files.get(location.scriptId) ?? {}, location) + ')')
     log(['the execution has run for ' + stuckMs / 1000 + ' s, and is here:', ...lines].join('\\n'))
     session.disconnect()
   })
