@@ -64,7 +64,8 @@ describe('a deploy', { timeout: 600_000 }, () => {
   let total = 1
 
   it('stays, although a user crashes every ledger around it', async () => {
-    expect((await deploy(counter('one'), ...WAIT)).code).toBe(0)
+    const passed = { code: 0, stdout: expect.stringMatching(/: in force\n$/) }
+    expect(await deploy(counter('one'), ...WAIT)).toMatchObject(passed)
     const [{ code, stderr }, crashes] = await during(deploy(counter('two'), ...WAIT), () => request(3, 'crash'))
     expect(code, stderr).toBe(0)
     expect(crashes?.filter((answer) => answer.startsWith('200'))).toEqual([])
@@ -91,7 +92,9 @@ describe('a deploy', { timeout: 600_000 }, () => {
 
   it('is undone if its migration fails, while every request runs once and every read is answered', async () => {
     const actions = [() => request(0, 'add'), () => request(3, 'add'), () => read(3)]
-    const [{ code, stderr }, own = [], others = [], reads = []] = await during(deploy(failing, ...WAIT), ...actions)
+    const [ended, own = [], others = [], reads = []] = await during(deploy(failing, ...WAIT), ...actions)
+    const { code, stdout, stderr } = ended
+    expect(stdout).not.toMatch(/: in force$/m)
     expect([code, stderr]).toEqual([1, expect.stringMatching(/old data.*was undone, because it failed for ledger/s)])
     const added = [...own, ...others]
     expect(added.sort()).toEqual(added.map((_, index) => `200 two ${total + 1 + index}`).sort())

@@ -140,6 +140,7 @@ export async function deploy(dirs: string[], named: string, options: DeployOptio
   if (options.wait === undefined) return
   const made = (await adminRequest(dir, '/v1/programs')).deployments.findLast((each) => each.hash === hash)
   await (made?.trial === undefined ? awaitFirstRun(dirs, waitMsOf(options)) : awaitTrial(dirs, made, waitMsOf(options)))
+  if (!options.json) printLine(`program ${nameProgram(hash)}: in force`)
 }
 
 /** Prints the step to a program, unless JSON is wanted. Returns it for JSON. */

@@ -148,7 +148,7 @@ function describeAnswer(wish: ConfigWish, answer: NodeAnswer, isOneOfMany: boole
       return `${what}: in force, and this node has withdrawn its approval of a change`
     case 'pending': {
       const { change } = answer
-      if (change === null) return `${what}: in force`
+      if (change === null) return `${what}: ${wish.kind === 'program' ? 'approved by a quorum' : 'in force'}`
       const soon = change.supporters.length >= change.needed ? ', in force with one of the next ledgers' : ''
       return `${what}: pending, ${isOneOfMany ? countSupport(change) : describeSupport(change, names)}${soon}`
     }
@@ -224,7 +224,8 @@ export async function wishOn(dirs: string[], wish: ConfigWish, options: WishOpti
     const takenDirs = taken.map(({ dir }) => dir)
     const view = await waitInForce(takenDirs, wish, timeoutMs, check)
     if (view !== null) late = describeLate(wish, view, timeoutMs, names)
-    else if (!options.json) printLine(`${describeWish(wish)}: in force`)
+    // A program's trial is still to come, so `deploy` says this later.
+    else if (!options.json && wish.kind !== 'program') printLine(`${describeWish(wish)}: in force`)
   }
   const inForce = isWaited ? late === null : taken.some(({ outcome }) => outcome !== 'pending')
   if (options.json) printValue({ wish, inForce, nodes: answers.map(({ exitCode: _, ...answer }) => answer) })
