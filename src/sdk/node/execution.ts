@@ -7,7 +7,6 @@ import { FileDisk } from './file-disk.js'
 import { encodeFileOfRead, openPartQuestion } from './file-parts.js'
 import { FileStore } from './files.js'
 import { encode, type Message, splitMessages } from './framing.js'
-import { ledgerSecrets } from './ledger-secrets.js'
 import { type BudgetFacts, marks } from './marks.js'
 import { Outputs, SHARE } from './outputs.js'
 import { type Line, Party } from './party.js'
@@ -124,7 +123,6 @@ export class Execution {
     }
     // `{ ...ledger }` and `console.log(ledger)` must not create a database.
     Object.defineProperty(this.#ledger, 'db', { enumerable: false })
-    if (facts.secret !== undefined) ledgerSecrets.set(this.#ledger, facts.secret)
   }
 
   get sqliteVersion(): string | undefined {

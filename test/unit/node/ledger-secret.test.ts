@@ -14,8 +14,7 @@ import { WIRE } from '../../../src/model/wire.js'
 import { wireNeededBy } from '../../../src/model/wire-needs.js'
 import { ProposalPool } from '../../../src/node/driver/proposal-pool.js'
 import { executionOf } from '../../../src/node/execution/run.js'
-import { seedOf } from '../../../src/sdk/adapters/secret.js'
-import { ledgerSecrets } from '../../../src/sdk/node/ledger-secrets.js'
+import { deriveSeed } from '../../../src/sdk/adapters/secret.js'
 import { GENESIS } from '../ledger/chain.js'
 
 const validator = createKeyPair()
@@ -65,11 +64,9 @@ it('gives the secret to no read', () => {
   expect([holds(false), holds(true)]).toEqual([true, false])
 })
 
-it('derives another seed for each secret and label, and none from the public hash', () => {
-  const [one, other, none] = [{ hash: 'a' }, { hash: 'a' }, { hash: 'a' }]
-  ledgerSecrets.set(one, '01'.repeat(32)).set(other, '02'.repeat(32))
-  const seeds = [seedOf(one, 1), seedOf(one, '1'), seedOf(one, 2), seedOf(other, 1), seedOf(one, 1)]
-  expect(seeds.map((seed) => seed?.length)).toEqual([32, 32, 32, 32, 32])
-  expect(new Set(seeds.map((seed) => seed?.toString('hex'))).size).toBe(4)
-  expect(seedOf(none, 1)).toBeNull()
+it('derives another seed for each secret and label', () => {
+  const [one, other] = ['01'.repeat(32), '02'.repeat(32)]
+  const seeds = [deriveSeed(one, 'a'), deriveSeed(one, 'b'), deriveSeed(other, 'a'), deriveSeed(one, 'a')]
+  expect(seeds.map((seed) => seed.length)).toEqual([32, 32, 32, 32])
+  expect(new Set(seeds.map((seed) => seed.toString('hex'))).size).toBe(3)
 })
