@@ -8,11 +8,11 @@ import type { UserOutput } from '../../model/index.js'
 import { readsCanRemember } from '../../node/reads/checked-reader.js'
 import type { ScratchRun } from '../scratch-node.js'
 import { findLeaks, type Leak } from './attribute.js'
-import { isWebServer, Lab, type Subject, settingsOf } from './lab.js'
+import { adaptedCommandOf, isWebServer, Lab, type Subject, settingsOf } from './lab.js'
 import { planScenario, type Step } from './scenario.js'
 import { findServerMemory } from './server-memory.js'
 import { findStaleRead } from './stale-reads.js'
-import { describeUnchecked } from './web-notes.js'
+import { describeLostWrite, describeUnchecked, findServerError } from './web-notes.js'
 import { FIRST_WORLD, SECOND_WORLD } from './world.js'
 
 const ADAPTER_COMPLAINT = /^\[adapter\] (?!Warning: )(.*)$/m
@@ -88,6 +88,8 @@ async function answersFrames(lab: Lab, inputs: readonly Uint8Array[]): Promise<b
 async function checkOnce(lab: Lab, steps: Step[], webRequests: readonly Uint8Array[] | null): Promise<CheckReport> {
   const hints = new Set<string>()
   const answers: (UserOutput | undefined)[] = []
+  const lostWrites: string[] = []
+  const { writes } = adaptedCommandOf(lab.subject)?.options ?? {}
   const ledgers: CheckedLedger[] = []
   let found: Comparison | null = null
   let warning: string | undefined
@@ -97,15 +99,20 @@ async function checkOnce(lab: Lab, steps: Step[], webRequests: readonly Uint8Arr
   const otherWorld = { ...SECOND_WORLD, isCold: !isWebServer(lab.subject) }
   for await (const { step, runs, printed } of lab.run([FIRST_WORLD, otherWorld], steps)) {
     const [first, second] = runs as [ScratchRun, ScratchRun]
+    const [index, { outputs }] = [ledgers.length, first.outcome]
+    const webRequest = webRequests?.[index]
+    const changed = [...(await first.result.summary()).changes.keys()]
+    if (webRequest) lostWrites.push(...describeLostWrite({ index, input: webRequest, outputs, changed }, writes))
     // An adapter outlives its program, but a program that never ran has not been checked.
-    const reason = failureOf(first) ?? ADAPTER_COMPLAINT.exec(printed)?.[1] ?? null
+    const reason =
+      failureOf(first) ?? ADAPTER_COMPLAINT.exec(printed)?.[1] ?? (webRequest ? findServerError(outputs) : null)
     ledgers.push({ seq: step.seq, about: step.about, failure: reason === null ? null : { reason, printed } })
     if (webRequests !== null) answers.push(first.result.parts.outputs[0])
     const hint = explainProgram(printed)
     if (hint !== null) hints.add(hint)
     warning ??= ADAPTER_WARNING.exec(printed)?.[1]
     usesPartyLine ||= runs.some(({ outcome }) => outcome.nplMessages > 0)
-    hasEffect ||= (await first.result.summary()).changes.size > 0
+    hasEffect ||= changed.length > 0
     if (fingerprintOf(first) === fingerprintOf(second)) continue
     found = await compareResults(first.result, second.result)
     break
@@ -118,6 +125,7 @@ async function checkOnce(lab: Lab, steps: Step[], webRequests: readonly Uint8Arr
   if (ok) notes.push(...hints)
   if (warning !== undefined) notes.push(warning)
   if (ok && webRequests !== null) notes.push(...describeUnchecked(webRequests, answers))
+  notes.push(...lostWrites)
   return { ok, ledgers, leaks, hasEffect, notes }
 }
 

@@ -4,8 +4,10 @@ import type { Execution, SandboxFact } from '../../contract/index.js'
 import { listOwnFiles } from '../../contract/run/own-files.js'
 import type { ConsensusConfig } from '../../model/index.js'
 import { WIRE } from '../../model/wire.js'
+import { ADAPTER_FILE, type AdaptedCommand, parseArguments } from '../../sdk/adapters/options.js'
 import { removeTree } from '../../state/disk/files.js'
 import { ScratchNode, type ScratchRun } from '../scratch-node.js'
+import { Browser } from './browser.js'
 import { keysOf, type Step } from './scenario.js'
 import { startInWorld } from './start-in-world.js'
 import { SEEDS, type World } from './world.js'
@@ -18,6 +20,11 @@ export interface Subject extends Pick<CreateOptions, 'binary' | 'binargs' | 'ext
 
 export const settingsOf = ({ extra }: Subject): string[] => [extra?.binsettings ?? []].flat().map(String)
 export const isWebServer = (subject: Subject): boolean => settingsOf(subject).includes('adapter=http')
+
+export function adaptedCommandOf({ binargs }: Subject): AdaptedCommand | null {
+  const [file, ...args] = [binargs ?? []].flat()
+  return file === ADAPTER_FILE ? parseArguments(args) : null
+}
 
 /** The results of one ledger in each world of an experiment. */
 export interface StepResults {
@@ -34,6 +41,8 @@ interface Participant {
   world: World
   node: ScratchNode
   installed: string[]
+  /** Each world gives out its own session ids. */
+  browser: Browser | null
 }
 
 /** Runs a contract from its first state in one world, or in two that share a party line. */
@@ -96,11 +105,14 @@ export class Lab {
     const filesSinceS = isAdapter ? Number.MAX_SAFE_INTEGER : this.#sinceS
     const now = () => (this.hasTracer ? { ...this.#step, filesSinceS } : null)
     const intercept = startInWorld({ ...world, seed: world.seed + this.round * (SEEDS + 1) }, now)
-    return { world, installed: listOwnFiles(dir), node: await ScratchNode.open(config, { dir, intercept }) }
+    const browser = isWebServer(subject) ? new Browser() : null
+    return { world, browser, installed: listOwnFiles(dir), node: await ScratchNode.open(config, { dir, intercept }) }
   }
 
-  async #execute({ world, node, installed }: Participant, execution: Execution): Promise<ScratchRun> {
-    const run = await node.execute({ ...execution, ...(world.isCold && { continues: false }) }, this.signal)
+  async #execute({ world, node, installed, browser }: Participant, execution: Execution): Promise<ScratchRun> {
+    const users = browser?.withCookies(execution.users) ?? execution.users
+    const run = await node.execute({ ...execution, users, ...(world.isCold && { continues: false }) }, this.signal)
+    browser?.take(run.outcome.outputs)
     await run.result.save(node.state.stateDir)
     await (run.status === 'ok' ? node.state.commit(run.stateRoot) : node.state.rollback())
     const lost = world.losesPrivateFiles ? listOwnFiles(node.dir).filter((name) => !installed.includes(name)) : []

@@ -4,9 +4,9 @@ import { join } from 'node:path'
 import * as v from 'valibot'
 import { ifThere } from '../../base/files.js'
 import { encodeFrame } from '../../client/frames.js'
-import { ADAPTER_FILE, type AdapterOptions, parseArguments, toArguments } from '../../sdk/adapters/options.js'
+import { ADAPTER_FILE, type AdapterOptions, toArguments } from '../../sdk/adapters/options.js'
 import { SURVEY_FILE, type Survey } from '../../sdk/adapters/survey.js'
-import { Lab, type Subject } from './lab.js'
+import { adaptedCommandOf, Lab, type Subject } from './lab.js'
 import { planScenario } from './scenario.js'
 import { FIRST_WORLD } from './world.js'
 
@@ -42,8 +42,7 @@ export async function surveyProgram(
   workDir: string,
   signal: AbortSignal
 ): Promise<Findings> {
-  const [file, ...args] = [subject.binargs ?? []].flat()
-  const command = file === ADAPTER_FILE ? parseArguments(args) : null
+  const command = adaptedCommandOf(subject)
   if (command === null || inputs.length === 0) return { needs: [], notes: [] }
   const binargs = [ADAPTER_FILE, ...toArguments({ ...command, options: { ...command.options, survey: true } })]
   // All inputs and the wait for late writes share one execution.

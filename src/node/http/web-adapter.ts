@@ -7,6 +7,7 @@ import type { RequestAnswer } from '../../model/index.js'
 import { isFromCallers, OVER_TLS } from '../../sdk/adapters/http/headers.js'
 import {
   encodeRequest,
+  type Header,
   HttpMessageError,
   type HttpRequest,
   type HttpResponse,
@@ -14,7 +15,8 @@ import {
   pairUp,
   parseRequest,
   parseResponse,
-  STARTING
+  STARTING,
+  WRITES
 } from '../../sdk/adapters/http/message.js'
 import { readAnswerOf, sendAnswer } from '../../users/http/api/answers.js'
 import type { HttpCalls } from '../../users/http/api/calls.js'
@@ -64,7 +66,8 @@ export function createAdapterFallback(node: ApiNode, calls: Calls, isInForce: ()
     if (!(await isInForce())) return false
     const credentials = parseCredentials((name) => exchange.header(name))
     if (isSafe(exchange.method)) await read(node, calls, exchange, credentials)
-    else if (credentials === null) await send(exchange, await request(calls, exchange))
+    else if (credentials === null)
+      await send(exchange, await request(calls, exchange, exchange.method, await exchange.body()))
     else await send(exchange, await requestSigned(calls, exchange, credentials))
     return true
   }
@@ -112,14 +115,17 @@ async function read(node: ApiNode, calls: Calls, exchange: Exchange, credentials
   const input = Buffer.concat([toMessage(toRequest(exchange, method, body), exchange.isOverTls), Buffer.from('\n')])
   for (let count = 1; ; count++) {
     const answer = readAnswerOf(Buffer.concat(await calls.read(exchange, input, credentials?.user)), node)
-    if (count === READS_FOR_A_START || !isStarting(answer)) return await send(exchange, answer)
+    // Nobody has signed a request for a signed read, and a one-time user must not take the signer's place.
+    if (credentials === null && hasHeader(answer, WRITES))
+      return await send(exchange, await request(calls, exchange, method, body))
+    if (count === READS_FOR_A_START || !hasHeader(answer, STARTING)) return await send(exchange, answer)
     await delay(START_PAUSE_MS)
   }
 }
 
-function isStarting(answer: RequestAnswer | null): boolean {
+function hasHeader(answer: RequestAnswer | null, wanted: Header): boolean {
   if (answer === null || answer.kind === 'error') return false
-  return toResponse(answer).headers.some(([name, value]) => name === STARTING[0] && value === STARTING[1])
+  return toResponse(answer).headers.some(([name, value]) => name === wanted[0] && value === wanted[1])
 }
 
 /** A key of another form is the application's own, and so is a UUID, which applications commonly ask for. */
@@ -132,9 +138,9 @@ function findRetryKey(exchange: Exchange): RetryKey | undefined {
   }
 }
 
-async function request(calls: Calls, exchange: Exchange): Promise<RequestAnswer | null> {
+async function request(calls: Calls, exchange: Exchange, method: string, body: Buffer): Promise<RequestAnswer | null> {
   const key = findRetryKey(exchange)
-  const given = toRequest(exchange, exchange.method, await exchange.body(), key && 'idempotency-key')
+  const given = toRequest(exchange, method, body, key && 'idempotency-key')
   const message = toMessage(given, exchange.isOverTls)
   // The node's key would take the place of the application's, and so make another request.
   if (key === undefined && exchange.header('idempotency-key') !== undefined)

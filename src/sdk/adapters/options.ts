@@ -1,5 +1,6 @@
 /** The adapter's command line: `hp-adapter.mjs <name> [key=value...] -- <program> [argument...]`. */
 import { DATA_PATHS_MAX, isDataPath } from './data.js'
+import { isPathPattern, WRITING_PATHS_MAX } from './http/writing-paths.js'
 
 export const ADAPTER_NAMES = ['stdio', 'http'] as const
 export type AdapterName = (typeof ADAPTER_NAMES)[number]
@@ -22,6 +23,8 @@ export interface AdapterOptions {
   shutdown?: boolean
   /** With false, the program sees each machine's own clock and random bytes. */
   world?: boolean
+  /** http: the paths at which the safe methods go through a ledger too. */
+  writes?: string[]
   /** The key `data` of contract.json. */
   data?: string[]
   /** `check` sets this for the run in which it finds out what the program needs. */
@@ -46,15 +49,26 @@ export interface AdaptedCommand {
 /** Says what is wrong with an option, or returns null. */
 export function findOptionFault(key: string, value: unknown): string | null {
   if (SWITCHES.includes(key)) return typeof value === 'boolean' ? null : `${key} must be true or false`
+  if (key === 'writes') {
+    const isList = Array.isArray(value) && value.length <= WRITING_PATHS_MAX && value.every(isPathPattern)
+    return isList
+      ? null
+      : `writes must list up to ${WRITING_PATHS_MAX} paths as a URL spells them, such as ["/logout", "/confirm/*"]`
+  }
   const [lowest, highest = 0] = RANGES.get(key) ?? []
-  if (lowest === undefined) return `it takes only ${[...RANGES.keys(), ...SWITCHES].join(', ')}`
+  if (lowest === undefined) return `it takes only ${[...RANGES.keys(), ...SWITCHES, 'writes'].join(', ')}`
   const isRight = typeof value === 'number' && Number.isInteger(value) && value >= lowest && value <= highest
   return isRight ? null : `${key} must be a whole number from ${lowest} to ${highest}`
 }
 
-export function toArguments({ name, options: { data = [], ...options }, words }: AdaptedCommand): string[] {
+export function toArguments({
+  name,
+  options: { data = [], writes = [], ...options },
+  words
+}: AdaptedCommand): string[] {
   const pairs = Object.entries(options).map(([key, value]) => `${key}=${value}`)
-  return [name, ...data.map((path) => `data=${path}`), ...pairs.sort(), '--', ...words]
+  const lists = [...data.map((path) => `data=${path}`), ...writes.map((path) => `writes=${path}`)]
+  return [name, ...lists, ...pairs.sort(), '--', ...words]
 }
 
 /** The reverse of `toArguments`. Returns null for anything that it cannot have made. */
@@ -64,10 +78,13 @@ export function parseArguments([given, ...rest]: readonly string[]): AdaptedComm
   if (name === undefined || end < 0 || end === rest.length - 1) return null
   const options: Record<string, unknown> = {}
   const pairs = rest.slice(0, end)
-  const data = pairs.flatMap((pair) => (pair.startsWith('data=') ? pair.slice('data='.length) : []))
+  const listOf = (start: string) => pairs.flatMap((pair) => (pair.startsWith(start) ? pair.slice(start.length) : []))
+  const [data, writes] = [listOf('data='), listOf('writes=')]
+  if (findOptionFault('writes', writes) !== null) return null
+  if (writes.length > 0) options.writes = writes
   if (data.length > DATA_PATHS_MAX || !data.every(isDataPath)) return null
   if (data.length > 0) options.data = data
-  for (const pair of pairs.filter((each) => !each.startsWith('data='))) {
+  for (const pair of pairs.filter((each) => !/^(data|writes)=/.test(each))) {
     const [, key = '', text = ''] = /^(\w+)=(\w+)$/.exec(pair) ?? []
     const value = text === 'true' || text === 'false' ? text === 'true' : Number(text)
     if (pair !== 'survey=true' && findOptionFault(key, value) !== null) return null

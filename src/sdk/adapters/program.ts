@@ -31,9 +31,9 @@ export function findBin(stateDir: string): string {
   return existsSync(beside) && realpathSync.native(beside) === realpathSync.native('bin') ? '../bin' : resolve('bin')
 }
 
-/** Spells a path of the contract directory as it is seen from the state. The path may follow an option's `=`. */
+/** Spells a path of the contract directory as it is seen from the state. The path may follow the `=` of an option or a setting. */
 export function relocate(word: string, bin: string): string {
-  return word.replace(/^(-[\w.-]+=)?(?:\.\/)?(bin|state)(?=\/)/, (_, option = '', folder) =>
+  return word.replace(/^([\w.-]+=)?(?:\.\/)?(bin|state)(?=\/)/, (_, option = '', folder) =>
     folder === 'bin' ? option + bin : `${option}.`
   )
 }

@@ -47,6 +47,10 @@ describe('a program with an adapter', () => {
     expect(settings?.slice(2)).toEqual([`sandboxpaths=${prefix}/bin/tool`, `sandboxpaths=${prefix}/lib`])
   })
 
+  it.skipIf(!existsSync('/etc/php') || !existsSync('/usr/bin/php'))('asks for the settings of PHP', async () => {
+    expect((await prepare('php', { adapter: 'stdio' })).settings).toContain('sandboxpaths=/etc/php')
+  })
+
   it('keeps its adapter and options in a deploy of a file, until that says none', async () => {
     const json = { adapter: 'http', adapteroptions: { timeout: 2 }, binary: 'node', binargs: ['bin/app.js'] }
     const project = await folderOf({ 'contract.json': JSON.stringify(json), 'bin/app.js': '', 'next.js': '' })
@@ -85,13 +89,14 @@ describe('a program with an adapter', () => {
   it('gets its arguments as they were quoted, with paths as the state sees them', () => {
     expect(splitWords(` -c '{a: "b c"}' "" x'y z'`)).toEqual(['-c', '{a: "b c"}', '', 'xy z'])
     expect(() => splitWords("it's")).toThrow('does not close')
-    const words = ['bin/a', './state/db', '--file=bin/a', 'cabin/a', 'state']
+    const words = ['bin/a', './state/db', '--file=bin/a', 'cabin/a', 'state', 'session.save_path=bin/a']
     expect(words.map((word) => relocate(word, '../bin'))).toEqual([
       '../bin/a',
       './db',
       '--file=../bin/a',
       'cabin/a',
-      'state'
+      'state',
+      'session.save_path=../bin/a'
     ])
   })
 })

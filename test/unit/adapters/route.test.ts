@@ -64,6 +64,15 @@ describe('the route to the http adapter', () => {
     expect((await call('PUT /a', { headers: { 'idempotency-key': 'own' } })).given[0]).toContain('idempotency-key: own')
   })
 
+  it('sends a read through a ledger if the adapter says that it writes, unless it is signed', async () => {
+    const writes = 'HTTP 405\nhp-adapter: writes\n\n'
+    const { given, sent } = await call('HEAD /out', { headers: { cookie: 'a=1' }, answers: [writes, 'HTTP 302'] })
+    expect([given[1], sent[0]]).toEqual(['request GET /out HTTP/1.1\ncookie: a=1\n\n', 302])
+    const headers = { ...signed(encodeSignedRead(networkId, 1000, Buffer.from('GET /out'))), 'hp-expiry': '1000' }
+    const ofUser = await call('GET /out', { headers, answers: [writes] })
+    expect([ofUser.given.length, ofUser.sent[0]]).toEqual([1, 405])
+  })
+
   it('passes every method, and makes the safe ones reads with their bodies', async () => {
     const body = Buffer.from('<a/>\n')
     for (const method of ['PROPFIND', 'REPORT', 'SEARCH', 'QUERY'])

@@ -50,7 +50,8 @@ const REMEDIES: Record<AdapterName, Partial<Record<Cause, string>>> = {
       "use the header Hp-Time instead of the clock, and of SQLite's CURRENT_TIMESTAMP and 'now'; a signed session cookie holds the time too",
     random: 'derive ids, salts and tokens from the headers Hp-Ledger and Hp-Request, and use a fixed secret key',
     timing: TIMING,
-    memory: 'a node restarts the server at any time: keep nothing only in its variables, such as counters or sessions',
+    memory:
+      'a node restarts the server at any time: keep nothing only in its variables or in /tmp, such as counters or sessions',
     'private-files': IN_STATE
   }
 }

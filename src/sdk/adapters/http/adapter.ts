@@ -5,12 +5,23 @@ import { running } from '../../node/ledger-secrets.js'
 import { LedgerBudget, toAnswer } from '../budget.js'
 import { isWritable } from '../files.js'
 import type { AdapterOptions } from '../options.js'
+import { CookieJar } from './cookie-jar.js'
 import { headersForServer } from './headers.js'
 import { makePrivateFolder } from './machine.js'
-import { type Header, HttpMessageError, type HttpRequest, isSafe, parseRequest, SAFE_METHODS } from './message.js'
+import {
+  type Header,
+  HttpMessageError,
+  type HttpRequest,
+  isSafe,
+  parseRequest,
+  parseResponse,
+  SAFE_METHODS,
+  WRITES
+} from './message.js'
 import { ReadServer } from './reader.js'
 import { ownResponse } from './responses.js'
 import { LedgerServer } from './writer.js'
+import { isWritingPath } from './writing-paths.js'
 
 function readRequest(bytes: Buffer): HttpRequest {
   try {
@@ -25,6 +36,9 @@ const placeCopy = (folder: string): string => (isWritable('.') ? 'adapter-copy' 
 
 export class HttpAdapter {
   readonly #requestsMax: number
+  readonly #writes: string[] | undefined
+  /** The survey of `check` sends all its inputs in one ledger, so it cannot pass the cookies on by itself. */
+  readonly #jar: CookieJar | null
   readonly #folder = makePrivateFolder()
   readonly #writer: LedgerServer
   readonly #reader: ReadServer
@@ -34,6 +48,8 @@ export class HttpAdapter {
 
   constructor(words: readonly string[], options: AdapterOptions) {
     this.#requestsMax = options.requests
+    this.#writes = options.writes
+    this.#jar = options.survey ? new CookieJar() : null
     this.#writer = new LedgerServer(words, options, 'state', this.#folder)
     this.#reader = new ReadServer(words, options, 'state', this.#folder, placeCopy(this.#folder))
   }
@@ -49,6 +65,8 @@ export class HttpAdapter {
       return toAnswer(
         ownResponse(405, 'a read cannot change the state: send a request', ['allow', SAFE_METHODS.join(', ')])
       )
+    if (readOnly && isWritingPath(this.#writes, given.target))
+      return toAnswer(ownResponse(405, 'this path changes the state, which a read cannot: send a request', WRITES))
     // A ledger's hash alone is no version: reads get it with the state before its execution, and then with the one after.
     const version = `${ledger.hash} ${running.facts?.state}`
     if (readOnly) return toAnswer(await this.#reader.serve(requestWith(['hp-readonly', '1']), version))
@@ -56,7 +74,9 @@ export class HttpAdapter {
     const refusal = this.#budget.admit(user)
     if (refusal !== null) return toAnswer(ownResponse(503, refusal, ['retry-after', '1']))
     const request = requestWith(['hp-request', String(this.#budget.requests)])
-    return toAnswer(await this.#writer.serve(request, user, this.#budget))
+    const response = await this.#writer.serve(this.#jar?.addTo(request) ?? request, user, this.#budget)
+    this.#jar?.take(parseResponse(response))
+    return toAnswer(response)
   }
 
   async endLedger(): Promise<void> {

@@ -31,6 +31,8 @@ export const RESPONSE_BYTES_MAX = 6 * 1024 * 1024
 export const HEADERS_MAX = 100
 /** With this header, a reader asks to be asked again. */
 export const STARTING: Header = ['hp-adapter', 'starting']
+/** With this one, it asks that the read be sent through a ledger. */
+export const WRITES: Header = ['hp-adapter', 'writes']
 
 /** The methods that IANA's registry marks as safe. They are reads, and all others go through a ledger. */
 export const SAFE_METHODS = ['GET', 'HEAD', 'OPTIONS', 'TRACE', 'PROPFIND', 'REPORT', 'SEARCH', 'QUERY']

@@ -16,6 +16,7 @@ const START_WAIT_MS = 3000
 /** The copy of a large state is made over several reads, for the same reason. */
 const COPY_WAIT_MS = 1500
 const SETTLE_MS = 500
+const KEEP = 'To keep such writes, add the path of its URL to "writes" in "adapteroptions" of contract.json.'
 
 /** Serves reads, from a server that works on a private copy of the state. */
 export class ReadServer {
@@ -82,7 +83,7 @@ export class ReadServer {
     if (server.address === null) return this.#copy.findDatabases([]) === null ? await this.stop() : undefined
     await server.settle(SETTLE_MS)
     const writes = [...this.#copy.findWrites(), ...(this.#mirror.isChanged() ? ['its data'] : [])]
-    if (writes.length > 0) console.error(`[adapter] A read has written to ${writes[0]}, which is thrown away.`)
+    if (writes.length > 0) console.error(`[adapter] A read has written to ${writes[0]}, which is thrown away. ${KEEP}`)
     if (writes.length === 0 && !this.#copy.isBehind) return
     const databases = this.options.restart ? null : this.#copy.findDatabases(writes)
     if (databases === null || !(await this.#refresh(server.pids(), databases))) await this.stop()

@@ -1,0 +1,75 @@
+import { mkdirSync } from 'node:fs'
+import { join } from 'node:path'
+import { describe, expect, it } from 'vitest'
+import { Browser } from '../../../src/audit/check/browser.js'
+import { describeLostWrite, findServerError } from '../../../src/audit/check/web-notes.js'
+import { describeEmptyFolders } from '../../../src/cli/project/adapters/empty-folders.js'
+import { encodeFrame } from '../../../src/client/frames.js'
+import { isWritingPath } from '../../../src/sdk/adapters/http/writing-paths.js'
+import { findOptionFault, parseArguments, toArguments } from '../../../src/sdk/adapters/options.js'
+import { makeTempDir } from '../../helpers/cluster.js'
+
+const frameOf = (kind: 'request' | 'text', text: string) =>
+  Buffer.from(encodeFrame({ id: '1', kind, payload: Buffer.from(text) }))
+const outputsOf = (response: string) => [{ user: 'ann', content: frameOf('text', response) }]
+
+describe('the option writes', () => {
+  it.each([
+    ['/logout', '/logout?next=/', true],
+    ['/logout', '/logout/all', false],
+    ['/a.php', '/a-php', false],
+    ['/confirm/*', '/confirm/7/x', true],
+    ['/*/delete', '/notes/7/delete', true],
+    ['/*/delete', '/delete', false],
+    ['/*/delete', '/a?b=/delete', false],
+    ['/wiki?*do=logout*', '/wiki?id=a&do=logout', true],
+    ['/wiki?*do=logout*', '/wiki?do=show', false]
+  ])('compares %s with %s', (pattern, target, isMatch) => {
+    expect(isWritingPath([pattern], target)).toBe(isMatch)
+  })
+
+  it('reaches the adapter, and takes only paths', () => {
+    const command = { name: 'http' as const, options: { writes: ['/a?b=*', '/c'], timeout: 2 }, words: ['app'] }
+    expect(parseArguments(toArguments(command))).toEqual(command)
+    for (const wrong of ['/logout', ['logout'], ['GET /logout'], [1], Array(65).fill('/')])
+      expect(findOptionFault('writes', wrong)).toContain('such as ["/logout"')
+  })
+})
+
+describe('a check of a web server', () => {
+  it('sends back the cookies that are set and not deleted, unless an input has its own', () => {
+    const browser = new Browser()
+    const send = (text: string) => browser.withCookies([{ key: 'ann', inputs: [frameOf('request', text)] }])[0]?.inputs
+    expect(send('GET /')).toEqual([frameOf('request', 'GET /')])
+    browser.take(outputsOf('HTTP 200\nset-cookie: a=1; Path=/\nset-cookie: b=2\nset-cookie: c=3\nset-cookie: d=4'))
+    const gone = 'set-cookie: b=; Max-Age=0\nset-cookie: c=; Expires=Thu, 01 Jan 1970 00:00:00 GMT'
+    browser.take(outputsOf(`HTTP 200\nset-cookie: a=x==; Max-Age=60\n${gone}`))
+    const sent = 'POST / HTTP/1.1\ncontent-type: application/json\ncookie: a=x==; d=4\n\n{}'
+    expect(send('POST / {}')).toEqual([frameOf('request', sent)])
+    for (const kept of ['GET /\ncookie: own=1', 'hello']) expect(send(kept)).toEqual([frameOf('request', kept)])
+  })
+
+  it('fails for an error of the server, and not for a refusal', () => {
+    expect(findServerError(outputsOf('HTTP 500'))).toContain('500')
+    expect(findServerError(outputsOf('HTTP 403'))).toBeNull()
+  })
+
+  it('tells of a GET that writes, but not of what the start has written', () => {
+    const noteOn = (index: number, input: string, response: string, writes?: string[], changed = ['state/a']) =>
+      describeLostWrite({ index, input: Buffer.from(input), outputs: outputsOf(response), changed }, writes).join()
+    expect(noteOn(1, 'GET /out?a', 'HTTP 302')).toContain('"writes": ["/out"]')
+    expect(noteOn(0, 'GET /in', 'HTTP 200\nset-cookie: a=1')).toContain('input 1 changed state/a')
+    expect(noteOn(0, 'GET /', 'HTTP 200')).toBe('')
+    expect(noteOn(1, 'POST /', 'HTTP 200')).toBe('')
+    expect(noteOn(1, 'GET /out', 'HTTP 302', ['/out'])).toBe('')
+    expect(noteOn(1, 'GET /', 'HTTP 200', [], ['output/ann'])).toBe('')
+  })
+
+  it('names the empty folders that nodes would lack', async () => {
+    const project = await makeTempDir()
+    for (const folder of ['public/uploads', 'data/cache', 'node_modules/a', '.git/refs'])
+      mkdirSync(join(project, 'bin', folder), { recursive: true })
+    expect((await describeEmptyFolders(project, ['bin/data'])).join()).toContain(' ["bin/public/uploads/"],')
+    expect(await describeEmptyFolders(project, ['bin/data/', 'bin/public/'])).toEqual([])
+  })
+})
