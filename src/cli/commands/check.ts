@@ -14,7 +14,7 @@ import { isDevkitFolder, readDevkitFolder, type Seed } from '../devnet/devkit.js
 import { CliError } from '../errors.js'
 import { untilSignal } from '../operator/long-task.js'
 import { collect, interfaceOption, wholeNumber } from '../options.js'
-import { ADAPTER_HINT, mayNeedAdapter, remedyUnder } from '../project/adapters/advice.js'
+import { ADAPTER_HINT, describeHiddenSettings, mayNeedAdapter, remedyUnder } from '../project/adapters/advice.js'
 import { type AdapterFlags, adapterOption, binargsOption } from '../project/adapters/choice.js'
 import { describeEmptyFolders } from '../project/adapters/empty-folders.js'
 import { printableLines, printLine, printNote, printValue } from '../terminal/output.js'
@@ -98,7 +98,7 @@ async function runCheck(named: string, options: CheckOptions): Promise<void> {
   const isHotPocket = options.interface === undefined ? isDevkitFolder(named) : options.interface === 'hotpocket'
   const { checkContract } = await import('../../audit/check/check.js')
   const { surveyProgram } = await import('../../audit/check/survey.js')
-  const { adaptedCommandOf } = await import('../../audit/check/lab.js')
+  const { adaptedCommandOf, settingsOf } = await import('../../audit/check/lab.js')
   let settings: unknown
   const report = await untilSignal((signal) =>
     inWorkFolder('check', async (workDir) => {
@@ -119,6 +119,7 @@ async function runCheck(named: string, options: CheckOptions): Promise<void> {
       const rounds = needs.length > 0 ? 1 : options.rounds
       const runs = await checkContract(subject, inputs, { rounds, isHotPocket, workDir, signal })
       const adapted = adaptedCommandOf(subject)
+      notes.push(...describeHiddenSettings(adapted?.words[0] ?? '', settingsOf(subject)))
       if (adapted !== null && existsSync(join(named, 'contract.json')))
         notes.push(...(await describeEmptyFolders(named, adapted.options.data ?? [])))
       return { ...runs, notes: [...runs.notes, ...notes], ...(needs.length > 0 && { ok: false, needs }) }

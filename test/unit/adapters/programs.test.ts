@@ -47,10 +47,6 @@ describe('a program with an adapter', () => {
     expect(settings?.slice(2)).toEqual([`sandboxpaths=${prefix}/bin/tool`, `sandboxpaths=${prefix}/lib`])
   })
 
-  it.skipIf(!existsSync('/etc/php') || !existsSync('/usr/bin/php'))('asks for the settings of PHP', async () => {
-    expect((await prepare('php', { adapter: 'stdio' })).settings).toContain('sandboxpaths=/etc/php')
-  })
-
   it('keeps its adapter and options in a deploy of a file, until that says none', async () => {
     const json = { adapter: 'http', adapteroptions: { timeout: 2 }, binary: 'node', binargs: ['bin/app.js'] }
     const project = await folderOf({ 'contract.json': JSON.stringify(json), 'bin/app.js': '', 'next.js': '' })

@@ -3,6 +3,7 @@ import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { Browser } from '../../../src/audit/check/browser.js'
 import { describeLostWrite, findServerError } from '../../../src/audit/check/web-notes.js'
+import { describeHiddenSettings } from '../../../src/cli/project/adapters/advice.js'
 import { describeEmptyFolders } from '../../../src/cli/project/adapters/empty-folders.js'
 import { encodeFrame } from '../../../src/client/frames.js'
 import { isWritingPath } from '../../../src/sdk/adapters/http/writing-paths.js'
@@ -63,6 +64,14 @@ describe('a check of a web server', () => {
     expect(noteOn(1, 'POST /', 'HTTP 200')).toBe('')
     expect(noteOn(1, 'GET /out', 'HTTP 302', ['/out'])).toBe('')
     expect(noteOn(1, 'GET /', 'HTTP 200', [], ['output/ann'])).toBe('')
+  })
+
+  it('tells of the settings that the sandbox hides from PHP', async () => {
+    const folder = await makeTempDir()
+    expect(describeHiddenSettings('/usr/bin/php8.2', [], folder).join()).toContain(`"sandboxpaths": ["${folder}"]`)
+    expect(describeHiddenSettings('php', [`sandboxpaths=${folder}`], folder)).toEqual([])
+    expect(describeHiddenSettings('php', [], join(folder, 'absent'))).toEqual([])
+    expect(describeHiddenSettings('node', [], folder)).toEqual([])
   })
 
   it('names the empty folders that nodes would lack', async () => {

@@ -1,5 +1,7 @@
 /** What the commands say about adapters. */
 
+import { existsSync } from 'node:fs'
+import { basename } from 'node:path'
 import type { Notice } from '../../../client/node.js'
 import type { Cause } from '../../../compare/causes.js'
 import { ADAPTER_NAMES, type AdapterName } from '../../../sdk/adapters/options.js'
@@ -60,4 +62,13 @@ const REMEDIES: Record<AdapterName, Partial<Record<Cause, string>>> = {
 export function remedyUnder(settings: unknown, cause: Cause): string | undefined {
   const adapter = adapterOf(settings)
   return adapter && REMEDIES[adapter][cause]
+}
+
+/** Debian's PHP lists its extensions in this folder. Settings may hold secrets, so the sandbox does not show it unasked. */
+export function describeHiddenSettings(program: string, settings: string[], folder = '/etc/php'): string[] {
+  const isAsked = settings.some((setting) => `${setting}/`.startsWith(`sandboxpaths=${folder}/`))
+  if (!/^php[\d.]*$/.test(basename(program)) || isAsked || !existsSync(folder)) return []
+  return [
+    `PHP ran without its settings, so it lacks most extensions and answers errors with the status 200: add "sandboxpaths": ["${folder}"] to contract.json`
+  ]
 }

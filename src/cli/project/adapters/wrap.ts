@@ -17,7 +17,6 @@ import { withFirstData } from './data.js'
 const ADAPTER_SOURCE = join(PACKAGE_DIR, 'dist', 'program', basename(ADAPTER_FILE))
 /** No contract directory is made yet, so nothing lies in this one. */
 const NO_DIR = '/nonexistent'
-const PHP_SETTINGS = '/etc/php'
 
 export type Adapter = Omit<AdaptedCommand, 'words'>
 
@@ -65,11 +64,6 @@ async function findPaths(binary: string, args: string[], { sources }: Listing): 
   return paths
 }
 
-/** Debian's PHP lists its extensions there, and has hardly any without. Settings may hold secrets, so operators must grant them. */
-async function findSettings(binary: string): Promise<string[]> {
-  return /^php[\d.]*$/.test(basename(binary)) && (await isReachable(PHP_SETTINGS)) ? [PHP_SETTINGS] : []
-}
-
 /** Returns the program with the adapter around its command. */
 export async function wrap(
   adapter: Adapter,
@@ -78,11 +72,7 @@ export async function wrap(
 ): Promise<[ProgramCommand, Listing]> {
   const binary = await findInstalled(command.binary)
   const values = parseSettings(command.settings ?? [])
-  const asked = [
-    (values.sandboxpaths ?? []) as string[],
-    await findPaths(binary, command.args, listing),
-    await findSettings(binary)
-  ].flat()
+  const asked = [(values.sandboxpaths ?? []) as string[], await findPaths(binary, command.args, listing)].flat()
   const paths = asked.length > 0 && { sandboxpaths: [...new Set(asked)] }
   const settings = toSettings({ ...values, ...paths, adapter: adapter.name, resident: true })
   const args = [ADAPTER_FILE, ...toArguments({ ...adapter, words: [binary, ...command.args] })]
