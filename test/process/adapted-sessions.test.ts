@@ -21,6 +21,7 @@ require('http').createServer(({ url, headers }, response) => {
 }).listen(3000)`
 const SERVER = { adapter: 'http', binary: 'node', binargs: ['bin/app.js'] }
 const FILES = { 'bin/app.js': APP }
+const LONG = { ...ONLY_LONG, timeout: 300_000 }
 
 async function check(sample: string[]) {
   const { project } = await prepareAdapted({ ...SERVER, sample }, FILES)
@@ -34,24 +35,14 @@ it('takes a GET of a path that writes only through a ledger', async () => {
   expect(fileOf('logins')).toBe('x')
 })
 
-it(
-  'check gets past a login, and so finds sessions in memory and data beside the code',
-  ONLY_LONG,
-  async () => {
-    const { code, stdout, stderr } = await check(['GET /login', 'POST /upload'])
-    expect([code, stdout]).toEqual([1, expect.stringContaining('put "data": ["bin/upload"]')])
-    expect(stdout).toContain('keep nothing only in its variables')
-    expect(stderr).toContain('add "writes": ["/login"]')
-  },
-  300_000
-)
+it('check gets past a login, and so finds sessions in memory and data beside the code', LONG, async () => {
+  const { code, stdout, stderr } = await check(['GET /login', 'POST /upload'])
+  expect([code, stdout]).toEqual([1, expect.stringContaining('put "data": ["bin/upload"]')])
+  expect(stdout).toContain('keep nothing only in its variables')
+  expect(stderr).toContain('add "writes": ["/login"]')
+})
 
-it(
-  'check fails for a server that answers with an error',
-  ONLY_LONG,
-  async () => {
-    const { code, stdout } = await check(['POST /fail'])
-    expect([code, stdout]).toEqual([1, expect.stringContaining('failed: the server answered with the status 500')])
-  },
-  300_000
-)
+it('check fails for a server that answers with an error', LONG, async () => {
+  const { code, stdout } = await check(['POST /fail'])
+  expect([code, stdout]).toEqual([1, expect.stringContaining('failed: the server answered with the status 500')])
+})
