@@ -74,6 +74,20 @@ describe('data beside the code', () => {
     expect(answers).toEqual(['livenewvar:\ncache\n\nvar/cache:'])
   })
 
+  it('keeps its content when it is moved or copied to another folder', async () => {
+    const data = ['bin/db', 'bin/old/', 'bin/sub/other']
+    const { send } = await openAdapted({ ...SHELL, data }, { 'bin/db': '1', 'bin/sub/other': '' })
+    const steps = [
+      'mv db old/a; printf 2 > db',
+      'cp -a db old/b; ln -s "$OLDPWD/db" old/own',
+      'printf 3 > db',
+      'mv db sub/other',
+      'printf 4 > db',
+      'cat old/a old/b sub/other old/own'
+    ]
+    expect((await send(steps.map((step) => `cd "$HP_BIN"; ${step}`))).answers.at(-1)).toBe('1234')
+  })
+
   const late = 'later(() => setTimeout(() => fs.writeFileSync("late", ""), 1000))'
   const beside = 'fs.writeFileSync(__dirname + "/db.json", ""); fs.writeFileSync(__dirname + "/up/a.png", "")'
   const sample = [`try { ${beside} } catch {}`, late].map(post)
@@ -144,6 +158,31 @@ describe('an acknowledged write', () => {
     expect(log).toContain('Warning: the server wrote saved when it was stopped')
   })
 
+  it('is awaited before a later request of its ledger is tried on a new server', async () => {
+    const { send, fileOf } = await openAdapted({ ...SERVER, adapteroptions: { linger: 400 } }, FILES)
+    const timer = 'setTimeout(() => fs.writeFileSync("timed", "kept"), 200); 1'
+    const { answers } = await send([timer, 'served > 1 ? process.exit(1) : 2'].map(post))
+    expect([answers.map(brief), fileOf('timed')]).toEqual([['200 1', '200 2'], 'kept'])
+  })
+
+  it('is told of when it comes too late and a failed request takes it back', async () => {
+    const { send, dir } = await openAdapted({ ...SERVER, adapteroptions: { linger: 0 } }, FILES)
+    await send([post('setInterval(() => fs.existsSync("../bin/signal") && fs.writeFileSync("late", ""), 20); 0')])
+    writeFileSync(join(dir, 'bin/signal'), '')
+    while (!existsSync(join(dir, 'state/late'))) await send([])
+    await send([post('process.exit(1)')])
+    expect(readFileSync(join(dir, 'log/contract.stderr.log'), 'utf8')).toContain('Warning: the server wrote late after')
+  })
+
+  it('may come from a daemon of a command, unless that command has failed', NEEDS_SANDBOX, async () => {
+    const { send } = await openAdapted({ ...SHELL, adapteroptions: { linger: 20_000 } }, {})
+    const daemon = (name: string, wait: string) =>
+      `(setsid sh -c 'echo; exec >&-; ${wait}; echo > ${name}' 2>/dev/null &) | read line;`
+    const failing = `${daemon('left', 'until [ -e kept ]; do sleep 0.02; done')} exit 1`
+    const { answers } = await send([failing, daemon('kept', 'sleep 0.2'), 'ls'])
+    expect(answers).toEqual(['the program exited with 1', '', 'kept'])
+  })
+
   it('may come from a process that a command leaves in the background', async () => {
     const { send } = await openAdapted({ ...SHELL, adapteroptions: { linger: 20_000 } }, {})
     const { answers } = await send(['(sleep 0.2; echo kept > late) >/dev/null 2>&1 &', 'cat late'])
@@ -197,6 +236,14 @@ describe('a failed request', () => {
     const { answers } = await send(scripts.map(post))
     expect(answers.map((answer) => brief(answer).slice(0, 5))).toEqual(['200 1', '502 t', '502 t', '200 2'])
     expect(fileOf('notes')).toBe('ab')
+  })
+
+  it('of a server does not hand its random bytes on to the next request', async () => {
+    const { send, dir } = await openAdapted(SERVER, FILES)
+    const draw = 'require("crypto").randomBytes(16).toString("hex")'
+    const { answers } = await send([`console.error("drawn", ${draw}); process.exit(1)`, draw].map(post))
+    const drawn = /drawn (\w{32})/.exec(readFileSync(join(dir, 'log/contract.stderr.log'), 'utf8'))?.[1]
+    expect([drawn?.length, answers[1]?.includes(drawn ?? '')]).toEqual([32, false])
   })
 
   it('leaves nothing of a start that fails', async () => {

@@ -38,17 +38,19 @@ static void note_look(struct task *task) {
   struct looks *looks = &task->looks;
   long now_ns = read_clock(CLOCK_MONOTONIC);
   if (moment.patience_ns == 0) return;
-  if (looks->moment != moments) *looks = (struct looks){.moment = moments, .since_ns = now_ns, .last_ns = now_ns};
+  if (looks->moment != moments) *looks = (struct looks){.moment = moments, .since_ns = now_ns, .last_ns = now_ns, .base_ns = agreed_ns};
   if (++looks->count % SPIN_LOOKS == 0) agreed_ns += SPIN_STEP_NS;
   if (looks->has_slept || now_ns - looks->last_ns >= MILLISECOND_NS) {
     int is_repeat = !looks->has_worked && looks->place == task->stack && looks->count - looks->count_at_pause <= POLL_LOOKS_MAX;
     if (looks->has_slept) looks->pauses = POLL_PAUSES;
     else if (is_repeat) looks->pauses++;
-    else looks->pauses = 0, looks->since_ns = now_ns;
+    else looks->pauses = 0, looks->since_ns = now_ns, looks->base_ns = agreed_ns;
     if (looks->pauses >= POLL_PAUSES && now_ns - looks->since_ns >= moment.patience_ns) {
       long steps = (now_ns - looks->since_ns) / moment.patience_ns;
-      agreed_ns += steps * moment.patience_ns;
+      looks->base_ns += steps * moment.patience_ns;
       looks->since_ns += steps * moment.patience_ns;
+      /* Threads that wait side by side share their steps, or the clock would outrun the ledgers and go back at a restart. */
+      if (agreed_ns < looks->base_ns) agreed_ns = looks->base_ns;
     }
     looks->place = task->stack;
     looks->count_at_pause = looks->count;

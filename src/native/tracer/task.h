@@ -10,6 +10,8 @@
 /* How a thread has looked at the wall clock in one moment. clock.c tells from this whether it waits for time to pass. */
 struct looks {
   long moment, count, count_at_pause, pauses, since_ns, last_ns, place;
+  /* The agreed time at `since_ns`. */
+  long base_ns;
   int has_slept, has_worked;
 };
 

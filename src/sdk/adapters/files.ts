@@ -1,4 +1,4 @@
-import { accessSync, type BigIntStats, constants, lstatSync, opendirSync, statfsSync } from 'node:fs'
+import { accessSync, type BigIntStats, constants, lstatSync, opendirSync, readdirSync, statfsSync } from 'node:fs'
 
 /** A folder's entries by their paths in it. A folder comes before its content. */
 export type Entries = Map<string, BigIntStats>
@@ -23,6 +23,18 @@ export function listEntries(root: string): Entries {
     }
   }
   return entries
+}
+
+/** Lists the symbolic links below `root`. It reads only names, since it may run for each request. */
+export function listLinks(root: string): string[] {
+  const [folders, links] = [[root], [] as string[]]
+  for (const folder of folders) {
+    for (const entry of readdirSync(folder, { withFileTypes: true })) {
+      if (entry.isDirectory()) folders.push(`${folder}/${entry.name}`)
+      else if (entry.isSymbolicLink()) links.push(`${folder}/${entry.name}`)
+    }
+  }
+  return links
 }
 
 export function roomIn(folder: string): number {

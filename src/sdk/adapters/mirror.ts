@@ -5,13 +5,15 @@
 import * as fs from 'node:fs'
 import { basename, dirname, extname, join, resolve } from 'node:path'
 import { FIRST_DATA, findFirstContent, innerPathOf, isThere, provideData } from './data.js'
-import { findWritten, isWritable, listEntries, roomIn } from './files.js'
+import { findWritten, isWritable, listEntries, listLinks, roomIn } from './files.js'
 import { IS_SANDBOXED, listOpenFiles } from './http/machine.js'
 import type { AdapterOptions } from './options.js'
 
 /** All of the mirror has this time, so it looks the same on all nodes, and any change of a folder shows. */
 const LONG_AGO = new Date('2000-01-01T00:00:00Z')
 const BLOCK_BYTES = 4096
+/** This in the place of a slash tells the mirror's links from those that a program has made. */
+const OWN_LINK = '/./'
 const PYTHON_CACHE = '__pycache__'
 /** Programs do without these if they cannot write them. */
 const CACHE = /(^|\/)(__pycache__|\.cache)(\/|$)/
@@ -78,6 +80,7 @@ export class Mirror {
    * @param pids the program's processes, which must be quiet
    */
   collect(pids: () => number[] = () => []): string | null {
+    if (this.isChanged()) this.fillCopiedLinks()
     for (const [folder, kept] of this.#kept) {
       this.#saveFolders(folder, pids)
       const found = this.#listForeign(folder)
@@ -97,6 +100,25 @@ export class Mirror {
       this.#kept.set(folder, [...new Set([...named, ...kept.filter((name) => found.includes(name)), ...files])])
     }
     return null
+  }
+
+  /**
+   * A program that moves or copies its data to another folder, as to archive it, moves or copies only the link. That link is
+   * replaced by the content, before the content is overwritten or removed.
+   */
+  fillCopiedLinks(): void {
+    if (this.#data.length === 0 || this.#bin === undefined) return
+    const beside = [...this.#kept.keys()].flatMap((folder) =>
+      this.#listForeign(folder).map((name) => this.#placeOf(join(folder, name)))
+    )
+    const prefix = this.#stateDir + OWN_LINK
+    for (const place of [...listLinks(this.#stateDir), ...beside]) {
+      const target = fs.lstatSync(place).isSymbolicLink() ? fs.readlinkSync(place) : ''
+      // Within its own folder of the mirror, `#save` takes care of a link.
+      if (!target.startsWith(prefix) || dirname(this.#placeOf(target.slice(prefix.length))) === dirname(place)) continue
+      fs.rmSync(place)
+      if (isThere(target)) fs.cpSync(target, place, { recursive: true, verbatimSymlinks: true })
+    }
   }
 
   /** True if the program has replaced, removed or added anything beside its code. */
@@ -167,7 +189,7 @@ export class Mirror {
   }
 
   #targetOf(path: string): string {
-    return findFirstContent(path, this.#source, this.#stateDir) ?? join(this.#stateDir, path)
+    return findFirstContent(path, this.#source, this.#stateDir) ?? this.#stateDir + OWN_LINK + path
   }
 
   #link(path: string): void {

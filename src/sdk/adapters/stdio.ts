@@ -3,7 +3,7 @@ import { isUtf8 } from 'node:buffer'
 import { type Ledger, Refusal, type Request } from '../contract.js'
 import { ANSWER_BYTES_MAX, LedgerBudget, NO_ROOM, toAnswer } from './budget.js'
 import { Changes, fileClock, nextFileTime } from './changes.js'
-import { listGroup } from './http/machine.js'
+import { IS_SANDBOXED, isAlive, listGroup, listSandboxed } from './http/machine.js'
 import { findMissing } from './installed.js'
 import { describeStray, Mirror } from './mirror.js'
 import type { AdapterOptions } from './options.js'
@@ -48,6 +48,9 @@ const withoutLineEnd = (bytes: Buffer): Buffer => (bytes.at(-1) === LF && isUtf8
 const withLineEnd = (bytes: Buffer): Buffer =>
   bytes.at(-1) !== LF && isUtf8(bytes) ? Buffer.concat([bytes, Buffer.of(LF)]) : bytes
 
+/** A daemon leaves its process group. Only a sandbox shows where it has gone. */
+const listLeftovers = (group: number): number[] => (IS_SANDBOXED ? listSandboxed().filter(isAlive) : listGroup(group))
+
 export class StdioAdapter {
   readonly #words: readonly string[]
   readonly #options: AdapterOptions
@@ -90,6 +93,7 @@ export class StdioAdapter {
     if (run.cut !== null || run.failure?.includes('not found')) console.error(`[adapter] ${run.failure}`)
     const said = this.#options.stderr && run.cut === null ? run.stderr : Buffer.alloc(0)
     const answer = withoutLineEnd(Buffer.concat([run.stdout, said]))
+    if (!readOnly && run.failure === null) this.#mirror.fillCopiedLinks()
     const stray = readOnly || run.failure !== null ? null : this.#mirror.collect()
     if (stray !== null) console.error(`[adapter] ${describeStray(stray)}`)
     const fault = run.failure ?? (stray && describeStray(stray))
@@ -122,7 +126,7 @@ export class StdioAdapter {
 
   /** A program may leave its saving to a process in the background. */
   async #awaitLeftovers(group: number, endMs: number): Promise<void> {
-    const pids = () => listGroup(group)
+    const pids = () => listLeftovers(group)
     const leftMs = () => Math.max(0, endMs - performance.now())
     if (await awaitEnd(pids, Math.min(this.#options.linger ?? LEFTOVERS_MS, leftMs()))) return
     await new Quiet(pids).wait(leftMs())
@@ -172,7 +176,7 @@ export class StdioAdapter {
         clearTimeout(timer)
         const group = child.pid as number
         if (cut === null && code === 0) await this.#awaitLeftovers(group, endMs)
-        else await endProcesses(() => listGroup(group), 0)
+        else await endProcesses(() => listLeftovers(group), 0)
         resolve({
           stdout: Buffer.concat(stdout),
           stderr,

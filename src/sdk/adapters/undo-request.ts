@@ -1,6 +1,7 @@
 /** Has the node take back what a failed request has written. protocols/retries.md specifies it. */
 import { writeFileSync } from 'node:fs'
 import { marks } from '../node/marks.js'
+import { flushWarnings } from './program.js'
 
 /** The descriptor of a resident program's frames to the node. */
 const TO_NODE = 4
@@ -23,6 +24,8 @@ export const retries = {
 
   /** The node ends all processes, rolls the state back, and runs the execution again. */
   undo(note: object): Promise<never> {
+    // A late write of an earlier ledger is taken back too, and the operator must hear of it.
+    flushWarnings()
     const text = JSON.stringify(note)
     writeFileSync(TO_NODE, `undo - ${Buffer.byteLength(text)}\n${text}`)
     return new Promise(() => setInterval(() => {}, 1000))

@@ -70,6 +70,17 @@ libc.sem_timedwait(lock, (ctypes.c_long * 2)(*divmod(time.time_ns() + 5 * 10**7,
     expect(next).toBeGreaterThan(START_MS + spun + polled)
   })
 
+  it('sees no more time pass than has passed, however many threads wait', async () => {
+    const script = `
+start, real = time.time(), time.monotonic()
+threads = [threading.Thread(target=lambda: [time.time(), time.sleep(1.05), time.time()]) for _ in range(50)]
+for act in 'start', 'join': [getattr(thread, act)() for thread in threads]
+seen = [time.time() - start, time.monotonic() - real]`
+    const [[agreed, real]] = await probe().run([script])
+    expect(agreed).toBeGreaterThan(0.99)
+    expect(agreed).toBeLessThanOrEqual(real)
+  })
+
   it('can signal, wait for and look at its processes by their agreed ids', async () => {
     const script = `
 child = subprocess.Popen(['sleep', '600'], start_new_session=True)

@@ -62,8 +62,10 @@ export class LedgerServer {
   async serve(request: HttpRequest, user: string, budget: LedgerBudget): Promise<Buffer> {
     await this.#wake()
     let result: Buffer | Failure | undefined = retries.noted<Failure>()
-    if (result?.kind === 'again') await this.#shutDown()
     if (result === undefined) result = await this.#try(request, user, budget)
+    else if (result.kind === 'again') await marks.uncounted(this.#retire())
+    // The next request must not get the time and the bytes of the one that was undone.
+    else if (result.kind !== 'start') world.beginRequest()
     if (!Buffer.isBuffer(result) && result.kind === 'again') result = await this.#try(request, user, budget)
     if (Buffer.isBuffer(result)) return result
     const { kind, status, text } = result
@@ -83,18 +85,17 @@ export class LedgerServer {
 
   /** Leaves the state with all that the server has acknowledged, and in a form that is the same on all nodes. */
   async endLedger(): Promise<void> {
-    const { timeout, shutdown, survey } = this.options
+    const { shutdown, survey } = this.options
     const server = this.#server
     const hadRequests = this.#restsSinceNs === null
     this.#startFailure = null
     await this.#wake()
     if (server !== null && hadRequests) {
-      await server.settle(timeout * 1000, HOLD_MS)
-      const late = await this.#late.linger()
-      await server.settle(timeout * 1000)
+      const late = await this.#awaitSaves(server)
       if (survey) return await this.#endSurvey(late)
       if (shutdown || this.#isForOneLedger) await this.#shutDown()
     } else if (survey && hadRequests) return await this.#endSurvey(null)
+    this.#mirror.fillCopiedLinks()
     const stray = this.#collect()
     if (stray !== null) this.#late.noteOverdue(stray, 'beside its code')
     await this.#restLogs()
@@ -183,6 +184,20 @@ export class LedgerServer {
     this.#collect()
     const path = this.#changes.findSince(sinceNs)
     if (path !== null) this.#late.noteOverdue(path, 'after the ledger of its last request had ended')
+  }
+
+  async #awaitSaves(server: WebServer): Promise<LateWrite | null> {
+    await server.settle(this.options.timeout * 1000, HOLD_MS)
+    const late = await this.#late.linger()
+    await server.settle(this.options.timeout * 1000)
+    return late
+  }
+
+  /** Stops the server within a ledger. It may have yet to save what it has acknowledged there. */
+  async #retire(): Promise<void> {
+    if (this.#server !== null) await this.#awaitSaves(this.#server)
+    this.#late.endLedger()
+    await this.#shutDown()
   }
 
   async #shutDown(): Promise<void> {
