@@ -2,6 +2,7 @@
 import { cpSync, existsSync, readFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { describe, expect, it } from 'vitest'
+import type { ReplayReport } from '../../src/audit/replay/replay.js'
 import { listDescendants } from '../../src/contract/process/process-tree.js'
 import { callCli } from '../helpers/call-cli.js'
 import { Cluster, makeTempDir } from '../helpers/cluster.js'
@@ -26,19 +27,25 @@ describe('a server that uses the clock and random bytes', { ...skipFor(findTraci
     const factsOf = (dir: string) =>
       existsSync(join(dir, 'state/facts')) ? readFileSync(join(dir, 'state/facts'), 'utf8') : ''
     const ids = new Set<string>()
+    let lastSeq = ''
     const post = async (count: number) => {
       for (let index = 0; index < count; index++) {
         const response = await fetch(`${cluster.node(0).userUrl.replace('ws', 'http')}/`, { method: 'POST' })
         const { id } = (await response.json()) as { id: string }
         expect([response.status, ids.has(id)]).toEqual([200, false])
         ids.add(id)
+        lastSeq = response.headers.get('hp-ledger') ?? ''
         await waitUntil('the write at all nodes', () => cluster.nodes.every(({ dir }) => factsOf(dir).includes(id)))
       }
     }
     const node = cluster.node(3)
     const differences = () =>
       readFileSync(join(node.dir, 'log/node.log'), 'utf8').split('is not the agreed one').length - 1
-    await post(2)
+    await post(1)
+    const folder = await makeTempDir()
+    cpSync(join(cluster.node(0).dir, 'state'), folder, { recursive: true })
+    await post(1)
+    const second = ['--seq', lastSeq, '--state', folder]
     expect(differences()).toBe(0)
 
     await node.kill()
@@ -55,6 +62,14 @@ describe('a server that uses the clock and random bytes', { ...skipFor(findTraci
     await post(6)
     expect(differences() - afterRestart).toBeLessThanOrEqual(2)
     for (const { dir } of cluster.nodes) expect(factsOf(dir).split('\n')).toHaveLength(15)
+
+    // A replay starts the server where the nodes did, also if it is asked to begin later.
+    const replay = async (...flags: string[]) =>
+      JSON.parse((await callCli(['replay', cluster.node(0).dir, '--json', ...flags])).stdout) as ReplayReport
+    const whole = await replay()
+    expect(whole).toMatchObject({ ok: true, findings: [] })
+    expect(whole.counts.same).toBeGreaterThanOrEqual(13)
+    expect(await replay(...second)).toMatchObject({ ok: true, counts: { same: 1 } })
   })
 
   it('passes the check, which still finds what it remembers', async () => {

@@ -53,6 +53,16 @@ export class KeptStates {
     )
   }
 
+  /** Restores the nearest state before ledger `seq`. Returns its ledger, or null if there is none. */
+  async startBefore(seq: number): Promise<number | null> {
+    const seqs = [this.#source.first, ...[...this.#dirs.keys()].filter((key) => typeof key === 'number')]
+    for (const earlier of seqs.filter((each) => each < seq).reverse()) {
+      this.#copy.root = null
+      if (await this.reach(earlier, await this.#source.rootAt(earlier))) return earlier
+    }
+    return null
+  }
+
   /** Makes the copy stand on the state of ledger `seq`, if that state is there already or kept. */
   async reach(seq: number, root: Hash): Promise<boolean> {
     if (this.#copy.root === root) return true

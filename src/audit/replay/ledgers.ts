@@ -5,7 +5,7 @@ import { ArchiveReader } from '../../backup/archive.js'
 import { FrameQueue, LedgerFrames, ledgerFrameBytes } from '../../backup/ledger-frames.js'
 import { EMPTY_OUTPUTS_ROOT } from '../../codec/index.js'
 import { contractPaths, readRecoveries } from '../../config/index.js'
-import type { AgreedResult, ConsensusConfig, Hash, Ledger, UserOutput } from '../../model/index.js'
+import type { AgreedResult, ConsensusConfig, Hash, Ledger, LedgerHeader, UserOutput } from '../../model/index.js'
 import { isSkipped } from '../../node/execution/run.js'
 
 /** The ledgers of a node, running or not. */
@@ -21,6 +21,7 @@ export interface LedgerSource {
 /** A ledger, and what the next ledger agreed about its execution. */
 export interface AgreedLedger {
   ledger: Ledger
+  previous: LedgerHeader
   config: ConsensusConfig
   contractId: string
   isSkipped: boolean
@@ -50,7 +51,7 @@ export async function* readAgreed(
     for await (const _ of frames.start());
     const base = frames.link.header
     const { contractId } = frames.genesis
-    let waiting: Pick<AgreedLedger, 'ledger' | 'config' | 'isSkipped'> | undefined
+    let waiting: Pick<AgreedLedger, 'ledger' | 'previous' | 'config' | 'isSkipped'> | undefined
     for await (const { ledger, outputsBefore } of frames.ledgers()) {
       const agreed = ledger.header.result
       const outputs = agreed.outputsRoot === EMPTY_OUTPUTS_ROOT ? [] : outputsBefore
@@ -59,7 +60,7 @@ export async function* readAgreed(
         yield { ...waiting, contractId, agreed, isRepeated, outputs, nextConfig: frames.config }
       const previous: Ledger['header'] = waiting?.ledger.header ?? base
       const { config } = frames
-      waiting = { ledger, config, isSkipped: await isSkipped(ledger, config, async () => previous) }
+      waiting = { ledger, previous, config, isSkipped: await isSkipped(ledger, config, async () => previous) }
     }
   } finally {
     await archive.close()

@@ -10,6 +10,7 @@ import { type ConfigComparison, compareConfigs } from './config-change.js'
 import { DirectoryCopy } from './copy.js'
 import { KeptStates } from './kept-states.js'
 import { type AgreedLedger, type LedgerSource, readAgreed } from './ledgers.js'
+import { ServerStarts } from './server-starts.js'
 
 /** What a replay can say about a ledger, and whether the audit passes with it. */
 export const VERDICTS = {
@@ -21,6 +22,10 @@ export const VERDICTS = {
   repeated: { passes: true, words: 'had no effect, and a later ledger ran its requests again' },
   differs: { passes: false, words: 'gave another result than the agreed one' },
   partyLine: { passes: false, words: 'cannot be confirmed without the party line messages, which are not kept' },
+  noStart: {
+    passes: false,
+    words: 'cannot be confirmed, because its server was started before any state that is kept'
+  },
   notFailed: { passes: false, words: 'failed on the network but not here, perhaps through a limit' },
   overruled: {
     passes: false,
@@ -96,12 +101,17 @@ async function replayFrom(source: LedgerSource, options: ReplayOptions): Promise
     await copy.copyPrivateFiles()
     const states = await KeptStates.find(source, copy)
     if (options.state !== undefined) await states.add(options.state, options.from ?? source.first)
-    const start = await states.start(options.from, to)
-    const replay = new Replay(options, copy, states, { from: options.from ?? start, to })
-    if (options.from === undefined && start > 1)
-      replay.note(`ledgers before ${start} or their states are not kept here`)
-    for await (const entry of readAgreed(source, { dir: config.dir, from: start, to, signal })) await replay.take(entry)
-    return replay.report
+    for (let start = await states.start(options.from, to); ; ) {
+      const replay = new Replay(options, copy, states, { from: options.from ?? start, to })
+      if (options.from === undefined && start > 1)
+        replay.note(`ledgers before ${start} or their states are not kept here`)
+      for await (const entry of readAgreed(source, { dir: config.dir, from: start, to, signal }))
+        await replay.take(entry)
+      // A server's generators are only found again by going back to its start.
+      const earlier = replay.lacksStart && options.from !== undefined ? await states.startBefore(start) : null
+      if (earlier === null) return replay.report
+      start = earlier
+    }
   } finally {
     await copy.close()
   }
@@ -122,6 +132,9 @@ function checkRange({ first, tip }: LedgerSource, from: number, to: number): voi
 
 class Replay {
   readonly report: ReplayReport
+  /** True if a result has differed on a server that the nodes had started before this replay begins. */
+  lacksStart = false
+  readonly #starts: ServerStarts
   readonly #options: ReplayOptions
   readonly #copy: DirectoryCopy
   readonly #states: KeptStates
@@ -130,6 +143,7 @@ class Replay {
     this.#options = options
     this.#copy = copy
     this.#states = states
+    this.#starts = new ServerStarts(options.config)
     this.report = { ok: true, ...range, counts: {}, findings: [], printed: '', notes: [] }
   }
 
@@ -141,12 +155,12 @@ class Replay {
     const { report } = this
     const { seq, result: before } = entry.ledger.header
     this.#options.onProgress(seq)
-    if (seq < report.from) {
-      // On the way to the first wanted ledger, only changes of the state matter.
-      if (entry.agreed.stateRoot !== before.stateRoot) await this.#judge(entry)
-      return
-    }
-    const verdict = await this.#judge(entry)
+    const isServed = await this.#starts.begin(entry)
+    // On the way to the first wanted ledger, only changes of the state or of a server's memory matter.
+    const isNeeded = seq >= report.from || isServed || entry.agreed.stateRoot !== before.stateRoot
+    const verdict = isNeeded ? await this.#judge(entry) : 'skipped'
+    this.#starts.end(entry, verdict !== 'noState' && verdict !== 'noProgram')
+    if (seq < report.from) return
     report.counts[verdict] = (report.counts[verdict] ?? 0) + 1
     report.ok &&= VERDICTS[verdict].passes
   }
@@ -177,7 +191,8 @@ class Replay {
     if (isSingle) await node.takePrinted()
     const limits = debug === undefined ? {} : { execTimeoutMs: DEBUGGER_TIMEOUT_MS }
     const isUntimed = debug !== undefined || agreed.status === 'ok'
-    const run = await node.execute({ ...executionOf(ledger, config), isUntimed, ledger }, this.#options.signal, limits)
+    const execution = { ...executionOf(ledger, config), ...this.#starts.run(node), isUntimed, ledger }
+    const run = await node.execute(execution, this.#options.signal, limits)
     if (isSingle) this.report.printed = await node.takePrinted()
     const asked = agreed.status === 'ok' || agreed.status === 'state-only' ? run.result.parts.config : undefined
     const configs = compareConfigs(config, asked ?? config, nextConfig)
@@ -186,7 +201,9 @@ class Replay {
         "validators or limits changed without the contract's request, so the replay assumes that the operators approved the change"
       )
     }
-    const verdict = verdictOf(run, agreed, configs)
+    let verdict = verdictOf(run, agreed, configs)
+    const lacksStart = node.runner.needsCommonStart && !this.#starts.isInStep && this.#options.debug === undefined
+    if (verdict === 'differs' && lacksStart) [verdict, this.lacksStart] = ['noStart', true]
     const isReported = seq >= from ? isSingle || !VERDICTS[verdict].passes : run.stateRoot !== agreed.stateRoot
     if (isReported)
       await this.#find(seq, verdict, async () => [...(await this.#describe(run, verdict, entry)), ...configs.lines])

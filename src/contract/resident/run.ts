@@ -15,6 +15,7 @@ import { applyWrites } from './writes.js'
  * different things thus find together again, without a message and without anything that a liar could trigger.
  */
 const LIFETIME_MS = 5 * 60_000
+export const periodOf = (timeMs: number): number => Math.floor(timeMs / LIFETIME_MS)
 const DONE: Exit = { exitCode: 0, signal: null }
 const UNDO = 'a request has failed, and its writes are undone'
 /** An adapter gets this long to stop its server in order. */
@@ -87,7 +88,7 @@ export class ResidentInterface {
 
   async #obtain(context: RunContext): Promise<ResidentProcess> {
     const { execution, spec, tools, clock } = context
-    const period = Math.floor(execution.timeMs / LIFETIME_MS)
+    const period = periodOf(execution.timeMs)
     const kept = this.#kept
     const isSame = kept?.period === period && !execution.renews && isDeepStrictEqual(spec, kept.spec)
     // A program that began before requests had budgets lacks the descriptor for marks.

@@ -18,9 +18,12 @@ const MESSAGE = /^hp-p2p common start (\d{16})$/
 const messageOf = (seq: number): Buffer => Buffer.from(`hp-p2p common start ${String(seq).padStart(16, '0')}`)
 const MESSAGE_AT = REQUEST_BATCH.headBytes + REQUEST_BATCH.lengthBytes
 const BATCH_BYTES = MESSAGE_AT + messageOf(0).length
-const LIFE_MS = 60_000
+export const ASK_LIFE_MS = 60_000
 /** A node that differs for another reason, such as another version of a runtime, must not keep all servers starting. */
 const ASKS = { perSecond: 1 / 60, burst: 6 }
+/** A lying node asks as often as it likes. Further requests wait for the next minute of the ledgers' time. */
+const STARTS_PER_MINUTE = 6
+const MINUTE_MS = 60_000
 const WAIT_MS = 5000
 const POLL_MS = 5
 
@@ -51,24 +54,55 @@ function keysOf(header: LedgerHeader): KeyPair | null {
   return createKeyPair(Buffer.from(taggedHash(KEY_DOMAIN, Buffer.from(secret, 'hex')), 'hex'))
 }
 
+/** Tells from the ledgers alone for which of them all nodes start anew, so that a replay can do the same. */
+export class StartRequests {
+  #minute = 0
+  #starts = 0
+  #isWaiting = false
+  /** A ledger may be executed twice, and counts once. */
+  #last = { seq: -1, isDue: false }
+
+  constructor(private readonly headerOf: (seq: number) => Promise<LedgerHeader | null>) {}
+
+  /** Call this for each ledger that is executed, in their order. */
+  async isDue(ledger: Ledger): Promise<boolean> {
+    const { seq, timeMs } = ledger.header
+    if (seq === this.#last.seq) return this.#last.isDue
+    const minute = Math.floor(timeMs / MINUTE_MS)
+    if (minute !== this.#minute) [this.#minute, this.#starts] = [minute, 0]
+    for (const input of workOf(ledger))
+      this.#isWaiting ||= input.content.length === BATCH_BYTES && (await this.#isOfNode(input, seq))
+    const isDue = this.#isWaiting && this.#starts < STARTS_PER_MINUTE
+    if (isDue) [this.#isWaiting, this.#starts] = [false, this.#starts + 1]
+    this.#last = { seq, isDue }
+    return isDue
+  }
+
+  async #isOfNode({ kind, user, content }: LedgerInput, ledgerSeq: number): Promise<boolean> {
+    const seq = MESSAGE.exec(Buffer.from(content.subarray(MESSAGE_AT)).toString('latin1'))?.[1]
+    if (kind !== 'batch' || seq === undefined || Number(seq) >= ledgerSeq) return false
+    const header = await this.headerOf(Number(seq))
+    // A former operator still knows the old secrets, so a secret serves only for a short time.
+    if (header === null || decodeRequestBatch(content).expiryMs > header.timeMs + ASK_LIFE_MS) return false
+    return keysOf(header)?.publicKey === user
+  }
+}
+
 export class CommonStart {
   readonly #options: CommonStartOptions
   readonly #asks = new TokenBucket(ASKS.perSecond, ASKS.burst)
+  readonly #requests: StartRequests
 
   constructor(options: CommonStartOptions) {
     this.#options = options
+    this.#requests = new StartRequests((seq) => orNull(options.ledgers.header(seq)))
   }
 
-  /** True if a node has asked all to start anew for this ledger. */
+  /** True if a node has asked all to start anew, and this ledger is the one for it. */
   async isDue(ledger: Ledger): Promise<boolean> {
-    for (const input of workOf(ledger)) {
-      if (input.content.length !== BATCH_BYTES || !(await this.#isOfNode(input))) continue
-      this.#options.log.info(
-        `all nodes start the server anew for ledger ${ledger.header.seq}, as one of them has asked`
-      )
-      return true
-    }
-    return false
+    if (!(await this.#requests.isDue(ledger))) return false
+    this.#options.log.info(`all nodes start the server anew for ledger ${ledger.header.seq}, as one of them has asked`)
+    return true
   }
 
   /**
@@ -82,7 +116,7 @@ export class CommonStart {
     const keys = header && keysOf(header)
     if (header === null || keys === null) return
     // Nodes that ask at the same ledger make the same batch, which ledgers take once.
-    const [signer, expiryMs] = [new Signer(keys), header.timeMs + LIFE_MS]
+    const [signer, expiryMs] = [new Signer(keys), header.timeMs + ASK_LIFE_MS]
     const nonce = new Uint8Array(REQUEST_BATCH.nonceBytes)
     const content = encodeRequestBatch({ networkId, expiryMs, nonce, isRaw: false, messages: [messageOf(header.seq)] })
     const verdict = users.batches.offer(signer.publicKey, content, signer.sign(content), 'this node')
@@ -93,14 +127,5 @@ export class CommonStart {
     const endMs = performance.now() + (isBusy ? WAIT_MS : 0)
     const isOpen = () => users.batches.takenIn(verdict.id, expiryMs).status === 'open'
     while (!signal.aborted && performance.now() < endMs && isOpen()) await pause(POLL_MS, signal)
-  }
-
-  async #isOfNode({ kind, user, content }: LedgerInput): Promise<boolean> {
-    const seq = MESSAGE.exec(Buffer.from(content.subarray(MESSAGE_AT)).toString('latin1'))?.[1]
-    if (kind !== 'batch' || seq === undefined || Number(seq) > this.#options.ledgers.tip().seq) return false
-    const header = await orNull(this.#options.ledgers.header(Number(seq)))
-    // A former operator still knows the old secrets, so a secret serves only for a short time.
-    if (header === null || decodeRequestBatch(content).expiryMs > header.timeMs + LIFE_MS) return false
-    return keysOf(header)?.publicKey === user
   }
 }

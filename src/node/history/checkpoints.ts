@@ -3,6 +3,8 @@ import { join } from 'node:path'
 import type { Logger } from 'pino'
 import { formatBytes } from '../../base/format.js'
 import type { NodeConfig } from '../../config/index.js'
+import type { ContractRunner } from '../../contract/index.js'
+import { periodOf } from '../../contract/resident/run.js'
 import { KEPT_FOR_OTHERS, type LedgerStore } from '../../ledger/index.js'
 import type { Hash, LedgerHeader } from '../../model/index.js'
 import { EXECUTABLE_MODE, FILE_MODE, syncPaths } from '../../state/disk/files.js'
@@ -27,6 +29,7 @@ export interface CheckpointsOptions {
   config: Pick<NodeConfig, 'dir' | 'history' | 'historyStateBytes'>
   ledgers: Pick<LedgerStore, 'first'>
   state: Pick<StateStore, 'reader'>
+  runner?: Pick<ContractRunner, 'needsCommonStart'>
   log: Logger
   signal: AbortSignal
 }
@@ -38,6 +41,9 @@ export class Checkpoints {
   readonly #interval: number
   #nextSeq = 1
   #nextMs = 0
+  #period: number | null = null
+  /** A replay of an adapted server can begin only where all nodes start it, so one such checkpoint follows each other one. */
+  #lacksStart = true
   #writing: Promise<void> | null = null
   #problem: string | null = null
 
@@ -50,12 +56,16 @@ export class Checkpoints {
   }
 
   /** The executor calls this when the committed state is the one that this ledger builds on. */
-  executing({ seq, result }: LedgerHeader): void {
-    if (seq < this.#nextSeq || this.#budget === 0 || this.#writing !== null || performance.now() < this.#nextMs) return
-    const { log, signal } = this.#options
+  executing({ seq, timeMs, result }: LedgerHeader): void {
+    const { log, signal, runner } = this.#options
+    const isStart = runner?.needsCommonStart === true && this.#period !== null && this.#period !== periodOf(timeMs)
+    this.#period = periodOf(timeMs)
+    const isDue = seq >= this.#nextSeq || (isStart && this.#lacksStart)
+    if (!isDue || this.#budget === 0 || this.#writing !== null || performance.now() < this.#nextMs) return
+    this.#lacksStart = !isStart
     const startMs = performance.now()
     this.#nextSeq = seq + this.#interval
-    this.#writing = this.#add(seq, result.stateRoot)
+    this.#writing = this.#add(seq, result.stateRoot, isStart)
       .catch(({ message }: Error) => {
         if (message !== this.#problem && !signal.aborted) log.info(`no checkpoint is kept for replays: ${message}`)
         this.#problem = message
@@ -71,7 +81,7 @@ export class Checkpoints {
     await this.#writing
   }
 
-  async #add(seq: number, root: Hash): Promise<void> {
+  async #add(seq: number, root: Hash, isStart: boolean): Promise<void> {
     const { config, ledgers, state } = this.#options
     const { tree } = state.reader
     const bytes = measure(tree, this.#budget)
@@ -85,7 +95,7 @@ export class Checkpoints {
       else await remove(old.path)
     }
     const dueSeq = (kept.at(-1)?.seq ?? Number.NEGATIVE_INFINITY) + this.#interval
-    if (seq < dueSeq) {
+    if (seq < dueSeq && !isStart) {
       this.#nextSeq = dueSeq
       return
     }

@@ -21,6 +21,15 @@ const CODE = /\.([cm]?js|py|php|rb|pl|lua|sh|jar|class|so|node|wasm)$/
 
 const parentOf = (path: string): string => (path.includes('/') ? dirname(path) : '')
 
+/** Empty for anything but a link. A running program may replace a link at any time. */
+function readLink(place: string): string {
+  try {
+    return fs.readlinkSync(place)
+  } catch {
+    return ''
+  }
+}
+
 /** Lists what pip has installed into a folder. */
 function findPipPackages(folder: string, names: string[]): string[] {
   return names.flatMap((name) => {
@@ -113,7 +122,7 @@ export class Mirror {
     )
     const prefix = this.#stateDir + OWN_LINK
     for (const place of [...listLinks(this.#stateDir), ...beside]) {
-      const target = fs.lstatSync(place).isSymbolicLink() ? fs.readlinkSync(place) : ''
+      const target = readLink(place)
       // Within its own folder of the mirror, `#save` takes care of a link.
       if (!target.startsWith(prefix) || dirname(this.#placeOf(target.slice(prefix.length))) === dirname(place)) continue
       fs.rmSync(place)
@@ -198,9 +207,7 @@ export class Mirror {
   }
 
   #isLink(path: string): boolean {
-    const place = this.#placeOf(path)
-    const isLink = fs.lstatSync(place, { throwIfNoEntry: false })?.isSymbolicLink() === true
-    return isLink && fs.readlinkSync(place) === this.#targetOf(path)
+    return readLink(this.#placeOf(path)) === this.#targetOf(path)
   }
 
   /** A program may remove a data folder, and make it anew. One in which it holds a file open cannot be moved. */

@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto'
-import { expect, it } from 'vitest'
+import { expect, it, onTestFinished, vi } from 'vitest'
 import { type Checkpoint, listCheckpoints } from '../../../src/node/history/checkpoint-files.js'
 import { Checkpoints, findSurplus } from '../../../src/node/history/checkpoints.js'
 import { hashState } from '../../../src/state/index.js'
@@ -40,6 +40,24 @@ it('follows the history and the budget', async () => {
   expect(await offer(450, 50)).toEqual([201, 450])
   await state.commit(await write({ second: 'too much' }))
   expect(await offer(550, 150)).toEqual([201, 450])
+})
+
+it('adds one where all nodes start an adapted server anew', async () => {
+  const { dir, state, write } = await open(10_000_000)
+  const stateRoot = await write({ file: 'small' })
+  await state.commit(stateRoot)
+  const { signal } = new AbortController()
+  const parts = { state, ledgers: { first: () => 1 }, runner: { needsCommonStart: true }, log, signal }
+  const checkpoints = new Checkpoints({ ...parts, config: { dir, history: 400, historyStateBytes: 10_000_000 } })
+  // While this clock stands, a checkpoint needs no rest.
+  const clock = vi.spyOn(performance, 'now').mockReturnValue(1)
+  onTestFinished(() => clock.mockRestore())
+  for (const [index, minute] of [3, 4, 5, 6, 10].entries()) {
+    const result = { ...ZERO.header.result, stateRoot }
+    checkpoints.executing({ ...ZERO.header, seq: index + 1, timeMs: 60_000 * minute, result })
+    await checkpoints.idle()
+  }
+  expect((await listCheckpoints(dir)).map(({ seq }) => seq)).toEqual([1, 3])
 })
 
 it('thins out old checkpoints, but keeps the first', () => {

@@ -26,8 +26,8 @@ function open(header: { seq: number }) {
     signal: new AbortController().signal,
     log: pino({ level: 'silent' })
   } as unknown as CommonStartOptions)
-  const isDue = (batch: Batch) =>
-    start.isDue({ header: { seq: header.seq + 1 }, inputs: [{ kind: 'batch', ...batch }] } as unknown as Ledger)
+  const isDue = (batch: Batch | null, seq = header.seq + 1, timeMs = 2000) =>
+    start.isDue({ header: { seq, timeMs }, inputs: batch ? [{ kind: 'batch', ...batch }] : [] } as unknown as Ledger)
   return { start, offered, isDue }
 }
 
@@ -64,6 +64,17 @@ it('does not obey a former operator, who knows only old secrets', async () => {
 
 it("does not obey a user who copies a node's message", async () => {
   expect(await open(SALTED).isDue({ ...makeBatch(SALTED, 61_000), user: createKeyPair().publicKey })).toBe(false)
+})
+
+it('obeys a lying node six times a minute, and keeps a further request for the next minute', async () => {
+  const { isDue } = open(SALTED)
+  const starts = new Set<number>()
+  // Each ledger is executed twice, as after a result that has differed.
+  for (let seq = 10; seq < 30; seq += 0.5) {
+    if (await isDue(makeBatch(SALTED, 61_000), Math.floor(seq))) starts.add(Math.floor(seq))
+  }
+  expect([...starts]).toEqual([10, 11, 12, 13, 14, 15])
+  expect([await isDue(null, 30, 60_000), await isDue(null, 31, 60_001)]).toEqual([true, false])
 })
 
 it('asks only a few times in a row', async () => {

@@ -21,6 +21,13 @@ export interface LateWrite {
   afterMs: number
 }
 
+interface Writes {
+  /** Returns a path of the state that was written at this time or later. */
+  findSince(timeNs: bigint): string | null
+  /** Brings into the state what has been saved beside the code. */
+  collect(): Promise<unknown>
+}
+
 export class LateWrites {
   readonly #inVain = new Map<string, number>()
   #allInVain = 0
@@ -29,10 +36,9 @@ export class LateWrites {
   #hasAcknowledged = false
   #savesLate = false
 
-  /** @param findSince returns a path of the state that was written at this time or later */
   constructor(
     private readonly options: AdapterOptions,
-    private readonly findSince: (timeNs: bigint) => string | null
+    private readonly writes: Writes
   ) {}
 
   /** True if a request of this ledger was acknowledged, and nothing has been written for it. */
@@ -47,7 +53,7 @@ export class LateWrites {
     const route = `${method} ${/^\/[^/?\d]*/.exec(target)?.[0]}`
     const isOpen = (this.#inVain.get(route) ?? 0) < IN_VAIN_MAX.route && this.#allInVain < IN_VAIN_MAX.all
     const isWanted = this.options.survey || (this.options.linger === undefined && !this.options.shutdown)
-    if (isWanted && isOpen && !this.#traceless.has(route) && this.findSince(beganNs) === null)
+    if (isWanted && isOpen && !this.#traceless.has(route) && this.writes.findSince(beganNs) === null)
       this.#traceless.add(route)
   }
 
@@ -87,7 +93,8 @@ export class LateWrites {
     let [sinceNs, late] = [fileClock() + 1n, null as LateWrite | null]
     while (performance.now() - startMs < waitMs) {
       await delay(POLL_MS)
-      const [nowNs, path] = [fileClock(), this.findSince(sinceNs)]
+      await this.writes.collect()
+      const [nowNs, path] = [fileClock(), this.writes.findSince(sinceNs)]
       if (path !== null) late = { path, afterMs: Math.round(performance.now() - startMs) }
       sinceNs = nowNs
     }

@@ -53,9 +53,11 @@ export class LedgerServer {
   ) {
     this.#mirror = new Mirror(options, stateDir, 'adapter-program')
     this.#changes = new Changes(stateDir)
-    this.#late = new LateWrites(options, (timeNs) => {
-      this.#collect()
-      return this.#changes.findSince(timeNs)
+    this.#late = new LateWrites(options, {
+      findSince: (timeNs) => this.#changes.findSince(timeNs),
+      // The server may be in the middle of a save, and must not replace a file between its copy and its link.
+      collect: async () =>
+        this.#mirror.isChanged() && (await whileStopped(this.#server?.pids() ?? [], () => this.#collect()))
     })
   }
 
