@@ -121,6 +121,14 @@ describe('an acknowledged write', () => {
     expect(readFileSync(join(dir, 'log/contract.stderr.log'), 'utf8')).toMatch(/Warning: the server wrote timed \d+ ms/)
   })
 
+  it('is awaited when a timer saves it beside the code, by a rename', async () => {
+    const { send, fileOf } = await openAdapted({ ...SERVER, data: ['bin/db'] }, { ...FILES, 'bin/db': '' })
+    const save = 'fs.writeFileSync(__dirname + "/db~", "kept"); fs.renameSync(__dirname + "/db~", __dirname + "/db")'
+    await send([post('0')])
+    await send([post(`later(() => setTimeout(() => { ${save} }, 300))`)])
+    expect(fileOf('db')).toBe('kept')
+  })
+
   it('is awaited from a process that has left the server', NEEDS_SANDBOX, async () => {
     const { send, fileOf } = await openAdapted({ ...SERVER, adapteroptions: { linger: 0 } }, FILES)
     const script = '(i=0; while [ $i -lt 100000 ]; do i=$((i+1)); done; echo $i > counted) >/dev/null 2>&1 &'

@@ -59,14 +59,18 @@ export async function awaitEnd(pids: () => number[], limitMs: number): Promise<b
   return true
 }
 
-/** Ends processes, and waits until they can write no more. With a grace they get SIGTERM first, so that they can save. */
-export async function endProcesses(pids: () => number[], graceMs: number): Promise<void> {
+/**
+ * Ends processes, and waits until they can write no more. With a grace they get SIGTERM first, so that they can save.
+ * Returns false if one had to be killed.
+ */
+export async function endProcesses(pids: () => number[], graceMs: number): Promise<boolean> {
   if (graceMs > 0) for (const pid of pids()) signalQuietly(pid, 'SIGTERM')
-  if (await awaitEnd(pids, graceMs)) return
+  if (await awaitEnd(pids, graceMs)) return true
   for (let left = pids(); left.some(isAlive); left = pids()) {
     for (const pid of left) signalQuietly(pid, 'SIGKILL')
     await delay(1)
   }
+  return false
 }
 
 /** Runs `work` while the processes stand still. */

@@ -7,6 +7,7 @@ import { parseRequest, parseResponse, STARTING } from '../../../src/sdk/adapters
 import { ReadServer } from '../../../src/sdk/adapters/http/reader.js'
 import { LedgerServer } from '../../../src/sdk/adapters/http/writer.js'
 import { DEFAULT_OPTIONS } from '../../../src/sdk/adapters/options.js'
+import { flushWarnings } from '../../../src/sdk/adapters/program.js'
 import { retries } from '../../../src/sdk/adapters/undo-request.js'
 import { makeTempDir } from '../../helpers/cluster.js'
 import { NEEDS_LINUX, NEEDS_PYTHON } from '../../helpers/needs.js'
@@ -91,6 +92,15 @@ describe('the server of the ledgers', () => {
       await writer.endLedger()
     }
     expect(fileOf('starts')).toBe('xx')
+  })
+
+  it('tells of a server that must save when it is stopped, and has to be killed', async () => {
+    const { ask, writer, options } = await open(['sh', '-c', `trap '' TERM; "$@"; sleep 600`, 'sh', ...SERVER])
+    await ask('POST / one')
+    Object.assign(options, { shutdown: true, timeout: 0.1 })
+    await writer.endLedger()
+    flushWarnings()
+    expect(console.error).toHaveBeenCalledWith(expect.stringContaining('Warning: the server was killed 0.1 s after'))
   })
 
   it('counts as started only when it takes connections', NEEDS_PYTHON, async () => {

@@ -172,6 +172,25 @@ seen = dict(
     ])
   })
 
+  it('shows the same files, descriptors and rights as without the tracer', async () => {
+    const script = `
+status = dict(line.split(':', 1) for line in open('/proc/self/status'))
+seen = dict(
+  rights=[status[name] for name in ('Uid', 'Gid', 'CapPrm', 'CapEff', 'CapBnd', 'NoNewPrivs', 'Seccomp')],
+  mounts=[line.split()[4:6] for line in open('/proc/self/mountinfo')],
+  # The tracer's own file counts as one more descriptor.
+  limits=[line for line in open('/proc/self/limits') if 'open files' not in line],
+  names=[sorted(os.listdir(path)) for path in ('/', '/dev', '..', '/proc/self/fd')])
+agreed = os.getpid() > 5 * 10**6
+seen = [agreed, seen]`
+    const { run } = probe()
+    const [[traced], [plain]] = [await run([script]), await run([script], { secret: undefined })]
+    expect([traced[0], plain[0]]).toEqual([true, false])
+    expect(traced[1]).toEqual(plain[1])
+    // The sandbox itself must refuse again what the tracer has refused.
+    expect(await run(['seen = errno_of(libc.ptrace(0, 0, 0, 0))'], { secret: undefined })).toEqual([EPERM])
+  })
+
   it('gives a contract that only claims to be an adapter no way to trace, or to change the tracer', async () => {
     const script = `
 import ctypes, os, subprocess, sys

@@ -120,14 +120,14 @@ export class WebServer {
     )
   }
 
-  /** Lets the server save and end by itself, and kills what is left after this time. */
-  stop(graceMs: number): Promise<void> {
+  /** Lets the server save and end by itself, and kills what is left after this time. Returns false if anything was. */
+  stop(graceMs: number): Promise<boolean> {
     return endProcesses(() => this.pids(), graceMs)
   }
 
   /** Kills all its processes, and waits until they can write no more. */
-  kill(): Promise<void> {
-    return this.stop(0)
+  async kill(): Promise<void> {
+    await this.stop(0)
   }
 
   pids(): number[] {

@@ -3,7 +3,7 @@ import { type LedgerBudget, NO_ROOM } from '../budget.js'
 import { Changes, fileClock, nextFileTime } from '../changes.js'
 import { describeStray, Mirror } from '../mirror.js'
 import type { AdapterOptions } from '../options.js'
-import { failLedger } from '../program.js'
+import { failLedger, warnOperator } from '../program.js'
 import { whileStopped } from '../quiet.js'
 import { saveSurvey } from '../survey.js'
 import { CANNOT_UNDO, retries } from '../undo-request.js'
@@ -203,7 +203,11 @@ export class LedgerServer {
   }
 
   async #shutDown(): Promise<void> {
-    await this.#server?.stop(this.options.timeout * 1000)
+    const { timeout, shutdown } = this.options
+    if ((await this.#server?.stop(timeout * 1000)) === false && shutdown)
+      warnOperator(
+        `the server was killed ${timeout} s after SIGTERM. What it had yet to save is lost: raise \`timeout\``
+      )
     this.#server = null
     this.#collect()
   }
