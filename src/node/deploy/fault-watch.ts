@@ -1,4 +1,5 @@
 import type { Logger } from 'pino'
+import { BoundedMap } from '../../base/collections/index.js'
 import { messageOf } from '../../base/thrown.js'
 import { findOriginalRoot } from '../../config/index.js'
 import { ORIGINAL_PROGRAM } from '../../consensus/wishes.js'
@@ -12,6 +13,9 @@ import {
   reportFaults
 } from '../program/known-faults.js'
 import { ProgramStore } from './store.js'
+
+/** A node approves one program at a time. One whose findings were dropped is examined again. */
+const EXAMINED_MAX = 16
 
 /** Examines a node's copy of a program. One that the node has yet to fetch has no files, and so no faults. */
 export async function findStoredFaults(dir: string, hash: Hash): Promise<FaultyFile[]> {
@@ -39,7 +43,7 @@ export class FaultWatch {
   #failure: FaultReport | null = null
   #looking = Promise.resolve()
   #logged = new Set<string>()
-  readonly #approved = new Map<Hash, FaultyFile[] | FaultReport>()
+  readonly #approved = new BoundedMap<Hash, FaultyFile[] | FaultReport>(EXAMINED_MAX)
   readonly #examining = new Set<Hash>()
 
   constructor(
