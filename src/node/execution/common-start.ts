@@ -92,6 +92,8 @@ export class CommonStart {
   readonly #options: CommonStartOptions
   readonly #asks = new TokenBucket(ASKS.perSecond, ASKS.burst)
   readonly #requests: StartRequests
+  /** When this node came to a network that was already running, until it has asked for that reason. */
+  #arrivedMs: number | null = null
 
   constructor(options: CommonStartOptions) {
     this.#options = options
@@ -103,6 +105,21 @@ export class CommonStart {
     if (!(await this.#requests.isDue(ledger))) return false
     this.#options.log.info(`all nodes start the server anew for ledger ${ledger.header.seq}, as one of them has asked`)
     return true
+  }
+
+  /** Call this when the node starts with ledgers of its own. The other nodes' servers may be running then. */
+  noteArrival(nowMs: number): void {
+    this.#arrivedMs = nowMs
+  }
+
+  /**
+   * Call this after each execution. A node that has arrived asks as soon as it has caught up. If it waited for a difference,
+   * a quorum that needs this node would lose the request that shows it.
+   */
+  async askOnArrival({ seq, timeMs }: LedgerHeader): Promise<void> {
+    if (this.#arrivedMs === null || timeMs < this.#arrivedMs || seq !== this.#options.ledgers.tip().seq) return
+    this.#arrivedMs = null
+    await this.ask(seq)
   }
 
   /**

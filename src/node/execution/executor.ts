@@ -91,6 +91,7 @@ export class Executor implements LedgerFollower {
     const { ledgers, state, backlog, passedOver, log } = this.#options
     ledgers.holdFrom(0)
     const tip = ledgers.tip().seq
+    if (tip > 0) this.#commonStart.noteArrival(Date.now())
     // A store that has only the header of its tip copies the state of a later ledger.
     if (tip > 0 && tip < ledgers.first()) {
       backlog.startAt(tip + 1, tip)
@@ -221,6 +222,7 @@ export class Executor implements LedgerFollower {
     if (run.result.status === 'ok') await state.preserve()
     await ledgers.executions.finish(ledger, run.result, run.outputs)
     this.#attempt = null
+    await this.#commonStart.askOnArrival(ledger.header)
     return run
   }
 

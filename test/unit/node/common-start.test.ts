@@ -47,6 +47,19 @@ it('starts anew for the batch that a node makes', async () => {
   expect(await isDue(offered[0] as Batch)).toBe(true)
 })
 
+it('asks once after its own restart, when it has caught up', async () => {
+  const { start, offered } = open(SALTED)
+  const execute = (seq: number, timeMs: number) => start.askOnArrival({ seq, timeMs } as Ledger['header'])
+  await execute(5, 1000)
+  start.noteArrival(1000)
+  await execute(5, 999)
+  await execute(4, 1000)
+  expect(offered).toEqual([])
+  await execute(5, 1000)
+  await execute(5, 1000)
+  expect(offered).toEqual([makeBatch(SALTED, 61_000)])
+})
+
 it.each([
   ['ledger 0 or a recovery', []],
   ['a ledger from before the salts', [PROPOSAL]]

@@ -161,7 +161,8 @@ export class LedgerServer {
     const server = new WebServer(this.words, this.stateDir, this.folder, this.#mirror.bin)
     this.#server = server
     try {
-      if (!(await server.waitUntilListening(seconds * 1000))) return `the server did not listen within ${seconds} s`
+      if (!(await server.waitUntilListening(seconds * 1000)))
+        return `the server did not listen within ${seconds} s: if it is only slow, raise "timeout" in "adapteroptions" of contract.json`
     } catch (error) {
       if (error instanceof StartFailure) return error.message
       throw error
