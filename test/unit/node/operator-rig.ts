@@ -75,7 +75,11 @@ export async function createRig({ unl, peers = {}, threshold = 67 }: Setting) {
     log: pino({ level: 'silent' })
   }
   const restart = async (): Promise<NodeView> => {
-    const node = { ...parts, wishes: await Wishes.load(store, agreed) } as unknown as NodeView
+    const node = {
+      ...parts,
+      config: { network: { restrict: false } },
+      wishes: await Wishes.load(store, agreed)
+    } as unknown as NodeView
     node.wishes.guardWith((wish, carried) => findReasonToWait(node, wish, carried))
     return node
   }
