@@ -124,9 +124,11 @@ export async function takeTour(visit: Visit, site: Site, onStep: (step: Step) =>
 
 /** Says where a tour has gone otherwise than at the bare program. */
 export function compareTours(bare: Tour, replicated: Tour): string[] {
+  // After a failed step, the two have different data.
+  const failedAt = replicated.steps.findIndex(({ error }) => error !== null)
   return replicated.steps.flatMap(({ name, seen, error }, index) => {
     const expected = bare.steps[index]?.seen
     if (error !== null) return `${name}: ${error}`
-    return seen === expected ? [] : `${name}: saw ${seen}; the bare program gave ${expected}`
+    return seen === expected || (failedAt >= 0 && index > failedAt) ? [] : `${name}: saw ${seen}; the bare program gave ${expected}`
   })
 }

@@ -8,8 +8,8 @@ micromamba create --yes --quiet --no-rc --no-deps --prefix "$PWD/conda" --overri
 cp conda/bin/gitea bin/
 rm -r conda
 
-# Gitea adds its secret keys to this file.
-cat >state/app.ini <<'END'
+# In the state, Gitea would add its absolute path to this file. The servers for reads work at another path.
+cat >bin/app.ini <<END
 I_AM_BEING_UNSAFE_RUNNING_AS_ROOT = true
 [server]
 HTTP_ADDR = 127.0.0.1
@@ -19,6 +19,9 @@ SSH_CREATE_AUTHORIZED_KEYS_FILE = false
 DB_TYPE = sqlite3
 [security]
 INSTALL_LOCK = true
+[oauth2]
+ENABLED = false
+JWT_SECRET = $(bin/gitea generate secret JWT_SECRET)
 [session]
 PROVIDER = db
 # Gitea writes .gitconfig in a random order, and its queues log durations. Neither may be in the state.
@@ -34,8 +37,8 @@ ENABLED = false
 LEVEL = warn
 END
 cd state
-../bin/gitea --work-path "$PWD" --config "$PWD/app.ini" migrate
-../bin/gitea --work-path "$PWD" --config "$PWD/app.ini" admin user create --admin --username ada --password gallery-secret --email ada@example.org
+../bin/gitea --work-path "$PWD" --config "$PWD/../bin/app.ini" migrate
+../bin/gitea --work-path "$PWD" --config "$PWD/../bin/app.ini" admin user create --admin --username ada --password gallery-secret --email ada@example.org
 cd ..
 
 touch .installed
