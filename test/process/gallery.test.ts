@@ -1,12 +1,12 @@
 /** Three programs of docs/gallery.md, installed from their registries. `npm run gallery` takes all twelve. */
 import { spawnSync } from 'node:child_process'
 import { describe, expect, it } from 'vitest'
-import { install } from '../gallery/install.js'
+import { findMissingTools, install } from '../gallery/install.js'
 import { visitBare, visitNetwork } from '../gallery/run.js'
 import { NODES } from '../gallery/tour.js'
 import type { Visit } from '../gallery/visit.js'
+import { rclone } from '../gallery/visits/go.js'
 import { jsonServer } from '../gallery/visits/node.js'
-import { fossil } from '../gallery/visits/others.js'
 import { django } from '../gallery/visits/python.js'
 import { makeTempDir } from '../helpers/cluster.js'
 import { NEEDS_PYTHON, needs, skipFor } from '../helpers/needs.js'
@@ -16,7 +16,7 @@ import { findTracingLack } from '../helpers/tracing-lack.js'
 const INSTALL_TIMEOUT_MS = 180_000
 const outputOf = (command: string, ...args: string[]): string => String(spawnSync(command, args).stdout)
 const NEEDS_PIP = needs('pip', outputOf('python3', '-m', 'pip', '--version').startsWith('pip'))
-const NEEDS_DEBIAN = needs("Debian 12's packages", outputOf('apt-cache', 'policy', 'fossil').includes(' 1:2.21-'))
+const NEEDS_MICROMAMBA = needs('micromamba', findMissingTools(rclone).length === 0)
 
 async function expectToWork(visit: Visit, acknowledged: number): Promise<void> {
   const place = {
@@ -38,5 +38,5 @@ describe('a public program on four validators, with a node and a server killed',
     expectToWork(django, 13)
   )
 
-  it('Fossil, a C program that forks for each request', NEEDS_DEBIAN, () => expectToWork(fossil, 14))
+  it('rclone, a Go program that serves WebDAV', NEEDS_MICROMAMBA, () => expectToWork(rclone, 14))
 })
