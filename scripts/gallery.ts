@@ -1,4 +1,4 @@
-/** npm run gallery: public programs, unmodified, on four validators. */
+/** npm run gallery: public programs, unmodified, on four validators. See docs/gallery.md. */
 import { mkdtemp, realpath, rm } from 'node:fs/promises'
 import { homedir, tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'

@@ -129,6 +129,8 @@ export function compareTours(bare: Tour, replicated: Tour): string[] {
   return replicated.steps.flatMap(({ name, seen, error }, index) => {
     const expected = bare.steps[index]?.seen
     if (error !== null) return `${name}: ${error}`
-    return seen === expected || (failedAt >= 0 && index > failedAt) ? [] : `${name}: saw ${seen}; the bare program gave ${expected}`
+    return seen === expected || (failedAt >= 0 && index > failedAt)
+      ? []
+      : `${name}: saw ${seen}; the bare program gave ${expected}`
   })
 }
