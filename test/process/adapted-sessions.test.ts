@@ -17,7 +17,7 @@ require('http').createServer(({ url, headers }, response) => {
   } else if (url === '/fail') response.statusCode = 500
   else if (!sessions.has(headers.cookie)) response.statusCode = 401
   else if (url === '/upload') try { fs.writeFileSync(__dirname + '/upload', '') } catch {}
-  response.end(url)
+  response.end(url === '/timed' ? String(process.hrtime.bigint()) : url)
 }).listen(3000)`
 const SERVER = { adapter: 'http', binary: 'node', binargs: ['bin/app.js'] }
 const FILES = { 'bin/app.js': APP }
@@ -45,4 +45,8 @@ it('check gets past a login, and so finds sessions in memory and data beside the
 it('check fails for a server that answers with an error', LONG, async () => {
   const { code, stdout } = await check(['POST /fail'])
   expect([code, stdout]).toEqual([1, expect.stringContaining('failed: the server answered with the status 500')])
+})
+
+it('check lets the answer to a read differ', LONG, async () => {
+  expect((await check(['GET /timed'])).code).toBe(0)
 })

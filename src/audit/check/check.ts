@@ -4,6 +4,7 @@ import type { Comparison, Difference } from '../../compare/compare.js'
 import { compareResults } from '../../compare/compare.js'
 import { describeExit } from '../../contract/process/start.js'
 import { explainProgram } from '../../contract/run/hints.js'
+import { blake3Hex } from '../../crypto/index.js'
 import type { UserOutput } from '../../model/index.js'
 import { readsCanRemember } from '../../node/reads/checked-reader.js'
 import type { ScratchRun } from '../scratch-node.js'
@@ -12,7 +13,7 @@ import { adaptedCommandOf, isWebServer, Lab, type Subject, settingsOf } from './
 import { planScenario, type Step } from './scenario.js'
 import { findServerMemory } from './server-memory.js'
 import { findStaleRead } from './stale-reads.js'
-import { describeLostWrite, describeUnchecked, findServerError } from './web-notes.js'
+import { describeLostWrite, describeUnchecked, findServerError, isRead } from './web-notes.js'
 import { FIRST_WORLD, SECOND_WORLD } from './world.js'
 
 const ADAPTER_COMPLAINT = /^\[adapter\] (?!Warning: )(.*)$/m
@@ -90,6 +91,7 @@ async function checkOnce(lab: Lab, steps: Step[], webRequests: readonly Uint8Arr
   const answers: (UserOutput | undefined)[] = []
   const lostWrites: string[] = []
   const { writes } = adaptedCommandOf(lab.subject)?.options ?? {}
+  const reads = (webRequests ?? []).flatMap((input, index) => (isRead(input, writes) ? idOf(index) : []))
   const ledgers: CheckedLedger[] = []
   let found: Comparison | null = null
   let warning: string | undefined
@@ -113,7 +115,7 @@ async function checkOnce(lab: Lab, steps: Step[], webRequests: readonly Uint8Arr
     warning ??= ADAPTER_WARNING.exec(printed)?.[1]
     usesPartyLine ||= runs.some(({ outcome }) => outcome.nplMessages > 0)
     hasEffect ||= changed.length > 0
-    if (fingerprintOf(first) === fingerprintOf(second)) continue
+    if (fingerprintOf(first, reads) === fingerprintOf(second, reads)) continue
     found = await compareResults(first.result, second.result)
     break
   }
@@ -129,8 +131,14 @@ async function checkOnce(lab: Lab, steps: Step[], webRequests: readonly Uint8Arr
   return { ok, ledgers, leaks, hasEffect, notes }
 }
 
-function fingerprintOf({ status, stateRoot, outputsRoot, result }: ScratchRun): string {
-  return [status, stateRoot, outputsRoot, result.parts.config && configHashOf(result.parts.config)].join()
+/** @param reads the ids of the requests whose answers may differ */
+function fingerprintOf({ status, stateRoot, outputsRoot, outcome, result }: ScratchRun, reads: string[]): string {
+  const agreedIn = ({ content }: UserOutput) =>
+    splitFrames(content)
+      .filter(isFrame)
+      .flatMap(({ id, payload }) => (reads.includes(id) ? [] : blake3Hex(payload)))
+  const answers = reads.length === 0 ? outputsRoot : outcome.outputs.flatMap(agreedIn).join()
+  return [status, stateRoot, answers, result.parts.config && configHashOf(result.parts.config)].join()
 }
 
 /** A `hotpocket` contract that crashes still has a result. Its library ends a healthy contract with SIGINT. */

@@ -39,10 +39,16 @@ interface Served {
   changed: string[]
 }
 
+/** True for an input that a node would answer alone, so that its answer need not be the same on all nodes. */
+export function isRead(input: Uint8Array, writes?: string[]): boolean {
+  const request = requestOf(input)
+  return request !== null && isSafe(request.method) && !isWritingPath(writes, request.target)
+}
+
 /** A check sends a GET through a ledger, whereas a node makes it a read, whose writes it throws away. */
 export function describeLostWrite({ index, input, outputs, changed }: Served, writes?: string[]): string[] {
   const request = requestOf(input)
-  if (request === null || !isSafe(request.method) || isWritingPath(writes, request.target)) return []
+  if (request === null || !isRead(input, writes)) return []
   // The first ledger also has what the server writes at its start, so only a new cookie points to the request.
   const setsCookie = responsesOf(outputs).some(({ headers }) => headers.some(([name]) => name === 'set-cookie'))
   const file = changed.find((name) => name.startsWith(ITEMS.state))
