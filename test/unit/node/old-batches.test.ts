@@ -17,7 +17,8 @@ function makeChain(first: number) {
         : []
     for (const batch of inputs) [untilMs, hash] = [Math.max(untilMs, batch.expiryMs), batch.id]
     batches.push(...inputs)
-    return { header: { seq, timeMs, ...(hash !== '' && { taken: { hash, untilMs } }) }, inputs }
+    const header = { seq, timeMs, ...(hash !== '' && { taken: { hash, untilMs } }) }
+    return { header, inputs: inputs.map(({ id }) => ({ kind: 'batch', id, batch: {} })) }
   })
   const at = (seq: number) => (seq < first ? undefined : chain[seq])
   const ledgers = {
