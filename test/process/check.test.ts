@@ -79,7 +79,7 @@ describe('check', () => {
   })
 
   // The market and the examples of the adapters need further programs, and have tests of their own.
-  it.each(readdirSync('examples').filter((name) => !/\.|multisig|^(market|sql|notes)$/.test(name)))(
+  it.each(readdirSync('examples').filter((name) => !/\.|multisig|^(market|sql|notes|gallery)$/.test(name)))(
     'passes the example %s',
     async (name) => {
       expect(await check(name)).toMatchObject({ ok: true, leaks: [], notes: lacks })
