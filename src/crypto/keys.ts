@@ -1,7 +1,6 @@
-import { createPrivateKey, createPublicKey, type KeyObject, randomBytes, sign, verify } from 'node:crypto'
+import { createHmac, createPrivateKey, createPublicKey, type KeyObject, randomBytes, sign, verify } from 'node:crypto'
 import { BoundedMap } from '../base/collections/index.js'
 import type { PublicKey } from '../model/index.js'
-import { taggedHash } from './hash.js'
 import { toHex } from './hex.js'
 import { loadSodium } from './sodium.js'
 import { isPublicKey, isSmallOrder } from './weak-keys.js'
@@ -54,7 +53,8 @@ export class Signer {
 
   /** Returns 32 bytes that only the holder of this key can compute, and that reveal nothing of the key. */
   derive(domain: string, data: Uint8Array): Uint8Array {
-    return Buffer.from(taggedHash(domain, this.#secretKey.subarray(0, SEED_BYTES), data), 'hex')
+    // The client library has this class too, and users' bundlers cannot take the machine code of BLAKE3.
+    return createHmac('sha256', this.#secretKey.subarray(0, SEED_BYTES)).update(`${domain}\0`).update(data).digest()
   }
 
   /** ed25519 signature of the exact bytes, 64 bytes. */
