@@ -46,7 +46,8 @@ describe('the package, installed from its tarball', {
     const pages = (await readdir(dir, { recursive: true })).filter((path) => /^(?!node_modules).*\.md$/.test(path))
     const links: { page: string; path: string }[] = []
     for (const page of pages) {
-      const text = await readFile(join(dir, page), 'utf8')
+      // Addresses in code samples are those of the reader's application.
+      const text = (await readFile(join(dir, page), 'utf8')).replace(/^```.*?^```|`[^`\n]*`/gms, '')
       for (const [, path = ''] of text.matchAll(/(?:\]\(|\b(?:src|srcset|href)=")(?!\w+:)([^)#"\s]+)/g))
         links.push({ page, path })
     }
