@@ -27,6 +27,8 @@ export interface WrittenFile {
   before: BigIntStats
   after: BigIntStats
   ranges: ByteRange[]
+  /** The bytes of the ranges, in the order in which they were written. */
+  parts: FileWrites['parts']
 }
 
 /** Changes a regular file that exists in `dir`. Throws a system error, or returns null if the name is no such file. */
@@ -41,7 +43,7 @@ export async function writeParts(dir: string, { name, size, parts }: FileWrites)
     }
     if (BigInt(size) !== before.size) fs.ftruncateSync(fd, size)
     const ranges = parts.map(({ offset, bytes }) => ({ start: offset, end: offset + bytes.length }))
-    return { name, before, after: fs.fstatSync(fd, { bigint: true }), ranges }
+    return { name, before, after: fs.fstatSync(fd, { bigint: true }), ranges, parts }
   } finally {
     fs.closeSync(fd)
   }
