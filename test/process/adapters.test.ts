@@ -11,6 +11,7 @@ import { makeTempDir } from '../helpers/cluster.js'
 import { ONLY_LONG } from '../helpers/long.js'
 import { needs } from '../helpers/needs.js'
 import { MAIN } from '../helpers/node-process.js'
+import { readSample } from '../helpers/samples.js'
 import { writeTree } from '../helpers/trees.js'
 
 const installed = (name: string) => needs(name, spawnSync('sh', ['-c', `command -v ${name}`]).status === 0)
@@ -18,12 +19,14 @@ const onlyLong = (name: string) => (ONLY_LONG.skip ? ONLY_LONG : installed(name)
 const SERVER = resolve('test/fixtures/web-server.cjs')
 
 /** Sends lines to a devnet, and returns the answers. */
-async function talk(args: string[], lines: string[], nodes = 1): Promise<string[]> {
-  const command = ['devnet', '-n', String(nodes), '--timeout', '120', '--contract', ...args]
+async function talkToDevnet(options: string[], lines: string[], nodes = 1): Promise<string[]> {
+  const command = ['devnet', '-n', String(nodes), '--timeout', '120', ...options]
   const { code, stdout, stderr } = await runCli(command, 300_000, `${lines.join('\n')}\n`)
   expect(code, stderr).toBe(0)
   return (stdout.split('node.log\n').at(-1) as string).split('\n').slice(0, -1)
 }
+
+const talk = (args: string[], lines: string[], nodes = 1) => talkToDevnet(['--contract', ...args], lines, nodes)
 
 describe('the stdio adapter', () => {
   it('runs bc', installed('bc'), async () => {
@@ -34,6 +37,20 @@ describe('the stdio adapter', () => {
     const lines = ['CREATE TABLE t(a)', 'INSERT INTO t VALUES (1); oops', '.shell id', 'SELECT count(*) AS n FROM t']
     const failed = 'error: the program exited with 1'
     expect(await talk(['sql'], lines)).toEqual(['', failed, failed, '[{"n":0}]'])
+  })
+
+  it("runs the README's session with sqlite3 as printed", installed('sqlite3'), async () => {
+    const [command = '', , ...session] = (await readSample('README.md', 'hp-p2p')).trimEnd().split('\n')
+    const words = command.replace('$ npm run demo -- ', '').match(/'[^']*'|\S+/g) ?? []
+    const typed = session.filter((line) => line.startsWith('> ')).map((line) => line.slice(2))
+    const printed = session.filter((line) => !line.startsWith('> '))
+    expect(printed).not.toEqual([])
+    expect(
+      await talkToDevnet(
+        words.map((word) => word.replaceAll("'", '')),
+        typed
+      )
+    ).toEqual(printed)
   })
 
   it('runs jq with arguments', onlyLong('jq'), async () => {
