@@ -59,8 +59,8 @@ describe('the documentation', () => {
   it('has every page and section that a comment or message names', () => {
     const broken = findBroken(
       SOURCES,
-      /(?<![\w/-])((?:(?:docs|protocols)\/[\w/-]+|[a-z-]+)\.md)\b(?:, "([^"\n]+)")?/g,
-      ([, path = '', heading]) =>
+      /(?<![\w/-])((?:(?:docs|protocols)\/[\w/-]+|[a-z-]+)\.md)\b(?:#([\w-]+)|, "([^"\n]+)")?/g,
+      ([, path = '', anchor, heading = anchor]) =>
         ['', 'protocols', 'docs'].some((folder) => leadsSomewhere(join(folder, path), heading && anchorOf(heading)))
     )
     expect(broken).toEqual([])
