@@ -2,7 +2,10 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import type { SyncProgress } from '../../../../src/state/index.js'
 
-/** When the child dies. It lives if nothing is named. */
+/** A child needs less than a second. One that hangs is named, which the test's own timeout would not do. */
+const HUNG_MS = 120_000
+
+/** When the child dies. It finishes its operation first if nothing is named. */
 export interface Kill {
   /** By a thread of its own, wherever it is then, also within a system call. On a busy machine this may come too late. */
   afterMs?: number
@@ -25,7 +28,8 @@ export interface Outcome {
 /** Runs one operation in a process. */
 export async function runChild(script: string, args: [string, string, number], kill: Kill): Promise<Outcome> {
   const child = spawn(process.execPath, [script, ...args.map(String), JSON.stringify(kill)], {
-    stdio: ['ignore', 'pipe', 'pipe']
+    stdio: ['ignore', 'pipe', 'pipe'],
+    timeout: HUNG_MS
   })
   let output = ''
   let errors = ''
@@ -35,11 +39,14 @@ export async function runChild(script: string, args: [string, string, number], k
   child.stderr.on('data', (data) => {
     errors += data
   })
-  const [exitCode, signal] = await once(child, 'close')
-  const mustLive = Object.keys(kill).length === 0
-  if (mustLive ? exitCode !== 0 : signal !== 'SIGKILL') throw new Error(`the child ended by itself: ${errors}`)
+  const [, signal] = await once(child, 'close')
   const words = output.trim().split('\n')
+  if (signal !== 'SIGKILL') {
+    const how = signal === 'SIGTERM' ? 'hung' : 'ended by itself'
+    throw new Error(`the child ${how}, given ${args.join(' ')} ${JSON.stringify(kill)}: ${words.join(', ')} ${errors}`)
+  }
   const end = words.find((word) => word.startsWith('end'))
+  if (end === undefined && Object.keys(kill).length === 0) throw new Error(`the child did not finish: ${errors}`)
   return {
     words,
     isCut: words.includes('begin') && end === undefined,

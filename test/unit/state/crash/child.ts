@@ -108,5 +108,5 @@ say('begin')
 if (mode !== 'install') begin()
 await operation()
 say(`end ${performance.now() - startMs} ${calls}`)
-if (Object.keys(kill).length > 0) die()
-process.exit(0)
+// Node.js 24 can hang for good in an orderly exit (nodejs/node#54918), and no test here needs one.
+die()
