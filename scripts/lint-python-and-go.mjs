@@ -20,7 +20,9 @@ const files = ['examples', 'scripts', 'src', 'templates', 'test']
   .flatMap((folder) => readdirSync(folder, { recursive: true }).map((path) => join(folder, path)))
   .filter((path) => !path.includes('node_modules') && !OLDER.some((older) => older.test(path)))
 const GO_LIBRARY = 'src/sdk/go'
-const go = files.filter((path) => path.endsWith('.go'))
+/** This program needs CometBFT's modules, so the benchmark vets it whole when it builds it. Here its rules are vetted. */
+const GO_RIVAL = 'scripts/bench/bank/abci'
+const go = files.filter((path) => path.endsWith('.go') && !path.startsWith(GO_RIVAL))
 const [goLibrary, goContracts] = [true, false].map((isOwn) =>
   go.filter((path) => path.startsWith(GO_LIBRARY) === isOwn)
 )
@@ -65,11 +67,16 @@ function checkGo(path) {
   return isClean
 }
 
+/** gofmt needs no modules, and finds errors of syntax. */
+function checkRival() {
+  return passes('gofmt', ['-e', '-d', GO_RIVAL]) && passes('go', ['vet', join(GO_RIVAL, 'bank.go')])
+}
+
 const tools = installTools()
 const hasGo = passes('go', ['version'], { stdio: 'ignore' })
 const results = [
   ...(tools === null ? [] : checkPython(tools)),
-  ...(hasGo ? [passes('go', ['vet', ...goLibrary]), ...goContracts.map(checkGo)] : [])
+  ...(hasGo ? [passes('go', ['vet', ...goLibrary]), checkRival(), ...goContracts.map(checkGo)] : [])
 ]
 if (tools === null) console.error('Python is not checked: ruff and mypy need python3 with pip, and PyPI')
 if (!hasGo) console.error('Go is not checked: install it')

@@ -30,11 +30,11 @@ const FIRST_BALANCE = 1_000_000
 /** One request opens or adds up so many accounts. */
 const PAGE = 10_000
 
-/** Makes the project with `init` unless it is there, and puts an edition of the bank into it. */
-export async function writeBank(project: string, name: BankName, edition = 0): Promise<void> {
+/** Makes the project with `init` of `program` unless it is there, and puts an edition of the bank into it. */
+export async function writeBank(project: string, name: BankName, edition = 0, program = PROGRAM): Promise<void> {
   const { template, source, target } = BANKS[name]
   if (!existsSync(project))
-    await promisify(execFile)(process.execPath, [PROGRAM, 'init', project, '--template', template])
+    await promisify(execFile)(process.execPath, [program, 'init', project, '--template', template])
   const text = await readFile(new URL(`../fixtures/bank/${source}`, import.meta.url), 'utf8')
   await writeFile(join(project, target), text.replace('EDITION = 0', `EDITION = ${edition}`))
 }
@@ -45,29 +45,51 @@ export interface Teller {
   read(message: string): Promise<unknown>
 }
 
+interface Page {
+  first: number
+  end: number
+  sum: number
+}
+
 /** Uses a bank, and keeps the sum that each page of its accounts must have. A lost or repeated transfer changes two of them. */
 export class Books {
   transfers = 0
-  readonly #pages: { first: number; end: number; sum: number }[] = []
+  readonly #pages: Page[] = []
 
-  constructor(readonly accounts: number) {
+  /** @param sums those of earlier books, for a bank whose accounts are open */
+  constructor(
+    readonly accounts: number,
+    sums?: readonly number[]
+  ) {
     for (let first = 0; first < accounts; first += PAGE) {
       const end = Math.min(accounts, first + PAGE)
-      this.#pages.push({ first, end, sum: (end - first) * FIRST_BALANCE })
+      this.#pages.push({ first, end, sum: sums?.[first / PAGE] ?? (end - first) * FIRST_BALANCE })
     }
   }
 
-  async open(teller: Teller): Promise<void> {
-    for (const { first, end } of this.#pages) await teller.request(`open ${first} ${end} ${FIRST_BALANCE}`)
+  get sums(): number[] {
+    return this.#pages.map(({ sum }) => sum)
   }
 
-  /** Moves money between two random accounts. The transfer is booked once it is answered. */
-  async pay(teller: Teller): Promise<void> {
+  async open(teller: Pick<Teller, 'request'>, pagesAtOnce = 1): Promise<void> {
+    await this.#forPages(pagesAtOnce, ({ first, end }) => teller.request(`open ${first} ${end} ${FIRST_BALANCE}`))
+  }
+
+  /** Makes up a transfer between two random accounts. The caller books it once it has run. */
+  drawTransfer(): { command: string; book(): void } {
     const [from, to] = [this.#anyAccount(), this.#anyAccount()]
-    checkBalance(await teller.request(`pay ${from} ${to} 1`))
-    this.#book(from, -1)
-    this.#book(to, 1)
-    this.transfers++
+    const book = (): void => {
+      this.#book(from, -1)
+      this.#book(to, 1)
+      this.transfers++
+    }
+    return { command: `pay ${from} ${to} 1`, book }
+  }
+
+  async pay(teller: Teller): Promise<void> {
+    const { command, book } = this.drawTransfer()
+    checkBalance(await teller.request(command))
+    book()
   }
 
   async read(teller: Teller): Promise<void> {
@@ -75,12 +97,18 @@ export class Books {
   }
 
   /** No transfer may be under way. @throws Error if an account is missing, or a sum is not the booked one */
-  async audit(teller: Teller): Promise<void> {
-    for (const { first, end, sum } of this.#pages) {
+  async audit(teller: Pick<Teller, 'request'>, pagesAtOnce = 1): Promise<void> {
+    await this.#forPages(pagesAtOnce, async ({ first, end, sum }) => {
       const found = JSON.stringify(await teller.request(`sum ${first} ${end}`))
       const booked = JSON.stringify([end - first, sum])
       if (found !== booked)
         throw new Error(`accounts ${first} to ${end - 1} have count and sum ${found}, not ${booked}`)
+    })
+  }
+
+  async #forPages(atOnce: number, work: (page: Page) => Promise<unknown>): Promise<void> {
+    for (let index = 0; index < this.#pages.length; index += atOnce) {
+      await Promise.all(this.#pages.slice(index, index + atOnce).map(work))
     }
   }
 
@@ -89,7 +117,7 @@ export class Books {
   }
 
   #book(account: number, amount: number): void {
-    const page = this.#pages[Math.floor(account / PAGE)] as { sum: number }
+    const page = this.#pages[Math.floor(account / PAGE)] as Page
     page.sum += amount
   }
 }

@@ -32,8 +32,21 @@ describe('the chart', () => {
     expect(chart).toContain('>20</text>')
   })
 
+  it('has a bar for each system of this release and for both rivals', () => {
+    const systems = ['node', 'node-before', 'sqlite:1000000', 'sqlite-before:1000000', 'comet-bank', 'cometbft']
+    const labels = [...drawChart(systems.map((system) => turn(system, 1))).matchAll(/<text y="\d+">([^<]+)</g)]
+    expect([...new Set(labels.map(([, label]) => label))]).toEqual([
+      'hp-p2p, Node.js',
+      'hp-p2p, SQLite, 200 MB',
+      'CometBFT, the same bank',
+      'CometBFT, key-value store'
+    ])
+  })
+
   it('refuses results that it would misrepresent', () => {
     expect(() => drawChart([turn('node', 1), turn('node', 1, 7)])).toThrow('several network sizes')
+    expect(() => drawChart([{ ...turn('node', 1), delayMs: 25 }])).toThrow('without --delay')
+    expect(() => drawChart([turn('cometbft:1000', 1)])).toThrow('is no system')
     expect(() => drawChart([{ system: 'node', nodes: 4, nextP50Ms: 1 }])).toThrow('all its rows')
   })
 })

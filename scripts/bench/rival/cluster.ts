@@ -23,18 +23,19 @@ export interface Cluster {
   readonly size: number
   /** Each user of a crowd keeps so many inputs under way. The system reaches its highest rate with it. */
   readonly window: number
+  /** Of the nodes that run. */
   pids(): number[]
   start(node: number): void
   kill(node: number): Promise<void>
   /** Connects a user who sends one input at a time. Rejects while the node is not ready for that. */
   connect(node: number): Promise<User>
   connectCrowd(count: number): Promise<User[]>
-  /** Connects users who sign each input, in turn to all nodes. */
-  connectSigners?(count: number): Promise<User[]>
   /** Connects a user to the first node whose every `send` is a read, which needs no ledger. */
   connectReader?(): Promise<User>
   /** Rejects unless the state is what the answered inputs must have made of it. */
   audit?(): Promise<void>
+  /** Rejects if two nodes have found a way around the site's delay. */
+  checkDelay?(): Promise<void>
   /** The newest certificate that the first node has, with the indexes of its signers. */
   certificate(): Promise<{ height: number; signers: number[] }>
   stop(): Promise<void>
@@ -44,8 +45,18 @@ export interface Site {
   /** An empty folder. */
   dir: string
   size: number
+  /** All bytes between two nodes are to take so long, each way. */
+  delayMs?: number | undefined
+  /** Aborts once the measurement is over. */
+  ended?: AbortSignal
   /** Ends the measurement for a refused input, a wrong answer or a node that died. */
   fail(error: Error): void
+}
+
+/** A user whose every `send` is one call of `ask`. A rejection ends the measurement. */
+export function userOf(ask: () => Promise<unknown>, close: () => unknown, { fail }: Site): User {
+  const user: User = { send: () => void ask().then(() => user.onAnswers(1), fail), onAnswers: () => {}, close }
+  return user
 }
 
 export type System = (site: Site) => Promise<Cluster>

@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { get, type IncomingMessage } from 'node:http'
 import { json } from 'node:stream/consumers'
-import { nextInput, openSocket, type Site, type User } from './cluster.js'
+import { nextInput, openSocket, type Site, type User, userOf } from './cluster.js'
 
 interface Reply<T> {
   result?: T
@@ -20,54 +20,84 @@ export async function query<T>(address: string, path: string): Promise<T> {
 }
 
 const call = (method: string, params: object): string => JSON.stringify({ jsonrpc: '2.0', id: 1, method, params })
-const nextTransaction = (): string => Buffer.from(nextInput()).toString('base64')
+const toBase64 = (text: string): string => Buffer.from(text).toString('base64')
 
-/** A lone user is answered soonest by `broadcast_tx_commit`. */
-export async function connectUser(address: string, site: Site): Promise<User> {
+interface Outcome {
+  code: number
+  data?: string | null
+  value?: string | null
+}
+
+/** One connection, on which one call is under way at a time. A refusal ends the measurement. */
+export interface Caller {
+  /** Resolves with the transaction's result. A lone user is answered soonest by `broadcast_tx_commit`. */
+  commit(transaction: string): Promise<string>
+  ask(question: string): Promise<string>
+  close(): void
+}
+
+/** Rejects while the node is not ready. */
+export async function connectCaller(address: string, site: Site): Promise<Caller> {
   const status = await query<{ sync_info: { catching_up: boolean } }>(address, 'status')
   if (status.sync_info.catching_up) throw new Error('the node is catching up')
+  let resolveCall = (_: string): void => {}
   const socket = await openSocket(`ws://${address}/websocket`, site, (data) => {
-    const result = resultOf<{ height: string; tx_result: { code: number } }>(JSON.parse(data.toString()))
-    if (result.tx_result.code !== 0 || result.height === '0') throw new Error(`input refused: ${data}`)
-    user.onAnswers(1)
+    const result = resultOf<{ height?: string; tx_result?: Outcome; response?: Outcome }>(JSON.parse(data.toString()))
+    const outcome = result.tx_result ?? result.response
+    if (outcome?.code !== 0 || result.height === '0') throw new Error(`input refused: ${data}`)
+    resolveCall(Buffer.from(outcome.data ?? outcome.value ?? '', 'base64').toString())
   })
-  const user: User = {
-    send: () => socket.send(call('broadcast_tx_commit', { tx: nextTransaction() })),
-    onAnswers: () => {},
+  const send = (method: string, params: object): Promise<string> =>
+    new Promise((resolve) => {
+      resolveCall = resolve
+      socket.send(call(method, params))
+    })
+  return {
+    commit: (transaction) => send('broadcast_tx_commit', { tx: toBase64(transaction) }),
+    ask: (question) => send('abci_query', { data: Buffer.from(question).toString('hex') }),
     close: () => socket.close()
   }
-  return user
+}
+
+export async function connectUser(address: string, site: Site): Promise<User> {
+  const caller = await connectCaller(address, site)
+  return userOf(() => caller.commit(nextInput()), caller.close, site)
 }
 
 /** Stores one key, and asks for it again and again. */
 export async function connectReader(address: string, site: Site): Promise<User> {
+  const caller = await connectCaller(address, site)
   const input = nextInput()
-  const [key = '', value = ''] = input.split('=')
-  await query(address, `broadcast_tx_commit?tx=0x${Buffer.from(input).toString('hex')}`)
-  const [question, expected] = [{ data: Buffer.from(key).toString('hex') }, Buffer.from(value).toString('base64')]
-  const socket = await openSocket(`ws://${address}/websocket`, site, (data) => {
-    const { response } = resultOf<{ response: { value: string | null } }>(JSON.parse(data.toString()))
-    if (response.value !== expected) throw new Error(`wrong answer: ${data}`)
-    user.onAnswers(1)
-  })
-  const user: User = {
-    send: () => socket.send(call('abci_query', question)),
-    onAnswers: () => {},
-    close: () => socket.close()
+  const [key = '', value] = input.split('=')
+  await caller.commit(input)
+  const read = async (): Promise<void> => {
+    const answer = await caller.ask(key)
+    if (answer !== value) throw new Error(`wrong answer: ${answer}`)
   }
-  return user
+  return userOf(read, caller.close, site)
+}
+
+interface Transaction {
+  text: string
+  onExecuted?(): void
 }
 
 /** A crowd costs the node least when one subscriber reads each executed block for all users. */
-export async function connectCrowd(address: string, site: Site, count: number): Promise<User[]> {
+export async function connectCrowd(
+  address: string,
+  site: Site,
+  count: number,
+  next = (): Transaction => ({ text: nextInput() })
+): Promise<User[]> {
   const url = `ws://${address}/websocket`
-  const senders = new Map<string, User>()
+  const senders = new Map<string, { user: User; transaction: Transaction }>()
   const readBlock = async (height: string): Promise<void> => {
     const { block } = await query<{ block: { data: { txs: string[] | null } } }>(address, `block?height=${height}`)
     const answers = new Map<User | undefined, number>()
     for (const tx of block.data.txs ?? []) {
-      const user = senders.get(tx)
+      const { user, transaction } = senders.get(tx) ?? {}
       senders.delete(tx)
+      transaction?.onExecuted?.()
       answers.set(user, (answers.get(user) ?? 0) + 1)
     }
     for (const [user, answered] of answers) user?.onAnswers(answered)
@@ -85,8 +115,9 @@ export async function connectCrowd(address: string, site: Site, count: number): 
     })
     const user: User = {
       send: () => {
-        const tx = nextTransaction()
-        senders.set(tx, user)
+        const transaction = next()
+        const tx = toBase64(transaction.text)
+        senders.set(tx, { user, transaction })
         socket.send(call('broadcast_tx_sync', { tx }))
       },
       onAnswers: () => {},

@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { findFreePorts, HOST, userUrls } from '../../../src/cli/devnet/ports.js'
 import type { Cluster, Site } from './cluster.js'
 import { connectCrowd, connectReader, connectUser, query } from './comet-rpc.js'
+import { delayPorts } from './delay.js'
 
 /** The fastest configuration found, by section and key of config.toml. */
 const SETTINGS = {
@@ -28,6 +29,17 @@ const SETTINGS = {
   'rpc.experimental_websocket_write_buffer_size': 20_000,
   'rpc.pprof_laddr': ''
 }
+
+/**
+ * A dead validator's turn to propose costs CometBFT these timeouts, which are 3 s and 1 s by default. Here they are
+ * about as short as a network with this delay allows.
+ */
+const timeoutsFor = (delayMs: number) => ({
+  'consensus.timeout_propose': `${100 + 4 * delayMs}ms`,
+  'consensus.timeout_prevote': `${2 * delayMs}ms`,
+  'consensus.timeout_precommit': `${2 * delayMs}ms`
+})
+
 /** The `block_id_flag` of a validator that signed the block. */
 const SIGNED = 2
 
@@ -53,9 +65,28 @@ function configure(path: string, settings: Record<string, unknown>): void {
   writeFileSync(path, text)
 }
 
-/** The network that `cometbft testnet` makes. */
 export async function createCometCluster(site: Site, binary: string, app: CometApp): Promise<Cluster> {
-  const { dir, size } = site
+  const { addressOf, ...network } = await createCometNetwork(site, binary, async () => app)
+  return {
+    ...network,
+    connect: (index) => connectUser(addressOf(index), site),
+    // CometBFT is faster with all users at one node.
+    connectCrowd: (count) => connectCrowd(addressOf(0), site, count),
+    connectReader: () => connectReader(addressOf(0), site)
+  }
+}
+
+/**
+ * The network that `cometbft testnet` makes, without its users.
+ *
+ * @param appOf gives the name or the address of the application for the node in `home`
+ */
+export async function createCometNetwork(
+  site: Site,
+  binary: string,
+  appOf: (home: string) => Promise<string>
+): Promise<Omit<Cluster, 'connect' | 'connectCrowd'> & { addressOf(node: number): string }> {
+  const { dir, size, delayMs } = site
   const command = (...args: string[]): string => execFileSync(binary, args, { encoding: 'utf8', stdio: 'pipe' }).trim()
   command('testnet', '--home', dir, '--v', String(size), '--o', dir, '--populate-persistent-peers=false')
   const nodes = userUrls(await findFreePorts(size)).map((url, index) => {
@@ -64,17 +95,23 @@ export async function createCometCluster(site: Site, binary: string, app: CometA
     const { address } = JSON.parse(readFileSync(join(home, 'config/priv_validator_key.json'), 'utf8')) as {
       address: string
     }
-    return { home, address, rpc: host, p2p: `${HOST}:${Number(port) + 1}`, id: command('show-node-id', '--home', home) }
+    return { home, address, rpc: host, p2p: Number(port) + 1, id: command('show-node-id', '--home', home) }
   })
-  for (const node of nodes) {
-    const peers = nodes.filter((other) => other !== node).map(({ id, p2p }) => `${id}@${p2p}`)
+  const dialled = await delayPorts(
+    site,
+    nodes.map(({ p2p }) => p2p)
+  )
+  for (const [index, node] of nodes.entries()) {
+    const peers = nodes.map(({ id }, other) => `${id}@${HOST}:${dialled[other]}`).toSpliced(index, 1)
     configure(join(node.home, 'config/config.toml'), {
       ...SETTINGS,
+      ...(delayMs === undefined ? {} : timeoutsFor(delayMs)),
       'rpc.laddr': `tcp://${node.rpc}`,
-      'p2p.laddr': `tcp://${node.p2p}`,
+      'p2p.laddr': `tcp://${HOST}:${node.p2p}`,
       'p2p.persistent_peers': peers.join()
     })
   }
+  const apps = await Promise.all(nodes.map(({ home }) => appOf(home)))
   const nodeAt = (index: number) => nodes[index] as (typeof nodes)[number]
   const children: ChildProcess[] = []
   const kill = async (child?: ChildProcess): Promise<void> => {
@@ -88,15 +125,12 @@ export async function createCometCluster(site: Site, binary: string, app: CometA
   return {
     size,
     window: 32,
-    pids: () => children.map(({ pid }) => pid as number),
+    pids: () => children.filter(({ killed }) => !killed).map(({ pid }) => pid as number),
     start: (index) => {
-      children[index] = startNode(binary, app, nodeAt(index).home, site)
+      children[index] = startNode(binary, apps[index] as string, nodeAt(index).home, site)
     },
     kill: (index) => kill(children[index]),
-    connect: (index) => connectUser(nodeAt(index).rpc, site),
-    // CometBFT is faster with all users at one node.
-    connectCrowd: (count) => connectCrowd(nodeAt(0).rpc, site, count),
-    connectReader: () => connectReader(nodeAt(0).rpc, site),
+    addressOf: (index) => nodeAt(index).rpc,
     certificate: async () => {
       const { height, signatures } = (await query<Commit>(nodeAt(0).rpc, 'commit')).signed_header.commit
       const signers = signatures
@@ -108,7 +142,7 @@ export async function createCometCluster(site: Site, binary: string, app: CometA
   }
 }
 
-function startNode(binary: string, app: CometApp, home: string, { fail }: Site): ChildProcess {
+function startNode(binary: string, app: string, home: string, { fail }: Site): ChildProcess {
   const logPath = join(home, 'node.log')
   const log = openSync(logPath, 'a')
   const child = spawn(binary, ['start', '--home', home, '--proxy_app', app], { stdio: ['ignore', log, log] })

@@ -1,11 +1,12 @@
 import { once } from 'node:events'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { adminRequest } from '../../../dist/admin/index.js'
+import { adminPost, adminRequest } from '../../../dist/admin/index.js'
 import { parseConfigText, readConfigText, writeConfig } from '../../../dist/config/index.js'
 import { createKeyPair, Signer } from '../../../dist/crypto/index.js'
-import { userUrls } from '../../../src/cli/devnet/ports.js'
+import { HOST, userUrls } from '../../../src/cli/devnet/ports.js'
 import { type Cluster, INPUT_BYTES, nextInput, openSocket, type Site, type User } from './cluster.js'
+import { delayPorts } from './delay.js'
 
 type Networks = typeof import('../../../dist/cli/devnet/network.js')
 type Processes = typeof import('../../../dist/cli/devnet/node-process.js')
@@ -50,14 +51,18 @@ export async function createDevnet(
     basePort: undefined
   })
   const dirs = network.nodeDirs
-  for (const dir of dirs) await writeConfig(dir, { ...parseConfigText((await readConfigText(dir)).text), sandbox })
+  const configs = await Promise.all(dirs.map(async (dir) => parseConfigText((await readConfigText(dir)).text)))
+  const detours = await detoursOf(site, configs)
+  for (const [index, dir] of dirs.entries()) await writeConfig(dir, { ...configs[index], ...detours[index], sandbox })
   const urls = userUrls(network)
   const nodes: InstanceType<typeof NodeProcess>[] = []
   let keys: string[] | undefined
+  const readKeys = async (): Promise<string[]> =>
+    (keys ??= await Promise.all(dirs.map(async (dir) => (await adminRequest(dir, '/v1/status')).publicKey)))
   return {
     size,
     urlOf: (node) => urls[node % size] as string,
-    pids: () => nodes.map(({ pid }) => pid),
+    pids: () => nodes.filter(({ isAlive }) => isAlive).map(({ pid }) => pid),
     start: (index) => {
       const node = new NodeProcess(dirs[index] as string, runtime)
       nodes[index] = node
@@ -69,8 +74,13 @@ export async function createDevnet(
       nodes[index]?.kill()
       await nodes[index]?.exited
     },
+    checkDelay: async () => {
+      const keys = await readKeys()
+      const checks = dirs.flatMap((dir, index) => keys.slice(index + 1).map((key) => checkPing(dir, key, site)))
+      await Promise.all(checks)
+    },
     certificate: async () => {
-      keys ??= await Promise.all(dirs.map(async (dir) => (await adminRequest(dir, '/v1/status')).publicKey))
+      const keys = await readKeys()
       const { seq, certificate } = await adminRequest(dirs[0] as string, '/v1/ledgers/latest')
       return { height: seq, signers: keys.flatMap((key, index) => (certificate?.signers.includes(key) ? index : [])) }
     },
@@ -78,6 +88,26 @@ export async function createDevnet(
       await Promise.all(nodes.map((node) => node.stop()))
     }
   }
+}
+
+/** Returns, for each node, the keys of hp.cfg that lead its peers through the site's delay. */
+async function detoursOf(site: Site, configs: Record<string, unknown>[]): Promise<object[]> {
+  if (site.delayMs === undefined) return []
+  const own = configs.map(({ tcpport }) => tcpport as number)
+  const proxies = await delayPorts(site, own)
+  const detour = (address: string): string =>
+    address.replace(/(?<=\/tcp\/)\d+/, (port) => String(proxies[own.indexOf(Number(port))]))
+  return configs.map(({ peers }, index) => ({
+    peers: (peers as string[]).map(detour),
+    announce: [`/ip4/${HOST}/tcp/${proxies[index]}`]
+  }))
+}
+
+async function checkPing(dir: string, peer: string, { delayMs = 0 }: Site): Promise<void> {
+  const [tookMs] = (await adminPost(dir, '/v1/ping', { peer, count: 1 })).roundTripsMs
+  // A timer may fire up to a millisecond early.
+  if (typeof tookMs !== 'number' || tookMs < 2 * (delayMs - 1))
+    throw new Error(`a ping from ${dir} took ${tookMs} ms, with a delay of ${delayMs} ms each way`)
 }
 
 function heloFor(greeting: Buffer): string {

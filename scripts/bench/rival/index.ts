@@ -1,20 +1,16 @@
 /** `npm run bench rival` measures hp-p2p and CometBFT in turns. The method is in docs/development/benchmarks.md. */
 import { spawnSync } from 'node:child_process'
-import { existsSync } from 'node:fs'
-import { join, resolve } from 'node:path'
 import { PACKAGE_DIR } from '../../../dist/base/package.js'
 import { parseOptions, readCount, refuse } from '../../options.js'
 import type { System } from './cluster.js'
 import { createCometCluster } from './comet.js'
 import { createHpCluster } from './hp.js'
-import { readCometVersion, readList, readScale, runSeries } from './series.js'
+import { readBefore, readCometVersion, readList, readScale, runSeries } from './series.js'
 import { LABELS } from './table.js'
-import type { Row } from './turn.js'
+import { type Row, SPARING_NODES_MIN } from './turn.js'
 
 const NAMES = ['sandbox', 'plain', 'before', 'runtime', 'cometbft'] as const
 const ROWS = ['ready', 'idle', 'next', 'paused', 'rate', 'half', 'steady', 'first', 'restart'] as const
-/** A smaller network has no quorum while a node is down. */
-const RESTART_NODES_MIN = 4
 
 const USAGE = `usage: npm run bench rival -- [options]
   --cometbft FILE  CometBFT's program (default: cometbft on the PATH)
@@ -41,7 +37,7 @@ const { values } = parseOptions(USAGE, {
 })
 
 function defaultRows(size: number): Row[] {
-  if (size <= 4) return ROWS.filter((row) => row !== 'restart' || size >= RESTART_NODES_MIN)
+  if (size <= 4) return ROWS.filter((row) => row !== 'restart' || size >= SPARING_NODES_MIN)
   return size < 16 ? ['next', 'paused'] : ['next']
 }
 
@@ -57,13 +53,10 @@ const names = readList('systems', values.systems, NAMES) ?? NAMES.filter(isGiven
 const rows = readList('rows', values.rows, ROWS)
 const sizes = values.nodes
   .split(',')
-  .map((size) => readCount(size, 'nodes', rows?.includes('restart') ? RESTART_NODES_MIN : 1))
+  .map((size) => readCount(size, 'nodes', rows?.includes('restart') ? SPARING_NODES_MIN : 1))
 const pairs = readCount(values.pairs, 'pairs', 1)
 const scale = readScale(values.scale)
-const before = resolve(values.before ?? '')
-if (names.includes('before') && (values.before === undefined || !existsSync(join(before, 'dist/cli/bin.cjs')))) {
-  refuse('--before must name a copy of hp-p2p in which npm run build has run')
-}
+const before = names.includes('before') ? readBefore(values.before) : ''
 const runtime = names.includes('runtime') ? `, runtime ${readRuntimeVersion()}` : ''
 const rival = names.includes('cometbft') ? `, CometBFT ${readCometVersion(values.cometbft)}` : ''
 

@@ -61,7 +61,7 @@ export class Loads {
   }
 
   /** Sends one input after another. `cpuMs` is the processor time of all nodes for one input. */
-  async oneByOne(user: User, ms: number, pauseMs = 0): Promise<Latency & { cpuMs: number }> {
+  async oneByOne(user: User, ms: number, pauseMs = 0): Promise<Latency & { meanMs: number; cpuMs: number }> {
     const times: number[] = []
     const cpuBeforeMs = this.#cpuMs()
     const endMs = performance.now() + ms
@@ -71,32 +71,38 @@ export class Loads {
       await ask(user)
       times.push(performance.now() - sentMs)
     } while (performance.now() < endMs)
-    return { ...latencyOf(times), cpuMs: (this.#cpuMs() - cpuBeforeMs) / times.length }
+    const meanMs = times.reduce((sum, time) => sum + time) / times.length
+    return { ...latencyOf(times), meanMs, cpuMs: (this.#cpuMs() - cpuBeforeMs) / times.length }
   }
 
-  /** Keeps each user's window full. @returns answers a second */
+  /**
+   * Keeps each user's window full. Answers come a ledger at a time, so the count runs from one answer to another.
+   * Between two fixed times, a short row would catch a ledger more or less by chance.
+   *
+   * @returns answers a second
+   */
   async saturate(users: User[], warmUpMs: number, ms: number, window = this.#cluster.window): Promise<number> {
     let sent = 0
     let answered = 0
-    let isSending = true
+    let first: { atMs: number; answered: number } | undefined
+    let rate: number | undefined
+    const warmMs = performance.now() + warmUpMs
     const send = (user: User, count: number): void => {
       sent += count
       for (let left = count; left > 0; left--) user.send()
     }
     for (const user of users) {
       user.onAnswers = (count) => {
+        const nowMs = performance.now()
+        if (nowMs >= warmMs) first ??= { atMs: nowMs, answered }
+        if (first !== undefined && nowMs >= first.atMs + ms)
+          rate ??= (1000 * (answered - first.answered)) / (nowMs - first.atMs)
         answered += count
-        if (isSending) send(user, count)
+        if (rate === undefined) send(user, count)
       }
       send(user, window)
     }
-    await this.#wait(warmUpMs)
-    const [startMs, before] = [performance.now(), answered]
-    await this.#wait(ms)
-    while (answered === before) await this.#wait(POLL_MS)
-    const rate = (1000 * (answered - before)) / (performance.now() - startMs)
-    isSending = false
-    while (answered < sent) await this.#wait(POLL_MS)
+    while (rate === undefined || answered < sent) await this.#wait(POLL_MS)
     return rate
   }
 

@@ -1,7 +1,8 @@
 /** What the benchmarks against CometBFT share: their options, the order of turns, and the report. */
 import { spawnSync } from 'node:child_process'
-import { appendFileSync, writeFileSync } from 'node:fs'
+import { appendFileSync, existsSync, writeFileSync } from 'node:fs'
 import { cpus } from 'node:os'
+import { join, resolve } from 'node:path'
 import { refuse } from '../../options.js'
 import { type Figures, formatTable, type Labels, type Sample } from './table.js'
 import { runTurn, type Turn } from './turn.js'
@@ -21,6 +22,11 @@ export function readScale(text: string): number {
   return scale > 0 && scale <= 1000 ? scale : refuse(`--scale ${text} is not a number above 0 and up to 1000`)
 }
 
+export function readBefore(dir: string | undefined): string {
+  if (dir !== undefined && existsSync(join(dir, 'dist/cli/bin.cjs'))) return resolve(dir)
+  return refuse('--before must name a copy of hp-p2p in which npm run build has run')
+}
+
 export function readCometVersion(binary: string): string {
   const { status, stdout } = spawnSync(binary, ['version'], { encoding: 'utf8' })
   if (status === 0) return stdout.trim()
@@ -30,8 +36,10 @@ and give --cometbft "$(go env GOPATH)/bin/cometbft", or leave it out of --system
 }
 
 export interface Series<Name extends string> {
-  /** The systems. Ratios are to the last one. */
   names: Name[]
+  /** Each of these systems gets a table of the ratios to it. Without any, the last system does. */
+  bases?: Name[]
+  delayMs?: number | undefined
   sizes: number[]
   pairs: number
   scale: number
@@ -49,7 +57,7 @@ function formatSample(sample: Sample): string {
 
 /** Measures the systems in turns, and prints the table, also after an interruption. */
 export async function runSeries<Name extends string>(series: Series<Name>): Promise<void> {
-  const { names, sizes, pairs, scale, labels, remarks } = series
+  const { names, sizes, pairs, scale, delayMs, labels, remarks } = series
   // Node.js would parse these certificates at every start of a node, and no node here uses TLS.
   delete process.env.NODE_EXTRA_CA_CERTS
   const interruption = new AbortController()
@@ -61,13 +69,13 @@ export async function runSeries<Name extends string>(series: Series<Name>): Prom
     const interrupted = interruption.signal
     if (interrupted.aborted) return
     const report = (figures: Figures): void => {
-      const sample = { system: name, nodes: size, ...figures }
+      const sample = { system: name, nodes: size, delayMs, ...figures }
       samples.push(sample)
       console.error(formatSample(sample))
       if (series.save !== undefined) appendFileSync(series.save, `${formatSample(sample)}\n`)
     }
     try {
-      await runTurn({ ...series.turnOf(name, size), size, scale, interrupted, report })
+      await runTurn({ ...series.turnOf(name, size), size, delayMs, scale, interrupted, report })
     } catch (error) {
       console.error(`${name} with ${size} nodes failed: ${(error as Error).message}`)
       process.exitCode = 1
@@ -78,5 +86,8 @@ export async function runSeries<Name extends string>(series: Series<Name>): Prom
     for (let pair = 0; pair < pairs; pair++) for (const name of names) await measure(name, size)
   }
   const machine = `${cpus().length} cores (${cpus()[0]?.model}), Node.js ${process.version}${remarks}`
-  console.log(`${machine}; --pairs ${pairs} --scale ${scale}\n\n${formatTable(samples, names, pairs, labels)}`)
+  console.log(`${machine}; --pairs ${pairs} --scale ${scale}${delayMs === undefined ? '' : ` --delay ${delayMs}`}`)
+  for (const base of series.bases?.length ? series.bases : names.slice(-1)) {
+    console.log(`\n${formatTable(samples, names, base, pairs, labels)}`)
+  }
 }

@@ -4,9 +4,9 @@ export const LABELS = {
   pausedP50Ms: '250 ms after the last answer, p50, ms',
   firstP50Ms: 'the first 10 s after a start, at once, p50, ms',
   inputsPerS: 'inputs/s, 50 users',
-  signedP50Ms: 'signed, next at once, p50, ms',
-  signedPerS: 'signed inputs/s, 50 users',
-  signedShare: 'signed rate / unsigned rate',
+  downMeanMs: 'one node down, next at once, mean, ms',
+  downP99Ms: 'one node down, next at once, p99, ms',
+  downPausedMeanMs: 'one node down, 250 ms after the last answer, mean, ms',
   halfP50Ms: 'latency at half of that rate, p50, ms',
   halfP99Ms: 'latency at half of that rate, p99, ms',
   steadyP50Ms: 'latency at 2,000 inputs/s, p50, ms',
@@ -28,6 +28,7 @@ export type Labels = Partial<typeof LABELS>
 export interface Sample extends Figures {
   system: string
   nodes: number
+  delayMs?: number | undefined
 }
 
 export function median(values: number[]): number {
@@ -40,33 +41,33 @@ export function median(values: number[]): number {
 function formatMedian(values: number[], pairs: number): string {
   if (values.length === 0) return 'failed'
   const text = median(values).toLocaleString('en-US', { maximumSignificantDigits: 3 })
-  return values.length < pairs ? `${text} (${values.length} of ${pairs} turns)` : text
+  return values.length < pairs ? `${text}, in ${values.length} of ${pairs} turns` : text
 }
 
-/** A Markdown table of each system's medians, and of their ratios to the last system's. */
+/** A Markdown table. Each cell has the ratio of a system's median to that of `base`, and the median itself. */
 export function formatTable(
   samples: readonly Sample[],
   systems: readonly string[],
+  base: string,
   pairs: number,
   labels: Labels
 ): string {
-  const head = ['Nodes', 'Figure', ...systems, ...systems.slice(0, -1).map((name) => `${name} / ${systems.at(-1)}`)]
+  const head = ['Nodes', `Ratio to ${base} (figure)`, ...systems]
   const rows = [head, head.map(() => '---')]
   for (const size of new Set(samples.map(({ nodes }) => nodes))) {
     for (const [figure, label] of Object.entries(labels) as [keyof Figures, string][]) {
-      const columns = systems.map((name) =>
+      const valuesOf = (name: string): number[] =>
         samples
           .filter(({ system, nodes }) => system === name && nodes === size)
           .flatMap((sample) => sample[figure] ?? [])
-      )
+      const columns = systems.map(valuesOf)
       if (columns.flat().length === 0) continue
-      const ratios = columns.slice(0, -1).map((values) => median(values) / median(columns.at(-1) ?? []))
-      rows.push([
-        String(size),
-        label,
-        ...columns.map((values) => formatMedian(values, pairs)),
-        ...ratios.map((ratio) => (Number.isFinite(ratio) ? ratio.toFixed(2) : ''))
-      ])
+      const cells = columns.map((values) => {
+        const ratio = median(values) / median(valuesOf(base))
+        const text = formatMedian(values, pairs)
+        return Number.isFinite(ratio) ? `${ratio.toFixed(2)} (${text})` : text
+      })
+      rows.push([String(size), label, ...cells])
     }
   }
   return rows.map((cells) => `| ${cells.join(' | ')} |`).join('\n')

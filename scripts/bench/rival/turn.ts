@@ -7,8 +7,10 @@ import { Loads } from './loads.js'
 import type { Figures } from './table.js'
 
 export type Row =
-  'ready' | 'idle' | 'next' | 'paused' | 'read' | 'reads' | 'rate' | 'signed' | 'half' | 'steady' | 'first' | 'restart'
+  'ready' | 'idle' | 'next' | 'paused' | 'read' | 'reads' | 'rate' | 'down' | 'half' | 'steady' | 'first' | 'restart'
 
+/** A smaller network has no quorum while a node is down. */
+export const SPARING_NODES_MIN = 4
 const CROWD = 50
 /** Both systems can keep this rate, so their latencies compare under the same load. */
 const STEADY_PER_S = 2000
@@ -19,6 +21,7 @@ const NETWORK_MAX_MS = 240_000
 export interface Turn {
   system: System
   size: number
+  delayMs?: number | undefined
   rows: readonly Row[]
   /** Multiplies every duration. */
   scale: number
@@ -44,14 +47,16 @@ async function measureRunning(turn: Turn, cluster: Cluster, loads: Loads): Promi
   report({ readyS: await loads.start() })
   const user = await cluster.connect(0)
   if (wants('idle')) report(await loads.idle(3000 * scale, 5000 * scale))
-  if (wants('next', 'paused', 'rate', 'signed', 'half', 'steady')) await loads.oneByOne(user, 6000 * scale)
+  if (wants('next', 'paused', 'rate', 'half', 'steady')) await loads.oneByOne(user, 6000 * scale)
   if (wants('next')) {
     const { p50Ms, p99Ms, cpuMs } = await loads.oneByOne(user, 7000 * scale)
     report({ nextP50Ms: p50Ms, nextP99Ms: p99Ms, cpuMs })
   }
   if (wants('paused')) report({ pausedP50Ms: (await loads.oneByOne(user, 7000 * scale, PAUSE_MS)).p50Ms })
   if (wants('read', 'reads')) await measureReads(turn, cluster, loads)
-  if (wants('rate', 'signed', 'half', 'steady')) await measureCrowd(turn, cluster, loads)
+  if (wants('rate', 'half', 'steady')) await measureCrowd(turn, cluster, loads)
+  if (turn.delayMs !== undefined) await cluster.checkDelay?.()
+  if (wants('down')) await measureDown(turn, cluster, loads, user)
   await cluster.audit?.()
 }
 
@@ -83,13 +88,15 @@ async function measureCrowd({ rows, scale, report }: Turn, cluster: Cluster, loa
     const { p50Ms, p99Ms } = await loads.steady(crowd, STEADY_PER_S, 6000 * scale)
     report({ steadyP50Ms: p50Ms, steadyP99Ms: p99Ms })
   }
-  if (!rows.includes('signed') || cluster.connectSigners === undefined) return
-  for (const user of crowd) user.close()
-  const signers = await cluster.connectSigners(CROWD)
-  const signedPerS = await loads.saturate(signers, 3000 * scale, 8000 * scale)
-  report({ signedPerS, signedShare: signedPerS / inputsPerS })
-  for (const user of signers.slice(1)) user.close()
-  report({ signedP50Ms: (await loads.oneByOne(signers[0] as User, 4000 * scale)).p50Ms })
+}
+
+/** Gives means: about every other answer of CometBFT meets the dead validator's turn, so its median would be chance. */
+async function measureDown({ scale, report }: Turn, cluster: Cluster, loads: Loads, user: User): Promise<void> {
+  await cluster.kill(cluster.size - 1)
+  await loads.oneByOne(user, 3000 * scale)
+  const { meanMs, p99Ms } = await loads.oneByOne(user, 7000 * scale)
+  report({ downMeanMs: meanMs, downP99Ms: p99Ms })
+  report({ downPausedMeanMs: (await loads.oneByOne(user, 7000 * scale, PAUSE_MS)).meanMs })
 }
 
 async function measureStarting({ rows, scale, report }: Turn, cluster: Cluster, loads: Loads): Promise<void> {
@@ -106,9 +113,12 @@ async function withCluster(turn: Turn, measure: typeof measureRunning): Promise<
   const fail = (error: Error): void => ending.abort(error)
   const maxMs = NETWORK_MAX_MS * Math.max(1, turn.scale) + (turn.setupMs ?? 0)
   const timer = setTimeout(fail, maxMs, new Error('the network is stuck'))
+  // The nodes' helpers must outlive the nodes, which would otherwise report their loss.
+  const over = new AbortController()
+  signal.addEventListener('abort', () => cluster ?? over.abort(signal.reason))
   let cluster: Cluster | undefined
   try {
-    cluster = await turn.system({ dir, size: turn.size, fail })
+    cluster = await turn.system({ dir, size: turn.size, delayMs: turn.delayMs, ended: over.signal, fail })
     signal.throwIfAborted()
     await Promise.race([measure(turn, cluster, new Loads(cluster, signal)), once(signal, 'abort')])
     signal.throwIfAborted()
@@ -116,6 +126,7 @@ async function withCluster(turn: Turn, measure: typeof measureRunning): Promise<
     clearTimeout(timer)
     ending.abort()
     await cluster?.stop()
-    await rm(dir, { recursive: true, force: true })
+    over.abort()
+    await rm(dir, { recursive: true, force: true, maxRetries: 3 })
   }
 }
