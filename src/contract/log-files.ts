@@ -19,6 +19,8 @@ export class LogFile {
   readonly #maxBytes: number
   readonly #files: number
   #fd: number | null = null
+  /** The file that `#fd` leads to. No other file gets its inode while it is open. */
+  #opened: BigIntStats | null = null
 
   constructor(dir: string, name: string, maxBytes: number, files: number) {
     makeDir(dir)
@@ -30,6 +32,7 @@ export class LogFile {
   /** Returns the descriptor to append to. Rotates first when the file is full, and follows logrotate. */
   open(): number {
     if (this.#fd !== null) {
+      if (this.#isReady()) return this.#fd
       const file = fstatSync(this.#fd, { bigint: true })
       const isInPlace = file.nlink > 0 && !this.#isRenamed(file)
       if (isInPlace && file.size < this.#maxBytes) return this.#fd
@@ -42,12 +45,24 @@ export class LogFile {
       this.#rotate()
       this.#fd = this.#openFile()
     }
+    this.#opened = fstatSync(this.#fd, { bigint: true })
     return this.#fd
   }
 
   close(): void {
     if (this.#fd !== null) closeSync(this.#fd)
     this.#fd = null
+    this.#opened = null
+  }
+
+  /** The usual case takes one look: the name leads to the open file, which has room. */
+  #isReady(): boolean {
+    try {
+      const { dev, ino, size } = lstatSync(this.#path, { bigint: true })
+      return dev === this.#opened?.dev && ino === this.#opened.ino && size < this.#maxBytes
+    } catch {
+      return false
+    }
   }
 
   #isRenamed(file: BigIntStats): boolean {

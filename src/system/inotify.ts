@@ -78,24 +78,24 @@ export function hasNoWriter(fd: number): boolean {
   return libc.fcntl(fd, F_SETLEASE, F_RDLCK) === 0 && libc.fcntl(fd, F_SETLEASE, F_UNLCK) === 0
 }
 
-/** An inotify instance for the tree at one directory. */
+/** An inotify instance for the tree at one directory, or for single directories anywhere. */
 export class Inotify {
   /** The watches that all programs of this user may hold together. */
   readonly userWatchesMax: number
-  readonly #dir: string
+  readonly #dir: string | null
   readonly #fd: number
   readonly #mountsFd: number
   readonly #buffer = Buffer.allocUnsafeSlow(READ_BYTES)
 
-  /** Throws if changes below `dir` cannot be watched. */
-  constructor(dir: string) {
-    if (!isNotifying(dir)) throw new Error('that needs ext4, XFS or Btrfs on x64 or arm64')
+  /** Throws if changes below `dir` cannot be watched. Without `dir`, the caller asks `isNotifying` for each directory. */
+  constructor(dir: string | null) {
+    if (dir !== null && !isNotifying(dir)) throw new Error('that needs ext4, XFS or Btrfs on x64 or arm64')
     libc ??= bindLibc()
     this.userWatchesMax = Number(fs.readFileSync('/proc/sys/fs/inotify/max_user_watches', 'utf8'))
     this.#dir = dir
     this.#mountsFd = fs.openSync(MOUNT_TABLE, 'r')
     try {
-      if (hasMountBelow(dir)) throw new Error('something is mounted inside it')
+      if (dir !== null && hasMountBelow(dir)) throw new Error('something is mounted inside it')
       this.#fd = checked('inotify_init1', libc.init(fs.constants.O_NONBLOCK | O_CLOEXEC))
     } catch (error) {
       fs.closeSync(this.#mountsFd)
@@ -153,7 +153,8 @@ export class Inotify {
   }
 }
 
-function hasMountBelow(dir: string): boolean {
+function hasMountBelow(dir: string | null): boolean {
+  if (dir === null) return true
   const table = fs.readFileSync(MOUNT_TABLE, 'utf8')
   const unescaped = table.replace(/\\([0-7]{3})/g, (_, octal: string) => String.fromCharCode(Number.parseInt(octal, 8)))
   return unescaped.includes(` ${fs.realpathSync(dir)}/`)

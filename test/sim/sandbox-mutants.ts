@@ -1,3 +1,4 @@
+import { normalize } from 'node:path'
 import type { UnitMutant } from './unit-mutants.js'
 
 type Row = [name: string, file: string, from: string, to: string]
@@ -5,7 +6,7 @@ type Row = [name: string, file: string, from: string, to: string]
 function caughtBy(test: string, rows: Row[]): UnitMutant[] {
   return rows.map(([name, file, from, to]) => ({
     name: `sandbox: ${name}`,
-    replacements: [{ file: `contract/${file}`, from, to }],
+    replacements: [{ file: normalize(`contract/${file}`), from, to }],
     test: `test/unit/contract/${test}.test.ts`
   }))
 }
@@ -20,6 +21,12 @@ export const SANDBOX_MUTANTS: UnitMutant[] = [
   ]),
   ...caughtBy('resident', [
     ['a new process goes unseen', 'sandbox/processes.ts', 'countNeighbours(init) === this.#listed.size', 'true']
+  ]),
+  ...caughtBy('host-files', [
+    ['a watch ends at a symlink', '../system/path-watch.ts', '!entry?.isSymbolicLink()', 'true'],
+    ['lost events count as none', '../system/path-watch.ts', 'isWhole && !isTouched', '!isTouched'],
+    ['a path without a watch is trusted', 'sandbox/host-files.ts', '[...asked].filter(watchPath)', 'asked'],
+    ['a watch stands for a listing', 'sandbox/host-files.ts', ' && question !== joinNames', '']
   ]),
   ...caughtBy('runtimes', [
     ['a home counts as an installation', RUNTIMES, '!isPersonal && ', ''],

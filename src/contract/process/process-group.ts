@@ -100,8 +100,8 @@ export class ProcessGroup implements Processes {
 }
 
 /** Sums the usage of processes. Zombies count only beyond the task limit, where they could hide live processes. */
-export function sumWithin(pids: Iterable<number>, max: number): ProcessTotals {
+export function sumWithin(pids: Iterable<number>, max: number, read = readUsage): ProcessTotals {
   const all = [...pids]
-  const totals = sumUsage(all)
+  const totals = sumUsage(all, read)
   return all.length > taskLimit({ processes: max }) ? { ...totals, count: all.length } : totals
 }

@@ -87,10 +87,10 @@ export interface ProcessTotals {
   measuredMs?: number
 }
 
-export function sumUsage(pids: Iterable<number>): ProcessTotals {
+export function sumUsage(pids: Iterable<number>, read = readUsage): ProcessTotals {
   const totals: ProcessTotals = { pids: [], count: 0, residentBytes: 0, largestBytes: 0, cpuSeconds: 0 }
   for (const pid of pids) {
-    const usage = readUsage(pid)
+    const usage = read(pid)
     if (usage === null) continue
     // A zombie's CPU time appears nowhere else until it is reaped.
     totals.cpuSeconds += usage.cpuSeconds + usage.childrenCpuSeconds

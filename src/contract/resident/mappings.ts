@@ -1,5 +1,6 @@
-import { readFileSync } from 'node:fs'
+import { closeSync, openSync, readFileSync } from 'node:fs'
 import { errorCodeOf } from '../../base/thrown.js'
+import { lacksSharedWritableMapping } from '../../system/shared-mappings.js'
 
 const WRITABLE_AND_SHARED = /^\S+ .w.s .*\/state\//m
 const BUT_NO_INDEX = /^\S+ .w.s .*\/state\/.*(?<!-shm)$/m
@@ -12,7 +13,13 @@ const BUT_NO_INDEX = /^\S+ .w.s .*\/state\/.*(?<!-shm)$/m
  */
 export function mapsStateForWriting(pid: number, resetsIndexes = false): boolean {
   try {
-    return (resetsIndexes ? BUT_NO_INDEX : WRITABLE_AND_SHARED).test(readFileSync(`/proc/${pid}/maps`, 'latin1'))
+    const fd = openSync(`/proc/${pid}/maps`, 'r')
+    try {
+      if (lacksSharedWritableMapping(fd)) return false
+      return (resetsIndexes ? BUT_NO_INDEX : WRITABLE_AND_SHARED).test(readFileSync(fd, 'latin1'))
+    } finally {
+      closeSync(fd)
+    }
   } catch (error) {
     return errorCodeOf(error) !== 'ENOENT' && errorCodeOf(error) !== 'ESRCH'
   }

@@ -1,4 +1,5 @@
 import { readdirSync, realpathSync, statSync } from 'node:fs'
+import { countPathChanges, watchPath } from '../../system/path-watch.js'
 import { kindOf } from './system-paths.js'
 
 type Question = (path: string) => string | null
@@ -7,6 +8,8 @@ type Question = (path: string) => string | null
 export class HostFiles {
   readonly #answers = new Map<Question, Map<string, string | null>>()
   #systemSeenMs = performance.now()
+  /** The kernel reports each change on the way to these paths. Their answers held at this count of changes. */
+  #watched: { paths: ReadonlySet<string>; changes: number } | null = null
 
   kindOf(path: string): ReturnType<typeof kindOf> {
     return this.#ask(kindOf, path)
@@ -33,14 +36,28 @@ export class HostFiles {
   /**
    * Returns a path about which an answer has changed, or null.
    *
-   * @param systemAgeMs how old the last look at the system's files may be
+   * @param systemAgeMs how old the last look at the system's files may be, where they cannot be watched
    */
   findChange(systemAgeMs = 0): string | null {
+    const changes = countPathChanges()
+    if (this.#watched?.changes === changes) return this.#askAgain(this.#watched.paths, systemAgeMs)
+    const asked = new Set([...this.#answers.values()].flatMap((answers) => [...answers.keys()]))
+    const paths = new Set([...asked].filter(watchPath))
+    const changed = this.#askAgain(new Set(), 0)
+    this.#watched = changed === null ? { paths, changes } : null
+    return changed
+  }
+
+  #askAgain(unchanged: ReadonlySet<string>, systemAgeMs: number): string | null {
     const isSystemDue = performance.now() >= this.#systemSeenMs + systemAgeMs
     if (isSystemDue) this.#systemSeenMs = performance.now()
     for (const [question, answers] of this.#answers) {
       if (question === systemIdentityOf && !isSystemDue) continue
-      for (const [path, answer] of answers) if (question(path) !== answer) return path
+      for (const [path, answer] of answers) {
+        // A watch covers the way to a directory, and not the names in it.
+        if (unchanged.has(path) && question !== joinNames) continue
+        if (question(path) !== answer) return path
+      }
     }
     return null
   }
@@ -48,7 +65,10 @@ export class HostFiles {
   #ask<Answer extends string | null>(question: (path: string) => Answer, path: string): Answer {
     const answers = this.#answers.get(question) ?? new Map<string, string | null>()
     this.#answers.set(question, answers)
-    if (!answers.has(path)) answers.set(path, question(path))
+    if (!answers.has(path)) {
+      answers.set(path, question(path))
+      this.#watched = null
+    }
     return answers.get(path) as Answer
   }
 }

@@ -4,7 +4,7 @@ import type { BoundLibc } from '../../system/libc.js'
 import { type ControlGroup, taskLimit } from '../process/control-group.js'
 import { GONE_WAIT_MS, sendKill } from '../process/kill.js'
 import { type Processes, type ProcessTotals, sumWithin } from '../process/process-group.js'
-import { countNeighbours, listDescendants, readUsage, sumUsage } from '../process/process-tree.js'
+import { countNeighbours, listDescendants, type ProcessUsage, readUsage, sumUsage } from '../process/process-tree.js'
 import type { SandboxLaunch } from './launch.js'
 import { countSupervisors } from './types.js'
 
@@ -12,6 +12,11 @@ const QUICK_LOOKS = 20
 const TMP_BYTES_PER_FILE = 4096
 /** The sandbox's first process has one of these names. */
 const FIRST_NAMES = ['bwrap', 'hp-launcher']
+
+/** By pid, with null for a process that is gone. */
+type Usages = Map<number, ProcessUsage | null>
+
+const readUsages = (pids: number[]): Usages => new Map(pids.map((pid) => [pid, readUsage(pid)]))
 
 /** The processes in a sandbox. They all descend from the sandbox's init process, and die with it. */
 export class SandboxProcesses implements Processes {
@@ -35,33 +40,36 @@ export class SandboxProcesses implements Processes {
   }
 
   measure(max: number): ProcessTotals {
-    const first = this.#find()
-    if (first === null) return sumUsage([])
-    const [init, ...pids] = this.#list(first, max)
+    const usages = this.#readListed() ?? this.#walk(max)
+    const [init, ...pids] = usages.keys()
     // Until the contract's process exists, the init process may still see the host's /tmp.
     if (init === undefined || pids.length === 0) return sumUsage([])
-    const totals = sumWithin(pids, max)
+    const totals = sumWithin(pids, max, (pid) => usages.get(pid) ?? null)
     // The init process has reaped the orphans, and holds their CPU time. It may also write in the contract's stead.
-    const { cpuSeconds = 0, childrenCpuSeconds = 0 } = readUsage(init) ?? {}
+    const { cpuSeconds = 0, childrenCpuSeconds = 0 } = usages.get(init) ?? {}
     totals.cpuSeconds += cpuSeconds + childrenCpuSeconds
     return { ...totals, tmpBytes: measureTmp(init) }
   }
 
   /**
-   * The init process and its descendants. A walk reads a file for every thread, so it is spared while the sandbox has as
-   * many processes as the last walk found, and all of those still exist.
+   * A walk reads a file for every thread, so it is spared while the sandbox has as many processes as the last walk found,
+   * and all of those still exist. Returns null otherwise.
    */
-  #list(first: number, max: number): number[] {
+  #readListed(): Usages | null {
     const [init] = this.#listed.keys()
-    const isSame =
-      init !== undefined &&
-      countNeighbours(init) === this.#listed.size &&
-      [...this.#listed].every(([pid, startTicks]) => readUsage(pid)?.startTicks === startTicks)
-    if (!isSame) {
-      const all = listDescendants(first, taskLimit({ processes: max }) + this.#supervisors + 1)
-      this.#listed = new Map(all.slice(this.#supervisors - 1).map((pid) => [pid, readUsage(pid)?.startTicks ?? -1]))
-    }
-    return [...this.#listed.keys()]
+    const hasAsMany = init !== undefined && countNeighbours(init) === this.#listed.size
+    if (!hasAsMany) return null
+    const usages = readUsages([...this.#listed.keys()])
+    return [...usages].every(([pid, usage]) => usage?.startTicks === this.#listed.get(pid)) ? usages : null
+  }
+
+  /** Finds the init process and its descendants. */
+  #walk(max: number): Usages {
+    const first = this.#find()
+    const all = first === null ? [] : listDescendants(first, taskLimit({ processes: max }) + this.#supervisors + 1)
+    const usages = readUsages(all.slice(this.#supervisors - 1))
+    this.#listed = new Map([...usages].map(([pid, usage]) => [pid, usage?.startTicks ?? -1]))
+    return usages
   }
 
   kill(): boolean {
