@@ -118,7 +118,7 @@ export class LocalBlocks {
   }
 
   #collectFile(path: string, node: FileNode, side: Side): void {
-    if (node.blocks.length > 0) this.#files.set(`${node.size}:${node.hash}`, node)
+    if (node.blocks.count > 0) this.#files.set(`${node.size}:${node.hash}`, node)
     for (let index = 0; index < blockCount(node.size) && this.#places.size < this.#indexedMax; index++) {
       const hash = blockHash(node, index)
       if (!this.#places.has(hash)) this.#places.set(hash, { side, path, node, index })

@@ -109,6 +109,7 @@ export class TargetTree {
   readonly #known: KnownNodes
   readonly #shapeOnly: boolean
   readonly #open = new Map<string, OpenDir | OpenFile>()
+  readonly #knownFiles = new Map<string, FileNode>()
   readonly #knownDirs = new Map<string, DirNode>()
   #entries = 0
   #bytes = 0
@@ -229,9 +230,12 @@ export class TargetTree {
     const { executable, size, hash } = entry
     if (this.#shapeOnly || blockCount(size) <= 1) return []
     const known = this.#known.findFile(size, hash)
-    const blocks = known?.blocks ?? new Uint8Array(blockCount(size) * 32)
-    this.#open.set(path, { kind: 'file', path, executable, size, blocks })
-    return known === undefined ? [topWant(path, size, hash)] : []
+    if (known !== undefined) {
+      this.#knownFiles.set(path, { ...known, executable })
+      return []
+    }
+    this.#open.set(path, { kind: 'file', path, executable, size, blocks: new Uint8Array(blockCount(size) * 32) })
+    return [topWant(path, size, hash)]
   }
 
   async #build(path: string): Promise<DirNode> {
@@ -253,7 +257,7 @@ export class TargetTree {
     const { executable, size, hash } = entry
     const open = this.#open.get(path)
     if (open?.kind === 'file') return makeFile(executable, size, open.blocks)
-    return { kind: 'file', executable, size, hash, blocks: NO_BLOCKS }
+    return this.#knownFiles.get(path) ?? { kind: 'file', executable, size, hash, blocks: NO_BLOCKS }
   }
 }
 

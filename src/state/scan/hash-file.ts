@@ -1,14 +1,15 @@
 import fs, { type BigIntStats } from 'node:fs'
 import { open } from 'node:fs/promises'
-import { blake3 } from '../../crypto/index.js'
+import { blake3Hex } from '../../crypto/index.js'
 import type { ByteRange } from '../../system/file-writes.js'
 import { StateError } from '../disk/errors.js'
 import { readAtSync } from '../disk/file-io.js'
 import { OPEN_READ } from '../disk/files.js'
 import { BLOCK_BYTES } from '../disk/limits.js'
 import type { Pacer } from '../disk/pacer.js'
+import type { BlockHashes, HashRun } from '../tree/block-hashes.js'
 import { ZERO_BLOCK, ZERO_BLOCK_HASH } from '../tree/changes.js'
-import { blockCount, type FileNode, HASH_BYTES, makeFile } from '../tree/tree.js'
+import { blockCount, blocksOf, type FileNode, HASH_BYTES, makeFile } from '../tree/tree.js'
 import type { OwnWrites } from './own-writes.js'
 import { hasSameStat, type TrackedFile, trustAt } from './tracked.js'
 
@@ -16,7 +17,6 @@ import { hasSameStat, type TrackedFile, trustAt } from './tracked.js'
 const CHUNK_BYTES = 16 * BLOCK_BYTES
 /** A file that changes while it is read gets this many attempts. */
 const ATTEMPTS = 3
-const ZERO_HASH = Buffer.from(ZERO_BLOCK_HASH, 'hex')
 const SMALL_BUFFER = Buffer.allocUnsafeSlow(CHUNK_BYTES)
 
 export interface HashedFile {
@@ -26,6 +26,8 @@ export interface HashedFile {
   /** The wall clock before reading. */
   nowMs: number
   readBytes: number
+  /** True if only the blocks of the node's own writes were read. */
+  isPatched: boolean
   /** See `TrackedFile`. */
   racyBytes: number | undefined
 }
@@ -56,12 +58,12 @@ export async function hashFile(
         written && last?.node.kind === 'file' ? await hashWritten(fd, size, last.node, written, pacer) : undefined
       hashed ??= size <= CHUNK_BYTES ? hashSmall(fd, size) : await hashLarge(file, stat, last)
       if (hashed === undefined) continue
-      const { blocks, readBytes = size, racyBytes } = hashed
+      const { blocks, readBytes = size, racyBytes, isPatched = false } = hashed
       const after = fs.fstatSync(fd, { bigint: true })
       if (after.size !== stat.size || after.mtimeNs !== stat.mtimeNs || after.ctimeNs !== stat.ctimeNs) continue
       pacer.due(readBytes >> 12)
       const node = makeFile((stat.mode & 0o100n) !== 0n, size, blocks)
-      return { node, stat, nowMs, readBytes, racyBytes }
+      return { node, stat, nowMs, readBytes, racyBytes, isPatched }
     } finally {
       fs.closeSync(fd)
     }
@@ -72,27 +74,37 @@ export async function hashFile(
 }
 
 interface HashedBlocks {
-  blocks: Uint8Array
+  blocks: BlockHashes | Uint8Array
   readBytes?: number
+  isPatched?: boolean
   racyBytes?: number | undefined
 }
 
-function hashBlocks(bytes: Uint8Array, hashes: Uint8Array, firstIndex: number): void {
+function hashBlocks(bytes: Uint8Array, hashes: Buffer, firstIndex: number): void {
   for (let at = 0, index = firstIndex; at < bytes.length; at += BLOCK_BYTES, index++) {
     const block = bytes.subarray(at, at + BLOCK_BYTES)
     // Sparse files are mostly zeros, and comparing is much faster than hashing.
-    hashes.set(Buffer.compare(block, ZERO_BLOCK) === 0 ? ZERO_HASH : blake3(block), index * HASH_BYTES)
+    hashes.write(
+      Buffer.compare(block, ZERO_BLOCK) === 0 ? ZERO_BLOCK_HASH : blake3Hex(block),
+      index * HASH_BYTES,
+      'hex'
+    )
   }
+}
+
+/** Hashes at most one chunk, from block `first` on. Returns undefined if the file ends before `end`. */
+function hashChunk(fd: number, first: number, end: number): Buffer | undefined {
+  const bytes = SMALL_BUFFER.subarray(0, end - first * BLOCK_BYTES)
+  if (readAtSync(fd, bytes, first * BLOCK_BYTES) < bytes.length) return undefined
+  const hashes = Buffer.allocUnsafe(blockCount(bytes.length) * HASH_BYTES)
+  hashBlocks(bytes, hashes, 0)
+  return hashes
 }
 
 /** Returns undefined if the file has become shorter than `size`. */
 function hashSmall(fd: number, size: number): HashedBlocks | undefined {
-  if (size === 0) return { blocks: new Uint8Array(0) }
-  if (readAtSync(fd, SMALL_BUFFER.subarray(0, size), 0) < size) return undefined
-  if (size <= BLOCK_BYTES) return { blocks: blake3(SMALL_BUFFER.subarray(0, size)) }
-  const hashes = new Uint8Array(blockCount(size) * HASH_BYTES)
-  hashBlocks(SMALL_BUFFER.subarray(0, size), hashes, 0)
-  return { blocks: hashes }
+  const blocks = hashChunk(fd, 0, size)
+  return blocks && { blocks }
 }
 
 /** Reads only the blocks that may differ from `base`. Returns undefined if the file has become shorter than `size`. */
@@ -103,25 +115,34 @@ async function hashWritten(
   written: ByteRange[],
   pacer: Pacer
 ): Promise<HashedBlocks | undefined> {
-  const isStale = new Uint8Array(blockCount(size))
   const resized = size === base.size ? [] : [{ start: Math.min(size, base.size), end: size }]
-  for (const { start, end } of [...written, ...resized])
-    isStale.fill(1, Math.floor(start / BLOCK_BYTES), blockCount(end))
-  const hashes = new Uint8Array(isStale.length * HASH_BYTES)
-  hashes.set(base.blocks.subarray(0, hashes.length))
+  const runs: HashRun[] = []
   let readBytes = 0
-  for (let first = isStale.indexOf(1); first >= 0; ) {
-    if (pacer.due(16)) await pacer.pause()
-    let next = first + 1
-    while (isStale[next] === 1 && (next - first) * BLOCK_BYTES < CHUNK_BYTES) next++
-    const bytes = SMALL_BUFFER.subarray(0, Math.min(size, next * BLOCK_BYTES) - first * BLOCK_BYTES)
-    // The program has just used these blocks, so they are in memory and need no other thread.
-    if (readAtSync(fd, bytes, first * BLOCK_BYTES) < bytes.length) return undefined
-    hashBlocks(bytes, hashes, first)
-    readBytes += bytes.length
-    first = isStale.indexOf(1, next)
+  for (const { start, end } of widenToBlocks([...written, ...resized], size)) {
+    for (let at = start; at < end; at += CHUNK_BYTES) {
+      if (pacer.due(16)) await pacer.pause()
+      const first = at / BLOCK_BYTES
+      // The program has just used these blocks, so they are in memory and need no other thread.
+      const hashes = hashChunk(fd, first, Math.min(end, at + CHUNK_BYTES))
+      if (hashes === undefined) return undefined
+      runs.push({ first, hashes })
+    }
+    readBytes += end - start
   }
-  return { blocks: hashes, readBytes }
+  return { blocks: blocksOf(base).with(blockCount(size), runs), readBytes, isPatched: true }
+}
+
+/** Returns the blocks that the ranges touch in a file of `size` bytes, in order, and with neighbours joined. */
+function widenToBlocks(ranges: ByteRange[], size: number): ByteRange[] {
+  const joined: ByteRange[] = []
+  for (const range of ranges.toSorted((a, b) => a.start - b.start)) {
+    const start = range.start - (range.start % BLOCK_BYTES)
+    const end = Math.min(size, blockCount(range.end) * BLOCK_BYTES)
+    const last = joined.at(-1)
+    if (last !== undefined && start <= last.end) last.end = Math.max(last.end, end)
+    else if (start < end) joined.push({ start, end })
+  }
+  return joined
 }
 
 /** Reading the next chunk overlaps with hashing the current chunk. */
@@ -131,11 +152,11 @@ async function hashLarge(
   last: TrackedFile | undefined
 ): Promise<HashedBlocks | undefined> {
   const size = Number(stat.size)
-  const hashes = new Uint8Array(blockCount(size) * HASH_BYTES)
+  const hashes = Buffer.alloc(blockCount(size) * HASH_BYTES)
   let readBytes = size
   let racyBytes: number | undefined
   if (last?.racyBytes !== undefined && last.node.kind === 'file' && hasSameStat(last, stat)) {
-    hashes.set(last.node.blocks)
+    hashes.set(Buffer.concat(last.node.blocks.pieces))
     readBytes = last.racyBytes
   }
   const buffers = [Buffer.allocUnsafeSlow(CHUNK_BYTES), Buffer.allocUnsafeSlow(CHUNK_BYTES)] as const

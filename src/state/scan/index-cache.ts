@@ -40,8 +40,9 @@ export class IndexCache {
   }
 
   async saveIfStale(index: ScanIndex, scan: ScanStats): Promise<void> {
-    this.#hashed.files += scan.hashedFiles
-    this.#hashed.bytes += scan.hashedBytes
+    // The next write to a database outdates its saved hashes, so saving them again and again would spare a restart nothing.
+    this.#hashed.files += scan.hashedFiles - scan.patchedFiles
+    this.#hashed.bytes += scan.hashedBytes - scan.patchedBytes
     const isTooMuch = ({ files, bytes }: Amount) =>
       files > Math.max(UNSAVED_FILES_MAX, scan.entries * UNSAVED_FILES_PER_ENTRY) ||
       bytes > Math.max(UNSAVED_BYTES_MAX, this.#savedBytes * UNSAVED_BYTES_PER_INDEX_BYTE)

@@ -80,7 +80,8 @@ function writeFile(writer: ByteWriter, file: TrackedFile): void {
   } else {
     writer.byte(node.executable ? KIND_EXECUTABLE : KIND_FILE)
     writer.number(node.size)
-    writer.bytes(blockCount(node.size) === 1 ? Buffer.from(node.hash, 'hex') : node.blocks)
+    if (blockCount(node.size) === 1) writer.bytes(Buffer.from(node.hash, 'hex'))
+    else for (const piece of node.blocks.pieces) writer.bytes(piece)
   }
   writer.byte(TRUSTS.indexOf(file.trust))
   writer.bigint(file.ino)

@@ -78,6 +78,9 @@ export interface ScanStats {
   /** Files whose content was read. */
   hashedFiles: number
   hashedBytes: number
+  /** The part of those files and bytes that was read because of the node's own writes. */
+  patchedFiles: number
+  patchedBytes: number
 }
 
 const { S_IFMT, S_IFREG, S_IFDIR, S_IFLNK } = fs.constants
@@ -114,7 +117,15 @@ const KINDS: ReadonlyMap<number, string> = new Map([
 
 /** One walk over a directory tree. Reads only what changed since `options.last`. */
 export class Scanner {
-  readonly stats: ScanStats = { entries: 0, bytes: 0, checkedEntries: 0, hashedFiles: 0, hashedBytes: 0 }
+  readonly stats: ScanStats = {
+    entries: 0,
+    bytes: 0,
+    checkedEntries: 0,
+    hashedFiles: 0,
+    hashedBytes: 0,
+    patchedFiles: 0,
+    patchedBytes: 0
+  }
   readonly #options: ScanOptions
   readonly #pacer = new Pacer()
   #copies = 0
@@ -257,6 +268,10 @@ export class Scanner {
     )
     this.stats.hashedFiles++
     this.stats.hashedBytes += hashed.readBytes
+    if (hashed.isPatched) {
+      this.stats.patchedFiles++
+      this.stats.patchedBytes += hashed.readBytes
+    }
     this.#countBytes(hashed.node.size - Number(stat.size))
     const node = last !== undefined && sameNode(last.node, hashed.node) ? last.node : hashed.node
     const tracked = trackFile(node, hashed.stat, hashed.nowMs)

@@ -1,16 +1,7 @@
 import { blake3Hex } from '../../crypto/index.js'
 import { BLOCK_BYTES } from '../disk/limits.js'
 import { Pacer } from '../disk/pacer.js'
-import {
-  blockCount,
-  blockHash,
-  blockLength,
-  type DirNode,
-  EMPTY_DIR,
-  type FileNode,
-  HASH_BYTES,
-  sameNode
-} from './tree.js'
+import { blockCount, blockHash, blockLength, type DirNode, EMPTY_DIR, type FileNode, sameNode } from './tree.js'
 
 /** One step from one tree to another. Steps are idempotent, so a journal can replay them. */
 export type Change =
@@ -77,35 +68,11 @@ export const ZERO_BLOCK_HASH = blake3Hex(ZERO_BLOCK)
 
 /** Indices of the blocks that have to be written to make `node` out of `base` (or out of a file of zeros). */
 export function* changedBlocks(node: FileNode, base: FileNode | undefined): Generator<number> {
-  const baseBlocks = base === undefined ? 0 : blockCount(base.size)
   const count = blockCount(node.size)
-  for (let index = 0; index < count; index++) {
-    if (
-      index % RUN_BLOCKS === 0 &&
-      index + RUN_BLOCKS <= Math.min(count, baseBlocks) &&
-      isSameRun(node, base!, index)
-    ) {
-      index += RUN_BLOCKS - 1
-      continue
-    }
-    const isPresent = index < baseBlocks ? isSameBlock(node, base!, index) : blockHash(node, index) === ZERO_BLOCK_HASH
-    if (!isPresent) yield index
-  }
-}
-
-/** The hashes of this many blocks are compared in one call, because most of a large file is unchanged. */
-const RUN_BLOCKS = 128
-
-function isSameRun(a: FileNode, b: FileNode, first: number): boolean {
-  const hashesOf = ({ blocks }: FileNode) => blocks.subarray(first * HASH_BYTES, (first + RUN_BLOCKS) * HASH_BYTES)
-  return Buffer.compare(hashesOf(a), hashesOf(b)) === 0
-}
-
-function isSameBlock(a: FileNode, b: FileNode, index: number): boolean {
-  if (a.blocks.length === 0 || b.blocks.length === 0) return blockHash(a, index) === blockHash(b, index)
-  // Comparing in place spares two strings for each block of a large file.
-  for (let at = index * HASH_BYTES; at < (index + 1) * HASH_BYTES; at++) if (a.blocks[at] !== b.blocks[at]) return false
-  return true
+  const shared = Math.min(count, blockCount(base?.size ?? 0))
+  if (shared > 1) yield* node.blocks.differences(base!.blocks)
+  else if (shared === 1 && blockHash(node, 0) !== blockHash(base!, 0)) yield 0
+  for (let index = shared; index < count; index++) if (blockHash(node, index) !== ZERO_BLOCK_HASH) yield index
 }
 
 /** Bytes of the blocks that `changedBlocks` names. */

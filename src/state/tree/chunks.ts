@@ -1,19 +1,9 @@
 import { blake3Hex } from '../../crypto/index.js'
 import type { Hash } from '../../model/index.js'
 import { LIST_FANOUT } from '../disk/limits.js'
+import { hashList } from './block-hashes.js'
 import { listingBlock } from './directory.js'
-import {
-  blockCount,
-  blockLength,
-  type DirNode,
-  decodeRootChunk,
-  type FileNode,
-  hashLevel,
-  hashList,
-  listDepth,
-  ROOT_CHUNK_BYTES,
-  type TreeNode
-} from './tree.js'
+import { blockCount, blockLength, decodeRootChunk, listDepth, ROOT_CHUNK_BYTES, type TreeNode } from './tree.js'
 
 /** Level of the chunk that a root is the hash of: size and content hash of the top listing. */
 export const ROOT_LEVEL = 255
@@ -43,7 +33,7 @@ export function isChunk(want: ChunkWant, bytes: Uint8Array): boolean {
   if (bytes.length !== want.bytes) return false
   if (want.level === ROOT_LEVEL) return decodeRootChunk(want.hash, bytes) !== undefined
   if (want.level === 0) return blake3Hex(bytes) === want.hash
-  return hashList(bytes).toString('hex') === want.hash
+  return bytes.length <= LIST_FANOUT * 32 && hashList([bytes]) === want.hash
 }
 
 /** Chunks of a level of content of `size` bytes. */
@@ -66,19 +56,6 @@ export function chunkBytes(size: number, level: number, index: number): number {
 export async function chunkOfNode(node: TreeNode, want: ChunkWant): Promise<Uint8Array | undefined> {
   if (node.kind === 'link' || want.level > listDepth(node.size)) return undefined
   if (want.index >= chunkCount(node.size, want.level)) return undefined
-  if (want.level > 0) {
-    return hashesOf(node, want.level - 1).subarray(want.index * LIST_FANOUT * 32, (want.index + 1) * LIST_FANOUT * 32)
-  }
+  if (want.level > 0) return node.blocks.list(want.level, want.index)
   return node.kind === 'dir' ? listingBlock(node, want.index) : undefined
-}
-
-/** Levels are cached, so that repeated requests from peers cost no more than their own chunks. */
-const levels = new WeakMap<TreeNode, Uint8Array[]>()
-
-/** The hashes of a level of content with more than one block. */
-function hashesOf(node: FileNode | DirNode, level: number): Uint8Array {
-  const known = levels.get(node) ?? [node.blocks]
-  levels.set(node, known)
-  while (known.length <= level) known.push(hashLevel(known[known.length - 1]!))
-  return known[level]!
 }

@@ -1,19 +1,10 @@
 /** Builds directory nodes. An update encodes only the changed pages of a listing, and hashes only the changed blocks. */
-import { blake3 } from '../../crypto/index.js'
+import { blake3Hex } from '../../crypto/index.js'
 import { BLOCK_BYTES } from '../disk/limits.js'
 import { Pacer } from '../disk/pacer.js'
+import type { HashRun } from './block-hashes.js'
 import { entriesOf, findLast, type NameMap, type Page, type Update } from './name-map.js'
-import {
-  blockCount,
-  blockLength,
-  contentHash,
-  type DirNode,
-  EMPTY_DIR,
-  encodeListing,
-  HASH_BYTES,
-  NO_BLOCKS,
-  type TreeNode
-} from './tree.js'
+import { blockCount, blockLength, type DirNode, EMPTY_DIR, encodeListing, keepBlocks, type TreeNode } from './tree.js'
 
 /** An encoded page and its offset in the listing. */
 interface Part {
@@ -40,17 +31,13 @@ export async function updateDir(old: DirNode, updates: readonly Update<TreeNode>
   if (last === undefined) return EMPTY_DIR
   const size = last.start + last.bytes.length
   const oldParts = old.size > BLOCK_BYTES ? await encodeParts(old.children, pacer) : []
-  const hashes: Uint8Array[] = []
+  const runs: HashRun[] = []
   for (let index = 0; index < blockCount(size); index++) {
-    if (isSameBlock(partsOfBlock(oldParts, index), partsOfBlock(parts, index))) {
-      hashes.push(old.blocks.subarray(index * HASH_BYTES, (index + 1) * HASH_BYTES))
-      continue
-    }
-    hashes.push(blake3(readBlock(parts, size, index, BLOCK_BUFFER)))
+    if (isSameBlock(partsOfBlock(oldParts, index), partsOfBlock(parts, index))) continue
+    runs.push({ first: index, hashes: Buffer.from(blake3Hex(readBlock(parts, size, index, BLOCK_BUFFER)), 'hex') })
     if (pacer.due(HEAVY_STEP)) await pacer.pause()
   }
-  const blocks = Buffer.concat(hashes)
-  return { kind: 'dir', children, size, hash: contentHash(blocks), blocks: hashes.length > 1 ? blocks : NO_BLOCKS }
+  return { kind: 'dir', children, size, ...keepBlocks(old.blocks.with(blockCount(size), runs)) }
 }
 
 /** Returns block `index` of a directory's listing. */

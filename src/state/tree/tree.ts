@@ -1,7 +1,8 @@
-import { blake3, blake3Hex, taggedHash } from '../../crypto/index.js'
+import { blake3, blake3Hex, taggedHash, toHex } from '../../crypto/index.js'
 import type { Hash } from '../../model/index.js'
 import { StateError } from '../disk/errors.js'
 import { BLOCK_BYTES, LINK_BYTES_MAX, LIST_FANOUT, NAME_BYTES_MAX } from '../disk/limits.js'
+import { BlockHashes, HASH_BYTES } from './block-hashes.js'
 import { NameMap } from './name-map.js'
 
 /**
@@ -15,8 +16,8 @@ export interface FileNode {
   readonly size: number
   /** Content hash of the file's bytes. */
   readonly hash: Hash
-  /** Hashes of the blocks, 32 bytes each, in order; empty for a file of at most one block (`hash` is the block's). */
-  readonly blocks: Uint8Array
+  /** Hashes of the blocks; none for a file of at most one block (`hash` is the block's). */
+  readonly blocks: BlockHashes
 }
 
 export interface DirNode {
@@ -28,7 +29,7 @@ export interface DirNode {
   /** Content hash of the listing. */
   readonly hash: Hash
   /** Hashes of the listing's blocks, as those of a file. */
-  readonly blocks: Uint8Array
+  readonly blocks: BlockHashes
 }
 
 export interface LinkNode {
@@ -44,24 +45,22 @@ export type ListingEntry =
   | { name: string; kind: 'dir'; size: number; hash: Hash }
   | { name: string; kind: 'link'; target: string }
 
-export const HASH_BYTES = 32
+export { HASH_BYTES }
+
 const KIND_FILE = 0
 const KIND_EXECUTABLE = 1
 const KIND_DIR = 2
 const KIND_LINK = 3
-const LIST_TAG = Buffer.from('hp-p2p/state-list/1\0')
 const ROOT_DOMAIN = 'hp-p2p/state-root/1'
-export const NO_BLOCKS: Uint8Array = new Uint8Array(0)
+export const NO_BLOCKS = BlockHashes.NONE
 /** Bytes of what a root is the hash of: the size and the content hash of the top listing. */
 export const ROOT_CHUNK_BYTES = 8 + HASH_BYTES
 
-/** Content hash of zero bytes. */
-const EMPTY_CONTENT: Hash = blake3Hex(new Uint8Array(0))
 export const EMPTY_DIR: DirNode = {
   kind: 'dir',
   children: NameMap.EMPTY,
   size: 0,
-  hash: EMPTY_CONTENT,
+  hash: NO_BLOCKS.hash,
   blocks: NO_BLOCKS
 }
 /** Each ledger asks for the root of the same tree several times. */
@@ -112,24 +111,9 @@ export function listDepth(size: number): number {
   return depth
 }
 
-export function hashList(hashes: Uint8Array): Buffer {
-  return blake3(Buffer.concat([LIST_TAG, hashes]))
-}
-
-/** The hashes one level up: one for every LIST_FANOUT of `hashes` (32 bytes each). */
-export function hashLevel(hashes: Uint8Array): Uint8Array {
-  const step = LIST_FANOUT * HASH_BYTES
-  const parts: Buffer[] = []
-  for (let at = 0; at < hashes.length; at += step) parts.push(hashList(hashes.subarray(at, at + step)))
-  return Buffer.concat(parts)
-}
-
 /** Content hash from the block hashes (32 bytes each). */
 export function contentHash(blocks: Uint8Array): Hash {
-  if (blocks.length === 0) return EMPTY_CONTENT
-  let level = blocks
-  while (level.length > HASH_BYTES) level = hashLevel(level)
-  return Buffer.from(level).toString('hex')
+  return BlockHashes.of(blocks).hash
 }
 
 /** Content hash of bytes in memory. */
@@ -142,8 +126,7 @@ export function hashContent(bytes: Uint8Array): Hash {
 
 /** Hash of block `index` of a file. */
 export function blockHash(file: FileNode, index: number): Hash {
-  if (file.blocks.length === 0) return file.hash
-  return Buffer.from(file.blocks.buffer, file.blocks.byteOffset + index * HASH_BYTES, HASH_BYTES).toString('hex')
+  return file.blocks.count === 0 ? file.hash : file.blocks.at(index)
 }
 
 /** True when the file holds that block in its place. */
@@ -151,15 +134,22 @@ export function hasBlock(found: FileNode | undefined, index: number, hash: Hash)
   return found !== undefined && index < blockCount(found.size) && blockHash(found, index) === hash
 }
 
+/** The hashes of all blocks, also of a single one, which its node does not keep apart. */
+export function blocksOf({ size, hash, blocks }: FileNode | DirNode): BlockHashes {
+  return blockCount(size) === 1 ? BlockHashes.of(Buffer.from(hash, 'hex')) : blocks
+}
+
+/** What a node keeps of the hashes of its blocks. */
+export function keepBlocks(blocks: BlockHashes): Pick<FileNode, 'hash' | 'blocks'> {
+  return { hash: blocks.hash, blocks: blocks.count > 1 ? blocks : NO_BLOCKS }
+}
+
 /** A file node from the hashes of its blocks. */
-export function makeFile(executable: boolean, size: number, blocks: Uint8Array): FileNode {
-  return {
-    kind: 'file',
-    executable,
-    size,
-    hash: contentHash(blocks),
-    blocks: blockCount(size) > 1 ? blocks : NO_BLOCKS
-  }
+export function makeFile(executable: boolean, size: number, blocks: BlockHashes | Uint8Array): FileNode {
+  if (blocks instanceof BlockHashes) return { kind: 'file', executable, size, ...keepBlocks(blocks) }
+  if (blockCount(size) !== 1) return makeFile(executable, size, BlockHashes.of(blocks))
+  // Most files have one block, and a scan may meet a million of them.
+  return { kind: 'file', executable, size, hash: toHex(blocks), blocks: NO_BLOCKS }
 }
 
 /** Bytes of an entry in a listing. */

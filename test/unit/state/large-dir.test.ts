@@ -15,11 +15,12 @@ vi.mock('../../../src/state/tree/tree.js', async (original) => {
     }
   }
 })
+const { hashList } = await import('../../../src/state/tree/block-hashes.js')
 const { chunkOfNode } = await import('../../../src/state/tree/chunks.js')
 const { makeDir, updateDir } = await import('../../../src/state/tree/directory.js')
 const { Pacer } = await import('../../../src/state/disk/pacer.js')
 const { BLOCK_BYTES, LIST_FANOUT } = await import('../../../src/state/disk/limits.js')
-const { blockCount, encodeListing, hashContent, hashLevel, makeFile } = await import('../../../src/state/tree/tree.js')
+const { blockCount, encodeListing, hashContent, makeFile } = await import('../../../src/state/tree/tree.js')
 
 const ENTRIES = 20_000
 let dir: DirNode
@@ -58,7 +59,7 @@ it('encodes for a chunk of a large listing only what is in it', async () => {
   // Those on a border belong to both sides.
   expect(encoded).toBeLessThanOrEqual(ENTRIES + 2 * count)
   const list = await chunkOfNode(dir, { path: '', level: 1, index: 0, hash: dir.hash, bytes: count * 32 })
-  expect(Buffer.from(hashLevel(list!)).toString('hex')).toBe(dir.hash)
+  expect(hashList([list!])).toBe(dir.hash)
   expect(count).toBeLessThan(LIST_FANOUT)
   expect(encoded).toBeLessThanOrEqual(ENTRIES + 2 * count)
 })

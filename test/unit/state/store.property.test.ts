@@ -4,7 +4,7 @@ import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { makeDir } from '../../../src/state/tree/directory.js'
 import { compareNames } from '../../../src/state/tree/name-map.js'
-import { decodeListing, encodeListing, type TreeNode } from '../../../src/state/tree/tree.js'
+import { decodeListing, encodeListing, NO_BLOCKS, type TreeNode } from '../../../src/state/tree/tree.js'
 import { listTree, quickDir, Sandbox } from './helpers.js'
 import { type Mutation, mutate, mutation } from './model.js'
 
@@ -109,7 +109,7 @@ describe('listing', () => {
       executable: fc.boolean(),
       size: fc.maxSafeNat(),
       hash,
-      blocks: fc.constant(new Uint8Array(0))
+      blocks: fc.constant(NO_BLOCKS)
     }),
     fc.record({ kind: fc.constant('link' as const), target: fc.constantFrom('a', '../é', '../../x/y') })
   )
