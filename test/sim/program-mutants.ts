@@ -12,6 +12,7 @@ const prepared = mutantIn('test/unit/cli/prepare.test.ts')
 const served = mutantIn('test/unit/node/join/contract-files.test.ts')
 const fetched = mutantIn('test/unit/node/join/large-programs.test.ts')
 const watched = mutantIn('test/unit/cli/project.test.ts')
+const stored = mutantIn('test/unit/node/deploy/programs.test.ts')
 const awaited = mutantIn('test/unit/cli/first-run.test.ts')
 
 const tried = mutantIn('test/unit/consensus/trial.test.ts')
@@ -97,5 +98,11 @@ export const PROGRAM_MUTANTS: UnitMutant[] = [
     'cli/deploy/first-run.ts',
     "result.status === 'ok'",
     "result.status !== 'failed'"
+  ),
+  stored(
+    'a program is removed while its withdrawn approval can count',
+    'node/deploy/store.ts',
+    'if (timeMs < agreedMs - UNUSED_MIN_MS) await',
+    'await'
   )
 ]

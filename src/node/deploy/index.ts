@@ -30,11 +30,12 @@ export async function openPrograms(parts: DeployParts): Promise<Programs> {
   // Validators come first, in random order, so that not all nodes fetch from the same one.
   const sources = () => [...new Set([...peers.validators().sort(() => Math.random() - 0.5), ...network.connected()])]
   const fetcher = new ProgramFetcher({ network, store, sources, log })
-  const findNeeded = async () => [
-    // The wishes are read first, because a ledger may turn a wish into a deployment meanwhile.
-    ...wishes.own.flatMap((wish) => (wish.kind === 'program' ? [wish.hash] : [])),
-    ...selectKept(await readDeployments(ledgers), ledgers.first())
-  ]
+  const findNeeded = async () => {
+    // The deployments are read last, because a ledger may turn an approval into one meanwhile.
+    const approved = wishes.own.flatMap((wish) => (wish.kind === 'program' ? [wish.hash] : []))
+    const agreedMs = (await ledgers.header(ledgers.tip().seq))?.timeMs ?? 0
+    return { hashes: [...approved, ...selectKept(await readDeployments(ledgers), ledgers.first())], agreedMs }
+  }
   const faults = new FaultWatch(config.dir, log)
   faults.look()
   // A stored approval is held back until its program is examined.

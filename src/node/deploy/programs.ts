@@ -15,8 +15,8 @@ export interface ProgramsOptions {
   faults: FaultWatch
   /** What starts the first program. */
   originalBinary: string
-  /** Lists the programs that the store must keep. */
-  findNeeded: () => Promise<Hash[]>
+  /** Lists the programs that the store must keep, with the time of a ledger that the list takes into account. */
+  findNeeded: () => Promise<{ hashes: Hash[]; agreedMs: number }>
   signal: AbortSignal
   log: Logger
 }
@@ -40,6 +40,8 @@ export class Programs {
   #replaced: Installed | null = null
   #preparing: Promise<Installed | null> | null = null
   #switching: Promise<void> | null = null
+  /** `markUsed` and `prune` take turns, so that no program goes after it was marked. */
+  #tidying: Promise<unknown> = Promise.resolve()
   readonly #reads = new Set<Promise<unknown>>()
   #problem: string | null = null
 
@@ -101,13 +103,23 @@ export class Programs {
     return this.#replaced !== null && this.#replaced.program?.hash === hash
   }
 
+  /** Keeps a program whose approval begins or ends now, for as long as that approval can count. */
+  markUsed(hash: Hash): Promise<void> {
+    return this.#tidy(() => this.store.markUsed(hash))
+  }
+
   /** Removes unneeded programs. It never rejects, because a leftover program does no harm. */
   async prune(): Promise<void> {
-    try {
-      await this.store.prune(new Set(await this.#options.findNeeded()))
-    } catch (error) {
-      this.#options.log.warn(`old programs could not be removed: ${messageOf(error)}`)
-    }
+    await this.#tidy(async () => {
+      const { hashes, agreedMs } = await this.#options.findNeeded()
+      await this.store.prune(new Set(hashes), agreedMs)
+    }).catch((error: unknown) => this.#options.log.warn(`old programs could not be removed: ${messageOf(error)}`))
+  }
+
+  #tidy(work: () => Promise<void>): Promise<void> {
+    const done = this.#tidying.then(work)
+    this.#tidying = done.catch(() => {})
+    return done
   }
 
   async #prepare(hash: Hash | undefined): Promise<Installed | null> {

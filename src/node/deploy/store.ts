@@ -28,6 +28,8 @@ const DRAFT = 'draft-'
 const DRAFT_MAX_MS = 24 * 3_600_000
 /** This many programs are kept without a need, because an approval may be on its way. */
 const SPARE_MAX = 4
+/** A program stays until the ledgers' time is this far past its last use. It allows for clocks that differ. */
+const UNUSED_MIN_MS = 3_600_000
 
 /** The programs in hist/programs, each in a folder that is named by its hash. The `deploy` command also adds to it. */
 export class ProgramStore {
@@ -71,7 +73,7 @@ export class ProgramStore {
   async add(manifest: ContractManifest, fill: (root: string) => Promise<void>): Promise<void> {
     const hash = manifestHash(manifest)
     const root = this.rootOf(hash)
-    if ((await this.verified(hash)) !== null) return await utimes(root, new Date(), new Date())
+    if ((await this.verified(hash)) !== null) return await this.markUsed(hash)
     await mkdir(this.#folder, { recursive: true })
     await withTempDir(join(this.#folder, DRAFT), async (draft) => {
       await mkdir(join(draft, 'bin'))
@@ -121,8 +123,19 @@ export class ProgramStore {
     await syncDir(this.#folder)
   }
 
-  /** Removes stale drafts, and the programs that are neither needed nor new. */
-  async prune(needed: ReadonlySet<Hash>): Promise<void> {
+  /** Keeps a stored program from `prune` as long as one that was just added. */
+  async markUsed(hash: Hash): Promise<void> {
+    const root = this.rootOf(hash)
+    if (await exists(root)) await utimes(root, new Date(), new Date())
+  }
+
+  /**
+   * Removes stale drafts, and the programs that are neither needed nor new.
+   *
+   * @param agreedMs the time of the last ledger. An approval that this node has signed since can still put its program
+   *   in force, even if it was withdrawn, and however long the next ledger takes.
+   */
+  async prune(needed: ReadonlySet<Hash>, agreedMs: number): Promise<void> {
     const spare: { path: string; timeMs: number }[] = []
     for (const name of await listIfThere(this.#folder)) {
       const path = join(this.#folder, name)
@@ -130,7 +143,9 @@ export class ProgramStore {
       if (name.startsWith(DRAFT) && timeMs < Date.now() - DRAFT_MAX_MS) await removeAll(path)
       else if (/^[0-9a-f]{64}$/.test(name) && !needed.has(name)) spare.push({ path, timeMs })
     }
-    for (const { path } of spare.sort((a, b) => b.timeMs - a.timeMs).slice(SPARE_MAX)) await removeAll(path)
+    for (const { path, timeMs } of spare.sort((a, b) => b.timeMs - a.timeMs).slice(SPARE_MAX)) {
+      if (timeMs < agreedMs - UNUSED_MIN_MS) await removeAll(path)
+    }
   }
 
   async #fillBin(root: string): Promise<void> {

@@ -92,6 +92,7 @@ export async function wish(node: NodeView, { wish: wanted, force = false }: Wish
     if (!node.driver.isValidator) return { outcome: 'not-counted', change: null, notes }
     checkPossible(node, wanted)
     if (wanted.kind === 'program') {
+      await node.programs.markUsed(wanted.hash)
       await prepareApproval(node, wanted.hash)
       await node.programs.keepForReturn(node.chain.agreed.program)
       await node.trials.noteApproval()
@@ -102,6 +103,9 @@ export async function wish(node: NodeView, { wish: wanted, force = false }: Wish
     if (danger !== null) notes.push(danger)
     if (wanted.kind === 'remove-validator') notes.push(...describeLostGuests(node, wanted.key))
   }
+  // The approval that this one replaces may stand in a signed proposal, and still come into force.
+  const replaced = node.wishes.own.find((own) => own.kind === 'program')
+  if (wanted.kind === 'program' && replaced !== undefined) await node.programs.markUsed(replaced.hash)
   try {
     const revoked = wanted.kind === 'remove-validator' ? await node.invitations.revoke(wanted.key) : 0
     const added = await node.wishes.add(wanted, node.chain.agreed, force)

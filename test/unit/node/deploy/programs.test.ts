@@ -7,6 +7,7 @@ import {
   statSync,
   symlinkSync,
   unlinkSync,
+  utimesSync,
   writeFileSync
 } from 'node:fs'
 import { dirname, join } from 'node:path'
@@ -23,6 +24,8 @@ import { ProgramStore } from '../../../../src/node/deploy/store.js'
 import { ProgramFetcher, servePrograms } from '../../../../src/node/deploy/transfer.js'
 import { manifestHash } from '../../../../src/node/program/manifest.js'
 import { makeTempDir } from '../../../helpers/cluster.js'
+
+const HOUR_MS = 3_600_000
 
 const RUN = { binary: 'bin/run', args: [] as string[] }
 const { signal } = new AbortController()
@@ -64,7 +67,7 @@ function open(dir: string, peers: Peer[] = []): Programs {
     fetcher,
     faults: new FaultWatch(dir, log),
     originalBinary: '',
-    findNeeded: async () => [],
+    findNeeded: async () => ({ hashes: [], agreedMs: 0 }),
     signal,
     log
   })
@@ -157,9 +160,21 @@ describe('the program in bin/', () => {
     const store = new ProgramStore(await makeTempDir())
     const needed = await addTo(store, 'needed')
     for (const text of 'abcdef') await addTo(store, text)
-    await store.prune(new Set([needed]))
+    await store.prune(new Set([needed]), Date.now() + 2 * HOUR_MS)
     expect(existsSync(store.rootOf(needed))).toBe(true)
     expect(readdirSync(dirname(store.rootOf(needed)))).toHaveLength(5)
+  })
+
+  it('is kept while a withdrawn approval can count, however many follow before the next ledger', async () => {
+    const store = new ProgramStore(await makeTempDir())
+    const [withdrawn, unused] = [await addTo(store, 'withdrawn'), await addTo(store, 'unused')]
+    const longAgo = new Date(Date.now() - 48 * HOUR_MS)
+    for (const hash of [withdrawn, unused]) utimesSync(store.rootOf(hash), longAgo, longAgo)
+    const lastLedgerMs = Date.now() - 5 * HOUR_MS
+    await store.markUsed(withdrawn)
+    for (const text of 'abcdef') await addTo(store, text)
+    await store.prune(new Set(), lastLedgerMs)
+    expect([withdrawn, unused].map((hash) => existsSync(store.rootOf(hash)))).toEqual([true, false])
   })
 })
 
