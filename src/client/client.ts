@@ -1,8 +1,7 @@
 import type { RequestAnswer } from '../model/index.js'
-import { ReconnectBackoff } from './backoff.js'
 import { CallLine, LINES } from './calls/line.js'
 import { ClientEmitter, type ClientEvents, type Output } from './client-events.js'
-import { dialFirst, redial } from './dialing.js'
+import { Connector } from './connector.js'
 import { HotPocketClientError } from './errors.js'
 import type { SubscribeOptions, Subscription } from './events/subscription.js'
 import { Subscriptions } from './events/subscriptions.js'
@@ -19,7 +18,7 @@ import {
   splitFrames,
   tryDecodeText
 } from './frames.js'
-import { closedError, discard, type OpenConnection, openConnection } from './handshake.js'
+import type { OpenConnection } from './handshake.js'
 import { type KeyPair, webKeyTools } from './keys.js'
 import { readNotice } from './messages.js'
 import { type ClientOptions, checkKeyPair, checkUrls, type Settings, withDefaults } from './options.js'
@@ -39,13 +38,10 @@ import {
 } from './signed/request.js'
 import { Sends } from './signed/sends.js'
 import { checkSlips } from './slips.js'
-import { type Ending, Waiters, withDeadline } from './waiting.js'
+import { type Ending, withDeadline } from './waiting.js'
 import { OPEN } from './web-socket.js'
 
 export type { ClientEvents, ClientOptions, Output }
-
-/** Requests and reads rely on these notices. */
-const OWN_NOTICES = ['input_rate', 'inputs_unread', 'requests_settled', 'not_listening', 'listening']
 
 /**
  * One user's connection to a network. If the connection is lost, the client moves to the next node and sends its signed
@@ -57,15 +53,11 @@ const OWN_NOTICES = ['input_rate', 'inputs_unread', 'requests_settled', 'not_lis
 export class HotPocketClient {
   /** The user as the contract sees it, in 64 hex digits. */
   readonly publicKey: string
-  readonly #urls: string[]
   readonly #keyPair: KeyPair
   readonly #options: Settings
   readonly #emitter: ClientEmitter
-  readonly #abort = new AbortController()
   readonly #requests = new PendingRequests()
-  readonly #line = new CallLine((reason) => this.#leave(reason))
-  /** The calls that wait for the next connection. */
-  readonly #unsent = new Waiters<object, null, null>()
+  readonly #line: CallLine = new CallLine((reason) => this.#connector.leave(reason))
   readonly #uploader = new Uploader(this.#line, (message, options) => this.request(message, options))
   readonly #maker: BatchMaker
   readonly #outbox: Outbox
@@ -73,26 +65,29 @@ export class HotPocketClient {
   readonly #echoes: Echoes
   readonly #subscriptions: Subscriptions
   readonly #readHost: ReadHost
-  readonly #backoff: ReconnectBackoff
-  readonly #detachSignal: () => void
+  readonly #connector: Connector
   /** `on(name, listener)` listens for one of the `ClientEvents`. */
   readonly on: ClientEmitter['on']
   /** `off(name, listener)` removes a listener. */
   readonly off: ClientEmitter['off']
-  #connection: OpenConnection | null = null
-  #urlIndex = 0
-  #isEnded = false
-  #onClosed: (() => void) | null = null
 
   private constructor(urls: string[], keyPair: KeyPair, options: ClientOptions) {
-    this.#urls = urls
     this.#keyPair = keyPair
     this.publicKey = keyPair.publicKey
     this.#options = withDefaults(options)
     this.#emitter = new ClientEmitter(this.#options.notices)
-    this.#backoff = new ReconnectBackoff(this.#options)
+    this.#connector = new Connector(urls, keyPair, this.#options, {
+      emitter: this.#emitter,
+      line: this.#line,
+      opened: () => this.#sends.reset(),
+      receive: (connection, data) => this.#receive(connection, data),
+      lost: (error) => {
+        this.#echoes.flush()
+        this.#requests.lose(error)
+      }
+    })
     const { reconnect, patienceMs, maxUnsentBytes } = this.#options
-    const connection = () => this.#connection
+    const connection = () => this.#connector.connection
     const parts = { user: this.publicKey, emitter: this.#emitter, outbox: () => this.#outbox, connection }
     this.#sends = new Sends(this.#line, { ...this.#options, ...parts })
     this.#maker = new BatchMaker(keyPair, this.#options)
@@ -111,10 +106,11 @@ export class HotPocketClient {
     this.#readHost = {
       otherNodes,
       doubts: this.#outbox.doubts,
-      connect: (signal) => this.#readsOf(signal),
+      connect: (signal) => this.#connector.readsOf(signal),
       // Leaving would cost unsigned requests their answers.
-      leave: (reads, reason) => this.#connection?.reads !== reads || (this.#requests.size === 0 && this.#leave(reason)),
-      isEnded: () => this.#isEnded
+      leave: (reads, reason) =>
+        this.#connector.connection?.reads !== reads || (this.#requests.size === 0 && this.#connector.leave(reason)),
+      isEnded: () => this.#connector.isEnded
     }
     this.on = (name, listener) => {
       const off = this.#emitter.on(name, listener)
@@ -122,11 +118,7 @@ export class HotPocketClient {
       return off
     }
     this.off = this.#emitter.off.bind(this.#emitter)
-    const { signal } = options
-    const end = (): void => void this.close()
-    signal?.addEventListener('abort', end)
-    if (signal?.aborted) this.#abort.abort()
-    this.#detachSignal = () => signal?.removeEventListener('abort', end)
+    this.#connector.endOn(options.signal, () => void this.close())
   }
 
   /** @internal Vue puts no proxy around an object with a tag. A proxy could not reach the private fields. */
@@ -145,13 +137,13 @@ export class HotPocketClient {
     const keyPair = options.keyPair ?? (await (options.keyTools ?? webKeyTools).createKeyPair())
     checkKeyPair(keyPair)
     const client = new HotPocketClient(list, keyPair, options)
-    await client.#connectFirst()
+    await client.#connector.connectFirst()
     return client
   }
 
   /** The address of the current node, or null while the client is disconnected. */
   get url(): string | null {
-    return this.#connection?.url ?? null
+    return this.#connector.connection?.url ?? null
   }
 
   /** The newest ledger that this client has seen in an answer, an output, an event or a read. Its reads include that ledger. */
@@ -161,7 +153,7 @@ export class HotPocketClient {
 
   /** The random text that the node sent for this connection, or null. It is part of the ids of unsigned inputs. */
   get challenge(): string | null {
-    return this.#connection?.challenge ?? null
+    return this.#connector.connection?.challenge ?? null
   }
 
   /**
@@ -223,7 +215,7 @@ export class HotPocketClient {
   }
 
   async #sendUnsigned(payload: Uint8Array, signal: Ending): Promise<Executed> {
-    while (this.#connection?.socket.readyState !== OPEN) await this.#waitForConnection(signal)
+    while (this.#connector.connection?.socket.readyState !== OPEN) await this.#connector.waitForConnection(signal)
     this.#sends.checkSocket()
     const send = (input: string | Uint8Array) => this.#sends.write(input)
     const sender = { publicKey: this.publicKey, challenge: this.challenge, send }
@@ -275,96 +267,16 @@ export class HotPocketClient {
     return this.#subscriptions.open(topics, options)
   }
 
-  #readsOf(signal: Ending): ReturnType<ReadHost['connect']> {
-    if (this.#connection?.socket.readyState === OPEN) return this.#connection.reads
-    return this.#waitForConnection(signal).then(() => this.#readsOf(signal))
-  }
-
-  async #waitForConnection(signal: Ending): Promise<void> {
-    if (this.#isEnded) throw new HotPocketClientError('not_connected', 'the client has ended: connect again')
-    await this.#unsent.wait({}, null, signal)
-  }
-
-  #end(error: HotPocketClientError): void {
-    this.#isEnded = true
-    this.#detachSignal()
-    this.#unsent.rejectAll(error)
-    this.#line.end(error)
-  }
-
   /**
    * Ends the client, and waits until the connection is closed. You may call it twice. The code 1000 in the event
    * `close` means that the node has read all inputs.
    */
   async close(): Promise<void> {
-    const open = this.#connection
+    const open = this.#connector.connection
     if (open !== null && this.#outbox.hasUnsent) {
-      await this.#outbox.flush(this.#options.connectTimeoutMs, () => this.#connection === open)
+      await this.#outbox.flush(this.#options.connectTimeoutMs, () => this.#connector.connection === open)
     }
-    this.#end(new HotPocketClientError('aborted', 'the client was closed'))
-    this.#abort.abort()
-    const connection = this.#connection
-    if (connection === null) return
-    await new Promise<void>((resolve) => {
-      const before = this.#onClosed
-      this.#onClosed = () => {
-        before?.()
-        resolve()
-      }
-      connection.socket.close(1000, 'the user leaves')
-    })
-  }
-
-  async #connectFirst(): Promise<void> {
-    const opened = await dialFirst(() => this.#open(), this.#urls.length, this.#abort.signal).catch(
-      (error: unknown) => {
-        this.#detachSignal()
-        throw error
-      }
-    )
-    // The event is deferred until `connect` has resolved, so that the caller can add listeners.
-    setTimeout(() => this.#connection === opened && this.#emitOpen(opened))
-  }
-
-  /** Connects to the next URL in round-robin order. */
-  async #open(): Promise<OpenConnection> {
-    const url = this.#urls[this.#urlIndex++ % this.#urls.length] as string
-    const { keyTools, openWebSocket, connectTimeoutMs, notices, recoveries, network } = this.#options
-    const connection = await openConnection(url, {
-      keyPair: this.#keyPair,
-      keyTools,
-      openWebSocket,
-      notices: [...new Set([...notices, ...OWN_NOTICES])],
-      recoveries,
-      network,
-      seen: this.#line.seen,
-      timeoutMs: connectTimeoutMs,
-      signal: this.#abort.signal
-    })
-    if (this.#abort.signal.aborted) {
-      discard(connection.socket)
-      throw new HotPocketClientError('aborted', 'connecting was aborted', { url })
-    }
-    this.#connection = connection
-    this.#sends.reset()
-    this.#backoff.opened()
-    const { socket, backlog } = connection
-    const listen = (): void => {
-      if (this.#connection !== connection) return
-      socket.onmessage = (event: { data: unknown }) => this.#receive(connection, event.data)
-      for (const data of backlog.splice(0)) this.#receive(connection, data)
-    }
-    // The backlog waits until the caller of `connect` has added its listeners.
-    if (backlog.length === 0) listen()
-    else setTimeout(listen)
-    socket.onerror = () => {}
-    socket.onclose = (event: { code: number; reason: string }) => this.#lose(url, event.code, event.reason)
-    for (const call of this.#unsent.values()) call.resolve(null)
-    return connection
-  }
-
-  #emitOpen({ url, challenge }: OpenConnection): void {
-    this.#emitter.emit('open', { url, challenge })
+    await this.#connector.close()
   }
 
   #receive({ reads, calls, challenge }: OpenConnection, data: unknown): void {
@@ -385,43 +297,5 @@ export class HotPocketClient {
   #takeOutput(output: Output): void {
     if (this.#requests.size > 0) this.#requests.takeFrames(splitFrames(output.bytes).filter(isFrame))
     this.#emitter.emitOutput(output)
-  }
-
-  /** Gives up a node that does not serve. Its answer to the close is not awaited, since it may never come. */
-  #leave(reason: string): boolean {
-    const connection = this.#connection
-    if (connection === null || this.#isEnded || !this.#options.reconnect) return false
-    connection.reads.isLeft = true
-    discard(connection.socket)
-    this.#lose(connection.url, 1006, reason)
-    return true
-  }
-
-  #lose(url: string, code: number, reason: string): void {
-    this.#backoff.lost()
-    this.#echoes.flush()
-    const error = closedError(url, code, reason)
-    this.#requests.lose(error)
-    this.#connection?.reads.lose(error)
-    this.#connection = null
-    this.#line.lose(error)
-    const isOver = this.#abort.signal.aborted
-    const willReconnect = !isOver && this.#options.reconnect && error.code !== 'refused'
-    this.#emitter.emit('close', { url, code, reason, willReconnect })
-    this.#onClosed?.()
-    this.#onClosed = null
-    const reopen = async () => this.#emitOpen(await this.#open())
-    const report = (failure: HotPocketClientError) => this.#emitter.emit('error', failure)
-    if (willReconnect) void redial(reopen, this.#backoff, this.#abort.signal, report)
-    else if (!isOver) {
-      // The code `closed` means an unknown fate, but the calls that wait for a connection were never sent.
-      const unsent = new HotPocketClientError('not_connected', error.message, {
-        url,
-        closeCode: code,
-        closeReason: reason
-      })
-      this.#end(error.code === 'closed' ? unsent : error)
-      this.#emitter.emit('error', error)
-    }
   }
 }

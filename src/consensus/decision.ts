@@ -1,16 +1,7 @@
-import type {
-  Candidate,
-  Certificate,
-  ConsensusConfig,
-  Hash,
-  Ledger,
-  Proposal,
-  PublicKey,
-  Vote,
-  VoteKind
-} from '../model/index.js'
+import type { Candidate, ConsensusConfig, Hash, Proposal, PublicKey, Vote, VoteKind } from '../model/index.js'
 import { CandidateBook } from './candidates.js'
 import type { LedgerTip } from './close-ledger.js'
+import { type Closed, Closing } from './closing.js'
 import { ContentFinder } from './content-finder.js'
 import { Coordination } from './coordination.js'
 import { Dissent } from './dissent.js'
@@ -20,7 +11,6 @@ import type { Punctuality } from './punctuality.js'
 import { RollCall } from './roll-call.js'
 import type { Tempo } from './tempo.js'
 import type { Timers } from './timers.js'
-import { mayCloseUnanimously } from './unanimity.js'
 import { type Tally, VoteBook } from './vote-book.js'
 
 export interface DecisionOptions {
@@ -44,7 +34,6 @@ export interface DecisionOptions {
 }
 
 type Step = 'propose' | 'prevote' | 'precommit'
-type Closed = { ledger: Ledger; certificate: Certificate }
 
 /** No node skips beyond this attempt, which leaves half of the encodable attempts for further progress. */
 const SKIP_MAX = 2 ** 31
@@ -65,6 +54,7 @@ export class Decision {
   readonly #candidates: CandidateBook
   readonly #votes = new VoteBook()
   readonly #coordination: Coordination
+  readonly #closing: Closing
   /** Own votes of this attempt, and after a restart those of earlier ones. */
   readonly #voted = new Map<string, Hash | null>()
   readonly #dissent: Dissent
@@ -91,6 +81,7 @@ export class Decision {
     const books = { proposals, votes: this.#votes, candidates: this.#candidates, contents: this.#contents }
     this.rollCall = new RollCall({ ...options, ...books, seq: this.#seq })
     this.#coordination = new Coordination({ ...options, ...books })
+    this.#closing = new Closing({ ...options, ...books, seq: this.#seq })
     this.#dissent = new Dissent(unl.length, quorum)
     if (options.journaled !== null) this.#restore(options.journaled)
   }
@@ -111,7 +102,7 @@ export class Decision {
 
   /** True if this attempt's quorum of prevotes has been acted on, and further prevotes cannot close its ledger. */
   hasPrevoteQuorum(attempt: number): boolean {
-    return this.#valid?.attempt === attempt && !(attempt === 0 && this.#mayBeUnanimous(this.#valid))
+    return this.#valid?.attempt === attempt && !(attempt === 0 && this.#closing.mayBeUnanimous(this.#valid))
   }
 
   needsProposal(hash: Hash): boolean {
@@ -169,7 +160,7 @@ export class Decision {
     this.#tryCandidate()
     this.#tryPrevote()
     this.#tryPrecommit()
-    return this.#findUnanimous() ?? this.#findClosed()
+    return this.#closing.find()
   }
 
   /** Moves on when the precommits of this attempt cannot close a ledger any more; else sets their timer. */
@@ -191,13 +182,9 @@ export class Decision {
     return this.#lock !== null && this.#lock.prevotes === null ? this.#lock.ledger.hash : null
   }
 
-  #mayBeUnanimous({ ledger }: Content): boolean {
-    return mayCloseUnanimously(ledger.header, this.#options.config, this.#options.wire)
-  }
-
   #pledge(hash: Hash): void {
     const content = this.#proposals.content(hash)
-    if (content === undefined || !this.#mayBeUnanimous(content)) return
+    if (content === undefined || !this.#closing.mayBeUnanimous(content)) return
     this.#lock = { attempt: 0, ledger: content.ledger, proposals: content.proposals, prevotes: null }
   }
 
@@ -212,15 +199,6 @@ export class Decision {
     if (this.#attempt > 0 || this.#pledged === null || most < total) return false
     if (this.rollCall.lacksSlow(0, 'prevote', 'some')) return false
     return !this.#timers.hasWaited('unanimity', UNANIMITY_WAIT * this.#timeouts.prevoteMs)
-  }
-
-  #findUnanimous(): Closed | null {
-    const { leader, most } = this.#votes.tally(0, 'prevote')
-    if (leader === null || most < this.#options.unl.length) return null
-    const content = this.#contents.findClosing(leader)
-    if (content === undefined || !this.#mayBeUnanimous(content)) return null
-    const prevotes = this.#votes.voteSet(this.#seq, 0, 'prevote', leader)
-    return { ledger: content.ledger, certificate: { ...prevotes, isUnanimous: true } }
   }
 
   // Candidates and prevotes
@@ -344,17 +322,6 @@ export class Decision {
   #awaitVotes(kind: VoteKind): void {
     const isForSlow = this.rollCall.lacksSlow(this.#attempt, kind, 'every')
     this.#timers.set(kind, this.#options.tempo.timeoutMs(`${kind}Ms`, this.#attempt, isForSlow))
-  }
-
-  #findClosed(): Closed | null {
-    for (const attempt of this.#votes.attempts()) {
-      const { leader, most } = this.#votes.tally(attempt, 'precommit')
-      if (leader === null || most < this.#quorum) continue
-      const content = this.#contents.findClosing(leader)
-      if (content === undefined) continue
-      return { ledger: content.ledger, certificate: this.#votes.voteSet(this.#seq, attempt, 'precommit', leader) }
-    }
-    return null
   }
 
   // Helpers

@@ -138,7 +138,7 @@ const FIRST_MUTANTS: Mutant[] = [
     name: 'closed by precommits of several attempts',
     replacements: [
       {
-        file: DECISION,
+        file: 'closing.ts',
         from: "const { leader, most } = this.#votes.tally(attempt, 'precommit')",
         to:
           "const { leader } = this.#votes.tally(attempt, 'precommit')\n" +

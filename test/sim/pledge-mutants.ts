@@ -43,16 +43,14 @@ export const PLEDGE_MUTANTS: Mutant[] = [
   {
     name: 'closed by the prevotes of all but one',
     replacements: [
-      { file: 'decision.ts', from: 'most < this.#options.unl.length)', to: 'most < this.#options.unl.length - 1)' }
+      { file: 'closing.ts', from: 'most < this.#options.unl.length)', to: 'most < this.#options.unl.length - 1)' }
     ],
     expected: ['certificate', 'fork'],
     ...inPledgeHunt
   },
   {
     name: 'closed by prevotes that were no pledges',
-    replacements: [
-      { file: 'decision.ts', from: ' || !this.#mayBeUnanimous(content)) return null', to: ') return null' }
-    ],
+    replacements: [{ file: 'closing.ts', from: ' || !this.mayBeUnanimous(content)) return null', to: ') return null' }],
     expected: ['certificate', 'fork'],
     firstSeed: 1,
     seedsMax: 400

@@ -57,7 +57,7 @@ export const RULE_MUTANTS: Mutant[] = [
     name: 'closed by prevotes',
     replacements: [
       {
-        file: 'decision.ts',
+        file: 'closing.ts',
         from: "const { leader, most } = this.#votes.tally(attempt, 'precommit')",
         to: "const { leader, most } = this.#votes.tally(attempt, 'prevote')"
       }

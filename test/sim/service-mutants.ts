@@ -21,7 +21,12 @@ export const SERVICE_MUTANTS: UnitMutant[] = [
     ['a last request has an unknown fate', 'client/requests.ts', 'this.#rejectUnread()\n    const', 'const']
   ]),
   ...caughtBy('test/unit/client/client.test.ts', [
-    ['an unsent request has an unknown fate', 'client/client.ts', "error.code === 'closed' ? unsent : error", 'error']
+    [
+      'an unsent request has an unknown fate',
+      'client/connector.ts',
+      "error.code === 'closed' ? unsent : error",
+      'error'
+    ]
   ]),
   ...caughtBy('test/unit/contract/wrong-paths.test.ts', [
     ['a wrong path ends the sandbox', SANDBOX, "if (mode === 'on') this.#reason ??=", 'this.#reason ??='],

@@ -364,7 +364,7 @@ export const UNIT_MUTANTS: UnitMutant[] = [
     name: 'said before it is in the journal',
     replacements: [
       {
-        file: 'node/driver/consensus-driver.ts',
+        file: 'node/driver/effects.ts',
         from: 'await this.#options.journal.flush()\n    for (',
         to: 'for ('
       }
@@ -660,9 +660,7 @@ export const UNIT_MUTANTS: UnitMutant[] = [
   },
   {
     name: 'a validator with users defers its attestation',
-    replacements: [
-      { file: 'node/driver/consensus-driver.ts', from: "'attestation' && this.isDeferring", to: "'attestation'" }
-    ],
+    replacements: [{ file: 'node/driver/effects.ts', from: "'attestation' && this.isDeferring", to: "'attestation'" }],
     test: 'test/unit/node/consensus-driver.test.ts'
   },
   {

@@ -1,40 +1,18 @@
-import { ContractError, type ExecutionOutcome } from '../../contract/index.js'
-import { ATTEMPTS_MAX, isDamage, orNull } from '../../ledger/index.js'
-import type {
-  AgreedResult,
-  ConsensusConfig,
-  ExecutionResult,
-  Hash,
-  Ledger,
-  LedgerHeader,
-  PublicKey
-} from '../../model/index.js'
+import { isDamage, orNull } from '../../ledger/index.js'
+import type { AgreedResult, ExecutionResult, Ledger, PublicKey } from '../../model/index.js'
 import { workOf } from '../../model/retry.js'
-import { contractLimits } from '../disk.js'
 import type { LedgerFollower } from '../driver/chain.js'
-import { readConfig, readToExecute } from '../driver/read-chain.js'
+import { readToExecute } from '../driver/read-chain.js'
 import { NodeError } from '../errors.js'
 import { pause } from '../pause.js'
 import { AgreedState } from './agreed-state.js'
 import { CommonStart } from './common-start.js'
 import { spentIn } from './costs.js'
-import { executeUncut } from './cut-off.js'
-import type { ExecutionObserver, ExecutorOptions, Installed, LastExecution } from './executor-options.js'
-import { describeFailure, describeRetry, Failures } from './failures.js'
+import type { ExecutionObserver, ExecutorOptions, LastExecution } from './executor-options.js'
+import { describeRetry, Failures } from './failures.js'
+import { LedgerRuns } from './ledger-runs.js'
 import { findFirstToExecute, findUncommittedRun } from './resume.js'
-import {
-  completedRun,
-  describeResult,
-  executionOf,
-  failedRun,
-  isConfirmed,
-  isSame,
-  isSkipped,
-  mayCommit,
-  type Run,
-  skippedRun,
-  withReport
-} from './run.js'
+import { describeResult, isConfirmed, isSame, mayCommit, type Run } from './run.js'
 import { isStateError } from './state-repair.js'
 
 export type { ExecutionObserver, ExecutorOptions, LastExecution }
@@ -54,19 +32,13 @@ export class Executor implements LedgerFollower {
   readonly #options: ExecutorOptions
   readonly #signal: AbortSignal
   readonly #commonStart: CommonStart
-  #lastExecution: LastExecution | null = null
+  readonly #runs: LedgerRuns
   /** The run that waits for the next ledger. */
   #unsettled: Run | null = null
   /** The users who may get the early answer of that run; null for all who are connected by then. */
   #audience: ReadonlySet<PublicKey> | null = null
   /** The newest result that is known before the ledger which agrees on it. */
   #certain: { seq: number; result: ExecutionResult } | null = null
-  /** The header of the ledger executed last, which the store may have pruned since. */
-  #previous: LedgerHeader | null = null
-  /** The ledger whose attempt is counted and has not ended. */
-  #attempt: Ledger | null = null
-  /** The root that the contract's last run has left, once the network has agreed with that run. */
-  #agreedRun: Hash | null = null
   #working: Promise<void> | null = null
   #nextPassOverMs = 0
   #diverged: string | null = null
@@ -76,10 +48,11 @@ export class Executor implements LedgerFollower {
     this.agreedState = new AgreedState(options.state)
     this.#signal = options.lifecycle.signal
     this.#commonStart = new CommonStart({ ...options, signal: this.#signal })
+    this.#runs = new LedgerRuns(options, this.#commonStart, this)
   }
 
   get lastExecution(): LastExecution | null {
-    return this.#lastExecution
+    return this.#runs.lastExecution
   }
   /** Why this node lacks the agreed state, or null. */
   get diverged(): string | null {
@@ -125,8 +98,9 @@ export class Executor implements LedgerFollower {
     const { runner, ledgers, lifecycle } = this.#options
     await runner.stop()
     await this.#working
+    const { unfinished } = this.#runs
     // A fault may be the doing of the interrupted execution. A request to stop is not.
-    if (this.#attempt !== null && !lifecycle.hasFailed) await ledgers.executions.withdraw(this.#attempt)
+    if (unfinished !== null && !lifecycle.hasFailed) await ledgers.executions.withdraw(unfinished)
   }
 
   #wake(): void {
@@ -159,7 +133,7 @@ export class Executor implements LedgerFollower {
     this.agreedState.committed(ledger)
     this.#options.checkpoints?.executing(ledger.header)
     await this.#options.stateRepair.noteSettled(backlog)
-    const run = await orNull(this.#execute(ledger, false))
+    const run = await orNull(this.#runs.execute(ledger, false))
     // The ledger before this one is damaged, which the scrub repairs meanwhile, or the program is not here yet.
     if (run === null) await pause(REPAIR_RETRY_MS, this.#signal)
     else this.#report(run)
@@ -177,104 +151,6 @@ export class Executor implements LedgerFollower {
       this.#options.log.warn(`ledger ${seq} cannot be executed: ${error.message}`)
       return null
     }
-  }
-
-  // Executing
-
-  /** @param isAgreed the network keeps the result, so this node keeps it too while its disk allows */
-  async #execute(ledger: Ledger, isAgreed: boolean): Promise<Run | null> {
-    const { programs, trials } = this.#options
-    // Reads get a new program even if its first ledger is skipped.
-    if (ledger.config !== null) await programs?.prepare(ledger.config.program)
-    const execute = () => this.#runRecorded(ledger, isAgreed)
-    const run = (await this.#isSkipped(ledger))
-      ? skippedRun(ledger)
-      : await (trials?.watch(ledger, execute) ?? execute())
-    if (run !== null) this.#previous = ledger.header
-    return run
-  }
-
-  /** The interface never changes, so the config of the genesis tells it. */
-  get #firstConfig(): ConsensusConfig {
-    return this.#options.ledgers.getGenesis()?.config ?? this.#options.config.consensus
-  }
-
-  #isSkipped(ledger: Ledger): Promise<boolean> {
-    const { ledgers } = this.#options
-    const headerOf = async (seq: number) => (this.#previous?.seq === seq ? this.#previous : await ledgers.header(seq))
-    return isSkipped(ledger, this.#firstConfig, headerOf)
-  }
-
-  async #runRecorded(ledger: Ledger, isAgreed: boolean): Promise<Run | null> {
-    const { ledgers, state, programs } = this.#options
-    const agreed = await readConfig(ledgers, ledger.header.result.configHash)
-    const installed = programs === undefined ? {} : await programs.prepare(agreed.program)
-    if (installed === null) return null
-    if (!(await ledgers.executions.begin(ledger))) {
-      return await this.#undo(ledger, `this node ended in each of ${ATTEMPTS_MAX} attempts`, 0)
-    }
-    this.#attempt = ledger
-    let run = await this.#runContract(ledger, agreed, installed, isAgreed)
-    // The signal that stops the node may have hit the contract too, and that failure would be no result.
-    if (run.reason !== null && this.#options.lifecycle.isDraining)
-      run = await this.#runContract(ledger, agreed, installed, isAgreed)
-    // The state must be durable before its record, because a restart trusts the record.
-    if (run.result.status === 'ok') await state.preserve()
-    await ledgers.executions.finish(ledger, run.result, run.outputs)
-    this.#attempt = null
-    await this.#commonStart.askOnArrival(ledger.header)
-    return run
-  }
-
-  async #runContract(ledger: Ledger, agreed: ConsensusConfig, installed: Installed, isAgreed: boolean): Promise<Run> {
-    const { config, runner, lifecycle, log } = this.#options
-    const { seq } = ledger.header
-    const startMs = performance.now()
-    const renewal = runner.needsCommonStart && (await this.#commonStart.isDue(ledger)) && { renews: true }
-    this.#signal.throwIfAborted()
-    runner.setLimits(contractLimits(config, agreed))
-    const continues = this.#agreedRun === ledger.header.result.stateRoot
-    this.#agreedRun = null
-    const execution = { ...executionOf(ledger, agreed), ...installed, ...renewal, continues, isUntimed: isAgreed }
-    const outcome = await executeUncut(this.#options, execution)
-    // The outcome says nothing about the contract when the directory has moved, or when a stop has killed the contract.
-    lifecycle.directory.check()
-    this.#signal.throwIfAborted()
-    if (outcome instanceof ContractError) {
-      log.error(`the contract could not be run for ledger ${seq}: ${outcome.message}`)
-      return await this.#undo(ledger, 'the contract could not be started', performance.now() - startMs, outcome.message)
-    }
-    return withReport(await this.#conclude(ledger, agreed, outcome, isAgreed), outcome)
-  }
-
-  async #conclude(ledger: Ledger, agreed: ConsensusConfig, outcome: ExecutionOutcome, isAgreed: boolean): Promise<Run> {
-    const { state } = this.#options
-    const { status, reason, durationMs } = outcome
-    if (status === 'failed') return await this.#undo(ledger, reason ?? 'failed', durationMs, describeFailure(outcome))
-    let stateRoot: Hash
-    try {
-      stateRoot = (await state.scan(outcome.written)).root
-    } catch (error) {
-      // Other errors are faults of this machine, and no result. The disk can fill when hard links become files.
-      if (!isStateError(error, 'unsupported-entry', 'limit', 'changing', 'disk-full')) throw error
-      return await this.#undo(ledger, error.message, durationMs)
-    }
-    const lackOfRoom = isAgreed ? null : await state.findLackOfRoom()
-    if (lackOfRoom !== null) return await this.#undo(ledger, lackOfRoom, durationMs)
-    this.#lastExecution = { seq: ledger.header.seq, status, reason, durationMs }
-    this.observer?.executed(this.#lastExecution)
-    return completedRun(ledger, agreed, outcome, stateRoot)
-  }
-
-  /** Rolls a failed execution back. @param detail for the operator only, because it may name local paths */
-  async #undo(ledger: Ledger, reason: string, durationMs: number, detail = reason): Promise<Run> {
-    const { seq } = ledger.header
-    await this.#options.stateRepair.rollBack()
-    this.#lastExecution = { seq, status: 'failed', reason: detail, durationMs }
-    this.observer?.executed(this.#lastExecution)
-    this.failures.failed(seq, detail)
-    this.#options.log.warn(`execution of ledger ${seq} failed: ${detail.startsWith(reason) ? detail : reason}`)
-    return failedRun(ledger, reason)
   }
 
   /** Hands a result to consensus, for the next proposal. */
@@ -350,7 +226,7 @@ export class Executor implements LedgerFollower {
       await answers.give({ status: 'failed', ledger, reason: reason ?? 'failed on most nodes' })
     if (agreed.status === 'failed' || !isRolledBack) return isRolledBack
     // A limit, a crash or a hand in the state directory may have hit this node alone, so one retry is worth it.
-    const retry = await orNull(this.#execute(ledger, true))
+    const retry = await orNull(this.#runs.execute(ledger, true))
     if (retry !== null && (await this.#commit(retry, agreed))) return true
     await stateRepair.rollBack()
     await this.#commonStart.ask(seq)
@@ -361,7 +237,7 @@ export class Executor implements LedgerFollower {
   async #commit(run: Run, agreed: AgreedResult): Promise<boolean> {
     const { state, log } = this.#options
     const { ledger, result } = run
-    if (!mayCommit(result, agreed, this.#firstConfig)) return false
+    if (!mayCommit(result, agreed, this.#runs.firstConfig)) return false
     if (run.isSkipped) return true
     try {
       await state.commit(result.stateRoot)
@@ -372,7 +248,7 @@ export class Executor implements LedgerFollower {
       return false
     }
     if (run.reason === null) this.failures.worked()
-    if (run.reason === null) this.#agreedRun = result.stateRoot
+    if (run.reason === null) this.#runs.agreedRun = result.stateRoot
     await this.#answer(run, agreed)
     return true
   }
@@ -404,7 +280,7 @@ export class Executor implements LedgerFollower {
   async #passOver(unanswered: number, signal = this.#signal): Promise<boolean> {
     const { backlog, stateRepair, passedOver, log } = this.#options
     // A copy replaces files that a resident program may hold open, even if it comes to the same root.
-    this.#agreedRun = null
+    this.#runs.agreedRun = null
     const ledger = await stateRepair.copyNewest(backlog, signal)
     if (ledger === null) return false
     const { seq } = ledger.header

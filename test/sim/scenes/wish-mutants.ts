@@ -3,7 +3,7 @@ import type { UnitMutant } from '../unit-mutants.js'
 
 const WISHES = 'consensus/wishes.ts'
 const BOOK = 'node/driver/wish-book.ts'
-const DRIVER = 'node/driver/consensus-driver.ts'
+const EFFECTS = 'node/driver/effects.ts'
 const INTAKE = 'node/driver/gossip-intake.ts'
 const SCENES = 'test/sim/scenes/removal.test.ts'
 const RULES = 'test/unit/node/wish-lists.test.ts'
@@ -24,8 +24,8 @@ const mutant = (name: string, test: string, file: string, from: string, to: stri
 /** Faults in the rules by which a wish counts without its validator's proposal. */
 export const WISH_MUTANTS: UnitMutant[] = [
   { name: 'wish lists: hearings as in release 0.3', replacements: [HEARINGS_OF_RELEASE_3], test: SCENES },
-  mutant('none is carried', SCENES, DRIVER, 'slow, wishLists })', 'slow })'),
-  mutant('sent to older peers', SCENES, DRIVER, 'this.#core.wire < WIRE.wishLists || ', ''),
+  mutant('none is carried', SCENES, EFFECTS, 'slow, wishLists })', 'slow })'),
+  mutant('sent to older peers', SCENES, EFFECTS, 'this.#core.wire < WIRE.wishLists || ', ''),
   mutant('passed on to older peers', RULES, INTAKE, 'core.wire < WIRE.wishLists || ', ''),
   mutant('carried to older peers', RULES, INTAKE, 'payload.wishLists !== undefined', 'false'),
   mutant('counted before their version', RULES, 'consensus/consensus.ts', 'this.wire < WIRE.wishLists || ', ''),

@@ -30,7 +30,7 @@ function mutant(
 export const BATCH_MUTANTS: WholeMutant[] = [
   mutant(
     'a failed ledger passes for a void one',
-    ['node/signed-requests/ledger-results.ts', "code: 'failed'", "code: 'void'"],
+    ['node/signed-requests/ledger-results.ts', "'failed', reason: settlement", "'void', reason: settlement"],
     ['batch'],
     SENDING
   ),

@@ -13,7 +13,7 @@ export const DISK_MUTANTS: WholeMutant[] = [
   },
   {
     name: 'what nobody can come to again lost with the power',
-    replacements: [{ file: 'node/execution/executor.ts', from: 'await state.preserve()', to: 'void 0' }],
+    replacements: [{ file: 'node/execution/ledger-runs.ts', from: 'await state.preserve()', to: 'void 0' }],
     expected: ['no-progress'],
     override: {
       ...QUIET,
@@ -30,12 +30,12 @@ export const DISK_MUTANTS: WholeMutant[] = [
     name: 'what nobody can come to again noted before it is on disk',
     replacements: [
       {
-        file: 'node/execution/executor.ts',
+        file: 'node/execution/ledger-runs.ts',
         from: "if (run.result.status === 'ok') await state.preserve()",
         to: "const lasts = run.result.status === 'ok' && state.preserve()"
       },
       {
-        file: 'node/execution/executor.ts',
+        file: 'node/execution/ledger-runs.ts',
         from: 'await ledgers.executions.finish(ledger, run.result, run.outputs)',
         to: 'await Promise.all([lasts, ledgers.executions.finish(ledger, run.result, run.outputs)])'
       }
@@ -58,7 +58,7 @@ export const DISK_MUTANTS: WholeMutant[] = [
     name: 'driver goes on before a closed ledger is on disk',
     replacements: [
       {
-        file: 'node/driver/consensus-driver.ts',
+        file: 'node/driver/effects.ts',
         from: 'await this.#options.chain.append(',
         to: 'void this.#options.chain.append('
       }
@@ -92,7 +92,7 @@ export const DISK_MUTANTS: WholeMutant[] = [
     name: 'driver sends while its journal is still being written',
     replacements: [
       {
-        file: 'node/driver/consensus-driver.ts',
+        file: 'node/driver/effects.ts',
         from: 'await this.#options.journal.flush()',
         to: 'void this.#options.journal.flush()'
       }
@@ -202,7 +202,9 @@ export const DISK_MUTANTS: WholeMutant[] = [
   },
   {
     name: 'failed execution not undone',
-    replacements: [{ file: 'node/execution/executor.ts', from: 'await this.#options.stateRepair.rollBack()', to: '' }],
+    replacements: [
+      { file: 'node/execution/ledger-runs.ts', from: 'await this.#options.stateRepair.rollBack()', to: '' }
+    ],
     expected: ['state', 'false-result', 'no-progress', 'fatal'],
     override: { failShare: 0.2 }
   },
@@ -211,7 +213,7 @@ export const DISK_MUTANTS: WholeMutant[] = [
     replacements: [
       {
         file: 'node/execution/executor.ts',
-        from: 'if (!mayCommit(result, agreed, this.#firstConfig))',
+        from: 'if (!mayCommit(result, agreed, this.#runs.firstConfig))',
         to: 'if (false)'
       }
     ],

@@ -36,7 +36,7 @@ export const PEER_MUTANTS: WholeMutant[] = [
     name: 'contract sees the UNL before the ledger',
     replacements: [
       {
-        file: 'node/execution/executor.ts',
+        file: 'node/execution/ledger-runs.ts',
         from: 'executionOf(ledger, agreed)',
         to: 'executionOf(ledger, { ...agreed, unl: (this.unlBefore ??= agreed.unl) })'
       }
@@ -88,15 +88,13 @@ export const PEER_MUTANTS: WholeMutant[] = [
   {
     name: 'proposals of closed ledgers kept',
     replacements: [
-      { file: 'node/driver/consensus-driver.ts', from: 'this.#options.pool.forgetBefore(ledger.header.seq)', to: '' }
+      { file: 'node/driver/effects.ts', from: 'this.#options.pool.forgetBefore(ledger.header.seq)', to: '' }
     ],
     expected: ['limit']
   },
   {
     name: 'names of messages kept for ever',
-    replacements: [
-      { file: 'node/driver/consensus-driver.ts', from: 'this.#intake.forgetUntil(ledger.header.seq)', to: '' }
-    ],
+    replacements: [{ file: 'node/driver/effects.ts', from: 'this.#intake.forgetUntil(ledger.header.seq)', to: '' }],
     expected: ['limit'],
     override: QUIET
   },

@@ -7,8 +7,14 @@ const RESIDENT: Partial<WholeProfile> = {
 }
 const VOIDING: Partial<WholeProfile> = { ...RESIDENT, n: 3, quorum: 3, flaky: 2, flakyRate: 0.3 }
 
-function mutant(name: string, from: string, to: string, override: Partial<WholeProfile>): WholeMutant {
-  const replacements = [{ file: 'node/execution/executor.ts', from, to }]
+function mutant(
+  name: string,
+  from: string,
+  to: string,
+  override: Partial<WholeProfile>,
+  file = 'executor.ts'
+): WholeMutant {
+  const replacements = [{ file: `node/execution/${file}`, from, to }]
   return { name: `resident: ${name}`, replacements, expected: ['stale-memory'], override }
 }
 
@@ -16,30 +22,31 @@ function mutant(name: string, from: string, to: string, override: Partial<WholeP
 export const RESIDENT_MUTANTS: WholeMutant[] = [
   mutant(
     'an agreed run vouches for the runs after it',
-    'this.#agreedRun = null\n    const execution',
+    'this.agreedRun = null\n    const execution',
     'const execution',
-    VOIDING
+    VOIDING,
+    'ledger-runs.ts'
   ),
-  mutant('memory outlasts a failure', 'if (run.reason === null) this.#agreedRun =', 'this.#agreedRun =', {
+  mutant('memory outlasts a failure', 'if (run.reason === null) this.#runs.agreedRun =', 'this.#runs.agreedRun =', {
     ...RESIDENT,
     failShare: 0.2
   }),
   mutant(
     'memory outlasts a void ledger',
     "await answers.give({ status: 'void', ledger })",
-    "this.#agreedRun = agreed.stateRoot\nawait answers.give({ status: 'void', ledger })",
+    "this.#runs.agreedRun = agreed.stateRoot\nawait answers.give({ status: 'void', ledger })",
     VOIDING
   ),
   mutant(
     'the retry after a differing result keeps the memory',
     'const retry = await',
-    'this.#agreedRun = ledger.header.result.stateRoot\nconst retry = await',
+    'this.#runs.agreedRun = ledger.header.result.stateRoot\nconst retry = await',
     { ...RESIDENT, flaky: 1, flakyRate: 0.3 }
   ),
   mutant(
     'memory outlasts a copied state',
     'backlog.skipTo(seq)',
-    'this.#agreedRun = ledger.header.result.stateRoot\nbacklog.skipTo(seq)',
+    'this.#runs.agreedRun = ledger.header.result.stateRoot\nbacklog.skipTo(seq)',
     { ...RESIDENT, flaky: 1, flakyRate: 0.7 }
   )
 ]

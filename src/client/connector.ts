@@ -1,0 +1,177 @@
+import { ReconnectBackoff } from './backoff.js'
+import type { CallLine } from './calls/line.js'
+import type { ClientEmitter } from './client-events.js'
+import { dialFirst, redial } from './dialing.js'
+import { HotPocketClientError } from './errors.js'
+import { closedError, discard, type OpenConnection, openConnection } from './handshake.js'
+import type { KeyPair } from './keys.js'
+import type { Settings } from './options.js'
+import type { ReadHost } from './reading.js'
+import { type Ending, Waiters } from './waiting.js'
+import { OPEN } from './web-socket.js'
+
+/** Requests and reads rely on these notices. */
+const OWN_NOTICES = ['input_rate', 'inputs_unread', 'requests_settled', 'not_listening', 'listening']
+
+/** The client's side of the connector. */
+interface Host {
+  emitter: ClientEmitter
+  line: CallLine
+  opened(): void
+  receive(connection: OpenConnection, data: unknown): void
+  lost(error: HotPocketClientError): void
+}
+
+/** Keeps a client connected to one of its nodes, until the client ends. */
+export class Connector {
+  connection: OpenConnection | null = null
+  #urlIndex = 0
+  isEnded = false
+  #onClosed: (() => void) | null = null
+  #detachSignal = (): void => {}
+  readonly #urls: string[]
+  readonly #keyPair: KeyPair
+  readonly #options: Settings
+  readonly #host: Host
+  readonly #backoff: ReconnectBackoff
+  readonly #abort = new AbortController()
+  /** The calls that wait for the next connection. */
+  readonly #unsent = new Waiters<object, null, null>()
+
+  constructor(urls: string[], keyPair: KeyPair, options: Settings, host: Host) {
+    this.#urls = urls
+    this.#keyPair = keyPair
+    this.#options = options
+    this.#host = host
+    this.#backoff = new ReconnectBackoff(options)
+  }
+
+  /** Calls `end` when the caller's signal aborts. */
+  endOn(signal: AbortSignal | undefined, end: () => void): void {
+    signal?.addEventListener('abort', end)
+    if (signal?.aborted) this.#abort.abort()
+    this.#detachSignal = () => signal?.removeEventListener('abort', end)
+  }
+
+  async connectFirst(): Promise<void> {
+    const opened = await dialFirst(() => this.#open(), this.#urls.length, this.#abort.signal).catch(
+      (error: unknown) => {
+        this.#detachSignal()
+        throw error
+      }
+    )
+    // The event is deferred until `connect` has resolved, so that the caller can add listeners.
+    setTimeout(() => this.connection === opened && this.#emitOpen(opened))
+  }
+
+  /** Connects to the next URL in round-robin order. */
+  async #open(): Promise<OpenConnection> {
+    const url = this.#urls[this.#urlIndex++ % this.#urls.length] as string
+    const { keyTools, openWebSocket, connectTimeoutMs, notices, recoveries, network } = this.#options
+    const connection = await openConnection(url, {
+      keyPair: this.#keyPair,
+      keyTools,
+      openWebSocket,
+      notices: [...new Set([...notices, ...OWN_NOTICES])],
+      recoveries,
+      network,
+      seen: this.#host.line.seen,
+      timeoutMs: connectTimeoutMs,
+      signal: this.#abort.signal
+    })
+    if (this.#abort.signal.aborted) {
+      discard(connection.socket)
+      throw new HotPocketClientError('aborted', 'connecting was aborted', { url })
+    }
+    this.connection = connection
+    this.#host.opened()
+    this.#backoff.opened()
+    const { socket, backlog } = connection
+    const listen = (): void => {
+      if (this.connection !== connection) return
+      socket.onmessage = (event: { data: unknown }) => this.#host.receive(connection, event.data)
+      for (const data of backlog.splice(0)) this.#host.receive(connection, data)
+    }
+    // The backlog waits until the caller of `connect` has added its listeners.
+    if (backlog.length === 0) listen()
+    else setTimeout(listen)
+    socket.onerror = () => {}
+    socket.onclose = (event: { code: number; reason: string }) => this.#lose(url, event.code, event.reason)
+    for (const call of this.#unsent.values()) call.resolve(null)
+    return connection
+  }
+
+  #emitOpen({ url, challenge }: OpenConnection): void {
+    this.#host.emitter.emit('open', { url, challenge })
+  }
+
+  readsOf(signal: Ending): ReturnType<ReadHost['connect']> {
+    if (this.connection?.socket.readyState === OPEN) return this.connection.reads
+    return this.waitForConnection(signal).then(() => this.readsOf(signal))
+  }
+
+  async waitForConnection(signal: Ending): Promise<void> {
+    if (this.isEnded) throw new HotPocketClientError('not_connected', 'the client has ended: connect again')
+    await this.#unsent.wait({}, null, signal)
+  }
+
+  #end(error: HotPocketClientError): void {
+    this.isEnded = true
+    this.#detachSignal()
+    this.#unsent.rejectAll(error)
+    this.#host.line.end(error)
+  }
+
+  /** Ends all calls, and waits until the connection is closed. */
+  async close(): Promise<void> {
+    this.#end(new HotPocketClientError('aborted', 'the client was closed'))
+    this.#abort.abort()
+    const connection = this.connection
+    if (connection === null) return
+    await new Promise<void>((resolve) => {
+      const before = this.#onClosed
+      this.#onClosed = () => {
+        before?.()
+        resolve()
+      }
+      connection.socket.close(1000, 'the user leaves')
+    })
+  }
+
+  /** Gives up a node that does not serve. Its answer to the close is not awaited, since it may never come. */
+  leave(reason: string): boolean {
+    const connection = this.connection
+    if (connection === null || this.isEnded || !this.#options.reconnect) return false
+    connection.reads.isLeft = true
+    discard(connection.socket)
+    this.#lose(connection.url, 1006, reason)
+    return true
+  }
+
+  #lose(url: string, code: number, reason: string): void {
+    this.#backoff.lost()
+    const error = closedError(url, code, reason)
+    this.#host.lost(error)
+    this.connection?.reads.lose(error)
+    this.connection = null
+    this.#host.line.lose(error)
+    const isOver = this.#abort.signal.aborted
+    const willReconnect = !isOver && this.#options.reconnect && error.code !== 'refused'
+    this.#host.emitter.emit('close', { url, code, reason, willReconnect })
+    this.#onClosed?.()
+    this.#onClosed = null
+    const reopen = async () => this.#emitOpen(await this.#open())
+    const report = (failure: HotPocketClientError) => this.#host.emitter.emit('error', failure)
+    if (willReconnect) void redial(reopen, this.#backoff, this.#abort.signal, report)
+    else if (!isOver) {
+      // The code `closed` means an unknown fate, but the calls that wait for a connection were never sent.
+      const unsent = new HotPocketClientError('not_connected', error.message, {
+        url,
+        closeCode: code,
+        closeReason: reason
+      })
+      this.#end(error.code === 'closed' ? unsent : error)
+      this.#host.emitter.emit('error', error)
+    }
+  }
+}

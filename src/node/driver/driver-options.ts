@@ -1,0 +1,42 @@
+import type { Logger } from 'pino'
+import type { LedgerTip } from '../../consensus/close-ledger.js'
+import type { Timeouts } from '../../consensus/events.js'
+import type { SilenceReason } from '../../consensus/silence.js'
+import type { Signer } from '../../crypto/index.js'
+import type { ConfigWish, ConsensusConfig, ExecutionResult, Hash, PublicKey } from '../../model/index.js'
+import type { Lifecycle } from '../lifecycle.js'
+import type { Chain } from './chain.js'
+import type { Journal } from './journal.js'
+import type { ProposalContent } from './proposal-content.js'
+import type { ProposalPool } from './proposal-pool.js'
+
+export interface ConsensusDriverOptions {
+  networkId: Hash
+  signer: Signer
+  chain: Pick<Chain, 'agreed' | 'append'>
+  tip: LedgerTip
+  journal: Journal
+  /** What the disk lacks, apart from what the journal's records show. */
+  silenceReasons: readonly SilenceReason[]
+  pool: ProposalPool
+  peers: {
+    readonly relaysGossip: boolean
+    publish(topic: 'consensus', bytes: Uint8Array, resend: boolean, deferred?: readonly PublicKey[]): void
+    repeatTo(peer: PublicKey, bytes: Uint8Array): void
+    /** Gives null for a peer that is not connected, or not measured yet. */
+    roundTripMs?(peer: PublicKey): number | null
+  }
+  wishes: { readonly own: ConfigWish[]; hear(validator: PublicKey, seq: number, wishes: ConfigWish[]): void }
+  lifecycle: Pick<Lifecycle, 'fail'>
+  log: Logger
+  timeouts?: Timeouts
+  wireOf?: (config: ConsensusConfig) => number
+  maxGossipBytes: number
+}
+
+/** The parts that are built after the driver, because they feed it as well. */
+export interface DriverPartners {
+  source: { compose(seq: number): ProposalContent }
+  executor: { resultCertain(seq: number, result: ExecutionResult): void }
+  catchUp: { hear(seq: number, peer: PublicKey): void; isBehind(peer: PublicKey): boolean }
+}

@@ -1,0 +1,134 @@
+import { ContractError, type ExecutionOutcome } from '../../contract/index.js'
+import { ATTEMPTS_MAX } from '../../ledger/index.js'
+import type { ConsensusConfig, Hash, Ledger, LedgerHeader } from '../../model/index.js'
+import { contractLimits } from '../disk.js'
+import { readConfig } from '../driver/read-chain.js'
+import type { CommonStart } from './common-start.js'
+import { executeUncut } from './cut-off.js'
+import type { ExecutionObserver, ExecutorOptions, Installed, LastExecution } from './executor-options.js'
+import { describeFailure, type Failures } from './failures.js'
+import { completedRun, executionOf, failedRun, isSkipped, type Run, skippedRun, withReport } from './run.js'
+import { isStateError } from './state-repair.js'
+
+interface Watchers {
+  readonly failures: Failures
+  readonly observer: ExecutionObserver | null
+}
+
+/** Runs the contract for one ledger at a time, and records the result. A failed run is rolled back. */
+export class LedgerRuns {
+  lastExecution: LastExecution | null = null
+  /** The header of the ledger executed last, which the store may have pruned since. */
+  #previous: LedgerHeader | null = null
+  /** The ledger whose attempt is counted and has not ended. */
+  unfinished: Ledger | null = null
+  /** The root that the contract's last run has left, once the network has agreed with that run. */
+  agreedRun: Hash | null = null
+  readonly #options: ExecutorOptions
+  readonly #signal: AbortSignal
+  readonly #commonStart: CommonStart
+  readonly #watchers: Watchers
+
+  constructor(options: ExecutorOptions, commonStart: CommonStart, watchers: Watchers) {
+    this.#options = options
+    this.#signal = options.lifecycle.signal
+    this.#commonStart = commonStart
+    this.#watchers = watchers
+  }
+
+  /** @param isAgreed the network keeps the result, so this node keeps it too while its disk allows */
+  async execute(ledger: Ledger, isAgreed: boolean): Promise<Run | null> {
+    const { programs, trials } = this.#options
+    // Reads get a new program even if its first ledger is skipped.
+    if (ledger.config !== null) await programs?.prepare(ledger.config.program)
+    const execute = () => this.#runRecorded(ledger, isAgreed)
+    const run = (await this.#isSkipped(ledger))
+      ? skippedRun(ledger)
+      : await (trials?.watch(ledger, execute) ?? execute())
+    if (run !== null) this.#previous = ledger.header
+    return run
+  }
+
+  /** The interface never changes, so the config of the genesis tells it. */
+  get firstConfig(): ConsensusConfig {
+    return this.#options.ledgers.getGenesis()?.config ?? this.#options.config.consensus
+  }
+
+  #isSkipped(ledger: Ledger): Promise<boolean> {
+    const { ledgers } = this.#options
+    const headerOf = async (seq: number) => (this.#previous?.seq === seq ? this.#previous : await ledgers.header(seq))
+    return isSkipped(ledger, this.firstConfig, headerOf)
+  }
+
+  async #runRecorded(ledger: Ledger, isAgreed: boolean): Promise<Run | null> {
+    const { ledgers, state, programs } = this.#options
+    const agreed = await readConfig(ledgers, ledger.header.result.configHash)
+    const installed = programs === undefined ? {} : await programs.prepare(agreed.program)
+    if (installed === null) return null
+    if (!(await ledgers.executions.begin(ledger))) {
+      return await this.#undo(ledger, `this node ended in each of ${ATTEMPTS_MAX} attempts`, 0)
+    }
+    this.unfinished = ledger
+    let run = await this.#runContract(ledger, agreed, installed, isAgreed)
+    // The signal that stops the node may have hit the contract too, and that failure would be no result.
+    if (run.reason !== null && this.#options.lifecycle.isDraining)
+      run = await this.#runContract(ledger, agreed, installed, isAgreed)
+    // The state must be durable before its record, because a restart trusts the record.
+    if (run.result.status === 'ok') await state.preserve()
+    await ledgers.executions.finish(ledger, run.result, run.outputs)
+    this.unfinished = null
+    await this.#commonStart.askOnArrival(ledger.header)
+    return run
+  }
+
+  async #runContract(ledger: Ledger, agreed: ConsensusConfig, installed: Installed, isAgreed: boolean): Promise<Run> {
+    const { config, runner, lifecycle, log } = this.#options
+    const { seq } = ledger.header
+    const startMs = performance.now()
+    const renewal = runner.needsCommonStart && (await this.#commonStart.isDue(ledger)) && { renews: true }
+    this.#signal.throwIfAborted()
+    runner.setLimits(contractLimits(config, agreed))
+    const continues = this.agreedRun === ledger.header.result.stateRoot
+    this.agreedRun = null
+    const execution = { ...executionOf(ledger, agreed), ...installed, ...renewal, continues, isUntimed: isAgreed }
+    const outcome = await executeUncut(this.#options, execution)
+    // The outcome says nothing about the contract when the directory has moved, or when a stop has killed the contract.
+    lifecycle.directory.check()
+    this.#signal.throwIfAborted()
+    if (outcome instanceof ContractError) {
+      log.error(`the contract could not be run for ledger ${seq}: ${outcome.message}`)
+      return await this.#undo(ledger, 'the contract could not be started', performance.now() - startMs, outcome.message)
+    }
+    return withReport(await this.#conclude(ledger, agreed, outcome, isAgreed), outcome)
+  }
+
+  async #conclude(ledger: Ledger, agreed: ConsensusConfig, outcome: ExecutionOutcome, isAgreed: boolean): Promise<Run> {
+    const { state } = this.#options
+    const { status, reason, durationMs } = outcome
+    if (status === 'failed') return await this.#undo(ledger, reason ?? 'failed', durationMs, describeFailure(outcome))
+    let stateRoot: Hash
+    try {
+      stateRoot = (await state.scan(outcome.written)).root
+    } catch (error) {
+      // Other errors are faults of this machine, and no result. The disk can fill when hard links become files.
+      if (!isStateError(error, 'unsupported-entry', 'limit', 'changing', 'disk-full')) throw error
+      return await this.#undo(ledger, error.message, durationMs)
+    }
+    const lackOfRoom = isAgreed ? null : await state.findLackOfRoom()
+    if (lackOfRoom !== null) return await this.#undo(ledger, lackOfRoom, durationMs)
+    this.lastExecution = { seq: ledger.header.seq, status, reason, durationMs }
+    this.#watchers.observer?.executed(this.lastExecution)
+    return completedRun(ledger, agreed, outcome, stateRoot)
+  }
+
+  /** Rolls a failed execution back. @param detail for the operator only, because it may name local paths */
+  async #undo(ledger: Ledger, reason: string, durationMs: number, detail = reason): Promise<Run> {
+    const { seq } = ledger.header
+    await this.#options.stateRepair.rollBack()
+    this.lastExecution = { seq, status: 'failed', reason: detail, durationMs }
+    this.#watchers.observer?.executed(this.lastExecution)
+    this.#watchers.failures.failed(seq, detail)
+    this.#options.log.warn(`execution of ledger ${seq} failed: ${detail.startsWith(reason) ? detail : reason}`)
+    return failedRun(ledger, reason)
+  }
+}
