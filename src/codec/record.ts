@@ -135,7 +135,8 @@ function inputFromPb({ user, id, content, untilSeq, signature }: pb.LedgerInput,
   return { ...input, ...opened }
 }
 
-function certificateToPb(certificate: Certificate, unl: readonly PublicKey[]): pb.Certificate {
+/** Validators travel as indices in the UNL in force for the ledger, in ascending order. */
+export function certificateToPb(certificate: Certificate, unl: readonly PublicKey[]): pb.Certificate {
   checkInteger(certificate.seq, 0, Number.MAX_SAFE_INTEGER, 'certificate: seq')
   checkInteger(certificate.attempt, 0, UINT32_MAX, 'certificate: attempt')
   const indexOf = new Map(unl.map((key, index) => [key, index]))
@@ -165,7 +166,7 @@ function checkSignatureOrder(signatures: readonly pb.CertificateSignature[]): vo
   }
 }
 
-function certificateFromPb(message: pb.Certificate, unl: readonly PublicKey[]): Certificate {
+export function certificateFromPb(message: pb.Certificate, unl: readonly PublicKey[]): Certificate {
   checkSignatureOrder(message.signatures)
   const signatures = message.signatures.map(({ validator, signature }): VoteSignature => {
     const key = unl[validator]
@@ -183,25 +184,6 @@ function certificateFromPb(message: pb.Certificate, unl: readonly PublicKey[]): 
     signatures,
     ...(message.isUnanimous && { isUnanimous: true })
   }
-}
-
-/**
- * Validators travel as indices in the UNL in force for the ledger; they are written in ascending order.
- *
- * @throws CodecError
- */
-export function encodeCertificate(certificate: Certificate, unl: readonly PublicKey[]): Uint8Array {
-  return pb.Certificate.encode(certificateToPb(certificate, unl))
-}
-
-/** The signatures are not verified here. @throws CodecError */
-export function decodeCertificate(bytes: Uint8Array, unl: readonly PublicKey[]): Certificate {
-  const message = decodeCanonical(pb.Certificate, bytes, {
-    maxBytes: LIMITS.certificateBytes,
-    name: 'certificate',
-    limits: { signatures: LIMITS.validators }
-  })
-  return certificateFromPb(message, unl)
 }
 
 /** The parts of a record as they are kept: `body` without the users when the store keeps those elsewhere. */

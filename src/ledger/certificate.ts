@@ -37,13 +37,3 @@ export function findCertificateProblem(
   const wrong = signatures.find(({ validator, signature }) => !verifySignature(validator, signed, signature))
   return wrong === undefined ? null : `certificate signature of ${wrong.validator} is wrong`
 }
-
-/** True when `findCertificateProblem` finds nothing. */
-export function verifyCertificate(
-  certificate: Certificate,
-  unl: readonly PublicKey[],
-  q: number,
-  networkId: Hash
-): boolean {
-  return findCertificateProblem(certificate, unl, q, networkId) === null
-}

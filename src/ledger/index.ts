@@ -1,5 +1,5 @@
 /** Stores, verifies and shows the chain of closed ledgers. */
-export { findCertificateProblem, verifyCertificate } from './certificate.js'
+export { findCertificateProblem } from './certificate.js'
 export { findBodyProblem, findClosingProblem, findLedgerProblem, findLinkProblem, type LedgerLink } from './check.js'
 export { isDamage, LedgerStoreError, type LedgerStoreErrorCode, orNull } from './errors.js'
 export { ATTEMPTS_MAX, type Executions } from './executions.js'

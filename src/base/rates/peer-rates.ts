@@ -1,10 +1,10 @@
 import type { PublicKey } from '../../model/index.js'
-import { BoundedMap, type Debuggable } from '../collections/index.js'
+import { BoundedMap } from '../collections/index.js'
 import { TimeShare } from './time-share.js'
 import { TokenBucket } from './token-bucket.js'
 
 /** A rate limit for each peer or user. The limit outlives connections, so reconnecting does not refill it. */
-export class PeerRates implements Debuggable {
+export class PeerRates {
   readonly #buckets: BoundedMap<PublicKey, TokenBucket>
   readonly #createBucket: () => TokenBucket
 

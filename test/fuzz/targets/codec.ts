@@ -1,7 +1,6 @@
 import {
   CodecError,
   decodeCandidatePayload,
-  decodeCertificate,
   decodeConsensusConfig,
   decodeForwardBatch,
   decodeGenesis,
@@ -18,7 +17,6 @@ import {
   decodeVotePayload,
   decodeVoteSet,
   encodeCandidatePayload,
-  encodeCertificate,
   encodeConsensusConfig,
   encodeForwardBatch,
   encodeGenesis,
@@ -41,6 +39,7 @@ import {
 } from '../../../src/codec/index.js'
 import * as pb from '../../../src/codec/pb/consensus.js'
 import * as pbLedger from '../../../src/codec/pb/ledger.js'
+import { decodeCertificate, encodeCertificate } from '../../helpers/certificates.js'
 import { claim, target } from '../engine/target.js'
 import { canonical, hashBytes, hashHex, mustWork, SIGNERS, UNL, USERS, utf8 } from './shared.js'
 

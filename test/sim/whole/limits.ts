@@ -1,4 +1,4 @@
-import { collectionSizes } from '../../../src/base/collections/index.js'
+import { collectionSizes } from '../../helpers/collection-sizes.js'
 import type { WholeProfile } from './profile.js'
 import type { WholeNode } from './whole-node.js'
 

@@ -19,8 +19,8 @@ import {
   voteBytes
 } from '../../../src/codec/index.js'
 import { createKeyPair, Signer } from '../../../src/crypto/index.js'
-import { verifyCertificate } from '../../../src/ledger/index.js'
 import type { Genesis, LedgerInput } from '../../../src/model/index.js'
+import { verifyCertificate } from '../../helpers/certificates.js'
 
 const hex = (bytes: Uint8Array) => Buffer.from(bytes).toString('hex')
 const signers = [1, 2, 3, 4].map((seed) => new Signer(createKeyPair(Buffer.alloc(32, seed))))

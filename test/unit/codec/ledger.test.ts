@@ -4,7 +4,6 @@ import {
   bytesToHex,
   CodecError,
   checkConsensusConfig,
-  decodeCertificate,
   decodeConsensusConfig,
   decodeGenesis,
   decodeLedgerBody,
@@ -14,7 +13,6 @@ import {
   EMPTY_INPUTS_HASH,
   EMPTY_OUTPUTS_ROOT,
   EMPTY_USERS_HASH,
-  encodeCertificate,
   encodeConsensusConfig,
   encodeGenesis,
   encodeInputsPart,
@@ -34,6 +32,7 @@ import {
 import * as pb from '../../../src/codec/pb/ledger.js'
 import type { LedgerHeader } from '../../../src/model/index.js'
 import { RESERVED_KEYS } from '../../../src/model/reserved-keys.js'
+import { decodeCertificate, encodeCertificate } from '../../helpers/certificates.js'
 import * as arbitrary from './arbitraries.js'
 
 vi.setConfig({ testTimeout: 60_000 })

@@ -1,6 +1,7 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { BoundedMap, collectionSizes, type Debuggable, FairQueue } from '../../../src/base/collections/index.js'
+import { BoundedMap, FairQueue } from '../../../src/base/collections/index.js'
+import { collectionSizes, type Debuggable } from '../../helpers/collection-sizes.js'
 
 describe('BoundedMap', () => {
   it('holds the newest entries that fit its bounds, after any operations', () => {

@@ -1,13 +1,8 @@
 import { describe, expect, it } from 'vitest'
-import { decodeCertificate, encodeCertificate } from '../../../src/codec/index.js'
 import { quorumOf } from '../../../src/consensus/quorum.js'
-import {
-  findCertificateProblem,
-  findClosingProblem,
-  findLedgerProblem,
-  verifyCertificate
-} from '../../../src/ledger/index.js'
+import { findCertificateProblem, findClosingProblem, findLedgerProblem } from '../../../src/ledger/index.js'
 import type { Certificate } from '../../../src/model/index.js'
+import { decodeCertificate, encodeCertificate, verifyCertificate } from '../../helpers/certificates.js'
 import { certify, GENESIS, makeLedger, SIGNERS, USERS, ZERO } from './chain.js'
 
 const { unl, threshold } = GENESIS.config

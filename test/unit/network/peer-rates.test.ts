@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
-import { collectionSizes } from '../../../src/base/collections/index.js'
 import { PeerRates, PeerTimes } from '../../../src/base/rates/peer-rates.js'
 import { DEFAULT_LIMITS } from '../../../src/network/index.js'
+import { collectionSizes } from '../../helpers/collection-sizes.js'
 
 const keyOf = (index: number): string => index.toString(16).padStart(64, '0')
 

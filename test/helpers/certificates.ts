@@ -1,0 +1,30 @@
+import { decodeCanonical } from '../../src/codec/canonical.js'
+import { certificateFromPb, certificateToPb, LIMITS } from '../../src/codec/index.js'
+import * as pb from '../../src/codec/pb/ledger.js'
+import { findCertificateProblem } from '../../src/ledger/index.js'
+import type { Certificate, Hash, PublicKey } from '../../src/model/index.js'
+
+/** A node encodes a certificate only within a ledger's record. @throws CodecError */
+export function encodeCertificate(certificate: Certificate, unl: readonly PublicKey[]): Uint8Array {
+  return pb.Certificate.encode(certificateToPb(certificate, unl))
+}
+
+/** The signatures are not verified here. @throws CodecError */
+export function decodeCertificate(bytes: Uint8Array, unl: readonly PublicKey[]): Certificate {
+  const message = decodeCanonical(pb.Certificate, bytes, {
+    maxBytes: LIMITS.certificateBytes,
+    name: 'certificate',
+    limits: { signatures: LIMITS.validators }
+  })
+  return certificateFromPb(message, unl)
+}
+
+/** True when `findCertificateProblem` finds nothing. */
+export function verifyCertificate(
+  certificate: Certificate,
+  unl: readonly PublicKey[],
+  q: number,
+  networkId: Hash
+): boolean {
+  return findCertificateProblem(certificate, unl, q, networkId) === null
+}
