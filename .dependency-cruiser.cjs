@@ -51,7 +51,7 @@ module.exports = {
       'errors default-log directory-watch lifecycle pause read-request stored-json genesis close-times',
       'driver',
       'disk migrate-last-run program recovery',
-      ['forwarding', 'requests'],
+      ['forwarding', 'fetch'],
       ['inputs', 'execution', 'join'],
       'deploy',
       ['history', 'differences', 'reads', 'signed-requests'],

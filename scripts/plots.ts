@@ -44,7 +44,7 @@ for (let seed = first; seed < first + count; seed++) {
       if (values.story) await play(search, plot, console.log)
       console.log(JSON.stringify(plot))
     }
-    const held = `held out for ${lasted} ${aim === 'veto' ? 'ledgers' : 'attempts'}`
+    const held = `held out for ${lasted} ${aim === 'veto' ? 'ledgers' : 'rounds'}`
     const verdict = end === 'lost' ? `the liar ${held} at most` : (fault ?? end).toUpperCase()
     console.log(`${aim}, n ${n}, wire ${wire}, seed ${seed}, ${found.games} games: ${verdict}`)
     if (end !== 'lost') process.exitCode = 1

@@ -50,8 +50,8 @@ const ofCore: Simulator<Profile, Outcome> = {
   marks: MARKS,
   run: (...args) => pool.call('runCore', ...args),
   shrink: (...args) => pool.call('shrinkCore', ...args),
-  add: (most, { attemptMax }) => Math.max(most, attemptMax),
-  say: (most) => `attempts up to ${most}`
+  add: (most, { roundMax }) => Math.max(most, roundMax),
+  say: (most) => `rounds up to ${most}`
 }
 
 const ofWhole: Simulator<WholeProfile, WholeOutcome> = {

@@ -18,16 +18,14 @@ const threshold = readCount(values.threshold, 'threshold', 67)
 if (threshold > 100) refuse('--threshold is at most 100')
 
 for (const n of values.n.split(',').map((each) => readCount(each, 'n', 4))) {
-  const { combinations, stuck, attempts } = tryStandoffs(CORE, {
+  const { combinations, stuck, rounds } = tryStandoffs(CORE, {
     n,
     wire,
     threshold,
     hasLocks: values.locks,
     places: n
   })
-  console.log(
-    `n ${n}: ${combinations} combinations, ${stuck.length} stuck; the others close within ${attempts} attempts`
-  )
+  console.log(`n ${n}: ${combinations} combinations, ${stuck.length} stuck; the others close within ${rounds} rounds`)
   for (const combination of stuck.slice(0, 5)) console.log(`  ${combination}`)
   if (stuck.length > 0) process.exitCode = 1
 }

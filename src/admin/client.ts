@@ -7,6 +7,8 @@ import type { Health } from './health.js'
 import { holdsLock, readNodePid } from './lock.js'
 import type { ConfigView, UnlView } from './membership.js'
 import type {
+  ApprovalRequest,
+  ApprovalResult,
   BackupRequest,
   BackupResult,
   BanRequest,
@@ -15,9 +17,7 @@ import type {
   PingResult,
   StateDiffRequest,
   StateDiffView,
-  StateRootView,
-  WishRequest,
-  WishResult
+  StateRootView
 } from './operations.js'
 import { closedError } from './owner.js'
 import type { DeploymentsView, GuestRow, InvitationRequest, ProgramView } from './rollout.js'
@@ -62,7 +62,7 @@ export interface AdminAnswers {
 /** The request and response types of each POST route. */
 export interface AdminPosts {
   '/v1/console': { body: { port?: number | undefined }; answer: ConsoleLink }
-  '/v1/wishes': { body: WishRequest; answer: WishResult }
+  '/v1/wishes': { body: ApprovalRequest; answer: ApprovalResult }
   '/v1/programs/describe': { body: { hash: string }; answer: ProgramView }
   '/v1/invitations': { body: InvitationRequest; answer: { holder: PublicKey | null } }
   '/v1/invitations/revoke': { body: Record<string, never>; answer: { revoked: number } }

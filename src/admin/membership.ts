@@ -1,20 +1,20 @@
-import type { ConfigWish, ConsensusConfig, Hash, PublicKey } from '../model/index.js'
+import type { ConfigApproval, ConsensusConfig, Hash, PublicKey } from '../model/index.js'
 
 /** Ends the refusal of a new validator whose obstacle may pass by itself. */
 export const NOT_READY_YET = 'wait until it is ready'
 
-/** A change of the config that is wished for and not in force. */
+/** A change of the config that is approved and not in force. */
 export interface PendingChangeView {
-  wish: ConfigWish
-  /** Validators whose last proposal carried the wish, ascending. */
+  wish: ConfigApproval
+  /** Validators whose last proposal carried the approval, ascending. */
   supporters: PublicKey[]
   /** The other validators, ascending. */
   missing: PublicKey[]
   /** The number of supporters that puts the change in force. */
   needed: number
-  /** This node's operator wishes for it. */
+  /** This node's operator approves it. */
   own: boolean
-  /** Why this node does not propose its operator's wish now. It is absent while nothing speaks against the wish. */
+  /** Why this node does not propose its operator's approval now. It is absent while nothing speaks against the approval. */
   heldBack?: string
 }
 
@@ -39,7 +39,7 @@ export interface UnlView {
   quorum: { needed: number; present: number; validators: number }
   /** Ascending by key. */
   validators: UnlRow[]
-  /** Nodes outside the UNL: connected observers, this node, and candidates that a wish names. */
+  /** Nodes outside the UNL: connected observers, this node, and candidates that an approval names. */
   observers: UnlRow[]
   /** Changes of the UNL. */
   pending: PendingChangeView[]

@@ -1,21 +1,21 @@
-import type { ConfigWish, Hash, PublicKey } from '../model/index.js'
+import type { ConfigApproval, Hash, PublicKey } from '../model/index.js'
 import type { PendingChangeView } from './membership.js'
 import type { RolloutOperations } from './rollout.js'
 
-export interface WishRequest {
-  wish: ConfigWish
-  /** Accepts a wish that would leave the network without a quorum, or that names a node that is not ready. */
+export interface ApprovalRequest {
+  wish: ConfigApproval
+  /** Accepts an approval that would leave the network without a quorum, or that names a node that is not ready. */
   force?: boolean | undefined
 }
 
-export interface WishResult {
+export interface ApprovalResult {
   /**
-   * `pending`: the wish waits for other validators. `in-force`: the config already has this value. `taken-back`: the
-   * config has this value, and a wish for another value was withdrawn. `not-counted`: this node is an observer, so the
-   * wish was dropped.
+   * `pending`: the approval waits for other validators. `in-force`: the config already has this value. `taken-back`: the
+   * config has this value, and an approval of another value was withdrawn. `not-counted`: this node is an observer, so the
+   * approval was dropped.
    */
   outcome: 'pending' | 'in-force' | 'taken-back' | 'not-counted'
-  /** The support for a pending wish. */
+  /** The support for a pending approval. */
   change: PendingChangeView | null
   /** The objections that `force` overrode. */
   notes: string[]
@@ -123,7 +123,7 @@ export interface StateDiffView {
  * operation throws `AdminError` 'refused' or 'bad-request' with the reason.
  */
 export interface AdminOperations extends RolloutOperations {
-  wish(request: WishRequest): Promise<WishResult>
+  wish(request: ApprovalRequest): Promise<ApprovalResult>
   connectPeer(address: string): Promise<{ publicKey: PublicKey }>
   banPeer(request: BanRequest): { publicKey: PublicKey; untilMs: number }
   unbanPeer(peer: string): { publicKey: PublicKey; wasBanned: boolean }

@@ -22,18 +22,22 @@ const numberName = v.picklist(Object.keys(CONFIG_NUMBERS) as ConfigNumber[])
 
 /** The console builds its own, narrower requests from these parts. */
 export const FIELDS = { peer, address }
-export const VALIDATOR_WISHES = [
+export const VALIDATOR_APPROVALS = [
   v.strictObject({ kind: v.literal('add-validator'), key }),
   v.strictObject({ kind: v.literal('remove-validator'), key })
 ] as const
-export const SETTING_WISH = v.strictObject({
+export const SETTING_APPROVAL = v.strictObject({
   kind: v.literal('set'),
   name: numberName,
   value: v.pipe(v.number(), v.safeInteger())
 })
 
-const WISH = v.strictObject({
-  wish: v.variant('kind', [...VALIDATOR_WISHES, v.strictObject({ kind: v.literal('program'), hash }), SETTING_WISH]),
+const APPROVAL = v.strictObject({
+  wish: v.variant('kind', [
+    ...VALIDATOR_APPROVALS,
+    v.strictObject({ kind: v.literal('program'), hash }),
+    SETTING_APPROVAL
+  ]),
   force: v.optional(v.boolean())
 })
 const CONSOLE = v.strictObject({ port: v.optional(v.pipe(v.number(), v.integer(), v.minValue(1), v.maxValue(65535))) })
@@ -100,7 +104,7 @@ export const OPERATIONS: ReadonlyMap<string, Operation> = new Map<string, Operat
   ['/v1/console', operation('Returns a link that signs one browser in to the console.', CONSOLE, linkToConsole)],
   [
     '/v1/wishes',
-    operation('Approves a change of the validators, a setting or the program.', WISH, (source, request) =>
+    operation('Approves a change of the validators, a setting or the program.', APPROVAL, (source, request) =>
       source.wish(request)
     )
   ],

@@ -116,7 +116,7 @@ export interface NodeStatus {
   undoneDeploy?: UndoneDeploy | null
   /** The number of passed-over ledgers whose outputs must still be fetched from peers. */
   outputsAwaited: number
-  /** Changes of the config that are wished for and not in force. */
+  /** Changes of the config that are approved and not in force. */
   pendingChanges: PendingChangeView[]
   uptimeS: number
   /** The WebSocket URLs on which the node listens for users. */

@@ -47,7 +47,7 @@ export interface Manifest {
 }
 
 /**
- * Writes hp.cfg, the contract's programs, the last agreed state, the ledgers and the operator's wishes into one new file,
+ * Writes hp.cfg, the contract's programs, the last agreed state, the ledgers and the operator's approvals into one new file,
  * readable by its owner alone.
  *
  * @throws ArchiveError 'exists', 'io', 'missing'

@@ -112,7 +112,7 @@ export class PendingRequests {
       const ids = new Set(notice.ids)
       this.#reject(
         (request) => ids.has(inputIdOf(request)),
-        () => this.#explainSilence(notice)
+        () => this.#explainAbstention(notice)
       )
     }
   }
@@ -127,7 +127,7 @@ export class PendingRequests {
     for (const waiter of this.#waiters.values()) if (isMeant(waiter.data)) waiter.reject(explain())
   }
 
-  #explainSilence({ seq, status }: Notice): HotPocketClientError {
+  #explainAbstention({ seq, status }: Notice): HotPocketClientError {
     const loss = this.#lastLoss?.seq === seq ? this.#lastLoss : null
     if (status === 'ok' && loss?.notice === 'outputs_dropped') {
       const cause = 'the nodes did not agree on the outputs'

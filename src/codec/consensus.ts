@@ -14,7 +14,7 @@ export interface ProposalMessage {
 export interface VotePayload {
   networkId: Hash
   seq: number
-  attempt: number
+  round: number
   kind: VoteKind
   hash: Hash | null
 }
@@ -28,11 +28,11 @@ export interface VoteMessage {
 export interface CandidatePayload {
   networkId: Hash
   seq: number
-  attempt: number
+  round: number
   hash: Hash
   proposals: Hash[]
-  /** The attempt of the attached prevotes, or null without them. */
-  validAttempt: number | null
+  /** The round of the attached prevotes, or null without them. */
+  validRound: number | null
 }
 
 export interface CandidateMessage {
@@ -57,7 +57,7 @@ export type ConsensusMessage =
   | { type: 'candidate'; candidate: CandidateMessage }
   | { type: 'evidence'; first: Signed; second: Signed }
   | { type: 'attestation'; signed: Signed }
-  | { type: 'wishes'; signed: Signed }
+  | { type: 'approvals'; signed: Signed }
 
 /** @param unl the sorted UNL, which is needed only to index the signers of a candidate's prevotes */
 export function encodeConsensusMessage(message: ConsensusMessage, unl: readonly PublicKey[] = []): Uint8Array {
@@ -81,8 +81,8 @@ function toPbMessage(message: ConsensusMessage, unl: readonly PublicKey[]): Part
     }
     case 'attestation':
       return { attestation: toPbSigned(message.signed) }
-    case 'wishes':
-      return { wishes: toPbSigned(message.signed) }
+    case 'approvals':
+      return { approvals: toPbSigned(message.signed) }
     case 'evidence':
       return { evidence: { first: toPbSigned(message.first), second: toPbSigned(message.second) } }
   }
@@ -95,8 +95,8 @@ function toPbMessage(message: ConsensusMessage, unl: readonly PublicKey[]): Part
  */
 export function decodeConsensusMessage(bytes: Uint8Array, maxBytes: number): ParsedMessage {
   const message = decodeCanonical(pb.ConsensusMessage, bytes, { maxBytes, name: 'consensus message' })
-  const { proposal, vote, candidate, evidence, attestation, wishes } = message
-  if (wishes !== undefined) return { type: 'wishes', signed: fromPbSigned(wishes, 'wish list') }
+  const { proposal, vote, candidate, evidence, attestation, approvals } = message
+  if (approvals !== undefined) return { type: 'approvals', signed: fromPbSigned(approvals, 'wish list') }
   if (attestation !== undefined) return { type: 'attestation', signed: fromPbSigned(attestation, 'attestation') }
   if (proposal !== undefined) return { type: 'proposal', proposal: fromPbProposal(proposal) }
   if (vote !== undefined) {
@@ -136,7 +136,7 @@ export function decodeVotePayload(payload: Uint8Array): VotePayload {
   return {
     networkId: hashOf(vote.networkId, 'vote'),
     seq: vote.seq,
-    attempt: vote.attempt,
+    round: vote.round,
     kind: vote.kind === 1 ? 'prevote' : 'precommit',
     hash: vote.hash.length === 0 ? null : hashOf(vote.hash, 'vote')
   }
@@ -146,10 +146,10 @@ export function encodeCandidatePayload(candidate: CandidatePayload): Uint8Array 
   return pb.Candidate.encode({
     networkId: hashToBytes(candidate.networkId),
     seq: candidate.seq,
-    attempt: candidate.attempt,
+    round: candidate.round,
     hash: hashToBytes(candidate.hash),
     proposals: candidate.proposals.map(hashToBytes),
-    ...(candidate.validAttempt === null ? {} : { validAttempt: candidate.validAttempt })
+    ...(candidate.validRound === null ? {} : { validRound: candidate.validRound })
   })
 }
 
@@ -159,10 +159,10 @@ export function decodeCandidatePayload(payload: Uint8Array): CandidatePayload {
   return {
     networkId: hashOf(candidate.networkId, 'candidate'),
     seq: candidate.seq,
-    attempt: candidate.attempt,
+    round: candidate.round,
     hash: hashOf(candidate.hash, 'candidate'),
     proposals: hashList(candidate.proposals, LIMITS.validators, 'candidate'),
-    validAttempt: candidate.validAttempt ?? null
+    validRound: candidate.validRound ?? null
   }
 }
 
@@ -187,10 +187,10 @@ function fromPbProposal(message: pb.ProposalMessage): ProposalMessage {
   return { signed: fromPbSigned(message.signed, 'proposal message'), parts: message.parts }
 }
 
-function toPbVoteSet({ seq, attempt, hash, signatures }: VoteSet, unl: readonly PublicKey[]): pb.VoteSet {
+function toPbVoteSet({ seq, round, hash, signatures }: VoteSet, unl: readonly PublicKey[]): pb.VoteSet {
   return {
     seq,
-    attempt,
+    round,
     hash: hashToBytes(hash),
     signatures: signatures.map(({ validator, signature }) => {
       const index = unl.indexOf(validator)
@@ -200,11 +200,11 @@ function toPbVoteSet({ seq, attempt, hash, signatures }: VoteSet, unl: readonly 
   }
 }
 
-function fromPbVoteSet({ seq, attempt, hash, signatures }: pb.VoteSet, unl: readonly PublicKey[]): VoteSet {
+function fromPbVoteSet({ seq, round, hash, signatures }: pb.VoteSet, unl: readonly PublicKey[]): VoteSet {
   if (signatures.length > unl.length) throw new CodecError('too-large', 'vote set: more signatures than validators')
   return {
     seq,
-    attempt,
+    round,
     hash: hashOf(hash, 'vote set'),
     signatures: signatures.map(({ validator, signature }) => {
       const key = unl[validator]

@@ -1,5 +1,7 @@
 import { taggedHash } from '../crypto/index.js'
-import type { ConfigWish, ExecutionResult, Hash, ProposalUser, PublicKey } from '../model/index.js'
+import type { ConfigApproval, ExecutionResult, Hash, ProposalUser, PublicKey } from '../model/index.js'
+import { APPROVAL_LIST_BYTES } from './approval-list.js'
+import { decodeApprovals, encodeApprovals } from './approvals.js'
 import { fromPbResult, toPbResult } from './attestation.js'
 import {
   bytesToHex,
@@ -17,8 +19,6 @@ import {
 import { LIMITS } from './limits.js'
 import * as pb from './pb/consensus.js'
 import { fromPbSigned, type Signed, toPbSigned } from './signed.js'
-import { WISH_LIST_BYTES } from './wish-list.js'
-import { decodeWishes, encodeWishes } from './wishes.js'
 
 export const PROPOSAL_LIMITS = {
   /** Connected users of one node that one proposal may name. */
@@ -29,17 +29,17 @@ export const PROPOSAL_LIMITS = {
   usersBytes: 1024 * 1024,
   /** Encoded input list: content and framing. */
   inputsBytes: 72 * 1024 * 1024,
-  /** Encoded payload: hashes, a result with its config, numbers, wishes, forward batches, slow validators, wish lists. */
-  payloadBytes: 8192 + LIMITS.configBytes + LIMITS.validators * WISH_LIST_BYTES,
-  /** Forward batches in one proposal. */
+  /** Encoded payload: hashes, a result with its config, numbers, approvals, forwards, slow validators, approval lists. */
+  payloadBytes: 8192 + LIMITS.configBytes + LIMITS.validators * APPROVAL_LIST_BYTES,
+  /** Forwards in one proposal. */
   forwards: 64,
-  /** One forward batch, encoded and with its signature. */
+  /** One forward, encoded and with its signature. */
   forwardBytes: 9 * 1024 * 1024,
-  /** Inputs of one forward batch. */
+  /** Inputs of one forward. */
   forwardInputs: 4096,
-  /** Content bytes of the inputs of one forward batch: with users and framing it stays below `forwardBytes`. */
+  /** Content bytes of the inputs of one forward: with users and framing it stays below `forwardBytes`. */
   forwardContentBytes: 8 * 1024 * 1024,
-  /** User entries of all forward batches in one proposal; the users that they name are limited by `users`. */
+  /** User entries of all forwards in one proposal; the users that they name are limited by `users`. */
   forwardUserEntries: 16_384,
   /** A proposal with all its parts. */
   messageBytes: 77 * 1024 * 1024,
@@ -61,13 +61,13 @@ export interface ProposalPayload {
   usersHash: Hash
   inputsHash: Hash
   result: ExecutionResult
-  wishes: ConfigWish[]
-  /** Hashes of the forward batches that it takes up, each once. */
+  approvals: ConfigApproval[]
+  /** Hashes of the forwards that it takes up, each once. */
   forwards: Hash[]
   /** The validators that the proposer finds slow, ascending. Absent if there are none. */
   slow?: PublicKey[]
-  /** Wish lists of other validators, ascending by key. Absent if there are none. */
-  wishLists?: Signed[]
+  /** Approval lists of other validators, ascending by key. Absent if there are none. */
+  approvalLists?: Signed[]
   /** Keeps users from guessing the proposal's hash. */
   salt?: Uint8Array
 }
@@ -100,10 +100,10 @@ export function encodeProposalPayload(payload: ProposalPayload): Uint8Array {
     usersHash: hashToBytes(payload.usersHash),
     inputsHash: hashToBytes(payload.inputsHash),
     result: toPbResult(payload.result),
-    wishes: encodeWishes(payload.wishes),
+    approvals: encodeApprovals(payload.approvals),
     forwards: payload.forwards.map(hashToBytes),
     slow: (payload.slow ?? []).map((key) => hexToBytes(key, KEY_BYTES, 'slow validator')),
-    wishLists: (payload.wishLists ?? []).map(toPbSigned),
+    approvalLists: (payload.approvalLists ?? []).map(toPbSigned),
     salt: payload.salt ?? new Uint8Array(0)
   })
 }
@@ -123,10 +123,10 @@ export function decodeProposalPayload(payload: Uint8Array): ProposalPayload {
   checkInteger(message.slow.length, 0, LIMITS.validators, 'proposal: slow validators')
   const slow = message.slow.map((key) => bytesToHex(key, KEY_BYTES, 'proposal: slow validator'))
   checkAscending(slow, 'proposal: slow validators')
-  checkInteger(message.wishLists.length, 0, LIMITS.validators, 'proposal: wish lists')
-  const wishLists = message.wishLists.map((list) => fromPbSigned(list, 'proposal: wish list'))
+  checkInteger(message.approvalLists.length, 0, LIMITS.validators, 'proposal: wish lists')
+  const approvalLists = message.approvalLists.map((list) => fromPbSigned(list, 'proposal: wish list'))
   checkAscending(
-    wishLists.map(({ key }) => key),
+    approvalLists.map(({ key }) => key),
     'proposal: wish lists'
   )
   const { salt } = message
@@ -139,10 +139,10 @@ export function decodeProposalPayload(payload: Uint8Array): ProposalPayload {
     usersHash: hashOf(message.usersHash, name),
     inputsHash: hashOf(message.inputsHash, name),
     result: fromPbResult(message.result, name),
-    wishes: decodeWishes(message.wishes),
+    approvals: decodeApprovals(message.approvals),
     forwards,
     ...(slow.length === 0 ? {} : { slow }),
-    ...(wishLists.length === 0 ? {} : { wishLists }),
+    ...(approvalLists.length === 0 ? {} : { approvalLists }),
     ...(salt.length === 0 ? {} : { salt })
   }
 }
@@ -210,7 +210,7 @@ function checkUserIndices(inputs: readonly ProposalListInput[], userCount: numbe
 }
 
 /** An observer signs this batch, so that a validator can propose the inputs of the observer's users. */
-export interface ForwardBatch {
+export interface ForwardPayload {
   networkId: Hash
   /** The last ledger that may take it. */
   untilSeq: number
@@ -219,8 +219,8 @@ export interface ForwardBatch {
 }
 
 /** @throws CodecError */
-export function encodeForwardBatch(batch: ForwardBatch): Uint8Array {
-  return pb.ForwardBatch.encode({
+export function encodeForwardPayload(batch: ForwardPayload): Uint8Array {
+  return pb.ForwardPayload.encode({
     networkId: hashToBytes(batch.networkId),
     untilSeq: checkInteger(batch.untilSeq, 1, Number.MAX_SAFE_INTEGER, 'forward batch: untilSeq'),
     users: batch.users.map(userToPb),
@@ -229,9 +229,9 @@ export function encodeForwardBatch(batch: ForwardBatch): Uint8Array {
 }
 
 /** Checks only the form, and neither the batch's signature nor its users' proofs. @throws CodecError */
-export function decodeForwardBatch(payload: Uint8Array): ForwardBatch {
+export function decodeForwardPayload(payload: Uint8Array): ForwardPayload {
   const name = 'forward batch'
-  const message = decodeCanonical(pb.ForwardBatch, payload, {
+  const message = decodeCanonical(pb.ForwardPayload, payload, {
     maxBytes: PROPOSAL_LIMITS.forwardBytes,
     name,
     limits: { users: PROPOSAL_LIMITS.users, inputs: PROPOSAL_LIMITS.forwardInputs }
@@ -242,7 +242,7 @@ export function decodeForwardBatch(payload: Uint8Array): ForwardBatch {
   return { networkId: hashOf(message.networkId, name), untilSeq, users, inputs: message.inputs }
 }
 
-/** A forward batch with its signature, as it travels: a part of a proposal, named by `partHashOf`. */
+/** A forward with its signature, as it travels: a part of a proposal, named by `partHashOf`. */
 export function encodeSignedForward(signed: Signed): Uint8Array {
   return pb.Signed.encode(toPbSigned(signed))
 }

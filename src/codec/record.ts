@@ -138,7 +138,7 @@ function inputFromPb({ user, id, content, untilSeq, signature }: pb.LedgerInput,
 /** Validators travel as indices in the UNL in force for the ledger, in ascending order. */
 export function certificateToPb(certificate: Certificate, unl: readonly PublicKey[]): pb.Certificate {
   checkInteger(certificate.seq, 0, Number.MAX_SAFE_INTEGER, 'certificate: seq')
-  checkInteger(certificate.attempt, 0, UINT32_MAX, 'certificate: attempt')
+  checkInteger(certificate.round, 0, UINT32_MAX, 'certificate: attempt')
   const indexOf = new Map(unl.map((key, index) => [key, index]))
   const signatures = certificate.signatures.map(({ validator, signature }) => {
     const index = indexOf.get(validator)
@@ -150,7 +150,7 @@ export function certificateToPb(certificate: Certificate, unl: readonly PublicKe
   checkSignatureOrder(signatures)
   return {
     seq: certificate.seq,
-    attempt: certificate.attempt,
+    round: certificate.round,
     hash: hexToBytes(certificate.hash, HASH_BYTES, 'certificate: hash'),
     signatures,
     isUnanimous: certificate.isUnanimous === true
@@ -179,7 +179,7 @@ export function certificateFromPb(message: pb.Certificate, unl: readonly PublicK
   const hash = bytesToHex(message.hash, HASH_BYTES, 'certificate: hash')
   return {
     seq: message.seq,
-    attempt: message.attempt,
+    round: message.round,
     hash,
     signatures,
     ...(message.isUnanimous && { isUnanimous: true })

@@ -8,7 +8,7 @@ export const SIGNING_DOMAINS = {
   attestation: 'hp-p2p/attestation/1',
   vote: 'hp-p2p/vote/1',
   candidate: 'hp-p2p/candidate/1',
-  wishes: 'hp-p2p/wishes/1',
+  approvals: 'hp-p2p/wishes/1',
   claim: 'hp-p2p/claim/1',
   npl: 'hp-p2p/npl/1',
   forward: 'hp-p2p/forward/1'
@@ -28,7 +28,7 @@ export function signingBytes(domain: SigningDomain, payload: Uint8Array): Uint8A
 /** What a vote says; the validator is known from the key that signs. */
 export interface VoteContent {
   seq: number
-  attempt: number
+  round: number
   kind: VoteKind
   /** null is a vote for nil. */
   hash: Hash | null
@@ -43,7 +43,7 @@ export function voteBytes(networkId: Hash, vote: VoteContent): Uint8Array {
   return pb.Vote.encode({
     networkId: hexToBytes(networkId, HASH_BYTES, 'vote: networkId'),
     seq: checkInteger(vote.seq, 0, Number.MAX_SAFE_INTEGER, 'vote: seq'),
-    attempt: checkInteger(vote.attempt, 0, UINT32_MAX, 'vote: attempt'),
+    round: checkInteger(vote.round, 0, UINT32_MAX, 'vote: attempt'),
     kind,
     hash: vote.hash === null ? new Uint8Array(0) : hexToBytes(vote.hash, HASH_BYTES, 'vote: hash')
   })

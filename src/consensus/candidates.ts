@@ -1,15 +1,15 @@
 import type { Candidate, PublicKey, VoteSet } from '../model/index.js'
 
-/** Candidates for attempts further ahead than this are not kept. */
-const ATTEMPTS_AHEAD = 4
+/** Candidates for rounds further ahead than this are not kept. */
+const ROUNDS_AHEAD = 4
 
-/** Holds the coordinator's candidate and the other validators' nominations for each attempt of one seq. */
+/** Holds the coordinator's candidate and the other validators' nominations for each round of one seq. */
 export class CandidateBook {
   readonly #seq: number
   readonly #unl: readonly PublicKey[]
   readonly #members: ReadonlySet<PublicKey>
   readonly #quorum: number
-  readonly #byAttempt = new Map<number, Map<PublicKey, Candidate>>()
+  readonly #byRound = new Map<number, Map<PublicKey, Candidate>>()
 
   /** @param unl sorted */
   constructor(seq: number, unl: readonly PublicKey[], quorum: number) {
@@ -19,18 +19,18 @@ export class CandidateBook {
     this.#quorum = quorum
   }
 
-  coordinator(attempt: number): PublicKey {
-    return this.#unl[(this.#seq + attempt) % this.#unl.length] as PublicKey
+  coordinator(round: number): PublicKey {
+    return this.#unl[(this.#seq + round) % this.#unl.length] as PublicKey
   }
 
-  at(attempt: number): Candidate | undefined {
-    return this.#byAttempt.get(attempt)?.get(this.coordinator(attempt))
+  at(round: number): Candidate | undefined {
+    return this.#byRound.get(round)?.get(this.coordinator(round))
   }
 
-  /** The quorums of prevotes that validators have shown for `attempt`, newest first. */
-  quorumsShown(attempt: number): VoteSet[] {
-    const shown = [...(this.#byAttempt.get(attempt)?.values() ?? [])].flatMap(({ prevotes }) => prevotes ?? [])
-    return shown.sort((a, b) => b.attempt - a.attempt)
+  /** The quorums of prevotes that validators have shown for `round`, newest first. */
+  quorumsShown(round: number): VoteSet[] {
+    const shown = [...(this.#byRound.get(round)?.values() ?? [])].flatMap(({ prevotes }) => prevotes ?? [])
+    return shown.sort((a, b) => b.round - a.round)
   }
 
   /** True unless the candidate has prevotes that do not prove its validity. */
@@ -39,23 +39,23 @@ export class CandidateBook {
     return prevotes === null || this.#makesValid(prevotes, candidate)
   }
 
-  /** @returns false if the candidate is stale, too far ahead, or not its validator's first for the attempt */
-  add(candidate: Candidate, currentAttempt: number): boolean {
-    const { attempt, validator } = candidate
-    if (attempt < currentAttempt || attempt > currentAttempt + ATTEMPTS_AHEAD) return false
-    const candidates = this.#byAttempt.get(attempt) ?? new Map<PublicKey, Candidate>()
+  /** @returns false if the candidate is stale, too far ahead, or not its validator's first for the round */
+  add(candidate: Candidate, currentRound: number): boolean {
+    const { round, validator } = candidate
+    if (round < currentRound || round > currentRound + ROUNDS_AHEAD) return false
+    const candidates = this.#byRound.get(round) ?? new Map<PublicKey, Candidate>()
     if (candidates.has(validator)) return false
-    this.#byAttempt.set(attempt, candidates.set(validator, candidate))
+    this.#byRound.set(round, candidates.set(validator, candidate))
     return true
   }
 
-  forget(currentAttempt: number): void {
-    for (const attempt of this.#byAttempt.keys()) if (attempt < currentAttempt) this.#byAttempt.delete(attempt)
+  forget(currentRound: number): void {
+    for (const round of this.#byRound.keys()) if (round < currentRound) this.#byRound.delete(round)
   }
 
-  /** True if `prevotes` are a quorum for the candidate's ledger, from an earlier attempt. */
-  #makesValid(prevotes: VoteSet, { seq, attempt, hash }: Candidate): boolean {
-    return prevotes.seq === seq && prevotes.hash === hash && prevotes.attempt < attempt && this.#isQuorum(prevotes)
+  /** True if `prevotes` are a quorum for the candidate's ledger, from an earlier round. */
+  #makesValid(prevotes: VoteSet, { seq, round, hash }: Candidate): boolean {
+    return prevotes.seq === seq && prevotes.hash === hash && prevotes.round < round && this.#isQuorum(prevotes)
   }
 
   #isQuorum({ signatures }: VoteSet): boolean {

@@ -23,6 +23,7 @@ import type {
 import { isBatch, isSigned, requestsIn } from '../model/inputs/index.js'
 import { carriedIn, workOf } from '../model/retry.js'
 import { WIRE, wireOf } from '../model/wire.js'
+import { changeConfig } from './approvals.js'
 import { keepStrictAnswers } from './certainty.js'
 import { roomBeside } from './input-room.js'
 import { advanceNonces, isPremature, isStale, NO_NONCES, type Nonces, orderByNonce } from './nonces.js'
@@ -31,7 +32,6 @@ import { admitBatches, orderBatches } from './request-batches.js'
 import { chooseLanes, planRetries, type RetryPlan, type Unsettled, unsettledOf } from './retries.js'
 import { advanceTaken, linkAfter, type TakenLog, takenLogAt } from './taken-log.js'
 import { applyTrial, isOnTrial } from './trial.js'
-import { changeConfig } from './wishes.js'
 
 /** The facts about the last ledger that the next ledger builds on. */
 export interface LedgerTip {
@@ -116,9 +116,13 @@ export function closeLedger(tip: LedgerTip, proposals: Proposal[], config: Conse
   const candidate = [...proposals].sort((a, b) => compare(a.validator, b.validator))
   const timeMs = Math.max(tip.timeMs + 1, median(candidate.map((proposal) => proposal.timeMs)))
   const { result, support, requested } = agreeOnResult(tip, candidate, config)
-  const wished = changeConfig(requested ?? config, candidate, quorumOf(config.unl.length, config.threshold))
-  const next = applyTrial(config, wished ? keepStrictAnswers(config, wished, tip.seq + 1) : requested, result.status)
-  // Wishes may undo what the contract asks for.
+  const approved = changeConfig(requested ?? config, candidate, quorumOf(config.unl.length, config.threshold))
+  const next = applyTrial(
+    config,
+    approved ? keepStrictAnswers(config, approved, tip.seq + 1) : requested,
+    result.status
+  )
+  // Approvals may undo what the contract asks for.
   const changed = next === null || configHashOf(next) === tip.configHash ? null : next
   const plan = planRetries(tip.unsettled, {
     status: result.status,

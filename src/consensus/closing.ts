@@ -50,12 +50,12 @@ export class Closing {
   }
 
   #findClosed(): Closed | null {
-    for (const attempt of this.#votes.attempts()) {
-      const { leader, most } = this.#votes.tally(attempt, 'precommit')
+    for (const round of this.#votes.rounds()) {
+      const { leader, most } = this.#votes.tally(round, 'precommit')
       if (leader === null || most < this.#quorum) continue
       const content = this.#contents.findClosing(leader)
       if (content === undefined) continue
-      return { ledger: content.ledger, certificate: this.#votes.voteSet(this.#seq, attempt, 'precommit', leader) }
+      return { ledger: content.ledger, certificate: this.#votes.voteSet(this.#seq, round, 'precommit', leader) }
     }
     return null
   }

@@ -12,6 +12,8 @@ import type {
 import { isBatch } from '../model/inputs/index.js'
 import { WIRE } from '../model/wire.js'
 import { wireNeededBy } from '../model/wire-needs.js'
+import { Abstention, type AbstentionReason } from './abstention.js'
+import { isCurrent } from './approvals.js'
 import { type LedgerTip, nextTip } from './close-ledger.js'
 import { Decision } from './decision.js'
 import { EarlyMessages } from './early.js'
@@ -28,11 +30,9 @@ import { Pace } from './pace.js'
 import { Punctuality } from './punctuality.js'
 import { quorumOf } from './quorum.js'
 import { ResultTally } from './result-tally.js'
-import { Silence, type SilenceReason } from './silence.js'
 import { extendTaken, knowsLiveBatches } from './taken-log.js'
 import { Tempo } from './tempo.js'
 import { Timers } from './timers.js'
-import { isCurrent } from './wishes.js'
 
 /**
  * The consensus core of one node: leaderless proposals in front of Tendermint's prevote, precommit and lock (Buchman,
@@ -47,7 +47,7 @@ export class Consensus {
   readonly #baseTimeouts: Timeouts
   /** This validator's messages from before a restart, for the current seq or a later seq. */
   readonly #journaled: Journaled | null
-  readonly #silence: Silence
+  readonly #abstention: Abstention
   readonly #pace: Pace
   readonly #emit = (effect: ConsensusEffect): void => {
     this.#effects.push(effect)
@@ -81,8 +81,8 @@ export class Consensus {
     this.#journaled = options.journaled ?? null
     const latestMs = options.latestMs ?? Number.POSITIVE_INFINITY
     // A journal that begins with a later ledger hides the locks before it.
-    const hidden: SilenceReason = { cause: 'lock-unreadable', speaksFrom: this.#journaled?.seq ?? 0 }
-    this.#silence = new Silence([...(options.silenceReasons ?? []), hidden], latestMs, options.tip)
+    const hidden: AbstentionReason = { cause: 'lock-unreadable', speaksFrom: this.#journaled?.seq ?? 0 }
+    this.#abstention = new Abstention([...(options.abstentionReasons ?? []), hidden], latestMs, options.tip)
     this.#tip = options.tip
     this.#pace = new Pace(this.#config, this.#tip.inputCount)
     this.#timers = new Timers(this.seq, this.#emit)
@@ -97,16 +97,16 @@ export class Consensus {
   get tip(): LedgerTip {
     return this.#tip
   }
-  /** True if this attempt's quorum of prevotes has been acted on, so that further prevotes change nothing. */
-  hasPrevoteQuorum(seq: number, attempt: number): boolean {
-    return seq === this.seq && this.#decision.hasPrevoteQuorum(attempt)
+  /** True if this round's quorum of prevotes has been acted on, so that further prevotes change nothing. */
+  hasPrevoteQuorum(seq: number, round: number): boolean {
+    return seq === this.seq && this.#decision.hasPrevoteQuorum(round)
   }
   /** False if the core has no use for this proposal. The caller may then drop it, and must not hand it over afterwards. */
   needsProposal(hash: Hash): boolean {
     return this.#decision.needsProposal(hash)
   }
-  get attempt(): number {
-    return this.#decision.attempt
+  get round(): number {
+    return this.#decision.round
   }
   /** The config in force for the ledger being decided. */
   get config(): ConsensusConfig {
@@ -127,16 +127,16 @@ export class Consensus {
     return this.#quorum
   }
   /** Why this validator must not speak on the ledger being decided; null when it may, and for an observer. */
-  get silence(): SilenceReason | null {
-    return this.isValidator ? this.#silence.reasonAt(this.seq, this.#unl.length, this.#quorum) : null
+  get abstention(): AbstentionReason | null {
+    return this.isValidator ? this.#abstention.reasonAt(this.seq, this.#unl.length, this.#quorum) : null
   }
-  /** What would silence this node in some UNL, even if it speaks or observes now. */
-  get silenceCauses(): SilenceReason['cause'][] {
-    return this.#silence.causesAt(this.seq)
+  /** What would make this node abstain in some UNL, even if it speaks or observes now. */
+  get abstentionCauses(): AbstentionReason['cause'][] {
+    return this.#abstention.causesAt(this.seq)
   }
-  /** The ledger that ended the silence after a lost journal. It is 0 without a loss, and null while the silence lasts. */
-  get silenceEndedBy(): number | null {
-    return this.#silence.endedBy
+  /** The ledger that ended the abstention after a lost journal. It is 0 without a loss, and null while the abstention lasts. */
+  get abstentionEndedBy(): number | null {
+    return this.#abstention.endedBy
   }
   get isValidator(): boolean {
     return this.#members.has(this.#self)
@@ -204,10 +204,10 @@ export class Consensus {
         this.#onTimer(event.timer)
         break
       case 'clock':
-        this.#silence.noteClock(event.latestMs)
+        this.#abstention.noteClock(event.latestMs)
         break
       case 'voted-until':
-        if (event.validator !== this.#self) this.#silence.noteVotedUntil(event.validator, event.seq)
+        if (event.validator !== this.#self) this.#abstention.noteVotedUntil(event.validator, event.seq)
         break
       case 'taken-records':
         this.#tip = { ...this.#tip, taken: extendTaken(this.#tip.taken, event.records) }
@@ -222,11 +222,11 @@ export class Consensus {
   #progress(): void {
     let isSettled = false
     while (!isSettled) {
-      this.#decision.skipAttempts()
+      this.#decision.skipRounds()
       this.#tryPropose()
       const closed = this.#decision.decide()
       if (closed !== null) this.#close(closed.ledger, closed.certificate, this.#decision.rollCall.finish())
-      else isSettled = !this.#decision.leaveLostAttempt()
+      else isSettled = !this.#decision.leaveLostRound()
     }
     if (!this.#timers.isSet('tick') && this.#findLate().length > 0) this.#timers.set('tick', this.#tempo.tickMs)
   }
@@ -260,7 +260,7 @@ export class Consensus {
     const bytes = proposal.inputs.reduce((sum, { content }) => sum + content.length, 0)
     // An early proposal was checked under the previous config. Validators that get it later would refuse it.
     if (bytes > this.#config.ledgerInputBytes || wireNeededBy(proposal) > this.wire) return
-    if (proposal.carried?.some((list) => this.wire < WIRE.wishLists || !isCurrent(list, this.#tip, this.#config)))
+    if (proposal.carried?.some((list) => this.wire < WIRE.approvalLists || !isCurrent(list, this.#tip, this.#config)))
       return
     // Without the live records, this node cannot tell which of the batches a ledger may take.
     if (!knowsLiveBatches(this.#tip) && proposal.inputs.some(isBatch)) return
@@ -293,7 +293,7 @@ export class Consensus {
   }
 
   #onCandidate(candidate: Candidate): void {
-    if (!this.#members.has(candidate.validator) || candidate.attempt < 1) return
+    if (!this.#members.has(candidate.validator) || candidate.round < 1) return
     if (this.#isEarly(candidate.seq, candidate.validator)) {
       if (candidate.seq === this.seq + 1) this.#early.keepCandidate(candidate)
       return
@@ -308,12 +308,12 @@ export class Consensus {
     return true
   }
 
-  #onTimer({ kind, seq, attempt }: Timer): void {
+  #onTimer({ kind, seq, round }: Timer): void {
     if (seq !== this.seq) return
     if (kind === 'tick') this.#onTick()
     else if (kind === 'min-pace' || kind === 'idle-pace' || kind === 'attest' || kind === 'confirm')
       this.#pace.noteTimer(kind)
-    else this.#decision.endTimer(kind, attempt)
+    else this.#decision.endTimer(kind, round)
   }
 
   #tryPropose(): void {
@@ -338,7 +338,7 @@ export class Consensus {
   }
 
   #speaks(): boolean {
-    return this.isValidator && this.silence === null
+    return this.isValidator && this.abstention === null
   }
 
   /** @param proposers whose proposals came in time; null for a fetched ledger */
@@ -349,7 +349,7 @@ export class Consensus {
     this.#hadUsers = isIncluded && (own.users.length > 0 || own.inputs.length > 0)
     this.#punctuality.ledgerClosed(proposers, this.#speaks() && !isIncluded)
     this.#tip = nextTip(this.#tip, ledger)
-    this.#silence.ledgerClosed(this.#tip, this.#members, this.#quorum)
+    this.#abstention.ledgerClosed(this.#tip, this.#members, this.#quorum)
     if (ledger.config !== null) this.#adoptConfig(ledger.config)
     this.#hasHeardProposal = false
     this.#timers = new Timers(this.seq, this.#emit)

@@ -6,8 +6,8 @@ import type { Timers } from './timers.js'
 /** One validator's claim about a ledger's proposals. A false claim only yields another hash. */
 interface Hint {
   proposals: Hash[]
-  /** The attempts in which the validator has named the ledger. */
-  attempts: Set<number>
+  /** The rounds in which the validator has named the ledger. */
+  rounds: Set<number>
 }
 
 export interface ContentFinderOptions {
@@ -20,12 +20,12 @@ export interface ContentFinderOptions {
   emit: (effect: ConsensusEffect) => void
 }
 
-/** A hint is dropped this many attempts after it was last given. */
-const ATTEMPTS_KEPT = 32
+/** A hint is dropped this many rounds after it was last given. */
+const ROUNDS_KEPT = 32
 
 /**
  * Finds the content of the ledgers that other validators vote on in one seq, and fetches missing proposals. A validator
- * names at most two ledgers in an attempt, so following only the hints of this attempt bounds what is fetched.
+ * names at most two ledgers in a round, so following only the hints of this round bounds what is fetched.
  */
 export class ContentFinder {
   readonly #seq: number
@@ -37,7 +37,7 @@ export class ContentFinder {
   readonly #hints = new Map<Hash, Map<PublicKey, Hint>>()
   /** The requests since the last `askAgain`, by ledger and validator. */
   readonly #asked = new Set<string>()
-  #attempt = 0
+  #round = 0
 
   constructor({ seq, validators, proposals, timers, resendMs, emit }: ContentFinderOptions) {
     this.#seq = seq
@@ -48,13 +48,13 @@ export class ContentFinder {
     this.#emit = emit
   }
 
-  /** @param attempt that of the vote or candidate which brings the hint */
-  noteHint(hash: Hash, from: PublicKey, proposals: Hash[], attempt: number): void {
+  /** @param round that of the vote or candidate which brings the hint */
+  noteHint(hash: Hash, from: PublicKey, proposals: Hash[], round: number): void {
     if (proposals.length === 0 || proposals.length > this.#validators) return
     const hints = this.#hints.get(hash) ?? new Map<PublicKey, Hint>()
     // A ledger has one list of proposals, so only a liar would change its hint.
-    const hint = hints.get(from) ?? { proposals, attempts: new Set() }
-    hint.attempts.add(attempt)
+    const hint = hints.get(from) ?? { proposals, rounds: new Set() }
+    hint.rounds.add(round)
     this.#hints.set(hash, hints.set(from, hint))
   }
 
@@ -65,7 +65,7 @@ export class ContentFinder {
       const built = this.#proposals.buildFrom(hint.proposals)
       if (built === 'invalid') continue
       if ('missing' in built) {
-        if (hint.attempts.has(this.#attempt)) this.#ask(hash, hint.proposals, built.missing, validator)
+        if (hint.rounds.has(this.#round)) this.#ask(hash, hint.proposals, built.missing, validator)
         continue
       }
       if (built.ledger.hash === hash) return built
@@ -73,16 +73,16 @@ export class ContentFinder {
     return undefined
   }
 
-  /** Like `find`, for the ledger whose votes close this seq. Its hints of all attempts are followed. */
+  /** Like `find`, for the ledger whose votes close this seq. Its hints of all rounds are followed. */
   findClosing(hash: Hash): Content | undefined {
-    for (const { attempts } of this.#hints.get(hash)?.values() ?? []) attempts.add(this.#attempt)
+    for (const { rounds } of this.#hints.get(hash)?.values() ?? []) rounds.add(this.#round)
     return this.find(hash)
   }
 
-  /** The proposals that the hints of this attempt and of the one before name. */
+  /** The proposals that the hints of this round and of the one before name. */
   named(): Hash[] {
     const hints = [...this.#hints.values()].flatMap((byValidator) => [...byValidator.values()])
-    const recent = hints.filter(({ attempts }) => attempts.has(this.#attempt) || attempts.has(this.#attempt - 1))
+    const recent = hints.filter(({ rounds }) => rounds.has(this.#round) || rounds.has(this.#round - 1))
     return recent.flatMap(({ proposals }) => proposals)
   }
 
@@ -90,13 +90,13 @@ export class ContentFinder {
     this.#asked.clear()
   }
 
-  enterAttempt(attempt: number): void {
-    this.#attempt = attempt
+  enterRound(round: number): void {
+    this.#round = round
     this.askAgain()
     for (const [hash, hints] of this.#hints) {
-      for (const [validator, { attempts }] of hints) {
-        for (const given of attempts) if (given < attempt - ATTEMPTS_KEPT) attempts.delete(given)
-        if (attempts.size === 0) hints.delete(validator)
+      for (const [validator, { rounds }] of hints) {
+        for (const given of rounds) if (given < round - ROUNDS_KEPT) rounds.delete(given)
+        if (rounds.size === 0) hints.delete(validator)
       }
       if (hints.size === 0) this.#hints.delete(hash)
     }

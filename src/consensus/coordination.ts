@@ -6,7 +6,7 @@ import type { Tempo } from './tempo.js'
 import type { Timers } from './timers.js'
 import type { VoteBook } from './vote-book.js'
 
-/** An attempt opens after this many timeouts at the latest. Three bring every validator through the attempt before. */
+/** A round opens after this many timeouts at the latest. Three bring every validator through the round before. */
 const OPEN_WAIT = 4
 
 export interface CoordinationOptions {
@@ -20,8 +20,8 @@ export interface CoordinationOptions {
 }
 
 /**
- * The waits with which an attempt from 1 on begins. A liar can show a quorum of votes to one validator alone. They make
- * sure that the validators nevertheless run the attempt together, and that its coordinator knows every lock.
+ * The waits with which a round from 1 on begins. A liar can show a quorum of votes to one validator alone. They make
+ * sure that the validators nevertheless run the round together, and that its coordinator knows every lock.
  */
 export class Coordination {
   readonly #options: CoordinationOptions
@@ -31,37 +31,37 @@ export class Coordination {
   }
 
   /** The newest valid value, own or nominated, which releases every older lock. Its content must be here. */
-  findNewest(attempt: number, own: Lock | null): Lock | null {
+  findNewest(round: number, own: Lock | null): Lock | null {
     const { candidates, contents } = this.#options
-    for (const prevotes of candidates.quorumsShown(attempt)) {
-      if (prevotes.attempt <= (own?.attempt ?? -1)) break
+    for (const prevotes of candidates.quorumsShown(round)) {
+      if (prevotes.round <= (own?.round ?? -1)) break
       const content = contents.find(prevotes.hash)
-      if (content !== undefined) return { ...content, attempt: prevotes.attempt, prevotes }
+      if (content !== undefined) return { ...content, round: prevotes.round, prevotes }
     }
     return own
   }
 
   /** True while the coordinator may still hear of a newer valid value than `valid`. */
-  awaitsNominations(attempt: number, valid: Lock | null): boolean {
-    if (valid?.attempt === attempt - 1) return false
+  awaitsNominations(round: number, valid: Lock | null): boolean {
+    if (valid?.round === round - 1) return false
     const { timers, tempo } = this.#options
-    return !this.#isOpen(attempt) || !timers.hasWaited('nominations', tempo.nominationsMs(attempt))
+    return !this.#isOpen(round) || !timers.hasWaited('nominations', tempo.nominationsMs(round))
   }
 
   /** True while the coordinator's candidate is worth a wait. */
-  awaitsCandidate(attempt: number): boolean {
+  awaitsCandidate(round: number): boolean {
     const { candidates, punctuality, timers, tempo } = this.#options
-    const coordinator = candidates.coordinator(attempt)
-    const timeoutMs = tempo.timeoutMs('proposeMs', attempt, punctuality.isSlow(coordinator))
-    if (!this.#isOpen(attempt) || !timers.hasWaited('propose', timeoutMs)) return true
+    const coordinator = candidates.coordinator(round)
+    const timeoutMs = tempo.timeoutMs('proposeMs', round, punctuality.isSlow(coordinator))
+    if (!this.#isOpen(round) || !timers.hasWaited('propose', timeoutMs)) return true
     punctuality.noteFault(coordinator)
     return false
   }
 
-  /** An attempt opens when a quorum has reached it, since all other validators then follow within a message delay. */
-  #isOpen(attempt: number): boolean {
+  /** A round opens when a quorum has reached it, since all other validators then follow within a message delay. */
+  #isOpen(round: number): boolean {
     const { votes, quorum, timers, tempo } = this.#options
-    const waitMs = OPEN_WAIT * tempo.fullMs('proposeMs', attempt)
-    return votes.attemptReachedBy(quorum) >= attempt || timers.hasWaited('open', waitMs)
+    const waitMs = OPEN_WAIT * tempo.fullMs('proposeMs', round)
+    return votes.roundReachedBy(quorum) >= round || timers.hasWaited('open', waitMs)
   }
 }

@@ -21,7 +21,7 @@ export interface DecisionOptions {
   quorum: number
   /** The wire version in force. */
   wire: number
-  /** False for an observer and for a silent validator, which both follow without voting. */
+  /** False for an observer and for an abstaining validator, which both follow without voting. */
   speaks: boolean
   /** The last closed ledger. */
   tip: () => LedgerTip
@@ -35,12 +35,12 @@ export interface DecisionOptions {
 
 type Step = 'propose' | 'prevote' | 'precommit'
 
-/** No node skips beyond this attempt, which leaves half of the encodable attempts for further progress. */
+/** No node skips beyond this round, which leaves half of the encodable rounds for further progress. */
 const SKIP_MAX = 2 ** 31
 /** The last prevotes are awaited for this share of `prevoteMs`. A precommit that comes too soon only costs messages. */
 const UNANIMITY_WAIT = 0.1
 
-/** How one ledger is decided: the attempts, votes and lock of one seq. Line numbers are those of algorithm 1. */
+/** How one ledger is decided: the rounds, votes and lock of one seq. Line numbers are those of algorithm 1. */
 export class Decision {
   readonly rollCall: RollCall
   readonly #options: DecisionOptions
@@ -55,10 +55,10 @@ export class Decision {
   readonly #votes = new VoteBook()
   readonly #coordination: Coordination
   readonly #closing: Closing
-  /** Own votes of this attempt, and after a restart those of earlier ones. */
+  /** Own votes of this round, and after a restart those of earlier ones. */
   readonly #voted = new Map<string, Hash | null>()
   readonly #dissent: Dissent
-  #attempt = 0
+  #round = 0
   #step: Step = 'propose'
   #lock: Lock | null = null
   #valid: Lock | null = null
@@ -86,23 +86,23 @@ export class Decision {
     if (options.journaled !== null) this.#restore(options.journaled)
   }
 
-  get attempt(): number {
-    return this.#attempt
+  get round(): number {
+    return this.#round
   }
 
-  /** The validators that a quorum is waiting for in attempt 0. */
+  /** The validators that a quorum is waiting for in round 0. */
   get late(): PublicKey[] {
-    return this.#attempt === 0 ? this.rollCall.late(this.#step) : []
+    return this.#round === 0 ? this.rollCall.late(this.#step) : []
   }
 
   /** True once this node has cast a vote, or would have as a validator. */
   get hasVoted(): boolean {
-    return this.#attempt > 0 || this.#step !== 'propose'
+    return this.#round > 0 || this.#step !== 'propose'
   }
 
-  /** True if this attempt's quorum of prevotes has been acted on, and further prevotes cannot close its ledger. */
-  hasPrevoteQuorum(attempt: number): boolean {
-    return this.#valid?.attempt === attempt && !(attempt === 0 && this.#closing.mayBeUnanimous(this.#valid))
+  /** True if this round's quorum of prevotes has been acted on, and further prevotes cannot close its ledger. */
+  hasPrevoteQuorum(round: number): boolean {
+    return this.#valid?.round === round && !(round === 0 && this.#closing.mayBeUnanimous(this.#valid))
   }
 
   needsProposal(hash: Hash): boolean {
@@ -120,38 +120,38 @@ export class Decision {
 
   addVote(vote: Vote): void {
     // A copy of a counted vote may bring the hint that another copy had lost on its way.
-    const counts = this.#votes.add(vote, this.#attempt) || this.#votes.hashOf(vote) === vote.hash
+    const counts = this.#votes.add(vote, this.#round) || this.#votes.hashOf(vote) === vote.hash
     if (counts && vote.kind === 'prevote' && vote.hash !== null) {
-      this.#contents.noteHint(vote.hash, vote.validator, vote.proposals, vote.attempt)
+      this.#contents.noteHint(vote.hash, vote.validator, vote.proposals, vote.round)
     }
   }
 
   addCandidate(candidate: Candidate): void {
-    const { validator, attempt, hash, proposals } = candidate
+    const { validator, round, hash, proposals } = candidate
     if (!this.#candidates.isInOrder(candidate)) return
-    this.#votes.see(validator, attempt)
-    if (this.#candidates.add(candidate, this.#attempt)) {
-      this.#contents.noteHint(hash, validator, proposals, attempt)
+    this.#votes.see(validator, round)
+    if (this.#candidates.add(candidate, this.#round)) {
+      this.#contents.noteHint(hash, validator, proposals, round)
     }
   }
 
-  endTimer(kind: TimerKind, attempt: number): void {
+  endTimer(kind: TimerKind, round: number): void {
     if (kind === 'resend') this.#resend()
-    else if (attempt !== this.#attempt) return
+    else if (round !== this.#round) return
     else if (kind === 'prevote') {
       // Lines 61-64: no quorum for one value in time.
       if (this.#step === 'prevote') this.#vote('precommit', null)
     } else if (kind === 'precommit')
-      this.#enterAttempt(this.#attempt + 1) // Lines 65-67
+      this.#enterRound(this.#round + 1) // Lines 65-67
     else this.#timers.noteExpired(kind)
   }
 
   // Rules
 
-  skipAttempts(): void {
+  skipRounds(): void {
     // Lines 55-56: at least one of this many validators is honest and up.
-    const reached = Math.min(SKIP_MAX, this.#votes.attemptReachedBy(this.#options.unl.length - this.#quorum + 1))
-    if (reached > this.#attempt) this.#enterAttempt(reached)
+    const reached = Math.min(SKIP_MAX, this.#votes.roundReachedBy(this.#options.unl.length - this.#quorum + 1))
+    if (reached > this.#round) this.#enterRound(reached)
   }
 
   /** Casts the votes that are due. @returns the closed ledger, which ends this decision, or null */
@@ -163,12 +163,12 @@ export class Decision {
     return this.#closing.find()
   }
 
-  /** Moves on when the precommits of this attempt cannot close a ledger any more; else sets their timer. */
-  leaveLostAttempt(): boolean {
-    const { leader, most, total, gone } = this.#votes.tally(this.#attempt, 'precommit')
+  /** Moves on when the precommits of this round cannot close a ledger any more; else sets their timer. */
+  leaveLostRound(): boolean {
+    const { leader, most, total, gone } = this.#votes.tally(this.#round, 'precommit')
     if (total + gone < this.#quorum) return false
     if ((leader === null && most >= this.#quorum) || this.#isHopeless(most, total)) {
-      this.#enterAttempt(this.#attempt + 1)
+      this.#enterRound(this.#round + 1)
       return true
     }
     if (leader === null || most < this.#quorum) this.#awaitVotes('precommit') // Lines 47-48
@@ -185,18 +185,18 @@ export class Decision {
   #pledge(hash: Hash): void {
     const content = this.#proposals.content(hash)
     if (content === undefined || !this.#closing.mayBeUnanimous(content)) return
-    this.#lock = { attempt: 0, ledger: content.ledger, proposals: content.proposals, prevotes: null }
+    this.#lock = { round: 0, ledger: content.ledger, proposals: content.proposals, prevotes: null }
   }
 
   #tryRelease(): void {
     const pledged = this.#pledged
     if (pledged === null) return
-    if (this.#dissent.releases(pledged, this.#votes, this.#attempt, this.#proposals.equivocators)) this.#lock = null
+    if (this.#dissent.releases(pledged, this.#votes, this.#round, this.#proposals.equivocators)) this.#lock = null
   }
 
   /** True while a precommit may still prove needless. */
   #awaitsUnanimity({ most, total }: Tally): boolean {
-    if (this.#attempt > 0 || this.#pledged === null || most < total) return false
+    if (this.#round > 0 || this.#pledged === null || most < total) return false
     if (this.rollCall.lacksSlow(0, 'prevote', 'some')) return false
     return !this.#timers.hasWaited('unanimity', UNANIMITY_WAIT * this.#timeouts.prevoteMs)
   }
@@ -209,10 +209,10 @@ export class Decision {
    */
   #tryCandidate(): void {
     const { self, speaks } = this.#options
-    if (this.#attempt === 0 || this.#candidateMade || !speaks || this.#valid?.attempt === this.#attempt) return
-    if (this.#candidates.coordinator(this.#attempt) === self) {
-      this.#valid = this.#coordination.findNewest(this.#attempt, this.#valid)
-      if (this.#coordination.awaitsNominations(this.#attempt, this.#valid)) return
+    if (this.#round === 0 || this.#candidateMade || !speaks || this.#valid?.round === this.#round) return
+    if (this.#candidates.coordinator(this.#round) === self) {
+      this.#valid = this.#coordination.findNewest(this.#round, this.#valid)
+      if (this.#coordination.awaitsNominations(this.#round, this.#valid)) return
     } else if (this.#valid === null) return
     const bound = this.#valid ?? this.#lock
     // A quorum of all also needs a validator that equivocated because it forgot its first proposal.
@@ -222,7 +222,7 @@ export class Decision {
     this.#emit({
       type: 'candidate',
       seq: this.#seq,
-      attempt: this.#attempt,
+      round: this.#round,
       hash: content.ledger.hash,
       proposals: content.ledger.header.proposals,
       prevotes: this.#valid?.prevotes ?? null,
@@ -236,12 +236,12 @@ export class Decision {
 
   #tryPrevote(): void {
     if (this.#step !== 'propose') return
-    const tally = this.#votes.tally(this.#attempt, 'prevote')
+    const tally = this.#votes.tally(this.#round, 'prevote')
     const { leader, most } = tally
     // A quorum has voted already, so waiting is pointless, unless the candidate has yet to release this node's lock.
     const isDecided = leader !== null && most >= this.#quorum && (this.#lock?.ledger.hash ?? leader) === leader
     if (isDecided && this.#contents.find(leader)) this.#prevoteIfAllowed(leader, -1)
-    else if (this.#attempt === 0) this.#tryLeaderlessPrevote(tally)
+    else if (this.#round === 0) this.#tryLeaderlessPrevote(tally)
     // No candidate can get a quorum any more.
     else if (leader === null && most > this.#options.unl.length - this.#quorum) this.#vote('prevote', null)
     else this.#tryPrevoteCandidate()
@@ -249,20 +249,20 @@ export class Decision {
 
   /** Lines 22-33. A candidate's prevotes were checked on arrival, and the caller has verified their signatures. */
   #tryPrevoteCandidate(): void {
-    const candidate = this.#candidates.at(this.#attempt)
+    const candidate = this.#candidates.at(this.#round)
     if (candidate && this.#contents.find(candidate.hash)) {
-      this.#prevoteIfAllowed(candidate.hash, candidate.prevotes?.attempt ?? -1)
-    } else if (!this.#coordination.awaitsCandidate(this.#attempt)) this.#vote('prevote', null)
+      this.#prevoteIfAllowed(candidate.hash, candidate.prevotes?.round ?? -1)
+    } else if (!this.#coordination.awaitsCandidate(this.#round)) this.#vote('prevote', null)
   }
 
-  #prevoteIfAllowed(hash: Hash, validAttempt: number): void {
+  #prevoteIfAllowed(hash: Hash, validRound: number): void {
     const free = this.#lock === null || this.#lock.ledger.hash === hash
-    const unlocked = this.#lock !== null && validAttempt >= this.#lock.attempt && validAttempt < this.#attempt
-    if (free && this.#attempt === 0) this.#pledge(hash)
+    const unlocked = this.#lock !== null && validRound >= this.#lock.round && validRound < this.#round
+    if (free && this.#round === 0) this.#pledge(hash)
     this.#vote('prevote', free || unlocked ? hash : null)
   }
 
-  /** Attempt 0 has no leader. Each validator prevotes for its selection of proposals once the awaited ones are in. */
+  /** Round 0 has no leader. Each validator prevotes for its selection of proposals once the awaited ones are in. */
   #tryLeaderlessPrevote({ leader, most }: Tally): void {
     const selection = this.rollCall.select()
     if (selection === null) return
@@ -284,7 +284,7 @@ export class Decision {
 
   #tryPrecommit(): void {
     if (this.#step === 'propose') return
-    const tally = this.#votes.tally(this.#attempt, 'prevote')
+    const tally = this.#votes.tally(this.#round, 'prevote')
     const { leader, most, total, gone } = tally
     if (most >= this.#quorum && this.#awaitsUnanimity(tally)) return
     if (most >= this.#quorum) {
@@ -293,7 +293,7 @@ export class Decision {
       else if (this.#step === 'prevote') this.#vote('precommit', null) // Lines 44-46
       return
     }
-    // A validator in a later attempt may never resend this vote, so it counts too. The others would otherwise wait
+    // A validator in a later round may never resend this vote, so it counts too. The others would otherwise wait
     // forever.
     if (this.#step !== 'prevote' || total + gone < this.#quorum) return
     if (this.#isHopeless(most, total)) this.#vote('precommit', null)
@@ -301,14 +301,14 @@ export class Decision {
   }
 
   #lockOn(hash: Hash): void {
-    if (this.#valid?.attempt === this.#attempt) return
+    if (this.#valid?.round === this.#round) return
     const content = this.#contents.find(hash)
     if (content === undefined) {
-      this.#timers.set('prevote', this.#options.tempo.fullMs('prevoteMs', this.#attempt))
+      this.#timers.set('prevote', this.#options.tempo.fullMs('prevoteMs', this.#round))
       return
     }
-    const prevotes = this.#votes.voteSet(this.#seq, this.#attempt, 'prevote', hash)
-    this.#valid = { attempt: this.#attempt, ledger: content.ledger, proposals: content.proposals, prevotes }
+    const prevotes = this.#votes.voteSet(this.#seq, this.#round, 'prevote', hash)
+    this.#valid = { round: this.#round, ledger: content.ledger, proposals: content.proposals, prevotes }
     if (this.#step !== 'prevote') return
     this.#lock = this.#valid
     this.#vote('precommit', hash)
@@ -320,8 +320,8 @@ export class Decision {
   }
 
   #awaitVotes(kind: VoteKind): void {
-    const isForSlow = this.rollCall.lacksSlow(this.#attempt, kind, 'every')
-    this.#timers.set(kind, this.#options.tempo.timeoutMs(`${kind}Ms`, this.#attempt, isForSlow))
+    const isForSlow = this.rollCall.lacksSlow(this.#round, kind, 'every')
+    this.#timers.set(kind, this.#options.tempo.timeoutMs(`${kind}Ms`, this.#round, isForSlow))
   }
 
   // Helpers
@@ -329,48 +329,48 @@ export class Decision {
   #vote(kind: VoteKind, hash: Hash | null): void {
     this.#step = kind
     if (!this.#options.speaks) return
-    const key = `${this.#attempt} ${kind}`
+    const key = `${this.#round} ${kind}`
     if (this.#voted.has(key)) return
     this.#voted.set(key, hash)
-    const lock = hash !== null && (kind === 'precommit' || this.#attempt === 0) ? this.#lock : null
+    const lock = hash !== null && (kind === 'precommit' || this.#round === 0) ? this.#lock : null
     const content = hash === null ? undefined : this.#proposals.content(hash)
     const proposals = kind === 'prevote' ? (content?.ledger.header.proposals ?? []) : []
     const { unl } = this.#options
-    this.#emit({ type: 'vote', seq: this.#seq, attempt: this.#attempt, kind, hash, proposals, lock, unl })
+    this.#emit({ type: 'vote', seq: this.#seq, round: this.#round, kind, hash, proposals, lock, unl })
     this.#timers.set('resend', this.#timeouts.resendMs)
   }
 
   #resend(): void {
-    this.#emit({ type: 'resend', seq: this.#seq, attempt: this.#attempt })
+    this.#emit({ type: 'resend', seq: this.#seq, round: this.#round })
     this.#timers.setAgain('resend', this.#timeouts.resendMs)
     this.#contents.askAgain()
   }
 
-  #enterAttempt(attempt: number): void {
-    // This precommit tells the others that this validator has reached `attempt`. One that has locked nominates instead.
-    this.#attempt = attempt - 1
+  #enterRound(round: number): void {
+    // This precommit tells the others that this validator has reached `round`. One that has locked nominates instead.
+    this.#round = round - 1
     this.#vote('precommit', null)
-    this.#attempt = attempt
+    this.#round = round
     this.#step = 'propose'
     this.#candidateMade = false
-    this.#votes.forget(attempt)
-    this.#candidates.forget(attempt)
-    this.#contents.enterAttempt(attempt)
-    this.#timers.enterAttempt(attempt)
-    // An attempt never returns, so its votes need no further guard against repeats.
+    this.#votes.forget(round)
+    this.#candidates.forget(round)
+    this.#contents.enterRound(round)
+    this.#timers.enterRound(round)
+    // A round never returns, so its votes need no further guard against repeats.
     this.#voted.clear()
     const bound = [this.#valid, this.#lock].filter((content) => content !== null)
     this.#proposals.trim(this.#contents.named(), bound)
   }
 
   #restore(journaled: Journaled): void {
-    for (const { attempt, kind, hash } of journaled.votes) {
-      this.#voted.set(`${attempt} ${kind}`, hash)
-      if (attempt > this.#attempt) this.#attempt = attempt
+    for (const { round, kind, hash } of journaled.votes) {
+      this.#voted.set(`${round} ${kind}`, hash)
+      if (round > this.#round) this.#round = round
     }
-    this.#timers.enterAttempt(this.#attempt)
-    this.#contents.enterAttempt(this.#attempt)
-    const last = (kind: VoteKind): boolean => this.#voted.has(`${this.#attempt} ${kind}`)
+    this.#timers.enterRound(this.#round)
+    this.#contents.enterRound(this.#round)
+    const last = (kind: VoteKind): boolean => this.#voted.has(`${this.#round} ${kind}`)
     this.#step = last('precommit') ? 'precommit' : last('prevote') ? 'prevote' : 'propose'
     this.#lock = journaled.lock
     this.#valid = journaled.lock?.prevotes ? journaled.lock : null

@@ -12,11 +12,11 @@ export class Dissent {
   }
 
   /** True once an honest validator must be among the dissenters. */
-  releases(pledged: Hash, votes: VoteBook, currentAttempt: number, equivocators: ReadonlySet<PublicKey>): boolean {
-    for (const attempt of votes.attempts()) {
-      // Only earlier attempts count, so that the votes show who broke a pledge first.
-      if (attempt >= currentAttempt) break
-      for (const { validator, hash } of votes.votes(attempt, 'prevote')) {
+  releases(pledged: Hash, votes: VoteBook, currentRound: number, equivocators: ReadonlySet<PublicKey>): boolean {
+    for (const round of votes.rounds()) {
+      // Only earlier rounds count, so that the votes show who broke a pledge first.
+      if (round >= currentRound) break
+      for (const { validator, hash } of votes.votes(round, 'prevote')) {
         if (hash !== null && hash !== pledged) this.#dissenters.add(validator)
       }
     }

@@ -1,11 +1,11 @@
 import type { Attestation, Candidate, Proposal, PublicKey, Vote } from '../model/index.js'
 
-/** Early votes are kept only for this many attempts. */
-const ATTEMPTS = 4
+/** Early votes are kept only for this many rounds. */
+const ROUNDS = 4
 
 /**
  * Keeps messages for the next seq until it begins, so that a node which is slightly behind needs no resend. It holds
- * each validator's last attestation, proposal and candidate, and one vote per kind and attempt.
+ * each validator's last attestation, proposal and candidate, and one vote per kind and round.
  */
 export class EarlyMessages {
   readonly #attestations = new Map<PublicKey, Attestation>()
@@ -22,9 +22,9 @@ export class EarlyMessages {
   }
 
   keepVote(vote: Vote): void {
-    const name = `${vote.validator} ${vote.attempt} ${vote.kind}`
+    const name = `${vote.validator} ${vote.round} ${vote.kind}`
     // A relayed copy has no hint.
-    if (vote.attempt < ATTEMPTS && (vote.proposals.length > 0 || !this.#votes.has(name))) this.#votes.set(name, vote)
+    if (vote.round < ROUNDS && (vote.proposals.length > 0 || !this.#votes.has(name))) this.#votes.set(name, vote)
   }
 
   keepCandidate(candidate: Candidate): void {

@@ -13,8 +13,8 @@ import type {
   VoteKind,
   VoteSet
 } from '../model/index.js'
+import type { AbstentionReason } from './abstention.js'
 import type { LedgerTip } from './close-ledger.js'
-import type { SilenceReason } from './silence.js'
 
 export interface ConsensusOptions {
   /** The wire version that a config puts in force. By default all nodes speak the newest. */
@@ -28,7 +28,7 @@ export interface ConsensusOptions {
   /** This validator's journaled messages for tip.seq + 1 or later. */
   journaled?: Journaled | null
   /** What this validator does not know at its start. */
-  silenceReasons?: readonly SilenceReason[]
+  abstentionReasons?: readonly AbstentionReason[]
   /** The initial value of the 'clock' event. */
   latestMs?: number
   timeouts?: Timeouts
@@ -36,15 +36,15 @@ export interface ConsensusOptions {
 
 /** 'attest' ends the wait for the others' attestations. 'confirm' makes the ledger after an attestation due. */
 export type PaceTimerKind = 'min-pace' | 'idle-pace' | 'attest' | 'confirm'
-/** 'open' ends the wait for a quorum to reach an attempt, and 'nominations' the coordinator's wait after that. */
-export type AttemptTimerKind = 'open' | 'nominations' | 'propose' | 'unanimity' | 'prevote' | 'precommit'
+/** 'open' ends the wait for a quorum to reach a round, and 'nominations' the coordinator's wait after that. */
+export type RoundTimerKind = 'open' | 'nominations' | 'propose' | 'unanimity' | 'prevote' | 'precommit'
 /** 'tick' measures how long a validator is waited for. */
-export type TimerKind = PaceTimerKind | AttemptTimerKind | 'resend' | 'tick'
+export type TimerKind = PaceTimerKind | RoundTimerKind | 'resend' | 'tick'
 
 export interface Timer {
   kind: TimerKind
   seq: number
-  attempt: number
+  round: number
 }
 
 /** What the caller has measured. It only sets how long the core waits before it does without a validator. */
@@ -71,9 +71,9 @@ export type ConsensusEvent =
   | { type: 'late-vote'; validator: PublicKey }
   | { type: 'candidate'; candidate: Candidate }
   | { type: 'timer'; timer: Timer }
-  /** An upper bound on the clocks of honest validators. It matters only during a Silence. */
+  /** An upper bound on the clocks of honest validators. It matters only during an Abstention. */
   | { type: 'clock'; latestMs: number }
-  /** The validator has told this process that it voted on no ledger after `seq`. It matters only during a Silence. */
+  /** The validator has told this process that it voted on no ledger after `seq`. It matters only during an Abstention. */
   | { type: 'voted-until'; validator: PublicKey; seq: number }
   /** Older records of the log of taken batches, newest first. The core checks them. Send held proposals again after it. */
   | { type: 'taken-records'; records: readonly TakenRecord[] }
@@ -82,10 +82,10 @@ export type ConsensusEvent =
 
 /** A lock with all that its recovery needs: the ledger's content and the quorum of prevotes. */
 export interface Lock {
-  attempt: number
+  round: number
   ledger: Ledger
   proposals: Proposal[]
-  /** Null for a pledge, the weak lock that comes with a prevote in attempt 0. */
+  /** Null for a pledge, the weak lock that comes with a prevote in round 0. */
   prevotes: VoteSet | null
 }
 
@@ -99,7 +99,7 @@ export type ConsensusEffect =
   | {
       type: 'vote'
       seq: number
-      attempt: number
+      round: number
       kind: VoteKind
       hash: Hash | null
       proposals: Hash[]
@@ -111,7 +111,7 @@ export type ConsensusEffect =
   | {
       type: 'candidate'
       seq: number
-      attempt: number
+      round: number
       hash: Hash
       proposals: Hash[]
       prevotes: VoteSet | null
@@ -122,10 +122,10 @@ export type ConsensusEffect =
   /** Fetch proposals from the validator whose vote or candidate names them. */
   | { type: 'fetch'; seq: number; proposals: Hash[]; from: PublicKey }
   /**
-   * Resend this validator's proposal, its candidate of `attempt`, its votes of that attempt and the one before, and the
+   * Resend this validator's proposal, its candidate of `round`, its votes of that round and the one before, and the
    * lock's precommit. Also hand them back as events, so that the core counts them after a restart. It ignores duplicates.
    */
-  | { type: 'resend'; seq: number; attempt: number }
+  | { type: 'resend'; seq: number; round: number }
   /** Whatever ledger comes after `seq`, it agrees on this result of executing `seq`: its outputs need not wait. */
   | { type: 'result-certain'; seq: number; result: ExecutionResult }
   /** The ledger is closed: persist it with its certificate, then deliver and execute. */
@@ -140,7 +140,7 @@ export interface Journaled {
   seq: number
   attested?: ExecutionResult | undefined
   proposal: Proposal | null
-  votes: { attempt: number; kind: VoteKind; hash: Hash | null }[]
+  votes: { round: number; kind: VoteKind; hash: Hash | null }[]
   lock: Lock | null
 }
 
@@ -150,7 +150,7 @@ export interface Timeouts {
   /** Wait for a quorum for one value once a quorum of mixed prevotes is in hand, ms. */
   prevoteMs: number
   precommitMs: number
-  /** Added for each attempt, ms. */
+  /** Added for each round, ms. */
   stepMs: number
   maxMs: number
   /** The interval between resends while no ledger closes, ms. */

@@ -122,7 +122,7 @@ export class ProposalBook {
 
   /**
    * Drops all but each validator's first proposal, the `named` ones and the `bound` ledgers. An equivocator can bring new
-   * proposals into every attempt, so the old ones must make room.
+   * proposals into every round, so the old ones must make room.
    */
   trim(named: Hash[], bound: Content[]): void {
     this.#wanted.clear()

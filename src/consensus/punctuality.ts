@@ -4,7 +4,7 @@ import type { PublicKey } from '../model/index.js'
 const DEBT_MAX = 8
 /** A slow validator that proposed for the last ledger is awaited this long, so that its recovery splits no vote. */
 const GRACE_TICKS = 2
-/** The debt for a prevote against the others, which costs them a precommit or an attempt. */
+/** The debt for a prevote against the others, which costs them a precommit or a round. */
 const DISSENT_TICKS = 3
 /** A proposal may take one more tick for each so many bytes of its inputs. */
 const BYTES_PER_TICK = 16_384
@@ -43,7 +43,7 @@ class Standing {
  * This node's opinion of which validators are slow. A dead validator is just a very slow one.
  *
  * Waiting is counted in ticks of a timer and not by a clock, so a pause of this node is not blamed on the others.
- * The opinion only shortens waits in the first attempts. Neither safety nor progress depends on it.
+ * The opinion only shortens waits in the first rounds. Neither safety nor progress depends on it.
  */
 export class Punctuality {
   readonly #self: PublicKey
@@ -153,7 +153,7 @@ export class Punctuality {
     this.#charge(validator, DISSENT_TICKS)
   }
 
-  /** The validator has equivocated, or has let the attempt time out that it coordinates. */
+  /** The validator has equivocated, or has let the round time out that it coordinates. */
   noteFault(validator: PublicKey): void {
     this.#charge(validator, DEBT_MAX)
   }

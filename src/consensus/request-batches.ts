@@ -50,7 +50,7 @@ function withoutObstacles<T extends BatchInput>(tip: Tip, timeMs: number, batche
 
 /**
  * Returns the ids of the candidate's batches that the ledger may take. Scarce room goes in turn to each proposal's own
- * and forwarded batches, so a crowd of keys at one node gets only that node's share. Of the batches with one claim, only the
+ * and forwards, so a crowd of keys at one node gets only that node's share. Of the batches with one claim, only the
  * first is admitted.
  */
 export function admitBatches(tip: Tip, timeMs: number, candidate: readonly Proposal[]): ReadonlySet<Hash> {

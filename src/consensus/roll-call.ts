@@ -36,12 +36,12 @@ export class RollCall {
   }
 
   /** True if some of the votes that are missing are those of slow validators, or all. */
-  lacksSlow(attempt: number, kind: VoteKind, which: 'some' | 'every'): boolean {
+  lacksSlow(round: number, kind: VoteKind, which: 'some' | 'every'): boolean {
     const { unl, votes, punctuality } = this.#options
-    return votes.missing(attempt, kind, unl)[which]((validator) => punctuality.isSlow(validator))
+    return votes.missing(round, kind, unl)[which]((validator) => punctuality.isSlow(validator))
   }
 
-  /** The validators whose proposal is missing, or whose vote of this step in attempt 0, although a quorum's have come. */
+  /** The validators whose proposal is missing, or whose vote of this step in round 0, although a quorum's have come. */
   late(step: 'propose' | VoteKind): PublicKey[] {
     const { unl, votes } = this.#options
     const missing = [this.#withoutProposal(), step === 'propose' ? [] : votes.missing(0, step, unl)]

@@ -1,8 +1,8 @@
 import type { Proposal, PublicKey } from '../model/index.js'
 import { WIRE } from '../model/wire.js'
+import { countApprovals } from './approvals.js'
 import type { Punctuality } from './punctuality.js'
 import type { Tempo } from './tempo.js'
-import { countWishes } from './wishes.js'
 
 /** Release 0.3 holds its hearings in the ledgers whose seq is a multiple of this. */
 const HEARING_EVERY = 8
@@ -23,7 +23,7 @@ export interface SelectionOptions {
 }
 
 /**
- * Chooses the proposals of attempt 0. That attempt has no leader, so it succeeds only if the validators choose alike.
+ * Chooses the proposals of round 0. That round has no leader, so it succeeds only if the validators choose alike.
  * A slow validator's proposal reaches some of them in time and not others, and therefore all of them leave it out.
  *
  * @param held at most one proposal of each validator
@@ -65,13 +65,13 @@ function findLeftOut(held: Proposal[], unl: readonly PublicKey[], quorum: number
 }
 
 /**
- * True if the other validators' proposals could complete a quorum for a wish, and it is their turn to be heard. Only a
- * network without wish lists needs this.
+ * True if the other validators' proposals could complete a quorum for an approval, and it is their turn to be heard. Only a
+ * network without approval lists needs this.
  */
 function isHearing(chosen: Proposal[], { seq, unl, quorum, wire }: SelectionOptions): boolean {
-  if (wire >= WIRE.wishLists) return false
+  if (wire >= WIRE.approvalLists) return false
   // The second series meets each coordinator in turn. A liar could spoil every hearing in which it is the first.
   if (seq % HEARING_EVERY !== 0 && seq % (2 * unl.length + 1) !== 0) return false
   const others = Math.min(unl.length - chosen.length, unl.length - quorum)
-  return countWishes(chosen).some(({ count }) => count < quorum && count + others >= quorum)
+  return countApprovals(chosen).some(({ count }) => count < quorum && count + others >= quorum)
 }

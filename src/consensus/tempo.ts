@@ -6,9 +6,9 @@ const TICK_MIN_OF_MANY = 1 / 10
 const FEW_VALIDATORS = 7
 /** Machines differ, so a tick grows by this share of the last execution. */
 const EXECUTION_SHARE = 1 / 8
-/** Up to this attempt, timeouts are counted in ticks. Progress rests on the later attempts, which assume nothing. */
-const HASTY_ATTEMPTS = 4
-/** The wait of a hasty attempt for slow validators, and for others in each attempt so far. */
+/** Up to this round, timeouts are counted in ticks. Progress rests on the later rounds, which assume nothing. */
+const HASTY_ROUNDS = 4
+/** The wait of a hasty round for slow validators, and for others in each round so far. */
 const SLOW_TICKS = 3
 const PUNCTUAL_TICKS = 8
 const NOMINATION_TICKS = 2
@@ -80,23 +80,23 @@ export class Tempo {
     this.#measures = measures
   }
 
-  /** These timeouts grow with each attempt, until they fit the network's real delays. */
-  fullMs(step: StepTimeout, attempt: number): number {
+  /** These timeouts grow with each round, until they fit the network's real delays. */
+  fullMs(step: StepTimeout, round: number): number {
     const { stepMs, maxMs } = this.timeouts
-    return Math.min(this.timeouts[step] + attempt * stepMs, maxMs)
+    return Math.min(this.timeouts[step] + round * stepMs, maxMs)
   }
 
   /** @param isForSlow all whom this node waits for are slow */
-  timeoutMs(step: StepTimeout, attempt: number, isForSlow: boolean): number {
-    const fullMs = this.fullMs(step, attempt)
-    if (attempt > HASTY_ATTEMPTS) return fullMs
-    const ticks = isForSlow ? SLOW_TICKS : PUNCTUAL_TICKS * (attempt + 1)
+  timeoutMs(step: StepTimeout, round: number, isForSlow: boolean): number {
+    const fullMs = this.fullMs(step, round)
+    if (round > HASTY_ROUNDS) return fullMs
+    const ticks = isForSlow ? SLOW_TICKS : PUNCTUAL_TICKS * (round + 1)
     return Math.min(fullMs, this.tickMs * (step === 'proposeMs' ? NOMINATION_TICKS + ticks : ticks))
   }
 
   /** How long the coordinator waits for nominations: at most half of the others' wait for its candidate. */
-  nominationsMs(attempt: number): number {
-    const halfMs = this.fullMs('proposeMs', attempt) / 2
-    return attempt > HASTY_ATTEMPTS ? halfMs : Math.min(halfMs, NOMINATION_TICKS * this.tickMs)
+  nominationsMs(round: number): number {
+    const halfMs = this.fullMs('proposeMs', round) / 2
+    return round > HASTY_ROUNDS ? halfMs : Math.min(halfMs, NOMINATION_TICKS * this.tickMs)
   }
 }

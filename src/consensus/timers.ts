@@ -1,15 +1,15 @@
-import type { AttemptTimerKind, ConsensusEffect, TimerKind } from './events.js'
+import type { ConsensusEffect, RoundTimerKind, TimerKind } from './events.js'
 
-/** These timers last for a whole seq. The other timers belong to one attempt. */
+/** These timers last for a whole seq. The other timers belong to one round. */
 const LASTING = new Set<TimerKind>(['resend', 'min-pace', 'idle-pace', 'tick'])
 
-/** Sets each timer at most once in its seq or attempt. */
+/** Sets each timer at most once in its seq or round. */
 export class Timers {
   readonly #seq: number
   readonly #emit: (effect: ConsensusEffect) => void
   readonly #set = new Set<TimerKind>()
   readonly #expired = new Set<TimerKind>()
-  #attempt = 0
+  #round = 0
 
   constructor(seq: number, emit: (effect: ConsensusEffect) => void) {
     this.#seq = seq
@@ -19,11 +19,11 @@ export class Timers {
   set(kind: TimerKind, delayMs: number): void {
     if (this.#set.has(kind)) return
     this.#set.add(kind)
-    this.#emit({ type: 'timer', timer: { kind, seq: this.#seq, attempt: this.#attempt }, delayMs })
+    this.#emit({ type: 'timer', timer: { kind, seq: this.#seq, round: this.#round }, delayMs })
   }
 
   /** Sets the timer unless it is set. @returns true once it has expired */
-  hasWaited(kind: AttemptTimerKind, delayMs: number): boolean {
+  hasWaited(kind: RoundTimerKind, delayMs: number): boolean {
     this.set(kind, delayMs)
     return this.#expired.has(kind)
   }
@@ -46,8 +46,8 @@ export class Timers {
     this.set(kind, delayMs)
   }
 
-  enterAttempt(attempt: number): void {
-    this.#attempt = attempt
+  enterRound(round: number): void {
+    this.#round = round
     this.#expired.clear()
     for (const kind of this.#set) if (!LASTING.has(kind)) this.#set.delete(kind)
   }

@@ -4,7 +4,7 @@
  */
 import type { AgreedResult, ConsensusConfig } from '../model/index.js'
 import { WIRE, wireOf } from '../model/wire.js'
-import { ORIGINAL_PROGRAM } from './wishes.js'
+import { ORIGINAL_PROGRAM } from './approvals.js'
 
 /** True if the ledger that puts this config in force is the trial of its program. */
 export function isOnTrial(config: Pick<ConsensusConfig, 'fallback'> | null): boolean {
@@ -24,7 +24,7 @@ export function applyTrial(
   status: AgreedResult['status']
 ): ConsensusConfig | null {
   if (isOnTrial(inForce)) {
-    const { program: _wished, fallback: _ended, ...rest } = next ?? inForce
+    const { program: _approvaled, fallback: _ended, ...rest } = next ?? inForce
     const hasFailed = status === 'failed' || status === 'void'
     const program = hasFailed ? inForce.fallback : inForce.program
     return program === undefined || program === ORIGINAL_PROGRAM ? rest : { ...rest, program }

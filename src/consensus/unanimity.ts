@@ -3,7 +3,7 @@ import { WIRE } from '../model/wire.js'
 import { quorumOf, safeFaults } from './quorum.js'
 
 /**
- * True if the prevotes of all validators in attempt 0 close this ledger, without precommits. Each such prevote is then
+ * True if the prevotes of all validators in round 0 close this ledger, without precommits. Each such prevote is then
  * a pledge to vote for no other ledger. protocols/consensus.md has the proofs.
  *
  * Pledges to different ledgers must release each other: half a quorum and one equivocator have to outnumber the liars. That

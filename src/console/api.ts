@@ -6,7 +6,7 @@ import { isFromOtherOrigin } from './origin.js'
 import { LINK_MS, SESSION_MS, Tokens } from './sessions.js'
 import type { ConsoleSource, Snapshot } from './types.js'
 
-export class HttpError extends Error {
+export class ConsoleError extends Error {
   constructor(
     readonly status: number,
     message: string
@@ -37,7 +37,7 @@ export class ConsoleApi {
   /** @param path the part after /api */
   async answer(request: IncomingMessage, path: string): Promise<unknown> {
     if (isFromOtherOrigin(request.headers)) {
-      throw new HttpError(
+      throw new ConsoleError(
         403,
         'the console refuses requests from other sites; if it is behind your own proxy, let the proxy set X-Forwarded-Host'
       )
@@ -47,18 +47,18 @@ export class ConsoleApi {
     const isPost = request.method === 'POST'
     if (isPost && path === '/sign-in') return this.#signIn(token, request)
     if (!isPost && path === '/snapshot' && (isOperator || this.#hasReaders)) return await this.#snapshot(isOperator)
-    if (!isOperator) throw new HttpError(401, 'sign in with the link that `hp-p2p console` prints')
+    if (!isOperator) throw new ConsoleError(401, 'sign in with the link that `hp-p2p console` prints')
     if (isPost && path === '/sign-out') return this.sessions.revoke(token)
     const change = isPost ? findChange(path) : undefined
     if (change !== undefined) return await change(this.#source, await readBody(request))
     const read = isPost ? undefined : findRead(path)
     if (read !== undefined) return await read(this.#source)
-    throw new HttpError(404, 'there is no such path')
+    throw new ConsoleError(404, 'there is no such path')
   }
 
   #signIn(link: string, request: IncomingMessage): { session: string } {
     if (!this.links.revoke(link)) {
-      throw new HttpError(401, 'this link was used already or has expired: run `hp-p2p console` for a new one')
+      throw new ConsoleError(401, 'this link was used already or has expired: run `hp-p2p console` for a new one')
     }
     this.#log.info(`an operator signed in from ${request.socket.remoteAddress}`)
     return { session: this.sessions.issue() }

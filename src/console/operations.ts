@@ -3,7 +3,7 @@
  * is passed on to the admin API, so a route or an option that is added there does not appear here.
  */
 import * as v from 'valibot'
-import { FIELDS, parseBody, SETTING_WISH, VALIDATOR_WISHES } from '../admin/requests.js'
+import { FIELDS, parseBody, SETTING_APPROVAL, VALIDATOR_APPROVALS } from '../admin/requests.js'
 import { getDoctor, getLedger } from '../admin/routes.js'
 import { LOG_FILES, type LogSource } from '../logs/index.js'
 import type { ConsoleSource } from './types.js'
@@ -11,10 +11,10 @@ import type { ConsoleSource } from './types.js'
 type Read = (source: ConsoleSource) => unknown
 type Change = (source: ConsoleSource, body: unknown) => unknown
 
-const WISH = v.strictObject({
+const APPROVAL = v.strictObject({
   wish: v.variant(
     'kind',
-    [...VALIDATOR_WISHES, SETTING_WISH],
+    [...VALIDATOR_APPROVALS, SETTING_APPROVAL],
     'the console changes only validators and settings; `hp-p2p deploy` changes the program'
   ),
   force: v.optional(v.never('the console cannot force a change: use --force on the command line'))
@@ -34,7 +34,7 @@ const READS = new Map<string, Read>([
 ])
 
 const CHANGES = new Map<string, Change>([
-  ['/v1/wishes', ({ admin }, body) => admin.wish({ wish: parseBody(WISH, body).wish })],
+  ['/v1/wishes', ({ admin }, body) => admin.wish({ wish: parseBody(APPROVAL, body).wish })],
   ['/v1/peers/connect', ({ admin }, body) => admin.connectPeer(parseBody(ADDRESS, body).address)],
   ['/v1/peers/ban', ({ admin }, body) => admin.banPeer({ peer: parseBody(PEER, body).peer })],
   ['/v1/peers/unban', ({ admin }, body) => admin.unbanPeer(parseBody(PEER, body).peer)]

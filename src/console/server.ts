@@ -9,7 +9,7 @@ import { AdminError, type ConsoleLink } from '../admin/index.js'
 import { closeServer, HTTP_STATUS } from '../admin/server.js'
 import { PACKAGE_DIR } from '../base/package.js'
 import { errorCodeOf } from '../base/thrown.js'
-import { ConsoleApi, HttpError } from './api.js'
+import { ConsoleApi, ConsoleError } from './api.js'
 import { LINK_MS } from './sessions.js'
 import type { ConsoleSource } from './types.js'
 
@@ -88,7 +88,7 @@ function isOwnHost(header = ''): boolean {
 }
 
 function toFailure(error: unknown, log: Logger): Reply {
-  if (error instanceof HttpError) return json(error.status, { error: error.message })
+  if (error instanceof ConsoleError) return json(error.status, { error: error.message })
   if (error instanceof AdminError) return json(HTTP_STATUS[error.code] ?? 500, { error: error.message })
   log.error({ err: error }, 'a request failed')
   return json(500, { error: 'the node could not answer; its log says why' })
@@ -105,15 +105,15 @@ export async function openConsoleServer(options: ConsoleServerOptions): Promise<
     const [path = ''] = (request.url ?? '').split('?')
     // Prometheus or a load balancer on another machine usually asks by name.
     if (!isOwnHost(request.headers.host) && (isLoopback || (path !== '/metrics' && !isProbe(path)))) {
-      throw new HttpError(403, 'use an IP address or localhost: other names are refused, to prevent DNS rebinding')
+      throw new ConsoleError(403, 'use an IP address or localhost: other names are refused, to prevent DNS rebinding')
     }
     const isApi = path.startsWith('/api/')
     if (!['GET', isApi ? 'POST' : 'HEAD'].includes(request.method ?? ''))
-      throw new HttpError(405, 'this path takes another method')
+      throw new ConsoleError(405, 'this path takes another method')
     if (isApi) return json(200, await api.answer(request, path.slice('/api'.length)))
     if (probe !== undefined && isProbe(path)) return json(200, await probe(path))
     if (path !== '/metrics') return page.get(path) ?? json(404, { error: 'there is no such path' })
-    if (metrics === null) throw new HttpError(404, 'metrics are off: set `adminport` in hp.cfg')
+    if (metrics === null) throw new ConsoleError(404, 'metrics are off: set `adminport` in hp.cfg')
     return { status: 200, type: 'text/plain; version=0.0.4; charset=utf-8', body: await metrics() }
   }
 

@@ -84,7 +84,7 @@ export function buildRecovery(
   const hash = ledgerHashOf(header)
   return {
     ledger: { header, hash, users: [], inputs: [], config: next },
-    certificate: { seq, attempt: 0, hash, signatures: [] }
+    certificate: { seq, round: 0, hash, signatures: [] }
   }
 }
 
@@ -102,7 +102,7 @@ export function findRecoveryProblem(
   if (next.recoveredAt === undefined) return 'its config leaves out the recovery before it'
   if (next.recoveredAt !== header.seq) return `it follows a recovery at ledger ${next.recoveredAt}, which is left out`
   const isEmpty = header.usersHash === EMPTY_USERS_HASH && header.inputsHash === EMPTY_INPUTS_HASH
-  const hasVotes = certificate.signatures.length > 0 || certificate.attempt > 0 || certificate.isUnanimous === true
+  const hasVotes = certificate.signatures.length > 0 || certificate.round > 0 || certificate.isUnanimous === true
   if (!isEmpty || hasVotes || header.proposals.length > 0 || wireOf(next) < WIRE.recovery) {
     return 'it claims to be a recovery, and does not have the form of one'
   }

@@ -80,7 +80,7 @@ export async function view(store: LedgerStore, ref: number | string): Promise<Le
   return {
     ...summarise(stored),
     certificate: certificate && {
-      attempt: certificate.attempt,
+      attempt: certificate.round,
       votes: certificate.isUnanimous ? 'prevotes' : 'precommits',
       signers: certificate.signatures.map(({ validator }) => validator)
     },
@@ -114,7 +114,7 @@ function summarise({ ledger, certificate }: StoredLedger): LedgerSummary {
     inputBytes: sumBytes(ledger.inputs),
     result: { ...header.result },
     support: `${header.support}/${header.proposals.length}`,
-    certificate: certificate && { attempt: certificate.attempt, signers: certificate.signatures.length }
+    certificate: certificate && { attempt: certificate.round, signers: certificate.signatures.length }
   }
 }
 

@@ -46,8 +46,8 @@ export type ConfigNumber = Exclude<
   'unl' | 'interface' | 'signedOnly' | 'patch' | 'program' | 'fallback' | 'wireVersion' | 'recoveredAt'
 >
 
-/** A change of the config that the operator of a validator wishes for. It is made once a quorum wishes for the same. */
-export type ConfigWish =
+/** A change of the config that the operator of a validator approves. It is made once a quorum approves the same. */
+export type ConfigApproval =
   | { kind: 'add-validator'; key: PublicKey }
   | { kind: 'remove-validator'; key: PublicKey }
   | { kind: 'set'; name: ConfigNumber; value: number }

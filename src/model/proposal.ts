@@ -1,4 +1,4 @@
-import type { ConfigWish } from './config.js'
+import type { ConfigApproval } from './config.js'
 import type { ExecutionResult } from './execution.js'
 import type { Hash, PublicKey } from './ids.js'
 import type { LedgerInput } from './ledger.js'
@@ -28,29 +28,29 @@ export interface Proposal {
   lcl: Hash
   timeMs: number
   result: ExecutionResult
-  /** The proposer's users, and the users in its forwarded batches. */
+  /** The proposer's users, and the users in its forwards. */
   users: ProposalUser[]
   /** Each user's inputs in their own order. */
   inputs: ProposalInput[]
-  /** The config changes that the proposer's operator wishes for, in the order of `compareWishes`. */
-  wishes: ConfigWish[]
+  /** The config changes that the proposer's operator approves, in the order of `compareApprovals`. */
+  approvals: ConfigApproval[]
   /** The validators that the proposer finds slow, ascending. Absent if there are none. */
   slow?: PublicKey[]
-  /** The wish lists of other validators. Absent if there are none. */
-  carried?: WishList[]
+  /** The approval lists of other validators. Absent if there are none. */
+  carried?: ApprovalList[]
   /** Keeps users from guessing the proposal's hash. */
   salt?: Uint8Array
 }
 
-/** Wishes that a validator has signed apart from a proposal, so that any proposal may carry them. */
-export interface WishList {
+/** Approvals that a validator has signed apart from a proposal, so that any proposal may carry them. */
+export interface ApprovalList {
   validator: PublicKey
   /** The list counts only while this config is in force. */
   configHash: Hash
   /** It counts in the ledgers up to this one, and in those that follow a ledger with a time up to `untilMs`. */
   untilSeq: number
   untilMs: number
-  wishes: ConfigWish[]
+  approvals: ConfigApproval[]
 }
 
 /** A validator's promise that its proposal for `seq` will carry this result of the ledger `lcl`. */

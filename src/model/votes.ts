@@ -6,17 +6,17 @@ export interface VoteSignature {
   signature: Uint8Array
 }
 
-/** q votes of one kind in one attempt for one hash. */
+/** q votes of one kind in one round for one hash. */
 export interface VoteSet {
   seq: number
-  attempt: number
+  round: number
   hash: Hash
   signatures: VoteSignature[]
 }
 
-/** Proof that a ledger is closed: q precommits of one attempt, unless `isUnanimous`. */
+/** Proof that a ledger is closed: q precommits of one round, unless `isUnanimous`. */
 export interface Certificate extends VoteSet {
-  /** The signatures are the prevotes of all validators in attempt 0. */
+  /** The signatures are the prevotes of all validators in round 0. */
   isUnanimous?: true
 }
 
@@ -25,7 +25,7 @@ export type VoteKind = 'prevote' | 'precommit'
 export interface Vote {
   validator: PublicKey
   seq: number
-  attempt: number
+  round: number
   kind: VoteKind
   /** null is a vote for nil. */
   hash: Hash | null
@@ -35,13 +35,13 @@ export interface Vote {
 }
 
 /**
- * The ledger that the coordinator of an attempt >= 1 puts to the vote. Another validator's candidate is a nomination: it
+ * The ledger that the coordinator of a round >= 1 puts to the vote. Another validator's candidate is a nomination: it
  * shows the coordinator that validator's valid value.
  */
 export interface Candidate {
   validator: PublicKey
   seq: number
-  attempt: number
+  round: number
   hash: Hash
   proposals: Hash[]
   /** The quorum of earlier prevotes that made this ledger the sender's valid value, or null. */

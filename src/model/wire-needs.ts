@@ -19,10 +19,11 @@ function wireBesideInputs({
   result,
   slow,
   salt,
-  wishes = []
+  approvals = []
 }: Pick<Attestation, 'result'> & Partial<Proposal>): number {
   if (salt !== undefined) return WIRE.secrets
-  if (wishes.some((wish) => wish.kind === 'set' && wish.name === 'strictAnswers')) return WIRE.strictAnswers
+  if (approvals.some((approval) => approval.kind === 'set' && approval.name === 'strictAnswers'))
+    return WIRE.strictAnswers
   if (result.config?.strictAnswers !== undefined) return WIRE.strictAnswers
   if (result.report !== undefined) return WIRE.retries
   if (result.config?.fallback !== undefined) return WIRE.trials

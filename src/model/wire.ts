@@ -21,7 +21,7 @@ export const WIRE = {
   events: 6,
   requestBatches: 6,
   retries: 7,
-  wishLists: 7,
+  approvalLists: 7,
   trials: 7,
   secrets: 7,
   guests: 7,

@@ -3,8 +3,8 @@ import { acquireNodeLock, type NodeLock } from '../admin/index.js'
 import { SetAside } from '../base/set-aside.js'
 import { networkIdOf } from '../codec/index.js'
 import { contractPaths, type NodeConfig } from '../config/index.js'
+import type { AbstentionReason } from '../consensus/abstention.js'
 import type { LedgerTip } from '../consensus/close-ledger.js'
-import type { SilenceReason } from '../consensus/silence.js'
 import { lowerLimits } from '../contract/hotpocket/patch.js'
 import { type ContractLimits, ContractRunner, DEFAULT_LIMITS, type RunnerOptions } from '../contract/index.js'
 import { LedgerStore } from '../ledger/index.js'
@@ -13,7 +13,7 @@ import { StateStore } from '../state/index.js'
 import { Chain } from './driver/chain.js'
 import { ConfigDates } from './driver/config-dates.js'
 import { Journal, type JournalRecord, openJournalFile } from './driver/journal.js'
-import { noteJournal, silenceAfterLoss } from './driver/journal-note.js'
+import { abstentionAfterLoss, noteJournal } from './driver/journal-note.js'
 import { readTip } from './driver/read-chain.js'
 import { NodeError } from './errors.js'
 import { createGenesis, findGenesisDifference } from './genesis.js'
@@ -38,7 +38,7 @@ export interface Disk {
   tip: LedgerTip
   /** The first ledger for which the node knows all forwarded inputs that were taken before it. */
   knownFrom: number
-  silenceReasons: SilenceReason[]
+  abstentionReasons: AbstentionReason[]
 }
 
 /** Locks a contract directory, and opens its stores. */
@@ -71,7 +71,7 @@ export async function openDisk(config: NodeConfig, log: Logger, lifecycle: Lifec
   const file = await openJournalFile(paths.journal)
   const { journal, records } = await Journal.open(file, networkId, config.keys.publicKey, aside)
   lifecycle.onStop('journal', () => journal.close())
-  const silenceReasons = silenceAfterLoss(await noteJournal(ledgers, journal, isFirstStart))
+  const abstentionReasons = abstentionAfterLoss(await noteJournal(ledgers, journal, isFirstStart))
   // The genesis is stored last. A node that is killed earlier starts as new, and does not take its journal for lost.
   if (isFirstStart) await ledgers.putGenesis(genesis)
   const agreed = await ledgers.configAt(ledgers.tip().seq + 1)
@@ -82,9 +82,9 @@ export async function openDisk(config: NodeConfig, log: Logger, lifecycle: Lifec
   const recoveries = await Recoveries.open(ledgers, chain, log)
   await migrateLastRun(paths.lastRun, ledgers, aside)
   const { tip, knownFrom } = await readTip(ledgers, log)
-  if (knownFrom > tip.seq + 1) silenceReasons.push({ cause: 'history-incomplete', speaksFrom: knownFrom })
+  if (knownFrom > tip.seq + 1) abstentionReasons.push({ cause: 'history-incomplete', speaksFrom: knownFrom })
   const opened = { lock, aside, ledgers, chain, recoveries, state, runner, genesis, networkId }
-  return { ...opened, journal, journalRecords: records, tip, knownFrom, silenceReasons }
+  return { ...opened, journal, journalRecords: records, tip, knownFrom, abstentionReasons }
 }
 
 /** What sets a runner apart from the one that executes the node's ledgers. `dir` is another contract directory. */

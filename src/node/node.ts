@@ -33,11 +33,16 @@ import type { NplBridge } from './execution/npl-bridge.js'
 import { connectPartyLine } from './execution/party-line.js'
 import { PassedOver } from './execution/passed-over.js'
 import { StateRepair } from './execution/state-repair.js'
+import { PeerChoice } from './fetch/peer-choice.js'
+import { ProposalFetcher } from './fetch/proposal-fetcher.js'
+import { serve } from './fetch/services.js'
+import { serveState } from './fetch/state-copy.js'
+import { serveVotedUntil, VotedUntilPoll } from './fetch/voted-until.js'
 import { Forwarding } from './forwarding/forwarding.js'
+import { Approvals } from './governance/approvals.js'
 import { Guests } from './governance/guests.js'
 import { Invitations } from './governance/invitations.js'
 import { WireUpgrade } from './governance/wire-upgrade.js'
-import { Wishes } from './governance/wishes.js'
 import { Checkpoints } from './history/checkpoints.js'
 import { createCatchUp, createScrub } from './history/index.js'
 import { TakenKeeper } from './history/taken-keeper.js'
@@ -58,11 +63,6 @@ import type { NodeView } from './operator/node-view.js'
 import { OwnHandicaps } from './operator/own-handicaps.js'
 import { findReasonToWait } from './operator/quorum-guard.js'
 import { ContractReads } from './reads/contract-reads.js'
-import { PeerChoice } from './requests/peer-choice.js'
-import { ProposalFetcher } from './requests/proposal-fetcher.js'
-import { serve } from './requests/services.js'
-import { serveState } from './requests/state-copy.js'
-import { serveVotedUntil, VotedUntilPoll } from './requests/voted-until.js'
 import { createSignedRequests } from './signed-requests/index.js'
 
 /** The parts of a running node. */
@@ -93,7 +93,7 @@ async function assemble(config: NodeConfig, log: Logger, lifecycle: Lifecycle): 
   const disk = await openDisk(config, log, lifecycle)
   const { networkId, genesis, ledgers, chain, state, runner, knownFrom } = disk
   const joinedId = await JoinedId.open(ledgers, log)
-  const wishes = await Wishes.load(ledgers, chain.agreed, log)
+  const approvals = await Approvals.load(ledgers, chain.agreed, log)
   const delivered = await DeliveredMark.open(contractPaths(config.dir).delivered, networkId, disk.aside)
   lifecycle.onStop('mark of the answers', () => delivered.close())
 
@@ -135,11 +135,11 @@ async function assemble(config: NodeConfig, log: Logger, lifecycle: Lifecycle): 
     fetch: fetcher.fetch.bind(fetcher),
     onChecked: (proposal) => wire.hear(proposal)
   })
-  const { tip, journal, silenceReasons } = disk
+  const { tip, journal, abstentionReasons } = disk
   const { maxGossipBytes } = NETWORK_LIMITS
   // The records are moved out of `disk`, which would hold their megabytes for the life of the node.
   const driver = await ConsensusDriver.create(
-    { ...consensus, tip, journal, silenceReasons, pool, wishes, maxGossipBytes, wireOf },
+    { ...consensus, tip, journal, abstentionReasons, pool, approvals, maxGossipBytes, wireOf },
     disk.journalRecords.splice(0)
   )
   const catchUp = createCatchUp({ ...base, driver, recoveries: disk.recoveries })
@@ -147,21 +147,21 @@ async function assemble(config: NodeConfig, log: Logger, lifecycle: Lifecycle): 
   const taken = new TakenKeeper({ ...consensus, driver })
 
   // New programs and new validators
-  const programs = await openPrograms({ ...baseFor('deploy'), wishes })
-  const trials = await Trials.open({ ...baseFor('deploy'), wishes })
+  const programs = await openPrograms({ ...baseFor('deploy'), approvals })
+  const trials = await Trials.open({ ...baseFor('deploy'), approvals })
   const invitations = await Invitations.open(base)
   await guests.connect(network, invitations)
-  wishes.addSources(invitations, wire)
+  approvals.addSources(invitations, wire)
   const { publicKey } = signer
-  wishes.guardWith(
-    (wish, carried) =>
-      (wish.kind === 'program' ? programs.faults.findRefusal(wish.hash) : null) ??
-      findReasonToWait({ ...base, publicKey, closes, driver, handicaps, wishes }, wish, carried)
+  approvals.guardWith(
+    (approval, carried) =>
+      (approval.kind === 'program' ? programs.faults.findRefusal(approval.hash) : null) ??
+      findReasonToWait({ ...base, publicKey, closes, driver, handicaps, approvals }, approval, carried)
   )
 
   // Inputs
   users.batches.connect({ driver, proofs: pool.proofs })
-  const forwarding = new Forwarding({ ...baseFor('forwarding'), batches: pool.batches, driver, closes, knownFrom })
+  const forwarding = new Forwarding({ ...baseFor('forwarding'), forwards: pool.forwardBook, driver, closes, knownFrom })
   const source = new ProposalSource({ ...base, forwarding, driver })
 
   // Execution
@@ -214,7 +214,7 @@ async function assemble(config: NodeConfig, log: Logger, lifecycle: Lifecycle): 
     signed,
     events,
     new LeftOutListeners(baseFor('users')),
-    wishes,
+    approvals,
     invitations,
     guests,
     taken,
@@ -250,7 +250,7 @@ async function assemble(config: NodeConfig, log: Logger, lifecycle: Lifecycle): 
   await network.start()
   executor.start().catch((error: unknown) => lifecycle.fail(error))
   driver.start()
-  wire.hasten(wishes.own, driver)
+  wire.hasten(approvals.own, driver)
   new VotedUntilPoll({ ...consensus, driver }).start()
   scrub.start()
 
@@ -261,7 +261,7 @@ async function assemble(config: NodeConfig, log: Logger, lifecycle: Lifecycle): 
     genesis,
     startedAtMs,
     recoveries: disk.recoveries,
-    wishes,
+    approvals,
     wire,
     handicaps,
     invitations,

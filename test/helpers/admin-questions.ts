@@ -22,7 +22,7 @@ export const QUESTIONS: Question[] = [
   { method: 'POST', path: '/v1/state/diff', body: { peer: '{peer}', files: true } },
   { method: 'POST', path: '/v1/export', body: { path: '{out}/ledgers', from: 2, to: 9 } },
   { method: 'POST', path: '/v1/backup', body: { path: '{out}/backup', keys: false } },
-  // Three of four operators must wish for it: it stays a wish, and is taken back.
+  // Three of four operators must approve it: it stays an approval, and is taken back.
   { method: 'POST', path: '/v1/wishes', body: { wish: { kind: 'remove-validator', key: '{peer}' } } },
   { method: 'GET', path: '/v1/unl' },
   { method: 'GET', path: '/v1/config' },

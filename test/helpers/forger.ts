@@ -53,7 +53,7 @@ export class Forger {
       timeMs,
       usersHash: partHashOf(usersPart),
       inputsHash: partHashOf(inputsPart),
-      wishes: [],
+      approvals: [],
       forwards: [],
       result: {
         status: 'ok',
@@ -66,31 +66,27 @@ export class Forger {
     return { type: 'proposal', proposal: { signed, parts: parts === 'none' ? [] : [usersPart, inputsPart] } }
   }
 
-  vote(
-    kind: VoteKind,
-    hash: Hash | null,
-    at: { seq?: number; attempt?: number; hint?: Hash[] } = {}
-  ): ConsensusMessage {
-    const { seq = this.seq, attempt = 0, hint = [] } = at
-    const payload = voteBytes(this.networkId, { seq, attempt, kind, hash })
+  vote(kind: VoteKind, hash: Hash | null, at: { seq?: number; round?: number; hint?: Hash[] } = {}): ConsensusMessage {
+    const { seq = this.seq, round = 0, hint = [] } = at
+    const payload = voteBytes(this.networkId, { seq, round, kind, hash })
     return { type: 'vote', vote: { signed: signPayload(SIGNING_DOMAINS.vote, payload, this.#signer), proposals: hint } }
   }
 
-  /** A candidate of an attempt that it coordinates, with prevotes that nobody gave. */
+  /** A candidate of a round that it coordinates, with prevotes that nobody gave. */
   candidate(): ConsensusMessage {
     const own = this.unl.indexOf(this.publicKey)
-    const attempt = 1 + ((own - this.seq - 1 + 4 * this.unl.length) % this.unl.length)
+    const round = 1 + ((own - this.seq - 1 + 4 * this.unl.length) % this.unl.length)
     const hash = randomHash()
     const payload = encodeCandidatePayload({
       networkId: this.networkId,
       seq: this.seq,
-      attempt,
+      round,
       hash,
       proposals: [hash],
-      validAttempt: 0
+      validRound: 0
     })
     const signatures = this.unl.map((validator) => ({ validator, signature: randomBytes(64) }))
-    const prevotes = { seq: this.seq, attempt: 0, hash, signatures }
+    const prevotes = { seq: this.seq, round: 0, hash, signatures }
     return {
       type: 'candidate',
       candidate: { signed: signPayload(SIGNING_DOMAINS.candidate, payload, this.#signer), prevotes }

@@ -9,7 +9,7 @@ import * as wire from '../../src/codec/pb/network.js'
 import * as sync from '../../src/codec/pb/sync.js'
 import { createKeyPair } from '../../src/crypto/index.js'
 import type { Genesis } from '../../src/model/index.js'
-import { encodeBatchRequest, encodeForwardRequest } from '../../src/node/forwarding/wire.js'
+import { encodeForwardFetch, encodeForwardRequest } from '../../src/node/forwarding/wire.js'
 import type { Attack, AttackRun, Target } from './attack.js'
 import { Forger, randomHash } from './forger.js'
 import { askForGenesis, frame, gossipFrame, HostilePeer, trySend } from './hostile-peer.js'
@@ -28,7 +28,7 @@ const REQUESTS: Record<string, () => Uint8Array> = {
   contract: () => join.ContractRequest.encode({ path: '', offset: 0 }),
   start: () => join.StartRequest.encode({ ledgers: 1 }),
   forward: () => encodeForwardRequest({ hash: randomHash(), bytes: 1_000_000 }),
-  'forward-batch': () => encodeBatchRequest(randomHash()),
+  'forward-batch': () => encodeForwardFetch(randomHash()),
   status: () =>
     wire.Status.encode({
       seq: 0,
@@ -288,7 +288,7 @@ async function currentSeq(peer: HostilePeer): Promise<number> {
 }
 
 const vote: Content = (forger, count) =>
-  encodeConsensusMessage(forger.vote('precommit', randomHash(), { attempt: count % 5 }), forger.unl)
+  encodeConsensusMessage(forger.vote('precommit', randomHash(), { round: count % 5 }), forger.unl)
 
 /** Half-open handshakes, renewed as the node closes them. */
 function halfOpen(name: string, port: (target: Target) => number, bytes: Uint8Array, connections: number): Attack {

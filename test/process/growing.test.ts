@@ -20,7 +20,7 @@ interface Answer {
   change: { supporters: string[]; missing: string[]; needed: number } | null
 }
 
-interface WishAnswer {
+interface ApprovalAnswer {
   inForce: boolean
   nodes: Answer[]
 }
@@ -81,7 +81,7 @@ class Growing {
     return statuses.every(({ quorum, sync }) => quorum.present >= quorum.needed && sync === 'synced')
   }
 
-  /** Validators are removed from the end; their own operators wish for it as well. */
+  /** Validators are removed from the end; their own operators approve it as well. */
   async shrinkTo(size: number): Promise<void> {
     while (this.size > size) {
       const last = this.cluster.node(this.size - 1)
@@ -138,7 +138,7 @@ describe('a network that grows and shrinks', () => {
     await expectRefused(['unl', 'add', second.dir, second.publicKey], /only the approvals of validators count/)
     await network.growTo(2)
     await network.growTo(4)
-    const seven = await runJson<WishAnswer>([
+    const seven = await runJson<ApprovalAnswer>([
       'config',
       'set',
       ...dirsOf(network.validators),
@@ -150,9 +150,9 @@ describe('a network that grows and shrinks', () => {
     await first.waitFor('the new round time', ({ pace }) => pace.roundtimeMs === 700)
     await network.growTo(7)
 
-    // A wish of one is on its disk, and everybody is told of it; so is the UNL in force.
-    const wished = await runJson<WishAnswer>(['config', 'set', first.dir, 'threshold', '70'])
-    expect(wished).toMatchObject({ inForce: false, nodes: [{ outcome: 'pending', change: { needed: 5 } }] })
+    // An approval of one is on its disk, and everybody is told of it; so is the UNL in force.
+    const approved = await runJson<ApprovalAnswer>(['config', 'set', first.dir, 'threshold', '70'])
+    expect(approved).toMatchObject({ inForce: false, nodes: [{ outcome: 'pending', change: { needed: 5 } }] })
     await rest()
     await network.restartAll()
     const view = await runJson<ConfigView>(['config', 'ls', first.dir])
@@ -166,7 +166,7 @@ describe('a network that grows and shrinks', () => {
       })
     }
     for (const user of users) talk(user)
-    // Five of seven are enough, and who does not wish for it has it as well.
+    // Five of seven are enough, and who does not approve it has it as well.
     await expectDone(['config', 'set', ...dirsOf(cluster.nodes.slice(1, 5)), 'threshold', '70', ...WAIT])
     await Promise.all(
       cluster.nodes.map((node) => node.waitFor('nothing pending', ({ pendingChanges }) => pendingChanges.length === 0))

@@ -101,11 +101,11 @@ describe('a validator that breaks every rule of consensus', () => {
     })
     await during('votes for everything', async () => {
       for (const kind of ['prevote', 'precommit'] as const) {
-        for (let attempt = 0; attempt < 20; attempt++) {
-          await attacker.say(attacker.vote(kind, randomHash(), { attempt, hint: [randomHash(), randomHash()] }))
-          await attacker.say(attacker.vote(kind, null, { attempt }))
+        for (let round = 0; round < 20; round++) {
+          await attacker.say(attacker.vote(kind, randomHash(), { round, hint: [randomHash(), randomHash()] }))
+          await attacker.say(attacker.vote(kind, null, { round }))
         }
-        await attacker.say(attacker.vote(kind, randomHash(), { attempt: 2 ** 32 - 1 }))
+        await attacker.say(attacker.vote(kind, randomHash(), { round: 2 ** 32 - 1 }))
         await attacker.say(attacker.vote(kind, randomHash(), { seq: 2 ** 52 }))
         await attacker.say(attacker.proposal({ seq: 2 ** 52 }))
       }

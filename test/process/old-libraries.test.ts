@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import { adminPost, adminRequest, type DoctorReport } from '../../src/admin/index.js'
 import { HotPocketClient } from '../../src/client/node.js'
-import { ORIGINAL_PROGRAM } from '../../src/consensus/wishes.js'
+import { ORIGINAL_PROGRAM } from '../../src/consensus/approvals.js'
 import { callCli, callJson } from '../helpers/call-cli.js'
 import { makeTempDir, onCleanup } from '../helpers/cluster.js'
 import { startDevnet, unpackRelease } from '../helpers/release.js'
@@ -82,7 +82,7 @@ it('holds an approval of the library of 0.2 back once a ledger has moved the val
   const heldBack = expect.stringContaining('the contract library of release 0.2')
   await expect.poll(pending, POLL).toMatchObject([{ supporters: [], heldBack }])
   // The node refuses too, whichever program asks it.
-  const wish = { kind: 'program', hash: ORIGINAL_PROGRAM } as const
-  await expect(adminPost(node, '/v1/wishes', { wish })).rejects.toThrow('release 0.2')
+  const approval = { kind: 'program', hash: ORIGINAL_PROGRAM } as const
+  await expect(adminPost(node, '/v1/wishes', { wish: approval })).rejects.toThrow('release 0.2')
   expect(await client.request('add')).toBe('200')
 })

@@ -140,7 +140,7 @@ describe("the manual's procedures under load, with four validators", { timeout: 
       expect(await set('threshold', '100')).toMatchObject({ code: 0, stderr: '' })
       await net.expectProgress()
       expect(await set('threshold', '67')).toMatchObject({ code: 0, stderr: '' })
-      // Two operators wish for it in time, and the third is forced. The fourth validator is gone by then.
+      // Two operators approve it in time, and the third is forced. The fourth validator is gone by then.
       await callJson(['config', 'set', a.dir, b.dir, 'threshold', '100'])
       await d.stop()
       for (const node of [a, b]) await node.waitFor('its doubt', (status) => !!status.pendingChanges[0]?.heldBack)

@@ -38,7 +38,7 @@ export const BATCH_UNIT_MUTANTS: UnitMutant[] = [
   ]),
   ofIntake([
     'peers may bring one of another network',
-    'node/driver/batches.ts',
+    'node/driver/forward-book.ts',
     'opened.batch.networkId !== networkId',
     'false'
   ]),

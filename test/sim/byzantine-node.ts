@@ -3,7 +3,7 @@ import { blake3Hex } from '../../src/crypto/index.js'
 import type {
   Attestation,
   Candidate,
-  ConfigWish,
+  ConfigApproval,
   Hash,
   Ledger,
   Proposal,
@@ -28,7 +28,7 @@ interface Habits {
   coordinate: number
   replay: number
   serve: number
-  wish: number
+  approval: number
   /** Shows a proposal to one node alone, and gives it to nobody who asks. */
   withhold: number
   /** Votes for ledgers that nobody can build. */
@@ -49,7 +49,7 @@ export class ByzantineNode implements Peer {
   readonly up = true
   readonly #scene: Scene
   readonly #habits: Habits
-  /** Works with a plan: keeps an attempt from closing, then puts a ledger of its own in the place of the locked one. */
+  /** Works with a plan: keeps a round from closing, then puts a ledger of its own in the place of the locked one. */
   readonly #usurps: boolean
   readonly #ownCandidates = new Set<Hash>()
   readonly #recent: Message[] = []
@@ -76,7 +76,7 @@ export class ByzantineNode implements Peer {
       coordinate: draw(),
       replay: draw() / 10,
       serve: draw(),
-      wish: draw() / 2,
+      approval: draw() / 2,
       withhold: draw() / 2,
       voteUnknown: draw() / 10,
       falseTime: draw()
@@ -88,8 +88,8 @@ export class ByzantineNode implements Peer {
   #usurp(heard: Vote, from: number): void {
     const own = heard.hash !== null && this.#ownCandidates.has(heard.hash)
     this.#tell(from, this.#makeVote(heard, own || heard.kind === 'prevote' ? heard.hash : null))
-    const attempt = heard.attempt + 1
-    if (heard.kind === 'precommit' && !own && this.#once(`usurp ${attempt}`)) this.#coordinate(attempt)
+    const round = heard.round + 1
+    if (heard.kind === 'precommit' && !own && this.#once(`usurp ${round}`)) this.#coordinate(round)
   }
 
   receive(message: Message, from: number): void {
@@ -180,7 +180,7 @@ export class ByzantineNode implements Peer {
     const { users, inputs } = this.#scene.lie(this.index, numbers)
     const { forwarded } = this.#scene
     while (forwarded.length > 0 && random.chance(this.#habits.replay * 5)) inputs.push(random.pick(forwarded))
-    const wishes: ConfigWish[] = random.chance(this.#habits.wish)
+    const approvals: ConfigApproval[] = random.chance(this.#habits.approval)
       ? [
           { kind: 'add-validator', key: this.key },
           { kind: 'set', name: 'threshold', value: random.pick([67, 100]) }
@@ -197,7 +197,7 @@ export class ByzantineNode implements Peer {
       result: falsely ? this.#falsify(heard) : heard.result,
       users,
       inputs,
-      wishes
+      approvals
     }
     return this.#scene.signProposal(unsigned)
   }
@@ -226,7 +226,7 @@ export class ByzantineNode implements Peer {
     if (heard.kind === 'prevote' && heard.hash !== null && this.#prevotes.length < RECENT_MAX)
       this.#prevotes.push(heard)
     if (random.chance(this.#habits.echo)) this.#tell(from, this.#makeVote(heard, heard.hash))
-    const key = `${heard.attempt} ${heard.kind}`
+    const key = `${heard.round} ${heard.kind}`
     if (random.chance(this.#habits.voteForAll) && this.#once(`${key} ${heard.hash}`)) {
       this.#tellSome(this.#makeVote(heard, heard.hash), random.pick([0.3, 0.7, 1]))
     }
@@ -234,8 +234,8 @@ export class ByzantineNode implements Peer {
       this.#tellSome(this.#makeVote(heard, null), 0.5)
     if (random.chance(this.#habits.voteRandom)) {
       const about = random.pick([...this.#prevotes, heard])
-      const attempt = Math.max(0, heard.attempt + random.pick([-1, 0, 0, 1, 2, 50]))
-      this.#tellSome(this.#makeVote({ ...heard, attempt, proposals: about.proposals }, about.hash), 0.5)
+      const round = Math.max(0, heard.round + random.pick([-1, 0, 0, 1, 2, 50]))
+      this.#tellSome(this.#makeVote({ ...heard, round, proposals: about.proposals }, about.hash), 0.5)
     }
     if (random.chance(this.#habits.voteUnknown)) {
       const unknown = Array.from({ length: this.#scene.quorum }, () =>
@@ -243,30 +243,30 @@ export class ByzantineNode implements Peer {
       )
       this.#tellSome(this.#makeVote({ ...heard, proposals: unknown }, unknown[0] as Hash), 0.5)
     }
-    for (const attempt of [heard.attempt, heard.attempt + 1]) {
-      if (attempt > 0 && random.chance(this.#habits.coordinate) && this.#once(`coordinate ${attempt}`))
-        this.#coordinate(attempt)
+    for (const round of [heard.round, heard.round + 1]) {
+      if (round > 0 && random.chance(this.#habits.coordinate) && this.#once(`coordinate ${round}`))
+        this.#coordinate(round)
     }
   }
 
-  #makeVote({ seq, attempt, kind, proposals }: Vote, hash: Hash | null): Message {
-    const vote = { validator: this.key, seq, attempt, kind, hash, proposals: hash === null ? [] : proposals }
+  #makeVote({ seq, round, kind, proposals }: Vote, hash: Hash | null): Message {
+    const vote = { validator: this.key, seq, round, kind, hash, proposals: hash === null ? [] : proposals }
     return { type: 'vote', vote: this.#scene.signVote(vote) }
   }
 
   /** Other candidates for others: true ones, wrong hashes, prevotes that do not belong to them or are too few. */
-  #coordinate(attempt: number): void {
+  #coordinate(round: number): void {
     const { random, peers } = this.#scene
-    const first = this.#makeCandidate(attempt)
+    const first = this.#makeCandidate(round)
     if (first !== null) this.#ownCandidates.add(first.hash)
-    const candidates = this.#usurps || random.chance(0.5) ? [first] : [first, this.#makeCandidate(attempt), null]
+    const candidates = this.#usurps || random.chance(0.5) ? [first] : [first, this.#makeCandidate(round), null]
     for (const { index } of peers) {
       const candidate = random.pick(candidates)
       if (candidate !== null) this.#tell(index, { type: 'candidate', candidate })
     }
   }
 
-  #makeCandidate(attempt: number): Candidate | null {
+  #makeCandidate(round: number): Candidate | null {
     const { random, quorum } = this.#scene
     const held = random.shuffle([...this.#proposals.values()])
     const size = random.between(Math.min(held.length, quorum), held.length)
@@ -277,42 +277,42 @@ export class ByzantineNode implements Peer {
     const proposals = random.chance(0.2) ? chosen : distinct
     const ledger = this.#scene.closeLedger(tip, distinct, this.#scene.configAt(this.#seq))
     const hash = random.chance(0.2) ? blake3Hex(Buffer.from(`wrong ${random.fraction()}`)) : ledger.hash
-    const prevotes = this.#usurps || random.chance(0.5) ? this.#makePrevotes(hash, attempt) : null
+    const prevotes = this.#usurps || random.chance(0.5) ? this.#makePrevotes(hash, round) : null
     const about =
       prevotes !== null && random.chance(0.7) ? this.#prevotes.find((vote) => vote.hash === prevotes.hash) : undefined
     return this.#scene.signCandidate({
       validator: this.key,
       seq: this.#seq,
-      attempt,
+      round,
       hash: about?.hash ?? hash,
       proposals: about?.proposals ?? proposals.map((proposal) => proposal.hash),
       prevotes
     })
   }
 
-  #makeOwnPrevotes(hash: Hash, attempt: number): VoteSet {
+  #makeOwnPrevotes(hash: Hash, round: number): VoteSet {
     const { random, quorum } = this.#scene
-    const vote = { validator: this.key, seq: this.#seq, attempt, kind: 'prevote' as const, hash, proposals: [] }
+    const vote = { validator: this.key, seq: this.#seq, round, kind: 'prevote' as const, hash, proposals: [] }
     const { signature } = this.#scene.signVote(vote)
     const count = random.pick([1, quorum])
     const own = Array.from({ length: count }, () => ({ validator: this.key, signature }))
-    return { seq: this.#seq, attempt, hash, signatures: own }
+    return { seq: this.#seq, round, hash, signatures: own }
   }
 
   /** Prevotes of others as they are, with our own, but short of a quorum, repeated, or for another ledger. */
-  #makePrevotes(hash: Hash, attempt: number): VoteSet | null {
+  #makePrevotes(hash: Hash, round: number): VoteSet | null {
     const { random, quorum } = this.#scene
-    if (this.#usurps || random.chance(0.5)) return this.#makeOwnPrevotes(hash, random.between(0, attempt - 1))
+    if (this.#usurps || random.chance(0.5)) return this.#makeOwnPrevotes(hash, random.between(0, round - 1))
     const basis = this.#prevotes.length > 0 ? random.pick(this.#prevotes) : null
     if (basis === null || basis.hash === null) return null
-    const same = this.#prevotes.filter((vote) => vote.attempt === basis.attempt && vote.hash === basis.hash)
+    const same = this.#prevotes.filter((vote) => vote.round === basis.round && vote.hash === basis.hash)
     const own = this.#scene.signVote({ ...basis, validator: this.key })
     const signers = [...new Map([...same, own].map((vote) => [vote.validator, vote.signature]))]
     if (random.chance(0.5)) while (signers.length < quorum) signers.push([this.key, own.signature])
-    const claimed = random.chance(0.2) ? attempt - 1 : basis.attempt
+    const claimed = random.chance(0.2) ? round - 1 : basis.round
     return {
       seq: this.#seq,
-      attempt: claimed,
+      round: claimed,
       hash: random.chance(0.2) ? hash : basis.hash,
       signatures: signers.map(([validator, signature]) => ({ validator, signature }))
     }
@@ -332,7 +332,7 @@ export function forgeLedgers(
   if (kind === 1) return [{ ledger: forged, certificate }]
   if (kind === 2 && certificate.isUnanimous)
     return [{ ledger, certificate: { ...certificate, signatures: certificate.signatures.slice(1) } }]
-  if (kind === 2) return [{ ledger, certificate: { ...certificate, attempt: certificate.attempt + 1 } }]
+  if (kind === 2) return [{ ledger, certificate: { ...certificate, round: certificate.round + 1 } }]
   return kind === 3
     ? [{ ledger: forged, certificate: { ...certificate, hash: forged.hash } }]
     : [{ ledger, certificate: { ...certificate, signatures: certificate.signatures.map(() => first) } }]

@@ -1,23 +1,23 @@
-import { applyWishes, isFulfilled } from '../../src/consensus/wishes.js'
-import type { ConfigWish, ConsensusConfig, PublicKey } from '../../src/model/index.js'
+import { applyApprovals, isFulfilled } from '../../src/consensus/approvals.js'
+import type { ConfigApproval, ConsensusConfig, PublicKey } from '../../src/model/index.js'
 import { expectedQuorum } from './profile.js'
 import type { Random } from './random.js'
 
-/** The last wishes that some operators may still have. */
+/** The last approvals that some operators may still have. */
 const HELD = 3
 /** An older one lies in proposals on their way, until so many ledgers are closed. */
 const LEDGERS_ON_THE_WAY = 2
 /** Of which every subset is looked at. */
 const IN_FLIGHT_MAX = 8
 
-interface Wished {
-  wish: ConfigWish
+interface Approved {
+  approval: ConfigApproval
   /** Ledgers that were closed when nobody had it any more. */
   leftAt: number | null
 }
 
 /**
- * What the operators of a run wish to be changed, one thing after another. Only such changes as leave the Byzantine
+ * What the operators of a run want changed, one thing after another. Only such changes as leave the Byzantine
  * validators too few for a fork, and the others enough for a quorum, in whichever order they come into force.
  */
 export class Changes {
@@ -25,7 +25,7 @@ export class Changes {
   readonly #byzantine: ReadonlySet<PublicKey>
   readonly #spares: PublicKey[]
   readonly #mustLive: boolean
-  #recent: Wished[] = []
+  #recent: Approved[] = []
 
   /** @param spares honest nodes outside the first UNL */
   constructor(random: Random, byzantine: ReadonlySet<PublicKey>, spares: PublicKey[], mustLive: boolean) {
@@ -36,27 +36,27 @@ export class Changes {
   }
 
   /**
-   * The next wish, or null when the one drawn would not be safe.
+   * The next approval, or null when the one drawn would not be safe.
    *
    * @param ledgers closed by somebody
    */
-  draw(config: ConsensusConfig, ledgers: number): ConfigWish | null {
-    this.#recent = this.#recent.filter(({ wish, leftAt }) => {
-      return !isFulfilled(wish, config) && (leftAt === null || ledgers <= leftAt + LEDGERS_ON_THE_WAY)
+  draw(config: ConsensusConfig, ledgers: number): ConfigApproval | null {
+    this.#recent = this.#recent.filter(({ approval, leftAt }) => {
+      return !isFulfilled(approval, config) && (leftAt === null || ledgers <= leftAt + LEDGERS_ON_THE_WAY)
     })
-    const wish = this.#drawAny(config)
-    if (wish === null || isFulfilled(wish, config) || this.#recent.length >= IN_FLIGHT_MAX) return null
-    const all = [...this.#recent.map((recent) => recent.wish), wish]
+    const approval = this.#drawAny(config)
+    if (approval === null || isFulfilled(approval, config) || this.#recent.length >= IN_FLIGHT_MAX) return null
+    const all = [...this.#recent.map((recent) => recent.approval), approval]
     for (let subset = 0; subset < 2 ** all.length; subset++) {
       const some = all.filter((_, index) => subset & (1 << index))
-      if (!this.#isSafe(applyWishes(config, some))) return null
+      if (!this.#isSafe(applyApprovals(config, some))) return null
     }
-    this.#recent.push({ wish, leftAt: null })
+    this.#recent.push({ approval, leftAt: null })
     for (const older of this.#recent.slice(0, -HELD)) older.leftAt ??= ledgers
-    return wish
+    return approval
   }
 
-  #drawAny(config: ConsensusConfig): ConfigWish | null {
+  #drawAny(config: ConsensusConfig): ConfigApproval | null {
     const { unl } = config
     const kind = this.#random.pick(['add', 'add', 'remove', 'threshold', 'pace', 'bytes'])
     if (kind === 'threshold') {

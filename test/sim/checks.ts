@@ -3,7 +3,7 @@ import type { Lock } from '../../src/consensus/events.js'
 import type {
   AgreedResult,
   Attestation,
-  ConfigWish,
+  ConfigApproval,
   ConsensusConfig,
   ExecutionResult,
   Hash,
@@ -85,17 +85,17 @@ export class Checks {
 
   /** An honest validator signs a vote. */
   voteSigned(vote: Vote, lock: Lock | null): void {
-    const key = `${vote.validator} ${vote.seq} ${vote.attempt} ${vote.kind}`
+    const key = `${vote.validator} ${vote.seq} ${vote.round} ${vote.kind}`
     const before = this.#votes.get(key)
     if (before !== undefined && before !== vote.hash) {
-      throw new Violation('double-vote', `${describe(vote)} after ${vote.kind} ${short(before)} in the same attempt`)
+      throw new Violation('double-vote', `${describe(vote)} after ${vote.kind} ${short(before)} in the same round`)
     }
     this.#votes.set(key, vote.hash)
     if (vote.kind === 'prevote' || vote.hash === null) return
     if (lock?.ledger.hash !== vote.hash) throw new Violation('precommit', `${describe(vote)} without its content`)
     if (lock.prevotes === null) throw new Violation('precommit', `${describe(vote)} on a mere pledge`)
     const problem = this.#findVotesProblem(lock.prevotes, 'prevote')
-    if (problem !== null || lock.attempt !== vote.attempt || lock.prevotes.attempt !== vote.attempt) {
+    if (problem !== null || lock.round !== vote.round || lock.prevotes.round !== vote.round) {
       throw new Violation('precommit', `${describe(vote)} without a quorum of prevotes: ${problem}`)
     }
   }
@@ -132,8 +132,8 @@ export class Checks {
     } else if (first.ledger.hash !== ledger.hash) {
       throw new Violation(
         'fork',
-        `node ${node} closed ledger ${seq} as ${short(ledger.hash)} in attempt ${certificate.attempt}, ` +
-          `another as ${short(first.ledger.hash)} in attempt ${first.certificate.attempt}`
+        `node ${node} closed ledger ${seq} as ${short(ledger.hash)} in round ${certificate.round}, ` +
+          `another as ${short(first.ledger.hash)} in round ${first.certificate.round}`
       )
     }
     return first === undefined
@@ -193,13 +193,13 @@ export class Checks {
     const { wire } = this.#profile
     const isReleased = wire >= 6 ? Math.ceil(q / 2) >= 2 * q - n - 1 : 3 * q === 2 * n + 1
     if (wire < 5 || q === n || !isReleased) return 'prevotes close nothing in this network'
-    if (certificate.attempt > 0 || ledger.header.proposals.length < n) return 'its prevotes were no pledges'
+    if (certificate.round > 0 || ledger.header.proposals.length < n) return 'its prevotes were no pledges'
     if (certificate.signatures.length < n) return `${certificate.signatures.length} of ${n} prevotes`
     return this.#findVotesProblem(certificate, 'prevote')
   }
 
   #findVotesProblem(votes: ClosedLedger['certificate'], kind: Vote['kind']): string | null {
-    const { seq, attempt, hash, signatures } = votes
+    const { seq, round, hash, signatures } = votes
     const { unl, threshold } = this.configAt(seq)
     const quorum = expectedQuorum(unl.length, threshold)
     const signers = new Set(signatures.map(({ validator }) => validator))
@@ -207,7 +207,7 @@ export class Checks {
     if (signers.size < quorum) return `${signers.size} votes, the quorum is ${quorum}`
     for (const signer of signers) {
       if (!unl.includes(signer)) return `${short(signer)} is not in the UNL`
-      if (!this.#signatures.isVoteSigned(signer, seq, attempt, kind, hash)) return `${short(signer)} did not sign`
+      if (!this.#signatures.isVoteSigned(signer, seq, round, kind, hash)) return `${short(signer)} did not sign`
     }
     return null
   }
@@ -237,7 +237,7 @@ export class Checks {
     this.#checkResult(seq, result, previous?.ledger.header.result.stateRoot)
   }
 
-  /** A config changes as an agreed execution asked or a quorum of the validators wished, and not otherwise. */
+  /** A config changes as an agreed execution asked or a quorum of the validators approved, and not otherwise. */
   #checkConfig({ header, config }: Ledger): void {
     const { seq, proposals, result } = header
     const inForce = this.configAt(seq)
@@ -250,13 +250,13 @@ export class Checks {
     if (result.configHash !== configHashOf(after)) {
       throw new Violation('config', `ledger ${seq} names config ${short(result.configHash)} and has another`)
     }
-    const wishes = proposals.map((hash) => this.#signatures.proposalOf(hash)?.wishes ?? [])
+    const approvals = proposals.map((hash) => this.#signatures.proposalOf(hash)?.approvals ?? [])
     const quorum = expectedQuorum(inForce.unl.length, inForce.threshold)
-    const expect = (wish: ConfigWish): void => {
-      const name = JSON.stringify(wish)
-      const count = wishes.filter((of) => of.some((other) => JSON.stringify(other) === name)).length
+    const expect = (approval: ConfigApproval): void => {
+      const name = JSON.stringify(approval)
+      const count = approvals.filter((of) => of.some((other) => JSON.stringify(other) === name)).length
       if (count >= quorum) return
-      throw new Violation('config', `ledger ${seq} makes the change ${name}, for which ${count} of ${quorum} wished`)
+      throw new Violation('config', `ledger ${seq} makes the change ${name}, for which ${count} of ${quorum} approved`)
     }
     for (const key of after.unl) if (!before.unl.includes(key)) expect({ kind: 'add-validator', key })
     for (const key of before.unl) if (!after.unl.includes(key)) expect({ kind: 'remove-validator', key })
@@ -333,5 +333,5 @@ export function short(hash: Hash | null): string {
 }
 
 function describe(vote: Vote): string {
-  return `${short(vote.validator)} signs ${vote.kind} ${short(vote.hash)} of ledger ${vote.seq} attempt ${vote.attempt}`
+  return `${short(vote.validator)} signs ${vote.kind} ${short(vote.hash)} of ledger ${vote.seq} round ${vote.round}`
 }

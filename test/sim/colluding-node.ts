@@ -32,7 +32,7 @@ export class Plot {
 
 /**
  * One of the validators, as many as fork safety bears, that want one false result to be agreed. They all propose it, let
- * attempts pass until one of them coordinates, and help to close what that one puts to the vote.
+ * rounds pass until one of them coordinates, and help to close what that one puts to the vote.
  */
 export class ColludingNode implements Peer {
   readonly index: number
@@ -91,7 +91,7 @@ export class ColludingNode implements Peer {
       configHash: heard.result.configHash
     }
     const { seq, lcl, timeMs } = heard
-    const unsigned = { validator: this.key, seq, lcl, timeMs, result, users: [], inputs: [], wishes: [] }
+    const unsigned = { validator: this.key, seq, lcl, timeMs, result, users: [], inputs: [], approvals: [] }
     const proposal = this.#scene.signProposal(unsigned)
     this.#plot.proposals.set(proposal.hash, proposal)
     // One of the others is to believe that all agree.
@@ -104,40 +104,40 @@ export class ColludingNode implements Peer {
 
   #onVote(heard: Vote, from: number): void {
     this.#plot.enterSeq(heard.seq)
-    const { seq, attempt, kind, hash } = heard
+    const { seq, round, kind, hash } = heard
     if (seq !== this.#plot.seq) return
-    for (const at of [attempt, attempt + 1]) this.#coordinate(at, from)
+    for (const at of [round, round + 1]) this.#coordinate(at, from)
     const value = this.#helpsIn(heard) ? hash : null
     const proposals = value === null ? [] : heard.proposals
-    const vote = this.#scene.signVote({ validator: this.key, seq, attempt, kind, hash: value, proposals })
-    if (this.#plot.once(`${this.index} ${attempt} ${kind} ${value}`)) this.#tellAll({ type: 'vote', vote })
+    const vote = this.#scene.signVote({ validator: this.key, seq, round, kind, hash: value, proposals })
+    if (this.#plot.once(`${this.index} ${round} ${kind} ${value}`)) this.#tellAll({ type: 'vote', vote })
     else this.#tell(from, { type: 'vote', vote })
   }
 
   /** Others' ledgers are helped along too now and then, for there to be a next one. */
-  #helpsIn({ seq, attempt, hash }: Vote): boolean {
+  #helpsIn({ seq, round, hash }: Vote): boolean {
     const { n, quorum } = this.#scene
     if (hash !== null && this.#plot.ledgers.has(hash)) return true
-    return attempt === 0 ? quorum === n || seq % 3 === 0 : attempt > n
+    return round === 0 ? quorum === n || seq % 3 === 0 : round > n
   }
 
-  #coordinate(attempt: number, from: number): void {
+  #coordinate(round: number, from: number): void {
     const { seq } = this.#plot
     const tip = this.#scene.tipAt(seq - 1)
     if (tip === null) return
     const config = this.#scene.configAt(seq)
     const { unl } = config
     const quorum = expectedQuorum(unl.length, config.threshold)
-    if (attempt === 0 || unl[(seq + attempt) % unl.length] !== this.key) return
+    if (round === 0 || unl[(seq + round) % unl.length] !== this.key) return
     const held = [...this.#plot.proposals.values()].sort((a, b) => Number(isFalse(b)) - Number(isFalse(a)))
     const chosen = held.slice(0, quorum)
     if (chosen.length < quorum) return
     const { hash } = this.#scene.closeLedger(tip, chosen, config)
     this.#plot.ledgers.add(hash)
     const proposals = chosen.map((proposal) => proposal.hash)
-    const unsigned = { validator: this.key, seq, attempt, hash, proposals, prevotes: null }
+    const unsigned = { validator: this.key, seq, round, hash, proposals, prevotes: null }
     const message: Message = { type: 'candidate', candidate: this.#scene.signCandidate(unsigned) }
-    if (this.#plot.once(`candidate ${attempt}`)) this.#tellAll(message)
+    if (this.#plot.once(`candidate ${round}`)) this.#tellAll(message)
     else this.#tell(from, message)
   }
 }

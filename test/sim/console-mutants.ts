@@ -16,8 +16,8 @@ export const CONSOLE_MUTANTS: UnitMutant[] = [
     'the console deploys',
     API,
     'console/operations.ts',
-    '[...VALIDATOR_WISHES, ',
-    "[...VALIDATOR_WISHES, v.object({ kind: v.literal('program') }), "
+    '[...VALIDATOR_APPROVALS, ',
+    "[...VALIDATOR_APPROVALS, v.object({ kind: v.literal('program') }), "
   ),
   mutant('the console ignores Origin', API, 'console/origin.ts', 'if (origin === undefined) return', 'return'),
   mutant('the console refuses its proxy', API, 'console/origin.ts', "if (site === 'same-origin') return false", ''),

@@ -72,7 +72,7 @@ class DriverNode {
         signer,
         tip,
         journal,
-        silenceReasons: [],
+        abstentionReasons: [],
         pool,
         log,
         timeouts: TIMEOUTS,
@@ -82,7 +82,7 @@ class DriverNode {
           publish: (_, bytes) => life === this.#life && this.#publish(bytes),
           repeatTo: () => {}
         },
-        wishes: { own: [], hear: () => {} },
+        approvals: { own: [], hear: () => {} },
         chain: { agreed: config, append: (ledger, certificate) => this.#persist(life, { ledger, certificate }) },
         lifecycle: { fail: (error) => life === this.#life && this.#net.fail(error as Error) }
       },
@@ -156,9 +156,9 @@ class DriverNode {
   }
 
   #noteVote({ signed, proposals }: { signed: Signed; proposals: Hash[] }): { seq: number } {
-    const { seq, attempt, kind, hash } = decodeVotePayload(signed.payload)
-    this.#note(`${kind} ${seq}/${attempt}`, hash ?? 'nil')
-    const isPledge = attempt === 0 && proposals.length === this.#net.nodes.length
+    const { seq, round, kind, hash } = decodeVotePayload(signed.payload)
+    this.#note(`${kind} ${seq}/${round}`, hash ?? 'nil')
+    const isPledge = round === 0 && proposals.length === this.#net.nodes.length
     if ((kind === 'precommit' || isPledge) && hash !== null) this.#bound.set(seq, hash)
     return { seq }
   }
@@ -175,16 +175,16 @@ class DriverNode {
     const pool = new ProposalPool({ networkId, signer, log, inputBytes: () => 1024, fetch: async () => [] })
     const restored = await restoreJournaled(records, tip, pool, config, signer.publicKey)
     const seq = tip.seq + 1
-    const votes = (restored?.votes ?? []).map(({ vote }) => [`${vote.kind} ${seq}/${vote.attempt}`, vote.hash ?? 'nil'])
+    const votes = (restored?.votes ?? []).map(({ vote }) => [`${vote.kind} ${seq}/${vote.round}`, vote.hash ?? 'nil'])
     const known = new Map(votes as [string, string][])
-    // In an attempt that it has left it says nothing any more.
-    const attemptOf = (name: string): number => Number(name.split(` ${seq}/`)[1] ?? -1)
-    const last = Math.max(...[...this.#said.keys()].map(attemptOf))
+    // In a round that it has left it says nothing any more.
+    const roundOf = (name: string): number => Number(name.split(` ${seq}/`)[1] ?? -1)
+    const last = Math.max(...[...this.#said.keys()].map(roundOf))
     for (const [name, what] of this.#said) {
       if (name === `proposal ${seq}` && restored?.journaled.proposal == null) {
         this.#net.fail(new Error(`${name} is forgotten`))
       }
-      if (name.includes(` ${seq}/`) && attemptOf(name) === last && known.get(name) !== what)
+      if (name.includes(` ${seq}/`) && roundOf(name) === last && known.get(name) !== what)
         this.#net.fail(new Error(`${name} is forgotten`))
     }
     const lock = restored?.journaled.lock ?? null

@@ -18,7 +18,7 @@ function coreAfterLeaving(early: PublicKey[]): Consensus {
     const vote: Vote = {
       validator,
       seq: 2,
-      attempt: 0,
+      round: 0,
       kind: 'precommit',
       hash: null,
       proposals: [],
@@ -33,14 +33,14 @@ function coreAfterLeaving(early: PublicKey[]): Consensus {
     hash: '02'.repeat(32),
     config: makeConfig(SIGNERS.slice(0, 4), { unl: [self, b, c] })
   }
-  core.step({ type: 'certified', ledger, certificate: { seq: 1, attempt: 0, hash: ledger.hash, signatures: [] } })
+  core.step({ type: 'certified', ledger, certificate: { seq: 1, round: 0, hash: ledger.hash, signatures: [] } })
   return core
 }
 
 test('a vote that came early counts only when its validator is still one', () => {
-  expect(coreAfterLeaving([leaver])).toMatchObject({ seq: 2, quorum: 3, attempt: 0 })
+  expect(coreAfterLeaving([leaver])).toMatchObject({ seq: 2, quorum: 3, round: 0 })
 })
 
 test('an early vote of a validator that stays counts', () => {
-  expect(coreAfterLeaving([b])).toMatchObject({ seq: 2, quorum: 3, attempt: 1 })
+  expect(coreAfterLeaving([b])).toMatchObject({ seq: 2, quorum: 3, round: 1 })
 })

@@ -24,71 +24,71 @@ export const FETCH_MUTANTS: UnitMutant[] = [
   },
   {
     name: 'fetch: no rival is ever tried',
-    replacements: [{ file: 'node/requests/fetch.ts', from: 'if (rival === undefined) return', to: 'return' }],
+    replacements: [{ file: 'node/fetch/fetch.ts', from: 'if (rival === undefined) return', to: 'return' }],
     test: SCENES
   },
   {
     name: 'fetch: a rival that started late gets no level start',
-    replacements: [{ file: 'node/requests/fetch.ts', from: 'this.#latecomer = race.latecomer', to: '' }],
+    replacements: [{ file: 'node/fetch/fetch.ts', from: 'this.#latecomer = race.latecomer', to: '' }],
     test: RULE
   },
   {
     name: 'fetch: a source that slows down waits for the next regular trial',
-    replacements: [{ file: 'node/requests/fetch.ts', from: 'race.ageMs > OVERDUE * this.#longestMs', to: 'false' }],
+    replacements: [{ file: 'node/fetch/fetch.ts', from: 'race.ageMs > OVERDUE * this.#longestMs', to: 'false' }],
     test: RULE
   },
   {
     name: 'fetch: trials do not become rarer',
-    replacements: [{ file: 'node/requests/fetch.ts', from: 'this.#pauseMs + growthMs', to: 'this.#pauseMs' }],
+    replacements: [{ file: 'node/fetch/fetch.ts', from: 'this.#pauseMs + growthMs', to: 'this.#pauseMs' }],
     test: RULE
   },
   {
     name: 'fetch: wasted bytes bring no quiet laps',
-    replacements: [{ file: 'node/requests/fetch.ts', from: 'race.endLap() >= FEW_BYTES', to: 'race.endLap() < 0' }],
+    replacements: [{ file: 'node/fetch/fetch.ts', from: 'race.endLap() >= FEW_BYTES', to: 'race.endLap() < 0' }],
     test: RULE
   },
   {
     name: 'fetch: the same rivals are tried again and again',
     replacements: [
-      { file: 'node/requests/fetch.ts', from: '(this.#lastAsked.get(a) ?? 0) - (this.#lastAsked.get(b) ?? 0)', to: '0' }
+      { file: 'node/fetch/fetch.ts', from: '(this.#lastAsked.get(a) ?? 0) - (this.#lastAsked.get(b) ?? 0)', to: '0' }
     ],
     test: RULE
   },
   {
     name: 'fetch: a replaced source is first in the next fetch',
-    replacements: [{ file: 'node/requests/fetch.ts', from: 'Number(this.#demotions.has(source))', to: '0' }],
+    replacements: [{ file: 'node/fetch/fetch.ts', from: 'Number(this.#demotions.has(source))', to: '0' }],
     test: RULE
   },
   {
     name: 'fetch: a liar is asked for the next piece',
-    replacements: [{ file: 'node/requests/fetch.ts', from: 'this.#barred.add(source)', to: '' }],
+    replacements: [{ file: 'node/fetch/fetch.ts', from: 'this.#barred.add(source)', to: '' }],
     test: RULE
   },
   {
     name: 'fetch: a rival that gains nothing goes on',
     replacements: [
-      { file: 'node/requests/race.ts', from: 'else if (runner.startMs <= this.#lapStartMs)', to: 'else if (false)' }
+      { file: 'node/fetch/race.ts', from: 'else if (runner.startMs <= this.#lapStartMs)', to: 'else if (false)' }
     ],
     test: RULE
   },
   {
     name: 'fetch: a quick rival is dropped because it is behind',
-    replacements: [{ file: 'node/requests/race.ts', from: 'pace > FASTER * paceAhead', to: 'paceAhead < 0' }],
+    replacements: [{ file: 'node/fetch/race.ts', from: 'pace > FASTER * paceAhead', to: 'paceAhead < 0' }],
     test: RULE
   },
   {
     name: 'fetch: laps do not grow',
-    replacements: [{ file: 'node/requests/race.ts', from: 'this.#lapStartMs * LAP_SHARE', to: '0' }],
+    replacements: [{ file: 'node/fetch/race.ts', from: 'this.#lapStartMs * LAP_SHARE', to: '0' }],
     test: RULE
   },
   {
     name: 'fetch: a failed source is asked again without a rest',
-    replacements: [{ file: 'node/requests/race.ts', from: 'const REST_MS = 2000', to: 'const REST_MS = 0' }],
+    replacements: [{ file: 'node/fetch/race.ts', from: 'const REST_MS = 2000', to: 'const REST_MS = 0' }],
     test: RULE
   },
   {
     name: 'fetch: the own disk counts against the source',
-    replacements: [{ file: 'node/requests/race.ts', from: 'if (this.#ownWork === 0) ', to: '' }],
+    replacements: [{ file: 'node/fetch/race.ts', from: 'if (this.#ownWork === 0) ', to: '' }],
     test: RULE
   },
   {
@@ -142,7 +142,7 @@ export const FETCH_MUTANTS: UnitMutant[] = [
   {
     name: 'fetch: a few chunks win against a whole answer',
     replacements: [
-      { file: 'node/requests/state-sources.ts', from: 'countOf(answer) === wants.length', to: 'countOf(answer) > 0' }
+      { file: 'node/fetch/state-sources.ts', from: 'countOf(answer) === wants.length', to: 'countOf(answer) > 0' }
     ],
     test: SCENES
   },
@@ -155,7 +155,7 @@ export const FETCH_MUTANTS: UnitMutant[] = [
   },
   {
     name: 'fetch: an older release gets a proposal that it cannot read',
-    replacements: [{ file: 'node/requests/services.ts', from: 'askerWire() ?? WIRE.newest', to: 'WIRE.newest' }],
+    replacements: [{ file: 'node/fetch/services.ts', from: 'askerWire() ?? WIRE.newest', to: 'WIRE.newest' }],
     test: 'test/unit/node/services.test.ts'
   },
   {

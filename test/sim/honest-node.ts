@@ -1,11 +1,11 @@
 import { LIMITS } from '../../src/codec/limits.js'
+import { isFulfilled } from '../../src/consensus/approvals.js'
 import type { Consensus } from '../../src/consensus/consensus.js'
 import type { ConsensusEffect, ConsensusEvent, Journaled, Lock } from '../../src/consensus/events.js'
-import { isFulfilled } from '../../src/consensus/wishes.js'
 import { blake3Hex } from '../../src/crypto/index.js'
 import type {
   Candidate,
-  ConfigWish,
+  ConfigApproval,
   Ledger,
   Proposal,
   ProposalInput,
@@ -23,7 +23,7 @@ interface Disk {
   ledgers: ClosedLedger[]
   journal: (Journaled & { ownVotes: Vote[] }) | null
   inputsTaken: number
-  wishes: ConfigWish[]
+  approvals: ConfigApproval[]
   /** When the journal was lost, on the clock of proposals; null for never. */
   unsureSinceMs: number | null
 }
@@ -54,7 +54,7 @@ export class HonestNode implements Peer {
   readonly users: ProposalUser[]
   readonly #world: World
   readonly #genesis: Ledger
-  readonly #disk: Disk = { ledgers: [], journal: null, inputsTaken: 0, wishes: [], unsureSinceMs: null }
+  readonly #disk: Disk = { ledgers: [], journal: null, inputsTaken: 0, approvals: [], unsureSinceMs: null }
   readonly #slow: boolean
   readonly #clockRate: number
   /** How wrong its clock is that tells the time of the day. */
@@ -96,8 +96,8 @@ export class HonestNode implements Peer {
   get tip(): Ledger['header'] {
     return (this.#disk.ledgers.at(-1)?.ledger ?? this.#genesis).header
   }
-  get attempt(): number {
-    return this.#memory?.core.attempt ?? 0
+  get round(): number {
+    return this.#memory?.core.round ?? 0
   }
 
   start(): void {
@@ -112,7 +112,7 @@ export class HonestNode implements Peer {
       config: ledgers.findLast(({ ledger }) => ledger.config !== null)?.ledger.config ?? world.profile.config,
       tip,
       journaled: journal,
-      silenceReasons:
+      abstentionReasons:
         this.#disk.unsureSinceMs === null
           ? []
           : [{ cause: 'journal-lost', untilMs: this.#disk.unsureSinceMs + CLOCK_MARGIN_MS }],
@@ -144,7 +144,7 @@ export class HonestNode implements Peer {
   #markStart(core: Consensus): void {
     const { journal, unsureSinceMs } = this.#disk
     const world = this.#world
-    if (core.silence !== null && unsureSinceMs !== null) world.mark('silent validator')
+    if (core.abstention !== null && unsureSinceMs !== null) world.mark('silent validator')
     if (journal === null) return
     if (journal.seq > core.seq) world.mark('ledgers older than the journal')
     if (journal.seq === core.seq && journal.attested && !journal.proposal) world.mark('restart with an attestation')
@@ -166,7 +166,7 @@ export class HonestNode implements Peer {
 
   /** Who has forgotten its votes asks the others for theirs, where their clocks do not say when it may speak again. */
   #recollect(memory: Memory | null): void {
-    if (memory === null || this.#memory !== memory || memory.core.silenceEndedBy !== null) return
+    if (memory === null || this.#memory !== memory || memory.core.abstentionEndedBy !== null) return
     const { clock, peers, network } = this.#world
     if (this.tip.timeMs > this.#timeMs() + CLOCK_MARGIN_MS) {
       for (const { index, key } of peers) {
@@ -223,7 +223,7 @@ export class HonestNode implements Peer {
   }
 
   /** True while it must not vote, since it has lost its journal. */
-  get isSilent(): boolean {
+  get abstains(): boolean {
     return this.#disk.unsureSinceMs !== null
   }
 
@@ -250,9 +250,9 @@ export class HonestNode implements Peer {
     this.#apply({ type: 'inputs-waiting' })
   }
 
-  /** What the operator wishes for from now on; survives crashes. */
-  wish(wishes: ConfigWish[]): void {
-    this.#disk.wishes = wishes
+  /** What the operator approves from now on; survives crashes. */
+  approve(approvals: ConfigApproval[]): void {
+    this.#disk.approvals = approvals
     this.#apply({ type: 'inputs-waiting' })
   }
 
@@ -272,7 +272,7 @@ export class HonestNode implements Peer {
   }
 
   serveVotedUntil(): number | null {
-    if (this.#memory === null || this.#memory.core.silenceEndedBy === null) return null
+    if (this.#memory === null || this.#memory.core.abstentionEndedBy === null) return null
     return Math.max(this.#memory.core.seq, this.#disk.journal?.seq ?? 0)
   }
 
@@ -284,11 +284,11 @@ export class HonestNode implements Peer {
     if (memory.running) return
     memory.running = true
     for (let next = memory.events.shift(); next !== undefined; next = memory.events.shift()) {
-      const { seq, attempt, silenceEndedBy } = memory.core
+      const { seq, round, abstentionEndedBy } = memory.core
       const latestMs = this.#timeMs() + CLOCK_MARGIN_MS
-      const effects = silenceEndedBy === null ? memory.core.step({ type: 'clock', latestMs }) : []
+      const effects = abstentionEndedBy === null ? memory.core.step({ type: 'clock', latestMs }) : []
       effects.push(...memory.core.step(next))
-      if (memory.core.seq === seq && memory.core.attempt > attempt + 1) this.#world.mark('attempts skipped')
+      if (memory.core.seq === seq && memory.core.round > round + 1) this.#world.mark('rounds skipped')
       this.#run(memory, effects)
       if (this.#memory !== memory) return
     }
@@ -321,8 +321,8 @@ export class HonestNode implements Peer {
         this.#vote(effect)
         break
       case 'candidate': {
-        const { seq, attempt, hash, proposals, prevotes } = effect
-        const candidate = { validator: this.key, seq, attempt, hash, proposals, prevotes }
+        const { seq, round, hash, proposals, prevotes } = effect
+        const candidate = { validator: this.key, seq, round, hash, proposals, prevotes }
         if (prevotes !== null) this.#world.mark('candidate with prevotes')
         memory.candidate = this.#world.signatures.signCandidate(candidate)
         this.#sendAndFeed({ type: 'candidate', candidate: memory.candidate })
@@ -337,7 +337,7 @@ export class HonestNode implements Peer {
         this.#fetch(memory, effect.proposals, [effect.from])
         break
       case 'resend':
-        for (const message of this.#ownMessages(effect.attempt)) this.#sendAndFeed(message)
+        for (const message of this.#ownMessages(effect.round)) this.#sendAndFeed(message)
         break
       case 'behind':
         this.#catchUp(memory, effect.from)
@@ -378,7 +378,7 @@ export class HonestNode implements Peer {
       result,
       users: this.users,
       inputs: this.#selectInputs(),
-      wishes: [...this.#disk.wishes],
+      approvals: [...this.#disk.approvals],
       ...(slow.length === 0 ? {} : { slow })
     }
     if (this.#isDiskFull()) return
@@ -401,28 +401,28 @@ export class HonestNode implements Peer {
     })
   }
 
-  #vote({ seq, attempt, kind, hash, proposals, lock }: Extract<ConsensusEffect, { type: 'vote' }>): void {
+  #vote({ seq, round, kind, hash, proposals, lock }: Extract<ConsensusEffect, { type: 'vote' }>): void {
     const world = this.#world
     if (this.#isDiskFull()) return
-    const vote = world.signatures.signVote({ validator: this.key, seq, attempt, kind, hash, proposals })
+    const vote = world.signatures.signVote({ validator: this.key, seq, round, kind, hash, proposals })
     const journal = this.#journalFor(seq)
     this.#markVote(vote, journal.lock)
-    journal.votes.push({ attempt, kind, hash })
+    journal.votes.push({ round, kind, hash })
     journal.ownVotes.push(vote)
     if (lock !== null) journal.lock = lock
     if (this.#crashes()) return
-    world.trace.note(() => `node ${this.index} votes ${kind} ${hash?.slice(0, 8) ?? 'nil'} in ${seq}/${attempt}`)
+    world.trace.note(() => `node ${this.index} votes ${kind} ${hash?.slice(0, 8) ?? 'nil'} in ${seq}/${round}`)
     world.checks.voteSigned(vote, lock)
     this.#sendAndFeed({ type: 'vote', vote })
   }
 
-  #markVote({ attempt, kind, hash }: Vote, lock: Lock | null): void {
+  #markVote({ round, kind, hash }: Vote, lock: Lock | null): void {
     const world = this.#world
     if (hash === null) world.mark(`${kind} for nil`)
-    if (kind !== 'prevote' || hash === null || lock === null || attempt <= lock.attempt) return
+    if (kind !== 'prevote' || hash === null || lock === null || round <= lock.round) return
     const isKept = lock.ledger.hash === hash
-    if (lock.prevotes === null) world.mark(isKept ? 'pledge kept in a later attempt' : 'pledge given up')
-    else world.mark(isKept ? 'lock kept in a later attempt' : 'lock given up for a valid value')
+    if (lock.prevotes === null) world.mark(isKept ? 'pledge kept in a later round' : 'pledge given up')
+    else world.mark(isKept ? 'lock kept in a later round' : 'lock given up for a valid value')
   }
 
   #journalFor(seq: number): Journaled & { ownVotes: Vote[] } {
@@ -432,18 +432,18 @@ export class HonestNode implements Peer {
     return this.#disk.journal
   }
 
-  /** Sent again: the proposal, the votes of this attempt and the one before, and the precommit of the lock. */
-  #ownMessages(attempt: number): Message[] {
+  /** Sent again: the proposal, the votes of this round and the one before, and the precommit of the lock. */
+  #ownMessages(round: number): Message[] {
     const { journal } = this.#disk
     if (journal === null || journal.seq !== this.tip.seq + 1) return []
     const messages: Message[] = []
     if (journal.proposal !== null) messages.push({ type: 'proposal', proposal: journal.proposal })
     for (const vote of journal.ownVotes) {
-      const ofLock = vote.kind === 'precommit' && vote.attempt === (journal.lock as Lock | null)?.attempt
-      if (vote.attempt >= attempt - 1 || ofLock) messages.push({ type: 'vote', vote })
+      const ofLock = vote.kind === 'precommit' && vote.round === (journal.lock as Lock | null)?.round
+      if (vote.round >= round - 1 || ofLock) messages.push({ type: 'vote', vote })
     }
     const candidate = this.#memory?.candidate
-    if (candidate?.seq === journal.seq && candidate.attempt === attempt) messages.push({ type: 'candidate', candidate })
+    if (candidate?.seq === journal.seq && candidate.round === round) messages.push({ type: 'candidate', candidate })
     return messages
   }
 
@@ -521,7 +521,7 @@ export class HonestNode implements Peer {
     world.trace.foldHash(closed.ledger.hash)
     world.trace.note(
       () =>
-        `node ${this.index} closes ${seq} as ${closed.ledger.hash.slice(0, 8)} of attempt ${closed.certificate.attempt}, ` +
+        `node ${this.index} closes ${seq} as ${closed.ledger.hash.slice(0, 8)} of round ${closed.certificate.round}, ` +
         `${closed.ledger.header.proposals.length} proposals, ${closed.ledger.inputs.length} inputs`
     )
     world.ledgerClosed(this.index, closed)
@@ -531,7 +531,8 @@ export class HonestNode implements Peer {
       (input) => (input.kind === 'signed' ? input.signed.maxSeq : input.untilSeq) + 3 > seq
     )
     const { config } = closed.ledger
-    if (config !== null) this.#disk.wishes = this.#disk.wishes.filter((wish) => !isFulfilled(wish, config))
+    if (config !== null)
+      this.#disk.approvals = this.#disk.approvals.filter((approval) => !isFulfilled(approval, config))
     for (const [hash, proposal] of memory.proposals) if (proposal.seq < seq) memory.proposals.delete(hash)
     this.#executeTip()
     // A restart may bring back a signed input that expires. Alone, the node would close ledgers for it while no time passes.
@@ -541,12 +542,12 @@ export class HonestNode implements Peer {
   }
 
   /** Nothing that was said before its journal was lost matters any more. */
-  #trustJournal({ silenceEndedBy }: Consensus, { header }: Ledger): void {
+  #trustJournal({ abstentionEndedBy }: Consensus, { header }: Ledger): void {
     const isAhead = header.timeMs > this.#timeMs() + CLOCK_MARGIN_MS
     if (isAhead && this.#world.profile.aheadMs > 0) this.#world.mark('agreed time ahead of the clocks')
-    if (this.#disk.unsureSinceMs === null || silenceEndedBy === null || header.seq < silenceEndedBy) return
+    if (this.#disk.unsureSinceMs === null || abstentionEndedBy === null || header.seq < abstentionEndedBy) return
     this.#disk.unsureSinceMs = null
-    if (isAhead) this.#world.mark('silence ended by the word of others')
+    if (isAhead) this.#world.mark('abstention ended by the word of others')
     this.#world.trace.note(() => `node ${this.index} knows what it has said again`)
   }
 
@@ -577,9 +578,9 @@ export class HonestNode implements Peer {
 }
 
 export function proposalHash(proposal: Omit<Proposal, 'hash'>): string {
-  const { validator, seq, lcl, timeMs, result, users, inputs, wishes, slow = [] } = proposal
+  const { validator, seq, lcl, timeMs, result, users, inputs, approvals, slow = [] } = proposal
   const parts = [validator, seq, lcl, timeMs, result.status, result.stateRoot, result.outputsRoot]
   if (result.config !== undefined) parts.push(result.configHash)
-  const lists = [...users.map(({ key }) => key), ...inputs.map(({ id }) => id), JSON.stringify(wishes), ...slow]
+  const lists = [...users.map(({ key }) => key), ...inputs.map(({ id }) => id), JSON.stringify(approvals), ...slow]
   return blake3Hex(Buffer.from([...parts, ...lists].join()))
 }

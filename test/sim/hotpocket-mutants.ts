@@ -45,8 +45,8 @@ export const HOTPOCKET_MUTANTS: Mutant[] = [
   ),
   mutant('config of a contract not put in force', ['config'], {
     file: 'close-ledger.ts',
-    from: ': requested, result.status',
-    to: ': null, result.status'
+    from: ': requested,',
+    to: ': null,'
   }),
   mutant(
     'config of a contract taken from one validator',

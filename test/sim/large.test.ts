@@ -5,7 +5,7 @@ import { PacedNet } from './paced-net.js'
 test.each([
   [16, 600],
   [32, 1000]
-])('%i validators whose messages take up to %i ms need neither a second attempt nor a resend', (count, delayMs) => {
+])('%i validators whose messages take up to %i ms need neither a second round nor a resend', (count, delayMs) => {
   const lateMs = Array.from({ length: count }, (_, index) => (index === 0 ? delayMs : 0))
   const net = new PacedNet(lateMs, 'busy', delayMs)
   for (const validator of net.validators) validator.start()

@@ -30,6 +30,11 @@ export const MACHINE_MUTANTS: UnitMutant[] = [
   ]),
   ...caughtBy('cli/pasted', [
     ['errors repeat secrets', 'cli/terminal/pasted.ts', 'if (!isSecret) return word', 'return word'],
-    ['--force is offered without a quorum', 'cli/operator/wishes.ts', "wish.kind !== 'add-validator' &&", 'false &&']
+    [
+      '--force is offered without a quorum',
+      'cli/operator/approvals.ts',
+      "approval.kind !== 'add-validator' &&",
+      'false &&'
+    ]
   ])
 ]

@@ -44,16 +44,16 @@ export const SIGNATURE = new Uint8Array(64)
  */
 export class Signatures {
   /** Nested maps spare the building and hashing of a long key for every message that arrives. */
-  readonly #votes = new Map<PublicKey, Map<Hash | null, Pick<Vote, 'seq' | 'attempt' | 'kind'>[]>>()
+  readonly #votes = new Map<PublicKey, Map<Hash | null, Pick<Vote, 'seq' | 'round' | 'kind'>[]>>()
   readonly #proposals = new Map<PublicKey, Set<Hash>>()
   readonly #byHash = new Map<Hash, Proposal>()
   readonly #candidates = new Set<string>()
 
   signVote(vote: Omit<Vote, 'signature'>): Vote {
-    const { validator, seq, attempt, kind, hash, proposals } = vote
+    const { validator, seq, round, kind, hash, proposals } = vote
     const byHash = entryOf(this.#votes, validator, () => new Map())
-    entryOf(byHash, hash, () => []).push({ seq, attempt, kind })
-    return { validator, seq, attempt, kind, hash, proposals, signature: SIGNATURE }
+    entryOf(byHash, hash, () => []).push({ seq, round, kind })
+    return { validator, seq, round, kind, hash, proposals, signature: SIGNATURE }
   }
 
   signProposal(proposal: Proposal): Proposal {
@@ -72,9 +72,9 @@ export class Signatures {
     return candidate
   }
 
-  isVoteSigned(validator: PublicKey, seq: number, attempt: number, kind: VoteKind, hash: string | null): boolean {
+  isVoteSigned(validator: PublicKey, seq: number, round: number, kind: VoteKind, hash: string | null): boolean {
     const signed = this.#votes.get(validator)?.get(hash) ?? []
-    return signed.some((vote) => vote.seq === seq && vote.attempt === attempt && vote.kind === kind)
+    return signed.some((vote) => vote.seq === seq && vote.round === round && vote.kind === kind)
   }
 
   isProposalSigned(proposal: Proposal): boolean {
@@ -87,14 +87,14 @@ export class Signatures {
     if (message.type === 'attestation') return true
     if (message.type === 'proposal') return this.isProposalSigned(message.proposal)
     if (message.type === 'vote') {
-      const { validator, seq, attempt, kind, hash } = message.vote
-      return this.isVoteSigned(validator, seq, attempt, kind, hash)
+      const { validator, seq, round, kind, hash } = message.vote
+      return this.isVoteSigned(validator, seq, round, kind, hash)
     }
     const { prevotes } = message.candidate
     if (!this.#candidates.has(candidateKey(message.candidate))) return false
     if (prevotes === null) return true
-    const { seq, attempt, hash, signatures } = prevotes
-    return signatures.every(({ validator }) => this.isVoteSigned(validator, seq, attempt, 'prevote', hash))
+    const { seq, round, hash, signatures } = prevotes
+    return signatures.every(({ validator }) => this.isVoteSigned(validator, seq, round, 'prevote', hash))
   }
 }
 
@@ -104,6 +104,6 @@ function entryOf<K, V>(map: Map<K, V>, key: K, create: () => NoInfer<V>): V {
 }
 
 /** The prevotes of a candidate are not part of what its coordinator signs. */
-function candidateKey({ validator, seq, attempt, hash, proposals }: Candidate): string {
-  return `${validator} ${seq} ${attempt} ${hash} ${proposals.join()}`
+function candidateKey({ validator, seq, round, hash, proposals }: Candidate): string {
+  return `${validator} ${seq} ${round} ${hash} ${proposals.join()}`
 }

@@ -29,7 +29,7 @@ export interface Mutant {
 
 const CORE = 'consensus.ts'
 const DECISION = 'decision.ts'
-const SILENCE = 'silence.ts'
+const ABSTENTION = 'abstention.ts'
 
 const FIRST_MUTANTS: Mutant[] = [
   {
@@ -113,8 +113,8 @@ const FIRST_MUTANTS: Mutant[] = [
     replacements: [
       {
         file: DECISION,
-        from: 'if (this.#valid?.attempt === this.#attempt) return\n',
-        to: "if (this.#step === 'prevote') this.#vote('precommit', hash)\nif (this.#valid?.attempt === this.#attempt) return\n"
+        from: 'if (this.#valid?.round === this.#round) return\n',
+        to: "if (this.#step === 'prevote') this.#vote('precommit', hash)\nif (this.#valid?.round === this.#round) return\n"
       }
     ],
     firstSeed: 1,
@@ -135,14 +135,14 @@ const FIRST_MUTANTS: Mutant[] = [
     expected: ['precommit', 'fork']
   },
   {
-    name: 'closed by precommits of several attempts',
+    name: 'closed by precommits of several rounds',
     replacements: [
       {
         file: 'closing.ts',
-        from: "const { leader, most } = this.#votes.tally(attempt, 'precommit')",
+        from: "const { leader, most } = this.#votes.tally(round, 'precommit')",
         to:
-          "const { leader } = this.#votes.tally(attempt, 'precommit')\n" +
-          "const most = new Set(this.#votes.attempts().flatMap((one) => this.#votes.votes(one, 'precommit'))" +
+          "const { leader } = this.#votes.tally(round, 'precommit')\n" +
+          "const most = new Set(this.#votes.rounds().flatMap((one) => this.#votes.votes(one, 'precommit'))" +
           '.filter((vote) => vote.hash === leader).map((vote) => vote.validator)).size'
       }
     ],
@@ -159,12 +159,12 @@ const FIRST_MUTANTS: Mutant[] = [
     needs: ({ forkHunt, byzantine }) => forkHunt && byzantine > 0
   },
   {
-    name: 'a lock keeps the attempt of the lock before',
+    name: 'a lock keeps the round of the lock before',
     replacements: [
       {
         file: DECISION,
-        from: 'this.#valid = { attempt: this.#attempt, ',
-        to: 'this.#valid = { attempt: this.#lock?.ledger.hash === hash ? this.#lock.attempt : this.#attempt, '
+        from: 'this.#valid = { round: this.#round, ',
+        to: 'this.#valid = { round: this.#lock?.ledger.hash === hash ? this.#lock.round : this.#round, '
       }
     ],
     firstSeed: 11,
@@ -206,7 +206,7 @@ const FIRST_MUTANTS: Mutant[] = [
     expected: ['result']
   },
   {
-    name: 'silence after a lost ledger store not kept',
+    name: 'abstention after a lost ledger store not kept',
     replacements: [
       {
         file: CORE,
@@ -219,8 +219,8 @@ const FIRST_MUTANTS: Mutant[] = [
     expected: ['double-vote', 'double-proposal', 'fork']
   },
   {
-    name: 'config changed by one wish',
-    replacements: [{ file: 'wishes.ts', from: 'count >= quorum', to: 'count >= 1' }],
+    name: 'config changed by one approval',
+    replacements: [{ file: 'approvals.ts', from: 'count >= quorum', to: 'count >= 1' }],
     firstSeed: 1,
     seedsMax: 400,
     expected: ['config'],
@@ -279,32 +279,32 @@ const FIRST_MUTANTS: Mutant[] = [
     needs: ({ forwardEveryMs }) => forwardEveryMs > 0
   },
   {
-    name: 'silence without a journal forgotten',
-    replacements: [{ file: SILENCE, from: '? this.#endedBy === null :', to: '? false :' }],
+    name: 'abstention without a journal forgotten',
+    replacements: [{ file: ABSTENTION, from: '? this.#endedBy === null :', to: '? false :' }],
     firstSeed: 15,
     seedsMax: 3000,
     expected: ['double-vote', 'double-proposal', 'fork'],
     needs: ({ journalLossRate }) => journalLossRate > 0
   },
   {
-    name: 'silence without a journal ended by the clock alone',
-    replacements: [{ file: SILENCE, from: ' || before.length >= quorum', to: '' }],
+    name: 'abstention without a journal ended by the clock alone',
+    replacements: [{ file: ABSTENTION, from: ' || before.length >= quorum', to: '' }],
     firstSeed: 15,
     seedsMax: 3000,
     expected: ['no-progress'],
     needs: ({ aheadMs }) => aheadMs > 0
   },
   {
-    name: 'silence ended by the next ledger, whatever the others say',
-    replacements: [{ file: SILENCE, from: 'before.length >= quorum', to: 'before.length >= 0' }],
+    name: 'abstention ended by the next ledger, whatever the others say',
+    replacements: [{ file: ABSTENTION, from: 'before.length >= quorum', to: 'before.length >= 0' }],
     firstSeed: 180,
     seedsMax: 3000,
     expected: ['double-vote', 'double-proposal', 'fork'],
     needs: ({ aheadMs }) => aheadMs > 0
   },
   {
-    name: 'silence ended by a ledger whose time is ahead of the clocks',
-    replacements: [{ file: SILENCE, from: ' && timeMs <= this.#latestMs', to: '' }],
+    name: 'abstention ended by a ledger whose time is ahead of the clocks',
+    replacements: [{ file: ABSTENTION, from: ' && timeMs <= this.#latestMs', to: '' }],
     firstSeed: 183,
     seedsMax: 3000,
     expected: ['double-vote', 'double-proposal', 'fork'],

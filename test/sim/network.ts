@@ -66,13 +66,13 @@ export class Network {
 
   #lossOf(from: number, to: number, message: Message): number {
     const { precommitLossRate, proposalLossRate, forkHunt, pledgeHunt, lucky, lone, byzantine } = this.#profile
-    if (pledgeHunt) return from === lucky && message.type === 'vote' && message.vote.attempt === 0 ? 0.9 : 0
+    if (pledgeHunt) return from === lucky && message.type === 'vote' && message.vote.round === 0 ? 0.9 : 0
     if (message.type === 'proposal') return forkHunt && from === lone ? 0.8 : proposalLossRate
     if (message.type === 'candidate' || message.type === 'attestation') return 0
     // A Byzantine validator knows the network better than others.
     if (forkHunt && byzantine > 0 && (from === lone || to === lone)) return 0
     if (message.vote.kind === 'precommit') return forkHunt && to === lucky ? 0 : precommitLossRate
-    return forkHunt && to === lone && message.vote.attempt === 0 ? 0.7 : 0
+    return forkHunt && to === lone && message.vote.round === 0 ? 0.7 : 0
   }
 
   /** Nothing that `node` sends arrives for a while. */

@@ -15,7 +15,7 @@ function caughtBy(test: string, rows: [name: string, file: string, from: string,
 
 const VOTERS = 'operator/voters.ts'
 const GUARD = 'operator/quorum-guard.ts'
-const WISHES = 'governance/wishes.ts'
+const APPROVALS = 'governance/approvals.ts'
 
 /** Faults in new keys, in the guards of changes, and in naming the validators that do not vote. */
 export const OPERATOR_MUTANTS: UnitMutant[] = [
@@ -36,23 +36,28 @@ export const OPERATOR_MUTANTS: UnitMutant[] = [
   ...caughtBy(GUARD_TEST, [
     ['a silent peer counts', VOTERS, 'if (handicap !== null) return handicap', ''],
     ['this node counts while silent', VOTERS, 'findHandicap(this.#node.handicaps.current, size)', 'null'],
-    ['a needed validator counts as silent', VOTERS, 'silences(name, validators, quorum)', 'true'],
+    ['a needed validator counts as silent', VOTERS, 'forcesAbstention(name, validators, quorum)', 'true'],
     ['a frozen peer counts', VOTERS, 'if (!peer.isResponsive)', 'if (false)'],
     ['an unheard validator counts', VOTERS, 'return this.#shouldBeHeard(peer) ?', 'return false ?'],
-    ['each ledger begins with unheard validators', VOTERS, 'wishes.hasHeard(publicKey, ms) || ', ''],
+    ['each ledger begins with unheard validators', VOTERS, 'approvals.hasHeard(publicKey, ms) || ', ''],
     ['messages from before a restart count', VOTERS, 'Math.min(this.#windowMs, connectedMs(peer))', 'this.#windowMs'],
-    ['an older release counts at once', VOTERS, '(this.#mayHideSilence(key, size) ?', '(false ?'],
+    ['an older release counts at once', VOTERS, '(this.#mayHideAbstention(key, size) ?', '(false ?'],
     [
       'a needed validator proves its journal by speaking',
       VOTERS,
-      " && silences('journal-lost', chain.agreed.unl.length, driver.quorum)",
+      " && forcesAbstention('journal-lost', chain.agreed.unl.length, driver.quorum)",
       ''
     ],
-    ['a wish is checked only once', WISHES, 'this.#guard(wish, carried)', 'null'],
-    ['a wish is checked without the others', WISHES, 'this.#guard(wish, carried)', 'this.#guard(wish, [])'],
-    ['a held wish counts in the preview', WISHES, '(other) => includes(own, other)', '() => true'],
-    ['force is forgotten at a restart', WISHES, 'await readWishes(store, META_FORCED, log)', '[]'],
-    ['force outlasts its wish', WISHES, '(known) => includes(others, known)', '() => true'],
+    ['an approval is checked only once', APPROVALS, 'this.#guard(approval, carried)', 'null'],
+    [
+      'an approval is checked without the others',
+      APPROVALS,
+      'this.#guard(approval, carried)',
+      'this.#guard(approval, [])'
+    ],
+    ['a held approval counts in the preview', APPROVALS, '(other) => includes(own, other)', '() => true'],
+    ['force is forgotten at a restart', APPROVALS, 'await readApprovals(store, META_FORCED, log)', '[]'],
+    ['force outlasts its approval', APPROVALS, '(known) => includes(others, known)', '() => true'],
     ['a validator that has gone is added', GUARD, 'if (unready !== null) return unready', ''],
     ['the best removal is taken for the worst', GUARD, 'votes(b) - votes(a)', 'votes(a) - votes(b)']
   ]),

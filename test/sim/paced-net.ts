@@ -61,12 +61,12 @@ class PacedValidator {
       } else if (effect.type === 'resend') {
         this.net.waste.resends++
       } else if (effect.type === 'vote') {
-        if (effect.attempt > 0) this.net.waste.laterVotes++
-        const { seq, attempt, kind, hash, proposals } = effect
+        if (effect.round > 0) this.net.waste.laterVotes++
+        const { seq, round, kind, hash, proposals } = effect
         const signature = new Uint8Array(64)
         this.net.send(this, {
           type: 'vote',
-          vote: { validator: this.key, seq, attempt, kind, hash, proposals, signature }
+          vote: { validator: this.key, seq, round, kind, hash, proposals, signature }
         })
       } else if (effect.type === 'close') {
         this.net.closed(effect.ledger.header.seq, effect.ledger.header.proposals.length)

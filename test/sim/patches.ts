@@ -1,5 +1,5 @@
-import { applyWishes } from '../../src/consensus/wishes.js'
-import type { ConfigWish, ConsensusConfig } from '../../src/model/index.js'
+import { applyApprovals } from '../../src/consensus/approvals.js'
+import type { ConfigApproval, ConsensusConfig } from '../../src/model/index.js'
 import type { Changes } from './changes.js'
 import type { Random } from './random.js'
 
@@ -24,12 +24,12 @@ export class Patches {
 
   #draw(seq: number, config: ConsensusConfig): ConsensusConfig | undefined {
     if (!this.#random.chance(0.4)) return undefined
-    const wish = this.#changes?.draw(config, seq)
-    return { ...applyWishes(config, wish ? [wish] : []), patch: JSON.stringify({ version: `1.${seq}` }) }
+    const approval = this.#changes?.draw(config, seq)
+    return { ...applyApprovals(config, approval ? [approval] : []), patch: JSON.stringify({ version: `1.${seq}` }) }
   }
 }
 
 /** Operators leave the quorum to a contract that governs it, because two safe changes can be unsafe together. */
-export function isLeftToContract(wish: ConfigWish, config: ConsensusConfig): boolean {
-  return config.interface === 'hotpocket' && (wish.kind !== 'set' || wish.name === 'threshold')
+export function isLeftToContract(approval: ConfigApproval, config: ConsensusConfig): boolean {
+  return config.interface === 'hotpocket' && (approval.kind !== 'set' || approval.name === 'threshold')
 }

@@ -10,14 +10,14 @@ const inPledgeHunt: Pick<Mutant, 'firstSeed' | 'seedsMax' | 'needs'> = {
 export const PLEDGE_MUTANTS: Mutant[] = [
   {
     name: 'prevote without a pledge',
-    replacements: [{ file: 'decision.ts', from: 'if (free && this.#attempt === 0) this.#pledge(hash)', to: '' }],
+    replacements: [{ file: 'decision.ts', from: 'if (free && this.#round === 0) this.#pledge(hash)', to: '' }],
     expected: ['fork'],
     ...inPledgeHunt
   },
   {
     name: 'pledge not written down',
     replacements: [
-      { file: 'decision.ts', from: "kind === 'precommit' || this.#attempt === 0", to: "kind === 'precommit'" }
+      { file: 'decision.ts', from: "kind === 'precommit' || this.#round === 0", to: "kind === 'precommit'" }
     ],
     expected: ['fork'],
     ...inPledgeHunt

@@ -16,7 +16,7 @@ export interface Profile {
   /** The Byzantine validators, as many as fork safety bears, want one false result to be agreed. */
   colludes: boolean
   observers: number
-  /** A change of the UNL or of the quorum is wished for about this often; 0 for never. Observers are then added. */
+  /** A change of the UNL or of the quorum is approved about this often; 0 for never. Observers are then added. */
   changeEveryMs: number
   /** An observer forwards an input about this often; 0 for never. */
   forwardEveryMs: number

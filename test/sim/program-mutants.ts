@@ -58,7 +58,7 @@ export const PROGRAM_MUTANTS: UnitMutant[] = [
   followed('an approval outlives a skipped deploy', 'node/deploy/trials.ts', 'approvedAfter < last.seq', 'false'),
   followed(
     'a fulfilled approval stays on the disk',
-    'node/governance/wishes.ts',
+    'node/governance/approvals.ts',
     'open.length < stored.length',
     'false'
   ),

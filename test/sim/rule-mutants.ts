@@ -58,8 +58,8 @@ export const RULE_MUTANTS: Mutant[] = [
     replacements: [
       {
         file: 'closing.ts',
-        from: "const { leader, most } = this.#votes.tally(attempt, 'precommit')",
-        to: "const { leader, most } = this.#votes.tally(attempt, 'prevote')"
+        from: "const { leader, most } = this.#votes.tally(round, 'precommit')",
+        to: "const { leader, most } = this.#votes.tally(round, 'prevote')"
       }
     ],
     firstSeed: 1,
@@ -137,8 +137,8 @@ export const RULE_MUTANTS: Mutant[] = [
     replacements: [
       {
         file: 'decision.ts',
-        from: "kind === 'precommit' || this.#attempt === 0",
-        to: 'this.#attempt === 0'
+        from: "kind === 'precommit' || this.#round === 0",
+        to: 'this.#round === 0'
       }
     ],
     firstSeed: 1,

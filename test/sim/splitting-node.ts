@@ -62,7 +62,7 @@ export class SplittingNode implements Peer {
     if (seq !== this.#plot.seq) return
     this.#plot.proposals.set(hash, heard)
     if (!this.#plot.once(`${this.index} proposes`)) return
-    const unsigned = { validator: this.key, seq, lcl, timeMs, result, users: [], inputs: [], wishes: [] }
+    const unsigned = { validator: this.key, seq, lcl, timeMs, result, users: [], inputs: [], approvals: [] }
     for (const { index } of this.#scene.peers) {
       const variant = this.#splitsProposals ? this.#scene.random.between(0, 2) : 0
       const proposal = this.#scene.signProposal({ ...unsigned, timeMs: timeMs + variant })
@@ -73,26 +73,26 @@ export class SplittingNode implements Peer {
 
   #onVote(heard: Vote, from: number): void {
     this.#plot.enterSeq(heard.seq)
-    const { seq, attempt, kind, hash } = heard
+    const { seq, round, kind, hash } = heard
     if (seq !== this.#plot.seq || this.#splitsProposals) return
-    for (const at of [attempt, attempt + 1]) this.#coordinate(at, from)
-    const helps = (attempt === 0 && kind === 'prevote' && from === this.#lucky) || this.#plot.ledgers.has(hash ?? '')
+    for (const at of [round, round + 1]) this.#coordinate(at, from)
+    const helps = (round === 0 && kind === 'prevote' && from === this.#lucky) || this.#plot.ledgers.has(hash ?? '')
     const value = helps ? hash : kind === 'prevote' ? DECOY : null
-    const vote = this.#scene.signVote({ validator: this.key, seq, attempt, kind, hash: value, proposals: [] })
+    const vote = this.#scene.signVote({ validator: this.key, seq, round, kind, hash: value, proposals: [] })
     this.#tell(from, { type: 'vote', vote })
   }
 
-  /** The candidate leaves out a proposal, and is therefore not the ledger of attempt 0. */
-  #coordinate(attempt: number, to: number): void {
+  /** The candidate leaves out a proposal, and is therefore not the ledger of round 0. */
+  #coordinate(round: number, to: number): void {
     const { seq } = this.#plot
     const tip = this.#scene.tipAt(seq - 1)
-    if (tip === null || attempt === 0) return
+    if (tip === null || round === 0) return
     const config = this.#scene.configAt(seq)
     const chosen = [...this.#plot.proposals.values()].slice(0, this.#scene.quorum)
-    if (config.unl[(seq + attempt) % config.unl.length] !== this.key || chosen.length < this.#scene.quorum) return
+    if (config.unl[(seq + round) % config.unl.length] !== this.key || chosen.length < this.#scene.quorum) return
     const { hash, header } = this.#scene.closeLedger(tip, chosen, config)
     this.#plot.ledgers.add(hash)
-    const unsigned = { validator: this.key, seq, attempt, hash, proposals: header.proposals, prevotes: null }
+    const unsigned = { validator: this.key, seq, round, hash, proposals: header.proposals, prevotes: null }
     this.#tell(to, { type: 'candidate', candidate: this.#scene.signCandidate(unsigned) })
   }
 }

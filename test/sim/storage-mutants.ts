@@ -54,7 +54,7 @@ export const STORAGE_MUTANTS: UnitMutant[] = [
   reclaim('reclaim: a start does not look', 'ledger/store.ts', 'if (this.#pruning === null) this.#reclaimer?.wake()'),
   reclaim('reclaim: milestones are compacted for ever', 'ledger/reclaimer.ts', ' - this.#leftBytes'),
   mutantIn('test/unit/node/wire-upgrade.test.ts')(
-    'update: the wish of another validator is handed to an old observer',
+    'update: the approval of another validator is handed to an old observer',
     'node/governance/wire-upgrade.ts',
     'this.#heardSeq === null ? 0 : WIRE.upgrades',
     '0'
@@ -105,7 +105,11 @@ export const STORAGE_MUTANTS: UnitMutant[] = [
   ),
   aside('aside: damaged outputs are overwritten', 'ledger/executions.ts', 'this.#db, ops, `', 'this.#db, [], `'),
   aside('aside: an execution record is overwritten', 'ledger/executions.ts', '[putOp(seq, record)], `', '[], `'),
-  aside('aside: unreadable wishes are overwritten', 'node/governance/wishes.ts', 'await store.setAsideMeta?.(name)'),
+  aside(
+    'aside: unreadable approvals are overwritten',
+    'node/governance/approvals.ts',
+    'await store.setAsideMeta?.(name)'
+  ),
   aside('aside: the genesis file is overwritten', 'ledger/genesis-file.ts', 'await exists(path)', 'false'),
   aside('aside: LevelDB deletes a damaged log', 'ledger/leveldb/db.ts', 'await keepDamagedLogs(path)'),
   aside(

@@ -87,8 +87,8 @@ export const UNIT_MUTANTS: UnitMutant[] = [
     test: 'test/unit/ledger/certificate.test.ts'
   },
   {
-    name: 'a certificate of prevotes may be of a later attempt',
-    replacements: [{ file: 'ledger/certificate.ts', from: ' || attempt > 0', to: '' }],
+    name: 'a certificate of prevotes may be of a later round',
+    replacements: [{ file: 'ledger/certificate.ts', from: ' || round > 0', to: '' }],
     test: 'test/unit/ledger/certificate.test.ts'
   },
   {
@@ -103,12 +103,12 @@ export const UNIT_MUTANTS: UnitMutant[] = [
   },
   {
     name: 'the last prevote is dropped after the precommit',
-    replacements: [{ file: 'consensus/decision.ts', from: '!(attempt === 0 && ', to: '!(false && ' }],
+    replacements: [{ file: 'consensus/decision.ts', from: '!(round === 0 && ', to: '!(false && ' }],
     test: 'test/unit/consensus/unanimity.test.ts'
   },
   {
-    name: 'pledge released by dissent in the same attempt',
-    replacements: [{ file: 'consensus/dissent.ts', from: 'if (attempt >= currentAttempt) break', to: '' }],
+    name: 'pledge released by dissent in the same round',
+    replacements: [{ file: 'consensus/dissent.ts', from: 'if (round >= currentRound) break', to: '' }],
     test: 'test/unit/consensus/unanimity.test.ts'
   },
   {
@@ -143,7 +143,7 @@ export const UNIT_MUTANTS: UnitMutant[] = [
   },
   {
     name: 'signature of a forwarded input not checked',
-    replacements: [{ file: 'node/driver/batches.ts', from: 'await this.#proofs.checkInputs(inputs)', to: '' }],
+    replacements: [{ file: 'node/driver/forward-book.ts', from: 'await this.#proofs.checkInputs(inputs)', to: '' }],
     test: 'test/unit/node/signed-inputs.test.ts'
   },
   {
@@ -210,9 +210,9 @@ export const UNIT_MUTANTS: UnitMutant[] = [
     test: 'test/unit/crypto/signatures.test.ts'
   },
   {
-    name: 'a validator made of a key of small order by wish',
-    replacements: [{ file: 'consensus/wishes.ts', from: '!addsWeakKey(wish) && ', to: '' }],
-    test: 'test/unit/consensus/wishes.test.ts'
+    name: 'a validator made of a key of small order by approval',
+    replacements: [{ file: 'consensus/approvals.ts', from: '!addsWeakKey(approval) && ', to: '' }],
+    test: 'test/unit/consensus/approvals.test.ts'
   },
   {
     name: 'a change at the time of day of the one before it, which came twice, not seen',
@@ -279,27 +279,27 @@ export const UNIT_MUTANTS: UnitMutant[] = [
   {
     name: 'inputs taken again that a damaged ledger may have',
     replacements: [
-      { file: 'node/forwarding/inbox.ts', from: 'batch.untilSeq < knownFrom && ', to: 'batch.untilSeq < 0 && ' }
+      { file: 'node/forwarding/inbox.ts', from: 'forward.untilSeq < knownFrom && ', to: 'batch.untilSeq < 0 && ' }
     ],
     test: 'test/unit/node/forwarding/inbox.test.ts'
   },
   {
     name: 'silence ended by a ledger that others had voted on',
-    replacements: [{ file: 'consensus/silence.ts', from: 'voted < seq', to: 'voted <= seq' }],
-    test: 'test/unit/consensus/silence.test.ts'
+    replacements: [{ file: 'consensus/abstention.ts', from: 'voted < seq', to: 'voted <= seq' }],
+    test: 'test/unit/consensus/abstention.test.ts'
   },
   {
     name: 'silence ended by the word of fewer than a quorum',
-    replacements: [{ file: 'consensus/silence.ts', from: 'before.length >= quorum', to: 'before.length > 0' }],
-    test: 'test/unit/consensus/silence.test.ts'
+    replacements: [{ file: 'consensus/abstention.ts', from: 'before.length >= quorum', to: 'before.length > 0' }],
+    test: 'test/unit/consensus/abstention.test.ts'
   },
   {
     name: 'one validator alone votes without its journal',
     replacements: [
       {
-        file: 'consensus/silence.ts',
-        from: "'journal-lost': { silentWhen: ['spare', 'alone']",
-        to: "'journal-lost': { silentWhen: ['spare']"
+        file: 'consensus/abstention.ts',
+        from: "'journal-lost': { abstainsWhen: ['spare', 'alone']",
+        to: "'journal-lost': { abstainsWhen: ['spare']"
       }
     ],
     test: 'test/unit/consensus/consensus.test.ts'
@@ -556,7 +556,7 @@ export const UNIT_MUTANTS: UnitMutant[] = [
     name: 'outputs of peers taken unseen',
     replacements: [
       {
-        file: 'node/requests/outputs.ts',
+        file: 'node/fetch/outputs.ts',
         from: 'if (outputsRootOf(outputs) === root) return outputs',
         to: 'return outputs'
       }
@@ -573,18 +573,18 @@ export const UNIT_MUTANTS: UnitMutant[] = [
     replacements: [
       {
         file: 'node/forwarding/forwarder.ts',
-        from: 'this.#unl.includes(this.#options.signer.publicKey) && !this.#options.isSilent()',
+        from: 'this.#unl.includes(this.#options.signer.publicKey) && !this.#options.abstains()',
         to: 'this.#unl.includes(this.#options.signer.publicKey)'
       }
     ],
     test: 'test/unit/node/forwarding/forwarder.test.ts'
   },
   {
-    name: 'attempt not signed',
+    name: 'round not signed',
     replacements: [
-      { file: 'codec/signing.ts', from: 'attempt: checkInteger(vote.attempt, 0,', to: 'attempt: checkInteger(0, 0,' }
+      { file: 'codec/signing.ts', from: 'round: checkInteger(vote.round, 0,', to: 'round: checkInteger(0, 0,' }
     ],
-    test: 'test/sim/attempt.test.ts'
+    test: 'test/sim/round.test.ts'
   },
   {
     name: 'signatures of a certificate not checked',

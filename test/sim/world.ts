@@ -4,7 +4,7 @@ import { type closeLedger, type LedgerTip, tipOf } from '../../src/consensus/clo
 import type { Consensus } from '../../src/consensus/consensus.js'
 import { DEFAULT_TIMEOUTS } from '../../src/consensus/events.js'
 import { timeoutsFor } from '../../src/consensus/tempo.js'
-import type { ConfigWish, ConsensusConfig, Ledger, ProposalInput, PublicKey } from '../../src/model/index.js'
+import type { ConfigApproval, ConsensusConfig, Ledger, ProposalInput, PublicKey } from '../../src/model/index.js'
 import { ByzantineNode } from './byzantine-node.js'
 import { Changes } from './changes.js'
 import { Checks, Violation, type ViolationKind } from './checks.js'
@@ -38,8 +38,8 @@ export interface Outcome {
   ledgers: number
   /** Ledgers that found the execution before them void. */
   voids: number
-  /** Highest attempt in which a ledger was closed. */
-  attemptMax: number
+  /** Highest round in which a ledger was closed. */
+  roundMax: number
   /** Virtual time from the end of the faults to the last ledger that had to be closed; null when not asked for. */
   healingMs: number | null
   /** Virtual time that passed. */
@@ -85,7 +85,7 @@ export class World {
   readonly forwarded: ProposalInput[] = []
   readonly #marks = new Set<Mark>()
   #faults = true
-  #attemptMax = 0
+  #roundMax = 0
   #voids = 0
 
   constructor(core: Core, seed: number, { keepLines = false, healing = true, override = {} }: RunOptions) {
@@ -167,7 +167,7 @@ export class World {
 
   /** True when the journal of a node may be lost: no other one's is. */
   maySpareJournal(index: number): boolean {
-    return this.#faults && this.#honest.every((node) => node.index === index || !node.isSilent)
+    return this.#faults && this.#honest.every((node) => node.index === index || !node.abstains)
   }
 
   /** How far all clocks run ahead: they are corrected together. */
@@ -181,7 +181,7 @@ export class World {
     if (this.checks.closedAt(ledger.header.seq) === undefined) this.#markLedger(closed)
     const isFirst = this.checks.ledgerClosed(node, closed)
     if (!isFirst) return
-    this.#attemptMax = Math.max(this.#attemptMax, certificate.attempt)
+    this.#roundMax = Math.max(this.#roundMax, certificate.round)
     if (ledger.header.result.status === 'void') this.#voids++
     this.checks.expectResult(ledger.header.seq, executeTruly(this, ledger))
     if (this.#faults && this.profile.forkHunt) this.#huntFork(node)
@@ -194,7 +194,7 @@ export class World {
     const made = proposals.flatMap((hash) => this.signatures.proposalOf(hash) ?? [])
     const taken = new Set(ledger.inputs.map(({ id }) => id))
     const reached: [Mark, boolean][] = [
-      ['closed in a later attempt', certificate.attempt > 0],
+      ['closed in a later round', certificate.round > 0],
       ['closed unanimously', certificate.isUnanimous === true],
       ['void result', result.status === 'void'],
       ['failed result', result.status === 'failed'],
@@ -267,7 +267,7 @@ export class World {
       profile: this.profile,
       ledgers: this.checks.ledgers,
       voids: this.#voids,
-      attemptMax: this.#attemptMax,
+      roundMax: this.#roundMax,
       healingMs,
       simulatedMs: this.clock.nowMs,
       marks: this.#marks,
@@ -329,11 +329,11 @@ export class World {
     this.clock.schedule(this.random.fraction() * 2 * changeEveryMs, () => {
       if (!this.#faults) return
       const { random } = this
-      const wish = this.#changes.draw(this.checks.config, this.checks.ledgers)
-      for (const node of wish === null || isLeftToContract(wish, this.checks.config) ? [] : this.#honest) {
-        const wishes: ConfigWish[] = random.chance(0.9) && wish !== null ? [wish] : []
+      const approval = this.#changes.draw(this.checks.config, this.checks.ledgers)
+      for (const node of approval === null || isLeftToContract(approval, this.checks.config) ? [] : this.#honest) {
+        const approvals: ConfigApproval[] = random.chance(0.9) && approval !== null ? [approval] : []
         this.clock.schedule(random.fraction() * changeEveryMs, () => {
-          if (this.#faults) node.wish(wishes)
+          if (this.#faults) node.approve(approvals)
         })
       }
       this.#scheduleChanges()
@@ -368,16 +368,16 @@ export class World {
     if (byzantine > first.n - first.quorum) return null
     const { config } = this.checks
     const quorum = expectedQuorum(config.unl.length, config.threshold)
-    for (const node of this.#honest) node.wish([])
+    for (const node of this.#honest) node.approve([])
     const validators = this.random.shuffle(this.#honest.filter(({ key }) => config.unl.includes(key)))
     if (validators.length < quorum) return null
     // A change may still be on its way: then all that may become validators are needed.
-    const few = this.random.chance(0.5) && changeEveryMs === 0 && !this.#honest.some((node) => node.isSilent)
+    const few = this.random.chance(0.5) && changeEveryMs === 0 && !this.#honest.some((node) => node.abstains)
     const healed = changeEveryMs > 0 ? this.#honest : validators.slice(0, few ? quorum : validators.length)
     const others = this.#honest.filter((node) => !healed.includes(node))
     const othersStop = this.random.chance(0.7)
     const startMs = this.clock.nowMs
-    const attempt = Math.max(...this.#honest.map((node) => node.attempt))
+    const round = Math.max(...this.#honest.map((node) => node.round))
     this.network.heal(healed.map(({ index }) => index))
     this.trace.note(() => `healed: ${healed.map(({ index }) => index).join()}, others ${othersStop ? 'stop' : 'stay'}`)
     for (const node of othersStop ? others : []) {
@@ -388,8 +388,8 @@ export class World {
       node.faulty = false
       if (!node.up) node.start()
     }
-    const forgetful = healed.filter((node) => node.isSilent)
-    this.#expectLedgers(healed, attempt, config)
+    const forgetful = healed.filter((node) => node.abstains)
+    this.#expectLedgers(healed, round, config)
     if (few) this.mark('healed with a quorum alone')
     if (forgetful.length > 0) {
       // Who had forgotten its votes must be one to rely on again.
@@ -399,20 +399,20 @@ export class World {
         node.crash('for good')
       }
       this.trace.note(() => `left: ${needed.map(({ index }) => index).join()}`)
-      this.#expectLedgers(needed, Math.max(...needed.map((node) => node.attempt)), config)
+      this.#expectLedgers(needed, Math.max(...needed.map((node) => node.round)), config)
     }
     return this.clock.nowMs - startMs
   }
 
   /** These nodes close some more ledgers, and all of them speak. */
-  #expectLedgers(nodes: readonly HonestNode[], attempt: number, config: ConsensusConfig): void {
+  #expectLedgers(nodes: readonly HonestNode[], round: number, config: ConsensusConfig): void {
     const goal = this.checks.ledgers + LEDGERS_AFTER
-    const isDone = () => nodes.every((node) => node.tip.seq >= goal && !node.isSilent)
-    const boundMs = this.#healingBoundMs(attempt, config)
+    const isDone = () => nodes.every((node) => node.tip.seq >= goal && !node.abstains)
+    const boundMs = this.#healingBoundMs(round, config)
     this.#runUntil(this.clock.nowMs + boundMs, isDone)
     if (isDone()) return
     const places = nodes.map(
-      (node) => `${node.index}: ${node.tip.seq}, attempt ${node.attempt}${node.isSilent ? ', silent' : ''}`
+      (node) => `${node.index}: ${node.tip.seq}, round ${node.round}${node.abstains ? ', silent' : ''}`
     )
     throw new Violation(
       'no-progress',
@@ -421,18 +421,18 @@ export class World {
   }
 
   /**
-   * A lock may bind one validator alone, whose turn to coordinate comes in n attempts at the latest; each attempt takes
+   * A lock may bind one validator alone, whose turn to coordinate comes in n rounds at the latest; each round takes
    * its three timers at most. The ledgers after the first may each meet every Byzantine coordinator in turn.
    */
-  #healingBoundMs(attempt: number, config: ConsensusConfig): number {
+  #healingBoundMs(round: number, config: ConsensusConfig): number {
     const { slowExecutionMs, changeEveryMs } = this.profile
     // Some more may become validators by what is on its way.
     const n = config.unl.length + (changeEveryMs > 0 ? 3 : 0)
     const quorum = changeEveryMs > 0 ? 1 : expectedQuorum(n, config.threshold)
     const { proposeMs, stepMs, maxMs, resendMs } = timeoutsFor(n, this.timeouts)
-    const attemptMs = (at: number) => 3.5 * Math.min(proposeMs + at * stepMs, maxMs)
-    const firstMs = (n + 4) * attemptMs(attempt + n + 2)
-    const nextMs = (n - quorum + 4) * attemptMs(n - quorum + 4) + config.roundtimeMs + slowExecutionMs + 2 * resendMs
+    const roundMs = (at: number) => 3.5 * Math.min(proposeMs + at * stepMs, maxMs)
+    const firstMs = (n + 4) * roundMs(round + n + 2)
+    const nextMs = (n - quorum + 4) * roundMs(n - quorum + 4) + config.roundtimeMs + slowExecutionMs + 2 * resendMs
     return firstMs + LEDGERS_AFTER * nextMs + 10_000
   }
 }

@@ -38,17 +38,17 @@ function signIn() {
 describe('a signed-in operator', () => {
   it('does what the page offers', async () => {
     const { ask, calls } = signIn()
-    const wishes = [
+    const approvals = [
       { kind: 'add-validator', key: KEY },
       { kind: 'remove-validator', key: KEY },
       { kind: 'set', name: 'roundtimeMs', value: 900 }
     ]
-    for (const wish of wishes) await ask('/v1/wishes', { wish })
+    for (const approval of approvals) await ask('/v1/wishes', { wish: approval })
     await ask('/v1/peers/connect', { address: HOST })
     await ask('/v1/peers/ban', { peer: KEY })
     await ask('/v1/peers/unban', { peer: KEY })
     expect(calls).toEqual([
-      ...wishes.map((wish) => ['wish', { wish }]),
+      ...approvals.map((approval) => ['wish', { wish: approval }]),
       ['connectPeer', HOST],
       ['banPeer', { peer: KEY }],
       ['unbanPeer', KEY]

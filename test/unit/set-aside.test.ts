@@ -10,7 +10,7 @@ import { LedgerStore } from '../../src/ledger/index.js'
 import { KEYS } from '../../src/ledger/keys.js'
 import { openPeerStore } from '../../src/network/peers/database.js'
 import { Journal, openJournalFile } from '../../src/node/driver/journal.js'
-import { Wishes } from '../../src/node/governance/wishes.js'
+import { Approvals } from '../../src/node/governance/approvals.js'
 import { examineSetAside } from '../../src/node/operator/doctor/files.js'
 import { readStored } from '../../src/node/stored-json.js'
 import { useCachedVerification } from '../helpers/cached-verification.js'
@@ -160,7 +160,7 @@ describe('a repair of the ledger store', () => {
   })
 
   it.each([
-    ['wishes', (store: LedgerStore) => Wishes.load(store, GENESIS.config)],
+    ['wishes', (store: LedgerStore) => Approvals.load(store, GENESIS.config)],
     ['invitations', (store: LedgerStore) => readStored(store, 'invitations', v.array(v.string()))]
   ])('keeps unreadable %s, once', async (name, read) => {
     await spoil(KEYS.meta(name))

@@ -5,7 +5,7 @@ import type { ConsensusConfig } from '../../model/index.js'
 const SHOWN_MAX = 8
 
 export interface ConfigComparison {
-  /** Operators can overrule the validators and numbers that a contract asks for, and ledgers do not keep their wishes. */
+  /** Operators can overrule the validators and numbers that a contract asks for, and ledgers do not keep their approvals. */
   verdict: 'same' | 'differs' | 'overruled'
   lines: string[]
   /** The network changed a field that the contract left alone and that operators can change. */
@@ -37,7 +37,7 @@ export function compareConfigs(
   }
 }
 
-/** Each validator is a field of its own, because a wish adds or removes one at a time. */
+/** Each validator is a field of its own, because an approval adds or removes one at a time. */
 function fieldsOf(config: ConsensusConfig): Map<string, string> {
   const { unl, ...others } = patchOf(config)
   return new Map([...flatten(others), ...unl.map((key) => [`unl.${key}`, 'listed'] as const)])

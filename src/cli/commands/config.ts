@@ -15,9 +15,9 @@ import { numberOf } from '../../model/config-numbers.js'
 import type { ConfigNumber } from '../../model/index.js'
 import { wireOf } from '../../model/wire.js'
 import { usageError } from '../errors.js'
-import { readSetWish } from '../operator/config-names.js'
+import { type ApprovalOptions, addApprovalOptions, describePending, submitApproval } from '../operator/approvals.js'
+import { readSetApproval } from '../operator/config-names.js'
 import { loadNames } from '../operator/node-names.js'
-import { addWishOptions, describePending, type WishOptions, wishOn } from '../operator/wishes.js'
 import { type JsonOption, requireContractDir } from '../options.js'
 import { printLine, printValue } from '../terminal/output.js'
 import { formatTable } from '../terminal/table.js'
@@ -114,10 +114,10 @@ async function runList(dir: string, options: JsonOption): Promise<void> {
   printLine(formatConfig(config, local, await loadNames(dir)))
 }
 
-async function runSet(words: string[], options: WishOptions): Promise<void> {
+async function runSet(words: string[], options: ApprovalOptions): Promise<void> {
   if (words.length < 3) throw usageError('missing argument: directory, name and value are needed: see --help')
   const [name, value] = words.slice(-2) as [string, string]
-  await wishOn(words.slice(0, -2), readSetWish(name, value), options)
+  await submitApproval(words.slice(0, -2), readSetApproval(name, value), options)
 }
 
 export function addConfigCommands(program: Command): void {
@@ -131,7 +131,7 @@ export function addConfigCommands(program: Command): void {
     .option('--json', 'print JSON')
     .addHelpText('after', '\nExample:\n  hp-p2p config ls ./node1')
     .action(runList)
-  addWishOptions(config.command('set'))
+  addApprovalOptions(config.command('set'))
     .argument('<dir...>', 'contract directories, then the name as in hp.cfg, then the number')
     .usage('[options] <dir...> <name> <value>')
     .description('Approve a new value for a setting that the network agrees on.')

@@ -6,10 +6,10 @@ import { errorCodeOf } from '../../base/thrown.js'
 import { HISTORY_MIN, LOG_LEVELS, type NodeConfig } from '../../config/index.js'
 import type { Joined, JoinOptions, NodeProgress, RunningNode } from '../../node/index.js'
 import { CliError, EXIT } from '../errors.js'
+import { describeSupport } from '../operator/approvals.js'
 import { type Invitation, isInvitation, networkIdIn, parseInvitation } from '../operator/invitation-line.js'
 import { loadNode } from '../operator/node-api.js'
 import { type RecoveryOption, recoveryOption } from '../operator/recovery-option.js'
-import { describeSupport } from '../operator/wishes.js'
 import { addPortOptions, nodeAddress, type PortOptions } from '../options.js'
 import { addGrantOptions, decideOnNeeds, type GrantOptions } from '../project/grants.js'
 import { NODE_STOP_SIGNALS, onStopSignal, URGENT_SIGNALS } from '../signals.js'
@@ -84,7 +84,9 @@ async function followAdmission(node: () => RunningNode): Promise<void> {
   for (let said = ''; ; await delay(ADMISSION_POLL_MS, undefined, { ref: false })) {
     const { role, publicKey, pendingChanges } = node().admin.status()
     if (role === 'validator') return printLine('The node is a validator now.')
-    const change = pendingChanges.find(({ wish }) => wish.kind === 'add-validator' && wish.key === publicKey)
+    const change = pendingChanges.find(
+      ({ wish: approval }) => approval.kind === 'add-validator' && approval.key === publicKey
+    )
     if (change === undefined || change.supporters.length >= change.needed || describeSupport(change) === said) continue
     said = describeSupport(change)
     printLine(`${said}. Their operators run: hp-p2p unl add <dir> ${publicKey}`)

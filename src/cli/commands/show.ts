@@ -5,11 +5,11 @@ import { loadConfig } from '../../config/index.js'
 import type { NodeNames } from '../../config/names.js'
 import { bareIdOf } from '../../model/network-id.js'
 import { describeUndone } from '../deploy/undone.js'
+import { describeApproval, describeSupport } from '../operator/approvals.js'
 import { identify } from '../operator/identity.js'
 import { findNetworkId } from '../operator/network-id.js'
 import { orOffline } from '../operator/node-api.js'
 import { loadNames } from '../operator/node-names.js'
-import { describeSupport, describeWish } from '../operator/wishes.js'
 import { type JsonOption, requireContractDir } from '../options.js'
 import {
   formatFields,
@@ -84,7 +84,7 @@ function formatStatus(status: NodeStatus, names: NodeNames): string {
     ['difference', status.lastDifference?.lines ?? []],
     [
       'changes',
-      status.pendingChanges.map((change) => `${describeWish(change.wish)}: ${describeSupport(change, names)}`)
+      status.pendingChanges.map((change) => `${describeApproval(change.wish)}: ${describeSupport(change, names)}`)
     ],
     ['for users', status.userUrls],
     ['for peers', status.addresses],

@@ -4,10 +4,10 @@ import { formatCount } from '../../base/format.js'
 import { isContractDir } from '../../config/index.js'
 import type { NodeNames } from '../../config/names.js'
 import { usageError } from '../errors.js'
+import { type ApprovalOptions, addApprovalOptions, describePending, submitApproval } from '../operator/approvals.js'
 import { isInvitation, parseInvitation } from '../operator/invitation-line.js'
 import { addInvited } from '../operator/invitations.js'
 import { loadNames, resolveName, withName } from '../operator/node-names.js'
-import { addWishOptions, describePending, type WishOptions, wishOn } from '../operator/wishes.js'
 import { type JsonOption, requireContractDir } from '../options.js'
 import { formatYesNo, printLine, printValue } from '../terminal/output.js'
 import { readHex32 } from '../terminal/pasted.js'
@@ -47,9 +47,9 @@ async function splitKey(words: string[]): Promise<{ dirs: string[]; key: string 
   return { dirs, key }
 }
 
-async function runChange(kind: 'add-validator' | 'remove-validator', words: string[], options: WishOptions) {
+async function runChange(kind: 'add-validator' | 'remove-validator', words: string[], options: ApprovalOptions) {
   const { dirs, key } = await splitKey(words)
-  await wishOn(dirs, { kind, key }, options)
+  await submitApproval(dirs, { kind, key }, options)
 }
 
 /** A single validator can propose any node, so its key is only suggested. An unset variable in a script must cast no vote. */
@@ -61,7 +61,7 @@ async function describeCandidates(dir: string): Promise<string> {
   return `proposed now: ${proposed.map(({ publicKey }) => publicKey).join(', ')}`
 }
 
-async function runAdd(words: string[], options: WishOptions): Promise<void> {
+async function runAdd(words: string[], options: ApprovalOptions): Promise<void> {
   const last = words.at(-1) as string
   if (await isContractDir(last)) {
     throw usageError(`name the invitation or the public key of the new validator; ${await describeCandidates(last)}`)
@@ -87,16 +87,16 @@ export function addUnlCommands(program: Command): void {
     .option('--json', 'print JSON')
     .addHelpText('after', '\nExample:\n  hp-p2p unl ls ./node1')
     .action(runList)
-  addWishOptions(unl.command('add'))
+  addApprovalOptions(unl.command('add'))
     .argument('<dir...>', 'contract directories, then a public key or an invitation')
     .usage('[options] <dir...> <key|invitation>')
     .description('Approve an observer as a new validator; it must be connected and in sync.')
     .addHelpText('after', `${ABOUT}\nExample:\n  hp-p2p unl add ./node1 KEY --wait\n  hp-p2p unl add net/node* KEY`)
     .action(runAdd)
-  addWishOptions(unl.command('remove'))
+  addApprovalOptions(unl.command('remove'))
     .argument('<dir...>', 'contract directories, then the public key')
     .usage('[options] <dir...> <key>')
     .description('Approve the removal of a validator, which goes on as an observer unless the network is closed.')
     .addHelpText('after', `${ABOUT}\nExample:\n  hp-p2p unl remove ./node1 KEY --wait`)
-    .action((words: string[], options: WishOptions) => runChange('remove-validator', words, options))
+    .action((words: string[], options: ApprovalOptions) => runChange('remove-validator', words, options))
 }

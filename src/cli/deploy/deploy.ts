@@ -10,7 +10,7 @@ import {
 } from '../../admin/index.js'
 import { errorCodeOf } from '../../base/thrown.js'
 import { formatNeeds } from '../../config/index.js'
-import { ORIGINAL_PROGRAM } from '../../consensus/wishes.js'
+import { ORIGINAL_PROGRAM } from '../../consensus/approvals.js'
 import type { Hash } from '../../model/index.js'
 import { WIRE } from '../../model/wire.js'
 import { findStoredFaults } from '../../node/deploy/fault-watch.js'
@@ -21,10 +21,10 @@ import { copyFiles } from '../../node/program/files.js'
 import { type FaultyFile, findFaults } from '../../node/program/known-faults.js'
 import { type ContractManifest, describeTooNew, manifestHash, withFilesForLinks } from '../../node/program/manifest.js'
 import { CliError, usageError } from '../errors.js'
+import { type ApprovalOptions, describePending, nameProgram, submitApproval, waitMsOf } from '../operator/approvals.js'
 import { LONG_TASK_TIMEOUT_MS, untilSignal } from '../operator/long-task.js'
 import { loadNames } from '../operator/node-names.js'
 import { warnIfExposed } from '../operator/open-network.js'
-import { describePending, nameProgram, type WishOptions, waitMsOf, wishOn } from '../operator/wishes.js'
 import type { JsonOption } from '../options.js'
 import { isAdapter } from '../project/adapters/choice.js'
 import { findUndecided, formatDenial, type GrantOptions } from '../project/grants.js'
@@ -38,7 +38,7 @@ import { refuseDestructive, warnOfFaults } from './faults.js'
 import { awaitFirstRun, awaitTrial } from './first-run.js'
 import { refuseUndone } from './undone.js'
 
-export interface DeployOptions extends WishOptions, CommandOptions, Pick<GrantOptions, 'deny'> {
+export interface DeployOptions extends ApprovalOptions, CommandOptions, Pick<GrantOptions, 'deny'> {
   dryRun?: boolean
   /** False if a dry run is not to run the program. */
   try?: boolean
@@ -72,7 +72,9 @@ function describeProgram(dir: string, hash: Hash, signal?: AbortSignal): Promise
 
 export async function listDeployments(dir: string, options: JsonOption): Promise<void> {
   const { deployments } = await adminRequest(dir, '/v1/programs')
-  const pending = (await adminRequest(dir, '/v1/config')).pending.filter(({ wish }) => wish.kind === 'program')
+  const pending = (await adminRequest(dir, '/v1/config')).pending.filter(
+    ({ wish: approval }) => approval.kind === 'program'
+  )
   if (options.json) return printValue({ deployments, pending })
   const mark = (deployment: Deployment) => {
     if (isUndone(deployment))
@@ -134,7 +136,7 @@ export async function deploy(dirs: string[], named: string, options: DeployOptio
   // A trial of this program that is under way counts as this deploy.
   const afterSeq = (deployments.at(-1) as Deployment).seq - (hash === inForce ? 1 : 0)
   const check = (each: string) => refuseUndone(each, hash, afterSeq)
-  await wishOn(dirs, { kind: 'program', hash }, options, check)
+  await submitApproval(dirs, { kind: 'program', hash }, options, check)
   // The node may have fetched the files only now.
   if (faulty === undefined && foundEarly.length === 0) warnOfFaults(await findStoredFaults(dir, hash), dir)
   if (options.wait === undefined) return

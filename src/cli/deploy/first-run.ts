@@ -3,7 +3,7 @@ import { adminRequest, type Deployment, type LedgerView } from '../../admin/inde
 import { shellWord } from '../../base/shell-word.js'
 import { withoutUndone } from '../../node/deploy/history.js'
 import { CliError } from '../errors.js'
-import { nameProgram } from '../operator/wishes.js'
+import { nameProgram } from '../operator/approvals.js'
 import { refuseUndone } from './undone.js'
 
 const POLL_MS = 200

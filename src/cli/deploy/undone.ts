@@ -2,7 +2,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { AdminError, adminRequest, type UndoneDeploy } from '../../admin/index.js'
 import type { Hash } from '../../model/index.js'
 import { CliError } from '../errors.js'
-import { nameProgram } from '../operator/wishes.js'
+import { nameProgram } from '../operator/approvals.js'
 import { printable, printNote } from '../terminal/output.js'
 
 const SHOWN_MAX = 12

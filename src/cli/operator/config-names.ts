@@ -1,6 +1,6 @@
 import { messageOf } from '../../base/thrown.js'
 import { AGREED_KEYS, AGREED_NUMBERS, CONFIG_KEY_NAMES, CONFIG_KEYS, nearestWord } from '../../config/index.js'
-import type { ConfigWish } from '../../model/index.js'
+import type { ConfigApproval } from '../../model/index.js'
 import { CliError, usageError } from '../errors.js'
 
 /** Explains how to change a key of hp.cfg that `config set` does not handle. */
@@ -14,7 +14,7 @@ function otherWay(name: string): string | null {
 }
 
 /** Parses the arguments of `config set`. Throws a CliError that names the valid choices. */
-export function readSetWish(name: string, text: string): ConfigWish {
+export function readSetApproval(name: string, text: string): ConfigApproval {
   const number = AGREED_NUMBERS.find((candidate) => AGREED_KEYS[candidate] === name.toLowerCase())
   if (number === undefined) {
     const other = otherWay(name.toLowerCase())

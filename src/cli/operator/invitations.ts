@@ -5,8 +5,8 @@ import type { PublicKey } from '../../model/index.js'
 import { CliError, usageError } from '../errors.js'
 import { requireContractDir } from '../options.js'
 import { formatTime, printLine, printValue } from '../terminal/output.js'
+import { type ApprovalOptions, describeSupport, waitMsOf } from './approvals.js'
 import type { Invitation } from './invitation-line.js'
-import { describeSupport, type WishOptions, waitMsOf } from './wishes.js'
 
 const POLL_MS = 500
 
@@ -33,7 +33,7 @@ export async function approveOn(
 }
 
 /** This is `unl add` for an invitation. */
-export async function addInvited(dirs: string[], invitation: Invitation, options: WishOptions): Promise<void> {
+export async function addInvited(dirs: string[], invitation: Invitation, options: ApprovalOptions): Promise<void> {
   if (invitation.isForObserver)
     throw usageError('this invitation is for an observer, and needs no approval. To make it a validator, name its key')
   const endMs = Date.now() + waitMsOf(options)
@@ -60,7 +60,7 @@ async function findObstacle(dirs: string[], holder: PublicKey | null): Promise<s
   for (const dir of dirs) {
     const { agreed, pending } = await adminRequest(dir, '/v1/config')
     if (agreed.unl.includes(holder)) continue
-    const change = pending.find(({ wish }) => wish.kind === 'add-validator' && wish.key === holder)
+    const change = pending.find(({ wish: approval }) => approval.kind === 'add-validator' && approval.key === holder)
     return change === undefined ? `the invited node ${holder} is not running, or not in sync` : describeSupport(change)
   }
   return null

@@ -46,14 +46,14 @@ export const ExecutionResult = new MessageType<ExecutionResult>(() => ({ status:
   [6, 'report', RequestReport, 'optional']
 ])
 
-export interface ConfigWish {
+export interface ConfigApproval {
   kind: number
   key: Uint8Array
   field: number
   value: number
 }
 
-export const ConfigWish = new MessageType<ConfigWish>(() => ({ kind: 0, key: NO_BYTES, field: 0, value: 0 }), [
+export const ConfigApproval = new MessageType<ConfigApproval>(() => ({ kind: 0, key: NO_BYTES, field: 0, value: 0 }), [
   [1, 'kind', 'uint32'],
   [2, 'key', 'bytes'],
   [3, 'field', 'uint32'],
@@ -68,14 +68,14 @@ export interface Proposal {
   usersHash: Uint8Array
   inputsHash: Uint8Array
   result?: ExecutionResult
-  wishes: ConfigWish[]
+  approvals: ConfigApproval[]
   forwards: Uint8Array[]
   slow: Uint8Array[]
-  wishLists: Signed[]
+  approvalLists: Signed[]
   salt: Uint8Array
 }
 
-export const Proposal = new MessageType<Proposal>(() => ({ networkId: NO_BYTES, seq: 0, lcl: NO_BYTES, timeMs: 0, usersHash: NO_BYTES, inputsHash: NO_BYTES, wishes: [], forwards: [], slow: [], wishLists: [], salt: NO_BYTES }), [
+export const Proposal = new MessageType<Proposal>(() => ({ networkId: NO_BYTES, seq: 0, lcl: NO_BYTES, timeMs: 0, usersHash: NO_BYTES, inputsHash: NO_BYTES, approvals: [], forwards: [], slow: [], approvalLists: [], salt: NO_BYTES }), [
   [1, 'networkId', 'bytes'],
   [2, 'seq', 'uint64'],
   [3, 'lcl', 'bytes'],
@@ -83,10 +83,10 @@ export const Proposal = new MessageType<Proposal>(() => ({ networkId: NO_BYTES, 
   [5, 'usersHash', 'bytes'],
   [6, 'inputsHash', 'bytes'],
   [7, 'result', ExecutionResult, 'optional'],
-  [8, 'wishes', ConfigWish, 'repeated'],
+  [8, 'approvals', ConfigApproval, 'repeated'],
   [9, 'forwards', 'bytes', 'repeated'],
   [10, 'slow', 'bytes', 'repeated'],
-  [11, 'wishLists', Signed, 'repeated'],
+  [11, 'approvalLists', Signed, 'repeated'],
   [12, 'salt', 'bytes']
 ])
 
@@ -104,20 +104,20 @@ export const Attestation = new MessageType<Attestation>(() => ({ networkId: NO_B
   [4, 'result', ExecutionResult, 'optional']
 ])
 
-export interface WishList {
+export interface ApprovalList {
   networkId: Uint8Array
   configHash: Uint8Array
   untilSeq: number
   untilMs: number
-  wishes: ConfigWish[]
+  approvals: ConfigApproval[]
 }
 
-export const WishList = new MessageType<WishList>(() => ({ networkId: NO_BYTES, configHash: NO_BYTES, untilSeq: 0, untilMs: 0, wishes: [] }), [
+export const ApprovalList = new MessageType<ApprovalList>(() => ({ networkId: NO_BYTES, configHash: NO_BYTES, untilSeq: 0, untilMs: 0, approvals: [] }), [
   [1, 'networkId', 'bytes'],
   [2, 'configHash', 'bytes'],
   [3, 'untilSeq', 'uint64'],
   [4, 'untilMs', 'uint64'],
-  [5, 'wishes', ConfigWish, 'repeated']
+  [5, 'approvals', ConfigApproval, 'repeated']
 ])
 
 export interface UserEntry {
@@ -166,14 +166,14 @@ export const InputList = new MessageType<InputList>(() => ({ inputs: [] }), [
   [1, 'inputs', UserInput, 'repeated']
 ])
 
-export interface ForwardBatch {
+export interface ForwardPayload {
   networkId: Uint8Array
   untilSeq: number
   users: UserEntry[]
   inputs: UserInput[]
 }
 
-export const ForwardBatch = new MessageType<ForwardBatch>(() => ({ networkId: NO_BYTES, untilSeq: 0, users: [], inputs: [] }), [
+export const ForwardPayload = new MessageType<ForwardPayload>(() => ({ networkId: NO_BYTES, untilSeq: 0, users: [], inputs: [] }), [
   [1, 'networkId', 'bytes'],
   [2, 'untilSeq', 'uint64'],
   [3, 'users', UserEntry, 'repeated'],
@@ -193,15 +193,15 @@ export const ProposalMessage = new MessageType<ProposalMessage>(() => ({ parts: 
 export interface Vote {
   networkId: Uint8Array
   seq: number
-  attempt: number
+  round: number
   kind: number
   hash: Uint8Array
 }
 
-export const Vote = new MessageType<Vote>(() => ({ networkId: NO_BYTES, seq: 0, attempt: 0, kind: 0, hash: NO_BYTES }), [
+export const Vote = new MessageType<Vote>(() => ({ networkId: NO_BYTES, seq: 0, round: 0, kind: 0, hash: NO_BYTES }), [
   [1, 'networkId', 'bytes'],
   [2, 'seq', 'uint64'],
-  [3, 'attempt', 'uint32'],
+  [3, 'round', 'uint32'],
   [4, 'kind', 'uint32'],
   [5, 'hash', 'bytes']
 ])
@@ -228,14 +228,14 @@ export const VoteSignature = new MessageType<VoteSignature>(() => ({ validator: 
 
 export interface VoteSet {
   seq: number
-  attempt: number
+  round: number
   hash: Uint8Array
   signatures: VoteSignature[]
 }
 
-export const VoteSet = new MessageType<VoteSet>(() => ({ seq: 0, attempt: 0, hash: NO_BYTES, signatures: [] }), [
+export const VoteSet = new MessageType<VoteSet>(() => ({ seq: 0, round: 0, hash: NO_BYTES, signatures: [] }), [
   [1, 'seq', 'uint64'],
-  [2, 'attempt', 'uint32'],
+  [2, 'round', 'uint32'],
   [3, 'hash', 'bytes'],
   [4, 'signatures', VoteSignature, 'repeated']
 ])
@@ -243,19 +243,19 @@ export const VoteSet = new MessageType<VoteSet>(() => ({ seq: 0, attempt: 0, has
 export interface Candidate {
   networkId: Uint8Array
   seq: number
-  attempt: number
+  round: number
   hash: Uint8Array
   proposals: Uint8Array[]
-  validAttempt?: number
+  validRound?: number
 }
 
-export const Candidate = new MessageType<Candidate>(() => ({ networkId: NO_BYTES, seq: 0, attempt: 0, hash: NO_BYTES, proposals: [] }), [
+export const Candidate = new MessageType<Candidate>(() => ({ networkId: NO_BYTES, seq: 0, round: 0, hash: NO_BYTES, proposals: [] }), [
   [1, 'networkId', 'bytes'],
   [2, 'seq', 'uint64'],
-  [3, 'attempt', 'uint32'],
+  [3, 'round', 'uint32'],
   [4, 'hash', 'bytes'],
   [5, 'proposals', 'bytes', 'repeated'],
-  [6, 'validAttempt', 'uint32', 'optional']
+  [6, 'validRound', 'uint32', 'optional']
 ])
 
 export interface CandidateMessage {
@@ -284,7 +284,7 @@ export interface ConsensusMessage {
   candidate?: CandidateMessage
   evidence?: Evidence
   attestation?: Signed
-  wishes?: Signed
+  approvals?: Signed
 }
 
 export const ConsensusMessage = new MessageType<ConsensusMessage>(() => ({  }), [
@@ -293,5 +293,5 @@ export const ConsensusMessage = new MessageType<ConsensusMessage>(() => ({  }), 
   [3, 'candidate', CandidateMessage, 'oneof'],
   [4, 'evidence', Evidence, 'oneof'],
   [5, 'attestation', Signed, 'oneof'],
-  [6, 'wishes', Signed, 'oneof']
+  [6, 'approvals', Signed, 'oneof']
 ])

@@ -3,13 +3,13 @@ import { MessageType } from '../protobuf/message-type.js'
 import { NO_BYTES } from '../protobuf/schema.js'
 
 export interface ForwardRequest {
-  batch: Uint8Array
+  forward: Uint8Array
   hash: Uint8Array
   bytes: number
 }
 
-export const ForwardRequest = new MessageType<ForwardRequest>(() => ({ batch: NO_BYTES, hash: NO_BYTES, bytes: 0 }), [
-  [1, 'batch', 'bytes'],
+export const ForwardRequest = new MessageType<ForwardRequest>(() => ({ forward: NO_BYTES, hash: NO_BYTES, bytes: 0 }), [
+  [1, 'forward', 'bytes'],
   [2, 'hash', 'bytes'],
   [3, 'bytes', 'uint32']
 ])
@@ -24,10 +24,10 @@ export const ForwardAnswer = new MessageType<ForwardAnswer>(() => ({ verdict: 0,
   [2, 'reason', 'string']
 ])
 
-export interface BatchRequest {
+export interface ForwardFetch {
   hash: Uint8Array
 }
 
-export const BatchRequest = new MessageType<BatchRequest>(() => ({ hash: NO_BYTES }), [
+export const ForwardFetch = new MessageType<ForwardFetch>(() => ({ hash: NO_BYTES }), [
   [1, 'hash', 'bytes']
 ])

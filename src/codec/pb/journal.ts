@@ -30,15 +30,15 @@ export const JournalVote = new MessageType<JournalVote>(() => ({ payload: NO_BYT
 
 export interface JournalLock {
   seq: number
-  attempt: number
+  round: number
   hash: Uint8Array
   proposals: Uint8Array[]
   prevotes: Uint8Array
 }
 
-export const JournalLock = new MessageType<JournalLock>(() => ({ seq: 0, attempt: 0, hash: NO_BYTES, proposals: [], prevotes: NO_BYTES }), [
+export const JournalLock = new MessageType<JournalLock>(() => ({ seq: 0, round: 0, hash: NO_BYTES, proposals: [], prevotes: NO_BYTES }), [
   [1, 'seq', 'uint64'],
-  [2, 'attempt', 'uint32'],
+  [2, 'round', 'uint32'],
   [3, 'hash', 'bytes'],
   [4, 'proposals', 'bytes', 'repeated'],
   [5, 'prevotes', 'bytes']

@@ -212,15 +212,15 @@ export const CertificateSignature = new MessageType<CertificateSignature>(() => 
 
 export interface Certificate {
   seq: number
-  attempt: number
+  round: number
   hash: Uint8Array
   signatures: CertificateSignature[]
   isUnanimous: boolean
 }
 
-export const Certificate = new MessageType<Certificate>(() => ({ seq: 0, attempt: 0, hash: NO_BYTES, signatures: [], isUnanimous: false }), [
+export const Certificate = new MessageType<Certificate>(() => ({ seq: 0, round: 0, hash: NO_BYTES, signatures: [], isUnanimous: false }), [
   [1, 'seq', 'uint64'],
-  [2, 'attempt', 'uint32'],
+  [2, 'round', 'uint32'],
   [3, 'hash', 'bytes'],
   [4, 'signatures', CertificateSignature, 'repeated'],
   [5, 'isUnanimous', 'bool']

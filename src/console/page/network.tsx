@@ -20,7 +20,7 @@ import {
   visible
 } from './parts.js'
 import { request } from './requests.js'
-import { PendingChanges, sendWish } from './settings.js'
+import { PendingChanges, sendApproval } from './settings.js'
 
 function Strip({ participation }: Member) {
   const label = `${participation.filter((part) => part === 'included').length} of the last ${participation.length} ledgers include this validator’s proposal`
@@ -54,7 +54,8 @@ function NodeDialog({ overview, details, publicKey, onClose }: Snapshot & { publ
   const name = nameOf(publicKey)
   const change = member?.isValidator ? 'Approve removing this validator' : 'Approve adding this node as a validator'
   const question = `${member?.isValidator ? 'Approve removing the validator' : 'Approve adding the validator'} ${publicKey}?`
-  const wish = () => sendWish({ kind: member?.isValidator ? 'remove-validator' : 'add-validator', key: publicKey })
+  const approve = () =>
+    sendApproval({ kind: member?.isValidator ? 'remove-validator' : 'add-validator', key: publicKey })
   const ban = () => request('v1/peers/ban', { body: { peer: publicKey } }).then(() => `${name} is banned for a day.`)
   const unban = () => request('v1/peers/unban', { body: { peer: publicKey } }).then(() => 'The ban is lifted.')
   const risk = member?.isValidator ? ' Without this validator’s votes, this node may close no more ledgers.' : ''
@@ -80,7 +81,7 @@ function NodeDialog({ overview, details, publicKey, onClose }: Snapshot & { publ
       ) : (
         <footer>
           {overview.role === 'validator' && (
-            <button type="button" onClick={() => run(wish, question)}>
+            <button type="button" onClick={() => run(approve, question)}>
               {change}
             </button>
           )}

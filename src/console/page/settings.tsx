@@ -1,7 +1,7 @@
 import { useState } from 'preact/hooks'
-import type { ConfigView, PendingChangeView, WishResult } from '../../admin/index.js'
+import type { ApprovalResult, ConfigView, PendingChangeView } from '../../admin/index.js'
 import { formatCount } from '../../base/format.js'
-import type { ConfigWish } from '../../model/index.js'
+import type { ConfigApproval } from '../../model/index.js'
 import type { Overview, Snapshot } from '../types.js'
 import { Card, Dialog, formatNumber, Prompt, Prose, SignInHint, Table, useAction } from './parts.js'
 import { request } from './requests.js'
@@ -9,8 +9,8 @@ import { request } from './requests.js'
 type Setting = Overview['settings'][number]
 
 /** Approves a change in this validator's name, and describes the outcome. */
-export async function sendWish(wish: ConfigWish): Promise<string> {
-  const { outcome, change } = await request<WishResult>('v1/wishes', { body: { wish } })
+export async function sendApproval(approval: ConfigApproval): Promise<string> {
+  const { outcome, change } = await request<ApprovalResult>('v1/wishes', { body: { wish: approval } })
   if (outcome === 'not-counted') throw new Error('This node is an observer. Only validators can approve changes.')
   if (outcome === 'taken-back') return 'This node has withdrawn its approval.'
   if (change === null) return 'The change is in force.'
@@ -21,47 +21,47 @@ export async function sendWish(wish: ConfigWish): Promise<string> {
     : 'Enough validators have approved the change. It takes effect within the next few ledgers.'
 }
 
-/** A wish for what is in force withdraws a wish. A change without that `opposite` is only shown here. */
-function explain(wish: ConfigWish, settings: Setting[]): { text: string; opposite?: ConfigWish } {
-  switch (wish.kind) {
+/** An approval of what is in force withdraws an approval. A change without that `opposite` is only shown here. */
+function explain(approval: ConfigApproval, settings: Setting[]): { text: string; opposite?: ConfigApproval } {
+  switch (approval.kind) {
     case 'add-validator':
-      return { text: `Add validator ${wish.key}`, opposite: { kind: 'remove-validator', key: wish.key } }
+      return { text: `Add validator ${approval.key}`, opposite: { kind: 'remove-validator', key: approval.key } }
     case 'remove-validator':
-      return { text: `Remove validator ${wish.key}`, opposite: { kind: 'add-validator', key: wish.key } }
+      return { text: `Remove validator ${approval.key}`, opposite: { kind: 'add-validator', key: approval.key } }
     case 'set': {
-      const { key, value } = settings.find(({ name }) => name === wish.name) as Setting
-      return { text: `Set ${key} to ${wish.value}`, opposite: { ...wish, value } }
+      const { key, value } = settings.find(({ name }) => name === approval.name) as Setting
+      return { text: `Set ${key} to ${approval.value}`, opposite: { ...approval, value } }
     }
     case 'program':
       return {
-        text: `Deploy another program. To approve, run \`hp-p2p deploy <dir> ${/^0+$/.test(wish.hash) ? 'original' : wish.hash}\``
+        text: `Deploy another program. To approve, run \`hp-p2p deploy <dir> ${/^0+$/.test(approval.hash) ? 'original' : approval.hash}\``
       }
     case 'wire':
-      return { text: `Switch the protocol between nodes to wire version ${wish.version}` }
+      return { text: `Switch the protocol between nodes to wire version ${approval.version}` }
   }
 }
 
 /** The change may have come into force while the operator was asked. Its opposite would then ask to undo it. */
-async function withdraw(wish: ConfigWish, opposite: ConfigWish): Promise<string> {
+async function withdraw(approval: ConfigApproval, opposite: ConfigApproval): Promise<string> {
   const { pending } = await request<Pick<ConfigView, 'pending'>>('v1/config')
-  const isPending = pending.some((change) => JSON.stringify(change.wish) === JSON.stringify(wish))
-  return isPending ? await sendWish(opposite) : 'The change is no longer pending.'
+  const isPending = pending.some((change) => JSON.stringify(change.wish) === JSON.stringify(approval))
+  return isPending ? await sendApproval(opposite) : 'The change is no longer pending.'
 }
 
 export function PendingChanges({ overview: { pending, settings, role }, details }: Snapshot) {
   const [outcome, run] = useAction()
   if (pending.length === 0) return null
-  const describe = ({ wish, heldBack }: PendingChangeView): string =>
-    explain(wish, settings).text +
+  const describe = ({ wish: approval, heldBack }: PendingChangeView): string =>
+    explain(approval, settings).text +
     (heldBack === undefined ? '' : `. This node holds its approval back, because ${heldBack}.`)
-  const action = ({ wish, own }: PendingChangeView) => {
-    const { text, opposite } = explain(wish, settings)
+  const action = ({ wish: approval, own }: PendingChangeView) => {
+    const { text, opposite } = explain(approval, settings)
     if (details === null || role !== 'validator' || opposite === undefined) return null
     const verb = own ? 'Withdraw approval' : 'Approve'
     return (
       <button
         type="button"
-        onClick={() => run(() => (own ? withdraw(wish, opposite) : sendWish(wish)), `${verb}: ${text}?`)}
+        onClick={() => run(() => (own ? withdraw(approval, opposite) : sendApproval(approval)), `${verb}: ${text}?`)}
       >
         {verb}
       </button>
@@ -71,7 +71,7 @@ export function PendingChanges({ overview: { pending, settings, role }, details 
     <Card title="Pending changes">
       <Table
         rows={pending}
-        keyOf={({ wish }) => JSON.stringify(wish)}
+        keyOf={({ wish: approval }) => JSON.stringify(approval)}
         columns={[
           ['Change', (change) => <Prose text={describe(change)} />, 'text'],
           ['Approvals', ({ supporters, needed }) => `${supporters.length} of ${needed} needed`],
@@ -85,7 +85,7 @@ export function PendingChanges({ overview: { pending, settings, role }, details 
 
 function SettingDialog({ setting: { name, key, doc }, onClose }: { setting: Setting; onClose: () => void }) {
   const [outcome, run] = useAction()
-  const ask = (text: string) => run(() => sendWish({ kind: 'set', name, value: Number(text) }))
+  const ask = (text: string) => run(() => sendApproval({ kind: 'set', name, value: Number(text) }))
   return (
     <Dialog title={`Change ${key}`} onClose={onClose}>
       <p class="empty">

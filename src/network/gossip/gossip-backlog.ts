@@ -1,4 +1,4 @@
-import type { Outbox } from './outbox.js'
+import type { PeerOutbox } from './outbox.js'
 
 /** The memory overhead of each buffered piece. */
 const PIECE_BYTES = 256
@@ -8,7 +8,7 @@ const PIECE_BYTES = 256
  * Repair: the fullest outboxes are reset until the rest fit `maxBytes`. A message that they share counts once.
  * Test: gossip-backlog.test.ts.
  */
-export function cutSlowest(outboxes: readonly Outbox[], maxBytes: number): void {
+export function cutSlowest(outboxes: readonly PeerOutbox[], maxBytes: number): void {
   const waiting = [...outboxes].sort((a, b) => a.unsentBytes - b.unsentBytes)
   if (waiting.reduce((sum, outbox) => sum + outbox.unsentBytes, 0) <= maxBytes) return
   const counted = new Set<ArrayBufferLike>()

@@ -17,7 +17,7 @@ import { encodeMessage, MAX_CONTENT_BYTES, TOPICS } from './gossip-message.js'
 import { GossipReader } from './gossip-reader.js'
 import { Pubsub } from './gossipsub.js'
 import { Intake } from './intake.js'
-import { Outbox } from './outbox.js'
+import { PeerOutbox } from './outbox.js'
 
 /** A peer has one inbound stream, and a second while its gossip moves to another connection. */
 const INBOUND_MAX = 2
@@ -30,7 +30,7 @@ export interface GossipParts extends Context {
 
 interface GossipPeer {
   peer: Peer
-  outbox: Outbox
+  outbox: PeerOutbox
   /** The newest comes last. */
   inbound: { stream: Stream; connection: Connection }[]
 }
@@ -202,7 +202,7 @@ export class Gossip implements Startable {
 
   #add(peer: Peer): void {
     const { publicKey, primary } = peer
-    const outbox = new Outbox({
+    const outbox = new PeerOutbox({
       protocols: this.#pubsub.protocols,
       topics: this.#topics,
       maxBytes: this.#parts.limits.maxGossipBacklogBytes,

@@ -17,7 +17,7 @@ export interface OutboxOptions {
 }
 
 /** One peer's outbound gossip stream, and the frames that wait for it. */
-export class Outbox {
+export class PeerOutbox {
   readonly #options: OutboxOptions
   readonly #queue: SendQueue
   #open: { stream: Stream; connection: Connection } | null = null

@@ -2,7 +2,7 @@ import type { Logger } from 'pino'
 import { BoundedMap } from '../../base/collections/index.js'
 import { messageOf } from '../../base/thrown.js'
 import { findOriginalRoot } from '../../config/index.js'
-import { ORIGINAL_PROGRAM } from '../../consensus/wishes.js'
+import { ORIGINAL_PROGRAM } from '../../consensus/approvals.js'
 import type { Hash } from '../../model/index.js'
 import {
   type FaultReport,

@@ -1,6 +1,6 @@
 import type { Deployment } from '../../admin/index.js'
+import { ORIGINAL_PROGRAM } from '../../consensus/approvals.js'
 import { isOnTrial } from '../../consensus/trial.js'
-import { ORIGINAL_PROGRAM } from '../../consensus/wishes.js'
 import type { LedgerStore } from '../../ledger/index.js'
 import type { Hash } from '../../model/index.js'
 

@@ -1,11 +1,11 @@
 import type { Logger } from 'pino'
 import type { NodeConfig } from '../../config/index.js'
 import type { LedgerStore } from '../../ledger/index.js'
-import type { ConfigWish } from '../../model/index.js'
+import type { ConfigApproval } from '../../model/index.js'
 import type { Network } from '../../network/index.js'
+import type { PeerChoice } from '../fetch/peer-choice.js'
 import { serveSettings } from '../join/settings.js'
 import { commandOf } from '../program/published.js'
-import type { PeerChoice } from '../requests/peer-choice.js'
 import { FaultWatch } from './fault-watch.js'
 import { readDeployments, selectKept } from './history.js'
 import { Programs } from './programs.js'
@@ -17,14 +17,14 @@ export interface DeployParts {
   ledgers: LedgerStore
   network: Network
   peers: PeerChoice
-  wishes: { readonly own: ConfigWish[] }
+  approvals: { readonly own: ConfigApproval[] }
   signal: AbortSignal
   log: Logger
 }
 
 /** Opens the node's programs, and serves them to peers. */
 export async function openPrograms(parts: DeployParts): Promise<Programs> {
-  const { config, ledgers, network, peers, wishes, signal, log } = parts
+  const { config, ledgers, network, peers, approvals, signal, log } = parts
   const store = new ProgramStore(config.dir, log)
   await servePrograms(network, store)
   // Validators come first, in random order, so that not all nodes fetch from the same one.
@@ -32,14 +32,14 @@ export async function openPrograms(parts: DeployParts): Promise<Programs> {
   const fetcher = new ProgramFetcher({ network, store, sources, log })
   const findNeeded = async () => {
     // The deployments are read last, because a ledger may turn an approval into one meanwhile.
-    const approved = wishes.own.flatMap((wish) => (wish.kind === 'program' ? [wish.hash] : []))
+    const approved = approvals.own.flatMap((approval) => (approval.kind === 'program' ? [approval.hash] : []))
     const agreedMs = (await ledgers.header(ledgers.tip().seq))?.timeMs ?? 0
     return { hashes: [...approved, ...selectKept(await readDeployments(ledgers), ledgers.first())], agreedMs }
   }
   const faults = new FaultWatch(config.dir, log)
   faults.look()
   // A stored approval is held back until its program is examined.
-  for (const wish of wishes.own) if (wish.kind === 'program') await faults.examine(wish.hash)
+  for (const approval of approvals.own) if (approval.kind === 'program') await faults.examine(approval.hash)
   const originalBinary = commandOf(config).binary
   const programs = new Programs({ store, fetcher, faults, originalBinary, findNeeded, signal, log })
   await serveSettings(network, () => programs.settingsOr(config.contract.settings))

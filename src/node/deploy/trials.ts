@@ -4,11 +4,11 @@ import * as v from 'valibot'
 import type { UndoneDeploy } from '../../admin/index.js'
 import { statOrNull } from '../../base/files.js'
 import { contractPaths, type NodeConfig } from '../../config/index.js'
+import { ORIGINAL_PROGRAM } from '../../consensus/approvals.js'
 import { isOnTrial } from '../../consensus/trial.js'
-import { ORIGINAL_PROGRAM } from '../../consensus/wishes.js'
 import type { LedgerStore } from '../../ledger/index.js'
 import { LOG_FILES, readLastLines } from '../../logs/index.js'
-import type { ConfigWish, ConsensusConfig, Ledger } from '../../model/index.js'
+import type { ConfigApproval, ConsensusConfig, Ledger } from '../../model/index.js'
 import type { Chain, LedgerFollower } from '../driver/chain.js'
 import { readStored, writeStored } from '../stored-json.js'
 import { findLastDeploy, isUndone, readDeployments } from './history.js'
@@ -27,7 +27,7 @@ export interface TrialsOptions {
   config: NodeConfig
   ledgers: LedgerStore
   chain: Pick<Chain, 'agreed'>
-  wishes: { add(wish: ConfigWish, config: ConsensusConfig): Promise<unknown> }
+  approvals: { add(approval: ConfigApproval, config: ConsensusConfig): Promise<unknown> }
   log: Logger
 }
 
@@ -44,7 +44,7 @@ export class Trials implements LedgerFollower {
   }
 
   static async open(options: TrialsOptions): Promise<Trials> {
-    const { ledgers, chain, wishes } = options
+    const { ledgers, chain, approvals } = options
     const trials = new Trials(options)
     const last = findLastDeploy(await readDeployments(ledgers))
     if (isUndone(last)) trials.#undone = { hash: last.hash, seq: last.seq, result: last.trial }
@@ -52,7 +52,7 @@ export class Trials implements LedgerFollower {
     // A node that crashed at a deploy's ledger, or skipped it, still has its approval. The config no longer shows that.
     const approvedAfter = await readStored(ledgers, META_APPROVED_AFTER, v.number())
     if (approvedAfter !== null && approvedAfter < last.seq)
-      await wishes.add({ kind: 'program', hash: chain.agreed.program ?? ORIGINAL_PROGRAM }, chain.agreed)
+      await approvals.add({ kind: 'program', hash: chain.agreed.program ?? ORIGINAL_PROGRAM }, chain.agreed)
     if (approvedAfter !== last.seq) await writeStored(ledgers, META_APPROVED_AFTER, last.seq)
     return trials
   }

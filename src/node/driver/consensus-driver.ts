@@ -1,7 +1,7 @@
+import { type AbstentionReason, CLOCK_MARGIN_MS } from '../../consensus/abstention.js'
 import type { LedgerTip } from '../../consensus/close-ledger.js'
 import { Consensus } from '../../consensus/consensus.js'
 import type { ConsensusEffect, ConsensusEvent } from '../../consensus/events.js'
-import { CLOCK_MARGIN_MS, type SilenceReason } from '../../consensus/silence.js'
 import { knowsLiveBatches } from '../../consensus/taken-log.js'
 import type {
   Certificate,
@@ -46,7 +46,7 @@ export class ConsensusDriver {
   private constructor(options: ConsensusDriverOptions, core: Consensus, restored: Restored | null) {
     this.#options = options
     this.#core = core
-    this.#own = new OwnMessages(options, restored, core.attempt)
+    this.#own = new OwnMessages(options, restored, core.round)
     this.#intake = new GossipIntake({
       ...options,
       self: options.signer.publicKey,
@@ -78,7 +78,7 @@ export class ConsensusDriver {
     const { tip, pool, signer } = options
     const config = options.chain.agreed
     const isTipWhole =
-      knowsLiveBatches(tip) && !options.silenceReasons.some(({ cause }) => cause === 'history-incomplete')
+      knowsLiveBatches(tip) && !options.abstentionReasons.some(({ cause }) => cause === 'history-incomplete')
     const restored = await restoreJournaled(records, tip, pool, config, signer.publicKey, isTipWhole)
     const journaled = restored?.journaled ?? null
     const core = new Consensus({
@@ -87,7 +87,7 @@ export class ConsensusDriver {
       tip,
       journaled,
       wireOf: options.wireOf,
-      silenceReasons: [...options.silenceReasons, ...(restored?.silenceReasons ?? [])],
+      abstentionReasons: [...options.abstentionReasons, ...(restored?.abstentionReasons ?? [])],
       latestMs: Date.now() + CLOCK_MARGIN_MS,
       ...(options.timeouts === undefined ? {} : { timeouts: options.timeouts })
     })
@@ -100,8 +100,8 @@ export class ConsensusDriver {
   get seq(): number {
     return this.#core.seq
   }
-  get attempt(): number {
-    return this.#core.attempt
+  get round(): number {
+    return this.#core.round
   }
   get quorum(): number {
     return this.#core.quorum
@@ -111,23 +111,23 @@ export class ConsensusDriver {
     return this.#core.config
   }
   /** Why this validator must not speak on the ledger being decided; null when it may. */
-  get silence(): SilenceReason | null {
-    return this.#core.silence
+  get abstention(): AbstentionReason | null {
+    return this.#core.abstention
   }
-  get silenceCauses(): SilenceReason['cause'][] {
-    return this.#core.silenceCauses
+  get abstentionCauses(): AbstentionReason['cause'][] {
+    return this.#core.abstentionCauses
   }
   /** The ledger that made the loss of the journal harmless: 0 without a loss, null until that ledger closes. */
-  get silenceEndedBy(): number | null {
-    return this.#core.silenceEndedBy
+  get abstentionEndedBy(): number | null {
+    return this.#core.abstentionEndedBy
   }
   /** This validator has voted on no later ledger; null when it does not know that itself. */
   get votedUntil(): number | null {
-    return this.silenceEndedBy === null ? null : Math.max(this.seq, this.#own.restoredSeq)
+    return this.abstentionEndedBy === null ? null : Math.max(this.seq, this.#own.restoredSeq)
   }
-  /** True for a validator that is not silent. */
+  /** True for a validator that does not abstain. */
   get speaks(): boolean {
-    return this.isValidator && this.silence === null
+    return this.isValidator && this.abstention === null
   }
   get isValidator(): boolean {
     return this.#core.isValidator
@@ -194,7 +194,7 @@ export class ConsensusDriver {
     this.#push({ type: 'inputs-waiting' })
   }
 
-  /** A validator says that it has voted on no ledger after `seq`: see Silence. */
+  /** A validator says that it has voted on no ledger after `seq`: see Abstention. */
   hearVotedUntil(validator: PublicKey, seq: number): void {
     this.#push({ type: 'voted-until', validator, seq })
   }
@@ -207,7 +207,7 @@ export class ConsensusDriver {
     while (this.#working) await this.#settled()
     this.#ungreeted.delete(peer)
     if (this.#stopped) return
-    for (const bytes of this.#own.toResend(this.seq, this.attempt)) this.#options.peers.repeatTo(peer, bytes)
+    for (const bytes of this.#own.toResend(this.seq, this.round)) this.#options.peers.repeatTo(peer, bytes)
   }
 
   /** Hands over a ledger with a checked certificate. Resolves once the ledger is stored or ignored. */
@@ -235,8 +235,8 @@ export class ConsensusDriver {
   #push(event: ConsensusEvent): void {
     if (this.#stopped) return
     if (event.type === 'proposal') {
-      const { validator, seq, wishes } = event.proposal
-      this.#options.wishes.hear(validator, seq, wishes)
+      const { validator, seq, approvals } = event.proposal
+      this.#options.approvals.hear(validator, seq, approvals)
       this.observer?.proposed(validator, seq)
       if (seq === this.seq) this.#effects.noteProposal()
     }
@@ -254,9 +254,9 @@ export class ConsensusDriver {
     try {
       if (effects.length > 0) await this.#effects.perform(effects)
       while (this.#queue.length > 0 && !this.#stopped) {
-        const events = this.silenceEndedBy === null ? [this.#clock(), ...this.#queue] : this.#queue
+        const events = this.abstentionEndedBy === null ? [this.#clock(), ...this.#queue] : this.#queue
         this.#queue = []
-        const { seq, attempt } = this
+        const { seq, round } = this
         const due: ConsensusEffect[] = []
         for (const event of events) {
           // The core must not lock on a proposal that the pool has dropped meanwhile, since the journal needs its bytes.
@@ -264,7 +264,7 @@ export class ConsensusDriver {
           for (const effect of this.#core.step(event)) due.push(effect)
         }
         if (due.length > 0) await this.#effects.perform(due)
-        if (this.seq === seq && this.attempt > attempt) {
+        if (this.seq === seq && this.round > round) {
           pool.dropUnneeded((hash) => this.#core.needsProposal(hash) || this.#own.isInLock(hash))
         }
       }

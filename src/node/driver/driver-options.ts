@@ -1,9 +1,9 @@
 import type { Logger } from 'pino'
+import type { AbstentionReason } from '../../consensus/abstention.js'
 import type { LedgerTip } from '../../consensus/close-ledger.js'
 import type { Timeouts } from '../../consensus/events.js'
-import type { SilenceReason } from '../../consensus/silence.js'
 import type { Signer } from '../../crypto/index.js'
-import type { ConfigWish, ConsensusConfig, ExecutionResult, Hash, PublicKey } from '../../model/index.js'
+import type { ConfigApproval, ConsensusConfig, ExecutionResult, Hash, PublicKey } from '../../model/index.js'
 import type { Lifecycle } from '../lifecycle.js'
 import type { Chain } from './chain.js'
 import type { Journal } from './journal.js'
@@ -17,7 +17,7 @@ export interface ConsensusDriverOptions {
   tip: LedgerTip
   journal: Journal
   /** What the disk lacks, apart from what the journal's records show. */
-  silenceReasons: readonly SilenceReason[]
+  abstentionReasons: readonly AbstentionReason[]
   pool: ProposalPool
   peers: {
     readonly relaysGossip: boolean
@@ -26,7 +26,10 @@ export interface ConsensusDriverOptions {
     /** Gives null for a peer that is not connected, or not measured yet. */
     roundTripMs?(peer: PublicKey): number | null
   }
-  wishes: { readonly own: ConfigWish[]; hear(validator: PublicKey, seq: number, wishes: ConfigWish[]): void }
+  approvals: {
+    readonly own: ConfigApproval[]
+    hear(validator: PublicKey, seq: number, approvals: ConfigApproval[]): void
+  }
   lifecycle: Pick<Lifecycle, 'fail'>
   log: Logger
   timeouts?: Timeouts

@@ -99,10 +99,20 @@ export class Effects {
     this.noteProposal()
     this.#driver.proposing(seq)
     const selection = this.#driver.partners().source.compose(seq)
-    const wishes = this.#options.wishes.own
-    const wishLists = this.#options.pool.wishBook.toCarry(this.#core.tip, this.#core.config, wishes)
+    const approvals = this.#options.approvals.own
+    const approvalLists = this.#options.pool.approvalBook.toCarry(this.#core.tip, this.#core.config, approvals)
     const isSalted = this.#core.wire >= WIRE.secrets
-    return this.#own.propose({ seq, lcl, result, timeMs: Date.now(), selection, wishes, isSalted, slow, wishLists })
+    return this.#own.propose({
+      seq,
+      lcl,
+      result,
+      timeMs: Date.now(),
+      selection,
+      approvals,
+      isSalted,
+      slow,
+      approvalLists
+    })
   }
 
   #performOther(effect: ConsensusEffect): void {
@@ -119,7 +129,7 @@ export class Effects {
         void this.#fetch(effect)
         break
       case 'resend':
-        for (const bytes of this.#own.toResend(this.#core.seq, effect.attempt)) {
+        for (const bytes of this.#own.toResend(this.#core.seq, effect.round)) {
           this.#options.peers.publish('consensus', bytes, true)
         }
         break
@@ -162,15 +172,15 @@ export class Effects {
     await this.#own.ledgerClosed(ledger.header.seq)
     this.#options.pool.forgetBefore(ledger.header.seq)
     this.#intake.forgetUntil(ledger.header.seq)
-    if (ledger.hash === this.#core.tip.hash) this.#renewWishes()
+    if (ledger.hash === this.#core.tip.hash) this.#renewApprovals()
   }
 
-  /** A validator that lags closes ledgers without proposing in time, so its wishes do not wait for a proposal. */
-  #renewWishes(): void {
-    const { pool, peers, wishes } = this.#options
-    pool.wishBook.keepOnly(this.#core.members)
-    if (this.#core.wire < WIRE.wishLists || !this.#driver.speaks()) return
-    const signed = pool.wishBook.renew(this.#core.tip, wishes.own)
-    if (signed !== null) peers.publish('consensus', encodeConsensusMessage({ type: 'wishes', signed }), false)
+  /** A validator that lags closes ledgers without proposing in time, so its approvals do not wait for a proposal. */
+  #renewApprovals(): void {
+    const { pool, peers, approvals } = this.#options
+    pool.approvalBook.keepOnly(this.#core.members)
+    if (this.#core.wire < WIRE.approvalLists || !this.#driver.speaks()) return
+    const signed = pool.approvalBook.renew(this.#core.tip, approvals.own)
+    if (signed !== null) peers.publish('consensus', encodeConsensusMessage({ type: 'approvals', signed }), false)
   }
 }

@@ -35,7 +35,7 @@ export interface GossipIntakeOptions {
   pool: ProposalPool
   log: Logger
   /** A read-only view of the core. Events reach the core only through `push`. */
-  core: Pick<Consensus, 'tip' | 'seq' | 'attempt' | 'unl' | 'members' | 'quorum' | 'wire' | 'hasPrevoteQuorum'>
+  core: Pick<Consensus, 'tip' | 'seq' | 'round' | 'unl' | 'members' | 'quorum' | 'wire' | 'hasPrevoteQuorum'>
   push: (event: ConsensusEvent) => void
   /** True while the core's event queue is full. */
   isFull: () => boolean
@@ -51,8 +51,8 @@ export interface GossipIntakeOptions {
   isCatchingUpWith?: (validator: PublicKey) => boolean
 }
 
-/** Attempts around the current one in which every vote and candidate is kept by the core. */
-const NEAR_ATTEMPTS = 4
+/** Rounds around the current one in which every vote and candidate is kept by the core. */
+const NEAR_ROUNDS = 4
 
 /** The signatures in a part beyond this size may take a while to check. */
 const isLargePart = (part: Uint8Array): boolean => part.length > 16_384
@@ -125,8 +125,8 @@ export class GossipIntake {
           return chargeAuthorOnly(message.candidate.signed, from, this.#onCandidate(message.candidate))
         case 'attestation':
           return chargeAuthorOnly(message.signed, from, this.#onAttestation(message.signed, from))
-        case 'wishes':
-          return chargeAuthorOnly(message.signed, from, this.#onWishes(message.signed))
+        case 'approvals':
+          return chargeAuthorOnly(message.signed, from, this.#onApprovals(message.signed))
         case 'evidence':
           return this.#onEvidence(message.first, message.second)
       }
@@ -138,9 +138,9 @@ export class GossipIntake {
   }
 
   /** Passes on nothing that older peers could not read, although it may be right for the next ledger. */
-  #ifReadable(payload: Pick<ProposalPayload, 'result' | 'slow' | 'wishLists' | 'salt'>, verdict: Verdict): Verdict {
+  #ifReadable(payload: Pick<ProposalPayload, 'result' | 'slow' | 'approvalLists' | 'salt'>, verdict: Verdict): Verdict {
     if (verdict === 'reject') return verdict
-    if (payload.wishLists !== undefined && this.#options.core.wire < WIRE.wishLists) return 'ignore'
+    if (payload.approvalLists !== undefined && this.#options.core.wire < WIRE.approvalLists) return 'ignore'
     return wireNeededBy(payload) > this.#options.core.wire ? 'ignore' : verdict
   }
 
@@ -213,12 +213,12 @@ export class GossipIntake {
     return isUnchecked || this.#options.hasOldPeers?.() ? 'ignore' : this.#ifReadable({ result }, 'accept')
   }
 
-  #onWishes(signed: Signed): Verdict {
+  #onApprovals(signed: Signed): Verdict {
     const { core, self, pool } = this.#options
-    if (core.wire < WIRE.wishLists || !core.members.has(signed.key) || signed.key === self) return 'ignore'
+    if (core.wire < WIRE.approvalLists || !core.members.has(signed.key) || signed.key === self) return 'ignore'
     // A liar can sign ever newer lists, so only one for each ledger is passed on.
     const name = `wishes ${signed.key}`
-    if (!pool.wishBook.add(signed) || this.#heard.has(core.seq, name)) return 'ignore'
+    if (!pool.approvalBook.add(signed) || this.#heard.has(core.seq, name)) return 'ignore'
     this.#heard.add(core.seq, name, null)
     return 'accept'
   }
@@ -228,19 +228,19 @@ export class GossipIntake {
     const payload = decodeVotePayload(signed.payload)
     if (payload.networkId !== networkId) return 'reject'
     const { core } = this.#options
-    const { seq, attempt, kind, hash } = payload
+    const { seq, round, kind, hash } = payload
     if (!core.members.has(signed.key) || signed.key === self) return 'ignore'
     this.#noteHeard(seq, signed.key, from)
     if (this.#isTooEarly(seq, signed.key)) return 'ignore'
     // This node has no use for the vote. A relaying node still takes surplus prevotes, since others may need them.
-    if (seq < core.seq || (kind === 'prevote' && core.hasPrevoteQuorum(seq, attempt) && !this.#handsOn())) {
+    if (seq < core.seq || (kind === 'prevote' && core.hasPrevoteQuorum(seq, round) && !this.#handsOn())) {
       // The signature is unchecked, so the vote counts only if it came directly from its validator.
       if (from === signed.key) this.#noteLateVote(from)
       return 'ignore'
     }
     // The hint is unsigned and a relay could alter it, so it counts only when it comes directly from the validator.
     const proposals = from === signed.key ? hint : []
-    const name = `${kind} ${attempt} ${signed.key} ${proposals.length > 0}`
+    const name = `${kind} ${round} ${signed.key} ${proposals.length > 0}`
     const isValid = (): boolean => isSignatureValid(SIGNING_DOMAINS.vote, signed)
     if (this.#heard.has(seq, name)) {
       const isSame = this.#heard.isSame(seq, name, signed.signature)
@@ -248,9 +248,9 @@ export class GossipIntake {
     }
     if (this.#options.isFull()) return 'ignore'
     if (!isValid()) return 'reject'
-    const isNear = this.#isNear(seq, attempt)
+    const isNear = this.#isNear(seq, round)
     if (isNear) this.#heard.add(seq, name, signed.signature)
-    const vote: Vote = { validator: signed.key, seq, attempt, kind, hash, signature: signed.signature, proposals }
+    const vote: Vote = { validator: signed.key, seq, round, kind, hash, signature: signed.signature, proposals }
     this.#options.push({ type: 'vote', vote })
     return isNear ? 'accept' : 'ignore'
   }
@@ -268,11 +268,11 @@ export class GossipIntake {
     if (payload.networkId !== networkId) return 'reject'
     if (!this.#options.core.members.has(signed.key) || signed.key === self || payload.seq < this.#options.core.seq)
       return 'ignore'
-    const { seq, attempt, hash, proposals } = payload
-    // A candidate's prevotes may cost a hundred signature checks, so each validator gets one candidate per attempt.
-    const name = `candidate ${attempt} ${signed.key}`
-    const coordinator = core.unl[(seq + attempt) % core.unl.length]
-    if (attempt < 1 || (signed.key !== coordinator && payload.validAttempt === null)) return 'ignore'
+    const { seq, round, hash, proposals } = payload
+    // A candidate's prevotes may cost a hundred signature checks, so each validator gets one candidate per round.
+    const name = `candidate ${round} ${signed.key}`
+    const coordinator = core.unl[(seq + round) % core.unl.length]
+    if (round < 1 || (signed.key !== coordinator && payload.validRound === null)) return 'ignore'
     if (this.#heard.has(seq, name)) {
       const isValid = (): boolean =>
         isSignatureValid(SIGNING_DOMAINS.candidate, signed) && this.#readPrevotes(payload, parsePrevotes) !== 'wrong'
@@ -285,7 +285,7 @@ export class GossipIntake {
       this.#options.onBehind(seq, signed.key)
       return 'ignore'
     }
-    if (!this.#isNear(seq, attempt)) return 'ignore'
+    if (!this.#isNear(seq, round)) return 'ignore'
     // The next ledger may have another UNL, so these prevotes cannot be checked yet. The candidate will be resent.
     if (seq > core.seq && parsePrevotes !== null) return 'ignore'
     // Only the coordinator needs the prevotes of a nomination. Unchecked ones are never passed on.
@@ -295,15 +295,15 @@ export class GossipIntake {
     this.#heard.add(seq, name, signed.signature)
     this.#options.push({
       type: 'candidate',
-      candidate: { validator: signed.key, seq, attempt, hash, proposals, prevotes }
+      candidate: { validator: signed.key, seq, round, hash, proposals, prevotes }
     })
     return isUnchecked ? 'ignore' : 'accept'
   }
 
-  #readPrevotes({ seq, validAttempt }: CandidatePayload, parse: ParsedCandidate['prevotes']): VoteSet | null | 'wrong' {
+  #readPrevotes({ seq, validRound }: CandidatePayload, parse: ParsedCandidate['prevotes']): VoteSet | null | 'wrong' {
     const prevotes = parse === null ? null : parse(this.#options.core.unl)
     // A relay could strip the prevotes, which would make locked validators vote against the candidate.
-    if ((prevotes?.attempt ?? null) !== validAttempt) return 'wrong'
+    if ((prevotes?.round ?? null) !== validRound) return 'wrong'
     return prevotes === null || this.#arePrevotesValid(prevotes, seq) ? prevotes : 'wrong'
   }
 
@@ -312,17 +312,17 @@ export class GossipIntake {
     return seq > this.#options.core.seq + 1 && this.#options.isCatchingUpWith?.(validator) === true
   }
 
-  /** True for the attempts that the core keeps. Messages further ahead have to be resent. */
-  #isNear(seq: number, attempt: number): boolean {
-    if (seq === this.#options.core.seq) return Math.abs(attempt - this.#options.core.attempt) <= NEAR_ATTEMPTS
-    return seq === this.#options.core.seq + 1 && attempt < NEAR_ATTEMPTS
+  /** True for the rounds that the core keeps. Messages further ahead have to be resent. */
+  #isNear(seq: number, round: number): boolean {
+    if (seq === this.#options.core.seq) return Math.abs(round - this.#options.core.round) <= NEAR_ROUNDS
+    return seq === this.#options.core.seq + 1 && round < NEAR_ROUNDS
   }
 
-  #arePrevotesValid({ seq, attempt, hash, signatures }: VoteSet, expectedSeq: number): boolean {
+  #arePrevotesValid({ seq, round, hash, signatures }: VoteSet, expectedSeq: number): boolean {
     const signers = new Set(signatures.map(({ validator }) => validator))
     if (seq !== expectedSeq || signers.size !== signatures.length || signers.size < this.#options.core.quorum)
       return false
-    const payload = voteBytes(this.#options.networkId, { seq, attempt, kind: 'prevote', hash })
+    const payload = voteBytes(this.#options.networkId, { seq, round, kind: 'prevote', hash })
     const bytes = signingBytes(SIGNING_DOMAINS.vote, payload)
     return signatures.every(
       ({ validator, signature }) =>

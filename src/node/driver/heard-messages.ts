@@ -1,6 +1,6 @@
 import { BoundedMap } from '../../base/collections/index.js'
 
-/** Limits the messages remembered per seq. The nearby attempts of all validators together need fewer. */
+/** Limits the messages remembered per seq. The nearby rounds of all validators together need fewer. */
 const HEARD_MAX = 8192
 /** The shortest interval at which the same message is relayed. */
 const HAND_ON_EVERY_MS = 500

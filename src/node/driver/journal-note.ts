@@ -1,7 +1,7 @@
 /** The ledger store notes the salt of its journal. Another salt at the next start shows that one of the two was lost. */
 import type { Logger } from 'pino'
 import { networkIdOf } from '../../codec/index.js'
-import { CLOCK_MARGIN_MS, type SilenceReason } from '../../consensus/silence.js'
+import { type AbstentionReason, CLOCK_MARGIN_MS } from '../../consensus/abstention.js'
 import type { LedgerStore } from '../../ledger/index.js'
 import type { PublicKey } from '../../model/index.js'
 import type { LedgerFollower } from './chain.js'
@@ -9,7 +9,7 @@ import type { ConsensusDriver } from './consensus-driver.js'
 import { Journal, openJournalFile } from './journal.js'
 
 const JOURNAL = 'journal'
-/** A loss that is dated further ahead was noted by a wrong clock, and could silence the node for years. */
+/** A loss that is dated further ahead was noted by a wrong clock, and could make the node abstain for years. */
 const CLOCK_AHEAD_MS = 3_600_000
 const JOURNAL_NOTE = /^([0-9a-f]{32}) (\d{1,15})$/
 /** `forget-votes` writes this in place of the note. */
@@ -29,7 +29,7 @@ export async function noteJournal(ledgers: LedgerStore, journal: Journal, isFres
   }
   const [, salt, sinceMs] = JOURNAL_NOTE.exec(note) ?? []
   const isKnown = salt === journal.salt
-  // A clock without a battery starts in the past, which would end the silence before it began.
+  // A clock without a battery starts in the past, which would end the abstention before it began.
   const last = ledgers.getGenesis() === null ? null : await ledgers.header(ledgers.tip().seq)
   const nowMs = Math.max(Date.now(), last?.timeMs ?? 0)
   if (isKnown && Number(sinceMs) < nowMs + CLOCK_AHEAD_MS) return Number(sinceMs) || null
@@ -55,7 +55,7 @@ export async function beginJournal(ledgers: LedgerStore, path: string, newKey: P
   if (isNew) await trustJournal(ledgers, journal)
 }
 
-export function silenceAfterLoss(lostAtMs: number | null): SilenceReason[] {
+export function abstentionAfterLoss(lostAtMs: number | null): AbstentionReason[] {
   return lostAtMs === null ? [] : [{ cause: 'journal-lost', untilMs: lostAtMs + CLOCK_MARGIN_MS }]
 }
 
@@ -69,16 +69,17 @@ export async function trustJournal(ledgers: LedgerStore, journal: Journal): Prom
   await ledgers.putMeta(JOURNAL, Buffer.from(`${journal.salt} 0`))
 }
 
-/** Clears the note of a loss once the ledger that ends the silence is on disk. The core may be one ledger further. */
+/** Clears the note of a loss once the ledger that ends the abstention is on disk. The core may be one ledger further. */
 export function createJournalTrust(
-  disk: { ledgers: LedgerStore; journal: Journal; silenceReasons: readonly SilenceReason[] },
+  disk: { ledgers: LedgerStore; journal: Journal; abstentionReasons: readonly AbstentionReason[] },
   driver: ConsensusDriver,
   log: Logger
 ): LedgerFollower {
-  let isLost = disk.silenceReasons.some(({ cause }) => cause === 'journal-lost')
+  let isLost = disk.abstentionReasons.some(({ cause }) => cause === 'journal-lost')
   return {
     async ledgerClosed({ header }) {
-      if (!isLost || !driver.speaks || driver.silenceEndedBy === null || header.seq < driver.silenceEndedBy) return
+      if (!isLost || !driver.speaks || driver.abstentionEndedBy === null || header.seq < driver.abstentionEndedBy)
+        return
       isLost = false
       await trustJournal(disk.ledgers, disk.journal)
       log.info('this validator votes again')

@@ -14,9 +14,9 @@ import {
   partHashOf,
   type Signed
 } from '../../codec/index.js'
+import type { AbstentionReason } from '../../consensus/abstention.js'
 import { closeLedger, type LedgerTip } from '../../consensus/close-ledger.js'
 import type { Journaled, Lock } from '../../consensus/events.js'
-import type { SilenceReason } from '../../consensus/silence.js'
 import type { ConsensusConfig, Hash, Proposal, PublicKey, Vote } from '../../model/index.js'
 import { type Journal, JournalError, type JournalRecord } from './journal.js'
 import { openProposal, partNamesOf } from './proposal-parts.js'
@@ -34,7 +34,7 @@ export interface Restored {
   /** The payload of the own attestation. */
   attestation?: Uint8Array | undefined
   votes: OwnVote[]
-  silenceReasons: SilenceReason[]
+  abstentionReasons: AbstentionReason[]
   /** The records of the journal's newest ledger. A compacted journal must keep them. */
   newest: { seq: number; records: JournalRecord[] }
 }
@@ -64,7 +64,7 @@ export function addLock(
   journal.add({
     lock: {
       seq: lock.ledger.header.seq,
-      attempt: lock.attempt,
+      round: lock.round,
       hash: hexToBytes(lock.ledger.hash, HASH_BYTES),
       proposals: proposals.map((hash) => hexToBytes(hash, HASH_BYTES)),
       prevotes: lock.prevotes === null ? new Uint8Array(0) : encodeVoteSet(lock.prevotes, unl)
@@ -131,9 +131,9 @@ async function restoreRecords(
   const isBehind = newestSeq > seq
   const ofSeq = isBehind ? recordsOf(seq) : newest.records
   const current = saidOn(tip.hash, ofSeq)
-  const silenceReasons: SilenceReason[] = []
-  if (isBehind) silenceReasons.push({ cause: 'ledgers-lost', speaksFrom: newestSeq + 1 })
-  if (current.length < ofSeq.length) silenceReasons.push({ cause: 'parent-replaced', speaksFrom: newestSeq + 1 })
+  const abstentionReasons: AbstentionReason[] = []
+  if (isBehind) abstentionReasons.push({ cause: 'ledgers-lost', speaksFrom: newestSeq + 1 })
+  if (current.length < ofSeq.length) abstentionReasons.push({ cause: 'parent-replaced', speaksFrom: newestSeq + 1 })
   const proposals = new Map<Hash, Proposal>()
   let own: Proposal | null = null
   const votes: OwnVote[] = []
@@ -157,19 +157,25 @@ async function restoreRecords(
       newLock = readLock(record.lock, tip, proposals, config)
       if (newLock === null && isTipWhole) throw damaged('it holds a lock on a ledger that its proposals do not make')
       isLockHidden ||= newLock === null
-      // A pledge needs no vote beside it, because a compaction drops the prevote of attempt 0.
+      // A pledge needs no vote beside it, because a compaction drops the prevote of round 0.
       if (isPledge(record.lock)) lock = newLock
     }
   }
   const hasPledged = current.some((record) => record.lock !== undefined && isPledge(record.lock))
   if (isLockHidden && (hasPledged || votes.some(({ vote }) => vote.kind === 'precommit' && vote.hash !== null))) {
     // Without the lock the validator could vote against a ledger that its own vote has closed.
-    return { journaled: { seq: seq + 1, proposal: null, votes: [], lock: null }, votes: [], silenceReasons, newest }
+    return { journaled: { seq: seq + 1, proposal: null, votes: [], lock: null }, votes: [], abstentionReasons, newest }
   }
-  const said = votes.map(({ vote: { attempt, kind, hash } }) => ({ attempt, kind, hash }))
+  const said = votes.map(({ vote: { round, kind, hash } }) => ({ round, kind, hash }))
   const attestation = current.find((record) => record.attestation !== undefined)?.attestation
   const attested = attestation && decodeAttestationPayload(attestation).result
-  return { journaled: { seq, attested, proposal: own, votes: said, lock }, attestation, votes, silenceReasons, newest }
+  return {
+    journaled: { seq, attested, proposal: own, votes: said, lock },
+    attestation,
+    votes,
+    abstentionReasons,
+    newest
+  }
 }
 
 /** Puts the parts that a proposal names into its record. */
@@ -211,10 +217,10 @@ function positionOf(record: JournalRecord): { seq: number; lcl: Hash } | null {
 }
 
 function readVote(record: NonNullable<JournalRecord['vote']>, self: PublicKey): OwnVote {
-  const { seq, attempt, kind, hash } = decodeVotePayload(record.payload)
+  const { seq, round, kind, hash } = decodeVotePayload(record.payload)
   const proposals = record.proposals.map((bytes) => bytesToHex(bytes, HASH_BYTES))
   const signed = { payload: record.payload, key: self, signature: record.signature }
-  return { signed, vote: { validator: self, seq, attempt, kind, hash, signature: record.signature, proposals } }
+  return { signed, vote: { validator: self, seq, round, kind, hash, signature: record.signature, proposals } }
 }
 
 function isPledge({ prevotes }: NonNullable<JournalRecord['lock']>): boolean {
@@ -236,5 +242,5 @@ function readLock(
   const ledger = closeLedger(tip, content, config)
   if (ledger.hash !== bytesToHex(record.hash, HASH_BYTES)) return null
   const prevotes = isPledge(record) ? null : decodeVoteSet(record.prevotes, [...config.unl].sort())
-  return { attempt: record.attempt, ledger, proposals: content, prevotes }
+  return { round: record.round, ledger, proposals: content, prevotes }
 }

@@ -39,17 +39,17 @@ export class OwnMessages {
   #votes: OwnVote[]
   /** The lock of the last precommit for a ledger, or else the pledge. */
   #lock: Lock | null
-  #candidate: { attempt: number; bytes: Uint8Array } | null = null
+  #candidate: { round: number; bytes: Uint8Array } | null = null
   #inJournal = new Set<Hash>()
 
-  /** @param attempt the attempt in which the core has resumed */
-  constructor(options: OwnMessagesOptions, restored: Restored | null, attempt: number) {
+  /** @param round the round in which the core has resumed */
+  constructor(options: OwnMessagesOptions, restored: Restored | null, round: number) {
     this.#options = options
     this.#newest = restored?.newest ?? { seq: 0, records: [] }
     this.#attestation = restored?.attestation ?? null
     this.#lock = restored?.journaled.lock ?? null
     this.#votes = restored?.votes ?? []
-    this.#forgetVotes(attempt)
+    this.#forgetVotes(round)
     const proposal = restored?.journaled.proposal
     const whole = proposal && options.pool.whole(proposal.hash)
     if (proposal && whole) this.#proposal = { proposal, whole, gossip: options.pool.forGossip(whole) }
@@ -89,14 +89,14 @@ export class OwnMessages {
     return { bytes: encodeProposal(own), event: { type: 'proposal', proposal: own.proposal } }
   }
 
-  vote({ seq, attempt, kind, hash, proposals, lock, unl }: Effect<'vote'>): OwnMessage {
+  vote({ seq, round, kind, hash, proposals, lock, unl }: Effect<'vote'>): OwnMessage {
     const { networkId, signer, journal, pool } = this.#options
-    this.#forgetVotes(attempt)
+    this.#forgetVotes(round)
     if (journal.isLong) this.#compactJournal(seq, unl)
     if (lock !== null) addLock(journal, lock, pool, this.#inJournal, unl)
     this.#lock = lock ?? this.#lock
-    const signed = signPayload(SIGNING_DOMAINS.vote, voteBytes(networkId, { seq, attempt, kind, hash }), signer)
-    const vote = { validator: signed.key, seq, attempt, kind, hash, signature: signed.signature, proposals }
+    const signed = signPayload(SIGNING_DOMAINS.vote, voteBytes(networkId, { seq, round, kind, hash }), signer)
+    const vote = { validator: signed.key, seq, round, kind, hash, signature: signed.signature, proposals }
     const own = { vote, signed }
     addVote(journal, own)
     this.#votes.push(own)
@@ -104,28 +104,28 @@ export class OwnMessages {
   }
 
   /** A candidate is not journaled, because two candidates of one coordinator cannot harm safety. */
-  nominate({ seq, attempt, hash, proposals, prevotes, unl }: Effect<'candidate'>): OwnMessage {
+  nominate({ seq, round, hash, proposals, prevotes, unl }: Effect<'candidate'>): OwnMessage {
     const { networkId, signer } = this.#options
-    const validAttempt = prevotes?.attempt ?? null
-    const payload = encodeCandidatePayload({ networkId, seq, attempt, hash, proposals, validAttempt })
+    const validRound = prevotes?.round ?? null
+    const payload = encodeCandidatePayload({ networkId, seq, round, hash, proposals, validRound })
     const signed = signPayload(SIGNING_DOMAINS.candidate, payload, signer)
     const bytes = encodeConsensusMessage({ type: 'candidate', candidate: { signed, prevotes } }, unl)
-    this.#candidate = { attempt, bytes }
-    const candidate = { validator: signed.key, seq, attempt, hash, proposals, prevotes }
+    this.#candidate = { round, bytes }
+    const candidate = { validator: signed.key, seq, round, hash, proposals, prevotes }
     return { bytes, event: { type: 'candidate', candidate } }
   }
 
   /** Every message that still counts, because gossip may have lost it. */
-  *toResend(seq: number, attempt: number): Generator<Uint8Array> {
+  *toResend(seq: number, round: number): Generator<Uint8Array> {
     if (this.#proposal?.proposal.seq === seq) {
       this.#options.pool.sendPartsAgain()
       yield encodeProposal(this.#proposal)
     }
     const votes = this.#votes.filter(({ vote }) => vote.seq === seq)
     const lastLock = votes.findLast(isForLock)
-    // The precommit of the attempt before shows that this validator has left it.
-    for (const own of votes) if (own.vote.attempt >= attempt - 1 || own === lastLock) yield encodeVote(own)
-    if (this.#candidate?.attempt === attempt) yield this.#candidate.bytes
+    // The precommit of the round before shows that this validator has left it.
+    for (const own of votes) if (own.vote.round >= round - 1 || own === lastLock) yield encodeVote(own)
+    if (this.#candidate?.round === round) yield this.#candidate.bytes
   }
 
   /** Ledger `seq` is on disk. */
@@ -145,13 +145,13 @@ export class OwnMessages {
     this.#inJournal.add(proposal.hash)
   }
 
-  /** Forgets the votes of earlier attempts, except the precommit that carries the lock. */
-  #forgetVotes(attempt: number): void {
+  /** Forgets the votes of earlier rounds, except the precommit that carries the lock. */
+  #forgetVotes(round: number): void {
     const lastLock = this.#votes.findLast(isForLock)
-    this.#votes = this.#votes.filter((own) => own.vote.attempt >= attempt || own === lastLock)
+    this.#votes = this.#votes.filter((own) => own.vote.round >= round || own === lastLock)
   }
 
-  /** More than n - q Byzantine validators can rush the others through any number of attempts. */
+  /** More than n - q Byzantine validators can rush the others through any number of rounds. */
   #compactJournal(seq: number, unl: readonly PublicKey[]): void {
     const { journal, pool } = this.#options
     journal.beginAnew()

@@ -1,7 +1,7 @@
 import type { Selection } from '../../users/index.js'
-import type { ForwardedBatch } from './batches.js'
+import type { Forward } from './forward-book.js'
 
 /** What a proposal contains: own users with their inputs, and what observers have forwarded. */
 export interface ProposalContent extends Selection {
-  forwards?: readonly ForwardedBatch[]
+  forwards?: readonly Forward[]
 }

@@ -2,8 +2,8 @@
 
 import {
   CodecError,
+  decodeApprovalList,
   decodeProposalPayload,
-  decodeWishList,
   isSignatureValid,
   PROPOSAL_LIMITS,
   type ProposalMessage,
@@ -14,9 +14,9 @@ import {
 import type { Hash, Proposal, ProposalInput, ProposalUser, PublicKey } from '../../model/index.js'
 import { hasSession } from '../../model/inputs/index.js'
 import type { Selection } from '../../users/index.js'
-import { type BatchBook, contentBytesOf, type ForwardedBatch, isInTime } from './batches.js'
+import { contentBytesOf, type Forward, type ForwardBook, isInTime } from './forward-book.js'
 
-/** The allowance for users and encoding overhead in all forward batches of a proposal. */
+/** The allowance for users and encoding overhead in all forwards of a proposal. */
 const FORWARD_FRAMING_BYTES = 4 * 1024 * 1024
 
 /** Returns the hashes of a proposal's parts, in their order on the wire. */
@@ -47,9 +47,9 @@ export function toProposal(
   { signed }: ProposalMessage,
   users: ProposalUser[],
   inputs: ProposalInput[],
-  forwards: readonly ForwardedBatch[]
+  forwards: readonly Forward[]
 ): Proposal {
-  const { seq, lcl, timeMs, result, wishes, slow, wishLists, salt } = payload
+  const { seq, lcl, timeMs, result, approvals, slow, approvalLists, salt } = payload
   return {
     hash: proposalHashOf(signed),
     validator: signed.key,
@@ -58,15 +58,15 @@ export function toProposal(
     timeMs,
     result,
     users: uniteUsers(users, forwards),
-    inputs: forwards.length === 0 ? inputs : [...inputs, ...forwards.flatMap((batch) => batch.inputs)],
-    wishes,
+    inputs: forwards.length === 0 ? inputs : [...inputs, ...forwards.flatMap((forward) => forward.inputs)],
+    approvals,
     ...(salt === undefined ? {} : { salt }),
     ...(slow === undefined ? {} : { slow }),
-    ...(wishLists === undefined ? {} : { carried: wishLists.map(decodeWishList) })
+    ...(approvalLists === undefined ? {} : { carried: approvalLists.map(decodeApprovalList) })
   }
 }
 
-function uniteUsers(users: ProposalUser[], forwards: readonly ForwardedBatch[]): ProposalUser[] {
+function uniteUsers(users: ProposalUser[], forwards: readonly Forward[]): ProposalUser[] {
   if (forwards.length === 0) return users
   const all = new Map(users.map((user) => [user.key, user]))
   for (const { users: forwarded } of forwards) {
@@ -93,15 +93,15 @@ export function openProposal(
 }
 
 /**
- * Checks that the batches are valid for this ledger and keep the proposal within its limits. Cheap checks come first.
+ * Checks that the forwards are valid for this ledger and keep the proposal within its limits. Cheap checks come first.
  */
 export async function checkForwards(
-  book: BatchBook,
+  book: ForwardBook,
   { seq }: ProposalPayload,
   own: readonly ProposalInput[],
   parts: readonly Uint8Array[],
   inputBytes: number
-): Promise<ForwardedBatch[]> {
+): Promise<Forward[]> {
   if (parts.length === 0) return []
   const room = inputBytes - contentBytesOf(own)
   if (parts.reduce((sum, part) => sum + part.length, 0) > room + FORWARD_FRAMING_BYTES) {
@@ -110,14 +110,14 @@ export async function checkForwards(
   const opened = parts.map((part) => book.open(part))
   const named = new Set<PublicKey>()
   let [bytes, entries, inputs] = [0, 0, own.length]
-  for (const { batch } of opened) {
-    if (!isInTime(batch, seq)) {
-      throw new CodecError('out-of-range', `a forward batch for ledgers until ${batch.untilSeq}`)
+  for (const { forward } of opened) {
+    if (!isInTime(forward, seq)) {
+      throw new CodecError('out-of-range', `a forward batch for ledgers until ${forward.untilSeq}`)
     }
-    for (const { key } of batch.users) named.add(key)
-    bytes += contentBytesOf(batch.inputs)
-    entries += batch.users.length
-    inputs += batch.inputs.length
+    for (const { key } of forward.users) named.add(key)
+    bytes += contentBytesOf(forward.inputs)
+    entries += forward.users.length
+    inputs += forward.inputs.length
   }
   const { users, forwardUserEntries, inputs: inputsMax } = PROPOSAL_LIMITS
   if (bytes > room) throw new CodecError('too-large', `more than ${inputBytes} bytes of inputs`)
@@ -125,7 +125,7 @@ export async function checkForwards(
   if (named.size > users || entries > forwardUserEntries) {
     throw new CodecError('too-large', `its forward batches name ${named.size} users, ${entries} times`)
   }
-  const checked: ForwardedBatch[] = []
-  for (const batch of opened) checked.push(await book.check(batch))
+  const checked: Forward[] = []
+  for (const forward of opened) checked.push(await book.check(forward))
   return checked
 }

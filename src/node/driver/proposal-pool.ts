@@ -19,19 +19,19 @@ import {
 } from '../../codec/index.js'
 import { saltOf } from '../../codec/ledger-secret.js'
 import type { Signer } from '../../crypto/index.js'
-import type { ConfigWish, ExecutionResult, Hash, Proposal, ProposalUser, PublicKey } from '../../model/index.js'
-import { BatchBook, contentBytesOf, identifyInputs, indexInputs } from './batches.js'
+import type { ConfigApproval, ExecutionResult, Hash, Proposal, ProposalUser, PublicKey } from '../../model/index.js'
+import { ApprovalBook } from './approval-book.js'
+import { contentBytesOf, ForwardBook, identifyInputs, indexInputs } from './forward-book.js'
 import type { ProposalContent } from './proposal-content.js'
 import { capUsers, checkForwards, hasAllParts, openProposal, partNamesOf, toProposal } from './proposal-parts.js'
 import { UserProofs } from './user-proofs.js'
-import { WishBook } from './wish-book.js'
 
 /** Parts up to this size travel with a proposal; larger ones are fetched, so that gossip stays quick. */
 const INLINE_BYTES = 256 * 1024
 /** A user list above this size travels only when it has changed. */
 const USERS_ALWAYS_BYTES = 2048
-/** This many bytes of batches travel again, because a restarted peer lacks them and may ask for them too late. */
-const BATCHES_REPEATED_BYTES = 2048
+/** This many bytes of forwards travel again, because a restarted peer lacks them and may ask for them too late. */
+const FORWARDS_REPEATED_BYTES = 2048
 /** Limits the proposals examined per validator and seq. Two are enough to prove equivocation. */
 const PROPOSALS_PER_VALIDATOR = 3
 
@@ -68,11 +68,11 @@ export interface ProposalDraft {
   timeMs: number
   result: ExecutionResult
   selection: ProposalContent
-  /** What the operator wishes to be changed in the config. */
-  wishes: ConfigWish[]
+  /** What the operator wants changed in the config. */
+  approvals: ConfigApproval[]
   slow?: PublicKey[]
-  /** Wish lists of other validators. */
-  wishLists?: Signed[]
+  /** Approval lists of other validators. */
+  approvalLists?: Signed[]
   isSalted?: boolean
 }
 
@@ -102,17 +102,17 @@ export class ProposalPool {
   #lastUsersSent: Hash | null = null
   /** Ledgers before this are closed: their proposals are dropped. */
   #oldest = 0
-  /** Batches that have travelled with an own proposal, with the last ledger that may take each. */
-  readonly #batchesSent = new Map<Hash, number>()
+  /** Forwards that have travelled with an own proposal, with the last ledger that may take each. */
+  readonly #forwardsSent = new Map<Hash, number>()
   readonly #proofs: UserProofs
-  readonly batches: BatchBook
-  readonly wishBook: WishBook
+  readonly forwardBook: ForwardBook
+  readonly approvalBook: ApprovalBook
 
   constructor(options: ProposalPoolOptions) {
     this.#options = options
     this.#proofs = new UserProofs(options.networkId)
-    this.batches = new BatchBook(options.networkId, this.#proofs)
-    this.wishBook = new WishBook(options.networkId, options.signer)
+    this.forwardBook = new ForwardBook(options.networkId, this.#proofs)
+    this.approvalBook = new ApprovalBook(options.networkId, options.signer)
   }
 
   /** Whoever else checks inputs' signatures shares these, so that none is checked twice. */
@@ -135,10 +135,10 @@ export class ProposalPool {
       usersHash: usersPart.hash,
       inputsHash: partHashOf(inputsPart),
       result: draft.result,
-      wishes: draft.wishes,
+      approvals: draft.approvals,
       forwards: forwards.map(({ hash }) => hash),
       ...(draft.slow?.length ? { slow: draft.slow } : {}),
-      ...(draft.wishLists?.length ? { wishLists: draft.wishLists } : {}),
+      ...(draft.approvalLists?.length ? { approvalLists: draft.approvalLists } : {}),
       ...(draft.isSalted ? { salt: saltOf(signer, draft.lcl) } : {})
     }
     const signed = signPayload(SIGNING_DOMAINS.proposal, encodeProposalPayload(payload), signer)
@@ -218,7 +218,7 @@ export class ProposalPool {
   }
 
   /**
-   * Drops what was fetched for the hints of earlier attempts. Room is made instead of refusing further proposals,
+   * Drops what was fetched for the hints of earlier rounds. Room is made instead of refusing further proposals,
    * because the next one may be the one on which the others are locked.
    */
   dropUnneeded(isNeeded: (hash: Hash) => boolean): void {
@@ -257,8 +257,8 @@ export class ProposalPool {
     for (const [hash, of] of this.#broken) if (of < seq) this.#broken.delete(hash)
     for (const key of this.#seen.keys()) if (Number.parseInt(key, 10) < seq) this.#seen.delete(key)
     for (const [hash, of] of this.#named) if (of < seq) this.#named.delete(hash)
-    for (const [hash, until] of this.#batchesSent) if (until < seq) this.#batchesSent.delete(hash)
-    this.batches.forgetBefore(seq)
+    for (const [hash, until] of this.#forwardsSent) if (until < seq) this.#forwardsSent.delete(hash)
+    this.forwardBook.forgetBefore(seq)
     for (const [controller, of] of this.#fetches) if (of.seq < seq) controller.abort(new Error('its ledger is closed'))
   }
 
@@ -268,10 +268,10 @@ export class ProposalPool {
     return seen !== undefined && seen.size >= PROPOSALS_PER_VALIDATOR && !seen.has(hash)
   }
 
-  /** Makes the next proposal carry the user list and batches again, in case peers have lost them. */
+  /** Makes the next proposal carry the user list and forwards again, in case peers have lost them. */
   sendPartsAgain(): void {
     this.#lastUsersSent = null
-    this.#batchesSent.clear()
+    this.#forwardsSent.clear()
   }
 
   /** @param isWanted absent for the parts of a gossiped proposal */
@@ -313,23 +313,23 @@ export class ProposalPool {
 
   /** Keeps only the parts that are tiny, or small and new to the peers. */
   #forGossip(whole: ProposalMessage, { usersHash, forwards, seq }: ProposalPayload): ProposalMessage {
-    const [usersPart, inputsPart, ...batches] = whole.parts as [Uint8Array, Uint8Array, ...Uint8Array[]]
+    const [usersPart, inputsPart, ...forwardParts] = whole.parts as [Uint8Array, Uint8Array, ...Uint8Array[]]
     const parts: Uint8Array[] = []
     const changed = usersHash !== this.#lastUsersSent || usersPart.length <= USERS_ALWAYS_BYTES
     if (changed && usersPart.length <= INLINE_BYTES) parts.push(usersPart)
     if (inputsPart.length <= INLINE_BYTES) parts.push(inputsPart)
     this.#lastUsersSent = usersHash
-    // Wish lists can make the payload large.
+    // Approval lists can make the payload large.
     let room = INLINE_BYTES - whole.signed.payload.length
-    let repeatRoom = BATCHES_REPEATED_BYTES
-    for (const [index, batch] of batches.entries()) {
+    let repeatRoom = FORWARDS_REPEATED_BYTES
+    for (const [index, forward] of forwardParts.entries()) {
       const hash = forwards[index] as Hash
-      const repeatedBytes = this.#batchesSent.has(hash) ? batch.length : 0
-      if (repeatedBytes > repeatRoom || batch.length > room) continue
+      const repeatedBytes = this.#forwardsSent.has(hash) ? forward.length : 0
+      if (repeatedBytes > repeatRoom || forward.length > room) continue
       repeatRoom -= repeatedBytes
-      room -= batch.length
-      this.#batchesSent.set(hash, this.batches.get(hash)?.untilSeq ?? seq)
-      parts.push(batch)
+      room -= forward.length
+      this.#forwardsSent.set(hash, this.forwardBook.get(hash)?.untilSeq ?? seq)
+      parts.push(forward)
     }
     return { signed: whole.signed, parts }
   }
@@ -340,8 +340,8 @@ export class ProposalPool {
     const known = this.#knownUsers(signed.key, payload)
     if (known !== undefined) parts.set(known.hash, known.part)
     for (const hash of payload.forwards) {
-      const batch = this.batches.get(hash)
-      if (batch !== undefined) parts.set(hash, batch.part)
+      const forward = this.forwardBook.get(hash)
+      if (forward !== undefined) parts.set(hash, forward.part)
     }
     return parts
   }
@@ -357,7 +357,7 @@ export class ProposalPool {
     from: PublicKey[]
   ): Promise<Proposal | null> {
     const validator = message.signed.key
-    for (const list of payload.wishLists ?? []) this.wishBook.check(list)
+    for (const list of payload.approvalLists ?? []) this.approvalBook.check(list)
     const known = this.#knownUsers(validator, payload)
     if (!hasAllParts(payload, parts)) {
       const sources = [validator, ...from.filter((peer) => peer !== validator)]
@@ -369,7 +369,7 @@ export class ProposalPool {
     // The ledger has closed meanwhile, so peers may rightly have dropped the proposal.
     if (all.length < names.length && payload.seq < this.#oldest) return null
     if (all.length < names.length) throw INCOMPLETE
-    const [usersPart, inputsPart, ...batchParts] = all as [Uint8Array, Uint8Array, ...Uint8Array[]]
+    const [usersPart, inputsPart, ...forwardParts] = all as [Uint8Array, Uint8Array, ...Uint8Array[]]
     const users = known?.users ?? decodeUserList(usersPart)
     if (known === undefined) await this.#proofs.check(validator, users)
     this.#rememberUsers(validator, { hash: payload.usersHash, part: usersPart, users })
@@ -379,8 +379,8 @@ export class ProposalPool {
       throw new CodecError('too-large', `more than ${inputBytes} bytes of inputs`)
     const inputs = identifyInputs(this.#options.networkId, validator, { users, inputs: listed, untilSeq: 0 })
     await this.#proofs.checkInputs(inputs)
-    const forwards = await checkForwards(this.batches, payload, inputs, batchParts, inputBytes)
-    // Proposals share one copy of each batch.
+    const forwards = await checkForwards(this.forwardBook, payload, inputs, forwardParts, inputBytes)
+    // Proposals share one copy of each forward.
     const whole = { signed: message.signed, parts: [usersPart, inputsPart, ...forwards.map(({ part }) => part)] }
     const proposal = toProposal(payload, whole, users, inputs, forwards)
     this.#options.onChecked?.(proposal)

@@ -5,7 +5,7 @@ import type { LedgerStore } from '../../ledger/index.js'
 import type { AgreedResult, Hash, LedgerHeader, UserOutput } from '../../model/index.js'
 import { EVENTS_KEY } from '../../model/reserved-keys.js'
 import type { EventArchive } from '../../users/events/types.js'
-import type { PeerChoice } from '../requests/peer-choice.js'
+import type { PeerChoice } from '../fetch/peer-choice.js'
 
 /** Subscribers can repeat a fault at will, and must not fill the log that way. */
 const FAULT_LOG_MS = 60_000

@@ -5,7 +5,7 @@ import type { LedgerStore } from '../../ledger/index.js'
 import type { Hash } from '../../model/index.js'
 import type { Network } from '../../network/index.js'
 import type { Chain } from '../driver/chain.js'
-import type { PeerChoice } from '../requests/peer-choice.js'
+import type { PeerChoice } from '../fetch/peer-choice.js'
 import { NplBridge } from './npl-bridge.js'
 
 interface Parts {

@@ -2,9 +2,9 @@ import type { Logger } from 'pino'
 import { EMPTY_OUTPUTS_ROOT } from '../../codec/index.js'
 import { isDamage, type LedgerStore, orNull } from '../../ledger/index.js'
 import { readToExecute } from '../driver/read-chain.js'
+import type { PeerChoice } from '../fetch/peer-choice.js'
 import type { Lifecycle } from '../lifecycle.js'
 import { pause } from '../pause.js'
-import type { PeerChoice } from '../requests/peer-choice.js'
 import type { Answers, Settlement } from './answers.js'
 
 export interface PassedOverOptions {

@@ -2,7 +2,7 @@ import { PROPOSAL_LIMITS } from '../../codec/index.js'
 import type { ProposalUser } from '../../model/index.js'
 import type { PendingInputs, Selection } from '../../users/index.js'
 import type { ProposalContent } from '../driver/proposal-content.js'
-import { sizeOf } from './batch-selection.js'
+import { sizeOf } from './forward-selection.js'
 import type { ForwardInbox } from './inbox.js'
 
 /** What waits for a proposal, and how much of it fits. */

@@ -3,10 +3,10 @@ import { messageOf } from '../../base/thrown.js'
 import type { Hash, PublicKey } from '../../model/index.js'
 import type { ForwardAnswer } from './wire.js'
 
-/** A signed batch that ledgers may still take. */
-export interface OutgoingBatch {
+/** A signed forward that ledgers may still take. */
+export interface OutgoingForward {
   hash: Hash
-  /** The encoded batch. */
+  /** The encoded forward. */
   part: Uint8Array
   untilSeq: number
 }
@@ -15,36 +15,36 @@ export interface DeliveryOptions {
   log: Logger
   /** Validators that can be reached, best first. */
   validators: () => PublicKey[]
-  /** Hands a batch over; rejects when no answer comes. */
-  send: (validator: PublicKey, batch: OutgoingBatch, signal: AbortSignal) => Promise<ForwardAnswer>
-  /** A validator has accepted the batch. */
+  /** Hands a forward over; rejects when no answer comes. */
+  send: (validator: PublicKey, forward: OutgoingForward, signal: AbortSignal) => Promise<ForwardAnswer>
+  /** A validator has accepted the forward. */
   onTaken: (validator: PublicKey) => void
   /** A validator did not answer. */
   onSilent: (validator: PublicKey) => void
-  /** A validator has held the batch for several ledgers, with no sign that it was proposed. */
+  /** A validator has held the forward for several ledgers, with no sign that it was proposed. */
   onIdle: (validator: PublicKey) => void
 }
 
 /** The backoff before retrying validators that refused or timed out. It doubles with each retry. */
 const RETRY_MS = 250
 const RETRY_MAX_MS = 4000
-/** After this many ledgers without progress, twice as many validators get the batch. The wait then doubles. */
+/** After this many ledgers without progress, twice as many validators get the forward. The wait then doubles. */
 const PATIENCE_LEDGERS = 3
 
 /**
- * Delivers one batch, and retries until a validator holds it. Duplicates are safe, because ledgers take each input only
+ * Delivers one forward, and retries until a validator holds it. Duplicates are safe, because ledgers take each input only
  * once.
  */
 export class Delivery {
   readonly #options: DeliveryOptions
-  readonly #batch: OutgoingBatch
+  readonly #forward: OutgoingForward
   readonly #stopping = new AbortController()
-  /** The validators that hold the batch, each with the seq at which it last showed progress. */
+  /** The validators that hold the forward, each with the seq at which it last showed progress. */
   readonly #carriers = new Map<PublicKey, number>()
   /** The validators that refused or timed out. */
   readonly #tried = new Set<PublicKey>()
   #running: Promise<void> | null = null
-  /** How many validators should hold the batch. */
+  /** How many validators should hold the forward. */
   #wanted = 1
   #retryMs = RETRY_MS
   #timer: NodeJS.Timeout | null = null
@@ -53,8 +53,8 @@ export class Delivery {
   #seq: number
 
   /** @param seq the last ledger */
-  constructor(batch: OutgoingBatch, seq: number, options: DeliveryOptions) {
-    this.#batch = batch
+  constructor(forward: OutgoingForward, seq: number, options: DeliveryOptions) {
+    this.#forward = forward
     this.#options = options
     this.#seq = seq
     this.#again = seq + PATIENCE_LEDGERS
@@ -67,14 +67,14 @@ export class Delivery {
     this.#push()
   }
 
-  /** A validator has disconnected, and may have lost the batch. */
+  /** A validator has disconnected, and may have lost the forward. */
   validatorLost(validator: PublicKey): void {
     this.#tried.delete(validator)
     if (this.#carriers.delete(validator)) this.#push()
   }
 
   /**
-   * Called when ledger `seq` has closed and the batch is still needed. `unl` decides the next ledger.
+   * Called when ledger `seq` has closed and the forward is still needed. `unl` decides the next ledger.
    *
    * @param isProposed the ledger shows that somebody proposes it
    */
@@ -85,7 +85,7 @@ export class Delivery {
       else if (isProposed) this.#carriers.set(carrier, seq)
       else if (seq === since + PATIENCE_LEDGERS) this.#options.onIdle(carrier)
     }
-    // A validator is judged only by the ledgers that closed after it received the batch.
+    // A validator is judged only by the ledgers that closed after it received the forward.
     if (this.#carriers.size === 0 || isProposed) this.#again = seq + this.#patience
     else if (seq >= this.#again) {
       this.#wanted = 2 * this.#carriers.size
@@ -132,7 +132,7 @@ export class Delivery {
 
   async #offer(target: PublicKey): Promise<ForwardAnswer> {
     try {
-      return await this.#options.send(target, this.#batch, this.#stopping.signal)
+      return await this.#options.send(target, this.#forward, this.#stopping.signal)
     } catch (error) {
       if (!this.#stopping.signal.aborted) this.#options.onSilent(target)
       return { verdict: 'refused', reason: messageOf(error) }

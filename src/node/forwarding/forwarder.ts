@@ -1,6 +1,6 @@
 import type { Logger } from 'pino'
 import {
-  encodeForwardBatch,
+  encodeForwardPayload,
   encodeSignedForward,
   PROPOSAL_LIMITS,
   partHashOf,
@@ -10,8 +10,8 @@ import {
 import type { Signer } from '../../crypto/index.js'
 import type { Hash, Ledger, ProposalUser, PublicKey } from '../../model/index.js'
 import type { PendingInput, PendingInputs } from '../../users/index.js'
-import { indexInputs } from '../driver/batches.js'
-import { Delivery, type DeliveryOptions, type OutgoingBatch } from './delivery.js'
+import { indexInputs } from '../driver/forward-book.js'
+import { Delivery, type DeliveryOptions, type OutgoingForward } from './delivery.js'
 import { ValidatorChoice } from './validator-choice.js'
 
 export interface ForwarderOptions {
@@ -26,24 +26,24 @@ export interface ForwarderOptions {
   /** The number of observers' idle users for which a validator reserves places in a ledger. */
   listeners: () => number
   /** True while this validator's proposals reach no ledger. It then forwards inputs like an observer. */
-  isSilent: () => boolean
+  abstains: () => boolean
   /** Returns the reachable validators that follow the network, best first. This node is included while it votes. */
   validators: () => PublicKey[]
-  /** True if most validators are so far ahead that a new batch would arrive expired. */
+  /** True if most validators are so far ahead that a new forward would arrive expired. */
   isBehind: () => boolean
   send: DeliveryOptions['send']
 }
 
-/** A batch is valid for this many ledgers. The rules allow more, which leaves a margin for validators that lag. */
+/** A forward is valid for this many ledgers. The rules allow more, which leaves a margin for validators that lag. */
 const WINDOW_LEDGERS = 48
-/** Limits the batches with inputs that are in flight. */
-const BATCHES_MAX = 32
-/** Limits the bytes in flight. The last batch may exceed the limit. */
-const BATCHES_BYTES_MAX = 16 * 1024 * 1024
-/** Inputs that arrive within this time share a batch. */
+/** Limits the forwards with inputs that are in flight. */
+const FORWARDS_MAX = 32
+/** Limits the bytes in flight. The last forward may exceed the limit. */
+const FORWARDS_BYTES_MAX = 16 * 1024 * 1024
+/** Inputs that arrive within this time share a forward. */
 const GAP_MS = 20
-/** Limits the content of a batch. A larger input travels alone. */
-const BATCH_BYTES = 1024 * 1024
+/** Limits the content of a forward. A larger input travels alone. */
+const FORWARD_BYTES = 1024 * 1024
 /** The list of idle users is renewed this many ledgers before it expires. */
 const RENEW_LEDGERS = 16
 /** The shortest gap between two lists of idle users. */
@@ -51,17 +51,17 @@ const PRESENCE_GAP_LEDGERS = 4
 const PRESENCE_GAP_MS = 1000
 
 interface InFlight {
-  batch: OutgoingBatch
-  /** The batch's inputs that are in no ledger yet. */
+  forward: OutgoingForward
+  /** The forward's inputs that are in no ledger yet. */
   missing: Set<Hash>
   delivery: Delivery
 }
 
 /**
- * Forwards inputs and the user list to validators in signed batches, while this node does not propose.
+ * Forwards inputs and the user list to validators in signed forwards, while this node does not propose.
  *
- * An input is in at most one valid batch. It is offered again only after this node has seen that batch expire without
- * it. Each user has inputs in one batch at a time, which keeps them in order whichever validators take them.
+ * An input is in at most one valid forward. It is offered again only after this node has seen that forward expire without
+ * it. Each user has inputs in one forward at a time, which keeps them in order whichever validators take them.
  */
 export class Forwarder {
   readonly #options: ForwarderOptions
@@ -89,7 +89,7 @@ export class Forwarder {
     this.#choice = new ValidatorChoice(options.validators)
   }
 
-  /** The number of batches whose inputs are in no ledger yet. */
+  /** The number of forwards whose inputs are in no ledger yet. */
   get size(): number {
     return this.#live.size
   }
@@ -127,20 +127,20 @@ export class Forwarder {
       // A signed input also leaves the queue when it expires, or reaches a ledger through another node.
       for (const id of live.missing) if (!this.#options.pending.has(id)) live.missing.delete(id)
       if (live.missing.size === 0) this.#end(live)
-      else if (live.batch.untilSeq > seq) live.delivery.ledgerClosed(seq, unl, live.missing.size < before)
+      else if (live.forward.untilSeq > seq) live.delivery.ledgerClosed(seq, unl, live.missing.size < before)
       else this.#expire(live)
     }
     const presence = this.#presence?.live ?? null
     if (presence !== null) {
-      if (presence.batch.untilSeq <= seq || this.#proposes) this.#endPresence()
+      if (presence.forward.untilSeq <= seq || this.#proposes) this.#endPresence()
       else presence.delivery.ledgerClosed(seq, unl, this.#areNamed(users))
     }
     this.#work()
   }
 
-  /** Returns a batch in flight, for a validator that was sent only its hash. */
-  batch(hash: Hash): Uint8Array | undefined {
-    return this.#deliveries().find(({ batch }) => batch.hash === hash)?.batch.part
+  /** Returns a forward in flight, for a validator that was sent only its hash. */
+  forward(hash: Hash): Uint8Array | undefined {
+    return this.#deliveries().find(({ forward }) => forward.hash === hash)?.forward.part
   }
 
   async stop(): Promise<void> {
@@ -154,7 +154,7 @@ export class Forwarder {
 
   /** Own inputs go into own proposals. */
   get #proposes(): boolean {
-    return this.#unl.includes(this.#options.signer.publicKey) && !this.#options.isSilent()
+    return this.#unl.includes(this.#options.signer.publicKey) && !this.#options.abstains()
   }
 
   #deliveries(): InFlight[] {
@@ -162,7 +162,7 @@ export class Forwarder {
     return presence === null ? [...this.#live.values()] : [...this.#live.values(), presence]
   }
 
-  /** Sends the batches that are due, and schedules the rest. */
+  /** Sends the forwards that are due, and schedules the rest. */
   #work(): void {
     // A node may fall silent before the ledger with its proposal is on disk. Those inputs must not be forwarded too.
     if (this.#stopped || this.#proposes || this.#proposedSeq > this.#seq) return
@@ -184,7 +184,7 @@ export class Forwarder {
     if (inputs.length === 0) return
     pending.hold(inputs.map(({ id }) => id))
     const live = this.#send(users, inputs)
-    this.#live.set(live.batch.hash, live)
+    this.#live.set(live.forward.hash, live)
     if (pending.hasSelectable) this.#work()
   }
 
@@ -193,15 +193,15 @@ export class Forwarder {
   }
 
   #isFull(): boolean {
-    const bytes = [...this.#live.values()].reduce((sum, { batch }) => sum + batch.part.length, 0)
-    return this.#live.size >= BATCHES_MAX || bytes > BATCHES_BYTES_MAX
+    const bytes = [...this.#live.values()].reduce((sum, { forward }) => sum + forward.part.length, 0)
+    return this.#live.size >= FORWARDS_MAX || bytes > FORWARDS_BYTES_MAX
   }
 
   #select(): { users: ProposalUser[]; inputs: PendingInput[] } {
     const { pending, inputBytes } = this.#options
     const { users: usersMax, forwardInputs, forwardContentBytes } = PROPOSAL_LIMITS
-    const most = Math.min(BATCH_BYTES, inputBytes())
-    // A large input at the head of the queue gets its own batch. Smaller inputs would otherwise starve it.
+    const most = Math.min(FORWARD_BYTES, inputBytes())
+    // A large input at the head of the queue gets its own forward. Smaller inputs would otherwise starve it.
     let selection = pending.select(Math.min(forwardContentBytes, inputBytes()), [], 1, 1)
     if (!selection.inputs.some(({ content }) => content.length > most)) {
       selection = pending.select(most, [], forwardInputs, usersMax)
@@ -236,10 +236,10 @@ export class Forwarder {
   #send(users: ProposalUser[], inputs: PendingInput[]): InFlight {
     const { networkId, signer, log, send } = this.#options
     const untilSeq = this.#seq + WINDOW_LEDGERS
-    const payload = encodeForwardBatch({ networkId, untilSeq, users, inputs: indexInputs({ users, inputs }) })
+    const payload = encodeForwardPayload({ networkId, untilSeq, users, inputs: indexInputs({ users, inputs }) })
     const part = encodeSignedForward(signPayload(SIGNING_DOMAINS.forward, payload, signer))
-    const batch = { hash: partHashOf(part), part, untilSeq }
-    const delivery = new Delivery(batch, this.#seq, {
+    const forward = { hash: partHashOf(part), part, untilSeq }
+    const delivery = new Delivery(forward, this.#seq, {
       log,
       validators: () => this.#choice.ordered(this.#seq),
       send,
@@ -256,19 +256,19 @@ export class Forwarder {
         )
       }
     })
-    return { batch, missing: new Set(inputs.map(({ id }) => id)), delivery }
+    return { forward, missing: new Set(inputs.map(({ id }) => id)), delivery }
   }
 
-  /** Releases the inputs of an expired batch, so that they are offered again. */
+  /** Releases the inputs of an expired forward, so that they are offered again. */
   #expire(live: InFlight): void {
     const { log, pending } = this.#options
     this.#end(live)
-    log.debug(`${live.missing.size} inputs got into no ledger up to ${live.batch.untilSeq}: they are offered again`)
+    log.debug(`${live.missing.size} inputs got into no ledger up to ${live.forward.untilSeq}: they are offered again`)
     pending.release(live.missing)
   }
 
   #end(live: InFlight): void {
-    this.#live.delete(live.batch.hash)
+    this.#live.delete(live.forward.hash)
     this.#finish(live)
   }
 

@@ -7,23 +7,23 @@ import { WIRE, wireOf } from '../../model/wire.js'
 import { groupOf, type Network, type PeerInfo, RequestError } from '../../network/index.js'
 import type { PendingInputs } from '../../users/index.js'
 import type { CloseTimes } from '../close-times.js'
-import type { BatchBook } from '../driver/batches.js'
 import type { Chain } from '../driver/chain.js'
 import type { ConsensusDriver } from '../driver/consensus-driver.js'
+import type { ForwardBook } from '../driver/forward-book.js'
 import { readRequest } from '../read-request.js'
 import { observerPlaces } from './composer.js'
-import type { OutgoingBatch } from './delivery.js'
+import type { OutgoingForward } from './delivery.js'
 import { Forwarder } from './forwarder.js'
 import { ForwardInbox } from './inbox.js'
 import * as wire from './wire.js'
 
 /** Names of the request protocols; consensus.md specifies them, "Forwarded inputs". */
-export const FORWARD_SERVICES = { forward: 'forward', batch: 'forward-batch' } as const
+export const FORWARD_SERVICES = { forward: 'forward', fetch: 'forward-batch' } as const
 
-/** The rate for one observer, which makes at most 50 batches a second and retries some of them. */
+/** The rate for one observer, which makes at most 50 forwards a second and retries some of them. */
 const RATE = { perSecond: 150, burst: 300 }
 const ANSWER_MS = 3000
-/** The time in which a validator must fetch and check a large batch. */
+/** The time in which a validator must fetch and check a large forward. */
 const FETCH_MS = 50_000
 const LARGE_ANSWER_MS = 55_000
 /** Forwarding waits for the catch-up while most validators are this many ledgers ahead. */
@@ -34,7 +34,7 @@ export interface ForwardingOptions {
   signer: Signer
   network: Network
   log: Logger
-  batches: BatchBook
+  forwards: ForwardBook
   users: { readonly pending: PendingInputs; connected(): ProposalUser[] }
   chain: Pick<Chain, 'agreed'>
   driver: ConsensusDriver
@@ -54,12 +54,12 @@ export class Forwarding {
   readonly #ends: (() => unknown)[] = []
 
   constructor(options: ForwardingOptions) {
-    const { networkId, signer, log, batches, users, chain, driver, knownFrom, network } = options
+    const { networkId, signer, log, forwards, users, chain, driver, knownFrom, network } = options
     this.#options = options
     const inputBytes = (): number => chain.agreed.ledgerInputBytes
     const listeners = (): number => listenersPerValidator(chain.agreed.listeners, chain.agreed.unl.length)
     this.inbox = new ForwardInbox({
-      book: batches,
+      book: forwards,
       log,
       tip: () => driver.tip,
       knownFrom,
@@ -72,7 +72,7 @@ export class Forwarding {
       fetch: (observer, hash, bytes) => this.#fetch(observer, hash, bytes),
       sourceOf: (observer) => this.#sourceOf(observer),
       onInputs: () => driver.inputsWaiting(),
-      onBadBatch: (observer, detail) => network.report(observer, 'rejected-message', detail)
+      onBadForward: (observer, detail) => network.report(observer, 'rejected-message', detail)
     })
     this.forwarder = new Forwarder(driver.tip.seq, chain.agreed.unl, {
       networkId,
@@ -82,10 +82,10 @@ export class Forwarding {
       users: () => users.connected(),
       inputBytes,
       listeners: () => observerPlaces(listeners()),
-      isSilent: () => driver.silence !== null || driver.isLeftOut,
+      abstains: () => driver.abstention !== null || driver.isLeftOut,
       validators: () => this.#validators(),
       isBehind: () => this.#isBehind(),
-      send: (validator, batch, signal) => this.#send(validator, batch, signal)
+      send: (validator, forward, signal) => this.#send(validator, forward, signal)
     })
   }
 
@@ -98,14 +98,14 @@ export class Forwarding {
         this.#onForward(request, from)
       ),
       await network.handle(
-        FORWARD_SERVICES.batch,
+        FORWARD_SERVICES.fetch,
         1,
         {
-          maxRequestBytes: wire.BATCH_REQUEST_BYTES,
+          maxRequestBytes: wire.FETCH_BYTES,
           maxResponseBytes: PROPOSAL_LIMITS.forwardBytes,
           parallel: { perPeer: 2, observers: 1 }
         },
-        (request) => this.#onBatchRequest(request)
+        (request) => this.#onFetch(request)
       ),
       network.on('peer:connect', ({ publicKey }) => this.forwarder.validatorFound(publicKey)),
       network.on('peer:disconnect', ({ publicKey }) => this.forwarder.validatorLost(publicKey))
@@ -120,7 +120,7 @@ export class Forwarding {
   /** Inputs would starve at a validator whose proposals come too late for the ledgers. */
   get #proposes(): boolean {
     const { chain, signer, driver } = this.#options
-    return chain.agreed.unl.includes(signer.publicKey) && driver.silence === null && !driver.isLeftOut
+    return chain.agreed.unl.includes(signer.publicKey) && driver.abstention === null && !driver.isLeftOut
   }
 
   #connectedValidators(): PeerInfo[] {
@@ -154,12 +154,12 @@ export class Forwarding {
     return median > this.#options.driver.tip.seq + BEHIND_LEDGERS
   }
 
-  async #send(validator: PublicKey, batch: OutgoingBatch, signal: AbortSignal): Promise<wire.ForwardAnswer> {
+  async #send(validator: PublicKey, forward: OutgoingForward, signal: AbortSignal): Promise<wire.ForwardAnswer> {
     const { network, signer } = this.#options
-    const { hash, part } = batch
-    if (validator === signer.publicKey) return this.inbox.receive(validator, { batch: part })
-    const isLarge = part.length > wire.INLINE_BATCH_BYTES
-    const request = wire.encodeForwardRequest(isLarge ? { hash, bytes: part.length } : { batch: part })
+    const { hash, part } = forward
+    if (validator === signer.publicKey) return this.inbox.receive(validator, { forward: part })
+    const isLarge = part.length > wire.INLINE_FORWARD_BYTES
+    const request = wire.encodeForwardRequest(isLarge ? { hash, bytes: part.length } : { forward: part })
     const waitMs = isLarge ? LARGE_ANSWER_MS : ANSWER_MS
     const answer = await network.request(validator, FORWARD_SERVICES.forward, request, {
       signal,
@@ -179,16 +179,16 @@ export class Forwarding {
     return wire.encodeForwardAnswer(await this.inbox.receive(from, asked))
   }
 
-  async #onBatchRequest(request: Uint8Array): Promise<Uint8Array> {
-    const hash = readRequest(() => wire.decodeBatchRequest(request))
-    const part = this.forwarder.batch(hash)
+  async #onFetch(request: Uint8Array): Promise<Uint8Array> {
+    const hash = readRequest(() => wire.decodeForwardFetch(request))
+    const part = this.forwarder.forward(hash)
     if (part === undefined) throw new RequestError('refused', 'this batch is not waiting any more')
     return part
   }
 
   async #fetch(observer: PublicKey, hash: Hash, bytes: number): Promise<Uint8Array> {
     try {
-      return await this.#options.network.request(observer, FORWARD_SERVICES.batch, wire.encodeBatchRequest(hash), {
+      return await this.#options.network.request(observer, FORWARD_SERVICES.fetch, wire.encodeForwardFetch(hash), {
         maxResponseBytes: bytes,
         timeouts: { totalMs: FETCH_MS }
       })

@@ -6,30 +6,30 @@ import { findObstacle } from '../../consensus/request-batches.js'
 import { knowsLiveBatches } from '../../consensus/taken-log.js'
 import type { Hash, Ledger, ProposalInput, PublicKey } from '../../model/index.js'
 import { isBatch, isSigned, isUnsigned } from '../../model/inputs/index.js'
-import { type BatchBook, type ForwardedBatch, isInTime, type OpenedBatch } from '../driver/batches.js'
-import { BatchSelection, type ForwardRoom } from './batch-selection.js'
+import { type Forward, type ForwardBook, isInTime, type OpenedForward } from '../driver/forward-book.js'
+import { type ForwardRoom, ForwardSelection } from './forward-selection.js'
 import type { ForwardAnswer, ForwardRequest } from './wire.js'
 
 /** How much may wait for a ledger. */
 export interface InboxLimits {
-  observerBatches: number
+  observerForwards: number
   observerBytes: number
   observerUsers: number
-  batches: number
+  forwards: number
   bytes: number
-  /** User entries: a user who is in several batches counts in each. */
+  /** User entries: a user who is in several forwards counts in each. */
   users: number
-  /** Large batches that are being fetched at one time. */
+  /** Large forwards that are being fetched at one time. */
   fetches: number
   /** Simultaneous fetches from one source. */
   sourceFetches: number
 }
 
 const DEFAULT_INBOX_LIMITS: Readonly<InboxLimits> = {
-  observerBatches: 64,
+  observerForwards: 64,
   observerBytes: 32 * 1024 * 1024,
   observerUsers: PROPOSAL_LIMITS.forwardUserEntries,
-  batches: 1024,
+  forwards: 1024,
   bytes: 128 * 1024 * 1024,
   users: 8 * PROPOSAL_LIMITS.forwardUserEntries,
   fetches: 8,
@@ -37,7 +37,7 @@ const DEFAULT_INBOX_LIMITS: Readonly<InboxLimits> = {
 }
 
 export interface InboxOptions {
-  book: BatchBook
+  book: ForwardBook
   log: Logger
   limits?: Partial<InboxLimits>
   /** This node is a validator, and votes. */
@@ -52,49 +52,49 @@ export interface InboxOptions {
   refusesUnsigned?: () => boolean
   tip: () => LedgerTip
   /**
-   * Batches that expire before this seq are refused. A ledger that is damaged or missing here may hold their inputs.
+   * Forwards that expire before this seq are refused. A ledger that is damaged or missing here may hold their inputs.
    */
   knownFrom: number
   /** Input bytes of a ledger. */
   inputBytes: () => number
-  /** Gets a batch that an observer has named; rejects when it does not come. */
+  /** Gets a forward that an observer has named; rejects when it does not come. */
   fetch: (observer: PublicKey, hash: Hash, bytes: number) => Promise<Uint8Array>
   /** Returns the observer's network origin. Keys cost an attacker nothing, but origins are scarce. */
   sourceOf: (observer: PublicKey) => string
   /** There are inputs to propose. */
   onInputs: () => void
-  /** Reports a batch that no honest observer would send. */
-  onBadBatch: (observer: PublicKey, detail: string) => void
+  /** Reports a forward that no honest observer would send. */
+  onBadForward: (observer: PublicKey, detail: string) => void
 }
 
 interface Waiting {
-  batch: ForwardedBatch
-  /** The batch's inputs that are in no ledger yet. */
+  forward: Forward
+  /** The forward's inputs that are in no ledger yet. */
   missing: Set<Hash>
 }
 
 interface Observer {
   /** In order of arrival. */
-  batches: Map<Hash, Waiting>
+  forwards: Map<Hash, Waiting>
   /** The observer's newest list of idle users. */
   presence: Waiting | null
   load: Load
 }
 
 interface Load {
-  batches: number
+  forwards: number
   bytes: number
   users: number
 }
 
-const NO_LOAD: Load = { batches: 0, bytes: 0, users: 0 }
+const NO_LOAD: Load = { forwards: 0, bytes: 0, users: 0 }
 
-function loadOf({ part, users }: ForwardedBatch): Load {
-  return { batches: 1, bytes: part.length, users: users.length }
+function loadOf({ part, users }: Forward): Load {
+  return { forwards: 1, bytes: part.length, users: users.length }
 }
 
 function sum(a: Load, b: Load, sign: 1 | -1 = 1): Load {
-  return { batches: a.batches + sign * b.batches, bytes: a.bytes + sign * b.bytes, users: a.users + sign * b.users }
+  return { forwards: a.forwards + sign * b.forwards, bytes: a.bytes + sign * b.bytes, users: a.users + sign * b.users }
 }
 
 const NO_PROPOSALS = 'this node is no validator, or does not vote now'
@@ -110,16 +110,16 @@ function isFutile(tip: LedgerTip, input: ProposalInput): boolean {
   return isBatch(input) && findObstacle(tip, Math.max(tip.timeMs + 1, Date.now()), input) !== null
 }
 
-/** The batches that observers have forwarded to this validator, until a ledger takes them or they expire. */
+/** The forwards that observers have forwarded to this validator, until a ledger takes them or they expire. */
 export class ForwardInbox {
   readonly #options: InboxOptions
   readonly #limits: InboxLimits
   /** The first observer has waited longest for its turn. */
   readonly #observers = new Map<PublicKey, Observer>()
   #hasSelected = false
-  /** For each input that is in no ledger yet, the batches that contain it. */
+  /** For each input that is in no ledger yet, the forwards that contain it. */
   readonly #missing = new Map<Hash, Set<Waiting>>()
-  /** Observers whose batches are being fetched, with their sources. */
+  /** Observers whose forwards are being fetched, with their sources. */
   readonly #fetching = new Map<PublicKey, string>()
   #load = NO_LOAD
 
@@ -128,12 +128,12 @@ export class ForwardInbox {
     this.#limits = { ...DEFAULT_INBOX_LIMITS, ...options.limits }
   }
 
-  /** Batches that wait. */
+  /** Forwards that wait. */
   get size(): number {
-    return this.#load.batches
+    return this.#load.forwards
   }
 
-  /** The number of user entries in all batches. */
+  /** The number of user entries in all forwards. */
   get users(): number {
     return this.#load.users
   }
@@ -143,40 +143,40 @@ export class ForwardInbox {
     return this.#missing.size > 0
   }
 
-  /** Handles a batch, or the hash of a large batch, that came directly from `observer`. */
+  /** Handles a forward, or the hash of a large forward, that came directly from `observer`. */
   async receive(observer: PublicKey, request: ForwardRequest): Promise<ForwardAnswer> {
     if (!this.#options.proposes()) return refuse(NO_PROPOSALS)
     try {
-      const part = 'batch' in request ? request.batch : await this.#fetch(observer, request)
+      const part = 'forward' in request ? request.forward : await this.#fetch(observer, request)
       return part === null ? refuse('too many large batches are on their way here') : await this.#take(observer, part)
     } catch (error) {
       if (!(error instanceof CodecError)) throw error
-      this.#options.onBadBatch(observer, error.message)
+      this.#options.onBadForward(observer, error.message)
       return refuse(error.message)
     }
   }
 
   /**
-   * Selects batches for ledger `seq`, round-robin by observer, as long as they fit. Lists of idle users come last.
+   * Selects forwards for ledger `seq`, round-robin by observer, as long as they fit. Lists of idle users come last.
    * Nothing is removed.
    */
-  select(seq: number, room: ForwardRoom, isSameTurn = false): ForwardedBatch[] {
+  select(seq: number, room: ForwardRoom, isSameTurn = false): Forward[] {
     if (this.#hasSelected && !isSameTurn) this.#rotate()
     this.#hasSelected = true
-    const selection = new BatchSelection(seq, room)
-    let turns = [...this.#observers.values()].map(({ batches }) => batches.values())
+    const selection = new ForwardSelection(seq, room)
+    let turns = [...this.#observers.values()].map(({ forwards }) => forwards.values())
     while (turns.length > 0) {
       turns = turns.filter((waiting) => {
         const { value } = waiting.next()
-        if (value !== undefined) selection.add(value.batch)
+        if (value !== undefined) selection.add(value.forward)
         return value !== undefined
       })
     }
-    for (const { presence } of this.#observers.values()) if (presence !== null) selection.add(presence.batch)
-    return selection.batches
+    for (const { presence } of this.#observers.values()) if (presence !== null) selection.add(presence.forward)
+    return selection.forwards
   }
 
-  /** Drops the batches that the ledger has taken, and the batches that have expired. */
+  /** Drops the forwards that the ledger has taken, and the forwards that have expired. */
   ledgerClosed({ header: { seq }, inputs }: Ledger): void {
     for (const { id } of [...inputs, ...this.#staleInputs()]) {
       for (const waiting of this.#missing.get(id) ?? []) {
@@ -185,18 +185,18 @@ export class ForwardInbox {
       }
       this.#missing.delete(id)
     }
-    for (const { batches, presence } of this.#observers.values()) {
-      for (const waiting of batches.values()) if (waiting.batch.untilSeq <= seq) this.#drop(waiting)
-      if (presence !== null && presence.batch.untilSeq <= seq) this.#drop(presence)
+    for (const { forwards, presence } of this.#observers.values()) {
+      for (const waiting of forwards.values()) if (waiting.forward.untilSeq <= seq) this.#drop(waiting)
+      if (presence !== null && presence.forward.untilSeq <= seq) this.#drop(presence)
     }
   }
 
   /** No ledger can take these signed inputs, so they must not trigger further ledgers. */
   *#staleInputs(): Generator<ProposalInput> {
     const tip = this.#options.tip()
-    for (const { batches } of this.#observers.values()) {
-      for (const { batch } of batches.values())
-        yield* batch.inputs.filter((input) => isStale(tip, input) || isFutile(tip, input))
+    for (const { forwards } of this.#observers.values()) {
+      for (const { forward } of forwards.values())
+        yield* forward.inputs.filter((input) => isStale(tip, input) || isFutile(tip, input))
     }
   }
 
@@ -204,8 +204,8 @@ export class ForwardInbox {
     if (request.bytes > PROPOSAL_LIMITS.forwardBytes) {
       throw new CodecError('too-large', `forward batch: ${request.bytes} bytes`)
     }
-    const known = this.#observers.get(observer)?.batches.get(request.hash)
-    if (known !== undefined) return known.batch.part
+    const known = this.#observers.get(observer)?.forwards.get(request.hash)
+    if (known !== undefined) return known.forward.part
     if (this.#fetching.has(observer) || this.#fetching.size >= this.#limits.fetches) return null
     const source = this.#options.sourceOf(observer)
     // One slow source could otherwise occupy all fetch slots.
@@ -228,72 +228,72 @@ export class ForwardInbox {
     if (opened.signed.key !== observer) {
       throw new CodecError('malformed', 'forward batch: signed by another node than the one that sends it')
     }
-    if (this.#observers.get(observer)?.batches.has(opened.hash) === true) return KNOWN
+    if (this.#observers.get(observer)?.forwards.has(opened.hash) === true) return KNOWN
     const before = this.#reasonToRefuse(observer, opened)
     if (before !== null) return refuse(before)
-    const batch = await book.check(opened)
-    const reason = this.#reasonToRefuse(observer, opened, batch.bytes) ?? this.#reasonToRefuseInputs(batch)
+    const forward = await book.check(opened)
+    const reason = this.#reasonToRefuse(observer, opened, forward.bytes) ?? this.#reasonToRefuseInputs(forward)
     if (reason !== null) return refuse(reason)
-    if (batch.inputs.length === 0) return this.#addPresence(observer, batch)
-    if (this.#observers.get(observer)?.batches.has(batch.hash) === true) return KNOWN
+    if (forward.inputs.length === 0) return this.#addPresence(observer, forward)
+    if (this.#observers.get(observer)?.forwards.has(forward.hash) === true) return KNOWN
     const tip = this.#options.tip()
     const { forwarded } = tip
-    const useful = batch.inputs.filter((input) => !isFutile(tip, input))
+    const useful = forward.inputs.filter((input) => !isFutile(tip, input))
     const missing = useful.map(({ id }) => id).filter((id) => !forwarded.has(id))
     if (missing.length === 0) return KNOWN
-    const waiting: Waiting = { batch, missing: new Set(missing) }
+    const waiting: Waiting = { forward, missing: new Set(missing) }
     for (const id of missing) this.#missing.set(id, (this.#missing.get(id) ?? new Set()).add(waiting))
     const of = this.#observerOf(observer)
-    this.#evictFor(observer, batch)
-    of.batches.set(batch.hash, waiting)
-    this.#count(of, batch, 1)
+    this.#evictFor(observer, forward)
+    of.forwards.set(forward.hash, waiting)
+    this.#count(of, forward, 1)
     onInputs()
     return TAKEN
   }
 
-  #addPresence(observer: PublicKey, batch: ForwardedBatch): ForwardAnswer {
+  #addPresence(observer: PublicKey, forward: Forward): ForwardAnswer {
     const of = this.#observerOf(observer)
     if (of.presence !== null) {
-      if (of.presence.batch.untilSeq > batch.untilSeq || of.presence.batch.hash === batch.hash) return KNOWN
+      if (of.presence.forward.untilSeq > forward.untilSeq || of.presence.forward.hash === forward.hash) return KNOWN
       this.#drop(of.presence)
     }
     // An empty list only cancels the previous list, and needs no place in proposals.
-    if (batch.users.length > 0) {
-      this.#evictFor(observer, batch)
+    if (forward.users.length > 0) {
+      this.#evictFor(observer, forward)
       const kept = this.#observerOf(observer)
-      kept.presence = { batch, missing: new Set() }
-      this.#count(kept, batch, 1)
+      kept.presence = { forward, missing: new Set() }
+      this.#count(kept, forward, 1)
     } else this.#forgetIdle(observer)
     return TAKEN
   }
 
-  #reasonToRefuse(observer: PublicKey, { part, batch }: OpenedBatch, contentBytes = 0): string | null {
+  #reasonToRefuse(observer: PublicKey, { part, forward }: OpenedForward, contentBytes = 0): string | null {
     const { tip, inputBytes, proposes, knownFrom } = this.#options
     const { seq } = tip()
     const limits = this.#limits
     const of = this.#observers.get(observer)
     if (!proposes()) return NO_PROPOSALS
-    if (batch.untilSeq <= seq) return `ledger ${batch.untilSeq}, the last that might take it, is closed: ${seq} is`
-    if (!isInTime(batch, seq + 1)) {
-      return `ledger ${batch.untilSeq} is too far ahead of ${seq}: at most ${LIMITS.forwardLedgers} ledgers`
+    if (forward.untilSeq <= seq) return `ledger ${forward.untilSeq}, the last that might take it, is closed: ${seq} is`
+    if (!isInTime(forward, seq + 1)) {
+      return `ledger ${forward.untilSeq} is too far ahead of ${seq}: at most ${LIMITS.forwardLedgers} ledgers`
     }
-    if (batch.untilSeq < knownFrom && batch.inputs.length > 0) {
+    if (forward.untilSeq < knownFrom && forward.inputs.length > 0) {
       return `a ledger that is damaged or missing here may have it: only what may wait until ledger ${knownFrom} is taken`
     }
     if (contentBytes > inputBytes()) return `more than the ${inputBytes()} bytes of inputs that fit in a ledger`
     if (
-      (of?.batches.size ?? 0) >= limits.observerBatches ||
+      (of?.forwards.size ?? 0) >= limits.observerForwards ||
       (of?.load.bytes ?? 0) + part.length > limits.observerBytes ||
-      (of?.load.users ?? 0) + batch.users.length > limits.observerUsers
+      (of?.load.users ?? 0) + forward.users.length > limits.observerUsers
     ) {
       return 'too much of this observer waits for a ledger here'
     }
-    const load = { batches: 1, bytes: part.length, users: batch.users.length }
+    const load = { forwards: 1, bytes: part.length, users: forward.users.length }
     return this.#planEvictions(observer, load) === null ? 'too much of all observers waits for a ledger here' : null
   }
 
-  /** An input that ledgers leave out would call for new ledgers, and fill proposals, until its batch expires. */
-  #reasonToRefuseInputs({ inputs }: ForwardedBatch): string | null {
+  /** An input that ledgers leave out would call for new ledgers, and fill proposals, until its forward expires. */
+  #reasonToRefuseInputs({ inputs }: Forward): string | null {
     const { tip, knownFrom, refusesSigned, refusesBatches, refusesSole, refusesUnsigned } = this.#options
     if (refusesSigned?.() && inputs.some(isSigned)) return 'signed inputs must wait until all validators are updated'
     if (inputs.some(isBatch)) {
@@ -310,11 +310,11 @@ export class ForwardInbox {
   }
 
   /**
-   * Returns the batches to evict so that `more` fits, or null if it cannot fit. Evictions hit the heaviest observer, as
+   * Returns the forwards to evict so that `more` fits, or null if it cannot fit. Evictions hit the heaviest observer, as
    * long as it stays ahead of the sender. A few observers therefore cannot shut out the rest. Observers offer evicted
-   * batches again.
+   * forwards again.
    *
-   * FairQueue cannot do this: it counts items, while a batch weighs by its bytes and users too.
+   * FairQueue cannot do this: it counts items, while a forward weighs by its bytes and users too.
    */
   #planEvictions(key: PublicKey, more: Load): Waiting[] | null {
     const own = this.#observers.get(key)
@@ -326,7 +326,7 @@ export class ForwardInbox {
       .filter((of) => of !== own && this.#shareOf(of.load) > after)
       .map((of) => ({
         load: of.load,
-        waiting: [of.presence, ...of.batches.values()].filter((each) => each !== null)
+        waiting: [of.presence, ...of.forwards.values()].filter((each) => each !== null)
       }))
     while (this.#shareOf(all) > 1) {
       others.sort((a, b) => this.#shareOf(b.load) - this.#shareOf(a.load))
@@ -334,38 +334,38 @@ export class ForwardInbox {
       const last = most?.waiting.pop()
       if (most === undefined || last === undefined || this.#shareOf(most.load) <= after) return null
       evicted.push(last)
-      most.load = sum(most.load, loadOf(last.batch), -1)
-      all = sum(all, loadOf(last.batch), -1)
+      most.load = sum(most.load, loadOf(last.forward), -1)
+      all = sum(all, loadOf(last.forward), -1)
     }
     return evicted
   }
 
-  #evictFor(observer: PublicKey, batch: ForwardedBatch): void {
-    for (const waiting of this.#planEvictions(observer, loadOf(batch)) ?? []) this.#drop(waiting)
+  #evictFor(observer: PublicKey, forward: Forward): void {
+    for (const waiting of this.#planEvictions(observer, loadOf(forward)) ?? []) this.#drop(waiting)
   }
 
   /** Returns the largest fraction that a load takes of any total limit. */
-  #shareOf({ batches, bytes, users }: Load): number {
+  #shareOf({ forwards, bytes, users }: Load): number {
     const limits = this.#limits
-    return Math.max(batches / limits.batches, bytes / limits.bytes, users / limits.users)
+    return Math.max(forwards / limits.forwards, bytes / limits.bytes, users / limits.users)
   }
 
   #observerOf(key: PublicKey): Observer {
     const known = this.#observers.get(key)
     if (known !== undefined) return known
-    const observer: Observer = { batches: new Map(), presence: null, load: NO_LOAD }
+    const observer: Observer = { forwards: new Map(), presence: null, load: NO_LOAD }
     this.#observers.set(key, observer)
     return observer
   }
 
-  #count(observer: Observer, batch: ForwardedBatch, sign: 1 | -1): void {
-    observer.load = sum(observer.load, loadOf(batch), sign)
-    this.#load = sum(this.#load, loadOf(batch), sign)
+  #count(observer: Observer, forward: Forward, sign: 1 | -1): void {
+    observer.load = sum(observer.load, loadOf(forward), sign)
+    this.#load = sum(this.#load, loadOf(forward), sign)
   }
 
   #drop(waiting: Waiting): void {
-    const { batch, missing } = waiting
-    const observer = this.#observers.get(batch.observer)
+    const { forward, missing } = waiting
+    const observer = this.#observers.get(forward.observer)
     if (observer === undefined) return
     for (const id of missing) {
       const lacking = this.#missing.get(id)
@@ -373,19 +373,19 @@ export class ForwardInbox {
       if (lacking?.size === 0) this.#missing.delete(id)
     }
     if (observer.presence === waiting) observer.presence = null
-    else observer.batches.delete(batch.hash)
-    this.#count(observer, batch, -1)
-    this.#forgetIdle(batch.observer)
+    else observer.forwards.delete(forward.hash)
+    this.#count(observer, forward, -1)
+    this.#forgetIdle(forward.observer)
   }
 
   #forgetIdle(key: PublicKey): void {
     const observer = this.#observers.get(key)
-    if (observer !== undefined && observer.presence === null && observer.batches.size === 0) {
+    if (observer !== undefined && observer.presence === null && observer.forwards.size === 0) {
       this.#observers.delete(key)
     }
   }
 
-  /** Lets another observer come first in the next proposal, in case not all batches fit. */
+  /** Lets another observer come first in the next proposal, in case not all forwards fit. */
   #rotate(): void {
     for (const [key, observer] of this.#observers) {
       this.#observers.delete(key)

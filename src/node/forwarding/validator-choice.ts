@@ -2,16 +2,16 @@ import type { PublicKey } from '../../model/index.js'
 
 /** A validator that timed out comes last for this long. */
 const SHUNNED_MS = 10_000
-/** A validator that accepted a batch stays first for this long, unless it stops answering. */
+/** A validator that accepted a forward stays first for this long, unless it stops answering. */
 const FAVOURITE_MS = 60_000
 /**
- * A validator whose batches reach no ledger is demoted for this long. Detection takes ledgers, so counting in ledgers
+ * A validator whose forwards reach no ledger is demoted for this long. Detection takes ledgers, so counting in ledgers
  * leaves time to detect all idle validators at any pace.
  */
 const IDLE_LEDGERS = 1024
 
 /**
- * Ranks validators for forwarding. The favourite comes first, so consecutive batches go to the same validator. Idle
+ * Ranks validators for forwarding. The favourite comes first, so consecutive forwards go to the same validator. Idle
  * validators come late, in the order of their detection. Validators that timed out come last.
  */
 export class ValidatorChoice {
@@ -52,7 +52,7 @@ export class ValidatorChoice {
     return last?.key !== key
   }
 
-  /** Demotes a validator whose batch reached no ledger up to `seq`. Returns false if it was demoted already. */
+  /** Demotes a validator whose forward reached no ledger up to `seq`. Returns false if it was demoted already. */
   noteIdle(key: PublicKey, seq: number): boolean {
     const isNew = !this.#idle.has(key)
     this.#idle.set(key, seq + IDLE_LEDGERS)

@@ -2,18 +2,18 @@ import { bytesToHex, CodecError, decodeCanonical, HASH_BYTES, hexToBytes } from 
 import * as pb from '../../codec/pb/forward.js'
 import type { Hash } from '../../model/index.js'
 
-/** Batches up to this size travel in the request. The validator fetches larger batches when it has room. */
-export const INLINE_BATCH_BYTES = 48 * 1024
+/** Forwards up to this size travel in the request. The validator fetches larger forwards when it has room. */
+export const INLINE_FORWARD_BYTES = 48 * 1024
 export const FORWARD_REQUEST_BYTES = 64 * 1024
 export const FORWARD_ANSWER_BYTES = 2048
-export const BATCH_REQUEST_BYTES = 64
+export const FETCH_BYTES = 64
 const REASON_CHARS = 300
 
-/** A batch, or the hash of a batch that is too large for a request. */
-export type ForwardRequest = { batch: Uint8Array } | { hash: Hash; bytes: number }
+/** A forward, or the hash of a forward that is too large for a request. */
+export type ForwardRequest = { forward: Uint8Array } | { hash: Hash; bytes: number }
 
 export interface ForwardAnswer {
-  /** `known` means that the batch already waits at the validator, or that all its inputs are in ledgers. */
+  /** `known` means that the forward already waits at the validator, or that all its inputs are in ledgers. */
   verdict: 'taken' | 'known' | 'refused'
   /** The reason for a refusal. */
   reason: string
@@ -22,7 +22,7 @@ export interface ForwardAnswer {
 const VERDICTS = ['taken', 'known', 'refused'] as const
 
 export function encodeForwardRequest(request: ForwardRequest): Uint8Array {
-  if ('batch' in request) return pb.ForwardRequest.encode({ batch: request.batch })
+  if ('forward' in request) return pb.ForwardRequest.encode({ forward: request.forward })
   return pb.ForwardRequest.encode({ hash: hexToBytes(request.hash, HASH_BYTES), bytes: request.bytes })
 }
 
@@ -30,9 +30,9 @@ export function encodeForwardRequest(request: ForwardRequest): Uint8Array {
 export function decodeForwardRequest(bytes: Uint8Array): ForwardRequest {
   const name = 'forward request'
   const request = decodeCanonical(pb.ForwardRequest, bytes, { maxBytes: FORWARD_REQUEST_BYTES, name })
-  if (request.batch.length === 0) return { hash: bytesToHex(request.hash, HASH_BYTES, name), bytes: request.bytes }
+  if (request.forward.length === 0) return { hash: bytesToHex(request.hash, HASH_BYTES, name), bytes: request.bytes }
   if (request.hash.length > 0 || request.bytes > 0) throw new CodecError('malformed', `${name}: a batch and a name`)
-  return { batch: request.batch }
+  return { forward: request.forward }
 }
 
 export function encodeForwardAnswer({ verdict, reason }: ForwardAnswer): Uint8Array {
@@ -48,12 +48,12 @@ export function decodeForwardAnswer(bytes: Uint8Array): ForwardAnswer {
   return { verdict: word, reason: reason.slice(0, REASON_CHARS) }
 }
 
-export function encodeBatchRequest(hash: Hash): Uint8Array {
-  return pb.BatchRequest.encode({ hash: hexToBytes(hash, HASH_BYTES) })
+export function encodeForwardFetch(hash: Hash): Uint8Array {
+  return pb.ForwardFetch.encode({ hash: hexToBytes(hash, HASH_BYTES) })
 }
 
 /** @throws CodecError */
-export function decodeBatchRequest(bytes: Uint8Array): Hash {
-  const { hash } = decodeCanonical(pb.BatchRequest, bytes, { maxBytes: BATCH_REQUEST_BYTES, name: 'batch request' })
+export function decodeForwardFetch(bytes: Uint8Array): Hash {
+  const { hash } = decodeCanonical(pb.ForwardFetch, bytes, { maxBytes: FETCH_BYTES, name: 'batch request' })
   return bytesToHex(hash, HASH_BYTES, 'batch request')
 }

@@ -1,13 +1,13 @@
 import * as v from 'valibot'
 import { AdminError, type InvitationRequest } from '../../admin/index.js'
-import type { ConfigWish, Hash, Ledger, PublicKey } from '../../model/index.js'
+import type { ConfigApproval, Hash, Ledger, PublicKey } from '../../model/index.js'
 import { type Network, RequestError } from '../../network/index.js'
 import type { Chain, LedgerFollower } from '../driver/chain.js'
 import { CLAIM_BYTES, openClaim } from '../join/claims.js'
 import type { Guest, GuestLists } from '../join/guest-lists.js'
 import { JOIN_SERVICES } from '../join/join-services.js'
 import { type MetaStore, readStored, writeStored } from '../stored-json.js'
-import type { WishSource } from './wishes.js'
+import type { ApprovalSource } from './approvals.js'
 
 const META = 'invitations'
 const INVITATIONS_MAX = 256
@@ -40,8 +40,8 @@ export interface InvitationsOptions {
   network: Pick<Network, 'handle'>
 }
 
-/** The invitations that this operator has approved. Each is this validator's wish for one node, while that node is ready. */
-export class Invitations implements LedgerFollower, WishSource {
+/** The invitations that this operator has approved. Each is this validator's approval for one node, while that node is ready. */
+export class Invitations implements LedgerFollower, ApprovalSource {
   host: Host | null = null
   readonly #options: InvitationsOptions
   #entries: Entry[]
@@ -122,7 +122,7 @@ export class Invitations implements LedgerFollower, WishSource {
     if (config !== null) await this.#closeSpent()
   }
 
-  wishes(): ConfigWish[] {
+  approvals(): ConfigApproval[] {
     return this.#current().flatMap((entry) => {
       const { holder, isClosed } = entry
       if (isClosed || holder === null || performance.now() > (this.#readyUntil.get(entry) ?? -1)) return []

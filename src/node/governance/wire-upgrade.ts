@@ -1,16 +1,16 @@
 import type { Logger } from 'pino'
 import { abbreviate } from '../../base/format.js'
-import type { ConfigWish, Ledger, Proposal, PublicKey } from '../../model/index.js'
+import type { ConfigApproval, Ledger, Proposal, PublicKey } from '../../model/index.js'
 import { WIRE, wireOf, YOUNG_LEDGERS } from '../../model/wire.js'
 import type { Network } from '../../network/index.js'
 import type { Chain, LedgerFollower } from '../driver/chain.js'
 import { NodeError } from '../errors.js'
-import type { WishSource } from './wishes.js'
+import type { ApprovalSource } from './approvals.js'
 
 type WireNetwork = Pick<Network, 'peer' | 'dropOutdated'>
 
 /** Moves the network to the newest wire version that every validator speaks. */
-export class WireUpgrade implements LedgerFollower, WishSource {
+export class WireUpgrade implements LedgerFollower, ApprovalSource {
   readonly #chain: Pick<Chain, 'agreed' | 'isValidator'>
   readonly #self: PublicKey
   readonly #log: Logger
@@ -18,9 +18,9 @@ export class WireUpgrade implements LedgerFollower, WishSource {
   #version: number
   /** The last ledger. */
   #seq: number
-  /** The version that this validator wishes for, or 0. */
-  #wished = 0
-  /** The seq of the newest proposal here that wishes for a version, while this node may hand that proposal on. */
+  /** The version that this validator approves, or 0. */
+  #approved = 0
+  /** The seq of the newest proposal here that approves a version, while this node may hand that proposal on. */
   #heardSeq: number | null = null
 
   constructor(chain: Pick<Chain, 'agreed' | 'isValidator'>, self: PublicKey, log: Logger, seq = 0) {
@@ -39,30 +39,30 @@ export class WireUpgrade implements LedgerFollower, WishSource {
   /** The oldest wire version with which a peer is accepted. */
   oldestFor(peer: PublicKey): number {
     if (this.#chain.isValidator(peer)) return this.#version
-    return Math.max(this.#version, this.#wished, this.#heardSeq === null ? 0 : WIRE.upgrades)
+    return Math.max(this.#version, this.#approved, this.#heardSeq === null ? 0 : WIRE.upgrades)
   }
 
-  /** A node that does not wish itself still hands on the wishes of others, so it too must part with old observers. */
-  hear({ seq, wishes }: Pick<Proposal, 'seq' | 'wishes'>): void {
-    if (this.#version >= WIRE.upgrades || !wishes.some(({ kind }) => kind === 'wire')) return
+  /** A node that approves nothing itself still hands on the approvals of others, so it too must part with old observers. */
+  hear({ seq, approvals }: Pick<Proposal, 'seq' | 'approvals'>): void {
+    if (this.#version >= WIRE.upgrades || !approvals.some(({ kind }) => kind === 'wire')) return
     this.#heardSeq = Math.max(seq, this.#heardSeq ?? 0)
     this.#network?.dropOutdated()
   }
 
-  wishes(others: readonly ConfigWish[]): ConfigWish[] {
+  approvals(others: readonly ConfigApproval[]): ConfigApproval[] {
     if (this.#version >= WIRE.newest) return []
-    const before = this.#wished
+    const before = this.#approved
     const common = Math.min(WIRE.newest, ...this.#listValidators(others).map((key) => this.#versionOf(key)))
-    // Releases before this version cannot decode the wish.
+    // Releases before this version cannot decode the approval.
     const isPossible = this.#chain.isValidator(this.#self) && common >= WIRE.upgrades && common > this.#version
-    this.#wished = isPossible ? common : 0
-    // An old observer cannot decode the wish. It would ban this node, and never learn the reason.
-    if (this.#wished > before) this.#network?.dropOutdated()
+    this.#approved = isPossible ? common : 0
+    // An old observer cannot decode the approval. It would ban this node, and never learn the reason.
+    if (this.#approved > before) this.#network?.dropOutdated()
     return isPossible ? [{ kind: 'wire', version: common }] : []
   }
 
   /** The only validator of a new network agrees on the wire version at its start, however long a round is. */
-  hasten(own: readonly ConfigWish[], driver: { inputsWaiting(): void }): void {
+  hasten(own: readonly ConfigApproval[], driver: { inputsWaiting(): void }): void {
     if (own.some(({ kind }) => kind === 'wire')) driver.inputsWaiting()
   }
 
@@ -87,10 +87,10 @@ export class WireUpgrade implements LedgerFollower, WishSource {
   }
 
   /** Names the validators that keep the network on an old version. Returns null if there are none. */
-  describeDelay(wishes: readonly ConfigWish[]): string | null {
+  describeDelay(approvals: readonly ConfigApproval[]): string | null {
     if (this.#version >= WIRE.newest) return null
     const next = Math.max(WIRE.upgrades, this.#version + 1)
-    const lagging = this.#listValidators(wishes).filter((key) => this.#versionOf(key) < next)
+    const lagging = this.#listValidators(approvals).filter((key) => this.#versionOf(key) < next)
     if (lagging.length === 0) return null
     const names = lagging.map((key) => {
       const version = this.#versionOf(key)
@@ -112,9 +112,9 @@ export class WireUpgrade implements LedgerFollower, WishSource {
     return `${slower}, and with a ledger's state lost whenever its outputs differ between nodes`
   }
 
-  /** Wished-for validators count too, because one ledger could add them and shut them out. */
-  #listValidators(wishes: readonly ConfigWish[]): PublicKey[] {
-    const coming = wishes.flatMap((wish) => (wish.kind === 'add-validator' ? [wish.key] : []))
+  /** Approved-for validators count too, because one ledger could add them and shut them out. */
+  #listValidators(approvals: readonly ConfigApproval[]): PublicKey[] {
+    const coming = approvals.flatMap((approval) => (approval.kind === 'add-validator' ? [approval.key] : []))
     return [...this.#chain.agreed.unl, ...coming]
   }
 

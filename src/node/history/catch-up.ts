@@ -4,10 +4,10 @@ import { LIMITS } from '../../codec/index.js'
 import * as pb from '../../codec/pb/sync.js'
 import type { PublicKey } from '../../model/index.js'
 import { RequestError, type RequestOptions } from '../../network/index.js'
+import { ANSWER_MS_MAX, Demotions, Fetch, optionsOf } from '../fetch/fetch.js'
+import type { Turn } from '../fetch/race.js'
+import { LEDGERS_PER_REQUEST } from '../fetch/services.js'
 import { pause } from '../pause.js'
-import { ANSWER_MS_MAX, Demotions, Fetch, optionsOf } from '../requests/fetch.js'
-import type { Turn } from '../requests/race.js'
-import { LEDGERS_PER_REQUEST } from '../requests/services.js'
 import { BadLedger, type ChainEnd, decodeLedgers, type Stored, storeLedgers, verifyLedgers } from './ledger-stages.js'
 
 /** Messages of the next ledger often come before the last votes of this one: wait this long before asking for it. */

@@ -12,11 +12,11 @@ import {
 } from '../../ledger/index.js'
 import type { Certificate, ConsensusConfig, Hash, Ledger, PublicKey } from '../../model/index.js'
 import type { Network } from '../../network/index.js'
+import { Demotions, Fetch, optionsOf } from '../fetch/fetch.js'
+import { fetchOutputs } from '../fetch/outputs.js'
+import type { Turn } from '../fetch/race.js'
+import { SERVICES } from '../fetch/services.js'
 import { fetchStartRecords } from '../join/start-records.js'
-import { Demotions, Fetch, optionsOf } from '../requests/fetch.js'
-import { fetchOutputs } from '../requests/outputs.js'
-import type { Turn } from '../requests/race.js'
-import { SERVICES } from '../requests/services.js'
 
 const TIMEOUTS = { firstByteMs: 5000 }
 

@@ -5,7 +5,7 @@
 import { CodecError, type ParsedRecord, parseLedgerRecord } from '../../codec/index.js'
 import { type AcceptedRecoveries, findLedgerProblem, type LedgerLink } from '../../ledger/index.js'
 import type { Certificate, ConsensusConfig, Ledger } from '../../model/index.js'
-import type { Turn } from '../requests/race.js'
+import type { Turn } from '../fetch/race.js'
 
 /** The chain that the ledgers are to extend. */
 export interface ChainEnd {

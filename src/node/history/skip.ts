@@ -4,9 +4,9 @@ import { decodeLinkRecord, KEPT_MIN, type LedgerStore, LedgerStoreError } from '
 import type { PublicKey } from '../../model/index.js'
 import type { Network } from '../../network/index.js'
 import type { Chain } from '../driver/chain.js'
+import { Fetch } from '../fetch/fetch.js'
+import type { Turn } from '../fetch/race.js'
 import { type FetchedStart, fetchStart } from '../join/start-records.js'
-import { Fetch } from '../requests/fetch.js'
-import type { Turn } from '../requests/race.js'
 
 /** This count asks for all ledgers that the peer has. */
 const ALL_LEDGERS = 2 ** 32 - 1
@@ -42,7 +42,7 @@ export async function skipLostLedgers(peers: readonly PublicKey[], options: Skip
   const ask = async (turn: Turn): Promise<FetchedStart | null> => {
     if (ledgers.tip().seq !== seq) return null
     const start = await fetchStart(network, turn, history === 'full' ? ALL_LEDGERS : history)
-    // A gap this short can still be fetched, and skipping it would silence a validator for a while.
+    // A gap this short can still be fetched, and skipping it would make a validator abstain for a while.
     return start === null || decodeLinkRecord(start.base).header.seq < seq + KEPT_MIN ? null : start
   }
   const skipTo = async (start: FetchedStart, peer: PublicKey): Promise<boolean> => {

@@ -13,10 +13,10 @@ import type { Ledger, PublicKey, TakenRecord } from '../../model/index.js'
 import type { Network } from '../../network/index.js'
 import type { LedgerFollower } from '../driver/chain.js'
 import type { ConsensusDriver } from '../driver/consensus-driver.js'
+import { Demotions, Fetch, optionsOf } from '../fetch/fetch.js'
+import type { Turn } from '../fetch/race.js'
 import type { Lifecycle } from '../lifecycle.js'
 import { readRequest } from '../read-request.js'
-import { Demotions, Fetch, optionsOf } from '../requests/fetch.js'
-import type { Turn } from '../requests/race.js'
 
 /** The name of the request protocol; protocols/requests.md specifies it. */
 export const TAKEN_SERVICE = 'taken'
@@ -29,7 +29,7 @@ const RETRY_MS = 1000
 export interface TakenKeeperOptions {
   network: Network
   ledgers: Pick<LedgerStore, 'taken'>
-  driver: Pick<ConsensusDriver, 'tip' | 'addTakenRecords' | 'silenceCauses'>
+  driver: Pick<ConsensusDriver, 'tip' | 'addTakenRecords' | 'abstentionCauses'>
   peers: { at(seq: number): PublicKey[] }
   lifecycle: Pick<Lifecycle, 'signal' | 'fail' | 'restart'>
   log: Logger
@@ -115,7 +115,7 @@ export class TakenKeeper implements LedgerFollower {
       await driver.addTakenRecords(records)
     }
     log.info('this node has learnt which signed requests were taken lately')
-    if (driver.silenceCauses.includes('lock-unreadable')) {
+    if (driver.abstentionCauses.includes('lock-unreadable')) {
       lifecycle.restart('the node can now rebuild the ledger that it has voted for, and restarts')
     }
   }

@@ -9,8 +9,8 @@ import type { CloseTimes } from '../close-times.js'
 import type { Chain, LedgerFollower } from '../driver/chain.js'
 import type { ConsensusDriver } from '../driver/consensus-driver.js'
 import type { Executor } from '../execution/executor.js'
+import type { PeerChoice } from '../fetch/peer-choice.js'
 import type { CatchUp } from '../history/catch-up.js'
-import type { PeerChoice } from '../requests/peer-choice.js'
 import { ledgerFields, shownHash } from './ledger-fields.js'
 
 const WATCH_MS = 1000

@@ -2,7 +2,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import type { Logger } from 'pino'
 import { formatCount } from '../../base/format.js'
 import type { ConsensusDriver } from '../driver/consensus-driver.js'
-import type { PeerChoice } from '../requests/peer-choice.js'
+import type { PeerChoice } from '../fetch/peer-choice.js'
 import type { UserInputs } from './user-inputs.js'
 
 /** A container engine kills a process ten seconds after it asked it to stop. */

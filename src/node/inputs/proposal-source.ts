@@ -18,12 +18,12 @@ export interface ProposalSourceOptions {
   signal: AbortSignal
 }
 
-/** A validator starts a ledger when its batches have waited this long. */
+/** A validator starts a ledger when its forwards have waited this long. */
 const NUDGE_MS = 250
 
 /**
  * The one way of inputs into consensus. A validator proposes the inputs of its own users and those that observers have
- * forwarded. An observer forwards its users' inputs instead, and so does a validator that is silent or left out.
+ * forwarded. An observer forwards its users' inputs instead, and so does a validator that abstains or left out.
  */
 export class ProposalSource implements LedgerFollower {
   /** True from this validator's proposal until its ledger closes. No further input can be proposed meanwhile. */
@@ -61,7 +61,7 @@ export class ProposalSource implements LedgerFollower {
     if (driver.speaks && isForwarding) this.#nudgeTimer ??= setTimeout(() => this.#nudge(), NUDGE_MS)
   }
 
-  /** Only ledgers show that a validator has dropped a batch, and an idle network closes few. */
+  /** Only ledgers show that a validator has dropped a forward, and an idle network closes few. */
   #nudge(): void {
     const { users, forwarding, driver } = this.#options
     this.#nudgeTimer = undefined

@@ -228,7 +228,7 @@ export class UserInputs {
     const { config, chain } = this.#options
     const { unl, ledgerInputBytes } = chain.agreed
     const most = Math.min(config.users.limits.messageBytes, ledgerInputBytes)
-    // An observer's inputs must fit into a forwarded batch.
+    // An observer's inputs must fit into a forward.
     return unl.includes(config.keys.publicKey) ? most : Math.min(most, PROPOSAL_LIMITS.forwardContentBytes)
   }
 }

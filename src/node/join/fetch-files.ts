@@ -10,6 +10,8 @@ import { blake3Hex, createHasher } from '../../crypto/index.js'
 import type { Hash, PublicKey } from '../../model/index.js'
 import { type Network, RequestError, type RequestOptions } from '../../network/index.js'
 import { NodeError } from '../errors.js'
+import { Fetch, optionsOf } from '../fetch/fetch.js'
+import type { Ask, Turn } from '../fetch/race.js'
 import { pause } from '../pause.js'
 import { forEachFile, writeOutline } from '../program/files.js'
 import {
@@ -20,8 +22,6 @@ import {
   manifestHash,
   PIECE_BYTES
 } from '../program/manifest.js'
-import { Fetch, optionsOf } from '../requests/fetch.js'
-import type { Ask, Turn } from '../requests/race.js'
 import { BATCH, JOIN_SERVICES, knowsLargePrograms } from './join-services.js'
 
 /** The peer reads all of its bin/ before it answers. The manifest of a deployed program is stored, and needs no such time. */

@@ -4,9 +4,9 @@ import { LedgersRequest } from '../../codec/pb/sync.js'
 import { decodeLinkRecord, LINK_RECORD_BYTES } from '../../ledger/index.js'
 import { type Network, RequestError } from '../../network/index.js'
 import { NodeError } from '../errors.js'
-import { optionsOf } from '../requests/fetch.js'
-import type { Turn } from '../requests/race.js'
-import { SERVICES } from '../requests/services.js'
+import { optionsOf } from '../fetch/fetch.js'
+import type { Turn } from '../fetch/race.js'
+import { SERVICES } from '../fetch/services.js'
 import { JOIN_SERVICES } from './join-services.js'
 
 /** The limit is far above the number of config changes in any real network. */

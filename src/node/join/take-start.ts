@@ -3,8 +3,8 @@ import { decodeLinkRecord, KEPT_MIN, type LedgerStore, LedgerStoreError } from '
 import type { PublicKey } from '../../model/index.js'
 import type { Network } from '../../network/index.js'
 import { NodeError } from '../errors.js'
-import { Fetch } from '../requests/fetch.js'
-import type { Turn } from '../requests/race.js'
+import { Fetch } from '../fetch/fetch.js'
+import type { Turn } from '../fetch/race.js'
 import { type FetchedStart, fetchStart } from './start-records.js'
 
 export interface TakeStartOptions {

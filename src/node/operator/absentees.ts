@@ -1,6 +1,6 @@
 /** Names the validators that do not vote, each with its remedy. All words are this node's own; none come from a peer. */
 import type { Absentee } from '../../admin/index.js'
-import { explainSilence, isSilenceCause } from '../../consensus/silence.js'
+import { explainAbstention, isAbstentionCause } from '../../consensus/abstention.js'
 import type { Handicap } from '../../network/index.js'
 import { type Obstacle, Voters, type VotersView } from './voters.js'
 
@@ -42,7 +42,7 @@ function nameCause(obstacle: Obstacle): Absentee['cause'] {
   if (obstacle.cause === 'cut-off') return 'unreachable'
   if (obstacle.cause === 'unheard' || obstacle.cause === 'untold') return 'silent'
   if (obstacle.cause !== 'handicap') return obstacle.cause
-  return isSilenceCause(obstacle.handicap) || obstacle.handicap === 'other' ? 'silent' : 'lagging'
+  return isAbstentionCause(obstacle.handicap) || obstacle.handicap === 'other' ? 'silent' : 'lagging'
 }
 
 /** Completes a sentence that begins with the node's name. */
@@ -76,7 +76,7 @@ export function describeObstacle(obstacle: Obstacle): string {
 }
 
 function describeHandicap(handicap: Handicap): string {
-  if (isSilenceCause(handicap)) return `abstains: ${explainSilence(handicap)}`
+  if (isAbstentionCause(handicap)) return `abstains: ${explainAbstention(handicap)}`
   return {
     'no-state': 'lacks the agreed state',
     'no-program': 'lacks the deployed program',
@@ -126,7 +126,7 @@ function adviseOnHandicap(handicap: Handicap, outlook: Outlook): string {
       return 'it votes again after ledgers have closed without it: bring back the other validators'
     return 'too few validators remember their votes: once no node has newer ledgers, stop the validators that abstain, run `hp-p2p forget-votes` on each, and start them'
   }
-  if (isSilenceCause(handicap))
+  if (isAbstentionCause(handicap))
     return 'it repairs the ledger from peers; if no peer has that ledger, stop the node and give it an export with `hp-p2p ledger import`'
   if (handicap === 'backlog') return 'wait; if it stays behind, it needs a faster machine'
   return handicap === 'other' ? `run ${ASK_IT}` : `it fetches that from peers; if this lasts, ${ASK_IT} says why`

@@ -5,7 +5,7 @@ import { AdminError, type DeploymentsView, type ProgramView } from '../../admin/
 import { shellWord } from '../../base/shell-word.js'
 import { errorCodeOf, messageOf } from '../../base/thrown.js'
 import { contractPaths, findOriginalRoot, findUnmetNeeds, formatNeeds, grantsOf } from '../../config/index.js'
-import { ORIGINAL_PROGRAM } from '../../consensus/wishes.js'
+import { ORIGINAL_PROGRAM } from '../../consensus/approvals.js'
 import { resolveBinary } from '../../contract/binary.js'
 import { CONTRACT_PATH } from '../../contract/process/command.js'
 import type { Hash } from '../../model/index.js'
@@ -21,11 +21,11 @@ import type { NodeView } from './node-view.js'
 const SELF_UPGRADING =
   'a hotpocket contract is part of the agreed state and replaces itself: send it the new version as an input, and let it write the files, and bin_path in patch.cfg'
 
-function findRefusal({ chain, wire, wishes }: NodeView): string | null {
+function findRefusal({ chain, wire, approvals }: NodeView): string | null {
   if (chain.agreed.interface === 'hotpocket') return SELF_UPGRADING
   if (wireOf(chain.agreed) >= WIRE.programs) return null
   return (
-    wire.describeDelay(wishes.own) ?? `the validators have yet to agree on wire version ${WIRE.programs}: try again`
+    wire.describeDelay(approvals.own) ?? `the validators have yet to agree on wire version ${WIRE.programs}: try again`
   )
 }
 

@@ -1,21 +1,21 @@
-/** Shows the agreed config to operators, and takes their wishes to change it. */
+/** Shows the agreed config to operators, and takes their approvals to change it. */
 
 import {
   AdminError,
+  type ApprovalRequest,
+  type ApprovalResult,
   type ConfigView,
   type InvitationRequest,
   type PendingChangeView,
   type UnlRow,
-  type UnlView,
-  type WishRequest,
-  type WishResult
+  type UnlView
 } from '../../admin/index.js'
 import { CodecError, configHashOf, LIMITS } from '../../codec/index.js'
-import { isFulfilled } from '../../consensus/wishes.js'
+import { isFulfilled } from '../../consensus/approvals.js'
 import { findKeyFault } from '../../crypto/index.js'
-import type { ConfigWish, PublicKey } from '../../model/index.js'
-import { targetOfWish } from '../../model/wish-target.js'
-import type { PendingChange } from '../governance/wishes.js'
+import { targetOfApproval } from '../../model/approval-target.js'
+import type { ConfigApproval, PublicKey } from '../../model/index.js'
+import type { PendingChange } from '../governance/approvals.js'
 import { prepareApproval } from './deploys.js'
 import { describeLostGuests } from './guests.js'
 import { type NodeView, quorumStatus } from './node-view.js'
@@ -32,7 +32,7 @@ function viewChange(node: NodeView, change: PendingChange): PendingChangeView {
 
 /** Lists the pending changes with their supporters. */
 export function pendingChanges(node: NodeView): PendingChangeView[] {
-  return node.wishes.pending(node.chain.agreed, node.publicKey).map((change) => viewChange(node, change))
+  return node.approvals.pending(node.chain.agreed, node.publicKey).map((change) => viewChange(node, change))
 }
 
 export function viewConfig(node: NodeView): ConfigView {
@@ -49,11 +49,13 @@ export function viewConfig(node: NodeView): ConfigView {
 export function viewUnl(node: NodeView): UnlView {
   const { publicKey } = node
   const { agreed } = node.chain
-  const pending = pendingChanges(node).filter(({ wish }) => 'key' in wish)
+  const pending = pendingChanges(node).filter(({ wish: approval }) => 'key' in approval)
   const connected = node.network.connected().filter((key) => !agreed.unl.includes(key))
-  const wished = pending.map(({ wish }) => targetOfWish(wish)).filter((key) => !agreed.unl.includes(key))
+  const approved = pending
+    .map(({ wish: approval }) => targetOfApproval(approval))
+    .filter((key) => !agreed.unl.includes(key))
   const self = agreed.unl.includes(publicKey) ? [] : [publicKey]
-  const observers = [...new Set([...self, ...connected, ...wished])].sort()
+  const observers = [...new Set([...self, ...connected, ...approved])].sort()
   return {
     role: roleOf(node),
     threshold: agreed.threshold,
@@ -68,7 +70,7 @@ function viewMember(node: NodeView, key: PublicKey, pending: PendingChangeView[]
   const self = key === node.publicKey
   const peer = node.network.peer(key)
   const seq = self ? node.ledgers.tip().seq : peer.seq
-  const change = pending.find(({ wish }) => targetOfWish(wish) === key)
+  const change = pending.find(({ wish: approval }) => targetOfApproval(approval) === key)
   return {
     publicKey: key,
     role: node.chain.agreed.unl.includes(key) ? 'validator' : 'observer',
@@ -85,8 +87,11 @@ function isSynced(node: NodeView, key: PublicKey): boolean | null {
   return seq === null ? null : seq >= node.closes.oldestSynced(node.driver.tip.seq)
 }
 
-/** Records or withdraws the operator's wish. Throws AdminError 'refused' with the reason. */
-export async function wish(node: NodeView, { wish: wanted, force = false }: WishRequest): Promise<WishResult> {
+/** Records or withdraws the operator's approval. Throws AdminError 'refused' with the reason. */
+export async function approve(
+  node: NodeView,
+  { wish: wanted, force = false }: ApprovalRequest
+): Promise<ApprovalResult> {
   const notes: string[] = []
   if (!isFulfilled(wanted, node.chain.agreed)) {
     if (!node.driver.isValidator) return { outcome: 'not-counted', change: null, notes }
@@ -97,25 +102,25 @@ export async function wish(node: NodeView, { wish: wanted, force = false }: Wish
       await node.programs.keepForReturn(node.chain.agreed.program)
       await node.trials.noteApproval()
     }
-    const next = node.wishes.preview(wanted, node.chain.agreed)
+    const next = node.approvals.preview(wanted, node.chain.agreed)
     const danger = wanted.kind === 'program' ? null : findDanger(node, wanted, next)
     if (danger !== null && !force) throw new AdminError('refused', danger)
     if (danger !== null) notes.push(danger)
     if (wanted.kind === 'remove-validator') notes.push(...describeLostGuests(node, wanted.key))
   }
   // The approval that this one replaces may stand in a signed proposal, and still come into force.
-  const replaced = node.wishes.own.find((own) => own.kind === 'program')
+  const replaced = node.approvals.own.find((own) => own.kind === 'program')
   if (wanted.kind === 'program' && replaced !== undefined) await node.programs.markUsed(replaced.hash)
   try {
     const revoked = wanted.kind === 'remove-validator' ? await node.invitations.revoke(wanted.key) : 0
-    const added = await node.wishes.add(wanted, node.chain.agreed, force)
+    const added = await node.approvals.add(wanted, node.chain.agreed, force)
     const outcome = added === 'in-force' && revoked > 0 ? 'taken-back' : added
     if (wanted.kind === 'program') {
       await node.programs.prune()
       node.driver.inputsWaiting()
     }
     node.log.info({ wish: wanted, force }, `the operator has approved a change: ${outcome.replace('-', ' ')}`)
-    const change = node.wishes.pending(node.chain.agreed, node.publicKey).find((known) => isSame(known.wish, wanted))
+    const change = node.approvals.pending(node.chain.agreed, node.publicKey).find((known) => isSame(known.wish, wanted))
     return { outcome, change: change === undefined ? null : viewChange(node, change), notes }
   } catch (error) {
     if (error instanceof CodecError) throw new AdminError('bad-request', error.message)
@@ -131,14 +136,14 @@ export async function approveInvitation(
   return { holder: await node.invitations.approve(request) }
 }
 
-function isSame(a: ConfigWish, b: ConfigWish): boolean {
+function isSame(a: ConfigApproval, b: ConfigApproval): boolean {
   return JSON.stringify(a) === JSON.stringify(b)
 }
 
-function checkPossible(node: NodeView, wanted: ConfigWish): void {
+function checkPossible(node: NodeView, wanted: ConfigApproval): void {
   const fault = wanted.kind === 'add-validator' ? findKeyFault(wanted.key) : null
   if (fault !== null) throw new AdminError('bad-request', `that key cannot be a validator's: it ${fault}`)
-  if (node.wishes.isPossible(wanted, node.chain.agreed)) return
+  if (node.approvals.isPossible(wanted, node.chain.agreed)) return
   const { unl, minRoundtimeMs, roundtimeMs } = node.chain.agreed
   if (wanted.kind === 'remove-validator') {
     throw new AdminError('refused', 'no validator would be left: add another one before this one is removed')

@@ -17,16 +17,16 @@ import type { Backlog } from '../execution/backlog.js'
 import type { Executor } from '../execution/executor.js'
 import type { PassedOver } from '../execution/passed-over.js'
 import type { StateRepair } from '../execution/state-repair.js'
+import type { PeerChoice } from '../fetch/peer-choice.js'
+import type { Approvals } from '../governance/approvals.js'
 import type { Guests } from '../governance/guests.js'
 import type { Invitations } from '../governance/invitations.js'
 import type { WireUpgrade } from '../governance/wire-upgrade.js'
-import type { Wishes } from '../governance/wishes.js'
 import type { CatchUp } from '../history/catch-up.js'
 import type { Scrub } from '../history/scrub.js'
 import type { UserInputs } from '../inputs/user-inputs.js'
 import type { ContractReads } from '../reads/contract-reads.js'
 import type { Recoveries } from '../recovery/recoveries.js'
-import type { PeerChoice } from '../requests/peer-choice.js'
 import type { OwnHandicaps } from './own-handicaps.js'
 
 /** The parts of a running node that operators see. */
@@ -37,7 +37,7 @@ export interface NodeView {
   readonly genesis: Genesis
   readonly chain: Chain
   readonly recoveries: Recoveries
-  readonly wishes: Wishes
+  readonly approvals: Approvals
   readonly programs: Programs
   readonly trials: Trials
   readonly invitations: Invitations

@@ -18,7 +18,7 @@ import type { PublicKey } from '../../model/index.js'
 import { NetworkError, toPublicKey } from '../../network/index.js'
 import { describeProgram, viewDeployments } from './deploys.js'
 import { admitGuest, expelGuest, viewGuests } from './guests.js'
-import { approveInvitation, wish } from './membership.js'
+import { approve, approveInvitation } from './membership.js'
 import type { NodeView } from './node-view.js'
 import { compareStates } from './state-diff.js'
 
@@ -28,7 +28,7 @@ const PREFIX = /^[0-9a-f]{6,63}$/
 
 export function createOperations(node: NodeView): AdminOperations {
   return {
-    wish: (request) => wish(node, request),
+    wish: (request) => approve(node, request),
     deployments: () => viewDeployments(node),
     describeProgram: (hash, signal) => describeProgram(node, hash, signal),
     approveInvitation: (request) => approveInvitation(node, request),

@@ -8,7 +8,7 @@ import type { Executor } from '../execution/executor.js'
 const BACKLOG_MS = 5000
 
 interface Parts {
-  driver: Pick<ConsensusDriver, 'silenceCauses'>
+  driver: Pick<ConsensusDriver, 'abstentionCauses'>
   executor: Pick<Executor, 'diverged'>
   programs: Pick<Programs, 'problem'>
   backlog: Pick<Backlog, 'lagMs'>
@@ -28,7 +28,7 @@ export class OwnHandicaps {
   get current(): Handicap[] {
     if (this.#parts === null) return []
     const { driver, executor, programs, backlog } = this.#parts
-    const handicaps: Handicap[] = [...driver.silenceCauses]
+    const handicaps: Handicap[] = [...driver.abstentionCauses]
     if (executor.diverged !== null) handicaps.push('no-state')
     if (programs.problem !== null) handicaps.push('no-program')
     if (backlog.lagMs > BACKLOG_MS) handicaps.push('backlog')

@@ -1,9 +1,9 @@
 /** Keeps changes of the validators and of the threshold from leaving the network without a quorum that votes. */
 import { NOT_READY_YET } from '../../admin/index.js'
 import { abbreviate } from '../../base/format.js'
+import { applyApprovals, isFulfilled } from '../../consensus/approvals.js'
 import { quorumOf } from '../../consensus/quorum.js'
-import { applyWishes, isFulfilled } from '../../consensus/wishes.js'
-import type { ConfigWish, ConsensusConfig, PublicKey } from '../../model/index.js'
+import type { ConfigApproval, ConsensusConfig, PublicKey } from '../../model/index.js'
 import { describeObstacle } from './absentees.js'
 import { type UnlSize, Voters, type VotersView } from './voters.js'
 
@@ -15,30 +15,34 @@ function sizeOf(validators: number, threshold: number): UnlSize {
   return { validators, quorum: quorumOf(validators, threshold) }
 }
 
-function changesQuorum(wish: ConfigWish): boolean {
-  return 'key' in wish || (wish.kind === 'set' && wish.name === 'threshold')
+function changesQuorum(approval: ConfigApproval): boolean {
+  return 'key' in approval || (approval.kind === 'set' && approval.name === 'threshold')
 }
 
-/** Returns why the operator should not wish for this, or null. `next` is the config that would result. */
-export function findDanger(node: VotersView, wish: ConfigWish, next: Unl): string | null {
+/** Returns why the operator should not approve this, or null. `next` is the config that would result. */
+export function findDanger(node: VotersView, approval: ConfigApproval, next: Unl): string | null {
   const voters = new Voters(node)
-  const unready = findUnready(voters, wish, next)
-  if (unready === null || wish.kind !== 'add-validator') return findLostQuorum(voters, next)
-  // This may quote the peer, so the reason of a held wish, which the console shows to anybody, leaves it out.
-  const { lastError } = node.network.peer(wish.key)
+  const unready = findUnready(voters, approval, next)
+  if (unready === null || approval.kind !== 'add-validator') return findLostQuorum(voters, next)
+  // This may quote the peer, so the reason of a held approval, which the console shows to anybody, leaves it out.
+  const { lastError } = node.network.peer(approval.key)
   return lastError === null ? unready : `${unready} (last error: ${lastError})`
 }
 
 /**
- * Returns why a proposal should not carry the wish now, or null. Other validators may wish differently, so a ledger can
- * fulfil it together with any part of the `carried` wishes. A quorum must vote after each of these outcomes.
+ * Returns why a proposal should not carry the approval now, or null. Other validators may approve other changes, so a ledger can
+ * fulfil it together with any part of the `carried` approvals. A quorum must vote after each of these outcomes.
  */
-export function findReasonToWait(node: VotersView, wish: ConfigWish, carried: readonly ConfigWish[]): string | null {
+export function findReasonToWait(
+  node: VotersView,
+  approval: ConfigApproval,
+  carried: readonly ConfigApproval[]
+): string | null {
   const { agreed } = node.chain
-  if (!changesQuorum(wish) || isFulfilled(wish, agreed)) return null
+  if (!changesQuorum(approval) || isFulfilled(approval, agreed)) return null
   const voters = new Voters(node)
-  const next = applyWishes(agreed, [wish])
-  const unready = findUnready(voters, wish, next)
+  const next = applyApprovals(agreed, [approval])
+  const unready = findUnready(voters, approval, next)
   if (unready !== null) return unready
   const open = carried.filter((other) => changesQuorum(other) && !isFulfilled(other, next))
   for (const outcome of listWorstOutcomes(voters, next, open)) {
@@ -49,11 +53,14 @@ export function findReasonToWait(node: VotersView, wish: ConfigWish, carried: re
 }
 
 /** For each number of additions and removals, the worst outcome adds those that do not vote and removes those that do. */
-function* listWorstOutcomes(voters: Voters, { unl, threshold }: Unl, wishes: ConfigWish[]): Generator<Unl> {
-  const keysOf = (kind: ConfigWish['kind']): PublicKey[] =>
-    wishes.flatMap((wish) => (wish.kind === kind && 'key' in wish ? [wish.key] : []))
+function* listWorstOutcomes(voters: Voters, { unl, threshold }: Unl, approvals: ConfigApproval[]): Generator<Unl> {
+  const keysOf = (kind: ConfigApproval['kind']): PublicKey[] =>
+    approvals.flatMap((approval) => (approval.kind === kind && 'key' in approval ? [approval.key] : []))
   const [coming, leaving] = [keysOf('add-validator'), keysOf('remove-validator')]
-  for (const percent of [threshold, ...wishes.flatMap((wish) => (wish.kind === 'set' ? [wish.value] : []))]) {
+  for (const percent of [
+    threshold,
+    ...approvals.flatMap((approval) => (approval.kind === 'set' ? [approval.value] : []))
+  ]) {
     for (let added = 0; added <= coming.length; added++) {
       // No ledger removes the last validator.
       for (let removed = 0; removed <= leaving.length && removed < unl.length + added; removed++) {
@@ -67,11 +74,11 @@ function* listWorstOutcomes(voters: Voters, { unl, threshold }: Unl, wishes: Con
   }
 }
 
-function findUnready(voters: Voters, wish: ConfigWish, { unl, threshold }: Unl): string | null {
-  if (wish.kind !== 'add-validator') return null
-  const obstacle = voters.findObstacle(wish.key, sizeOf(unl.length, threshold))
+function findUnready(voters: Voters, approval: ConfigApproval, { unl, threshold }: Unl): string | null {
+  if (approval.kind !== 'add-validator') return null
+  const obstacle = voters.findObstacle(approval.key, sizeOf(unl.length, threshold))
   if (obstacle === null) return null
-  const found = `${abbreviate(wish.key)} ${describeObstacle(obstacle)}`
+  const found = `${abbreviate(approval.key)} ${describeObstacle(obstacle)}`
   if (obstacle.cause === 'too-old' || obstacle.cause === 'banned') return found
   return obstacle.cause === 'down'
     ? `${found}: start it as an observer, and ${NOT_READY_YET}`

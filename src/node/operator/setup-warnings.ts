@@ -1,5 +1,5 @@
 import { findWeakValidator } from '../../codec/index.js'
-import { describeSilence } from '../../consensus/silence.js'
+import { describeAbstention } from '../../consensus/abstention.js'
 import { BLAKE3_WARNINGS } from '../../crypto/index.js'
 import type { ConsensusConfig } from '../../model/index.js'
 import { timeAheadMs } from './agreed-time.js'
@@ -64,10 +64,10 @@ export function logStart(node: NodeView): void {
     ? `validator, ${count === 1 ? 'the only one of its network' : `one of ${count}`}`
     : 'observer, which follows and serves users but does not vote'
   log.info({ networkId, seq, lcl: hash }, `the node runs as ${role}`)
-  if (driver.isValidator && driver.silenceEndedBy === null) {
+  if (driver.isValidator && driver.abstentionEndedBy === null) {
     log.warn('the journal (hist/journal) does not belong to these ledgers: earlier votes, if any, are forgotten')
   }
-  if (driver.silence !== null) log.warn(describeSilence(driver.silence, count, timeAheadMs(node) > 0))
+  if (driver.abstention !== null) log.warn(describeAbstention(driver.abstention, count, timeAheadMs(node) > 0))
   // An established validator gets no warning about absent peers, which may be down for good reasons.
   const isNew = seq === 0 || !driver.isValidator
   for (const words of isNew ? setupWarnings(node) : describeWeakValidators(agreed)) log.warn(words)

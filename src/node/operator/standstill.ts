@@ -32,7 +32,7 @@ export function findStandstill(node: View): Standstill | null {
   if (agreed.unl.filter((key) => node.catchUp.isBehind(key)).length > agreed.unl.length - driver.quorum) return null
   const heard = new Set(driver.heardWithin(HEARD_MS))
   const present = new Set(node.peers.validators())
-  const isSilent = (key: PublicKey): boolean => (key === node.publicKey ? driver.silence !== null : !heard.has(key))
+  const isSilent = (key: PublicKey): boolean => (key === node.publicKey ? driver.abstention !== null : !heard.has(key))
   const missing = missingValidators(node)
   const silent = agreed.unl.filter((key) => (present.has(key) || key === node.publicKey) && isSilent(key))
   return { silenceMs, needed: driver.quorum, validators: agreed.unl.length, missing, silent }

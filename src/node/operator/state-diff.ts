@@ -5,7 +5,7 @@ import type { LedgerStore } from '../../ledger/index.js'
 import type { Hash, PublicKey } from '../../model/index.js'
 import { RequestError, withDeadline } from '../../network/index.js'
 import { type DirNode, hashState, StateError } from '../../state/index.js'
-import { diffWithPeer } from '../requests/state-copy.js'
+import { diffWithPeer } from '../fetch/state-copy.js'
 import type { NodeView } from './node-view.js'
 
 /** This many of the newest ledgers are searched for a root. */

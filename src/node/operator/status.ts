@@ -1,7 +1,7 @@
 import type { AdminSource, NodeStatus, PeerRow, StateView, SyncState } from '../../admin/index.js'
 import { VERSION } from '../../base/package.js'
 import { contractPaths } from '../../config/index.js'
-import { describeSilence } from '../../consensus/silence.js'
+import { describeAbstention } from '../../consensus/abstention.js'
 import { BLAKE3_WARNINGS } from '../../crypto/index.js'
 import { verifyChain } from '../../ledger/index.js'
 import { DUPLICATE_KEY_ADVICE } from '../../network/index.js'
@@ -127,8 +127,9 @@ function warningsOf(node: NodeView, standstill: Standstill | null): string[] {
       key === node.publicKey ? 'another node uses the key of this node' : `two nodes use the key ${key} at once`
     warnings.push(`${who}: ${DUPLICATE_KEY_ADVICE}`)
   }
-  const { silence } = node.driver
-  if (silence !== null) warnings.push(describeSilence(silence, node.chain.agreed.unl.length, timeAheadMs(node) > 0))
+  const { abstention } = node.driver
+  if (abstention !== null)
+    warnings.push(describeAbstention(abstention, node.chain.agreed.unl.length, timeAheadMs(node) > 0))
   const { sandbox, processBound, portable, lacks } = node.runner.capabilities
   warnings.push(...BLAKE3_WARNINGS, ...lacks, ...(node.runner.sandbox.leftOut ?? []))
   const { worldLack } = node.runner
@@ -144,7 +145,7 @@ function warningsOf(node: NodeView, standstill: Standstill | null): string[] {
   const unmet = describeUnmetNeeds(node)
   if (unmet !== null) warnings.push(unmet)
   // A network that has yet to meet has no update to wait for.
-  const wireDelay = node.closes.isEmpty ? null : node.wire.describeDelay(node.wishes.own)
+  const wireDelay = node.closes.isEmpty ? null : node.wire.describeDelay(node.approvals.own)
   if (wireDelay !== null) warnings.push(wireDelay)
   const aheadMs = timeAheadMs(node)
   if (aheadMs > 0) warnings.push(describeTimeAhead(aheadMs))

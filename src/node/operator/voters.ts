@@ -1,5 +1,5 @@
 /** Judges whether a node votes, or would vote in another UNL. The guards of changes and all diagnoses rest on this. */
-import { CLOCK_MARGIN_MS, isSilenceCause, silences } from '../../consensus/silence.js'
+import { CLOCK_MARGIN_MS, forcesAbstention, isAbstentionCause } from '../../consensus/abstention.js'
 import type { PublicKey } from '../../model/index.js'
 import { wireOf } from '../../model/wire.js'
 import type { Handicap, PeerInfo } from '../../network/index.js'
@@ -7,8 +7,8 @@ import type { NodeView } from './node-view.js'
 
 /** Validators resend their messages until the ledger closes: every second, or every four in a large network. */
 export const HEARD_MS = 5000
-/** The silence after a lost journal is over this long after the node's start, if ledgers close. */
-const SILENCE_OVER_MS = CLOCK_MARGIN_MS + 10_000
+/** The abstention after a lost journal is over this long after the node's start, if ledgers close. */
+const ABSTENTION_OVER_MS = CLOCK_MARGIN_MS + 10_000
 /** A peer has told whom it cannot reach by this time after it connected. */
 const REACH_TOLD_MS = 10_000
 
@@ -28,7 +28,7 @@ export interface UnlSize {
 
 export type VotersView = Pick<
   NodeView,
-  'chain' | 'closes' | 'driver' | 'handicaps' | 'network' | 'publicKey' | 'wishes'
+  'chain' | 'closes' | 'driver' | 'handicaps' | 'network' | 'publicKey' | 'approvals'
 >
 
 /** One look at the nodes. It keeps what it has seen, so each question needs a new one. */
@@ -62,17 +62,17 @@ export class Voters {
 
   /** Like `findObstacle`, but a node of an older release must also be known to have its journal. */
   findDoubt(key: PublicKey, size: UnlSize): Obstacle | null {
-    return this.findObstacle(key, size) ?? (this.#mayHideSilence(key, size) ? { cause: 'untold' } : null)
+    return this.findObstacle(key, size) ?? (this.#mayHideAbstention(key, size) ? { cause: 'untold' } : null)
   }
 
-  #mayHideSilence(key: PublicKey, { validators, quorum }: UnlSize): boolean {
+  #mayHideAbstention(key: PublicKey, { validators, quorum }: UnlSize): boolean {
     const { publicKey, chain, driver } = this.#node
-    if (key === publicKey || !silences('journal-lost', validators, quorum)) return false
+    if (key === publicKey || !forcesAbstention('journal-lost', validators, quorum)) return false
     const peer = this.#peer(key)
     if (peer.handicaps !== null) return false
     // It speaks now, where a lost journal would forbid that.
-    if (this.#isHeard(peer) && silences('journal-lost', chain.agreed.unl.length, driver.quorum)) return false
-    return connectedMs(peer) < SILENCE_OVER_MS + chain.agreed.roundtimeMs
+    if (this.#isHeard(peer) && forcesAbstention('journal-lost', chain.agreed.unl.length, driver.quorum)) return false
+    return connectedMs(peer) < ABSTENTION_OVER_MS + chain.agreed.roundtimeMs
   }
 
   #explainAbsence({ publicKey, bannedUntil, lastWireVersion: speaks, refusal }: PeerInfo): Obstacle {
@@ -110,10 +110,10 @@ export class Voters {
   /** Messages from before the connection do not count, because the peer may have restarted without its journal. */
   #isHeard(peer: PeerInfo): boolean {
     const { publicKey, inUnl } = peer
-    const { driver, wishes } = this.#node
+    const { driver, approvals } = this.#node
     const ms = Math.min(this.#windowMs, connectedMs(peer))
     // The driver knows only of the current ledger, which may have just begun.
-    return inUnl && (wishes.hasHeard(publicKey, ms) || driver.heardWithin(ms).includes(publicKey))
+    return inUnl && (approvals.hasHeard(publicKey, ms) || driver.heardWithin(ms).includes(publicKey))
   }
 
   /** A validator that tells of no handicap is believed until it has missed a ledger. */
@@ -138,6 +138,6 @@ function connectedMs({ connectedSince }: PeerInfo): number {
 }
 
 function findHandicap(handicaps: readonly Handicap[], { validators, quorum }: UnlSize): Obstacle | null {
-  const handicap = handicaps.find((name) => !isSilenceCause(name) || silences(name, validators, quorum))
+  const handicap = handicaps.find((name) => !isAbstentionCause(name) || forcesAbstention(name, validators, quorum))
   return handicap === undefined ? null : { cause: 'handicap', handicap }
 }

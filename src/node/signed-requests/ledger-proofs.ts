@@ -108,12 +108,12 @@ export class LedgerProofs {
 
 /** Signatures beyond the quorum are left out. @param config in force for the ledger */
 function linkOf(entry: LedgerEntry, { unl, threshold }: ConsensusConfig): ReceiptLink {
-  const { attempt, isUnanimous, signatures } = entry.certificate(unl)
+  const { round, isUnanimous, signatures } = entry.certificate(unl)
   const needed = isUnanimous ? signatures : signatures.slice(0, quorumOf(unl.length, threshold))
   const byKey = new Map(needed.map(({ validator, signature }) => [validator, base64(signature)]))
   return {
     header: base64(hashedHeaderOf(entry.header)),
-    attempt: isUnanimous ? 'unanimous' : attempt,
+    attempt: isUnanimous ? 'unanimous' : round,
     signatures: needed.length === 0 ? [] : unl.map((key) => byKey.get(key) ?? '')
   }
 }

@@ -7,8 +7,8 @@ import type { Network } from '../../network/index.js'
 import type { LedgerFollower } from '../driver/chain.js'
 import type { ConsensusDriver } from '../driver/consensus-driver.js'
 import { hasBatches } from '../execution/ledger-requests.js'
+import type { PeerChoice } from '../fetch/peer-choice.js'
 import { readRequest } from '../read-request.js'
-import type { PeerChoice } from '../requests/peer-choice.js'
 
 const SERVICE = 'next-ledger'
 const REQUEST_BYTES = 16

@@ -17,7 +17,7 @@ import {
 import { type Network, RequestError } from '../../network/index.js'
 import type { NotExecuted, Outcome, Requests, Submission } from '../../users/requests/types.js'
 import type { Chain } from '../driver/chain.js'
-import type { PeerChoice } from '../requests/peer-choice.js'
+import type { PeerChoice } from '../fetch/peer-choice.js'
 import type { LedgerProofs } from './ledger-proofs.js'
 import type { Outcomes } from './outcomes.js'
 

@@ -30,7 +30,7 @@ export async function nextFileTime(): Promise<bigint> {
 export const isMadeByReading = (path: string, size: bigint | undefined): boolean =>
   path.endsWith('-shm') || (path.endsWith('-wal') && (size ?? 0n) === 0n)
 
-export class Changes {
+export class FileChanges {
   /** A program mostly writes where it has written before, which spares the walk. */
   #last = ''
 

@@ -2,7 +2,7 @@
 import { isUtf8 } from 'node:buffer'
 import { type Ledger, Refusal, type Request } from '../contract.js'
 import { ANSWER_BYTES_MAX, LedgerBudget, NO_ROOM, toAnswer } from './budget.js'
-import { Changes, fileClock, nextFileTime } from './changes.js'
+import { FileChanges, fileClock, nextFileTime } from './changes.js'
 import { IS_SANDBOXED, isAlive, listGroup, listSandboxed } from './http/machine.js'
 import { findMissing } from './installed.js'
 import { describeStray, Mirror } from './mirror.js'
@@ -102,7 +102,7 @@ export class StdioAdapter {
     const details = said.length > 0 ? `: ${said.toString().trim()}` : ''
     const failure = { text: reason + details, isTimeout: run.cut === 'time' }
     // Most failures have written nothing, as after a mistake in the input, and cost the other requests nothing.
-    if (!readOnly && !this.#options.survey && new Changes(this.#stateDir).findSince(beganNs) !== null)
+    if (!readOnly && !this.#options.survey && new FileChanges(this.#stateDir).findSince(beganNs) !== null)
       await (retries.areOffered ? retries.undo(failure) : failLedger(`${reason}, ${CANNOT_UNDO}`))
     throw this.#refuse(user, failure)
   }

@@ -39,7 +39,7 @@ function findTracer(): number | null {
 const toNs = (ms: number): bigint => BigInt(ms) * 1_000_000n
 
 /** Without a tracer or a secret, as in a read, it does nothing. The program then sees this machine's clock and bytes. */
-class AgreedWorld {
+class TracedWorld {
   #tracer = findTracer()
   #facts: typeof running.facts
   /** How many requests the program has got in this ledger. */
@@ -82,4 +82,4 @@ class AgreedWorld {
   }
 }
 
-export const world = new AgreedWorld()
+export const world = new TracedWorld()

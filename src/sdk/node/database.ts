@@ -3,7 +3,7 @@ import type { Database } from './api.js'
 import { DatabaseFile } from './database-file.js'
 import { Handle } from './db/handle.js'
 import { Link } from './db/link.js'
-import { checkForeignKeys, Session } from './db/session.js'
+import { checkForeignKeys, DbSession } from './db/session.js'
 import { connect } from './sqlite-driver.js'
 
 /** One transaction, with a savepoint for each request. It begins when the contract first asks for the database. */
@@ -17,7 +17,7 @@ export class Transaction {
   readonly #checkInTime: (call: string) => void
   #file: DatabaseFile | undefined
   #link: Link | undefined
-  #session: Session | undefined
+  #session: DbSession | undefined
   #handle: Handle | undefined
   #isMigrating = false
 
@@ -34,13 +34,13 @@ export class Transaction {
     return this.#handle
   }
 
-  static #enterLatest(): Session {
+  static #enterLatest(): DbSession {
     return Transaction.#latest.#enter()
   }
 
-  #enter(): Session {
+  #enter(): DbSession {
     this.#checkInTime('ledger.db')
-    this.#session ??= new Session(this.#cleanLink())
+    this.#session ??= new DbSession(this.#cleanLink())
     return this.#session
   }
 

@@ -3,7 +3,7 @@ import { FairQueue } from '../../base/collections/fair-queue.js'
 import type { UserLimits } from '../limits.js'
 import { Chunks } from './chunks.js'
 import type { EventLog } from './event-log.js'
-import { Subscription, type Surroundings } from './subscription.js'
+import { ServedSubscription, type Surroundings } from './subscription.js'
 import { TopicIndex } from './topic-index.js'
 import type { Head, Refusal, Subscriber } from './types.js'
 
@@ -34,12 +34,12 @@ export class EventHub implements Surroundings {
   lag: string | null = null
   readonly #options: EventHubOptions
   /** Each subscription with the function that forgets it. */
-  readonly #open = new Map<Subscription, () => void>()
-  readonly #index = new TopicIndex<Subscription>()
+  readonly #open = new Map<ServedSubscription, () => void>()
+  readonly #index = new TopicIndex<ServedSubscription>()
   /** The subscriptions whose cursors are beyond the head, by ledger. */
-  readonly #ahead = new Map<number, Set<Subscription>>()
-  readonly #turns = new FairQueue<string, Subscription>()
-  readonly #scheduled = new Set<Subscription>()
+  readonly #ahead = new Map<number, Set<ServedSubscription>>()
+  readonly #turns = new FairQueue<string, ServedSubscription>()
+  readonly #scheduled = new Set<ServedSubscription>()
   readonly #placesOf = new Map<string, number>()
   #places = 0
   #isWorking = false
@@ -71,7 +71,7 @@ export class EventHub implements Surroundings {
       this.#ticker = setInterval(() => this.#tick(), TICK_MS).unref()
     }
     const ending = new AbortController()
-    const subscription = new Subscription(subscriber, this, ending.signal)
+    const subscription = new ServedSubscription(subscriber, this, ending.signal)
     const forget = (): void => {
       signal.removeEventListener('abort', forget)
       ending.abort(null)
@@ -92,25 +92,25 @@ export class EventHub implements Surroundings {
     await this.log.idle()
   }
 
-  schedule(subscription: Subscription): void {
+  schedule(subscription: ServedSubscription): void {
     if (this.#scheduled.has(subscription) || !this.#open.has(subscription)) return
     this.#scheduled.add(subscription)
     this.#turns.push(subscription.subscriber.address, subscription)
     this.#workSoon()
   }
 
-  wakeAt(seq: number, subscription: Subscription): void {
+  wakeAt(seq: number, subscription: ServedSubscription): void {
     this.#ahead.set(seq, (this.#ahead.get(seq) ?? new Set()).add(subscription))
   }
 
-  end(subscription: Subscription, refusal: Refusal): void {
+  end(subscription: ServedSubscription, refusal: Refusal): void {
     const forget = this.#open.get(subscription)
     if (forget === undefined) return
     forget()
     subscription.subscriber.refuse(refusal)
   }
 
-  fail(subscription: Subscription, error: unknown): void {
+  fail(subscription: ServedSubscription, error: unknown): void {
     this.#options.log.error({ err: error }, 'A subscriber could not be served.')
     const reason = 'the node failed, and its log says why: ask another node'
     this.end(subscription, { code: 'internal', reason, isFinal: false })
@@ -134,7 +134,7 @@ export class EventHub implements Surroundings {
     else this.#placesOf.set(address, places)
   }
 
-  #forget(subscription: Subscription): void {
+  #forget(subscription: ServedSubscription): void {
     this.#open.delete(subscription)
     this.#index.delete(subscription.subscriber.patterns, subscription)
     if (this.#open.size > 0) return

@@ -25,18 +25,18 @@ export interface Surroundings {
   /** Why this node seems to lack recent ledgers, or null. */
   readonly lag: string | null
   /** Calls `step` soon. */
-  schedule(subscription: Subscription): void
+  schedule(subscription: ServedSubscription): void
   /** Calls `wake` when the head has reached `seq`. */
-  wakeAt(seq: number, subscription: Subscription): void
-  end(subscription: Subscription, refusal: Refusal): void
-  fail(subscription: Subscription, error: unknown): void
+  wakeAt(seq: number, subscription: ServedSubscription): void
+  end(subscription: ServedSubscription, refusal: Refusal): void
+  fail(subscription: ServedSubscription, error: unknown): void
 }
 
 /**
  * One subscriber's way through the events. It has no queue, only a cursor: it takes its next events when the last have
  * left. A slow subscriber thus holds one chunk, and falls behind alone.
  */
-export class Subscription {
+export class ServedSubscription {
   readonly subscriber: Subscriber
   readonly #hub: Surroundings
   readonly #choice: Choice

@@ -2,7 +2,7 @@ import {
   CodecError,
   decodeCandidatePayload,
   decodeConsensusConfig,
-  decodeForwardBatch,
+  decodeForwardPayload,
   decodeGenesis,
   decodeInputList,
   decodeLedgerBody,
@@ -18,7 +18,7 @@ import {
   decodeVoteSet,
   encodeCandidatePayload,
   encodeConsensusConfig,
-  encodeForwardBatch,
+  encodeForwardPayload,
   encodeGenesis,
   encodeInputList,
   encodeLedgerBody,
@@ -78,7 +78,7 @@ const HEADER = {
 const SIGNATURE = new Uint8Array(64).fill(5)
 const CERTIFICATE = {
   seq: 7,
-  attempt: 1,
+  round: 1,
   hash: ledgerHashOf(HEADER),
   signatures: UNL.slice(0, 3).map((validator) => ({ validator, signature: SIGNATURE }))
 }
@@ -97,7 +97,7 @@ export const PROPOSAL_PAYLOAD = pb.Proposal.encode({
     outputsRoot: hashBytes('outputs'),
     configHash: hashBytes('config')
   },
-  wishes: [
+  approvals: [
     { kind: 1, key: hashBytes('a new validator'), field: 0, value: 0 },
     { kind: 3, key: new Uint8Array(0), field: 3, value: 500 }
   ],
@@ -123,7 +123,7 @@ export const INPUT_LIST = pb.InputList.encode({
   ]
 })
 
-const FORWARD = encodeForwardBatch({
+const FORWARD = encodeForwardPayload({
   networkId: NETWORK_ID,
   untilSeq: 20,
   users: decodeUserList(USER_LIST),
@@ -139,15 +139,15 @@ const BODY = pbLedger.LedgerBody.encode({
   ].map((input, index) => ({ ...input, untilSeq: index * 40 }))
 })
 
-const VOTE = voteBytes(NETWORK_ID, { seq: 8, attempt: 2, kind: 'prevote', hash: hashHex('a ledger') })
-const NIL_VOTE = voteBytes(NETWORK_ID, { seq: 8, attempt: 0, kind: 'precommit', hash: null })
+const VOTE = voteBytes(NETWORK_ID, { seq: 8, round: 2, kind: 'prevote', hash: hashHex('a ledger') })
+const NIL_VOTE = voteBytes(NETWORK_ID, { seq: 8, round: 0, kind: 'precommit', hash: null })
 const CANDIDATE = {
   networkId: NETWORK_ID,
   seq: 8,
-  attempt: 1,
+  round: 1,
   hash: hashHex('a ledger'),
   proposals: [hashHex('p1'), hashHex('p2'), hashHex('p3')],
-  validAttempt: 0
+  validRound: 0
 }
 const VOTE_SET = { ...CERTIFICATE, signatures: CERTIFICATE.signatures }
 const NPL = { networkId: NETWORK_ID, seq: 7, lcl: hashHex('ledger 7'), ordinal: 3 }
@@ -283,7 +283,7 @@ export const codecTargets = [
     shape: 'protobuf',
     errors,
     seeds: [FORWARD],
-    run: canonical(decodeForwardBatch, encodeForwardBatch)
+    run: canonical(decodeForwardPayload, encodeForwardPayload)
   })),
   target('forward-envelope', 'a signed forward batch is refused or canonical', () => ({
     shape: 'protobuf',

@@ -36,9 +36,9 @@ import { addProposal, restoreJournaled } from '../../../src/node/driver/journale
 import { ProposalPool } from '../../../src/node/driver/proposal-pool.js'
 import { NodeError } from '../../../src/node/errors.js'
 import { NplBridge } from '../../../src/node/execution/npl-bridge.js'
+import { serve } from '../../../src/node/fetch/services.js'
 import { invitationOf } from '../../../src/node/join/join-services.js'
 import { readInvitation } from '../../../src/node/join/prepare.js'
-import { serve } from '../../../src/node/requests/services.js'
 import { MemoryFile } from '../../helpers/memory-file.js'
 import type { Random } from '../../sim/random.js'
 import { GENESIS as CHAIN_GENESIS, type certify, makeChain, ZERO } from '../../unit/ledger/chain.js'
@@ -56,31 +56,31 @@ function signed(domain: SigningDomain, payload: Uint8Array, signer = FIRST): Sig
   return signPayload(domain, payload, signer)
 }
 
-const votePayload = (attempt: number, kind: 'prevote' | 'precommit', hash: string | null): Uint8Array =>
-  voteBytes(NETWORK_ID, { seq: SEQ, attempt, kind, hash })
+const votePayload = (round: number, kind: 'prevote' | 'precommit', hash: string | null): Uint8Array =>
+  voteBytes(NETWORK_ID, { seq: SEQ, round, kind, hash })
 
 const LEDGER = hashHex('a ledger')
 const PREVOTES = {
   seq: SEQ,
-  attempt: 0,
+  round: 0,
   hash: LEDGER,
   signatures: SIGNERS.slice(0, 3).map((signer) => ({
     validator: signer.publicKey,
     signature: signed(SIGNING_DOMAINS.vote, votePayload(0, 'prevote', LEDGER), signer).signature
   }))
 }
-/** The coordinator of attempt 1. */
+/** The coordinator of round 1. */
 const COORDINATOR = SIGNERS[(SEQ + 1) % SIGNERS.length]!
-const [CANDIDATE, VALID_CANDIDATE] = [null, 0].map((validAttempt) =>
+const [CANDIDATE, VALID_CANDIDATE] = [null, 0].map((validRound) =>
   signed(
     SIGNING_DOMAINS.candidate,
     encodeCandidatePayload({
       networkId: NETWORK_ID,
       seq: SEQ,
-      attempt: 1,
+      round: 1,
       hash: LEDGER,
       proposals: [hashHex('p1'), hashHex('p2'), hashHex('p3')],
-      validAttempt
+      validRound
     }),
     COORDINATOR
   )
@@ -171,7 +171,7 @@ function makeIntake(push: (event: ConsensusEvent) => void): GossipIntake {
     core: {
       tip: { ...genesisLedger(GENESIS).header, seq: SEQ - 1 } as never,
       seq: SEQ,
-      attempt: 1,
+      round: 1,
       unl: [...UNL],
       members: new Set(UNL),
       quorum: 3,
@@ -202,12 +202,12 @@ async function makeJournal(): Promise<Uint8Array> {
   })
   // The parts of this one stand apart from it; those of the first are with it, as in older journals.
   const { header, hash } = genesisLedger(GENESIS)
-  const draft = { seq: SEQ, lcl: hash, timeMs: SEQ, result: { ...header.result, status: 'ok' as const }, wishes: [] }
+  const draft = { seq: SEQ, lcl: hash, timeMs: SEQ, result: { ...header.result, status: 'ok' as const }, approvals: [] }
   addProposal(journal, 'content', makePool().create({ ...draft, selection: { users: [], inputs: [] } }).whole)
   journal.add({
     lock: {
       seq: SEQ,
-      attempt: 0,
+      round: 0,
       hash: new Uint8Array(Buffer.from(LEDGER, 'hex')),
       proposals: [new Uint8Array(Buffer.from(proposalHashOf(PROPOSAL_MESSAGE.signed), 'hex'))],
       prevotes: new Uint8Array(8)

@@ -2,10 +2,10 @@ import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { CliError } from '../../../src/cli/errors.js'
 import { formatInvitation, parseInvitation } from '../../../src/cli/operator/invitation-line.js'
-import { CodecError, decodeCanonical, decodeWishes, encodeWishes, hashToBytes } from '../../../src/codec/index.js'
+import { CodecError, decodeApprovals, decodeCanonical, encodeApprovals, hashToBytes } from '../../../src/codec/index.js'
 import { Proposal } from '../../../src/codec/pb/consensus.js'
 import * as pb from '../../../src/codec/pb/join.js'
-import { ORIGINAL_PROGRAM } from '../../../src/consensus/wishes.js'
+import { ORIGINAL_PROGRAM } from '../../../src/consensus/approvals.js'
 import { blake3 } from '../../../src/crypto/index.js'
 import { type Network, RequestError } from '../../../src/network/index.js'
 import { ProgramStore } from '../../../src/node/deploy/store.js'
@@ -93,12 +93,12 @@ export const rolloutTargets = [
     }
   })),
   target('program-request', "a request for a program is refused, or gets that program's bytes", openProgramServer, 0.3),
-  target('wishes', 'wishes for a program and a wire version are refused or canonical', () => ({
+  target('approvals', 'wishes for a program and a wire version are refused or canonical', () => ({
     shape: 'protobuf',
     errors: [CodecError],
     seeds: [hashHex(CONTENT), ORIGINAL_PROGRAM].map((hash) =>
       Proposal.encode({
-        wishes: encodeWishes([
+        approvals: encodeApprovals([
           { kind: 'add-validator', key: HOLDER },
           { kind: 'program', hash },
           { kind: 'wire', version: 4 }
@@ -108,9 +108,9 @@ export const rolloutTargets = [
     run: canonical(
       (input) => {
         const proposal = decodeCanonical(Proposal, input, { maxBytes: 4096, name: 'proposal' })
-        return { ...proposal, wishes: decodeWishes(proposal.wishes) }
+        return { ...proposal, approvals: decodeApprovals(proposal.approvals) }
       },
-      (proposal) => Proposal.encode({ ...proposal, wishes: encodeWishes(proposal.wishes) })
+      (proposal) => Proposal.encode({ ...proposal, approvals: encodeApprovals(proposal.approvals) })
     )
   })),
   target('invitation-line', 'a line with a right checksum is refused in words, or canonical', () => ({

@@ -2,8 +2,8 @@ import { type Bond, has, type Ledgers, type Rules } from './rules.js'
 import { isComplete, nameOf, type Scene, type Turn, turnsOf, type Voter } from './voter.js'
 
 /**
- * The whole network within one step. It holds no number of an attempt, so finitely many states cover any number of
- * attempts. Validators are interchangeable, and appear as sorted indices into the list of known voters.
+ * The whole network within one step. It holds no number of a round, so finitely many states cover any number of
+ * rounds. Validators are interchangeable, and appear as sorted indices into the list of known voters.
  */
 interface State {
   scene: Scene
@@ -53,7 +53,7 @@ class Exploration {
     const fresh = this.#indexOf({ bond: null, journaled: null, dissent: 0 })
     const scene: Scene = {
       kind: 'prevote',
-      isFirstAttempt: true,
+      isFirstRound: true,
       quorums: 0,
       proven: 0,
       atStake: this.#where(() => true)
@@ -116,21 +116,21 @@ class Exploration {
       deeds: [...say(closing, 'can close'), ...deeds]
     })
     if (state.scene.kind === 'precommit') {
-      const { scene, waiting, released } = this.#nextAttempt(state)
-      return next(scene, waiting, reaching(quorum), [...say(released, 'has enough dissenters'), 'next attempt'])
+      const { scene, waiting, released } = this.#nextRound(state)
+      return next(scene, waiting, reaching(quorum), [...say(released, 'has enough dissenters'), 'next round'])
     }
     const mayClose = this.#where((ledger) =>
-      closesAtOnce(isComplete(ledger, this.#all.length), state.scene.isFirstAttempt)
+      closesAtOnce(isComplete(ledger, this.#all.length), state.scene.isFirstRound)
     )
     const scene: Scene = { ...state.scene, kind: 'precommit', quorums: reaching(prevotesToLock) }
     return next(scene, state.done, reaching(unanimity) & mayClose, [])
   }
 
   /**
-   * The quorums and the dissent of this attempt become those of an earlier one. A bond only forbids votes, so it is
+   * The quorums and the dissent of this round become those of an earlier one. A bond only forbids votes, so it is
    * released as soon as it can be. A pledge that a restart brings back can be released again by the same votes.
    */
-  #nextAttempt({ scene, done }: State): Pick<State, 'scene' | 'waiting'> & { released: Ledgers } {
+  #nextRound({ scene, done }: State): Pick<State, 'scene' | 'waiting'> & { released: Ledgers } {
     const { isReleased, countsOldQuorums } = this.#rules
     const voters = done.map((index) => this.#voters[index]!)
     let [atStake, released] = [0, 0]
@@ -147,7 +147,7 @@ class Exploration {
     const aged = voters.map(({ bond, journaled, dissent }) => ({ bond: age(bond), journaled: age(journaled), dissent }))
     const waiting = aged.map((voter) => this.#indexOf({ ...voter, dissent: voter.dissent & atStake })).sort(ascending)
     const proven = countsOldQuorums ? scene.proven | scene.quorums : 0
-    return { scene: { kind: 'prevote', isFirstAttempt: false, quorums: 0, proven, atStake }, waiting, released }
+    return { scene: { kind: 'prevote', isFirstRound: false, quorums: 0, proven, atStake }, waiting, released }
   }
 
   #where(holds: (ledger: number) => boolean): Ledgers {
@@ -165,8 +165,8 @@ function ascending(a: number, b: number): number {
   return a - b
 }
 
-function numbersOf({ kind, isFirstAttempt, quorums, proven, atStake }: Scene): number[] {
-  return [Number(kind === 'prevote') + 2 * Number(isFirstAttempt), quorums, proven, atStake]
+function numbersOf({ kind, isFirstRound, quorums, proven, atStake }: Scene): number[] {
+  return [Number(kind === 'prevote') + 2 * Number(isFirstRound), quorums, proven, atStake]
 }
 
 function keyOf({ scene, closed, waiting, done, tally }: State): string {
@@ -181,6 +181,6 @@ function describe({ bond }: Voter): string {
 function storyOf(last: State): string[] {
   const lines: string[] = []
   for (let state: State | null = last; state !== null; state = state.before) lines.unshift(...state.deeds)
-  if (lines.at(-1) === 'next attempt') lines.pop()
-  return ['attempt 0', ...lines]
+  if (lines.at(-1) === 'next round') lines.pop()
+  return ['round 0', ...lines]
 }

@@ -7,7 +7,7 @@ export type Ledgers = number
 export interface Bond {
   ledger: number
   isPledge: boolean
-  /** The other ledgers that can show a quorum of prevotes from the bond's attempt or a later one. */
+  /** The other ledgers that can show a quorum of prevotes from the bond's round or a later one. */
   newer: Ledgers
 }
 
@@ -16,14 +16,14 @@ export interface Rules {
   n: number
   quorum: number
   byzantine: number
-  /** Prevotes of attempt 0 that close a ledger. */
+  /** Prevotes of round 0 that close a ledger. */
   unanimity: number
   /** Prevotes that allow a precommit. */
   prevotesToLock: number
-  /** Whether a prevote in attempt 0 is a pledge. */
+  /** Whether a prevote in round 0 is a pledge. */
   pledges(isComplete: boolean): boolean
   /** Whether unanimous prevotes close a ledger. */
-  closesAtOnce(isComplete: boolean, isFirstAttempt: boolean): boolean
+  closesAtOnce(isComplete: boolean, isFirstRound: boolean): boolean
   mayPrevote(bond: Bond | null, ledger: number): boolean
   /** Whether a quorum of prevotes from before a lock counts as newer than it. */
   countsOldQuorums: boolean
@@ -52,7 +52,7 @@ export function rulesFor(n: number, threshold = 67): Rules {
     unanimity: n,
     prevotesToLock: quorum,
     pledges: (isComplete) => isComplete,
-    closesAtOnce: (isComplete, isFirstAttempt) => isComplete && isFirstAttempt,
+    closesAtOnce: (isComplete, isFirstRound) => isComplete && isFirstRound,
     mayPrevote: (bond, ledger) => bond === null || bond.ledger === ledger || has(bond.newer, ledger),
     countsOldQuorums: false,
     dissents: (ledger, pledged) => ledger !== null && ledger !== pledged,
@@ -87,6 +87,6 @@ export const BROKEN: Record<string, (rules: Rules) => Partial<Rules>> = {
     isReleased: (isPledge, honest) => isPledge && honest + 2 * byzantine > byzantine
   }),
   'closed by the prevotes of all but one': ({ n }) => ({ unanimity: n - 1 }),
-  'closed by prevotes that are no pledges': () => ({ closesAtOnce: (_, isFirstAttempt) => isFirstAttempt }),
-  'closed by the prevotes of all in a later attempt': () => ({ closesAtOnce: (isComplete) => isComplete })
+  'closed by prevotes that are no pledges': () => ({ closesAtOnce: (_, isFirstRound) => isFirstRound }),
+  'closed by the prevotes of all in a later round': () => ({ closesAtOnce: (isComplete) => isComplete })
 }

@@ -8,11 +8,11 @@ export interface Voter {
   dissent: Ledgers
 }
 
-/** What a validator can be shown in one step, that is among the prevotes or the precommits of one attempt. */
+/** What a validator can be shown in one step, that is among the prevotes or the precommits of one round. */
 export interface Scene {
   kind: 'prevote' | 'precommit'
-  isFirstAttempt: boolean
-  /** The ledgers with a quorum of prevotes in this attempt, and in earlier ones if those count. */
+  isFirstRound: boolean
+  /** The ledgers with a quorum of prevotes in this round, and in earlier ones if those count. */
   quorums: Ledgers
   proven: Ledgers
   /** The ledgers from which dissent could still release somebody. */
@@ -70,7 +70,7 @@ export function turnsOf(rules: Rules, ledgers: number, start: Voter, scene: Scen
       if (scene.kind === 'precommit') {
         if (has(scene.quorums, ledger)) vote(ledger, { ledger, isPledge: false, newer: scene.proven & ~(1 << ledger) })
       } else if (rules.mayPrevote(bond, ledger)) {
-        const isPledge = scene.isFirstAttempt && rules.pledges(isComplete(ledger, ledgers))
+        const isPledge = scene.isFirstRound && rules.pledges(isComplete(ledger, ledgers))
         vote(ledger, isPledge ? { ledger, isPledge, newer: 0 } : null)
       }
     }

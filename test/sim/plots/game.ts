@@ -6,7 +6,7 @@ import { Story } from './story.js'
 /**
  * - `stop`: one ledger stays open although the network is timely.
  * - `outage`: the same, after a prelude in which nobody hears the victim.
- * - `veto`: the liar stays a validator although all others wish its removal.
+ * - `veto`: the liar stays a validator although all others approval its removal.
  */
 export const AIMS = ['stop', 'outage', 'veto'] as const
 export type Aim = (typeof AIMS)[number]
@@ -18,22 +18,22 @@ export interface Stage {
 }
 
 export interface Outcome {
-  end: 'lost' | 'endless attempts' | 'standstill' | 'veto' | 'fault'
+  end: 'lost' | 'endless rounds' | 'standstill' | 'veto' | 'fault'
   /** What the drivers have reported, such as a fork. */
   fault?: string
-  /** The attempts or ledgers that the liar has held out since the game began to count. */
+  /** The rounds or ledgers that the liar has held out since the game began to count. */
   lasted: number
   /** Counts of what else has happened. The search keeps a plot for each combination. */
   traits: Record<string, number>
-  /** The attempts of the last ledger, which stand for the cost of the game. */
-  attempts: number
+  /** The rounds of the last ledger, which stand for the cost of the game. */
+  rounds: number
 }
 
-/** Longer than all timeouts of one attempt together. */
+/** Longer than all timeouts of one round together. */
 const STANDSTILL_MS = 120_000
-/** A phase of an outage ends when no attempt has begun for this long. */
+/** A phase of an outage ends when no round has begun for this long. */
 const PATIENCE_MS = 25_000
-/** The ledgers before the others wish the removal, and those that the liar must then survive. */
+/** The ledgers before the others approval the removal, and those that the liar must then survive. */
 const [WARM_UP, VETO_LEDGERS] = [8, 80]
 
 /** Plays a plot against validators with the real driver, intake, pool, fetcher and journal. */
@@ -55,7 +55,7 @@ export async function play({ aim, n, wire }: Stage, plot: Plot, tell?: (line: st
     if (from === liar.member) return 1 - DELAY_MS
     if (to !== liar.member) return isOutage && from === victim ? null : 0
     if (message.type === 'vote' && message.kind === 'precommit' && message.hash !== null) {
-      locked.set(from, message.attempt)
+      locked.set(from, message.round)
     }
     if (message.type === 'proposal' && message.slow?.some((key) => key !== liar.member.key)) accusations++
     liar.see(from, message)
@@ -63,18 +63,18 @@ export async function play({ aim, n, wire }: Stage, plot: Plot, tell?: (line: st
   }
   const longest = (): Member['ledgers'] =>
     honest.reduce((a, b) => (b.ledgers.length > a.ledgers.length ? b : a)).ledgers
-  const attemptNow = (): number => Math.max(...honest.map(({ driver }) => driver!.attempt))
-  const count = aim === 'veto' ? () => longest().length : attemptNow
+  const roundNow = (): number => Math.max(...honest.map(({ driver }) => driver!.round))
+  const count = aim === 'veto' ? () => longest().length : roundNow
   const isLost = aim === 'veto' ? () => longest().at(-1)?.ledger.config != null : () => longest().length > 0
-  // The first five attempts are hasty. After them, every validator coordinates three times.
-  const attemptsMax = 5 + 3 * n
-  const isEndless = (): boolean => aim === 'veto' && attemptNow() > attemptsMax
+  // The first five rounds are hasty. After them, every validator coordinates three times.
+  const roundsMax = 5 + 3 * n
+  const isEndless = (): boolean => aim === 'veto' && roundNow() > roundsMax
 
   /** Returns false if the network stands still for `ms` first. */
   const runUntil = async (goal: number, ms: number): Promise<boolean> => {
     while (count() < goal && !isLost() && !isEndless()) {
-      const [ledgers, before] = [longest().length, attemptNow()]
-      if (!(await net.run(ms, () => longest().length > ledgers || attemptNow() > before))) return false
+      const [ledgers, before] = [longest().length, roundNow()]
+      if (!(await net.run(ms, () => longest().length > ledgers || roundNow() > before))) return false
     }
     return true
   }
@@ -90,7 +90,7 @@ export async function play({ aim, n, wire }: Stage, plot: Plot, tell?: (line: st
       outage: { fetched, wasted, survived: Number(start > 2 * n), locked: Math.min(lockedAtStart, n - 2) },
       veto: { partial: partial.length, accusations }
     }
-    return { end, lasted: isOutage ? 0 : count() - start, traits: traits[aim], attempts: attemptNow() }
+    return { end, lasted: isOutage ? 0 : count() - start, traits: traits[aim], rounds: roundNow() }
   }
   try {
     liar.phase = plot.prelude[0] ?? plot.main
@@ -105,10 +105,10 @@ export async function play({ aim, n, wire }: Stage, plot: Plot, tell?: (line: st
     if (aim !== 'veto' && isLost()) return finish('lost')
     isOutage = false
     liar.phase = plot.main
-    if (aim === 'veto') for (const each of honest) each.wishes = [{ kind: 'remove-validator', key: liar.member.key }]
-    const goesOn = await runUntil(start + (aim === 'veto' ? VETO_LEDGERS : attemptsMax + 1), STANDSTILL_MS)
+    if (aim === 'veto') for (const each of honest) each.approvals = [{ kind: 'remove-validator', key: liar.member.key }]
+    const goesOn = await runUntil(start + (aim === 'veto' ? VETO_LEDGERS : roundsMax + 1), STANDSTILL_MS)
     if (isLost()) return finish('lost')
-    return finish(!goesOn ? 'standstill' : aim === 'veto' && !isEndless() ? 'veto' : 'endless attempts')
+    return finish(!goesOn ? 'standstill' : aim === 'veto' && !isEndless() ? 'veto' : 'endless rounds')
   } catch (error) {
     if (net.errors.length === 0) throw error
     return { ...finish('fault'), fault: String(net.errors[0]) }

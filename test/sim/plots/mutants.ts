@@ -1,7 +1,7 @@
 import { seedsToTry } from '../killers.js'
 import type { Replacement } from '../replacements.js'
+import { HEARINGS_OF_RELEASE_3 } from '../scenes/approval-mutants.js'
 import { HINTS_OF_RELEASE_3, QUOTA_OF_RELEASE_3 } from '../scenes/hint-mutants.js'
-import { HEARINGS_OF_RELEASE_3 } from '../scenes/wish-mutants.js'
 import { loadPlotter } from './load.js'
 import type { Played, PlotSearch } from './search.js'
 

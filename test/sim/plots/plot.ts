@@ -1,6 +1,6 @@
 import type { Random } from '../random.js'
 
-/** The events of an attempt on which the liar can act. 'begun' is, in attempt 0, when all others have proposed. */
+/** The events of a round on which the liar can act. 'begun' is, in round 0, when all others have proposed. */
 const CUES = ['begun', 'candidate', 'first prevote', 'last prevote', 'first precommit'] as const
 export type Cue = (typeof CUES)[number]
 
@@ -12,7 +12,7 @@ export type Draft = (typeof DRAFTS)[number]
 
 /**
  * 'leading' has the most honest prevotes, or else is the candidate. 'own' is built from the rule's draft. 'each' stands for
- * all ledgers with honest prevotes, which get one vote each, in this attempt and the following ones.
+ * all ledgers with honest prevotes, which get one vote each, in this round and the following ones.
  */
 const VALUES = ['leading', 'leading', 'own', 'nil', 'unknown', 'each'] as const
 
@@ -22,10 +22,10 @@ const HINTS = ['true', 'true', 'none', 'lacking', 'reversed'] as const
 /** 'in turns' serves one validator in each of the liar's turns. */
 const ANSWERS = ['serve', 'in turns', 'refuse', 'stall'] as const
 
-/** What the liar sends in every attempt of a phase. 'votes' are a prevote and a precommit. */
+/** What the liar sends in every round of a phase. 'votes' are a prevote and a precommit. */
 export interface Rule {
   cue: Cue
-  kind: (typeof KINDS)[number] | 'wishes'
+  kind: (typeof KINDS)[number] | 'approvals'
   /** The recipients among the honest validators, one bit each. The lowest is the victim's. */
   to: number
   draft: Draft
@@ -40,7 +40,7 @@ export interface Phase {
   answers: (typeof ANSWERS)[number][]
 }
 
-/** All that one liar does in a game. Its rules repeat, so a short plot can hold out for any number of attempts. */
+/** All that one liar does in a game. Its rules repeat, so a short plot can hold out for any number of rounds. */
 export interface Plot {
   /** The liar's place in the UNL. */
   place: number
@@ -49,9 +49,9 @@ export interface Plot {
   accuses: boolean
   /** The liar's own ledgers lack the victim's proposal. */
   omits: boolean
-  /** The liar's proposals carry the wish lists that it has seen. */
+  /** The liar's proposals carry the approval lists that it has seen. */
   carries: boolean
-  /** The phases of an outage, each with its number of attempts. */
+  /** The phases of an outage, each with its number of rounds. */
   prelude: (Phase & { length: number })[]
   main: Phase
 }
@@ -142,7 +142,7 @@ export class Plots {
 
   #rule(): Rule {
     const random = this.#random
-    const kind = random.chance(0.04) ? 'wishes' : random.pick(KINDS)
+    const kind = random.chance(0.04) ? 'approvals' : random.pick(KINDS)
     const all = 2 ** this.#honest - 1
     const isOpening = (kind === 'proposal' || kind === 'candidate') && random.chance(0.8)
     return {

@@ -73,7 +73,7 @@ describe('plots against the real driver', { timeout: 300_000 }, () => {
   test.each(PLOT_MUTANTS)('$name: a plot beats the old rule, and not the present one', async (mutant) => {
     const plot = WINNERS[mutant.name]!
     const faulty = await loadPlotter(mutant.replacements)
-    expect((await faulty.play(mutant.where, plot)).end).toMatch(/veto|endless attempts/)
+    expect((await faulty.play(mutant.where, plot)).end).toMatch(/veto|endless rounds/)
     expect((await play(mutant.where, plot)).end).toBe('lost')
   })
 

@@ -1,5 +1,5 @@
 import type { Signed } from '../../../src/codec/index.js'
-import type { ConfigWish, Hash, Proposal, PublicKey } from '../../../src/model/index.js'
+import type { ConfigApproval, Hash, Proposal, PublicKey } from '../../../src/model/index.js'
 import type { OwnProposal } from '../../../src/node/driver/proposal-pool.js'
 import { Liar } from '../scenes/liar.js'
 import type { Described, Member, VirtualNet } from '../scenes/virtual-net.js'
@@ -7,9 +7,9 @@ import type { Cue, Draft, Phase, Plot, Rule } from './plot.js'
 
 const UNKNOWN = 'ee'.repeat(32)
 
-interface Attempt {
+interface Round {
   seq: number
-  attempt: number
+  round: number
   candidate: Hash | null
   prevotes: Map<Member, Hash | null>
 }
@@ -23,7 +23,7 @@ export class Plotter extends Liar {
   readonly #plot: Plot
   /** The honest validators, the victim first. */
   readonly #cast: Member[]
-  readonly #attempts = new Map<string, Attempt>()
+  readonly #rounds = new Map<string, Round>()
   /** Its proposals for the newest seq, by their purpose. */
   readonly #drafts = new Map<string, OwnProposal>()
   readonly #contents = new Map<Hash, Hash[]>()
@@ -44,7 +44,7 @@ export class Plotter extends Liar {
         this.stalled += hashes.length
         await new Promise(() => {})
       }
-      const isItsTurn = this.#turnOf(to.driver!.attempt) % this.#cast.length === index
+      const isItsTurn = this.#turnOf(to.driver!.round) % this.#cast.length === index
       const serves = answer === 'serve' || (answer === 'in turns' && isItsTurn)
       return serves ? hashes.flatMap((hash) => this.member.pool.whole(hash) ?? []) : []
     }
@@ -55,60 +55,60 @@ export class Plotter extends Liar {
   }
 
   see(from: Member, message: Described): void {
-    if (message.type === 'wishes') this.#lists.set(from.key, message.signed)
-    if (message.type === 'wishes' || message.type === 'evidence' || message.seq < this.#seq) return
+    if (message.type === 'approvals') this.#lists.set(from.key, message.signed)
+    if (message.type === 'approvals' || message.type === 'evidence' || message.seq < this.#seq) return
     const { seq } = message
     if (seq > this.#seq) this.#drafts.clear()
     this.#seq = seq
     if (message.type === 'proposal' && this.proposalsOf(seq).length === this.honest.length) this.#cue('begun', 0)
     if (message.type !== 'vote' && message.type !== 'candidate') return
-    const { attempt, hash, proposals } = message
-    const state = this.#attemptOf(attempt)
+    const { round, hash, proposals } = message
+    const state = this.#roundOf(round)
     if (hash !== null && proposals.length > 0) this.#contents.set(hash, proposals)
-    this.#cue('begun', attempt)
+    this.#cue('begun', round)
     if (message.type === 'candidate') {
-      if (from !== this.coordinatorOf(seq, attempt)) return
+      if (from !== this.coordinatorOf(seq, round)) return
       state.candidate = hash
-      this.#cue('candidate', attempt)
+      this.#cue('candidate', round)
     } else if (message.kind === 'prevote') {
       state.prevotes.set(from, hash)
-      this.#cue('first prevote', attempt)
-      if (state.prevotes.size === this.honest.length) this.#cue('last prevote', attempt)
+      this.#cue('first prevote', round)
+      if (state.prevotes.size === this.honest.length) this.#cue('last prevote', round)
     } else {
-      this.#cue('first precommit', attempt)
-      if (hash === null) this.#cue('begun', attempt + 1)
+      this.#cue('first precommit', round)
+      if (hash === null) this.#cue('begun', round + 1)
     }
   }
 
-  /** Numbers the attempts that the liar coordinates. Any other attempt has the number of its next one. */
-  #turnOf(attempt: number): number {
+  /** Numbers the rounds that the liar coordinates. Any other round has the number of its next one. */
+  #turnOf(round: number): number {
     const n = this.#net.members.length
-    return Math.ceil((this.#seq + Math.max(1, attempt) - this.#plot.place) / n)
+    return Math.ceil((this.#seq + Math.max(1, round) - this.#plot.place) / n)
   }
 
-  #attemptOf(attempt: number): Attempt {
-    const name = `${this.#seq} ${attempt}`
-    const state = this.#attempts.get(name) ?? { seq: this.#seq, attempt, candidate: null, prevotes: new Map() }
-    this.#attempts.set(name, state)
+  #roundOf(round: number): Round {
+    const name = `${this.#seq} ${round}`
+    const state = this.#rounds.get(name) ?? { seq: this.#seq, round, candidate: null, prevotes: new Map() }
+    this.#rounds.set(name, state)
     return state
   }
 
-  #cue(cue: Cue, attempt: number): void {
-    if (!this.isNew(this.#seq, attempt, cue)) return
-    const state = this.#attemptOf(attempt)
+  #cue(cue: Cue, round: number): void {
+    if (!this.isNew(this.#seq, round, cue)) return
+    const state = this.#roundOf(round)
     for (const rule of this.phase.rules) if (rule.cue === cue) setTimeout(() => this.#follow(rule, state), rule.afterMs)
   }
 
-  #follow(rule: Rule, state: Attempt): void {
-    const { seq, attempt } = state
+  #follow(rule: Rule, state: Round): void {
+    const { seq, round } = state
     const { kind } = rule
     const theirs = this.proposalsOf(seq)
     if (seq !== this.#seq || theirs.length < this.honest.length - 1) return
     const recipients = this.#cast.filter((_, index) => (rule.to >> index) & 1)
-    if (kind === 'wishes') this.#sendWishes(theirs[0]!.wishes, recipients)
-    else if (kind === 'candidate' && (attempt === 0 || this.coordinatorOf(seq, attempt) !== this.member)) return
-    for (const to of kind === 'wishes' ? [] : recipients) {
-      const own = (): OwnProposal => this.#draftFor(rule.draft, attempt, to, theirs[0]!)
+    if (kind === 'approvals') this.#sendApprovals(theirs[0]!.approvals, recipients)
+    else if (kind === 'candidate' && (round === 0 || this.coordinatorOf(seq, round) !== this.member)) return
+    for (const to of kind === 'approvals' ? [] : recipients) {
+      const own = (): OwnProposal => this.#draftFor(rule.draft, round, to, theirs[0]!)
       if (kind === 'proposal') {
         const drafted = own()
         if (this.isNew(drafted.proposal.hash, to.key)) this.propose(drafted, [to])
@@ -118,11 +118,11 @@ export class Plotter extends Liar {
       if (kind === 'candidate') {
         const hash = rule.value === 'unknown' ? UNKNOWN : this.#ifHarmless(build())
         state.candidate = hash
-        this.member.sendCandidate({ seq, attempt, hash, proposals: this.#hintOf(rule, hash, to) }, [to])
+        this.member.sendCandidate({ seq, round, hash, proposals: this.#hintOf(rule, hash, to) }, [to])
         continue
       }
       for (const [ahead, value] of this.#valuesOf(rule, state, build).entries()) {
-        const vote = { seq, attempt: attempt + ahead, hash: value && this.#ifHarmless(value) }
+        const vote = { seq, round: round + ahead, hash: value && this.#ifHarmless(value) }
         const hint = this.#hintOf(rule, vote.hash, to)
         if (kind !== 'precommit') this.member.sendVote({ ...vote, kind: 'prevote' }, [to], hint)
         if (kind !== 'prevote') this.member.sendVote({ ...vote, kind: 'precommit' }, [to])
@@ -130,21 +130,21 @@ export class Plotter extends Liar {
     }
   }
 
-  /** Its list shares the others' wishes, and its proposals take that back. */
-  #sendWishes(wishes: ConfigWish[], to: Member[]): void {
-    const signed = this.member.pool.wishBook?.renew(this.victim.driver!.tip, wishes)
-    if (signed) this.member.send({ type: 'wishes', signed }, to)
+  /** Its list shares the others' approvals, and its proposals take that back. */
+  #sendApprovals(approvals: ConfigApproval[], to: Member[]): void {
+    const signed = this.member.pool.approvalBook?.renew(this.victim.driver!.tip, approvals)
+    if (signed) this.member.send({ type: 'approvals', signed }, to)
   }
 
-  #draftFor(draft: Draft, attempt: number, to: Member, model: Proposal): OwnProposal {
-    const name = `${draft} ${draft === 'common' ? '' : draft === 'fresh' ? this.#turnOf(attempt) : to.key}`
+  #draftFor(draft: Draft, round: number, to: Member, model: Proposal): OwnProposal {
+    const name = `${draft} ${draft === 'common' ? '' : draft === 'fresh' ? this.#turnOf(round) : to.key}`
     const known = this.#drafts.get(name)
     if (known !== undefined) return known
     const { accuses, carries } = this.#plot
     const own = this.draft(model, {
       seq: draft === 'stale' ? model.seq - 1 : model.seq,
       slow: accuses && this.#net.config.wireVersion! >= 6 ? [this.victim.key] : [],
-      wishLists: carries ? [...this.#lists.keys()].sort().map((key) => this.#lists.get(key)!) : []
+      approvalLists: carries ? [...this.#lists.keys()].sort().map((key) => this.#lists.get(key)!) : []
     })
     this.#drafts.set(name, own)
     return own
@@ -157,7 +157,7 @@ export class Plotter extends Liar {
     return hash
   }
 
-  #valuesOf({ value }: Rule, { candidate, prevotes }: Attempt, build: () => Hash): (Hash | null)[] {
+  #valuesOf({ value }: Rule, { candidate, prevotes }: Round, build: () => Hash): (Hash | null)[] {
     if (value === 'nil' || value === 'unknown') return [value === 'nil' ? null : UNKNOWN]
     const voted = [...prevotes.values()].filter((hash) => hash !== null)
     if (value === 'each') return [...new Set(voted)]
@@ -168,7 +168,7 @@ export class Plotter extends Liar {
 
   /** The liar never backs a ledger that removes it. */
   #ifHarmless(hash: Hash): Hash {
-    if (this.victim.wishes.length === 0) return hash
+    if (this.victim.approvals.length === 0) return hash
     const all = [...this.proposalsOf(this.#seq), ...[...this.#drafts.values()].map(({ proposal }) => proposal)]
     const proposals = all.filter((proposal) => this.#contents.get(hash)?.includes(proposal.hash))
     return proposals.length > 0 && this.ledgerOf(proposals).config !== null ? UNKNOWN : hash

@@ -66,7 +66,7 @@ export async function searchPlot(search: PlotSearch, onNews?: (news: Played, gam
     const parent = games++ < DRAWN || random.chance(0.05) ? null : choose()
     const plot = parent === null ? plots.draw() : offspring(parent)
     const outcome = await play(search, plot)
-    if (parent !== null) parent.tries += 1 + outcome.attempts / 10
+    if (parent !== null) parent.tries += 1 + outcome.rounds / 10
     const counts = Object.entries({ ...outcome.traits, lasted: outcome.lasted })
     const measures = Object.fromEntries(counts.map(([name, count]) => [name, classOf(count)]))
     const name = Object.values(measures).join()

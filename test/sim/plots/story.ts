@@ -19,14 +19,14 @@ export class Story {
   }
 
   #what(message: Described): string {
-    if (message.type === 'wishes' || message.type === 'evidence') return message.type
+    if (message.type === 'approvals' || message.type === 'evidence') return message.type
     if (message.type === 'attestation') return `attestation for ${message.seq}`
     if (message.type === 'proposal')
       return `proposal ${this.#name('P', proposalHashOf(message.signed))} for ${message.seq}`
-    const { seq, attempt, hash, proposals } = message
+    const { seq, round, hash, proposals } = message
     const kind = message.type === 'vote' ? message.kind : 'candidate'
     const hint = proposals.map((proposal) => ` ${this.#name('P', proposal)}`).join('')
-    return `${kind} ${hash === null ? 'nil' : this.#name('L', hash)} in ${seq}/${attempt}${hint && `, naming${hint}`}`
+    return `${kind} ${hash === null ? 'nil' : this.#name('L', hash)} in ${seq}/${round}${hint && `, naming${hint}`}`
   }
 
   #who(member: Member): string {

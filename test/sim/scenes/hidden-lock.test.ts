@@ -12,24 +12,24 @@ function hideLocks(net: VirtualNet, liar: Member, groups: [Member[], Member[]]):
   const outside = (group: Member[]): Member[] => honest.filter((member) => !group.includes(member))
   const done = new Set<string>()
   const isNew = (step: string): boolean => !done.has(step) && done.add(step).has(step)
-  const prevoteFor = (group: Member[], attempt: number, hash: string | null): void => {
-    liar.sendVote({ seq: 1, attempt, kind: 'prevote', hash }, group)
-    liar.sendVote({ seq: 1, attempt, kind: 'prevote', hash: attempt === 0 ? 'ee'.repeat(32) : null }, outside(group))
+  const prevoteFor = (group: Member[], round: number, hash: string | null): void => {
+    liar.sendVote({ seq: 1, round, kind: 'prevote', hash }, group)
+    liar.sendVote({ seq: 1, round, kind: 'prevote', hash: round === 0 ? 'ee'.repeat(32) : null }, outside(group))
   }
   const equivocate = ({ lcl, result }: Extract<Described, { type: 'proposal' }>): void => {
     for (const [timeMs, to] of [first, outside(first)].entries()) {
       const selection = { users: [], inputs: [] }
-      const { gossip } = liar.pool.create({ seq: 1, lcl, timeMs, result, selection, wishes: [] })
+      const { gossip } = liar.pool.create({ seq: 1, lcl, timeMs, result, selection, approvals: [] })
       liar.send({ type: 'proposal', proposal: gossip }, to)
     }
   }
   liar.script = (message, from) => {
     if (message.type === 'proposal' && isNew('proposal')) equivocate(message)
-    else if (message.type === 'vote' && message.attempt === 0 && second.includes(from) && isNew('0')) {
+    else if (message.type === 'vote' && message.round === 0 && second.includes(from) && isNew('0')) {
       prevoteFor(second, 0, message.hash)
-    } else if (message.type === 'candidate' && from === net.members[(1 + message.attempt) % net.members.length]) {
+    } else if (message.type === 'candidate' && from === net.members[(1 + message.round) % net.members.length]) {
       const group = groups.find((members) => members.includes(from)) ?? []
-      if (isNew(`${message.attempt}`)) prevoteFor(group, message.attempt, message.hash)
+      if (isNew(`${message.round}`)) prevoteFor(group, message.round, message.hash)
     }
   }
 }

@@ -9,14 +9,14 @@ const SCENES = 'test/sim/scenes/hints.test.ts'
 const RULES = 'test/unit/consensus/hints.test.ts'
 const POOL_TEST = 'test/unit/node/proposal-pool.test.ts'
 
-const ANY_ATTEMPT: Replacement = { file: FINDER, from: 'if (hint.attempts.has(this.#attempt)) this', to: 'this' }
-const POOL_KEEPS_ALL: Replacement = { file: DRIVER, from: 'this.seq === seq && this.attempt > attempt', to: 'false' }
+const ANY_ROUND: Replacement = { file: FINDER, from: 'if (hint.rounds.has(this.#round)) this', to: 'this' }
+const POOL_KEEPS_ALL: Replacement = { file: DRIVER, from: 'this.seq === seq && this.round > round', to: 'false' }
 const REQUESTS_STAY: Replacement = { file: POOL, from: 'named?.some(isNeeded) === false', to: 'false' }
 const BOOK_KEEPS_ALL: Replacement = { file: BOOK, from: ') this.#byHash.delete(hash)', to: ') continue' }
 
-/** Release 0.3 followed the hints of all attempts, and each to every validator that had named its ledger. */
+/** Release 0.3 followed the hints of all rounds, and each to every validator that had named its ledger. */
 export const HINTS_OF_RELEASE_3: Replacement[] = [
-  ANY_ATTEMPT,
+  ANY_ROUND,
   REQUESTS_STAY,
   {
     file: FINDER,
@@ -53,16 +53,16 @@ export const HINT_MUTANTS: UnitMutant[] = [
   mutant('the quota of release 0.3', SCENES, ...QUOTA_OF_RELEASE_3),
   mutant('the pool keeps all that was fetched', SCENES, POOL_KEEPS_ALL),
   mutant('the core keeps all that was fetched', RULES, BOOK_KEEPS_ALL),
-  mutant('those of other attempts are followed', RULES, ANY_ATTEMPT),
+  mutant('those of other rounds are followed', RULES, ANY_ROUND),
   mutant('those of the closing ledger expire', RULES, {
     file: FINDER,
-    from: 'attempts.add(this.#attempt)',
+    from: 'rounds.add(this.#round)',
     to: 'void 0'
   }),
   mutant('a validator may change its hint', RULES, { file: FINDER, from: 'hints.get(from) ?? ', to: '' }),
-  mutant('those of the last attempt keep nothing', RULES, {
+  mutant('those of the last round keep nothing', RULES, {
     file: FINDER,
-    from: ' || attempts.has(this.#attempt - 1)',
+    from: ' || rounds.has(this.#round - 1)',
     to: ''
   }),
   mutant('the proposals of a lock are dropped', RULES, {
@@ -86,9 +86,9 @@ export const HINT_MUTANTS: UnitMutant[] = [
     to: ''
   }),
   mutant('a request for parts holds one back', 'test/unit/node/services.test.ts', {
-    file: 'node/requests/proposal-fetcher.ts',
+    file: 'node/fetch/proposal-fetcher.ts',
     from: "'parts' : 'hint'",
     to: "'' : ''"
   }),
-  mutant('requests outlive their attempt', POOL_TEST, REQUESTS_STAY)
+  mutant('requests outlive their round', POOL_TEST, REQUESTS_STAY)
 ]

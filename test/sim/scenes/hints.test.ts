@@ -27,7 +27,7 @@ function spoilFetches(liar: Liar): void {
       for (const [index, source] of othersThan(victim).entries()) {
         const { hash } = liar.ledgerOf([...theirs, shown.get(source)!.proposal])
         const hint = [hashOf(stale.get(victim)!), hashOf(shown.get(source)!), theirs[0]!.hash]
-        member.sendVote({ seq: 1, attempt: index + 1, kind: 'prevote', hash }, [victim], hint)
+        member.sendVote({ seq: 1, round: index + 1, kind: 'prevote', hash }, [victim], hint)
         liar.propose(stale.get(source)!, [victim])
       }
       liar.proposeOnly(shown.get(victim)!, [victim])
@@ -36,16 +36,16 @@ function spoilFetches(liar: Liar): void {
   // A request that the liar leaves open is not repeated, so later searches for these proposals begin at another peer.
   const stalled: ((answer: ProposalMessage[]) => void)[] = []
   member.serve = () => new Promise((answer) => stalled.push(answer))
-  const renewStalls = (attempt: number): void => {
+  const renewStalls = (round: number): void => {
     for (const victim of honest) {
       const proposals = [stale.get(victim)!, ...othersThan(victim).map((source) => shown.get(source)!)].map(hashOf)
-      member.sendCandidate({ seq: 1, attempt, hash: attempt.toString(16).padStart(64, '0'), proposals }, [victim])
+      member.sendCandidate({ seq: 1, round, hash: round.toString(16).padStart(64, '0'), proposals }, [victim])
     }
   }
   member.script = (message) => {
     if (message.type === 'proposal' && liar.proposalsOf(1).length === honest.length && liar.isNew('begin')) begin()
     if (message.type !== 'vote' || message.kind !== 'precommit') return
-    const next = message.attempt + 1
+    const next = message.round + 1
     if (liar.coordinatorOf(1, next) !== member || !liar.isNew(next)) return
     for (const answer of stalled.splice(0)) answer([])
     setTimeout(renewStalls, 10, next)
@@ -73,7 +73,7 @@ function nameEverNewProposals(liar: Liar, victim: Member, turns: number): () => 
   member.serve = async (hashes, to) =>
     hashes.flatMap((hash) => (offers.has(to.key + hash) && member.pool.whole(hash)) || [])
   let turn = 0
-  const coordinate = (attempt: number): void => {
+  const coordinate = (round: number): void => {
     const theirs = liar.proposalsOf(1, heard)
     const [own, decoy] = [liar.draft(theirs[0]!), liar.draft(theirs[0]!)]
     const { hash, header } = liar.ledgerOf([own.proposal, ...theirs])
@@ -82,12 +82,12 @@ function nameEverNewProposals(liar: Liar, victim: Member, turns: number): () => 
     turn++
     for (const { key } of namers) offers.add(key + hashOf(own))
     offers.add(victim.key + hashOf(decoy))
-    member.sendCandidate({ seq: 1, attempt, hash, proposals: header.proposals }, namers)
-    member.sendCandidate({ seq: 1, attempt, hash, proposals: [hashOf(decoy), ...theirs.map((its) => its.hash)] }, [
+    member.sendCandidate({ seq: 1, round, hash, proposals: header.proposals }, namers)
+    member.sendCandidate({ seq: 1, round, hash, proposals: [hashOf(decoy), ...theirs.map((its) => its.hash)] }, [
       victim
     ])
-    if (isLast) member.sendVote({ seq: 1, attempt, kind: 'prevote', hash }, heard)
-    else liar.vote(1, attempt, null)
+    if (isLast) member.sendVote({ seq: 1, round, kind: 'prevote', hash }, heard)
+    else liar.vote(1, round, null)
   }
   member.script = (message) => {
     if (turn > turns) return
@@ -95,8 +95,8 @@ function nameEverNewProposals(liar: Liar, victim: Member, turns: number): () => 
       liar.propose(liar.draft(liar.proposalsOf(1)[0]!), honest)
       liar.vote(1, 0, null)
     }
-    if (message.type !== 'vote' || message.kind !== 'precommit' || !liar.isNew(message.attempt)) return
-    const next = message.attempt + 1
+    if (message.type !== 'vote' || message.kind !== 'precommit' || !liar.isNew(message.round)) return
+    const next = message.round + 1
     if (liar.coordinatorOf(1, next) === member) coordinate(next)
     else liar.vote(1, next, null)
   }

@@ -25,8 +25,8 @@ export class Liar {
     return !this.#done.has(step.join()) && this.#done.add(step.join()).has(step.join())
   }
 
-  coordinatorOf(seq: number, attempt: number): Member {
-    return this.#net.members[(seq + attempt) % this.#net.members.length]!
+  coordinatorOf(seq: number, round: number): Member {
+    return this.#net.members[(seq + round) % this.#net.members.length]!
   }
 
   /** The own proposals of those among `members` that have proposed for `seq`. */
@@ -37,7 +37,7 @@ export class Liar {
   /** Signs a new proposal beside an honest one. */
   draft({ seq, lcl, result }: Proposal, fields: Partial<ProposalDraft> = {}): OwnProposal {
     const selection = { users: [], inputs: [] }
-    return this.member.pool.create({ seq, lcl, result, timeMs: ++this.#drafts, selection, wishes: [], ...fields })
+    return this.member.pool.create({ seq, lcl, result, timeMs: ++this.#drafts, selection, approvals: [], ...fields })
   }
 
   /** Gossips `own`, and fills the receivers' room so that they examine no other of this validator's proposals. */
@@ -62,8 +62,8 @@ export class Liar {
     )
   }
 
-  vote(seq: number, attempt: number, hash: Hash | null, to = this.honest, hint: Hash[] = []): void {
-    this.member.sendVote({ seq, attempt, kind: 'prevote', hash }, to, hint)
-    this.member.sendVote({ seq, attempt, kind: 'precommit', hash }, to)
+  vote(seq: number, round: number, hash: Hash | null, to = this.honest, hint: Hash[] = []): void {
+    this.member.sendVote({ seq, round, kind: 'prevote', hash }, to, hint)
+    this.member.sendVote({ seq, round, kind: 'precommit', hash }, to)
   }
 }

@@ -1,9 +1,9 @@
 import type { UnitMutant } from '../unit-mutants.js'
+import { APPROVAL_MUTANTS } from './approval-mutants.js'
 import { HINT_MUTANTS } from './hint-mutants.js'
-import { WISH_MUTANTS } from './wish-mutants.js'
 
 const SLOW = 'test/sim/scenes/slow-validator.test.ts'
-const RULES = 'test/unit/consensus/attempts.test.ts'
+const RULES = 'test/unit/consensus/rounds.test.ts'
 const PLEDGES = 'test/unit/consensus/unanimity.test.ts'
 const PUNCTUALITY = 'consensus/punctuality.ts'
 const SELECTION = 'consensus/selection.ts'
@@ -19,7 +19,7 @@ const mutant = (name: string, test: string, file: string, from: string, to: stri
 /** Faults in the rules that keep ledgers closing, and quickly, beside a validator that is slow or lies. */
 export const PROGRESS_MUTANTS: UnitMutant[] = [
   ...HINT_MUTANTS,
-  ...WISH_MUTANTS,
+  ...APPROVAL_MUTANTS,
   mutant(
     'proposals of a torn write stay in the pool',
     'test/sim/scenes/torn-writes.test.ts',
@@ -31,7 +31,7 @@ export const PROGRESS_MUTANTS: UnitMutant[] = [
     'nominations are dropped at the intake',
     'test/sim/scenes/hidden-lock.test.ts',
     'node/driver/gossip-intake.ts',
-    'signed.key !== coordinator && payload.validAttempt === null',
+    'signed.key !== coordinator && payload.validRound === null',
     'signed.key !== coordinator'
   ),
   mutant(
@@ -42,14 +42,14 @@ export const PROGRESS_MUTANTS: UnitMutant[] = [
     "if (prevotes === 'wrong') return 'ignore'"
   ),
   mutant(
-    'an attempt is left without a precommit',
+    'a round is left without a precommit',
     RULES,
     DECISION,
-    "attempt - 1\n    this.#vote('precommit', null)",
-    'attempt'
+    "round - 1\n    this.#vote('precommit', null)",
+    'round'
   ),
   mutant(
-    'an attempt that a quorum is not seen in never opens',
+    'a round that a quorum is not seen in never opens',
     RULES,
     'consensus/coordination.ts',
     " || timers.hasWaited('open', waitMs)",
@@ -59,8 +59,8 @@ export const PROGRESS_MUTANTS: UnitMutant[] = [
     'a nomination without content is put to the vote',
     RULES,
     'consensus/coordination.ts',
-    'if (content !== undefined) return { ...content, attempt: prevotes.attempt, prevotes }',
-    'return content === undefined ? own : { ...content, attempt: prevotes.attempt, prevotes }'
+    'if (content !== undefined) return { ...content, round: prevotes.round, prevotes }',
+    'return content === undefined ? own : { ...content, round: prevotes.round, prevotes }'
   ),
   mutant(
     'a candidate is awaited although it cannot win',
@@ -137,12 +137,12 @@ export const PROGRESS_MUTANTS: UnitMutant[] = [
     'unlocked by prevotes older than the lock',
     RULES,
     DECISION,
-    'validAttempt >= this.#lock.attempt',
-    'validAttempt >= 0'
+    'validRound >= this.#lock.round',
+    'validRound >= 0'
   ),
   mutant('coordinator ignores its pledge', RULES, DECISION, 'this.#valid ?? this.#lock', 'this.#valid'),
-  mutant('every attempt is hasty', RULES, 'consensus/tempo.ts', 'HASTY_ATTEMPTS = 4', 'HASTY_ATTEMPTS = Infinity'),
-  mutant('no attempt is hasty', SLOW, 'consensus/tempo.ts', 'HASTY_ATTEMPTS = 4', 'HASTY_ATTEMPTS = -1'),
+  mutant('every round is hasty', RULES, 'consensus/tempo.ts', 'HASTY_ROUNDS = 4', 'HASTY_ROUNDS = Infinity'),
+  mutant('no round is hasty', SLOW, 'consensus/tempo.ts', 'HASTY_ROUNDS = 4', 'HASTY_ROUNDS = -1'),
   mutant('an equivocator is no dissenter', PLEDGES, 'consensus/dissent.ts', 'of equivocators)', 'of [])'),
   mutant(
     'five validators pledge among older releases',
@@ -168,7 +168,13 @@ export const PROGRESS_MUTANTS: UnitMutant[] = [
   ),
   mutant('a slow validator is left in', SLOW, SELECTION, 'while (leftOut.size < spare)', 'while (false)'),
   mutant('a liar can have a validator left out', SLOW, SELECTION, 'countOf(key) > spare', 'countOf(key) > 0'),
-  mutant('a wish never waits for a slow validator', SLOW, SELECTION, 'if (isHearing(chosen, options))', 'if (false)'),
+  mutant(
+    'an approval never waits for a slow validator',
+    SLOW,
+    SELECTION,
+    'if (isHearing(chosen, options))',
+    'if (false)'
+  ),
   mutant(
     'who lags in its executions is never waited for',
     'test/sim/straggler.test.ts',

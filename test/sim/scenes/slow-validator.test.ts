@@ -98,7 +98,7 @@ test.each(['proposal', 'vote', 'attestation'].flatMap((type) => [0, 1, 2].map((r
         return left === null || left-- > 0 ? 0 : null
       }
       const times = await asked.measure(3)
-      // A message that reaches only some validators splits their votes, which costs an attempt or a fetch.
+      // A message that reaches only some validators splits their votes, which costs a round or a fetch.
       expect(Math.max(...times), times.join()).toBeLessThanOrEqual((reached === 0 ? 4 : 5) * ONE_DOWN_MS)
     }
   }
@@ -176,10 +176,10 @@ test('a validator is slow if the parts of its small proposals are', async () => 
   expect(Math.max(...(await asked.measure(5)))).toBeLessThanOrEqual(ONE_DOWN_MS)
 })
 
-test.each([6, 7])('a wish passes that needs the slow validator, at wire version %i', async (wireVersion) => {
+test.each([6, 7])('an approval passes that needs the slow validator, at wire version %i', async (wireVersion) => {
   const { net, asked, slow } = await startWith(HANDICAPS['has a link of 300 ms']!, 4, { wireVersion })
   await asked.measure(5)
-  for (const member of [asked, net.members[1]!, slow]) member.wishes = [{ kind: 'set', name: 'listeners', value: 7 }]
+  for (const member of [asked, net.members[1]!, slow]) member.approvals = [{ kind: 'set', name: 'listeners', value: 7 }]
   await asked.measure(10)
   expect(asked.config.listeners).toBe(7)
 })

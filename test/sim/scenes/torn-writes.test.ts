@@ -9,11 +9,11 @@ const COURSES = {
   'a pledge and a lock': (net: VirtualNet): void => {
     net.link = (from, _to, { type }) => (from === net.members[3] && type === 'vote' ? null : 0)
   },
-  'a pledge, and a lock on another ledger in a later attempt': (net: VirtualNet): void => {
+  'a pledge, and a lock on another ledger in a later round': (net: VirtualNet): void => {
     const [first, second, , last] = net.members
     net.link = (from, to, message) => {
       if (from === last) return message.type === 'proposal' && (to === first || to === second) ? 0 : null
-      return message.type === 'vote' && message.kind === 'prevote' && message.attempt === 0 && to !== first ? 400 : 0
+      return message.type === 'vote' && message.kind === 'prevote' && message.round === 0 && to !== first ? 400 : 0
     }
   }
 }
@@ -88,7 +88,7 @@ test.each([1, 2, 3, 4, 5, 6, 7, 8])(
     let isFaulty = true
     net.link = (from, _to, message) => {
       if (message.type === 'vote' || message.type === 'proposal') {
-        const step = `${from.key} ${message.seq} ${message.type === 'vote' ? [message.attempt, message.kind] : ''}`
+        const step = `${from.key} ${message.seq} ${message.type === 'vote' ? [message.round, message.kind] : ''}`
         expect(said.get(step) ?? JSON.stringify(message)).toBe(JSON.stringify(message))
         said.set(step, JSON.stringify(message))
       }
@@ -99,7 +99,7 @@ test.each([1, 2, 3, 4, 5, 6, 7, 8])(
     }
     for (let turn = 0; turn < 12; turn++) {
       const kind = turn % 6 < 3 ? 'remove-validator' : 'add-validator'
-      for (const member of net.members) member.wishes = [{ kind, key: leaver.key }]
+      for (const member of net.members) member.approvals = [{ kind, key: leaver.key }]
       await net.start(net.members.filter(({ driver }) => driver === null))
       await net.run(random.between(100, 600))
     }

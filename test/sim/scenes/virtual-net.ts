@@ -21,15 +21,15 @@ import * as pb from '../../../src/codec/pb/sync.js'
 import { type LedgerTip, nextTip, tipOf } from '../../../src/consensus/close-ledger.js'
 import { DEFAULT_TIMEOUTS } from '../../../src/consensus/events.js'
 import { createKeyPair, Signer } from '../../../src/crypto/index.js'
-import type { ConfigWish, ConsensusConfig, Hash, Ledger, PublicKey } from '../../../src/model/index.js'
+import type { ConfigApproval, ConsensusConfig, Hash, Ledger, PublicKey } from '../../../src/model/index.js'
 import { WIRE, wireOf } from '../../../src/model/wire.js'
 import type { Network, RequestOptions } from '../../../src/network/index.js'
-import { identifyInputs } from '../../../src/node/driver/batches.js'
 import { ConsensusDriver } from '../../../src/node/driver/consensus-driver.js'
+import { identifyInputs } from '../../../src/node/driver/forward-book.js'
 import { Journal } from '../../../src/node/driver/journal.js'
 import type { ProposalContent } from '../../../src/node/driver/proposal-content.js'
 import { ProposalPool } from '../../../src/node/driver/proposal-pool.js'
-import { ProposalFetcher } from '../../../src/node/requests/proposal-fetcher.js'
+import { ProposalFetcher } from '../../../src/node/fetch/proposal-fetcher.js'
 import { MemoryFile } from '../../helpers/memory-file.js'
 import { log, makeConfig } from '../../unit/ledger/chain.js'
 import { TestUser } from '../../unit/node/forwarding/helpers.js'
@@ -67,7 +67,7 @@ export function describeMessage(bytes: Uint8Array) {
       return { type: message.type, ...decodeCandidatePayload(message.candidate.signed.payload) }
     case 'attestation':
       return { type: message.type, ...decodeAttestationPayload(message.signed.payload) }
-    case 'wishes':
+    case 'approvals':
       return { type: message.type, signed: message.signed }
     case 'evidence':
       return { type: message.type }
@@ -83,7 +83,7 @@ export class Member {
   driver: ConsensusDriver | null = null
   pool: ProposalPool
   executionMs = 0
-  wishes: ConfigWish[] = []
+  approvals: ConfigApproval[] = []
   /** Gives the number of bytes of a journal write that reach the disk before the power fails; null if it does not. */
   tear: (bytes: Uint8Array) => number | null = () => null
   /** Takes the messages instead of a driver. */
@@ -123,7 +123,7 @@ export class Member {
     const driver: ConsensusDriver = await ConsensusDriver.create(
       {
         ...{ networkId: net.networkId, signer, tip, journal, pool, log, wireOf },
-        silenceReasons: [],
+        abstentionReasons: [],
         timeouts: net.timeouts,
         maxGossipBytes: GOSSIP_BYTES,
         peers: {
@@ -132,9 +132,9 @@ export class Member {
           publish: (_topic, bytes) => isAlive() && net.send(this, bytes),
           repeatTo: (key, bytes) => isAlive() && net.send(this, bytes, [net.memberOf(key)])
         },
-        wishes: {
+        approvals: {
           get own() {
-            return member.wishes
+            return member.approvals
           },
           hear: () => {}
         },
@@ -195,8 +195,8 @@ export class Member {
     this.send({ type: 'vote', vote: { signed, proposals: hint } }, to)
   }
 
-  sendCandidate(candidate: Omit<CandidatePayload, 'networkId' | 'validAttempt'>, to: Member[]): void {
-    const payload = encodeCandidatePayload({ networkId: this.net.networkId, validAttempt: null, ...candidate })
+  sendCandidate(candidate: Omit<CandidatePayload, 'networkId' | 'validRound'>, to: Member[]): void {
+    const payload = encodeCandidatePayload({ networkId: this.net.networkId, validRound: null, ...candidate })
     const signed = signPayload(SIGNING_DOMAINS.candidate, payload, this.signer)
     this.send({ type: 'candidate', candidate: { signed, prevotes: null } }, to)
   }

@@ -12,10 +12,10 @@ export interface Cast {
   byzantine: readonly PublicKey[]
 }
 
-/** A ledger to vote for, or nil, and the attempt of that vote. */
+/** A ledger to vote for, or nil, and the round of that vote. */
 interface Target {
   hash: Hash | null
-  attempt: number
+  round: number
 }
 
 /** What the Byzantine validators know about one seq, and the messages that they can make of it without forging. */
@@ -26,7 +26,7 @@ export class Attacker {
   /** Every proposal that exists, since the attacker sees all messages. */
   readonly proposals = new Map<Hash, Proposal>()
   readonly #contents = new Map<Hash, Hash[]>()
-  /** The honest prevotes by attempt. */
+  /** The honest prevotes by round. */
   readonly #prevotes: Vote[][] = []
   readonly #candidates: Hash[] = []
   readonly #built = new Map<string, Hash>()
@@ -48,46 +48,46 @@ export class Attacker {
       this.#honestProposals.push(message.proposal)
       this.proposals.set(message.proposal.hash, message.proposal)
     } else if (message.type === 'candidate') {
-      const { validator, attempt, hash, proposals } = message.candidate
-      if (this.#coordinates(validator, attempt)) this.#candidates[attempt] = hash
+      const { validator, round, hash, proposals } = message.candidate
+      if (this.#coordinates(validator, round)) this.#candidates[round] = hash
       this.#contents.set(hash, proposals)
     } else if (message.vote.kind === 'prevote') {
-      const { attempt, hash, proposals } = message.vote
-      this.#prevotes[attempt] = [...this.prevotesIn(attempt), message.vote]
+      const { round, hash, proposals } = message.vote
+      this.#prevotes[round] = [...this.prevotesIn(round), message.vote]
       if (hash !== null) this.#contents.set(hash, proposals)
     }
   }
 
-  prevotesIn(attempt: number): readonly Vote[] {
-    return this.#prevotes[attempt] ?? []
+  prevotesIn(round: number): readonly Vote[] {
+    return this.#prevotes[round] ?? []
   }
 
   /** The newest quorum of prevotes that the attacker can complete for each ledger, newest first. */
-  provable(untilAttempt: number): VoteSet[] {
+  provable(untilRound: number): VoteSet[] {
     const sets: VoteSet[] = []
-    for (let attempt = untilAttempt; attempt >= 0 && sets.length < 2; attempt--) {
-      const [hash] = this.#ranked(attempt)
-      const set = hash === undefined || sets[0]?.hash === hash ? null : this.quorumFor(hash, attempt)
+    for (let round = untilRound; round >= 0 && sets.length < 2; round--) {
+      const [hash] = this.#ranked(round)
+      const set = hash === undefined || sets[0]?.hash === hash ? null : this.quorumFor(hash, round)
       if (set !== null) sets.push(set)
     }
     return sets
   }
 
-  /** The messages with which the Byzantine validators carry out `act` of `attempt` towards `to`. */
-  messagesFor(act: Act, attempt: number, to: PublicKey): Message[] {
+  /** The messages with which the Byzantine validators carry out `act` of `round` towards `to`. */
+  messagesFor(act: Act, round: number, to: PublicKey): Message[] {
     const senders = this.#cast.byzantine.filter((_, index) => (act.senders >> index) & 1)
     const { kind } = act
     if (kind === 'proposal') {
       return senders.map((validator) => ({ type: 'proposal', proposal: this.#propose(validator, act.variant) }))
     }
-    if (kind === 'candidate') return senders.flatMap((validator) => this.#nominate(validator, act, attempt, to))
-    const target = this.#targetOf(act, attempt, to)
+    if (kind === 'candidate') return senders.flatMap((validator) => this.#nominate(validator, act, round, to))
+    const target = this.#targetOf(act, round, to)
     if (target === null) return []
     const { hash } = target
     const proposals = (act.isComplete && kind === 'prevote' && hash !== null && this.#contents.get(hash)) || []
     const vote = {
       seq: this.#tip.seq + (act.isEarly ? 2 : 1),
-      attempt: target.attempt + act.ahead,
+      round: target.round + act.ahead,
       kind,
       hash,
       proposals
@@ -97,48 +97,47 @@ export class Attacker {
 
   #nominate(validator: PublicKey, act: Act, during: number, to: PublicKey): Message[] {
     const seq = this.#tip.seq + 1
-    const attempt = during + act.ahead
-    if (attempt === 0) return []
-    const hash = this.#targetOf(act, attempt - 1, to)?.hash ?? this.#build(act.variant)
+    const round = during + act.ahead
+    if (round === 0) return []
+    const hash = this.#targetOf(act, round - 1, to)?.hash ?? this.#build(act.variant)
     if (hash === null) return []
-    const prevotes = (act.isComplete && this.provable(attempt - 1).find((set) => set.hash === hash)) || null
+    const prevotes = (act.isComplete && this.provable(round - 1).find((set) => set.hash === hash)) || null
     const proposals = this.#contents.get(hash) ?? []
-    if (this.#coordinates(validator, attempt)) this.#candidates[attempt] = hash
-    return [{ type: 'candidate', candidate: { validator, seq, attempt, hash, proposals, prevotes } }]
+    if (this.#coordinates(validator, round)) this.#candidates[round] = hash
+    return [{ type: 'candidate', candidate: { validator, seq, round, hash, proposals, prevotes } }]
   }
 
-  #coordinates(validator: PublicKey, attempt: number): boolean {
+  #coordinates(validator: PublicKey, round: number): boolean {
     const { unl } = this.#cast.config
-    return validator === unl[(this.#tip.seq + 1 + attempt) % unl.length]
+    return validator === unl[(this.#tip.seq + 1 + round) % unl.length]
   }
 
-  #targetOf({ value, variant }: Act, attempt: number, to: PublicKey): Target | null {
-    if (value === 'proven' || value === 'proven before')
-      return this.provable(attempt)[value === 'proven' ? 0 : 1] ?? null
-    if (value === 'nil') return { hash: null, attempt }
-    if (value === 'other') return { hash: this.#build(variant), attempt }
+  #targetOf({ value, variant }: Act, round: number, to: PublicKey): Target | null {
+    if (value === 'proven' || value === 'proven before') return this.provable(round)[value === 'proven' ? 0 : 1] ?? null
+    if (value === 'nil') return { hash: null, round }
+    if (value === 'other') return { hash: this.#build(variant), round }
     const hash =
       value === 'own'
-        ? this.prevotesIn(attempt).find(({ validator }) => validator === to)?.hash
-        : this.#ranked(attempt)[value === 'leading' ? 0 : 1]
-    return { hash: hash ?? this.#candidates[attempt] ?? this.#build(variant), attempt }
+        ? this.prevotesIn(round).find(({ validator }) => validator === to)?.hash
+        : this.#ranked(round)[value === 'leading' ? 0 : 1]
+    return { hash: hash ?? this.#candidates[round] ?? this.#build(variant), round }
   }
 
   /** The ledgers that honest validators have prevoted for, the most frequent first. */
-  #ranked(attempt: number): Hash[] {
+  #ranked(round: number): Hash[] {
     const counts = new Map<Hash, number>()
-    for (const { hash } of this.prevotesIn(attempt)) if (hash !== null) counts.set(hash, (counts.get(hash) ?? 0) + 1)
+    for (const { hash } of this.prevotesIn(round)) if (hash !== null) counts.set(hash, (counts.get(hash) ?? 0) + 1)
     return [...counts].sort((a, b) => b[1] - a[1]).map(([hash]) => hash)
   }
 
   /** Null unless the Byzantine prevotes complete a quorum. */
-  quorumFor(hash: Hash, attempt: number): VoteSet | null {
+  quorumFor(hash: Hash, round: number): VoteSet | null {
     const { byzantine, quorum } = this.#cast
-    const honest = this.prevotesIn(attempt).filter((vote) => vote.hash === hash)
+    const honest = this.prevotesIn(round).filter((vote) => vote.hash === hash)
     const signers = [...byzantine, ...honest.map(({ validator }) => validator)].slice(0, quorum).sort()
     if (signers.length < quorum) return null
     const signatures = signers.map((validator) => ({ validator, signature: SIGNATURE }))
-    return { seq: this.#tip.seq + 1, attempt, hash, signatures }
+    return { seq: this.#tip.seq + 1, round, hash, signatures }
   }
 
   #propose(validator: PublicKey, variant: number): Proposal {

@@ -21,21 +21,21 @@ export interface Setting {
   byzantine: number[]
   /** The longest delay of an honest message in a timely network. The shortest is 1 ms. */
   delayMs: number
-  /** The network is timely from this attempt of the first ledger on. */
+  /** The network is timely from this round of the first ledger on. */
   timelyFrom: number
   /** The game ends when this many ledgers have closed. */
   ledgers: number
-  /** The attacker has won when a ledger takes more than this many attempts in a timely network. */
-  attemptsMax: number
+  /** The attacker has won when a ledger takes more than this many rounds in a timely network. */
+  roundsMax: number
 }
 
-/** What the attacker sees when the first honest validator enters an attempt. */
+/** What the attacker sees when the first honest validator enters a round. */
 export interface View {
   /** The number of ledgers before this one. */
   ledger: number
-  attempt: number
+  round: number
   isTimely: boolean
-  /** The locks, pledges, provable quorums and who runs ahead, without names of ledgers and numbers of attempts. */
+  /** The locks, pledges, provable quorums and who runs ahead, without names of ledgers and numbers of rounds. */
   state: string
   /** Equal for honest validators that are bound to the same ledger. */
   alike: number[]
@@ -46,21 +46,21 @@ export interface View {
 export type Strategy = (view: View) => Move
 
 export interface Result {
-  end: 'closed' | 'endless attempts' | 'standstill' | 'fork' | 'forbidden vote'
-  /** The most attempts that one ledger has begun in a timely network. */
-  attempts: number
+  end: 'closed' | 'endless rounds' | 'standstill' | 'fork' | 'forbidden vote'
+  /** The most rounds that one ledger has begun in a timely network. */
+  rounds: number
   /** When each ledger first closed, and the honest validators whose proposals it lacks. */
   closes: { atMs: number; hash: Hash; lacks: number[] }[]
 }
 
-interface Round {
+interface Turn {
   seq: number
-  attempt: number
+  round: number
   move: Move
   attacker: Attacker
 }
 
-/** Longer than all timeouts of one attempt together. */
+/** Longer than all timeouts of one round together. */
 const STANDSTILL_MS = 120_000
 
 /** One run of real cores, in which a strategy moves the Byzantine validators and the network. */
@@ -73,16 +73,16 @@ export class Game implements Surroundings {
   readonly #rules: Rules
   readonly #honest: Validator[]
   readonly #story: Story | null
-  readonly #seqs = new Map<number, { attacker: Attacker; rounds: Round[] }>()
-  /** The rounds that each honest validator is in, and was in before. */
-  readonly #visited = new Map<Validator, { now: Round; before: Round | undefined }>()
+  readonly #seqs = new Map<number, { attacker: Attacker; turns: Turn[] }>()
+  /** The turns that each honest validator is in, and was in before. */
+  readonly #visited = new Map<Validator, { now: Turn; before: Turn | undefined }>()
   readonly #restarted = new Set<string>()
   readonly #catchUps = new Map<Validator, CatchUp>()
   readonly #closes: Result['closes'] = []
   /** Delivers the messages that are held back. */
   readonly #held: (() => void)[] = []
   #timelyFrom: number | null = null
-  #attempts = 0
+  #rounds = 0
   #progressMs = 0
   #end: Result['end'] | null = null
 
@@ -106,31 +106,31 @@ export class Game implements Surroundings {
   play(): Result {
     for (const validator of this.#honest) validator.start()
     while (this.#end === null) if (!this.clock.step(this.#progressMs + STANDSTILL_MS)) this.#end = 'standstill'
-    return { end: this.#end, attempts: this.#attempts, closes: this.#closes }
+    return { end: this.#end, rounds: this.#rounds, closes: this.#closes }
   }
 
   entered(who: Validator): void {
     const last = this.#visited.get(who)
-    const now = this.#roundOf(who)
+    const now = this.#turnOf(who)
     const before = last?.now === now ? last.before : last?.now
     this.#visited.set(who, { now, before })
     if (before !== undefined) this.#act(before, who, 'left')
     this.#act(now, who, 'entered')
   }
 
-  timerSet(who: Validator, { kind, seq, attempt }: Timer, delayMs: number): void {
-    const round = this.#seqs.get(seq)?.rounds[attempt]
-    if (round === undefined || kind === 'resend' || kind === 'idle-pace') return
-    this.#act(round, who, kind === 'tick' ? kind : 'timeout', delayMs - 1)
+  timerSet(who: Validator, { kind, seq, round }: Timer, delayMs: number): void {
+    const turn = this.#seqs.get(seq)?.turns[round]
+    if (turn === undefined || kind === 'resend' || kind === 'idle-pace') return
+    this.#act(turn, who, kind === 'tick' ? kind : 'timeout', delayMs - 1)
   }
 
   broadcast(from: Validator, message: Message, isRepeat: boolean): void {
-    const { seq, attempt } = placeOf(message)
+    const { seq, round } = placeOf(message)
     const { now, before } = this.#visited.get(from)!
-    const round = (isRepeat ? undefined : this.#seqs.get(seq)?.rounds[attempt]) ?? now
+    const turn = (isRepeat ? undefined : this.#seqs.get(seq)?.turns[round]) ?? now
     const kind = message.type === 'vote' ? message.vote.kind : message.type
     for (const to of this.#honest) {
-      if (to !== from && !to.hasHeard(message)) this.#carry(round, kind, from, to, () => to.receive(message), !isRepeat)
+      if (to !== from && !to.hasHeard(message)) this.#carry(turn, kind, from, to, () => to.receive(message), !isRepeat)
     }
     if (isRepeat) return
     this.#story?.said(message)
@@ -138,12 +138,12 @@ export class Game implements Surroundings {
     const lock = from.journal?.lock ?? null
     if (message.type === 'vote' && !isAllowed(this.#rules, message.vote, lock, attacker)) this.#end = 'forbidden vote'
     attacker.see(message)
-    if (kind === 'precommit') this.#act(round, from, 'precommitted')
+    if (kind === 'precommit') this.#act(turn, from, 'precommitted')
     if (kind !== 'prevote') return
-    this.#act(round, from, 'prevoted')
+    this.#act(turn, from, 'prevoted')
     if (before !== undefined) this.#act(before, from, 'prevoted again')
-    if (round.attacker.prevotesIn(attempt).length < this.#honest.length) return
-    for (const to of this.#honest) this.#act(round, to, 'all prevoted')
+    if (turn.attacker.prevotesIn(round).length < this.#honest.length) return
+    for (const to of this.#honest) this.#act(turn, to, 'all prevoted')
   }
 
   fetch(by: Validator, hashes: Hash[], from: PublicKey[]): void {
@@ -177,70 +177,70 @@ export class Game implements Surroundings {
     }
   }
 
-  /** Asks the strategy for a move when the first honest validator enters an attempt. */
-  #roundOf({ core: { seq, attempt, tip } }: Validator): Round {
-    if (!this.#seqs.has(seq)) this.#seqs.set(seq, { attacker: new Attacker(this.#cast, tip), rounds: [] })
-    const { attacker, rounds } = this.#seqs.get(seq)!
-    const known = rounds[attempt]
+  /** Asks the strategy for a move when the first honest validator enters a round. */
+  #turnOf({ core: { seq, round, tip } }: Validator): Turn {
+    if (!this.#seqs.has(seq)) this.#seqs.set(seq, { attacker: new Attacker(this.#cast, tip), turns: [] })
+    const { attacker, turns } = this.#seqs.get(seq)!
+    const known = turns[round]
     if (known !== undefined) return known
     const ledger = seq - TIP.seq - 1
-    if (ledger > 0 || attempt >= this.#setting.timelyFrom) this.#becomeTimely(attempt)
+    if (ledger > 0 || round >= this.#setting.timelyFrom) this.#becomeTimely(round)
     if (this.#timelyFrom !== null) {
-      this.#attempts = Math.max(this.#attempts, attempt + 1 - (ledger === 0 ? this.#timelyFrom : 0))
+      this.#rounds = Math.max(this.#rounds, round + 1 - (ledger === 0 ? this.#timelyFrom : 0))
     }
-    if (this.#attempts > this.#setting.attemptsMax) this.#end ??= 'endless attempts'
+    if (this.#rounds > this.#setting.roundsMax) this.#end ??= 'endless rounds'
     this.#progressMs = this.clock.nowMs
-    this.#story?.began(seq, attempt, this.#honest)
-    const view = { ledger, attempt, isTimely: this.#timelyFrom !== null, ...this.#describe(attacker, attempt) }
+    this.#story?.began(seq, round, this.#honest)
+    const view = { ledger, round, isTimely: this.#timelyFrom !== null, ...this.#describe(attacker, round) }
     const move = this.#strategy(view)
-    if (attempt === 0 && this.#setting.wire >= WIRE.slowValidators)
+    if (round === 0 && this.#setting.wire >= WIRE.slowValidators)
       attacker.accuse(this.#honest.filter((_, index) => (move.accused >> index) & 1).map(({ key }) => key))
-    rounds[attempt] = { seq, attempt, attacker, move }
-    return rounds[attempt]
+    turns[round] = { seq, round, attacker, move }
+    return turns[round]
   }
 
-  #describe(attacker: Attacker, attempt: number): Pick<View, 'state' | 'alike' | 'discord'> {
+  #describe(attacker: Attacker, round: number): Pick<View, 'state' | 'alike' | 'discord'> {
     const locks = this.#honest.map(({ lock }) => lock)
-    const provable = attacker.provable(attempt)
+    const provable = attacker.provable(round)
     const hashes = [...new Set([...locks.map((lock) => lock?.ledger.hash), ...provable.map(({ hash }) => hash)])]
-    const attempts = [...new Set([...locks, ...provable].map((each) => each?.attempt ?? -1))].sort((a, b) => b - a)
-    const name = (hash: Hash, at: number): string => `${hashes.indexOf(hash)}@${attempts.indexOf(at)}`
-    const bound = locks.map((lock) => (lock ? name(lock.ledger.hash, lock.prevotes?.attempt ?? -2) : '-'))
-    const locked = locks.flatMap((lock) => (lock?.prevotes ? [lock] : [])).sort((a, b) => b.attempt - a.attempt)
+    const rounds = [...new Set([...locks, ...provable].map((each) => each?.round ?? -1))].sort((a, b) => b - a)
+    const name = (hash: Hash, at: number): string => `${hashes.indexOf(hash)}@${rounds.indexOf(at)}`
+    const bound = locks.map((lock) => (lock ? name(lock.ledger.hash, lock.prevotes?.round ?? -2) : '-'))
+    const locked = locks.flatMap((lock) => (lock?.prevotes ? [lock] : [])).sort((a, b) => b.round - a.round)
     const outdated = locked.filter(({ ledger }) => ledger.hash !== locked[0]!.ledger.hash).length
     const isInStep = this.#honest.map(({ journal, core }) => {
       const last = journal?.votes.at(-1)
-      return core.attempt === attempt || (last?.kind === 'precommit' && last.attempt === attempt - 1)
+      return core.round === round || (last?.kind === 'precommit' && last.round === round - 1)
     })
     const spare = this.#setting.n - this.#cast.quorum
     const rivals = Math.min(2, hashes.filter(Boolean).length)
-    const isAhead = attempt > 0 && isInStep.filter(Boolean).length <= spare
+    const isAhead = round > 0 && isInStep.filter(Boolean).length <= spare
     return {
       discord: {
         ledgers: rivals + Math.min(spare, locked.length) + 2 * Math.min(spare, outdated),
         time: isAhead ? 6 : 0
       },
-      state: `${bound.join()} ${isAhead ? isInStep.map(Number).join('') : ''} ${provable.map((set) => name(set.hash, set.attempt)).join()}`,
+      state: `${bound.join()} ${isAhead ? isInStep.map(Number).join('') : ''} ${provable.map((set) => name(set.hash, set.round)).join()}`,
       alike: locks.map((lock) => hashes.indexOf(lock?.ledger.hash))
     }
   }
 
-  #becomeTimely(attempt: number): void {
+  #becomeTimely(round: number): void {
     if (this.#timelyFrom !== null) return
-    this.#timelyFrom = attempt
+    this.#timelyFrom = round
     this.#progressMs = this.clock.nowMs
     this.#story?.note('the network is timely from now on')
     for (const deliver of this.#held) this.clock.schedule(this.#setting.delayMs, deliver)
   }
 
-  #tacticFor({ move }: Round, who: Validator): Tactic {
+  #tacticFor({ move }: Turn, who: Validator): Tactic {
     return move.tactics[move.groups[this.#honest.indexOf(who)]!]!
   }
 
-  /** @param mayLose only a message's first copy is lost, so that the validators reach the timely attempts */
-  #carry(round: Round, kind: Kind, from: Validator, to: Validator, deliver: () => void, mayLose = false): void {
-    const { slow, held, heldMs } = this.#tacticFor(round, to)
-    const sender = 1 << round.move.groups[this.#honest.indexOf(from)]!
+  /** @param mayLose only a message's first copy is lost, so that the validators reach the timely rounds */
+  #carry(turn: Turn, kind: Kind, from: Validator, to: Validator, deliver: () => void, mayLose = false): void {
+    const { slow, held, heldMs } = this.#tacticFor(turn, to)
+    const sender = 1 << turn.move.groups[this.#honest.indexOf(from)]!
     const isLost = heldMs === Number.POSITIVE_INFINITY
     if (this.#timelyFrom !== null || (held[kind] & sender) === 0 || (isLost && !mayLose)) {
       this.clock.schedule(slow[kind] & sender ? this.#setting.delayMs : 1, deliver)
@@ -257,19 +257,19 @@ export class Game implements Surroundings {
     this.clock.schedule(heldMs, deliverOnce)
   }
 
-  /** Carries out what the round's move has for `who` at `moment`, which comes in `inMs`. */
-  #act(round: Round, who: Validator, moment: Moment, inMs = 0): void {
-    const { acts, restartAt } = this.#tacticFor(round, who)
+  /** Carries out what the turn's move has for `who` at `moment`, which comes in `inMs`. */
+  #act(turn: Turn, who: Validator, moment: Moment, inMs = 0): void {
+    const { acts, restartAt } = this.#tacticFor(turn, who)
     for (const act of acts) {
       if (act.moment !== moment) continue
       this.clock.schedule(inMs > 0 ? inMs - act.afterMs : act.afterMs, () => {
-        for (const message of round.attacker.messagesFor(act, round.attempt, who.key)) {
+        for (const message of turn.attacker.messagesFor(act, turn.round, who.key)) {
           this.#story?.said(message, who.key)
           who.receive(message)
         }
       })
     }
-    const name = `${round.attempt} ${who.key}`
+    const name = `${turn.round} ${who.key}`
     if (restartAt !== moment || this.#restarted.has(name)) return
     this.#restarted.add(name)
     this.clock.schedule(inMs, () => {

@@ -4,12 +4,12 @@ import { type Finding, isWon } from './finding.js'
 import { Game, type Result, type Setting, type Strategy, type View } from './game.js'
 import { deadMove, type Move, Moves } from './moves.js'
 
-/** A state that some game has reached at the start of an attempt, and the moves that lead there. */
+/** A state that some game has reached at the start of a round, and the moves that lead there. */
 interface Position {
   moves: Move[]
   tries: number
   discord: View['discord']
-  /** The most attempts that a game through this position has lasted. */
+  /** The most rounds that a game through this position has lasted. */
   reach: number
 }
 
@@ -27,8 +27,8 @@ export function searchHalt(code: Core, setting: Setting, random: Random, games: 
   ]
   /** For each situation, the move after which a game has lasted longest. It lets a rollout go round a cycle. */
   const learned = new Map<string, { move: Move; lasted: number }>()
-  const situationOf = ({ state, attempt, isTimely }: View): string =>
-    `${state} ${attempt === 0 ? 'first' : attempt % setting.n} ${isTimely}`
+  const situationOf = ({ state, round, isTimely }: View): string =>
+    `${state} ${round === 0 ? 'first' : round % setting.n} ${isTimely}`
   let best: { moves: Move[]; result: Result } | null = null
   let played = 0
 
@@ -74,7 +74,7 @@ export function searchHalt(code: Core, setting: Setting, random: Random, games: 
       // The state hides valid values and timers, so a position keeps the way that has led furthest.
       if (views.length >= position.reach) Object.assign(position, { moves: moves.slice(0, depth), reach: views.length })
     }
-    if (best === null || isWon(result) || result.attempts > best.result.attempts) best = { moves, result }
+    if (best === null || isWon(result) || result.rounds > best.result.rounds) best = { moves, result }
   }
   const { moves, result } = best!
   const strategyOf = (list: readonly Move[]): Strategy => {

@@ -4,8 +4,8 @@ export const KINDS = ['proposal', 'candidate', 'prevote', 'precommit'] as const
 export type Kind = (typeof KINDS)[number]
 
 /**
- * The moments in an honest validator's attempt at which the attacker can act. 'all prevoted' waits for every honest
- * validator. 'tick' and 'timeout' are just before each such timer expires. The last two lie in its following attempt.
+ * The moments in an honest validator's round at which the attacker can act. 'all prevoted' waits for every honest
+ * validator. 'tick' and 'timeout' are just before each such timer expires. The last two lie in its following round.
  */
 export const MOMENTS = [
   'entered',
@@ -21,8 +21,8 @@ export type Moment = (typeof MOMENTS)[number]
 
 /**
  * What a vote or candidate is for, found out when it is sent. 'leading' and 'second' rank the honest prevotes of the
- * attempt, and 'own' is the recipient's. 'proven' and 'proven before' are the newest two ledgers for which the
- * attacker can complete a quorum of prevotes; such a vote belongs to that quorum's attempt. 'other' is a new ledger.
+ * round, and 'own' is the recipient's. 'proven' and 'proven before' are the newest two ledgers for which the
+ * attacker can complete a quorum of prevotes; such a vote belongs to that quorum's round. 'other' is a new ledger.
  */
 export const VALUES = ['leading', 'second', 'own', 'nil', 'other', 'proven', 'proven before'] as const
 export type Value = (typeof VALUES)[number]
@@ -35,7 +35,7 @@ export interface Act {
   afterMs: number
   /** Tells proposals apart, and new ledgers. */
   variant: number
-  /** A vote or candidate is for this many attempts later. */
+  /** A vote or candidate is for this many rounds later. */
   ahead: number
   /** A vote is for the next seq, which claims that this one has closed. */
   isEarly: boolean
@@ -59,12 +59,12 @@ export interface Tactic {
   restartAt: Moment | null
 }
 
-/** All that the attacker does about one attempt. */
+/** All that the attacker does about one round. */
 export interface Move {
   /** The group of each honest validator. */
   groups: number[]
   tactics: Tactic[]
-  /** The honest validators that Byzantine proposals call slow, one bit each. It counts in attempt 0. */
+  /** The honest validators that Byzantine proposals call slow, one bit each. It counts in round 0. */
   accused: number
 }
 

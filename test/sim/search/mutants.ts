@@ -15,14 +15,14 @@ export interface SearchMutant {
 const NO_NOMINATIONS = { file: 'decision.ts', from: '} else if (this.#valid === null) return', to: '} else return' }
 const NO_WAIT = {
   file: 'coordination.ts',
-  from: 'if (valid?.attempt === attempt - 1) return false',
-  to: 'if (attempt > 0) return false'
+  from: 'if (valid?.round === round - 1) return false',
+  to: 'if (round > 0) return false'
 }
-const ALWAYS_OPEN = { file: 'coordination.ts', from: 'votes.attemptReachedBy(quorum) >= attempt ||', to: 'true ||' }
+const ALWAYS_OPEN = { file: 'coordination.ts', from: 'votes.roundReachedBy(quorum) >= round ||', to: 'true ||' }
 const NIL_STAYS = {
   file: 'vote-book.ts',
-  from: '? vote.attempt + 1 : vote.attempt',
-  to: '? vote.attempt : vote.attempt'
+  from: '? vote.round + 1 : vote.round',
+  to: '? vote.round : vote.round'
 }
 const NO_EQUIVOCATORS = { file: 'decision.ts', from: 'this.#proposals.equivocators', to: 'new Set()' }
 
@@ -30,19 +30,19 @@ const FOUR = { n: 4, wire: 6, games: 2000 }
 
 export const SEARCH_MUTANTS: SearchMutant[] = [
   {
-    name: 'attempts as in release 0.2',
+    name: 'rounds as in release 0.2',
     replacements: [NO_NOMINATIONS, NO_WAIT, ALWAYS_OPEN, NIL_STAYS],
     where: { ...FOUR, wire: 5 }
   },
   { name: 'valid values not nominated', replacements: [NO_NOMINATIONS], where: FOUR },
   { name: 'coordinator does not wait for nominations', replacements: [NO_WAIT], where: FOUR },
   {
-    name: 'attempt opens without a quorum',
+    name: 'round opens without a quorum',
     replacements: [ALWAYS_OPEN],
-    // A validator that runs ahead times out only in the full attempts, the first of which the liar coordinates.
+    // A validator that runs ahead times out only in the full rounds, the first of which the liar coordinates.
     where: { ...FOUR, games: 4000, override: { timelyFrom: 5, byzantine: [0] } }
   },
-  { name: 'precommit for nil does not give its attempt up', replacements: [NIL_STAYS], where: FOUR },
+  { name: 'precommit for nil does not give its round up', replacements: [NIL_STAYS], where: FOUR },
   { name: 'equivocator does not count against a pledge', replacements: [NO_EQUIVOCATORS], where: { ...FOUR, n: 5 } }
 ]
 

@@ -12,14 +12,14 @@ const [BOUND, OTHER] = [0, 1]
  * @param lock the lock or pledge in the validator's journal, written with this vote or before it
  * @param seen all earlier honest votes
  */
-export function isAllowed(rules: Rules, { kind, hash, attempt }: Vote, lock: Lock | null, seen: Attacker): boolean {
+export function isAllowed(rules: Rules, { kind, hash, round }: Vote, lock: Lock | null, seen: Attacker): boolean {
   if (hash === null) return true
   if (kind === 'precommit') {
-    return seen.quorumFor(hash, attempt) !== null && lock?.prevotes?.attempt === attempt && lock.ledger.hash === hash
+    return seen.quorumFor(hash, round) !== null && lock?.prevotes?.round === round && lock.ledger.hash === hash
   }
   if (lock === null) return true
   const numberOf = (of: Hash | null): number | null => (of === null ? null : of === lock.ledger.hash ? BOUND : OTHER)
-  const since = Array.from({ length: attempt - lock.attempt }, (_, index) => lock.attempt + index)
+  const since = Array.from({ length: round - lock.round }, (_, index) => lock.round + index)
   const newer = since.some((earlier) => seen.quorumFor(hash, earlier) !== null) ? 1 << OTHER : 0
   const bond = { ledger: BOUND, isPledge: lock.prevotes === null, newer }
   if (rules.mayPrevote(bond, numberOf(hash)!)) return true

@@ -16,7 +16,7 @@ describe('the searching attacker', { timeout: 300_000 }, () => {
   test('halts the rules of release 0.2, and not the present ones', async () => {
     const mutant = mutantNamed('release 0.2')
     const found = huntBySearch(await loadMutant(mutant), mutant)
-    expect(found?.end).toBe('endless attempts')
+    expect(found?.end).toBe('endless rounds')
     expect(search(CORE, found!).result.end).toBe('closed')
   })
 

@@ -34,8 +34,8 @@ function drawSetting({ goal, n, wire, override }: Search, random: Random): Setti
     delayMs: goal === 'halt' ? random.pick([10, 50, 50]) : 10,
     timelyFrom: goal === 'halt' ? random.pick([0, 1, 2, 3, 5]) : 0,
     ledgers: goal === 'halt' ? 1 : WARM_UP + MEASURED,
-    // The first five attempts are hasty. After them, every validator coordinates three times.
-    attemptsMax: 5 + 3 * n,
+    // The first five rounds are hasty. After them, every validator coordinates three times.
+    roundsMax: 5 + 3 * n,
     ...override
   }
 }
@@ -53,13 +53,13 @@ export function search(code: Core, request: Search): Finding {
 /** One line on what the search has found. */
 export function summarize(code: Core, { goal, seed }: Search, { setting, result, games }: Finding): string {
   const { n, wire, byzantine, delayMs, timelyFrom } = setting
-  const where = `n ${n}, wire ${wire}, seed ${seed} (Byzantine ${byzantine.join(' and ')}, delays to ${delayMs} ms, timely from attempt ${timelyFrom})`
+  const where = `n ${n}, wire ${wire}, seed ${seed} (Byzantine ${byzantine.join(' and ')}, delays to ${delayMs} ms, timely from round ${timelyFrom})`
   return `${where}, ${games} games: ${verdictOf(code, goal, setting, result)}`
 }
 
 function verdictOf(code: Core, goal: Goal, setting: Setting, result: Result): string {
   if (isWon(result)) return `${result.end.toUpperCase()} in ledger ${result.closes.length + 1}`
-  if (goal === 'halt') return `closed within ${result.attempts} timely attempts`
+  if (goal === 'halt') return `closed within ${result.rounds} timely rounds`
   if (goal === 'exclude') return `an honest validator left out of ${longestExclusion(result)} ledgers in a row`
   const [attacked, dead] = [result, playDead(code, setting)].map((each) => Math.round(msPerLedger(each)))
   return `${attacked} ms a ledger, against ${dead} ms with dead validators`
@@ -67,10 +67,10 @@ function verdictOf(code: Core, goal: Goal, setting: Setting, result: Result): st
 
 /** Plays the finding once more, without the moves that it does not need, and returns its story. */
 export function tell(code: Core, goal: Goal, finding: Finding): string[] {
-  const { end, attempts } = finding.result
+  const { end, rounds } = finding.result
   const harm = goal === 'halt' || isWon(finding.result) ? null : HARM[goal]
   const isAsGood = (result: Result): boolean =>
-    result.end === end && (harm === null ? result.attempts >= attempts : harm(result) >= 0.95 * harm(finding.result))
+    result.end === end && (harm === null ? result.rounds >= rounds : harm(result) >= 0.95 * harm(finding.result))
   const { setting, moves, strategyOf } = simplify(code, finding, isAsGood)
   const lines: string[] = []
   new Game(code, setting, strategyOf(moves), (line) => lines.push(line)).play()

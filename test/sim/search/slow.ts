@@ -7,10 +7,10 @@ import { deadMove, type Move, Moves } from './moves.js'
 /** The honest validators get this many ledgers to learn whom not to wait for. */
 export const WARM_UP = 10
 const POPULATION = 12
-/** A policy has moves for this many attempts of a ledger, and repeats the last. */
-const ATTEMPTS = 3
+/** A policy has moves for this many rounds of a ledger, and repeats the last. */
+const ROUNDS = 3
 
-/** Moves by ledger and attempt. The ledgers repeat, so the attacker can behave for some and strike in others. */
+/** Moves by ledger and round. The ledgers repeat, so the attacker can behave for some and strike in others. */
 type Policy = Move[][]
 
 /** The mean time between two ledgers after the warm-up. */
@@ -37,7 +37,7 @@ export function playDead(code: Core, setting: Setting): Result {
 
 /** @param moves a flattened policy */
 function strategyOf(moves: readonly Move[]): Strategy {
-  return ({ ledger, attempt }) => moves[(ledger * ATTEMPTS + Math.min(attempt, ATTEMPTS - 1)) % moves.length]!
+  return ({ ledger, round }) => moves[(ledger * ROUNDS + Math.min(round, ROUNDS - 1)) % moves.length]!
 }
 
 /** Evolves the policy that does the most `harm` over many ledgers. */
@@ -49,7 +49,7 @@ export function searchHarm(
   harm: (result: Result) => number
 ): Finding {
   const source = new Moves(random, setting.n - setting.byzantine.length, setting.delayMs)
-  const drawLedger = (): Move[] => Array.from({ length: ATTEMPTS }, () => source.draw())
+  const drawLedger = (): Move[] => Array.from({ length: ROUNDS }, () => source.draw())
   const population: { policy: Policy; result: Result; score: number }[] = []
   const parent = (): Policy => population[Math.floor(random.fraction() ** 2 * population.length)]!.policy
 
@@ -61,8 +61,8 @@ export function searchHarm(
     if (policy.length < WARM_UP && random.chance(0.15)) return policy.toSpliced(index, 0, other)
     if (policy.length > 1 && random.chance(0.1)) return policy.toSpliced(index, 1)
     if (other !== ledger && random.chance(0.2)) return policy.with(index, other)
-    const attempt = random.chance(0.5) ? 0 : random.between(1, ATTEMPTS - 1)
-    return policy.with(index, ledger.with(attempt, random.chance(0.2) ? source.draw() : source.vary(ledger[attempt]!)))
+    const round = random.chance(0.5) ? 0 : random.between(1, ROUNDS - 1)
+    return policy.with(index, ledger.with(round, random.chance(0.2) ? source.draw() : source.vary(ledger[round]!)))
   }
 
   let played = 0

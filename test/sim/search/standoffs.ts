@@ -21,18 +21,18 @@ export interface Census {
   combinations: number
   /** The combinations in which no ledger closes, in words. */
   stuck: string[]
-  /** The most attempts that another combination has needed. */
-  attempts: number
+  /** The most rounds that another combination has needed. */
+  rounds: number
 }
 
 /** The ledgers with the proposals of all, which differ in that of one equivocator. */
 const COMPLETE = 3
-/** The validators restart in this attempt. Their locks are from earlier ones. */
-const RESTART_ATTEMPT = 2
+/** The validators restart in this round. Their locks are from earlier ones. */
+const RESTART_ROUND = 2
 const DELAY_MS = 10
 
-/** What binds a validator: a ledger, and the attempt of its lock or null for a pledge. Ledger `COMPLETE` lacks proposals. */
-type Bond = { ledger: number; attempt: number | null } | null
+/** What binds a validator: a ledger, and the round of its lock or null for a pledge. Ledger `COMPLETE` lacks proposals. */
+type Bond = { ledger: number; round: number | null } | null
 
 /**
  * Tries every combination of pledges and locks on real cores. The faulty validators have equivocated and stay silent,
@@ -41,8 +41,8 @@ type Bond = { ledger: number; attempt: number | null } | null
 export function tryStandoffs(code: Core, { n, wire, threshold, hasLocks, places }: Standoffs): Census {
   const config = makeConfig(n, threshold)
   const quorum = quorumOf(n, threshold)
-  const census: Census = { combinations: 0, stuck: [], attempts: 0 }
-  const attempts = [...(pledges(code, config, wire) ? [null] : []), ...(hasLocks ? Array(RESTART_ATTEMPT).keys() : [])]
+  const census: Census = { combinations: 0, stuck: [], rounds: 0 }
+  const rounds = [...(pledges(code, config, wire) ? [null] : []), ...(hasLocks ? Array(RESTART_ROUND).keys() : [])]
   for (let place = 0; place < places; place++) {
     const faulty = Array.from({ length: n - quorum }, (_, index) => config.unl[(place + index) % n]!)
     const honest = config.unl.filter((key) => !faulty.includes(key))
@@ -55,39 +55,37 @@ export function tryStandoffs(code: Core, { n, wire, threshold, hasLocks, places 
     const lockOf = (bond: Bond): Lock | null => {
       if (bond === null) return null
       const content = contents[bond.ledger]!
-      const { attempt } = bond
-      const prevotes = attempt === null ? null : { seq: TIP.seq + 1, attempt, hash: content.ledger.hash, signatures }
-      return { ...content, attempt: attempt ?? 0, prevotes }
+      const { round } = bond
+      const prevotes = round === null ? null : { seq: TIP.seq + 1, round, hash: content.ledger.hash, signatures }
+      return { ...content, round: round ?? 0, prevotes }
     }
-    for (const bonds of combine(quorum, attempts, [])) {
+    for (const bonds of combine(quorum, rounds, [])) {
       const needed = resume(code, config, wire, new Map(honest.map((key, index) => [key, lockOf(bonds[index]!)])))
       census.combinations++
       if (needed === null) census.stuck.push(`faulty from place ${place}: ${bonds.map(describe).join(', ')}`)
-      else census.attempts = Math.max(census.attempts, needed)
+      else census.rounds = Math.max(census.rounds, needed)
     }
   }
   return census
 }
 
-/** Complete ledgers are interchangeable, so each is used only after those before it. An attempt has one quorum. */
-function* combine(count: number, attempts: (number | null)[], chosen: Bond[]): Generator<Bond[]> {
+/** Complete ledgers are interchangeable, so each is used only after those before it. A round has one quorum. */
+function* combine(count: number, rounds: (number | null)[], chosen: Bond[]): Generator<Bond[]> {
   if (chosen.length === count) return yield chosen
-  yield* combine(count, attempts, [...chosen, null])
+  yield* combine(count, rounds, [...chosen, null])
   for (let ledger = 0; ledger <= COMPLETE; ledger++) {
     if (ledger > 0 && ledger < COMPLETE && !chosen.some((bond) => bond?.ledger === ledger - 1)) continue
-    for (const attempt of attempts) {
+    for (const round of rounds) {
       const isPossible =
-        attempt === null
-          ? ledger < COMPLETE
-          : !chosen.some((bond) => bond?.attempt === attempt && bond.ledger !== ledger)
-      if (isPossible) yield* combine(count, attempts, [...chosen, { ledger, attempt }])
+        round === null ? ledger < COMPLETE : !chosen.some((bond) => bond?.round === round && bond.ledger !== ledger)
+      if (isPossible) yield* combine(count, rounds, [...chosen, { ledger, round }])
     }
   }
 }
 
 function describe(bond: Bond): string {
   if (bond === null) return 'free'
-  return bond.attempt === null ? `pledged to L${bond.ledger}` : `locked in ${bond.attempt} on L${bond.ledger}`
+  return bond.round === null ? `pledged to L${bond.ledger}` : `locked in ${bond.round} on L${bond.ledger}`
 }
 
 /** Asks a core whether validators pledge in this network. */
@@ -99,7 +97,7 @@ function pledges(code: Core, config: ConsensusConfig, wire: number): boolean {
   return validator.lock !== null
 }
 
-/** @returns the attempts until a ledger closes, or null if it does not while everybody coordinates four times */
+/** @returns the rounds until a ledger closes, or null if it does not while everybody coordinates four times */
 function resume(code: Core, config: ConsensusConfig, wire: number, locks: Map<PublicKey, Lock | null>): number | null {
   const clock = new Clock()
   let needed: number | null = null
@@ -119,12 +117,12 @@ function resume(code: Core, config: ConsensusConfig, wire: number, locks: Map<Pu
       }
     },
     closed(_, { certificate }) {
-      needed ??= certificate.attempt - RESTART_ATTEMPT
+      needed ??= certificate.round - RESTART_ROUND
     }
   }
   const seq = TIP.seq + 1
   const validators = [...locks].map(([self, lock]) => {
-    const nil = { validator: self, seq, attempt: RESTART_ATTEMPT, hash: null, proposals: [], signature: SIGNATURE }
+    const nil = { validator: self, seq, round: RESTART_ROUND, hash: null, proposals: [], signature: SIGNATURE }
     const votes: Vote[] = [
       { ...nil, kind: 'prevote' },
       { ...nil, kind: 'precommit' }
@@ -133,9 +131,9 @@ function resume(code: Core, config: ConsensusConfig, wire: number, locks: Map<Pu
     return new Validator(code, { self, config, tip: TIP, wireOf: () => wire }, around, journal)
   })
   for (const validator of validators) validator.start()
-  const attemptsMax = 4 * config.unl.length
-  while (needed === null && validators[0]!.core.attempt <= RESTART_ATTEMPT + attemptsMax) {
-    if (!clock.step(attemptsMax * 60_000)) break
+  const roundsMax = 4 * config.unl.length
+  while (needed === null && validators[0]!.core.round <= RESTART_ROUND + roundsMax) {
+    if (!clock.step(roundsMax * 60_000)) break
   }
   return needed
 }

@@ -22,16 +22,16 @@ export class Story {
     this.#tell(`${this.#clock.nowMs.toFixed(0).padStart(8)} ms  ${text}`)
   }
 
-  began(seq: number, attempt: number, honest: readonly Validator[]): void {
+  began(seq: number, round: number, honest: readonly Validator[]): void {
     this.#seq = seq
     const { unl } = this.#cast.config
-    const led = attempt === 0 ? '' : `, coordinator ${this.#who(unl[(seq + attempt) % unl.length]!)}`
+    const led = round === 0 ? '' : `, coordinator ${this.#who(unl[(seq + round) % unl.length]!)}`
     const bound = honest.flatMap(({ key, lock }) => {
       if (lock?.ledger.header.seq !== seq) return []
-      const how = lock.prevotes === null ? 'pledged to' : `locked in ${lock.attempt} on`
+      const how = lock.prevotes === null ? 'pledged to' : `locked in ${lock.round} on`
       return [`; ${this.#who(key)} ${how} ${this.#what(lock.ledger.hash)}`]
     })
-    this.#tell(`seq ${seq}, attempt ${attempt}${led}${bound.join('')}`)
+    this.#tell(`seq ${seq}, round ${round}${led}${bound.join('')}`)
   }
 
   /** @param to the only recipient of a Byzantine message */
@@ -62,11 +62,11 @@ export class Story {
       return `proposal${"'".repeat(variant ?? 0)}${slow.map((key) => `, ${this.#who(key)} is slow`).join('')}`
     }
     if (message.type === 'vote') {
-      const { kind, hash, attempt } = message.vote
-      return `${kind} ${this.#what(hash)} in ${attempt}`
+      const { kind, hash, round } = message.vote
+      return `${kind} ${this.#what(hash)} in ${round}`
     }
-    const { hash, attempt, prevotes } = message.candidate
-    return `candidate ${this.#what(hash)} in ${attempt}${prevotes ? `, with the prevotes of ${prevotes.attempt}` : ''}`
+    const { hash, round, prevotes } = message.candidate
+    return `candidate ${this.#what(hash)} in ${round}${prevotes ? `, with the prevotes of ${prevotes.round}` : ''}`
   }
 
   #who(key: PublicKey): string {

@@ -32,8 +32,8 @@ export interface Surroundings {
 type Setup = Pick<ConsensusOptions, 'self' | 'config' | 'tip' | 'wireOf'>
 type Journal = Omit<Journaled, 'votes'> & { votes: Vote[] }
 
-/** As in the gossip intake, a message this near to the current attempt is taken only once. */
-const NEAR_ATTEMPTS = 4
+/** As in the gossip intake, a message this near to the current round is taken only once. */
+const NEAR_ROUNDS = 4
 
 /** A Byzantine validator has several variants of its proposal. */
 export function idOfProposal(validator: PublicKey, seq: number, variant = 0): Hash {
@@ -43,7 +43,7 @@ export function idOfProposal(validator: PublicKey, seq: number, variant = 0): Ha
 export function proposalOf(validator: PublicKey, tip: Setup['tip'], variant = 0): Proposal {
   const seq = tip.seq + 1
   const hash = idOfProposal(validator, seq, variant)
-  return { hash, validator, seq, lcl: tip.hash, timeMs: seq, result: RESULT, users: [], inputs: [], wishes: [] }
+  return { hash, validator, seq, lcl: tip.hash, timeMs: seq, result: RESULT, users: [], inputs: [], approvals: [] }
 }
 
 /** The field of a proposal that names slow validators is absent without any. */
@@ -51,9 +51,8 @@ export function naming(slow: PublicKey[]): Pick<Proposal, 'slow'> {
   return slow.length > 0 ? { slow } : {}
 }
 
-export function placeOf(message: Message): { validator: PublicKey; seq: number; attempt: number } {
-  if (message.type === 'proposal')
-    return { validator: message.proposal.validator, seq: message.proposal.seq, attempt: 0 }
+export function placeOf(message: Message): { validator: PublicKey; seq: number; round: number } {
+  if (message.type === 'proposal') return { validator: message.proposal.validator, seq: message.proposal.seq, round: 0 }
   return message.type === 'vote' ? message.vote : message.candidate
 }
 
@@ -73,7 +72,7 @@ export class Validator {
   readonly #queue: ConsensusEvent[] = []
   #said: Message[] = []
   #isRunning = false
-  #place = { seq: -1, attempt: -1 }
+  #place = { seq: -1, round: -1 }
 
   constructor(code: Core, setup: Setup, around: Surroundings, journal: Journal | null = null) {
     this.key = setup.self
@@ -96,7 +95,7 @@ export class Validator {
     for (const held of this.lock?.proposals ?? []) this.proposals.set(held.hash, held)
     this.#said = votes.map((vote) => ({ type: 'vote', vote }))
     if (proposal !== null) this.#said.unshift({ type: 'proposal', proposal })
-    this.#queue.push(...this.#stillCounting(this.core.attempt))
+    this.#queue.push(...this.#stillCounting(this.core.round))
     this.#execute()
     this.#run(this.core.start())
   }
@@ -114,10 +113,10 @@ export class Validator {
 
   receive(message: Message): void {
     if (this.#heard.has(message)) return
-    const { seq, attempt } = placeOf(message)
+    const { seq, round } = placeOf(message)
     const { core } = this
-    if (seq === core.seq && attempt <= core.attempt + NEAR_ATTEMPTS) this.#heard.add(message)
-    const isSurplus = message.type === 'vote' && message.vote.kind === 'prevote' && core.hasPrevoteQuorum(seq, attempt)
+    if (seq === core.seq && round <= core.round + NEAR_ROUNDS) this.#heard.add(message)
+    const isSurplus = message.type === 'vote' && message.vote.kind === 'prevote' && core.hasPrevoteQuorum(seq, round)
     if (message.type === 'vote' && (isSurplus || seq < core.seq)) {
       this.step({ type: 'late-vote', validator: message.vote.validator })
     } else this.step(message)
@@ -131,8 +130,8 @@ export class Validator {
   #run(first: ConsensusEffect[]): void {
     this.#isRunning = true
     for (let effects = first; ; ) {
-      if (this.#place.seq !== this.core.seq || this.#place.attempt !== this.core.attempt) {
-        this.#place = { seq: this.core.seq, attempt: this.core.attempt }
+      if (this.#place.seq !== this.core.seq || this.#place.round !== this.core.round) {
+        this.#place = { seq: this.core.seq, round: this.core.round }
         this.#around.entered?.(this)
       }
       for (const effect of effects) this.#perform(effect)
@@ -159,8 +158,8 @@ export class Validator {
         break
       }
       case 'vote': {
-        const { seq, attempt, kind, hash, proposals, lock } = effect
-        const vote: Vote = { validator, seq, attempt, kind, hash, proposals, signature: SIGNATURE }
+        const { seq, round, kind, hash, proposals, lock } = effect
+        const vote: Vote = { validator, seq, round, kind, hash, proposals, signature: SIGNATURE }
         const journal = this.#journalFor(seq)
         journal.votes.push(vote)
         journal.lock = lock ?? journal.lock
@@ -168,8 +167,8 @@ export class Validator {
         break
       }
       case 'candidate': {
-        const { seq, attempt, hash, proposals, prevotes } = effect
-        const candidate: Candidate = { validator, seq, attempt, hash, proposals, prevotes }
+        const { seq, round, hash, proposals, prevotes } = effect
+        const candidate: Candidate = { validator, seq, round, hash, proposals, prevotes }
         this.#say({ type: 'candidate', candidate })
         break
       }
@@ -180,7 +179,7 @@ export class Validator {
         })
         break
       case 'resend':
-        for (const message of this.#stillCounting(effect.attempt)) this.#around.broadcast(this, message, true)
+        for (const message of this.#stillCounting(effect.round)) this.#around.broadcast(this, message, true)
         break
       case 'fetch':
         this.#around.fetch(this, effect.proposals, [effect.from])
@@ -208,12 +207,12 @@ export class Validator {
     this.#around.broadcast(this, message, false)
   }
 
-  /** The proposal, the messages of `attempt`, the votes of the attempt before, and the precommit of the lock. */
-  #stillCounting(attempt: number): Message[] {
+  /** The proposal, the messages of `round`, the votes of the round before, and the precommit of the lock. */
+  #stillCounting(round: number): Message[] {
     const ofLock = this.#said.findLast(
       (said) => said.type === 'vote' && said.vote.kind === 'precommit' && said.vote.hash !== null
     )
-    const isRecent = (said: Message): boolean => placeOf(said).attempt >= attempt - (said.type === 'vote' ? 1 : 0)
+    const isRecent = (said: Message): boolean => placeOf(said).round >= round - (said.type === 'vote' ? 1 : 0)
     return this.#said.filter((said) => said.type === 'proposal' || said === ofLock || isRecent(said))
   }
 

@@ -78,7 +78,7 @@ export class Audit {
         this.#stage.checks.fail('fork', `${of.name} at ledger ${seq}`)
       const { ledger, certificate } = stored
       if (certificate?.isUnanimous) this.#stage.marks.add('closed unanimously')
-      if ((certificate?.attempt ?? 0) > 0) this.#stage.marks.add('closed in a later attempt')
+      if ((certificate?.round ?? 0) > 0) this.#stage.marks.add('closed in a later round')
       const outputs = await ledgers.getOutputs(seq)
       const agreed = this.#stage.checks.chain.get(seq + 1)?.header.result.outputsRoot
       if (outputs !== null && agreed !== undefined && outputsRootOf(outputs) !== agreed)

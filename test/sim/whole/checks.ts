@@ -237,13 +237,13 @@ export class WholeChecks {
   /** What a node sends is on its disk by then, stands on a ledger that is there, and contradicts nothing it ever sent. */
   published(node: WholeNode, bytes: Uint8Array): void {
     const message = decodeConsensusMessage(bytes, GOSSIP_BYTES)
-    if (message.type === 'candidate' || message.type === 'evidence' || message.type === 'wishes') return
+    if (message.type === 'candidate' || message.type === 'evidence' || message.type === 'approvals') return
     const { signed } = message.type === 'vote' ? message.vote : message.type === 'proposal' ? message.proposal : message
     let seq: number
     if (message.type === 'vote') {
-      const { attempt, kind, hash, seq: of } = decodeVotePayload(signed.payload)
+      const { round, kind, hash, seq: of } = decodeVotePayload(signed.payload)
       seq = of
-      this.#note(node, seq, `${kind} ${seq}/${attempt}`, hash ?? 'nil')
+      this.#note(node, seq, `${kind} ${seq}/${round}`, hash ?? 'nil')
     } else {
       const payload = (message.type === 'proposal' ? decodeProposalPayload : decodeAttestationPayload)(signed.payload)
       seq = payload.seq

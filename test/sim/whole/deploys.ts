@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util'
-import { ORIGINAL_PROGRAM } from '../../../src/consensus/wishes.js'
+import { ORIGINAL_PROGRAM } from '../../../src/consensus/approvals.js'
 import type { Execution } from '../../../src/contract/index.js'
 import type { Hash } from '../../../src/model/index.js'
 import { WIRE, wireOf } from '../../../src/model/wire.js'
@@ -22,7 +22,7 @@ const BROKEN_EVERY = 3
 export class Deploys {
   readonly #stage: Stage
   readonly #random: Random
-  readonly #wish: Program['wish']
+  readonly #submit: Program['approve']
   readonly #programs = new Map<Hash, SimProgram>()
   #wanted: SimProgram
   /** The nodes whose operators have the files of the wanted program. */
@@ -37,10 +37,10 @@ export class Deploys {
   /** The nodes whose operators have approved the wanted program. Nobody approves a broken one twice. */
   #approvers = new Set<WholeNode>()
 
-  constructor(stage: Stage, random: Random, { wish }: Program) {
+  constructor(stage: Stage, random: Random, { approve }: Program) {
     this.#stage = stage
     this.#random = random
-    this.#wish = wish
+    this.#submit = approve
     this.#trials = new TrialChecks(stage)
     this.#wanted = this.#make()
     if (!this.#isOn) return
@@ -130,7 +130,7 @@ export class Deploys {
     const program = this.#wanted
     const { hash, manifest } = program
     const name = `${of.name} ${lives} ${hash}`
-    const approved = of.run(() => node.wishes.own).find((wish) => wish.kind === 'program')?.hash
+    const approved = of.run(() => node.approvals.own).find((approval) => approval.kind === 'program')?.hash
     if ((approved ?? node.chain.agreed.program ?? ORIGINAL_PROGRAM) === hash || this.#busy.has(name)) return
     const approvers = this.#approvers
     if (this.#trials.isBroken(hash) && approvers.has(of)) return
@@ -140,7 +140,7 @@ export class Deploys {
         await node.programs.store.add(manifest, async (root) => writeProgram(of.machine.files, root, program))
       }
       this.#trials.noteApproval(hash)
-      await this.#wish(node, { wish: { kind: 'program', hash } })
+      await this.#submit(node, { wish: { kind: 'program', hash } })
       approvers.add(of)
     }
     void of.run(() =>

@@ -298,8 +298,8 @@ export const DISK_MUTANTS: WholeMutant[] = [
     replacements: [
       {
         file: 'node/disk.ts',
-        from: 'const silenceReasons =',
-        to: 'if (isFirstStart) await ledgers.putGenesis(genesis)\n  const silenceReasons ='
+        from: 'const abstentionReasons =',
+        to: 'if (isFirstStart) await ledgers.putGenesis(genesis)\n  const abstentionReasons ='
       }
     ],
     expected: ['no-progress'],

@@ -89,7 +89,7 @@ export class Healing {
     const alone = this.#honest.find(({ publicKey }) => publicKey === unl[0])
     if (alone === undefined || !alone.isUp || alone.node === null) return
     const { driver, ledgers } = alone.node
-    if (driver.silence !== null && ledgers.tip().seq === checks.newest) this.#faults.forgetVotes(alone)
+    if (driver.abstention !== null && ledgers.tip().seq === checks.newest) this.#faults.forgetVotes(alone)
   }
 
   #isWell(of: WholeNode, goal: number): boolean {
@@ -129,7 +129,7 @@ export class Healing {
       const missing = this.#missingOutputs(of)
       const damaged = this.#faults.damaged(of)
       const lack = `${missing === null ? '' : `, without the outputs of ledger ${missing}`}${damaged === null ? '' : `, with the damaged ${damaged}`}`
-      return `${name} at ${seq}, attempt ${node.driver.attempt}, backlog ${node.backlog.size}, ${node.executor.diverged ?? 'not diverged'}${lack}`
+      return `${name} at ${seq}, round ${node.driver.round}, backlog ${node.backlog.size}, ${node.executor.diverged ?? 'not diverged'}${lack}`
     })
     const lag = this.#honest.every(
       ({ isUp, node }) => isUp && node !== null && node.ledgers.tip().seq >= this.#goal && node.backlog.size <= 1

@@ -78,8 +78,8 @@ export class Liar implements Manners {
     }
     if (message.type !== 'vote') return
     const { signed, proposals } = message.vote
-    const { seq, attempt, kind, hash } = decodeVotePayload(signed.payload)
-    const vote = { validator: signed.key, seq, attempt, kind, hash, signature: signed.signature, proposals }
+    const { seq, round, kind, hash } = decodeVotePayload(signed.payload)
+    const vote = { validator: signed.key, seq, round, kind, hash, signature: signed.signature, proposals }
     this.#brain.receive({ type: 'vote', vote }, from.index)
   }
 

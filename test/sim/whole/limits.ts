@@ -10,7 +10,7 @@ interface Scale {
   liars: number
   users: number
   /** Of the ledger that is being decided. */
-  attempt: number
+  round: number
 }
 
 /** Proposals of one validator for one seq that are looked at, and those that votes name. */
@@ -19,19 +19,19 @@ const perMember = ({ members }: Scale): number => members
 
 /** What may be in each collection that can hold more than a few things, from the limits that the sources promise. */
 const MOST: Record<string, number | ((scale: Scale) => number)> = {
-  'AttemptVotes.precommit': perMember,
-  'AttemptVotes.prevote': perMember,
-  'BatchBook.known': 2048,
+  'RoundVotes.precommit': perMember,
+  'RoundVotes.prevote': perMember,
+  'ForwardBook.known': 2048,
   'BatchIntake.waiting': ({ users }) => 1024 * users,
-  'CandidateBook.byAttempt': 41,
+  'CandidateBook.byRound': 41,
   'CatchUp.claims': perMember,
   'OwnMessages.inJournal': looked,
   'ConsensusDriver.queue': 20_000,
-  'OwnMessages.votes': ({ attempt }) => 2 * attempt + 64,
+  'OwnMessages.votes': ({ round }) => 2 * round + 64,
   'ContentFinder.asked': (scale) => 32 * looked(scale),
   'ContentFinder.hints': ({ members }) => 32 * members,
   'Decision.dissenters': perMember,
-  'Decision.voted': ({ attempt }) => 2 * attempt + 64,
+  'Decision.voted': ({ round }) => 2 * round + 64,
   'Demotions.untilMs': perMember,
   'EarlyMessages.attestations': perMember,
   'EarlyMessages.candidates': perMember,
@@ -61,7 +61,7 @@ const MOST: Record<string, number | ((scale: Scale) => number)> = {
   'ProposalBook.built': 64,
   'ProposalBook.contents': 64,
   'ProposalBook.wanted': (scale) => 32 * looked(scale),
-  'ProposalPool.batchesSent': 1024,
+  'ProposalPool.forwardBookSent': 1024,
   'ProposalPool.checked': (scale) => 2 * looked(scale),
   'ProposalPool.named': looked,
   'ProposalPool.seen': ({ members }) => 3 * members,
@@ -77,12 +77,12 @@ const MOST: Record<string, number | ((scale: Scale) => number)> = {
   'UserInputs.unanswered': 256,
   'UserProofs.inputs': 16_384,
   'UserProofs.known': 8192,
-  'VoteBook.attempts': 41,
+  'VoteBook.rounds': 41,
   'VoteBook.latest': perMember,
   'Backlog.recent': 17,
-  'WishBook.entries': perMember,
-  'Wishes.heard': perMember,
-  'Wishes.own': 64
+  'ApprovalBook.entries': perMember,
+  'Approvals.heard': perMember,
+  'Approvals.own': 64
 }
 /** All others. */
 const MOST_OF_OTHERS = 32
@@ -93,7 +93,7 @@ export function findOverflow({ node }: WholeNode, profile: WholeProfile, members
   const { byzantine } = profile
   // One user of batches never connects.
   const users = profile.users + Number(profile.batchEveryMs > 0)
-  const scale: Scale = { members, liars: byzantine, users: users + byzantine, attempt: node.driver.attempt }
+  const scale: Scale = { members, liars: byzantine, users: users + byzantine, round: node.driver.round }
   const sizes = collectionSizes({ debugCollections: () => node })
   if (!('ConsensusDriver.queue' in sizes)) return 'its collections where the simulator cannot count them'
   for (const [name, size] of Object.entries(sizes)) {

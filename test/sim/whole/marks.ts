@@ -1,7 +1,7 @@
 /** What runs of whole nodes should reach somewhere. */
 export const WHOLE_MARKS = [
   'closed unanimously',
-  'closed in a later attempt',
+  'closed in a later round',
   'ledgers fetched',
   'proposals fetched',
   'outputs fetched',

@@ -1,7 +1,7 @@
-import { compareWishes, isFulfilled } from '../../../src/consensus/wishes.js'
+import { compareApprovals, isFulfilled } from '../../../src/consensus/approvals.js'
+import { targetOfApproval } from '../../../src/model/approval-target.js'
 import { numberOf } from '../../../src/model/config-numbers.js'
-import type { ConfigWish, ConsensusConfig } from '../../../src/model/index.js'
-import { targetOfWish } from '../../../src/model/wish-target.js'
+import type { ConfigApproval, ConsensusConfig } from '../../../src/model/index.js'
 import { Changes } from '../changes.js'
 import { isLeftToContract, Patches } from '../patches.js'
 import type { Stage } from './stage.js'
@@ -14,8 +14,8 @@ export class Operators {
   readonly #stage: Stage
   readonly #honest: readonly WholeNode[]
   readonly #changes: Changes
-  /** What the operator of a node wishes for now. */
-  readonly #wanted = new Map<WholeNode, ConfigWish | null>()
+  /** What the operator of a node approves now. */
+  readonly #wanted = new Map<WholeNode, ConfigApproval | null>()
 
   constructor(stage: Stage, honest: readonly WholeNode[]) {
     this.#stage = stage
@@ -31,13 +31,13 @@ export class Operators {
   begin(): void {
     const { profile, random, clock, checks } = this.#stage
     this.#stage.every(profile.changeEveryMs, () => {
-      // Who is down has no part in it, and must not come back with a wish of long ago.
+      // Who is down has no part in it, and must not come back with an approval of long ago.
       if (this.#stage.healed !== null || !this.#honest.every(({ isUp }) => isUp)) return
-      const wish = this.#changes.draw(checks.config, checks.newest)
-      if (wish === null || isLeftToContract(wish, checks.config)) return
-      this.#stage.note(`operators wish for ${JSON.stringify(wish)}`)
+      const approval = this.#changes.draw(checks.config, checks.newest)
+      if (approval === null || isLeftToContract(approval, checks.config)) return
+      this.#stage.note(`operators approve ${JSON.stringify(approval)}`)
       for (const node of this.#honest) {
-        const wanted = random.chance(0.9) ? wish : null
+        const wanted = random.chance(0.9) ? approval : null
         clock.schedule(random.fraction() * profile.changeEveryMs, () => {
           this.#wanted.set(node, wanted)
           node.run(() => this.tell(node))
@@ -46,30 +46,30 @@ export class Operators {
     })
   }
 
-  /** The node is up: it hears what its operator wishes for, and what no longer. */
+  /** The node is up: it hears what its operator approves, and what no longer. */
   tell(of: WholeNode): void {
     const { node } = of
     const wanted = this.#wanted.get(of)
     if (wanted === undefined || node === null || !of.isUp) return
-    const { wishes } = node
+    const { approvals } = node
     const { agreed } = node.chain
-    const keeps = (wish: ConfigWish): boolean => wanted !== null && compareWishes(wish, wanted) === 0
-    const told: ConfigWish[] = wishes.own
-      // Programs are approved in deploys.ts, and the node itself wishes for a wire version.
-      .filter((wish) => wish.kind !== 'program' && wish.kind !== 'wire' && !keeps(wish))
-      .map((wish) => inForce(wish, agreed))
-      .filter((wish) => wanted === null || targetOfWish(wish) !== targetOfWish(wanted))
-    for (const wish of wanted === null ? told : [...told, wanted]) {
+    const keeps = (approval: ConfigApproval): boolean => wanted !== null && compareApprovals(approval, wanted) === 0
+    const told: ConfigApproval[] = approvals.own
+      // Programs are approved in deploys.ts, and the node itself approves a wire version.
+      .filter((approval) => approval.kind !== 'program' && approval.kind !== 'wire' && !keeps(approval))
+      .map((approval) => inForce(approval, agreed))
+      .filter((approval) => wanted === null || targetOfApproval(approval) !== targetOfApproval(wanted))
+    for (const approval of wanted === null ? told : [...told, wanted]) {
       // These operators force every change. A full disk ends the node by other ways.
-      wishes.add(wish, agreed, true).catch(() => {})
+      approvals.add(approval, agreed, true).catch(() => {})
     }
   }
 }
 
-/** What takes a wish back: to wish for what is in force. */
-function inForce(wish: ConfigWish, config: ConsensusConfig): ConfigWish {
-  if (isFulfilled(wish, config)) return wish
-  if (wish.kind === 'set') return { ...wish, value: numberOf(config, wish.name) }
-  if (!('key' in wish)) return wish
-  return { kind: wish.kind === 'add-validator' ? 'remove-validator' : 'add-validator', key: wish.key }
+/** What takes an approval back: to approve what is in force. */
+function inForce(approval: ConfigApproval, config: ConsensusConfig): ConfigApproval {
+  if (isFulfilled(approval, config)) return approval
+  if (approval.kind === 'set') return { ...approval, value: numberOf(config, approval.name) }
+  if (!('key' in approval)) return approval
+  return { kind: approval.kind === 'add-validator' ? 'remove-validator' : 'add-validator', key: approval.key }
 }

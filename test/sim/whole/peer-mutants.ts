@@ -61,8 +61,8 @@ export const PEER_MUTANTS: WholeMutant[] = [
     replacements: [
       {
         file: 'node/driver/journaled.ts',
-        from: 'votes, silenceReasons, newest',
-        to: 'votes, silenceReasons: [], newest'
+        from: 'abstentionReasons,\n    newest',
+        to: 'abstentionReasons: [], newest'
       },
       {
         file: 'node/driver/journal-note.ts',
@@ -77,9 +77,9 @@ export const PEER_MUTANTS: WholeMutant[] = [
     name: 'silent while the ledgers are older than the journal, though all must vote',
     replacements: [
       {
-        file: 'consensus/silence.ts',
-        from: "'ledgers-lost': { silentWhen: [",
-        to: "'ledgers-lost': { silentWhen: ['needed', "
+        file: 'consensus/abstention.ts',
+        from: "'ledgers-lost': { abstainsWhen: [",
+        to: "'ledgers-lost': { abstainsWhen: ['needed', "
       }
     ],
     expected: ['no-progress'],
@@ -135,7 +135,7 @@ export const PEER_MUTANTS: WholeMutant[] = [
     name: 'silent without a journal where all must vote',
     replacements: [
       {
-        file: 'consensus/silence.ts',
+        file: 'consensus/abstention.ts',
         from: 'quorum === validators',
         to: 'false'
       }

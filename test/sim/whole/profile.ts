@@ -53,9 +53,9 @@ export interface WholeProfile extends LinkFaults, RolloutProfile, BatchProfile, 
   byzantine: number
   /** They want one false result to be agreed. */
   colludes: boolean
-  /** Some of them have a plan: they keep attempts from closing, and put ledgers of their own to the vote. */
+  /** Some of them have a plan: they keep rounds from closing, and put ledgers of their own to the vote. */
   usurps: boolean
-  /** A change of the UNL or of the config is wished for about this often; 0 for never. */
+  /** A change of the UNL or of the config is approved about this often; 0 for never. */
   changeEveryMs: number
   /** Probability that something is lost while a node is down: its journal, ledgers or state, or all that is newer than a backup. */
   lossOnDiskRate: number

@@ -10,7 +10,7 @@ import { WIRE } from '../../../src/model/wire.js'
 import type { ProposalPool } from '../../../src/node/driver/proposal-pool.js'
 import type { Executor } from '../../../src/node/execution/executor.js'
 import type { openNode } from '../../../src/node/node.js'
-import type { wish } from '../../../src/node/operator/membership.js'
+import type { approve } from '../../../src/node/operator/membership.js'
 import { ROOT } from '../bundle.js'
 import { applyReplacements, type Replacement } from '../replacements.js'
 import { makeDebuggable } from './debuggable.js'
@@ -25,7 +25,7 @@ interface Exports {
   findLedgerProblem: typeof findLedgerProblem
   Executor: typeof Executor
   ProposalPool: typeof ProposalPool
-  wish: typeof wish
+  approve: typeof approve
   budgetOf: typeof budgetOf
   RequestClock: typeof RequestClock
 }
@@ -41,7 +41,7 @@ const SOURCE = join(ROOT, 'src')
 const ENTRY = `
   export { openNode } from './node/node.js'
   export { findLedgerProblem } from './ledger/check.js'
-  export { wish } from './node/operator/membership.js'
+  export { approve } from './node/operator/membership.js'
   export { budgetOf, RequestClock } from './contract/run/marks.js'
   export { Executor } from './node/execution/executor.js'
   export { ProposalPool } from './node/driver/proposal-pool.js'`

@@ -1,4 +1,4 @@
-import { ORIGINAL_PROGRAM } from '../../../src/consensus/wishes.js'
+import { ORIGINAL_PROGRAM } from '../../../src/consensus/approvals.js'
 import { blake3Hex } from '../../../src/crypto/index.js'
 import type { Hash } from '../../../src/model/index.js'
 import { type ContractManifest, manifestHash, PIECE_BYTES } from '../../../src/node/program/manifest.js'

@@ -94,7 +94,7 @@ export const ROLLOUT_MUTANTS: WholeMutant[] = [
     override: FROM_OLDEST
   },
   {
-    name: 'update: a node does not notice the wishes that it hands on',
+    name: 'update: a node does not notice the approvals that it hands on',
     replacements: [{ file: 'node/node.ts', from: 'wire.hear(proposal)', to: '{}' }],
     expected: ['wire'],
     // Slow ledgers leave an old observer the time to ask for a proposal.

@@ -1,4 +1,4 @@
-import { ORIGINAL_PROGRAM } from '../../../src/consensus/wishes.js'
+import { ORIGINAL_PROGRAM } from '../../../src/consensus/approvals.js'
 import type { Hash, Ledger } from '../../../src/model/index.js'
 import { WIRE, wireOf } from '../../../src/model/wire.js'
 import { expectedQuorum } from '../profile.js'

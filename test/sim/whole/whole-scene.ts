@@ -1,6 +1,6 @@
 import {
   CodecError,
-  decodeForwardBatch,
+  decodeForwardPayload,
   decodeSignedForward,
   encodeAttestationPayload,
   encodeCandidatePayload,
@@ -106,7 +106,7 @@ export class WholeScene implements Scene {
     const { forwarded } = this
     const inputs = proposal.inputs.filter(({ untilSeq }) => untilSeq > 0)
     for (const part of message.parts.slice(2)) {
-      const { users, inputs: list } = decodeForwardBatch(decodeSignedForward(part).payload)
+      const { users, inputs: list } = decodeForwardPayload(decodeSignedForward(part).payload)
       const batch = { part, users, inputs: inputs.splice(0, list.length) }
       for (const input of batch.inputs) {
         this.#batchOf.set(input.id, batch)
@@ -152,8 +152,8 @@ export class WholeScene implements Scene {
         return Buffer.from(encodeConsensusMessage({ type: 'attestation', signed }))
       }
       const { candidate } = message
-      const validAttempt = candidate.prevotes?.attempt ?? null
-      const payload = encodeCandidatePayload({ networkId: this.networkId, ...candidate, validAttempt })
+      const validRound = candidate.prevotes?.round ?? null
+      const payload = encodeCandidatePayload({ networkId: this.networkId, ...candidate, validRound })
       const signed = signPayload(SIGNING_DOMAINS.candidate, payload, this.#signerOf(candidate.validator))
       const { unl } = this.configAt(candidate.seq)
       const { prevotes } = candidate
@@ -191,14 +191,14 @@ export class WholeScene implements Scene {
         : { user: index.get(user) as number, ordinal: this.#ordinals.get(id) as number, content }
     })
     const inputs = encodeInputList(list)
-    const { seq, lcl, timeMs, result, wishes } = unsigned
+    const { seq, lcl, timeMs, result, approvals } = unsigned
     const payload = encodeProposalPayload({
       networkId: this.networkId,
       seq,
       lcl,
       timeMs,
       result,
-      wishes,
+      approvals,
       usersHash: partHashOf(users),
       inputsHash: partHashOf(inputs),
       forwards: batches.map(({ part }) => partHashOf(part))

@@ -57,7 +57,7 @@ export interface WholeOptions {
   override?: Partial<WholeProfile>
 }
 
-/** Within this after the faults, ms: the longest timeouts of some attempts, copying, and the longest wait between two questions for outputs. */
+/** Within this after the faults, ms: the longest timeouts of some rounds, copying, and the longest wait between two questions for outputs. */
 const HEALING_MAX_MS = 240_000
 /** What nodes hold is counted about this often, ms. */
 const COUNT_EVERY_MS = 1000

@@ -66,8 +66,8 @@ const config = message(10, { 11: 4, 12: 4, 13: 4, 14: 4, 15: 4, 17: 7 })
 const result = message(4, { 1: oneOf(0, 0), 5: (field) => Math.max(4, inside(config)(field)), 6: 7 })
 const input = message(3, { 4: 4 })
 const batch = signed(message(4, { 4: inside(input) }))
-const wish = message(4, { 1: oneOf(0, 0, 0, 0, 4, 4) })
-const proposal = signed(message(9, { 7: inside(result), 8: inside(wish), 11: 7 }))
+const approval = message(4, { 1: oneOf(0, 0, 0, 0, 4, 4) })
+const proposal = signed(message(9, { 7: inside(result), 8: inside(approval), 11: 7 }))
 const PARTS = [message(1), message(1, { 1: inside(input) })]
 /** All parts travel along in the simulator, so their order tells their kind. */
 const proposalMessage = message(2, { 1: inside(proposal), 2: (field) => inside(PARTS[field.index] ?? batch)(field) })

@@ -188,7 +188,7 @@ describe('the admin API', () => {
   })
 })
 
-const WISH = { wish: { kind: 'set', name: 'threshold', value: 80 } } as const
+const APPROVAL = { wish: { kind: 'set', name: 'threshold', value: 80 } } as const
 
 interface Posted {
   body?: string
@@ -197,7 +197,7 @@ interface Posted {
 }
 
 /** The status of the answer and the error in it. */
-function post(socketPath: string, { body = JSON.stringify(WISH), headers = {}, path = '/v1/wishes' }: Posted) {
+function post(socketPath: string, { body = JSON.stringify(APPROVAL), headers = {}, path = '/v1/wishes' }: Posted) {
   return new Promise<{ status: number; message: string }>((resolve, reject) => {
     const type = { 'content-type': 'application/json' }
     const call = request({ socketPath, path, agent: false, method: 'POST', headers: { ...type, ...headers } })
@@ -256,11 +256,11 @@ describe('operations', () => {
   })
 
   it('that the node refuses come back with its words', async () => {
-    const wish = async () => {
+    const approve = async () => {
       throw new AdminError('refused', 'not while it rains')
     }
-    const { path } = await start({ source: createFakeSource({ wish }) })
-    await expect(adminPost(dir, '/v1/wishes', WISH)).rejects.toMatchObject({
+    const { path } = await start({ source: createFakeSource({ wish: approve }) })
+    await expect(adminPost(dir, '/v1/wishes', APPROVAL)).rejects.toMatchObject({
       code: 'refused',
       message: 'not while it rains'
     })
@@ -279,22 +279,22 @@ describe('operations', () => {
     ['a strange kind', { body: '{"wish":{"kind":"add-friend","key":"ab"}}' }, 400, /wish\.kind/],
     ['a strange name', { body: '{"wish":{"kind":"set","name":"unl","value":1}}' }, 400, /wish\.name/],
     ['a strange number', { body: '{"wish":{"kind":"set","name":"threshold","value":1.5}}' }, 400, /wish\.value/],
-    ['more than is known', { body: `{"wish":${JSON.stringify(WISH.wish)},"fast":true}` }, 400, /fast/],
+    ['more than is known', { body: `{"wish":${JSON.stringify(APPROVAL.wish)},"fast":true}` }, 400, /fast/],
     ['a short path', { path: '/v1/backup', body: '{"path":"here"}' }, 400, /path: must be an absolute path/],
     ['a ban for ever', { path: '/v1/peers/ban', body: '{"peer":"a","seconds":1e12}' }, 400, /seconds/],
     ['many pings', { path: '/v1/ping', body: '{"peer":"a","count":101}' }, 400, /count/],
     ['what is only read', { path: '/v1/status' }, 404, /nothing to be done/]
   ])('are refused in words: %s', async (_, posted, status, words) => {
-    let wishes = 0
-    const wish = async () => {
-      wishes++
+    let approvals = 0
+    const approve = async () => {
+      approvals++
       return { outcome: 'pending' as const, change: null, notes: [] }
     }
-    const { path } = await start({ source: createFakeSource({ wish }) })
+    const { path } = await start({ source: createFakeSource({ wish: approve }) })
     const answer = await post(path, posted)
     expect(answer.message).toMatch(words)
     expect(answer.status).toBe(status)
-    expect(wishes).toBe(0)
+    expect(approvals).toBe(0)
     expect(await adminRequest(dir, '/v1/status')).toEqual(STATUS)
   })
 

@@ -160,7 +160,7 @@ describe('a backup', () => {
     expect(await readdir(root)).toEqual(['node'])
   })
 
-  it('of a running node, restored, is that node: config, contract, ledgers, state, wishes', async () => {
+  it('of a running node, restored, is that node: config, contract, ledgers, state, approvals', async () => {
     await close(20)
     await changeState('a')
     await close(50, await commit(node.state))

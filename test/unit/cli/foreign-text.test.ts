@@ -2,7 +2,7 @@ import { Command } from 'commander'
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
 import { AdminError, adminPost } from '../../../src/admin/index.js'
 import { addJoinCommand } from '../../../src/cli/commands/join.js'
-import { wishOn } from '../../../src/cli/operator/wishes.js'
+import { submitApproval } from '../../../src/cli/operator/approvals.js'
 import type { JoinOptions } from '../../../src/node/index.js'
 
 const CLEAR_SCREEN = '\x1b[2J'
@@ -41,7 +41,7 @@ it('join escapes the command that a peer names', async () => {
 
 it('deploy on several nodes escapes the refusals, which quote a fetched command', async () => {
   vi.mocked(adminPost).mockRejectedValue(new AdminError('bad-request', CLEAR_SCREEN))
-  await expect(wishOn(['one', 'two'], { kind: 'program', hash: 'ab'.repeat(32) }, {})).rejects.toThrow()
+  await expect(submitApproval(['one', 'two'], { kind: 'program', hash: 'ab'.repeat(32) }, {})).rejects.toThrow()
   expect(printed).toContain('\\x1b[2J')
   expect(printed).not.toContain(CLEAR_SCREEN)
 })

@@ -7,10 +7,10 @@ import {
   AdminError,
   type AdminServer,
   type AdminSource,
+  type ApprovalRequest,
+  type ApprovalResult,
   createAdminServer,
-  type PendingChangeView,
-  type WishRequest,
-  type WishResult
+  type PendingChangeView
 } from '../../../src/admin/index.js'
 import { TRUE } from '../../helpers/needs.js'
 import { findFreePort } from '../../helpers/ports.js'
@@ -48,21 +48,21 @@ const CHANGE: PendingChangeView = {
   own: true
 }
 
-function answering(result: Partial<WishResult>): { asked: WishRequest[]; wish: AdminSource['wish'] } {
-  const asked: WishRequest[] = []
-  const wish: AdminSource['wish'] = async (request) => {
+function answering(result: Partial<ApprovalResult>): { asked: ApprovalRequest[]; wish: AdminSource['wish'] } {
+  const asked: ApprovalRequest[] = []
+  const approve: AdminSource['wish'] = async (request) => {
     asked.push(request)
     return { outcome: 'pending', change: CHANGE, notes: [], ...result }
   }
-  return { asked, wish }
+  return { asked, wish: approve }
 }
 
 const SET = ['config', 'set']
 
-describe('a wish by the command line', () => {
-  it('is told with who wishes for it and who does not yet', async () => {
-    const { asked, wish } = answering({})
-    const dir = await startNode('a', { wish })
+describe('an approval by the command line', () => {
+  it('is told with who approves it and who does not yet', async () => {
+    const { asked, wish: approval } = answering({})
+    const dir = await startNode('a', { wish: approval })
     const { code, out, err } = await callCli([...SET, dir, 'roundtime', '500'])
     expect([code, err]).toEqual([0, ''])
     expect(out).toBe(`roundtime 500: pending, 1 of 3 needed approvals; not yet from ${HASH}, ${OTHER}\n`)
@@ -118,7 +118,7 @@ describe('a wish by the command line', () => {
     expect([code, err]).toEqual([0, 'forced, although the network would halt\n'])
   })
 
-  it('waits until it is in force, or tells who has not wished for it', async () => {
+  it('waits until it is in force, or tells who has not approved it', async () => {
     let asked = 0
     const config = () => {
       asked += 1
@@ -160,8 +160,8 @@ describe('a wish by the command line', () => {
 describe('what is in force and pending', () => {
   it('unl ls', async () => {
     const row = { publicKey: OTHER, role: 'observer', self: false, connected: true, synced: false, seq: 3 } as const
-    const wish = { kind: 'add-validator', key: OTHER } as const
-    const unl = { ...UNL, observers: [{ ...row, change: 'add' as const }], pending: [{ ...CHANGE, wish }] }
+    const approval = { kind: 'add-validator', key: OTHER } as const
+    const unl = { ...UNL, observers: [{ ...row, change: 'add' as const }], pending: [{ ...CHANGE, wish: approval }] }
     const dir = await startNode('a', { unl: () => unl })
     const { code, out } = await runCli(['unl', 'ls', dir])
     expect(code).toBe(0)

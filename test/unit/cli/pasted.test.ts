@@ -2,7 +2,7 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { pino } from 'pino'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { AdminError, type AdminSource, createAdminServer, type WishRequest } from '../../../src/admin/index.js'
+import { AdminError, type AdminSource, type ApprovalRequest, createAdminServer } from '../../../src/admin/index.js'
 import { formatInvitation, joinInvitation, parseInvitation } from '../../../src/cli/operator/invitation-line.js'
 import { nodeAddress } from '../../../src/cli/options.js'
 import { readHex32, readUrl } from '../../../src/cli/terminal/pasted.js'
@@ -87,19 +87,19 @@ describe('`unl remove` without a quorum', { timeout: 60_000 }, () => {
   const config = () => ({ ...CONFIG, quorum: { ...CONFIG.quorum, present: 1, needed: 2 } })
 
   it('points to `recover`, and not to --force', async () => {
-    const wish = () => Promise.reject(new AdminError('refused', 'the network would halt'))
-    const { stderr } = await callCli(['unl', 'remove', await startNode({ config, wish }), HASH])
+    const approve = () => Promise.reject(new AdminError('refused', 'the network would halt'))
+    const { stderr } = await callCli(['unl', 'remove', await startNode({ config, wish: approve }), HASH])
     expect(stderr).toContain('`hp-p2p recover`')
     expect(stderr).not.toContain('--force')
   })
 
-  it('says so too if the wish is taken', async () => {
-    const asked: WishRequest[] = []
-    const wish: AdminSource['wish'] = async (request) => {
+  it('says so too if the approval is taken', async () => {
+    const asked: ApprovalRequest[] = []
+    const approve: AdminSource['wish'] = async (request) => {
       asked.push(request)
       return { outcome: 'pending', change: null, notes: [] }
     }
-    const { code, stderr } = await callCli(['unl', 'remove', await startNode({ config, wish }), `“${HASH}”`])
+    const { code, stderr } = await callCli(['unl', 'remove', await startNode({ config, wish: approve }), `“${HASH}”`])
     expect([code, stderr, asked]).toMatchObject([
       0,
       expect.stringContaining('`hp-p2p recover`'),

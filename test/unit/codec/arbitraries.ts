@@ -1,16 +1,16 @@
 import fc from 'fast-check'
 import { CONFIG_RANGES } from '../../../src/codec/index.js'
+import { targetOfApproval } from '../../../src/model/approval-target.js'
 import type {
   Certificate,
+  ConfigApproval,
   ConfigNumber,
-  ConfigWish,
   ConsensusConfig,
   Genesis,
   LedgerHeader,
   LedgerInput,
   UserOutput
 } from '../../../src/model/index.js'
-import { targetOfWish } from '../../../src/model/wish-target.js'
 
 const hexOf = (bytes: number) =>
   fc.uint8Array({ minLength: bytes, maxLength: bytes }).map((value) => Buffer.from(value).toString('hex'))
@@ -90,7 +90,7 @@ export const certificateAndUnl: fc.Arbitrary<{ certificate: Certificate; unl: st
     fc
       .record({
         seq: whole,
-        attempt: fc.integer({ min: 0, max: 2 ** 32 - 1 }),
+        round: fc.integer({ min: 0, max: 2 ** 32 - 1 }),
         hash,
         signers: fc.subarray(unl),
         signature: fc.uint8Array({ minLength: 64, maxLength: 64 })
@@ -108,13 +108,13 @@ export const outputs: fc.Arbitrary<UserOutput[]> = fc
   })
   .map((list) => list.sort((a, b) => (a.user < b.user ? -1 : 1)))
 
-/** Wishes of one validator: no two about the same. */
-export const wishes: fc.Arbitrary<ConfigWish[]> = fc.uniqueArray(
+/** Approvals of one validator: no two about the same. */
+export const approvals: fc.Arbitrary<ConfigApproval[]> = fc.uniqueArray(
   fc.oneof(
     fc.record({ kind: fc.constantFrom('add-validator' as const, 'remove-validator' as const), key: hash }),
     fc
       .constantFrom(...(Object.keys(CONFIG_RANGES) as ConfigNumber[]))
       .chain((name) => inRange(name).map((value) => ({ kind: 'set' as const, name, value })))
   ),
-  { maxLength: 64, selector: targetOfWish }
+  { maxLength: 64, selector: targetOfApproval }
 )

@@ -61,10 +61,10 @@ function compute(): Record<string, string> {
     proposals: ['01'.repeat(32), '02'.repeat(32), '03'.repeat(32)]
   }
   const ledger = { header, hash: ledgerHashOf(header), users, inputs, config: genesis.config }
-  const vote = { seq: 1, attempt: 3, kind: 'precommit' as const, hash: ledger.hash }
+  const vote = { seq: 1, round: 3, kind: 'precommit' as const, hash: ledger.hash }
   const signed = signingBytes(SIGNING_DOMAINS.vote, voteBytes(header.networkId, vote))
   const signatures = signers.map((signer) => ({ validator: signer.publicKey, signature: signer.sign(signed) }))
-  const certificate = { seq: 1, attempt: 3, hash: ledger.hash, signatures }
+  const certificate = { seq: 1, round: 3, hash: ledger.hash, signatures }
   const outputs = [
     { kind: 'unsigned', user: users[1] as string, content: Buffer.from('second') },
     { kind: 'unsigned', user: users[0] as string, content: Buffer.from('first') }
@@ -83,10 +83,7 @@ function compute(): Record<string, string> {
     ledgerHash: ledger.hash,
     precommitSigned: hex(signed),
     nilPrevoteSigned: hex(
-      signingBytes(
-        SIGNING_DOMAINS.vote,
-        voteBytes(header.networkId, { seq: 1, attempt: 0, kind: 'prevote', hash: null })
-      )
+      signingBytes(SIGNING_DOMAINS.vote, voteBytes(header.networkId, { seq: 1, round: 0, kind: 'prevote', hash: null }))
     ),
     record: hex(encodeLedgerRecord(ledger, certificate, genesis.config.unl))
   }

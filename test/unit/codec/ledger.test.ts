@@ -153,7 +153,7 @@ describe('hostile bytes', () => {
   })
 
   it('refuses other encodings of the same value', () => {
-    const good = Buffer.from(encodeCertificate({ seq: 5, attempt: 0, hash: key(9), signatures: [] }, UNL))
+    const good = Buffer.from(encodeCertificate({ seq: 5, round: 0, hash: key(9), signatures: [] }, UNL))
     expect(outcome('certificate', good)).toBe(null)
     const overlong = Buffer.concat([Buffer.from([0x08, 0x85, 0x00]), good.subarray(2)])
     const spelledOut = Buffer.concat([good.subarray(0, 2), Buffer.from([0x10, 0x00]), good.subarray(2)])
@@ -254,7 +254,7 @@ describe('values that are not allowed', () => {
     const signature = new Uint8Array(64)
     const certificate = (validators: string[]) => ({
       seq: 1,
-      attempt: 0,
+      round: 0,
       hash: key(1),
       signatures: validators.map((validator) => ({ validator, signature }))
     })

@@ -3,13 +3,13 @@ import { describe, expect, it } from 'vitest'
 import {
   CodecError,
   configHashOf,
+  decodeApprovals,
   decodeConsensusConfig,
   decodeInputContainer,
   decodeLedgerBody,
-  decodeWishes,
+  encodeApprovals,
   encodeConsensusConfig,
   encodeLedgerBody,
-  encodeWishes,
   fromPbResult,
   inputsHashOf,
   LIMITS,
@@ -17,7 +17,7 @@ import {
   toPbResult
 } from '../../../src/codec/index.js'
 import { decodeExecutionRecord, encodeExecutionRecord } from '../../../src/ledger/execution-record.js'
-import type { ConfigWish, ConsensusConfig } from '../../../src/model/index.js'
+import type { ConfigApproval, ConsensusConfig } from '../../../src/model/index.js'
 import { signInput } from '../../helpers/signed-input.js'
 import { hashOf, makeConfig, RESULT } from '../consensus/helpers.js'
 import { makeSigner } from '../node/forwarding/helpers.js'
@@ -105,13 +105,13 @@ describe('the largest config', () => {
   })
 })
 
-it('a validator wishes for one program and one wire version', () => {
-  const wishes: ConfigWish[] = [
+it('a validator approves one program and one wire version', () => {
+  const approvals: ConfigApproval[] = [
     { kind: 'program', hash: hashOf('a') },
     { kind: 'wire', version: 4 }
   ]
-  expect(decodeWishes(encodeWishes(wishes))).toEqual(wishes)
-  expect(() => encodeWishes([...wishes, { kind: 'program', hash: hashOf('b') }])).toThrow('contrary')
+  expect(decodeApprovals(encodeApprovals(approvals))).toEqual(approvals)
+  expect(() => encodeApprovals([...approvals, { kind: 'program', hash: hashOf('b') }])).toThrow('contrary')
 })
 
 it('an output splits into its whole frames under the hotpocket interface alone', () => {

@@ -87,7 +87,9 @@ describe('attestations', () => {
     expect(withOneDown.apply(executed(result, 7))[0]?.type).toBe('propose')
   })
 
-  test('are not given by a silent validator', () => {
-    expect(new Validator(4, { tip, silence: { cause: 'journal-lost', untilMs: 5000 } }).apply(executed())).toEqual([])
+  test('are not given by an abstaining validator', () => {
+    expect(new Validator(4, { tip, abstention: { cause: 'journal-lost', untilMs: 5000 } }).apply(executed())).toEqual(
+      []
+    )
   })
 })

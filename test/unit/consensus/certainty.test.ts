@@ -3,7 +3,7 @@ import { configHashOf, decodeConsensusConfig, encodeConsensusConfig } from '../.
 import { certaintyNeeded } from '../../../src/consensus/certainty.js'
 import { closeLedger } from '../../../src/consensus/close-ledger.js'
 import { quorumOf } from '../../../src/consensus/quorum.js'
-import type { ConfigWish, ConsensusConfig } from '../../../src/model/index.js'
+import type { ConfigApproval, ConsensusConfig } from '../../../src/model/index.js'
 import { wireNeededBy } from '../../../src/model/wire-needs.js'
 import { hashOf, makeConfig, makeProposal, RESULT, TIP } from './helpers.js'
 
@@ -13,7 +13,7 @@ const configOf = (n: number, threshold = 67, more: Partial<ConsensusConfig> = {}
   ...more
 })
 const OTHER = { ...RESULT, stateRoot: hashOf('other') }
-const strict = (value: number): ConfigWish => ({ kind: 'set', name: 'strictAnswers', value })
+const strict = (value: number): ConfigApproval => ({ kind: 'set', name: 'strictAnswers', value })
 
 /** Whether every candidate agrees on the result that `shown` validators have stated, when `liars` of them take it back. */
 function holds(config: ConsensusConfig, shown: number, liars: number): boolean {
@@ -48,29 +48,29 @@ describe('an early answer', () => {
 })
 
 describe('strict answers', () => {
-  function afterWish(config: ConsensusConfig, wish: ConfigWish, seq = 1): ConsensusConfig | null {
+  function afterApproval(config: ConsensusConfig, approval: ConfigApproval, seq = 1): ConsensusConfig | null {
     const tip = { ...TIP, seq: seq - 1, configHash: configHashOf(config) }
-    const proposals = config.unl.map((key) => ({ ...makeProposal(key, { tip }), wishes: [wish] }))
+    const proposals = config.unl.map((key) => ({ ...makeProposal(key, { tip }), approvals: [approval] }))
     return closeLedger(tip, proposals, config).config
   }
-  const update: ConfigWish = { kind: 'wire', version: 7 }
+  const update: ConfigApproval = { kind: 'wire', version: 7 }
 
   test('stay in a network of an older release, and not in one that has just begun', () => {
-    expect(afterWish(configOf(5, 67, { wireVersion: 6 }), update)?.strictAnswers).toBe(1)
-    expect(afterWish(makeConfig(5), update, 17)?.strictAnswers).toBe(1)
-    expect(afterWish(makeConfig(5), update, 16)).toEqual(configOf(5))
+    expect(afterApproval(configOf(5, 67, { wireVersion: 6 }), update)?.strictAnswers).toBe(1)
+    expect(afterApproval(makeConfig(5), update, 17)?.strictAnswers).toBe(1)
+    expect(afterApproval(makeConfig(5), update, 16)).toEqual(configOf(5))
   })
 
   test('are switched by a quorum, and leave no trace in the config when off', () => {
-    const on = afterWish(configOf(5), strict(1)) as ConsensusConfig
+    const on = afterApproval(configOf(5), strict(1)) as ConsensusConfig
     expect(decodeConsensusConfig(encodeConsensusConfig(on))).toEqual(configOf(5, 67, { strictAnswers: 1 }))
-    expect(afterWish(on, strict(0))).toStrictEqual(configOf(5))
+    expect(afterApproval(on, strict(0))).toStrictEqual(configOf(5))
   })
 
-  test('reach no older release, in a config or in a wish', () => {
+  test('reach no older release, in a config or in an approval', () => {
     for (const value of [0, 1]) {
-      expect(afterWish(configOf(5, 67, { wireVersion: 6 }), strict(value))).toBeNull()
-      expect(wireNeededBy({ result: RESULT, wishes: [strict(value)] })).toBe(7)
+      expect(afterApproval(configOf(5, 67, { wireVersion: 6 }), strict(value))).toBeNull()
+      expect(wireNeededBy({ result: RESULT, approvals: [strict(value)] })).toBe(7)
     }
     expect(() => encodeConsensusConfig(configOf(5, 67, { wireVersion: 6, strictAnswers: 1 }))).toThrow('needs wire')
   })

@@ -4,27 +4,22 @@ import type { ConsensusEffect, Lock } from '../../../src/consensus/events.js'
 import type { Candidate, ConsensusConfig, Ledger, VoteSet } from '../../../src/model/index.js'
 import { hashOf, makeConfig, makeProposal, makeUnl, RESULT, TIP, typesOf, Validator } from './helpers.js'
 
-function voteSetOf(validator: Validator, indices: number[], ledger: Ledger, attempt: number): VoteSet {
+function voteSetOf(validator: Validator, indices: number[], ledger: Ledger, round: number): VoteSet {
   const signatures = indices.map((index) => ({ validator: validator.unl[index]!, signature: new Uint8Array(64) }))
-  return { seq: 7, attempt, hash: ledger.hash, signatures }
+  return { seq: 7, round, hash: ledger.hash, signatures }
 }
 
-function candidateOf(
-  validator: Validator,
-  attempt: number,
-  ledger: Ledger,
-  prevotes: VoteSet | null = null
-): Candidate {
-  const coordinator = validator.unl[(7 + attempt) % validator.unl.length]!
+function candidateOf(validator: Validator, round: number, ledger: Ledger, prevotes: VoteSet | null = null): Candidate {
+  const coordinator = validator.unl[(7 + round) % validator.unl.length]!
   const { proposals } = ledger.header
-  return { validator: coordinator, seq: 7, attempt, hash: ledger.hash, proposals, prevotes }
+  return { validator: coordinator, seq: 7, round, hash: ledger.hash, proposals, prevotes }
 }
 
 function closed(effects: ConsensusEffect[]): Extract<ConsensusEffect, { type: 'close' }> | undefined {
   return effects.find((effect) => effect.type === 'close')
 }
 
-/** Locks validator 0 on the ledger of proposals 0, 1, 2 in attempt 0 and brings it to attempt 1, unclosed. */
+/** Locks validator 0 on the ledger of proposals 0, 1, 2 in round 0 and brings it to round 1, unclosed. */
 function lockAndMoveOn(): { validator: Validator; locked: Ledger; other: Ledger } {
   const validator = new Validator()
   validator.propose(0, 1, 2)
@@ -36,7 +31,7 @@ function lockAndMoveOn(): { validator: Validator; locked: Ledger; other: Ledger 
   validator.vote([0], 'precommit', locked)
   validator.vote([1, 3], 'precommit', null)
   validator.timer('precommit')
-  expect(validator.core.attempt).toBe(1)
+  expect(validator.core.round).toBe(1)
   return { validator, locked, other: validator.ledgerOf(0, 1, 2, 3) }
 }
 
@@ -61,7 +56,7 @@ describe('the common case', () => {
     }
   })
 
-  test('a silent validator is waited for once, until it is heard again', () => {
+  test('an abstaining validator is waited for once, until it is heard again', () => {
     const validator = new Validator()
     validator.propose(0, 1, 2)
     expect(validator.votes()).toEqual([])
@@ -166,13 +161,13 @@ describe('traps', () => {
   })
 
   test.each([
-    { name: 'too few', indices: [2, 3], attempt: 0 },
-    { name: 'one validator thrice', indices: [3, 3, 3], attempt: 0 },
-    { name: 'one validator twice beside others', indices: [1, 2, 3, 3], attempt: 0 },
-    { name: 'of the same attempt', indices: [1, 2, 3], attempt: 1 }
-  ])('prevotes of a candidate that prove nothing ($name) do not unlock', ({ indices, attempt }) => {
+    { name: 'too few', indices: [2, 3], round: 0 },
+    { name: 'one validator thrice', indices: [3, 3, 3], round: 0 },
+    { name: 'one validator twice beside others', indices: [1, 2, 3, 3], round: 0 },
+    { name: 'of the same attempt', indices: [1, 2, 3], round: 1 }
+  ])('prevotes of a candidate that prove nothing ($name) do not unlock', ({ indices, round }) => {
     const { validator, other } = lockAndMoveOn()
-    const prevotes = voteSetOf(validator, indices, other, attempt)
+    const prevotes = voteSetOf(validator, indices, other, round)
     validator.apply({ type: 'candidate', candidate: candidateOf(validator, 1, other, prevotes) })
     expect(validator.votes()).not.toContain(`1 prevote ${other.hash}`)
     const foreign = { ...voteSetOf(validator, [1, 2, 3], other, 0), hash: hashOf('foreign') }
@@ -184,24 +179,24 @@ describe('traps', () => {
     expect(validator.votes()).not.toContain(`1 prevote ${other.hash}`)
   })
 
-  test('only the coordinator of the attempt puts candidates to the vote', () => {
+  test('only the coordinator of the round puts candidates to the vote', () => {
     const validator = new Validator()
     validator.propose(0, 1, 2, 3)
     validator.vote([0, 1, 2], 'precommit', null)
-    expect(validator.core.attempt).toBe(1)
+    expect(validator.core.round).toBe(1)
     const candidate = candidateOf(validator, 1, validator.ledgerOf(1, 2, 3))
     validator.apply({ type: 'candidate', candidate: { ...candidate, validator: validator.unl[3]! } })
     expect(validator.votes().some((vote) => vote.startsWith('1 prevote'))).toBe(false)
   })
 
-  test('precommits of different attempts do not add up', () => {
+  test('precommits of different rounds do not add up', () => {
     const { validator, locked } = lockAndMoveOn()
     validator.vote([2], 'precommit', locked, 0)
     expect(closed(validator.vote([3, 1], 'precommit', locked, 1))).toBeUndefined()
-    expect(closed(validator.vote([2], 'precommit', locked, 1))?.certificate.attempt).toBe(1)
+    expect(closed(validator.vote([2], 'precommit', locked, 1))?.certificate.round).toBe(1)
   })
 
-  test('precommits of an earlier attempt still close', () => {
+  test('precommits of an earlier round still close', () => {
     const { validator, locked } = lockAndMoveOn()
     validator.vote([1], 'precommit', locked, 2)
     const late = new Validator()
@@ -209,8 +204,8 @@ describe('traps', () => {
     late.vote([0, 1, 2, 3], 'prevote', locked)
     late.vote([1, 2], 'precommit', locked)
     late.vote([1, 2], 'prevote', null, 1)
-    expect(late.core.attempt).toBe(1)
-    expect(closed(late.vote([3], 'precommit', locked))?.certificate.attempt).toBe(0)
+    expect(late.core.round).toBe(1)
+    expect(closed(late.vote([3], 'precommit', locked))?.certificate.round).toBe(0)
   })
 
   test('two proposals of one validator: both are left out, and the pair is evidence', () => {
@@ -267,11 +262,11 @@ describe('traps', () => {
       validator.propose(1)
       validator.apply({ type: 'proposal', proposal: makeProposal(validator.unl[1]!, { salt: 'second' }) })
       validator.propose(...validator.unl.keys())
-      for (let attempt = 0; validator.unl[(7 + attempt) % n] !== validator.unl[0] || attempt === 0; attempt++) {
-        validator.vote([...validator.unl.keys()], 'prevote', null, attempt)
-        validator.vote([...validator.unl.keys()], 'precommit', null, attempt)
+      for (let round = 0; validator.unl[(7 + round) % n] !== validator.unl[0] || round === 0; round++) {
+        validator.vote([...validator.unl.keys()], 'prevote', null, round)
+        validator.vote([...validator.unl.keys()], 'precommit', null, round)
       }
-      validator.timer('nominations', validator.core.attempt)
+      validator.timer('nominations', validator.core.round)
       const candidate = validator.effects.find((effect) => effect.type === 'candidate')
       const named = new Set(candidate?.proposals)
       return validator.proposals.filter(({ hash }) => named.has(hash)).map((proposal) => proposal.validator)
@@ -283,7 +278,7 @@ describe('traps', () => {
   test('a validator without its journal speaks where no ledger could be closed without it, and nowhere else', () => {
     const [four, three] = [makeConfig(4), makeConfig(3)]
     const change = (config: ConsensusConfig, next: ConsensusConfig): Validator => {
-      const validator = new Validator(0, { config, silence: { cause: 'journal-lost', untilMs: 60_000 } })
+      const validator = new Validator(0, { config, abstention: { cause: 'journal-lost', untilMs: 60_000 } })
       const ledger = { ...validator.ledgerOf(0, 1, 2), config: next }
       validator.apply({ type: 'certified', ledger, certificate: voteSetOf(validator, [0, 1, 2], ledger, 0) })
       return validator
@@ -291,19 +286,19 @@ describe('traps', () => {
     const self = four.unl[0]!
     three.unl = four.unl.slice(0, 3)
     expect(
-      new Validator(0, { config: three, self, silence: { cause: 'journal-lost', untilMs: 60_000 } }).core.silence
+      new Validator(0, { config: three, self, abstention: { cause: 'journal-lost', untilMs: 60_000 } }).core.abstention
     ).toBeNull()
-    expect(change(four, three).core.silence).toBeNull()
-    expect(change(three, four).core.silence).not.toBeNull()
+    expect(change(four, three).core.abstention).toBeNull()
+    expect(change(three, four).core.abstention).not.toBeNull()
   })
 
   test('one that is alone in the UNL does not: others may have joined it since, and closed other ledgers', () => {
     const config = makeConfig(1)
     expect(
-      new Validator(0, { config, silence: { cause: 'journal-lost', untilMs: 60_000 } }).core.silence
+      new Validator(0, { config, abstention: { cause: 'journal-lost', untilMs: 60_000 } }).core.abstention
     ).not.toBeNull()
     expect(
-      new Validator(0, { config, silence: { cause: 'history-incomplete', speaksFrom: 8 } }).core.silence
+      new Validator(0, { config, abstention: { cause: 'history-incomplete', speaksFrom: 8 } }).core.abstention
     ).toBeNull()
   })
 
@@ -311,36 +306,36 @@ describe('traps', () => {
     const [one, two] = [makeConfig(1), makeConfig(2)]
     one.unl = two.unl.slice(0, 1)
     const change = (config: ConsensusConfig, next: ConsensusConfig): Validator => {
-      const validator = new Validator(0, { config, silence: { cause: 'ledgers-lost', speaksFrom: 9 } })
+      const validator = new Validator(0, { config, abstention: { cause: 'ledgers-lost', speaksFrom: 9 } })
       const members = config.unl.map((_, index) => index)
       const ledger = { ...validator.ledgerOf(...members), config: next }
       validator.apply({ type: 'certified', ledger, certificate: voteSetOf(validator, members, ledger, 0) })
       return validator
     }
-    expect(change(one, one).core.silence).not.toBeNull()
-    expect(change(one, two).core.silence).toBeNull()
-    expect(change(two, one).core.silence).not.toBeNull()
+    expect(change(one, one).core.abstention).not.toBeNull()
+    expect(change(one, two).core.abstention).toBeNull()
+    expect(change(two, one).core.abstention).not.toBeNull()
   })
 
   test('so does one that lacks ledgers: the network stood still for good', () => {
     const journaled = { seq: 7, proposal: null, votes: [], lock: null }
     expect(
-      new Validator(4, { journaled, silence: { cause: 'history-incomplete', speaksFrom: 8 } }).core.silence
+      new Validator(4, { journaled, abstention: { cause: 'history-incomplete', speaksFrom: 8 } }).core.abstention
     ).not.toBeNull()
     expect(
-      new Validator(3, { journaled, silence: { cause: 'history-incomplete', speaksFrom: 8 } }).core.silence
+      new Validator(3, { journaled, abstention: { cause: 'history-incomplete', speaksFrom: 8 } }).core.abstention
     ).toBeNull()
   })
 
-  test('nobody is dragged along so far that no attempts are left in which to close the ledger', () => {
+  test('nobody is dragged along so far that no rounds are left in which to close the ledger', () => {
     const validator = new Validator(5)
     validator.propose(0, 1, 2, 3)
     const last = 2 ** 31
     validator.vote([3, 4], 'prevote', null, last)
     validator.vote([3, 4], 'precommit', null, 2 ** 32 - 1)
-    expect(validator.core.attempt).toBe(last)
+    expect(validator.core.round).toBe(last)
     validator.vote([0, 1, 2, 3], 'precommit', null, last)
-    expect(validator.core.attempt).toBe(last + 1)
+    expect(validator.core.round).toBe(last + 1)
     const ledger = validator.ledgerOf(0, 1, 2, 3)
     validator.vote([0, 1, 2, 3], 'prevote', ledger, last + 1)
     expect(closed(validator.vote([0, 1, 2, 3], 'precommit', ledger, last + 1))?.ledger.hash).toBe(ledger.hash)
@@ -349,9 +344,9 @@ describe('traps', () => {
   test('one validator alone drags nobody along', () => {
     const validator = new Validator()
     validator.vote([1], 'prevote', null, 500)
-    expect(validator.core.attempt).toBe(0)
+    expect(validator.core.round).toBe(0)
     validator.vote([2], 'prevote', null, 400)
-    expect(validator.core.attempt).toBe(400)
+    expect(validator.core.round).toBe(400)
   })
 
   test('messages of later ledgers say that one is behind; those of the next are kept', () => {
@@ -368,8 +363,8 @@ describe('traps', () => {
 
   test('a proposal that came early counts only when the config then in force allows its size', () => {
     const validator = new Validator()
-    const wishes = [{ kind: 'set' as const, name: 'ledgerInputBytes' as const, value: 500 }]
-    for (const proposal of validator.proposals) proposal.wishes = wishes
+    const approvals = [{ kind: 'set' as const, name: 'ledgerInputBytes' as const, value: 500 }]
+    for (const proposal of validator.proposals) proposal.approvals = approvals
     const ledger = validator.ledgerOf(0, 1, 2)
     const config = { ...validator.config, ledgerInputBytes: 500 }
     expect(ledger.config).toEqual(config)
@@ -418,10 +413,10 @@ describe('after a restart', () => {
   const plain = new Validator()
   const proposals = [0, 1, 2].map((index) => plain.proposals[index]!)
   const ledger = plain.ledgerOf(0, 1, 2)
-  const lock: Lock = { attempt: 0, ledger, proposals, prevotes: voteSetOf(plain, [0, 1, 2], ledger, 0) }
+  const lock: Lock = { round: 0, ledger, proposals, prevotes: voteSetOf(plain, [0, 1, 2], ledger, 0) }
   const votes = [
-    { attempt: 0, kind: 'prevote' as const, hash: ledger.hash },
-    { attempt: 0, kind: 'precommit' as const, hash: ledger.hash }
+    { round: 0, kind: 'prevote' as const, hash: ledger.hash },
+    { round: 0, kind: 'precommit' as const, hash: ledger.hash }
   ]
 
   test('nothing that the journal has is said in another way', () => {
@@ -438,25 +433,25 @@ describe('after a restart', () => {
     const validator = new Validator(4, { journaled: { seq: 7, proposal: null, votes, lock } })
     validator.propose(0, 1, 2, 3)
     validator.vote([1, 2, 3], 'precommit', null)
-    expect(validator.core.attempt).toBe(1)
+    expect(validator.core.round).toBe(1)
     validator.apply({ type: 'candidate', candidate: candidateOf(validator, 1, validator.ledgerOf(0, 1, 2, 3)) })
     expect(validator.votes()).toEqual(['1 prevote null'])
   })
 
-  test('a later lock on the same ledger has the attempt of its own prevotes', () => {
+  test('a later lock on the same ledger has the round of its own prevotes', () => {
     const validator = new Validator(4, { journaled: { seq: 7, proposal: null, votes, lock } })
     validator.vote([1, 2, 3], 'precommit', null)
     validator.apply({ type: 'candidate', candidate: candidateOf(validator, 1, ledger) })
     const effects = validator.vote([0, 1, 2], 'prevote', ledger, 1)
     expect(effects.find((effect) => effect.type === 'vote')).toMatchObject({
       kind: 'precommit',
-      lock: { attempt: 1, prevotes: { attempt: 1 } }
+      lock: { round: 1, prevotes: { round: 1 } }
     })
   })
 
   test('what was sent is sent again at once, and again', () => {
     const validator = new Validator(4, { journaled: { seq: 7, proposal: null, votes, lock } })
-    expect(validator.effects).toContainEqual({ type: 'resend', seq: 7, attempt: 0 })
+    expect(validator.effects).toContainEqual({ type: 'resend', seq: 7, round: 0 })
     expect(typesOf(validator.timer('resend'))).toEqual(['resend', 'timer'])
   })
 
@@ -479,7 +474,7 @@ describe('after a restart', () => {
 })
 
 describe('liveness', () => {
-  test('a validator that has gone on to the next attempt does not hold up the others', () => {
+  test('a validator that has gone on to the next round does not hold up the others', () => {
     const validator = new Validator()
     validator.propose(0, 1, 2)
     validator.timer('propose')
@@ -490,7 +485,7 @@ describe('liveness', () => {
     expect(validator.votes().at(-1)).toBe('0 precommit null')
     validator.vote([0, 1], 'precommit', null)
     validator.timer('precommit')
-    expect(validator.core.attempt).toBe(1)
+    expect(validator.core.round).toBe(1)
   })
 
   test('lost fetches are asked for again, also by who has said nothing yet', () => {

@@ -45,22 +45,22 @@ describe('forwarded inputs', () => {
   })
 
   test('are taken once: in one ledger, whoever and however many propose them, and not again until their window is over', () => {
-    const batch = [{ name: 'a', untilSeq: TIP.seq + WINDOW }]
-    const first = close(TIP, batch, batch, batch)
+    const forward = [{ name: 'a', untilSeq: TIP.seq + WINDOW }]
+    const first = close(TIP, forward, forward, forward)
     expect(idsOf(first)).toEqual([hashOf('a')])
     let tip = nextTip(TIP, first)
     while (tip.seq < TIP.seq + 2 * WINDOW) {
       expect(tip.forwarded.size).toBe(tip.seq < TIP.seq + WINDOW ? 1 : 0)
-      const ledger = close(tip, batch)
+      const ledger = close(tip, forward)
       expect(ledger.inputs).toEqual([])
       tip = nextTip(tip, ledger)
     }
   })
 
   test('that did not fit are taken later', () => {
-    const batch = [0, 1, 2].map((index) => ({ name: `${index}`, untilSeq: TIP.seq + 5, bytes: 50 }))
-    const first = close(TIP, batch)
-    const second = close(nextTip(TIP, first), batch)
+    const forward = [0, 1, 2].map((index) => ({ name: `${index}`, untilSeq: TIP.seq + 5, bytes: 50 }))
+    const first = close(TIP, forward)
+    const second = close(nextTip(TIP, first), forward)
     expect([...idsOf(first), ...idsOf(second)]).toEqual(['0', '1', '2'].map(hashOf))
   })
 
@@ -75,14 +75,14 @@ describe('forwarded inputs', () => {
 
   const sequences = fc.array(
     fc.record({
-      /** New batches: how far ahead of the tip each ends, and how many inputs it has. */
+      /** New forwards: how far ahead of the tip each ends, and how many inputs it has. */
       made: fc.array(
         fc.record({ ahead: fc.integer({ min: -2, max: WINDOW + 3 }), count: fc.integer({ min: 1, max: 4 }) }),
         {
           maxLength: 2
         }
       ),
-      /** Which of all batches ever made each of three validators proposes. */
+      /** Which of all forwards ever made each of three validators proposes. */
       proposed: fc.array(fc.array(fc.nat(40), { maxLength: 4 }), { minLength: 3, maxLength: 3 }),
       /** Ledgers without any of it afterwards. */
       pause: fc.oneof({ weight: 5, arbitrary: fc.constant(0) }, { weight: 1, arbitrary: fc.nat(WINDOW + 2) })
@@ -94,7 +94,7 @@ describe('forwarded inputs', () => {
     fc.assert(
       fc.property(sequences, (rounds) => {
         let tip = TIP
-        const batches: Input[][] = []
+        const forwards: Input[][] = []
         const takenAt = new Map<string, number>()
         const untilOf = new Map<string, number>()
         const chain: Ledger[] = []
@@ -102,13 +102,13 @@ describe('forwarded inputs', () => {
           for (const { ahead, count } of made) {
             const untilSeq = Math.max(1, tip.seq + ahead)
             const inputs = Array.from({ length: count }, (_, index) => ({
-              name: `${batches.length}/${index}`,
+              name: `${forwards.length}/${index}`,
               untilSeq
             }))
-            batches.push(inputs)
+            forwards.push(inputs)
             for (const { name } of inputs) untilOf.set(hashOf(name), untilSeq)
           }
-          const lists = proposed.map((picks) => [...new Set(picks)].flatMap((pick) => batches[pick] ?? []))
+          const lists = proposed.map((picks) => [...new Set(picks)].flatMap((pick) => forwards[pick] ?? []))
           for (const list of [lists, ...Array<Input[][]>(pause).fill([])]) {
             const ledger = close(tip, ...list)
             const { seq } = ledger.header

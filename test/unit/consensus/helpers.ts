@@ -1,8 +1,8 @@
 import { EMPTY_OUTPUTS_ROOT } from '../../../src/codec/ledger.js'
+import type { AbstentionReason } from '../../../src/consensus/abstention.js'
 import { closeLedger, type LedgerTip } from '../../../src/consensus/close-ledger.js'
 import { Consensus } from '../../../src/consensus/consensus.js'
 import type { ConsensusEffect, ConsensusEvent, Journaled, TimerKind } from '../../../src/consensus/events.js'
-import type { SilenceReason } from '../../../src/consensus/silence.js'
 import { takenLogAt } from '../../../src/consensus/taken-log.js'
 import { blake3Hex } from '../../../src/crypto/index.js'
 import type { ConsensusConfig, ExecutionResult, Ledger, Proposal, PublicKey, Vote } from '../../../src/model/index.js'
@@ -80,7 +80,7 @@ export function makeProposal(validator: PublicKey, parts: ProposalParts = {}): P
       content: new Uint8Array(bytes),
       untilSeq: 0
     })),
-    wishes: []
+    approvals: []
   }
 }
 
@@ -89,7 +89,7 @@ export interface ValidatorOptions {
   tip?: LedgerTip
   journaled?: Journaled
   config?: ConsensusConfig
-  silence?: SilenceReason
+  abstention?: AbstentionReason
   wireOf?: () => number
 }
 
@@ -105,9 +105,9 @@ export class Validator {
     this.config = options.config ?? makeConfig(n)
     this.unl = this.config.unl
     const self = options.self ?? (this.unl[0] as PublicKey)
-    const { journaled = null, silence, tip = TIP } = options
-    const silenceReasons = silence === undefined ? [] : [silence]
-    this.core = new Consensus({ self, config: this.config, tip, journaled, silenceReasons, wireOf: options.wireOf })
+    const { journaled = null, abstention, tip = TIP } = options
+    const abstentionReasons = abstention === undefined ? [] : [abstention]
+    this.core = new Consensus({ self, config: this.config, tip, journaled, abstentionReasons, wireOf: options.wireOf })
     this.proposals = this.unl.map((validator) => makeProposal(validator))
     this.effects.push(...this.core.start())
   }
@@ -130,26 +130,26 @@ export class Validator {
     )
   }
 
-  vote(indices: number[], kind: Vote['kind'], ledger: Ledger | null, attempt = 0): ConsensusEffect[] {
+  vote(indices: number[], kind: Vote['kind'], ledger: Ledger | null, round = 0): ConsensusEffect[] {
     return this.apply(
-      ...indices.map((index) => ({ type: 'vote' as const, vote: this.makeVote(index, kind, ledger, attempt) }))
+      ...indices.map((index) => ({ type: 'vote' as const, vote: this.makeVote(index, kind, ledger, round) }))
     )
   }
 
-  makeVote(index: number, kind: Vote['kind'], ledger: Ledger | null, attempt = 0): Vote {
+  makeVote(index: number, kind: Vote['kind'], ledger: Ledger | null, round = 0): Vote {
     const proposals = kind === 'prevote' ? (ledger?.header.proposals ?? []) : []
     const hash = ledger?.hash ?? null
-    return { validator: this.unl[index]!, seq: 7, attempt, kind, hash, signature: SIGNATURE, proposals }
+    return { validator: this.unl[index]!, seq: 7, round, kind, hash, signature: SIGNATURE, proposals }
   }
 
-  timer(kind: TimerKind, attempt = 0): ConsensusEffect[] {
-    return this.apply({ type: 'timer', timer: { kind, seq: this.core.seq, attempt } })
+  timer(kind: TimerKind, round = 0): ConsensusEffect[] {
+    return this.apply({ type: 'timer', timer: { kind, seq: this.core.seq, round } })
   }
 
   /** "prevote <hash>" of each vote that the core asked for. */
   votes(): string[] {
     return this.effects.flatMap((effect) =>
-      effect.type === 'vote' ? [`${effect.attempt} ${effect.kind} ${effect.hash}`] : []
+      effect.type === 'vote' ? [`${effect.round} ${effect.kind} ${effect.hash}`] : []
     )
   }
 }

@@ -5,17 +5,17 @@ import { makeProposal, TIP, Validator } from './helpers.js'
 
 const fetchesOf = (effects: ConsensusEffect[]) => effects.filter((effect) => effect.type === 'fetch')
 
-/** Validator 0 is in attempt 2, whose coordinator is validator 1. The ledger holds a second proposal of validator 3. */
+/** Validator 0 is in round 2, whose coordinator is validator 1. The ledger holds a second proposal of validator 3. */
 function setScene() {
   const validator = new Validator()
   const { unl, proposals, config } = validator
   validator.propose(1, 2, 3)
-  const enter = (attempt: number) => validator.vote([1, 2, 3], 'precommit', null, attempt - 1)
+  const enter = (round: number) => validator.vote([1, 2, 3], 'precommit', null, round - 1)
   enter(2)
   const second = makeProposal(unl[3]!, { salt: 'second' })
   const ledger = closeLedger(TIP, [proposals[1]!, proposals[2]!, second], config)
-  const coordinate = (attempt = 2, hint = ledger.header.proposals) => {
-    const fields = { validator: unl[(7 + attempt) % 4]!, seq: 7, attempt, hash: ledger.hash, prevotes: null }
+  const coordinate = (round = 2, hint = ledger.header.proposals) => {
+    const fields = { validator: unl[(7 + round) % 4]!, seq: 7, round, hash: ledger.hash, prevotes: null }
     return validator.apply({ type: 'candidate', candidate: { ...fields, proposals: hint } })
   }
   const deliver = () => validator.apply({ type: 'proposal', proposal: second })
@@ -28,13 +28,13 @@ test('each hint is followed to its author alone', () => {
   expect(fetchesOf(coordinate())).toMatchObject([3, 1].map((at) => ({ proposals: [second.hash], from: unl[at] })))
 })
 
-test('hints of other attempts are not followed', () => {
+test('hints of other rounds are not followed', () => {
   const { validator, unl, ledger, coordinate } = setScene()
-  for (const attempt of [1, 3]) validator.vote([3], 'prevote', ledger, attempt)
+  for (const round of [1, 3]) validator.vote([3], 'prevote', ledger, round)
   expect(fetchesOf(coordinate())).toMatchObject([{ from: unl[1] }])
 })
 
-test('hints of an earlier attempt are followed once its precommits close the ledger', () => {
+test('hints of an earlier round are followed once its precommits close the ledger', () => {
   const { validator, ledger, deliver } = setScene()
   validator.vote([1], 'prevote', ledger, 0)
   expect(fetchesOf(validator.vote([1, 2, 3], 'precommit', ledger, 0))).toHaveLength(1)
@@ -47,7 +47,7 @@ test('a validator cannot change its hint for a ledger', () => {
   expect(fetchesOf(coordinate(2, ['a', 'b', 'c']))).toMatchObject([{ proposals: [second.hash] }])
 })
 
-test('a second proposal is kept for one attempt after it was named, and then fetched anew', () => {
+test('a second proposal is kept for one round after it was named, and then fetched anew', () => {
   const { validator, second, ledger, enter, coordinate, deliver } = setScene()
   coordinate()
   deliver()
@@ -60,7 +60,7 @@ test('a second proposal is kept for one attempt after it was named, and then fet
   expect(fetchesOf(coordinate(4))).toMatchObject([{ proposals: [second.hash] }])
 })
 
-test('the proposals of a lock are kept for all attempts', () => {
+test('the proposals of a lock are kept for all rounds', () => {
   const { validator, second, ledger, enter, coordinate, deliver } = setScene()
   coordinate()
   deliver()

@@ -160,7 +160,7 @@ describe('a crowded log', () => {
     expect([3000, 3001].map((timeMs) => isCrowded(tip.taken, timeMs))).toEqual([true, false])
   })
 
-  it('grows by one id for each millisecond, which own and forwarded batches of all validators share', () => {
+  it('grows by one id for each millisecond, which own and forwards of all validators share', () => {
     const [forwarded, other] = [{ ...batch('forwarded'), untilSeq: 20 }, batch('other')]
     const ids = idsOf(close(tip, 2004, [[...flood, forwarded], [other]]).inputs)
     expect(ids.sort()).toEqual(idsOf([flood[0]!, flood[1]!, forwarded, other]).sort())

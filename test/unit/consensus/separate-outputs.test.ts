@@ -4,7 +4,7 @@ import { configHashOf, EMPTY_OUTPUTS_ROOT } from '../../../src/codec/ledger.js'
 import { certaintyNeeded } from '../../../src/consensus/certainty.js'
 import { closeLedger, nextTip } from '../../../src/consensus/close-ledger.js'
 import { quorumOf, safeFaults } from '../../../src/consensus/quorum.js'
-import type { ConfigWish, ConsensusConfig, ExecutionResult } from '../../../src/model/index.js'
+import type { ConfigApproval, ConsensusConfig, ExecutionResult } from '../../../src/model/index.js'
 import { WIRE } from '../../../src/model/wire.js'
 import { hashOf, makeConfig, makeProposal, RESULT, TIP } from './helpers.js'
 
@@ -13,8 +13,11 @@ function hotPocket(n: number, threshold = 67, wireVersion: number = WIRE.separat
 }
 
 /** The first validators of the UNL propose these results. */
-function close(config: ConsensusConfig, results: ExecutionResult[], tip = TIP, wishes: ConfigWish[] = []) {
-  const proposals = results.map((result, index) => ({ ...makeProposal(config.unl[index]!, { result, tip }), wishes }))
+function close(config: ConsensusConfig, results: ExecutionResult[], tip = TIP, approvals: ConfigApproval[] = []) {
+  const proposals = results.map((result, index) => ({
+    ...makeProposal(config.unl[index]!, { result, tip }),
+    approvals
+  }))
   return closeLedger(tip, proposals, config)
 }
 
@@ -44,8 +47,8 @@ describe('outputs that differ between the nodes', () => {
   })
 
   test('void the execution in the ledger that raises the wire, and no longer in the next', () => {
-    const wishes: ConfigWish[] = [{ kind: 'wire', version: WIRE.separateOutputs }]
-    const raising = close(hotPocket(4, 67, WIRE.separateOutputs - 1), each(4), TIP, wishes)
+    const approvals: ConfigApproval[] = [{ kind: 'wire', version: WIRE.separateOutputs }]
+    const raising = close(hotPocket(4, 67, WIRE.separateOutputs - 1), each(4), TIP, approvals)
     expect(raising.header.result.status).toBe('void')
     expect(close(raising.config!, each(4), nextTip(TIP, raising)).header.result.status).toBe('state-only')
   })

@@ -52,9 +52,9 @@ describe('the config that a contract asks for', () => {
   const config = { ...CONFIG, roundtimeMs: 2000 }
   const result = { ...RESULT, config, configHash: configHashOf(config) }
 
-  it('comes into force together with the wishes of operators, which win', () => {
-    expect(close({ result, wishes: [{ kind: 'wire', version: 9 }] }).config).toEqual({ ...config, wireVersion: 9 })
-    expect(close({ result, wishes: [{ kind: 'set', name: 'roundtimeMs', value: 1000 }] }).config).toBeNull()
+  it('comes into force together with the approvals of operators, which win', () => {
+    expect(close({ result, approvals: [{ kind: 'wire', version: 9 }] }).config).toEqual({ ...config, wireVersion: 9 })
+    expect(close({ result, approvals: [{ kind: 'set', name: 'roundtimeMs', value: 1000 }] }).config).toBeNull()
   })
 
   it('cannot be withheld by a validator that states only its hash', () => {

@@ -6,10 +6,10 @@ import {
   encodeConsensusConfig,
   encodeGenesis
 } from '../../../src/codec/index.js'
+import { ORIGINAL_PROGRAM } from '../../../src/consensus/approvals.js'
 import { closeLedger } from '../../../src/consensus/close-ledger.js'
-import { ORIGINAL_PROGRAM } from '../../../src/consensus/wishes.js'
 import { buildRecovery } from '../../../src/ledger/recovery.js'
-import type { ConfigWish, ConsensusConfig, ExecutionResult } from '../../../src/model/index.js'
+import type { ConfigApproval, ConsensusConfig, ExecutionResult } from '../../../src/model/index.js'
 import { WIRE } from '../../../src/model/wire.js'
 import { wireNeededBy } from '../../../src/model/wire-needs.js'
 import { hashOf, makeConfig, makeProposal, RESULT, TIP, typesOf, Validator } from './helpers.js'
@@ -18,7 +18,7 @@ const [OLD, NEW] = [hashOf('old program'), hashOf('new program')]
 const FIRST: ConsensusConfig = { ...makeConfig(4), wireVersion: WIRE.trials }
 const RUNNING = { ...FIRST, program: OLD }
 const ON_TRIAL = { ...FIRST, program: NEW, fallback: OLD }
-const DEPLOY: ConfigWish = { kind: 'program', hash: NEW }
+const DEPLOY: ConfigApproval = { kind: 'program', hash: NEW }
 const INPUT = { user: hashOf('user'), id: hashOf('input') }
 
 const RESULTS: Record<string, Partial<ExecutionResult>> = {
@@ -29,11 +29,11 @@ const RESULTS: Record<string, Partial<ExecutionResult>> = {
 }
 
 /** @param results a letter of `RESULTS` for each proposal of the candidate */
-function close(config: ConsensusConfig, results: string, wishes: ConfigWish[] = []) {
+function close(config: ConsensusConfig, results: string, approvals: ConfigApproval[] = []) {
   const configHash = configHashOf(config)
   const proposals = [...results].map((letter, index) => {
     const result = { ...RESULT, ...RESULTS[letter], configHash }
-    return { ...makeProposal(config.unl[index] as string, { result, inputs: [INPUT] }), wishes }
+    return { ...makeProposal(config.unl[index] as string, { result, inputs: [INPUT] }), approvals }
   })
   return closeLedger({ ...TIP, configHash }, proposals, config)
 }
@@ -76,9 +76,9 @@ describe('the ledger after a trial', () => {
   })
 
   it('takes other changes, but no program, since the old approvals may still stand', () => {
-    const slower: ConfigWish = { kind: 'set', name: 'roundtimeMs', value: 2000 }
+    const slower: ConfigApproval = { kind: 'set', name: 'roundtimeMs', value: 2000 }
     expect(close(ON_TRIAL, 'fff', [slower, DEPLOY]).config).toEqual({ ...RUNNING, roundtimeMs: 2000 })
-    const third: ConfigWish = { kind: 'program', hash: hashOf('third program') }
+    const third: ConfigApproval = { kind: 'program', hash: hashOf('third program') }
     expect(close(ON_TRIAL, 'ooo', [third]).config).toEqual({ ...FIRST, program: NEW })
   })
 

@@ -12,10 +12,10 @@ function prevoteForAll(n = 4, options: ValidatorOptions = {}): { validator: Vali
   return { validator, ledger: validator.ledgerOf(...validator.unl.keys()) }
 }
 
-/** The coordinator of attempt 2, which is another validator, puts `ledger` to the vote. @returns the prevote */
+/** The coordinator of round 2, which is another validator, puts `ledger` to the vote. @returns the prevote */
 function prevoteOnCandidate(validator: Validator, { hash, header }: Ledger): string | undefined {
   validator.vote([1, 2], 'precommit', null, 1)
-  const candidate = { validator: validator.unl[9 % validator.unl.length]!, seq: 7, attempt: 2, hash, prevotes: null }
+  const candidate = { validator: validator.unl[9 % validator.unl.length]!, seq: 7, round: 2, hash, prevotes: null }
   validator.apply({ type: 'candidate', candidate: { ...candidate, proposals: header.proposals } })
   return validator.votes().find((vote) => vote.startsWith('2 prevote'))
 }
@@ -24,7 +24,7 @@ describe('the prevotes of all validators', () => {
   test.each([4, 5, 6, 7, 8, 9, 10])('close a ledger among %i, without a precommit or a timer', (n) => {
     const { validator, ledger } = prevoteForAll(n)
     const close = closeOf(validator.vote([...validator.unl.keys()], 'prevote', ledger))
-    expect(close).toMatchObject({ ledger, certificate: { attempt: 0, isUnanimous: true, signatures: { length: n } } })
+    expect(close).toMatchObject({ ledger, certificate: { round: 0, isUnanimous: true, signatures: { length: n } } })
     expect(validator.votes()).toEqual([`0 prevote ${ledger.hash}`])
   })
 
@@ -64,10 +64,10 @@ describe('a pledge', () => {
     ['holds against as many dissenters as may lie', [3], 0, false],
     ['is released by one more', [2, 3], 0, true],
     ['holds against dissent in the current attempt', [2, 3], 2, false]
-  ])('%s', (_name, dissenters, attempt, isReleased) => {
+  ])('%s', (_name, dissenters, round, isReleased) => {
     const { validator } = prevoteForAll()
     const other = validator.ledgerOf(1, 2, 3)
-    validator.vote(dissenters, 'prevote', other, attempt)
+    validator.vote(dissenters, 'prevote', other, round)
     expect(prevoteOnCandidate(validator, other)).toBe(`2 prevote ${isReleased ? other.hash : null}`)
   })
 

@@ -34,7 +34,7 @@ describe('a certificate', () => {
       [{ ...good, signatures: [first, second, third, first, first] }, 'UNL of 4'],
       [stranger, 'not in the UNL'],
       [{ ...good, seq: 2 }, 'wrong'],
-      [{ ...good, attempt: 0 }, 'wrong'],
+      [{ ...good, round: 0 }, 'wrong'],
       [{ ...good, hash: ZERO.hash }, 'wrong'],
       [{ ...good, hash: 'x' }, 'hash'],
       [{ ...good, seq: -1 }, 'seq'],

@@ -107,14 +107,14 @@ export function makeLedger(previous: LedgerLink, content: Content = {}): Ledger 
 export function certify(
   ledger: LedgerLink,
   signers = SIGNERS.slice(0, 3),
-  attempt = 0,
+  round = 0,
   kind: VoteKind = 'precommit'
 ): Certificate {
   const { networkId, seq } = ledger.header
-  const payload = voteBytes(networkId, { seq, attempt, kind, hash: ledger.hash })
+  const payload = voteBytes(networkId, { seq, round, kind, hash: ledger.hash })
   const signed = signingBytes(SIGNING_DOMAINS.vote, payload)
   const signatures = signers.map((signer) => ({ validator: signer.publicKey, signature: signer.sign(signed) }))
-  return { seq, attempt, hash: ledger.hash, signatures, ...(kind === 'prevote' && { isUnanimous: true }) }
+  return { seq, round, hash: ledger.hash, signatures, ...(kind === 'prevote' && { isUnanimous: true }) }
 }
 
 export interface Closed {

@@ -4,7 +4,7 @@ import { encode } from 'it-length-prefixed'
 import { Uint8ArrayList } from 'uint8arraylist'
 import { expect, it } from 'vitest'
 import type { KeyPair } from '../../../src/crypto/index.js'
-import { Outbox } from '../../../src/network/gossip/outbox.js'
+import { PeerOutbox } from '../../../src/network/gossip/outbox.js'
 import { MemoryStream } from '../../helpers/memory-stream.js'
 import { startAttacker } from './attacker.js'
 import { createKeyPairs, startNode, until } from './helpers.js'
@@ -38,7 +38,7 @@ function connectionOf(stream: NarrowStream): Connection {
 async function createGossip(maxBytes = Number.POSITIVE_INFINITY) {
   const stream = new NarrowStream()
   const topics = { npl: TOPIC, consensus: '/hp/aa/consensus/1' }
-  const outbox = new Outbox({ protocols: [], topics, maxBytes, onSend: () => {} })
+  const outbox = new PeerOutbox({ protocols: [], topics, maxBytes, onSend: () => {} })
   await outbox.use(connectionOf(stream))
   const push = (name: string, topic: string, bytes: number): boolean =>
     outbox.send(encode.single(Buffer.from(name.padEnd(bytes - topic.length, '.') + topic)))

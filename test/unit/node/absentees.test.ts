@@ -70,7 +70,7 @@ it('names slow validators, which still count as voting, but not one that has jus
 
 it('a node tells its peers when its handicaps change, though no ledger closes', () => {
   const parts = {
-    driver: { silenceCauses: [] },
+    driver: { abstentionCauses: [] },
     executor: { diverged: null as string | null },
     programs: { problem: null as string | null },
     backlog: { lagMs: 600 },

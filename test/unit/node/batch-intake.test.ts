@@ -4,7 +4,7 @@ import { closeLedger, nextTip } from '../../../src/consensus/close-ledger.js'
 import type { BatchInput } from '../../../src/consensus/request-batches.js'
 import { takenLogAt } from '../../../src/consensus/taken-log.js'
 import * as crypto from '../../../src/crypto/keys.js'
-import { BatchBook, indexInputs } from '../../../src/node/driver/batches.js'
+import { ForwardBook, indexInputs } from '../../../src/node/driver/forward-book.js'
 import { UserProofs } from '../../../src/node/driver/user-proofs.js'
 import { ForwardInbox } from '../../../src/node/forwarding/inbox.js'
 import { BatchIntake } from '../../../src/node/inputs/batch-intake.js'
@@ -12,7 +12,7 @@ import { OriginShares } from '../../../src/node/inputs/origin-shares.js'
 import { PendingInputs } from '../../../src/users/index.js'
 import { type BatchParts, signRequests } from '../../helpers/request-batch.js'
 import { makeConfig, makeProposal } from '../consensus/helpers.js'
-import { log, makeSigner, makeTip, NETWORK, signBatch, TestUser } from './forwarding/helpers.js'
+import { log, makeSigner, makeTip, NETWORK, signForward, TestUser } from './forwarding/helpers.js'
 
 vi.mock('../../../src/crypto/keys.js', { spy: true })
 
@@ -44,7 +44,7 @@ class Entrance {
     log
   })
   readonly inbox = new ForwardInbox({
-    book: new BatchBook(NETWORK, this.proofs),
+    book: new ForwardBook(NETWORK, this.proofs),
     log,
     proposes: () => true,
     refusesBatches: () => !this.isUpdated,
@@ -56,7 +56,7 @@ class Entrance {
     fetch: () => Promise.reject(new Error('gone')),
     sourceOf: String,
     onInputs: () => {},
-    onBadBatch: () => this.told.push('blamed')
+    onBadForward: () => this.told.push('blamed')
   })
 
   constructor() {
@@ -71,7 +71,7 @@ class Entrance {
   async forward(...batches: BatchInput[]): Promise<string> {
     const observer = makeSigner()
     const inputs = indexInputs({ users: [], inputs: batches.map((input) => ({ ...input, ordinal: 0 })) })
-    return (await this.inbox.receive(observer.publicKey, { batch: signBatch(observer, { inputs }) })).verdict
+    return (await this.inbox.receive(observer.publicKey, { forward: signForward(observer, { inputs }) })).verdict
   }
 
   close(timeMs: number, ...inputs: BatchInput[]): void {
@@ -192,7 +192,7 @@ it('an origin with many keys leaves room for others', () => {
   expect(fill('a', 1)).toBe(6)
 })
 
-describe('a forwarded batch', () => {
+describe('a forward', () => {
   it('needs no proof of a connection, and waits until any ledger has it or it expires', async () => {
     const [node, first, second] = [new Entrance(), sign(), sign({ nonce: 1 })]
     expect(await node.forward(first, second)).toBe('taken')

@@ -212,13 +212,13 @@ describe('a ledger that consensus closes while a peer sends it', () => {
   it('is no reason to blame the peer, also when it changes the UNL', async () => {
     const config = makeConfig(5)
     const [gone = ''] = config.unl.slice(-1)
-    const wishes = [{ kind: 'remove-validator' as const, key: gone }]
-    const list = config.unl.map((validator) => ({ ...makeProposal(validator), wishes }))
+    const approvals = [{ kind: 'remove-validator' as const, key: gone }]
+    const list = config.unl.map((validator) => ({ ...makeProposal(validator), approvals }))
     const ledger: Ledger = closeLedger(TIP, list, config)
     expect(ledger.config?.unl.length).toBe(4)
     const { seq } = ledger.header
     const signatures = config.unl.map((validator) => ({ validator, signature: new Uint8Array(64) }))
-    const certificate = { seq, attempt: 0, hash: ledger.hash, signatures }
+    const certificate = { seq, round: 0, hash: ledger.hash, signatures }
     const blamed: string[] = []
     let tip = seq - 1
     const catchUp = makeCatchUp({

@@ -27,12 +27,12 @@ const config = makeConfig(SIGNERS.slice(0, 4))
 const genesis = genesisLedger({ contractId: 'driver', config, stateRoot: '01'.repeat(32) })
 const { networkId } = genesis.header
 const signer = SIGNERS[0] as Signer
-const ATTEMPTS = 1500
+const ROUNDS = 1500
 /** Make votes long: a journal of some megabytes needs fewer. */
 const HINT = Array.from({ length: 100 }, () => networkId)
 
-function voteOf(by: Signer, attempt: number, signature?: Uint8Array): OwnVote {
-  const vote = { seq: 1, attempt, kind: 'prevote' as const, hash: null }
+function voteOf(by: Signer, round: number, signature?: Uint8Array): OwnVote {
+  const vote = { seq: 1, round, kind: 'prevote' as const, hash: null }
   const payload = voteBytes(networkId, vote)
   const signed =
     signature === undefined ? signPayload(SIGNING_DOMAINS.vote, payload, by) : { payload, key: by.publicKey, signature }
@@ -42,11 +42,11 @@ function voteOf(by: Signer, attempt: number, signature?: Uint8Array): OwnVote {
 const OPTIONS = {
   signer,
   log,
-  silenceReasons: [],
+  abstentionReasons: [],
   timeouts: { proposeMs: 1, prevoteMs: 1, precommitMs: 1, stepMs: 0, maxMs: 1, resendMs: 1000 },
   maxGossipBytes: 1024 * 1024,
   peers: { relaysGossip: false, publish: () => {}, repeatTo: () => {} },
-  wishes: { own: [], hear: () => {} },
+  approvals: { own: [], hear: () => {} },
   lifecycle: { fail: (error: unknown) => expect.fail(String(error)) }
 } satisfies Partial<ConsensusDriverOptions>
 
@@ -54,13 +54,12 @@ function makePool(of: string): ProposalPool {
   return new ProposalPool({ networkId: of, signer, log, inputBytes: () => 1024, fetch: async () => [] })
 }
 
-it('keeps of a ledger that does not close what binds, however many attempts others rush it through', {
+it('keeps of a ledger that does not close what binds, however many rounds others rush it through', {
   timeout: 30_000
 }, async () => {
   const file = new MemoryFile()
   const before = await Journal.open(file, networkId, signer.publicKey)
-  for (let attempt = 0; attempt < ATTEMPTS; attempt++)
-    addVote(before.journal, voteOf(signer, attempt, new Uint8Array(64)))
+  for (let round = 0; round < ROUNDS; round++) addVote(before.journal, voteOf(signer, round, new Uint8Array(64)))
   await before.journal.flush()
   const length = file.bytes.length
 
@@ -74,7 +73,7 @@ it('keeps of a ledger that does not close what binds, however many attempts othe
   driver.connect(IDLE_PARTNERS)
   driver.start()
   for (const other of SIGNERS.slice(1, 3)) {
-    const { signed } = voteOf(other, ATTEMPTS + 1)
+    const { signed } = voteOf(other, ROUNDS + 1)
     driver.onGossip(encodeConsensusMessage({ type: 'vote', vote: { signed, proposals: [] } }), other.publicKey)
   }
   await vi.waitFor(() => expect(file.bytes.length).not.toBe(length))
@@ -82,7 +81,7 @@ it('keeps of a ledger that does not close what binds, however many attempts othe
   expect(file.bytes.length).toBeLessThan(2000)
   const { records: kept } = await Journal.open(file, networkId, signer.publicKey)
   const restored = await restoreJournaled(kept, tip, pool, config, signer.publicKey)
-  expect(restored?.journaled.votes[0]).toEqual({ attempt: ATTEMPTS, kind: 'precommit', hash: null })
+  expect(restored?.journaled.votes[0]).toEqual({ round: ROUNDS, kind: 'precommit', hash: null })
 })
 
 it('proposes the result that it attested before a restart, whatever a second execution comes to', async () => {
@@ -166,7 +165,7 @@ it.each([
     id: '04'.repeat(32),
     content: Buffer.from('input')
   }
-  const draft = { seq: 1, lcl: genesis.hash, timeMs: 1, result: UNCHANGED, wishes: [] }
+  const draft = { seq: 1, lcl: genesis.hash, timeMs: 1, result: UNCHANGED, approvals: [] }
   const proposals = [0, 1, 2].map((index) => {
     const users = index === withUser || index === withListener ? [user] : []
     const selection = { users, inputs: index === withUser ? [input] : [] }
@@ -174,7 +173,7 @@ it.each([
     return Object.assign(proposal, { validator: SIGNERS[index]!.publicKey })
   })
   const ledger = closeLedger(tipOf(genesis), proposals, config)
-  await driver.certified(ledger, { seq: 1, attempt: 0, hash: ledger.hash, signatures: [] })
+  await driver.certified(ledger, { seq: 1, round: 0, hash: ledger.hash, signatures: [] })
   driver.executed(1, { ...UNCHANGED, outputsRoot: '02'.repeat(32) })
   await vi.waitFor(() => expect(published).toHaveLength(1), 20_000)
   driver.inputsWaiting()

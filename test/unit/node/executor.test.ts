@@ -38,8 +38,8 @@ function ledgerOf(seq: number, inputs: LedgerInput[] = [], executed = seq - 1): 
 type Fakes = ReturnType<Rig['fakes']>
 
 // The rig stands in for the network. Where a start continues is tested in resume.test.ts.
-vi.mock('../../../src/node/requests/state-sources.js', () => ({ findRoots: (network: Fakes) => network.findRoots() }))
-vi.mock('../../../src/node/requests/state-copy.js', () => ({
+vi.mock('../../../src/node/fetch/state-sources.js', () => ({ findRoots: (network: Fakes) => network.findRoots() }))
+vi.mock('../../../src/node/fetch/state-copy.js', () => ({
   async copyState(root: Hash, { network }: { network: Fakes }) {
     if (!(await network.copyState(root))) throw new Error('no peer has the state')
   }

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import { CodecError } from '../../../src/codec/index.js'
-import { Demotions, Fetch, optionsOf } from '../../../src/node/requests/fetch.js'
-import type { Ask } from '../../../src/node/requests/race.js'
+import { Demotions, Fetch, optionsOf } from '../../../src/node/fetch/fetch.js'
+import type { Ask } from '../../../src/node/fetch/race.js'
 import { SlowSources, type Source } from '../../helpers/slow-sources.js'
 
 const { signal } = new AbortController()

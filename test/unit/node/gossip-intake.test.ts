@@ -22,7 +22,7 @@ const networkId = 'ab'.repeat(32)
 const log = pino({ level: 'silent' })
 /** The ledger that the core works on. */
 const SEQ = 10
-const VOTE = { seq: SEQ, attempt: 0, kind: 'prevote', hash: '01'.repeat(32) } as const
+const VOTE = { seq: SEQ, round: 0, kind: 'prevote', hash: '01'.repeat(32) } as const
 
 describe('what other nodes say', () => {
   const signers = [makeSigner(), makeSigner(), makeSigner(), makeSigner()]
@@ -47,7 +47,7 @@ describe('what other nodes say', () => {
 
   function makeIntake(self: Signer): GossipIntake {
     const members = new Set(unl)
-    core = { tip: { seq: SEQ - 1 }, seq: SEQ, attempt: 0, unl, members, quorum: 3, hasPrevoteQuorum: () => false }
+    core = { tip: { seq: SEQ - 1 }, seq: SEQ, round: 0, unl, members, quorum: 3, hasPrevoteQuorum: () => false }
     return new GossipIntake({
       networkId,
       self: self.publicKey,
@@ -151,7 +151,7 @@ describe('what other nodes say', () => {
     expect(intake.receive(late, bob.publicKey)).toBe('ignore')
     expect(intake.receive(late, ann.publicKey)).toBe('ignore')
     // Once a ledger, however many there are.
-    intake.receive(voteOf(ann, { seq: SEQ - 1, attempt: 1 }), ann.publicKey)
+    intake.receive(voteOf(ann, { seq: SEQ - 1, round: 1 }), ann.publicKey)
     expect(events).toEqual([{ type: 'late-vote', validator: ann.publicKey }])
   })
 
@@ -182,7 +182,7 @@ describe('what other nodes say', () => {
     ])
   })
 
-  /** Of attempt 1 for ledger `seq`, with the prevotes of attempt 0, and a receiver of it. */
+  /** Of round 1 for ledger `seq`, with the prevotes of round 0, and a receiver of it. */
   function makeValidCandidate(seq: number) {
     const coordinator = signers.find(({ publicKey }) => publicKey === unl[(seq + 1) % unl.length]) as Signer
     const other = signers.find((signer) => signer !== coordinator && signer !== own) as Signer
@@ -192,8 +192,8 @@ describe('what other nodes say', () => {
     const signatures = signers
       .slice(1)
       .map((signer) => ({ validator: signer.publicKey, signature: signer.sign(bytes) }))
-    const prevotes = { seq, attempt: 0, hash, signatures }
-    const content = { networkId, seq, attempt: 1, hash, proposals: [], validAttempt: 0 }
+    const prevotes = { seq, round: 0, hash, signatures }
+    const content = { networkId, seq, round: 1, hash, proposals: [], validRound: 0 }
     const signed = signPayload(SIGNING_DOMAINS.candidate, encodeCandidatePayload(content), coordinator)
     const encode = (votes: VoteSet | null) =>
       encodeConsensusMessage({ type: 'candidate', candidate: { signed, prevotes: votes } }, unl)
@@ -217,7 +217,7 @@ describe('what other nodes say', () => {
         outputsRoot: EMPTY_OUTPUTS_ROOT,
         configHash: VOTE.hash
       } as const
-      const draft: ProposalDraft = { seq: SEQ, lcl: VOTE.hash, timeMs: 1, result, selection, wishes: [] }
+      const draft: ProposalDraft = { seq: SEQ, lcl: VOTE.hash, timeMs: 1, result, selection, approvals: [] }
       const proposal = pool.create(draft).gossip
       const forged = { ...proposal, signed: { ...proposal.signed, signature: new Uint8Array(64) } }
       const pairs = [
@@ -244,12 +244,12 @@ describe('what other nodes say', () => {
     const { coordinator, other, prevotes, encode, receiver } = makeValidCandidate(SEQ)
     expect(receiver.receive(encode(null), other.publicKey)).toBe('reject')
     expect(receiver.receive(encode(prevotes), coordinator.publicKey)).toBe('accept')
-    expect(events).toMatchObject([{ type: 'candidate', candidate: { hash: VOTE.hash, prevotes: { attempt: 0 } } }])
+    expect(events).toMatchObject([{ type: 'candidate', candidate: { hash: VOTE.hash, prevotes: { round: 0 } } }])
   })
 
   it('is checked as a nomination by the coordinator alone, and passed on only if checked', () => {
     const { coordinator, other, prevotes, receiver } = makeValidCandidate(SEQ)
-    const content = { networkId, seq: SEQ, attempt: 1, hash: VOTE.hash, proposals: [], validAttempt: 0 }
+    const content = { networkId, seq: SEQ, round: 1, hash: VOTE.hash, proposals: [], validRound: 0 }
     const signed = signPayload(SIGNING_DOMAINS.candidate, encodeCandidatePayload(content), other)
     const encode = (votes: VoteSet) =>
       encodeConsensusMessage({ type: 'candidate', candidate: { signed, prevotes: votes } }, unl)
@@ -260,7 +260,7 @@ describe('what other nodes say', () => {
       'reject',
       'accept'
     ])
-    expect(events).toMatchObject([{ candidate: { prevotes: null } }, { candidate: { prevotes: { attempt: 0 } } }])
+    expect(events).toMatchObject([{ candidate: { prevotes: null } }, { candidate: { prevotes: { round: 0 } } }])
   })
 
   it('is not handed on with prevotes that others judge by another UNL', () => {
@@ -277,12 +277,12 @@ describe('what other nodes say', () => {
     const coordinators = [2, 3].map((place) => signers.find(({ publicKey }) => publicKey === unl[place]) as Signer)
     const observer = makeIntake(makeSigner())
     const candidateOf = (signer: Signer) => {
-      const content = { networkId, seq: SEQ + 1, attempt: 1, hash: VOTE.hash, proposals: [], validAttempt: null }
+      const content = { networkId, seq: SEQ + 1, round: 1, hash: VOTE.hash, proposals: [], validRound: null }
       const signed = signPayload(SIGNING_DOMAINS.candidate, encodeCandidatePayload(content), signer)
       return encodeConsensusMessage({ type: 'candidate', candidate: { signed, prevotes: null } })
     }
     const hear = (signer: Signer) => observer.receive(candidateOf(signer), signer.publicKey)
-    // Ledger 11, attempt 1: the place is 12 modulo the number of validators.
+    // Ledger 11, round 1: the place is 12 modulo the number of validators.
     core.unl = [unl[2], unl[0], unl[1], unl[3]]
     expect(hear(coordinators[0] as Signer)).toBe('accept')
     core.seq = SEQ + 1
@@ -302,7 +302,7 @@ describe('what other nodes say', () => {
       outputsRoot: EMPTY_OUTPUTS_ROOT,
       configHash: VOTE.hash
     } as const
-    const draft = { seq: SEQ, lcl: VOTE.hash, result, selection: { users: [], inputs: [] }, wishes: [] }
+    const draft = { seq: SEQ, lcl: VOTE.hash, result, selection: { users: [], inputs: [] }, approvals: [] }
     const plain = pool.create({ ...draft, timeMs: 1 }).gossip
     const proposal = pool.create({ ...draft, timeMs: 2, slow: [bob.publicKey] }).gossip
     const messages = [
@@ -324,7 +324,7 @@ describe('what other nodes say', () => {
         configHash: '02'.repeat(32)
       },
       selection: { users: [], inputs: [] },
-      wishes: []
+      approvals: []
     }
     const pool = new ProposalPool({ networkId, signer: ann, log, inputBytes: () => 1000, fetch: async () => [] })
     const make = (timeMs: number) => pool.create({ ...draft, timeMs }).whole.signed
@@ -341,8 +341,8 @@ describe('what other nodes say', () => {
 
 it('messages that were heard are not all remembered while a ledger does not close', () => {
   const heard = new HeardMessages()
-  for (let attempt = 0; attempt < 10_000; attempt++) heard.add(SEQ, `prevote ${attempt}`, null)
+  for (let round = 0; round < 10_000; round++) heard.add(SEQ, `prevote ${round}`, null)
   expect(heard.has(SEQ, 'prevote 0')).toBe(false)
-  // 128 validators, nine attempts, both kinds of votes, each with and without a hint.
+  // 128 validators, nine rounds, both kinds of votes, each with and without a hint.
   expect(heard.has(SEQ, `prevote ${10_000 - 128 * 9 * 2 * 2}`)).toBe(true)
 })

@@ -211,7 +211,7 @@ it('admits a future validator until its invitation expires, also while its host 
 it('admits an observer until it is expelled, and never proposes it', async () => {
   const { host, other, take, admitting } = await createPair('observer')
   await host.call('claim', claimOf(ann, 'ready'), ann)
-  expect(host.invitations.wishes()).toEqual([])
+  expect(host.invitations.approvals()).toEqual([])
   await pass(601)
   await host.start()
   expect(admitting(ann)).toEqual([true, true])

@@ -35,14 +35,14 @@ async function createRig() {
   return { invitations, agreed, claim, restart }
 }
 
-it('wishes for the holder only while it says that it is ready', async () => {
+it('approves the holder only while it says that it is ready', async () => {
   const { invitations, claim } = await createRig()
   await claim(ann, 'take')
-  expect(invitations.wishes()).toEqual([])
+  expect(invitations.approvals()).toEqual([])
   await claim(ann, 'ready')
-  expect(invitations.wishes()).toEqual(ADD_ANN)
+  expect(invitations.approvals()).toEqual(ADD_ANN)
   vi.advanceTimersByTime(3001)
-  expect(invitations.wishes()).toEqual([])
+  expect(invitations.approvals()).toEqual([])
 })
 
 it('serves one node, across restarts, and not again after its removal', async () => {
@@ -64,7 +64,7 @@ it.each(['expired', 'revoked'])('ends when it is %s', async (how) => {
   await claim(ann, 'ready')
   if (how === 'expired') vi.setSystemTime(secret.expiresMs)
   else expect([await invitations.revoke(bob), await invitations.revoke(ann)]).toEqual([0, 1])
-  expect(invitations.wishes()).toEqual([])
+  expect(invitations.approvals()).toEqual([])
   await expect(claim(ann, 'ready')).rejects.toThrow(how)
 })
 

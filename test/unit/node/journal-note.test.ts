@@ -32,7 +32,7 @@ it('knows since when a journal is missing, at later starts too', async () => {
   expect(await noteJournal(ledgers, journalOf('b'), false)).toBe(NOW_MS)
 })
 
-it('does not stay silent for years since the clock was ahead when the journal was lost', async () => {
+it('does not abstain for years since the clock was ahead when the journal was lost', async () => {
   vi.mocked(Date.now).mockReturnValue(NOW_MS + 100_000 * HOUR_MS)
   await noteJournal(ledgers, journalOf('b'), false)
   vi.mocked(Date.now).mockReturnValue(NOW_MS)
@@ -41,7 +41,7 @@ it('does not stay silent for years since the clock was ahead when the journal wa
   expect(await noteJournal(ledgers, journalOf('b'), false)).toBe(NOW_MS)
 })
 
-it('is silent though the clock has gone back to its beginning: the last ledger tells that it is later', async () => {
+it('abstains though the clock has gone back to its beginning: the last ledger tells that it is later', async () => {
   const ledger = makeLedger(ZERO, { timeMs: NOW_MS - 1000 })
   await ledgers.append(ledger, certify(ledger))
   vi.mocked(Date.now).mockReturnValue(0)

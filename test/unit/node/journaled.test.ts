@@ -18,7 +18,7 @@ import { addLock, addProposal, addVote, restoreJournaled } from '../../../src/no
 import { ProposalPool } from '../../../src/node/driver/proposal-pool.js'
 import { MemoryFile } from '../../helpers/memory-file.js'
 import { certify, GENESIS, makeConfig, SIGNERS, ZERO } from '../ledger/chain.js'
-import { signBatch, TestUser } from './forwarding/helpers.js'
+import { signForward, TestUser } from './forwarding/helpers.js'
 
 const log = pino({ level: 'silent' })
 const signer = new Signer(createKeyPair())
@@ -45,7 +45,7 @@ function restore(...records: JournalRecord[]): Promise<unknown> {
 }
 
 const bytes = (text: string): Uint8Array<ArrayBuffer> => new Uint8Array(Buffer.from(text))
-const lock = { seq: 1, attempt: 0, hash: new Uint8Array(32), proposals: [new Uint8Array(32)], prevotes: bytes('') }
+const lock = { seq: 1, round: 0, hash: new Uint8Array(32), proposals: [new Uint8Array(32)], prevotes: bytes('') }
 
 describe('records of a journal that its validator cannot have written', () => {
   const cases: [string, JournalRecord][] = [
@@ -74,26 +74,26 @@ it('what was said on a ledger that all have lost since binds on no other one', a
       timeMs,
       result: { ...result, status: 'ok' },
       selection,
-      wishes: []
+      approvals: []
     })
-    const payload = voteBytes(networkId, { seq: 1, attempt: 0, kind: 'prevote', hash: proposal.hash })
+    const payload = voteBytes(networkId, { seq: 1, round: 0, kind: 'prevote', hash: proposal.hash })
     const { signature } = signPayload(SIGNING_DOMAINS.vote, payload, signer)
     const vote = { payload, signature, proposals: [] }
     return [{ proposal: encodeProposalMessage(whole) }, { vote }]
   }
   const [lost, here] = [sayOn('ab'.repeat(32)), sayOn(tip.hash)]
   expect(await restore(...here)).toMatchObject({
-    silenceReasons: [],
+    abstentionReasons: [],
     votes: [{}],
     journaled: { proposal: { lcl: tip.hash } }
   })
   expect(await restore(...lost)).toMatchObject({
-    silenceReasons: [{ cause: 'parent-replaced', speaksFrom: 2 }],
+    abstentionReasons: [{ cause: 'parent-replaced', speaksFrom: 2 }],
     votes: [],
     journaled: { proposal: null }
   })
   expect(await restore(...lost, ...here)).toMatchObject({
-    silenceReasons: [{ cause: 'parent-replaced', speaksFrom: 2 }],
+    abstentionReasons: [{ cause: 'parent-replaced', speaksFrom: 2 }],
     votes: [{}],
     journaled: { votes: [{}] }
   })
@@ -111,22 +111,22 @@ it.each(['lock', 'pledge'])(
     const observer = new Signer(createKeyPair())
     const user = new TestUser(observer.publicKey, networkId)
     const inputs = ['x', 'y'].map((text, ordinal) => ({ user: 0, ordinal, content: Buffer.from(text) }))
-    const batch = await pool.batches.check(
-      pool.batches.open(signBatch(observer, { networkId, untilSeq: 40, users: [user.entry], inputs }))
+    const batch = await pool.forwardBook.check(
+      pool.forwardBook.open(signForward(observer, { networkId, untilSeq: 40, users: [user.entry], inputs }))
     )
     // An earlier ledger had room for the first input alone, so that the batch is proposed again.
     const whole: LedgerTip = { ...tip, forwarded: new Map([[batch?.inputs[0]?.id ?? '', 40]]) }
     const result = { status: 'ok' as const, ...{ stateRoot, configHash, outputsRoot: ZERO.header.result.outputsRoot } }
     const selection = { users: [], inputs: [], forwards: batch === null ? [] : [batch] }
-    const { proposal } = pool.create({ seq: 1, lcl: tip.hash, timeMs, result, selection, wishes: [] })
+    const { proposal } = pool.create({ seq: 1, lcl: tip.hash, timeMs, result, selection, approvals: [] })
     const ledger = closeLedger(whole, [proposal], config)
     expect(ledger.inputs).toHaveLength(1)
 
     const file = new MemoryFile()
     const { journal } = await Journal.open(file, networkId, self.publicKey)
-    const vote = { seq: 1, attempt: 0, kind: 'precommit' as const, hash: ledger.hash }
+    const vote = { seq: 1, round: 0, kind: 'precommit' as const, hash: ledger.hash }
     const prevotes = kind === 'lock' ? certify(ledger, [self, ...others]) : null
-    addLock(journal, { attempt: 0, ledger, proposals: [proposal], prevotes }, pool, new Set(), [...config.unl])
+    addLock(journal, { round: 0, ledger, proposals: [proposal], prevotes }, pool, new Set(), [...config.unl])
     const signed = signPayload(SIGNING_DOMAINS.vote, voteBytes(networkId, vote), self)
     const { signature } = signed
     // A compacted journal holds a pledge without its vote.
@@ -143,11 +143,11 @@ it.each(['lock', 'pledge'])(
       config,
       tip,
       journaled: hidden,
-      silenceReasons: [{ cause: 'history-incomplete', speaksFrom: 64 }]
+      abstentionReasons: [{ cause: 'history-incomplete', speaksFrom: 64 }]
     })
-    expect(core.silence).not.toBeNull()
+    expect(core.abstention).not.toBeNull()
     core.step({ type: 'certified', ledger, certificate: certify(ledger, [self, ...others]) })
-    expect(core).toMatchObject({ seq: 2, silence: null })
+    expect(core).toMatchObject({ seq: 2, abstention: null })
     expect((await restoreOn(whole, true))?.lock?.ledger.hash).toBe(ledger.hash)
     await expect(restoreOn(tip, true)).rejects.toThrow(JournalError)
   }
@@ -155,7 +155,7 @@ it.each(['lock', 'pledge'])(
 
 it('one whose journal knows later ledgers than its store closes none of them again while it is alone', async () => {
   const sayOn = (seq: number): JournalRecord => {
-    const payload = voteBytes(networkId, { seq, attempt: 0, kind: 'prevote', hash: null })
+    const payload = voteBytes(networkId, { seq, round: 0, kind: 'prevote', hash: null })
     return {
       vote: {
         payload,
@@ -164,9 +164,9 @@ it('one whose journal knows later ledgers than its store closes none of them aga
       }
     }
   }
-  expect(await restore(sayOn(1))).toMatchObject({ silenceReasons: [] })
+  expect(await restore(sayOn(1))).toMatchObject({ abstentionReasons: [] })
   expect(await restore(sayOn(1), sayOn(3))).toMatchObject({
-    silenceReasons: [{ cause: 'ledgers-lost', speaksFrom: 4 }],
+    abstentionReasons: [{ cause: 'ledgers-lost', speaksFrom: 4 }],
     votes: [{}]
   })
 })
@@ -184,7 +184,7 @@ describe('the users that a proposal names', () => {
   /** Adds the own proposal for ledger `seq`, and returns how many bytes that took. */
   async function propose(journal: Journal, file: MemoryFile, seq: number, users: ProposalUser[]): Promise<number> {
     const before = file.bytes.length
-    const draft = { seq, lcl: tip.hash, timeMs, result: { ...result, status: 'ok' as const }, wishes: [] }
+    const draft = { seq, lcl: tip.hash, timeMs, result: { ...result, status: 'ok' as const }, approvals: [] }
     const { whole } = pool.create({ ...draft, selection: { users, inputs: [] } })
     addProposal(journal, 'proposal', whole)
     await journal.flush()
@@ -240,7 +240,7 @@ describe('the users that a proposal names', () => {
 
   it('stand with each proposal in a journal of the version before', async () => {
     const { whole } = pool.create({
-      ...{ seq: 1, lcl: tip.hash, timeMs, result: { ...result, status: 'ok' as const }, wishes: [] },
+      ...{ seq: 1, lcl: tip.hash, timeMs, result: { ...result, status: 'ok' as const }, approvals: [] },
       selection: { users: some, inputs: [] }
     })
     expect(await usersIn([{ proposal: encodeProposalMessage(whole) }], 1)).toEqual(keysOf(some))

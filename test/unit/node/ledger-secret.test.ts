@@ -27,7 +27,7 @@ function close(isSalted: boolean, keys = validator, lcl = tip.hash) {
   const options = { log: pino({ level: 'silent' }), inputBytes: () => 0, fetch: async () => [] }
   const pool = new ProposalPool({ ...options, networkId: tip.networkId, signer: new Signer(keys) })
   const result = { ...zero.header.result, status: 'ok' as const }
-  const draft = { seq: 1, lcl, timeMs: 5, result, selection: { users: [], inputs: [] }, wishes: [] }
+  const draft = { seq: 1, lcl, timeMs: 5, result, selection: { users: [], inputs: [] }, approvals: [] }
   const { proposal, whole } = pool.create({ ...draft, isSalted })
   const { salt = [] } = decodeProposalPayload(whole.signed.payload)
   return { proposal, salt: Buffer.from(salt).toString('hex'), ledger: closeLedger(tip, [proposal], config) }

@@ -1,40 +1,40 @@
 import { describe, expect, it } from 'vitest'
-import type { ConfigWish } from '../../../src/model/index.js'
-import { viewConfig, viewUnl, wish } from '../../../src/node/operator/membership.js'
+import type { ConfigApproval } from '../../../src/model/index.js'
+import { approve, viewConfig, viewUnl } from '../../../src/node/operator/membership.js'
 import { add, createRig, key, remove, SELF, type Setting, synced, TIP, unlOf } from './operator-rig.js'
 
 const createView = async (setting: Setting) => (await createRig(setting)).node
 
-async function expectRefused(setting: Setting, wanted: ConfigWish, words: RegExp, isFinal = false): Promise<void> {
+async function expectRefused(setting: Setting, wanted: ConfigApproval, words: RegExp, isFinal = false): Promise<void> {
   const node = await createView(setting)
-  await expect(wish(node, { wish: wanted })).rejects.toMatchObject({
+  await expect(approve(node, { wish: wanted })).rejects.toMatchObject({
     code: 'refused',
     message: expect.stringMatching(words)
   })
-  expect(node.wishes.own).toEqual([])
+  expect(node.approvals.own).toEqual([])
   if (isFinal) {
-    await expect(wish(node, { wish: wanted, force: true })).rejects.toMatchObject({ code: 'refused' })
+    await expect(approve(node, { wish: wanted, force: true })).rejects.toMatchObject({ code: 'refused' })
     return
   }
-  const forced = await wish(node, { wish: wanted, force: true })
+  const forced = await approve(node, { wish: wanted, force: true })
   expect(forced).toMatchObject({ outcome: 'pending', notes: [expect.stringMatching(words)] })
-  expect(node.wishes.own).toEqual([wanted])
+  expect(node.approvals.own).toEqual([wanted])
 }
 
-describe('a wish for a change', () => {
+describe('an approval of a change', () => {
   it('is refused for a validator that nobody can be, however much it is wanted', async () => {
     const node = await createView({ unl: unlOf(1), peers: { [key(0)]: TIP } })
-    const weak: ConfigWish = { kind: 'add-validator', key: `01${'00'.repeat(31)}` }
-    await expect(wish(node, { wish: weak, force: true })).rejects.toMatchObject({
+    const weak: ConfigApproval = { kind: 'add-validator', key: `01${'00'.repeat(31)}` }
+    await expect(approve(node, { wish: weak, force: true })).rejects.toMatchObject({
       code: 'bad-request',
       message: expect.stringMatching(/cannot be a validator's: it is of small order/)
     })
-    expect(node.wishes.own).toEqual([])
+    expect(node.approvals.own).toEqual([])
   })
 
   it('adds who is connected and in sync, and nobody else without force', async () => {
     const node = await createView({ unl: unlOf(1), peers: synced(1) })
-    expect(await wish(node, { wish: add(1) })).toEqual({
+    expect(await approve(node, { wish: add(1) })).toEqual({
       outcome: 'pending',
       change: { wish: add(1), supporters: [SELF], missing: [], needed: 1, own: true },
       notes: []
@@ -48,15 +48,15 @@ describe('a wish for a change', () => {
     await expectRefused({ unl: unlOf(1), peers: { [key(1)]: null } }, add(1), /not in sync yet; wait/)
   })
 
-  it('leaves a quorum of those in touch, also together with the other wishes', async () => {
+  it('leaves a quorum of those in touch, also together with the other approvals', async () => {
     await expectRefused(
       { unl: unlOf(4), peers: synced(1, 2) },
       remove(1),
       /would halt: it would need 3 of 3 validators/
     )
     const node = await createView({ unl: unlOf(4), peers: synced(1, 2) })
-    expect(await wish(node, { wish: remove(3) })).toMatchObject({ outcome: 'pending', notes: [] })
-    await expect(wish(node, { wish: remove(2) })).resolves.toMatchObject({ outcome: 'pending' })
+    expect(await approve(node, { wish: remove(3) })).toMatchObject({ outcome: 'pending', notes: [] })
+    await expect(approve(node, { wish: remove(2) })).resolves.toMatchObject({ outcome: 'pending' })
     await expectRefused(
       { unl: unlOf(4), peers: synced(1, 2) },
       { kind: 'set', name: 'threshold', value: 100 },
@@ -79,28 +79,28 @@ describe('a wish for a change', () => {
 
   it('of an observer counts for nothing and is not kept, but can be taken back', async () => {
     const node = await createView({ unl: [key(1)], peers: synced(1) })
-    expect(await wish(node, { wish: remove(1) })).toEqual({ outcome: 'not-counted', change: null, notes: [] })
-    expect(await wish(node, { wish: add(1) })).toMatchObject({ outcome: 'in-force' })
-    expect(node.wishes.own).toEqual([])
+    expect(await approve(node, { wish: remove(1) })).toEqual({ outcome: 'not-counted', change: null, notes: [] })
+    expect(await approve(node, { wish: add(1) })).toMatchObject({ outcome: 'in-force' })
+    expect(node.approvals.own).toEqual([])
     // From the time when it was a validator.
-    await node.wishes.add(remove(1), node.chain.agreed)
-    expect(await wish(node, { wish: add(1) })).toMatchObject({ outcome: 'taken-back' })
-    expect(node.wishes.own).toEqual([])
+    await node.approvals.add(remove(1), node.chain.agreed)
+    expect(await approve(node, { wish: add(1) })).toMatchObject({ outcome: 'taken-back' })
+    expect(node.approvals.own).toEqual([])
   })
 
   it('out of range is a mistake of the caller', async () => {
     const node = await createView({ unl: unlOf(1) })
-    await expect(wish(node, { wish: { kind: 'set', name: 'threshold', value: 10 } })).rejects.toMatchObject({
+    await expect(approve(node, { wish: { kind: 'set', name: 'threshold', value: 10 } })).rejects.toMatchObject({
       code: 'bad-request'
     })
   })
 })
 
 describe('what is shown', () => {
-  it('validators, observers, who is wished for, and who has not wished yet', async () => {
+  it('validators, observers, who is approved, and who has not approved yet', async () => {
     const node = await createView({ unl: unlOf(3), peers: { ...synced(1, 4), [key(5)]: 3 } })
-    await wish(node, { wish: add(4), force: true })
-    node.wishes.hear(key(1), 100, [add(4), remove(2)])
+    await approve(node, { wish: add(4), force: true })
+    node.approvals.hear(key(1), 100, [add(4), remove(2)])
     const unl = viewUnl(node)
     expect(unl.quorum).toEqual({ needed: 3, present: 2, validators: 3, missing: [key(2)] })
     expect(unl.validators.map(({ publicKey, connected, change }) => [publicKey, connected, change])).toEqual([

@@ -1,8 +1,8 @@
 import { pino } from 'pino'
 import { quorumOf } from '../../../src/consensus/quorum.js'
-import type { ConfigWish, ConsensusConfig, PublicKey } from '../../../src/model/index.js'
+import type { ConfigApproval, ConsensusConfig, PublicKey } from '../../../src/model/index.js'
 import type { Handicap, PeerInfo } from '../../../src/network/index.js'
-import { Wishes } from '../../../src/node/governance/wishes.js'
+import { Approvals } from '../../../src/node/governance/approvals.js'
 import type { NodeView } from '../../../src/node/operator/node-view.js'
 import { findReasonToWait } from '../../../src/node/operator/quorum-guard.js'
 
@@ -11,8 +11,8 @@ export const key = (index: number): PublicKey => index.toString(16).repeat(64)
 export const SELF = key(0)
 export const unlOf = (size: number): PublicKey[] => Array.from({ length: size }, (_, index) => key(index))
 export const synced = (...indexes: number[]) => Object.fromEntries(indexes.map((index) => [key(index), TIP]))
-export const add = (index: number): ConfigWish => ({ kind: 'add-validator', key: key(index) })
-export const remove = (index: number): ConfigWish => ({ kind: 'remove-validator', key: key(index) })
+export const add = (index: number): ConfigApproval => ({ kind: 'add-validator', key: key(index) })
+export const remove = (index: number): ConfigApproval => ({ kind: 'remove-validator', key: key(index) })
 
 export interface Setting {
   unl: PublicKey[]
@@ -78,9 +78,9 @@ export async function createRig({ unl, peers = {}, threshold = 67 }: Setting) {
     const node = {
       ...parts,
       config: { network: { restrict: false } },
-      wishes: await Wishes.load(store, agreed)
+      approvals: await Approvals.load(store, agreed)
     } as unknown as NodeView
-    node.wishes.guardWith((wish, carried) => findReasonToWait(node, wish, carried))
+    node.approvals.guardWith((approval, carried) => findReasonToWait(node, approval, carried))
     return node
   }
   return { ...parts, node: await restart(), restart, agreed, peers, facts }

@@ -5,7 +5,7 @@ import { createKeyPair, Signer } from '../../../src/crypto/index.js'
 import { openProposal } from '../../../src/node/driver/proposal-parts.js'
 import { type ProposalDraft, ProposalPool } from '../../../src/node/driver/proposal-pool.js'
 import { challengeOf } from '../../../src/users/index.js'
-import { makeSigner, signBatch, signInputs, TestUser } from './forwarding/helpers.js'
+import { makeSigner, signForward, signInputs, TestUser } from './forwarding/helpers.js'
 
 const networkId = 'ab'.repeat(32)
 const log = pino({ level: 'silent' })
@@ -21,7 +21,7 @@ const draft: ProposalDraft = {
   timeMs: 1000,
   result,
   selection: { users: [], inputs: [] },
-  wishes: []
+  approvals: []
 }
 
 function makePool(
@@ -165,7 +165,7 @@ describe('proposals', () => {
     expect(isWanted).toEqual([true, false, false])
   })
 
-  it('that are invalid are fetched once in an attempt', async () => {
+  it('that are invalid are fetched once in a round', async () => {
     const a = makePool()
     const { proposal, whole } = a.pool.create(draftWithUser('00'.repeat(32), Buffer.from('x')))
     let requests = 0
@@ -200,12 +200,12 @@ describe('proposals', () => {
   })
 })
 
-describe('proposals with forward batches', () => {
+describe('proposals with forwards', () => {
   const observer = makeSigner()
   const user = new TestUser(observer.publicKey)
 
   async function draftWith(pool: ProposalPool, parts: Uint8Array[], other: Partial<ProposalDraft> = {}) {
-    const forwards = await Promise.all(parts.map((part) => pool.batches.check(pool.batches.open(part))))
+    const forwards = await Promise.all(parts.map((part) => pool.forwardBook.check(pool.forwardBook.open(part))))
     return { ...draft, ...other, selection: { ...draft.selection, ...other.selection, forwards } } as ProposalDraft
   }
 
@@ -282,7 +282,7 @@ describe('proposals with forward batches', () => {
     const forged = Buffer.from(part)
     forged[forged.length - 1] = (forged.at(-1) as number) ^ 1
     const stranger = new TestUser(makeSigner().publicKey)
-    const withoutProof = signBatch(observer, { users: [stranger.entry] })
+    const withoutProof = signForward(observer, { users: [stranger.entry] })
     const fake = (bytes: Uint8Array) => ({ hash: partHashOf(bytes), part: bytes, users: [], inputs: [] })
     for (const bytes of [forged, withoutProof, Buffer.from('no batch')]) {
       const { taken } = await takeFrom(async () => ({

@@ -4,8 +4,8 @@ import { closeLedger, nextTip } from '../../../src/consensus/close-ledger.js'
 import type { ExecutionResult, Ledger, LedgerInput } from '../../../src/model/index.js'
 import { runningGroupOf, workOf } from '../../../src/model/retry.js'
 import { WIRE } from '../../../src/model/wire.js'
-import { BatchBook } from '../../../src/node/driver/batches.js'
 import { ConfigDates } from '../../../src/node/driver/config-dates.js'
+import { ForwardBook } from '../../../src/node/driver/forward-book.js'
 import { UserProofs } from '../../../src/node/driver/user-proofs.js'
 import { ForwardInbox } from '../../../src/node/forwarding/inbox.js'
 import { ProposalSource, type ProposalSourceOptions } from '../../../src/node/inputs/proposal-source.js'
@@ -31,7 +31,7 @@ class Validator {
     log
   })
   readonly #inbox = new ForwardInbox({
-    book: new BatchBook(NETWORK, new UserProofs(NETWORK)),
+    book: new ForwardBook(NETWORK, new UserProofs(NETWORK)),
     log,
     proposes: () => true,
     tip: () => this.#tip,
@@ -40,7 +40,7 @@ class Validator {
     fetch: () => Promise.reject(new Error('gone')),
     sourceOf: String,
     onInputs: () => {},
-    onBadBatch: () => {}
+    onBadForward: () => {}
   })
   readonly #source = new ProposalSource({
     signer: { publicKey: SELF },
@@ -62,7 +62,7 @@ class Validator {
 
   async forward(observer: ReturnType<typeof makeSigner>, text: string): Promise<void> {
     const batch = signInputs(observer, new TestUser(observer.publicKey), [text], this.#tip.seq + 60)
-    expect(await this.#inbox.receive(observer.publicKey, { batch })).toMatchObject({ verdict: 'taken' })
+    expect(await this.#inbox.receive(observer.publicKey, { forward: batch })).toMatchObject({ verdict: 'taken' })
   }
 
   /** Returns the texts that these ledgers have taken while groups waited. */

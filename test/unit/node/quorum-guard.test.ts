@@ -1,11 +1,11 @@
 import { describe, expect, it } from 'vitest'
-import type { ConfigWish } from '../../../src/model/index.js'
-import { pendingChanges, wish } from '../../../src/node/operator/membership.js'
+import type { ConfigApproval } from '../../../src/model/index.js'
+import { approve, pendingChanges } from '../../../src/node/operator/membership.js'
 import type { NodeView } from '../../../src/node/operator/node-view.js'
 import { add, createRig, key, remove, SELF, synced, TIP, unlOf } from './operator-rig.js'
 
-const threshold = (value: number): ConfigWish => ({ kind: 'set', name: 'threshold', value })
-const ask = (node: NodeView, wanted: ConfigWish, force = false) => wish(node, { wish: wanted, force })
+const threshold = (value: number): ConfigApproval => ({ kind: 'set', name: 'threshold', value })
+const ask = (node: NodeView, wanted: ConfigApproval, force = false) => approve(node, { wish: wanted, force })
 const NEVER = Number.POSITIVE_INFINITY
 
 describe('a change counts only validators that will vote', () => {
@@ -43,7 +43,7 @@ describe('a change counts only validators that will vote', () => {
   it('a validator that has yet to speak on this ledger counts by its last proposal', async () => {
     const { node, facts } = await createRig({ unl: unlOf(4), peers: synced(1, 2, 3) })
     facts[key(3)] = { heardAgoMs: NEVER }
-    node.wishes.hear(key(3), TIP, [])
+    node.approvals.hear(key(3), TIP, [])
     expect(await ask(node, threshold(100))).toMatchObject({ outcome: 'pending' })
   })
 
@@ -89,78 +89,78 @@ describe('nodes of a release that tells no handicaps', () => {
   })
 })
 
-describe('between the wish and its ledger', () => {
-  it('a wish is held back while it would halt the network, and proposed again afterwards', async () => {
+describe('between the approval and its ledger', () => {
+  it('an approval is held back while it would halt the network, and proposed again afterwards', async () => {
     const { node, peers } = await createRig({ unl: unlOf(4), peers: synced(1, 2, 3) })
-    const roundtime: ConfigWish = { kind: 'set', name: 'roundtimeMs', value: 500 }
+    const roundtime: ConfigApproval = { kind: 'set', name: 'roundtimeMs', value: 500 }
     await ask(node, remove(1))
     await ask(node, roundtime)
     delete peers[key(3)]
-    expect(node.wishes.own).toEqual([roundtime])
-    node.wishes.hear(key(2), TIP, [remove(1)])
+    expect(node.approvals.own).toEqual([roundtime])
+    node.approvals.hear(key(2), TIP, [remove(1)])
     expect(pendingChanges(node)[0]).toMatchObject({
       own: true,
       supporters: [key(2)],
       heldBack: expect.stringMatching(/3333… is not connected/)
     })
     peers[key(3)] = TIP
-    expect(node.wishes.own).toEqual([remove(1), roundtime])
+    expect(node.approvals.own).toEqual([remove(1), roundtime])
     expect(pendingChanges(node)[0]?.supporters).toEqual([SELF, key(2)])
   })
 
-  it("an invitation's holder is wished for only while it is in sync and the new quorum votes", async () => {
+  it("an invitation's holder is approved only while it is in sync and the new quorum votes", async () => {
     const { node, peers } = await createRig({ unl: unlOf(2), peers: synced(1, 2) })
-    node.wishes.addSources({ wishes: () => [add(2)] })
-    expect(node.wishes.own).toEqual([add(2)])
+    node.approvals.addSources({ approvals: () => [add(2)] })
+    expect(node.approvals.own).toEqual([add(2)])
     peers[key(2)] = 50
-    expect(node.wishes.own).toEqual([])
+    expect(node.approvals.own).toEqual([])
     peers[key(2)] = TIP
     delete peers[key(1)]
-    expect(node.wishes.own).toEqual([])
+    expect(node.approvals.own).toEqual([])
   })
 
   it('a new validator that has gone is not added, even where the quorum could do without it', async () => {
     const { node, peers } = await createRig({ unl: unlOf(4), peers: synced(1, 2, 3, 4) })
     await ask(node, add(4))
     delete peers[key(4)]
-    expect(node.wishes.own).toEqual([])
-    // Nor does that wish stand in the way of another.
+    expect(node.approvals.own).toEqual([])
+    // Nor does that approval stand in the way of another.
     expect(await ask(node, threshold(100))).toMatchObject({ outcome: 'pending', notes: [] })
   })
 
-  it('a wish that is safe only together with another waits until that one is in force', async () => {
+  it('an approval that is safe only together with another waits until that one is in force', async () => {
     const { node, agreed } = await createRig({ unl: unlOf(4), peers: synced(1, 2) })
     await ask(node, remove(3))
     await ask(node, threshold(100))
-    expect(node.wishes.own).toEqual([remove(3)])
+    expect(node.approvals.own).toEqual([remove(3)])
     agreed.unl = unlOf(3)
-    await node.wishes.ledgerClosed({ config: agreed })
-    expect(node.wishes.own).toEqual([threshold(100)])
+    await node.approvals.ledgerClosed({ config: agreed })
+    expect(node.approvals.own).toEqual([threshold(100)])
   })
 
-  it('wishes that are safe one by one and all together are not proposed if a part of them is unsafe', async () => {
+  it('approvals that are safe one by one and all together are not proposed if a part of them is unsafe', async () => {
     const { node, peers } = await createRig({ unl: unlOf(5), peers: synced(1, 2, 3, 4) })
     for (const index of [1, 2, 4]) await ask(node, remove(index))
     delete peers[key(4)]
-    expect(node.wishes.own).toEqual([remove(1), remove(4)])
+    expect(node.approvals.own).toEqual([remove(1), remove(4)])
   })
 
   it('the worst of the other removals is the one that takes a voter', async () => {
     const { node, peers } = await createRig({ unl: unlOf(5), peers: synced(1, 2, 3, 4) })
     for (const index of [1, 2, 3]) await ask(node, remove(index))
     delete peers[key(1)]
-    expect(node.wishes.own).toEqual([remove(1), remove(2)])
+    expect(node.approvals.own).toEqual([remove(1), remove(2)])
   })
 
-  it('a forced wish is never held back, also after a restart, until it is wished for without force', async () => {
+  it('a forced approval is never held back, also after a restart, until it is approved without force', async () => {
     const { node, peers, restart } = await createRig({ unl: unlOf(4), peers: synced(1, 2) })
     await ask(node, remove(1), true)
     const restarted = await restart()
-    expect(restarted.wishes.own).toEqual([remove(1)])
+    expect(restarted.approvals.own).toEqual([remove(1)])
     peers[key(3)] = TIP
     await ask(restarted, remove(1))
     delete peers[key(3)]
-    expect(restarted.wishes.own).toEqual([])
-    expect((await restart()).wishes.own).toEqual([])
+    expect(restarted.approvals.own).toEqual([])
+    expect((await restart()).approvals.own).toEqual([])
   })
 })

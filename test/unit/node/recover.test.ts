@@ -58,14 +58,14 @@ async function writeLock(dir: string, seq: number, results: Result[] = [RESULT, 
   const { header, hash: lcl } = chain[4]?.ledger ?? ZERO
   const proposals = results.map((result, index) => {
     const payload = encodeProposalPayload({
-      ...{ networkId: header.networkId, seq, lcl, timeMs: header.timeMs + 1, wishes: [], forwards: [] },
+      ...{ networkId: header.networkId, seq, lcl, timeMs: header.timeMs + 1, approvals: [], forwards: [] },
       ...{ usersHash: ONE, inputsHash: TWO, result: { ...result, configHash: header.result.configHash } }
     })
     const signed = signPayload(SIGNING_DOMAINS.proposal, payload, SIGNERS[index] as Signer)
     journal.add({ content: encodeProposalMessage({ signed, parts: [] }) })
     return Buffer.from(proposalHashOf(signed), 'hex')
   })
-  journal.add({ lock: { seq, attempt: 0, hash: Buffer.alloc(32, 1), proposals, prevotes: new Uint8Array(0) } })
+  journal.add({ lock: { seq, round: 0, hash: Buffer.alloc(32, 1), proposals, prevotes: new Uint8Array(0) } })
   await journal.flush()
   await journal.close()
 }

@@ -12,9 +12,9 @@ import type { LedgerStore } from '../../../src/ledger/index.js'
 import { WIRE } from '../../../src/model/wire.js'
 import type { Network, RequestHandler, RequestOptions } from '../../../src/network/index.js'
 import { type OwnProposal, ProposalPool } from '../../../src/node/driver/proposal-pool.js'
-import { fetchOutputs } from '../../../src/node/requests/outputs.js'
-import { ProposalFetcher } from '../../../src/node/requests/proposal-fetcher.js'
-import { serve } from '../../../src/node/requests/services.js'
+import { fetchOutputs } from '../../../src/node/fetch/outputs.js'
+import { ProposalFetcher } from '../../../src/node/fetch/proposal-fetcher.js'
+import { serve } from '../../../src/node/fetch/services.js'
 import { makeSigner } from './forwarding/helpers.js'
 
 const log = pino({ level: 'silent' })
@@ -116,7 +116,7 @@ describe('proposals from peers', () => {
 
   function propose(signer = makeSigner(), timeMs = 1, seq = 5): OwnProposal {
     const pool = new ProposalPool({ ...options, signer, fetch: async () => [] })
-    return pool.create({ seq, lcl: hash, timeMs, result, selection: { users: [], inputs: [] }, wishes: [] })
+    return pool.create({ seq, lcl: hash, timeMs, result, selection: { users: [], inputs: [] }, approvals: [] })
   }
 
   /** Peers by name with what each sends; null: it is silent until the request is given up. */
@@ -144,17 +144,17 @@ describe('proposals from peers', () => {
   it('are not given to an older release that could not read them, and would blame the sender', async () => {
     const signer = makeSigner()
     const pool = new ProposalPool({ ...options, signer, fetch: async () => [] })
-    const draft = { seq: 5, lcl: hash, timeMs: 1, result, selection: { users: [], inputs: [] }, wishes: [] }
-    const list = pool.wishBook.renew({ seq: 4, timeMs: 0, configHash: hash }, [{ kind: 'wire', version: 8 }])
-    const all = [{}, { wishLists: list ? [list] : [] }, { result: { ...result, report: { fits: 1 } } }].map((more) =>
-      pool.create({ ...draft, ...more })
+    const draft = { seq: 5, lcl: hash, timeMs: 1, result, selection: { users: [], inputs: [] }, approvals: [] }
+    const list = pool.approvalBook.renew({ seq: 4, timeMs: 0, configHash: hash }, [{ kind: 'wire', version: 8 }])
+    const all = [{}, { approvalLists: list ? [list] : [] }, { result: { ...result, report: { fits: 1 } } }].map(
+      (more) => pool.create({ ...draft, ...more })
     )
     const handlers = new Map<string, RequestHandler>()
     const network = {
       handle: async (name: string, _version: number, _options: unknown, handler: RequestHandler) => {
         handlers.set(name, handler)
       },
-      peer: (key: string) => ({ wireVersion: key === 'old' ? WIRE.wishLists - 1 : WIRE.newest })
+      peer: (key: string) => ({ wireVersion: key === 'old' ? WIRE.approvalLists - 1 : WIRE.newest })
     } as unknown as Network
     await serve(network, pool, {} as LedgerStore)
     const ask = async (peer: string) => {

@@ -33,7 +33,7 @@ function warningsOf({ began = [SELF], agreed = began, unl = began, peers = ['a']
 }
 
 it('is judged by the UNL that the ledgers agree on, not by hp.cfg', () => {
-  // Added by a wish, removed by one, an observer from the beginning.
+  // Added by an approval, removed by one, an observer from the beginning.
   expect(warningsOf({ began: [OTHER], agreed: [OTHER, SELF] })).toBe('')
   expect(warningsOf({ began: [OTHER, SELF], agreed: [OTHER] })).toBe('')
   expect(warningsOf({ began: [OTHER] })).toBe('')

@@ -7,7 +7,16 @@ import { SignedInputs } from '../../../src/node/inputs/signed-inputs.js'
 import { PendingInputs } from '../../../src/users/index.js'
 import { signInput } from '../../helpers/signed-input.js'
 import { RESULT, TIP, Validator } from '../consensus/helpers.js'
-import { log, makeLedger, makeSigner, makeTip, NETWORK, signBatch, signInputs, TestUser } from './forwarding/helpers.js'
+import {
+  log,
+  makeLedger,
+  makeSigner,
+  makeTip,
+  NETWORK,
+  signForward,
+  signInputs,
+  TestUser
+} from './forwarding/helpers.js'
 
 type Input = ReturnType<typeof signInput>
 
@@ -92,10 +101,10 @@ describe('a validator', () => {
 
   function makeInbox(knownFrom = 0, refusesSigned = () => false) {
     const chain = { tip: makeTip(10) }
-    const unused = { fetch: () => Promise.reject(), sourceOf: String, onInputs() {}, onBadBatch() {} }
+    const unused = { fetch: () => Promise.reject(), sourceOf: String, onInputs() {}, onBadForward() {} }
     const rules = { proposes: () => true, tip: () => chain.tip, knownFrom, inputBytes: () => 1000 }
     const inbox = new ForwardInbox({
-      book: makePool().batches,
+      book: makePool().forwardBook,
       log,
       refusesSigned,
       refusesUnsigned: () => true,
@@ -104,8 +113,8 @@ describe('a validator', () => {
     })
     const forward = async ({ content, signed: { signature } }: Input) => {
       const inputs = [{ user: 0, ordinal: 0, content, signature }]
-      const batch = signBatch(node, { untilSeq: 50, users: [user.entry], inputs })
-      return (await inbox.receive(node.publicKey, { batch })).verdict
+      const batch = signForward(node, { untilSeq: 50, users: [user.entry], inputs })
+      return (await inbox.receive(node.publicKey, { forward: batch })).verdict
     }
     return { chain, inbox, forward }
   }
@@ -120,7 +129,7 @@ describe('a validator', () => {
         timeMs: 1,
         result: RESULT,
         selection,
-        wishes: []
+        approvals: []
       })
       return pool.take(whole, openProposal(whole, NETWORK), [])
     }
@@ -144,7 +153,7 @@ describe('a validator', () => {
 
   it('refuses forwarded inputs that the next ledgers would leave out', async () => {
     const { inbox, forward } = makeInbox()
-    const { verdict } = await inbox.receive(node.publicKey, { batch: signInputs(node, user, ['unsigned']) })
+    const { verdict } = await inbox.receive(node.publicKey, { forward: signInputs(node, user, ['unsigned']) })
     expect([verdict, await forward(sign(1, 75)), inbox.hasInputs]).toEqual(['refused', 'refused', false])
     expect(await forward(sign(1, 74))).toBe('taken')
   })

@@ -18,16 +18,16 @@ import type { Network } from '../../../src/network/index.js'
 import type { ProgramStore } from '../../../src/node/deploy/store.js'
 import { ProgramFetcher } from '../../../src/node/deploy/transfer.js'
 import { ProposalPool } from '../../../src/node/driver/proposal-pool.js'
+import { ANSWER_MS_MAX } from '../../../src/node/fetch/fetch.js'
+import { fetchOutputs } from '../../../src/node/fetch/outputs.js'
+import { ProposalFetcher } from '../../../src/node/fetch/proposal-fetcher.js'
+import { StateSources } from '../../../src/node/fetch/state-sources.js'
 import { CatchUp } from '../../../src/node/history/catch-up.js'
 import { LedgerRepair } from '../../../src/node/history/ledger-repair.js'
 import { type SkipOptions, skipLostLedgers } from '../../../src/node/history/skip.js'
 import { FileFetch } from '../../../src/node/join/fetch-files.js'
 import { takeStart } from '../../../src/node/join/take-start.js'
 import { encodeManifest, manifestHash, PIECE_BYTES } from '../../../src/node/program/manifest.js'
-import { ANSWER_MS_MAX } from '../../../src/node/requests/fetch.js'
-import { fetchOutputs } from '../../../src/node/requests/outputs.js'
-import { ProposalFetcher } from '../../../src/node/requests/proposal-fetcher.js'
-import { StateSources } from '../../../src/node/requests/state-sources.js'
 import { fetchAll } from '../../../src/state/copy/fetcher.js'
 import { useCachedVerification } from '../../helpers/cached-verification.js'
 import { type Answers, SlowSources, type Source } from '../../helpers/slow-sources.js'
@@ -215,7 +215,7 @@ describe.each(SLOW)('a first source that %s', (_, slow) => {
   it('costs a proposal half a second, and the next one nothing', async () => {
     const own = { networkId: HASH, log, inputBytes: () => 1024, signer: makeSigner(), fetch: async () => [] }
     const result = { status: 'ok', stateRoot: HASH, outputsRoot: EMPTY_OUTPUTS_ROOT, configHash: HASH } as const
-    const content = { seq: 5, lcl: HASH, timeMs: 1, result, selection: { users: [], inputs: [] }, wishes: [] }
+    const content = { seq: 5, lcl: HASH, timeMs: 1, result, selection: { users: [], inputs: [] }, approvals: [] }
     const { proposal, whole } = new ProposalPool(own).create(content)
     const peers = new SlowSources(sources, () => [encodeProposalMessage(whole)])
     const fetcher = new ProposalFetcher(peers.network, HASH, log)

@@ -19,7 +19,7 @@ function setUp() {
     ahead: [] as string[],
     catchUp: { isBehind: (key: string): boolean => node.ahead.includes(key) },
     connected: [MUTE, WELL],
-    driver: { quorum: 3, silence: null as object | null, tip: { seq: 7 }, heardWithin: () => [WELL] },
+    driver: { quorum: 3, abstention: null as object | null, tip: { seq: 7 }, heardWithin: () => [WELL] },
     backlog: { isExecuting: false },
     users: { server: { announce: (notice: UserNotice, isLasting: boolean) => told.push({ ...notice, isLasting }) } }
   }
@@ -43,8 +43,8 @@ it('names who is not in touch, who says nothing, and how many are needed', () =>
   expect(standstill === null ? '' : describeStandstill(standstill)).toBe(
     `no ledger has closed for 11 s: 3 of 4 validators are needed to close one; not in touch: ${AWAY}; in touch, but not voting: ${MUTE}`
   )
-  // Its own silence is one of the causes.
-  node.driver.silence = { cause: 'journal-lost' }
+  // Its own abstention is one of the causes.
+  node.driver.abstention = { cause: 'journal-lost' }
   expect(findStandstill(view)?.silent).toEqual([SELF, MUTE])
 })
 

@@ -19,37 +19,37 @@ function createUpgrade(versions: Record<string, number>, more: Partial<Consensus
   return { wire, dropOutdated }
 }
 
-it('waits for every validator, also an absent or a wished-for one, and drops old observers first', () => {
+it('waits for every validator, also an absent or a approved-for one, and drops old observers first', () => {
   const versions: Record<string, number> = { observer: 2 }
   const { wire, dropOutdated } = createUpgrade(versions)
-  expect(wire.wishes([])).toEqual([])
+  expect(wire.approvals([])).toEqual([])
   expect(wire.describeDelay([])).toMatch(/ann… \(not connected\)/)
   versions.ann = WIRE.newest
-  expect(wire.wishes([{ kind: 'add-validator', key: 'observer' }])).toEqual([])
+  expect(wire.approvals([{ kind: 'add-validator', key: 'observer' }])).toEqual([])
   expect(wire.oldestFor('observer')).toBe(WIRE.oldest)
-  expect(wire.wishes([])).toEqual([{ kind: 'wire', version: WIRE.newest }])
+  expect(wire.approvals([])).toEqual([{ kind: 'wire', version: WIRE.newest }])
   expect(dropOutdated).toHaveBeenCalledOnce()
   expect(['ann', 'observer'].map((key) => wire.oldestFor(key))).toEqual([WIRE.oldest, WIRE.newest])
 })
 
-it('moves to the newest version that all validators speak, if they can read the wish', () => {
-  expect(createUpgrade({ ann: 3 }).wire.wishes([])).toEqual([])
+it('moves to the newest version that all validators speak, if they can read the approval', () => {
+  expect(createUpgrade({ ann: 3 }).wire.approvals([])).toEqual([])
   const { wire } = createUpgrade({ ann: 4 })
-  expect(wire.wishes([])).toEqual([{ kind: 'wire', version: 4 }])
+  expect(wire.approvals([])).toEqual([{ kind: 'wire', version: 4 }])
   expect(wire.oldestFor('observer')).toBe(4)
   const atFour = createUpgrade({ ann: 4 }, { wireVersion: 4 }).wire
-  expect(atFour.wishes([])).toEqual([])
+  expect(atFour.approvals([])).toEqual([])
   expect(atFour.describeDelay([])).toMatch(
     /stays at wire version 4, with slower answers, until all validators speak 5.*ann… \(speaks 4\)/
   )
 })
 
-it('parts with observers that cannot read a wish, for as long as it may hand on that of another validator', () => {
+it('parts with observers that cannot read an approval, for as long as it may hand on that of another validator', () => {
   const { wire, dropOutdated } = createUpgrade({})
   const close = (seq: number) => wire.ledgerClosed({ ...ZERO, config: null, header: { ...ZERO.header, seq } })
-  wire.hear({ seq: 7, wishes: [{ kind: 'remove-validator', key: 'ann' }] })
+  wire.hear({ seq: 7, approvals: [{ kind: 'remove-validator', key: 'ann' }] })
   expect(wire.oldestFor('observer')).toBe(WIRE.oldest)
-  wire.hear({ seq: 7, wishes: [{ kind: 'wire', version: WIRE.newest }] })
+  wire.hear({ seq: 7, approvals: [{ kind: 'wire', version: WIRE.newest }] })
   expect(dropOutdated).toHaveBeenCalledOnce()
   close(8)
   expect(['ann', 'observer'].map((key) => wire.oldestFor(key))).toEqual([WIRE.oldest, WIRE.upgrades])

@@ -51,7 +51,7 @@ export function shout(ledger: Ledger, config: ConsensusConfig): UserOutput[] {
 export interface Closing extends Content {
   signers?: Signer[]
   isUnanimous?: boolean
-  attempt?: number
+  round?: number
   proposals?: number
 }
 
@@ -103,7 +103,7 @@ export class PaperNetwork implements ProofLedgers {
   }
 
   /** Closes a ledger that agrees on the last execution. */
-  close({ signers, isUnanimous, attempt = 0, proposals, ...content }: Closing = {}): Ledger {
+  close({ signers, isUnanimous, round = 0, proposals, ...content }: Closing = {}): Ledger {
     const { unl, threshold } = this.config
     const users = content.users ?? [...new Set(content.inputs?.map(({ user }) => user))].sort()
     const result = { outputsRoot: outputsRootOf(this.#outputs), ...content.result }
@@ -115,7 +115,7 @@ export class PaperNetwork implements ProofLedgers {
     const header = { ...plain.header, support: 1, proposals: hashes.sort(), ...taken }
     const ledger = { ...plain, header, hash: ledgerHashOf(header) }
     const voters = signers ?? signersOf(this.config).slice(isUnanimous ? 0 : -quorumOf(unl.length, threshold))
-    return this.#append(ledger, certify(ledger, voters, attempt, isUnanimous ? 'prevote' : 'precommit'))
+    return this.#append(ledger, certify(ledger, voters, round, isUnanimous ? 'prevote' : 'precommit'))
   }
 
   recover(signers: Signer[]): Ledger {

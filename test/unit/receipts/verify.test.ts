@@ -99,7 +99,7 @@ async function play(
       batches.map(({ user, messages, isRaw }) => network.batch(user, isRaw ? messages.slice(0, 1) : messages, isRaw))
     )
     const { unl, threshold } = network.config
-    network.close(isUnanimous && unl.length >= 4 && threshold === 67 ? { isUnanimous } : { attempt: spot % 200 })
+    network.close(isUnanimous && unl.length >= 4 && threshold === 67 ? { isUnanimous } : { round: spot % 200 })
     return await network.receipts(ran)
   }
   const early = await ask()

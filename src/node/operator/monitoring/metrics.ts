@@ -71,11 +71,11 @@ function countLedgers(registry: Registry, activity: Activity): void {
   )
   // A series must exist at zero, or `increase` misses its first event.
   for (const result of ['ok', 'failed', 'void', 'state-only']) results.inc({ result }, 0)
-  activity.on('closed', ({ header }, row, { attempt }) => {
+  activity.on('closed', ({ header }, row, { round }) => {
     closed.inc()
     inputs.inc(row.inputs)
     bytes.inc(row.inputBytes)
-    retries.inc(attempt)
+    retries.inc(round)
     results.inc({ result: header.result.status })
   })
   activity.on('decided', (durationMs) => duration.observe(durationMs / 1000))

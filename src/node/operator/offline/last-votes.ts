@@ -58,7 +58,7 @@ function findLocked(records: JournalRecord[], last: LedgerLink, config: Consensu
   return { status, stateRoot, outputsRoot, ...(next.config !== null && { config: next.config }) }
 }
 
-/** Users, inputs and wishes are left out. They have no bearing on the result, and the recovery abandons them. */
+/** Users, inputs and approvals are left out. They have no bearing on the result, and the recovery abandons them. */
 function readProposals(records: JournalRecord[]): Map<Hash, Proposal> {
   const proposals = new Map<Hash, Proposal>()
   for (const record of records) {
@@ -67,7 +67,7 @@ function readProposals(records: JournalRecord[]): Map<Hash, Proposal> {
     const { signed } = decodeProposalMessage(bytes)
     const { seq, lcl, timeMs, result } = decodeProposalPayload(signed.payload)
     const hash = proposalHashOf(signed)
-    proposals.set(hash, { hash, validator: signed.key, seq, lcl, timeMs, result, users: [], inputs: [], wishes: [] })
+    proposals.set(hash, { hash, validator: signed.key, seq, lcl, timeMs, result, users: [], inputs: [], approvals: [] })
   }
   return proposals
 }

@@ -1,6 +1,6 @@
 import { marks } from '../../node/marks.js'
 import { type LedgerBudget, NO_ROOM } from '../budget.js'
-import { Changes, fileClock, nextFileTime } from '../changes.js'
+import { FileChanges, fileClock, nextFileTime } from '../changes.js'
 import { describeStray, Mirror } from '../mirror.js'
 import type { AdapterOptions } from '../options.js'
 import { failLedger, warnOperator } from '../program.js'
@@ -31,7 +31,7 @@ interface Failure {
 /** Serves the requests of ledgers. The server starts with the first of them, so an idle ledger never changes the state. */
 export class LedgerServer {
   readonly #mirror: Mirror
-  readonly #changes: Changes
+  readonly #changes: FileChanges
   readonly #late: LateWrites
   #server: WebServer | null = null
   /** The server's start has written, in a network whose nodes cannot restart their servers together. So none keeps it. */
@@ -52,7 +52,7 @@ export class LedgerServer {
     private readonly folder: string
   ) {
     this.#mirror = new Mirror(options, stateDir, 'adapter-program')
-    this.#changes = new Changes(stateDir)
+    this.#changes = new FileChanges(stateDir)
     this.#late = new LateWrites(options, {
       findSince: (timeNs) => this.#changes.findSince(timeNs),
       // The server may be in the middle of a save, and must not replace a file between its copy and its link.

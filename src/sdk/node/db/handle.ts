@@ -7,7 +7,7 @@
 import type { Database } from '../api.js'
 import { FILE } from '../sqlite-driver.js'
 import { type Control, isOrdinary, type Ordinary, planOf, type Setting } from './plan.js'
-import type { Session } from './session.js'
+import type { DbSession } from './session.js'
 import { statementsOf } from './sql-text.js'
 import { callDriver, HandleStatement, type Owner } from './statement.js'
 import { type Callback, exactFunction, exactStep } from './values.js'
@@ -18,7 +18,7 @@ const FOREIGN_WRITE: Ordinary = { kind: 'write', sql: '', leavesTrace: true }
 type Options = Record<string, unknown>
 
 export class Handle implements Database {
-  readonly #currentSession: () => Session
+  readonly #currentSession: () => DbSession
   readonly #owner: Owner = {
     handle: this,
     enter: () => this.#enter(),
@@ -26,12 +26,12 @@ export class Handle implements Database {
     guard: (plan, work) => this.#guard(plan, work)
   }
   /** What the contract has set on this handle, by a name under which it can be replaced. */
-  #settings: Map<string, (session: Session) => void> | undefined
+  #settings: Map<string, (session: DbSession) => void> | undefined
   #keepsBigInts = false
   #isUsed = false
-  #session: Session | undefined
+  #session: DbSession | undefined
 
-  constructor(currentSession: () => Session) {
+  constructor(currentSession: () => DbSession) {
     this.#currentSession = currentSession
     this.#enter()
   }
@@ -43,7 +43,7 @@ export class Handle implements Database {
     Handle.prototype.constructor = connection.constructor
   }
 
-  #enter(): Session {
+  #enter(): DbSession {
     const session = this.#currentSession()
     if (session === this.#session) return session
     this.#session = session
@@ -51,7 +51,7 @@ export class Handle implements Database {
     return session
   }
 
-  #set(key: string, apply: (session: Session) => void): this {
+  #set(key: string, apply: (session: DbSession) => void): this {
     apply(this.#enter())
     this.#settings ??= new Map()
     this.#settings.set(key, apply)
@@ -72,7 +72,7 @@ export class Handle implements Database {
     else this.#set(`pragma ${plan.name}`, (session) => session.set(plan))
   }
 
-  #guard<Result>(plan: Ordinary, work: (session: Session) => Result): Result {
+  #guard<Result>(plan: Ordinary, work: (session: DbSession) => Result): Result {
     const session = this.#enter()
     session.before(plan)
     this.#isUsed ||= !/^\s*pragma/i.test(plan.sql)
@@ -118,7 +118,7 @@ export class Handle implements Database {
   /** As in better-sqlite3, returns a function that runs `work` in a transaction, or in a savepoint inside of one. */
   transaction(work: Callback): Callback {
     if (typeof work !== 'function') throw new TypeError('Expected first argument to be a function')
-    const enter = (): Session => this.#enter()
+    const enter = (): DbSession => this.#enter()
     function transact(this: unknown, ...values: unknown[]): unknown {
       const session = enter()
       const [isNested, name] = [session.inTransaction, '\ttransaction']

@@ -14,7 +14,7 @@ const FIND_SECOND_NAME =
 /** Stands in the list of savepoints for `BEGIN`. */
 const BEGUN = null
 
-export class Session {
+export class DbSession {
   readonly link: Link
   hasEnded = false
   /** These run first when the request ends. A half-read iterator, for example, would keep SQLite from ending it. */

@@ -3,17 +3,17 @@ import type { Statement } from '../api.js'
 import type { DriverStatement } from '../sqlite-driver.js'
 import type { Link } from './link.js'
 import { isOrdinary, type Ordinary, type Plan, planOf } from './plan.js'
-import type { Session } from './session.js'
+import type { DbSession } from './session.js'
 import { type Callback, narrow, toParameters } from './values.js'
 
 /** What a statement needs of its handle. */
 export interface Owner {
   handle: object
-  enter(): Session
+  enter(): DbSession
   /** Runs a statement that is not ordinary. */
   perform(plan: Exclude<Plan, Ordinary>): void
   /** Lets `work` run an ordinary statement. */
-  guard<Result>(plan: Ordinary, work: (session: Session) => Result): Result
+  guard<Result>(plan: Ordinary, work: (session: DbSession) => Result): Result
 }
 
 type Result = ReturnType<Statement<unknown>['run']>
@@ -51,7 +51,7 @@ export class HandleStatement<Row> implements Statement<Row> {
     this.#compile(owner.enter())
   }
 
-  #compile({ link }: Session): DriverStatement {
+  #compile({ link }: DbSession): DriverStatement {
     if (this.#link === link && this.#compiled !== undefined) return this.#compiled
     const compiled = link.connection.prepare(this.#ordinary.sql, ...this.#options)
     callDriver(compiled, 'safeIntegers' in compiled ? 'safeIntegers' : 'setReadBigInts', [true])

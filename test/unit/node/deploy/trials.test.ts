@@ -2,12 +2,12 @@ import { appendFileSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { pino } from 'pino'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { ORIGINAL_PROGRAM } from '../../../../src/consensus/wishes.js'
+import { ORIGINAL_PROGRAM } from '../../../../src/consensus/approvals.js'
 import type { LedgerStore } from '../../../../src/ledger/index.js'
 import type { AgreedResult, ConsensusConfig, Ledger } from '../../../../src/model/index.js'
 import { readDeployments, selectKept } from '../../../../src/node/deploy/history.js'
 import { Trials, type TrialsOptions } from '../../../../src/node/deploy/trials.js'
-import { Wishes } from '../../../../src/node/governance/wishes.js'
+import { Approvals } from '../../../../src/node/governance/approvals.js'
 import { quickDir } from '../../../helpers/quick-dir.js'
 import { hashOf, makeConfig } from '../../consensus/helpers.js'
 
@@ -35,18 +35,18 @@ function rig() {
     return all.at(-1) as Ledger
   }
   const start = async () => {
-    const wishes = await Wishes.load(ledgers, chain.agreed)
-    const options = { config: { dir }, ledgers, chain, wishes, log: pino({ level: 'silent' }) }
+    const approvals = await Approvals.load(ledgers, chain.agreed)
+    const options = { config: { dir }, ledgers, chain, approvals, log: pino({ level: 'silent' }) }
     const trials = await Trials.open(options as unknown as TrialsOptions)
     const approve = async (hash: string) => {
       await trials.noteApproval()
-      await wishes.add({ kind: 'program', hash }, chain.agreed)
+      await approvals.add({ kind: 'program', hash }, chain.agreed)
     }
     const follow = async (ledger: Ledger) => {
       trials.ledgerClosed(ledger)
-      await wishes.ledgerClosed(ledger)
+      await approvals.ledgerClosed(ledger)
     }
-    return { wishes, trials, approve, follow }
+    return { approvals, trials, approve, follow }
   }
   const print = (text: string) => appendFileSync(join(dir, 'log', 'contract.stderr.log'), text)
   return { ledgers, append, start, print }
@@ -58,10 +58,10 @@ describe('an approval of a program that then fails', () => {
   it('is gone on a node that has skipped both ledgers', async () => {
     const { append, start } = rig()
     await (await start()).approve(A)
-    expect((await start()).wishes.own).toHaveLength(1)
+    expect((await start()).approvals.own).toHaveLength(1)
     append(TRIAL_OF_A)
     append({}, 'failed')
-    expect((await start()).wishes.own).toEqual([])
+    expect((await start()).approvals.own).toEqual([])
   })
 
   it('is gone on a node that has crashed at each of them', async () => {
@@ -70,7 +70,7 @@ describe('an approval of a program that then fails', () => {
     append(TRIAL_OF_A)
     await start()
     append({}, 'failed')
-    expect((await start()).wishes.own).toEqual([])
+    expect((await start()).approvals.own).toEqual([])
   })
 
   it('can be given anew, and then outlives a restart', async () => {
@@ -79,9 +79,9 @@ describe('an approval of a program that then fails', () => {
     await node.approve(A)
     await node.follow(append(TRIAL_OF_A))
     await node.follow(append({}, 'failed'))
-    expect(node.wishes.own).toEqual([])
+    expect(node.approvals.own).toEqual([])
     await node.approve(A)
-    expect((await start()).wishes.own).toEqual([{ kind: 'program', hash: A }])
+    expect((await start()).approvals.own).toEqual([{ kind: 'program', hash: A }])
   })
 
   it('does not take with it the approval of a correction during the trial', async () => {
@@ -90,7 +90,7 @@ describe('an approval of a program that then fails', () => {
     await node.follow(append(TRIAL_OF_A))
     await node.approve(B)
     await node.follow(append({}, 'failed'))
-    for (const { wishes } of [node, await start()]) expect(wishes.own).toEqual([{ kind: 'program', hash: B }])
+    for (const { approvals } of [node, await start()]) expect(approvals.own).toEqual([{ kind: 'program', hash: B }])
   })
 })
 

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { BatchBook } from '../../../../src/node/driver/batches.js'
+import { ForwardBook } from '../../../../src/node/driver/forward-book.js'
 import { UserProofs } from '../../../../src/node/driver/user-proofs.js'
 import { Composer } from '../../../../src/node/forwarding/composer.js'
 import { ForwardInbox } from '../../../../src/node/forwarding/inbox.js'
@@ -12,7 +12,7 @@ const observer = makeSigner()
 async function makeComposer(own: string, forwarded: string, inputBytes: number): Promise<() => string> {
   const pending = new PendingInputs()
   const inbox = new ForwardInbox({
-    book: new BatchBook(NETWORK, new UserProofs(NETWORK)),
+    book: new ForwardBook(NETWORK, new UserProofs(NETWORK)),
     log,
     proposes: () => true,
     tip: () => makeTip(10),
@@ -21,11 +21,11 @@ async function makeComposer(own: string, forwarded: string, inputBytes: number):
     fetch: () => Promise.reject(new Error('gone')),
     sourceOf: (observer) => observer,
     onInputs: () => {},
-    onBadBatch: () => {}
+    onBadForward: () => {}
   })
   new TestUser(validator).send(pending, own)
-  const batch = signInputs(observer, new TestUser(observer.publicKey), [forwarded])
-  expect(await inbox.receive(observer.publicKey, { batch })).toMatchObject({ verdict: 'taken' })
+  const forward = signInputs(observer, new TestUser(observer.publicKey), [forwarded])
+  expect(await inbox.receive(observer.publicKey, { forward })).toMatchObject({ verdict: 'taken' })
   const composer = new Composer()
   return () => {
     const { inputs, forwards = [] } = composer.compose(11, { pending, inbox, users: [], inputBytes, listeners: 100 })

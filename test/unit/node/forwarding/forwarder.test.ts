@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import type { ProposalUser } from '../../../../src/model/index.js'
-import { BatchBook, type ForwardedBatch } from '../../../../src/node/driver/batches.js'
+import { type Forward, ForwardBook } from '../../../../src/node/driver/forward-book.js'
 import { UserProofs } from '../../../../src/node/driver/user-proofs.js'
 import { Forwarder } from '../../../../src/node/forwarding/forwarder.js'
 import type { ForwardAnswer } from '../../../../src/node/forwarding/wire.js'
@@ -12,9 +12,9 @@ type Conduct = 'take' | 'refuse' | 'silent' | 'fail'
 /** An observer with validators whose conduct the test chooses; timers are the test's. */
 class Observer {
   readonly signer = makeSigner()
-  readonly book = new BatchBook(NETWORK, new UserProofs(NETWORK))
+  readonly book = new ForwardBook(NETWORK, new UserProofs(NETWORK))
   readonly pending = new PendingInputs()
-  readonly sent: { to: string; batch: ForwardedBatch }[] = []
+  readonly sent: { to: string; forward: Forward }[] = []
   readonly conduct = new Map<string, Conduct>([
     ['v1', 'take'],
     ['v2', 'take'],
@@ -22,11 +22,11 @@ class Observer {
   ])
   users: ProposalUser[] = []
   isBehind = false
-  isSilent = false
+  abstains = false
   seq = 10
   inputBytes = 100
   listeners = 100
-  /** Whom ledgers name: else everybody who was in a batch. */
+  /** Whom ledgers name: else everybody who was in a forward. */
   named: string[] | null = null
   readonly #known = new Set<string>()
   unl = ['v1', 'v2', 'v3']
@@ -42,12 +42,12 @@ class Observer {
       inputBytes: () => this.inputBytes,
       listeners: () => this.listeners,
       validators: () => [...this.conduct.keys()],
-      isSilent: () => this.isSilent,
+      abstains: () => this.abstains,
       isBehind: () => this.isBehind,
       send: async (to, { part }, signal): Promise<ForwardAnswer> => {
-        const batch = await this.book.check(this.book.open(part))
-        this.sent.push({ to, batch })
-        for (const { key } of batch.users) this.#known.add(key)
+        const forward = await this.book.check(this.book.open(part))
+        this.sent.push({ to, forward })
+        for (const { key } of forward.users) this.#known.add(key)
         const conduct = this.conduct.get(to)
         if (conduct === 'refuse') return { verdict: 'refused', reason: 'no' }
         if (conduct === 'take') return { verdict: 'taken', reason: '' }
@@ -79,12 +79,12 @@ class Observer {
     this.forwarder.ledgerClosed(ledger, this.unl)
   }
 
-  /** Since the last call: "validator: texts" of each batch with inputs that was sent. */
+  /** Since the last call: "validator: texts" of each forward with inputs that was sent. */
   async said(): Promise<string[]> {
     await vi.advanceTimersByTimeAsync(30)
-    const said = this.sent.filter(({ batch }) => batch.inputs.length > 0)
+    const said = this.sent.filter(({ forward }) => forward.inputs.length > 0)
     this.sent.length = 0
-    return said.map(({ to, batch }) => `${to}: ${textsOf([batch]).join(' ')}`)
+    return said.map(({ to, forward }) => `${to}: ${textsOf([forward]).join(' ')}`)
   }
 }
 
@@ -108,7 +108,7 @@ describe('a validator that falls silent', () => {
     observer.close()
     const id = observer.send(observer.user(), 'a')
     observer.forwarder.proposing(observer.seq + 1)
-    observer.isSilent = true
+    observer.abstains = true
     const later = observer.send(observer.user(), 'b')
     expect(await observer.said()).toEqual([])
     observer.close(id)
@@ -118,13 +118,13 @@ describe('a validator that falls silent', () => {
 })
 
 describe('an observer', () => {
-  it('hands inputs to a validator in a signed batch, with the proofs of their users', async () => {
+  it('hands inputs to a validator in a signed forward, with the proofs of their users', async () => {
     const user = observer.user()
     const id = observer.send(user, 'a')
     await vi.advanceTimersByTimeAsync(0)
     expect(observer.sent[0]).toMatchObject({
       to: 'v1',
-      batch: {
+      forward: {
         observer: observer.signer.publicKey,
         untilSeq: 58,
         users: [{ key: user.key }],
@@ -135,7 +135,7 @@ describe('an observer', () => {
     expect([observer.forwarder.size, observer.pending.size]).toEqual([0, 0])
   })
 
-  it('puts what comes within a moment into one batch, and one user into one batch at a time', async () => {
+  it('puts what comes within a moment into one forward, and one user into one forward at a time', async () => {
     const [ann, bob] = [observer.user(), observer.user()]
     const a1 = observer.send(ann, 'a1')
     observer.send(ann, 'a2')
@@ -161,13 +161,13 @@ describe('an observer', () => {
     expect([large?.length, small]).toEqual(['v1: '.length + most + 1, 'v1: b2'])
   })
 
-  it('goes to another validator at once with the same batch when one refuses or does not answer', async () => {
+  it('goes to another validator at once with the same forward when one refuses or does not answer', async () => {
     observer.conduct.set('v1', 'refuse')
     observer.conduct.set('v2', 'fail')
     observer.send(observer.user(), 'a')
     await vi.advanceTimersByTimeAsync(0)
     expect(observer.sent.map(({ to }) => to)).toEqual(['v1', 'v2', 'v3'])
-    expect(new Set(observer.sent.map(({ batch }) => batch.hash)).size).toBe(1)
+    expect(new Set(observer.sent.map(({ forward }) => forward.hash)).size).toBe(1)
     // Who has taken the last one is asked first, who did not answer last.
     observer.sent.length = 0
     await vi.advanceTimersByTimeAsync(20)
@@ -246,12 +246,12 @@ describe('an observer', () => {
     observer.close(ids[1] as string)
   })
 
-  it('makes a new batch only when the last ledger that might take the old one is closed without it', async () => {
+  it('makes a new forward only when the last ledger that might take the old one is closed without it', async () => {
     const user = observer.user()
     const id = observer.send(user, 'a')
     observer.send(user, 'b')
     await vi.advanceTimersByTimeAsync(0)
-    const hashes = () => new Set(observer.sent.map(({ batch }) => batch.hash))
+    const hashes = () => new Set(observer.sent.map(({ forward }) => forward.hash))
     const [first] = hashes()
     while (observer.seq < 57) {
       observer.close()
@@ -265,7 +265,7 @@ describe('an observer', () => {
     expect(observer.pending.has(id)).toBe(true)
   })
 
-  it('does not make a batch of what the very last ledger has taken', async () => {
+  it('does not make a forward of what the very last ledger has taken', async () => {
     const id = observer.send(observer.user(), 'a')
     while (observer.seq < 57) observer.close()
     observer.close(id)
@@ -289,7 +289,7 @@ describe('an observer', () => {
     expect(await observer.said()).toEqual(['v1: a'])
   })
 
-  it('that becomes a validator holds back what a ledger may still take by the old batch, and offers nothing new', async () => {
+  it('that becomes a validator holds back what a ledger may still take by the old forward, and offers nothing new', async () => {
     const [ann, bob] = [observer.user(), observer.user()]
     const a = observer.send(ann, 'a')
     expect(await observer.said()).toEqual(['v1: a'])
@@ -306,7 +306,7 @@ describe('an observer', () => {
     }
     observer.close()
     expect(own()).toContain(a)
-    // And back: what its own proposals did not bring into a ledger is handed over, not to the one that had the old batch.
+    // And back: what its own proposals did not bring into a ledger is handed over, not to the one that had the old forward.
     await observer.said()
     observer.unl = ['v1', 'v2', 'v3']
     observer.close(b)
@@ -315,12 +315,12 @@ describe('an observer', () => {
 
   it('on a validator that does not vote hands inputs on, and when it votes holds back what others still may take', async () => {
     observer.unl = [...observer.unl, observer.signer.publicKey]
-    observer.isSilent = true
+    observer.abstains = true
     observer.close()
     const [ann, bob] = [observer.user(), observer.user()]
     const a = observer.send(ann, 'a')
     expect(await observer.said()).toEqual(['v1: a'])
-    observer.isSilent = false
+    observer.abstains = false
     observer.close()
     const b = observer.send(bob, 'b')
     expect(await observer.said()).toEqual([])
@@ -334,7 +334,7 @@ describe('an observer', () => {
     expect(own()).toContain(a)
   })
 
-  it('sends a larger input alone, and no batch is larger than a ledger', async () => {
+  it('sends a larger input alone, and no forward is larger than a ledger', async () => {
     const [ann, bob] = [observer.user(), observer.user()]
     observer.send(ann, 'a'.repeat(100))
     observer.send(bob, 'b')
@@ -368,7 +368,7 @@ describe('an observer', () => {
     const [ann, bob] = [observer.user(), observer.user()]
     const lists = async () => {
       await vi.advanceTimersByTimeAsync(0)
-      const said = observer.sent.map(({ batch }) => [batch.untilSeq, batch.users.map(({ key }) => key)])
+      const said = observer.sent.map(({ forward }) => [forward.untilSeq, forward.users.map(({ key }) => key)])
       observer.sent.length = 0
       return said
     }

@@ -1,8 +1,8 @@
 import { pino } from 'pino'
 import {
-  encodeForwardBatch,
+  encodeForwardPayload,
   encodeSignedForward,
-  type ForwardBatch,
+  type ForwardPayload,
   partHashOf,
   SIGNING_DOMAINS,
   signPayload
@@ -11,7 +11,7 @@ import type { LedgerTip } from '../../../../src/consensus/close-ledger.js'
 import { takenLogAt } from '../../../../src/consensus/taken-log.js'
 import { blake3Hex, createKeyPair, Signer } from '../../../../src/crypto/index.js'
 import type { Ledger, ProposalUser } from '../../../../src/model/index.js'
-import type { ForwardedBatch } from '../../../../src/node/driver/batches.js'
+import type { Forward } from '../../../../src/node/driver/forward-book.js'
 import { challengeOf, type InputSource, type PendingInputs } from '../../../../src/users/index.js'
 
 export const NETWORK = 'ab'.repeat(32)
@@ -51,16 +51,16 @@ export class TestUser {
   }
 }
 
-/** A signed batch: users ascending by key, inputs by their index. */
-export function signBatch(observer: Signer, batch: Partial<ForwardBatch>): Uint8Array {
-  const payload = encodeForwardBatch({ networkId: NETWORK, untilSeq: 20, users: [], inputs: [], ...batch })
+/** A signed forward: users ascending by key, inputs by their index. */
+export function signForward(observer: Signer, forward: Partial<ForwardPayload>): Uint8Array {
+  const payload = encodeForwardPayload({ networkId: NETWORK, untilSeq: 20, users: [], inputs: [], ...forward })
   return encodeSignedForward(signPayload(SIGNING_DOMAINS.forward, payload, observer))
 }
 
-/** A batch of `texts`, all of one user. */
+/** A forward of `texts`, all of one user. */
 export function signInputs(observer: Signer, user: TestUser, texts: string[], untilSeq = 20): Uint8Array {
   const inputs = texts.map((text, ordinal) => ({ user: 0, ordinal, content: Buffer.from(text) }))
-  return signBatch(observer, { untilSeq, users: [user.entry], inputs })
+  return signForward(observer, { untilSeq, users: [user.entry], inputs })
 }
 
 export function hashOf(part: Uint8Array): string {
@@ -96,6 +96,6 @@ export function makeLedger(
   } as unknown as Ledger
 }
 
-export function textsOf(batches: readonly ForwardedBatch[]): string[] {
-  return batches.flatMap(({ inputs }) => inputs.map(({ content }) => Buffer.from(content).toString()))
+export function textsOf(forwards: readonly Forward[]): string[] {
+  return forwards.flatMap(({ inputs }) => inputs.map(({ content }) => Buffer.from(content).toString()))
 }

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import { LIMITS, PROPOSAL_LIMITS } from '../../../../src/codec/index.js'
 import type { LedgerTip } from '../../../../src/consensus/close-ledger.js'
-import { BatchBook } from '../../../../src/node/driver/batches.js'
+import { ForwardBook } from '../../../../src/node/driver/forward-book.js'
 import { UserProofs } from '../../../../src/node/driver/user-proofs.js'
 import { ForwardInbox, type InboxLimits } from '../../../../src/node/forwarding/inbox.js'
 import {
@@ -11,7 +11,7 @@ import {
   makeSigner,
   makeTip,
   NETWORK,
-  signBatch,
+  signForward,
   signInputs,
   TestUser,
   textsOf
@@ -20,7 +20,7 @@ import {
 const ROOM = { bytes: 1000, inputs: 100 }
 
 class Validator {
-  readonly book = new BatchBook(NETWORK, new UserProofs(NETWORK))
+  readonly book = new ForwardBook(NETWORK, new UserProofs(NETWORK))
   readonly bad: string[] = []
   readonly served = new Map<string, Uint8Array | Promise<Uint8Array>>()
   proposes = true
@@ -43,12 +43,12 @@ class Validator {
       onInputs: () => {
         this.told += 1
       },
-      onBadBatch: (_, detail) => this.bad.push(detail)
+      onBadForward: (_, detail) => this.bad.push(detail)
     })
   }
 
-  async take(from: string, batch: Uint8Array): Promise<string> {
-    const { verdict, reason } = await this.inbox.receive(from, { batch })
+  async take(from: string, forward: Uint8Array): Promise<string> {
+    const { verdict, reason } = await this.inbox.receive(from, { forward })
     return verdict === 'refused' ? reason : verdict
   }
 
@@ -62,7 +62,7 @@ const from = observer.publicKey
 const user = new TestUser(from)
 
 describe('the inbox of a validator', () => {
-  it('takes a batch of an observer, and keeps it until ledgers have all of it', async () => {
+  it('takes a forward of an observer, and keeps it until ledgers have all of it', async () => {
     const validator = new Validator()
     expect(await validator.take(from, signInputs(observer, user, ['a', 'b']))).toBe('taken')
     expect([validator.told, validator.inbox.hasInputs]).toEqual([1, true])
@@ -83,7 +83,7 @@ describe('the inbox of a validator', () => {
     expect([validator.texts(13), validator.inbox.size, validator.inbox.hasInputs]).toEqual([[], 0, false])
   })
 
-  it('has nothing to do for a batch that it has, or that ledgers have', async () => {
+  it('has nothing to do for a forward that it has, or that ledgers have', async () => {
     const validator = new Validator()
     const part = signInputs(observer, user, ['a', 'b'])
     expect(await validator.take(from, part)).toBe('taken')
@@ -128,7 +128,7 @@ describe('the inbox of a validator', () => {
     const take = (untilSeq: number) => validator.take(from, signInputs(observer, user, ['a'], untilSeq))
     expect(await take(9 + LIMITS.forwardLedgers)).toMatch(/damaged or missing/)
     expect(await take(10 + LIMITS.forwardLedgers)).toBe('taken')
-    expect(await validator.take(from, signBatch(observer, { users: [user.entry], untilSeq: 30 }))).toBe('taken')
+    expect(await validator.take(from, signForward(observer, { users: [user.entry], untilSeq: 30 }))).toBe('taken')
   })
 
   it('reports what no honest observer sends', async () => {
@@ -144,13 +144,13 @@ describe('the inbox of a validator', () => {
     const cases: [Uint8Array, RegExp][] = [
       [forged, /signature/],
       [signInputs(other, stranger, ['a']), /another node/],
-      [signBatch(observer, { networkId: elsewhere, users: [user.entry], inputs }), /another network/],
-      [signBatch(observer, { users: [new TestUser(from, elsewhere).entry], inputs }), /no proof/],
-      [signBatch(observer, { users: [stranger.entry], inputs }), /no proof/],
-      [signBatch(observer, { users: [noProof], inputs }), /no proof/],
-      [signBatch(observer, { users: [noProof] }), /no proof/],
-      [signBatch(observer, { users: [user.entry], inputs: [...inputs, ...inputs] }), /twice/],
-      [signBatch(observer, { users: [], inputs }), /user 0 of 0/],
+      [signForward(observer, { networkId: elsewhere, users: [user.entry], inputs }), /another network/],
+      [signForward(observer, { users: [new TestUser(from, elsewhere).entry], inputs }), /no proof/],
+      [signForward(observer, { users: [stranger.entry], inputs }), /no proof/],
+      [signForward(observer, { users: [noProof], inputs }), /no proof/],
+      [signForward(observer, { users: [noProof] }), /no proof/],
+      [signForward(observer, { users: [user.entry], inputs: [...inputs, ...inputs] }), /twice/],
+      [signForward(observer, { users: [], inputs }), /user 0 of 0/],
       [Buffer.from('no batch'), /forward batch/],
       [Buffer.alloc(PROPOSAL_LIMITS.forwardBytes + 1), /at most/]
     ]
@@ -159,7 +159,7 @@ describe('the inbox of a validator', () => {
     expect(validator.inbox.size).toBe(0)
   })
 
-  it('fetches a batch that was named, and only that one', async () => {
+  it('fetches a forward that was named, and only that one', async () => {
     const validator = new Validator({ fetches: 1 })
     const part = signInputs(observer, user, ['a'])
     const named = { hash: hashOf(part), bytes: part.length }
@@ -193,7 +193,7 @@ describe('the inbox of a validator', () => {
   })
 
   it('is bounded for each observer and in all', async () => {
-    const validator = new Validator({ observerBatches: 2, batches: 3 })
+    const validator = new Validator({ observerForwards: 2, forwards: 3 })
     const others = [makeSigner(), makeSigner(), makeSigner()]
     const texts = (signer: typeof observer, count: number) => {
       const of = new TestUser(signer.publicKey)
@@ -213,7 +213,7 @@ describe('the inbox of a validator', () => {
       'taken',
       expect.stringMatching(/of all observers/)
     ])
-    expect(validator.inbox.select(11, ROOM).map((batch) => batch.observer)).toHaveLength(3)
+    expect(validator.inbox.select(11, ROOM).map((forward) => forward.observer)).toHaveLength(3)
     validator.inbox.ledgerClosed(makeLedger(20))
     validator.tip = makeTip(20)
     expect(validator.inbox.size).toBe(0)
@@ -222,7 +222,7 @@ describe('the inbox of a validator', () => {
     expect(await small.take(from, signInputs(observer, user, ['x'.repeat(500)]))).toMatch(/of this observer/)
     const few = new Validator({ users: 1 })
     const two = [user, new TestUser(from)].sort((a, b) => (a.key < b.key ? -1 : 1)).map(({ entry }) => entry)
-    expect(await few.take(from, signBatch(observer, { users: two }))).toMatch(/of all observers/)
+    expect(await few.take(from, signForward(observer, { users: two }))).toMatch(/of all observers/)
   })
 
   it('drops nothing for an observer for which there is no room all the same', async () => {
@@ -231,8 +231,8 @@ describe('the inbox of a validator', () => {
     const send = (signer: typeof observer, users: number): Promise<string> => {
       const named = Array.from({ length: users }, () => new TestUser(signer.publicKey).entry)
       const inputs = [{ user: 0, ordinal: 0, content: Buffer.from('x') }]
-      const batch = signBatch(signer, { users: named.sort((a, b) => (a.key < b.key ? -1 : 1)), inputs })
-      return validator.take(signer.publicKey, batch)
+      const forward = signForward(signer, { users: named.sort((a, b) => (a.key < b.key ? -1 : 1)), inputs })
+      return validator.take(signer.publicKey, forward)
     }
     const [first, second, third] = signers as [typeof observer, typeof observer, typeof observer]
     for (const signer of [first, second]) for (const users of [4, 1]) expect(await send(signer, users)).toBe('taken')
@@ -259,7 +259,10 @@ describe('the inbox of a validator', () => {
   it('keeps the newest list of the users of an observer', async () => {
     const validator = new Validator()
     const list = (users: TestUser[], untilSeq: number) =>
-      signBatch(observer, { untilSeq, users: users.map(({ entry }) => entry).sort((a, b) => (a.key < b.key ? -1 : 1)) })
+      signForward(observer, {
+        untilSeq,
+        users: users.map(({ entry }) => entry).sort((a, b) => (a.key < b.key ? -1 : 1))
+      })
     const second = new TestUser(from)
     const listed = () => validator.inbox.select(11, ROOM).flatMap(({ users }) => users.map(({ key }) => key))
     expect(await validator.take(from, list([user], 20))).toBe('taken')

@@ -1,6 +1,6 @@
 // Slow: runs networks of several nodes.
 import { afterEach, describe, expect, it, vi } from 'vitest'
-import type { ConfigWish } from '../../../../src/model/index.js'
+import type { ConfigApproval } from '../../../../src/model/index.js'
 import type { TestUser } from './helpers.js'
 import { SmallNetwork, type SmallNode } from './small-network.js'
 
@@ -15,8 +15,8 @@ async function until(what: string, condition: () => boolean): Promise<void> {
   await vi.waitFor(() => expect(condition(), what).toBe(true), { timeout: 30_000, interval: 5 })
 }
 
-function wish(...wishes: ConfigWish[]): void {
-  for (const node of network.nodes) node.wishes = wishes
+function approve(...approvals: ConfigApproval[]): void {
+  for (const node of network.nodes) node.approvals = approvals
 }
 
 /** Users of one node who send numbered texts, and what the ledgers must hold in the end. */
@@ -131,7 +131,7 @@ describe('four validators and observers', { timeout: 60_000 }, () => {
     const isIn = (node: SmallNode): boolean => nodeAt(1).agreed.unl.includes(node.key)
     for (let turn = 0; turn < 6; turn++) {
       const isOut = turn % 2 === 0
-      wish(
+      approve(
         { kind: isOut ? 'add-validator' : 'remove-validator', key: joins.key },
         { kind: isOut ? 'remove-validator' : 'add-validator', key: leaves.key }
       )

@@ -1,11 +1,11 @@
 import { configHashOf, EMPTY_OUTPUTS_ROOT, genesisLedger, networkIdOf } from '../../../../src/codec/index.js'
+import { isFulfilled } from '../../../../src/consensus/approvals.js'
 import { tipOf } from '../../../../src/consensus/close-ledger.js'
-import { isFulfilled } from '../../../../src/consensus/wishes.js'
 import type { Signer } from '../../../../src/crypto/index.js'
-import type { ConfigWish, ConsensusConfig, Genesis, Ledger } from '../../../../src/model/index.js'
+import type { ConfigApproval, ConsensusConfig, Genesis, Ledger } from '../../../../src/model/index.js'
 import { type Network, RequestError, type RequestHandler } from '../../../../src/network/index.js'
-import { type ForwardedBatch, isInTime } from '../../../../src/node/driver/batches.js'
 import { ConsensusDriver } from '../../../../src/node/driver/consensus-driver.js'
+import { type Forward, isInTime } from '../../../../src/node/driver/forward-book.js'
 import { Journal } from '../../../../src/node/driver/journal.js'
 import type { ProposalContent } from '../../../../src/node/driver/proposal-content.js'
 import { ProposalPool } from '../../../../src/node/driver/proposal-pool.js'
@@ -28,9 +28,9 @@ export class SmallNode {
   readonly handlers = new Map<string, RequestHandler>()
   readonly listeners = new Map<string, ((event: { publicKey: string }) => void)[]>()
   readonly users: TestUser[] = []
-  /** What its operator wishes for. */
-  wishes: ConfigWish[] = []
-  /** It proposes every batch that it has ever seen, for as long as proposals with it are not refused. */
+  /** What its operator approves. */
+  approvals: ConfigApproval[] = []
+  /** It proposes every forward that it has ever seen, for as long as proposals with it are not refused. */
   isReplayer = false
   /** It says that it takes what observers hand to it, and drops it. */
   isDropper = false
@@ -42,7 +42,7 @@ export class SmallNode {
   forwarding!: Forwarding
   source!: ProposalSource
   readonly #stopping = new AbortController()
-  readonly #replayed = new Map<string, ForwardedBatch>()
+  readonly #replayed = new Map<string, Forward>()
 
   constructor(
     readonly signer: Signer,
@@ -71,7 +71,7 @@ export class SmallNode {
   async start(): Promise<void> {
     const { networkId } = this.world
     const { journal, records } = await Journal.open(this.file, networkId, this.key)
-    const ownWishes = () => this.wishes.filter((wish) => !isFulfilled(wish, this.agreed))
+    const ownApprovals = () => this.approvals.filter((approval) => !isFulfilled(approval, this.agreed))
     this.driver = await ConsensusDriver.create(
       {
         networkId,
@@ -79,15 +79,15 @@ export class SmallNode {
         chain: this,
         tip: tipOf(this.ledgers.at(-1) as Ledger, this.ledgers.slice(0, -1)),
         journal,
-        silenceReasons: [],
+        abstentionReasons: [],
         pool: this.pool,
         log,
         timeouts: TIMEOUTS,
         maxGossipBytes: 1024 * 1024,
         peers: { relaysGossip: false, repeatTo: () => {}, publish: (_, bytes) => this.world.publish(this.key, bytes) },
-        wishes: {
+        approvals: {
           get own() {
-            return ownWishes()
+            return ownApprovals()
           },
           hear: () => {}
         },
@@ -106,7 +106,7 @@ export class SmallNode {
       signer: this.signer,
       network: this.#network(),
       log,
-      batches: this.pool.batches,
+      forwards: this.pool.forwardBook,
       knownFrom: 0,
       closes: { oldestSynced: (seq) => seq - 20 },
       ...parts
@@ -145,8 +145,8 @@ export class SmallNode {
   #compose(seq: number): ProposalContent {
     const content = this.source.compose(seq)
     if (!this.isReplayer) return content
-    for (const batch of content.forwards ?? []) this.#replayed.set(batch.hash, batch)
-    return { ...content, forwards: [...this.#replayed.values()].filter((batch) => isInTime(batch, seq)).slice(-64) }
+    for (const forward of content.forwards ?? []) this.#replayed.set(forward.hash, forward)
+    return { ...content, forwards: [...this.#replayed.values()].filter((forward) => isInTime(forward, seq)).slice(-64) }
   }
 
   async append(ledger: Ledger): Promise<void> {
@@ -203,7 +203,7 @@ export class SmallNetwork {
   readonly genesis: Genesis
   readonly networkId: string
   readonly failures: Error[] = []
-  /** Whom observers asked to take batches, in their order. */
+  /** Whom observers asked to take forwards, in their order. */
   readonly asked: string[] = []
 
   constructor(validators: number, observers: number, config: Partial<ConsensusConfig> = {}) {

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
 import { ValidatorChoice } from '../../../../src/node/forwarding/validator-choice.js'
 
-it('stays with the validator that takes batches, until it is gone or does not answer', () => {
+it('stays with the validator that takes forwards, until it is gone or does not answer', () => {
   let nowMs = 0
   let validators = ['a', 'b', 'c']
   const choice = new ValidatorChoice(
@@ -22,7 +22,7 @@ it('stays with the validator that takes batches, until it is gone or does not an
   expect(choice.noteTaken('a')).toBe(true)
 })
 
-it('puts those that take batches and bring them into no ledger behind the others for a while', () => {
+it('puts those that take forwards and bring them into no ledger behind the others for a while', () => {
   let nowMs = 0
   const choice = new ValidatorChoice(
     () => ['a', 'b', 'c'],

@@ -2,17 +2,17 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { type Command, InvalidArgumentError } from 'commander'
 import {
   AdminError,
+  type ApprovalResult,
   adminPost,
   adminRequest,
   type ConfigView,
   NOT_READY_YET,
-  type PendingChangeView,
-  type WishResult
+  type PendingChangeView
 } from '../../admin/index.js'
 import { AGREED_KEYS } from '../../config/index.js'
 import type { NodeNames } from '../../config/names.js'
-import { isFulfilled, ORIGINAL_PROGRAM } from '../../consensus/wishes.js'
-import type { ConfigWish } from '../../model/index.js'
+import { isFulfilled, ORIGINAL_PROGRAM } from '../../consensus/approvals.js'
+import type { ConfigApproval } from '../../model/index.js'
 import { CliError, EXIT } from '../errors.js'
 import { requireContractDir, seconds } from '../options.js'
 import { printable, printLine, printNote, printValue } from '../terminal/output.js'
@@ -26,17 +26,17 @@ const FORCE_ADVICE = ' (--force does it all the same)'
 const NO_QUORUM_ADVICE =
   'No change takes effect while the network has no quorum: bring back the missing validators, or, if they are gone for good, `hp-p2p recover` the network'
 
-export interface WishOptions {
+export interface ApprovalOptions {
   force?: boolean
   /** Seconds, or true for the default. */
   wait?: number | true
   json?: boolean
 }
 
-/** What a node answered to a wish. */
+/** What a node answered to an approval. */
 interface NodeAnswer {
   dir: string
-  outcome: WishResult['outcome'] | 'failed'
+  outcome: ApprovalResult['outcome'] | 'failed'
   change: PendingChangeView | null
   notes: string[]
   error: string | null
@@ -49,11 +49,11 @@ export function nameProgram(hash: string): string {
   return hash === ORIGINAL_PROGRAM ? 'original' : hash
 }
 
-export function describeWish(wish: ConfigWish): string {
-  if (wish.kind === 'set') return `${AGREED_KEYS[wish.name]} ${wish.value}`
-  if (wish.kind === 'program') return `program ${nameProgram(wish.hash)}`
-  if (wish.kind === 'wire') return `wire version ${wish.version}`
-  return `${wish.kind === 'add-validator' ? 'add' : 'remove'} validator ${wish.key}`
+export function describeApproval(approval: ConfigApproval): string {
+  if (approval.kind === 'set') return `${AGREED_KEYS[approval.name]} ${approval.value}`
+  if (approval.kind === 'program') return `program ${nameProgram(approval.hash)}`
+  if (approval.kind === 'wire') return `wire version ${approval.version}`
+  return `${approval.kind === 'add-validator' ? 'add' : 'remove'} validator ${approval.key}`
 }
 
 /** Compares the number of supporters with the number needed. */
@@ -71,11 +71,11 @@ export function describeSupport(change: PendingChangeView, names: NodeNames = {}
 }
 
 export function describePending(change: PendingChangeView, names: NodeNames): string {
-  return `pending: ${describeWish(change.wish)}: ${describeSupport(change, names)}`
+  return `pending: ${describeApproval(change.wish)}: ${describeSupport(change, names)}`
 }
 
 /** Returns 0 without `--wait`. */
-export function waitMsOf({ wait = 0 }: WishOptions): number {
+export function waitMsOf({ wait = 0 }: ApprovalOptions): number {
   return (wait === true ? DEFAULT_WAIT_S : wait) * 1000
 }
 
@@ -83,7 +83,7 @@ export function addWaitOption(command: Command): Command {
   return command.option('--wait [seconds]', `wait until it is in force, ${DEFAULT_WAIT_S} s unless given`, readWait)
 }
 
-export function addWishOptions(command: Command): Command {
+export function addApprovalOptions(command: Command): Command {
   return addWaitOption(command)
     .option('--force', 'approve even if the change may leave the network without a quorum')
     .option('--json', 'print JSON')
@@ -98,22 +98,22 @@ function readWait(text: string): number {
   }
 }
 
-async function ask(dir: string, wish: ConfigWish, force: boolean): Promise<NodeAnswer> {
+async function ask(dir: string, approval: ConfigApproval, force: boolean): Promise<NodeAnswer> {
   const none = { dir, change: null, notes: [], exitCode: EXIT.ok, error: null }
   try {
     // A node fetches a program before it approves it.
-    const patience = wish.kind === 'program' ? { timeoutMs: LONG_TASK_TIMEOUT_MS } : {}
-    return { ...none, ...(await adminPost(dir, '/v1/wishes', { wish, force }, patience)) }
+    const patience = approval.kind === 'program' ? { timeoutMs: LONG_TASK_TIMEOUT_MS } : {}
+    return { ...none, ...(await adminPost(dir, '/v1/wishes', { wish: approval, force }, patience)) }
   } catch (error) {
     if (!(error instanceof AdminError)) throw error
     const exitCode = error.code === 'not-reachable' ? EXIT.notReachable : EXIT.failed
-    const advice = error.code === 'refused' && !isFinal(error) ? await adviseOnRefusal(dir, wish) : ''
+    const advice = error.code === 'refused' && !isFinal(error) ? await adviseOnRefusal(dir, approval) : ''
     return { ...none, outcome: 'failed', error: `${error.message}${advice}`, exitCode }
   }
 }
 
-async function adviseOnRefusal(dir: string, wish: ConfigWish): Promise<string> {
-  return wish.kind !== 'add-validator' && (await lacksQuorum(dir)) ? `. ${NO_QUORUM_ADVICE}` : FORCE_ADVICE
+async function adviseOnRefusal(dir: string, approval: ConfigApproval): Promise<string> {
+  return approval.kind !== 'add-validator' && (await lacksQuorum(dir)) ? `. ${NO_QUORUM_ADVICE}` : FORCE_ADVICE
 }
 
 async function lacksQuorum(dir: string): Promise<boolean> {
@@ -122,9 +122,9 @@ async function lacksQuorum(dir: string): Promise<boolean> {
 }
 
 /** With `--wait`, a new validator gets until `endMs` to become ready. */
-async function askPatiently(dir: string, wish: ConfigWish, force: boolean, endMs: number): Promise<NodeAnswer> {
+async function askPatiently(dir: string, approval: ConfigApproval, force: boolean, endMs: number): Promise<NodeAnswer> {
   for (let isFirst = true; ; isFirst = false) {
-    const answer = await ask(dir, wish, force)
+    const answer = await ask(dir, approval, force)
     if (!answer.error?.includes(NOT_READY_YET) || Date.now() >= endMs) return answer
     if (isFirst) printNote(`waiting: ${printable(answer.error.replace(FORCE_ADVICE, ''))}`)
     await delay(POLL_MS)
@@ -139,8 +139,8 @@ function isFinal({ message }: AdminError): boolean {
 const NOT_COUNTED =
   'this node is an observer: only the approvals of validators count, so run this command on their nodes'
 
-function describeAnswer(wish: ConfigWish, answer: NodeAnswer, isOneOfMany: boolean, names: NodeNames): string {
-  const what = describeWish(wish)
+function describeAnswer(approval: ConfigApproval, answer: NodeAnswer, isOneOfMany: boolean, names: NodeNames): string {
+  const what = describeApproval(approval)
   switch (answer.outcome) {
     case 'in-force':
       return `${what}: in force already, nothing to change`
@@ -148,7 +148,7 @@ function describeAnswer(wish: ConfigWish, answer: NodeAnswer, isOneOfMany: boole
       return `${what}: in force, and this node has withdrawn its approval of a change`
     case 'pending': {
       const { change } = answer
-      if (change === null) return `${what}: ${wish.kind === 'program' ? 'approved by a quorum' : 'in force'}`
+      if (change === null) return `${what}: ${approval.kind === 'program' ? 'approved by a quorum' : 'in force'}`
       const soon = change.supporters.length >= change.needed ? ', in force with one of the next ledgers' : ''
       return `${what}: pending, ${isOneOfMany ? countSupport(change) : describeSupport(change, names)}${soon}`
     }
@@ -165,7 +165,7 @@ type Check = (dir: string) => Promise<void>
 /** Waits until the change is in force on the nodes. After a timeout, the last node's answer is reported. */
 async function waitInForce(
   dirs: string[],
-  wish: ConfigWish,
+  approval: ConfigApproval,
   timeoutMs: number,
   check?: Check
 ): Promise<ConfigView | null> {
@@ -176,7 +176,7 @@ async function waitInForce(
       try {
         const view = await adminRequest(dir, '/v1/config')
         last = view
-        if (isFulfilled(wish, view.agreed)) break
+        if (isFulfilled(approval, view.agreed)) break
         await check?.(dir)
       } catch (error) {
         if (!(error instanceof AdminError)) throw error
@@ -189,16 +189,21 @@ async function waitInForce(
   return null
 }
 
-function describeLate(wish: ConfigWish, view: ConfigView, timeoutMs: number, names: NodeNames): string {
-  const change = view.pending.find((pending) => JSON.stringify(pending.wish) === JSON.stringify(wish))
+function describeLate(approval: ConfigApproval, view: ConfigView, timeoutMs: number, names: NodeNames): string {
+  const change = view.pending.find((pending) => JSON.stringify(pending.wish) === JSON.stringify(approval))
   const who = change === undefined ? 'no validator approves it' : describeSupport(change, names)
   const { needed, present } = view.quorum
   const stuck = present < needed ? `; no ledger closes: ${present} of ${needed} needed validators are in touch` : ''
-  return `${describeWish(wish)}: not in force after ${timeoutMs / 1000} s, ${who}${stuck}`
+  return `${describeApproval(approval)}: not in force after ${timeoutMs / 1000} s, ${who}${stuck}`
 }
 
-/** Submits a wish to the nodes in `dirs`, and optionally waits until it is in force. */
-export async function wishOn(dirs: string[], wish: ConfigWish, options: WishOptions, check?: Check): Promise<void> {
+/** Submits an approval to the nodes in `dirs`, and optionally waits until it is in force. */
+export async function submitApproval(
+  dirs: string[],
+  approval: ConfigApproval,
+  options: ApprovalOptions,
+  check?: Check
+): Promise<void> {
   for (const dir of dirs) await requireContractDir(dir)
   const names = await loadNames(dirs[0] as string)
   const answers: NodeAnswer[] = []
@@ -206,15 +211,15 @@ export async function wishOn(dirs: string[], wish: ConfigWish, options: WishOpti
   for (const dir of dirs) {
     // A further approval of what was just undone would stay, and count towards doing it again.
     if (answers.length > 0) await check?.(dir)
-    const answer = await askPatiently(dir, wish, options.force ?? false, endMs)
+    const answer = await askPatiently(dir, approval, options.force ?? false, endMs)
     answers.push(answer)
-    if (!options.json) printAnswer(wish, answer, dirs.length > 1, names)
+    if (!options.json) printAnswer(approval, answer, dirs.length > 1, names)
   }
   const taken = answers.filter(({ outcome }) => outcome !== 'failed' && outcome !== 'not-counted')
   const change = taken.at(-1)?.change
   const needsOthers = change && Math.max(change.supporters.length, taken.length) < change.needed
-  if (wish.kind === 'program' && !options.json && needsOthers)
-    printLine(`Other operators approve it with: hp-p2p deploy <dir> ${nameProgram(wish.hash)}`)
+  if (approval.kind === 'program' && !options.json && needsOthers)
+    printLine(`Other operators approve it with: hp-p2p deploy <dir> ${nameProgram(approval.hash)}`)
   const pending = taken.find(({ outcome }) => outcome === 'pending')
   if (pending !== undefined && (await lacksQuorum(pending.dir))) printNote(`${NO_QUORUM_ADVICE}.`)
   let late: string | null = null
@@ -222,21 +227,21 @@ export async function wishOn(dirs: string[], wish: ConfigWish, options: WishOpti
   if (isWaited) {
     const timeoutMs = waitMsOf(options)
     const takenDirs = taken.map(({ dir }) => dir)
-    const view = await waitInForce(takenDirs, wish, timeoutMs, check)
-    if (view !== null) late = describeLate(wish, view, timeoutMs, names)
+    const view = await waitInForce(takenDirs, approval, timeoutMs, check)
+    if (view !== null) late = describeLate(approval, view, timeoutMs, names)
     // A program's trial is still to come, so `deploy` says this later.
-    else if (!options.json && wish.kind !== 'program') printLine(`${describeWish(wish)}: in force`)
+    else if (!options.json && approval.kind !== 'program') printLine(`${describeApproval(approval)}: in force`)
   }
   const inForce = isWaited ? late === null : taken.some(({ outcome }) => outcome !== 'pending')
-  if (options.json) printValue({ wish, inForce, nodes: answers.map(({ exitCode: _, ...answer }) => answer) })
+  if (options.json) printValue({ wish: approval, inForce, nodes: answers.map(({ exitCode: _, ...answer }) => answer) })
   finish(answers, late)
 }
 
-function printAnswer(wish: ConfigWish, answer: NodeAnswer, isOneOfMany: boolean, names: NodeNames): void {
+function printAnswer(approval: ConfigApproval, answer: NodeAnswer, isOneOfMany: boolean, names: NodeNames): void {
   const prefix = isOneOfMany ? `${answer.dir}: ` : ''
   // The failure of a single node is reported at the end.
   const isTold = answer.outcome === 'failed' || answer.outcome === 'not-counted'
-  if (!isTold || isOneOfMany) printLine(`${prefix}${printable(describeAnswer(wish, answer, isOneOfMany, names))}`)
+  if (!isTold || isOneOfMany) printLine(`${prefix}${printable(describeAnswer(approval, answer, isOneOfMany, names))}`)
   for (const note of answer.notes) printNote(`${prefix}forced, although ${printable(note)}`)
 }
 

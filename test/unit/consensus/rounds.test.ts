@@ -3,8 +3,8 @@ import type { ConsensusEffect } from '../../../src/consensus/events.js'
 import type { Ledger, Proposal } from '../../../src/model/index.js'
 import { hashOf, makeConfig, makeProposal, makeUnl, RESULT, Validator } from './helpers.js'
 
-/** Validator 0 coordinates this attempt of ledger 7 among four. */
-const OWN_ATTEMPT = 5
+/** Validator 0 coordinates this round of ledger 7 among four. */
+const OWN_ROUND = 5
 
 const timersOf = (effects: ConsensusEffect[]) =>
   Object.fromEntries(
@@ -12,13 +12,13 @@ const timersOf = (effects: ConsensusEffect[]) =>
   )
 const candidatesOf = ({ effects }: Validator) => effects.filter((effect) => effect.type === 'candidate')
 
-function nominate(to: Validator, from: number, { hash, header }: Ledger, validAttempt: number): void {
+function nominate(to: Validator, from: number, { hash, header }: Ledger, validRound: number): void {
   const signatures = to.unl.slice(1).map((validator) => ({ validator, signature: new Uint8Array(64) }))
-  const prevotes = { seq: 7, attempt: validAttempt, hash, signatures }
+  const prevotes = { seq: 7, round: validRound, hash, signatures }
   const candidate = {
     validator: to.unl[from]!,
     seq: 7,
-    attempt: OWN_ATTEMPT,
+    round: OWN_ROUND,
     hash,
     proposals: header.proposals,
     prevotes
@@ -26,48 +26,48 @@ function nominate(to: Validator, from: number, { hash, header }: Ledger, validAt
   to.apply({ type: 'candidate', candidate })
 }
 
-test('a validator follows two that give an attempt up, and says so', () => {
+test('a validator follows two that give a round up, and says so', () => {
   const validator = new Validator()
   validator.vote([1, 2], 'precommit', null, 5)
-  expect([validator.core.attempt, validator.votes()]).toEqual([6, ['5 precommit null']])
+  expect([validator.core.round, validator.votes()]).toEqual([6, ['5 precommit null']])
 })
 
-test('the wait for a candidate begins when a quorum has reached the attempt', () => {
+test('the wait for a candidate begins when a quorum has reached the round', () => {
   const validator = new Validator()
   expect(timersOf(validator.vote([1, 2], 'precommit', null, 5))).not.toHaveProperty('propose')
   expect(timersOf(validator.vote([0], 'precommit', null, 5))).toEqual({ propose: 500 + 6 * 250 })
 })
 
-test('it begins later without that, because older releases do not say that they have reached an attempt', () => {
+test('it begins later without that, because older releases do not say that they have reached a round', () => {
   const validator = new Validator()
   expect(timersOf(validator.vote([1, 2], 'precommit', null, 5))).toMatchObject({ open: 4 * (500 + 6 * 250) })
   expect(timersOf(validator.timer('open', 6))).toHaveProperty('propose')
 })
 
-test('a validator that has locked nominates its ledger in each later attempt', () => {
+test('a validator that has locked nominates its ledger in each later round', () => {
   const validator = new Validator()
   validator.propose(0, 1, 2)
   validator.timer('propose')
   const ledger = validator.ledgerOf(0, 1, 2)
   validator.vote([0, 1, 2], 'prevote', ledger)
-  for (const attempt of [1, 2]) validator.vote([1, 2], 'precommit', null, attempt)
+  for (const round of [1, 2]) validator.vote([1, 2], 'precommit', null, round)
   expect(candidatesOf(validator)).toMatchObject(
-    [2, 3].map((attempt) => ({ attempt, hash: ledger.hash, prevotes: { attempt: 0 } }))
+    [2, 3].map((round) => ({ round, hash: ledger.hash, prevotes: { round: 0 } }))
   )
 })
 
 test('the coordinator waits, and takes the newest nomination whose content it has', () => {
   const validator = new Validator()
   validator.propose(0, 1, 2, 3)
-  validator.vote([0, 1, 2], 'precommit', null, OWN_ATTEMPT - 1)
+  validator.vote([0, 1, 2], 'precommit', null, OWN_ROUND - 1)
   const [older, newer] = [validator.ledgerOf(0, 1, 2), validator.ledgerOf(1, 2, 3)]
   const lost = { ...older, hash: hashOf('lost'), header: { ...older.header, proposals: ['a', 'b', 'c'].map(hashOf) } }
   nominate(validator, 3, lost, 3)
   nominate(validator, 1, older, 1)
   nominate(validator, 2, newer, 2)
   expect(candidatesOf(validator)).toEqual([])
-  validator.timer('nominations', OWN_ATTEMPT)
-  expect(candidatesOf(validator)).toMatchObject([{ hash: newer.hash, prevotes: { attempt: 2 } }])
+  validator.timer('nominations', OWN_ROUND)
+  expect(candidatesOf(validator)).toMatchObject([{ hash: newer.hash, prevotes: { round: 2 } }])
 })
 
 test('a quorum of prevotes that overtakes its candidate gets no nil from a validator with an older lock', () => {
@@ -76,7 +76,7 @@ test('a quorum of prevotes that overtakes its candidate gets no nil from a valid
   validator.vote([0, 1, 2], 'prevote', validator.ledgerOf(0, 1, 2, 3))
   validator.timer('unanimity')
   const newer = validator.ledgerOf(1, 2, 3)
-  validator.vote([0, 2, 3], 'prevote', newer, OWN_ATTEMPT)
+  validator.vote([0, 2, 3], 'prevote', newer, OWN_ROUND)
   nominate(validator, 0, newer, 2)
   expect(validator.votes().slice(-2)).toEqual([`5 prevote ${newer.hash}`, `5 precommit ${newer.hash}`])
 })
@@ -87,7 +87,7 @@ test('prevotes that are older than a lock do not release it', () => {
   validator.timer('propose')
   const [older, locked] = [validator.ledgerOf(0, 1, 2), validator.ledgerOf(0, 1, 2, 3)]
   validator.vote([0, 2, 3], 'prevote', locked, 3)
-  validator.vote([0, 2], 'precommit', null, OWN_ATTEMPT - 1)
+  validator.vote([0, 2], 'precommit', null, OWN_ROUND - 1)
   nominate(validator, 0, older, 2)
   expect(validator.votes()).toContain(`3 precommit ${locked.hash}`)
   expect(validator.votes().at(-1)).toBe('5 prevote null')

@@ -5,7 +5,7 @@ import type { PublicKey } from '../model/index.js'
 export const CLOCK_MARGIN_MS = 60_000
 
 /** Something that a validator does not know at its start, and without which it could equivocate. */
-export type SilenceReason =
+export type AbstentionReason =
   /** The journal is gone. The validator had closed no ledger with a time after `untilMs`. */
   | { cause: 'journal-lost'; untilMs: number }
   /** These reasons hold for the ledgers below `speaksFrom`. */
@@ -16,44 +16,44 @@ type Position = 'spare' | 'needed' | 'alone'
 
 /**
  * A needed validator mostly speaks: no ledger would close without it, and its equivocation cannot fork a unanimous vote.
- * A lone validator stays silent where it may have lost a ledger that added other validators.
+ * A lone validator abstains where it may have lost a ledger that added other validators.
  */
-const RULES: Record<SilenceReason['cause'], { silentWhen: Position[]; words: string }> = {
-  'journal-lost': { silentWhen: ['spare', 'alone'], words: 'its journal is gone, so it does not know how it voted' },
-  'ledgers-lost': { silentWhen: ['spare', 'alone'], words: 'its ledgers are older than its journal' },
-  'parent-replaced': { silentWhen: ['spare'], words: 'its last votes build on a ledger that was lost and replaced' },
+const RULES: Record<AbstentionReason['cause'], { abstainsWhen: Position[]; words: string }> = {
+  'journal-lost': { abstainsWhen: ['spare', 'alone'], words: 'its journal is gone, so it does not know how it voted' },
+  'ledgers-lost': { abstainsWhen: ['spare', 'alone'], words: 'its ledgers are older than its journal' },
+  'parent-replaced': { abstainsWhen: ['spare'], words: 'its last votes build on a ledger that was lost and replaced' },
   'history-incomplete': {
-    silentWhen: ['spare'],
+    abstainsWhen: ['spare'],
     words:
       'a recent ledger is missing or damaged here, so it cannot tell which inputs from observers are in a ledger already'
   },
   'lock-unreadable': {
-    silentWhen: ['spare', 'needed', 'alone'],
+    abstainsWhen: ['spare', 'needed', 'alone'],
     words: 'it has voted for a ledger that it cannot rebuild until an earlier, damaged ledger is repaired'
   }
 }
 
-export type SilenceCause = SilenceReason['cause']
+export type AbstentionCause = AbstentionReason['cause']
 
-export function isSilenceCause(name: string): name is SilenceCause {
+export function isAbstentionCause(name: string): name is AbstentionCause {
   return Object.hasOwn(RULES, name)
 }
 
-/** True if the cause silences a validator of a UNL with this size and quorum. */
-export function silences(cause: SilenceCause, validators: number, quorum: number): boolean {
+/** True if the cause makes a validator abstain in a UNL of this size and quorum. */
+export function forcesAbstention(cause: AbstentionCause, validators: number, quorum: number): boolean {
   const position = validators === 1 ? 'alone' : quorum === validators ? 'needed' : 'spare'
-  return RULES[cause].silentWhen.includes(position)
+  return RULES[cause].abstainsWhen.includes(position)
 }
 
-export function explainSilence(cause: SilenceCause): string {
+export function explainAbstention(cause: AbstentionCause): string {
   return RULES[cause].words
 }
 
 const ALONE_ADVICE =
   'Its ledgers show it as the only validator, but other nodes may have later ledgers that add more, so it waits for those ledgers. If there are none, stop it, run `hp-p2p forget-votes`, and start it again'
 
-/** Says why a validator is silent and for how long, for `status` and the log. */
-export function describeSilence(reason: SilenceReason, validators: number, isTimeAhead: boolean): string {
+/** Says why a validator abstains and for how long, for `status` and the log. */
+export function describeAbstention(reason: AbstentionReason, validators: number, isTimeAhead: boolean): string {
   const { words } = RULES[reason.cause]
   if (validators === 1) return `this validator does not vote: ${words}. ${ALONE_ADVICE}`
   if (reason.cause !== 'journal-lost')
@@ -63,7 +63,7 @@ export function describeSilence(reason: SilenceReason, validators: number, isTim
 }
 
 /**
- * Tracks which reasons for silence still hold.
+ * Tracks which reasons for abstention still hold.
  *
  * The loss of a journal ends with a ledger N that is no older than the last ledger the validator may have spoken on.
  * Either of two facts shows this of N:
@@ -72,8 +72,8 @@ export function describeSilence(reason: SilenceReason, validators: number, isTim
  * - A quorum of N's validators had not voted on N when asked after the loss. Had this validator closed N before, a quorum
  *   would have voted on N, and the two quorums share an honest validator.
  */
-export class Silence {
-  readonly #reasons: readonly SilenceReason[]
+export class Abstention {
+  readonly #reasons: readonly AbstentionReason[]
   readonly #untilMs: number
   /** A ledger with a later time is ahead of the clocks, and its time proves nothing. */
   #latestMs: number
@@ -81,7 +81,7 @@ export class Silence {
   readonly #votedUntil = new Map<PublicKey, number>()
   #endedBy: number | null
 
-  constructor(reasons: readonly SilenceReason[], latestMs: number, tip: { seq: number; timeMs: number }) {
+  constructor(reasons: readonly AbstentionReason[], latestMs: number, tip: { seq: number; timeMs: number }) {
     const loss = reasons.find((reason) => reason.cause === 'journal-lost')
     this.#reasons = reasons
     this.#untilMs = loss?.untilMs ?? Number.NEGATIVE_INFINITY
@@ -91,15 +91,15 @@ export class Silence {
   }
 
   /** Why the validator must not speak on ledger `seq`; null when it may. */
-  reasonAt(seq: number, validators: number, quorum: number): SilenceReason | null {
+  reasonAt(seq: number, validators: number, quorum: number): AbstentionReason | null {
     for (const reason of this.#reasons) {
-      if (this.#holds(reason, seq) && silences(reason.cause, validators, quorum)) return reason
+      if (this.#holds(reason, seq) && forcesAbstention(reason.cause, validators, quorum)) return reason
     }
     return null
   }
 
-  /** The causes that hold on ledger `seq`. Whether they silence the node depends on the UNL. */
-  causesAt(seq: number): SilenceCause[] {
+  /** The causes that hold on ledger `seq`. Whether they make the node abstain depends on the UNL. */
+  causesAt(seq: number): AbstentionCause[] {
     return this.#reasons.filter((reason) => this.#holds(reason, seq)).map(({ cause }) => cause)
   }
 
@@ -130,7 +130,7 @@ export class Silence {
     if (this.#isLater(timeMs) || before.length >= quorum) this.#endedBy = seq
   }
 
-  #holds(reason: SilenceReason, seq: number): boolean {
+  #holds(reason: AbstentionReason, seq: number): boolean {
     return reason.cause === 'journal-lost' ? this.#endedBy === null : seq < reason.speaksFrom
   }
 

@@ -2,9 +2,9 @@ import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { configHashOf } from '../../../src/codec/ledger.js'
 import { decodeProposalPayload, encodeProposalPayload, type ProposalPayload } from '../../../src/codec/proposal.js'
+import { applyApprovals, changeConfig, isFulfilled } from '../../../src/consensus/approvals.js'
 import { closeLedger } from '../../../src/consensus/close-ledger.js'
-import { applyWishes, changeConfig, isFulfilled } from '../../../src/consensus/wishes.js'
-import type { ConfigWish } from '../../../src/model/index.js'
+import type { ConfigApproval } from '../../../src/model/index.js'
 import * as arbitrary from '../codec/arbitraries.js'
 import { hashOf, makeConfig, makeProposal, makeUnl, RESULT, TIP } from './helpers.js'
 
@@ -12,12 +12,12 @@ const UNL = makeUnl(4)
 const CONFIG = makeConfig(4)
 const NEW = hashOf('a new validator')
 
-function proposalsWith(...wishes: ConfigWish[][]) {
-  return wishes.map((of, index) => ({ ...makeProposal(UNL[index] as string), wishes: of }))
+function proposalsWith(...approvals: ConfigApproval[][]) {
+  return approvals.map((of, index) => ({ ...makeProposal(UNL[index] as string), approvals: of }))
 }
 
 describe('a change of the config', () => {
-  const add: ConfigWish = { kind: 'add-validator', key: NEW }
+  const add: ConfigApproval = { kind: 'add-validator', key: NEW }
 
   test('takes a quorum of the UNL, not of the candidate', () => {
     expect(changeConfig(CONFIG, proposalsWith([add], [add], []), 3)).toBeNull()
@@ -26,7 +26,7 @@ describe('a change of the config', () => {
   })
 
   test('is for one and the same thing', () => {
-    const set = (value: number): ConfigWish => ({ kind: 'set', name: 'roundtimeMs', value })
+    const set = (value: number): ConfigApproval => ({ kind: 'set', name: 'roundtimeMs', value })
     expect(changeConfig(CONFIG, proposalsWith([set(500)], [set(500)], [set(501)]), 3)).toBeNull()
     expect(changeConfig(CONFIG, proposalsWith([set(500)], [set(500)], [set(500)], [set(9)]), 3)?.roundtimeMs).toBe(500)
   })
@@ -47,47 +47,47 @@ describe('a change of the config', () => {
   })
 
   test('never makes a validator of a key for which anybody can sign', () => {
-    const weak: ConfigWish = { kind: 'add-validator', key: '00'.repeat(32) }
+    const weak: ConfigApproval = { kind: 'add-validator', key: '00'.repeat(32) }
     expect(closeLedger(TIP, proposalsWith([weak], [weak], [weak], [weak]), CONFIG).config).toBeNull()
     const both = proposalsWith([weak, add], [weak, add], [weak, add])
     expect(closeLedger(TIP, both, CONFIG).config?.unl).toEqual([...UNL, NEW].sort())
     // Where an earlier version has taken it, all else can be changed, and it can be removed.
     const old = { ...CONFIG, unl: [weak.key, ...UNL].sort() }
-    expect(applyWishes(old, [add]).unl).toEqual([...old.unl, NEW].sort())
-    expect(applyWishes(old, [{ kind: 'remove-validator', key: weak.key }]).unl).toEqual(UNL)
+    expect(applyApprovals(old, [add]).unl).toEqual([...old.unl, NEW].sort())
+    expect(applyApprovals(old, [{ kind: 'remove-validator', key: weak.key }]).unl).toEqual(UNL)
   })
 
   test('never leaves a config that is not valid', () => {
-    const removals = UNL.map((key): ConfigWish => ({ kind: 'remove-validator', key }))
-    expect(applyWishes(CONFIG, removals).unl).toHaveLength(1)
-    const low: ConfigWish = { kind: 'set', name: 'minRoundtimeMs', value: 900 }
-    const high: ConfigWish = { kind: 'set', name: 'roundtimeMs', value: 800 }
-    expect(applyWishes(CONFIG, [low, high])).toMatchObject({ roundtimeMs: 800, minRoundtimeMs: 0 })
+    const removals = UNL.map((key): ConfigApproval => ({ kind: 'remove-validator', key }))
+    expect(applyApprovals(CONFIG, removals).unl).toHaveLength(1)
+    const low: ConfigApproval = { kind: 'set', name: 'minRoundtimeMs', value: 900 }
+    const high: ConfigApproval = { kind: 'set', name: 'roundtimeMs', value: 800 }
+    expect(applyApprovals(CONFIG, [low, high])).toMatchObject({ roundtimeMs: 800, minRoundtimeMs: 0 })
     // Either is possible after the other only.
     const slow = { ...CONFIG, minRoundtimeMs: 900 }
-    const both: ConfigWish[] = [
+    const both: ConfigApproval[] = [
       { kind: 'set', name: 'roundtimeMs', value: 100 },
       { kind: 'set', name: 'minRoundtimeMs', value: 50 }
     ]
-    expect(applyWishes(slow, both)).toMatchObject({ roundtimeMs: 100, minRoundtimeMs: 50 })
+    expect(applyApprovals(slow, both)).toMatchObject({ roundtimeMs: 100, minRoundtimeMs: 50 })
   })
 
-  test('does not depend on the order of the wishes, and leaves nothing possible undone', () => {
+  test('does not depend on the order of the approvals, and leaves nothing possible undone', () => {
     fc.assert(
-      fc.property(arbitrary.wishes, fc.integer(), (wishes, seed) => {
-        const shuffled = [...wishes].sort((a, b) =>
+      fc.property(arbitrary.approvals, fc.integer(), (approvals, seed) => {
+        const shuffled = [...approvals].sort((a, b) =>
           hashOf(`${seed}${JSON.stringify(a)}`).localeCompare(hashOf(`${seed}${JSON.stringify(b)}`))
         )
-        const config = applyWishes(CONFIG, wishes)
-        expect(applyWishes(CONFIG, shuffled)).toEqual(config)
-        const undone = wishes.filter((wish) => !isFulfilled(wish, config))
-        expect(applyWishes(config, undone)).toEqual(config)
+        const config = applyApprovals(CONFIG, approvals)
+        expect(applyApprovals(CONFIG, shuffled)).toEqual(config)
+        const undone = approvals.filter((approval) => !isFulfilled(approval, config))
+        expect(applyApprovals(config, undone)).toEqual(config)
       })
     )
   })
 })
 
-describe('wishes in a proposal', () => {
+describe('approvals in a proposal', () => {
   const payload: ProposalPayload = {
     networkId: hashOf('network'),
     seq: 7,
@@ -96,32 +96,32 @@ describe('wishes in a proposal', () => {
     usersHash: hashOf('users'),
     inputsHash: hashOf('inputs'),
     result: RESULT,
-    wishes: [],
+    approvals: [],
     forwards: []
   }
 
   test('come back as they were', () => {
     fc.assert(
-      fc.property(arbitrary.wishes, fc.uniqueArray(arbitrary.hash, { maxLength: 64 }), (wishes, forwards) => {
-        const bytes = encodeProposalPayload({ ...payload, wishes, forwards })
-        expect(decodeProposalPayload(bytes)).toEqual({ ...payload, wishes, forwards })
+      fc.property(arbitrary.approvals, fc.uniqueArray(arbitrary.hash, { maxLength: 64 }), (approvals, forwards) => {
+        const bytes = encodeProposalPayload({ ...payload, approvals, forwards })
+        expect(decodeProposalPayload(bytes)).toEqual({ ...payload, approvals, forwards })
       })
     )
   })
 
   test('are refused when two are about the same, when there are too many, or one is out of its range', () => {
     const key = hashOf('somebody')
-    const contrary: ConfigWish[] = [
+    const contrary: ConfigApproval[] = [
       { kind: 'add-validator', key },
       { kind: 'remove-validator', key }
     ]
-    expect(() => encodeProposalPayload({ ...payload, wishes: contrary })).toThrow('contrary')
+    expect(() => encodeProposalPayload({ ...payload, approvals: contrary })).toThrow('contrary')
     const many = Array.from(
       { length: 65 },
-      (_, index): ConfigWish => ({ kind: 'add-validator', key: hashOf(`${index}`) })
+      (_, index): ConfigApproval => ({ kind: 'add-validator', key: hashOf(`${index}`) })
     )
-    expect(() => encodeProposalPayload({ ...payload, wishes: many })).toThrow('65 wishes')
-    const low: ConfigWish = { kind: 'set', name: 'threshold', value: 66 }
-    expect(() => encodeProposalPayload({ ...payload, wishes: [low] })).toThrow('threshold')
+    expect(() => encodeProposalPayload({ ...payload, approvals: many })).toThrow('65 wishes')
+    const low: ConfigApproval = { kind: 'set', name: 'threshold', value: 66 }
+    expect(() => encodeProposalPayload({ ...payload, approvals: [low] })).toThrow('threshold')
   })
 })

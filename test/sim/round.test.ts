@@ -2,10 +2,10 @@ import { expect, test } from 'vitest'
 import { voteBytes } from '../../src/codec/index.js'
 
 test('every part of a vote is signed', () => {
-  const vote = { seq: 3, attempt: 2, kind: 'precommit', hash: '0a'.repeat(32) } as const
+  const vote = { seq: 3, round: 2, kind: 'precommit', hash: '0a'.repeat(32) } as const
   const others = [
     { ...vote, seq: 4 },
-    { ...vote, attempt: 1 },
+    { ...vote, round: 1 },
     { ...vote, kind: 'prevote' as const },
     { ...vote, hash: '0b'.repeat(32) },
     { ...vote, hash: null }

@@ -2,9 +2,9 @@ import { BoundedMap } from '../../base/collections/index.js'
 import {
   bytesToHex,
   CodecError,
-  decodeForwardBatch,
+  decodeForwardPayload,
   decodeSignedForward,
-  type ForwardBatch,
+  type ForwardPayload,
   hexToBytes,
   isSignatureValid,
   KEY_BYTES,
@@ -21,10 +21,10 @@ import { hasSession, signatureOf } from '../../model/inputs/index.js'
 import { challengeOf, inputIdOf, type Selection } from '../../users/index.js'
 import type { UserProofs } from './user-proofs.js'
 
-/** A forward batch with a valid signature and valid proofs. */
-export interface ForwardedBatch {
+/** A forward with a valid signature and valid proofs. */
+export interface Forward {
   hash: Hash
-  /** The encoded batch. */
+  /** The encoded forward. */
   part: Uint8Array
   observer: PublicKey
   /** The last ledger that may take it. */
@@ -35,43 +35,43 @@ export interface ForwardedBatch {
   bytes: number
 }
 
-/** A forward batch of the right form and for this network; nothing in it is proven yet. */
-export interface OpenedBatch {
+/** A forward of the right form and for this network; nothing in it is proven yet. */
+export interface OpenedForward {
   hash: Hash
   part: Uint8Array
   signed: Signed
-  batch: ForwardBatch
+  forward: ForwardPayload
 }
 
-/** Valid batches are cached, so that a waiting batch is not checked again with each proposal. */
-const BATCHES_KEPT = 2048
+/** Valid forwards are cached, so that a waiting forward is not checked again with each proposal. */
+const FORWARDS_KEPT = 2048
 const BYTES_KEPT = 160 * 1024 * 1024
 
-/** Decodes and checks forward batches, and caches the valid ones until they expire. */
-export class BatchBook {
+/** Decodes and checks forwards, and caches the valid ones until they expire. */
+export class ForwardBook {
   readonly #networkId: Hash
   readonly #proofs: UserProofs
-  readonly #known = new BoundedMap<Hash, ForwardedBatch>(BATCHES_KEPT, {
+  readonly #known = new BoundedMap<Hash, Forward>(FORWARDS_KEPT, {
     max: BYTES_KEPT,
     of: ({ part }) => part.length
   })
-  readonly #checking = new Map<Hash, Promise<ForwardedBatch>>()
+  readonly #checking = new Map<Hash, Promise<Forward>>()
 
   constructor(networkId: Hash, proofs: UserProofs) {
     this.#networkId = networkId
     this.#proofs = proofs
   }
 
-  get(hash: Hash): ForwardedBatch | undefined {
+  get(hash: Hash): Forward | undefined {
     return this.#known.get(hash)
   }
 
   /** @throws CodecError when it is malformed or of another network */
-  open(part: Uint8Array): OpenedBatch {
+  open(part: Uint8Array): OpenedForward {
     const signed = decodeSignedForward(part)
-    const batch = decodeForwardBatch(signed.payload)
-    if (batch.networkId !== this.#networkId) throw new CodecError('out-of-range', 'forward batch: of another network')
-    return { hash: partHashOf(part), part, signed, batch }
+    const forward = decodeForwardPayload(signed.payload)
+    if (forward.networkId !== this.#networkId) throw new CodecError('out-of-range', 'forward batch: of another network')
+    return { hash: partHashOf(part), part, signed, forward }
   }
 
   /**
@@ -79,7 +79,7 @@ export class BatchBook {
    *
    * @throws CodecError
    */
-  check(opened: OpenedBatch): Promise<ForwardedBatch> {
+  check(opened: OpenedForward): Promise<Forward> {
     const known = this.#known.get(opened.hash)
     if (known !== undefined) return Promise.resolve(known)
     const checking = this.#checking.get(opened.hash)
@@ -91,15 +91,15 @@ export class BatchBook {
 
   /** Drops what no ledger from `seq` on may take. */
   forgetBefore(seq: number): void {
-    for (const batch of this.#known.values()) if (batch.untilSeq < seq) this.#known.delete(batch.hash)
+    for (const forward of this.#known.values()) if (forward.untilSeq < seq) this.#known.delete(forward.hash)
   }
 
-  async #check({ hash, part, signed, batch }: OpenedBatch): Promise<ForwardedBatch> {
+  async #check({ hash, part, signed, forward }: OpenedForward): Promise<Forward> {
     if (!isSignatureValid(SIGNING_DOMAINS.forward, signed)) {
       throw new CodecError('malformed', 'forward batch: the signature is not its observer’s')
     }
-    await this.#proofs.check(signed.key, batch.users)
-    const inputs = identifyInputs(this.#networkId, signed.key, batch)
+    await this.#proofs.check(signed.key, forward.users)
+    const inputs = identifyInputs(this.#networkId, signed.key, forward)
     if (new Set(inputs.map(({ id }) => id)).size < inputs.length) {
       throw new CodecError('out-of-range', 'forward batch: an input is in it twice')
     }
@@ -108,13 +108,21 @@ export class BatchBook {
       throw new CodecError('too-large', `forward batch: ${bytes} bytes of inputs`)
     }
     await this.#proofs.checkInputs(inputs)
-    const checked = { hash, part, observer: signed.key, untilSeq: batch.untilSeq, users: batch.users, inputs, bytes }
+    const checked = {
+      hash,
+      part,
+      observer: signed.key,
+      untilSeq: forward.untilSeq,
+      users: forward.users,
+      inputs,
+      bytes
+    }
     this.#known.set(hash, checked)
     return checked
   }
 }
 
-/** True when a ledger `seq` may take what the batch holds (see `closeLedger`). */
+/** True when a ledger `seq` may take what the forward holds (see `closeLedger`). */
 export function isInTime({ untilSeq }: { untilSeq: number }, seq: number): boolean {
   return untilSeq >= seq && untilSeq < seq + LIMITS.forwardLedgers
 }
@@ -123,7 +131,7 @@ export function isInTime({ untilSeq }: { untilSeq: number }, seq: number): boole
 export function identifyInputs(
   networkId: Hash,
   node: PublicKey,
-  { users, inputs, untilSeq }: Pick<ForwardBatch, 'users' | 'inputs' | 'untilSeq'>
+  { users, inputs, untilSeq }: Pick<ForwardPayload, 'users' | 'inputs' | 'untilSeq'>
 ): ProposalInput[] {
   const challenges = new Array<string | undefined>(users.length)
   return inputs.map(({ user: index, ordinal, content, signature, key: named }) => {
@@ -142,8 +150,8 @@ export function identifyInputs(
   })
 }
 
-/** Puts inputs into their wire form, which names each user by their index in `users`, or a batch's by key. */
-export function indexInputs({ users, inputs }: Selection): ForwardBatch['inputs'] {
+/** Puts inputs into their wire form, which names each user by their index in `users`, or a forward's by key. */
+export function indexInputs({ users, inputs }: Selection): ForwardPayload['inputs'] {
   const index = new Map(users.map(({ key }, position) => [key, position]))
   return inputs.map((input) => {
     const { user, ordinal, content } = input

@@ -1,7 +1,7 @@
 import type { Logger } from 'pino'
 import { CodecError, decodeCanonical } from '../../codec/index.js'
 import * as pb from '../../codec/pb/sync.js'
-import { CLOCK_MARGIN_MS } from '../../consensus/silence.js'
+import { CLOCK_MARGIN_MS } from '../../consensus/abstention.js'
 import type { PublicKey } from '../../model/index.js'
 import { type Network, RequestError } from '../../network/index.js'
 import type { ConsensusDriver } from '../driver/consensus-driver.js'
@@ -22,7 +22,7 @@ export async function serveVotedUntil(network: Network, driver: ConsensusDriver)
 }
 
 export interface VotedUntilPollOptions {
-  driver: Pick<ConsensusDriver, 'hearVotedUntil' | 'silenceEndedBy' | 'tip'>
+  driver: Pick<ConsensusDriver, 'hearVotedUntil' | 'abstentionEndedBy' | 'tip'>
   network: Pick<Network, 'report' | 'request'>
   peers: PeerChoice
   log: Logger
@@ -30,7 +30,7 @@ export interface VotedUntilPollOptions {
 }
 
 /**
- * Asks the other validators how far they have voted. Their answers end the silence after the loss of a journal,
+ * Asks the other validators how far they have voted. Their answers end the abstention after the loss of a journal,
  * where agreed time is ahead of the clocks and cannot end it.
  */
 export class VotedUntilPoll {
@@ -43,7 +43,7 @@ export class VotedUntilPoll {
   }
 
   start(): void {
-    if (this.#options.driver.silenceEndedBy !== null) return
+    if (this.#options.driver.abstentionEndedBy !== null) return
     this.#timer = setInterval(() => this.#look(), ASK_EVERY_MS)
     this.#options.signal.addEventListener('abort', () => clearInterval(this.#timer))
     this.#look()
@@ -51,9 +51,9 @@ export class VotedUntilPoll {
 
   #look(): void {
     const { driver, peers } = this.#options
-    if (driver.silenceEndedBy !== null) clearInterval(this.#timer)
-    // No question is needed while agreed time will end the silence soon.
-    if (driver.silenceEndedBy !== null || driver.tip.timeMs <= Date.now() + CLOCK_MARGIN_MS) return
+    if (driver.abstentionEndedBy !== null) clearInterval(this.#timer)
+    // No question is needed while agreed time will end the abstention soon.
+    if (driver.abstentionEndedBy !== null || driver.tip.timeMs <= Date.now() + CLOCK_MARGIN_MS) return
     for (const validator of peers.validators()) if (!this.#asking.has(validator)) void this.#ask(validator)
   }
 

@@ -1,5 +1,5 @@
-import type { ConfigNumber, ConfigWish } from '../model/index.js'
-import { targetOfWish } from '../model/wish-target.js'
+import { targetOfApproval } from '../model/approval-target.js'
+import type { ConfigApproval, ConfigNumber } from '../model/index.js'
 import {
   bytesToHex,
   CodecError,
@@ -13,8 +13,8 @@ import {
 import { CONFIG_NUMBERS, CONFIG_RANGES } from './limits.js'
 import type * as pb from './pb/consensus.js'
 
-/** Wishes of one validator at a time. */
-export const WISHES_MAX = 64
+/** Approvals of one validator at a time. */
+export const APPROVALS_MAX = 64
 
 const ADD = 1
 const REMOVE = 2
@@ -23,28 +23,29 @@ const PROGRAM = 4
 const WIRE = 5
 
 /** @throws CodecError when there are too many, two have the same target, or a value is out of its range */
-export function encodeWishes(wishes: readonly ConfigWish[]): pb.ConfigWish[] {
-  checkTargets(wishes)
-  return wishes.map((wish) => {
-    if (wish.kind === 'set') {
-      checkValue(wish.name, wish.value)
-      return { kind: SET, key: new Uint8Array(0), field: CONFIG_NUMBERS[wish.name], value: wish.value }
+export function encodeApprovals(approvals: readonly ConfigApproval[]): pb.ConfigApproval[] {
+  checkTargets(approvals)
+  return approvals.map((approval) => {
+    if (approval.kind === 'set') {
+      checkValue(approval.name, approval.value)
+      return { kind: SET, key: new Uint8Array(0), field: CONFIG_NUMBERS[approval.name], value: approval.value }
     }
-    if (wish.kind === 'program') return { kind: PROGRAM, key: hashToBytes(wish.hash), field: 0, value: 0 }
-    if (wish.kind === 'wire') return { kind: WIRE, key: new Uint8Array(0), field: 0, value: checkWire(wish.version) }
-    const key = hexToBytes(wish.key, KEY_BYTES, 'wish: key')
-    return { kind: wish.kind === 'add-validator' ? ADD : REMOVE, key, field: 0, value: 0 }
+    if (approval.kind === 'program') return { kind: PROGRAM, key: hashToBytes(approval.hash), field: 0, value: 0 }
+    if (approval.kind === 'wire')
+      return { kind: WIRE, key: new Uint8Array(0), field: 0, value: checkWire(approval.version) }
+    const key = hexToBytes(approval.key, KEY_BYTES, 'wish: key')
+    return { kind: approval.kind === 'add-validator' ? ADD : REMOVE, key, field: 0, value: 0 }
   })
 }
 
 /** @throws CodecError */
-export function decodeWishes(messages: readonly pb.ConfigWish[]): ConfigWish[] {
-  const wishes = messages.map(decodeWish)
-  checkTargets(wishes)
-  return wishes
+export function decodeApprovals(messages: readonly pb.ConfigApproval[]): ConfigApproval[] {
+  const approvals = messages.map(decodeApproval)
+  checkTargets(approvals)
+  return approvals
 }
 
-function decodeWish({ kind, key, field, value }: pb.ConfigWish): ConfigWish {
+function decodeApproval({ kind, key, field, value }: pb.ConfigApproval): ConfigApproval {
   if (kind === SET) {
     const name = (Object.keys(CONFIG_NUMBERS) as ConfigNumber[]).find((name) => CONFIG_NUMBERS[name] === field)
     if (name === undefined) throw new CodecError('out-of-range', `wish: field ${field} is not known`)
@@ -74,10 +75,11 @@ function checkValue(name: ConfigNumber, value: number): void {
   checkInteger(value, min, max, `wish: ${name}`)
 }
 
-function checkTargets(wishes: readonly ConfigWish[]): void {
-  if (wishes.length > WISHES_MAX) {
-    throw new CodecError('too-large', `${wishes.length} wishes of one validator, at most ${WISHES_MAX}`)
+function checkTargets(approvals: readonly ConfigApproval[]): void {
+  if (approvals.length > APPROVALS_MAX) {
+    throw new CodecError('too-large', `${approvals.length} wishes of one validator, at most ${APPROVALS_MAX}`)
   }
-  const targets = new Set(wishes.map(targetOfWish))
-  if (targets.size !== wishes.length) throw new CodecError('out-of-range', 'two wishes of one validator are contrary')
+  const targets = new Set(approvals.map(targetOfApproval))
+  if (targets.size !== approvals.length)
+    throw new CodecError('out-of-range', 'two wishes of one validator are contrary')
 }

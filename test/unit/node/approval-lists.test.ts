@@ -1,10 +1,10 @@
 import { describe, expect, test } from 'vitest'
 import {
   CodecError,
+  decodeApprovalList,
   decodeConsensusMessage,
-  decodeWishList,
+  encodeApprovalList,
   encodeConsensusMessage,
-  encodeWishList,
   LIMITS,
   SIGNING_DOMAINS,
   type Signed,
@@ -13,7 +13,7 @@ import {
 import { closeLedger, tipOf } from '../../../src/consensus/close-ledger.js'
 import { Consensus } from '../../../src/consensus/consensus.js'
 import type { Signer } from '../../../src/crypto/index.js'
-import type { ConfigWish, WishList } from '../../../src/model/index.js'
+import type { ApprovalList, ConfigApproval } from '../../../src/model/index.js'
 import { GossipIntake } from '../../../src/node/driver/gossip-intake.js'
 import { openProposal } from '../../../src/node/driver/proposal-parts.js'
 import { ProposalPool } from '../../../src/node/driver/proposal-pool.js'
@@ -23,26 +23,26 @@ const { config } = GENESIS
 const { networkId } = ZERO.header
 const TIP = { ...tipOf(ZERO), seq: 100, timeMs: 50_000 }
 const [LIAR, ABSENT, A, B, STRANGER] = SIGNERS as [Signer, Signer, Signer, Signer, Signer]
-const REMOVAL: ConfigWish[] = [{ kind: 'remove-validator', key: LIAR.publicKey }]
-const OTHER: ConfigWish[] = [{ kind: 'set', name: 'listeners', value: 7 }]
+const REMOVAL: ConfigApproval[] = [{ kind: 'remove-validator', key: LIAR.publicKey }]
+const OTHER: ConfigApproval[] = [{ kind: 'set', name: 'listeners', value: 7 }]
 
-function sign(signer: Signer, fields: Partial<WishList> = {}, network = networkId): Signed {
-  const list = { configHash: TIP.configHash, untilSeq: 101, untilMs: 0, wishes: REMOVAL, ...fields }
-  return signPayload(SIGNING_DOMAINS.wishes, encodeWishList(network, list), signer)
+function sign(signer: Signer, fields: Partial<ApprovalList> = {}, network = networkId): Signed {
+  const list = { configHash: TIP.configHash, untilSeq: 101, untilMs: 0, approvals: REMOVAL, ...fields }
+  return signPayload(SIGNING_DOMAINS.approvals, encodeApprovalList(network, list), signer)
 }
 
 const poolOf = (signer: Signer) =>
   new ProposalPool({ networkId, signer, log, inputBytes: () => 1024, fetch: async () => [] })
 
-function propose(signer: Signer, wishes: ConfigWish[], wishLists: Signed[] = []) {
+function propose(signer: Signer, approvals: ConfigApproval[], approvalLists: Signed[] = []) {
   const result = { ...ZERO.header.result, status: 'ok' } as const
   const selection = { users: [], inputs: [] }
-  return poolOf(signer).create({ seq: 101, lcl: TIP.hash, timeMs: 1, result, selection, wishes, wishLists })
+  return poolOf(signer).create({ seq: 101, lcl: TIP.hash, timeMs: 1, result, selection, approvals, approvalLists })
 }
 
 const forge = (signed: Signed): Signed => ({ ...signed, signature: sign(STRANGER).signature })
 
-describe('a ledger in which two proposals of three wish a removal', () => {
+describe('a ledger in which two proposals of three approve a removal', () => {
   const removes = (carried: Signed[], ofLiar: Signed[] = []): boolean => {
     const candidate = [propose(LIAR, [], ofLiar), propose(A, REMOVAL, carried), propose(B, REMOVAL)]
     const proposals = candidate.map(({ proposal }) => proposal)
@@ -62,8 +62,8 @@ describe('a ledger in which two proposals of three wish a removal', () => {
   })
 
   test('counts the newest list of a validator, whoever carries it', () => {
-    const newer = (wishes: ConfigWish[]) => [sign(ABSENT, { untilSeq: 102, wishes })]
-    const older = (wishes: ConfigWish[]) => [sign(ABSENT, { wishes })]
+    const newer = (approvals: ConfigApproval[]) => [sign(ABSENT, { untilSeq: 102, approvals })]
+    const older = (approvals: ConfigApproval[]) => [sign(ABSENT, { approvals })]
     expect([removes(newer(REMOVAL), older(OTHER)), removes(older(OTHER), newer(REMOVAL))]).toEqual([true, true])
     expect([removes(newer(OTHER), older(REMOVAL)), removes(older(REMOVAL), newer(OTHER))]).toEqual([false, false])
   })
@@ -73,16 +73,16 @@ describe('a proposal', () => {
   const take = ({ whole }: ReturnType<typeof propose>, pool = poolOf(B)) =>
     pool.take(whole, openProposal(whole, networkId), [])
   const carriedBy = (lists: Signed[], own = REMOVAL): string[] => {
-    const { wishBook } = poolOf(A)
-    for (const list of lists) wishBook.add(list)
-    return wishBook.toCarry(TIP, config, own).map(({ key }) => key)
+    const { approvalBook } = poolOf(A)
+    for (const list of lists) approvalBook.add(list)
+    return approvalBook.toCarry(TIP, config, own).map(({ key }) => key)
   }
 
-  test('carries all current lists with a wish that has a quorum, and no others', () => {
+  test('carries all current lists with an approval that has a quorum, and no others', () => {
     const keysOf = (...signers: Signer[]) => signers.map(({ publicKey }) => publicKey).sort()
     expect(carriedBy([sign(ABSENT)])).toEqual([])
     expect(carriedBy([sign(ABSENT), sign(B, { untilSeq: 7 })])).toEqual([])
-    expect(carriedBy([sign(ABSENT), sign(B), sign(LIAR, { wishes: OTHER })])).toEqual(keysOf(ABSENT, B))
+    expect(carriedBy([sign(ABSENT), sign(B), sign(LIAR, { approvals: OTHER })])).toEqual(keysOf(ABSENT, B))
     expect(carriedBy([sign(ABSENT), sign(B), sign(LIAR)])).toEqual(keysOf(ABSENT, B, LIAR))
   })
 
@@ -102,9 +102,9 @@ describe('a proposal', () => {
 
   test('is left out for a forged list, or one of another network', async () => {
     const pool = poolOf(B)
-    pool.wishBook.add(sign(ABSENT))
-    expect(await take(propose(A, [], [sign(ABSENT)]))).toMatchObject({ carried: [{ wishes: REMOVAL }] })
-    const altered = { ...sign(ABSENT), payload: sign(ABSENT, { wishes: OTHER }).payload }
+    pool.approvalBook.add(sign(ABSENT))
+    expect(await take(propose(A, [], [sign(ABSENT)]))).toMatchObject({ carried: [{ approvals: REMOVAL }] })
+    const altered = { ...sign(ABSENT), payload: sign(ABSENT, { approvals: OTHER }).payload }
     for (const list of [forge(sign(ABSENT)), altered, sign(ABSENT, {}, 'ab'.repeat(32))]) {
       expect(await take(propose(STRANGER, [], [list]), pool)).toBeNull()
     }
@@ -116,12 +116,12 @@ describe('a proposal', () => {
 
   test('fits a gossip message with the longest lists of the most validators', () => {
     const keys = Array.from({ length: LIMITS.validators }, (_, index) => index.toString(16).padStart(64, '0'))
-    const wishes = keys.slice(0, 64).map((key): ConfigWish => ({ kind: 'add-validator', key }))
-    const longest = sign(A, { wishes, untilSeq: 2 ** 52, untilMs: 2 ** 52 })
-    expect(decodeWishList(longest).wishes).toEqual(wishes)
+    const approvals = keys.slice(0, 64).map((key): ConfigApproval => ({ kind: 'add-validator', key }))
+    const longest = sign(A, { approvals, untilSeq: 2 ** 52, untilMs: 2 ** 52 })
+    expect(decodeApprovalList(longest).approvals).toEqual(approvals)
     const carried = keys.map((key) => ({ ...longest, key }))
-    const { signed } = propose(A, wishes, carried).whole
-    expect(openProposal({ signed, parts: [] }, networkId).wishLists).toHaveLength(LIMITS.validators)
+    const { signed } = propose(A, approvals, carried).whole
+    expect(openProposal({ signed, parts: [] }, networkId).approvalLists).toHaveLength(LIMITS.validators)
     const evidence = encodeConsensusMessage({ type: 'evidence', first: signed, second: signed })
     expect(decodeConsensusMessage(evidence, 2 ** 20).type).toBe('evidence')
   })
@@ -134,7 +134,8 @@ describe('gossip', () => {
     const core = new Consensus({ self, config, tip: TIP, wireOf: () => wire })
     const idle = { push: () => {}, isFull: () => false, onBehind: () => {} }
     const intake = new GossipIntake({ networkId, self, maxGossipBytes: 2 ** 20, pool, log, core, ...idle })
-    const receive = (signed: Signed) => intake.receive(encodeConsensusMessage({ type: 'wishes', signed }), signed.key)
+    const receive = (signed: Signed) =>
+      intake.receive(encodeConsensusMessage({ type: 'approvals', signed }), signed.key)
     return { intake, pool, receive }
   }
 
@@ -143,7 +144,9 @@ describe('gossip', () => {
     const newest = sign(B, { untilSeq: 103 })
     const lists = [sign(B), newest, sign(B, { untilSeq: 102 }), sign(ABSENT), sign(STRANGER), forge(sign(LIAR))]
     expect(lists.map(receive)).toEqual(['accept', 'ignore', 'ignore', 'accept', 'ignore', 'reject'])
-    expect(pool.wishBook.toCarry(TIP, config, REMOVAL).map(decodeWishList)).toContainEqual(decodeWishList(newest))
+    expect(pool.approvalBook.toCarry(TIP, config, REMOVAL).map(decodeApprovalList)).toContainEqual(
+      decodeApprovalList(newest)
+    )
   })
 
   test('passes on no list that older peers could not read', () => {

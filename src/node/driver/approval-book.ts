@@ -1,30 +1,30 @@
 import {
   CodecError,
-  decodeWishList,
-  encodeWishList,
+  decodeApprovalList,
+  encodeApprovalList,
   isSignatureValid,
   SIGNING_DOMAINS,
   type Signed,
   signPayload
 } from '../../codec/index.js'
-import { chooseCarried, isCurrent, type WishTip } from '../../consensus/wishes.js'
+import { type ApprovalTip, chooseCarried, isCurrent } from '../../consensus/approvals.js'
 import type { Signer } from '../../crypto/index.js'
-import type { ConfigWish, ConsensusConfig, Hash, PublicKey, WishList } from '../../model/index.js'
+import type { ApprovalList, ConfigApproval, ConsensusConfig, Hash, PublicKey } from '../../model/index.js'
 
 /** A list counts for this many ledgers or this long, whichever is more. Ledgers may be milliseconds or hours apart. */
 const LIFE = { ledgers: 4, ms: 10_000 }
 const RENEWAL_MS = 1000
 
 interface Entry {
-  list: WishList
+  list: ApprovalList
   signed: Signed
 }
 
 /**
- * Holds the wishes that validators have signed apart from their proposals. Any proposal may carry them, so a wish counts
+ * Holds the approvals that validators have signed apart from their proposals. Any proposal may carry them, so an approval counts
  * even if its validator's proposals come late, or a liar keeps them out of the ledgers.
  */
-export class WishBook {
+export class ApprovalBook {
   readonly #networkId: Hash
   readonly #signer: Signer
   /** Each validator's newest list, and the one before, which proposals may still carry. */
@@ -36,17 +36,17 @@ export class WishBook {
     this.#signer = signer
   }
 
-  /** Signs this validator's wishes for the ledgers after `tip`. Returns null without wishes, or if it has just done so. */
-  renew({ seq, timeMs, configHash }: WishTip, wishes: ConfigWish[]): Signed | null {
-    if (wishes.length === 0 || performance.now() - this.#signedMs < RENEWAL_MS) return null
+  /** Signs this validator's approvals for the ledgers after `tip`. Returns null without approvals, or if it has just done so. */
+  renew({ seq, timeMs, configHash }: ApprovalTip, approvals: ConfigApproval[]): Signed | null {
+    if (approvals.length === 0 || performance.now() - this.#signedMs < RENEWAL_MS) return null
     this.#signedMs = performance.now()
-    const list = { configHash, untilSeq: seq + LIFE.ledgers, untilMs: timeMs + LIFE.ms, wishes }
-    return signPayload(SIGNING_DOMAINS.wishes, encodeWishList(this.#networkId, list), this.#signer)
+    const list = { configHash, untilSeq: seq + LIFE.ledgers, untilMs: timeMs + LIFE.ms, approvals }
+    return signPayload(SIGNING_DOMAINS.approvals, encodeApprovalList(this.#networkId, list), this.#signer)
   }
 
   /** Keeps a validator's list. Returns false if it is no newer than the one here. @throws CodecError */
   add(signed: Signed): boolean {
-    const list = decodeWishList(signed)
+    const list = decodeApprovalList(signed)
     const [newest] = this.#entries.get(signed.key) ?? []
     if (newest !== undefined && list.untilSeq <= newest.list.untilSeq) return false
     this.check(signed)
@@ -57,16 +57,16 @@ export class WishBook {
   /** @throws CodecError when the list is malformed, of another network, or not signed by its key */
   check(signed: Signed): void {
     if (this.#entries.get(signed.key)?.some((entry) => entry !== undefined && isSame(entry.signed, signed))) return
-    if (decodeWishList(signed).networkId !== this.#networkId) {
+    if (decodeApprovalList(signed).networkId !== this.#networkId) {
       throw new CodecError('out-of-range', 'wish list: of another network')
     }
-    if (!isSignatureValid(SIGNING_DOMAINS.wishes, signed)) {
+    if (!isSignatureValid(SIGNING_DOMAINS.approvals, signed)) {
       throw new CodecError('malformed', 'wish list: the signature is not its validator’s')
     }
   }
 
-  /** The lists that a proposal with the wishes `own` carries into the ledger after `tip`, ascending by key. */
-  toCarry(tip: WishTip, config: ConsensusConfig, own: ConfigWish[]): Signed[] {
+  /** The lists that a proposal with the approvals `own` carries into the ledger after `tip`, ascending by key. */
+  toCarry(tip: ApprovalTip, config: ConsensusConfig, own: ConfigApproval[]): Signed[] {
     const lists = [...this.#entries.values()].map(([{ list }]) => list).filter((list) => isCurrent(list, tip, config))
     const keys = chooseCarried(lists, own, config).map(({ validator }) => validator)
     return keys.sort().flatMap((key) => this.#entries.get(key)?.[0].signed ?? [])

@@ -82,7 +82,7 @@ async function* serveProposals(
 
 function wireNeededFor(pool: ProposalPool, hash: Hash): number {
   const proposal = pool.held().find((held) => held.hash === hash) as Proposal
-  return Math.max(wireNeededBy(proposal), proposal.carried === undefined ? 0 : WIRE.wishLists)
+  return Math.max(wireNeededBy(proposal), proposal.carried === undefined ? 0 : WIRE.approvalLists)
 }
 
 async function* serveLedgers(ledgers: LedgerStore, request: Uint8Array): AsyncGenerator<Uint8Array> {

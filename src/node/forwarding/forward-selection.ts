@@ -1,24 +1,24 @@
 import { PROPOSAL_LIMITS } from '../../codec/index.js'
 import type { PublicKey } from '../../model/index.js'
-import { type ForwardedBatch, isInTime } from '../driver/batches.js'
+import { type Forward, isInTime } from '../driver/forward-book.js'
 
-/** The capacity that a proposal has left for forwarded batches. */
+/** The capacity that a proposal has left for forwards. */
 export interface ForwardRoom {
   bytes: number
   inputs: number
 }
 
-/** Content bytes and inputs of batches. */
-export function sizeOf(batches: readonly ForwardedBatch[]): ForwardRoom {
+/** Content bytes and inputs of forwards. */
+export function sizeOf(forwards: readonly Forward[]): ForwardRoom {
   return {
-    bytes: batches.reduce((sum, { bytes }) => sum + bytes, 0),
-    inputs: batches.reduce((sum, { inputs }) => sum + inputs.length, 0)
+    bytes: forwards.reduce((sum, { bytes }) => sum + bytes, 0),
+    inputs: forwards.reduce((sum, { inputs }) => sum + inputs.length, 0)
   }
 }
 
-/** Batches chosen for one proposal, within what a proposal may hold. */
-export class BatchSelection {
-  readonly batches: ForwardedBatch[] = []
+/** Forwards chosen for one proposal, within what a proposal may hold. */
+export class ForwardSelection {
+  readonly forwards: Forward[] = []
   readonly #seq: number
   readonly #users = new Set<PublicKey>()
   #entries = 0
@@ -31,9 +31,9 @@ export class BatchSelection {
     this.#inputs = inputs
   }
 
-  add(batch: ForwardedBatch): void {
-    const { bytes, inputs, users } = batch
-    if (!isInTime(batch, this.#seq) || this.batches.length >= PROPOSAL_LIMITS.forwards) return
+  add(forward: Forward): void {
+    const { bytes, inputs, users } = forward
+    if (!isInTime(forward, this.#seq) || this.forwards.length >= PROPOSAL_LIMITS.forwards) return
     if (bytes > this.#bytes || inputs.length > this.#inputs) return
     const fresh = users.filter(({ key }) => !this.#users.has(key))
     if (this.#users.size + fresh.length > PROPOSAL_LIMITS.users) return
@@ -42,6 +42,6 @@ export class BatchSelection {
     this.#entries += users.length
     this.#bytes -= bytes
     this.#inputs -= inputs.length
-    this.batches.push(batch)
+    this.forwards.push(forward)
   }
 }
