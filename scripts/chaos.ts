@@ -1,4 +1,4 @@
-/** npm run chaos -- --seed S --count N --seconds T: real nodes under faults, see docs/development/chaos.md. */
+/** npm run chaos -- --seed S --count N --seconds T: real nodes under faults, see docs/development/faults.md. */
 import { parseArgs } from 'node:util'
 import { FAULT_KINDS, type FaultKind, type Manifest } from '../test/chaos/manifest.js'
 import { type ChaosOutcome, runChaos } from '../test/chaos/run.js'

@@ -1,4 +1,4 @@
-/** npm run fuzz -- --target X|all --seed S --count N [--seconds T] [--save]: see docs/development/fuzzing.md. */
+/** npm run fuzz -- --target X|all --seed S --count N [--seconds T] [--save]: see docs/development/faults.md. */
 import { readFileSync } from 'node:fs'
 import { relative } from 'node:path'
 import { saveFinding, writeCorpus } from '../test/fuzz/engine/corpus.js'

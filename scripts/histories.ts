@@ -1,4 +1,4 @@
-/** npm run histories: random work under faults, checked against a model, see docs/development/chaos.md. */
+/** npm run histories: random work under faults, checked against a model, see docs/development/faults.md. */
 import { randomInt } from 'node:crypto'
 import { loadBuild, OWN_BUILD } from '../test/chaos/build.js'
 import { HISTORY_FAULTS, runHistory } from '../test/chaos/histories/run.js'

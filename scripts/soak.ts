@@ -1,4 +1,4 @@
-/** npm run soak: a resident bank under load and faults, see docs/development/chaos.md. */
+/** npm run soak: a resident bank under load and faults, see docs/development/faults.md. */
 import { runSoak } from '../test/chaos/soak.js'
 import { BANK_NAMES } from '../test/helpers/bank.js'
 import { parseOptions, readCount, refuse } from './options.js'

@@ -2,7 +2,7 @@ import { expect, it } from 'vitest'
 import { runChaos } from '../chaos/run.js'
 import { Summary } from '../chaos/summary.js'
 
-/** The fixed piece of `npm run chaos`: each of these once, on four nodes under load; docs/development/chaos.md has the whole. */
+/** The fixed piece of `npm run chaos`: each of these once, on four nodes under load; docs/development/faults.md has the whole. */
 const SCRIPT = ['kill', 'partition', 'freeze', 'state-damaged', 'contract-kill'] as const
 const SEED = 7
 

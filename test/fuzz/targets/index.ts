@@ -20,7 +20,7 @@ import { rolloutTargets } from './rollout.js'
 import { stateTargets } from './state.js'
 import { userTargets } from './users.js'
 
-/** Every target. docs/development/fuzzing.md says how to add one. */
+/** Every target. docs/development/faults.md says how to add one. */
 export const TARGETS: readonly TargetEntry[] = [
   ...codecTargets,
   ...requestBatchTargets,
