@@ -2,6 +2,7 @@ import fs, { type BigIntStats } from 'node:fs'
 import { open } from 'node:fs/promises'
 import { blake3Hex } from '../../crypto/index.js'
 import type { ByteRange } from '../../system/file-writes.js'
+import { loadLibc } from '../../system/libc.js'
 import { StateError } from '../disk/errors.js'
 import { readAtSync } from '../disk/file-io.js'
 import { OPEN_READ } from '../disk/files.js'
@@ -15,6 +16,10 @@ import { hasSameStat, type TrackedFile, trustAt } from './tracked.js'
 
 /** The size of one read, which must be a whole number of blocks. */
 const CHUNK_BYTES = 16 * BLOCK_BYTES
+/** The disk is asked for this many reads in advance, so that it works on them side by side. */
+const READS_AHEAD = 64
+/** For fewer reads, asking in advance costs more calls than it is worth. */
+const READS_MIN = 8
 /** A file that changes while it is read gets this many attempts. */
 const ATTEMPTS = 3
 const SMALL_BUFFER = Buffer.allocUnsafeSlow(CHUNK_BYTES)
@@ -116,17 +121,19 @@ async function hashWritten(
   pacer: Pacer
 ): Promise<HashedBlocks | undefined> {
   const resized = size === base.size ? [] : [{ start: Math.min(size, base.size), end: size }]
+  const chunks = widenToBlocks([...written, ...resized], size).flatMap(cutIntoChunks)
+  // The program has used only some pages of these blocks. In a large database, the others may not be in memory.
+  const prefetch = chunks.length < READS_MIN ? undefined : loadLibc().prefetch
   const runs: HashRun[] = []
-  let readBytes = 0
-  for (const { start, end } of widenToBlocks([...written, ...resized], size)) {
-    for (let at = start; at < end; at += CHUNK_BYTES) {
-      if (pacer.due(16)) await pacer.pause()
-      const first = at / BLOCK_BYTES
-      // The program has just used these blocks, so they are in memory and need no other thread.
-      const hashes = hashChunk(fd, first, Math.min(end, at + CHUNK_BYTES))
-      if (hashes === undefined) return undefined
-      runs.push({ first, hashes })
-    }
+  let [readBytes, asked] = [0, 0]
+  for (const [index, { start, end }] of chunks.entries()) {
+    if (pacer.due(16)) await pacer.pause()
+    for (const next of chunks.slice(asked, index + READS_AHEAD)) prefetch?.(fd, next.start, next.end - next.start)
+    asked = index + READS_AHEAD
+    const first = start / BLOCK_BYTES
+    const hashes = hashChunk(fd, first, end)
+    if (hashes === undefined) return undefined
+    runs.push({ first, hashes })
     readBytes += end - start
   }
   return { blocks: blocksOf(base).with(blockCount(size), runs), readBytes, isPatched: true }
@@ -143,6 +150,12 @@ function widenToBlocks(ranges: ByteRange[], size: number): ByteRange[] {
     else if (start < end) joined.push({ start, end })
   }
   return joined
+}
+
+function cutIntoChunks({ start, end }: ByteRange): ByteRange[] {
+  const chunks: ByteRange[] = []
+  for (let at = start; at < end; at += CHUNK_BYTES) chunks.push({ start: at, end: Math.min(end, at + CHUNK_BYTES) })
+  return chunks
 }
 
 /** Reading the next chunk overlaps with hashing the current chunk. */

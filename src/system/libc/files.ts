@@ -13,6 +13,7 @@ const F_ADD_SEALS = 1033
 const SEAL_ALL = 0xf
 const CLOSE_RANGE_CLOEXEC = 4
 const FD_MAX = 0xffff_ffff
+const POSIX_FADV_WILLNEED = 3
 const AT_EMPTY_PATH = 0x1000
 /** STATX_MODE, STATX_CTIME, STATX_SIZE, STATX_BLOCKS. */
 const STATX_WANTED = 0x682
@@ -22,11 +23,16 @@ const ATTRIBUTE_MAX = 64
 /** Descriptors, and files in memory. */
 export const files: Pick<
   Binders,
-  'growPipe' | 'createProgram' | 'createFile' | 'seal' | 'protectDescriptors' | 'lookAt' | 'readAttribute'
+  'growPipe' | 'createProgram' | 'createFile' | 'seal' | 'protectDescriptors' | 'lookAt' | 'prefetch' | 'readAttribute'
 > = {
   growPipe: (c) => {
     const fcntl = bindFcntl(c)
     return (fd, bytes) => void fcntl(fd, F_SETPIPE_SZ, bytes)
+  },
+
+  prefetch: (c) => {
+    const fadvise = c.func('int posix_fadvise(int fd, long offset, long length, int advice)')
+    return (fd, offset, bytes) => void fadvise(fd, offset, bytes, POSIX_FADV_WILLNEED)
   },
 
   readAttribute: (c) => {

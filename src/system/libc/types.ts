@@ -59,6 +59,8 @@ export interface Libc {
   protectDescriptors(): void
   /** Returns null if the file cannot be examined. */
   lookAt(fd: number): FileFacts | null
+  /** Starts to read these bytes of a file from the disk, unless they are in memory, and does not wait for them. */
+  prefetch(fd: number, offset: number, bytes: number): void
   /** An extended attribute of a file, at most 64 bytes; null when it has none of that name. */
   readAttribute(path: string, name: string): string | null
   /** Never blocks. */

@@ -5,6 +5,7 @@ import { BLAKE3 } from '../../../src/crypto/blake3-library.js'
 import { BLOCK_BYTES } from '../../../src/state/index.js'
 import { BlockHashes } from '../../../src/state/tree/block-hashes.js'
 import { type WrittenFile, writeParts } from '../../../src/system/file-writes.js'
+import { type Libc, loadLibc } from '../../../src/system/libc.js'
 import { NEEDS_LINUX } from '../../helpers/needs.js'
 import { DISK_DIR, makeBytes, Sandbox } from './helpers.js'
 import { naiveLevels, naiveRoot } from './naive-root.js'
@@ -115,6 +116,19 @@ describe("the root after the node's own writes", NEEDS_LINUX, () => {
       const { root, patchedFiles } = await scan(size, offsets)
       expect([root, patchedFiles]).toEqual([naiveRoot(box.stateDir), 1])
     }
+  })
+
+  it('asks the disk for scattered blocks in advance, each once', async () => {
+    const { box, scan } = await open(BLOCK_BYTES)
+    await scan(200 * BLOCK_BYTES, [])
+    const [prefetch, read] = [vi.spyOn(loadLibc() as Libc, 'prefetch'), vi.spyOn(fs, 'readSync')]
+    onTestFinished(() => void vi.restoreAllMocks())
+    const starts = Array.from({ length: 100 }, (_, index) => 2 * index * BLOCK_BYTES)
+    const { root } = await scan(200 * BLOCK_BYTES, starts.map((start) => start + 8192).reverse())
+    expect(prefetch.mock.calls.map(([, ...range]) => range)).toEqual(starts.map((start) => [start, BLOCK_BYTES]))
+    const firstRead = read.mock.calls.findIndex(([, bytes]) => bytes.byteLength === BLOCK_BYTES)
+    expect(prefetch.mock.invocationCallOrder[32]).toBeLessThan(read.mock.invocationCallOrder[firstRead]!)
+    expect(root).toBe(naiveRoot(box.stateDir))
   })
 
   it('does not make the node save its index, however much is written', async () => {
