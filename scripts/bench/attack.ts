@@ -24,8 +24,6 @@ import type { AttackerCommand } from './attacker.js'
 import { startNetwork } from './network.js'
 import { usageOf } from './processes.js'
 
-/** Until answers come no quicker any more. */
-const WARM_MS = 40_000
 /** The time in which the nodes recover from an attack. */
 const CALM_MS = 1500
 const NEWCOMER_MS = 5000
@@ -42,6 +40,8 @@ const { values } = parseArgs({
     on: { type: 'string', default: 'all' },
     rate: { type: 'string', default: '0' },
     rounds: { type: 'string', default: '2' },
+    // After so many seconds, answers come no quicker any more.
+    warm: { type: 'string', default: '40' },
     out: { type: 'string' }
   }
 })
@@ -49,10 +49,10 @@ const { connections: asked, seconds: wanted, users: crowdSize } = values
 const [connections, seconds, crowdUsers, rate, rounds] = [asked, wanted, crowdSize, values.rate, values.rounds].map(
   Number
 ) as [number, number, number, number, number]
-const counts = [connections, crowdUsers, rate, rounds - 1]
+const counts = [connections, crowdUsers, rate, rounds - 1, Number(values.warm)]
 if (!counts.every((value) => Number.isInteger(value) && value >= 0) || !(seconds > 0)) {
   console.error(
-    'usage: npm run bench attack -- [--connections 1000] [--seconds 4] [--users 0] [--rate 0 (pubmaxcpm)] [--rounds 2] [--on users|peers|all] [--only REGEXP] [--out FILE]'
+    'usage: npm run bench attack -- [--connections 1000] [--seconds 4] [--users 0] [--rate 0 (pubmaxcpm)] [--rounds 2] [--warm 40] [--on users|peers|all] [--only REGEXP] [--out FILE]'
   )
   process.exit(2)
 }
@@ -127,7 +127,7 @@ try {
     ...{ name, load, askers, connections, crowdUsers, target }
   })
   // A new process is still compiling, which would slow down the first measurement.
-  await measure(WARM_MS)
+  await measure(1000 * Number(values.warm))
   const head = [
     'attack',
     'p50 here',

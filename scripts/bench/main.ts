@@ -1,6 +1,7 @@
 /** `npm run bench NAME` runs one benchmark. docs/development/benchmarks.md says what each measures. */
 const BENCHES: Record<string, () => Promise<unknown>> = {
   absence: () => import('./absence.js'),
+  ahead: () => import('./ahead.js'),
   attack: () =>
     /--on[ =]requests\b/.test(process.argv.join(' ')) ? import('./bad-requests.js') : import('./attack.js'),
   bank: () => import('./bank/index.js'),

@@ -71,7 +71,9 @@ async function measureReads({ rows, scale, report }: Turn, { connectReader }: Cl
   }
   if (rows.includes('reads')) {
     readers.push(...(await Promise.all(Array.from({ length: CROWD - 1 }, connectReader))))
-    report({ readsPerS: await loads.saturate(readers, 2000 * scale, 4000 * scale, 1) })
+    // A crowd makes the node start more processes for reads. However short the rows are, this waits for their first answers.
+    await loads.saturate(readers, 0, 1000 * scale, 1)
+    report({ readsPerS: await loads.saturate(readers, 1000 * scale, 4000 * scale, 1) })
   }
   for (const reader of readers) reader.close()
 }
