@@ -1,4 +1,4 @@
-import { EMPTY_OUTPUTS_ROOT, encodeOutputList, hasWork, outputsRootOf } from '../codec/index.js'
+import { decodeOutputList, EMPTY_OUTPUTS_ROOT, encodeOutputList, hasWork, outputsRootOf } from '../codec/index.js'
 import type { AgreedResult, Hash, PublicKey, UserOutput } from '../model/index.js'
 import type { LedgerLink } from './check.js'
 import { orNull } from './errors.js'
@@ -18,6 +18,14 @@ import { setAsideValues } from './set-aside-values.js'
 export const ATTEMPTS_MAX = 3
 /** Only the first attempts after a start are synced: an execution that took the machine down is repeated among them. */
 const SYNCED_ATTEMPTS = 8
+/** Larger outputs get a sync of their own, which then costs less than writing them two more times. */
+const UNSYNCED_OUTPUT_BYTES_MAX = 16 * 1024
+
+/** A result as the store holds it: the record, and the outputs unless there are none. */
+export interface ResultCopy {
+  record: Uint8Array
+  outputs: Uint8Array
+}
 
 /** Runs `write` after all earlier writes of the store. */
 type Exclusive = <T>(write: () => Promise<T>) => Promise<T>
@@ -25,7 +33,7 @@ type Exclusive = <T>(write: () => Promise<T>) => Promise<T>
 /**
  * The execution records of a ledger store, one for each ledger that was executed or answered here.
  *
- * Outputs are written once, with the result. The batch that appends the next ledger deletes them unless that ledger
+ * Outputs are written with the result. The batch that appends the next ledger deletes them unless that ledger
  * agrees on them. Therefore all stored outputs below the tip are agreed.
  *
  * That batch also carries what would otherwise cost two writes of their own: who was told the last answer, and the first
@@ -46,6 +54,8 @@ export class Executions {
   #isUnwritten = false
   /** The ledger whose first attempt was counted with its append, until that attempt begins. */
   #countedAhead: { seq: number; hash: Hash } | null = null
+  /** The tip's result while no sync of this store covers it, with the newest state of its record. */
+  #unsynced: { seq: number; record: ExecutionRecord; copy: ResultCopy } | null = null
 
   constructor(db: LedgerDb, table: LedgerTable, ledgers: LedgerReader, exclusive: Exclusive) {
     this.#db = db
@@ -65,6 +75,11 @@ export class Executions {
   /** True while the stored outputs of the tip cannot be read. */
   get hasDamagedOutputs(): boolean {
     return this.#tipOutputs === 'damaged'
+  }
+
+  /** The result of the last ledger, if a power cut could still take it. It must be durable before it is signed. */
+  get unsynced(): ResultCopy | null {
+    return this.#unsynced?.copy ?? null
   }
 
   /** Sets aside the stored outputs of ledger `seq` if `ops` change them. By default they are about to be deleted. */
@@ -107,21 +122,25 @@ export class Executions {
     })
   }
 
-  /** Ends an attempt. A successful result and its outputs survive a power cut when this resolves. */
-  finish({ header: { seq }, hash }: LedgerLink, result: RecordedResult, outputs: UserOutput[]): Promise<void> {
-    return this.#exclusive(async () => {
-      const record = await this.get(seq, hash)
-      const ops: WriteOp[] = []
-      if (outputs.length > 0) {
-        const next = await orNull(this.#ledgers.header(seq + 1))
-        if (next === null || agreesOn(next.result, result.outputsRoot)) {
-          ops.push({ type: 'put', key: KEYS.outputs(seq), value: encodeOutputList(outputs) })
-        }
-        if (next !== null || this.hasDamagedOutputs) await this.setAsideOutputs(seq, ops)
-        if (seq === this.#ledgers.tip().seq) this.#tipOutputs = result.outputsRoot
-      }
-      await this.#write(seq, { ...record, attempts: 0, result }, result.status === 'ok', ops)
-    })
+  /**
+   * Ends an attempt. A successful result and its outputs survive a kill when this resolves. They also survive a power cut,
+   * or else they are `unsynced` until the next ledger is appended.
+   */
+  finish(ledger: LedgerLink, result: RecordedResult, outputs: UserOutput[]): Promise<void> {
+    return this.#exclusive(() => this.#finish(ledger, result, outputs, true))
+  }
+
+  /** Like `finish`, but a successful result always survives a power cut. */
+  finishSynced(ledger: LedgerLink, result: RecordedResult, outputs: UserOutput[]): Promise<void> {
+    return this.#exclusive(() => this.#finish(ledger, result, outputs, false))
+  }
+
+  /** Takes back what was `unsynced` before a restart, if it belongs to this ledger and the store has no result for it. */
+  async restore(ledger: LedgerLink, copy: ResultCopy): Promise<void> {
+    const record = decodeExecutionRecord(copy.record)
+    if (record?.ledgerHash !== ledger.hash || record.result === null) return
+    if ((await this.get(ledger.header.seq, ledger.hash)).result !== null) return
+    await this.finishSynced(ledger, record.result, copy.outputs.length === 0 ? [] : decodeOutputList(copy.outputs))
   }
 
   /** Calls `tell` unless the ledger is answered already, and records the users that it returns. */
@@ -142,8 +161,8 @@ export class Executions {
   appendOps({ header: next, hash }: LedgerLink): WriteOp[] {
     const root = this.#tipOutputs
     this.#tipOutputs = null
-    const ops = this.#takeUnwritten()
     const keepsOutputs = root === null || agreesOn(next.result, root)
+    const ops = [...this.#takeUnsynced(next.seq - 1, keepsOutputs), ...this.#takeUnwritten()]
     if (!keepsOutputs) ops.push({ type: 'del', key: KEYS.outputs(next.seq - 1) })
     if (!hasWork(next) || !this.#isUpToDate(next.seq)) return ops
     this.#countedAhead = { seq: next.seq, hash }
@@ -158,10 +177,47 @@ export class Executions {
       : [...this.#takeUnwritten(), { type: 'del', key: KEYS.execution(ahead.seq) }]
   }
 
+  async #finish(ledger: LedgerLink, result: RecordedResult, outputs: UserOutput[], mayDefer: boolean): Promise<void> {
+    const { seq } = ledger.header
+    const before = await this.get(seq, ledger.hash)
+    const isTip = seq === this.#ledgers.tip().seq
+    const list = outputs.length > 0 ? encodeOutputList(outputs) : new Uint8Array()
+    const ops: WriteOp[] = []
+    if (outputs.length > 0) {
+      const next = await orNull(this.#ledgers.header(seq + 1))
+      if (next === null || agreesOn(next.result, result.outputsRoot)) {
+        ops.push({ type: 'put', key: KEYS.outputs(seq), value: list })
+      }
+      if (next !== null || this.hasDamagedOutputs) await this.setAsideOutputs(seq, ops)
+      if (isTip) this.#tipOutputs = result.outputsRoot
+    }
+    const record = { ...before, attempts: 0, result }
+    const mustLast = result.status === 'ok'
+    // A second result is synced, because a power cut would bring the first one back, and no restart would replace that.
+    const isDeferred = mayDefer && isTip && before.result === null && list.length <= UNSYNCED_OUTPUT_BYTES_MAX
+    await this.#write(seq, record, mustLast && !isDeferred, ops)
+    if (!isTip) return
+    const copy = { record: encodeExecutionRecord(record), outputs: list }
+    this.#unsynced = mustLast && isDeferred ? { seq, record, copy } : null
+  }
+
   /** True if ledger `seq` has no record, and will be executed next. The ledger before it may have been skipped. */
   #isUpToDate(seq: number): boolean {
     if (this.#countedAhead !== null || this.#cached?.record.result == null) return false
     return seq > this.#highestSeq && seq <= this.#cached.seq + 2
+  }
+
+  /** LevelDB may have begun a new log since, and never syncs the old one. The result is therefore written again. */
+  #takeUnsynced(seq: number, keepsOutputs: boolean): WriteOp[] {
+    const unsynced = this.#unsynced
+    this.#unsynced = null
+    // The store may have skipped ahead.
+    if (unsynced?.seq !== seq) return []
+    const { record, copy } = unsynced
+    if (seq === this.#cached?.seq) this.#isUnwritten = false
+    const ops = [putOp(seq, record)]
+    if (keepsOutputs && copy.outputs.length > 0) ops.push({ type: 'put', key: KEYS.outputs(seq), value: copy.outputs })
+    return ops
   }
 
   #takeUnwritten(): WriteOp[] {
@@ -187,6 +243,7 @@ export class Executions {
 
   #remember(seq: number, record: ExecutionRecord): void {
     if (this.#countedAhead !== null && seq >= this.#countedAhead.seq) this.#countedAhead = null
+    if (seq === this.#unsynced?.seq) this.#unsynced.record = record
     this.#cached = { seq, record }
     this.#highestSeq = Math.max(seq, this.#highestSeq)
   }

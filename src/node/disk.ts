@@ -14,6 +14,7 @@ import { Chain } from './driver/chain.js'
 import { ConfigDates } from './driver/config-dates.js'
 import { Journal, type JournalRecord, openJournalFile } from './driver/journal.js'
 import { abstentionAfterLoss, noteJournal } from './driver/journal-note.js'
+import { restoreResult } from './driver/journaled-result.js'
 import { readTip } from './driver/read-chain.js'
 import { NodeError } from './errors.js'
 import { createGenesis, findGenesisDifference } from './genesis.js'
@@ -81,6 +82,8 @@ export async function openDisk(config: NodeConfig, log: Logger, lifecycle: Lifec
   const chain = new Chain(ledgers, agreed, dates, config.keys.publicKey, log)
   const recoveries = await Recoveries.open(ledgers, chain, log)
   await migrateLastRun(paths.lastRun, ledgers, aside)
+  await restoreResult(ledgers, records)
+  journal.carryResults(() => ledgers.executions.unsynced)
   const { tip, knownFrom } = await readTip(ledgers, log)
   if (knownFrom > tip.seq + 1) abstentionReasons.push({ cause: 'history-incomplete', speaksFrom: knownFrom })
   const opened = { lock, aside, ledgers, chain, recoveries, state, runner, genesis, networkId }

@@ -29,7 +29,11 @@ export async function migrateLastRun(path: string, ledgers: LedgerStore, aside: 
   // A power cut can bring the removed file back. A record that exists by then is newer.
   if (link !== null && (await ledgers.executions.get(link.header.seq, ledgerHash)).result === null) {
     const outputs = decodeOutputList(list)
-    await ledgers.executions.finish(link, { status: 'ok', stateRoot, outputsRoot: outputsRootOf(outputs) }, outputs)
+    await ledgers.executions.finishSynced(
+      link,
+      { status: 'ok', stateRoot, outputsRoot: outputsRootOf(outputs) },
+      outputs
+    )
   }
   await rm(path)
 }

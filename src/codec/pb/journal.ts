@@ -44,6 +44,16 @@ export const JournalLock = new MessageType<JournalLock>(() => ({ seq: 0, round: 
   [5, 'prevotes', 'bytes']
 ])
 
+export interface JournalExecution {
+  record: Uint8Array
+  outputs: Uint8Array
+}
+
+export const JournalExecution = new MessageType<JournalExecution>(() => ({ record: NO_BYTES, outputs: NO_BYTES }), [
+  [1, 'record', 'bytes'],
+  [2, 'outputs', 'bytes']
+])
+
 export interface JournalRecord {
   owner?: JournalOwner
   proposal?: Uint8Array
@@ -52,6 +62,7 @@ export interface JournalRecord {
   lock?: JournalLock
   part?: Uint8Array
   attestation?: Uint8Array
+  execution?: JournalExecution
 }
 
 export const JournalRecord = new MessageType<JournalRecord>(() => ({  }), [
@@ -61,5 +72,6 @@ export const JournalRecord = new MessageType<JournalRecord>(() => ({  }), [
   [4, 'vote', JournalVote, 'oneof'],
   [5, 'lock', JournalLock, 'oneof'],
   [6, 'part', 'bytes', 'oneof'],
-  [7, 'attestation', 'bytes', 'oneof']
+  [7, 'attestation', 'bytes', 'oneof'],
+  [8, 'execution', JournalExecution, 'oneof']
 ])

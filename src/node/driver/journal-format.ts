@@ -3,7 +3,7 @@ import * as pb from '../../codec/pb/journal.js'
 import { CHECKSUM_BYTES, checksumOf } from '../../crypto/index.js'
 import type { Hash, PublicKey } from '../../model/index.js'
 
-const VERSION = 4
+const VERSION = 5
 /** Later versions have only added kinds of records. */
 const VERSION_OLDEST = 2
 /** Before each record: a mark, its length (u32, big-endian), and the first bytes of BLAKE3 over salt, length and payload. */

@@ -53,6 +53,9 @@ export class Journal {
   #pending: Uint8Array[] = []
   /** The hashes of the parts that were added since the start or the last compaction. Later records can name them. */
   readonly #parts = new Set<Hash>()
+  #unsyncedResult: () => pb.JournalExecution | null = () => null
+  /** The result that was added last, since the start or the last compaction. */
+  #addedResult: pb.JournalExecution | null = null
 
   private constructor(file: JournalFile, owner: Uint8Array, salt: Uint8Array, length: number) {
     this.#file = file
@@ -105,8 +108,20 @@ export class Journal {
     return Buffer.from(this.#salt).toString('hex')
   }
 
+  /** From now on, a result that the ledger store has not synced goes ahead of the next record, which may sign it. */
+  carryResults(unsyncedResult: () => pb.JournalExecution | null): void {
+    this.#unsyncedResult = unsyncedResult
+  }
+
   /** Adds a record; `flush` makes it durable. */
   add(record: Partial<JournalRecord>): void {
+    const execution = this.#unsyncedResult()
+    if (execution !== null && execution !== this.#addedResult) this.#push({ execution })
+    this.#addedResult = execution
+    this.#push(record)
+  }
+
+  #push(record: Partial<JournalRecord>): void {
     const { first, next } = marksOf(this.#salt)
     const mark = this.#pending.length === 0 ? first : next
     this.#pending.push(frame(pb.JournalRecord.encode(record), this.#salt, mark))
@@ -145,6 +160,7 @@ export class Journal {
   beginAnew(): void {
     this.#isOld = true
     this.#parts.clear()
+    this.#addedResult = null
   }
 
   /** The records of a ledger stop binding once that ledger is durable. */

@@ -216,13 +216,15 @@ describe('the journal', () => {
     }
     await write('one', 'two')
     const whole = await readFile(path)
-    expect(makeOwned(whole, 4)).toEqual(whole)
+    expect(makeOwned(whole, 5)).toEqual(whole)
+    await writeFile(path, makeOwned(whole, 4))
+    expect(await read()).toEqual(['one', 'two'])
     await writeFile(path, makeOwned(whole, 3))
     expect(await read()).toEqual(['one', 'two'])
     await writeFile(path, makeOwned(whole, 2))
     expect(await read()).toEqual(['one', 'two'])
     expect(await readFile(path)).toEqual(whole)
-    await writeFile(path, makeOwned(whole, 5))
+    await writeFile(path, makeOwned(whole, 6))
     await expect(read()).rejects.toThrow(/another version of hp-p2p: move it away/)
   })
 

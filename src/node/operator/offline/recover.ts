@@ -7,6 +7,7 @@ import { shellWord } from '../../../base/shell-word.js'
 import { contractPaths, readRecoveries, writeRecoveries } from '../../../config/index.js'
 import type { LedgerLink, LedgerStore } from '../../../ledger/index.js'
 import type { AgreedResult, Hash, PublicKey } from '../../../model/index.js'
+import { restoreResultFromFile } from '../../driver/journaled-result.js'
 import { NodeError } from '../../errors.js'
 import { listRecoveries } from '../../recovery/recoveries.js'
 import { planRecovery } from './recovery-plan.js'
@@ -51,6 +52,7 @@ export async function recover(
       if (accepted.length > 0) await writeRecoveries(dir, [...(await readRecoveries(dir)), written.recovery])
       return written
     }
+    await restoreResultFromFile(ledgers, contractPaths(dir).journal)
     const { ledger, certificate, before, isLocked } = await planRecovery(dir, ledgers, unl)
     const report = { ...describe(ledger, ledger.config?.unl ?? [], before.unl), isLocked, isWritten: false }
     if (accepted.length === 0) return report
