@@ -10,7 +10,7 @@ import { parseOptions, readCount, refuse } from '../options.js'
 import { createBankCluster } from './bank/cluster.js'
 import type { Cluster, User } from './rival/cluster.js'
 
-const USAGE = `usage: npm run bench calls -- [--system ${BANK_NAMES.join('|')}] [--nodes 4] [--accounts 100000] [--transfers 100] [--trace FILE]`
+const USAGE = `usage: npm run bench calls -- [--system ${BANK_NAMES.join('|')}] [--nodes 4] [--accounts 100000] [--transfers 100] [--pause MS] [--trace FILE]`
 const { values } = parseOptions(USAGE, {
   args: process.argv.slice(3),
   options: {
@@ -18,11 +18,13 @@ const { values } = parseOptions(USAGE, {
     nodes: { type: 'string', default: '4' },
     accounts: { type: 'string', default: '100000' },
     transfers: { type: 'string', default: '100' },
+    pause: { type: 'string', default: '0' },
     trace: { type: 'string' }
   }
 })
 const name = BANK_NAMES.find((each) => each === values.system) ?? refuse(`--system is one of ${BANK_NAMES.join(', ')}`)
 const transfers = readCount(values.transfers, 'transfers', 1)
+const pauseMs = readCount(values.pause, 'pause', 0)
 
 /** With these, threads wait for each other and V8 manages its heap. Their number depends on the machine's load. */
 const HOUSEKEEPING = /^(futex|epoll_p?wait|sched_yield|m(map|unmap|protect|advise)|brk|getpid|getrusage|rt_sig\w+)$/
@@ -38,12 +40,13 @@ async function connectWhenReady(cluster: Cluster): Promise<User> {
   }
 }
 
-async function transfer(user: User, count: number): Promise<void> {
+async function transfer(user: User, count: number, restMs = 0): Promise<void> {
   for (let sent = 0; sent < count; sent++) {
     await new Promise((resolve) => {
       user.onAnswers = resolve
       user.send()
     })
+    if (restMs > 0) await sleep(restMs)
   }
 }
 
@@ -67,23 +70,63 @@ function* callsIn(text: string): Generator<string> {
   }
 }
 
-function report(text: string, ledgers: number): void {
-  const counts = new Map<string, number>()
-  let bytes = 0
-  for (const line of callsIn(text)) {
-    const [, call = '', target = ''] = /^(\w+)\((?:\d+<([^>]*))?/.exec(line) ?? []
-    if (call === '' || HOUSEKEEPING.test(call) || target === 'anon_inode:[eventfd]') continue
-    counts.set(call, (counts.get(call) ?? 0) + 1)
-    const isWrite = /^(p?writev?\d*|copy_file_range|sendfile)$/.test(call)
-    if (isWrite && target.startsWith('/')) bytes += Number(/= (\d+)$/.exec(line)?.[1] ?? 0)
+interface Call {
+  name: string
+  /** What its first argument leads to, if that is a descriptor. */
+  target: string
+  result: number
+}
+
+function parseCalls(text: string): Call[] {
+  return [...callsIn(text)].flatMap((line) => {
+    const [, name = '', target = ''] = /^(\w+)\((?:\d+<([^>]*))?/.exec(line) ?? []
+    if (name === '' || HOUSEKEEPING.test(name) || target === 'anon_inode:[eventfd]') return []
+    return [{ name, target, result: Number(/= (\d+)$/.exec(line)?.[1] ?? 0) }]
+  })
+}
+
+/** The user's socket is read once for each transfer, and a peer's socket several times. */
+function findUserSocket(calls: readonly Call[]): string | undefined {
+  const reads = new Map<string, number>()
+  for (const { name, target, result } of calls) {
+    if (name === 'read' && result > 0 && target.startsWith('socket:')) reads.set(target, (reads.get(target) ?? 0) + 1)
   }
-  const each = (count: number): string => (count / transfers).toFixed(1)
-  const sum = (pattern: RegExp) => [...counts].reduce((all, [call, count]) => all + (pattern.test(call) ? count : 0), 0)
-  const commonest = [...counts].sort(([, a], [, b]) => b - a).map(([call, count]) => `${call} ${each(count)}`)
+  return [...reads].sort(([, a], [, b]) => Math.abs(a - transfers) - Math.abs(b - transfers))[0]?.[0]
+}
+
+/** The calls from the read of each request to the last write to its user before the next request. */
+function selectBeforeAnswers(calls: readonly Call[]): Set<Call> {
+  const socket = findUserSocket(calls)
+  const before = new Set<Call>()
+  let pending: Call[] = []
+  for (const call of calls) {
+    if (call.target === socket && call.name === 'read') pending = []
+    pending.push(call)
+    if (call.target === socket && call.name.startsWith('write')) for (const each of pending.splice(0)) before.add(each)
+  }
+  return before
+}
+
+const each = (count: number): string => (count / transfers).toFixed(1)
+
+function summarize(calls: readonly Call[]): string {
+  const isFileWrite = ({ name, target }: Call) =>
+    /^(p?writev?\d*|copy_file_range|sendfile)$/.test(name) && target.startsWith('/')
+  const bytes = calls.filter(isFileWrite).reduce((sum, { result }) => sum + result, 0)
+  const syncs = calls.filter(({ name }) => name.includes('sync')).length
+  return `${each(calls.length)} calls, ${each(syncs)} syncs, and wrote ${Math.round(bytes / transfers)} bytes to files`
+}
+
+function report(text: string, ledgers: number): void {
+  const calls = parseCalls(text)
+  const before = selectBeforeAnswers(calls)
+  const counts = new Map<string, number>()
+  for (const { name } of calls) counts.set(name, (counts.get(name) ?? 0) + 1)
+  const commonest = [...counts].sort(([, a], [, b]) => b - a).map(([name, count]) => `${name} ${each(count)}`)
   console.log(`${transfers} transfers in ${ledgers} ledgers. For each transfer, the first node made:`)
-  console.log(
-    `${each(sum(/./))} calls, ${each(sum(/sync/))} syncs, and wrote ${Math.round(bytes / transfers)} bytes to files`
-  )
+  console.log(summarize(calls))
+  console.log(`before the answer: ${summarize([...before])}`)
+  console.log(`after the answer: ${summarize(calls.filter((call) => !before.has(call)))}`)
   console.log(commonest.join(', '))
 }
 
@@ -101,7 +144,7 @@ async function measure(): Promise<void> {
   await transfer(user, 50)
   const file = values.trace ?? join(dir, 'trace')
   const before = (await cluster.certificate()).height
-  await trace(cluster.pids()[0] as number, file, () => transfer(user, transfers))
+  await trace(cluster.pids()[0] as number, file, () => transfer(user, transfers, pauseMs))
   const ledgers = (await cluster.certificate()).height - before
   await cluster.audit?.()
   report(await readFile(file, 'utf8'), ledgers)

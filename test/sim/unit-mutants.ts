@@ -20,6 +20,7 @@ import { PROCESS_MUTANTS } from './process-mutants.js'
 import { PROGRAM_MUTANTS } from './program-mutants.js'
 import { RECEIPT_MUTANTS } from './receipt-mutants.js'
 import type { Replacement } from './replacements.js'
+import { RESULT_MUTANTS } from './result-mutants.js'
 import { RETRY_MUTANTS } from './retry-mutants.js'
 import { SANDBOX_MUTANTS } from './sandbox-mutants.js'
 import { PROGRESS_MUTANTS } from './scenes/mutants.js'
@@ -57,6 +58,7 @@ export const UNIT_MUTANTS: UnitMutant[] = [
   ...TRUST_MUTANTS,
   ...RECEIPT_MUTANTS,
   ...STORAGE_MUTANTS,
+  ...RESULT_MUTANTS,
   ...PAGES_MUTANTS,
   ...PROGRESS_MUTANTS,
   ...OUTSIDER_MUTANTS,

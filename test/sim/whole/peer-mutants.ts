@@ -1,21 +1,29 @@
 import { ALL_NEEDED, AWAY, CHANGING, HUSHED, LOSING, QUIET, type WholeMutant } from './mutant-profiles.js'
 
+const ALONE_WITH_POWER_CUTS = {
+  ...QUIET,
+  n: 1,
+  quorum: 1,
+  speaks: true,
+  crashEveryMs: 200,
+  powerShare: 1,
+  downMs: 10,
+  inputEveryMs: 20
+}
+
 /** Faults in what a node makes of its peers, of changes of the config, of what was lost, and in its limits. */
 export const PEER_MUTANTS: WholeMutant[] = [
   {
     name: 'result proposed before its record is on disk',
-    replacements: [{ file: 'ledger/executions.ts', from: "result.status === 'ok', ops)", to: 'false, ops)' }],
+    replacements: [{ file: 'node/disk.ts', from: 'journal.carryResults(() => ledgers.executions.unsynced)', to: '' }],
     expected: ['outputs', 'no-progress'],
-    override: {
-      ...QUIET,
-      n: 1,
-      quorum: 1,
-      speaks: true,
-      crashEveryMs: 200,
-      powerShare: 1,
-      downMs: 10,
-      inputEveryMs: 20
-    }
+    override: ALONE_WITH_POWER_CUTS
+  },
+  {
+    name: 'result left in the journal after a power cut',
+    replacements: [{ file: 'node/disk.ts', from: 'await restoreResult(ledgers, records)', to: '' }],
+    expected: ['outputs', 'no-progress'],
+    override: ALONE_WITH_POWER_CUTS
   },
   {
     name: 'ledgers of peers taken unseen',

@@ -23,10 +23,10 @@ async function open() {
     ledger,
     journal,
     batches: () =>
-      (batch.mock.calls as unknown as [{ type: string; key: unknown }[], { sync: boolean }][]).map(
-        ([ops, { sync }]) => ({
+      (batch.mock.calls as unknown as [{ type: string; key: unknown }[], { sync: boolean }?][]).map(
+        ([ops, options]) => ({
           puts: ops.filter(({ type }) => type === 'put').map(({ key }) => String(key)),
-          sync
+          sync: options?.sync
         })
       ),
     finish: (text: string) => rig.ledgers.executions.finish(ledger, resultOf(text), outputsOf(text)),

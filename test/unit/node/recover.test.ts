@@ -16,6 +16,7 @@ import {
 } from '../../../src/codec/index.js'
 import { contractPaths, createContractDir, readRecoveries, writeRecoveries } from '../../../src/config/index.js'
 import type { Signer } from '../../../src/crypto/index.js'
+import { encodeExecutionRecord } from '../../../src/ledger/execution-record.js'
 import { buildRecovery, LedgerStore, verifyChain } from '../../../src/ledger/index.js'
 import { KEYS } from '../../../src/ledger/keys.js'
 import type { ExecutionResult, Hash } from '../../../src/model/index.js'
@@ -93,6 +94,25 @@ describe('recover', () => {
       ])
     }
   })
+
+  it.each([false, true])(
+    'keeps a result that a power cut has left in the journal, votes forgotten: %s',
+    async (forgets) => {
+      const dir = await makeSurvivor(5, { isExecuted: false })
+      const { journal } = await Journal.open(await openJournalFile(contractPaths(dir).journal), ZERO.hash, ONE)
+      const record = encodeExecutionRecord({
+        ledgerHash: (await tipOf(dir)).hash,
+        attempts: 0,
+        result: RESULT,
+        told: null
+      })
+      journal.add({ execution: { record, outputs: new Uint8Array() } })
+      await journal.flush()
+      await journal.close()
+      if (forgets) await forgetVotes(dir)
+      expect(await recover(dir, UNL, [])).toMatchObject({ lastSeq: 5, stateRoot: RESULT.stateRoot })
+    }
+  )
 
   it('names the keys that were no validators, which may be typos', async () => {
     const dir = await makeSurvivor(5)
