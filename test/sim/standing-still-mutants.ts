@@ -10,7 +10,13 @@ const ROWS: [name: string, test: string, file: string, from: string, to: string]
   ['a stale sandbox stays', RUNNER, PROCESS, ' && this.#contract.isStale?.() !== true', ''],
   ['/tmp fills up', RUNNER, PROCESS, 'tmpBytes > KEPT_SHARE * limits.tmpBytes', 'false'],
   ['unread frames pile up', RUNNER, PROCESS, 'this.toContract.writableLength > UNREAD_BYTES_MAX', 'false'],
-  ['a skipped ledger lets reads in', READS, FIRST_LEDGER, 'if (await this.#isSkipped(header, config)) continue', ''],
+  [
+    'a skipped ledger lets reads in',
+    READS,
+    FIRST_LEDGER,
+    'await findSkipped({ header, config }, config, headerOf)',
+    'false'
+  ],
   ['a failed ledger lets reads in', READS, FIRST_LEDGER, "status === 'ok' || status === 'state-only'", 'true']
 ]
 

@@ -64,18 +64,26 @@ export function completedRun(ledger: Ledger, agreed: ConsensusConfig, outcome: E
 /**
  * An empty ledger after a ledger with inputs exists only to agree on their result, and starts no `fdlist` contract. A
  * `hotpocket` contract may count ledgers, and runs for each one after the genesis. A program's trial always runs.
+ *
+ * @returns null if the answer depends on the ledger before, and `headerOf` lacks that
  */
-export async function isSkipped(
-  { header: { seq, retry }, inputs, config }: Ledger,
+export async function findSkipped(
+  { header, config }: Pick<Ledger, 'header' | 'config'>,
   agreed: ConsensusConfig,
   headerOf: (seq: number) => Promise<LedgerHeader | null>
-): Promise<boolean> {
-  if (inputs.length > 0 || retry?.runs || isOnTrial(config)) return false
-  if (seq === 0) return true
+): Promise<boolean | null> {
+  if (hasWork(header) || isOnTrial(config)) return false
+  if (header.seq === 0) return true
   if (agreed.interface === 'hotpocket') return false
-  const previous = await headerOf(seq - 1)
-  if (previous === null) throw new Error(`ledger ${seq - 1}, before the one to execute, is not in the ledger store`)
-  return hasWork(previous)
+  const previous = await headerOf(header.seq - 1)
+  return previous && hasWork(previous)
+}
+
+/** Like `findSkipped`, for a ledger that is to be executed. */
+export async function isSkipped(...[ledger, ...rest]: Parameters<typeof findSkipped>): Promise<boolean> {
+  const found = await findSkipped(ledger, ...rest)
+  if (found !== null) return found
+  throw new Error(`ledger ${ledger.header.seq - 1}, before the one to execute, is not in the ledger store`)
 }
 
 /** What is compared with an agreed result. The config is not, because the agreeing ledger may put a newer one in force. */

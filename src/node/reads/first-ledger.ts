@@ -1,6 +1,6 @@
-import { hasWork } from '../../codec/index.js'
 import { isOnTrial } from '../../consensus/trial.js'
 import type { ConsensusConfig, Hash, LedgerHeader } from '../../model/index.js'
+import { findSkipped } from '../execution/run.js'
 
 /** A search through failed ledgers ends here, and takes the program for one that has run before them. */
 const LEDGERS_SEARCHED_MAX = 256
@@ -50,7 +50,7 @@ export class FirstLedgers {
       // A trial that was undone has left the state as the program before it had it.
       if (isOnTrial(config) && config.program !== program && (await this.#isUndone(seq))) continue
       if (config.program !== program) return hasFailed ? 'failed' : 'due'
-      if (await this.#isSkipped(header, config)) continue
+      if (await findSkipped({ header, config }, config, headerOf)) continue
       // A state that is ahead of the ledgers comes from a certain result, which is a success.
       const status = (await headerOf(seq + 1))?.result.status ?? 'ok'
       if (status === 'ok' || status === 'state-only') break
@@ -62,13 +62,5 @@ export class FirstLedgers {
   async #isUndone(trialSeq: number): Promise<boolean> {
     const status = (await this.#sources.headerOf(trialSeq + 1))?.result.status
     return status === 'failed' || status === 'void'
-  }
-
-  async #isSkipped(header: LedgerHeader, config: ConsensusConfig): Promise<boolean> {
-    const { seq } = header
-    if (seq === 0 || hasWork(header) || config.interface === 'hotpocket') return false
-    if (isOnTrial(config)) return false
-    const previous = await this.#sources.headerOf(seq - 1)
-    return previous !== null && hasWork(previous)
   }
 }
