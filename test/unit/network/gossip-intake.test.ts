@@ -81,6 +81,22 @@ describe('gossipsub in a node', { timeout: 60_000 }, () => {
     expect(heardWhenHandled).toEqual([1, 2, 3])
   })
 
+  it('has noted a subscription and its end when it reports them as handled', async () => {
+    const node = await startNode(createKeyPair())
+    const subscribersWhenHandled: number[] = []
+    const { receive } = Pubsub.prototype
+    const spy = vi.spyOn(Pubsub.prototype, 'receive').mockImplementation(async function (this: Pubsub, ...args) {
+      await receive.apply(this, args)
+      subscribersWhenHandled.push(this.subscribers(TOPIC).length)
+    })
+    onTestFinished(() => spy.mockRestore())
+    const stream = await (await startAttacker(node, true)).openGossip()
+    for (const subscribe of [true, false])
+      stream.send(withLength(RPC.encode({ subscriptions: [{ topic: TOPIC, subscribe }] })))
+    await until('both are handled', () => subscribersWhenHandled.length === 2)
+    expect(subscribersWhenHandled).toEqual([1, 0])
+  })
+
   it('takes a message of which a forger has sent a copy behind the forgeries that got it banned', async () => {
     const [target, friend] = (await startCluster(2)) as [TestNode, TestNode]
     const got = listen(target)

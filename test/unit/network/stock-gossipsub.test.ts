@@ -1,6 +1,6 @@
 import '../../helpers/stock-globals.js'
 import { randomBytes } from 'node:crypto'
-import { type GossipsubOpts, gossipsub, StrictNoSign, type TopicValidatorResult } from '@libp2p/gossipsub'
+import { type GossipsubOpts, gossipsub, StrictNoSign, TopicValidatorResult } from '@libp2p/gossipsub'
 import { identify } from '@libp2p/identify'
 import type { StreamMessageEvent } from '@libp2p/interface'
 import { noise } from '@libp2p/noise'
@@ -16,6 +16,8 @@ import type { Topic } from '../../../src/network/types.js'
 import { sayHello } from '../../helpers/say-hello.js'
 import { gossipData, gossipFrame, startAttacker } from './attacker.js'
 import { NETWORK_ID, startNode, type TestNode, until, waitReady } from './helpers.js'
+
+type Score = { deliveryRecords: { queue: { length: number } } }
 
 const TOPICS = ['consensus', 'npl'] as const
 const MIB = 1024 * 1024
@@ -97,6 +99,22 @@ describe('unpatched, gossipsub', { timeout: 60_000 }, () => {
     for (let count = 0; count < 20; count++) stream.send(gossipFrame('npl', Buffer.alloc(MIB, count)))
     await until('all is taken', () => stream.writeBufferLength === 0 && validated > 0)
     expect(validated).toBe(1)
+  })
+
+  it('keeps a record of each verdict, and none of a message whose verdict never comes, whose copies it drops', async () => {
+    const { pubsub, asTarget } = await startStockPeer()
+    const validated: string[] = []
+    pubsub.topicValidators.set(nameOf('npl'), (_, { data }) => {
+      validated.push(Buffer.from(data).toString())
+      return validated.at(-1) === 'ignored' ? TopicValidatorResult.Ignore : new Promise<TopicValidatorResult>(() => {})
+    })
+    const { deliveryRecords } = (pubsub as unknown as { score: Score }).score
+    const stream = await (await startAttacker(asTarget, false)).openGossip()
+    for (const text of ['ignored', 'open', 'open', 'last']) stream.send(gossipFrame('npl', Buffer.from(text)))
+    await until('the last one', () => validated.includes('last') && deliveryRecords.queue.length > 0)
+    expect(validated).toEqual(['ignored', 'open', 'last'])
+    // One is of the verdict, and one of the copy.
+    expect(deliveryRecords.queue.length).toBe(2)
   })
 
   it('lets a vote wait behind the party line', async () => {
