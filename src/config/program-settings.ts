@@ -31,6 +31,14 @@ export const SETTING_KEYS: ReadonlyMap<string, KeySpec<unknown>> = new Map<strin
   ...NEED_KEYS.map((key) => [key, contractKeys[key]] as const),
   ['resident', switchKey({ fallback: false, doc: 'The program stays alive from ledger to ledger.' })],
   [
+    'frames',
+    // It has no default, so that `false` is a setting too.
+    {
+      ...switchKey({ fallback: false, doc: 'The program reads frames, as a contract library does.' }),
+      fallback: undefined
+    }
+  ],
+  [
     'onetimeusers',
     switchKey({ fallback: false, doc: 'Serve unsigned HTTP requests also where inputs must be signed.' })
   ],

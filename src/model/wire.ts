@@ -28,7 +28,8 @@ export const WIRE = {
   fullInvitations: 7,
   unforeseenOrder: 7,
   strictAnswers: 7,
-  soleBatches: 7
+  soleBatches: 7,
+  declaredFrames: 7
 } as const
 
 /** A network whose validators are all connected raises its version within this many ledgers of its genesis. */

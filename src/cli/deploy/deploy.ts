@@ -19,7 +19,13 @@ import { ProgramStore } from '../../node/deploy/store.js'
 import { CLOSING_ADVICE } from '../../node/program/exposure.js'
 import { copyFiles } from '../../node/program/files.js'
 import { type FaultyFile, findFaults } from '../../node/program/known-faults.js'
-import { type ContractManifest, describeTooNew, manifestHash, withFilesForLinks } from '../../node/program/manifest.js'
+import {
+  type ContractManifest,
+  describeTooNew,
+  manifestHash,
+  withFilesForLinks,
+  withoutFramesSetting
+} from '../../node/program/manifest.js'
 import { CliError, usageError } from '../errors.js'
 import { type ApprovalOptions, describePending, nameProgram, submitApproval, waitMsOf } from '../operator/approvals.js'
 import { LONG_TASK_TIMEOUT_MS, untilSignal } from '../operator/long-task.js'
@@ -206,7 +212,8 @@ async function prepare(path: string, options: PrepareOptions, wireVersion: numbe
 }
 
 /** While older releases are in the network, a program takes the form, and so the hash, that they give it. */
-function fitToWire(whole: ContractManifest, wireVersion: number): ContractManifest {
+function fitToWire(given: ContractManifest, wireVersion: number): ContractManifest {
+  const whole = wireVersion < WIRE.declaredFrames ? withoutFramesSetting(given) : given
   const manifest = wireVersion < WIRE.largePrograms ? withFilesForLinks(whole) : whole
   const refusal = describeTooNew(manifest, wireVersion)
   if (refusal !== null) throw new CliError(refusal)

@@ -1,3 +1,4 @@
+/** Finds out whether a program reads frames, if its contract.json does not say. */
 import fs from 'node:fs'
 import { join } from 'node:path'
 import { createKeyPair } from '../../crypto/index.js'

@@ -60,6 +60,8 @@ export class ProgramInForce {
     const { program } = await this.use(async (_, installed) => installed)
     const settings = (program ?? config.contract).settings ?? []
     if (settings.some((setting) => setting.startsWith('adapter='))) return true
+    if (settings.includes('frames=true')) return true
+    if (settings.includes('frames=false')) return false
     if (this.#form === null || this.#form.hash !== program?.hash)
       this.#form = { hash: program?.hash, isFramed: this.#findForm(settings.includes('resident=true')) }
     const form = this.#form

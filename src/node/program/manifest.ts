@@ -12,7 +12,7 @@ import {
   hexToBytes
 } from '../../codec/index.js'
 import * as pb from '../../codec/pb/join.js'
-import { parseSettings, SETTINGS_MAX, toSettings } from '../../config/index.js'
+import { keyOfSetting, parseSettings, SETTINGS_MAX, toSettings } from '../../config/index.js'
 import { taggedHash } from '../../crypto/index.js'
 import type { Hash } from '../../model/index.js'
 import { WIRE } from '../../model/wire.js'
@@ -179,6 +179,12 @@ export function describeTooNew(manifest: ContractManifest, wireVersion: number):
   const feature = wireVersion < WIRE.largePrograms ? findNewFeature(manifest) : null
   if (feature === null) return null
   return `the program has ${feature}, which older releases cannot take, and the network is at wire version ${wireVersion}: update all validators, so that it moves to ${WIRE.largePrograms}`
+}
+
+/** Release 0.3 refuses a program with the setting `frames`. Without it, each node finds that out by itself. */
+export function withoutFramesSetting({ settings: all = [], ...rest }: ContractManifest): ContractManifest {
+  const settings = all.filter((setting) => keyOfSetting(setting) !== 'frames')
+  return { ...rest, ...(settings.length > 0 && { settings }) }
 }
 
 /** Describes each link to a file as a copy of that file, as releases before wire version 6 do. */

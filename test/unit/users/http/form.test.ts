@@ -1,6 +1,9 @@
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
+import { parseContractJson } from '../../../../src/cli/project/contract-json.js'
+import { toSettings } from '../../../../src/config/index.js'
 import { ProgramInForce, type ProgramParts } from '../../../../src/node/http/program-in-force.js'
+import { withoutFramesSetting } from '../../../../src/node/program/manifest.js'
 import { ReadError } from '../../../../src/users/index.js'
 import { makeTempDir } from '../../../helpers/cluster.js'
 import { writeTree } from '../../../helpers/trees.js'
@@ -8,7 +11,9 @@ import { writeTree } from '../../../helpers/trees.js'
 const LIBRARY = 'malformed frame'
 
 /** A program of one file, whose reads have these results, one after another. */
-async function programWith(text: string, ...results: (string | ReadError)[]) {
+const programWith = (text: string, ...results: (string | ReadError)[]) => createProgram([], text, results)
+
+async function createProgram(settings: string[], text: string, results: (string | ReadError)[]) {
   const dir = await makeTempDir()
   writeTree(join(dir, 'bin'), { program: text })
   const read = async () => {
@@ -16,13 +21,26 @@ async function programWith(text: string, ...results: (string | ReadError)[]) {
     if (typeof result !== 'string') throw result
     return [Buffer.from(result)]
   }
-  const parts = { config: { dir, contract: {} }, chain: { agreed: {} }, reads: { read } }
+  const parts = { config: { dir, contract: { settings } }, chain: { agreed: {} }, reads: { read } }
   const program = new ProgramInForce(parts as unknown as ProgramParts)
   program.use = (work) => work(join(dir, 'bin'), {} as never)
   return program
 }
 
 describe('the form of an unsigned request', () => {
+  it.each([true, false])('follows "frames": %s of contract.json, without a read or a search', async (frames) => {
+    const settings = toSettings(parseContractJson(JSON.stringify({ binary: 'cat', frames }), 'contract.json'))
+    const program = await createProgram(settings, frames ? '' : LIBRARY, [])
+    expect(await program.readsFrames()).toBe(frames)
+  })
+
+  it('is declared to no node of release 0.3', () => {
+    const manifest = { binary: 'cat', args: [], files: [] }
+    expect(withoutFramesSetting({ ...manifest, settings: ['frames=true'] })).toEqual(manifest)
+    const { settings } = withoutFramesSetting({ ...manifest, settings: ['frames=false', 'resident=true'] })
+    expect(settings).toEqual(['resident=true'])
+  })
+
   it("follows the program's answer to one read, whatever its files hold", async () => {
     const packed = await programWith('', '\x1e- error unknown command\n')
     expect([await packed.readsFrames(), await packed.readsFrames()]).toEqual([true, true])
