@@ -9,12 +9,14 @@ const TOOLS = ['ruff==0.17.8', 'mypy==2.5.0']
 /** These files are older than this check. Every other one is checked. */
 const OLDER = [
   /^examples\/notes\/bin\/app\.py$/,
-  /^src\/sdk\/(hp_client\.py|hp_testing\.py)$/,
   /^templates\/(go\/contract(_test)?\.go|python\/(bin\/|test_)contract\.py)$/,
   /^test\/fixtures\/(bank\/(db|state)|clients\/(false_nodes|user)|median\/replay|sdk\/suite)\.(py|go)$/,
   /^test\/fixtures\/contracts\/(bomb|echo|hostile|leaky|litter|probe|seen)\.(py|go)$/,
   /^test\/fixtures\/harness\/(contract|prices|test_harness)\.py$/
 ]
+
+/** These modules are older than this check too, and get ruff alone. */
+const UNTYPED = /^src\/sdk\/python_(client|testing)\//
 
 const files = ['examples', 'scripts', 'src', 'templates', 'test']
   .flatMap((folder) => readdirSync(folder, { recursive: true }).map((path) => join(folder, path)))
@@ -48,7 +50,7 @@ function installTools() {
 
 function checkPython(tools) {
   const env = { ...process.env, PYTHONPATH: tools }
-  const typed = python.filter((path) => path.startsWith('src/'))
+  const typed = python.filter((path) => path.startsWith('src/') && !UNTYPED.test(path))
   const rules = ['--isolated', '--no-cache', '--target-version', 'py38', '--select', 'E4,E7,E9,F']
   return [
     passes(join(tools, 'bin/ruff'), ['check', ...rules, ...python]),

@@ -57,5 +57,5 @@ export function describePythonClient(): string {
 \`hp-p2p client --python > hp_client.py\` writes the client, which is one file for Python 3.8 or later.
 [Clients](../clients.md#python) shows how to use it, and the JavaScript library's page explains the [error codes](../../docs/reference/client-library.md#clienterrorcode).
 
-${describePython('src/sdk/hp_client.py', groups, ['Client', 'Key'])}`
+${describePython('dist/sdk/hp_client.py', groups, ['Client', 'Key'])}`
 }

@@ -10,6 +10,6 @@ it('the Python client withstands silent and lying nodes, proxies, threads and fo
   timeout: 300_000
 }, async () => {
   const args = ['-B', '-S', fileOf('../fixtures/clients/false_nodes.py')]
-  const env = { PYTHONPATH: fileOf('../../src/sdk') }
+  const env = { PYTHONPATH: fileOf('../../dist/sdk') }
   expect((await promisify(execFile)('/usr/bin/python3', args, { env })).stderr).toMatch(/Ran 23 tests.*\bOK\b/s)
 })

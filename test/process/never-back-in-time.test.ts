@@ -24,7 +24,7 @@ async function connect(list = urls): Promise<HotPocketClient> {
 }
 
 function startPython() {
-  const env = { PYTHONPATH: fileOf('../../src/sdk'), PYTHONDONTWRITEBYTECODE: '1' }
+  const env = { PYTHONPATH: fileOf('../../dist/sdk'), PYTHONDONTWRITEBYTECODE: '1' }
   const args = [fileOf('../fixtures/clients/moving_user.py'), ...urls.map(httpOf)]
   const child = spawn('/usr/bin/python3', args, { env, stdio: ['pipe', 'pipe', 'inherit'] })
   onTestFinished(() => void child.kill())

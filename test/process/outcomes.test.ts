@@ -30,7 +30,7 @@ async function connect(url: string, options: ClientOptions = { network }): Promi
 }
 
 async function runPython(...args: string[]): Promise<string[]> {
-  const env = { PYTHONPATH: fileOf('../../src/sdk'), PYTHONDONTWRITEBYTECODE: '1' }
+  const env = { PYTHONPATH: fileOf('../../dist/sdk'), PYTHONDONTWRITEBYTECODE: '1' }
   const all = [fileOf('../fixtures/clients/doubting_user.py'), first.userUrl, ...args]
   return (await promisify(execFile)('/usr/bin/python3', all, { env })).stdout.trim().split('\n')
 }

@@ -64,7 +64,7 @@ const LIBRARIES: Record<string, Library> = {
           'Stay within limits': ['Limits']
         }),
         describeCheckedPython(
-          'src/sdk/hp_testing.py',
+          'dist/sdk/hp_testing.py',
           { 'Test a contract': ['Network', 'User', 'Validator', 'Refused', 'LedgerFailed'] },
           ['Network']
         )

@@ -195,7 +195,7 @@ async function runSubscription(url: string, options: ClientOptions): Promise<voi
 async function runClient(url: string | undefined, options: ClientOptions): Promise<void> {
   if (options.python) {
     if (url !== undefined) throw usageError('--python connects to no node: leave the address out')
-    return void process.stdout.write(await readFile(join(PACKAGE_DIR, 'src/sdk/hp_client.py')))
+    return void process.stdout.write(await readFile(join(PACKAGE_DIR, 'dist/sdk/hp_client.py')))
   }
   if (url === undefined) throw usageError("missing required argument 'url', such as ws://localhost:8080")
   if (options.receipt !== undefined && (options.request ?? options.outcome) === undefined)

@@ -19,7 +19,7 @@ const COPIES = {
     'hp-testing.mjs': 'dist/sdk/testing.js',
     'hp-testing.d.mts': 'dist/sdk/testing.d.ts'
   },
-  python: { 'bin/hp_contract.py': 'dist/sdk/hp_contract.py', 'hp_testing.py': 'src/sdk/hp_testing.py' },
+  python: { 'bin/hp_contract.py': 'dist/sdk/hp_contract.py', 'hp_testing.py': 'dist/sdk/hp_testing.py' },
   go: { 'hp/hp.go': 'dist/sdk/hp.go' },
   page: { 'public/hp-client.js': 'dist/program/hp-client.js' }
 }

@@ -1,0 +1,271 @@
+"""Requests and reads, at whichever node answers."""
+
+import contextlib
+import itertools
+import os
+import socket
+import struct
+import time
+
+from .batches import _ALL, _BATCH_MESSAGES_MAX, _Batch, _CLOCK_LAG_MOST, _LIFE_MOST, _LIFE_USUAL, _encode, _expiry_of, _parse_ticket, _scan_batch, _ticket_of
+from .errors import ClientError, _MALFORMED, _NETWORK_ERRORS, _Retry, _Unsent
+from .key import Key
+from .node import _Node, _PROXY_REFUSALS, _is_passing
+from .replies import _KINDS, _decode, _or_raise, _parse_answers
+from .subscription import Subscription
+
+# A read waits this long for the outcome of each of the newest requests that were left in doubt.
+_DOUBT_WAIT, _DOUBTS_KEPT = 10, 64
+
+
+class Client:
+    """Sends one user's requests and reads to a network.
+
+    Threads may share a client, a forked process may go on with it, and a pool of processes may get it as an argument.
+
+    - `urls` is the address of a node, or a list of addresses.
+    - `key` is the user's `Key`. By default, the client makes a new one.
+    - `network` is the network's id. If you give it, the client signs for no other network.
+    - `timeout` is how long a call may take, in seconds.
+    - `patience` is how long the client waits for one node before it tries the next, in seconds.
+    - `ssl_context` is an `ssl.SSLContext` for https:// addresses.
+    - `clock_lag` is how far this machine's clock may be behind, in seconds. Within that, the client takes the node's
+      time, so a lying node can keep a request for that much longer. It still runs at most once.
+    """
+
+    def __init__(self, urls, key=None, network=None, timeout=60, patience=10, ssl_context=None, clock_lag=0):
+        if not 0 <= clock_lag <= _CLOCK_LAG_MOST:
+            raise ValueError(f"clock_lag must be from 0 to {_CLOCK_LAG_MOST} seconds")
+        if isinstance(key, (str, bytes, os.PathLike)):
+            raise TypeError("key must be a Key: for a file, use Key.load_or_create(path)")
+        if network is not None and not str(network).strip():
+            raise ClientError("wrong_network", "a network id has 64 hex digits: `hp-p2p status` shows it")
+        self.key = key or Key()
+        self.network = network and network.strip().lower()
+        self.timeout, self.patience, self.clock_lag = timeout, patience, clock_lag
+        self._nodes = [_Node(url, ssl_context) for url in ([urls] if isinstance(urls, str) else urls)]
+        if not self._nodes:
+            raise ClientError("connect_failed", "no URL to connect to")
+        self._first, self._count = 0, 0
+        # Pairs of a network and a ledger. Threads can add to a set without a lock, which no fork or pickle would survive.
+        self._seen = set()
+        self._doubts = []
+
+    @property
+    def seen_seq(self):
+        """The newest ledger that this client has seen in an answer, a read or an event. Its reads include that ledger."""
+        return max((seq for _, seq in self._seen.copy()), default=0)
+
+    def request(self, message, receipt=False, life=None, on_ticket=None):
+        """Signs a request and returns the agreed answer. With `receipt=True`, it returns `(answer, receipt)`.
+
+        Messages and answers are text, bytes or JSON values. A ledger takes the request within `life` seconds, or none does.
+        `life` is at most 240. Its default is 45, or 15 less than `timeout` if that is longer.
+        `on_ticket(ticket)` is called before the request leaves. Store the ticket, to ask `outcome` after a crash.
+        """
+        return _or_raise(self._run([_encode(message)], False, receipt, life, on_ticket, 0)[0])
+
+    def request_many(self, messages, receipt=False, life=None, on_ticket=None):
+        """Runs up to 1,024 messages in order under one signature, or up to 32 with receipts.
+
+        Returns a list of the answers. A message that the contract refused has a `ClientError` in its place.
+        """
+        if isinstance(messages, (str, bytes, bytearray, dict)):
+            raise TypeError("request_many takes a list of messages: for one message, use request")
+        return self._run([_encode(message) for message in messages], False, receipt, life, on_ticket, _ALL)
+
+    def request_raw(self, message, receipt=False, life=None, on_ticket=None):
+        """Sends a request to a contract without a library. Returns all bytes it wrote to this user in that ledger."""
+        return _or_raise(self._run([_encode(message)], True, receipt, life, on_ticket, 0)[0])
+
+    def outcome(self, ticket, receipt=False):
+        """Learns what became of the request of a ticket, and returns or raises what that call would have.
+
+        It sends the same signed bytes again, so the request runs now if it still can, and never twice.
+        Any client of the network can ask, with any key.
+        """
+        batch, index = _parse_ticket(ticket)
+        results = self._carry(batch, None, index, receipt, self.timeout)
+        return results if index == _ALL else _or_raise(results[index])
+
+    def read(self, message, raw=False, after=0):
+        """Asks one node, as this user, and changes nothing. With `raw=True`, message and answer pass unchanged.
+
+        The state includes all that this client has seen, and the ledger `after`, such as another client's `seen_seq`.
+        """
+        if not isinstance(after, int) or after < 0:
+            raise ValueError("after must be the number of a ledger, such as seen_seq gives")
+        body = _encode(message)
+        self._settle_doubts()
+
+        def attempt(node, wait):
+            info = node.info(self.network, wait)
+            expiry = _expiry_of(node, info, _LIFE_USUAL, self.clock_lag)
+            headers = self._sign(b"hp-p2p/read/1\xff" + info.network + struct.pack(">Q", expiry) + body)
+            headers.update({"HP-Expiry": expiry, "HP-After": max(after, self._seen_in(info.network))})
+            try:
+                reply = node.call("/v1/read" + "?raw" * raw, body, headers, wait)
+            except socket.timeout:  # noqa: UP041 (It is no TimeoutError before Python 3.10.)
+                # A node holds a read back while it catches up, so its silence is no reason to give up.
+                raise _Retry(ClientError("busy", f"{node.url} has not answered the read")) from None
+            self._see(info.network, reply.headers.get("HP-Ledger"))
+            if reply.status in (200, 204):
+                kind = _KINDS.get(reply.headers.get_content_type(), "bytes") if reply.body else "text"
+                return node.parse(reply, lambda answer: _decode("bytes" if raw else kind, answer))
+            code, _, reason = node.error_of(reply, "read_failed")
+            if reply.status in (429, 503):
+                raise _Retry(ClientError("busy", reason))
+            raise ClientError({"contract_error": code, "read_off": "unsupported"}.get(code, "read_failed"), reason)
+
+        return self._try_nodes(attempt, lambda: False)
+
+    def subscribe(self, topics="*", cursor=None, on_gap=None, read=None, on_state=None):
+        """Follows the contract's events, and returns a `Subscription`.
+
+        - `topics` is a topic or a list of topics. A topic that ends with `*` is a prefix.
+        - `cursor` resumes after an earlier event. By default, only new events come.
+        - `on_gap(reason)` is called if events are lost. Without it and without `read`, the loop raises the error `gap`.
+        - `read` is a message whose answer goes to `on_state(answer)`: first, unless there is a `cursor`, and after each
+          gap. The events that follow are exactly those that happened after this read.
+        """
+        return Subscription(self, [topics] if isinstance(topics, str) else topics, cursor, on_gap, read, on_state)
+
+    def close(self):
+        """Closes the idle connections. Calls of other threads go on, and a later call connects again."""
+        for node in self._nodes:
+            node.hang_up()
+
+    def _seen_in(self, network):
+        """Another network at the same address, as after a restart of `dev`, numbers its ledgers anew."""
+        return max((seq for seen_network, seq in self._seen.copy() if seen_network == network), default=0)
+
+    def _see(self, network, number, outdated=()):
+        """Takes a ledger's number, or a cursor, which begins with one. Ignores anything else.
+
+        `outdated` is what the client had seen before it made the request that this ledger has run. A higher number
+        among that was false, or a recovery has abandoned its ledger. Reads would wait for it in vain.
+        """
+        digits = str(number).partition("-")[0]
+        if digits.isascii() and digits.isdigit() and len(digits) <= 15:
+            seq = int(digits)
+            self._seen.add((network, seq))
+            self._seen.difference_update([old for old in self._seen.copy() if old[0] != network or old[1] < seq])
+            self._seen.difference_update([old for old in outdated if old[1] > seq])
+
+    def _sign(self, data):
+        return {"HP-User": self.key.public_key, "HP-Signature": self.key.sign(data).hex()}
+
+    def _settle_doubts(self):
+        """A read that did not wait for a request in doubt would look like proof that the request had no effect."""
+        for batch in self._doubts.copy():
+            try:
+                self._carry(batch, None, 0, False, min(_DOUBT_WAIT, self.timeout))
+            except ClientError as error:
+                if error.code == "timeout":
+                    reason = "an earlier request of this client may still run, so a read could mislead"
+                    raise ClientError("busy", f"{reason}: give the ticket of its error to outcome") from error
+            with contextlib.suppress(ValueError):
+                self._doubts.remove(batch)
+
+    def _run(self, messages, is_raw, wants_receipts, life, on_ticket, index):
+        life = min(max(self.timeout - 15, _LIFE_USUAL), _LIFE_MOST) if life is None else life
+        if not 0 < life <= _LIFE_MOST or not 0 < len(messages) <= _BATCH_MESSAGES_MAX:
+            raise ValueError(f"send 1 to {_BATCH_MESSAGES_MAX} messages, with a life of at most {_LIFE_MOST} s")
+        # The count keeps the order within a ledger. Only fresh random bytes tell a client from its forks and copies.
+        self._count += 1
+        rest = struct.pack(">Q8sB", self._count, os.urandom(8), is_raw)
+        rest += b"".join(struct.pack(">I", len(message)) + message for message in messages)
+
+        def sign(node, info):
+            expiry = _expiry_of(node, info, life, self.clock_lag)
+            body = b"hp-p2p/request/1\xff" + info.network + struct.pack(">Q", expiry) + rest
+            batch = _Batch(bytes.fromhex(self.key.public_key), self.key.sign(body), body)
+            try:
+                if on_ticket is not None:
+                    on_ticket(_ticket_of(batch, index))
+            except Exception as error:
+                raise _Unsent from error
+            return batch
+
+        try:
+            return self._carry(None, sign, index, wants_receipts, self.timeout)
+        except _Unsent as unsent:
+            raise unsent.__cause__ from None
+
+    def _carry(self, batch, sign, index, wants_receipts, timeout):
+        """Sends the batch of a ticket, or the one that `sign` makes, until it has an outcome."""
+        # The batch is signed once. With another expiry it would be another request, which could run as well.
+        is_resumed = may_run = batch is not None
+        # The nodes that will never know more of a ticket.
+        dead_ends = set()
+        seen_before = () if is_resumed else self._seen.copy()
+
+        def attempt(node, wait):
+            nonlocal batch, may_run
+            info = node.info(self.network, wait)
+            if not info.takes_requests:
+                raise _Retry(ClientError("unsupported", f"the validators of {node.url} are not all updated"), False)
+            batch = batch or sign(node, info)
+            if len(batch.body) > info.batch_bytes:
+                raise _Retry(ClientError("input_refused", f"{node.url} takes at most {info.batch_bytes} bytes"), False)
+            connection = node.connect(wait)
+            could_run, may_run = may_run, True
+            headers = {"HP-User": batch.user.hex(), "HP-Signature": batch.signature.hex()}
+            reply = node.call("/v1/request" + "?receipt" * wants_receipts, batch.body, headers, wait, connection)
+            self._see(info.network, reply.headers.get("HP-Ledger"), seen_before)
+            if reply.status == 200:
+                count, is_raw = _scan_batch(batch.body)
+                return node.parse(reply, lambda body: _parse_answers(body, count, is_raw, wants_receipts))
+            try:
+                code, effect, reason = node.error_of(reply, "input_refused")
+            except _Retry:
+                may_run = could_run or reply.status not in _PROXY_REFUSALS
+                raise
+            if effect == "none" or code == "answers_dropped":
+                raise ClientError("no_effect" if effect == "none" else "answer_dropped", reason)
+            may_run = could_run or effect != "refused"
+            if is_resumed and (code in ("forgotten", "answers_missing") or not _is_passing(reply.status)):
+                dead_ends.add(node)
+                raise _Retry(ClientError("unknown_outcome", f"{node.url} cannot tell the outcome: {reason}"), False)
+            raise _Retry(ClientError("input_refused", reason), _is_passing(reply.status))
+
+        try:
+            return self._try_nodes(attempt, lambda: may_run and len(dead_ends) < len(self._nodes), timeout)
+        except ClientError as error:
+            if may_run and error.code not in ("no_effect", "answer_dropped"):
+                error.ticket = _ticket_of(batch, index)
+                if error.code != "timeout":
+                    error.code = "unknown_outcome"
+                if not is_resumed:
+                    self._doubts.append(batch)
+                    del self._doubts[:-_DOUBTS_KEPT]
+            raise
+
+    def _try_nodes(self, attempt, may_run, timeout=None):
+        """Goes round the nodes until one gives a result. After a round, it goes on only if there is hope or doubt."""
+        timeout = self.timeout if timeout is None else timeout
+        end, error = time.monotonic() + timeout, None
+        for turn in itertools.count():
+            is_passing = False
+            first = self._first
+            for index in (*range(first, len(self._nodes)), *range(first)):
+                node = self._nodes[index]
+                wait = min(self.patience * 2 ** min(turn, 8), end - time.monotonic())
+                if wait <= 0:
+                    doubt = "; the request may or may not be executed" * may_run()
+                    message = f"no answer came within {timeout} s: {error}{doubt}"
+                    raise ClientError("timeout", message, status=error and error.status)
+                try:
+                    return attempt(node, wait)
+                except _Retry as retry:
+                    error, is_passing = retry.error, is_passing or retry.is_passing
+                except _NETWORK_ERRORS as cause:
+                    error = ClientError("connect_failed", f"cannot reach {node.url}: {cause}")
+                except _MALFORMED as cause:
+                    error = ClientError("bad_answer", f"{node.url} sent a malformed reply: {cause!r:.200}")
+                node.forget()
+                if self._first == index:
+                    self._first = (index + 1) % len(self._nodes)
+            if not is_passing and not may_run():
+                raise error
+            time.sleep(max(0, min(0.1 * 2 ** min(turn, 4), end - time.monotonic())))

@@ -1,0 +1,40 @@
+"""The errors of a call."""
+
+import http.client
+import struct
+
+_NETWORK_ERRORS = (OSError, http.client.HTTPException)
+# What parsing a node's malformed reply can raise.
+_MALFORMED = (ValueError, TypeError, LookupError, AttributeError, RecursionError, OverflowError, struct.error)
+
+
+class ClientError(Exception):
+    """A call has failed.
+
+    - `code` says why. The codes are the same as in the JavaScript library.
+    - `receipt` proves that the contract refused the request or gave no answer, if you asked for a receipt.
+    - `status` is the HTTP status if something other than a node has answered, such as a proxy. Otherwise it is None.
+    - `ticket` is set if the request may have run, or may still run. Give it to `outcome` to learn what became of it.
+    """
+
+    ticket = None
+
+    def __init__(self, code, message, receipt=None, status=None):
+        super().__init__(message)
+        self.code, self.receipt, self.status = code, receipt, status
+
+    def __reduce__(self):
+        # A pool of processes hangs or breaks on an error that it cannot unpickle.
+        return type(self), (self.code, str(self)), self.__dict__
+
+
+class _Unsent(Exception):
+    """Carries the error of `on_ticket` past the handlers for a node's errors."""
+
+
+class _Retry(Exception):
+    """This node gave no result. `is_passing` says whether it may do better a moment later."""
+
+    def __init__(self, error, is_passing=True):
+        super().__init__(error)
+        self.error, self.is_passing = error, is_passing

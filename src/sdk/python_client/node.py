@@ -1,0 +1,139 @@
+"""The HTTP connections to one node."""
+
+import functools
+import http.client
+import os
+import socket
+import time
+import urllib.parse
+
+from .errors import ClientError, _MALFORMED, _Retry
+from .replies import _Reply, _parse_error, _parse_info
+
+_BODY_BYTES_MAX = 256 * 1024 * 1024
+# A node closes an idle connection after some seconds, and a request on it would leave a needless doubt.
+_IDLE_MOST = 2
+# A proxy gives these statuses in place of passing a call on. After any other, the node may have got the call.
+_PROXY_REFUSALS = (301, 302, 307, 308, 400, 401, 403, 404, 405, 407, 411, 413, 414, 415, 421, 426, 429, 431)
+
+
+class _Node:
+    def __init__(self, url, ssl_context):
+        parts = urllib.parse.urlsplit(url)
+        if parts.scheme not in ("http", "https", "ws", "wss") or not parts.hostname:
+            raise ClientError("connect_failed", f'"{url}" is not an http:// or https:// URL')
+        secure = functools.partial(http.client.HTTPSConnection, context=ssl_context)
+        kind = secure if parts.scheme in ("https", "wss") else http.client.HTTPConnection
+        self._dial = functools.partial(kind, parts.netloc)
+        self.url, self._prefix, self._info = url, parts.path.rstrip("/"), None
+        # A call takes its connection out of this list, so no two threads have the same one.
+        self._idle = []
+
+    def __getstate__(self):
+        return {**self.__dict__, "_idle": [], "_info": None}
+
+    def _take_idle(self):
+        while True:
+            try:
+                connection, pid, since = self._idle.pop()
+            except IndexError:
+                return None
+            # On a connection that a fork has inherited, each process could get the other's answer.
+            if pid == os.getpid() and time.monotonic() - since <= _IDLE_MOST:
+                return connection
+            connection.close()
+
+    def connect(self, wait):
+        connection = self._take_idle()
+        if connection is None:
+            connection = self._dial(timeout=wait)
+            connection.connect()
+        connection.sock.settimeout(wait)
+        return connection
+
+    def hang_up(self):
+        for connection in iter(self._take_idle, None):
+            connection.close()
+
+    def forget(self):
+        self._info = None
+        self.hang_up()
+
+    def call(self, path, body, headers, wait, connection=None):
+        end, connection, is_reusable = time.monotonic() + wait, connection or self.connect(wait), False
+        try:
+            is_sent = False
+            # A proxy may refuse a large body and hang up before it has all of it. Its reply can still be read.
+            try:
+                connection.request("GET" if body is None else "POST", self._prefix + path, body, headers)
+                is_sent = True
+            except OSError as error:
+                if isinstance(error, socket.timeout):
+                    raise
+            with connection.getresponse() as response:
+                reply = _Reply(response.status, response.headers, _read_body(response, end))
+            is_reusable = is_sent and connection.sock is not None
+            return reply
+        finally:
+            if is_reusable:
+                self._idle.append((connection, os.getpid(), time.monotonic()))
+            else:
+                connection.close()
+
+    def ask_for_stream(self, path, after, wait):
+        connection = self._dial(timeout=wait)
+        connection.request("GET", self._prefix + path, headers={"Connection": "close", "HP-After": after})
+        return connection
+
+    def parse(self, reply, parse_body):
+        """A page with status 200 may be a proxy's, such as its form for logging in."""
+        if reply.headers.get_content_type() == "text/html":
+            raise self._foreign(reply, "bad_answer")
+        return parse_body(reply.body)
+
+    def error_of(self, reply, code_of_refusal):
+        """Returns the code, effect and reason of a node's error. For anybody else's, it raises `_Retry`."""
+        try:
+            return _parse_error(reply.body)
+        except _MALFORMED:
+            raise self._foreign(reply, code_of_refusal) from None
+
+    def _foreign(self, reply, code, advice="check the URL, and any proxy before the node"):
+        status, location = reply.status, reply.headers.get("Location")
+        words = f"{status} {http.client.responses.get(status, '')}".strip()
+        if location is not None:
+            words += f" to {location!a:.200}"
+        message = f"{self.url} answered with HTTP status {words}: {advice}"
+        return _Retry(ClientError(code, message, status=status), _is_passing(status))
+
+    def info(self, network, wait):
+        info = self._info
+        if info is None or time.monotonic() > info.until:
+            reply = self.call("/v1/info", None, {}, wait)
+            if reply.status in (404, 426):
+                advice = "it has no HTTP routes, so use a pubport of release 0.3 or later"
+                raise self._foreign(reply, "unsupported", advice)
+            if reply.status != 200:
+                reason, is_busy = self.error_of(reply, "connect_failed")[2], _is_passing(reply.status)
+                raise _Retry(ClientError("busy" if is_busy else "refused", f"{self.url} says: {reason}"), is_busy)
+            info = self._info = self.parse(reply, _parse_info)
+        # What a full id says of validators concerns only receipts.
+        if network is not None and network.partition("-")[0] != info.network.hex():
+            message = f"{self.url} is a node of the network {info.network.hex()}, not of {network}"
+            raise _Retry(ClientError("wrong_network", message), False)
+        return info
+
+
+def _is_passing(status):
+    return status in (408, 429) or status >= 500
+
+
+def _read_body(response, end):
+    body = bytearray()
+    for chunk in iter(lambda: response.read1(65536), b""):
+        body += chunk
+        if len(body) > _BODY_BYTES_MAX or (time.monotonic() > end and len(chunk) < 1024):
+            raise ConnectionError("its reply is too large, or comes too slowly")
+    if response.length:
+        raise ConnectionError("its reply was cut off")
+    return bytes(body)

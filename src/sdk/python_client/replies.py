@@ -1,0 +1,91 @@
+"""Reads a node's replies and events."""
+
+import base64
+import collections
+import contextlib
+import json
+import struct
+import time
+
+from .errors import ClientError, _Retry
+
+_KINDS = {"application/json": "json", "text/plain": "text"}
+_Info = collections.namedtuple("_Info", "network lead_ms takes_requests batch_bytes until")
+_Reply = collections.namedtuple("_Reply", "status headers body")
+
+
+class Event(collections.namedtuple("Event", "topic value seq index time_ms cursor")):
+    """An event that the contract has emitted, as a named tuple.
+
+    - `topic` and `value` are what the contract gave to `emit`.
+    - `seq` is the ledger's number, and `time_ms` is the ledger's time in ms since the epoch.
+    - `index` counts all events of that ledger from 0.
+    - `cursor` is the position after this event. Pass it to `subscribe` to resume there.
+    """
+
+    __slots__ = ()
+
+
+def _decode(kind, payload):
+    """Text that is not UTF-8 stays bytes, so that none of it is lost."""
+    if kind == "json":
+        return json.loads(payload)
+    with contextlib.suppress(UnicodeDecodeError):
+        if kind != "bytes":
+            return payload.decode()
+    return payload
+
+
+def _or_raise(result):
+    if isinstance(result, ClientError):
+        raise result
+    return result
+
+
+def _parse_info(reply):
+    fields = json.loads(reply)
+    (network,) = struct.unpack("32s", bytes.fromhex(fields["network"]))
+    lead_ms, batch_bytes = int(fields["timeMs"] - time.time() * 1000), int(fields["limits"]["batchBytes"])
+    return _Info(network, lead_ms, fields["takesRequests"] is True, batch_bytes, time.monotonic() + 10)
+
+
+def _parse_error(reply):
+    fields = json.loads(reply)
+    return str(fields["error"]), str(fields["effect"]), str(fields["reason"])
+
+
+def _parse_answers(reply, count, is_raw, wants_receipts):
+    fields = json.loads(reply)
+    if wants_receipts and "receipts" not in fields:
+        raise _Retry(ClientError("unknown_outcome", f"the node has no receipt: {fields['noReceipts']}"))
+    receipts, results = fields["receipts"] if wants_receipts else [None] * count, []
+    if len(fields["answers"]) != count or len(receipts) != count:
+        raise ValueError("the answers do not match the requests")
+    for answer, receipt in zip(fields["answers"], receipts):
+        spelled = answer or {"kind": None, "text": ""}
+        payload = spelled["text"].encode() if "text" in spelled else base64.b64decode(spelled["base64"], validate=True)
+        if not is_raw and answer is None:
+            reason = "the contract gave no answer: if it has no contract library, use request_raw"
+            results.append(ClientError("no_answer", reason, receipt))
+        elif not is_raw and spelled["kind"] == "error":
+            results.append(ClientError("contract_error", payload.decode(errors="replace"), receipt))
+        else:
+            value = _decode("bytes" if is_raw else spelled["kind"], payload)
+            results.append((value, receipt) if wants_receipts else value)
+    return results
+
+
+def _parse_message(data):
+    """Returns None for a kind that this client does not know."""
+    fields = json.loads(data)
+    kind, cursor = fields["type"], fields.get("cursor")
+    message = {"type": kind, "cursor": cursor and str(cursor), "reason": str(fields.get("reason"))}
+    if kind == "refused" and fields["isFinal"]:
+        raise ClientError("refused", message["reason"])
+    if kind in ("refused", "behind"):
+        raise _Retry(ClientError("busy", message["reason"]))
+    if kind == "event":
+        message["event"] = Event(*(fields[name] for name in ("topic", "value", "seq", "index", "timeMs", "cursor")))
+    elif kind == "state":
+        message["value"] = base64.b64decode(fields["bytes"]) if "bytes" in fields else fields["value"]
+    return message if kind in ("event", "state", "gap", "progress") else None

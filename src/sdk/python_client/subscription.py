@@ -1,0 +1,145 @@
+"""Follows a contract's events."""
+
+import contextlib
+import os
+import socket
+import threading
+import time
+import urllib.parse
+
+from .batches import _encode
+from .errors import ClientError, _MALFORMED, _NETWORK_ERRORS, _Retry
+from .node import _BODY_BYTES_MAX, _PROXY_REFUSALS
+from .replies import _Reply, _parse_message
+
+# A node speaks at least every 15 s in a stream of events.
+_STREAM_SILENCE = 45
+
+
+class Subscription:
+    """Yields each `Event` once, in the agreed order, when you loop over it with `for`. It reconnects by itself.
+
+    `cursor` is the position after the last event. Store it to resume later.
+
+    Threads that share a subscription get each event once between them. A forked process goes on at the cursor alone.
+    """
+
+    def __init__(self, client, topics, cursor, on_gap, read, on_state):
+        if (read is None) != (on_state is None):
+            raise ValueError("give both read and on_state, or neither")
+        self.cursor = None if cursor is None else str(cursor)
+        self._client, self._on_gap, self._on_state = client, on_gap, on_state
+        self._query = {"topics": ",".join(topics), **({} if read is None else {"read": _encode(read)})}
+        self._stream, self._socket, self._network, self._is_closed = None, None, None, False
+        self._pid, self._reading = os.getpid(), threading.Lock()
+        # From the node's first word on, nothing is missed, even if the loop begins later.
+        self._unread = self._open()
+        if self._unread["type"] == "progress":
+            self.cursor = self._unread["cursor"]
+
+    def __iter__(self):
+        return self
+
+    def __next__(self):
+        self._leave_parent()
+        try:
+            with self._reading:
+                return self._next_event()
+        finally:
+            self._free_if_closed()
+
+    def close(self):
+        """Ends the subscription and its loop. Any thread or signal handler may call it, and it does not wait."""
+        self._leave_parent()
+        self._is_closed, stream_socket = True, self._socket
+        if stream_socket is not None:
+            # This wakes the thread that reads. The method of a TLS socket would also drop the state that it is using.
+            with contextlib.suppress(OSError):
+                socket.socket.shutdown(stream_socket, socket.SHUT_RDWR)
+        self._free_if_closed()
+
+    def _leave_parent(self):
+        """After a fork, the stream is the parent's: reading it would steal events, and a shutdown would end it."""
+        if self._pid != os.getpid():
+            self._stream, self._socket, self._reading, self._pid = None, None, threading.Lock(), os.getpid()
+
+    def _free_if_closed(self):
+        """Closing a stream waits for its reader, so a thread that is reading does it afterwards."""
+        if self._is_closed and self._reading.acquire(blocking=False):
+            self._drop_stream()
+            self._reading.release()
+
+    def _drop_stream(self):
+        parts, self._stream, self._socket = (self._stream, self._socket), None, None
+        for part in parts:
+            if part is not None:
+                part.close()
+
+    def _next_event(self):
+        while not self._is_closed:
+            message, self._unread = self._unread or self._receive(), None
+            kind = message["type"]
+            if kind in ("state", "event"):
+                self._client._see(self._network, message["cursor"])
+            if kind == "state":
+                self._on_state(message["value"])
+            elif kind == "gap" and self._on_gap is not None:
+                self._on_gap(message["reason"])
+            elif kind == "gap" and self._on_state is None:
+                self.close()
+                raise ClientError("gap", f"events are lost: {message['reason']}")
+            self.cursor = message["cursor"] or self.cursor
+            if kind == "event":
+                return message["event"]
+        raise StopIteration
+
+    def _receive(self):
+        while True:
+            try:
+                if self._stream is not None:
+                    return self._read_message()
+            except (_Retry, *_NETWORK_ERRORS, *_MALFORMED):
+                self._drop_stream()
+                self._stop_if_closed()
+                time.sleep(0.1 + os.urandom(1)[0] / 256)
+            try:
+                return self._open()
+            except ClientError as error:
+                self._drop_stream()
+                self._stop_if_closed()
+                is_refused = error.code != "timeout" and error.status in _PROXY_REFUSALS
+                if is_refused or error.code not in ("connect_failed", "timeout", "bad_answer"):
+                    raise
+
+    def _stop_if_closed(self):
+        if self._is_closed:
+            raise StopIteration
+
+    def _open(self):
+        def attempt(node, wait):
+            self._drop_stream()
+            self._stop_if_closed()
+            self._network = node.info(self._client.network, wait).network
+            query = {**self._query, **({} if self.cursor is None else {"cursor": self.cursor})}
+            path = "/v1/events?" + urllib.parse.urlencode(query, quote_via=urllib.parse.quote)
+            connection = node.ask_for_stream(path, self._client._seen_in(self._network), wait)
+            self._socket = connection.sock
+            self._stop_if_closed()
+            self._stream = stream = connection.getresponse()
+            self._socket.settimeout(_STREAM_SILENCE)
+            if stream.status == 200:
+                return node.parse(_Reply(200, stream.headers, b""), lambda _: self._read_message())
+            reply = _Reply(stream.status, stream.headers, stream.read(65536))
+            error = ClientError("refused", node.error_of(reply, "refused")[2])
+            raise _Retry(error) if stream.status in (429, 503) else error
+
+        return self._client._try_nodes(attempt, lambda: False)
+
+    def _read_message(self):
+        while True:
+            line = self._stream.readline(_BODY_BYTES_MAX)
+            if not line.endswith(b"\n"):
+                raise ConnectionError("the stream of events has ended")
+            message = _parse_message(line[5:]) if line.startswith(b"data:") else None
+            if message is not None:
+                return message

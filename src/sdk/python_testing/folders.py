@@ -1,0 +1,64 @@
+"""Each validator's folder with the program and the state."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import stat
+import tempfile
+from collections.abc import Iterator
+from pathlib import Path
+
+from .messages import LedgerFailed
+
+
+def _stays_inside(path: Path, target: str) -> bool:
+    """A link's target is relative, has `..` only at its start, and does not lead above the state."""
+    parts = Path(target).parts
+    ups = parts.count("..")
+    return not target.startswith("/") and ".." not in parts[ups:] and ups < len(path.parts)
+
+
+def _read_files(folder: Path, parent: Path = Path()) -> dict[str, tuple]:
+    """What a node keeps of each path: its kind, and a link's target or a file's content and mode."""
+    files: dict[str, tuple] = {}
+    for name in sorted(os.listdir(folder / parent)):
+        path, place = parent / name, folder / parent / name
+        mode = place.lstat().st_mode
+        if stat.S_ISDIR(mode):
+            files.update({str(path): ("folder",), **_read_files(folder, path)})
+        elif stat.S_ISREG(mode):
+            files[str(path)] = ("file", place.read_bytes(), 0o755 if mode & 0o100 else 0o644)
+        elif stat.S_ISLNK(mode) and _stays_inside(path, os.readlink(place)):
+            files[str(path)] = ("link", os.readlink(place))
+        else:
+            raise LedgerFailed(f"state/{path} cannot be part of the state, which holds only files, folders and relative links within it")
+    return files
+
+
+def _write_entry(place: Path, entry: tuple) -> None:
+    if entry[0] == "folder":
+        place.mkdir()
+    elif entry[0] == "link":
+        place.symlink_to(entry[1])
+    else:
+        place.write_bytes(entry[1])
+        place.chmod(entry[2])
+
+
+@contextlib.contextmanager
+def _in_folders(program: Path, state: dict[str, tuple], count: int) -> Iterator[list[Path]]:
+    """Goes to the first of `count` folders that look like a node's. The state lies there only while the contract runs."""
+    before = os.getcwd()
+    with tempfile.TemporaryDirectory(prefix="hp-test-") as root:
+        folders = [Path(root, str(index)) for index in range(count)]
+        for folder in folders:
+            (folder / "state").mkdir(parents=True)
+            (folder / "bin").symlink_to(program)
+            for path, entry in state.items():
+                _write_entry(folder / "state" / path, entry)
+        try:
+            os.chdir(folders[0])
+            yield folders
+        finally:
+            os.chdir(before)

@@ -1,0 +1,203 @@
+"""The network and its users."""
+
+from __future__ import annotations
+
+import json
+import os
+from collections.abc import Callable
+from pathlib import Path
+
+from .folders import _in_folders, _read_files
+from .messages import LedgerFailed, Refused, _bytes_of, _parse_answers, _value_or_refusal
+from .program import _Program
+from .validators import Validator, _Seat, _Stage, _hash_of
+
+_START_OF_2030 = 1893456000
+
+
+class User:
+    """A user who sends messages: text, bytes or JSON values. `Network.user` makes one."""
+
+    def __init__(self, network: Network, key: str) -> None:
+        self._network = network
+        self.key: str = key  # The user's public key, which the contract sees as `request.user`.
+        self.messages: list[object] = []  # What `ledger.send` has sent to this user.
+
+    def request(self, message: object) -> object:
+        """Runs a ledger with the message, and returns the answer or raises `Refused`.
+
+        With the option `raw` of `serve`, the answer is the user's whole output.
+        """
+        return _value_or_refusal(self._network.together((self, message))[0])
+
+    def read(self, message: object) -> object:
+        """Runs the message as a read, and returns the answer or raises `Refused`."""
+        raw = self._network._program.parts["raw"]
+        output = self._network._read(self.key, _bytes_of(message) + (b"" if raw else b"\n"), {})
+        return _value_or_refusal(next((answer for _, answer in _parse_answers(output, raw)), None))
+
+    def upload(self, content: bytes, message: object = "", *, name: str = "file", type: str = "") -> object:
+        """Uploads a file with the message, as the client library does. Returns the handler's answer, or raises `Refused`."""
+        head = b"\xffhp-upload/1 %s " % _hash_of(f"upload {self._network._seq}")[:32].encode()
+        self.request(head + b"begin %d\n%s\n%s\n%s" % (len(content), name.encode(), type.encode(), _bytes_of(message)))
+        self.request(head + b"piece 0\n" + content)
+        try:
+            return self.request(head + b"end 0\n" + _bytes_of(message))
+        except Refused:
+            self.request(head + b"cancel 0\n")
+            raise
+
+
+class Network:
+    """A simulated network. It loads the file that calls `serve` into this process, and runs a first ledger.
+
+    `time` is the time of the first ledger in seconds since 1970, by default the start of 2030.
+
+    `validators` is their number. Each has its own state, and a ledger fails if their results differ.
+
+    `folder` holds the first state. By default it is the `state` beside the contract's `bin`, if there is one.
+
+    `state` has values of `ledger.state` that are there before the migrations.
+
+    `seed(ledger)` fills the state or the database after `seed_after` migrations, all by default. The remaining migrations
+    run after it, so you can test them.
+
+    While a ledger runs, the harness changes the process's current folder to a simulated node's.
+    """
+
+    def __init__(
+        self,
+        contract: str | os.PathLike,
+        *,
+        time: int = _START_OF_2030,
+        validators: int = 1,
+        folder: str | os.PathLike | None = None,
+        state: dict[str, object] | None = None,
+        seed: Callable[..., object] | None = None,
+        seed_after: int | None = None,
+    ) -> None:
+        keys = sorted(_hash_of(f"validator {index}") for index in range(validators))
+        self.time: int = time  # The time of the next ledger. It moves only when the test moves it.
+        self.events: list[tuple[str, object]] = []  # The topic and value of each event so far.
+        self.validators: list[Validator] = [Validator(key) for key in keys]  # Sorted by key, as in `ledger.unl`.
+        self.running: int = 0  # The index of the running validator, so that a mock can answer each one differently.
+        self._users: dict[str, User] = {}
+        self._seq, self._last_time, self._program = 0, 0, _Program(contract)
+        if folder is not None and not Path(folder).is_dir():
+            raise FileNotFoundError(f"there is no folder {folder}")
+        first = Path(folder or self._program.bin.parent / "state")
+        self._state = _read_files(first) if first.is_dir() else {}
+        self._program.load(self._state)
+        if state:
+            self._seed(lambda ledger: [ledger.state.set(key, value) for key, value in state.items()], 0)
+        if seed:
+            self._seed(seed, seed_after)
+        self.advance()
+
+    def user(self, name: str) -> User:
+        """Returns the user with this name, whom `ledger.send` can reach from now on. A name always gives the same key."""
+        key = _hash_of(f"user {name}")
+        return self._users.setdefault(key, User(self, key))
+
+    def advance(self, seconds: int = 0) -> None:
+        """Moves the clock forward, and runs a ledger without requests."""
+        self.time += seconds
+        self.together()
+
+    def together(self, *requests: tuple[User, object]) -> list[object]:
+        """Runs several (user, message) pairs in one ledger. Returns the answers, with a `Refused` for each refusal."""
+        raw, inputs = self._program.parts["raw"], {}
+        for index, (user, message) in enumerate(requests):
+            data = _bytes_of(message)
+            escaped = data.replace(b"\\", b"\\\\").replace(b"\n", b"\\n").replace(b"\x1e", b"\\s")
+            inputs[user.key] = inputs.get(user.key, b"") + (data if raw else b"\x1e%d request %s\n" % (index, escaped))
+        outputs, answers = self._run_ledger(inputs, {}), {}
+        for key, user in self._users.items():
+            for request_id, value in _parse_answers(outputs[key], raw):
+                answers[key, request_id] = value
+                if request_id == b"-" and not (raw and key in inputs):
+                    user.messages.append(value)
+        missing = None if raw else Refused("the contract gave no answer: the ledger was over its limits")
+        return [answers.get((user.key, b"-" if raw else b"%d" % index), missing) for index, (user, _) in enumerate(requests)]
+
+    def inspect(self, look: Callable[..., object]) -> object:
+        """Calls `look(ledger)` with a ledger that cannot write, and returns its result. Use it to check the state."""
+
+        def instead(handler: Callable) -> dict:
+            return {"handle": lambda _, ledger: handler(ledger), "migrations": ()}
+
+        return self._borrow_ledger(look, lambda handler: self._read(_hash_of("inspector"), b"", instead(handler)))
+
+    def deploy(self, contract: str | os.PathLike) -> None:
+        """Replaces the contract, keeps the state, and runs a ledger with the new migrations."""
+        program = _Program(contract)
+        program.load(self._state)
+        self._program = program
+        self.advance()
+
+    def _seed(self, use: Callable, count: int | None) -> None:
+        migrations = self._program.parts["migrations"][:count]
+        self._borrow_ledger(use, lambda handler: self._run_ledger({}, {"migrations": migrations, "on_ledger": handler}))
+
+    @staticmethod
+    def _borrow_ledger(use: Callable, run: Callable[[Callable], object]) -> object:
+        """Runs a function of the test in a handler's place. The library would only log what it raises."""
+        results, errors = [], []
+
+        def handler(ledger: object) -> None:
+            try:
+                results.append(use(ledger))
+            except Exception as error:
+                errors.append(error)
+
+        run(handler)
+        if errors:
+            raise errors[0]
+        return results[0]
+
+    def _facts_of(self, index: int) -> dict:
+        unl = [validator.key for validator in self.validators]
+        return {"lcl": _hash_of(f"ledger {self._seq}"), "time": self.time, "unl": unl, "pubkey": unl[index]}
+
+    def _read(self, key: str, data: bytes, instead: dict) -> bytes:
+        self.running = 0
+        with _in_folders(self._program.bin, self._state, 1):
+            return self._program.execute({**self._facts_of(0), "readonly": True}, [key], {key: data}, None, instead)[key]
+
+    def _run_ledger(self, inputs: dict[str, bytes], instead: dict) -> dict[str, bytes]:
+        if self.time < self._last_time:
+            raise ValueError(f"a network's time never goes back, and it was {self._last_time}")
+        self._seq, self._last_time = self._seq + 1, self.time
+        stage = _Stage(self.validators)
+        with _in_folders(self._program.bin, self._state, len(self.validators)) as folders:
+
+            def enter(index: int) -> None:
+                self.running = index
+                os.chdir(folders[index])
+
+            def run(seat: _Seat) -> tuple[dict, dict]:
+                facts = {**self._facts_of(seat.index), "events": True}
+                outputs = self._program.execute(facts, sorted(self._users), inputs, seat, instead)
+                return outputs, _read_files(folders[seat.index] / "state")
+
+            stage.perform(enter, run)
+        results = [seat.result for seat in stage.seats if seat.validator.lie is None]
+        if not results:
+            raise LedgerFailed("no honest validator is up")
+        for result in results:
+            if isinstance(result, BaseException):
+                raise LedgerFailed(str(result)) from result
+            if difference := _describe_difference(results[0], result):
+                raise LedgerFailed(f"the contract is not deterministic: validators differ in {difference}")
+        outputs, self._state = results[0]
+        for line in outputs["events"].splitlines():
+            topic, _, data = line.partition(b" ")
+            self.events.append((topic.decode(), json.loads(data)))
+        return outputs
+
+
+def _describe_difference(one: tuple[dict, dict], other: tuple[dict, dict]) -> str | None:
+    for key, output in one[0].items():
+        if output != other[0][key]:
+            return f"{'the events' if key == 'events' else 'an output'}: {output[:200]!r} and {other[0][key][:200]!r}"
+    return next((f"state/{path}" for path, _ in sorted(one[1].items() ^ other[1].items(), key=lambda item: item[0])), None)

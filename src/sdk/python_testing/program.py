@@ -1,0 +1,58 @@
+"""Loads a contract, and takes what it gives to `serve`."""
+
+from __future__ import annotations
+
+import importlib
+import os
+import runpy
+import sys
+from collections.abc import Callable
+from pathlib import Path
+
+from .folders import _in_folders
+from .validators import _Seat
+
+# What each contract has given to `serve`. One whose call stands in a module that it imports makes it once in a process.
+_served: dict[Path, dict] = {}
+_loading: list[Path] = []
+
+
+def _serve(handle: Callable, *, raw: bool = False, on_ledger: Callable | None = None, migrations: list = (), may_upload: Callable | None = None) -> None:
+    _served[_loading[-1]] = {"handle": handle, "raw": raw, "on_ledger": on_ledger, "migrations": migrations, "may_upload": may_upload}
+
+
+class _Program:
+    def __init__(self, contract: str | os.PathLike) -> None:
+        self.path = Path(contract).resolve()
+        if not self.path.is_file():
+            raise FileNotFoundError(f"there is no contract at {self.path}")
+        self.bin = next((folder for folder in self.path.parents if folder.name == "bin"), self.path.parent)
+
+    def load(self, state: dict) -> None:
+        """Runs the contract's file anew, and takes what it gives to `serve`."""
+        if str(self.path.parent) not in sys.path:
+            sys.path.insert(0, str(self.path.parent))
+        self.library = importlib.import_module("hp_contract")
+        if not hasattr(self.library.PartyLine, "median"):
+            raise RuntimeError(f"{self.library.__file__} is older than this harness: copy the library of its release")
+        self.library.serve, argv = _serve, sys.argv
+        _loading.append(self.path)
+        try:
+            sys.argv = [str(self.path)]
+            with _in_folders(self.bin, state, 1):
+                runpy.run_path(str(self.path), run_name="__main__")
+        finally:
+            sys.argv = argv
+            _loading.pop()
+        if self.path not in _served:
+            raise RuntimeError(f"{self.path} does not call serve")
+        self.parts = _served[self.path]
+
+    def execute(self, facts: dict, users: list[str], inputs: dict, line: _Seat | None, instead: dict) -> dict[str, bytes]:
+        """Runs one ledger or read in the current folder. Returns each user's output, and the events."""
+        parts = {**self.parts, **instead}
+        ledger = self.library.Ledger(facts, users, self.library._Tree(), line, parts["raw"])
+        # A library of release 0.3 knows no uploads.
+        more = [parts["may_upload"]] if parts["may_upload"] else []
+        self.library._execute(ledger, lambda user: inputs.get(user, b""), parts["handle"], parts["on_ledger"], parts["migrations"], *more)
+        return {**{user: bytes(output) for user, output in ledger._outputs.items()}, "events": bytes(ledger._events)}
