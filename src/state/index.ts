@@ -24,4 +24,12 @@ export { explainNoRoom } from './snapshot/disk-space.js'
 export { type ScanResult, StateStore, type StateStoreOptions } from './store.js'
 export { type ChunkWant, isChunk, ROOT_LEVEL, rootWant } from './tree/chunks.js'
 export { measureTree } from './tree/measure.js'
-export { type DirNode, EMPTY_ROOT, type FileNode, type LinkNode, rootOfChunk, type TreeNode } from './tree/tree.js'
+export {
+  type DirNode,
+  EMPTY_ROOT,
+  type FileNode,
+  type LinkNode,
+  rootOf,
+  rootOfChunk,
+  type TreeNode
+} from './tree/tree.js'

@@ -10,6 +10,7 @@ import { adoptTree } from './scan/adopt.js'
 import { Scanner, type ScanOptions } from './scan/scanner.js'
 import { NOTHING_TRACKED, type TrackedDir } from './scan/tracked.js'
 import { Watcher } from './scan/watcher.js'
+import type { Overlay } from './snapshot/overlay.js'
 import { BlockSource } from './snapshot/source.js'
 import { TreeWriter } from './snapshot/writer.js'
 import type { StateStore } from './store.js'
@@ -22,6 +23,7 @@ import {
   type FileNode,
   findNode,
   hasBlock,
+  rootOf,
   sameNode
 } from './tree/tree.js'
 
@@ -78,7 +80,8 @@ export class Replica {
   }
 
   /**
-   * Writes what differs from `tree`, and verifies each block. After an error the replica must be removed.
+   * Writes what differs from `tree`: the changed bytes while the store remembers them, and otherwise whole blocks, which
+   * are verified. After an error the replica must be removed.
    *
    * @param tree the store's committed or last scanned tree
    * @returns false if the store no longer had every block. An update to a newer tree completes the replica.
@@ -86,8 +89,13 @@ export class Replica {
   async update(tree: DirNode, signal: AbortSignal): Promise<boolean> {
     const source = new StoreBlocks(this.#store, tree)
     try {
-      if (this.#overtaken < OVERTAKEN_MAX) await this.#write(tree, source, signal)
-      else {
+      const { recentGroups } = this.#store
+      const recent = this.#missing.size === 0 ? recentGroups.between(rootOf(this.#tree), rootOf(tree)) : undefined
+      if (recent !== undefined) await this.#patch(tree, recent, signal)
+      else if (this.#overtaken < OVERTAKEN_MAX) {
+        await this.#store.writeBack()
+        await this.#write(tree, source, signal)
+      } else {
         await this.#store.holdStill(() => this.#write(tree, source, signal))
         // No commit was under way, so the snapshot is damaged. The next commit repairs it.
         if (source.firstMismatch !== undefined) this.#store.reader.suspect(source.firstMismatch)
@@ -135,10 +143,22 @@ export class Replica {
     this.#tree = this.#tracked.node
   }
 
+  async #patch(tree: DirNode, recent: Overlay, signal: AbortSignal): Promise<void> {
+    const changes = await this.#plan(tree, recent.weight)
+    const writer = new TreeWriter({ dir: this.stateDir, scratchDir: this.#dir })
+    try {
+      for (const operation of recent.operations(changes)) {
+        signal.throwIfAborted()
+        await writer.apply(operation)
+      }
+    } finally {
+      writer.close()
+    }
+    await this.#adopt(tree)
+  }
+
   async #write(tree: DirNode, source: StoreBlocks, signal: AbortSignal): Promise<void> {
-    const changes = await planChanges(this.#tree, tree)
-    await this.#checkRoom(changes)
-    if (this.#tree === EMPTY_DIR) fs.mkdirSync(this.stateDir, { recursive: true })
+    const changes = await this.#plan(tree)
     const owed = this.#missing
     this.#missing = new Map()
     const writer = new TreeWriter({ dir: this.stateDir, scratchDir: this.#dir })
@@ -168,22 +188,32 @@ export class Replica {
     } finally {
       writer.close()
     }
+    await this.#adopt(tree)
+  }
+
+  async #adopt(tree: DirNode): Promise<void> {
     this.#tree = tree
     // No program has run during the writes, so the next scan must read only the files of the last moment again.
     if (this.#watcher !== undefined) this.#tracked = await adoptTree(this.stateDir, tree, this.#tracked, Date.now())
   }
 
-  async #checkRoom(changes: readonly Change[]): Promise<void> {
+  /** @param contentBytes what will be written into files, if that is less than their changed blocks */
+  async #plan(tree: DirNode, contentBytes?: number): Promise<Change[]> {
+    const changes = await planChanges(this.#tree, tree)
     const pacer = new Pacer()
-    let bytes = 0
+    let bytes = contentBytes ?? 0
     for (const change of changes) {
       if (pacer.due()) await pacer.pause()
-      bytes += ENTRY_BYTES + (change.kind === 'file' ? changedBytes(change.node, change.base) : 0)
+      bytes +=
+        ENTRY_BYTES +
+        (change.kind === 'file' && contentBytes === undefined ? changedBytes(change.node, change.base) : 0)
     }
     // As much again stays free, because a commit copies rewritten files whole.
     if (2 * bytes > roomForReplicas(this.#store)) {
       throw new StateError('disk-full', `the disk has too little room to copy ${bytes} bytes of the state for reads`)
     }
+    if (this.#tree === EMPTY_DIR) fs.mkdirSync(this.stateDir, { recursive: true })
+    return changes
   }
 }
 
@@ -204,8 +234,8 @@ class StoreBlocks {
   }
 
   async read(file: string, node: FileNode, index: number): Promise<Uint8Array | undefined> {
-    const { committedTree, scannedTree } = this.#store
-    const committed = findNode(committedTree, file)
+    const { writtenTree, scannedTree } = this.#store
+    const committed = findNode(writtenTree, file)
     if (committed?.kind === 'file' && hasBlock(committed, index, blockHash(node, index))) {
       const block = await this.#committed.read(file, node, index)
       if (block === undefined) this.firstMismatch ??= file

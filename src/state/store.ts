@@ -2,12 +2,11 @@ import path from 'node:path'
 import type { Logger } from 'pino'
 import { SetAside } from '../base/set-aside.js'
 import type { Hash } from '../model/index.js'
-import { isOnLocalDisk } from '../system/file-system-kind.js'
 import type { WrittenFile } from '../system/file-writes.js'
 import { findClockRewind, type Moment, readClocks } from './disk/clocks.js'
 import { isUnreadable, StateError, toStateError } from './disk/errors.js'
 import { describeLacks, FILE_SYSTEM_ADVICE, findLacks } from './disk/file-system.js'
-import { removeTree, syncPaths } from './disk/files.js'
+import { removeTree } from './disk/files.js'
 import { DEFAULT_LIMITS, NO_LIMITS, type StateLimits } from './disk/limits.js'
 import { prepareDirs } from './disk/places.js'
 import { adoptTree } from './scan/adopt.js'
@@ -16,32 +15,22 @@ import { IndexCache } from './scan/index-cache.js'
 import type { ScanIndex } from './scan/index-file.js'
 import { OwnWrites } from './scan/own-writes.js'
 import { Scanner, type ScanOptions, type ScanStats } from './scan/scanner.js'
-import { changedPaths, distrust, type TrackedDir } from './scan/tracked.js'
+import { distrust, type TrackedDir } from './scan/tracked.js'
 import { Watcher } from './scan/watcher.js'
 import { SnapshotReader } from './serve/reader.js'
-import { findLackOfRoom } from './snapshot/disk-space.js'
-import { restoreChanges } from './snapshot/restore.js'
-import { type InstallPlan, Snapshot } from './snapshot/snapshot.js'
+import { findLackOfRoom, hasAmpleRoom } from './snapshot/disk-space.js'
+import type { InstallPlan, Scanned } from './snapshot/next-state.js'
+import type { RecentGroups } from './snapshot/recent-groups.js'
+import { restoreChanges, restorePreserved } from './snapshot/restore.js'
+import { Snapshot } from './snapshot/snapshot.js'
 import { duplicatesDir } from './snapshot/staging.js'
 import { UnreadableFiles } from './snapshot/unreadable-files.js'
+import { WriteBackTimer } from './snapshot/write-back-timer.js'
+import type { ScanResult, StateStoreOptions } from './store-options.js'
 import { planChanges } from './tree/changes.js'
 import { type DirNode, rootOf } from './tree/tree.js'
 
-export interface StateStoreOptions {
-  /** The contract's files: an ordinary directory. Made when missing. */
-  stateDir: string
-  /** The node's private directory, on the same file system but outside `stateDir`. Made when missing. */
-  metaDir: string
-  log: Logger
-  limits?: Partial<StateLimits>
-}
-
-export interface ScanResult extends ScanStats {
-  root: Hash
-  /** False when the state is the last committed one. */
-  changed: boolean
-  durationMs: number
-}
+export type { ScanResult, StateStoreOptions }
 
 /**
  * The contract's state on this node: hashing, commit, rollback and crash recovery. Calls run one at a time. No program
@@ -55,21 +44,22 @@ export class StateStore {
   readonly hasTrueTimes: boolean
   readonly reader: SnapshotReader
   readonly metaDir: string
+  /** Holds the committed state after `writeBack`, and `writtenTree` in between. */
+  readonly snapshotDir: string
+  readonly recentGroups: Pick<RecentGroups, 'between'>
   readonly #log: Logger
   readonly #limits: StateLimits
   readonly #snapshot: Snapshot
+  readonly #timer: WriteBackTimer
   readonly #indexCache: IndexCache
   readonly #watcher: Watcher | undefined
   /** The files of which scans have read only the written blocks. */
   readonly #partlyRead = new Set<string>()
-  readonly #times: Pick<ScanOptions, 'hasTrueTimes' | 'hasTrueDirTimes'>
   /** The state directory as last scanned. `#scannedRoot` is set only if that scan was complete. */
   #tracked: TrackedDir | undefined
   #scannedRoot: Hash | undefined
   /** When the last scan began. */
   #scannedAt: Moment | undefined
-  /** The tree that is known to be durable, if any. */
-  #preserved: TrackedDir | undefined
   /** What the last scan read, which bounds what has changed. */
   #readBytes = 0
   /** What the last scan knew of the node's own writes. */
@@ -93,8 +83,10 @@ export class StateStore {
     // Events cannot be matched to entries on a file system that alters names.
     this.#watcher = lacks.length === 0 ? new Watcher(this.stateDir, options.log) : undefined
     this.hasTrueTimes = hasTrueTimes(snapshot.scratchDir)
-    this.#times = { hasTrueTimes: this.hasTrueTimes, hasTrueDirTimes: isOnLocalDisk(this.stateDir) }
-    this.reader = new SnapshotReader(snapshot, this.metaDir)
+    this.reader = new SnapshotReader(snapshot, this.metaDir, () => this.writeBack())
+    this.snapshotDir = snapshot.dir
+    this.recentGroups = snapshot.recent
+    this.#timer = new WriteBackTimer(() => this.writeBack(), options.log)
   }
 
   /** Opens the state and finishes an interrupted commit. Call `recover` next. */
@@ -127,7 +119,16 @@ export class StateStore {
   }
 
   get committedSize(): { entries: number; bytes: number } {
-    return this.#snapshot.tracked
+    return this.#snapshot.committed
+  }
+
+  get writtenTree(): DirNode {
+    return this.#snapshot.written.node
+  }
+
+  /** The root of a preserved result that is not committed, if any. It may be left from before a crash. */
+  get preservedRoot(): Hash | undefined {
+    return this.#snapshot.preservedRoot
   }
 
   /** The snapshot's files have not changed between two looks that give the same number. Null while they are no state. */
@@ -159,32 +160,42 @@ export class StateStore {
   /** Why there is no room to commit what the last scan found, or null. */
   findLackOfRoom(): Promise<string | null> {
     return this.#run('looking for room for the state', async () => {
-      if (this.#tracked === undefined) return null
-      return await findLackOfRoom(this.#snapshot.tree, this.#tracked.node, this.stateDir, this.#readBytes)
+      if (this.#tracked === undefined || this.#scannedRoot === this.committedRoot) return null
+      if (hasAmpleRoom(this.stateDir, this.#readBytes + this.#snapshot.lagBytes)) return null
+      await this.#snapshot.writeBack()
+      return await findLackOfRoom(this.#snapshot.tree, this.#tracked.node, this.stateDir)
     })
   }
 
-  /** Makes the scanned content of the state directory durable, whether it is agreed or not. */
+  /** Makes the scanned state durable, whether it is agreed or not. Throws StateError 'changing' if it has changed since. */
   preserve(): Promise<void> {
     return this.#run('writing the state to the disk', async () => {
-      const now = this.#tracked
-      if (now === undefined) return
-      // Comparing with the snapshot would miss files that equal it but were never synced.
-      const paths = await changedPaths(this.#preserved, now, this.stateDir)
-      await syncPaths(this.stateDir, paths, this.#preserved === undefined ? 0 : undefined)
-      this.#preserved = now
+      await this.#snapshot.preserve(this.#scanned(this.#scannedRoot))
+      this.#timer.synced(this.#snapshot.lagBytes)
     })
   }
 
-  /** Advances the snapshot to the scanned root, which is now agreed. The commit is durable on return. */
+  /**
+   * Makes the scanned root, which is now agreed, the committed one. After a power cut it is `committedRoot` or, if it was
+   * preserved, may be `preservedRoot` again.
+   */
   commit(root: Hash): Promise<void> {
-    return this.#run('committing the state', () => this.#commit(root))
+    return this.#run('committing the state', async () => {
+      await this.#snapshot.advance(this.#scanned(root))
+      this.#timer.committed(this.#snapshot.lagBytes)
+    })
+  }
+
+  /** Makes the files in `snapshotDir` hold the committed state. */
+  async writeBack(): Promise<void> {
+    if (this.#snapshot.lagBytes > 0) await this.#run('writing the snapshot', () => this.#snapshot.writeBack())
   }
 
   /** Restores the state directory to the last committed root and returns it. */
   rollback(): Promise<Hash> {
     return this.#run('rolling the state back', async () => {
-      await this.#snapshot.catchUp()
+      await this.#snapshot.writeBack()
+      await this.#snapshot.discard()
       if (!this.#snapshot.isIntact) await this.#snapshot.check()
       if (!this.#snapshot.isIntact) {
         throw new StateError('snapshot-damaged', 'the last agreed state is damaged: it has to be copied from a peer')
@@ -199,7 +210,7 @@ export class StateStore {
    * unless `reread` is set, which also finds silent corruption.
    *
    * @returns 'clean' if both had the root, and 'restored' if one was repaired from the other. With 'unknown', neither
-   *   has the root and nothing was changed. The caller must then replay from `committedRoot` or copy from a peer.
+   *   has the root, nor is it preserved. The caller must then replay from `committedRoot` or copy from a peer.
    */
   recover(agreed: Hash, options: { reread?: boolean } = {}): Promise<'clean' | 'restored' | 'unknown'> {
     return this.#run('recovering the state', async () => {
@@ -207,9 +218,9 @@ export class StateStore {
       const isRepaired = await this.#snapshot.check(options.reread)
       const hasSnapshot = this.#snapshot.root === agreed
       if (hasSnapshot) await this.#snapshot.accept(agreed)
-      const found = await this.#tryScan(hasSnapshot)
+      const found = hasSnapshot ? await this.#tryScan(true) : await this.#findOrRestore(agreed)
       if (found === agreed) {
-        if (!hasSnapshot) await this.#commit(agreed)
+        if (!hasSnapshot) await this.#snapshot.advance(this.#scanned(agreed))
         return hasSnapshot && !isRepaired ? 'clean' : 'restored'
       }
       if (!hasSnapshot) return 'unknown'
@@ -219,11 +230,15 @@ export class StateStore {
     })
   }
 
-  /** Returns the root of the state directory, or null if it holds no valid state. Also refreshes `isIntact`. */
-  examine(): Promise<Hash | null> {
+  /**
+   * Returns the root of the state directory, or null if it holds no valid state. Also refreshes `isIntact`.
+   *
+   * @param result if this root is preserved, the state directory gets it back
+   */
+  examine(result?: Hash): Promise<Hash | null> {
     return this.#run('looking at the state', async () => {
       await this.#snapshot.check()
-      return (await this.#tryScan(false)) ?? null
+      return (await this.#findOrRestore(result)) ?? null
     })
   }
 
@@ -255,13 +270,9 @@ export class StateStore {
     })
   }
 
-  /** Runs `work` while no other call does, so that the snapshot stays as it is. */
+  /** Runs `work` while no other call does, and the snapshot's files hold the committed state. */
   holdStill(work: () => Promise<void>): Promise<void> {
-    return this.#run('reading the state', work)
-  }
-
-  get snapshotDir(): string {
-    return this.#snapshot.dir
+    return this.#run('reading the state', () => this.#snapshot.writeBack().then(work))
   }
 
   /** Waits for running calls, saves the index and closes the files. Idempotent. */
@@ -269,6 +280,7 @@ export class StateStore {
     if (this.#closed) return
     this.#closed = true
     await this.#queue
+    this.#timer.stop()
     try {
       await this.#snapshot.checkpoint()
     } catch (error) {
@@ -305,7 +317,7 @@ export class StateStore {
       scratchDir: this.#snapshot.scratchDir,
       last: this.#tracked,
       watch: this.#watcher?.beginScan(this.#tracked?.entries ?? 0),
-      ...this.#times,
+      hasTrueTimes: this.hasTrueTimes,
       normalise: 'all',
       ...options
     })
@@ -360,14 +372,22 @@ export class StateStore {
     throw new StateError('not-kept', `${path} is not what was copied, as soon as it is read again`)
   }
 
-  async #commit(root: Hash): Promise<void> {
-    if (this.#tracked === undefined || this.#scannedRoot !== root) {
-      throw new StateError(
-        'not-scanned',
-        `commit of ${root}, but the last scan found ${this.#scannedRoot ?? 'nothing'}`
-      )
+  /** Like `#tryScan`, but first gives the state directory the preserved state, if that is wanted and not there. */
+  async #findOrRestore(wanted: Hash | undefined): Promise<Hash | undefined> {
+    const isPreserved = wanted !== undefined && wanted === this.preservedRoot
+    const found = await this.#tryScan(isPreserved)
+    if (found === wanted || !isPreserved) return found
+    await this.#restore()
+    await restorePreserved(this.#snapshot, this.stateDir)
+    return await this.#tryScan(false)
+  }
+
+  #scanned(root: Hash | undefined): Scanned {
+    if (this.#tracked === undefined || root === undefined || this.#scannedRoot !== root) {
+      const found = this.#scannedRoot ?? 'nothing'
+      throw new StateError('not-scanned', `commit of ${root}, but the last scan found ${found}`)
     }
-    await this.#snapshot.advance(this.#tracked, this.stateDir, this.#writes?.mostlyUnchanged)
+    return { tracked: this.#tracked, dir: this.stateDir, known: this.#writes?.mostlyUnchanged }
   }
 
   /**
@@ -392,6 +412,6 @@ export class StateStore {
   }
 
   get #index(): ScanIndex {
-    return { state: this.#tracked, snapshot: this.#snapshot.isIntact ? this.#snapshot.tracked : undefined }
+    return { state: this.#tracked, snapshot: this.#snapshot.isIntact ? this.#snapshot.written : undefined }
   }
 }

@@ -62,7 +62,7 @@ export const STORAGE_MUTANTS: UnitMutant[] = [
   mutantIn('test/unit/state/failed-sync.test.ts')(
     'snapshot of the state changed before its journal is on disk',
     'state/snapshot/journal.ts',
-    'await this.#flush()\n      await fdatasync(this.#fd)',
+    'await this.#flush()\n      await this.#sync()',
     'await this.#flush()'
   ),
   format('format: a write leaves the old mark', 'ledger/store.ts', 'db.addToNextWrite(FORMAT_MARK)', '{}'),

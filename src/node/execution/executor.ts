@@ -11,7 +11,7 @@ import { spentIn } from './costs.js'
 import type { ExecutionObserver, ExecutorOptions, LastExecution } from './executor-options.js'
 import { describeRetry, Failures } from './failures.js'
 import { LedgerRuns } from './ledger-runs.js'
-import { findFirstToExecute, findUncommittedRun } from './resume.js'
+import { commitIfAgreed, findFirstToExecute, findUncommittedRun } from './resume.js'
 import { describeResult, isConfirmed, isSame, mayCommit, type Run } from './run.js'
 import { isStateError } from './state-repair.js'
 
@@ -71,6 +71,7 @@ export class Executor implements LedgerFollower {
       return this.#wake()
     }
     const run = await findUncommittedRun(ledgers, state)
+    if (run === null) await commitIfAgreed(ledgers, state)
     const first = run?.ledger.header.seq ?? (await findFirstToExecute(ledgers, state))
     if (first === null)
       log.error('the state directory holds no agreed state of the kept ledgers: it is copied from peers')

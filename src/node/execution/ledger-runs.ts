@@ -61,7 +61,7 @@ export class LedgerRuns {
   }
 
   async #runRecorded(ledger: Ledger, isAgreed: boolean): Promise<Run | null> {
-    const { ledgers, state, programs } = this.#options
+    const { ledgers, programs } = this.#options
     const agreed = await readConfig(ledgers, ledger.header.result.configHash)
     const installed = programs === undefined ? {} : await programs.prepare(agreed.program)
     if (installed === null) return null
@@ -74,11 +74,23 @@ export class LedgerRuns {
     if (run.reason !== null && this.#options.lifecycle.isDraining)
       run = await this.#runContract(ledger, agreed, installed, isAgreed)
     // The state must be durable before its record, because a restart trusts the record.
-    if (run.result.status === 'ok') await state.preserve()
+    if (run.result.status === 'ok') run = await this.#preserve(run)
     await ledgers.executions.finish(ledger, run.result, run.outputs)
     this.unfinished = null
     await this.#commonStart.askOnArrival(ledger.header)
     return run
+  }
+
+  async #preserve(run: Run): Promise<Run> {
+    const { state } = this.#options
+    try {
+      await state.preserve()
+      return run
+    } catch (error) {
+      // Somebody has written to the state since its scan.
+      if (!isStateError(error, 'changing')) throw error
+      return await this.#undo(run.ledger, error.message, 0)
+    }
   }
 
   async #runContract(ledger: Ledger, agreed: ConsensusConfig, installed: Installed, isAgreed: boolean): Promise<Run> {

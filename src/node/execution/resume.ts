@@ -16,14 +16,14 @@ const ROOTS_TRIED = 10_000
 const REPLAYED_MAX = 128
 
 /**
- * The recorded execution whose result still lies in the state directory, waiting to be committed; null without one.
+ * The recorded execution that waits to be committed; null without one. Its files are put back if a power cut lost them.
  *
  * That execution must not be repeated. This node may have proposed its result, and a second run may differ from it.
  * After a power cut of all nodes, nobody would have the agreed state.
  */
 export async function findUncommittedRun(
   ledgers: LedgerStore,
-  state: Pick<StateStore, 'committedRoot' | 'isIntact' | 'examine'>
+  state: Pick<StateStore, 'committedRoot' | 'isIntact' | 'examine' | 'preserve'>
 ): Promise<Run | null> {
   const tip = ledgers.tip().seq
   for (const seq of [tip, tip - 1]) {
@@ -38,10 +38,35 @@ export async function findUncommittedRun(
     const run = { ledger, result: { ...result, configHash }, reason: null, isSkipped: false }
     const outputs = await ledgers.executions.outputs(seq, result.outputsRoot)
     if (outputs === null && !(await needsNoOutputs(ledgers, seq, run.result))) return null
-    if ((await state.examine()) !== result.stateRoot) return null
+    if ((await examine(state, result.stateRoot)) !== result.stateRoot) return null
+    // The journal lacks this state after damage, or if an earlier release has executed the ledger.
+    await state.preserve()
     return outputs === null ? { ...run, outputs: [], lacksOutputs: true } : { ...run, outputs }
   }
   return null
+}
+
+async function examine(state: Pick<StateStore, 'examine'>, result: Hash): Promise<Hash | null> {
+  try {
+    return await state.examine(result)
+  } catch (error) {
+    if (isStateError(error, 'snapshot-damaged')) return null
+    throw error
+  }
+}
+
+/** Commits the preserved state if a ledger has agreed on it. A commit is not synced, so a power cut can undo the last one. */
+export async function commitIfAgreed(ledgers: LedgerStore, state: State & Pick<StateStore, 'preservedRoot'>) {
+  const tip = ledgers.tip().seq
+  for (let seq = tip; seq > Math.max(0, tip - ROOTS_TRIED) && state.preservedRoot !== undefined; seq--) {
+    const header = await orNull(ledgers.header(seq))
+    const root = header?.result.stateRoot
+    if (header === null || root === state.committedRoot) return
+    if (root !== state.preservedRoot) continue
+    // Without its record the execution has left no outputs, and was never proposed. It is repeated.
+    const { result } = await ledgers.executions.get(seq - 1, header.prevHash)
+    if (result?.stateRoot === root) await recover(state, root)
+  }
 }
 
 /** True if the next ledger keeps the state of this result without its outputs, which the store has therefore deleted. */

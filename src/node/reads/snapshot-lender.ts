@@ -1,4 +1,4 @@
-import type { StateStore } from '../../state/index.js'
+import { rootOf, type StateStore } from '../../state/index.js'
 import type { StateVersion } from '../execution/agreed-state.js'
 import type { Lease } from './lease.js'
 
@@ -31,6 +31,11 @@ export class SnapshotLender {
     const revision = state.snapshotRevision
     if (revision === null || state.committedRoot !== version.root) return null
     if ((this.#revision ?? revision) !== revision || this.#overtaken >= OVERTAKEN_MAX) return null
+    if (rootOf(state.writtenTree) !== version.root) {
+      // After a failure the reads wait for their replica.
+      state.writeBack().then(this.#onFree, () => {})
+      return null
+    }
     this.#revision = revision
     this.#leases++
     this.#hasPrograms = true

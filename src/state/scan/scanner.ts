@@ -25,7 +25,6 @@ import {
   asFile,
   countBytes,
   countEntries,
-  type DirStamp,
   hasSameStat,
   isTrusted,
   NOTHING_TRACKED,
@@ -50,8 +49,6 @@ export interface ScanOptions {
   writes?: OwnWrites | undefined
   /** False if a file can change without its timestamps, in which case every file is read. Defaults to true. */
   hasTrueTimes?: boolean
-  /** True if every change of a name is known to update its directory's ctime. */
-  hasTrueDirTimes?: boolean
   /**
    * If the clock was set back since the last scan, the earliest time that it can have shown. A file with a later ctime
    * is read, because a second change could have got the same ctime.
@@ -183,18 +180,7 @@ export class Scanner {
       if (found !== known) updates.push([name, found])
     }
     if (visit.last !== undefined && updates.length === 0) return last
-    return { ...(await updateTracked(last, updates, this.#pacer)), stamp: this.#stampOf(visit) }
-  }
-
-  /** Returns undefined if a later change of a name could leave the directory's ctime as it is. */
-  #stampOf({ dir, last }: Visit): DirStamp | undefined {
-    if (this.#options.hasTrueDirTimes !== true) return undefined
-    const nowMs = Date.now()
-    // The stat data are read last, because the scan itself replaces hard links and removes entries.
-    const stat = fs.lstatSync(dir, { bigint: true })
-    const { ino, ctimeNs } = stat
-    if (!this.#hasReliableTimes(stat) || trustAt(nowMs, ctimeNs) !== 'always') return undefined
-    return last?.stamp?.ino === ino && last.stamp.ctimeNs === ctimeNs ? last.stamp : { ino, ctimeNs }
+    return await updateTracked(last, updates, this.#pacer)
   }
 
   async #findRemoved(last: TrackedDir, names: readonly string[]): Promise<string[]> {

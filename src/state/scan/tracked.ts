@@ -31,13 +31,6 @@ export interface TrackedDir {
   readonly entries: number
   /** The size of all files among those entries. */
   readonly bytes: number
-  readonly stamp?: DirStamp | undefined
-}
-
-/** Two versions of a directory share this object only if no name was added, removed or replaced in between. */
-export interface DirStamp {
-  readonly ino: bigint
-  readonly ctimeNs: bigint
 }
 
 export type Tracked = TrackedFile | TrackedDir
@@ -127,20 +120,13 @@ export async function visitWritten(
   pacer = new Pacer()
 ): Promise<void> {
   if (before === now) return
-  if (now.stamp === undefined || now.stamp !== before?.stamp) visit(dir, now)
+  visit(dir, now)
   for (const [name, old, child] of now.children.changesSince(before?.children)) {
     if (pacer.due()) await pacer.pause()
     if (child === undefined || child.node.kind === 'link') continue
     if (isTrackedDir(child)) await visitWritten(asDir(old), child, `${dir}/${name}`, visit, pacer)
     else visit(`${dir}/${name}`, child)
   }
-}
-
-/** Returns the paths that must be synced to make `now` durable, given that `before` is durable. */
-export async function changedPaths(before: TrackedDir | undefined, now: TrackedDir, dir: string): Promise<Set<string>> {
-  const paths = new Set<string>()
-  await visitWritten(before, now, dir, (path) => paths.add(path))
-  return paths
 }
 
 /** Makes the next scan read the file at `parts` again. */

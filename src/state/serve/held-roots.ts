@@ -37,6 +37,10 @@ export class HeldRoots {
     return this.#roots.size
   }
 
+  has(root: Hash): boolean {
+    return this.#roots.has(root)
+  }
+
   /** The tree of a held root, which is held for this copier too from here on. */
   find(root: Hash, copier: Copier): DirNode | undefined {
     const held = this.#roots.get(root)

@@ -37,20 +37,23 @@ const HELD_BYTES_MAX = 256 * 1024 * 1024
 const SELF: Copier = { name: '', isMember: true }
 
 /**
- * Serves the last agreed state to peers. A root stays readable while a peer keeps requesting it, because commits first
- * set aside the blocks that they overwrite.
+ * Serves the last agreed state to peers. A root stays readable while a peer keeps requesting it, because the blocks that
+ * it needs are set aside before the snapshot's files change.
  */
 export class SnapshotReader {
   readonly #snapshot: Snapshot
   readonly #held: HeldRoots
   readonly #heldBlocks: HeldBlocks
   readonly #reading = new Set<Promise<unknown>>()
+  readonly #writeBack: () => Promise<void>
 
-  constructor(snapshot: Snapshot, metaDir: string) {
+  /** @param writeBack makes the snapshot's files hold the committed state */
+  constructor(snapshot: Snapshot, metaDir: string, writeBack: () => Promise<void>) {
     this.#snapshot = snapshot
+    this.#writeBack = writeBack
     this.#heldBlocks = new HeldBlocks(path.join(metaDir, 'held'), HELD_BYTES_MAX)
     this.#held = new HeldRoots((root) => this.#heldBlocks.drop(root))
-    snapshot.onBeforeChange = (changes) => this.#preserve(changes)
+    snapshot.observer = { needs: (root) => this.#held.has(root), beforeWrite: (changes) => this.#preserve(changes) }
   }
 
   /** Root of the last agreed state. */
@@ -63,7 +66,7 @@ export class SnapshotReader {
     return this.#snapshot.tree
   }
 
-  /** The last agreed state as an ordinary directory; the next commit changes it. */
+  /** The snapshot's files, which hold the last agreed state after the store's `writeBack`. */
   get dir(): string {
     return this.#snapshot.dir
   }
@@ -82,7 +85,7 @@ export class SnapshotReader {
 
   /** Returns the chunk of the current root, and holds that root for the copier. */
   async readRootChunk(copier = SELF): Promise<Uint8Array | undefined> {
-    await this.#snapshot.written
+    await this.#snapshot.writing
     const { root } = this.#snapshot
     const tree = await this.#findTree(root, copier)
     return tree === undefined ? undefined : encodeRootChunk(tree)
@@ -113,6 +116,8 @@ export class SnapshotReader {
 
   async #readChunks(root: Hash, wants: readonly ChunkWant[], copier: Copier): Promise<(Uint8Array | undefined)[]> {
     const tree = await this.#findTree(root, copier)
+    // An earlier root was written before the next commit, if it was held.
+    if (tree !== undefined && root === this.#snapshot.root) await this.#writeBack()
     const chunks: (Uint8Array | undefined)[] = []
     const pacer = new Pacer()
     while (chunks.length < wants.length) {
@@ -136,7 +141,7 @@ export class SnapshotReader {
     const held = this.#held.find(root, copier)
     if (held !== undefined) return held
     // The root that is being written is asked for just then, as it is the newest.
-    await this.#snapshot.written
+    await this.#snapshot.writing
     const { isReadable, tree } = this.#snapshot
     if (root !== this.#snapshot.root || !isReadable) return undefined
     return this.#held.find(root, copier) ?? (this.#held.hold(root, tree, copier) ? tree : undefined)
@@ -171,7 +176,7 @@ export class SnapshotReader {
     try {
       for (const change of changes) {
         if (this.#held.size === 0) return
-        const old = findNode(this.#snapshot.tree, change.path)
+        const old = findNode(this.#snapshot.written.node, change.path)
         if (old !== undefined) await this.#preserveNode(source, change.path, old, change)
       }
     } catch {

@@ -3,7 +3,7 @@ import path from 'node:path'
 import { causesOf, isOverQuota } from '../../base/thrown.js'
 import { type DiskRoom, measureDisk, measureSizedDisk } from '../../system/disk-room.js'
 import { changedBytes, largeChanges, planChanges } from '../tree/changes.js'
-import { type DirNode, findNode, sameNode, type TreeNode } from '../tree/tree.js'
+import { type DirNode, findNode, type TreeNode } from '../tree/tree.js'
 
 const MIB = 1024 * 1024
 /** A commit leaves this much space free for the node, or `RESERVE_PART` of a small disk. */
@@ -30,23 +30,21 @@ function measureRoom(dir: string): { free: number; reserve: number } {
   return { free: freeBytes, reserve: Math.min(RESERVE_BYTES, totalBytes * RESERVE_PART) }
 }
 
+/** True if changes of at most this size fit in any case. */
+export function hasAmpleRoom(stateDir: string, bytes: number): boolean {
+  const { free, reserve } = measureRoom(stateDir)
+  return free - SMALL_COPIES * bytes >= reserve
+}
+
 /**
  * Returns why a commit would leave too little disk space, or null. A small commit that does not grow the state may use
  * the reserve. The contract then keeps running when ledgers have filled the disk.
  *
  * @param from the snapshot's tree
  * @param to the tree in `stateDir`
- * @param readBytes the bytes that the scan read, an upper bound of what changed
  */
-export async function findLackOfRoom(
-  from: DirNode,
-  to: DirNode,
-  stateDir: string,
-  readBytes: number
-): Promise<string | null> {
-  if (sameNode(from, to)) return null
+export async function findLackOfRoom(from: DirNode, to: DirNode, stateDir: string): Promise<string | null> {
   const { free, reserve } = measureRoom(stateDir)
-  if (free - SMALL_COPIES * readBytes >= reserve) return null
   const changes = await planChanges(from, to)
   const large = new Set<unknown>(largeChanges(changes))
   let needed = 0

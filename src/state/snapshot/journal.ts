@@ -1,53 +1,69 @@
-import { randomBytes } from 'node:crypto'
 import fs from 'node:fs'
 import { promisify } from 'node:util'
 import { replaceFile } from '../../base/durable-file.js'
 import { errorCodeOf } from '../../base/thrown.js'
-import { blake3, CHECKSUM_BYTES, checksumOf } from '../../crypto/index.js'
 import type { Hash } from '../../model/index.js'
 import { isUnreadable, toStateError } from '../disk/errors.js'
 import { readAtSync, writeAt } from '../disk/file-io.js'
-import { BLOCK_BYTES, LINK_BYTES_MAX, PATH_BYTES_MAX } from '../disk/limits.js'
-import { Pacer } from '../disk/pacer.js'
+import { BLOCK_BYTES } from '../disk/limits.js'
 import type { Operation } from '../tree/changes.js'
+import {
+  createHeader,
+  type Entry,
+  encodeHead,
+  encodeRun,
+  FRAME_BYTES_MAX,
+  FRAME_HEAD_BYTES,
+  type Frame,
+  HEADER_BYTES,
+  RUN_HEAD_BYTES,
+  RUNS,
+  readFrames,
+  readHeader,
+  SUM_BYTES,
+  stepsOf,
+  sumOfFrame
+} from './journal-frames.js'
 
 const fdatasync = promisify(fs.fdatasync)
 
-const MAGIC = Buffer.from('hp-p2p state journal 1\n')
-const SALT_BYTES = 16
-const SUM_BYTES = CHECKSUM_BYTES
-/** Magic, salt, root, checksum. */
-const HEADER_BYTES = MAGIC.length + SALT_BYTES + 32 + SUM_BYTES
-/** Length of the payload, checksum. */
-const FRAME_HEAD_BYTES = 4 + SUM_BYTES
-const FRAME_BYTES_MAX = BLOCK_BYTES + 6 * (PATH_BYTES_MAX + LINK_BYTES_MAX) + 1024
 const WRITE_BYTES = 1024 * 1024
-/** Frames are read and written many at once, because a buffer and a system call for each cost more than its bytes. */
-const READ_BYTES = 256 * 1024
 
-/** Ends a group of operations: from here on the snapshot stands for `root`. */
-interface CommitMark {
-  kind: 'commit'
+/** A complete and durable group that waits for its commit mark. */
+export interface PreservedGroup {
+  base: Hash
   root: Hash
+  end: number
 }
 
 /**
- * The write-ahead journal of the snapshot: groups of operations, each closed by the root that they lead to. A group
- * counts once its closing frame is on the disk. Frames are chained by a checksum over the file's salt and their
- * position, so a torn write or old bytes are never taken for a group.
+ * The write-ahead journal of the snapshot: groups of operations, each closed by the root that they lead to. Only the
+ * last group can lack its commit mark. A frame's checksum covers the file's salt and the frame's position, so a torn
+ * write or old bytes are never taken for a group.
  */
 export class SnapshotJournal {
   readonly #file: string
   #fd: number
   #salt: Buffer
-  /** Root of the last complete group, or that of the header. */
+  /** Root of the last committed group, or that of the header. */
   root: Hash
-  /** Where the next group starts. */
+  preserved: PreservedGroup | undefined
+  /** What a replay would cost, by `stepsOf`. */
+  steps = 0
+  /** Where the group begins that was committed last since the file was opened. */
+  lastStart = HEADER_BYTES
+  /** The end of the last committed group. */
   #end: number
   /** Where the next frame of the open group goes. */
   #at: number
-  readonly #pending = Buffer.allocUnsafeSlow(WRITE_BYTES + FRAME_HEAD_BYTES + FRAME_BYTES_MAX)
+  readonly #pending = Buffer.allocUnsafeSlow(WRITE_BYTES + 2 * (FRAME_HEAD_BYTES + FRAME_BYTES_MAX))
   #pendingBytes = 0
+  /** Where the frame begins, among the pending bytes, that takes further runs. */
+  #runsAt: number | undefined
+  /** The commit mark that no sync has followed yet. After a failed sync it has to be written again. */
+  #unsyncedMark: { at: number; bytes: Buffer; isLost: boolean } | undefined
+  /** True until the removal of a preserved group is durable. */
+  #isCutUnsynced = false
   /** The end of the last readable frame when the file was opened. Frames of an unfinished group count too. */
   #readUntil = HEADER_BYTES
   /** True while the descriptor may refer to a file that has been replaced. */
@@ -86,26 +102,27 @@ export class SnapshotJournal {
   }
 
   static async #load(file: string, fd: number): Promise<SnapshotJournal | undefined> {
-    const header = Buffer.alloc(HEADER_BYTES)
-    if (!readFully(fd, header, 0) || !hasValidHeader(header)) return undefined
-    const salt = Buffer.from(header.subarray(MAGIC.length, MAGIC.length + SALT_BYTES))
-    const root = header.toString('hex', MAGIC.length + SALT_BYTES, MAGIC.length + SALT_BYTES + 32)
-    const journal = new SnapshotJournal(file, fd, salt, root, HEADER_BYTES)
-    for await (const { operation, end } of journal.#frames(HEADER_BYTES)) {
+    const header = readHeader(fd)
+    if (header === undefined) return undefined
+    const journal = new SnapshotJournal(file, fd, header.salt, header.root, HEADER_BYTES)
+    for await (const { entries, end } of journal.#frames(HEADER_BYTES)) {
+      for (const entry of entries) journal.steps += stepsOf(entry)
       journal.#readUntil = end
-      if (operation.kind !== 'commit') continue
-      journal.root = operation.root
+      const [mark] = entries
+      if (mark?.kind === 'result') journal.preserved = { base: mark.base, root: mark.root, end }
+      if (mark?.kind !== 'commit') continue
+      journal.root = mark.root
+      journal.preserved = undefined
       journal.#end = end
     }
-    journal.#at = journal.#end
+    journal.#at = journal.#tail
     return journal
   }
 
   /** Durably replaces any existing journal with an empty journal. */
   static async create(file: string, root: Hash): Promise<SnapshotJournal> {
-    const salt = randomBytes(SALT_BYTES)
-    const body = Buffer.concat([MAGIC, salt, Buffer.from(root, 'hex')])
-    await replaceFile(file, Buffer.concat([body, blake3(body).subarray(0, SUM_BYTES)]))
+    const { salt, bytes } = createHeader(root)
+    await replaceFile(file, bytes)
     return new SnapshotJournal(file, fs.openSync(file, 'r+'), salt, root, HEADER_BYTES)
   }
 
@@ -116,7 +133,7 @@ export class SnapshotJournal {
 
   /** The bytes after the last complete group. */
   *readRest(): Generator<Buffer> {
-    for (let at = this.#end; ; at += WRITE_BYTES) {
+    for (let at = this.#tail; ; at += WRITE_BYTES) {
       const part = Buffer.alloc(WRITE_BYTES)
       const length = readAtSync(this.#fd, part, at)
       if (length === 0) return
@@ -126,51 +143,102 @@ export class SnapshotJournal {
 
   /** Bytes of the groups. */
   get size(): number {
-    return this.#end - HEADER_BYTES
+    return this.#tail - HEADER_BYTES
   }
 
-  /** Adds an operation to the open group. */
-  async append(operation: Operation | CommitMark): Promise<void> {
-    const start = this.#pendingBytes
-    const payload = encodeOperation(operation, this.#pending.subarray(start + FRAME_HEAD_BYTES))
-    this.#pending.writeUInt32BE(payload.length, start)
-    this.#checksum(this.#at + start, payload).copy(this.#pending, start + 4)
-    this.#pendingBytes += FRAME_HEAD_BYTES + payload.length
-    if (this.#pendingBytes >= WRITE_BYTES) await this.#flush()
+  /** The end of the last complete group. */
+  get #tail(): number {
+    return this.preserved?.end ?? this.#end
   }
 
-  /** Closes the open group. Durable when it returns; on an error the group does not count. */
-  async commit(root: Hash): Promise<void> {
-    try {
-      await this.append({ kind: 'commit', root })
-      await this.#flush()
-      await fdatasync(this.#fd)
-    } catch (error) {
-      this.abort()
-      throw error
+  /** Adds entries to the open group. Call `discard` before a new group. */
+  async append(...entries: Entry[]): Promise<void> {
+    for (const entry of entries) {
+      this.#encode(entry)
+      if (this.#pendingBytes >= WRITE_BYTES) await this.#flush()
     }
+  }
+
+  /** Completes the open group, without committing it. Durable when it returns; on an error the group does not count. */
+  async preserve(base: Hash, root: Hash): Promise<void> {
+    await this.#complete({ kind: 'result', base, root })
+    this.preserved = { base, root, end: this.#at }
+  }
+
+  /** Completes and commits the open group. Durable when it returns; on an error the group does not count. */
+  async commit(root: Hash): Promise<void> {
+    await this.#complete({ kind: 'commit', root })
+    this.#committed(root)
+  }
+
+  /** Commits the preserved group. Until the next sync, a power cut can make it a preserved group again. */
+  commitPreserved(root: Hash): void {
+    this.#encode({ kind: 'commit', root })
+    const [at, bytes] = [this.#at, Buffer.from(this.#pending.subarray(0, this.#pendingBytes))]
+    this.#pendingBytes = 0
+    // If this fails, the next try overwrites the torn mark.
+    for (let done = 0; done < bytes.length; ) done += fs.writeSync(this.#fd, bytes, done, undefined, at + done)
+    this.#at += bytes.length
+    this.#unsyncedMark = { at, bytes, isLost: false }
+    this.#committed(root)
+  }
+
+  #committed(root: Hash): void {
+    this.preserved = undefined
+    this.lastStart = this.#end
     this.#end = this.#at
     this.root = root
+  }
+
+  /** Makes the last commit durable. */
+  async sync(): Promise<void> {
+    if (this.#unsyncedMark !== undefined) await this.#sync()
+  }
+
+  /** Removes the preserved group durably, so that none of its frames can appear amid the group that takes its place. */
+  async discard(): Promise<void> {
+    this.#isCutUnsynced ||= this.preserved !== undefined
+    if (!this.#isCutUnsynced) return
+    this.preserved = undefined
+    this.abort()
+    await this.#sync()
+    this.#isCutUnsynced = false
   }
 
   /** Drops the open group, and whatever a crash or damage has left of others. */
   abort(): void {
     this.#pendingBytes = 0
-    this.#at = this.#end
-    fs.ftruncateSync(this.#fd, this.#end)
+    this.#runsAt = undefined
+    this.#at = this.#tail
+    fs.ftruncateSync(this.#fd, this.#tail)
   }
 
-  /** The operations of complete groups, from `start` (a former `end`, or the first). */
-  async *operations(start = HEADER_BYTES): AsyncGenerator<Operation> {
-    for await (const { operation, end } of this.#frames(start)) {
-      if (operation.kind !== 'commit') yield operation
-      if (end >= this.#end) return
+  /** The operations between two ends of groups. By default, those of all committed groups. */
+  async *operations(start = HEADER_BYTES, until = this.#end): AsyncGenerator<Operation> {
+    if (start >= until) return
+    for await (const { entries, end } of this.#frames(start)) {
+      for (const entry of entries) if (entry.kind !== 'commit' && entry.kind !== 'result') yield entry
+      if (end >= until) return
     }
+  }
+
+  /** The end of the last group that was committed with this root, if any. */
+  async findCommit(root: Hash): Promise<number | undefined> {
+    let found: number | undefined
+    for await (const { entries, end } of this.#frames(HEADER_BYTES)) {
+      if (entries[0]?.kind === 'commit' && entries[0].root === root) found = end
+    }
+    return found
+  }
+
+  preservedOperations(): AsyncGenerator<Operation> {
+    return this.operations(this.#end, this.#tail)
   }
 
   /** True if damaged groups that led to `root` follow the last complete group. */
   hasLost(root: Hash): boolean {
-    const mark = encodeOperation({ kind: 'commit', root }, Buffer.alloc(FRAME_BYTES_MAX))
+    const frame = Buffer.alloc(FRAME_BYTES_MAX)
+    const mark = frame.subarray(0, encodeHead({ kind: 'commit', root }, frame, 0))
     const rootAt = mark.indexOf(root)
     // Matching half of the root is enough, because the damage may lie in the other half.
     const halves = [rootAt, rootAt + 32].map((start) => ({ start, name: mark.subarray(start, start + 32) }))
@@ -192,14 +260,9 @@ export class SnapshotJournal {
     if (at < this.#end) return false
     const sum = Buffer.alloc(SUM_BYTES)
     if (!readFully(this.#fd, sum, at + FRAME_HEAD_BYTES - SUM_BYTES)) return false
-    const expected = this.#checksum(at, payload)
+    const expected = sumOfFrame(this.#salt, at, payload)
     const half = SUM_BYTES / 2
     return [0, half].some((start) => sum.subarray(start, start + half).equals(expected.subarray(start, start + half)))
-  }
-
-  /** Position after the last complete group. */
-  get end(): number {
-    return this.#end
   }
 
   /** True after a failed `reset`. It must be retried before appending, or a restart might miss the new groups. */
@@ -216,6 +279,9 @@ export class SnapshotJournal {
     this.#salt = next.#salt
     this.#end = HEADER_BYTES
     this.#at = HEADER_BYTES
+    this.preserved = undefined
+    this.steps = 0
+    this.#unsyncedMark = undefined
     this.#isReplaced = false
   }
 
@@ -227,43 +293,69 @@ export class SnapshotJournal {
   /** After a failed sync, the kernel marks the lost pages as clean. Only writing them again gets them to disk. */
   async #writeAgain(): Promise<void> {
     const part = Buffer.alloc(Math.min(WRITE_BYTES, this.size))
-    for (let at = HEADER_BYTES; at < this.#end; at += part.length) {
-      const bytes = part.subarray(0, Math.min(part.length, this.#end - at))
+    for (let at = HEADER_BYTES; at < this.#tail; at += part.length) {
+      const bytes = part.subarray(0, Math.min(part.length, this.#tail - at))
       if (!readFully(this.#fd, bytes, at)) throw new Error(`${this.#file} has become shorter`)
       await writeAt(this.#fd, bytes, at)
     }
     await fdatasync(this.#fd)
   }
 
-  #checksum(position: number, payload: Uint8Array): Buffer {
-    const place = Buffer.alloc(8)
-    place.writeBigUInt64BE(BigInt(position))
-    return checksumOf(this.#salt, place, payload)
+  async #complete(mark: Entry): Promise<void> {
+    try {
+      this.#encode(mark)
+      await this.#flush()
+      await this.#sync()
+    } catch (error) {
+      this.abort()
+      throw error
+    }
+  }
+
+  async #sync(): Promise<void> {
+    const mark = this.#unsyncedMark
+    if (mark?.isLost) await writeAt(this.#fd, mark.bytes, mark.at, BLOCK_BYTES)
+    if (mark !== undefined) mark.isLost = true
+    await fdatasync(this.#fd)
+    this.#unsyncedMark = undefined
+  }
+
+  #encode(entry: Entry): void {
+    this.steps += stepsOf(entry)
+    const runsBytes = this.#pendingBytes - (this.#runsAt ?? 0)
+    if (entry.kind !== 'block' || runsBytes + RUN_HEAD_BYTES + entry.data.length > FRAME_BYTES_MAX) this.#endRuns()
+    const start = this.#pendingBytes
+    if (entry.kind !== 'block') {
+      this.#pendingBytes = encodeHead(entry, this.#pending, start + FRAME_HEAD_BYTES)
+      this.#endFrame(start)
+      return
+    }
+    const at = this.#runsAt === undefined ? encodeHead(RUNS, this.#pending, start + FRAME_HEAD_BYTES) : start
+    this.#runsAt ??= start
+    this.#pendingBytes = encodeRun(entry, this.#pending, at)
+  }
+
+  #endRuns(): void {
+    if (this.#runsAt !== undefined) this.#endFrame(this.#runsAt)
+    this.#runsAt = undefined
+  }
+
+  #endFrame(start: number): void {
+    const payload = this.#pending.subarray(start + FRAME_HEAD_BYTES, this.#pendingBytes)
+    this.#pending.writeUInt32BE(payload.length, start)
+    sumOfFrame(this.#salt, this.#at + start, payload).copy(this.#pending, start + 4)
   }
 
   async #flush(): Promise<void> {
+    this.#endRuns()
     const bytes = this.#pending.subarray(0, this.#pendingBytes)
     this.#pendingBytes = 0
     await writeAt(this.#fd, bytes, this.#at, BLOCK_BYTES)
     this.#at += bytes.length
   }
 
-  /** Frames in order until one is incomplete or damaged. */
-  async *#frames(start: number): AsyncGenerator<{ operation: Operation | CommitMark; end: number }> {
-    const read = readAhead(this.#fd)
-    const pacer = new Pacer()
-    for (let at = start; ; ) {
-      const head = read(at, FRAME_HEAD_BYTES)
-      if (head === undefined) return
-      const length = head.readUInt32BE(0)
-      if (length === 0 || length > FRAME_BYTES_MAX) return
-      const payload = read(at + FRAME_HEAD_BYTES, length)
-      if (payload === undefined) return
-      if (!this.#checksum(at, payload).equals(head.subarray(4))) return
-      at += FRAME_HEAD_BYTES + length
-      if (pacer.due(4)) await pacer.pause()
-      yield { operation: decodeOperation(payload), end: at }
-    }
+  #frames(start: number): AsyncGenerator<Frame> {
+    return readFrames(this.#fd, this.#salt, start)
   }
 }
 
@@ -276,46 +368,7 @@ function openIfThere(file: string): number | undefined {
   }
 }
 
-function hasValidHeader(header: Buffer): boolean {
-  const body = header.subarray(0, HEADER_BYTES - SUM_BYTES)
-  if (!header.subarray(0, MAGIC.length).equals(MAGIC)) return false
-  return blake3(body)
-    .subarray(0, SUM_BYTES)
-    .equals(header.subarray(HEADER_BYTES - SUM_BYTES))
-}
-
 /** Reads synchronously, because frames are small and usually still in the page cache. */
 function readFully(fd: number, buffer: Buffer, at: number): boolean {
   return readAtSync(fd, buffer, at) === buffer.length
-}
-
-/** Returns a reader for rising positions. It gives undefined where the file has too few bytes. */
-function readAhead(fd: number): (at: number, length: number) => Buffer | undefined {
-  const { size } = fs.fstatSync(fd)
-  let [chunk, start] = [Buffer.alloc(0), 0]
-  return (at, length) => {
-    if (at + length > start + chunk.length) {
-      const buffer = Buffer.allocUnsafe(Math.max(length, Math.min(READ_BYTES, size - at)))
-      chunk = buffer.subarray(0, readAtSync(fd, buffer, at))
-      start = at
-    }
-    return at + length > start + chunk.length ? undefined : chunk.subarray(at - start, at - start + length)
-  }
-}
-
-/** Length of the head, the operation without its data as JSON, the data. Returns the part of `into` that holds them. */
-function encodeOperation(operation: Operation | CommitMark, into: Buffer): Buffer {
-  const data = operation.kind === 'block' ? operation.data : undefined
-  const json = data === undefined ? JSON.stringify(operation) : JSON.stringify({ ...operation, data: undefined })
-  const headEnd = 2 + into.write(json, 2)
-  into.writeUInt16BE(headEnd - 2)
-  if (data !== undefined) into.set(data, headEnd)
-  return into.subarray(0, headEnd + (data?.length ?? 0))
-}
-
-/** The payload is not validated, because its checksum shows that the journal wrote it. */
-function decodeOperation(payload: Buffer): Operation | CommitMark {
-  const headEnd = 2 + payload.readUInt16BE(0)
-  const operation = JSON.parse(payload.toString('utf8', 2, headEnd)) as Operation | CommitMark
-  return operation.kind === 'block' ? { ...operation, data: payload.subarray(headEnd) } : operation
 }

@@ -2,11 +2,13 @@ import { randomUUID } from 'node:crypto'
 import fs from 'node:fs'
 import path from 'node:path'
 import { copyFile } from '../disk/copy-file.js'
-import { StateError, toStateError } from '../disk/errors.js'
+import { isNotAFile, StateError, toStateError } from '../disk/errors.js'
 import { syncPath, syncPaths } from '../disk/files.js'
 import { Pacer } from '../disk/pacer.js'
+import { hashFile } from '../scan/hash-file.js'
 import { findTracked, hasSameStat, type TrackedDir, type TrackedFile } from '../scan/tracked.js'
 import { type Change, largeChanges } from '../tree/changes.js'
+import { sameNode } from '../tree/tree.js'
 
 /** Makes durable copies of large changed files, which bypass the journal. Returns the name of each copy by path. */
 export async function stageLargeFiles(
@@ -39,6 +41,24 @@ export async function stageLargeFiles(
 
 export function changedSinceScan(file: string): StateError {
   return new StateError('changing', `${JSON.stringify(file)} changed after the state was scanned`, { path: file })
+}
+
+/** Throws StateError 'changing' if one of the changed files no longer holds what the scan found. */
+export async function checkAsScanned(changes: readonly Change[], scanned: TrackedDir, dir: string): Promise<void> {
+  const pacer = new Pacer()
+  for (const change of changes) {
+    if (pacer.due()) await pacer.pause()
+    if (change.kind !== 'file') continue
+    const file = `${dir}/${change.path}`
+    const seen = findTracked(scanned, change.path)
+    try {
+      if (seen !== undefined && hasSameStat(seen, fs.lstatSync(file, { bigint: true }))) continue
+      if (sameNode(change.node, (await hashFile(file, change.path, pacer)).node)) continue
+    } catch (error) {
+      if (!isNotAFile(error)) throw error
+    }
+    throw changedSinceScan(change.path)
+  }
 }
 
 /** Copies a file, and checks before and afterwards that it has not changed since the scan. */

@@ -1,3 +1,7 @@
+import { randomUUID } from 'node:crypto'
+import fs from 'node:fs'
+import path from 'node:path'
+import { copyFile } from '../disk/copy-file.js'
 import { StateError } from '../disk/errors.js'
 import { type BlockReader, type Change, operationsOf, stagedFile } from '../tree/changes.js'
 import type { Snapshot } from './snapshot.js'
@@ -33,6 +37,26 @@ export async function restoreChanges(
   )
   const failed = results.find((result) => result.status === 'rejected')
   if (failed !== undefined) throw failed.reason
+}
+
+/** Turns a state directory that equals the snapshot into the preserved result. The caller must verify the outcome. */
+export async function restorePreserved(snapshot: Snapshot, stateDir: string): Promise<void> {
+  const { scratchDir } = snapshot
+  const writer = new TreeWriter({ dir: stateDir, scratchDir })
+  try {
+    for await (const operation of snapshot.preservedOperations()) {
+      if (operation.kind === 'file' && operation.staged !== undefined) {
+        // The commit still needs the prepared file.
+        const prepared = path.join(scratchDir, operation.staged)
+        operation.staged = `restored-${randomUUID()}`
+        if (fs.lstatSync(prepared, { throwIfNoEntry: false }) !== undefined)
+          await copyFile(prepared, path.join(scratchDir, operation.staged))
+      }
+      await writer.apply(operation)
+    }
+  } finally {
+    writer.close()
+  }
 }
 
 async function restoreFiles(snapshot: Snapshot, stateDir: string, changes: Iterator<Change>): Promise<void> {

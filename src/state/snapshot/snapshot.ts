@@ -3,26 +3,25 @@ import path from 'node:path'
 import type { Logger } from 'pino'
 import { SetAside } from '../../base/set-aside.js'
 import type { Hash } from '../../model/index.js'
-import { StateError, toStateError } from '../disk/errors.js'
-import { removeTree, syncPaths } from '../disk/files.js'
-import { NO_LIMITS } from '../disk/limits.js'
-import { adoptTree } from '../scan/adopt.js'
-import type { KnownChange } from '../scan/own-writes.js'
-import { Scanner } from '../scan/scanner.js'
-import { changedPaths, distrust, NOTHING_TRACKED, type TrackedDir } from '../scan/tracked.js'
-import { type BlockReader, type Change, planChanges } from '../tree/changes.js'
+import { StateError } from '../disk/errors.js'
+import { distrust, NOTHING_TRACKED, type TrackedDir } from '../scan/tracked.js'
+import { type Change, type Operation, planChanges } from '../tree/changes.js'
 import { type DirNode, EMPTY_ROOT, rootOf, sameNode } from '../tree/tree.js'
-import { type Describe, describeChanges, findKnownPages } from './changed-pages.js'
+import { type Content, recordChanges } from './changed-bytes.js'
 import { isJournalTooLarge } from './disk-space.js'
 import { SnapshotJournal } from './journal.js'
-import { changedSinceScan, stageLargeFiles } from './large-files.js'
-import { BlockSource } from './source.js'
-import { stagingDir } from './staging.js'
-import { replacesEntry, UnreadableFiles } from './unreadable-files.js'
-import { TreeWriter } from './writer.js'
+import { checkAsScanned } from './large-files.js'
+import { type InstallPlan, type Scanned, withContent } from './next-state.js'
+import { Overlay } from './overlay.js'
+import { type Group, RecentGroups } from './recent-groups.js'
+import { SnapshotFiles } from './snapshot-files.js'
 
 /** A larger journal is checkpointed and emptied. */
 const JOURNAL_BYTES_MAX = 64 * 1024 * 1024
+/** So is one with more steps, whose replay would delay the start after a power cut by seconds. */
+const JOURNAL_STEPS_MAX = 250_000
+/** The free space is measured again when the journal has grown by this much. */
+const JOURNAL_GROWTH_BYTES = 64 * 1024
 /** With this many suspect files, the next check reads all files. */
 const SUSPECTS_MAX = 1000
 
@@ -33,64 +32,58 @@ export interface SnapshotOptions {
   known: TrackedDir | undefined
 }
 
-/** How a state that was copied becomes the snapshot. */
-export interface InstallPlan {
-  /** The snapshot's tree when the changes were planned. */
-  from: DirNode
-  changes: readonly Change[]
-  /** Path of a change -> the prepared file, as the journal names it. */
-  staged: ReadonlyMap<string, string>
-  /** Path of a file that the state directory lacks -> a second prepared file, in the same form. */
-  duplicates: ReadonlyMap<string, string>
-  /** Reads the content of changes without a prepared file. */
-  readBlock: BlockReader
+/** Hears of changes, so that it can keep former states readable. */
+export interface SnapshotObserver {
+  /** True if the files have to hold this root before they hold a later one. */
+  needs(root: Hash): boolean
+  beforeWrite(changes: readonly Change[]): Promise<void>
 }
 
 /**
- * A second directory tree that holds the last agreed state. Changes go through a write-ahead journal, so a commit needs
- * only one sync, and a crash leaves the old or the new root.
+ * The last agreed state: a second directory tree, and a journal of what has changed since that tree was synced. The
+ * files follow the commits when `writeBack` is called. docs/development/storage.md explains why a crash loses nothing.
  */
 export class Snapshot {
   readonly dir: string
   readonly scratchDir: string
-  /** Called before files of the snapshot change. */
-  onBeforeChange: ((changes: readonly Change[]) => Promise<void>) | undefined
+  readonly recent = new RecentGroups()
+  observer: SnapshotObserver | undefined
+  /** Resolves once a commit that is written from the journal has ended. Meanwhile the snapshot is not readable. */
+  writing: Promise<void> = Promise.resolve()
   readonly #options: SnapshotOptions
-  #journal: SnapshotJournal
-  #tracked: TrackedDir
-  /** Paths that were written since the journal was emptied. */
-  #touched = new Set<string>()
-  /** True while a committed group of changes is not fully applied, as after an I/O error. */
+  readonly #journal: SnapshotJournal
+  readonly #files: SnapshotFiles
+  /** The committed state while the files lag behind it, and the content that they lack. */
+  #ahead: { tracked: TrackedDir; overlay: Overlay } | undefined
+  /** The journal's preserved group, if it is in memory too. */
+  #preserved: Group | undefined
+  /** True while committed changes are not fully applied, as after an I/O error. */
   #behind = false
   #damaged = false
-  /** Counts the starts and the ends of writing, so it is odd in between. */
-  #writeMarks = 0
   /** Files to be read at the next check. */
   readonly #suspects = new Set<string>()
-  readonly #unreadable: UnreadableFiles
-  #written: Promise<void> = Promise.resolve()
+  /** The journal's size when the disk last had room for it. */
+  #fittingBytes = 0
 
-  private constructor(options: SnapshotOptions, journal: SnapshotJournal, tracked: TrackedDir) {
+  private constructor(options: SnapshotOptions, journal: SnapshotJournal, files: SnapshotFiles) {
     this.#options = options
-    this.dir = path.join(options.metaDir, 'snapshot')
-    this.scratchDir = path.join(options.metaDir, 'scratch')
-    this.#unreadable = new UnreadableFiles(this.dir, new SetAside(options.metaDir, options.log))
+    this.dir = files.dir
+    this.scratchDir = files.scratchDir
     this.#journal = journal
-    this.#tracked = tracked
+    this.#files = files
   }
 
-  /** Opens or makes the snapshot and brings it to the last root of its journal. */
+  /** Opens or makes the snapshot and brings it to the last committed root of its journal. */
   static async open(options: SnapshotOptions): Promise<Snapshot> {
     const file = path.join(options.metaDir, 'journal')
-    fs.mkdirSync(path.join(options.metaDir, 'snapshot'), { recursive: true })
-    fs.mkdirSync(path.join(options.metaDir, 'scratch'), { recursive: true })
+    const files = new SnapshotFiles(options.metaDir, options.log, options.known ?? NOTHING_TRACKED)
     const found = await SnapshotJournal.open(file)
     const aside = new SetAside(options.metaDir, options.log)
     if (found === undefined && fs.lstatSync(file, { throwIfNoEntry: false }) !== undefined) {
       await aside.move('state-journal', file, 'the journal of the state cannot be read')
     }
     const journal = found ?? (await SnapshotJournal.create(file, EMPTY_ROOT))
-    const snapshot = new Snapshot(options, journal, options.known ?? NOTHING_TRACKED)
+    const snapshot = new Snapshot(options, journal, files)
     try {
       if (journal.hasUnreadableRest) {
         await aside.copy('state-journal', journal.readRest(), 'the end of the journal of the state cannot be read')
@@ -103,16 +96,37 @@ export class Snapshot {
     return snapshot
   }
 
-  get tree(): DirNode {
-    return this.#tracked.node
+  /** The committed state. Its stat data may be those of the state directory. */
+  get committed(): Pick<TrackedDir, 'node' | 'entries' | 'bytes'> {
+    return this.#ahead?.tracked ?? this.#files.tracked
   }
 
-  get tracked(): TrackedDir {
-    return this.#tracked
+  get tree(): DirNode {
+    return this.committed.node
   }
 
   get root(): Hash {
     return rootOf(this.tree)
+  }
+
+  /** What the files hold. */
+  get written(): TrackedDir {
+    return this.#files.tracked
+  }
+
+  /** Roughly what a write-back would write. It is 0 if the files hold the committed state. */
+  get lagBytes(): number {
+    return this.#ahead?.overlay.weight ?? 0
+  }
+
+  /** The root of the result that the journal holds beyond the committed state, if any. */
+  get preservedRoot(): Hash | undefined {
+    const { preserved } = this.#journal
+    return preserved?.base === this.root ? preserved.root : undefined
+  }
+
+  preservedOperations(): AsyncIterable<Operation> {
+    return this.#journal.preservedOperations()
   }
 
   /** False when the files are not those of the last committed root: nothing can be restored from them. */
@@ -127,108 +141,70 @@ export class Snapshot {
 
   /** Null while the files are written or damaged. */
   get revision(): number | null {
-    return this.isIntact && this.#writeMarks % 2 === 0 ? this.#writeMarks : null
+    return this.isIntact && this.#files.writeMarks % 2 === 0 ? this.#files.writeMarks : null
   }
 
-  /** Resolves once the files hold the root that is being written, or could not be written. */
-  get written(): Promise<void> {
-    return this.#written
+  /** Makes a scanned state and all commits before it durable, in place of any state that was preserved earlier. */
+  async preserve(next: Scanned): Promise<void> {
+    await this.#repair()
+    const root = rootOf(next.tracked.node)
+    if (this.preservedRoot === root) return
+    if (this.root === root && !this.#damaged) return await this.#journal.sync()
+    const changes = await planChanges(this.tree, next.tracked.node)
+    this.#preserved = await this.#recordScanned(next, changes, () => this.#journal.preserve(this.root, root))
   }
 
   /**
-   * Durably makes the snapshot equal to `next`, whose files are in `sourceDir`. An error before the commit point leaves
-   * the old root. After a later error, the next call finishes the commit.
+   * Makes a scanned state the committed one. If it is preserved, that takes no sync, and the files may lag. Otherwise it
+   * is durable and written on return. An error before the commit mark leaves the old root. After a later error, the
+   * next call finishes the commit.
    */
-  async advance(next: TrackedDir, sourceDir: string, known?: ReadonlyMap<string, KnownChange>): Promise<void> {
-    await this.catchUp()
-    if (this.#suspects.size > 0) await this.check()
-    if (await this.accept(rootOf(next.node))) return
-    const changes = await planChanges(this.tree, next.node)
-    const pagesOf = (change: Change) => findKnownPages(change, known?.get(change.path), sourceDir)
-    const others = changes.filter((change) => pagesOf(change) === undefined)
-    const staged = await stageLargeFiles(others, next, sourceDir, this.scratchDir)
-    const source = new BlockSource(sourceDir)
-    const describe = describeChanges(this.dir, staged, async (file, node, index) => {
-      const block = await source.read(file, node, index)
-      if (block === undefined) throw changedSinceScan(file)
-      return block
-    })
-    try {
-      await this.#apply(next.node, changes, staged, (change) => pagesOf(change) ?? describe(change))
-    } finally {
-      source.close()
+  async advance(next: Scanned): Promise<void> {
+    await this.#repair()
+    const { tracked } = next
+    const root = rootOf(tracked.node)
+    if (await this.accept(root)) return
+    const changes = await planChanges(this.tree, tracked.node)
+    await checkAsScanned(changes, tracked, next.dir)
+    const group = this.preservedRoot === root && !this.#damaged ? this.#preserved : undefined
+    if (group === undefined) {
+      await this.writeBack()
+      if (this.preservedRoot !== root) await this.#recordScanned(next, changes, () => this.#journal.commit(root))
+      else this.#journal.commitPreserved(root)
+      return await this.#writeLastGroup(tracked.node, changes)
     }
+    if (this.observer?.needs(this.root)) await this.#writeOverlay()
+    // Nothing is awaited from here on, so no peer can ask for the old root in between.
+    this.#journal.commitPreserved(root)
+    this.#preserved = undefined
+    this.#ahead = { tracked, overlay: this.#ahead?.overlay ?? new Overlay() }
+    this.#ahead.overlay.add(group.operations)
   }
 
   /** Like `advance`, but takes the content from the plan's durable prepared files and its block reader. */
   async install(next: DirNode, plan: InstallPlan): Promise<void> {
-    await this.catchUp()
-    if (this.#suspects.size > 0) await this.check()
-    if (await this.accept(rootOf(next))) return
+    await this.writeBack()
+    await this.#repair()
+    const root = rootOf(next)
+    if (await this.accept(root)) return
     if (!sameNode(this.tree, plan.from)) throw new StateError('changing', 'the state changed while another was copied')
-    await this.#apply(next, plan.changes, plan.staged, describeChanges(this.dir, plan.staged, plan.readBlock))
+    await this.discard()
+    await this.#record(root, plan.changes, plan, () => this.#journal.commit(root))
+    await this.#writeLastGroup(next, plan.changes)
   }
 
-  async #apply(
-    next: DirNode,
-    changes: readonly Change[],
-    staged: ReadonlyMap<string, string>,
-    describe: Describe
-  ): Promise<void> {
-    const start = await this.#prepare(changes, staged, rootOf(next), describe)
-    for (const change of changes) this.#touch(change.path)
-    this.#behind = true
-    const writing = this.#write(next, changes, start)
-    this.#written = writing.catch(() => undefined)
-    await writing
-    if (this.#damaged) await this.#makeSound()
+  /** Gives up the preserved state. */
+  async discard(): Promise<void> {
+    const hasFiles = this.#journal.preserved !== undefined && this.#preserved === undefined
+    this.#preserved = undefined
+    await this.#journal.discard()
+    if (hasFiles) await this.#files.clearScratch()
   }
 
-  async #write(next: DirNode, changes: readonly Change[], start: number): Promise<void> {
-    await this.onBeforeChange?.(changes)
-    await this.#replay(start, false)
-    this.#tracked = await adoptTree(this.dir, next, this.#tracked, undefined)
-    this.#behind = false
-  }
-
-  /** Commits the changes to the journal, and returns their offset in it. */
-  async #prepare(
-    changes: readonly Change[],
-    staged: ReadonlyMap<string, string>,
-    root: Hash,
-    describe: Describe
-  ): Promise<number> {
-    try {
-      // Older groups must not be replayed before this one in two cases. A prepared file can be moved only once, and
-      // changes after damage apply to the files as they are now.
-      const isWanted = staged.size > 0 || this.#damaged || this.#isJournalLong()
-      if (this.#journal.needsReset || (isWanted && this.#journal.size > 0)) {
-        await this.#restartJournal(this.#journal.root, new Set(staged.values()))
-      }
-      const start = this.#journal.end
-      await this.#record(changes, root, describe)
-      return start
-    } catch (error) {
-      // Fetched files stay for the next attempt. Local copies would only waste space.
-      for (const name of staged.values()) {
-        if (name.startsWith('staged-')) fs.rmSync(path.join(this.scratchDir, name), { force: true })
-      }
-      throw error
-    }
-  }
-
-  #isJournalLong(): boolean {
-    const { size } = this.#journal
-    return size > JOURNAL_BYTES_MAX || isJournalTooLarge(size, this.#options.metaDir)
-  }
-
-  /** Carries out what an I/O error left undone. */
-  async catchUp(): Promise<void> {
-    if (!this.#behind) return
-    await this.#replay(undefined, true)
-    await this.#scan(undefined)
-    this.#behind = false
-    this.#damaged = this.root !== this.#journal.root
+  /** Makes the files hold the committed state, without syncing them. */
+  async writeBack(): Promise<void> {
+    await this.#catchUp()
+    await this.#writeOverlay()
   }
 
   /** Marks a file whose content is wrong although its timestamps are unchanged. The next check reads it. */
@@ -241,17 +217,17 @@ export class Snapshot {
    * `isIntact` is false. Returns true if something was repaired.
    */
   async check(reread = false): Promise<boolean> {
-    await this.catchUp()
+    await this.writeBack()
     const isAll = reread || this.#suspects.size >= SUSPECTS_MAX
-    let last: TrackedDir | undefined = isAll ? undefined : this.#tracked
+    let last: TrackedDir | undefined = isAll ? undefined : this.written
     if (last !== undefined) for (const file of this.#suspects) last = await distrust(last, file.split('/'))
-    await this.#scan(last)
+    await this.#files.scan(last)
     this.#suspects.clear()
     const isAltered = this.root !== this.#journal.root
     if (isAltered && this.#journal.size > 0) {
       // Replaying the journal may repair the damage without another copy.
-      await this.#replay(undefined, true)
-      await this.#scan(this.#tracked)
+      await this.#replay()
+      await this.#files.scan(this.written)
     }
     if (this.root === this.#journal.root) {
       if (this.#damaged) await this.#makeSound()
@@ -262,35 +238,136 @@ export class Snapshot {
     return false
   }
 
-  /** Makes the snapshot's files durable and empties the journal, which can repair nothing then. */
+  /** Accepts the current files as the committed state if they have this root. */
+  async accept(root: Hash): Promise<boolean> {
+    if (this.root !== root || this.#behind) return false
+    if (this.#damaged) await this.#makeSound()
+    return true
+  }
+
+  /** Makes the files durable and empties the journal, unless a preserved state needs it. */
   async checkpoint(): Promise<void> {
-    if (this.#journal.size > 0 && this.isIntact) await this.#restartJournal(this.#journal.root)
+    await this.#writeOverlay()
+    const isNeedless = this.#journal.size > 0 && this.#journal.preserved === undefined
+    if (isNeedless && this.isIntact) await this.#restartJournal(this.#journal.root)
   }
 
   close(): void {
+    this.#files.close()
     this.#journal.close()
+  }
+
+  async #repair(): Promise<void> {
+    await this.#catchUp()
+    if (this.#suspects.size > 0) await this.check()
+  }
+
+  async #recordScanned(next: Scanned, changes: Change[], complete: () => Promise<void>): Promise<Group | undefined> {
+    await this.discard()
+    const root = rootOf(next.tracked.node)
+    return await withContent(next, changes, this.scratchDir, (each) => this.#record(root, changes, each, complete))
+  }
+
+  /** Appends a group to the journal. Returns it, unless it is too large for memory. */
+  async #record(root: Hash, changes: readonly Change[], content: Content, complete: () => Promise<void>) {
+    const journal = this.#journal
+    // Older groups must not be replayed before this one in two cases. A prepared file can be moved only once, and
+    // changes after damage apply to the files as they are now.
+    const isWanted = journal.size > 0 && (content.staged.size > 0 || this.#isJournalLong())
+    if (journal.needsReset || this.#damaged || isWanted) {
+      await this.#restartJournal(journal.root, new Set(content.staged.values()))
+    }
+    const readOld = (file: string, position: number, bytes: Uint8Array): boolean => {
+      const readFile = (part: Uint8Array) => this.#files.read(file, position, part)
+      return this.#ahead === undefined ? readFile(bytes) : this.#ahead.overlay.read(file, position, bytes, readFile)
+    }
+    const kept = await recordChanges(journal, changes, { ...content, readOld }, complete)
+    const group = kept && { ...kept, base: this.root, root }
+    if (group !== undefined) this.recent.add(group)
+    return group
+  }
+
+  #isJournalLong(): boolean {
+    const { size, steps } = this.#journal
+    if (size > JOURNAL_BYTES_MAX || steps > JOURNAL_STEPS_MAX) return true
+    if (Math.abs(size - this.#fittingBytes) < JOURNAL_GROWTH_BYTES) return false
+    if (isJournalTooLarge(size, this.#options.metaDir)) return true
+    this.#fittingBytes = size
+    return false
+  }
+
+  async #writeOverlay(): Promise<void> {
+    const ahead = this.#ahead
+    if (ahead === undefined || this.#behind) return
+    const changes = await planChanges(this.written.node, ahead.tracked.node)
+    // The overlay has only the bytes that differed from the files as they were.
+    const altered = changes.filter((each) => each.kind === 'file' && each.base && this.#files.isAltered(each.path))
+    await this.#write(ahead.tracked.node, changes, ahead.overlay.operations(changes))
+    for (const { path } of altered) this.suspect(path)
+  }
+
+  /** Writes the group that was committed just now from the journal. The files hold the state before it. */
+  async #writeLastGroup(next: DirNode, changes: readonly Change[]): Promise<void> {
+    this.#preserved = undefined
+    this.#behind = true
+    const writing = this.#write(next, changes, this.#journal.operations(this.#journal.lastStart))
+    this.writing = writing.catch(() => undefined)
+    await writing
+    if (this.#damaged) await this.#makeSound()
+  }
+
+  async #write(next: DirNode, changes: readonly Change[], operations: Iterable<Operation> | AsyncIterable<Operation>) {
+    try {
+      // The journal cannot undo a write, so no file may change before the commit is durable.
+      await this.#journal.sync()
+      await this.observer?.beforeWrite(changes)
+      await this.#files.write(operations, false)
+      await this.#files.adopt(next)
+    } catch (error) {
+      this.#behind = true
+      throw error
+    }
+    this.#ahead = undefined
+    this.#behind = false
+  }
+
+  /** Carries out what an I/O error left undone. */
+  async #catchUp(): Promise<void> {
+    if (!this.#behind) return
+    await this.#replay()
+    await this.#files.scan(undefined)
+    this.#ahead = undefined
+    this.#behind = false
+    this.#damaged = this.root !== this.#journal.root
+  }
+
+  async #replay(start?: number): Promise<void> {
+    await this.#journal.sync()
+    await this.#files.write(this.#journal.operations(start), true)
   }
 
   async #settle(known: TrackedDir | undefined, isNew: boolean): Promise<void> {
     const journal = this.#journal
-    await this.#scan(known)
+    await this.#files.scan(known)
     if (this.root !== journal.root && journal.hasLost(this.root)) {
       // The groups before the damage would undo those after it.
       this.#options.log.warn({ root: this.root }, 'the journal of the state is damaged, the snapshot is complete')
       await this.#makeSound()
     } else journal.abort()
     if (!isNew && this.root !== journal.root) {
-      await this.#replay(undefined, true)
-      await this.#scan(this.#tracked)
+      // After a kill, the files mostly lag by a few commits only.
+      await this.#replay(await journal.findCommit(this.root))
+      await this.#files.scan(this.written)
     }
-    if (this.root === journal.root) {
-      for await (const operation of journal.operations()) if ('path' in operation) this.#touch(operation.path)
-      // All files that the journal names are in place. Other scratch files were left by a killed process.
-      await this.#clearScratch()
-      return
+    if (this.root !== journal.root) {
+      this.#damaged = true
+      return this.#warnOfDamage(isNew ? null : journal.root)
     }
-    this.#damaged = true
-    this.#warnOfDamage(isNew ? null : journal.root)
+    for await (const operation of journal.operations()) this.#files.touch(operation)
+    const prepared = new Set<string>()
+    for await (const each of journal.preservedOperations()) if (each.kind === 'file') prepared.add(each.staged ?? '')
+    // The files of committed groups are in place. Other scratch files were left by a killed process.
+    await this.#files.clearScratch(prepared)
   }
 
   #warnOfDamage(expected: Hash | null): void {
@@ -302,13 +379,6 @@ export class Snapshot {
     )
   }
 
-  /** Accepts the current files as the committed state if they have this root. */
-  async accept(root: Hash): Promise<boolean> {
-    if (this.root !== root || this.#behind) return false
-    if (this.#damaged) await this.#makeSound()
-    return true
-  }
-
   /** Declares the current files to be the committed state. */
   async #makeSound(): Promise<void> {
     await this.#restartJournal(this.root)
@@ -316,75 +386,22 @@ export class Snapshot {
   }
 
   async #restartJournal(root: Hash, keep?: ReadonlySet<string>): Promise<void> {
+    await this.#writeOverlay()
     // After damage nothing is known to be on the disk.
     const isKnown = root === this.#journal.root && !this.#damaged
-    const paths = isKnown ? this.#touched : await changedPaths(undefined, this.#tracked, this.dir)
     try {
-      await syncPaths(this.dir, paths)
+      await this.#files.sync(!isKnown)
     } catch (error) {
       // After a failed sync, the kernel marks the lost pages as clean. They must be written again before the next sync.
       if (isKnown) {
         this.#behind = true
-        await this.#replay(undefined, true)
+        await this.#replay()
         this.#behind = false
       }
       throw error
     }
     this.#journal.root = root
     await this.#journal.reset()
-    this.#touched = new Set()
-    await this.#clearScratch(keep)
-  }
-
-  async #clearScratch(keep: ReadonlySet<string> = new Set()): Promise<void> {
-    for (const name of fs.readdirSync(this.scratchDir)) {
-      if (!keep.has(name)) await removeTree(path.join(this.scratchDir, name), this.scratchDir)
-    }
-  }
-
-  async #scan(last: TrackedDir | undefined): Promise<void> {
-    const { dir, scratchDir } = this
-    this.#tracked = await new Scanner({
-      dir,
-      scratchDir,
-      limits: NO_LIMITS,
-      last,
-      unsupported: 'remove',
-      onUnreadable: this.#unreadable.beginScan(),
-      normalise: 'modes'
-    }).run()
-  }
-
-  #touch(relative: string): void {
-    this.#touched.add(path.join(this.dir, relative))
-    this.#touched.add(path.dirname(path.join(this.dir, relative)))
-  }
-
-  async #replay(start: number | undefined, repeat: boolean): Promise<void> {
-    const fetchedDir = stagingDir(this.#options.metaDir)
-    const writer = new TreeWriter({ dir: this.dir, scratchDir: this.scratchDir, fetchedDir, repeat })
-    this.#writeMarks++
-    try {
-      for await (const operation of this.#journal.operations(start)) {
-        if (!this.#unreadable.isEmpty && replacesEntry(operation)) await this.#unreadable.setAside(operation.path)
-        await writer.apply(operation)
-      }
-    } catch (error) {
-      throw toStateError(error, 'writing the snapshot of the state')
-    } finally {
-      this.#writeMarks++
-      writer.close()
-    }
-  }
-
-  async #record(changes: readonly Change[], root: Hash, describe: Describe): Promise<void> {
-    try {
-      for (const change of changes)
-        for await (const operation of describe(change)) await this.#journal.append(operation)
-      await this.#journal.commit(root)
-    } catch (error) {
-      this.#journal.abort()
-      throw toStateError(error, 'writing the journal of the state')
-    }
+    await this.#files.clearScratch(keep)
   }
 }

@@ -29,16 +29,7 @@ export const DISK_MUTANTS: WholeMutant[] = [
   {
     name: 'what nobody can come to again noted before it is on disk',
     replacements: [
-      {
-        file: 'node/execution/ledger-runs.ts',
-        from: "if (run.result.status === 'ok') await state.preserve()",
-        to: "const lasts = run.result.status === 'ok' && state.preserve()"
-      },
-      {
-        file: 'node/execution/ledger-runs.ts',
-        from: 'await ledgers.executions.finish(ledger, run.result, run.outputs)',
-        to: 'await Promise.all([lasts, ledgers.executions.finish(ledger, run.result, run.outputs)])'
-      }
+      { file: 'node/execution/ledger-runs.ts', from: 'await state.preserve()', to: 'void state.preserve()' }
     ],
     firstSeed: 7,
     expected: ['no-progress'],
@@ -50,6 +41,22 @@ export const DISK_MUTANTS: WholeMutant[] = [
       crashEveryMs: 150,
       crashOnIoRate: 0.02,
       powerShare: 0.5,
+      downMs: 10,
+      inputEveryMs: 20
+    }
+  },
+  {
+    name: 'a commit that a power cut has undone is not made again',
+    replacements: [{ file: 'node/execution/executor.ts', from: 'await commitIfAgreed(ledgers, state)', to: 'void 0' }],
+    expected: ['no-progress'],
+    override: {
+      ...QUIET,
+      n: 1,
+      quorum: 1,
+      speaks: true,
+      crashEveryMs: 150,
+      crashOnIoRate: 0.02,
+      powerShare: 1,
       downMs: 10,
       inputEveryMs: 20
     }

@@ -27,7 +27,8 @@ async function executed() {
 }
 
 function stateAfter({ header }: Ledger) {
-  return { committedRoot: header.result.stateRoot, isIntact: true, examine: async (): Promise<string | null> => AFTER }
+  const examine = async (): Promise<string | null> => AFTER
+  return { committedRoot: header.result.stateRoot, isIntact: true, examine, preserve: vi.fn(async () => {}) }
 }
 
 describe('an execution record', () => {
@@ -145,6 +146,12 @@ describe('the last execution before a restart', () => {
       await rig.close(resultOf('mine'))
     }
     expect(await findUncommittedRun(rig.ledgers, state)).toBeNull()
+  })
+
+  it('has its state made durable, in case that only the state directory holds it', async () => {
+    const { rig, state } = await executed()
+    await findUncommittedRun(rig.ledgers, state)
+    expect(state.preserve).toHaveBeenCalledOnce()
   })
 
   it('is found only while its state is there and uncommitted, also beside a damaged snapshot', async () => {

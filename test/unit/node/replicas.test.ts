@@ -56,7 +56,9 @@ describe('a replica', () => {
 
   it('takes nothing from a damaged snapshot, and has it repaired', async () => {
     const { state, replica, commit, expectComplete } = await openState()
-    const tree = await commit({ file: 'good' })
+    // The store remembers only the last of these changes, so the file has to come from the snapshot.
+    await commit({ file: 'good' })
+    const tree = await commit({ other: 'later' })
     fs.writeFileSync(join(state.snapshotDir, 'file'), 'evil')
     for (let tries = 0; tries < 4; tries++) expect(await replica.update(tree, signal)).toBe(false)
     await expectComplete(await commit({}))

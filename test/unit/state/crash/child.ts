@@ -64,6 +64,12 @@ function countCalls(): void {
 
 const openStore = () => StateStore.open({ stateDir, metaDir: path.join(dir, 'hist'), log })
 
+/** As a node writes its ledger before it commits. */
+function agreeOn(root: string): void {
+  fs.writeFileSync(path.join(dir, 'agreed.tmp'), root)
+  fs.renameSync(path.join(dir, 'agreed.tmp'), path.join(dir, 'agreed'))
+}
+
 /** What comes before the operation; returns the operation. */
 async function prepare(begin: () => void): Promise<() => Promise<unknown> | undefined> {
   if (mode === 'execution') return () => changeFiles(stateDir, seed)
@@ -85,13 +91,24 @@ async function prepare(begin: () => void): Promise<() => Promise<unknown> | unde
         }
       })
   }
+  if (mode === 'ledgers') {
+    return async () => {
+      for (const ledger of [0, 1]) {
+        changeFiles(stateDir, 2 * seed + ledger)
+        const { root } = await store.scan()
+        await store.preserve()
+        agreeOn(root)
+        await store.commit(root)
+      }
+      await store.writeBack()
+      await store.close()
+    }
+  }
   changeFiles(stateDir, seed)
   if (mode === 'scan') return () => store.scan()
   const { root } = await store.scan()
   if (mode === 'rollback') return () => store.rollback()
-  // As a node writes its ledger before it commits.
-  fs.writeFileSync(path.join(dir, 'agreed.tmp'), root)
-  fs.renameSync(path.join(dir, 'agreed.tmp'), path.join(dir, 'agreed'))
+  agreeOn(root)
   return () => store.commit(root)
 }
 

@@ -97,7 +97,7 @@ async function killMany(
   }
 }
 
-it.concurrent.each(['scan', 'commit', 'rollback', 'execution'])(
+it.concurrent.each(['scan', 'commit', 'rollback', 'execution', 'ledgers'])(
   `finds an agreed root after each of ${RUNS} kills during %s`,
   (mode) =>
     withBox((box) =>
@@ -105,6 +105,8 @@ it.concurrent.each(['scan', 'commit', 'rollback', 'execution'])(
         RUNS,
         (seed, kill) => runChild(script(), [mode, box.dir, seed], kill),
         async (seed) => {
+          // What was preserved needs no state directory, which is never synced.
+          if (mode === 'ledgers' && seed % 2 === 0) fs.rmSync(box.stateDir, { recursive: true })
           await box.check([box.agreed])
           // Without the index everything is read again: what it said was true.
           if (seed % 5 === 0) fs.rmSync(path.join(box.metaDir, 'index'), { force: true })

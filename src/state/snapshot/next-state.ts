@@ -1,0 +1,56 @@
+/** The two ways in which a state comes to the snapshot: scanned in the state directory, or copied from peers. */
+import fs from 'node:fs'
+import path from 'node:path'
+import type { KnownChange } from '../scan/own-writes.js'
+import type { TrackedDir } from '../scan/tracked.js'
+import type { BlockReader, Change } from '../tree/changes.js'
+import type { DirNode } from '../tree/tree.js'
+import { type Content, findOwnParts } from './changed-bytes.js'
+import { changedSinceScan, stageLargeFiles } from './large-files.js'
+import { BlockSource } from './source.js'
+
+/** How a state that was copied becomes the snapshot. */
+export interface InstallPlan {
+  /** The snapshot's tree when the changes were planned. */
+  from: DirNode
+  changes: readonly Change[]
+  /** Path of a change -> the prepared file, as the journal names it. */
+  staged: ReadonlyMap<string, string>
+  /** Path of a file that the state directory lacks -> a second prepared file, in the same form. */
+  duplicates: ReadonlyMap<string, string>
+  /** Reads the content of changes without a prepared file. */
+  readBlock: BlockReader
+}
+
+/** A state that a scan has found in `dir`. */
+export interface Scanned {
+  tracked: TrackedDir
+  dir: string
+  known: ReadonlyMap<string, KnownChange> | undefined
+}
+
+/** Gives `use` the content of the changes that lead to a scanned state. If it fails, the prepared files are removed. */
+export async function withContent<T>(
+  next: Scanned,
+  changes: Change[],
+  scratchDir: string,
+  use: (content: Content) => Promise<T>
+): Promise<T> {
+  const parts = findOwnParts(changes, next.known)
+  const others = changes.filter((change) => !parts.has(change.path))
+  const staged = await stageLargeFiles(others, next.tracked, next.dir, scratchDir)
+  const source = new BlockSource(next.dir)
+  const readBlock: BlockReader = async (file, node, index) => {
+    const block = await source.read(file, node, index)
+    if (block === undefined) throw changedSinceScan(file)
+    return block
+  }
+  try {
+    return await use({ staged, parts, readBlock })
+  } catch (error) {
+    for (const name of staged.values()) fs.rmSync(path.join(scratchDir, name), { force: true })
+    throw error
+  } finally {
+    source.close()
+  }
+}
