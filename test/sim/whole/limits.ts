@@ -61,7 +61,7 @@ const MOST: Record<string, number | ((scale: Scale) => number)> = {
   'ProposalBook.built': 64,
   'ProposalBook.contents': 64,
   'ProposalBook.wanted': (scale) => 32 * looked(scale),
-  'ProposalPool.forwardBookSent': 1024,
+  'ProposalPool.forwardsSent': 1024,
   'ProposalPool.checked': (scale) => 2 * looked(scale),
   'ProposalPool.named': looked,
   'ProposalPool.seen': ({ members }) => 3 * members,
