@@ -17,32 +17,40 @@ export const STANDARD_INPUT = Buffer.from('{"hotpocket": 0.1, "mver": 1, "reside
 
 export const headOf = (kind: string, key: string, bytes: number): string => `${kind} ${key} ${bytes}\n`
 
-/** The frames that start an execution. */
+/** The frames that start an execution, and each of its following reads. */
 export function encodeExecution(execution: Execution, pubkey: PublicKey, isRead: boolean, budgeted?: object): Buffer {
-  const { lcl, unl, users, timeMs, stateRoot = lcl } = execution
-  const parts: Uint8Array[] = []
-  for (const { key, inputs } of users) {
-    const bytes = inputs.reduce((sum, { length }) => sum + length, 0)
-    if (bytes > 0) parts.push(Buffer.from(headOf('input', key, bytes)), Buffer.concat(inputs))
-  }
-  const time = String(Math.floor(timeMs / 1000))
-  const { secret } = execution
+  const { lcl, unl, timeMs, secret, stateRoot = lcl } = execution
   const ofKind = isRead ? { readonly: true, state: stateRoot } : { secret, timems: secret && timeMs, writes: true }
-  const events = takesEvents(execution, isRead) || undefined
-  const ledger = JSON.stringify({
-    ...budgeted,
-    events,
+  const facts = {
+    events: takesEvents(execution, isRead) || undefined,
     undone: budgeted && !isRead ? (execution.undone ?? []) : undefined,
     lcl,
     order: execution.order,
     pubkey,
-    ...ofKind,
-    time,
-    unl,
-    users: users.map(({ key }) => key).sort()
-  })
-  return Buffer.concat([...parts, Buffer.from(headOf('ledger', '-', ledger.length) + ledger)])
+    time: String(Math.floor(timeMs / 1000)),
+    unl
+  }
+  // The reads differ only in their users, so the rest of the object is written once.
+  const shared = JSON.stringify(Object.assign(facts, ofKind, budgeted)).slice(0, -1)
+  const parts: Uint8Array[] = []
+  for (const users of usersOfEach(execution)) {
+    for (const { key, inputs } of users) {
+      const bytes = inputs.reduce((sum, { length }) => sum + length, 0)
+      if (bytes === 0) continue
+      parts.push(Buffer.from(headOf('input', key, bytes)))
+      for (const input of inputs) parts.push(input)
+    }
+    const ledger = `${shared},"users":${JSON.stringify(users.map(({ key }) => key).sort())}}`
+    parts.push(Buffer.from(headOf('ledger', '-', ledger.length) + ledger))
+  }
+  return Buffer.concat(parts)
 }
+
+/** The users of an execution, and then those of each following read. */
+export const usersOfEach = ({ users, following = [] }: Execution): Execution['users'][] => [
+  users,
+  ...following.map((user) => [user])
+]
 
 /** The contract has broken the protocol or a limit. The message is the reason of the execution's failure. */
 export class FrameFault extends Error {}
@@ -88,9 +96,14 @@ export class AnswerReader {
   #body: { into: Bytes; missing: number; isParty: boolean } | null = null
 
   /** @param onParty null in a read */
-  constructor(execution: Execution, limits: ContractLimits, onParty: ((message: Uint8Array) => void) | null) {
+  constructor(
+    execution: Execution,
+    limits: ContractLimits,
+    onParty: ((message: Uint8Array) => void) | null,
+    users = execution.users
+  ) {
     this.#limits = limits
-    this.#users = new Set(execution.users.map(({ key }) => key))
+    this.#users = new Set(users.map(({ key }) => key))
     this.#events = takesEvents(execution, onParty === null) ? new Bytes() : null
     this.#onParty = onParty
   }

@@ -6,7 +6,7 @@ import type { Exit } from '../process/start.js'
 import { adapterOf, needsCommonStart } from '../run/agreed-world.js'
 import type { RunContext, RunResult } from '../run/types.js'
 import type { RunningContract, StartSpec } from '../start/types.js'
-import { AnswerReader, encodeExecution, FrameFault, headOf } from './frames.js'
+import { AnswerReader, encodeExecution, FrameFault, headOf, usersOfEach } from './frames.js'
 import { MARKS_FD, ResidentProcess } from './process.js'
 import { applyWrites } from './writes.js'
 
@@ -35,9 +35,9 @@ export class ResidentInterface {
     const process = await this.#obtain(context)
     const isRead = options.readOnly !== undefined
     const onParty = isRead ? null : (message: Uint8Array) => partyLine.onMessage(message, message.length)
-    const first = adapterOf(execution.program ?? options) !== null ? execution : { ...execution, secret: undefined }
-    const jobs = [first, ...(execution.following ?? []).map((user) => ({ ...execution, users: [user] }))]
-    const readers = jobs.map((job) => new AnswerReader(job, spec.limits, onParty))
+    const hidesSecret = execution.secret !== undefined && adapterOf(execution.program ?? options) === null
+    const shown = hidesSecret ? { ...execution, secret: undefined } : execution
+    const readers = usersOfEach(execution).map((users) => new AnswerReader(execution, spec.limits, onParty, users))
     const last = readers.at(-1) as AnswerReader
     let written: WrittenFile[] = []
     const write = async (): Promise<void> => {
@@ -49,11 +49,13 @@ export class ResidentInterface {
     let exit: Exit | undefined
     try {
       clock?.follow(...process.resetMarks())
-      const frames = jobs.map((job) => encodeExecution(job, options.publicKey, isRead, clock?.facts(MARKS_FD)))
+      // Several reads need no marks: their caller ends them within one budget, and then repeats each alone.
+      const budgeted = readers.length === 1 ? clock?.facts(MARKS_FD) : undefined
+      const frames = encodeExecution(shown, options.publicKey, isRead, budgeted)
       exit = await supervisor.attend(asExecution(process, readers, context, write), spec.limits, {
         onStarted: () => {
           process.resume()
-          process.toContract.write(Buffer.concat(frames))
+          process.toContract.write(frames)
           if (!isRead) partyLine.start(() => leaveOpen(process.toContract))
           context.onStarted()
         },

@@ -5,7 +5,13 @@ import { messageOf } from '../../base/thrown.js'
 import { splitOutput } from '../../codec/index.js'
 import { describeStaleRead } from '../../compare/stale-read.js'
 import { contractPaths, type NodeConfig } from '../../config/index.js'
-import type { ContractRunner, Execution, ExecutionOutcome, ExecutionUser } from '../../contract/index.js'
+import {
+  budgetOf,
+  type ContractRunner,
+  type Execution,
+  type ExecutionOutcome,
+  type ExecutionUser
+} from '../../contract/index.js'
 import { type LedgerStore, orNull } from '../../ledger/index.js'
 import type { ConsensusConfig, Genesis, Hash, PublicKey } from '../../model/index.js'
 import type { StateStore } from '../../state/index.js'
@@ -183,8 +189,11 @@ export class ContractReads implements Reads, OrderedReads {
     const lease = await this.#replicas.lease(needed, turn.signal)
     const result = await this.#run(users, lease, turn).catch((error: unknown) => this.#toReadError(error))
     // The answer of a contract that believes in its own writes would mislead the user.
-    if (!(await lease.release()))
+    if (!(await lease.release())) {
+      // The program may also remember what it has written, in its caches or in an open database.
+      await this.#runners.close(lease.stateDir)
       throw new ReadError('failed', 'the contract wrote to the state, which a read may not do')
+    }
     if (lease.isOvertaken === true) return await this.#serve(users, needed, turn)
     if (result instanceof ReadError) throw result
     return result ?? (await this.#serve(users, { ...needed, seq: lease.version.seq + 1 }, turn))
@@ -197,13 +206,13 @@ export class ContractReads implements Reads, OrderedReads {
     const firstLedger = await this.#firstLedgers.find(version.seq, config.program)
     if (firstLedger === 'due') return null
     if (firstLedger === 'failed') throw new ReadError('unavailable', NOT_MIGRATED)
-    const reads = { users: users.slice(0, 1), following: users.slice(1) }
-    const execution = { ...version.ledger, ...reads, unl: config.unl, config, continues: true, stateRoot: version.root }
+    const reads = { users: users.slice(0, 1), following: users.slice(1), continues: true }
+    const execution = Object.assign(reads, version.ledger, { unl: config.unl, config, stateRoot: version.root })
     const outcome = await this.#runners.use(stateDir, (runner) =>
       this.#options.programs.use(config.program, async (installed) => {
         if (installed.program?.hash !== config.program) return 'switched'
         turn.started()
-        return await this.#execute(runner, { ...execution, ...installed }, signal)
+        return await this.#execute(runner, Object.assign(execution, installed), signal)
       })
     )
     if (outcome === 'switched') return null
@@ -231,9 +240,9 @@ export class ContractReads implements Reads, OrderedReads {
     const limits = contractLimits(config, execution.config)
     runner.setLimits({ ...limits, execTimeoutMs: Math.min(limits.execTimeoutMs, timeoutMs) })
     const kill = (): void => runner.kill('the read was cancelled')
-    const timer = execution.following?.length
-      ? setTimeout(() => runner.kill('slow'), GROUP_LIMITS.timeoutMs)
-      : undefined
+    const budget = budgetOf(execution.config, (execution.program ?? config.contract).settings)
+    const groupMs = Math.min(GROUP_LIMITS.timeoutMs, budget?.ms ?? Number.POSITIVE_INFINITY)
+    const timer = execution.following?.length ? setTimeout(() => runner.kill('slow'), groupMs) : undefined
     signal.addEventListener('abort', kill)
     try {
       return await runner.execute(execution)

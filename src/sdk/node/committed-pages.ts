@@ -10,7 +10,7 @@ export const FRAME_HEAD_BYTES = 24
 
 const INDEX_VERSION = 3_007_000
 /** The index begins with two copies of its header. They differ if a writer died between them. */
-const INDEX_HEAD_BYTES = 48
+export const INDEX_HEAD_BYTES = 48
 /** Each block of the index lists the page numbers of this many frames. In the first block, the headers take some of the places. */
 const BLOCK = { bytes: 32_768, frames: 4096, takenPlaces: 34 }
 

@@ -2,10 +2,11 @@
 import { fs } from './builtins.js'
 import { type Connection, connect, FILE, NAME } from './sqlite-driver.js'
 import { isThere } from './state-files.js'
-import { beginLog, encodeWrites, type Part, readHeader, readLog, removeLog } from './write-ahead-log.js'
+import { beginLog, discardLog, encodeWrites, type Part, readHeader, readLog, removeLog } from './write-ahead-log.js'
 
 /** The header counts the file's changes in both places. */
 const COUNTER_OFFSETS = [24, 92] as const
+const SCHEMA_VERSION_OFFSET = 40
 /** SQLite writes its own version into the header here. */
 const VERSION_OFFSET = 96
 const FIXED_VERSION = 3_000_000
@@ -38,46 +39,64 @@ export class DatabaseFile {
   /** The file's header before the execution. */
   readonly #header: Buffer
   readonly #hasLog: boolean
-  /** A second connection keeps the others from emptying the log at their close. */
-  #observer: Connection | undefined
+  /** Tells this file from another one, and from one that somebody else has changed. Empty if there is none. */
+  readonly found: string
 
   constructor() {
-    this.#header = isThere(FILE) ? readHeader(FILE) : Buffer.alloc(100)
+    const exists = isThere(FILE)
+    this.#header = exists ? readHeader(FILE) : Buffer.alloc(100)
     this.#hasLog = beginLog(FILE) !== null
+    this.found = exists ? this.#identify(0) : ''
+  }
+
+  #identify(changes: number): string {
+    const counter = this.#header.readUInt32BE(COUNTER_OFFSETS[0]) + changes
+    return `${fs.statSync(FILE, { bigint: true }).ino} ${counter} ${this.#header.readUInt32BE(SCHEMA_VERSION_OFFSET)} ${this.#hasLog}`
   }
 
   /** An earlier connection must have committed its changes. */
   connect(): Connection {
     const connection = connect('write')
     connection.exec(`${SETTINGS}; PRAGMA ${this.#hasLog ? 'wal_autocheckpoint = 0' : 'journal_mode = MEMORY'}`)
-    if (this.#hasLog) this.#observer ??= connect('observe')
-    this.#observer?.exec('PRAGMA data_version')
     return connection
   }
 
   /** Ends an execution in which no connection could be set up. */
   abandon(): void {
-    this.#observer?.close()
     if (this.#hasLog) removeLog(FILE)
   }
 
   /**
-   * Closes the connection, whose transaction must have been committed.
+   * Closes the connection, unless it may and can stay. Its transaction must have been committed.
    *
    * @param leaveToNode takes the bytes of a frame `write`, if the node accepts one
+   * @returns what the next ledger must have `found` to use the connection, or null if it is closed
    */
-  close(connection: Connection, leaveToNode?: (writes: Buffer) => void): void {
+  end(connection: Connection, mayStay: boolean, leaveToNode?: (writes: Buffer) => void): string | null {
     const [hasLog, header] = [this.#hasLog, this.#header]
     const pages = hasLog && leaveToNode !== undefined ? readLog(FILE, measure(connection)) : null
-    const hasChanged = hasLog && (pages === null ? emptyLog(connection) : pages.parts.length > 0)
-    connection.close()
-    this.#observer?.close()
-    if (!hasLog) return void (readHeader(FILE).equals(header) || writeParts(stampsOf(header)))
-    removeLog(FILE)
-    checkUnused()
-    if (!hasChanged) return
-    if (pages === null) writeParts(stampsOf(header))
-    else leaveToNode?.(encodeWrites(NAME, { size: pages.size, parts: [...pages.parts, ...stampsOf(header)] }))
+    const hasChanged =
+      pages !== null ? pages.parts.length > 0 : hasLog ? emptyLog(connection) : !readHeader(FILE).equals(header)
+    if (pages !== null) discardLog(FILE)
+    const stays = mayStay && (!hasLog || leaveLog(connection))
+    if (!stays) connection.close()
+    if (hasLog) removeLog(FILE)
+    if (hasLog && !stays) checkUnused()
+    if (hasChanged && pages === null) writeParts(stampsOf(header))
+    else if (hasChanged && pages !== null)
+      leaveToNode?.(encodeWrites(NAME, { size: pages.size, parts: [...pages.parts, ...stampsOf(header)] }))
+    return stays ? this.#identify(Number(hasChanged)) : null
+  }
+}
+
+/** Returns false if another connection holds the log. */
+function leaveLog(connection: Connection): boolean {
+  // The cache has pages which the node has yet to write.
+  connection.exec('PRAGMA shrink_memory')
+  try {
+    return connection.prepare('PRAGMA main.journal_mode = MEMORY').get()?.journal_mode === 'memory'
+  } catch {
+    return false
   }
 }
 

@@ -1,5 +1,6 @@
 /** The SQLite database of one execution, and the transactions of its requests. */
 import type { Database } from './api.js'
+import type { Cache } from './cache.js'
 import { DatabaseFile } from './database-file.js'
 import { Handle } from './db/handle.js'
 import { Link } from './db/link.js'
@@ -15,13 +16,16 @@ export class Transaction {
   readonly #readOnly: boolean
   readonly #time: number
   readonly #checkInTime: (call: string) => void
+  readonly #cache: Cache | undefined
   #file: DatabaseFile | undefined
   #link: Link | undefined
   #session: DbSession | undefined
   #handle: Handle | undefined
   #isMigrating = false
 
-  constructor(readOnly: boolean, time: number, checkInTime: (call: string) => void) {
+  constructor(readOnly: boolean, time: number, checkInTime: (call: string) => void, cache?: Cache) {
+    this.#cache = cache
+    this.#link = readOnly ? cache?.link : undefined
     this.#readOnly = readOnly
     this.#time = time
     this.#checkInTime = checkInTime
@@ -50,11 +54,21 @@ export class Transaction {
     if (old !== undefined && (!old.hasTrace || this.#isMigrating)) return old
     if (!this.#readOnly) this.#file ??= new DatabaseFile()
     const use = this.#readOnly ? 'read' : this.#isMigrating ? 'migration' : 'ledger'
-    const link = new Link(this.#file?.connect() ?? connect('read'), use, this.#time)
+    const link = this.#resume() ?? new Link(this.#file?.connect() ?? connect('read'), use, this.#time)
     old?.connection.close()
     Handle.poseAs(link.connection)
     if (!this.#readOnly) this.version ??= String(link.ask('SELECT sqlite_version()'))
     this.#link = link
+    return link
+  }
+
+  /** Returns the connection of the last ledger, if the file is what that ledger has left. */
+  #resume(): Link | undefined {
+    if (this.#file === undefined || this.#cache?.link === undefined) return undefined
+    const { link } = this.#cache
+    this.#cache.link = undefined
+    if (this.#isMigrating || link.leftFile !== this.#file.found) return void link.connection.close()
+    link.begin(this.#time)
     return link
   }
 
@@ -84,9 +98,16 @@ export class Transaction {
     const [link, file] = [this.#link, this.#file]
     this.#link = undefined
     this.#file = undefined
-    if (file === undefined) return void link?.connection.close()
-    if (link === undefined) return void file.abandon()
-    link.connection.exec('COMMIT')
-    file.close(link.connection, leaveToNode)
+    if (link === undefined) return void file?.abandon()
+    let mayStay = this.#cache !== undefined && !link.hasTrace
+    if (file !== undefined) {
+      link.run('COMMIT')
+      link.leftFile = file.end(link.connection, mayStay && link.isPlain, leaveToNode)
+      mayStay = link.leftFile !== null
+    }
+    // The commit releases the lock that better-sqlite3 takes for a read.
+    else if (mayStay) link.commitAndBegin()
+    else link.connection.close()
+    if (this.#cache !== undefined) this.#cache.link = mayStay ? link : undefined
   }
 }

@@ -1,5 +1,6 @@
 import { type Handler, type Ledger, limits, Refusal, type ServeOptions, type UploadedFile } from './api.js'
 import { fs, loadBuiltin } from './builtins.js'
+import type { Cache } from './cache.js'
 import { Transaction } from './database.js'
 import { encodeEvent } from './events.js'
 import { FileAnswer } from './file-answer.js'
@@ -43,6 +44,8 @@ export interface Job {
   line: Line | null
   /** Takes the bytes of a frame `write`. */
   leaveToNode?: ((writes: Buffer) => void) | undefined
+  /** Present in a resident program. */
+  cache?: Cache | undefined
 }
 
 export interface Contract extends ServeOptions {
@@ -54,6 +57,18 @@ export interface Contract extends ServeOptions {
 const origin = new (loadBuiltin('node:async_hooks').AsyncLocalStorage)<object>()
 
 const isPromise = (value: unknown): value is PromiseLike<unknown> => typeof Object(value).then === 'function'
+
+const TRANSACTION = Symbol('transaction')
+/**
+ * `ledger.db` is not enumerable, because `{ ...ledger }` and `console.log(ledger)` must not create a database. All ledgers
+ * share the getter: V8 would keep each execution in memory for a getter of its own, until a full collection.
+ */
+const DB = {
+  configurable: true,
+  get(this: { [TRANSACTION]: Transaction }) {
+    return this[TRANSACTION].db
+  }
+}
 
 /** Its message says all. The step's own error is in the log already. */
 export class MigrationFailure extends Error {}
@@ -84,15 +99,15 @@ export class Execution {
     this.#contract = contract
     this.#readOnly = facts.readonly === true
     this.#isRaw = contract.raw === true
-    this.#state = new Store(contract.tree, this.#readOnly, checkInTime)
+    this.#state = new Store(contract.tree, this.#readOnly, checkInTime, job.cache)
     this.#party = new Party(facts.unl, facts.pubkey, job.line)
-    const transaction = new Transaction(this.#readOnly, Number(facts.time), checkInTime)
+    const transaction = new Transaction(this.#readOnly, Number(facts.time), checkInTime, job.cache)
     this.#transaction = transaction
     this.#fileDisk = new FileDisk(this.#readOnly)
     const files = new FileStore(this.#fileDisk, checkInTime)
     this.#uploads = new Uploads(this.#fileDisk, files, Number(facts.time))
     let draws = 0
-    this.#ledger = {
+    const ledger: Omit<Ledger, 'db'> = {
       time: Number(facts.time),
       hash: facts.lcl,
       unl: [...facts.unl],
@@ -101,9 +116,6 @@ export class Execution {
       state: this.#state,
       files,
       party: this.#party,
-      get db() {
-        return transaction.db
-      },
       random: () => {
         const digest = loadBuiltin('node:crypto').createHash('sha256').update(`${facts.lcl}:${draws++}`).digest()
         return Number(digest.readBigUInt64BE() >> 11n) / 2 ** 53
@@ -121,8 +133,8 @@ export class Execution {
         if (!this.#outputs.addEvent(encodeEvent(topic, value))) throw new Refusal('too many events in one ledger')
       }
     }
-    // `{ ...ledger }` and `console.log(ledger)` must not create a database.
-    Object.defineProperty(this.#ledger, 'db', { enumerable: false })
+    Object.defineProperty(ledger, TRANSACTION, { value: transaction })
+    this.#ledger = Object.defineProperty(ledger, 'db', DB) as Ledger
   }
 
   get sqliteVersion(): string | undefined {
@@ -151,7 +163,10 @@ export class Execution {
   /** Returns false in a read that comes before the migrations. */
   async #migrate(): Promise<boolean> {
     const { migrations = [] } = this.#contract
-    const done = migrations.length > 0 ? countMigrations() : 0
+    if (migrations.length === 0) return true
+    const { cache = {} } = this.#job
+    cache.migrations ??= countMigrations()
+    const done = cache.migrations
     if (done >= migrations.length) return true
     if (this.#readOnly) return false
     await this.#transaction.migrate(async () => {

@@ -1,6 +1,7 @@
 /** The resident protocol: the process stays, and serves one ledger or read after another. See protocols/resident.md. */
 import type { Socket } from 'node:net'
 import { fs, loadBuiltin } from './builtins.js'
+import type { Cache } from './cache.js'
 import { type Contract, Execution, type Facts } from './execution.js'
 import { running } from './ledger-secrets.js'
 import { EVENTS } from './outputs.js'
@@ -16,6 +17,8 @@ interface Frame {
 
 /** No head of a frame is longer. */
 const HEAD_BYTES = 128
+/** Answers wait for those of the next reads until they have this size. */
+const UNSENT_BYTES_MAX = 65_536
 
 class Channel implements Line {
   readonly #socket: Socket
@@ -23,6 +26,7 @@ class Channel implements Line {
   readonly #frames: Frame[] = []
   #chunks: Buffer[] = []
   #missingBytes = 0
+  #unsent = ''
   #isEnded = false
   #wake = (): void => {}
   #listener: Listener | null = null
@@ -42,8 +46,7 @@ class Channel implements Line {
   async nextJob(): Promise<{ facts: Facts & { users: string[]; state?: string }; inputs: Map<string, string> } | null> {
     const inputs = new Map<string, string>()
     this.#listener = null
-    this.#socket.ref()
-    for (; !this.#isEnded; await new Promise<void>((wake) => (this.#wake = wake))) {
+    for (; !this.#isEnded; await this.#waitForFrames()) {
       for (const [index, { kind, key, body }] of this.#frames.entries()) {
         if (kind === 'input') inputs.set(key, body.toString('latin1'))
         if (kind !== 'ledger') continue
@@ -55,6 +58,18 @@ class Channel implements Line {
       this.#frames.length = 0
     }
     return null
+  }
+
+  #waitForFrames(): Promise<void> {
+    if (this.#unsent !== '') this.write('')
+    this.#socket.ref()
+    return new Promise((wake) => (this.#wake = wake))
+  }
+
+  /** Reads that have arrived together are answered in one write, since each write wakes the node. */
+  answer(frames: string): void {
+    if (this.#frames.length === 0 || this.#unsent.length + frames.length > UNSENT_BYTES_MAX) this.write(frames)
+    else this.#unsent += frames
   }
 
   send(message: Buffer): void {
@@ -72,7 +87,8 @@ class Channel implements Line {
   }
 
   write(frames: string): void {
-    fs.writeFileSync(this.#target, frames, 'latin1')
+    fs.writeFileSync(this.#target, this.#unsent + frames, 'latin1')
+    this.#unsent = ''
   }
 
   #take(chunk: Buffer): void {
@@ -103,16 +119,23 @@ export async function serveResident(fds: [number, number], contract: Contract): 
   process.on('SIGUSR1', () => {})
   const channel = new Channel(fds)
   const watch = watchForLoops()
-  let seen: string | undefined
+  let seen: { state?: string | undefined; lcl?: string; time?: string } = {}
+  let cache: Cache = {}
   for (let job = await channel.nextJob(); job !== null; job = await channel.nextJob()) {
     const { facts, inputs } = job
-    if (facts.state !== seen) contract.tree.refresh()
-    seen = facts.state
+    if (facts.state !== seen.state) contract.tree.refresh()
+    // A state may return to an earlier root in other files, so the ledger counts too.
+    if (!facts.readonly || facts.state !== seen.state || facts.lcl !== seen.lcl || facts.time !== seen.time) {
+      const link = !facts.readonly && cache.link?.use === 'ledger' ? cache.link : undefined
+      if (link === undefined) cache.link?.connection.close()
+      cache = { link }
+    }
+    seen = { state: facts.state, lcl: facts.lcl, time: facts.time }
     running.facts = facts
     const inputOf = (user: string): string => inputs.get(user) ?? ''
     const leaveToNode = facts.writes ? (writes: Buffer) => channel.sendWrites(writes) : undefined
     const execution = new Execution(
-      { facts, users: facts.users, inputOf, line: facts.readonly ? null : channel, leaveToNode },
+      { facts, users: facts.users, inputOf, line: facts.readonly ? null : channel, leaveToNode, cache },
       contract
     )
     await withoutExit(async () => {
@@ -127,7 +150,7 @@ export async function serveResident(fds: [number, number], contract: Contract): 
         user === EVENTS ? frameOf('events', '-', data) : frameOf('output', user, data)
       )
       if (execution.sqliteVersion !== undefined) frames.push(frameOf('sqlite', '-', execution.sqliteVersion))
-      channel.write(frames.join('') + frameOf('done', '-', ''))
+      channel.answer(frames.join('') + frameOf('done', '-', ''))
     })
   }
 }

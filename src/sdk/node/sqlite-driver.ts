@@ -39,12 +39,8 @@ function tryLoading<T>(load: () => T): T | undefined {
   }
 }
 
-/**
- * The project's own package comes first, because it gives all nodes the same SQLite.
- *
- * @param use an observer only reads, but sees what the writer commits
- */
-export function connect(use: 'write' | 'read' | 'observe'): Connection {
+/** The project's own package comes first, because it gives all nodes the same SQLite. */
+export function connect(use: 'write' | 'read'): Connection {
   const isEmpty = use === 'read' && !isThere(FILE)
   // An immutable database opens in a read-only folder even in WAL mode.
   const immutable = `file:${FILE}?immutable=1`
@@ -65,5 +61,5 @@ export function connect(use: 'write' | 'read' | 'observe'): Connection {
     throw new Error('ledger.db needs Node.js 22.15 or later, or the package better-sqlite3 (version 12 on Node.js 20)')
   }
   if (use === 'read') return new builtin.DatabaseSync(isEmpty ? ':memory:' : immutable, {})
-  return new builtin.DatabaseSync(FILE, { readOnly: use === 'observe' })
+  return new builtin.DatabaseSync(FILE, {})
 }

@@ -1,4 +1,5 @@
 import { type Range, type RangeOptions, Refusal, type State } from './api.js'
+import type { Cache } from './cache.js'
 import { isWellFormed, parseStored, toStored } from './exact-json.js'
 import { hasHugeNumber } from './json.js'
 import { KeyFiles } from './key-files.js'
@@ -38,7 +39,7 @@ export class Store implements State {
   readonly #tree: Tree
   readonly #readOnly: boolean
   readonly #checkInTime: (call: string) => void
-  #keyFiles: KeyFiles | undefined
+  readonly #cache: Cache
   /** The values that this execution has set, by stored key. The empty string marks a deleted key. */
   readonly #changes = new Map<string, string>()
   /** What the current request has replaced in the changes. */
@@ -47,7 +48,8 @@ export class Store implements State {
   #sortedKeys: string[] = []
   readonly #unsortedKeys = new Set<string>()
 
-  constructor(tree: Tree, readOnly: boolean, checkInTime: (call: string) => void) {
+  constructor(tree: Tree, readOnly: boolean, checkInTime: (call: string) => void, cache: Cache = {}) {
+    this.#cache = cache
     this.#tree = tree
     this.#readOnly = readOnly
     this.#checkInTime = checkInTime
@@ -104,8 +106,8 @@ export class Store implements State {
   }
 
   get #files(): KeyFiles {
-    this.#keyFiles ??= new KeyFiles()
-    return this.#keyFiles
+    this.#cache.keyFiles ??= new KeyFiles()
+    return this.#cache.keyFiles
   }
 
   #find(key: string): string {

@@ -3,7 +3,7 @@
  * file, and has to read nothing else. protocols/key-value.md has the steps.
  */
 import { fs } from './builtins.js'
-import { collectPages, countIndexedFrames, LOG_HEAD_BYTES } from './committed-pages.js'
+import { collectPages, countIndexedFrames, INDEX_HEAD_BYTES, LOG_HEAD_BYTES } from './committed-pages.js'
 
 /** A smaller file is read whole in less time than a log takes. */
 const FILE_BYTES_MIN = 1024 * 1024
@@ -60,6 +60,12 @@ export function readLog(file: string, bytes: number): Pages | null {
   if (pageCount * pageBytes !== bytes) throw new Error(UNPROVEN)
   if (pages.size > PAGES_MAX) return null
   return { size: bytes, parts: Array.from(pages, ([number, page]) => [(number - 1) * pageBytes, page]) }
+}
+
+/** Without the headers of the log and its index, SQLite finds no frames, and so writes none into the file. */
+export function discardLog(file: string): void {
+  fs.writeFileSync(`${file}-wal`, Buffer.alloc(LOG_HEAD_BYTES), { flag: 'r+' })
+  fs.writeFileSync(`${file}-shm`, Buffer.alloc(2 * INDEX_HEAD_BYTES), { flag: 'r+' })
 }
 
 export function removeLog(file: string): void {

@@ -62,6 +62,8 @@ class _Connection:
         return self if self._is_pooled or (self._is_lent and _is_called_by("sqlalchemy")) else None
 
     def _enter(self) -> _Session:
+        if not self._session.has_ended:
+            return self._session
         session = self._current_session()
         if session is not self._session:
             self._session = session
@@ -96,9 +98,10 @@ class _Connection:
                 self._set(plan.name, lambda session: session.set(plan))
             return False
         if kind not in ("query", "attach"):
-            session.claim(self._party)
+            party = self._party
+            session.claim(party)
             # A pool expects of definitions that they need no commit, as in `sqlite3`.
-            begins = kind in ("write", "savepoint") or (kind == "define" and self._party is None)
+            begins = kind in ("write", "savepoint") or (kind == "define" and party is None)
             if begins and self._level is not None and not session.savepoints:
                 session.push(session.IMPLICIT)
         if kind in plan.CONTROLS:
@@ -109,22 +112,13 @@ class _Connection:
         session.link.db.text_factory = self.text_factory
         return True
 
-    def _track(self, resource: Any) -> Any:
-        """A half-read cursor would hold its statement, and even the connection, until the garbage collector finds it."""
-        import weakref
-
-        cleanups = self._session.cleanups
-        key = weakref.ref(resource, lambda key: cleanups.pop(key, None))
-        cleanups[key] = lambda: (alive := key()) is None or alive.close()
-        return resource
-
     def cursor(self, factory: Any = None) -> Any:
         session = self._enter()
         cursor = (_cursor_class(factory) if factory else _cursor_class())(session.link.db)
         cursor._hp_handle, cursor._hp_session = self, session
         if self.row_factory is not None:
             cursor.row_factory = self.row_factory
-        return self._track(cursor)
+        return session.track(cursor)
 
     def execute(self, sql: str, values: Any = (), /) -> sqlite3.Cursor:
         return self.cursor().execute(sql, values)
@@ -137,7 +131,7 @@ class _Connection:
 
     def blobopen(self, *values: Any, **named: Any) -> Any:
         self._prepare(_Plan("select " if named.get("readonly") else "update "))
-        return self._track(self._session.link.db.blobopen(*values, **named))
+        return self._session.track(self._session.link.db.blobopen(*values, **named))
 
     @property
     def in_transaction(self) -> bool:
@@ -271,6 +265,8 @@ class _Connection:
         if name.endswith(("Error", "Warning")):
             return getattr(sqlite3, name)
         if name in ("getconfig", "getlimit", "iterdump", "serialize"):
+            # A dump that is half read holds a cursor which the library does not see.
+            self._enter().link.may_stay &= name != "iterdump"
             return getattr(self._enter().link.db, name)
         if name.startswith("create_") or name in ("enable_load_extension", "load_extension", "setconfig"):
             return lambda *values, **named: self._set_in_driver(name, values, named)

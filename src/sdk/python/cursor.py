@@ -77,7 +77,7 @@ def _cursor_class(factory: Any = None) -> Any:
             if not handle._prepare(plan):
                 return self
             try:
-                run(self, plan.sql, values)
+                run(self, session.link.text_of(plan) if plan.leaves_trace else plan.sql, values)
             except BaseException as error:
                 session.after_error(plan, error)
                 raise

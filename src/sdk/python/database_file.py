@@ -40,7 +40,7 @@ class _WriteAheadLog:
     # A larger log would exceed the limits of the frame `write`.
     BYTES_MAX, PAGES_MAX = 60 << 20, 65000
     HEAD_BYTES, FRAME_HEAD_BYTES = 32, 24
-    INDEX_VERSION, INDEX_BLOCK_BYTES = 3007000, 32768
+    INDEX_VERSION, INDEX_HEADS_BYTES, INDEX_BLOCK_BYTES = 3007000, 96, 32768
     UNPROVEN = "the write-ahead log of ledger.db does not hold what SQLite has committed: leave its files alone"
 
     def __init__(self, database: str) -> None:
@@ -96,6 +96,12 @@ class _WriteAheadLog:
             sys.exit(cls.UNPROVEN)
         return numbers
 
+    def discard(self) -> None:
+        """Without the headers of the log and its index, SQLite finds no frames, and so writes none into the file."""
+        for suffix, size in (("-wal", self.HEAD_BYTES), ("-shm", self.INDEX_HEADS_BYTES)):
+            with open(self._database + suffix, "r+b", buffering=0) as file:
+                file.write(bytes(size))
+
     def remove(self) -> None:
         for path in (f"{self._database}-wal", f"{self._database}-shm"):
             if os.path.exists(path):
@@ -132,8 +138,13 @@ class _DatabaseFile:
     def __init__(self) -> None:
         self._header = _read_header()
         self._log = _WriteAheadLog.begin(_DATABASE_FILE, self._header)
-        # A second connection keeps the others from emptying the log at their close.
-        self._observer: sqlite3.Connection | None = None
+        # What tells this file from another one, now and once the execution has ended with its connection still open.
+        self.found = self._identify(self._header[24:28]) if any(self._header) else None
+        self.left: object = None
+
+    def _identify(self, counter: bytes) -> object:
+        """The header also has the schema's version."""
+        return os.stat(_DATABASE_FILE).st_ino, counter, self._header[40:44], self._log is None
 
     def connect(self) -> sqlite3.Connection:
         """An earlier connection must have committed its changes."""
@@ -142,40 +153,49 @@ class _DatabaseFile:
         db = sqlite3.connect(f"file:{_DATABASE_FILE}", uri=True, isolation_level=None)
         for setting in (*self.SETTINGS, "wal_autocheckpoint = 0" if self._log else "journal_mode = MEMORY"):
             db.execute(f"PRAGMA {setting}")
-        if self._log and self._observer is None:
-            self._observer = sqlite3.connect(f"file:{_DATABASE_FILE}?mode=ro", uri=True)
-            self._observer.execute("PRAGMA data_version").fetchall()
         return db
 
     def abandon(self) -> None:
         """Ends an execution in which no connection could be set up."""
-        if self._observer:
-            self._observer.close()
         if self._log:
             self._log.remove()
 
-    def close(self, db: sqlite3.Connection, node_writes: bool) -> list[bytes | memoryview]:
-        """Closes the connection, whose transaction must have been committed.
+    def end(self, db: sqlite3.Connection, node_writes: bool, may_stay: bool) -> list[bytes | memoryview]:
+        """Sets `left`, or closes the connection. Its transaction must have been committed.
 
         Returns the pieces of a frame `write`, if the node accepts one and there is something to leave to it.
         """
-        log = self._log
+        log, db.text_factory = self._log, str
         pages = log.read(self._measure(db)) if log and node_writes else None
-        has_changed = log and (pages[1] if pages else self._empty_log(db))
-        db.close()
-        if self._observer:
-            self._observer.close()
+        has_changed = bool(pages[1] if pages else self._empty_log(db)) if log else _read_header() != self._header
+        if log and pages:
+            log.discard()
+        if may_stay and (log is None or self._leave_log(db)):
+            self.left = self._identify(self._stamps()[0][1] if has_changed else self._header[24:28])
+        else:
+            db.close()
         if log:
             log.remove()
+        if log and self.left is None:
             self._check_unused()
         if has_changed and pages:
             pieces: list[bytes | memoryview] = [f"{pages[0]} {_DATABASE_NAME}\n".encode()]
             for offset, data in [*pages[1], *self._stamps()]:
                 pieces += offset.to_bytes(8, "big") + len(data).to_bytes(4, "big"), data
             return pieces
-        if has_changed or (not log and _read_header() != self._header):
+        if has_changed:
             self._stamp()
         return []
+
+    @staticmethod
+    def _leave_log(db: sqlite3.Connection) -> bool:
+        """Returns False if another connection holds the log."""
+        # The cache has pages which the node has yet to write.
+        db.execute("PRAGMA shrink_memory")
+        try:
+            return db.execute("PRAGMA main.journal_mode = MEMORY").fetchall() == [("memory",)]
+        except db.OperationalError:
+            return False
 
     @staticmethod
     def _measure(db: sqlite3.Connection) -> int:

@@ -12,6 +12,7 @@ from .limits import Limits, Refusal
 from .lines import _Channel, _DescriptorLine
 from .marks import _Marks
 from .party import PartyLine
+from .cache import _Cache
 from .request import _request_of
 from .state import State
 from .state_files import _count_migrations
@@ -32,9 +33,12 @@ _SEND_SHARE, _ANSWER_SHARE, _ERROR_SHARE = 3 / 4, 7 / 8, 1
 class Ledger:
     """The ledger (block) that is being executed, and all that a contract can do in it. Use it only until your handler ends."""
 
-    def __init__(self, facts: dict, users: list[str], tree: _Tree, line: _DescriptorLine | _Channel | None, raw: bool) -> None:
+    def __init__(
+        self, facts: dict, users: list[str], tree: _Tree, line: _DescriptorLine | _Channel | None, raw: bool, cache: _Cache | None = None
+    ) -> None:
+        self._cache = cache or _Cache()
         self._read_only = facts.get("readonly") is True
-        self.state: State = State(tree, self._read_only, self._check_in_time)  # JSON values by key.
+        self.state: State = State(tree, self._read_only, self._check_in_time, self._cache)  # JSON values by key.
         self._marks = _Marks(facts)
         self.party: PartyLine = PartyLine(line, facts["unl"], facts["pubkey"], self._marks)  # Talks to the other nodes, but not in a read.
         self.time: int = int(facts["time"])  # The ledger's time in seconds since 1970. Use it in place of the clock.
@@ -47,7 +51,7 @@ class Ledger:
         self._uploads = _Uploads(self._file_disk, self.files, self.time)
         self._raw = raw
         self._order: list[int] | range = facts.get("order", range(len(users)))
-        self._transaction = _Transaction(self._read_only, self.time, self._check_in_time)
+        self._transaction = _Transaction(self._read_only, self.time, self._check_in_time, cache)
         # What the node is to write into the database, if it offers that.
         self._node_writes = facts.get("writes") is True
         self._file_writes: list[bytes | memoryview] = []
@@ -110,7 +114,9 @@ class Ledger:
 
     def _migrate(self, migrations: Sequence) -> bool:
         """Returns False in a read that comes before the migrations."""
-        done = _count_migrations() if migrations else 0
+        if self._cache.migrations is None:
+            self._cache.migrations = _count_migrations() if migrations else 0
+        done = self._cache.migrations
         if self._read_only or done >= len(migrations):
             return done >= len(migrations)
 

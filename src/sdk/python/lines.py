@@ -72,14 +72,21 @@ class _Channel:
         return None
 
     def send(self, message: bytes) -> None:
-        self.write([("party", "-", message)])
-
-    def write(self, frames: list[tuple[str, str, bytes | bytearray]]) -> None:
-        self._target.write(b"".join(f"{kind} {key} {len(body)}\n".encode() + body for kind, key, body in frames))
+        self.answer([("party", "-", message)])
         self._target.flush()
 
+    @property
+    def has_more(self) -> bool:
+        return bool(self._unparsed)
+
+    def answer(self, frames: list[tuple[str, str, bytes | bytearray]]) -> None:
+        """Reads that have arrived together are answered in one write, since each write wakes the node."""
+        self._target.write(b"".join(f"{kind} {key} {len(body)}\n".encode() + body for kind, key, body in frames))
+        if not self._unparsed:
+            self._target.flush()
+
     def write_pieces(self, kind: str, pieces: list[bytes | memoryview]) -> None:
-        """Begins a large frame without joining it first. The next `write` flushes its end."""
+        """Begins a large frame without joining it first. The next `answer` flushes its end."""
         self._target.write(f"{kind} - {sum(map(len, pieces))}\n".encode())
         self._target.writelines(pieces)
 
@@ -91,6 +98,7 @@ class _Channel:
                     body = bytes(self._unparsed[start:size])
                     del self._unparsed[:size]
                     return kind, key, body
+            self._target.flush()
             if not (chunk := os.read(self._source, 1 << 16) if end is None else _read_until(self._source, end)):
                 return None
             self._unparsed += chunk

@@ -9,10 +9,16 @@ if TYPE_CHECKING:
     import sqlite3
     from typing import Any
 
+    from .sql_plan import _Plan
+
 
 class _Link:
     # Such a schema lets a request roll back the transaction, or keep it from committing.
     FIND_RISK = "SELECT 1 FROM sqlite_master WHERE sql LIKE '%rollback%' OR sql LIKE '%deferred%'"
+    # With these, the file's bytes would depend on what the connection has done before: protocols/key-value.md of hp-p2p.
+    FIND_MEMORY = (
+        "SELECT 1 FROM sqlite_master WHERE type = 'table' AND (rootpage = 0 OR name LIKE 'sqlite_stat_' OR sql LIKE '%without%rowid%')"
+    )
     FIND_SEQUENCES = "SELECT name FROM {}.sqlite_master WHERE type = 'table' AND rootpage > 0 AND sql LIKE '%autoincrement%'"
     # When AUTOINCREMENT runs out of numbers, SQLite rolls back the whole transaction, unless the statement has a journal of
     # its own. A trigger that might abort gives it one.
@@ -27,11 +33,15 @@ class _Link:
         self.is_shared = False
         # True if SQLite's counters tell of a request's changes.
         self.has_counted = False
+        # False if the connection must not outlast its execution.
+        self.may_stay = True
         self._earlier_changes = self._guards = 0
-        now = time.strftime("%Y-%m-%d %H:%M:%S", time.gmtime(seconds))
-        db.create_function("current_date", 0, lambda: now[:10])
-        db.create_function("current_time", 0, lambda: now[11:])
-        db.create_function("current_timestamp", 0, lambda: now)
+        # What the last ledger has left of the file, if the connection has stayed.
+        self.left_file: object = None
+        self._now = ""
+        db.create_function("current_date", 0, lambda: self._now[:10])
+        db.create_function("current_time", 0, lambda: self._now[11:])
+        db.create_function("current_timestamp", 0, lambda: self._now)
         db.create_function("total_changes", 0, self.total_changes)
         if use == "read":
             db.executescript("PRAGMA temp_store = MEMORY; PRAGMA query_only = ON")
@@ -39,10 +49,24 @@ class _Link:
             self.run(f"PRAGMA foreign_keys = {'ON' if use == 'ledger' else 'OFF'}")
         # True if each request is committed by itself, so that it cannot take others with it.
         self.commits_each = use == "ledger" and bool(self.ask(self.FIND_RISK))
+        # True if the schema lets the connection serve later ledgers.
+        self.is_plain = use == "ledger" and not self.ask(self.FIND_MEMORY)
         if use == "ledger":
             self.run("CREATE TEMP TABLE hp_counters(unused)")
             self.guard_sequences("main")
+        self.begin(seconds)
+
+    def begin(self, seconds: int) -> None:
+        self._now, self.is_shared = time.strftime("%Y-%m-%d %H:%M:%S", time.gmtime(seconds)), False
+        if self.use != "read":
+            # The query opens the log. New and kept connections then start alike, with no page in their cache.
+            self.ask("PRAGMA main.schema_version")
+            self.run("PRAGMA shrink_memory")
         self.run("BEGIN")
+
+    def text_of(self, plan: _Plan) -> str:
+        """`PRAGMA optimize` goes by all queries that the connection has seen, which would include those of earlier ledgers."""
+        return "ANALYZE main.sqlite_master" if self.is_plain and plan.name == "optimize" else plan.sql
 
     def guard_sequences(self, schema: str) -> None:
         """`schema` is quoted. A second guard on a table does no harm."""
@@ -70,8 +94,9 @@ class _Link:
     def begin_request(self) -> None:
         if self.has_counted and self.use == "ledger":
             # SQL has no other way to set `last_insert_rowid()` and `changes()` to 0.
-            self.run("REPLACE INTO temp.hp_counters(rowid) VALUES (0)")
-            self.run("DELETE FROM temp.hp_counters WHERE 0")
+            if self.run("DELETE FROM temp.hp_counters WHERE 0").lastrowid != 0:
+                self.run("REPLACE INTO temp.hp_counters(rowid) VALUES (0)")
+                self.run("DELETE FROM temp.hp_counters WHERE 0")
             self._earlier_changes, self.has_counted = self.db.total_changes, False
         self.run("SAVEPOINT hp_0")
 

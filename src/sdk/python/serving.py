@@ -11,6 +11,7 @@ from .ledger import Ledger
 from .limits import Refusal
 from .lines import _Channel, _DescriptorLine
 from .marks import _Marks
+from .cache import _Cache
 from .request import Request
 from .tree import _Tree
 from .values import _refuse_coroutine
@@ -72,21 +73,31 @@ def _serve_once(fdlist: dict, raw: bool, execute: Callable) -> None:
 
 
 def _serve_resident(channel: _Channel, raw: bool, execute: Callable) -> None:
-    tree, seen = _Tree(), None
+    tree, cache = _Tree(), _Cache()
+    seen: tuple[object, ...] = (None,)
     while job := channel.next_job():
         facts, inputs = job
-        if facts.get("state") != seen:
+        # A state may return to an earlier root in other files, so the ledger counts too.
+        about = facts.get("state"), facts["lcl"], facts["time"]
+        if about[0] != seen[0]:
             tree.refresh()
-        seen = facts.get("state")
-        ledger = Ledger(facts, facts["users"], tree, None if facts.get("readonly") else channel, raw)
-        execute(ledger, lambda user: inputs.get(user, b""))
+        is_read = bool(facts.get("readonly"))
+        if not is_read or about != seen:
+            link, seen, cache = cache.link, about, _Cache()
+            if link is not None and (is_read or link.use == "read"):
+                link.db.close()
+            else:
+                cache.link = link
+        ledger = Ledger(facts, facts["users"], tree, None if is_read else channel, raw, cache)
+        # The node ends several reads long before they would count as stuck, and the watcher is a new thread each time.
+        execute(ledger, lambda user: inputs.get(user, b""), not (is_read and channel.has_more))
         sys.stdout.flush()
         frames: list[tuple[str, str, bytes | bytearray]] = [("output", user, output) for user, output in ledger._outputs.items()]
         frames += [("events", "-", ledger._events), ("sqlite", "-", ledger._transaction.version)]
         if ledger._file_writes:
             channel.write_pieces("write", ledger._file_writes)
             ledger._file_writes = []
-        channel.write([frame for frame in frames if frame[2]] + [("done", "-", b"")])
+        channel.answer([frame for frame in frames if frame[2]] + [("done", "-", b"")])
 
 
 def serve(
@@ -119,12 +130,14 @@ def serve(
     except ValueError:
         given = {}
 
-    def execute(ledger: Ledger, input_of: Callable[[str], bytes]) -> None:
+    def execute(ledger: Ledger, input_of: Callable[[str], bytes], is_watched: bool = True) -> None:
         # Each request that uses up its budget runs during one of the repetitions.
         budget = ledger._marks.budget_seconds
-        faulthandler.dump_traceback_later(min(_STUCK_SECONDS, 0.75 * (budget or 60)), repeat=budget > 0, file=2)
+        if is_watched:
+            faulthandler.dump_traceback_later(min(_STUCK_SECONDS, 0.75 * (budget or 60)), repeat=budget > 0, file=2)
         _execute(ledger, input_of, handle, on_ledger, migrations, may_upload)
-        faulthandler.cancel_dump_traceback_later()
+        if is_watched:
+            faulthandler.cancel_dump_traceback_later()
 
     if "resident" in given:
         _serve_resident(_Channel(*given["resident"]), raw, execute)

@@ -2,10 +2,15 @@
 
 from __future__ import annotations
 
+import weakref
 from collections.abc import Callable
 
 from .link import _Link
 from .sql_plan import _Plan, _sqlite_error
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from typing import Any
 
 
 class _Session:
@@ -24,7 +29,10 @@ class _Session:
     def __init__(self, link: _Link) -> None:
         link.begin_request()
         self.link = link
-        # These run first when the request ends. A half-read cursor, for example, would keep SQLite from ending it.
+        # The cursors and blobs, and the number at which those that are gone leave the list.
+        self._resources: list[weakref.ref[Any]] = []
+        self._sweep_at = 1000
+        # These take back the contract's hooks when the request ends.
         self.cleanups: dict[object, Callable[[], object]] = {}
         # What the savepoints `hp_1`, `hp_2` and so on stand for: a name of the contract, one of the constants, or a `with` block.
         self.savepoints: list[object] = []
@@ -37,6 +45,14 @@ class _Session:
         self._old_schema: object = None
         # True if the request has defined or attached something that `_review_schemas` has not seen.
         self._has_news = False
+
+    def track(self, resource: Any) -> Any:
+        """Closes it when the request ends. A half-read cursor would keep SQLite from ending the request."""
+        if len(self._resources) == self._sweep_at:
+            self._resources = [each for each in self._resources if each() is not None]
+            self._sweep_at = 2 * len(self._resources) + 1000
+        self._resources.append(weakref.ref(resource))
+        return resource
 
     def check_alive(self) -> None:
         if not self.link.db.in_transaction:
@@ -214,5 +230,8 @@ class _Session:
 
     def _clean_up(self) -> None:
         self.has_ended = True
+        while self._resources:
+            if (resource := self._resources.pop()()) is not None:
+                resource.close()
         while self.cleanups:
             self.cleanups.popitem()[1]()

@@ -101,6 +101,9 @@ class _Plan:
         self.kind, self.name, has_value = "query", name, len(words) > at + 2
         if name == "wal_checkpoint":
             self.sql = "SELECT 0 AS busy, -1 AS log, -1 AS checkpointed"
+        elif name == "data_version":
+            # SQLite's own number tells how long the connection has been open.
+            self.sql = "SELECT 1 AS data_version"
         elif name in ("incremental_vacuum", "optimize") or (has_value and name in ("application_id", "user_version")):
             self.kind, self.leaves_trace = "write", name == "optimize"
         elif has_value and re.fullmatch(self.SETTING_PRAGMAS, name):

@@ -8,6 +8,7 @@ from bisect import bisect_left
 from collections.abc import Callable, Iterator
 
 from .limits import Refusal
+from .cache import _Cache
 from .state_files import _list_if_there, _read_file
 from .tree import _Tree, _key_of_line, _merge, _stored_key_of, _text_of_key
 from .values import _BYTE_ORDER_MARK, _from_json, _is_json, _is_well_formed, _to_stored
@@ -86,9 +87,9 @@ class State:
 
     _SCAN_STEP = 32
 
-    def __init__(self, tree: _Tree, read_only: bool, check_in_time: Callable[[str], None]) -> None:
+    def __init__(self, tree: _Tree, read_only: bool, check_in_time: Callable[[str], None], cache: _Cache) -> None:
         self._tree, self._read_only, self._check_in_time = tree, read_only, check_in_time
-        self._files = _KeyFiles()
+        self._files = cache.key_files = cache.key_files or _KeyFiles()
         # The values that this execution has set, by stored key. An empty one marks a deleted key.
         self._changes: dict[bytes, bytes] = {}
         # What the current request has replaced in the changes.

@@ -13,6 +13,7 @@ if TYPE_CHECKING:
     from .connection import _Connection
     from .database_file import _DatabaseFile
     from .link import _Link
+    from .cache import _Cache
     from .session import _Session
 
 
@@ -22,11 +23,12 @@ class _Transaction:
     # A connection that the program keeps serves later executions too.
     _latest: _Transaction
 
-    def __init__(self, read_only: bool, seconds: int, check_in_time: Callable[[str], None]) -> None:
+    def __init__(self, read_only: bool, seconds: int, check_in_time: Callable[[str], None], cache: _Cache | None) -> None:
         self._use = "read" if read_only else "ledger"
         self._seconds, self._check_in_time = seconds, check_in_time
         self._file: _DatabaseFile | None = None
-        self._link: _Link | None = None
+        self._cache = cache
+        self._link = cache.link if cache and read_only else None
         self._session: _Session | None = None
         self._handle: _Connection | None = None
         # The version of SQLite, once it has opened the database for a ledger.
@@ -67,10 +69,24 @@ class _Transaction:
             import sqlite3
 
             self.version, self._file = sqlite3.sqlite_version.encode(), _DatabaseFile()
+            if kept := self._resume(self._file):
+                self._link = kept
+                return kept
         self._link = _Link(self._file.connect() if self._file else _connect_to_read(), self._use, self._seconds)
         if old is not None:
             old.db.close()
         return self._link
+
+    def _resume(self, file: _DatabaseFile) -> _Link | None:
+        """Returns the connection of the last ledger, if the file is what that ledger has left."""
+        if self._cache is None or self._cache.link is None:
+            return None
+        link, self._cache.link = self._cache.link, None
+        if self._use == "ledger" and link.left_file == file.found:
+            link.begin(self._seconds)
+            return link
+        link.db.close()
+        return None
 
     def migrate(self, steps: Callable[[], None]) -> None:
         """Foreign keys are only checked afterwards. Rebuilding a table would otherwise delete the rows that refer to it."""
@@ -94,11 +110,17 @@ class _Transaction:
     def commit(self, node_writes: bool) -> list[bytes | memoryview]:
         """Returns the pieces of a frame `write`, if the node accepts one and there is something to leave to it."""
         link, file, self._link, self._file = self._link, self._file, None, None
+        may_stay = self._cache is not None and link is not None and link.may_stay and not link.has_trace
+        pieces: list[bytes | memoryview] = []
         if link is not None and file is not None:
             link.run("COMMIT")
-            return file.close(link.db, node_writes)
-        if link is not None:
+            pieces = file.end(link.db, node_writes, may_stay and link.is_plain)
+            link.left_file = file.left
+            may_stay = file.left is not None
+        elif link is not None and not may_stay:
             link.db.close()
-        if file is not None:
+        elif file is not None:
             file.abandon()
-        return []
+        if self._cache is not None and link is not None:
+            self._cache.link = link if may_stay else None
+        return pieces

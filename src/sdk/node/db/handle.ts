@@ -97,7 +97,7 @@ export class Handle implements Database {
     for (const sql of script.includes(';') ? statementsOf(script) : [script]) {
       const plan = planOf(sql)
       if (!isOrdinary(plan)) this.#perform(plan)
-      else this.#guard(plan, ({ link }) => link.connection.exec(plan.sql))
+      else this.#guard(plan, ({ link }) => link.connection.exec(link.textOf(plan)))
     }
     return this
   }
@@ -188,6 +188,8 @@ export class Handle implements Database {
     // The library's own transactions and savepoints are always allowed.
     const ask: Callback = (action, ...names) => (action === 22 || action === 32 ? 0 : decide?.(action, ...names))
     this.#set('authorizer', ({ link, cleanups }) => {
+      // A statement that was compiled before would escape it until it runs.
+      link.hasTrace = true
       callDriver(link.connection, 'setAuthorizer', [decide && ask])
       cleanups.add(() => callDriver(link.connection, 'setAuthorizer', [null]))
     })

@@ -1,10 +1,16 @@
 /** One connection of the driver, which serves request after request until one of them leaves a trace in it. */
 import type { Connection, DriverStatement } from '../sqlite-driver.js'
-import { EARLIER_CHANGES } from './plan.js'
+import { EARLIER_CHANGES, type Ordinary } from './plan.js'
 
 /** Such a schema lets a request roll back the transaction, or keep it from committing. */
 const FIND_RISK = "SELECT 1 FROM sqlite_master WHERE sql LIKE '%rollback%' OR sql LIKE '%deferred%'"
+/** With these, the file's bytes would depend on what the connection has done before: protocols/key-value.md. */
+const FIND_MEMORY = `SELECT 1 FROM sqlite_master WHERE type = 'table'
+  AND (rootpage = 0 OR name LIKE 'sqlite_stat_' OR sql LIKE '%without%rowid%')`
 const HAS_SEQUENCE = "type = 'table' AND rootpage > 0 AND sql LIKE '%autoincrement%'"
+
+/** A connection keeps this many statements of the contract, of at most this length. */
+const SHARED_LIMITS = { statements: 256, length: 2000 }
 
 const quote = (name: unknown): string => `"${String(name).replaceAll('"', '""')}"`
 
@@ -17,6 +23,10 @@ export class Link {
   readonly commitsEach: boolean
   /** True if the driver reads text only up to a zero, as that of Node.js 22 does. */
   readonly cutsText: boolean
+  /** True if the schema lets the connection serve later ledgers. */
+  readonly isPlain: boolean
+  /** What the last ledger has left of the file, if the connection has stayed. */
+  leftFile: string | null = null
   /** True if a request has left something behind that only closing the connection removes. */
   hasTrace = false
   /** True if the transaction holds changes of earlier requests. */
@@ -25,25 +35,51 @@ export class Link {
   hasCounted = false
   #earlierChanges = 0n
   #guards = 0
+  #now = { date: '', time: '' }
+  readonly #shared = new Map<string, DriverStatement>()
   readonly #statements = new Map<string, DriverStatement>()
 
   constructor(connection: Connection, use: Use, seconds: number) {
     this.connection = connection
     this.use = use
-    const [date = '', time = ''] = new Date(seconds * 1000).toISOString().split(/[T.]/)
-    connection.function('current_date', () => date)
-    connection.function('current_time', () => time)
-    connection.function('current_timestamp', () => `${date} ${time}`)
+    connection.function('current_date', () => this.#now.date)
+    connection.function('current_time', () => this.#now.time)
+    connection.function('current_timestamp', () => `${this.#now.date} ${this.#now.time}`)
     connection.function(EARLIER_CHANGES, () => this.#earlierChanges)
     if (use === 'read') connection.exec('PRAGMA temp_store = MEMORY; PRAGMA query_only = ON')
     else connection.exec(`PRAGMA foreign_keys = ${use === 'ledger' ? 'ON' : 'OFF'}`)
     this.cutsText = this.ask('SELECT char(0)') === ''
     this.commitsEach = use === 'ledger' && this.ask(FIND_RISK) !== undefined
+    this.isPlain = use === 'ledger' && this.ask(FIND_MEMORY) === undefined
     if (use === 'ledger') {
       connection.exec('CREATE TEMP TABLE hp_counters(unused)')
       this.guardSequences('main')
     }
-    connection.exec('BEGIN')
+    this.begin(seconds)
+  }
+
+  begin(seconds: number): void {
+    const [date = '', time = ''] = new Date(seconds * 1000).toISOString().split(/[T.]/)
+    this.#now = { date, time }
+    this.isShared = false
+    // The query opens the log. New and kept connections then start alike, with no page in their cache.
+    if (this.use !== 'read') this.connection.exec('PRAGMA main.schema_version; PRAGMA shrink_memory')
+    this.run('BEGIN')
+  }
+
+  /** `PRAGMA optimize` goes by all queries that the connection has seen, which would include those of earlier ledgers. */
+  textOf(plan: Ordinary): string {
+    return this.isPlain && plan.optimizes ? 'PRAGMA optimize(0)' : plan.sql
+  }
+
+  /** Returns a statement that all requests use. Nobody may set it up, or leave it half read. */
+  share(sql: string, compile: () => DriverStatement): DriverStatement {
+    const known = this.#shared.get(sql)
+    if (known !== undefined || sql.length > SHARED_LIMITS.length) return known ?? compile()
+    if (this.#shared.size === SHARED_LIMITS.statements) this.#shared.clear()
+    const statement = compile()
+    this.#shared.set(sql, statement)
+    return statement
   }
 
   /**

@@ -14,6 +14,10 @@ export interface Ordinary {
   definesSequence?: boolean
   /** It had the clause `OR ROLLBACK`, which `sql` has lost. */
   orRollback?: boolean
+  /** It is `PRAGMA optimize`. */
+  optimizes?: boolean
+  /** It is a plain query or change, which compiling does not perform. */
+  isPlain?: boolean
 }
 
 /** The library runs these itself. */
@@ -46,7 +50,8 @@ const CONTROL_KINDS = ['begin', 'commit', 'rollback', 'savepoint', 'release', 'r
 export function planOf(sql: string): Plan {
   checkSurrogates(sql)
   const plain = PLAIN.exec(sql)
-  if (plain !== null && !NOT_PLAIN.test(sql)) return { kind: plain[1] === undefined ? 'write' : 'query', sql }
+  if (plain !== null && !NOT_PLAIN.test(sql))
+    return { kind: plain[1] === undefined ? 'write' : 'query', sql, isPlain: true }
   const tokens = [...tokensOf(sql)]
   const all = tokens.map(({ text }) => text)
   const words = all.slice(
@@ -78,9 +83,11 @@ function planPragma(sql: string, words: string[]): Ordinary | Setting {
   const at = words[2] === '.' ? 3 : 1
   const [name = '', , value] = words.slice(at).map(unquote)
   if (name === 'wal_checkpoint') return { kind: 'query', sql: 'SELECT 0 AS busy, -1 AS log, -1 AS checkpointed' }
+  // SQLite's own number tells how long the connection has been open.
+  if (name === 'data_version') return { kind: 'query', sql: 'SELECT 1 AS data_version' }
   if (WRITE_PRAGMAS.has(name)) {
     const isRead = value === undefined && /^(application_id|user_version)$/.test(name)
-    return { kind: isRead ? 'query' : 'write', sql, leavesTrace: name === 'optimize' }
+    return { kind: isRead ? 'query' : 'write', sql, leavesTrace: name === 'optimize', optimizes: name === 'optimize' }
   }
   if (value === undefined || QUERY_PRAGMAS.has(name)) return { kind: 'query', sql }
   if (SETTING_PRAGMAS.has(name))

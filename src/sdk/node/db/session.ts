@@ -59,6 +59,12 @@ export class DbSession {
     if (plan.kind === 'define') this.#oldSchema ??= this.link.schemaVersion
     this.#hasWritten = true
     this.link.hasCounted = true
+    if (plan.optimizes && this.link.isPlain) this.link.connection.exec('ANALYZE main.sqlite_master')
+  }
+
+  /** False if a statement that was compiled before might be invalid now, or might be called from within itself. */
+  get mayShare(): boolean {
+    return this.#oldSchema === undefined && !this.link.hasTrace
   }
 
   /** Keeps a new sequence, or a rule of an attached database, from rolling back the changes of earlier requests. */

@@ -1,4 +1,4 @@
-/** What `ledger.db.prepare` returns: the driver's statement, compiled anew for each connection on which it runs. */
+/** What `ledger.db.prepare` returns: the driver's statement, compiled once for each connection on which it runs. */
 import type { Statement } from '../api.js'
 import type { DriverStatement } from '../sqlite-driver.js'
 import type { Link } from './link.js'
@@ -38,7 +38,10 @@ export class HandleStatement<Row> implements Statement<Row> {
   /** The calls that have set up the statement, in their order. */
   #setup: Map<string, unknown[]> | undefined
   #link: Link | undefined
+  /** Its own statement of the driver, once the shared one does not do. */
   #compiled: DriverStatement | undefined
+  /** The parameters of its last run on the shared statement. */
+  #lastValues: unknown[] | undefined
 
   constructor(owner: Owner, sql: string, options: unknown[], keepsBigInts: boolean) {
     if (typeof sql !== 'string') throw new TypeError('the SQL must be a string')
@@ -48,13 +51,26 @@ export class HandleStatement<Row> implements Statement<Row> {
     this.#ordinary = isOrdinary(this.#plan) ? this.#plan : NOTHING
     this.#options = options
     this.#keepsBigInts = Object(options[0]).readBigInts ?? keepsBigInts
-    this.#compile(owner.enter())
+    this.#sharedOrOwn(owner.enter())
+  }
+
+  #sharedOrOwn(session: Session): DriverStatement {
+    const { link } = session
+    const isPlain = this.#ordinary.isPlain && this.#options.length === 0 && this.#compiled === undefined
+    return isPlain && session.mayShare
+      ? link.share(this.#ordinary.sql, () => this.#prepare(link))
+      : this.#compile(session)
+  }
+
+  #prepare(link: Link): DriverStatement {
+    const compiled = link.connection.prepare(link.textOf(this.#ordinary), ...this.#options)
+    callDriver(compiled, 'safeIntegers' in compiled ? 'safeIntegers' : 'setReadBigInts', [true])
+    return compiled
   }
 
   #compile({ link }: DbSession): DriverStatement {
     if (this.#link === link && this.#compiled !== undefined) return this.#compiled
-    const compiled = link.connection.prepare(this.#ordinary.sql, ...this.#options)
-    callDriver(compiled, 'safeIntegers' in compiled ? 'safeIntegers' : 'setReadBigInts', [true])
+    const compiled = this.#prepare(link)
     for (const [method, values] of this.#setup ?? []) callDriver(compiled, method, values)
     this.#link = link
     this.#compiled = compiled
@@ -67,8 +83,13 @@ export class HandleStatement<Row> implements Statement<Row> {
 
   #call(method: 'run' | 'get' | 'all' | 'iterate', values: unknown[]): unknown {
     const flat = toParameters(this.source, values, this.#owner.enter().link)
-    if (isOrdinary(this.#plan))
-      return this.#owner.guard(this.#plan, (session) => this.#compile(session)[method](...flat))
+    if (isOrdinary(this.#plan)) {
+      return this.#owner.guard(this.#plan, (session) => {
+        const statement = method === 'iterate' ? this.#compile(session) : this.#sharedOrOwn(session)
+        this.#lastValues = statement === this.#compiled ? undefined : flat
+        return statement[method](...flat)
+      })
+    }
     const result = this.#current[method](...flat)
     this.#owner.perform(this.#plan)
     return result
@@ -124,12 +145,15 @@ export class HandleStatement<Row> implements Statement<Row> {
   }
 
   columns(): unknown {
-    return callDriver(this.#current, 'columns', [])
+    return callDriver(this.#sharedOrOwn(this.#owner.enter()), 'columns', [])
   }
 
   /** True if the statement returns rows. */
   get reader(): boolean {
-    return this.#ordinary !== NOTHING && (this.#current.reader ?? (this.columns() as unknown[]).length > 0)
+    return (
+      this.#ordinary !== NOTHING &&
+      (this.#sharedOrOwn(this.#owner.enter()).reader ?? (this.columns() as unknown[]).length > 0)
+    )
   }
 
   get readonly(): boolean {
@@ -149,7 +173,12 @@ export class HandleStatement<Row> implements Statement<Row> {
   }
 
   get expandedSQL(): string | undefined {
-    return this.#ordinary === NOTHING ? this.source : this.#current.expandedSQL
+    if (this.#ordinary === NOTHING) return this.source
+    const statement = this.#current
+    // `iterate` binds the parameters, and runs nothing before the first row is asked for.
+    if (this.#lastValues !== undefined && statement.expandedSQL !== undefined)
+      statement.iterate(...this.#lastValues).return?.()
+    return statement.expandedSQL
   }
 
   safeIntegers(isOn = true): this {
