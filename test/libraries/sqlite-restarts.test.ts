@@ -87,7 +87,7 @@ const SCHEMA = [
   'create index by_a on t(a)',
   'create index by_b on t(b)'
 ]
-const BY_PLAN = 'select id from t where a > 0 and b > 100 limit 5'
+const BY_PLAN = 'explain query plan select note from t where a = 1 and b = 1'
 /** All that a connection could remember shows in these answers, and in the row that the last step stores. */
 const PROBE = [
   'select last_insert_rowid(), changes(), total_changes(), current_timestamp',
@@ -110,8 +110,8 @@ const TRAPS: Ledger[] = [
   [['select count(*) from t where b = 7'], ['select count(*) from t where a = 1']],
   [['pragma optimize']],
   [['analyze']],
-  [["update sqlite_stat1 set stat = iif(idx = 'by_a', '1000 1 sz=250', '1000 1 sz=2')"]],
-  [["update sqlite_stat1 set stat = iif(idx = 'by_b', '1000 1 sz=250', '1000 1 sz=2')"]],
+  [["update sqlite_stat1 set stat = iif(idx = 'by_a', '1000 1', '1000 500')"]],
+  [["update sqlite_stat1 set stat = iif(idx = 'by_b', '1000 1', '1000 500')"]],
   [['drop table sqlite_stat1', 'drop table sqlite_stat4', 'create table tiny(a primary key) without rowid']],
   [["insert into tiny values ('a longer key')"]],
   [['insert into tiny values (1)']],

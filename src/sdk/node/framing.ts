@@ -13,6 +13,8 @@ export interface Message {
 
 const START = '\x1e'
 const LINE = new RegExp(`${START}[^${START}\n]*\n?|[^${START}\n]+`, 'g')
+/** Such text is its own bytes, and needs no escapes in a frame. */
+const SIMPLE = /^[ -[\]-~]*$/
 const BACKSLASH = 0x5c
 /** What `n`, `s` and a backslash mean after a backslash. */
 const UNESCAPED: Record<number, number> = { 110: 0x0a, 115: 0x1e, [BACKSLASH]: BACKSLASH }
@@ -50,6 +52,8 @@ export function encode(id: string | null, value: unknown, isRaw: boolean): strin
   else if (typeof value === 'string' && isWellFormed(value)) [kind, content] = ['text', value]
   else if ((value ?? null) === null && (isRaw || id === null)) return ''
   else content = toJson(value)
+  if (!isRaw && id !== null && typeof content === 'string' && SIMPLE.test(content))
+    return `${START}${id} ${kind} ${content}\n`
   const payload = Buffer.from(content).toString('latin1')
   const plain = kind === 'error' ? `error: ${payload}` : payload
   if (isRaw) return plain

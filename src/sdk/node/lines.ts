@@ -3,7 +3,7 @@
  * A stored key ends with its tab, which sorts before every byte of a key.
  */
 
-const PLAIN = /^[ -~]*$/
+export const PLAIN = /^[ -~]*$/
 
 export const toBytes = (text: string): string => (PLAIN.test(text) ? text : Buffer.from(text).toString('latin1'))
 export const toText = (bytes: string): string => (PLAIN.test(bytes) ? bytes : Buffer.from(bytes, 'latin1').toString())

@@ -3,16 +3,19 @@ import type { Cache } from './cache.js'
 import { isWellFormed, parseStored, toStored } from './exact-json.js'
 import { hasHugeNumber } from './json.js'
 import { KeyFiles } from './key-files.js'
-import { bisect, keyOfLine, merge, storedKeyOf, textOfKey, toBytes, toTextOrNull } from './lines.js'
+import { bisect, keyOfLine, merge, PLAIN, storedKeyOf, textOfKey, toBytes, toTextOrNull } from './lines.js'
 import type { Tree } from './tree.js'
 
 const KEY_BYTES_MAX = 250
 const RANGE_LIMIT = 100
 /** A scan takes this many keys from each list at a time. */
 const SCAN_STEP = 32
+/** JSON without any of this is its own bytes, and JSON.parse reads it exactly. Most values are like that. */
+const UNUSUAL = /[^ -[\]-~]|\d{16}|\d[eE]/
 
 function keyOf(text: string): string {
   if (typeof text !== 'string') throw new TypeError(`a key must be a string, not ${typeof text}`)
+  if (text.length <= KEY_BYTES_MAX && PLAIN.test(text)) return `${text}\t`
   const bytes = toBytes(text)
   if (bytes.length > KEY_BYTES_MAX || !isWellFormed(text)) throw new Refusal('a key must be text of at most 250 bytes')
   return storedKeyOf(bytes)
@@ -26,6 +29,7 @@ function boundOf(text: string): string {
 
 function decode<Value>(key: string, bytes: string): Value {
   try {
+    if (!UNUSUAL.test(bytes)) return JSON.parse(bytes) as Value
     const json = toTextOrNull(bytes)
     if (json !== null && !hasHugeNumber(json)) return parseStored(json) as Value
   } catch (error) {
@@ -64,8 +68,9 @@ export class Store implements State {
   set(key: string, value: unknown): void {
     this.#checkInTime('state.set')
     const json = toStored(value)
-    if (hasHugeNumber(json)) throw new RangeError('JSON cannot hold an integer of more than 4,300 digits')
-    this.#change(key, toBytes(json))
+    const isUsual = !UNUSUAL.test(json)
+    if (!isUsual && hasHugeNumber(json)) throw new RangeError('JSON cannot hold an integer of more than 4,300 digits')
+    this.#change(key, isUsual ? json : toBytes(json))
   }
 
   delete(key: string): void {

@@ -54,7 +54,7 @@ export class HandleStatement<Row> implements Statement<Row> {
     this.#sharedOrOwn(owner.enter())
   }
 
-  #sharedOrOwn(session: Session): DriverStatement {
+  #sharedOrOwn(session: DbSession): DriverStatement {
     const { link } = session
     const isPlain = this.#ordinary.isPlain && this.#options.length === 0 && this.#compiled === undefined
     return isPlain && session.mayShare
