@@ -15,19 +15,11 @@ export interface FileWrites {
   parts: { offset: number; bytes: Uint8Array }[]
 }
 
-/** The bytes from `start` up to `end`. */
-export interface ByteRange {
-  start: number
-  end: number
-}
-
-/** Between the two stat data, only the file's size and these ranges were written. */
+/** Between the two stat data, only the file's size and these parts were written. */
 export interface WrittenFile {
   name: string
   before: BigIntStats
   after: BigIntStats
-  ranges: ByteRange[]
-  /** The bytes of the ranges, in the order in which they were written. */
   parts: FileWrites['parts']
 }
 
@@ -42,8 +34,7 @@ export async function writeParts(dir: string, { name, size, parts }: FileWrites)
       for (let done = 0; done < bytes.length; ) done += fs.writeSync(fd, bytes, done, undefined, offset + done)
     }
     if (BigInt(size) !== before.size) fs.ftruncateSync(fd, size)
-    const ranges = parts.map(({ offset, bytes }) => ({ start: offset, end: offset + bytes.length }))
-    return { name, before, after: fs.fstatSync(fd, { bigint: true }), ranges, parts }
+    return { name, before, after: fs.fstatSync(fd, { bigint: true }), parts }
   } finally {
     fs.closeSync(fd)
   }

@@ -12,6 +12,8 @@ const scan = mutantIn('test/unit/state/own-writes.test.ts')
 const frame = mutantIn('test/unit/contract/writes.test.ts')
 const read = mutantIn('test/unit/node/snapshot-reads.test.ts')
 const lazy = mutantIn('test/unit/state/preserve.test.ts')
+const lists = mutantIn('test/unit/state/block-hashes.test.ts')
+const HASHES = 'state/tree/block-hashes.ts'
 const OWN_WRITES = 'state/scan/own-writes.ts'
 const PAGES = 'state/snapshot/changed-bytes.ts'
 const SNAPSHOT = 'state/snapshot/snapshot.ts'
@@ -26,6 +28,10 @@ export const PAGES_MUTANTS: UnitMutant[] = [
   scan('pages: a timestamp that may repeat is believed', OWN_WRITES, ' || !isTrusted(last)'),
   scan('pages: a file is settled within its own tick', OWN_WRITES, 'stat.ctimeNs < this', 'stat.ctimeNs <= this'),
   scan('pages: the old end is not hashed', 'state/scan/hash-file.ts', '[...written, ...resized]', 'written'),
+  lists('pages: a list keeps its end when its file shrinks', HASHES, 'count > 0 && count < this.count', 'false'),
+  lists('pages: a shared piece is overwritten', HASHES, 'pieces[place] === old', 'pieces[place] === undefined'),
+  lists('pages: a first list is not hashed', HASHES, 'this.#above === undefined ? lists.keys() : '),
+  lists('pages: a single block is forgotten', 'state/scan/hash-file.ts', 'blocksOf(base)', 'base.blocks'),
   scan('pages: a state in doubt is not read again', 'state/store.ts', 'this.#partlyRead.add(name)', '{}'),
   scan('pages: a commit skips an earlier scan', PAGES, ' || !sameNode(own.base, change.base)'),
   scan('pages: a commit takes a later write', SNAPSHOT, 'await checkAsScanned(changes, tracked, next.dir)'),

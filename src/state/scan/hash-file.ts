@@ -1,7 +1,6 @@
 import fs, { type BigIntStats } from 'node:fs'
 import { open } from 'node:fs/promises'
 import { blake3Hex } from '../../crypto/index.js'
-import type { ByteRange } from '../../system/file-writes.js'
 import { loadLibc } from '../../system/libc.js'
 import { StateError } from '../disk/errors.js'
 import { readAtSync } from '../disk/file-io.js'
@@ -11,7 +10,7 @@ import type { Pacer } from '../disk/pacer.js'
 import type { BlockHashes, HashRun } from '../tree/block-hashes.js'
 import { ZERO_BLOCK, ZERO_BLOCK_HASH } from '../tree/changes.js'
 import { blockCount, blocksOf, type FileNode, HASH_BYTES, makeFile } from '../tree/tree.js'
-import type { OwnWrites } from './own-writes.js'
+import type { ByteRange, OwnWrites } from './own-writes.js'
 import { hasSameStat, type TrackedFile, trustAt } from './tracked.js'
 
 /** The size of one read, which must be a whole number of blocks. */

@@ -1,14 +1,20 @@
 /** Lets a scan read only what the node has written for a program. docs/development/storage.md explains why no change is missed. */
 import fs, { type BigIntStats } from 'node:fs'
 import { setTimeout as delay } from 'node:timers/promises'
-import type { ByteRange, WrittenFile } from '../../system/file-writes.js'
+import type { WrittenFile } from '../../system/file-writes.js'
 import type { TreeNode } from '../tree/tree.js'
 import { hasSameStat, isTrusted, type TrackedFile } from './tracked.js'
 
 /** Timestamps come from a clock that ticks at least every 10 ms. */
 const TICK_MS_MAX = 12
 
-/** The file differs from `base` only in its size and its ranges, for as long as it has the stat data `after`. */
+/** The bytes from `start` up to `end`. */
+export interface ByteRange {
+  start: number
+  end: number
+}
+
+/** The file differs from `base` only in its size and its parts, for as long as it has the stat data `after`. */
 export interface KnownChange {
   base: TreeNode
   file: WrittenFile
@@ -39,10 +45,10 @@ export class OwnWrites {
     const file = this.#files.get(path)
     if (file === undefined || last === undefined || !isTrusted(last)) return undefined
     if (!(hasSameStat(last, file.before) && isSameStat(file.after, stat))) return undefined
-    const bytes = file.ranges.reduce((sum, { start, end }) => sum + end - start, 0)
+    const bytes = file.parts.reduce((sum, part) => sum + part.bytes.length, 0)
     if (2 * bytes < stat.size && stat.size < 2n * file.before.size)
       this.mostlyUnchanged.set(path, { base: last.node, file })
-    return file.ranges
+    return file.parts.map((part) => ({ start: part.offset, end: part.offset + part.bytes.length }))
   }
 
   /** True if every later change of the file will show in its ctime, however soon it comes. */

@@ -28,7 +28,10 @@ describe('the frame "write"', () => {
       runner.execute(makeExecution([[`write('write', '-', ${JSON.stringify(String(bodyOf(name)))}); ${rest}`]]))
     expect((await run('db', 'process.exit(3)')).reason).toBe('exit code 3')
     expect(read('state/db')).toBe('old bytes')
-    expect(await run('db')).toMatchObject({ reason: null, written: [{ name: 'db', ranges: [{ start: 2, end: 5 }] }] })
+    expect(await run('db')).toMatchObject({
+      reason: null,
+      written: [{ name: 'db', parts: [{ offset: 2, bytes: { length: 3 } }] }]
+    })
     expect(read('state/db')).toBe('olnewy')
     expect(await run('none')).toMatchObject({ reason: 'state/none could not be written for it: ENOENT', outputs: [] })
   })
