@@ -128,6 +128,8 @@ function report(text: string, ledgers: number): void {
   console.log(`before the answer: ${summarize([...before])}`)
   console.log(`after the answer: ${summarize(calls.filter((call) => !before.has(call)))}`)
   console.log(commonest.join(', '))
+  if (ledgers > 1.2 * transfers)
+    console.log('Many answers took a second ledger. On a busy machine, the others take the traced node for slow.')
 }
 
 const dir = await mkdtemp(join(tmpdir(), 'hp-calls-'))
