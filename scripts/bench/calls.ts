@@ -107,13 +107,26 @@ function selectBeforeAnswers(calls: readonly Call[]): Set<Call> {
   return before
 }
 
+/** Unlike the mean, this leaves out the node's periodic work and the odd second ledger. */
+function describeMedian(calls: readonly Call[]): string {
+  const socket = findUserSocket(calls)
+  const groups: Call[][] = []
+  for (const call of calls) {
+    if (call.target === socket && call.name === 'read') groups.push([])
+    groups.at(-1)?.push(call)
+  }
+  const median = groups.sort((a, b) => a.length - b.length)[groups.length >> 1] ?? []
+  return `${median.length} calls, ${median.filter(isSync).length} syncs`
+}
+
+const isSync = ({ name }: Call): boolean => name.includes('sync')
 const each = (count: number): string => (count / transfers).toFixed(1)
 
 function summarize(calls: readonly Call[]): string {
   const isFileWrite = ({ name, target }: Call) =>
     /^(p?writev?\d*|copy_file_range|sendfile)$/.test(name) && target.startsWith('/')
   const bytes = calls.filter(isFileWrite).reduce((sum, { result }) => sum + result, 0)
-  const syncs = calls.filter(({ name }) => name.includes('sync')).length
+  const syncs = calls.filter(isSync).length
   return `${each(calls.length)} calls, ${each(syncs)} syncs, and wrote ${Math.round(bytes / transfers)} bytes to files`
 }
 
@@ -127,6 +140,7 @@ function report(text: string, ledgers: number): void {
   console.log(summarize(calls))
   console.log(`before the answer: ${summarize([...before])}`)
   console.log(`after the answer: ${summarize(calls.filter((call) => !before.has(call)))}`)
+  console.log(`the median transfer: ${describeMedian(calls)}`)
   console.log(commonest.join(', '))
   if (ledgers > 1.2 * transfers)
     console.log('Many answers took a second ledger. On a busy machine, the others take the traced node for slow.')
