@@ -1,11 +1,12 @@
 import type { ConsensusConfig } from './index.js'
 
-/** The range of wire versions that this release speaks, and the version that brought each feature. */
+/** The range of wire versions whose rules this release follows, and the version that brought each feature. */
 export const WIRE = {
   oldest: 2,
   newest: 7,
+  /** A peer must speak this version, that of release 0.3, even while an older one is in force. */
+  oldestPeer: 6,
   attestations: 3,
-  tips: 3,
   signedInputs: 4,
   programs: 4,
   upgrades: 4,

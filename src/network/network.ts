@@ -244,7 +244,7 @@ export class Network {
     const target = parsed.peerId === null ? parsed.transport : `${parsed.transport}/p2p/${parsed.peerId}`
     let key: PublicKey | null
     try {
-      key = await this.#dial(target, true)
+      key = await this.#dial(target)
     } catch (error) {
       const words = `cannot connect to ${address}: ${(error as Error).message}`
       throw new NetworkError('unreachable', words, { cause: error })
@@ -254,11 +254,10 @@ export class Network {
     return key
   }
 
-  async #dial(target: string, mayRetry: boolean): Promise<PublicKey | null> {
-    const { endpoint, tasks, peers, greeter } = this.#parts
+  async #dial(target: string): Promise<PublicKey | null> {
+    const { endpoint, tasks, peers } = this.#parts
     const connection = await endpoint.dial(multiaddr(target), tasks.signal, { force: false, isUrgent: true })
     const key = await peers.admit(connection)
-    if (mayRetry && greeter.misdialled.has(connection)) return await this.#dial(target, false)
     return key ?? (await this.#otherLinkTo(toPublicKey(connection.remotePeer)))
   }
 

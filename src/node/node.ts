@@ -132,8 +132,7 @@ async function assemble(config: NodeConfig, log: Logger, lifecycle: Lifecycle): 
   const pool = new ProposalPool({
     ...consensus,
     inputBytes: () => chain.agreed.ledgerInputBytes,
-    fetch: fetcher.fetch.bind(fetcher),
-    onChecked: (proposal) => wire.hear(proposal)
+    fetch: fetcher.fetch.bind(fetcher)
   })
   const { tip, journal, abstentionReasons } = disk
   const { maxGossipBytes } = NETWORK_LIMITS

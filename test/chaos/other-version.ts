@@ -24,7 +24,7 @@ export const OTHER_VERSIONS: OtherVersion[] = [
   {
     name: `protocol version ${NEXT} in hello`,
     changes: [
-      { file: 'model/wire.js', from: `oldest: ${WIRE.oldest},`, to: `oldest: ${NEXT},` },
+      { file: 'model/wire.js', from: `oldestPeer: ${WIRE.oldestPeer},`, to: `oldestPeer: ${NEXT},` },
       { file: 'model/wire.js', from: `newest: ${WIRE.newest},`, to: `newest: ${NEXT},` }
     ],
     says: /your protocol version [^"]*/

@@ -7,15 +7,13 @@ import { buildSync } from 'esbuild'
 const ROOT = fileURLToPath(new URL('../../', import.meta.url))
 
 /**
- * A commit for each older wire version that this release speaks. Release 0.1 (dc49976) needs libraries that are gone, so
+ * The commits of the earlier releases. Release 0.1 (dc49976) needs libraries that are gone, so
  * the last commit of its wire version stands in for it.
  */
 export const OLD_RELEASES = [
-  { name: 'release 0.1', wire: 2, isPublished: true, commit: 'e1ad5caa144ad207c66d5debda597e60ce2251b8' },
-  { name: 'wire version 3', wire: 3, isPublished: false, commit: 'ebc2566aa58cceec02be028d735b3ba598f8795c' },
-  { name: 'wire version 4', wire: 4, isPublished: false, commit: 'ad6660bf79c45b2df6e4a0ef3e0a15870bfca115' },
-  { name: 'release 0.2', wire: 5, isPublished: true, commit: 'b526a7df6444ee4557a9b9ca8b2feffd8e75f4b6' },
-  { name: 'release 0.3', wire: 6, isPublished: true, commit: '070e5fb3f142ead030faaa788ea5856df35f27d9' }
+  { name: 'release 0.1', wire: 2, commit: 'e1ad5caa144ad207c66d5debda597e60ce2251b8' },
+  { name: 'release 0.2', wire: 5, commit: 'b526a7df6444ee4557a9b9ca8b2feffd8e75f4b6' },
+  { name: 'release 0.3', wire: 6, commit: '070e5fb3f142ead030faaa788ea5856df35f27d9' }
 ]
 
 export function hasCommit(commit: string): boolean {

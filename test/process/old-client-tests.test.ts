@@ -57,7 +57,7 @@ async function runClientTests(commit: string, leftOut: string[]): Promise<Report
   return JSON.parse(await readFile(join(dir, 'report.json'), 'utf8').catch(() => Promise.reject(ended))) as Report
 }
 
-for (const { name, commit } of OLD_RELEASES.filter(({ isPublished }) => isPublished)) {
+for (const { name, commit } of OLD_RELEASES) {
   it(`today's client library passes the tests of ${name}`, { timeout: 600_000 }, async ({ skip }) => {
     skip(!hasCommit(commit), 'this copy has no git history')
     const changed = CHANGED[name] ?? []

@@ -4,7 +4,6 @@ import { promisify } from 'node:util'
 import { expect, it } from 'vitest'
 import { adminRequest } from '../../src/admin/index.js'
 import { WIRE, wireOf } from '../../src/model/wire.js'
-import { callCli } from '../helpers/call-cli.js'
 import { checkOneChain } from '../helpers/chain.js'
 import { Cluster } from '../helpers/cluster.js'
 import { IS_LONG } from '../helpers/long.js'
@@ -19,69 +18,110 @@ const PAUSE_MS = 100
 const runOld = (args: string[]) => promisify(execFile)(process.execPath, args)
 const wireAt = async ({ dir }: NodeProcess) => wireOf((await adminRequest(dir, '/v1/config')).agreed)
 
-// Each run takes minutes, so the releases before the last one belong to the long tests.
-it.for(IS_LONG ? OLD_RELEASES : OLD_RELEASES.slice(-1))(
-  'updates a network of $name node by node, while users send',
+const releaseOf = (wire: number) => OLD_RELEASES.find((each) => each.wire === wire) as (typeof OLD_RELEASES)[number]
+const lacking = (commit: string) => `this clone lacks commit ${commit}: \`git fetch --unshallow\` brings it`
+
+it('updates a network of release 0.3 node by node, while users send', { timeout: 600_000 }, async ({ skip }) => {
+  const { wire, commit } = releaseOf(WIRE.oldestPeer)
+  skip(!hasCommit(commit), lacking(commit))
+  const cluster = await Cluster.create({
+    contract: 'obedient.sh',
+    observers: 1,
+    config: { wireversion: undefined, roundtime: 5000 }
+  })
+  const old = buildRelease(commit, join(cluster.dir, 'release'))
+  for (const node of cluster.nodes) node.main = old
+  await cluster.startAll()
+  const [first, last, observer] = [cluster.node(0), cluster.node(3), cluster.node(4)]
+
+  /** Returns once the users of another node have had answers during the node's absence, and after `isDone`. */
+  const update = async (index: number, userAt: number, isDone = async () => true): Promise<void> => {
+    const connect = async (_: unknown, user: number) =>
+      new Talker(await cluster.connect(userAt), `during-${index}-${user}`, PAUSE_MS)
+    const talkers = await Promise.all(Array.from({ length: USERS }, connect))
+    const awaitAnswers = () =>
+      Promise.all(talkers.map(({ user, name, sent }) => user.waitForText(`noted ${name}-${sent.length}\n`)))
+    const node = cluster.node(index)
+    await node.stop()
+    await awaitAnswers()
+    node.main = MAIN
+    await node.start()
+    await node.waitFor('its return', ({ sync, quorum }) => sync === 'synced' && quorum.present === 4, 180_000)
+    await cluster.waitUntil('the end of the update', isDone)
+    await awaitAnswers()
+    await Promise.all(talkers.map((talker) => talker.stop()))
+    for (const { user, sent } of talkers) expect(user.text).toBe(sent.map((note) => `noted ${note}\n`).join(''))
+  }
+  await update(0, 1)
+  await update(1, 0)
+  await update(2, 4)
+
+  expect(await wireAt(first)).toBe(wire)
+  const lagging = `${last.publicKey.slice(0, 16)}… (speaks ${wire})`
+  await first.waitFor('the old validator’s name', ({ warnings }) => warnings.join().includes(lagging))
+  // A message that the peer cannot read costs 25 points. A busy peer may lose a few to rate limits.
+  for (const node of cluster.nodes) expect((await node.peers()).filter(({ score }) => score < -10)).toEqual([])
+
+  await update(3, 2, async () => (await wireAt(first)) === WIRE.newest)
+  const advice = `your protocol version ${wire} is too old for this network, which needs ${WIRE.newest}: update hp-p2p`
+  await cluster.waitUntil('advice for the observer', () => observer.warnings().some(({ msg }) => msg.includes(advice)))
+  const joining = [old, 'join', join(cluster.dir, 'late'), `${HOST}:${first.ports.peerport}`, '--no-start']
+  await expect(runOld(joining)).rejects.toThrow(advice)
+
+  if (IS_LONG) await update(4, 3)
+  await cluster.stopAll()
+  // Going back is refused before a repair could take the new ledgers for damage.
+  for (const words of [['run'], ['ledger', 'verify'], ['forget-votes']]) {
+    await expect(runOld([old, ...words, first.dir])).rejects.toThrow(
+      /has layout 4, .* Run the newer hp-p2p|has storage format 4, .* install the newer hp-p2p/
+    )
+  }
+  await checkOneChain(cluster.nodes.slice(0, IS_LONG ? 5 : 4), { isStateSettled: false })
+})
+
+it.runIf(IS_LONG)(
+  'updates 0.3 at wire version 2, and sends a node of 0.2 through 0.3',
   { timeout: 600_000 },
-  async ({ wire, commit }, { skip }) => {
-    skip(!hasCommit(commit), `this clone lacks commit ${commit}: \`git fetch --unshallow\` brings it`)
+  async ({ skip }) => {
+    const [last, older] = [releaseOf(WIRE.oldestPeer), releaseOf(WIRE.oldestPeer - 1)]
+    for (const { commit } of [last, older]) skip(!hasCommit(commit), lacking(commit))
     const cluster = await Cluster.create({
       contract: 'obedient.sh',
-      observers: 1,
       config: { wireversion: undefined, roundtime: 5000 }
     })
-    const old = buildRelease(commit, join(cluster.dir, 'release'))
-    for (const node of cluster.nodes) node.main = old
-    await cluster.startAll()
-    const [first, last, observer] = [cluster.node(0), cluster.node(3), cluster.node(4)]
-
-    /** Returns once the users of another node have had answers during the node's absence, and after `isDone`. */
-    const update = async (index: number, userAt: number, isDone = async () => true): Promise<void> => {
-      const connect = async (_: unknown, user: number) =>
-        new Talker(await cluster.connect(userAt), `during-${index}-${user}`, PAUSE_MS)
-      const talkers = await Promise.all(Array.from({ length: USERS }, connect))
-      const awaitAnswers = () =>
-        Promise.all(talkers.map(({ user, name, sent }) => user.waitForText(`noted ${name}-${sent.length}\n`)))
-      const node = cluster.node(index)
-      await node.stop()
-      await awaitAnswers()
-      node.main = MAIN
-      await node.start()
-      await node.waitFor('its return', ({ sync, quorum }) => sync === 'synced' && quorum.present === 4, 180_000)
-      await cluster.waitUntil('the end of the update', isDone)
-      await awaitAnswers()
-      await Promise.all(talkers.map((talker) => talker.stop()))
-      for (const { user, sent } of talkers) expect(user.text).toBe(sent.map((note) => `noted ${note}\n`).join(''))
+    const [updated, other, absent] = [cluster.node(0), cluster.node(1), cluster.node(3)]
+    const old = buildRelease(last.commit, join(cluster.dir, 'release'))
+    const say = async (index: number, note: string): Promise<void> => {
+      await cluster
+        .node(index)
+        .waitFor('a quorum', ({ sync, quorum }) => sync === 'synced' && quorum.present >= 3, 180_000)
+      const talker = new Talker(await cluster.connect(index), note, PAUSE_MS)
+      await talker.user.waitForText(`noted ${note}-${talker.sent.length}\n`)
+      await talker.stop()
     }
-    await update(0, 1)
-    await update(1, 0)
-    await update(2, 4)
+    // The absent validator keeps the version from rising, and makes each of the other three necessary.
+    const running = cluster.nodes.slice(0, 3)
+    for (const node of running) node.main = old
+    await Promise.all(running.map((node) => node.start()))
+    await say(0, 'before')
+    await updated.stop()
+    updated.main = MAIN
+    await updated.start()
+    await say(0, 'at-new')
+    await say(1, 'at-old')
+    expect(await wireAt(updated)).toBe(WIRE.oldest)
+    for (const node of running) expect((await node.peers()).filter(({ score }) => score < -10)).toEqual([])
 
-    const inForce = wire < WIRE.upgrades ? WIRE.oldest : wire
-    expect(await wireAt(first)).toBe(inForce)
-    const lagging = `${last.publicKey.slice(0, 16)}… (speaks ${wire})`
-    await first.waitFor('the old validator’s name', ({ warnings }) => warnings.join().includes(lagging))
-    if (inForce < WIRE.programs)
-      expect((await callCli(['deploy', first.dir, 'original'])).stderr).toContain('stays at wire version 2')
-    // A message that the peer cannot read costs 25 points. A busy peer may lose a few to rate limits.
-    for (const node of cluster.nodes) expect((await node.peers()).filter(({ score }) => score < -10)).toEqual([])
-
-    await update(3, 2, async () => (await wireAt(first)) === WIRE.newest)
-    const advice = `your protocol version ${wire} is too old for this network, which needs ${WIRE.newest}: update hp-p2p`
-    await cluster.waitUntil('advice for the observer', () =>
-      observer.warnings().some(({ msg }) => msg.includes(advice))
+    absent.main = buildRelease(older.commit, join(cluster.dir, 'older'))
+    await absent.start()
+    await cluster.waitUntil('advice for 0.2', () =>
+      absent.warnings().some(({ msg }) => msg.includes('must go through release 0.3'))
     )
-    const joining = [old, 'join', join(cluster.dir, 'late'), `${HOST}:${first.ports.peerport}`, '--no-start']
-    await expect(runOld(joining)).rejects.toThrow(advice)
-
-    if (IS_LONG) await update(4, 3)
-    await cluster.stopAll()
-    // Going back is refused before a repair could take the new ledgers for damage.
-    for (const words of [['run'], ['ledger', 'verify'], ['forget-votes']]) {
-      await expect(runOld([old, ...words, first.dir])).rejects.toThrow(
-        /has layout 4, .* Run the newer hp-p2p|has storage format 4, .* install the newer hp-p2p/
-      )
-    }
-    await checkOneChain(cluster.nodes.slice(0, IS_LONG ? 5 : 4), { isStateSettled: false })
+    await absent.stop()
+    absent.main = old
+    await absent.start()
+    await cluster.waitUntil('the version of 0.3', async () => (await wireAt(other)) === last.wire)
+    await say(0, 'after')
+    expect(await wireAt(updated)).toBe(last.wire)
   }
 )

@@ -41,13 +41,6 @@ export const OPERATOR_MUTANTS: UnitMutant[] = [
     ['an unheard validator counts', VOTERS, 'return this.#shouldBeHeard(peer) ?', 'return false ?'],
     ['each ledger begins with unheard validators', VOTERS, 'approvals.hasHeard(publicKey, ms) || ', ''],
     ['messages from before a restart count', VOTERS, 'Math.min(this.#windowMs, connectedMs(peer))', 'this.#windowMs'],
-    ['an older release counts at once', VOTERS, '(this.#mayHideAbstention(key, size) ?', '(false ?'],
-    [
-      'a needed validator proves its journal by speaking',
-      VOTERS,
-      " && forcesAbstention('journal-lost', chain.agreed.unl.length, driver.quorum)",
-      ''
-    ],
     ['an approval is checked only once', APPROVALS, 'this.#guard(approval, carried)', 'null'],
     [
       'an approval is checked without the others',

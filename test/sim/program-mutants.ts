@@ -36,7 +36,6 @@ export const PROGRAM_MUTANTS: UnitMutant[] = [
   served('a secret is served through a link', PUBLISHED, 'hasSecretName(path) || isLeftOut(path)', 'false'),
   served('a batch exceeds a piece', PUBLISHED, 'room -= length', ''),
   served('a file may lie below a link', MANIFEST, 'if (hasBelow(paths, path))', 'if (false)'),
-  fetched('an older peer is asked for batches', 'node/join/join-services.ts', '>= WIRE.largePrograms', '> 0'),
   fetched('older validators get links', 'node/operator/deploys.ts', 'tooNew !== null', 'false'),
   watched('dev builds for ever', 'cli/project/sources.ts', ' && this.#repeats < limit', ''),
   watched('an edit during a build is lost', 'cli/project/sources.ts', ' || this.#repeats > 0', ''),

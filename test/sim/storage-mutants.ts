@@ -53,12 +53,6 @@ export const STORAGE_MUTANTS: UnitMutant[] = [
   reclaim('reclaim: user lists keep their space', 'ledger/reclaimer.ts', 'if (areHashesDue) {', 'if (false) {'),
   reclaim('reclaim: a start does not look', 'ledger/store.ts', 'if (this.#pruning === null) this.#reclaimer?.wake()'),
   reclaim('reclaim: milestones are compacted for ever', 'ledger/reclaimer.ts', ' - this.#leftBytes'),
-  mutantIn('test/unit/node/wire-upgrade.test.ts')(
-    'update: the approval of another validator is handed to an old observer',
-    'node/governance/wire-upgrade.ts',
-    'this.#heardSeq === null ? 0 : WIRE.upgrades',
-    '0'
-  ),
   mutantIn('test/unit/state/failed-sync.test.ts')(
     'snapshot of the state changed before its journal is on disk',
     'state/snapshot/journal.ts',

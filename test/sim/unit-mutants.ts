@@ -198,7 +198,13 @@ export const UNIT_MUTANTS: UnitMutant[] = [
   },
   {
     name: 'unchecked attestation passed on',
-    replacements: [{ file: 'node/driver/gossip-intake.ts', from: 'return isUnchecked ||', to: 'return' }],
+    replacements: [
+      {
+        file: 'node/driver/gossip-intake.ts',
+        from: "isUnchecked ? 'ignore' : this.#ifReadable({",
+        to: 'this.#ifReadable({'
+      }
+    ],
     test: 'test/unit/node/gossip-intake.test.ts'
   },
   {

@@ -3,12 +3,10 @@ import { type GossipSubComponents, TopicValidatorResult } from '@libp2p/gossipsu
 import { RPC } from '@libp2p/gossipsub/message'
 import type { Connection, Startable, Stream } from '@libp2p/interface'
 import type { PublicKey } from '../../model/index.js'
-import { WIRE } from '../../model/wire.js'
 import type { Context } from '../context.js'
 import { NetworkError } from '../errors.js'
 import type { Peer } from '../peers/link.js'
 import type { Peers } from '../peers/peers.js'
-import { newestOf } from '../peers/versions.js'
 import type { PublishOptions, Topic } from '../types.js'
 import { afterHello, interceptStreams } from '../wire/registrar.js'
 import { cutSlowest } from './gossip-backlog.js'
@@ -115,10 +113,9 @@ export class Gossip implements Startable {
     void this.#inOrder(() => this.#sendTo([peer], topic, data))
   }
 
-  /** Returns false if the peer has no gossip stream, or knows no tips. The peer's node emits 'peer:tip'. */
+  /** Returns false if the peer has no gossip stream. The peer's node emits 'peer:tip'. */
   sendTip(publicKey: PublicKey, tip: Uint8Array): boolean {
-    const to = this.#peers.get(publicKey)
-    return to !== undefined && newestOf(to.peer.hello) >= WIRE.tips && to.outbox.send(withLength(encodeTip(tip)))
+    return this.#peers.get(publicKey)?.outbox.send(withLength(encodeTip(tip))) ?? false
   }
 
   subscribers(topic: Topic): PublicKey[] {

@@ -1,4 +1,3 @@
-import { BoundedMap } from '../../base/collections/index.js'
 import type { PublicKey } from '../../model/index.js'
 import { WIRE } from '../../model/wire.js'
 import type { HelloInfo, LocalNode } from '../types.js'
@@ -11,7 +10,8 @@ export function newestOf({ protocolVersion, newestVersion = 0 }: Versions): numb
 
 /** Tells a peer why its release is no longer accepted. */
 export function describeOutdated(version: number, needed: number): string {
-  return `your protocol version ${version} is too old for this network, which needs ${needed}: update hp-p2p`
+  const way = version < WIRE.oldestPeer ? '. A running network of 0.1 or 0.2 must go through release 0.3' : ''
+  return `your protocol version ${version} is too old for this network, which needs ${needed}: update hp-p2p${way}`
 }
 
 /** Returns the reason for the peer if the two ranges have no version in common, and otherwise null. */
@@ -21,26 +21,7 @@ export function findVersionGap(ours: Versions, theirs: Versions): string | null 
   return `your protocol version ${theirs.protocolVersion} is beyond this node's ${newestOf(ours)}: this node needs an update`
 }
 
-/**
- * Chooses the versions that a hello offers. Releases of wire 2 and 3 know no ranges, and accept only their own number.
- * The dialler speaks first, so it may learn that number only from a refusal.
- */
-export class VersionOffers {
-  readonly #node: Pick<LocalNode, 'oldestWire'>
-  readonly #exact: BoundedMap<PublicKey, number>
-
-  constructor(node: Pick<LocalNode, 'oldestWire'>, maxPeers: number) {
-    this.#node = node
-    this.#exact = new BoundedMap(maxPeers)
-  }
-
-  /** @param theirs the peer's hello, if it has arrived */
-  offerTo(peer: PublicKey, theirs: Versions | null): Required<Versions> {
-    if (theirs !== null) {
-      if (!theirs.newestVersion && theirs.protocolVersion < WIRE.newest) this.#exact.set(peer, theirs.protocolVersion)
-      else this.#exact.delete(peer)
-    }
-    const oldest = this.#node.oldestWire?.(peer) ?? WIRE.oldest
-    return { protocolVersion: Math.max(oldest, this.#exact.get(peer) ?? 0), newestVersion: WIRE.newest }
-  }
+/** The range of versions that a hello offers to a peer. */
+export function offerTo(peer: PublicKey, node: Pick<LocalNode, 'oldestWire'>): Required<Versions> {
+  return { protocolVersion: Math.max(WIRE.oldestPeer, node.oldestWire?.(peer) ?? 0), newestVersion: WIRE.newest }
 }

@@ -21,7 +21,7 @@ import {
 import { type Link, statusOf } from '../peers/link.js'
 import type { Peers } from '../peers/peers.js'
 import { helloForStranger, RESTRICTED } from '../peers/restriction.js'
-import { describeOutdated, newestOf, VersionOffers } from '../peers/versions.js'
+import { describeOutdated, newestOf, offerTo } from '../peers/versions.js'
 import type { PeerScores } from '../scores.js'
 import type { SelfInfo } from '../self-info.js'
 import type { HelloInfo } from '../types.js'
@@ -40,14 +40,10 @@ export interface GreeterParts extends Context {
 
 export class Greeter {
   readonly #parts: GreeterParts
-  readonly #versions: VersionOffers
   readonly duplicateKeys: DuplicateKeys
-  /** The connections that failed only because hello offered the wrong version. Another dial will succeed. */
-  readonly misdialled = new WeakSet<Connection>()
 
   constructor(parts: GreeterParts) {
     this.#parts = parts
-    this.#versions = new VersionOffers(parts.options.node, parts.limits.maxKnownPeers)
     this.duplicateKeys = new DuplicateKeys(parts.limits.maxKnownPeers)
   }
 
@@ -145,7 +141,7 @@ export class Greeter {
         dialled,
         (theirs) => {
           const own = this.#parts.selfInfo.hello(alone(), remoteOf(link.connection))
-          const hello = { ...own, ...this.#versions.offerTo(publicKey, theirs) }
+          const hello = { ...own, ...offerTo(publicKey, this.#parts.options.node) }
           return isStranger && theirs !== null ? helloForStranger(hello, theirs) : hello
         },
         publicKey,
@@ -169,12 +165,8 @@ export class Greeter {
         this.#dropIfOutdated(theirs)
         return
       }
-      const { protocolVersion } = this.#versions.offerTo(publicKey, theirs)
-      if (received.code === 'version' && protocolVersion !== ours.protocolVersion) this.misdialled.add(link.connection)
-      else {
-        if (!given.accepted) this.#refused(publicKey, given, 'us')
-        if (!received.accepted) this.#refused(publicKey, received, 'peer')
-      }
+      if (!given.accepted) this.#refused(publicKey, given, 'us')
+      if (!received.accepted) this.#refused(publicKey, received, 'peer')
       await done
       await link.connection.close().catch(() => link.connection.abort(new Error('refused at hello')))
     } catch (error) {

@@ -11,7 +11,6 @@ import type {
   PublicKey,
   TakenRecord
 } from '../../model/index.js'
-import { WIRE } from '../../model/wire.js'
 import type { Verdict } from '../../network/index.js'
 import type { ConsensusDriverOptions, DriverPartners } from './driver-options.js'
 import { Effects } from './effects.js'
@@ -51,7 +50,6 @@ export class ConsensusDriver {
       ...options,
       self: options.signer.publicKey,
       core,
-      hasOldPeers: () => core.wire < WIRE.attestations,
       handsOn: () => options.peers.relaysGossip,
       onBehind: (seq, from) => this.#partners.catchUp.hear(seq - 1, from),
       isCatchingUpWith: (validator) => this.#partners.catchUp.isBehind(validator),

@@ -41,8 +41,6 @@ export interface GossipIntakeOptions {
   isFull: () => boolean
   /** Whether this node relays messages between validators that cannot reach each other. Defaults to false. */
   handsOn?: () => boolean
-  /** Whether some peers may know no attestations. They would blame this node for relaying one. */
-  hasOldPeers?: () => boolean
   /** A validator is at a later ledger. */
   onBehind: (seq: number, from: PublicKey) => void
   /**
@@ -210,7 +208,7 @@ export class GossipIntake {
     if (!isUnchecked && !isSignatureValid(SIGNING_DOMAINS.attestation, signed)) return 'reject'
     this.#heard.add(seq, name, null)
     push({ type: 'attestation', attestation: { validator, seq, lcl, result } })
-    return isUnchecked || this.#options.hasOldPeers?.() ? 'ignore' : this.#ifReadable({ result }, 'accept')
+    return isUnchecked ? 'ignore' : this.#ifReadable({ result }, 'accept')
   }
 
   #onApprovals(signed: Signed): Verdict {

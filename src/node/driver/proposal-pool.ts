@@ -58,8 +58,6 @@ export interface ProposalPoolOptions {
    * that fails `isWanted`.
    */
   fetch: (hashes: Hash[], from: PublicKey[], signal: AbortSignal, isWanted?: IsWanted) => Promise<ProposalMessage[]>
-  /** Hears of each received or restored proposal before this node can hand it on. */
-  onChecked?: (proposal: Proposal) => void
 }
 
 export interface ProposalDraft {
@@ -383,7 +381,6 @@ export class ProposalPool {
     // Proposals share one copy of each forward.
     const whole = { signed: message.signed, parts: [usersPart, inputsPart, ...forwards.map(({ part }) => part)] }
     const proposal = toProposal(payload, whole, users, inputs, forwards)
-    this.#options.onChecked?.(proposal)
     this.#checked.set(proposal.hash, { proposal, whole })
     return proposal
   }

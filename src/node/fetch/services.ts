@@ -76,7 +76,7 @@ async function* serveProposals(
     if (whole === undefined) continue
     // A liar's hint can make an older release ask for a proposal that it cannot read. It would blame this node for it.
     const needed = wireNeededFor(pool, hash)
-    if (needed <= WIRE.oldest || needed <= (askerWire() ?? WIRE.newest)) yield encodeProposalMessage(whole)
+    if (needed <= WIRE.oldestPeer || needed <= (askerWire() ?? WIRE.newest)) yield encodeProposalMessage(whole)
   }
 }
 

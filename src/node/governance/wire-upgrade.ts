@@ -1,6 +1,6 @@
 import type { Logger } from 'pino'
 import { abbreviate } from '../../base/format.js'
-import type { ConfigApproval, Ledger, Proposal, PublicKey } from '../../model/index.js'
+import type { ConfigApproval, Ledger, PublicKey } from '../../model/index.js'
 import { WIRE, wireOf, YOUNG_LEDGERS } from '../../model/wire.js'
 import type { Network } from '../../network/index.js'
 import type { Chain, LedgerFollower } from '../driver/chain.js'
@@ -20,8 +20,6 @@ export class WireUpgrade implements LedgerFollower, ApprovalSource {
   #seq: number
   /** The version that this validator approves, or 0. */
   #approved = 0
-  /** The seq of the newest proposal here that approves a version, while this node may hand that proposal on. */
-  #heardSeq: number | null = null
 
   constructor(chain: Pick<Chain, 'agreed' | 'isValidator'>, self: PublicKey, log: Logger, seq = 0) {
     this.#seq = seq
@@ -36,27 +34,19 @@ export class WireUpgrade implements LedgerFollower, ApprovalSource {
     this.#network = network
   }
 
-  /** The oldest wire version with which a peer is accepted. */
+  /** The oldest wire version that the network's state allows a peer. */
   oldestFor(peer: PublicKey): number {
     if (this.#chain.isValidator(peer)) return this.#version
-    return Math.max(this.#version, this.#approved, this.#heardSeq === null ? 0 : WIRE.upgrades)
-  }
-
-  /** A node that approves nothing itself still hands on the approvals of others, so it too must part with old observers. */
-  hear({ seq, approvals }: Pick<Proposal, 'seq' | 'approvals'>): void {
-    if (this.#version >= WIRE.upgrades || !approvals.some(({ kind }) => kind === 'wire')) return
-    this.#heardSeq = Math.max(seq, this.#heardSeq ?? 0)
-    this.#network?.dropOutdated()
+    return Math.max(this.#version, this.#approved)
   }
 
   approvals(others: readonly ConfigApproval[]): ConfigApproval[] {
     if (this.#version >= WIRE.newest) return []
     const before = this.#approved
     const common = Math.min(WIRE.newest, ...this.#listValidators(others).map((key) => this.#versionOf(key)))
-    // Releases before this version cannot decode the approval.
-    const isPossible = this.#chain.isValidator(this.#self) && common >= WIRE.upgrades && common > this.#version
+    const isPossible = this.#chain.isValidator(this.#self) && common > this.#version
     this.#approved = isPossible ? common : 0
-    // An old observer cannot decode the approval. It would ban this node, and never learn the reason.
+    // An older observer must part before the ledger that it could not follow, or it would not learn the reason.
     if (this.#approved > before) this.#network?.dropOutdated()
     return isPossible ? [{ kind: 'wire', version: common }] : []
   }
@@ -79,7 +69,6 @@ export class WireUpgrade implements LedgerFollower, ApprovalSource {
 
   ledgerClosed({ config, header }: Ledger): void {
     this.#seq = header.seq
-    if (this.#heardSeq !== null && header.seq > this.#heardSeq + 1) this.#heardSeq = null
     if (config === null || wireOf(config) === this.#version) return
     this.#version = this.#readVersion()
     this.#log.info(`ledger ${header.seq} moves the network to wire version ${this.#version}`)
@@ -89,7 +78,7 @@ export class WireUpgrade implements LedgerFollower, ApprovalSource {
   /** Names the validators that keep the network on an old version. Returns null if there are none. */
   describeDelay(approvals: readonly ConfigApproval[]): string | null {
     if (this.#version >= WIRE.newest) return null
-    const next = Math.max(WIRE.upgrades, this.#version + 1)
+    const next = Math.max(WIRE.oldestPeer, this.#version + 1)
     const lagging = this.#listValidators(approvals).filter((key) => this.#versionOf(key) < next)
     if (lagging.length === 0) return null
     const names = lagging.map((key) => {
@@ -104,15 +93,11 @@ export class WireUpgrade implements LedgerFollower, ApprovalSource {
 
   /** Says what the network lacks until its next version. */
   #describeLoss(): string {
-    if (this.#version < WIRE.upgrades) return 'without signed inputs and deploy'
-    if (this.#version < WIRE.unanimity) return 'with slower answers'
     if (this.#version >= WIRE.requestBatches) return 'with the rules of release 0.3'
-    const slower = 'with slower answers beside a slow validator and among five, six or eight validators'
-    if (this.#chain.agreed.interface !== 'hotpocket') return slower
-    return `${slower}, and with a ledger's state lost whenever its outputs differ between nodes`
+    return this.#version < WIRE.programs ? 'without signed inputs and deploy' : 'without signed requests and events'
   }
 
-  /** Approved-for validators count too, because one ledger could add them and shut them out. */
+  /** Validators whose addition is approved count too, because one ledger could add them and shut them out. */
   #listValidators(approvals: readonly ConfigApproval[]): PublicKey[] {
     const coming = approvals.flatMap((approval) => (approval.kind === 'add-validator' ? [approval.key] : []))
     return [...this.#chain.agreed.unl, ...coming]

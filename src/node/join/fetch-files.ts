@@ -22,7 +22,7 @@ import {
   manifestHash,
   PIECE_BYTES
 } from '../program/manifest.js'
-import { BATCH, JOIN_SERVICES, knowsLargePrograms } from './join-services.js'
+import { BATCH, JOIN_SERVICES } from './join-services.js'
 
 /** The peer reads all of its bin/ before it answers. The manifest of a deployed program is stored, and needs no such time. */
 const ORIGINAL_TIMEOUTS = { firstByteMs: 60_000 }
@@ -31,8 +31,7 @@ const RATE_LIMITED_TRIES = 20
 const RATE_LIMITED_PAUSE_MS = 250
 
 export interface FileFetchOptions {
-  /** Without `peer`, every source counts as an older release. */
-  network: Pick<Network, 'request'> & Partial<Pick<Network, 'peer'>>
+  network: Pick<Network, 'request'>
   /** The peers to ask, the most trusted first. */
   sources: () => PublicKey[]
   /** A deployed program. Without it, the peers' original program is meant. */
@@ -70,9 +69,7 @@ export class FileFetch {
 
   /** Writes the files and links below `dir`. */
   async files(files: ContractFile[], dir: string): Promise<void> {
-    const { network, sources } = this.#options
-    const mayBatch = sources().some((source) => knowsLargePrograms(network, source))
-    for (const batch of toBatches(await writeOutline(files, dir), mayBatch ? BATCH.files : 1)) {
+    for (const batch of toBatches(await writeOutline(files, dir))) {
       await (batch.length > 1 ? this.#getBatch(batch, dir) : this.#getFile(batch[0] as ContractFile, dir))
     }
   }
@@ -95,13 +92,9 @@ export class FileFetch {
     )
   }
 
-  /** Returns the checked content of each file. An older release is asked for one file at a time. */
+  /** Returns the checked content of each file. */
   async #askForBatch(turn: Turn, batch: ContractFile[]): Promise<Uint8Array[]> {
     const contents: Uint8Array[] = []
-    if (!knowsLargePrograms(this.#options.network, turn.source)) {
-      for (const file of batch) contents.push(await this.#askForPiece(turn, file, 0))
-      return contents
-    }
     const [path = '', ...more] = batch.map((file) => file.path)
     let rest = await this.#askForContent(turn, { path, offset: 0, more })
     for (const file of batch) {
@@ -176,14 +169,14 @@ export class FileFetch {
 }
 
 /** Groups neighbouring files that fit into one request and its answer. A round trip for each would take minutes. */
-function toBatches(files: ContractFile[], filesMax: number): ContractFile[][] {
+function toBatches(files: ContractFile[]): ContractFile[][] {
   const batches: ContractFile[][] = []
   let room = { files: 0, bytes: 0, pathBytes: 0 }
   for (const file of files) {
     const pathBytes = Buffer.byteLength(file.path)
     if (room.files === 0 || file.bytes > room.bytes || pathBytes > room.pathBytes) {
       batches.push([])
-      room = { files: filesMax, bytes: PIECE_BYTES, pathBytes: BATCH.pathBytes }
+      room = { files: BATCH.files, bytes: PIECE_BYTES, pathBytes: BATCH.pathBytes }
     }
     batches.at(-1)?.push(file)
     room = { files: room.files - 1, bytes: room.bytes - file.bytes, pathBytes: room.pathBytes - pathBytes }

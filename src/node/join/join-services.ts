@@ -2,19 +2,12 @@ import type { Logger } from 'pino'
 import { messageOf } from '../../base/thrown.js'
 import { CodecError, checkInteger, decodeCanonical, encodeGenesis, LIMITS } from '../../codec/index.js'
 import * as pb from '../../codec/pb/join.js'
-import { isNeed, type NodeConfig } from '../../config/index.js'
+import type { NodeConfig } from '../../config/index.js'
 import { type LedgerStore, LINK_RECORD_BYTES } from '../../ledger/index.js'
 import type { Genesis, PublicKey } from '../../model/index.js'
-import { WIRE } from '../../model/wire.js'
 import { type Network, RequestError } from '../../network/index.js'
 import { NodeError } from '../errors.js'
-import {
-  type ContractManifest,
-  encodeManifest,
-  findNewFeature,
-  MANIFEST_BYTES_MAX,
-  withFilesForLinks
-} from '../program/manifest.js'
+import { encodeManifest, MANIFEST_BYTES_MAX } from '../program/manifest.js'
 import { readManifest, readPiece } from '../program/published.js'
 import { readRequest } from '../read-request.js'
 
@@ -40,11 +33,6 @@ const CONTRACT_RATE = { perSecond: 200, burst: 400 }
 const WITHHELD_SHOWN = 5
 const START_RATE = { perSecond: 1, burst: 5 }
 
-/** True if a peer reads links, settings and long manifests, and hands over several files in one answer. */
-export function knowsLargePrograms(network: Partial<Pick<Network, 'peer'>>, peer: PublicKey): boolean {
-  return (network.peer?.(peer).wireVersion ?? 0) >= WIRE.largePrograms
-}
-
 /** Encodes the invitation for nodes that want to join. */
 export function invitationOf(genesis: Genesis, seq: number): Uint8Array {
   return pb.Invitation.encode({ genesis: Uint8Array.from(encodeGenesis(genesis)), seq })
@@ -57,7 +45,7 @@ export async function serveJoining(
   ledgers: LedgerStore,
   log: Logger
 ): Promise<void> {
-  await serveFiles(network, JOIN_SERVICES.contract, new ContractService(network, config, log))
+  await serveFiles(network, JOIN_SERVICES.contract, new ContractService(config, log))
   const limits = {
     maxRequestBytes: REQUEST_BYTES,
     maxResponseBytes: LINK_RECORD_BYTES,
@@ -98,31 +86,14 @@ export async function serveFiles(network: Network, name: string, service: FileSe
   })
 }
 
-/** Both forms of the original program's manifest. `forOld` is a refusal if older releases cannot take the program. */
-interface Encoded {
-  forNew: Uint8Array
-  forOld: Uint8Array | NodeError
-}
-
-function encodeBoth(manifest: ContractManifest): Encoded {
-  // An older release has no use for needs, and its operator grants them in hp.cfg all the same.
-  const { settings: all = [], ...plain } = withFilesForLinks(manifest)
-  const settings = all.filter((setting) => !isNeed(setting))
-  const feature = findNewFeature({ ...plain, ...(settings.length > 0 && { settings }) })
-  const refusal = `the contract has ${feature}, which your release cannot take: update hp-p2p`
-  return { forNew: encodeManifest(manifest), forOld: feature === null ? encodeManifest(plain) : new NodeError(refusal) }
-}
-
 class ContractService implements FileService {
-  readonly #network: Network
   readonly #config: NodeConfig
   readonly #log: Logger
-  #manifest: Promise<Encoded> | null = null
+  #manifest: Promise<Uint8Array> | null = null
   /** Any peer can ask again and again, and must not fill the log that way. */
   #lastWithheld = ''
 
-  constructor(network: Network, config: NodeConfig, log: Logger) {
-    this.#network = network
+  constructor(config: NodeConfig, log: Logger) {
     this.#config = config
     this.#log = log
   }
@@ -131,23 +102,16 @@ class ContractService implements FileService {
     return readPiece(this.#config, paths, offset)
   }
 
-  async manifest(_: Uint8Array, peer: PublicKey): Promise<Uint8Array> {
-    const { forNew, forOld } = await this.#encoded()
-    if (knowsLargePrograms(this.#network, peer)) return forNew
-    if (forOld instanceof NodeError) throw forOld
-    return forOld
-  }
-
-  async #read(): Promise<Encoded> {
+  async #read(): Promise<Uint8Array> {
     const withheld: string[] = []
     const manifest = await readManifest(this.#config, (words) => withheld.push(words))
     const words = withheld.sort().slice(0, WITHHELD_SHOWN).join('; ')
     if (words !== '' && words !== this.#lastWithheld) this.#log.warn(`new nodes do not get all of bin/: ${words}`)
     this.#lastWithheld = words
-    return encodeBoth(manifest)
+    return encodeManifest(manifest)
   }
 
-  #encoded(): Promise<Encoded> {
+  manifest(): Promise<Uint8Array> {
     if (this.#manifest !== null) return this.#manifest
     const reading = this.#read()
     this.#manifest = reading

@@ -7,7 +7,7 @@ import type { PublicKey } from '../../model/index.js'
 import type { Network } from '../../network/index.js'
 import { NodeError } from '../errors.js'
 import { checkSettings } from '../program/manifest.js'
-import { JOIN_SERVICES, knowsLargePrograms } from './join-services.js'
+import { JOIN_SERVICES } from './join-services.js'
 
 /** This holds the most paths of the greatest length. */
 const ANSWER_BYTES = 2 * 1024 * 1024
@@ -19,9 +19,8 @@ export async function serveSettings(network: Network, current: () => string[]): 
   )
 }
 
-/** An older release runs no program that has settings. @throws NodeError */
+/** @throws NodeError */
 export async function askForSettings(network: Network, peer: PublicKey, signal: AbortSignal): Promise<string[]> {
-  if (!knowsLargePrograms(network, peer)) return []
   try {
     const options = { signal, maxResponseBytes: ANSWER_BYTES }
     const answer = await network.request(peer, JOIN_SERVICES.settings, new Uint8Array(), options)

@@ -40,7 +40,7 @@ function isForgetful(obstacle: Obstacle): boolean {
 
 function nameCause(obstacle: Obstacle): Absentee['cause'] {
   if (obstacle.cause === 'cut-off') return 'unreachable'
-  if (obstacle.cause === 'unheard' || obstacle.cause === 'untold') return 'silent'
+  if (obstacle.cause === 'unheard') return 'silent'
   if (obstacle.cause !== 'handicap') return obstacle.cause
   return isAbstentionCause(obstacle.handicap) || obstacle.handicap === 'other' ? 'silent' : 'lagging'
 }
@@ -67,9 +67,7 @@ export function describeObstacle(obstacle: Obstacle): string {
     case 'lagging':
       return `is not in sync yet${obstacle.seq === null ? '' : `: it is at ledger ${obstacle.seq} of ${obstacle.tip}`}`
     case 'unheard':
-      return `is connected, but sends no votes${obstacle.isOlderRelease ? ', and its release is too old to report why' : ''}`
-    case 'untold':
-      return 'runs an older release, which does not report whether it may vote; it counts as voting once it has been connected for 70 s'
+      return 'is connected, but sends no votes'
     case 'handicap':
       return describeHandicap(obstacle.handicap)
   }
@@ -112,7 +110,6 @@ function adviseOn(obstacle: Obstacle, outlook: Outlook): string {
     case 'lagging':
       return `wait while it catches up; if it does not, run ${ASK_IT}`
     case 'unheard':
-    case 'untold':
       return `run ${ASK_IT}, and read its log`
     case 'handicap':
       return adviseOnHandicap(obstacle.handicap, outlook)

@@ -65,7 +65,7 @@ function* listWorstOutcomes(voters: Voters, { unl, threshold }: Unl, approvals: 
       // No ledger removes the last validator.
       for (let removed = 0; removed <= leaving.length && removed < unl.length + added; removed++) {
         const size = sizeOf(unl.length + added - removed, percent)
-        const votes = (key: PublicKey): number => Number(voters.findDoubt(key, size) === null)
+        const votes = (key: PublicKey): number => Number(voters.findObstacle(key, size) === null)
         const gone = [...leaving].sort((a, b) => votes(b) - votes(a)).slice(0, removed)
         const come = [...coming].sort((a, b) => votes(a) - votes(b)).slice(0, added)
         yield { unl: [...unl.filter((key) => !gone.includes(key)), ...come], threshold: percent }
@@ -88,7 +88,7 @@ function findUnready(voters: Voters, approval: ConfigApproval, { unl, threshold 
 function findLostQuorum(voters: Voters, { unl, threshold }: Unl): string | null {
   const size = sizeOf(unl.length, threshold)
   const absent = unl.flatMap((key) => {
-    const obstacle = voters.findDoubt(key, size)
+    const obstacle = voters.findObstacle(key, size)
     return obstacle === null ? [] : [`${abbreviate(key)} ${describeObstacle(obstacle)}`]
   })
   const voting = unl.length - absent.length

@@ -1,25 +1,22 @@
 /** Judges whether a node votes, or would vote in another UNL. The guards of changes and all diagnoses rest on this. */
-import { CLOCK_MARGIN_MS, forcesAbstention, isAbstentionCause } from '../../consensus/abstention.js'
+import { forcesAbstention, isAbstentionCause } from '../../consensus/abstention.js'
 import type { PublicKey } from '../../model/index.js'
-import { wireOf } from '../../model/wire.js'
+import { WIRE, wireOf } from '../../model/wire.js'
 import type { Handicap, PeerInfo } from '../../network/index.js'
 import type { NodeView } from './node-view.js'
 
 /** Validators resend their messages until the ledger closes: every second, or every four in a large network. */
 export const HEARD_MS = 5000
-/** The abstention after a lost journal is over this long after the node's start, if ledgers close. */
-const ABSTENTION_OVER_MS = CLOCK_MARGIN_MS + 10_000
 /** A peer has told whom it cannot reach by this time after it connected. */
 const REACH_TOLD_MS = 10_000
 
 /** Why a node does not vote. */
 export type Obstacle =
-  | { cause: 'down' | 'unreachable' | 'banned' | 'frozen' | 'cut-off' | 'untold' }
+  | { cause: 'down' | 'unreachable' | 'banned' | 'frozen' | 'cut-off' | 'unheard' }
   | { cause: 'refused'; by: 'us' | 'peer'; isOverRecovery: boolean }
   | { cause: 'too-old'; speaks: number; needed: number }
   | { cause: 'lagging'; seq: number | null; tip: number }
   | { cause: 'handicap'; handicap: Handicap }
-  | { cause: 'unheard'; isOlderRelease: boolean }
 
 export interface UnlSize {
   validators: number
@@ -57,29 +54,15 @@ export class Voters {
     const tip = this.#node.driver.tip.seq
     if (peer.seq === null || peer.seq < this.#node.closes.oldestSynced(tip))
       return { cause: 'lagging', seq: peer.seq, tip }
-    return this.#shouldBeHeard(peer) ? { cause: 'unheard', isOlderRelease: peer.handicaps === null } : null
-  }
-
-  /** Like `findObstacle`, but a node of an older release must also be known to have its journal. */
-  findDoubt(key: PublicKey, size: UnlSize): Obstacle | null {
-    return this.findObstacle(key, size) ?? (this.#mayHideAbstention(key, size) ? { cause: 'untold' } : null)
-  }
-
-  #mayHideAbstention(key: PublicKey, { validators, quorum }: UnlSize): boolean {
-    const { publicKey, chain, driver } = this.#node
-    if (key === publicKey || !forcesAbstention('journal-lost', validators, quorum)) return false
-    const peer = this.#peer(key)
-    if (peer.handicaps !== null) return false
-    // It speaks now, where a lost journal would forbid that.
-    if (this.#isHeard(peer) && forcesAbstention('journal-lost', chain.agreed.unl.length, driver.quorum)) return false
-    return connectedMs(peer) < ABSTENTION_OVER_MS + chain.agreed.roundtimeMs
+    return this.#shouldBeHeard(peer) ? { cause: 'unheard' } : null
   }
 
   #explainAbsence({ publicKey, bannedUntil, lastWireVersion: speaks, refusal }: PeerInfo): Obstacle {
     const { agreed } = this.#node.chain
     if (bannedUntil !== null) return { cause: 'banned' }
     if (refusal?.code === 'recovery') return { cause: 'refused', by: refusal.by, isOverRecovery: true }
-    if (speaks !== null && speaks < wireOf(agreed)) return { cause: 'too-old', speaks, needed: wireOf(agreed) }
+    const needed = Math.max(WIRE.oldestPeer, wireOf(agreed))
+    if (speaks !== null && speaks < needed) return { cause: 'too-old', speaks, needed }
     if (refusal !== undefined) return { cause: 'refused', by: refusal.by, isOverRecovery: false }
     if (!agreed.unl.includes(publicKey)) return { cause: 'down' }
     const witnesses = this.#answering().filter((peer) => connectedMs(peer) > REACH_TOLD_MS)
@@ -119,7 +102,6 @@ export class Voters {
   /** A validator that tells of no handicap is believed until it has missed a ledger. */
   #shouldBeHeard(peer: PeerInfo): boolean {
     if (!peer.inUnl) return false
-    if (peer.handicaps === null) return true
     const { closes, driver } = this.#node
     // The messages of a slow validator come too late to be heard, but a ledger that needs them waits.
     const hasMissed = this.#isStill || (closes.lastTookMs !== null && !driver.slowValidators.includes(peer.publicKey))

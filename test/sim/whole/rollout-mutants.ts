@@ -82,26 +82,22 @@ export const ROLLOUT_MUTANTS: WholeMutant[] = [
     override: { ...FROM_LAST, n: 1, quorum: 1, roundtimeMs: 1000, inputEveryMs: 5000 }
   },
   {
-    name: 'update: slow validators are named to an older release',
+    name: 'update: slow validators are named before their version',
     replacements: [{ file: 'consensus/consensus.ts', from: 'this.wire < WIRE.slowValidators ? 0', to: 'false ? 0' }],
     expected: ['wire'],
-    override: { ...FROM_LAST, slowNodes: 1, stepMs: 5, updateEveryMs: 2000, faultMs: 6000 }
+    override: {
+      ...FROM_LAST,
+      firstWire: WIRE.slowValidators - 1,
+      slowNodes: 1,
+      stepMs: 5,
+      updateEveryMs: 2000,
+      faultMs: 6000
+    }
   },
   {
-    name: 'update: attestations go to an older release',
+    name: 'update: attestations are sent before their version',
     replacements: [{ file: 'consensus/consensus.ts', from: 'this.wire < WIRE.attestations', to: 'false' }],
     expected: ['wire'],
     override: FROM_OLDEST
-  },
-  {
-    name: 'update: a node does not notice the approvals that it hands on',
-    replacements: [{ file: 'node/node.ts', from: 'wire.hear(proposal)', to: '{}' }],
-    expected: ['wire'],
-    // Slow ledgers leave an old observer the time to ask for a proposal.
-    override: {
-      ...FROM_OLDEST,
-      ...{ observers: 3, updateEveryMs: 1000, roundtimeMs: 1000, inputEveryMs: 500, faultMs: 9000 },
-      ...{ delayMs: 300, lossRate: 0.05, requestLossRate: 0 }
-    }
   }
 ]

@@ -20,8 +20,8 @@ export class Updates {
     this.#stage = stage
     this.#random = random
     if (!this.isMixed) return
-    // Wire version 3 was never agreed in a config, so such a network is at version 2.
-    const first = Math.max(stage.profile.firstWire, wireOf(stage.checks.config))
+    // The version in force may be older than any release that takes part.
+    const first = Math.max(WIRE.oldestPeer, stage.profile.firstWire, wireOf(stage.checks.config))
     for (const node of stage.nodes) node.wire = random.chance(0.8) ? first : random.between(first, WIRE.newest)
   }
 
@@ -43,12 +43,16 @@ export class Updates {
     return wire < WIRE.newest ? `the network stays at wire version ${wire}` : null
   }
 
-  /** No honest node sends a peer what that peer's release cannot read. */
+  /** No honest node sends a peer what that peer's release cannot read, or broadcasts what is not in force. */
   checkSent(sender: SimNetwork, receiver: SimNetwork, kind: MessageKind, name: string, bytes: Uint8Array): void {
     const [from, to, reads] = [sender.process.host, receiver.process.host, receiver.wire]
     if (reads === WIRE.newest || this.#stage.isLiar(from)) return
     if (sender.wire > reads) this.#stage.marks.add('message for an older release')
     const needed = wireNeededFor(kind, name, bytes)
+    const inForce = wireOf(this.#stage.checks.config)
+    // The approval of a wire version comes before that version.
+    if (kind === 'gossip' && needed > inForce && needed !== WIRE.upgrades)
+      this.#stage.checks.fail('wire', `${from.name} broadcasts a message of version ${needed} at version ${inForce}`)
     if (needed <= reads) return
     const words = `${from.name} sends ${to.name}, which speaks wire version ${reads}, a message of version ${needed}`
     this.#stage.checks.fail('wire', `${words}: ${kind} of ${name}`)

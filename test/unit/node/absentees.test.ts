@@ -9,13 +9,12 @@ const GONE = { connected: false, isResponsive: false }
 
 it.each([
   ['unreachable', GONE, /other validators reach it/, /firewalls/],
-  ['too-old', { ...GONE, lastWireVersion: 4 }, /speaks wire version 4, and the network needs 5/, /install/],
+  ['too-old', { ...GONE, lastWireVersion: 4 }, /speaks wire version 4, and the network needs 6/, /install/],
   ['banned', { ...GONE, bannedUntil: 1 }, /banned on this node/, /peers unban/],
   ['frozen', { isResponsive: false, seq: TIP - 1 }, /stopped answering/, /restart it/],
   ['lagging', { heardAgoMs: NEVER, seq: TIP - 1 }, /at ledger 99 of 100/, /catches up/],
   ['lagging', { handicaps: ['no-program' as const] }, /lacks the deployed program/, /doctor/],
   ['silent', { handicaps: ['history-incomplete' as const] }, /missing or damaged/, /ledger import/],
-  ['silent', { heardAgoMs: NEVER, handicaps: null }, /release is too old to report why/, /doctor/],
   ['unreachable', { unreached: [key(1), key(2)] }, /reaches too few/, /firewalls between the validators/]
 ])('names a validator that is %s: %j', async (cause, facts, found, remedy) => {
   const rig = await createRig({ unl: unlOf(4), peers: synced(1, 2, 3) })

@@ -61,32 +61,11 @@ describe('a change counts only validators that will vote', () => {
   })
 })
 
-describe('nodes of a release that tells no handicaps', () => {
-  const old = (connectedMs: number, heardAgoMs = 0) => ({
-    handicaps: null,
-    connectedSince: Date.now() - connectedMs,
-    heardAgoMs
-  })
-
-  it('a new validator that the quorum needs counts once any silence must be over', async () => {
-    const { node, facts } = await createRig({ unl: unlOf(4), peers: synced(1, 2, 4) })
-    Object.assign(facts, { [key(1)]: old(9000), [key(2)]: old(9000), [key(4)]: old(9000) })
-    await expect(ask(node, add(4))).rejects.toThrow(/3 would vote .*4444… runs an older release/)
-    facts[key(4)] = old(80_000)
-    expect(await ask(node, add(4))).toMatchObject({ outcome: 'pending' })
-  })
-
-  it('a validator counts only if it was heard since it connected', async () => {
-    const { node, facts } = await createRig({ unl: unlOf(4), peers: synced(1, 2, 3) })
-    facts[key(3)] = old(1000, 3000)
-    await expect(ask(node, threshold(100))).rejects.toThrow(/its release is too old to report why/)
-  })
-
-  it('a needed validator proves nothing by speaking', async () => {
-    const { node, facts } = await createRig({ unl: unlOf(3), peers: synced(1, 2, 3) })
-    Object.assign(facts, { [key(1)]: old(9000), [key(2)]: old(9000) })
-    await expect(ask(node, add(3))).rejects.toThrow(/2 would vote/)
-  })
+it('a validator counts as heard only since it connected', async () => {
+  const { node, facts, peers } = await createRig({ unl: unlOf(4), peers: synced(1, 2, 3) })
+  peers[key(3)] = 50
+  facts[key(3)] = { connectedSince: Date.now() - 1000, heardAgoMs: 4000 }
+  await expect(ask(node, threshold(100))).rejects.toThrow(/3333… is not in sync/)
 })
 
 describe('between the approval and its ledger', () => {

@@ -3,9 +3,9 @@ import { expect, it, vi } from 'vitest'
 import type { ConsensusConfig } from '../../../src/model/index.js'
 import { WIRE } from '../../../src/model/wire.js'
 import type { PeerInfo } from '../../../src/network/index.js'
-import { findVersionGap, VersionOffers } from '../../../src/network/peers/versions.js'
+import { findVersionGap, offerTo } from '../../../src/network/peers/versions.js'
 import { WireUpgrade } from '../../../src/node/governance/wire-upgrade.js'
-import { GENESIS, ZERO } from '../ledger/chain.js'
+import { GENESIS } from '../ledger/chain.js'
 
 function createUpgrade(versions: Record<string, number>, more: Partial<ConsensusConfig> = {}) {
   const agreed = { ...GENESIS.config, unl: ['self', 'ann'], ...more }
@@ -19,7 +19,7 @@ function createUpgrade(versions: Record<string, number>, more: Partial<Consensus
   return { wire, dropOutdated }
 }
 
-it('waits for every validator, also an absent or a approved-for one, and drops old observers first', () => {
+it('waits for every validator, also an absent or one whose addition is approved, and drops old observers first', () => {
   const versions: Record<string, number> = { observer: 2 }
   const { wire, dropOutdated } = createUpgrade(versions)
   expect(wire.approvals([])).toEqual([])
@@ -32,37 +32,17 @@ it('waits for every validator, also an absent or a approved-for one, and drops o
   expect(['ann', 'observer'].map((key) => wire.oldestFor(key))).toEqual([WIRE.oldest, WIRE.newest])
 })
 
-it('moves to the newest version that all validators speak, if they can read the approval', () => {
-  expect(createUpgrade({ ann: 3 }).wire.approvals([])).toEqual([])
-  const { wire } = createUpgrade({ ann: 4 })
-  expect(wire.approvals([])).toEqual([{ kind: 'wire', version: 4 }])
-  expect(wire.oldestFor('observer')).toBe(4)
-  const atFour = createUpgrade({ ann: 4 }, { wireVersion: 4 }).wire
-  expect(atFour.approvals([])).toEqual([])
-  expect(atFour.describeDelay([])).toMatch(
-    /stays at wire version 4, with slower answers, until all validators speak 5.*ann… \(speaks 4\)/
-  )
+it('moves from an old version to the newest that all validators speak', () => {
+  const { wire } = createUpgrade({ ann: 6 })
+  expect(wire.approvals([])).toEqual([{ kind: 'wire', version: 6 }])
+  expect(wire.oldestFor('observer')).toBe(6)
+  expect(createUpgrade({ ann: 6 }, { wireVersion: 6 }).wire.approvals([])).toEqual([])
 })
 
-it('parts with observers that cannot read an approval, for as long as it may hand on that of another validator', () => {
-  const { wire, dropOutdated } = createUpgrade({})
-  const close = (seq: number) => wire.ledgerClosed({ ...ZERO, config: null, header: { ...ZERO.header, seq } })
-  wire.hear({ seq: 7, approvals: [{ kind: 'remove-validator', key: 'ann' }] })
-  expect(wire.oldestFor('observer')).toBe(WIRE.oldest)
-  wire.hear({ seq: 7, approvals: [{ kind: 'wire', version: WIRE.newest }] })
-  expect(dropOutdated).toHaveBeenCalledOnce()
-  close(8)
-  expect(['ann', 'observer'].map((key) => wire.oldestFor(key))).toEqual([WIRE.oldest, WIRE.upgrades])
-  close(9)
-  expect(wire.oldestFor('observer')).toBe(WIRE.oldest)
-})
-
-it('says what a network lacks while it stays at version 5', () => {
-  const describe = (versions: Record<string, number>, more = {}) =>
-    createUpgrade(versions, { wireVersion: 5, ...more }).wire.describeDelay([])
-  expect(describe({ ann: 5 })).toMatch(/version 5, .*five, six or eight validators, until all .* speak 6: .*can halt/)
-  expect(describe({})).toMatch(/ann… \(not connected\)$/)
-  expect(describe({ ann: 5 }, { interface: 'hotpocket' })).toMatch(/state lost whenever its outputs differ/)
+it('says what a network lacks while an absent validator keeps it at version 5', () => {
+  const describe = (versions: Record<string, number>) =>
+    createUpgrade(versions, { wireVersion: 5 }).wire.describeDelay([])
+  expect(describe({})).toMatch(/version 5, without signed requests.* speak 6: .*ann… \(not connected\)$/)
   expect(describe({ ann: 6 })).toBeNull()
 })
 
@@ -72,14 +52,17 @@ it('starts at 4 with a new field in the genesis, and stops beyond its own versio
   expect(() => createUpgrade({}, { wireVersion: WIRE.newest + 1 })).toThrow(/update hp-p2p/)
 })
 
-it('offers an old release its own number, and a later release a range', () => {
-  const offers = new VersionOffers({}, 8)
-  const hellos = [null, { protocolVersion: 3 }, null, { protocolVersion: 4, newestVersion: 5 }]
-  expect(hellos.map((hello) => offers.offerTo('ann', hello).protocolVersion)).toEqual([2, 3, 3, 2])
-  const ours = { protocolVersion: 2, newestVersion: 4 }
-  expect(findVersionGap(ours, { protocolVersion: 4, newestVersion: 5 })).toBeNull()
-  expect(findVersionGap(ours, { protocolVersion: 5, newestVersion: 5 })).toMatch(/this node needs an update/)
-  expect(findVersionGap(ours, { protocolVersion: 1 })).toMatch(/too old/)
+it('takes release 0.3 at any version in force, and tells an older one the way', () => {
+  const ours = offerTo('ann', { oldestWire: () => WIRE.oldest })
+  for (const protocolVersion of [2, 4, 5, 6]) {
+    const theirs = { protocolVersion, newestVersion: 6 }
+    expect([findVersionGap(ours, theirs), findVersionGap(theirs, ours)]).toEqual([null, null])
+  }
+  for (const theirs of [{ protocolVersion: 2 }, { protocolVersion: 2, newestVersion: 5 }])
+    expect(findVersionGap(ours, theirs)).toMatch(/too old .* needs 6: .* go through release 0.3/)
+  const risen = offerTo('ann', { oldestWire: () => 7 })
+  expect(findVersionGap(risen, { protocolVersion: 6, newestVersion: 6 })).toMatch(/needs 7: update hp-p2p$/)
+  expect(findVersionGap(ours, { protocolVersion: WIRE.newest + 1 })).toMatch(/this node needs an update/)
 })
 
 it('says what a network lacks while it stays at version 6, and that a liar can halt it', () => {

@@ -16,24 +16,23 @@ import { pnpmTree, type Tree, writeTree } from '../../../helpers/trees.js'
 
 const { signal } = new AbortController()
 const [OLD, NEW] = [5, 6]
-const speaking = (wireVersion: number) => () => ({ wireVersion })
 
 /** Connects a joining node to a founder whose contract directory has the tree. */
-async function connect(tree: Tree, wires: { founder: number; joiner: number }, extra: Record<string, unknown> = {}) {
+async function connect(tree: Tree) {
   const dir = join(await makeTempDir(), 'founder')
-  await createContractDir(dir, { binary: 'bin/run', extra })
+  await createContractDir(dir, { binary: 'bin/run' })
   const config = await loadConfig(writeTree(dir, { 'bin/run': '#!/bin/sh\n', ...tree }))
   const handlers = new Map<string, RequestHandler>()
   const handle = (name: string, _version: number, _limits: object, handler: RequestHandler) =>
     handlers.set(name, handler)
-  const founder = { handle, peer: speaking(wires.joiner) } as unknown as Network
+  const founder = { handle } as unknown as Network
   await serveJoining(founder, config, {} as LedgerStore, pino({ level: 'silent' }))
   const asked: pb.ContractRequest[] = []
   const request = (_: string, name: string, body: Uint8Array) => {
     asked.push(pb.ContractRequest.decode(body))
     return handlers.get(name)?.(body, 'joiner', signal)
   }
-  const network = { request, peer: speaking(wires.founder) } as unknown as Network
+  const network = { request } as unknown as Network
   const fetch = new FileFetch({ network, sources: () => ['founder'], signal })
   const fetchAll = async () => {
     const [manifest, target] = [await fetch.manifest(), await makeTempDir()]
@@ -50,27 +49,9 @@ const manyFiles = (count: number): Tree =>
 describe('a joining node', () => {
   it('gets many files in few requests, and the links between them', async () => {
     const tree = { ...manyFiles(300), ...pnpmTree('bin/node_modules'), 'bin/large': 'x'.repeat(PIECE_BYTES + 1) }
-    const { asked, fetchAll } = await connect(tree, { founder: NEW, joiner: NEW })
+    const { asked, fetchAll } = await connect(tree)
     expect((await fetchAll()).files).toHaveLength(307)
     expect(asked).toHaveLength(1 + 2 + 3)
-  })
-
-  it('asks an older release for one file at a time', async () => {
-    const { asked, fetchAll } = await connect(manyFiles(3), { founder: OLD, joiner: NEW })
-    await fetchAll()
-    expect(asked.flatMap(({ more }) => more)).toEqual([])
-  })
-
-  it('of an older release gets files for links, and no needs', async () => {
-    const extra = { binsettings: ['sandboxnetwork=host'] }
-    const { fetchAll } = await connect({ 'bin/alias': '-> run' }, { founder: OLD, joiner: OLD }, extra)
-    const { files, settings } = await fetchAll()
-    expect([files[0], settings]).toEqual([{ ...files[1], path: 'bin/alias' }, undefined])
-  })
-
-  it('of an older release is told why it cannot take a program', async () => {
-    const { fetchAll } = await connect(pnpmTree('bin/node_modules'), { founder: OLD, joiner: OLD })
-    await expect(fetchAll()).rejects.toThrow(/has the link bin\/node_modules.*update hp-p2p/)
   })
 })
 
