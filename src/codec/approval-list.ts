@@ -19,7 +19,7 @@ export function encodeApprovalList(networkId: Hash, list: Omit<ApprovalList, 'va
 
 /** Does not check the signature. @throws CodecError */
 export function decodeApprovalList({ key, payload }: Signed): ApprovalList & { networkId: Hash } {
-  const name = 'wish list'
+  const name = 'approval list'
   const message = decodeCanonical(pb.ApprovalList, payload, { maxBytes: APPROVAL_LIST_BYTES, name })
   return {
     validator: key,

@@ -33,7 +33,7 @@ export function encodeApprovals(approvals: readonly ConfigApproval[]): pb.Config
     if (approval.kind === 'program') return { kind: PROGRAM, key: hashToBytes(approval.hash), field: 0, value: 0 }
     if (approval.kind === 'wire')
       return { kind: WIRE, key: new Uint8Array(0), field: 0, value: checkWire(approval.version) }
-    const key = hexToBytes(approval.key, KEY_BYTES, 'wish: key')
+    const key = hexToBytes(approval.key, KEY_BYTES, 'approval: key')
     return { kind: approval.kind === 'add-validator' ? ADD : REMOVE, key, field: 0, value: 0 }
   })
 }
@@ -48,38 +48,39 @@ export function decodeApprovals(messages: readonly pb.ConfigApproval[]): ConfigA
 function decodeApproval({ kind, key, field, value }: pb.ConfigApproval): ConfigApproval {
   if (kind === SET) {
     const name = (Object.keys(CONFIG_NUMBERS) as ConfigNumber[]).find((name) => CONFIG_NUMBERS[name] === field)
-    if (name === undefined) throw new CodecError('out-of-range', `wish: field ${field} is not known`)
-    if (key.length > 0) throw new CodecError('malformed', 'wish: a number has no key')
+    if (name === undefined) throw new CodecError('out-of-range', `approval: field ${field} is not known`)
+    if (key.length > 0) throw new CodecError('malformed', 'approval: a number has no key')
     checkValue(name, value)
     return { kind: 'set', name, value }
   }
   if (kind === WIRE) {
-    if (key.length > 0 || field !== 0) throw new CodecError('malformed', 'wish: a wire version has no key and no field')
+    if (key.length > 0 || field !== 0)
+      throw new CodecError('malformed', 'approval: a wire version has no key and no field')
     return { kind: 'wire', version: checkWire(value) }
   }
   if (kind === PROGRAM) {
-    if (field !== 0 || value !== 0) throw new CodecError('malformed', 'wish: a program has no field and no value')
-    return { kind: 'program', hash: hashOf(key, 'wish: program') }
+    if (field !== 0 || value !== 0) throw new CodecError('malformed', 'approval: a program has no field and no value')
+    return { kind: 'program', hash: hashOf(key, 'approval: program') }
   }
-  if (kind !== ADD && kind !== REMOVE) throw new CodecError('out-of-range', `wish: kind ${kind} is not known`)
-  if (field !== 0 || value !== 0) throw new CodecError('malformed', 'wish: a validator has no field and no value')
-  return { kind: kind === ADD ? 'add-validator' : 'remove-validator', key: bytesToHex(key, KEY_BYTES, 'wish: key') }
+  if (kind !== ADD && kind !== REMOVE) throw new CodecError('out-of-range', `approval: kind ${kind} is not known`)
+  if (field !== 0 || value !== 0) throw new CodecError('malformed', 'approval: a validator has no field and no value')
+  return { kind: kind === ADD ? 'add-validator' : 'remove-validator', key: bytesToHex(key, KEY_BYTES, 'approval: key') }
 }
 
 function checkWire(version: number): number {
-  return checkInteger(version, 1, UINT32_MAX, 'wish: wire version')
+  return checkInteger(version, 1, UINT32_MAX, 'approval: wire version')
 }
 
 function checkValue(name: ConfigNumber, value: number): void {
   const { min, max } = CONFIG_RANGES[name]
-  checkInteger(value, min, max, `wish: ${name}`)
+  checkInteger(value, min, max, `approval: ${name}`)
 }
 
 function checkTargets(approvals: readonly ConfigApproval[]): void {
   if (approvals.length > APPROVALS_MAX) {
-    throw new CodecError('too-large', `${approvals.length} wishes of one validator, at most ${APPROVALS_MAX}`)
+    throw new CodecError('too-large', `${approvals.length} approvals of one validator, at most ${APPROVALS_MAX}`)
   }
   const targets = new Set(approvals.map(targetOfApproval))
   if (targets.size !== approvals.length)
-    throw new CodecError('out-of-range', 'two wishes of one validator are contrary')
+    throw new CodecError('out-of-range', 'two approvals of one validator are contrary')
 }

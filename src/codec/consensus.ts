@@ -96,7 +96,7 @@ function toPbMessage(message: ConsensusMessage, unl: readonly PublicKey[]): Part
 export function decodeConsensusMessage(bytes: Uint8Array, maxBytes: number): ParsedMessage {
   const message = decodeCanonical(pb.ConsensusMessage, bytes, { maxBytes, name: 'consensus message' })
   const { proposal, vote, candidate, evidence, attestation, approvals } = message
-  if (approvals !== undefined) return { type: 'approvals', signed: fromPbSigned(approvals, 'wish list') }
+  if (approvals !== undefined) return { type: 'approvals', signed: fromPbSigned(approvals, 'approval list') }
   if (attestation !== undefined) return { type: 'attestation', signed: fromPbSigned(attestation, 'attestation') }
   if (proposal !== undefined) return { type: 'proposal', proposal: fromPbProposal(proposal) }
   if (vote !== undefined) {

@@ -114,20 +114,20 @@ export function decodeProposalPayload(payload: Uint8Array): ProposalPayload {
   const message = decodeCanonical(pb.Proposal, payload, { maxBytes: PROPOSAL_LIMITS.payloadBytes, name })
   if (message.forwards.length > PROPOSAL_LIMITS.forwards) {
     const count = message.forwards.length
-    throw new CodecError('too-large', `proposal: ${count} forward batches, at most ${PROPOSAL_LIMITS.forwards}`)
+    throw new CodecError('too-large', `proposal: ${count} forwards, at most ${PROPOSAL_LIMITS.forwards}`)
   }
-  const forwards = message.forwards.map((hash) => hashOf(hash, 'proposal: forward batch'))
+  const forwards = message.forwards.map((hash) => hashOf(hash, 'proposal: forward'))
   if (new Set(forwards).size !== forwards.length) {
-    throw new CodecError('out-of-range', 'proposal: a forward batch is named twice')
+    throw new CodecError('out-of-range', 'proposal: a forward is named twice')
   }
   checkInteger(message.slow.length, 0, LIMITS.validators, 'proposal: slow validators')
   const slow = message.slow.map((key) => bytesToHex(key, KEY_BYTES, 'proposal: slow validator'))
   checkAscending(slow, 'proposal: slow validators')
-  checkInteger(message.approvalLists.length, 0, LIMITS.validators, 'proposal: wish lists')
-  const approvalLists = message.approvalLists.map((list) => fromPbSigned(list, 'proposal: wish list'))
+  checkInteger(message.approvalLists.length, 0, LIMITS.validators, 'proposal: approval lists')
+  const approvalLists = message.approvalLists.map((list) => fromPbSigned(list, 'proposal: approval list'))
   checkAscending(
     approvalLists.map(({ key }) => key),
-    'proposal: wish lists'
+    'proposal: approval lists'
   )
   const { salt } = message
   if (salt.length > 0) checkLength(salt, PROPOSAL_LIMITS.saltBytes, 'proposal: salt')
@@ -209,7 +209,7 @@ function checkUserIndices(inputs: readonly ProposalListInput[], userCount: numbe
   }
 }
 
-/** An observer signs this batch, so that a validator can propose the inputs of the observer's users. */
+/** An observer signs this forward, so that a validator can propose the inputs of the observer's users. */
 export interface ForwardPayload {
   networkId: Hash
   /** The last ledger that may take it. */
@@ -219,18 +219,18 @@ export interface ForwardPayload {
 }
 
 /** @throws CodecError */
-export function encodeForwardPayload(batch: ForwardPayload): Uint8Array {
+export function encodeForwardPayload(forward: ForwardPayload): Uint8Array {
   return pb.ForwardPayload.encode({
-    networkId: hashToBytes(batch.networkId),
-    untilSeq: checkInteger(batch.untilSeq, 1, Number.MAX_SAFE_INTEGER, 'forward batch: untilSeq'),
-    users: batch.users.map(userToPb),
-    inputs: batch.inputs
+    networkId: hashToBytes(forward.networkId),
+    untilSeq: checkInteger(forward.untilSeq, 1, Number.MAX_SAFE_INTEGER, 'forward: untilSeq'),
+    users: forward.users.map(userToPb),
+    inputs: forward.inputs
   })
 }
 
-/** Checks only the form, and neither the batch's signature nor its users' proofs. @throws CodecError */
+/** Checks only the form, and neither the forward's signature nor its users' proofs. @throws CodecError */
 export function decodeForwardPayload(payload: Uint8Array): ForwardPayload {
-  const name = 'forward batch'
+  const name = 'forward'
   const message = decodeCanonical(pb.ForwardPayload, payload, {
     maxBytes: PROPOSAL_LIMITS.forwardBytes,
     name,
@@ -249,6 +249,6 @@ export function encodeSignedForward(signed: Signed): Uint8Array {
 
 /** @throws CodecError */
 export function decodeSignedForward(part: Uint8Array): Signed {
-  const options = { maxBytes: PROPOSAL_LIMITS.forwardBytes, name: 'forward batch' }
-  return fromPbSigned(decodeCanonical(pb.Signed, part, options), 'forward batch')
+  const options = { maxBytes: PROPOSAL_LIMITS.forwardBytes, name: 'forward' }
+  return fromPbSigned(decodeCanonical(pb.Signed, part, options), 'forward')
 }

@@ -138,7 +138,7 @@ function inputFromPb({ user, id, content, untilSeq, signature }: pb.LedgerInput,
 /** Validators travel as indices in the UNL in force for the ledger, in ascending order. */
 export function certificateToPb(certificate: Certificate, unl: readonly PublicKey[]): pb.Certificate {
   checkInteger(certificate.seq, 0, Number.MAX_SAFE_INTEGER, 'certificate: seq')
-  checkInteger(certificate.round, 0, UINT32_MAX, 'certificate: attempt')
+  checkInteger(certificate.round, 0, UINT32_MAX, 'certificate: round')
   const indexOf = new Map(unl.map((key, index) => [key, index]))
   const signatures = certificate.signatures.map(({ validator, signature }) => {
     const index = indexOf.get(validator)

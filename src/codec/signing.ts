@@ -43,7 +43,7 @@ export function voteBytes(networkId: Hash, vote: VoteContent): Uint8Array {
   return pb.Vote.encode({
     networkId: hexToBytes(networkId, HASH_BYTES, 'vote: networkId'),
     seq: checkInteger(vote.seq, 0, Number.MAX_SAFE_INTEGER, 'vote: seq'),
-    round: checkInteger(vote.round, 0, UINT32_MAX, 'vote: attempt'),
+    round: checkInteger(vote.round, 0, UINT32_MAX, 'vote: round'),
     kind,
     hash: vote.hash === null ? new Uint8Array(0) : hexToBytes(vote.hash, HASH_BYTES, 'vote: hash')
   })

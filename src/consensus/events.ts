@@ -71,9 +71,9 @@ export type ConsensusEvent =
   | { type: 'late-vote'; validator: PublicKey }
   | { type: 'candidate'; candidate: Candidate }
   | { type: 'timer'; timer: Timer }
-  /** An upper bound on the clocks of honest validators. It matters only during an Abstention. */
+  /** An upper bound on the clocks of honest validators. It matters only during an abstention. */
   | { type: 'clock'; latestMs: number }
-  /** The validator has told this process that it voted on no ledger after `seq`. It matters only during an Abstention. */
+  /** The validator has told this process that it voted on no ledger after `seq`. It matters only during an abstention. */
   | { type: 'voted-until'; validator: PublicKey; seq: number }
   /** Older records of the log of taken batches, newest first. The core checks them. Send held proposals again after it. */
   | { type: 'taken-records'; records: readonly TakenRecord[] }

@@ -24,7 +24,7 @@ export function findCertificateProblem(
   if (signers.size !== signatures.length) return 'certificate counts a validator twice'
   if (signers.size < q) return `certificate has ${signers.size} signatures, the quorum is ${q}`
   if (isUnanimous && (signers.size < unl.length || round > 0))
-    return `certificate of prevotes has ${signers.size} of ${unl.length} signatures, from attempt ${round}`
+    return `certificate of prevotes has ${signers.size} of ${unl.length} signatures, from round ${round}`
   for (const signer of signers)
     if (!members.has(signer)) return `certificate signer ${signer} is not in the UNL in force`
   const kind = isUnanimous ? 'prevote' : 'precommit'

@@ -158,7 +158,7 @@ describe('a network that grows and shrinks', () => {
     const view = await runJson<ConfigView>(['config', 'ls', first.dir])
     expect(view.pending).toMatchObject([{ wish: { kind: 'set', name: 'threshold', value: 70 }, own: true }])
     for (const node of cluster.nodes) {
-      const unl = await node.waitFor('the wish', ({ pendingChanges }) => pendingChanges.length === 1)
+      const unl = await node.waitFor('the approval', ({ pendingChanges }) => pendingChanges.length === 1)
       expect(unl).toMatchObject({
         role: 'validator',
         quorum: { validators: 7, needed: 5 },

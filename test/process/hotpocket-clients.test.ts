@@ -124,7 +124,7 @@ it('answers while one of four validators is down, and proves again once it has l
   expect((await user.ask('still here')).outputs).toEqual(['STILL HERE'])
   const remove = ['unl', 'remove', ...cluster.nodes.slice(0, 3).map(({ dir }) => dir), cluster.node(3).publicKey]
   // A node refuses the approval during a moment in which it is out of touch with another.
-  await cluster.waitUntil('three wishes', async () => (await callCli(remove)).code === 0)
+  await cluster.waitUntil('three approvals', async () => (await callCli(remove)).code === 0)
   expect(await cluster.waitUntil('the new UNL', () => lists[0])).toEqual(unl.slice(0, 3).sort())
   await expectProof(0, 'bson')
 })

@@ -152,7 +152,7 @@ describe("the manual's procedures under load, where every validator is needed", 
       await callJson(['unl', 'add', ...operators, invitation])
       // On a starved machine the minute of silence may rightly be over by now.
       const { pendingChanges, quorum } = await other.waitFor(
-        'the wish to be held back',
+        'the approval to be held back',
         (status) => /abstains: /.test(status.pendingChanges[0]?.heldBack ?? '') || status.quorum.validators === 4
       )
       if (quorum.validators === 3)

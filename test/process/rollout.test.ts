@@ -101,7 +101,7 @@ describe('a network that grows by invitations and changes its program', { timeou
   it('gives the program to a node that joins, and admits that node only with the consent of a quorum', async () => {
     const third = await joinWith('third', (await succeed('invite', first.dir)).trim())
     await third.start()
-    await cluster.node(1).waitFor('the inviter’s wish', ({ pendingChanges }) => pendingChanges.length > 0, 120_000)
+    await cluster.node(1).waitFor('the inviter’s approval', ({ pendingChanges }) => pendingChanges.length > 0, 120_000)
     expect(await ask(2, 'd')).toBe('2 d\n')
     expect(await validators()).toBe(2)
     await third.kill()

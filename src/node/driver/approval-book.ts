@@ -58,10 +58,10 @@ export class ApprovalBook {
   check(signed: Signed): void {
     if (this.#entries.get(signed.key)?.some((entry) => entry !== undefined && isSame(entry.signed, signed))) return
     if (decodeApprovalList(signed).networkId !== this.#networkId) {
-      throw new CodecError('out-of-range', 'wish list: of another network')
+      throw new CodecError('out-of-range', 'approval list: of another network')
     }
     if (!isSignatureValid(SIGNING_DOMAINS.approvals, signed)) {
-      throw new CodecError('malformed', 'wish list: the signature is not its validator’s')
+      throw new CodecError('malformed', 'approval list: the signature is not its validator’s')
     }
   }
 

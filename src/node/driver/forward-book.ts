@@ -70,7 +70,7 @@ export class ForwardBook {
   open(part: Uint8Array): OpenedForward {
     const signed = decodeSignedForward(part)
     const forward = decodeForwardPayload(signed.payload)
-    if (forward.networkId !== this.#networkId) throw new CodecError('out-of-range', 'forward batch: of another network')
+    if (forward.networkId !== this.#networkId) throw new CodecError('out-of-range', 'forward: of another network')
     return { hash: partHashOf(part), part, signed, forward }
   }
 
@@ -96,16 +96,16 @@ export class ForwardBook {
 
   async #check({ hash, part, signed, forward }: OpenedForward): Promise<Forward> {
     if (!isSignatureValid(SIGNING_DOMAINS.forward, signed)) {
-      throw new CodecError('malformed', 'forward batch: the signature is not its observer’s')
+      throw new CodecError('malformed', 'forward: the signature is not its observer’s')
     }
     await this.#proofs.check(signed.key, forward.users)
     const inputs = identifyInputs(this.#networkId, signed.key, forward)
     if (new Set(inputs.map(({ id }) => id)).size < inputs.length) {
-      throw new CodecError('out-of-range', 'forward batch: an input is in it twice')
+      throw new CodecError('out-of-range', 'forward: an input is in it twice')
     }
     const bytes = contentBytesOf(inputs)
     if (bytes > PROPOSAL_LIMITS.forwardContentBytes) {
-      throw new CodecError('too-large', `forward batch: ${bytes} bytes of inputs`)
+      throw new CodecError('too-large', `forward: ${bytes} bytes of inputs`)
     }
     await this.#proofs.checkInputs(inputs)
     const checked = {

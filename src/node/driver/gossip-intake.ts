@@ -215,7 +215,7 @@ export class GossipIntake {
     const { core, self, pool } = this.#options
     if (core.wire < WIRE.approvalLists || !core.members.has(signed.key) || signed.key === self) return 'ignore'
     // A liar can sign ever newer lists, so only one for each ledger is passed on.
-    const name = `wishes ${signed.key}`
+    const name = `approvals ${signed.key}`
     if (!pool.approvalBook.add(signed) || this.#heard.has(core.seq, name)) return 'ignore'
     this.#heard.add(core.seq, name, null)
     return 'accept'

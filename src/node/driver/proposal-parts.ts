@@ -105,14 +105,14 @@ export async function checkForwards(
   if (parts.length === 0) return []
   const room = inputBytes - contentBytesOf(own)
   if (parts.reduce((sum, part) => sum + part.length, 0) > room + FORWARD_FRAMING_BYTES) {
-    throw new CodecError('too-large', 'its forward batches are larger than a ledger')
+    throw new CodecError('too-large', 'its forwards are larger than a ledger')
   }
   const opened = parts.map((part) => book.open(part))
   const named = new Set<PublicKey>()
   let [bytes, entries, inputs] = [0, 0, own.length]
   for (const { forward } of opened) {
     if (!isInTime(forward, seq)) {
-      throw new CodecError('out-of-range', `a forward batch for ledgers until ${forward.untilSeq}`)
+      throw new CodecError('out-of-range', `a forward for ledgers until ${forward.untilSeq}`)
     }
     for (const { key } of forward.users) named.add(key)
     bytes += contentBytesOf(forward.inputs)
@@ -123,7 +123,7 @@ export async function checkForwards(
   if (bytes > room) throw new CodecError('too-large', `more than ${inputBytes} bytes of inputs`)
   if (inputs > inputsMax) throw new CodecError('too-large', `${inputs} inputs, at most ${inputsMax}`)
   if (named.size > users || entries > forwardUserEntries) {
-    throw new CodecError('too-large', `its forward batches name ${named.size} users, ${entries} times`)
+    throw new CodecError('too-large', `its forwards name ${named.size} users, ${entries} times`)
   }
   const checked: Forward[] = []
   for (const forward of opened) checked.push(await book.check(forward))

@@ -226,7 +226,7 @@ export class ProposalPool {
       this.#checked.delete(hash)
     }
     for (const [controller, { named }] of this.#fetches) {
-      if (named?.some(isNeeded) === false) controller.abort(new Error('its attempt is over'))
+      if (named?.some(isNeeded) === false) controller.abort(new Error('its round is over'))
     }
   }
 

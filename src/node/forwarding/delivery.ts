@@ -97,7 +97,7 @@ export class Delivery {
 
   /** Cancels the delivery. */
   async stop(): Promise<void> {
-    this.#stopping.abort(new Error('the batch needs no validator any more'))
+    this.#stopping.abort(new Error('the forward needs no validator any more'))
     if (this.#timer !== null) clearTimeout(this.#timer)
     this.#timer = null
     await this.#running

@@ -164,7 +164,7 @@ export class Forwarder {
 
   /** Sends the forwards that are due, and schedules the rest. */
   #work(): void {
-    // A node may fall silent before the ledger with its proposal is on disk. Those inputs must not be forwarded too.
+    // A node may begin to abstain before the ledger with its proposal is on disk. Those inputs must not be forwarded too.
     if (this.#stopped || this.#proposes || this.#proposedSeq > this.#seq) return
     const nowMs = performance.now()
     if (this.#isPresenceDue(nowMs) && this.#canSend()) this.#renewPresence(nowMs)

@@ -182,7 +182,7 @@ export class Forwarding {
   async #onFetch(request: Uint8Array): Promise<Uint8Array> {
     const hash = readRequest(() => wire.decodeForwardFetch(request))
     const part = this.forwarder.forward(hash)
-    if (part === undefined) throw new RequestError('refused', 'this batch is not waiting any more')
+    if (part === undefined) throw new RequestError('refused', 'this forward is not waiting any more')
     return part
   }
 
@@ -194,7 +194,7 @@ export class Forwarding {
       })
     } catch (error) {
       if (!(error instanceof RequestError)) throw error
-      throw new RequestError('refused', `the batch could not be fetched: ${error.message}`, error)
+      throw new RequestError('refused', `the forward could not be fetched: ${error.message}`, error)
     }
   }
 }

@@ -148,7 +148,7 @@ export class ForwardInbox {
     if (!this.#options.proposes()) return refuse(NO_PROPOSALS)
     try {
       const part = 'forward' in request ? request.forward : await this.#fetch(observer, request)
-      return part === null ? refuse('too many large batches are on their way here') : await this.#take(observer, part)
+      return part === null ? refuse('too many large forwards are on their way here') : await this.#take(observer, part)
     } catch (error) {
       if (!(error instanceof CodecError)) throw error
       this.#options.onBadForward(observer, error.message)
@@ -202,7 +202,7 @@ export class ForwardInbox {
 
   async #fetch(observer: PublicKey, request: { hash: Hash; bytes: number }): Promise<Uint8Array | null> {
     if (request.bytes > PROPOSAL_LIMITS.forwardBytes) {
-      throw new CodecError('too-large', `forward batch: ${request.bytes} bytes`)
+      throw new CodecError('too-large', `forward: ${request.bytes} bytes`)
     }
     const known = this.#observers.get(observer)?.forwards.get(request.hash)
     if (known !== undefined) return known.forward.part
@@ -214,7 +214,7 @@ export class ForwardInbox {
     this.#fetching.set(observer, source)
     try {
       const part = await this.#options.fetch(observer, request.hash, request.bytes)
-      if (partHashOf(part) !== request.hash) throw new CodecError('malformed', 'forward batch: not the one named')
+      if (partHashOf(part) !== request.hash) throw new CodecError('malformed', 'forward: not the one named')
       return part
     } finally {
       this.#fetching.delete(observer)
@@ -226,7 +226,7 @@ export class ForwardInbox {
     const { book, onInputs } = this.#options
     const opened = book.open(part)
     if (opened.signed.key !== observer) {
-      throw new CodecError('malformed', 'forward batch: signed by another node than the one that sends it')
+      throw new CodecError('malformed', 'forward: signed by another node than the one that sends it')
     }
     if (this.#observers.get(observer)?.forwards.has(opened.hash) === true) return KNOWN
     const before = this.#reasonToRefuse(observer, opened)

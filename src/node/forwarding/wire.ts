@@ -31,7 +31,7 @@ export function decodeForwardRequest(bytes: Uint8Array): ForwardRequest {
   const name = 'forward request'
   const request = decodeCanonical(pb.ForwardRequest, bytes, { maxBytes: FORWARD_REQUEST_BYTES, name })
   if (request.forward.length === 0) return { hash: bytesToHex(request.hash, HASH_BYTES, name), bytes: request.bytes }
-  if (request.hash.length > 0 || request.bytes > 0) throw new CodecError('malformed', `${name}: a batch and a name`)
+  if (request.hash.length > 0 || request.bytes > 0) throw new CodecError('malformed', `${name}: a forward and a name`)
   return { forward: request.forward }
 }
 
@@ -54,6 +54,6 @@ export function encodeForwardFetch(hash: Hash): Uint8Array {
 
 /** @throws CodecError */
 export function decodeForwardFetch(bytes: Uint8Array): Hash {
-  const { hash } = decodeCanonical(pb.ForwardFetch, bytes, { maxBytes: FETCH_BYTES, name: 'batch request' })
-  return bytesToHex(hash, HASH_BYTES, 'batch request')
+  const { hash } = decodeCanonical(pb.ForwardFetch, bytes, { maxBytes: FETCH_BYTES, name: 'forward fetch' })
+  return bytesToHex(hash, HASH_BYTES, 'forward fetch')
 }

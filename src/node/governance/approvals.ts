@@ -115,7 +115,7 @@ export class Approvals {
   }
 
   /**
-   * Records an approval, which replaces any contrary approval. Approving for the value in force withdraws a pending approval.
+   * Records an approval, which replaces any contrary approval. Approving the value in force withdraws a pending approval.
    *
    * @param isForced the guard never holds this approval back
    * @returns 'in-force' if the config has this value, 'taken-back' if that withdrew an approval, and otherwise 'pending'

@@ -15,7 +15,7 @@ export interface Standstill {
   validators: number
   /** The validators that are not connected. */
   missing: PublicKey[]
-  /** The connected validators that send nothing on this ledger, including this node while it is silent. */
+  /** The connected validators that send nothing on this ledger, including this node while it abstains. */
   silent: PublicKey[]
 }
 

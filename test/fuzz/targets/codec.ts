@@ -285,7 +285,7 @@ export const codecTargets = [
     seeds: [FORWARD],
     run: canonical(decodeForwardPayload, encodeForwardPayload)
   })),
-  target('forward-envelope', 'a signed forward batch is refused or canonical', () => ({
+  target('forward-envelope', 'a signed forward is refused or canonical', () => ({
     shape: 'protobuf',
     errors,
     seeds: [encodeSignedForward(signed('hp-p2p/npl/1', FORWARD))],

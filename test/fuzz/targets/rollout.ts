@@ -93,7 +93,7 @@ export const rolloutTargets = [
     }
   })),
   target('program-request', "a request for a program is refused, or gets that program's bytes", openProgramServer, 0.3),
-  target('approvals', 'wishes for a program and a wire version are refused or canonical', () => ({
+  target('approvals', 'approvals for a program and a wire version are refused or canonical', () => ({
     shape: 'protobuf',
     errors: [CodecError],
     seeds: [hashHex(CONTENT), ORIGINAL_PROGRAM].map((hash) =>

@@ -13,7 +13,7 @@ it.each([
   ['a dropped variable', { environment: { A: '1' } }, {}, 'differs', false],
   ['a dropped number', slow, {}, 'overruled', false],
   ['a validator that stayed', without(1), {}, 'overruled', false],
-  ['wishes on top of a request', without(1), { ...without(2), ...slow }, 'same', true]
+  ['approvals on top of a request', without(1), { ...without(2), ...slow }, 'same', true]
 ])('a replay judges %s', (_, own, agreed, verdict, hasOtherChanges) => {
   const found = compareConfigs(before, applyPatch(before, own).config, applyPatch(before, agreed).config)
   expect(found).toMatchObject({ verdict, hasOtherChanges })

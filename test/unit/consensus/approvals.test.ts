@@ -120,7 +120,7 @@ describe('approvals in a proposal', () => {
       { length: 65 },
       (_, index): ConfigApproval => ({ kind: 'add-validator', key: hashOf(`${index}`) })
     )
-    expect(() => encodeProposalPayload({ ...payload, approvals: many })).toThrow('65 wishes')
+    expect(() => encodeProposalPayload({ ...payload, approvals: many })).toThrow('65 approvals')
     const low: ConfigApproval = { kind: 'set', name: 'threshold', value: 66 }
     expect(() => encodeProposalPayload({ ...payload, approvals: [low] })).toThrow('threshold')
   })

@@ -164,7 +164,7 @@ describe('traps', () => {
     { name: 'too few', indices: [2, 3], round: 0 },
     { name: 'one validator thrice', indices: [3, 3, 3], round: 0 },
     { name: 'one validator twice beside others', indices: [1, 2, 3, 3], round: 0 },
-    { name: 'of the same attempt', indices: [1, 2, 3], round: 1 }
+    { name: 'of the same round', indices: [1, 2, 3], round: 1 }
   ])('prevotes of a candidate that prove nothing ($name) do not unlock', ({ indices, round }) => {
     const { validator, other } = lockAndMoveOn()
     const prevotes = voteSetOf(validator, indices, other, round)

@@ -63,7 +63,7 @@ describe('a pledge', () => {
   test.each([
     ['holds against as many dissenters as may lie', [3], 0, false],
     ['is released by one more', [2, 3], 0, true],
-    ['holds against dissent in the current attempt', [2, 3], 2, false]
+    ['holds against dissent in the current round', [2, 3], 2, false]
   ])('%s', (_name, dissenters, round, isReleased) => {
     const { validator } = prevoteForAll()
     const other = validator.ledgerOf(1, 2, 3)

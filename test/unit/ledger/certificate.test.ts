@@ -57,7 +57,7 @@ describe('a certificate', () => {
     const partial = { ...ledger, header: { ...ledger.header, proposals: ledger.header.proposals.slice(1) } }
     expect(findClosingProblem(ledger, decodeCertificate(encodeCertificate(unanimous, unl), unl), config)).toBeNull()
     expect(findClosingProblem(ledger, certify(ledger, all.slice(1), 0, 'prevote'), config)).toContain('3 of 4')
-    expect(findClosingProblem(ledger, certify(ledger, all, 1, 'prevote'), config)).toContain('attempt 1')
+    expect(findClosingProblem(ledger, certify(ledger, all, 1, 'prevote'), config)).toContain('round 1')
     expect(findClosingProblem(ledger, unmarked, config)).toContain('wrong')
     expect(findClosingProblem(ledger, { ...certify(ledger, all), isUnanimous: true }, config)).toContain('wrong')
     expect(findClosingProblem(ledger, unanimous, { ...config, wireVersion: 4 })).toContain('cannot close')

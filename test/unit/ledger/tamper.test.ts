@@ -150,7 +150,7 @@ describe('verifyChain', () => {
 
   it.each([
     ['too few signatures', () => certify(victim.ledger, SIGNERS.slice(0, 2)), 'quorum'],
-    ['another attempt', () => ({ ...certify(victim.ledger), round: 1 }), 'signature'],
+    ['another round', () => ({ ...certify(victim.ledger), round: 1 }), 'signature'],
     ['a seq of another ledger', () => ({ ...certify(victim.ledger), seq: SEQ - 1 }), 'seq'],
     [
       'a wrong signature',

@@ -55,8 +55,8 @@ describe('a ledger in which two proposals of three approve a removal', () => {
   })
 
   test.each<[string, Signed]>([
-    ['of a validator whose proposal has the wish', sign(B)],
-    ['of a validator whose proposal lacks the wish', sign(LIAR)]
+    ['of a validator whose proposal has the approval', sign(B)],
+    ['of a validator whose proposal lacks the approval', sign(LIAR)]
   ])('does not count a list %s', (_, list) => {
     expect(removes([list])).toBe(false)
   })

@@ -151,7 +151,7 @@ describe('the inbox of a validator', () => {
       [signForward(observer, { users: [noProof] }), /no proof/],
       [signForward(observer, { users: [user.entry], inputs: [...inputs, ...inputs] }), /twice/],
       [signForward(observer, { users: [], inputs }), /user 0 of 0/],
-      [Buffer.from('no batch'), /forward batch/],
+      [Buffer.from('no batch'), /forward/],
       [Buffer.alloc(PROPOSAL_LIMITS.forwardBytes + 1), /at most/]
     ]
     for (const [part, words] of cases) expect(await validator.take(from, part)).toMatch(words)
