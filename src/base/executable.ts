@@ -23,7 +23,7 @@ function hasExecuteBit(path: string): boolean {
   }
 }
 
-export const NOEXEC_ADVICE =
+const NOEXEC_ADVICE =
   'its file system is mounted with `noexec`, or a security policy forbids it; use another folder, or mount that one with `exec`'
 
 /** Says what helps with a file that may not be executed. */

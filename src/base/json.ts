@@ -12,7 +12,7 @@ export interface JsonBounds {
 }
 
 /** These bounds fit a message of a few fields, however long its strings are. */
-export const MESSAGE_BOUNDS: JsonBounds = { structure: 8192, depth: 64 }
+const MESSAGE_BOUNDS: JsonBounds = { structure: 8192, depth: 64 }
 
 /** The text may be valid JSON, but was not parsed. */
 export class JsonBoundsError extends RangeError {}

@@ -34,7 +34,7 @@ export function findObstacle(
 }
 
 /** How many batches a ledger with this time may take. A crowded log grows by one id for each millisecond. */
-export function roomForBatches(tip: Pick<Tip, 'timeMs' | 'taken'>, timeMs: number): number {
+function roomForBatches(tip: Pick<Tip, 'timeMs' | 'taken'>, timeMs: number): number {
   return isCrowded(tip.taken, timeMs) ? timeMs - tip.timeMs : Number.POSITIVE_INFINITY
 }
 

@@ -17,23 +17,22 @@ export { askForInvitation, MAX_INVITATION_BYTES } from './protocols/invitation.j
 export type { RequestOptions } from './requests/client.js'
 export type { HandlerOptions, RequestHandler } from './requests/server.js'
 export { PENALTIES, type ScoreRule } from './scores.js'
-export {
-  type Ban,
-  type GossipHandler,
-  type HelloInfo,
-  type NetworkEvents,
-  type NetworkOptions,
-  type PeerInfo,
-  type PeerStatus,
-  type PortMappingInfo,
-  PROTOCOL_VERSION,
-  type PublishOptions,
-  type ReachabilityInfo,
-  type RelayInfo,
-  type Role,
-  type SelfDescription,
-  type Topic,
-  type TransportName,
-  type Verdict
+export type {
+  Ban,
+  GossipHandler,
+  HelloInfo,
+  NetworkEvents,
+  NetworkOptions,
+  PeerInfo,
+  PeerStatus,
+  PortMappingInfo,
+  PublishOptions,
+  ReachabilityInfo,
+  RelayInfo,
+  Role,
+  SelfDescription,
+  Topic,
+  TransportName,
+  Verdict
 } from './types.js'
 export { withDeadline } from './wire/deadline.js'

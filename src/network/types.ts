@@ -1,14 +1,10 @@
 import type { Logger } from 'pino'
 import type { KeyPair } from '../crypto/index.js'
 import type { Hash, PublicKey } from '../model/index.js'
-import { WIRE } from '../model/wire.js'
 import type { Handicap } from './handicaps.js'
 import type { NetworkLimits } from './limits.js'
 
 export type Role = 'validator' | 'observer'
-
-/** The newest version of the protocols in network.md that this node speaks. */
-export const PROTOCOL_VERSION: number = WIRE.newest
 
 /** What the node says about itself. The network id covers the first group, whose fields are sent to explain a mismatch. */
 export interface SelfDescription {

@@ -1,7 +1,8 @@
 import { randomBytes } from 'node:crypto'
 import type { Stream } from '@libp2p/interface'
 import type { PublicKey } from '../../src/model/index.js'
-import { type NetworkOptions, PROTOCOL_VERSION } from '../../src/network/index.js'
+import { WIRE } from '../../src/model/wire.js'
+import type { NetworkOptions } from '../../src/network/index.js'
 import { exchangeHello } from '../../src/network/peers/hello.js'
 import type { HelloInfo } from '../../src/network/types.js'
 import { Deadline } from '../../src/network/wire/deadline.js'
@@ -20,7 +21,7 @@ export async function sayHello(
   const { networkId, publicKey, description } = self
   const own = () => ({
     ...description,
-    protocolVersion: PROTOCOL_VERSION,
+    protocolVersion: WIRE.newest,
     agent: 'attacker',
     networkId,
     publicKey,

@@ -55,7 +55,7 @@ export async function renderLibraries(names: readonly LibraryName[]): Promise<Pr
   return files
 }
 
-export async function findLibraries(project: string): Promise<LibraryName[]> {
+async function findLibraries(project: string): Promise<LibraryName[]> {
   const manifest = await readFile(join(project, 'package.json'), 'utf8').catch(() => '')
   const names: LibraryName[] = manifest.includes(`"file:${VENDORED}"`) ? ['package'] : []
   for (const [name, copies] of Object.entries(COPIES)) {

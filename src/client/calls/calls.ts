@@ -113,7 +113,7 @@ export function isTagged(message: Uint8Array, tag: Uint8Array): boolean {
   return true
 }
 
-export function decodeRefusal(body: Uint8Array): Refusal {
+function decodeRefusal(body: Uint8Array): Refusal {
   const fields = tryParseJson(decodeText(body), REFUSAL_BOUNDS) as Partial<Refusal> | null | undefined
   if (typeof fields?.code === 'string' && typeof fields.reason === 'string') return fields as Refusal
   return { code: 'malformed', reason: 'the node sent a malformed refusal' }

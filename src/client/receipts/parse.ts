@@ -11,7 +11,7 @@ const ATTEMPT_MAX = 0xffff_ffff
 /** The longest genesis or config fits, in base64. */
 const PART_LENGTH_MAX = 65_536
 /** The longest list of milestones fits, also if it is indented. */
-export const RECEIPT_BOUNDS = { structure: 4 * 1024 * 1024, depth: 8 }
+const RECEIPT_BOUNDS = { structure: 4 * 1024 * 1024, depth: 8 }
 
 export interface ParsedReceipt {
   network: Hash

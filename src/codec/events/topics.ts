@@ -1,6 +1,6 @@
 /** Topics, and the patterns by which subscribers choose them. Browsers load this file. See protocols/events.md. */
 
-export const PATTERNS_MAX = 32
+const PATTERNS_MAX = 32
 const PATTERN = /^(?:[\w./:-]{1,200}\*?|\*)$/
 
 /** Returns what is wrong with a subscription's topics, or null. */

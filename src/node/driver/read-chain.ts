@@ -6,7 +6,7 @@ import type { ConsensusConfig, Hash, Ledger } from '../../model/index.js'
 import { NodeError } from '../errors.js'
 
 /** Header and hash of the last ledger. */
-export async function readTipLink(ledgers: LedgerStore): Promise<LedgerLink> {
+async function readTipLink(ledgers: LedgerStore): Promise<LedgerLink> {
   const { seq } = ledgers.tip()
   const link = await ledgers.link(seq)
   if (link === null) throw new NodeError(`ledger ${seq}, the last one, is not in the ledger store`)

@@ -19,7 +19,7 @@ import type { Lifecycle } from '../lifecycle.js'
 import { readRequest } from '../read-request.js'
 
 /** The name of the request protocol; protocols/requests.md specifies it. */
-export const TAKEN_SERVICE = 'taken'
+const TAKEN_SERVICE = 'taken'
 
 const REQUEST_BYTES = 64
 /** An answer ends once it has this size. The requester then asks for the next piece. */

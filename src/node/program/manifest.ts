@@ -165,7 +165,7 @@ export function targetOf(path: string, link: string): string {
 }
 
 /** Says what keeps a release before wire version 6 from reading a manifest, or returns null. */
-export function findNewFeature(manifest: ContractManifest): string | null {
+function findNewFeature(manifest: ContractManifest): string | null {
   const { files, settings } = manifest
   const link = files.find((file) => file.link !== undefined)
   if (link !== undefined) return `the link ${link.path}`

@@ -9,7 +9,7 @@ import type { LedgerStore } from '../../ledger/index.js'
 import type { Hash } from '../../model/index.js'
 import type { BatchFate } from '../inputs/batch-intake.js'
 
-export const SEARCH_LIMITS = {
+const SEARCH_LIMITS = {
   atOnce: 2,
   /** Anybody can sign a batch with an old expiry, so one origin's searches get only a share of the time. */
   share: 0.1,

@@ -1,6 +1,7 @@
 import type { Connection, Stream } from '@libp2p/interface'
 import { CodecError } from '../../../src/codec/index.js'
 import { Failure, Goodbye, PeerList, Status, Verdict } from '../../../src/codec/pb/network.js'
+import { WIRE } from '../../../src/model/wire.js'
 import { checkToldAddresses, isLoopback, parseAddress } from '../../../src/network/addresses/addresses.js'
 import { type Context, createContext, createEmitter } from '../../../src/network/context.js'
 import { NetworkError, RequestError } from '../../../src/network/errors.js'
@@ -13,7 +14,7 @@ import { RequestClient } from '../../../src/network/requests/client.js'
 import type { RequestHandler } from '../../../src/network/requests/server.js'
 import { RequestServer } from '../../../src/network/requests/server.js'
 import type { RequestParts } from '../../../src/network/requests/shared.js'
-import { type HelloInfo, type NetworkOptions, PROTOCOL_VERSION } from '../../../src/network/types.js'
+import type { HelloInfo, NetworkOptions } from '../../../src/network/types.js'
 import { Deadline } from '../../../src/network/wire/deadline.js'
 import { FRAME_END, FRAME_ERROR, FRAME_MESSAGE, FrameReader } from '../../../src/network/wire/frames.js'
 import { MemoryStream } from '../../helpers/memory-stream.js'
@@ -26,7 +27,7 @@ const SELF = UNL[0]!
 const PEER = UNL[1]!
 
 const HELLO = {
-  protocolVersion: PROTOCOL_VERSION,
+  protocolVersion: WIRE.newest,
   agent: 'hp-p2p/0.1.0',
   networkId: NETWORK_ID,
   contractId: 'a contract',

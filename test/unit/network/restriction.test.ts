@@ -6,8 +6,9 @@ import { multiaddr } from '@multiformats/multiaddr'
 import { createLibp2p } from 'libp2p'
 import { expect, it, onTestFinished } from 'vitest'
 import { createKeyPair } from '../../../src/crypto/index.js'
+import { WIRE } from '../../../src/model/wire.js'
 import { toPrivateKey } from '../../../src/network/addresses/peer-id.js'
-import { NetworkError, PROTOCOL_VERSION } from '../../../src/network/index.js'
+import { NetworkError } from '../../../src/network/index.js'
 import { exchangeHello, HELLO_PROTOCOL } from '../../../src/network/peers/hello.js'
 import { askForInvitation } from '../../../src/network/protocols/invitation.js'
 import type { HelloInfo } from '../../../src/network/types.js'
@@ -38,7 +39,7 @@ it('the hello of a restricted node tells a stranger nothing new', { timeout: TIM
   const { connection, publicKey } = await startAttacker(node, false)
   const guess: HelloInfo = {
     ...node.options.node.describe(),
-    ...{ contractId: 'guess', seq: 0, networkId: '77'.repeat(32), protocolVersion: PROTOCOL_VERSION, publicKey },
+    ...{ contractId: 'guess', seq: 0, networkId: '77'.repeat(32), protocolVersion: WIRE.newest, publicKey },
     ...{ agent: '', addresses: [], timeMs: 1, instance: '00'.repeat(16), alone: false, relay: false, observed: '' }
   }
   const stream = await connection.newStream(HELLO_PROTOCOL)

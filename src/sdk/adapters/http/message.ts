@@ -28,7 +28,7 @@ export class HttpMessageError extends Error {
 export const HEAD_BYTES_MAX = 48 * 1024
 /** What a new node takes as an upload can be fetched again. */
 export const RESPONSE_BYTES_MAX = 6 * 1024 * 1024
-export const HEADERS_MAX = 100
+const HEADERS_MAX = 100
 /** With this header, a reader asks to be asked again. */
 export const STARTING: Header = ['hp-adapter', 'starting']
 /** With this one, it asks that the read be sent through a ledger. */

@@ -16,7 +16,7 @@ import type { ApiNode } from './types.js'
 /** Proxies commonly give up after a minute, and their error would not say how to go on. */
 export const ANSWER_WAIT_MS = 30_000
 /** Each receipt repeats its ledger's proof, so a small batch could ask for a huge response. */
-export const RECEIPTS_MAX = 32
+const RECEIPTS_MAX = 32
 const REMEMBERED = 65_536
 const EXPIRIES_TRIED = 3
 

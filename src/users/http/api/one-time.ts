@@ -7,7 +7,7 @@ import type { Submission } from '../../requests/types.js'
 import { badRequest } from '../errors.js'
 
 /** This leaves room for clocks that differ, within the longest life of a batch. */
-export const ONE_TIME_LIFE_MS = 120_000
+const ONE_TIME_LIFE_MS = 120_000
 const KEY = /^(\d{10})-[\w-]{16,100}(\.line)?$/
 const UUID = /^[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}(\.line)?$/i
 const NOTHING = new Uint8Array(0)
