@@ -23,6 +23,7 @@ import type { InstallPlan, Scanned } from './snapshot/next-state.js'
 import type { RecentGroups } from './snapshot/recent-groups.js'
 import { restoreChanges, restorePreserved } from './snapshot/restore.js'
 import { Snapshot } from './snapshot/snapshot.js'
+import { BlockSource } from './snapshot/source.js'
 import { duplicatesDir } from './snapshot/staging.js'
 import { UnreadableFiles } from './snapshot/unreadable-files.js'
 import { WriteBackTimer } from './snapshot/write-back-timer.js'
@@ -50,6 +51,7 @@ export class StateStore {
   readonly #log: Logger
   readonly #limits: StateLimits
   readonly #snapshot: Snapshot
+  readonly #source: BlockSource
   readonly #timer: WriteBackTimer
   readonly #indexCache: IndexCache
   readonly #watcher: Watcher | undefined
@@ -84,9 +86,10 @@ export class StateStore {
     this.#watcher = lacks.length === 0 ? new Watcher(this.stateDir, options.log) : undefined
     this.hasTrueTimes = hasTrueTimes(snapshot.scratchDir)
     this.reader = new SnapshotReader(snapshot, this.metaDir, () => this.writeBack())
+    this.#source = new BlockSource(this.stateDir)
     this.snapshotDir = snapshot.dir
     this.recentGroups = snapshot.recent
-    this.#timer = new WriteBackTimer(() => this.writeBack(), options.log)
+    this.#timer = new WriteBackTimer(async () => this.#closed || (await this.writeBack()), options.log)
   }
 
   /** Opens the state and finishes an interrupted commit. Call `recover` next. */
@@ -233,7 +236,7 @@ export class StateStore {
   /**
    * Returns the root of the state directory, or null if it holds no valid state. Also refreshes `isIntact`.
    *
-   * @param result if this root is preserved, the state directory gets it back
+   * @param result if this root is preserved or committed, the state directory gets it back
    */
   examine(result?: Hash): Promise<Hash | null> {
     return this.#run('looking at the state', async () => {
@@ -372,13 +375,16 @@ export class StateStore {
     throw new StateError('not-kept', `${path} is not what was copied, as soon as it is read again`)
   }
 
-  /** Like `#tryScan`, but first gives the state directory the preserved state, if that is wanted and not there. */
+  /** Like `#tryScan`, but first puts the wanted state back if it is the preserved or the committed one. */
   async #findOrRestore(wanted: Hash | undefined): Promise<Hash | undefined> {
     const isPreserved = wanted !== undefined && wanted === this.preservedRoot
-    const found = await this.#tryScan(isPreserved)
-    if (found === wanted || !isPreserved) return found
+    // A result that changed nothing has no group, and a power cut can take its files all the same.
+    const isKept = isPreserved || (wanted === this.committedRoot && this.isIntact)
+    const found = await this.#tryScan(isKept)
+    if (found === wanted || !isKept) return found
+    this.#log.warn({ found: found ?? 'no state', agreed: wanted }, 'the state is not the agreed one: restoring it')
     await this.#restore()
-    await restorePreserved(this.#snapshot, this.stateDir)
+    if (isPreserved) await restorePreserved(this.#snapshot, this.stateDir)
     return await this.#tryScan(false)
   }
 
@@ -387,15 +393,15 @@ export class StateStore {
       const found = this.#scannedRoot ?? 'nothing'
       throw new StateError('not-scanned', `commit of ${root}, but the last scan found ${found}`)
     }
-    return { tracked: this.#tracked, dir: this.stateDir, known: this.#writes?.mostlyUnchanged }
+    return { tracked: this.#tracked, dir: this.stateDir, source: this.#source, known: this.#writes?.mostlyUnchanged }
   }
 
   /**
    * Makes the state directory equal to the snapshot.
    *
-   * @param duplicates prepared and verified files, by the missing path that each is for
+   * @param files prepared and verified files, by the missing path that each is for
    */
-  async #restore(duplicates: ReadonlyMap<string, string> = new Map()): Promise<void> {
+  async #restore(files: ReadonlyMap<string, string> = new Map()): Promise<void> {
     const { tree } = this.#snapshot
     const unreadable = new UnreadableFiles(this.stateDir, new SetAside(this.metaDir, this.#log))
     const onUnreadable = unreadable.beginScan()
@@ -403,10 +409,7 @@ export class StateStore {
     const nowMs = Date.now()
     const changes = await planChanges(found.node, tree)
     if (!unreadable.isEmpty) for (const change of changes) await unreadable.setAside(change.path)
-    await restoreChanges(this.#snapshot, this.stateDir, changes, {
-      dir: duplicatesDir(this.metaDir),
-      files: duplicates
-    })
+    await restoreChanges(this.#snapshot, this.stateDir, changes, { dir: duplicatesDir(this.metaDir), files })
     this.#tracked = await adoptTree(this.stateDir, tree, found, nowMs)
     this.#scannedRoot = rootOf(tree)
   }

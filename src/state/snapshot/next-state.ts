@@ -7,7 +7,7 @@ import type { BlockReader, Change } from '../tree/changes.js'
 import type { DirNode } from '../tree/tree.js'
 import { type Content, findOwnParts } from './changed-bytes.js'
 import { changedSinceScan, stageLargeFiles } from './large-files.js'
-import { BlockSource } from './source.js'
+import type { BlockSource } from './source.js'
 
 /** How a state that was copied becomes the snapshot. */
 export interface InstallPlan {
@@ -26,6 +26,8 @@ export interface InstallPlan {
 export interface Scanned {
   tracked: TrackedDir
   dir: string
+  /** Reads that directory. It outlasts the ledger, because a new buffer for each would force garbage collections. */
+  source: BlockSource
   known: ReadonlyMap<string, KnownChange> | undefined
 }
 
@@ -39,7 +41,7 @@ export async function withContent<T>(
   const parts = findOwnParts(changes, next.known)
   const others = changes.filter((change) => !parts.has(change.path))
   const staged = await stageLargeFiles(others, next.tracked, next.dir, scratchDir)
-  const source = new BlockSource(next.dir)
+  const { source } = next
   const readBlock: BlockReader = async (file, node, index) => {
     const block = await source.read(file, node, index)
     if (block === undefined) throw changedSinceScan(file)

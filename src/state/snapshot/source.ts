@@ -43,7 +43,8 @@ export class BlockSource {
   }
 
   #readSmall(size: number): Uint8Array | undefined {
-    if (this.#small === undefined || this.#small.length < size) this.#small = Buffer.allocUnsafe(size)
+    // A file that grows would otherwise need a new buffer each time.
+    if (this.#small === undefined || this.#small.length < size) this.#small = Buffer.allocUnsafe(2 * size)
     const bytes = this.#small.subarray(0, size)
     return readAtSync(this.#fd, bytes, 0) === size ? bytes : undefined
   }

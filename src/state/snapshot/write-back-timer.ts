@@ -13,7 +13,7 @@ export class WriteBackTimer {
   #sinceMs: number | undefined
   #timer: NodeJS.Timeout | undefined
 
-  constructor(writeBack: () => Promise<void>, log: Logger) {
+  constructor(writeBack: () => Promise<unknown>, log: Logger) {
     this.#writeBack = () => {
       this.stop()
       writeBack().catch((error: unknown) =>

@@ -48,6 +48,7 @@ export const DISK_MUTANTS: WholeMutant[] = [
   {
     name: 'a commit that a power cut has undone is not made again',
     replacements: [{ file: 'node/execution/executor.ts', from: 'await commitIfAgreed(ledgers, state)', to: 'void 0' }],
+    firstSeed: 8,
     expected: ['no-progress'],
     override: {
       ...QUIET,

@@ -165,11 +165,12 @@ describe('a ledger’s state', () => {
     expect([listTree(store.stateDir), store.preservedRoot]).toEqual([{ a: 'file - first' }, undefined])
   })
 
-  it('makes the commit before it durable, also if it changes nothing', async () => {
+  it('comes back with the commit before it, also if it changes nothing', async () => {
     const machine = await Machine.start()
     const root = await machine.agree({ a: 'first' })
     await machine.execute()
-    expect((await machine.cutPower()).committedRoot).toBe(root)
+    const store = await machine.cutPower()
+    expect([store.committedRoot, await store.examine(root)]).toEqual([root, root])
   })
 
   it('does not reach the snapshot before its commit is durable', async () => {
