@@ -117,7 +117,8 @@ async function readOperations(path: string): Promise<string[] | undefined> {
   if (journal === undefined) return undefined
   const operations = [journal.root]
   try {
-    for await (const operation of journal.operations()) operations.push(JSON.stringify(operation))
+    // The corpus has journals of release 0.3, which name no offset for a whole block.
+    for await (const operation of journal.operations()) operations.push(JSON.stringify({ offset: 0, ...operation }))
   } finally {
     journal.close()
   }
