@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { afterEach, describe, expect, it } from 'vitest'
 import { withConfigTables } from '../../../scripts/config-tables.js'
+import { withFolderTables } from '../../../scripts/folder-tables.js'
 import { CONFIG_KEY_NAMES, createConfigSchema, loadConfig, replaceKey } from '../../../src/config/index.js'
 
 const CFG = fileURLToPath(new URL('../../../cfg', import.meta.url))
@@ -25,6 +26,11 @@ describe('documents in step with the code', () => {
     expect(page, 'run `npm run generate:docs`').toBe(withConfigTables(page))
     const rows = [...page.matchAll(/^\| `(\w+)` \|/gm)].map(([, name]) => name)
     expect(rows.sort()).toEqual([...CONFIG_KEY_NAMES].sort())
+  })
+
+  it('has the folders of the import rules in docs/development/architecture.md', async () => {
+    const page = await readFile(join(DOCS, 'development/architecture.md'), 'utf8')
+    expect(page, 'run `npm run generate:docs`').toBe(withFolderTables(page))
   })
 
   it('loads every sample of cfg/ once it has keys', async () => {

@@ -1,0 +1,199 @@
+/**
+ * The folders of src: what each is for, and what it may import. .dependency-cruiser.cjs makes its rules of this, and
+ * `npm run generate:docs` the tables of docs/development/architecture.md.
+ */
+
+const FORMATS = ['crypto', 'codec']
+const NODE_PARTS = [
+  ...FORMATS,
+  ...['consensus', 'system', 'ledger', 'state', 'compare', 'network', 'users', 'contract', 'config', 'admin', 'logs'],
+  ...['console', 'backup', 'sdk', 'client']
+]
+
+/**
+ * A part may import `model`, `base`, and the folders or files in `imports`. One that `isPure` may import only the
+ * latter: not even a package, or a module of Node.js unless it `usesNodeJs`.
+ */
+const parts = [
+  { name: 'model', job: "The domain's types, and the wire versions", imports: [], isPure: true },
+  { name: 'base', job: 'Helpers for files, errors, JSON and text; `collections/`; `rates/`', imports: [] },
+  { name: 'crypto', job: 'BLAKE3 and ed25519', imports: [] },
+  { name: 'codec', job: 'Canonical protobuf, hashes and signing', imports: ['crypto'] },
+  {
+    name: 'consensus',
+    job: 'The core, without clock, disk or network: quorums, votes, locks, `closeLedger`, abstention, slow validators',
+    imports: ['model', ...FORMATS],
+    isPure: true
+  },
+  { name: 'system', job: 'Every call into the C library, and what this platform can do', imports: [] },
+  {
+    name: 'native',
+    job: 'All C: the launcher and the tracer, and their [prebuilt programs](../../SECURITY.md#machine-code)',
+    imports: [],
+    isPure: true
+  },
+  {
+    name: 'ledger',
+    job: 'The chain and execution records; `leveldb/` opens and repairs the database',
+    imports: [...FORMATS, 'consensus', 'system']
+  },
+  { name: 'state', job: "The [state's files](#the-state)", imports: [...FORMATS, 'system'] },
+  { name: 'compare', job: 'Says how two results differ', imports: [...FORMATS, 'state'] },
+  { name: 'network', job: '[libp2p, gossip, requests and peers](#the-network)', imports: FORMATS },
+  {
+    name: 'users',
+    job: 'The WebSocket server, both user protocols, proofs and pending inputs; `http/` is the router, the API and the page, and `events/` serves subscribers',
+    imports: FORMATS
+  },
+  { name: 'contract', job: '[Runs the contract](#the-contract)', imports: [...FORMATS, 'system'] },
+  {
+    name: 'config',
+    job: "hp.cfg, which is read before anything runs, and so knows little but the parts' limits",
+    imports: [
+      ...FORMATS,
+      ...['contract/limits', 'network/limits', 'users/limits', 'contract/sandbox/types', 'contract/hotpocket/patch']
+    ]
+  },
+  { name: 'admin', job: "The operator's HTTP API on a unix socket", imports: [...FORMATS, 'system', 'ledger/views'] },
+  { name: 'logs', job: 'Reads and follows log files', imports: [] },
+  {
+    name: 'console',
+    job: "The HTTP port for metrics and console; `page/` is the browser's side, in Preact",
+    imports: ['admin', 'logs']
+  },
+  { name: 'backup', job: 'Backup and export files', imports: [...FORMATS, 'ledger', 'state', 'config', 'admin'] },
+  {
+    name: 'sdk',
+    job: 'The Python client, and the contract libraries and test harnesses, which `init` copies into projects. Each is one file, which the build makes of a folder. `adapters/` becomes one file too, which the commands add to a program',
+    imports: [],
+    isPure: true,
+    usesNodeJs: true
+  },
+  {
+    name: 'client',
+    job: "The users' library, which also runs in browsers; `signed/` signs and resends requests, `events/` subscribes, `files/` uploads and signs links, and `receipts/` verifies receipts",
+    imports: [
+      ...['crypto', 'codec/error', 'codec/request-batch', 'codec/events/cursor', 'codec/events/topics'],
+      ...['codec/receipts/answer-hashes', 'codec/receipts/header-summary', 'codec/receipts/receipt'],
+      ...['consensus/quorum', 'consensus/unanimity', 'sdk/node/exact-json']
+    ]
+  },
+  { name: 'node', job: '[The node](#the-node), which wires the parts together', imports: NODE_PARTS },
+  { name: 'audit', job: '`check/` and `replay/`', imports: [...NODE_PARTS, 'node'] },
+  {
+    name: 'cli',
+    job: '`commands/`, and the work behind them: `project/`, `devnet/`, `deploy/`, `operator/`, `receipts/`, `user/`, `terminal/` and `start/`',
+    imports: [...NODE_PARTS, 'node', 'audit']
+  }
+]
+
+/**
+ * The order within a part: each line of `order` may import from the lines above it. Names in one string know each
+ * other, and names in an array do not. A file beside the folders counts by its name. Every folder needs a job.
+ */
+const layers = {
+  node: {
+    order: [
+      'errors default-log directory-watch lifecycle pause read-request stored-json genesis close-times',
+      'driver',
+      ['program', 'recovery'],
+      'disk migrate-last-run',
+      ['forwarding', 'fetch'],
+      ['inputs', 'execution', 'join'],
+      'deploy',
+      ['history', 'differences', 'reads', 'signed-requests'],
+      ['events', 'hotpocket', 'governance', 'http'],
+      'operator',
+      'node network-options index'
+    ],
+    jobs: {
+      driver: 'Drives the core; holds the journal, proposal pool and chain',
+      program: "A program's manifest, the rule for what belongs to it, and reading and writing its files",
+      recovery: 'Knows the accepted recoveries, and keeps peers of another branch out',
+      forwarding: "Carries observers' inputs to validators",
+      fetch:
+        'Both sides of the requests between peers; `Fetch`, which chooses the source of everything that is fetched',
+      inputs: "Takes users' inputs and fills proposals",
+      execution: 'Runs ledgers, commits or repairs the state, and answers users',
+      join: 'Both sides of joining',
+      deploy: 'Stores, fetches and installs deployed programs',
+      reads: 'Runs the contract for reads, on replicas of the agreed state',
+      events: 'Gives subscribers the events of settled and stored ledgers, and their reads',
+      history: 'Fetches missed ledgers and the ids of taken batches; scrubs and repairs stored ones; keeps checkpoints',
+      'signed-requests':
+        'Gives each signed request its outcome, however late it is resent, and makes receipts and verdicts',
+      differences: 'Compares a result that was not agreed with those of peers',
+      hotpocket: 'Signs and collects output proofs; status, events and queries for HotPocket 0.6 clients',
+      http: "Gives HTTP the node's facts, and the page and kind of the program in force; routes other paths to the http adapter",
+      governance: "Follows the ledgers with this validator's approvals, invitations, guests and wire upgrades",
+      operator:
+        'Status, doctor and warnings; `monitoring/` feeds metrics and console, and `offline/` works on a stopped node'
+    }
+  },
+  state: {
+    order: ['disk', 'tree', 'scan', 'snapshot', 'serve', 'store', ['copy', 'replica'], 'index'],
+    jobs: {
+      disk: 'File operations, errors and limits',
+      tree: 'The hash tree, its chunks, and the changes between two trees',
+      scan: 'Finds and hashes what a contract has changed',
+      snapshot: 'The agreed copy, its journal, and the rollback',
+      serve: 'Reads chunks of recent states for peers',
+      copy: 'Copies a state from peers, as a pipeline of requesting, verifying and storing'
+    }
+  },
+  contract: {
+    order: [
+      'process',
+      ['party-line', 'sandbox', 'portable'],
+      'start launcher',
+      'run fdlist',
+      ['hotpocket', 'resident']
+    ],
+    jobs: {
+      process: "Limits, watches and ends the contract's processes",
+      'party-line': 'Orders and delivers messages between contracts',
+      sandbox: "bubblewrap's layout and the seccomp filter",
+      portable: 'Follows and ends processes with POSIX alone, where the node [cannot use Linux](../reference/macos.md)',
+      start: 'Starts the program, directly or through the launcher',
+      launcher: "The node's side of the launcher",
+      run: 'Supervises a run of any interface',
+      fdlist: 'The default interface: standard input, descriptors and outputs',
+      hotpocket: "HotPocket's interface, with `patch.cfg`",
+      resident: 'Keeps a program alive between executions, and exchanges frames with it'
+    }
+  },
+  network: {
+    order: [
+      'errors handicaps limits members scores types',
+      'addresses wire patches',
+      'tasks context endpoint',
+      'peers',
+      ['gossip', 'fairness', 'dialing'],
+      'requests',
+      'reach',
+      'admission self-info',
+      'protocols',
+      'optional-services create-node assemble maintenance peer-rows network index'
+    ],
+    jobs: {
+      addresses: 'Multiaddrs, peer ids and the address book',
+      wire: 'Frames, chunks and timeouts on one stream',
+      patches: '[Repairs of libraries](./patches.md), each with its fault and its test',
+      peers: 'Connected peers and bans',
+      gossip: 'Broadcasts proposals, votes and the party line',
+      fairness: 'Shares time and connections among peers',
+      dialing: 'Dial order, retries and liveness',
+      requests: 'Requests and their answers',
+      reach: 'Reachability, relays and port mapping',
+      protocols: 'Hello, status, peer exchange, and the genesis for a joining node'
+    }
+  }
+}
+
+/** Returns the names in one line of an `order`. */
+const namesOf = (line) => [line].flat().flatMap((names) => names.split(' '))
+
+/** Returns the folders of a part that have a place in its order and a job, from the top. */
+const foldersOf = ({ order, jobs }) => order.flatMap(namesOf).filter((name) => Object.hasOwn(jobs, name))
+
+module.exports = { parts, layers, namesOf, foldersOf }
