@@ -120,6 +120,22 @@ describe.each(['auto', 'off'])('reads with "sandbox": "%s"', async (sandbox) => 
   })
 })
 
+it('reads of a resident program forget what one has written, and get their budget when a group hangs', async () => {
+  const binargs = [new URL('../fixtures/contracts/resident.cjs', import.meta.url).pathname]
+  const config = { ...PATIENT, sandbox: 'off', reads: 'on', concurrentreads: 1 }
+  const program = { binary: process.execPath, binsettings: ['resident=true'] }
+  const cluster = await Cluster.create({ nodes: 1, contract: 'shell.sh', binargs, config: { ...config, ...program } })
+  await startAlone(cluster)
+  const user = await cluster.connect(0)
+  await expect(read(user, 'globalThis.seen = true; fs.writeFileSync("state/value", "x")')).rejects.toThrow('wrote to')
+  expect(await read(user, 'return globalThis.seen')).toBe('1')
+
+  const burst = (code: string) => Promise.all(Array.from({ length: 4 }, () => read(user, code)))
+  while (!(await burst('return "marks" in ledger')).join().includes('false'));
+  const answers = await burst('while (!("marks" in ledger)); return ledger.budget')
+  expect(answers).toEqual(Array(4).fill(expect.stringMatching(/^\d+ 2000$/)))
+})
+
 it.each([
   ['off for an old contract that nothing confines', { sandbox: 'off' }, 'set "reads": "on"'],
   ['ended at their time limit', { reads: 'on', readtimeout: 100 }, 'wall time limit of 100 ms']

@@ -81,6 +81,9 @@ export class LogPipe {
 
   /** A process that has escaped the node may write for ever, so this reads one pipe's worth at most. */
   #drain(): void {
+    // An empty pipe is an error to Node.js, whose stack trace would cost many times the call.
+    const { stackTraceLimit } = Error
+    Error.stackTraceLimit = 0
     try {
       for (let left = PIPE_BYTES, size = 1; left > 0 && size > 0; left -= size) {
         size = readSync(this.#readEnd, chunk)
@@ -89,6 +92,7 @@ export class LogPipe {
     } catch {
       // The socket has made this end non-blocking, and the pipe is empty.
     }
+    Error.stackTraceLimit = stackTraceLimit
   }
 
   #take(bytes: Buffer): true {
