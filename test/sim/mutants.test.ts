@@ -3,10 +3,7 @@ import { describe, expect, test } from 'vitest'
 import { importBundled } from './bundle.js'
 import { applyReplacements } from './replacements.js'
 import { UNIT_MUTANTS } from './unit-mutants.js'
-import { DISK_MUTANTS } from './whole/disk-mutants.js'
-import { OUTPUT_MUTANTS } from './whole/output-mutants.js'
-import { PEER_MUTANTS } from './whole/peer-mutants.js'
-import { ROLLOUT_MUTANTS } from './whole/rollout-mutants.js'
+import { WHOLE_MUTANTS } from './whole/whole-mutants.js'
 
 const { CORE, hunt, loadMutant, MUTANTS, simulate } =
   await importBundled<typeof import('./index.js')>('test/sim/index.ts')
@@ -26,7 +23,7 @@ describe('mutants are found', () => {
 
 /** All of them are run by `npm run mutants`; here it is seen at once when the source has moved on. */
 describe('mutants that take longer', () => {
-  test.each([...UNIT_MUTANTS, ...DISK_MUTANTS, ...PEER_MUTANTS, ...OUTPUT_MUTANTS, ...ROLLOUT_MUTANTS])(
+  test.each([...UNIT_MUTANTS, ...WHOLE_MUTANTS])(
     '$name: what it replaces is there once, and the result compiles',
     async ({ replacements }) => {
       const sources = [...applyReplacements('src', replacements)].filter(([path]) => /\.c?ts$/.test(path))
