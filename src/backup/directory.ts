@@ -37,7 +37,12 @@ export async function importDirectory(dir: string, path: string, options: Ledger
  */
 export async function backupDirectory(dir: string, path: string, options: BackupOptions = {}): Promise<BackupResult> {
   return await withChain(dir, (ledgers) =>
-    withStateStore(dir, (state) => writeBackup({ dir, ledgers, state }, path, options))
+    withStateStore(dir, async (state) => {
+      // A crash can take the last commit. A restored node would execute that ledger again, maybe with another result.
+      const agreed = (await ledgers.header(ledgers.tip().seq))?.result.stateRoot
+      if (agreed !== undefined && agreed === state.preservedRoot) await state.recover(agreed)
+      return await writeBackup({ dir, ledgers, state }, path, options)
+    })
   )
 }
 

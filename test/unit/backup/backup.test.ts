@@ -260,6 +260,18 @@ describe('a backup', () => {
     expect(restored.consensus).toEqual(config.consensus)
   })
 
+  it.each([true, false])('of a crashed node has the result in its journal, if that is agreed: %s', async (isAgreed) => {
+    await changeState('a')
+    const [before, { root: result }] = [node.state.committedRoot, await node.state.scan()]
+    await node.state.preserve()
+    await close(1, isAgreed ? result : before)
+    await closeNode()
+    await rm(join(contractPaths(node.dir).state, 'dir'), { recursive: true })
+    await backupDirectory(node.dir, fileOf('backup'))
+    const report = await restoreBackup(fileOf('backup'), fileOf('restored'))
+    expect(report.stateRoot).toBe(isAgreed ? result : before)
+  })
+
   it('of a pruned node is restored with what it kept', async () => {
     await close(200)
     await node.ledgers.prune(120)
