@@ -21,7 +21,7 @@ import { SnapshotReader } from './serve/reader.js'
 import { findLackOfRoom, hasAmpleRoom } from './snapshot/disk-space.js'
 import type { InstallPlan, Scanned } from './snapshot/next-state.js'
 import type { RecentGroups } from './snapshot/recent-groups.js'
-import { restoreChanges, restorePreserved } from './snapshot/restore.js'
+import { cutGrownFiles, restoreChanges, restorePreserved } from './snapshot/restore.js'
 import { Snapshot } from './snapshot/snapshot.js'
 import { BlockSource } from './snapshot/source.js'
 import { duplicatesDir } from './snapshot/staging.js'
@@ -165,7 +165,7 @@ export class StateStore {
     return this.#run('looking for room for the state', async () => {
       if (this.#tracked === undefined || this.#scannedRoot === this.committedRoot) return null
       if (hasAmpleRoom(this.stateDir, this.#readBytes + this.#snapshot.lagBytes)) return null
-      await this.#snapshot.writeBack()
+      if (!(await this.#tryWriteBack())) return 'lack of disk space: the execution has filled the disk'
       return await findLackOfRoom(this.#snapshot.tree, this.#tracked.node, this.stateDir)
     })
   }
@@ -197,6 +197,7 @@ export class StateStore {
   /** Restores the state directory to the last committed root and returns it. */
   rollback(): Promise<Hash> {
     return this.#run('rolling the state back', async () => {
+      if (!(await this.#tryWriteBack())) await this.#freeRoom()
       await this.#snapshot.writeBack()
       await this.#snapshot.discard()
       if (!this.#snapshot.isIntact) await this.#snapshot.check()
@@ -243,6 +244,11 @@ export class StateStore {
       await this.#snapshot.check()
       return (await this.#findOrRestore(result)) ?? null
     })
+  }
+
+  /** The journal has lost the commits that led to `root`. The snapshot counts as damaged until the next commit. */
+  noteLostCommits(root: Hash): Promise<void> {
+    return this.#run('looking at the state', () => this.#snapshot.noteLostCommits(root))
   }
 
   /**
@@ -394,6 +400,26 @@ export class StateStore {
       throw new StateError('not-scanned', `commit of ${root}, but the last scan found ${found}`)
     }
     return { tracked: this.#tracked, dir: this.stateDir, source: this.#source, known: this.#writes?.mostlyUnchanged }
+  }
+
+  /** Returns false if the disk is full. An execution may have taken the room that earlier commits still need. */
+  async #tryWriteBack(): Promise<boolean> {
+    try {
+      await this.#snapshot.writeBack()
+      return true
+    } catch (error) {
+      if (toStateError(error, 'writing the snapshot').code !== 'disk-full') throw error
+      return false
+    }
+  }
+
+  /** Removes what has been added to the committed state. This needs nothing from the snapshot's files. */
+  async #freeRoom(): Promise<void> {
+    const { tree } = this.#snapshot
+    await this.#snapshot.discard()
+    // Unreadable files are left to the restore, which sets them aside.
+    const [found] = await this.#track({ unsupported: 'remove', wanted: tree, limits: NO_LIMITS })
+    await cutGrownFiles(this.#snapshot, this.stateDir, await planChanges(found.node, tree))
   }
 
   /**

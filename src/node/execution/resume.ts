@@ -23,7 +23,7 @@ const REPLAYED_MAX = 128
  */
 export async function findUncommittedRun(
   ledgers: LedgerStore,
-  state: Pick<StateStore, 'committedRoot' | 'isIntact' | 'examine' | 'preserve'>
+  state: Pick<StateStore, 'committedRoot' | 'isIntact' | 'examine' | 'preserve' | 'noteLostCommits'>
 ): Promise<Run | null> {
   const tip = ledgers.tip().seq
   for (const seq of [tip, tip - 1]) {
@@ -34,16 +34,27 @@ export async function findUncommittedRun(
     const { stateRoot, configHash: inForce } = ledger.header.result
     const configHash = result.config === undefined ? inForce : configHashOf(result.config)
     // A damaged snapshot is no obstacle: the state directory may be the only copy that a lone validator has.
-    if (state.isIntact && stateRoot !== state.committedRoot) return null
+    const hasOtherBase = state.isIntact && stateRoot !== state.committedRoot
+    if (hasOtherBase && !(await isAheadOfCommits(ledgers, seq, result.stateRoot, state.committedRoot))) return null
     const run = { ledger, result: { ...result, configHash }, reason: null, isSkipped: false }
     const outputs = await ledgers.executions.outputs(seq, result.outputsRoot)
     if (outputs === null && !(await needsNoOutputs(ledgers, seq, run.result))) return null
     if ((await examine(state, result.stateRoot)) !== result.stateRoot) return null
+    if (hasOtherBase) await state.noteLostCommits(stateRoot)
     // The journal lacks this state after damage, or if an earlier release has executed the ledger.
     await state.preserve()
     return outputs === null ? { ...run, outputs: [], lacksOutputs: true } : { ...run, outputs }
   }
   return null
+}
+
+/**
+ * For an execution that did not run on the committed state. A damaged journal ends at an older root, and the snapshot may
+ * lag as far. Going back to that root would destroy the result in the state directory.
+ */
+async function isAheadOfCommits(ledgers: LedgerStore, seq: number, result: Hash, committed: Hash): Promise<boolean> {
+  if (result === committed) return false
+  return seq === ledgers.tip().seq || (await orNull(ledgers.header(seq + 1)))?.result.stateRoot === result
 }
 
 async function examine(state: Pick<StateStore, 'examine'>, result: Hash): Promise<Hash | null> {

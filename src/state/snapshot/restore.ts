@@ -39,6 +39,20 @@ export async function restoreChanges(
   if (failed !== undefined) throw failed.reason
 }
 
+/** Applies the part of `changes` that shortens files. */
+export async function cutGrownFiles(snapshot: Snapshot, stateDir: string, changes: readonly Change[]): Promise<void> {
+  const writer = new TreeWriter({ dir: stateDir, scratchDir: snapshot.scratchDir })
+  try {
+    for (const change of changes) {
+      if (change.kind !== 'file' || change.node.size >= (change.base?.size ?? 0)) continue
+      const { size, executable } = change.node
+      await writer.apply({ kind: 'file', path: change.path, executable, size, base: 'patch' })
+    }
+  } finally {
+    writer.close()
+  }
+}
+
 /** Turns a state directory that equals the snapshot into the preserved result. The caller must verify the outcome. */
 export async function restorePreserved(snapshot: Snapshot, stateDir: string): Promise<void> {
   const { scratchDir } = snapshot

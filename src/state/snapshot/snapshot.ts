@@ -238,6 +238,14 @@ export class Snapshot {
     return false
   }
 
+  /** The committed state is `root`, which the journal no longer leads to. */
+  async noteLostCommits(root: Hash): Promise<void> {
+    await this.writeBack()
+    this.#warnOfDamage(root)
+    this.#journal.root = root
+    this.#damaged = true
+  }
+
   /** Accepts the current files as the committed state if they have this root. */
   async accept(root: Hash): Promise<boolean> {
     if (this.root !== root || this.#behind) return false
@@ -365,7 +373,12 @@ export class Snapshot {
     }
     for await (const operation of journal.operations()) this.#files.touch(operation)
     const prepared = new Set<string>()
-    for await (const each of journal.preservedOperations()) if (each.kind === 'file') prepared.add(each.staged ?? '')
+    for await (const each of journal.preservedOperations()) {
+      if (each.kind === 'file' && each.staged !== undefined) prepared.add(each.staged)
+    }
+    // A commit would take a missing prepared file for one that it has moved into place already.
+    const found = new Set(fs.readdirSync(this.scratchDir))
+    if ([...prepared].some((name) => !found.has(name))) await this.discard()
     // The files of committed groups are in place. Other scratch files were left by a killed process.
     await this.#files.clearScratch(prepared)
   }

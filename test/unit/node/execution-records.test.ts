@@ -28,7 +28,8 @@ async function executed() {
 
 function stateAfter({ header }: Ledger) {
   const examine = async (): Promise<string | null> => AFTER
-  return { committedRoot: header.result.stateRoot, isIntact: true, examine, preserve: vi.fn(async () => {}) }
+  const [preserve, noteLostCommits] = [vi.fn(async () => {}), async () => {}]
+  return { committedRoot: header.result.stateRoot, isIntact: true, examine, preserve, noteLostCommits }
 }
 
 describe('an execution record', () => {

@@ -1,7 +1,7 @@
 import { execFileSync } from 'node:child_process'
 import fs from 'node:fs'
 import path from 'node:path'
-import { afterEach, beforeEach, describe, expect, it } from 'vitest'
+import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
 import {
   type FetchChunks,
   hashState,
@@ -144,6 +144,31 @@ describe('a full disk', { ...needs('root, to mount a file system', isAllowed), t
     expect(full.commit).toBeGreaterThan(2)
     expect(full.rollback).toBeGreaterThan(2)
   })
+
+  it.each(['new', 'large'])(
+    'rolls back an execution that fills it with a %s file while the snapshot lags',
+    async (name) => {
+      vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] })
+      onTestFinished(() => void vi.useRealTimers())
+      for (const isScanned of [true, false]) {
+        leave(ROOMY_KIB)
+        fill(Number(isScanned))
+        fs.writeFileSync(path.join(stateDir(), `added ${isScanned}`), makeBytes(100_000, 1))
+        const { root } = await store.scan()
+        await store.preserve()
+        await store.commit(root)
+        // Too little for a scan to remove the enlarged file unread, and enough for the snapshot.
+        leave(2400 + (isScanned ? 1000 : 0))
+        expect(() => fs.appendFileSync(path.join(stateDir(), name), zeros)).toThrow('ENOSPC')
+        if (isScanned) {
+          await store.scan()
+          expect(await store.findLackOfRoom()).toMatch(/^lack of disk space/)
+        }
+        expect(await store.rollback()).toBe(root)
+        await expectState(root)
+      }
+    }
+  )
 
   it('stops a copy with clear words, whenever the room ends, and finishes it when there is some', async () => {
     fill(1)

@@ -189,6 +189,17 @@ describe('a ledger’s state', () => {
     await machine.expectAfterCut(root)
   })
 
+  it('is preserved anew if its prepared file is gone at the next start', async () => {
+    const machine = await Machine.start()
+    await machine.agree({ large: 'small so far' })
+    const root = await machine.execute({ large: makeBytes(9 * 2 ** 20, 1) })
+    await machine.store.close()
+    fs.rmSync(path.join(machine.metaDir, 'scratch'), { recursive: true })
+    machine.store = await machine.open()
+    await machine.agree()
+    expect((await hashState(machine.store.snapshotDir)).root).toBe(root)
+  })
+
   it('is whole if the node’s own writes overlap, or put back what was there', NEEDS_LINUX, async () => {
     const machine = await Machine.start(DISK_DIR)
     vi.useRealTimers()
