@@ -135,11 +135,15 @@ export class Executions {
     return this.#exclusive(() => this.#finish(ledger, result, outputs, false))
   }
 
-  /** Takes back what was `unsynced` before a restart, if it belongs to this ledger and the store has no result for it. */
-  async restore(ledger: LedgerLink, copy: ResultCopy): Promise<void> {
+  /** Takes back what was `unsynced` before a restart, if the store has its ledger and no result for that. */
+  async restore(copy: ResultCopy): Promise<void> {
     const record = decodeExecutionRecord(copy.record)
-    if (record?.ledgerHash !== ledger.hash || record.result === null) return
-    if ((await this.get(ledger.header.seq, ledger.hash)).result !== null) return
+    if (record === null || record.result === null) return
+    // That ledger need not be the last, because a command may have added ledgers since.
+    const tip = this.#ledgers.tip()
+    const seq = tip.hash === record.ledgerHash ? tip.seq : await orNull(this.#ledgers.seqOf(record.ledgerHash))
+    const ledger = seq === null ? null : await orNull(this.#ledgers.link(seq))
+    if (ledger === null || (await this.get(ledger.header.seq, ledger.hash)).result !== null) return
     await this.finishSynced(ledger, record.result, copy.outputs.length === 0 ? [] : decodeOutputList(copy.outputs))
   }
 

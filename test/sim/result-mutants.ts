@@ -17,9 +17,10 @@ export const RESULT_MUTANTS: UnitMutant[] = [
   result('the store never syncs one', EXECUTIONS, 'mustLast && !isDeferred', 'false'),
   result('a second one is not synced', EXECUTIONS, ' && before.result === null'),
   result('the next ledger leaves it out', EXECUTIONS, 'unsynced?.seq !== seq', 'true'),
-  result('another ledger gets it', EXECUTIONS, 'record?.ledgerHash !== ledger.hash', 'record === null'),
+  result('another ledger gets it', EXECUTIONS, 'tip.hash === record.ledgerHash', 'true'),
   result('a compaction drops it', 'node/driver/journal.ts', '    this.#addedResult = null\n'),
   recover('recover misses it', 'node/operator/offline/recover.ts', 'await restoreResultFromFile(', 'Array.of('),
+  recover('it goes with the old key', 'node/operator/offline/rekey.ts', '=> restoreResultFromFile(', '=> Array.of('),
   recover(
     'it goes with the votes',
     'node/operator/offline/forget-votes.ts',

@@ -4,10 +4,10 @@ import { ifThere } from '../../base/files.js'
 import type { LedgerStore } from '../../ledger/index.js'
 import { JournalError, type JournalRecord, parseJournal } from './journal-format.js'
 
-/** Gives the store back the result of its last ledger, if a power cut has left it only in the journal. */
+/** Gives the store back its last result, if a power cut has left it only in the journal. */
 export async function restoreResult(ledgers: LedgerStore, records: readonly JournalRecord[]): Promise<void> {
   const copy = records.findLast((record) => record.execution !== undefined)?.execution
-  if (copy !== undefined && ledgers.getGenesis() !== null) await ledgers.executions.restore(ledgers.tipLink(), copy)
+  if (copy !== undefined && ledgers.getGenesis() !== null) await ledgers.executions.restore(copy)
 }
 
 /** The same for a stopped node. A damaged journal is left to the caller, who reports it or sets it aside. */

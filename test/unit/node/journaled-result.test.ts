@@ -64,6 +64,15 @@ describe('a small result of the last ledger', () => {
     expect((await restart())?.texts).toEqual(['mine'])
   })
 
+  it('comes back also if later ledgers were imported before the start', async () => {
+    const { rig, finish, sign, restart } = await open()
+    await finish('mine')
+    await sign()
+    await rig.restart()
+    await rig.close(resultOf('mine'))
+    expect(await restart()).toEqual({ result: resultOf('mine'), texts: ['mine'] })
+  })
+
   it('is written again with the next ledger, and is then no longer journaled', async () => {
     const { rig, ledger, finish, batches } = await open()
     await finish('mine')

@@ -24,6 +24,7 @@ import type { PeerInfo } from '../../../src/network/index.js'
 import { Journal, openJournalFile } from '../../../src/node/driver/journal.js'
 import { forgetVotes } from '../../../src/node/operator/offline/forget-votes.js'
 import { acceptRecoveries, recover } from '../../../src/node/operator/offline/recover.js'
+import { rekeyContractDir } from '../../../src/node/operator/offline/rekey.js'
 import { describeGap, describeJoinGap, findGap } from '../../../src/node/recovery/gap.js'
 import { listRecoveries, Recoveries } from '../../../src/node/recovery/recoveries.js'
 import { encodeChallenge } from '../../../src/users/prototype/protocol.js'
@@ -95,9 +96,9 @@ describe('recover', () => {
     }
   })
 
-  it.each([false, true])(
-    'keeps a result that a power cut has left in the journal, votes forgotten: %s',
-    async (forgets) => {
+  it.each(['nothing', 'forget-votes', 'rekey'])(
+    'keeps a result that a power cut has left in the journal, after %s',
+    async (command) => {
       const dir = await makeSurvivor(5, { isExecuted: false })
       const { journal } = await Journal.open(await openJournalFile(contractPaths(dir).journal), ZERO.hash, ONE)
       const record = encodeExecutionRecord({
@@ -109,7 +110,8 @@ describe('recover', () => {
       journal.add({ execution: { record, outputs: new Uint8Array() } })
       await journal.flush()
       await journal.close()
-      if (forgets) await forgetVotes(dir)
+      if (command === 'forget-votes') await forgetVotes(dir)
+      if (command === 'rekey') await rekeyContractDir(dir)
       expect(await recover(dir, UNL, [])).toMatchObject({ lastSeq: 5, stateRoot: RESULT.stateRoot })
     }
   )
