@@ -1,7 +1,7 @@
 import type { Logger } from 'pino'
 import type { NodeConfig } from '../../config/index.js'
 import type { LedgerStore } from '../../ledger/index.js'
-import type { ConfigApproval } from '../../model/index.js'
+import type { Hash } from '../../model/index.js'
 import type { Network } from '../../network/index.js'
 import type { PeerChoice } from '../fetch/peer-choice.js'
 import { serveSettings } from '../join/settings.js'
@@ -17,7 +17,7 @@ export interface DeployParts {
   ledgers: LedgerStore
   network: Network
   peers: PeerChoice
-  approvals: { readonly own: ConfigApproval[] }
+  approvals: { readonly program: Hash | undefined }
   signal: AbortSignal
   log: Logger
 }
@@ -32,14 +32,14 @@ export async function openPrograms(parts: DeployParts): Promise<Programs> {
   const fetcher = new ProgramFetcher({ network, store, sources, log })
   const findNeeded = async () => {
     // The deployments are read last, because a ledger may turn an approval into one meanwhile.
-    const approved = approvals.own.flatMap((approval) => (approval.kind === 'program' ? [approval.hash] : []))
+    const approved = approvals.program === undefined ? [] : [approvals.program]
     const agreedMs = (await ledgers.header(ledgers.tip().seq))?.timeMs ?? 0
     return { hashes: [...approved, ...selectKept(await readDeployments(ledgers), ledgers.first())], agreedMs }
   }
   const faults = new FaultWatch(config.dir, log)
   faults.look()
   // A stored approval is held back until its program is examined.
-  for (const approval of approvals.own) if (approval.kind === 'program') await faults.examine(approval.hash)
+  if (approvals.program !== undefined) await faults.examine(approvals.program)
   const originalBinary = commandOf(config).binary
   const programs = new Programs({ store, fetcher, faults, originalBinary, findNeeded, signal, log })
   await serveSettings(network, () => programs.settingsOr(config.contract.settings))

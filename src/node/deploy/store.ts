@@ -126,7 +126,10 @@ export class ProgramStore {
   /** Keeps a stored program from `prune` as long as one that was just added. */
   async markUsed(hash: Hash): Promise<void> {
     const root = this.rootOf(hash)
-    if (await exists(root)) await utimes(root, new Date(), new Date())
+    if (!(await exists(root))) return
+    await utimes(root, new Date(), new Date())
+    // The withdrawal of an approval survives a power cut, and so must this mark.
+    await syncDir(root)
   }
 
   /**

@@ -4,7 +4,7 @@ import * as pb from '../../codec/pb/consensus.js'
 import { applyApprovals, compareApprovals, isFulfilled } from '../../consensus/approvals.js'
 import { isOnTrial } from '../../consensus/trial.js'
 import { targetOfApproval } from '../../model/approval-target.js'
-import type { ConfigApproval, ConsensusConfig, Ledger, PublicKey } from '../../model/index.js'
+import type { ConfigApproval, ConsensusConfig, Hash, Ledger, PublicKey } from '../../model/index.js'
 import type { MetaStore } from '../stored-json.js'
 
 /** A change that somebody approves. */
@@ -96,6 +96,11 @@ export class Approvals {
   /** The approvals for this node's next proposal, in the order of `compareApprovals`. The operator's approvals take priority. */
   get own(): ConfigApproval[] {
     return this.#choose().carried.sort(compareApprovals)
+  }
+
+  /** The program that the operator approves, even while that approval is held back. */
+  get program(): Hash | undefined {
+    return this.#own.find((approval) => approval.kind === 'program')?.hash
   }
 
   #choose(): { carried: ConfigApproval[]; held: { wish: ConfigApproval; reason: string }[] } {

@@ -109,8 +109,8 @@ export async function approve(
     if (wanted.kind === 'remove-validator') notes.push(...describeLostGuests(node, wanted.key))
   }
   // The approval that this one replaces may stand in a signed proposal, and still come into force.
-  const replaced = node.approvals.own.find((own) => own.kind === 'program')
-  if (wanted.kind === 'program' && replaced !== undefined) await node.programs.markUsed(replaced.hash)
+  const replaced = node.approvals.program
+  if (wanted.kind === 'program' && replaced !== undefined) await node.programs.markUsed(replaced)
   try {
     const revoked = wanted.kind === 'remove-validator' ? await node.invitations.revoke(wanted.key) : 0
     const added = await node.approvals.add(wanted, node.chain.agreed, force)

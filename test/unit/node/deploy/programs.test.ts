@@ -10,20 +10,24 @@ import {
   utimesSync,
   writeFileSync
 } from 'node:fs'
+import { open as openFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
-import { pino } from 'pino'
-import { describe, expect, it, vi } from 'vitest'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { prepareProgram, writeBin } from '../../../../src/cli/project/prepare.js'
 import type { CommandOptions } from '../../../../src/cli/project/start-command.js'
 import * as pb from '../../../../src/codec/pb/join.js'
 import type { Network, RequestHandler } from '../../../../src/network/index.js'
 import { FaultWatch } from '../../../../src/node/deploy/fault-watch.js'
 import { selectKept } from '../../../../src/node/deploy/history.js'
+import { type DeployParts, openPrograms } from '../../../../src/node/deploy/index.js'
 import { Programs } from '../../../../src/node/deploy/programs.js'
 import { ProgramStore } from '../../../../src/node/deploy/store.js'
 import { ProgramFetcher, servePrograms } from '../../../../src/node/deploy/transfer.js'
+import { Approvals } from '../../../../src/node/governance/approvals.js'
 import { manifestHash } from '../../../../src/node/program/manifest.js'
 import { makeTempDir } from '../../../helpers/cluster.js'
+import { GENESIS, log } from '../../ledger/chain.js'
+import { openStore } from '../execution-rig.js'
 
 const HOUR_MS = 3_600_000
 
@@ -61,7 +65,6 @@ function open(dir: string, peers: Peer[] = []): Programs {
   const store = new ProgramStore(dir)
   const network = { request: (peer: string, _: string, body: Uint8Array) => (peers[Number(peer)] as Peer)(body) }
   const fetcher = new ProgramFetcher({ network, store, sources: () => Object.keys(peers) })
-  const log = pino({ level: 'silent' })
   return new Programs({
     store,
     fetcher,
@@ -146,7 +149,7 @@ describe('the program in bin/', () => {
 
   it('is set aside when it is damaged and added again', async () => {
     const dir = await makeTempDir()
-    const store = new ProgramStore(dir, pino({ level: 'silent' }))
+    const store = new ProgramStore(dir, log)
     const hash = await addTo(store, 'sound')
     writeFileSync(join(store.rootOf(hash), 'bin', 'run'), 'damaged')
     await addTo(store, 'sound')
@@ -175,6 +178,34 @@ describe('the program in bin/', () => {
     for (const text of 'abcdef') await addTo(store, text)
     await store.prune(new Set(), lastLedgerMs)
     expect([withdrawn, unused].map((hash) => existsSync(store.rootOf(hash)))).toEqual([true, false])
+  })
+
+  it('has the mark of its last use synced', async () => {
+    const store = new ProgramStore(await makeTempDir())
+    const hash = await addTo(store, 'withdrawn')
+    const folder = await openFile(store.rootOf(hash))
+    await folder.close()
+    const sync = vi.spyOn(Object.getPrototypeOf(folder), 'sync')
+    onTestFinished(() => sync.mockRestore())
+    await store.markUsed(hash)
+    expect(sync).toHaveBeenCalledOnce()
+  })
+
+  it('is kept while its approval is held back', async () => {
+    const dir = await makeTempDir()
+    const store = new ProgramStore(dir)
+    const [held, unused] = [await addTo(store, 'held'), await addTo(store, 'unused')]
+    for (const hash of [held, unused]) utimesSync(store.rootOf(hash), new Date(0), new Date(0))
+    for (const text of 'abcd') await addTo(store, text)
+    const { ledgers, close } = await openStore()
+    await close()
+    const approvals = await Approvals.load(ledgers, GENESIS.config)
+    await approvals.add({ kind: 'program', hash: held }, GENESIS.config)
+    approvals.guardWith(() => 'it would damage the present state')
+    const config = { dir, contract: { binary: 'sh', args: [] } }
+    const parts = { config, ledgers, approvals, signal, log, network: { handle: async () => {} } }
+    await (await openPrograms(parts as unknown as DeployParts)).prune()
+    expect([held, unused].map((hash) => existsSync(store.rootOf(hash)))).toEqual([true, false])
   })
 })
 
