@@ -174,11 +174,20 @@ function findNewFeature(manifest: ContractManifest): string | null {
   return encodeManifest(manifest).length > OLD_LIMITS.manifestBytes ? 'a list of files of more than 2 MiB' : null
 }
 
+/** The settings that release 0.3 refuses, with the wire version that each needs. Its nodes would stop executing. */
+const LATER_SETTINGS = new Map<string, number>([
+  ['budget', WIRE.retries],
+  ['frames', WIRE.declaredFrames]
+])
+
 /** Says why a network at this wire version cannot take a program yet, or returns null. */
 export function describeTooNew(manifest: ContractManifest, wireVersion: number): string | null {
-  const feature = wireVersion < WIRE.largePrograms ? findNewFeature(manifest) : null
+  const setting = manifest.settings?.find((each) => LATER_SETTINGS.has(keyOfSetting(each)))
+  const needed = LATER_SETTINGS.get(keyOfSetting(setting ?? '')) ?? WIRE.largePrograms
+  if (wireVersion >= needed) return null
+  const feature = setting === undefined ? findNewFeature(manifest) : `the setting ${setting}`
   if (feature === null) return null
-  return `the program has ${feature}, which older releases cannot take, and the network is at wire version ${wireVersion}: update all validators, so that it moves to ${WIRE.largePrograms}`
+  return `the program has ${feature}, which older releases cannot take, and the network is at wire version ${wireVersion}: update all validators, so that it moves to ${needed}`
 }
 
 /** Release 0.3 refuses a program with the setting `frames`. Without it, each node finds that out by itself. */

@@ -72,4 +72,11 @@ describe('a network with older releases', () => {
     const node = { config: { dir: await makeTempDir() }, chain: { agreed: { wireVersion: OLD } }, programs }
     await expect(prepareApproval(node as unknown as NodeView, '01'.repeat(32))).rejects.toThrow(words)
   })
+
+  it.each(['budget=500', 'frames=true'])('takes the setting %s only once release 0.3 has left', (setting) => {
+    const manifest = { ...plain, settings: ['adapter=stdio', setting] }
+    for (const version of [OLD, NEW])
+      expect(describeTooNew(manifest, version)).toMatch(new RegExp(`the setting ${setting}, .* moves to 7$`))
+    expect(describeTooNew(manifest, 7)).toBeNull()
+  })
 })
