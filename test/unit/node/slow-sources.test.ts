@@ -150,22 +150,23 @@ async function copyChunks(sources: Record<string, Source>, count: number, link?:
 
 describe.each(SLOW)('a first source that %s', (_, slow) => {
   const sources = { slow, good: {} }
-  const small = makeProgram(Array.from({ length: 20 }, (_, index) => Buffer.alloc(50, index)))
+  // No two of these files fit into one answer, so each takes a request.
+  const program = makeProgram(Array.from({ length: 20 }, (_, index) => Buffer.alloc(PIECE_BYTES / 2 + 1, index)))
 
   it('does not hold up a deploy', async () => {
-    const [dir, peers] = [await makeDir(), new SlowSources(sources, small.answers)]
+    const [dir, peers] = [await makeDir(), new SlowSources(sources, program.answers)]
     const store = { verified: async () => null, add: (_: unknown, fill: (dir: string) => unknown) => fill(dir) }
     const options = { network: peers.network, sources: () => peers.names, store: store as unknown as ProgramStore }
-    const { ms } = await peers.time(new ProgramFetcher(options).program(manifestHash(small.manifest), signal), true)
+    const { ms } = await peers.time(new ProgramFetcher(options).program(manifestHash(program.manifest), signal), true)
     expect(ms).toBeLessThan(1000)
-    await small.expectIn(dir)
+    await program.expectIn(dir)
   })
 
   it('does not hold up the files of a join', async () => {
-    const [dir, peers] = [await makeDir(), new SlowSources(sources, small.answers)]
+    const [dir, peers] = [await makeDir(), new SlowSources(sources, program.answers)]
     const fetch = new FileFetch({ network: peers.network, sources: () => peers.names, signal })
-    expect((await peers.time(fetch.files(small.manifest.files, dir), true)).ms).toBeLessThan(1000)
-    await small.expectIn(dir)
+    expect((await peers.time(fetch.files(program.manifest.files, dir), true)).ms).toBeLessThan(1000)
+    await program.expectIn(dir)
   })
 
   it('does not hold up a copy of the state', async () => {
