@@ -120,20 +120,44 @@ describe.each(['auto', 'off'])('reads with "sandbox": "%s"', async (sandbox) => 
   })
 })
 
-it('reads of a resident program forget what one has written, and get their budget when a group hangs', async () => {
+async function startResident(...settings: string[]): Promise<User> {
   const binargs = [new URL('../fixtures/contracts/resident.cjs', import.meta.url).pathname]
   const config = { ...PATIENT, sandbox: 'off', reads: 'on', concurrentreads: 1 }
-  const program = { binary: process.execPath, binsettings: ['resident=true'] }
+  const program = { binary: process.execPath, binsettings: ['resident=true', ...settings] }
   const cluster = await Cluster.create({ nodes: 1, contract: 'shell.sh', binargs, config: { ...config, ...program } })
   await startAlone(cluster)
-  const user = await cluster.connect(0)
+  return await cluster.connect(0)
+}
+
+const burst = (user: User, code: string) => Promise.all(Array.from({ length: 4 }, () => read(user, code)))
+
+/** The reads of a group have no marks. */
+async function waitForGroups(user: User): Promise<void> {
+  while (!(await burst(user, 'return "marks" in ledger')).join().includes('false'));
+}
+
+it('reads of a resident program forget what one has written, and get their budget when a group hangs', async () => {
+  const user = await startResident()
   await expect(read(user, 'globalThis.seen = true; fs.writeFileSync("state/value", "x")')).rejects.toThrow('wrote to')
   expect(await read(user, 'return globalThis.seen')).toBe('1')
 
-  const burst = (code: string) => Promise.all(Array.from({ length: 4 }, () => read(user, code)))
-  while (!(await burst('return "marks" in ledger')).join().includes('false'));
-  const answers = await burst('while (!("marks" in ledger)); return ledger.budget')
+  await waitForGroups(user)
+  const answers = await burst(user, 'while (!("marks" in ledger)); return ledger.budget')
   expect(answers).toEqual(Array(4).fill(expect.stringMatching(/^\d+ 2000$/)))
+})
+
+it('a group of reads gets no more than one budget, even if that is less than the limit of groups', async () => {
+  const user = await startResident('budget=100')
+  const pause = 'Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 160)'
+  // A node that is held up may see a group's answers before its timer.
+  let isEnded = false
+  for (let attempt = 1; attempt <= 10 && !isEnded; attempt++) {
+    await waitForGroups(user)
+    const pid = (await read(user, 'return process.pid'))?.split(' ')[1]
+    const once = `if (!("marks" in ledger)) globalThis.paused${attempt} ??= ${pause}; return process.pid`
+    isEnded = (await burst(user, once)).some((answer) => answer?.split(' ')[1] !== pid)
+  }
+  expect(isEnded).toBe(true)
 })
 
 it.each([
