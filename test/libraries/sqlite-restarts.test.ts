@@ -1,13 +1,14 @@
-// Slow: starts many contracts on five builds of SQLite, of which it may have to install four.
+// Slow: starts many contracts, and may have to install builds of SQLite.
 /**
  * The same ledgers run in a program that stays, with its open database, and in one that starts anew before random ledgers.
- * Their answers and files must be equal after each ledger. HP_SQLITE_SEEDS=100 makes it a long run.
+ * Their answers and files must be equal after each ledger. HP_LONG=1 adds three builds, and HP_SQLITE_SEEDS=100 more ledgers.
  */
 import fs from 'node:fs'
 import { join } from 'node:path'
 import fc from 'fast-check'
 import { beforeAll, describe, expect, it } from 'vitest'
 import { installLibrarySuite } from '../helpers/library-suite.js'
+import { ONLY_LONG } from '../helpers/long.js'
 import { NEEDS_LINUX } from '../helpers/needs.js'
 import { SQLITE_BUILDS } from '../helpers/sqlite-builds.js'
 import { keyOf, makeDir, makeExecution, makeRunner, textOf } from '../unit/contract/helpers.js'
@@ -39,6 +40,8 @@ def step(word, ledger):
         kept.append(ledger.db.execute("select id from t"))
         return kept[-1].fetchone()
     try:
+        if word.startswith("compile "):
+            return ledger.db.executemany(word[8:], []).fetchall()
         return ledger.db.execute(word).fetchall()
     except sqlite3.Error as error:
         return str(error)
@@ -67,7 +70,8 @@ function step(word, ledger) {
   if (word === 'half') return kept[kept.push(ledger.db.prepare('select id from t').iterate()) - 1].next().value?.id
   let statement
   try {
-    statement = ledger.db.prepare(word)
+    statement = ledger.db.prepare(word.replace(/^compile /, ''))
+    if (word.startsWith('compile ')) return []
     return statement.reader ? statement.all().map(Object.values) : statement.run()
   } catch (error) {
     return (statement === undefined ? 'prepare: ' : '') + error.message
@@ -91,7 +95,8 @@ const BY_PLAN = 'explain query plan select note from t where a = 1 and b = 1'
 /** All that a connection could remember shows in these answers, and in the row that the last step stores. */
 const PROBE = [
   'select last_insert_rowid(), changes(), total_changes(), current_timestamp',
-  "select abs(-1), 'a' like 'A', (select count(*) from temp.sqlite_master), (select count(*) from pragma_database_list)",
+  "select abs(-1), 'a' like 'A', (select count(*) from temp.sqlite_master)",
+  'select * from other.sqlite_master',
   'pragma data_version',
   'pragma journal_mode',
   'pragma foreign_keys',
@@ -118,6 +123,28 @@ const TRAPS: Ledger[] = [
   [['drop table tiny']]
 ]
 
+/** A ledger that could leave something, and a request that would see it in the next ledger. */
+const LOOKS: [Ledger, string[]][] = [
+  [[['select count(*) from t where b = 7']], ['select * from pragma_optimize', 'select name from sqlite_master']],
+  [[PROBE], ['select count(*) from sqlite_stmt', "select count(*) from t, main.'SQLITE_STMT'"]],
+  [[PROBE], ['select * from pragma_data_version']],
+  [
+    [PROBE, PROBE],
+    ['select hp_earlier_changes()', 'select "total_changes"()']
+  ],
+  [[PROBE], ['create temp view v as select total_changes()', 'select * from v']],
+  [[PROBE, PROBE], ['select count(*) from hp_counters']],
+  [[['insert into hp_counters values (1)']], ['select * from hp_counters']],
+  [[['pragma temp.user_version = 7']], ['pragma temp.user_version']],
+  [[["select * from pragma_table_info('t')"]], ['pragma module_list']],
+  [[["compile update t set a = (select 1 from pragma_index_list('t'))"]], ['pragma module_list']],
+  [[['create table if not exists extra(a)', 'compile delete from extra', 'refuse']], ['compile delete from extra']],
+  [
+    [["select fts3_tokenizer('mine', fts3_tokenizer('porter')) is null"]],
+    ['create virtual table temp.words using fts4(tokenize=mine)']
+  ]
+]
+
 const upTo = (max: number) => fc.noBias(fc.integer({ min: 1, max }))
 const requestOf = (rows: number) => {
   const step = fc.oneof(
@@ -132,7 +159,8 @@ const requestOf = (rows: number) => {
 }
 
 for (const { name, language, wanted, install } of SQLITE_BUILDS) {
-  describe(`an open database on ${name}`, { timeout: 600_000, ...wanted, ...NEEDS_LINUX }, () => {
+  const when = ["the system's SQLite", 'node:sqlite'].includes(name) ? {} : ONLY_LONG
+  describe(`an open database on ${name}`, { timeout: 600_000, ...wanted, ...when, ...NEEDS_LINUX }, () => {
     const program = join(programs, language === 'node' ? 'steps.mjs' : 'steps.py')
     let interpreter: readonly string[] = []
     beforeAll(async () => {
@@ -160,12 +188,13 @@ for (const { name, language, wanted, install } of SQLITE_BUILDS) {
 
     async function startPair(isLarge: boolean) {
       const [staying, restarted] = [start(), start()]
-      async function compare(requests: Ledger, restarts: boolean): Promise<void> {
+      async function compare(requests: Ledger, restarts: boolean): Promise<string> {
         const [ours, theirs] = await Promise.all([staying.run(requests), restarted.run(requests, !restarts)])
-        expect(ours).toBe(theirs)
+        expect.soft(ours, JSON.stringify(requests)).toBe(theirs)
         expect(ours).not.toContain('the contract failed')
         const isEqual = fs.readFileSync(staying.file).equals(fs.readFileSync(restarted.file))
         expect(isEqual, `the files are equal after ${JSON.stringify(requests)}`).toBe(true)
+        return ours
       }
       await compare([[...SCHEMA, addRows(isLarge ? 2000 : 100, 1000)]], false)
       return {
@@ -180,6 +209,31 @@ for (const { name, language, wanted, install } of SQLITE_BUILDS) {
       for (const trap of TRAPS) await compare([...trap, PROBE], true)
       await compare([PROBE], true)
       expect(await isOpen()).toBe('[true]\n')
+    })
+
+    it('lets no statement see what the connection has done in earlier ledgers', async () => {
+      const { compare, isOpen } = await startPair(false)
+      for (const [ledger, look] of LOOKS) {
+        await compare(ledger, false)
+        await compare([look], true)
+      }
+      expect(await compare([['select * from sqlite_stmt']], false)).toContain('cannot use sqlite_stmt here')
+      const routine = ['create table if not exists t(a)', "insert into t(a, b) values (1, 'sqlite_stmt')"]
+      expect(await compare([routine, PROBE], false)).not.toContain('cannot use')
+      expect(await isOpen()).toBe('[true]\n')
+    })
+
+    it('closes the database after each ledger while its schema could reach the past', async () => {
+      const { compare, isOpen } = await startPair(false)
+      for (const [define, drop] of [
+        ['aside create virtual table words using fts5(a)', 'drop table words'],
+        ['aside create view age as select * from pragma_data_version', 'drop view age']
+      ] as const) {
+        await compare([[define]], false)
+        await compare([PROBE], false)
+        expect(await isOpen(), define).toBe('[false]\n')
+        await compare([[drop]], false)
+      }
     })
 
     const cases = SEEDS.flatMap((seed) => [['small', seed] as const, ['large', seed] as const])
@@ -217,6 +271,10 @@ for (const { name, language, wanted, install } of SQLITE_BUILDS) {
         '[true]',
         '[[[1,1,1]]]'
       ])
+      const past = ['pragma database_list', 'pragma module_list', 'pragma optimize', 'select sql from sqlite_stmt']
+      const busy = ['select * from temp.sqlite_master', 'select count(*) from t where a = 1']
+      const [first, , second, , third] = await read(3, past, busy, past, ['select * from pragma_page_size'], past)
+      expect([second, third]).toEqual([first, first])
       await writer.run([[addRows(1, 1)]])
       fs.copyFileSync(writer.file, join(stateDir, 'db.sqlite'))
       expect(await read(2, look)).toEqual(['[[[2,1,1]]]'])

@@ -99,10 +99,10 @@ export class Transaction {
     this.#link = undefined
     this.#file = undefined
     if (link === undefined) return void file?.abandon()
-    let mayStay = this.#cache !== undefined && !link.hasTrace
+    let mayStay = this.#cache !== undefined && link.mayStay && !link.hasTrace
     if (file !== undefined) {
       link.run('COMMIT')
-      link.leftFile = file.end(link.connection, mayStay && link.isPlain, leaveToNode)
+      link.leftFile = file.end(link.connection, mayStay, leaveToNode)
       mayStay = link.leftFile !== null
     }
     // The commit releases the lock that better-sqlite3 takes for a read.

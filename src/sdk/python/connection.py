@@ -266,8 +266,10 @@ class _Connection:
             return getattr(sqlite3, name)
         if name in ("getconfig", "getlimit", "iterdump", "serialize"):
             # A dump that is half read holds a cursor which the library does not see.
-            self._enter().link.may_stay &= name != "iterdump"
-            return getattr(self._enter().link.db, name)
+            link = self._enter().link
+            link.may_stay &= name != "iterdump"
+            link.db.text_factory = self.text_factory
+            return getattr(link.db, name)
         if name.startswith("create_") or name in ("enable_load_extension", "load_extension", "setconfig"):
             return lambda *values, **named: self._set_in_driver(name, values, named)
         raise AttributeError(f"ledger.db does not offer {name!r}")

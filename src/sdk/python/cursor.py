@@ -77,12 +77,14 @@ def _cursor_class(factory: Any = None) -> Any:
             if not handle._prepare(plan):
                 return self
             try:
-                run(self, session.link.text_of(plan) if plan.leaves_trace else plan.sql, values)
+                run(self, session.link.admit(plan), values)
             except BaseException as error:
                 session.after_error(plan, error)
                 raise
             if plan.kind == "attach":
                 session.check_attached()
+            elif plan.kind == "define":
+                session.after_definition()
             return self
 
     return Cursor

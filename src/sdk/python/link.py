@@ -4,17 +4,21 @@ from __future__ import annotations
 
 import time
 
+from .sql_plan import _Plan, _sqlite_error
+
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     import sqlite3
     from typing import Any
 
-    from .sql_plan import _Plan
-
 
 class _Link:
     # Such a schema lets a request roll back the transaction, or keep it from committing.
     FIND_RISK = "SELECT 1 FROM sqlite_master WHERE sql LIKE '%rollback%' OR sql LIKE '%deferred%'"
+    # A view or a trigger with these words may reach the connection's past, and no statement's text would show it.
+    FIND_LOOK_BACK = (
+        "SELECT 1 FROM sqlite_master WHERE sql LIKE '%pragma!_%' ESCAPE '!' OR sql LIKE '%sqlite_stmt%' OR sql LIKE '%fts3_tokenizer%'"
+    )
     # With these, the file's bytes would depend on what the connection has done before: protocols/key-value.md of hp-p2p.
     FIND_MEMORY = (
         "SELECT 1 FROM sqlite_master WHERE type = 'table' AND (rootpage = 0 OR name LIKE 'sqlite_stat_' OR sql LIKE '%without%rowid%')"
@@ -33,8 +37,6 @@ class _Link:
         self.is_shared = False
         # True if SQLite's counters tell of a request's changes.
         self.has_counted = False
-        # False if the connection must not outlast its execution.
-        self.may_stay = True
         self._earlier_changes = self._guards = 0
         # What the last ledger has left of the file, if the connection has stayed.
         self.left_file: object = None
@@ -44,15 +46,22 @@ class _Link:
         db.create_function("current_timestamp", 0, lambda: self._now)
         db.create_function("total_changes", 0, self.total_changes)
         if use == "read":
-            db.executescript("PRAGMA temp_store = MEMORY; PRAGMA query_only = ON")
+            # The last pragma opens the temporary database, which an earlier read might have done.
+            db.executescript("PRAGMA temp_store = MEMORY; PRAGMA query_only = ON; PRAGMA temp.user_version")
         else:
             self.run(f"PRAGMA foreign_keys = {'ON' if use == 'ledger' else 'OFF'}")
         # True if each request is committed by itself, so that it cannot take others with it.
         self.commits_each = use == "ledger" and bool(self.ask(self.FIND_RISK))
-        # True if the schema lets the connection serve later ledgers.
-        self.is_plain = use == "ledger" and not self.ask(self.FIND_MEMORY)
+        has_memory = use == "migration" or (use == "ledger" and self.ask(self.FIND_MEMORY))
+        # True if the schema lets the connection serve several ledgers or reads.
+        self.is_plain = not has_memory and not self.ask(self.FIND_LOOK_BACK)
+        # False if the connection must not outlast its execution.
+        self.may_stay = self.is_plain
         if use == "ledger":
             self.run("CREATE TEMP TABLE hp_counters(unused)")
+            # A kept connection has this row too.
+            self.run("INSERT INTO hp_counters(rowid) VALUES (0)")
+            self.has_counted = True
             self.guard_sequences("main")
         self.begin(seconds)
 
@@ -64,9 +73,16 @@ class _Link:
             self.run("PRAGMA shrink_memory")
         self.run("BEGIN")
 
-    def text_of(self, plan: _Plan) -> str:
-        """`PRAGMA optimize` goes by all queries that the connection has seen, which would include those of earlier ledgers."""
-        return "ANALYZE main.sqlite_master" if self.is_plain and plan.name == "optimize" else plan.sql
+    def admit(self, plan: _Plan) -> str:
+        """Returns the text to run. A new connection refuses the same as a kept one, so that all nodes agree."""
+        if self.is_plain and plan.looks_back:
+            reason = "because it tells how long this node's program has run"
+            raise _sqlite_error("NotSupportedError", f"ledger.db cannot use {plan.looks_back} here, {reason}")
+        self.may_stay &= plan.is_routine
+        # `PRAGMA optimize` goes by all queries that the connection has seen.
+        if self.is_plain and plan.name == "optimize":
+            return "PRAGMA optimize(0)" if self.use == "read" else "ANALYZE main.sqlite_master"
+        return plan.sql
 
     def guard_sequences(self, schema: str) -> None:
         """`schema` is quoted. A second guard on a table does no harm."""

@@ -90,7 +90,12 @@ class _Session:
                 link.guard_sequences(schema)
         self._has_news = False
 
+    def after_definition(self) -> None:
+        """A rollback restores the schema, but leaves the statements that were compiled for the other one."""
+        self.link.may_stay = self.link.may_stay and self._old_schema == self.link.schema_version()
+
     def after_error(self, plan: _Plan, error: BaseException) -> None:
+        self.link.may_stay &= plan.kind != "define"
         if not self.link.db.in_transaction:
             self.savepoints.clear()
         elif plan.or_rollback and self.savepoints and str(error).startswith(("UNIQUE con", "NOT NULL con", "CHECK con")):

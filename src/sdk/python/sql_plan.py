@@ -33,6 +33,17 @@ class _Plan:
         "|reverse_unordered_selects|short_column_names|trusted_schema|writable_schema"
     )
 
+    # These change the connection even in a query. SQLite registers the table of a pragma at its first use.
+    TRACE_NAMES = "fts3_tokenizer|hp_counters"
+    NOT_ROUTINE = f"pragma_|{TRACE_NAMES}"
+    LOOKS_BACK = r"\b(?:sqlite_stmt|pragma_optimize|pragma_data_version)\b"
+    # A definition is routine only as long as it changes nothing, which the session checks.
+    ROUTINE = r"(?:(?:explain query plan )?(?:select|values|with|insert|replace|update|delete)|create (?:\w+ ){1,2}if not exists)\b"
+
+    # It is known to leave nothing in the connection but its compiled form. Any other statement ends the connection's stay.
+    is_routine = False
+    # A table in it that would show what the connection has done before.
+    looks_back = ""
     # The name of a savepoint or a pragma, and whether the pragma is switched on.
     name, is_on = "", False
     # The statement leaves something in the connection that a rollback does not remove.
@@ -46,9 +57,10 @@ class _Plan:
 
     def __init__(self, sql: str) -> None:
         self.sql = sql
-        start = sql[:7].lower()
-        if start == "select " or (start in ("insert ", "update ", "delete ") and "rollback" not in sql.lower()):
-            self.kind = "query" if start == "select " else "write"
+        lower = sql.lower()
+        has_special = any(word in lower for word in ("rollback", "pragma_", "sqlite_stmt", *self.TRACE_NAMES.split("|")))
+        if lower[:7] in ("select ", "insert ", "update ", "delete ") and not has_special:
+            self.kind, self.is_routine = "query" if lower[:7] == "select " else "write", True
             return
         tokens = [token for token in re.finditer(_SQL_TOKEN, sql) if token[1] is None]
         while tokens and tokens[-1][0] == ";":
@@ -60,6 +72,11 @@ class _Plan:
             raise _sqlite_error("NotSupportedError", "ledger.db cannot explain a pragma, because SQLite would also apply it")
         if words[0] not in ("pragma", "end", *self.CONTROLS):
             self._read_ordinary(tokens, words)
+            self.is_routine = bool(re.match(self.ROUTINE, " ".join(words[:6])))
+            if has_special:
+                self.is_routine &= not re.search(self.NOT_ROUTINE, lower)
+                self.leaves_trace |= bool(re.search(self.TRACE_NAMES, lower))
+                self.looks_back = self._find_look_back(words)
         elif ";" in words:
             raise _sqlite_error("ProgrammingError", "You can only execute one statement at a time.")
         elif words[0] == "pragma":
@@ -84,6 +101,18 @@ class _Plan:
                     self.or_rollback = True
                     self.sql = f"{self.sql[: tokens[at].start()]}ABORT{self.sql[tokens[at].end() :]}"
 
+    def _find_look_back(self, words: list[str]) -> str:
+        """A definition is searched whole, because the arguments of a virtual table hold names inside of text."""
+        has_tables = False
+        for at, word in enumerate(words):
+            has_tables |= word in ("from", "in")
+            if found := re.search(self.LOOKS_BACK, word):
+                # SQLite takes text for a name where only a name can stand.
+                is_name = word[0] != "'" or (has_tables and words[at - 1] in ("from", "join", "in", ".", ",", "("))
+                if self.kind == "define" or (is_name and _unquote(word) == found[0]):
+                    return found[0]
+        return ""
+
     def _read_control(self, words: list[str]) -> None:
         shape = words[:1]
         for at, word in enumerate(words[1:], 1):
@@ -105,11 +134,13 @@ class _Plan:
             # SQLite's own number tells how long the connection has been open.
             self.sql = "SELECT 1 AS data_version"
         elif name in ("incremental_vacuum", "optimize") or (has_value and name in ("application_id", "user_version")):
-            self.kind, self.leaves_trace = "write", name == "optimize"
+            # The temporary database has these numbers too.
+            self.kind, self.leaves_trace = "write", name == "optimize" or (at == 3 and _unquote(words[1]) != "main")
         elif has_value and re.fullmatch(self.SETTING_PRAGMAS, name):
             self.kind, self.is_on = "setting", bool(re.fullmatch(r"on|yes|true|\+|0*[1-9]\d*", value))
         elif has_value and not re.fullmatch(self.QUERY_PRAGMAS, name):
             self.sql = f"PRAGMA {''.join(words[1 : at + 1])}"
+        self.is_routine = self.kind == "query"
 
 
 def _unquote(word: str) -> str:

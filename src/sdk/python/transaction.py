@@ -114,7 +114,7 @@ class _Transaction:
         pieces: list[bytes | memoryview] = []
         if link is not None and file is not None:
             link.run("COMMIT")
-            pieces = file.end(link.db, node_writes, may_stay and link.is_plain)
+            pieces = file.end(link.db, node_writes, may_stay)
             link.left_file = file.left
             may_stay = file.left is not None
         elif link is not None and not may_stay:

@@ -79,6 +79,7 @@ export class Handle implements Database {
     try {
       const result = work(session)
       if (plan.kind === 'attach') session.checkAttached()
+      if (plan.kind === 'define') session.afterDefinition()
       return result
     } catch (error) {
       session.afterError(plan, error)
@@ -97,7 +98,7 @@ export class Handle implements Database {
     for (const sql of script.includes(';') ? statementsOf(script) : [script]) {
       const plan = planOf(sql)
       if (!isOrdinary(plan)) this.#perform(plan)
-      else this.#guard(plan, ({ link }) => link.connection.exec(link.textOf(plan)))
+      else this.#guard(plan, ({ link }) => link.connection.exec(link.admit(plan)))
     }
     return this
   }
@@ -111,8 +112,10 @@ export class Handle implements Database {
 
   explain(source: string): unknown {
     // This throws for a pragma, which SQLite would apply.
-    planOf(`EXPLAIN ${source}`)
-    return callDriver(this.#enter().link.connection, 'explain', [source])
+    const plan = planOf(`EXPLAIN ${source}`)
+    const { link } = this.#enter()
+    if (isOrdinary(plan)) link.admit(plan)
+    return callDriver(link.connection, 'explain', [source])
   }
 
   /** As in better-sqlite3, returns a function that runs `work` in a transaction, or in a savepoint inside of one. */

@@ -4,6 +4,9 @@ import { EARLIER_CHANGES, type Ordinary } from './plan.js'
 
 /** Such a schema lets a request roll back the transaction, or keep it from committing. */
 const FIND_RISK = "SELECT 1 FROM sqlite_master WHERE sql LIKE '%rollback%' OR sql LIKE '%deferred%'"
+/** A view or a trigger with these words may reach the connection's past, and no statement's text would show it. */
+const FIND_LOOK_BACK = `SELECT 1 FROM sqlite_master WHERE sql LIKE '%pragma!_%' ESCAPE '!' OR sql LIKE '%sqlite_stmt%'
+  OR sql LIKE '%fts3_tokenizer%' OR sql LIKE '%total_changes%' OR sql LIKE '%hp_earlier_changes%'`
 /** With these, the file's bytes would depend on what the connection has done before: protocols/key-value.md. */
 const FIND_MEMORY = `SELECT 1 FROM sqlite_master WHERE type = 'table'
   AND (rootpage = 0 OR name LIKE 'sqlite_stat_' OR sql LIKE '%without%rowid%')`
@@ -23,8 +26,10 @@ export class Link {
   readonly commitsEach: boolean
   /** True if the driver reads text only up to a zero, as that of Node.js 22 does. */
   readonly cutsText: boolean
-  /** True if the schema lets the connection serve later ledgers. */
+  /** True if the schema lets the connection serve several ledgers or reads. */
   readonly isPlain: boolean
+  /** False if the connection must not outlast its execution. */
+  mayStay: boolean
   /** What the last ledger has left of the file, if the connection has stayed. */
   leftFile: string | null = null
   /** True if a request has left something behind that only closing the connection removes. */
@@ -46,13 +51,18 @@ export class Link {
     connection.function('current_time', () => this.#now.time)
     connection.function('current_timestamp', () => `${this.#now.date} ${this.#now.time}`)
     connection.function(EARLIER_CHANGES, () => this.#earlierChanges)
-    if (use === 'read') connection.exec('PRAGMA temp_store = MEMORY; PRAGMA query_only = ON')
+    // The last pragma opens the temporary database, which an earlier read might have done.
+    if (use === 'read') connection.exec('PRAGMA temp_store = MEMORY; PRAGMA query_only = ON; PRAGMA temp.user_version')
     else connection.exec(`PRAGMA foreign_keys = ${use === 'ledger' ? 'ON' : 'OFF'}`)
     this.cutsText = this.ask('SELECT char(0)') === ''
     this.commitsEach = use === 'ledger' && this.ask(FIND_RISK) !== undefined
-    this.isPlain = use === 'ledger' && this.ask(FIND_MEMORY) === undefined
+    const hasMemory = use === 'migration' || (use === 'ledger' && this.ask(FIND_MEMORY) !== undefined)
+    this.isPlain = !hasMemory && this.ask(FIND_LOOK_BACK) === undefined
+    this.mayStay = this.isPlain
     if (use === 'ledger') {
-      connection.exec('CREATE TEMP TABLE hp_counters(unused)')
+      // A kept connection has this row too.
+      connection.exec('CREATE TEMP TABLE hp_counters(unused); INSERT INTO hp_counters(rowid) VALUES (0)')
+      this.hasCounted = true
       this.guardSequences('main')
     }
     this.begin(seconds)
@@ -67,8 +77,15 @@ export class Link {
     this.run('BEGIN')
   }
 
-  /** `PRAGMA optimize` goes by all queries that the connection has seen, which would include those of earlier ledgers. */
-  textOf(plan: Ordinary): string {
+  /** Returns the text to compile. A new connection refuses the same as a kept one, so that all nodes agree. */
+  admit(plan: Ordinary): string {
+    if (this.isPlain && plan.looksBack !== undefined) {
+      throw new Error(
+        `ledger.db cannot use ${plan.looksBack} here, because it tells how long this node's program has run`
+      )
+    }
+    if (!plan.isRoutine) this.mayStay = false
+    // `PRAGMA optimize` goes by all queries that the connection has seen.
     return this.isPlain && plan.optimizes ? 'PRAGMA optimize(0)' : plan.sql
   }
 

@@ -18,6 +18,10 @@ export interface Ordinary {
   optimizes?: boolean
   /** It is a plain query or change, which compiling does not perform. */
   isPlain?: boolean
+  /** It is known to leave nothing in the connection but its compiled form. Any other statement ends the connection's stay. */
+  isRoutine?: boolean
+  /** A table or function in it that would show what the connection has done before. */
+  looksBack?: string | undefined
 }
 
 /** The library runs these itself. */
@@ -40,7 +44,14 @@ const SETTING_PRAGMAS = setOf(`analysis_limit auto_vacuum automatic_index case_s
   read_uncommitted recursive_triggers reverse_unordered_selects short_column_names trusted_schema writable_schema`)
 
 const PLAIN = /^\s*(?:(select)|insert|update|delete|replace)\s/i
-const NOT_PLAIN = /rollback|total_changes/i
+/** These change the connection even in a query. SQLite registers the table of a pragma at its first use. */
+const NOT_ROUTINE = /pragma_|fts3_tokenizer|hp_counters/i
+const LEAVES_TRACE = /fts3_tokenizer|hp_counters/i
+const LOOKS_BACK = /\b(?:sqlite_stmt|pragma_optimize|pragma_data_version|total_changes|hp_earlier_changes)\b/i
+const NOT_PLAIN = new RegExp(`rollback|${NOT_ROUTINE.source}|${LOOKS_BACK.source}`, 'i')
+/** A definition is routine only as long as it changes nothing, which the session checks. */
+const ROUTINE =
+  /^(?:(?:explain query plan )?(?:select|values|with|insert|replace|update|delete)|create (?:\w+ ){1,2}if not exists)\b/
 const CONTROL_WORDS = setOf('begin commit end rollback savepoint release')
 /** Matches a statement in which each name is `?`. */
 const CONTROL =
@@ -51,7 +62,7 @@ export function planOf(sql: string): Plan {
   checkSurrogates(sql)
   const plain = PLAIN.exec(sql)
   if (plain !== null && !NOT_PLAIN.test(sql))
-    return { kind: plain[1] === undefined ? 'write' : 'query', sql, isPlain: true }
+    return { kind: plain[1] === undefined ? 'write' : 'query', sql, isPlain: true, isRoutine: true }
   const tokens = [...tokensOf(sql)]
   const all = tokens.map(({ text }) => text)
   const words = all.slice(
@@ -62,9 +73,32 @@ export function planOf(sql: string): Plan {
   if (verb === 'explain' && words[words[1] === 'query' ? 3 : 1] === 'pragma') {
     throw new Error('ledger.db cannot explain a pragma, because SQLite would also apply it')
   }
-  if (verb !== 'pragma' && !CONTROL_WORDS.has(verb)) return planOrdinary(sql, tokens, words)
+  if (verb !== 'pragma' && !CONTROL_WORDS.has(verb)) {
+    const plan = planOrdinary(sql, tokens, words)
+    plan.isRoutine = ROUTINE.test(words.slice(0, 6).join(' ')) && !NOT_ROUTINE.test(sql)
+    plan.leavesTrace ||= LEAVES_TRACE.test(sql)
+    if (LOOKS_BACK.test(sql)) plan.looksBack = findLookBack(words, plan.kind === 'define')
+    return plan
+  }
   if (words.includes(';')) throw new RangeError('The supplied SQL string contains more than one statement')
   return verb === 'pragma' ? planPragma(sql, words) : planControl(sql, words)
+}
+
+/** A definition is searched whole, because the arguments of a virtual table hold names inside of text. */
+function findLookBack(words: string[], isDefinition: boolean): string | undefined {
+  let hasTables = false
+  for (const [at, word] of words.entries()) {
+    hasTables ||= word === 'from' || word === 'in'
+    const name = LOOKS_BACK.exec(word)?.[0]
+    if (name === undefined) continue
+    const isFunction = name.endsWith('_changes')
+    const isCall = words[at + 1] === '(' && /^([)*]|all|distinct)$/.test(words[at + 2] ?? '')
+    // SQLite takes text for a name where only a name can stand.
+    const isName = !word.startsWith("'") || (hasTables && /^(from|join|in|[.,(])$/.test(words[at - 1] ?? ''))
+    const isRewritten = !isDefinition && word === 'total_changes' && words[at + 2] === ')'
+    if (isFunction ? isCall && !isRewritten : isDefinition || (isName && unquote(word) === name)) return name
+  }
+  return undefined
 }
 
 function planControl(sql: string, words: string[]): Control {
@@ -82,17 +116,20 @@ function planControl(sql: string, words: string[]): Control {
 function planPragma(sql: string, words: string[]): Ordinary | Setting {
   const at = words[2] === '.' ? 3 : 1
   const [name = '', , value] = words.slice(at).map(unquote)
-  if (name === 'wal_checkpoint') return { kind: 'query', sql: 'SELECT 0 AS busy, -1 AS log, -1 AS checkpointed' }
+  const query = (text: string): Ordinary => ({ kind: 'query', sql: text, isRoutine: true })
+  if (name === 'wal_checkpoint') return query('SELECT 0 AS busy, -1 AS log, -1 AS checkpointed')
   // SQLite's own number tells how long the connection has been open.
-  if (name === 'data_version') return { kind: 'query', sql: 'SELECT 1 AS data_version' }
+  if (name === 'data_version') return query('SELECT 1 AS data_version')
   if (WRITE_PRAGMAS.has(name)) {
-    const isRead = value === undefined && /^(application_id|user_version)$/.test(name)
-    return { kind: isRead ? 'query' : 'write', sql, leavesTrace: name === 'optimize', optimizes: name === 'optimize' }
+    if (value === undefined && /^(application_id|user_version)$/.test(name)) return query(sql)
+    const optimizes = name === 'optimize'
+    // The temporary database has these numbers too.
+    return { kind: 'write', sql, leavesTrace: optimizes || (at === 3 && unquote(words[1] ?? '') !== 'main'), optimizes }
   }
-  if (value === undefined || QUERY_PRAGMAS.has(name)) return { kind: 'query', sql }
+  if (value === undefined || QUERY_PRAGMAS.has(name)) return query(sql)
   if (SETTING_PRAGMAS.has(name))
     return { kind: 'setting', sql, name, isOn: /^(on|yes|true|\+|0*[1-9]\d*)$/.test(value) }
-  return { kind: 'query', sql: `PRAGMA ${words.slice(1, at + 1).join('')}` }
+  return query(`PRAGMA ${words.slice(1, at + 1).join('')}`)
 }
 
 const isChange = (word: string): boolean => /^(into|update|delete)$/.test(word)

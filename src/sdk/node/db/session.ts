@@ -59,7 +59,8 @@ export class DbSession {
     if (plan.kind === 'define') this.#oldSchema ??= this.link.schemaVersion
     this.#hasWritten = true
     this.link.hasCounted = true
-    if (plan.optimizes && this.link.isPlain) this.link.connection.exec('ANALYZE main.sqlite_master')
+    if (plan.optimizes && this.link.isPlain && this.link.use === 'ledger')
+      this.link.connection.exec('ANALYZE main.sqlite_master')
   }
 
   /** False if a statement that was compiled before might be invalid now, or might be called from within itself. */
@@ -78,7 +79,13 @@ export class DbSession {
     this.#hasNews = false
   }
 
+  /** A rollback restores the schema, but not all that the connection has made of it. */
+  afterDefinition(): void {
+    this.link.mayStay &&= this.#oldSchema === this.link.schemaVersion
+  }
+
   afterError(plan: Ordinary, error: unknown): void {
+    if (plan.kind === 'define') this.link.mayStay = false
     if (!this.link.inTransaction) {
       this.#isLost = true
       this.#savepoints.length = 0

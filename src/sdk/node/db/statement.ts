@@ -19,7 +19,7 @@ export interface Owner {
 type Result = ReturnType<Statement<unknown>['run']>
 
 /** Stands in for the statements that the library runs itself. */
-const NOTHING: Ordinary = { kind: 'query', sql: 'SELECT 1 WHERE 0' }
+const NOTHING: Ordinary = { kind: 'query', sql: 'SELECT 1 WHERE 0', isRoutine: true }
 
 /** Calls a method that only one of the drivers, or only some of its versions, may have. */
 export function callDriver(target: object, method: string, values: unknown[]): unknown {
@@ -63,7 +63,7 @@ export class HandleStatement<Row> implements Statement<Row> {
   }
 
   #prepare(link: Link): DriverStatement {
-    const compiled = link.connection.prepare(link.textOf(this.#ordinary), ...this.#options)
+    const compiled = link.connection.prepare(link.admit(this.#ordinary), ...this.#options)
     callDriver(compiled, 'safeIntegers' in compiled ? 'safeIntegers' : 'setReadBigInts', [true])
     return compiled
   }
