@@ -67,6 +67,11 @@ it('names the library of 0.3 everywhere, and goes back to it only while it can r
   await client.close()
   await network.stop()
   expect(await examine(node)).not.toContain('release 0.3')
+  // A restored node has the original program in bin/ until it starts.
+  const [backup, restored] = [`${old}.backup`, `${old}.restored`]
+  await callJson(['backup', node, backup])
+  await callJson(['restore', backup, restored])
+  expect(await examine(restored)).not.toContain('release 0.3')
   await writeFile(join(node, 'bin/hp-contract.mjs'), await readFile(join(old, 'bin/hp-contract.mjs')))
   expect(await examine(node)).toMatch(LOSES_WRITES)
 })

@@ -1,7 +1,7 @@
 import type { Logger } from 'pino'
 import { BoundedMap } from '../../base/collections/index.js'
 import { messageOf } from '../../base/thrown.js'
-import { findOriginalRoot } from '../../config/index.js'
+import { findOriginalRoot, isDeployed } from '../../config/index.js'
 import { ORIGINAL_PROGRAM } from '../../consensus/approvals.js'
 import type { Hash } from '../../model/index.js'
 import {
@@ -23,11 +23,19 @@ export async function findStoredFaults(dir: string, hash: Hash): Promise<FaultyF
   return await findFaultsBelow(root)
 }
 
-/** Describes the faults of the program in bin/, for a node that does not run. */
-export const examineBin = (dir: string): Promise<FaultReport[]> =>
-  findFaultsBelow(dir)
-    .then((faulty) => reportFaults(faulty, dir))
-    .catch((error: unknown) => [reportFailure(error)])
+/**
+ * Describes the faults of the program in bin/, for a node that does not run.
+ *
+ * @param inForce the deployed program in force. A restored node has the original in bin/, but will run this one.
+ */
+export async function examineBin(dir: string, inForce?: Hash): Promise<FaultReport[]> {
+  try {
+    const isAwaited = inForce !== undefined && !(await isDeployed(dir))
+    return reportFaults(await (isAwaited ? findStoredFaults(dir, inForce) : findFaultsBelow(dir)), dir)
+  } catch (error) {
+    return [reportFailure(error)]
+  }
+}
 
 function reportFailure(error: unknown): FaultReport {
   const found = `the program could not be checked for known faults (${messageOf(error)})`

@@ -8,6 +8,7 @@ import { exists, isReachable, removeAll } from '../../../base/files.js'
 import { networkIdOf } from '../../../codec/index.js'
 import { ConfigError, checkPorts, contractPaths, loadConfig, type NodeConfig } from '../../../config/index.js'
 import { type LedgerStore, LedgerStoreError } from '../../../ledger/index.js'
+import type { ConsensusConfig, Hash } from '../../../model/index.js'
 import { describeLacks, findLacks } from '../../../state/index.js'
 import { examineBin } from '../../deploy/fault-watch.js'
 import { createRunner } from '../../disk.js'
@@ -28,12 +29,18 @@ import { examineSurroundings } from './sandbox.js'
 
 const log = pino({ level: 'silent' })
 
+/** What the ledgers tell. `program` is the deployed program in force. */
+interface Stored {
+  networkId?: string
+  program?: Hash | undefined
+}
+
 /** Looks at a contract directory whose node does not answer, and at the machine. */
 export async function examineDirectory(dir: string): Promise<DoctorReport> {
   const checks: DoctorCheck[] = []
   const config = await examineConfig(dir, checks)
-  const running = await examineLocked(dir, config, checks)
-  checks.push(...toFaultChecks(await examineBin(dir)))
+  const { running, program } = await examineLocked(dir, config, checks)
+  checks.push(...toFaultChecks(await examineBin(dir, program)))
   checks.push(await examineSecret(dir), ...(await examineLinks(dir)), ...(await examineSetAside(dir)))
   const { hist } = contractPaths(dir)
   const dataDir = (await isReachable(hist)) ? hist : dir
@@ -70,32 +77,36 @@ async function examineConfig(dir: string, checks: DoctorCheck[]): Promise<NodeCo
   }
 }
 
-/** Runs the checks that need the directory's lock. Returns true if a node holds the lock. */
-async function examineLocked(dir: string, config: NodeConfig | null, checks: DoctorCheck[]): Promise<boolean> {
+/** Runs the checks that need the directory's lock. `running` is true if a node holds the lock. */
+async function examineLocked(
+  dir: string,
+  config: NodeConfig | null,
+  checks: DoctorCheck[]
+): Promise<Stored & { running: boolean }> {
   try {
-    await withCommandLock(dir, async () => {
+    return await withCommandLock(dir, async () => {
       checks.unshift(
         check('node', 'note', 'it does not run', 'start it with `hp-p2p run`; `doctor` checks more on a running node')
       )
-      await examineStores(dir, config, checks)
+      return { ...(await examineStores(dir, config, checks)), running: false }
     })
-    return false
   } catch (error) {
     if (!(error instanceof AdminError)) throw error
     const isRunning = error.code === 'already-running'
     const found = isRunning ? 'it runs and does not answer' : error.message
     const advice = isRunning ? 'it may be starting: try again, and read its log if it still does not answer' : null
     checks.unshift(check('node', 'problem', found, advice))
-    return isRunning
+    return { running: isRunning }
   }
 }
 
-async function examineStores(dir: string, config: NodeConfig | null, checks: DoctorCheck[]): Promise<void> {
+async function examineStores(dir: string, config: NodeConfig | null, checks: DoctorCheck[]): Promise<Stored> {
   if (config !== null) await examinePorts(config, checks)
-  const networkId = await examineStore(dir, config, checks)
-  if (config === null) return
-  if (networkId !== null) checks.push(await examineJournal(dir, networkId, config.keys.publicKey))
+  const stored = await examineStore(dir, config, checks)
+  if (config === null) return stored
+  if (stored.networkId !== undefined) checks.push(await examineJournal(dir, stored.networkId, config.keys.publicKey))
   checks.push(...(await trySandbox(config)))
+  return stored
 }
 
 async function examinePorts(config: NodeConfig, checks: DoctorCheck[]): Promise<void> {
@@ -107,25 +118,30 @@ async function examinePorts(config: NodeConfig, checks: DoctorCheck[]): Promise<
   }
 }
 
-/** Returns the network id, or null if the store is empty or unreadable. */
-async function examineStore(dir: string, config: NodeConfig | null, checks: DoctorCheck[]): Promise<string | null> {
+/** An empty or unreadable store tells nothing. */
+async function examineStore(dir: string, config: NodeConfig | null, checks: DoctorCheck[]): Promise<Stored> {
   const { ledgers } = contractPaths(dir)
   // Opening a store that cannot be examined says what is wrong with it.
   if (!(await exists(ledgers).catch(() => true))) {
     checks.push(check('ledgers', 'note', 'there are none yet: they come with the first start'))
-    return null
+    return {}
   }
   try {
     return await withLedgerStore(dir, async (store) => {
       const genesis = store.getGenesis()
-      if (genesis === null) checks.push(check('ledgers', 'note', 'there are none yet'))
-      else checks.push(await examineChain(store), ...(await examineRole(store, config)))
-      return genesis === null ? null : networkIdOf(genesis)
+      if (genesis === null) {
+        checks.push(check('ledgers', 'note', 'there are none yet'))
+        return {}
+      }
+      const chain = await examineChain(store)
+      const agreed = await store.configAt(store.tip().seq + 1)
+      checks.push(chain, ...examineRole(agreed, config))
+      return { networkId: networkIdOf(genesis), program: agreed?.program }
     })
   } catch (error) {
     if (!(error instanceof LedgerStoreError)) throw error
     checks.push(check('ledgers', 'problem', error.message))
-    return null
+    return {}
   }
 }
 
@@ -145,8 +161,7 @@ async function examineChain(store: LedgerStore): Promise<DoctorCheck> {
 }
 
 /** The ledgers decide the role, because `unl` in hp.cfg is only the initial UNL. */
-async function examineRole(store: LedgerStore, config: NodeConfig | null): Promise<DoctorCheck[]> {
-  const agreed = await store.configAt(store.tip().seq + 1)
+function examineRole(agreed: ConsensusConfig | null, config: NodeConfig | null): DoctorCheck[] {
   if (agreed === null || config === null) return []
   const isMember = agreed.unl.includes(config.keys.publicKey)
   return [check('role', 'ok', isMember ? `validator, one of ${agreed.unl.length}` : 'observer: it does not vote')]
