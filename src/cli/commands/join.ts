@@ -58,7 +58,8 @@ function describeProgress({ seq, target, backlog, copy, sync }: NodeProgress): s
   }
   if (target > seq) return `${bar(seq / target)} ledgers: ${seq} of ${target}`
   if (backlog > 2) return `${bar(0)} ${backlog} ledgers to execute`
-  return `ledger ${seq}, ${sync}`
+  // A new node counts as diverged until it has the agreed state, which is no fault.
+  return `ledger ${seq}, ${sync === 'diverged' ? 'waiting for the state' : sync}`
 }
 
 /** Shows the node's progress, and resolves when the node has caught up. */
