@@ -1,14 +1,14 @@
 // Slow: starts many contracts, and may have to install builds of SQLite.
 /**
  * The same ledgers run in a program that stays, with its open database, and in one that starts anew before random ledgers.
- * Their answers and files must be equal after each ledger. HP_LONG=1 adds three builds, and HP_SQLITE_SEEDS=100 more ledgers.
+ * Their answers and files must be equal after each ledger. HP_LONG=1 adds builds and cases, and HP_SQLITE_SEEDS=100 more ledgers.
  */
 import fs from 'node:fs'
 import { join } from 'node:path'
 import fc from 'fast-check'
 import { beforeAll, describe, expect, it } from 'vitest'
 import { installLibrarySuite } from '../helpers/library-suite.js'
-import { ONLY_LONG } from '../helpers/long.js'
+import { IS_LONG, ONLY_LONG } from '../helpers/long.js'
 import { NEEDS_LINUX } from '../helpers/needs.js'
 import { SQLITE_BUILDS } from '../helpers/sqlite-builds.js'
 import { keyOf, makeDir, makeExecution, makeRunner, textOf } from '../unit/contract/helpers.js'
@@ -236,7 +236,8 @@ for (const { name, language, wanted, install } of SQLITE_BUILDS) {
       }
     })
 
-    const cases = SEEDS.flatMap((seed) => [['small', seed] as const, ['large', seed] as const])
+    const sizes = IS_LONG ? ['small', 'large'] : ['large']
+    const cases = SEEDS.flatMap((seed) => sizes.map((size) => [size, seed] as const))
     it.each(cases)('gives a %s database the bytes of a program that restarts: seed %i', async (size, seed) => {
       const { compare, isOpen } = await startPair(size === 'large')
       const requests = fc.array(requestOf(size === 'large' ? 1500 : 30), { minLength: 1, maxLength: 4 })
