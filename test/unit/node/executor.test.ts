@@ -46,6 +46,7 @@ vi.mock('../../../src/node/fetch/state-copy.js', () => ({
 }))
 vi.mock('../../../src/node/execution/resume.js', () => ({
   findUncommittedRun: () => null,
+  commitIfAgreed: () => {},
   findFirstToExecute: () => null
 }))
 
