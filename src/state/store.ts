@@ -1,37 +1,36 @@
 import path from 'node:path'
 import type { Logger } from 'pino'
-import { SetAside } from '../base/set-aside.js'
 import type { Hash } from '../model/index.js'
 import type { WrittenFile } from '../system/file-writes.js'
-import { findClockRewind, type Moment, readClocks } from './disk/clocks.js'
 import { isUnreadable, StateError, toStateError } from './disk/errors.js'
 import { describeLacks, FILE_SYSTEM_ADVICE, findLacks } from './disk/file-system.js'
 import { removeTree } from './disk/files.js'
-import { DEFAULT_LIMITS, NO_LIMITS, type StateLimits } from './disk/limits.js'
+import { DEFAULT_LIMITS, type StateLimits } from './disk/limits.js'
 import { prepareDirs } from './disk/places.js'
-import { adoptTree } from './scan/adopt.js'
 import { hasTrueTimes, UNTRUE_TIMES } from './scan/file-times.js'
 import { IndexCache } from './scan/index-cache.js'
-import type { ScanIndex } from './scan/index-file.js'
-import { OwnWrites } from './scan/own-writes.js'
-import { Scanner, type ScanOptions, type ScanStats } from './scan/scanner.js'
-import { distrust, type TrackedDir } from './scan/tracked.js'
+import type { TrackedDir } from './scan/tracked.js'
 import { Watcher } from './scan/watcher.js'
 import { SnapshotReader } from './serve/reader.js'
 import { findLackOfRoom, hasAmpleRoom } from './snapshot/disk-space.js'
-import type { InstallPlan, Scanned } from './snapshot/next-state.js'
+import type { InstallPlan } from './snapshot/next-state.js'
 import type { RecentGroups } from './snapshot/recent-groups.js'
-import { cutGrownFiles, restoreChanges, restorePreserved } from './snapshot/restore.js'
 import { Snapshot } from './snapshot/snapshot.js'
-import { BlockSource } from './snapshot/source.js'
 import { duplicatesDir } from './snapshot/staging.js'
-import { UnreadableFiles } from './snapshot/unreadable-files.js'
+import { type ScanResult, StateDirectory } from './snapshot/state-directory.js'
 import { WriteBackTimer } from './snapshot/write-back-timer.js'
-import type { ScanResult, StateStoreOptions } from './store-options.js'
-import { planChanges } from './tree/changes.js'
-import { type DirNode, rootOf } from './tree/tree.js'
+import type { DirNode } from './tree/tree.js'
 
-export type { ScanResult, StateStoreOptions }
+export type { ScanResult }
+
+export interface StateStoreOptions {
+  /** The contract's files: an ordinary directory. Made when missing. */
+  stateDir: string
+  /** The node's private directory, on the same file system but outside `stateDir`. Made when missing. */
+  metaDir: string
+  log: Logger
+  limits?: Partial<StateLimits>
+}
 
 /**
  * The contract's state on this node: hashing, commit, rollback and crash recovery. Calls run one at a time. No program
@@ -49,23 +48,11 @@ export class StateStore {
   readonly snapshotDir: string
   readonly recentGroups: Pick<RecentGroups, 'between'>
   readonly #log: Logger
-  readonly #limits: StateLimits
   readonly #snapshot: Snapshot
-  readonly #source: BlockSource
   readonly #timer: WriteBackTimer
   readonly #indexCache: IndexCache
   readonly #watcher: Watcher | undefined
-  /** The files of which scans have read only the written blocks. */
-  readonly #partlyRead = new Set<string>()
-  /** The state directory as last scanned. `#scannedRoot` is set only if that scan was complete. */
-  #tracked: TrackedDir | undefined
-  #scannedRoot: Hash | undefined
-  /** When the last scan began. */
-  #scannedAt: Moment | undefined
-  /** What the last scan read, which bounds what has changed. */
-  #readBytes = 0
-  /** What the last scan knew of the node's own writes. */
-  #writes: OwnWrites | undefined
+  readonly #directory: StateDirectory
   #queue: Promise<unknown> = Promise.resolve()
   #closed = false
 
@@ -73,20 +60,30 @@ export class StateStore {
     options: StateStoreOptions,
     snapshot: Snapshot,
     indexCache: IndexCache,
+    known: TrackedDir | undefined,
     lacks: readonly string[]
   ) {
     this.stateDir = path.resolve(options.stateDir)
     this.metaDir = path.resolve(options.metaDir)
     this.shortcomings = describeLacks(this.stateDir, lacks)
     this.#log = options.log
-    this.#limits = { ...DEFAULT_LIMITS, ...options.limits }
     this.#snapshot = snapshot
     this.#indexCache = indexCache
     // Events cannot be matched to entries on a file system that alters names.
     this.#watcher = lacks.length === 0 ? new Watcher(this.stateDir, options.log) : undefined
     this.hasTrueTimes = hasTrueTimes(snapshot.scratchDir)
     this.reader = new SnapshotReader(snapshot, this.metaDir, () => this.writeBack())
-    this.#source = new BlockSource(this.stateDir)
+    this.#directory = new StateDirectory({
+      dir: this.stateDir,
+      metaDir: this.metaDir,
+      snapshot,
+      indexCache,
+      known,
+      watcher: this.#watcher,
+      hasTrueTimes: this.hasTrueTimes,
+      limits: { ...DEFAULT_LIMITS, ...options.limits },
+      log: options.log
+    })
     this.snapshotDir = snapshot.dir
     this.recentGroups = snapshot.recent
     this.#timer = new WriteBackTimer(async () => this.#closed || (await this.writeBack()), options.log)
@@ -102,10 +99,9 @@ export class StateStore {
       const indexCache = new IndexCache(metaDir, options.log)
       const index = await indexCache.load()
       const snapshot = await Snapshot.open({ metaDir, log: options.log, known: index.snapshot })
-      const store = new StateStore(options, snapshot, indexCache, await findLacks(snapshot.scratchDir))
+      const store = new StateStore(options, snapshot, indexCache, index.state, await findLacks(snapshot.scratchDir))
       if (store.shortcomings !== null) options.log.warn(`${store.shortcomings}; ${FILE_SYSTEM_ADVICE}`)
       if (!store.hasTrueTimes) options.log.info(UNTRUE_TIMES)
-      store.#tracked = index.state
       return store
     } catch (error) {
       throw toStateError(error, 'opening the state')
@@ -146,7 +142,7 @@ export class StateStore {
 
   /** The tree of the last scan, if any. */
   get scannedTree(): DirNode | undefined {
-    return this.#scannedRoot === undefined ? undefined : this.#tracked?.node
+    return this.#directory.scannedTree
   }
 
   /**
@@ -157,23 +153,24 @@ export class StateStore {
    * @param written what the node has written for the last execution. Of these files, only those parts are read.
    */
   scan(written: readonly WrittenFile[] = []): Promise<ScanResult> {
-    return this.#run('scanning the state', () => this.#scan(written))
+    return this.#run('scanning the state', () => this.#directory.scan(written))
   }
 
   /** Why there is no room to commit what the last scan found, or null. */
   findLackOfRoom(): Promise<string | null> {
     return this.#run('looking for room for the state', async () => {
-      if (this.#tracked === undefined || this.#scannedRoot === this.committedRoot) return null
-      if (hasAmpleRoom(this.stateDir, this.#readBytes + this.#snapshot.lagBytes)) return null
+      const { index, scannedRoot, readBytes } = this.#directory
+      if (index.state === undefined || scannedRoot === this.committedRoot) return null
+      if (hasAmpleRoom(this.stateDir, readBytes + this.#snapshot.lagBytes)) return null
       if (!(await this.#tryWriteBack())) return 'lack of disk space: the execution has filled the disk'
-      return await findLackOfRoom(this.#snapshot.tree, this.#tracked.node, this.stateDir)
+      return await findLackOfRoom(this.#snapshot.tree, index.state.node, this.stateDir)
     })
   }
 
   /** Makes the scanned state durable, whether it is agreed or not. Throws StateError 'changing' if it has changed since. */
   preserve(): Promise<void> {
     return this.#run('writing the state to the disk', async () => {
-      await this.#snapshot.preserve(this.#scanned(this.#scannedRoot))
+      await this.#snapshot.preserve(this.#directory.scanned(this.#directory.scannedRoot))
       this.#timer.synced(this.#snapshot.lagBytes)
     })
   }
@@ -184,7 +181,7 @@ export class StateStore {
    */
   commit(root: Hash): Promise<void> {
     return this.#run('committing the state', async () => {
-      await this.#snapshot.advance(this.#scanned(root))
+      await this.#snapshot.advance(this.#directory.scanned(root))
       this.#timer.committed(this.#snapshot.lagBytes)
     })
   }
@@ -197,14 +194,14 @@ export class StateStore {
   /** Restores the state directory to the last committed root and returns it. */
   rollback(): Promise<Hash> {
     return this.#run('rolling the state back', async () => {
-      if (!(await this.#tryWriteBack())) await this.#freeRoom()
+      if (!(await this.#tryWriteBack())) await this.#directory.freeRoom()
       await this.#snapshot.writeBack()
       await this.#snapshot.discard()
       if (!this.#snapshot.isIntact) await this.#snapshot.check()
       if (!this.#snapshot.isIntact) {
         throw new StateError('snapshot-damaged', 'the last agreed state is damaged: it has to be copied from a peer')
       }
-      await this.#restore()
+      await this.#directory.restore()
       return this.#snapshot.root
     })
   }
@@ -218,18 +215,18 @@ export class StateStore {
    */
   recover(agreed: Hash, options: { reread?: boolean } = {}): Promise<'clean' | 'restored' | 'unknown'> {
     return this.#run('recovering the state', async () => {
-      if (options.reread === true) this.#tracked = undefined
+      if (options.reread === true) this.#directory.forget()
       const isRepaired = await this.#snapshot.check(options.reread)
       const hasSnapshot = this.#snapshot.root === agreed
       if (hasSnapshot) await this.#snapshot.accept(agreed)
-      const found = hasSnapshot ? await this.#tryScan(true) : await this.#findOrRestore(agreed)
+      const found = hasSnapshot ? await this.#directory.tryScan(true) : await this.#directory.findOrRestore(agreed)
       if (found === agreed) {
-        if (!hasSnapshot) await this.#snapshot.advance(this.#scanned(agreed))
+        if (!hasSnapshot) await this.#snapshot.advance(this.#directory.scanned(agreed))
         return hasSnapshot && !isRepaired ? 'clean' : 'restored'
       }
       if (!hasSnapshot) return 'unknown'
       this.#log.warn({ found: found ?? 'no state', agreed }, 'the state is not the agreed one: restoring it')
-      await this.#restore()
+      await this.#directory.restore()
       return 'restored'
     })
   }
@@ -242,7 +239,7 @@ export class StateStore {
   examine(result?: Hash): Promise<Hash | null> {
     return this.#run('looking at the state', async () => {
       await this.#snapshot.check()
-      return (await this.#findOrRestore(result)) ?? null
+      return (await this.#directory.findOrRestore(result)) ?? null
     })
   }
 
@@ -260,8 +257,8 @@ export class StateStore {
       try {
         await this.#snapshot.install(tree, plan)
         this.#watcher?.reset()
-        await this.#restore(plan.duplicates)
-        await this.#checkKept(tree)
+        await this.#directory.restore(plan.duplicates)
+        await this.#directory.checkKept(tree)
       } catch (error) {
         const failure = toStateError(error, 'replacing the state')
         if (this.shortcomings === null || failure.code === 'disk-full' || isUnreadable(failure)) throw failure
@@ -274,8 +271,8 @@ export class StateStore {
   async localTrees(): Promise<{ state: DirNode | undefined; snapshot: DirNode }> {
     return this.#run('reading the state', async () => {
       await this.#snapshot.check()
-      const root = await this.#tryScan(true)
-      return { state: root === undefined ? undefined : this.#tracked?.node, snapshot: this.#snapshot.tree }
+      const root = await this.#directory.tryScan(true)
+      return { state: root === undefined ? undefined : this.#directory.scannedTree, snapshot: this.#snapshot.tree }
     })
   }
 
@@ -295,7 +292,7 @@ export class StateStore {
     } catch (error) {
       this.#log.warn({ err: error }, 'the snapshot of the state could not be put on the disk: the next start does it')
     }
-    await Promise.all([this.#indexCache.save(this.#index), this.#watcher?.close()])
+    await Promise.all([this.#indexCache.save(this.#directory.index), this.#watcher?.close()])
     await this.reader.close()
     this.#snapshot.close()
   }
@@ -311,97 +308,6 @@ export class StateStore {
     return result
   }
 
-  /** Brings `#tracked` up to date with the state directory. */
-  async #track(
-    options: Pick<ScanOptions, 'unsupported' | 'limits' | 'wanted' | 'onUnreadable' | 'writes'>
-  ): Promise<[TrackedDir, ScanStats]> {
-    this.#scannedRoot = undefined
-    this.#writes = options.writes
-    const putBackToMs = findClockRewind(this.#scannedAt)
-    const scannedAt = readClocks()
-    if (putBackToMs !== undefined) this.#watcher?.reset()
-    const scanner = new Scanner({
-      putBackToMs,
-      dir: this.stateDir,
-      scratchDir: this.#snapshot.scratchDir,
-      last: this.#tracked,
-      watch: this.#watcher?.beginScan(this.#tracked?.entries ?? 0),
-      hasTrueTimes: this.hasTrueTimes,
-      normalise: 'all',
-      ...options
-    })
-    this.#tracked = await scanner.run()
-    this.#scannedAt = scannedAt
-    return [this.#tracked, scanner.stats]
-  }
-
-  async #scan(written: readonly WrittenFile[] = []): Promise<ScanResult> {
-    const startMs = performance.now()
-    const writes = written.length > 0 ? await OwnWrites.of(written, this.#snapshot.scratchDir) : undefined
-    for (const { name } of written) this.#partlyRead.add(name)
-    const [{ node }, stats] = await this.#track({ unsupported: 'throw', limits: this.#limits, writes })
-    const root = rootOf(node)
-    this.#scannedRoot = root
-    this.#readBytes = stats.hashedBytes
-    await this.#indexCache.saveIfStale(this.#index, stats)
-    return { ...stats, root, changed: root !== this.committedRoot, durationMs: performance.now() - startMs }
-  }
-
-  /** Checks every entry, whatever the kernel has reported or the node has written. */
-  async #scanAll(): Promise<Hash> {
-    this.#watcher?.reset()
-    for (const name of this.#partlyRead) this.#tracked &&= await distrust(this.#tracked, [name])
-    this.#partlyRead.clear()
-    return (await this.#scan()).root
-  }
-
-  /**
-   * Returns undefined if the directory holds no valid state.
-   *
-   * @param isSpare another copy exists, so content that overfills the disk may be given up
-   */
-  async #tryScan(isSpare: boolean): Promise<Hash | undefined> {
-    try {
-      return await this.#scanAll()
-    } catch (error) {
-      if (!(error instanceof StateError) || (error.code === 'io' && !isUnreadable(error))) throw error
-      if (error.code === 'disk-full' && !isSpare) throw error
-      this.#log.warn({ reason: error.message }, 'the state directory holds something that a state may not contain')
-      return undefined
-    }
-  }
-
-  /** Throws when the file system gives back something else than `tree`, which was written. */
-  async #checkKept(tree: DirNode): Promise<void> {
-    if ((await this.#scanAll()) === rootOf(tree)) return
-    const [change] = await planChanges(this.#tracked?.node ?? tree, tree)
-    // The snapshot is on the same file system, so its files are probably wrong too.
-    await this.#snapshot.check()
-    const path = JSON.stringify(change?.path ?? '')
-    throw new StateError('not-kept', `${path} is not what was copied, as soon as it is read again`)
-  }
-
-  /** Like `#tryScan`, but first puts the wanted state back if it is the preserved or the committed one. */
-  async #findOrRestore(wanted: Hash | undefined): Promise<Hash | undefined> {
-    const isPreserved = wanted !== undefined && wanted === this.preservedRoot
-    // A result that changed nothing has no group, and a power cut can take its files all the same.
-    const isKept = isPreserved || (wanted === this.committedRoot && this.isIntact)
-    const found = await this.#tryScan(isKept)
-    if (found === wanted || !isKept) return found
-    this.#log.warn({ found: found ?? 'no state', agreed: wanted }, 'the state is not the agreed one: restoring it')
-    await this.#restore()
-    if (isPreserved) await restorePreserved(this.#snapshot, this.stateDir)
-    return await this.#tryScan(false)
-  }
-
-  #scanned(root: Hash | undefined): Scanned {
-    if (this.#tracked === undefined || root === undefined || this.#scannedRoot !== root) {
-      const found = this.#scannedRoot ?? 'nothing'
-      throw new StateError('not-scanned', `commit of ${root}, but the last scan found ${found}`)
-    }
-    return { tracked: this.#tracked, dir: this.stateDir, source: this.#source, known: this.#writes?.mostlyUnchanged }
-  }
-
   /** Returns false if the disk is full. An execution may have taken the room that earlier commits still need. */
   async #tryWriteBack(): Promise<boolean> {
     try {
@@ -411,36 +317,5 @@ export class StateStore {
       if (toStateError(error, 'writing the snapshot').code !== 'disk-full') throw error
       return false
     }
-  }
-
-  /** Removes what has been added to the committed state. This needs nothing from the snapshot's files. */
-  async #freeRoom(): Promise<void> {
-    const { tree } = this.#snapshot
-    await this.#snapshot.discard()
-    // Unreadable files are left to the restore, which sets them aside.
-    const [found] = await this.#track({ unsupported: 'remove', wanted: tree, limits: NO_LIMITS })
-    await cutGrownFiles(this.#snapshot, this.stateDir, await planChanges(found.node, tree))
-  }
-
-  /**
-   * Makes the state directory equal to the snapshot.
-   *
-   * @param files prepared and verified files, by the missing path that each is for
-   */
-  async #restore(files: ReadonlyMap<string, string> = new Map()): Promise<void> {
-    const { tree } = this.#snapshot
-    const unreadable = new UnreadableFiles(this.stateDir, new SetAside(this.metaDir, this.#log))
-    const onUnreadable = unreadable.beginScan()
-    const [found] = await this.#track({ unsupported: 'remove', wanted: tree, limits: NO_LIMITS, onUnreadable })
-    const nowMs = Date.now()
-    const changes = await planChanges(found.node, tree)
-    if (!unreadable.isEmpty) for (const change of changes) await unreadable.setAside(change.path)
-    await restoreChanges(this.#snapshot, this.stateDir, changes, { dir: duplicatesDir(this.metaDir), files })
-    this.#tracked = await adoptTree(this.stateDir, tree, found, nowMs)
-    this.#scannedRoot = rootOf(tree)
-  }
-
-  get #index(): ScanIndex {
-    return { state: this.#tracked, snapshot: this.#snapshot.isIntact ? this.#snapshot.written : undefined }
   }
 }

@@ -32,7 +32,12 @@ export const PAGES_MUTANTS: UnitMutant[] = [
   lists('pages: a shared piece is overwritten', HASHES, 'pieces[place] === old', 'pieces[place] === undefined'),
   lists('pages: a first list is not hashed', HASHES, 'this.#above === undefined ? lists.keys() : '),
   lists('pages: a single block is forgotten', 'state/scan/hash-file.ts', 'blocksOf(base)', 'base.blocks'),
-  scan('pages: a state in doubt is not read again', 'state/store.ts', 'this.#partlyRead.add(name)', '{}'),
+  scan(
+    'pages: a state in doubt is not read again',
+    'state/snapshot/state-directory.ts',
+    'this.#partlyRead.add(name)',
+    '{}'
+  ),
   scan('pages: a commit skips an earlier scan', PAGES, ' || !sameNode(own.base, change.base)'),
   scan('pages: a commit takes a later write', SNAPSHOT, 'await checkAsScanned(changes, tracked, next.dir)'),
   scan(

@@ -8,20 +8,14 @@ import { distrust, NOTHING_TRACKED, type TrackedDir } from '../scan/tracked.js'
 import { type Change, type Operation, planChanges } from '../tree/changes.js'
 import { type DirNode, EMPTY_ROOT, rootOf, sameNode } from '../tree/tree.js'
 import { type Content, recordChanges } from './changed-bytes.js'
-import { isJournalTooLarge } from './disk-space.js'
 import { SnapshotJournal } from './journal.js'
+import { JournalLimit } from './journal-limit.js'
 import { checkAsScanned } from './large-files.js'
 import { type InstallPlan, type Scanned, withContent } from './next-state.js'
 import { Overlay } from './overlay.js'
 import { type Group, RecentGroups } from './recent-groups.js'
 import { SnapshotFiles } from './snapshot-files.js'
 
-/** A larger journal is checkpointed and emptied. */
-const JOURNAL_BYTES_MAX = 64 * 1024 * 1024
-/** So is one with more steps, whose replay would delay the start after a power cut by seconds. */
-const JOURNAL_STEPS_MAX = 250_000
-/** The free space is measured again when the journal has grown by this much. */
-const JOURNAL_GROWTH_BYTES = 64 * 1024
 /** With this many suspect files, the next check reads all files. */
 const SUSPECTS_MAX = 1000
 
@@ -52,6 +46,7 @@ export class Snapshot {
   writing: Promise<void> = Promise.resolve()
   readonly #options: SnapshotOptions
   readonly #journal: SnapshotJournal
+  readonly #limit: JournalLimit
   readonly #files: SnapshotFiles
   /** The committed state while the files lag behind it, and the content that they lack. */
   #ahead: { tracked: TrackedDir; overlay: Overlay } | undefined
@@ -62,14 +57,13 @@ export class Snapshot {
   #damaged = false
   /** Files to be read at the next check. */
   readonly #suspects = new Set<string>()
-  /** The journal's size when the disk last had room for it. */
-  #fittingBytes = 0
 
   private constructor(options: SnapshotOptions, journal: SnapshotJournal, files: SnapshotFiles) {
     this.#options = options
     this.dir = files.dir
     this.scratchDir = files.scratchDir
     this.#journal = journal
+    this.#limit = new JournalLimit(options.metaDir)
     this.#files = files
   }
 
@@ -281,7 +275,7 @@ export class Snapshot {
     const journal = this.#journal
     // Older groups must not be replayed before this one in two cases. A prepared file can be moved only once, and
     // changes after damage apply to the files as they are now.
-    const isWanted = journal.size > 0 && (content.staged.size > 0 || this.#isJournalLong())
+    const isWanted = journal.size > 0 && (content.staged.size > 0 || this.#limit.isReached(journal))
     if (journal.needsReset || this.#damaged || isWanted) {
       await this.#restartJournal(journal.root, new Set(content.staged.values()))
     }
@@ -293,15 +287,6 @@ export class Snapshot {
     const group = kept && { ...kept, base: this.root, root }
     if (group !== undefined) this.recent.add(group)
     return group
-  }
-
-  #isJournalLong(): boolean {
-    const { size, steps } = this.#journal
-    if (size > JOURNAL_BYTES_MAX || steps > JOURNAL_STEPS_MAX) return true
-    if (Math.abs(size - this.#fittingBytes) < JOURNAL_GROWTH_BYTES) return false
-    if (isJournalTooLarge(size, this.#options.metaDir)) return true
-    this.#fittingBytes = size
-    return false
   }
 
   async #writeOverlay(): Promise<void> {

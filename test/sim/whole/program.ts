@@ -54,7 +54,7 @@ function lowerable(file: string, name: string, usual: string, small: number): Re
 
 const SMALL_LIMITS = [
   lowerable('node/driver/journal.ts', 'RESET_BYTES', '4 * 1024 * 1024', 300),
-  lowerable('state/snapshot/snapshot.ts', 'JOURNAL_BYTES_MAX', '64 * 1024 * 1024', 1500),
+  lowerable('state/snapshot/journal-limit.ts', 'JOURNAL_BYTES_MAX', '64 * 1024 * 1024', 1500),
   lowerable('state/tree/changes.ts', 'INLINE_BYTES_MAX', '8 * 1024 * 1024', 100)
 ]
 
