@@ -5,11 +5,14 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { HostFiles } from '../../../src/contract/sandbox/host-files.js'
-import { isNotifying } from '../../../src/system/inotify.js'
+import { watchPath } from '../../../src/system/path-watch.js'
 import { needs } from '../../helpers/needs.js'
 import { makeDir } from './helpers.js'
 
-const WATCHES = needs('ext4, XFS or Btrfs', isNotifying('/') && isNotifying(tmpdir()))
+const WATCHES = needs(
+  'readable directories of ext4, XFS or Btrfs on the way to TMPDIR',
+  watchPath(join(tmpdir(), 'any name'))
+)
 
 it('where paths cannot be watched, only a change of the system may be noticed late', () => {
   const dir = join(makeDir(), 'not \ufffd watched')
@@ -41,7 +44,8 @@ describe('a watched path', WATCHES, () => {
     return { at, path, host }
   }
 
-  it('is not looked at while only its neighbours and its content change', () => {
+  // A mount anywhere on the machine at this moment rightly causes a look.
+  it('is not looked at while only its neighbours and its content change', { retry: 3 }, () => {
     const { at, host } = makeWay()
     for (const name of ['a/new', 'c/new', 'c/cfg/new']) fs.writeFileSync(at(name), '')
     const looks = [vi.spyOn(fs, 'statSync'), vi.spyOn(fs, 'lstatSync')]
