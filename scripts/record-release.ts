@@ -2,6 +2,7 @@
  * Records this version's public interface and stored data, against which later versions are tested:
  * `npm run record:release`. test/fixtures/releases/README.md describes the files.
  */
+import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { cp, mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -10,14 +11,18 @@ import type { LedgerSummary, NodeStatus } from '../src/admin/index.js'
 import { VERSION } from '../src/base/package.js'
 import { type ContractEvent, HotPocketClient } from '../src/client/node.js'
 import { fillIn, QUESTIONS, readPlace, sendRequest } from '../test/helpers/admin-questions.js'
-import { runJson } from '../test/helpers/cli.js'
-import { askOverHttp, type Sample, startDevnet, USER_QUESTIONS } from '../test/helpers/release.js'
+import { runCli, runJson } from '../test/helpers/cli.js'
+import { askOverHttp, type Sample, startDevnet, tellOutcome, USER_QUESTIONS } from '../test/helpers/release.js'
 import { readSurface, type Surface, shapeOf } from '../test/helpers/surface.js'
 import { waitUntil } from '../test/helpers/wait.js'
 
 const COUNTER = `import { Refusal, serve } from './hp-contract.mjs'
 
-serve(({ text }, ledger) => {
+function handle({ text, file }, ledger) {
+  if (file) return void ledger.state.set('note', { id: file.id, large: 2n ** 64n })
+  if (text === 'note') return ledger.files.get(ledger.state.get('note').id).read().toString()
+  if (text === 'large') return String(ledger.state.get('note').large + 1n)
+  if (text === 'crash') process.exit(1)
   const total = ledger.state.get('total', 0)
   if (text === 'get') return total
   if (text === 'log') return ledger.state.range({ prefix: 'log/' }).entries.map(([, amount]) => amount).join()
@@ -27,7 +32,9 @@ serve(({ text }, ledger) => {
   ledger.state.set('log/' + String(total).padStart(4, '0'), amount)
   ledger.emit('counter/added', { total: total + amount })
   return total + amount
-})
+}
+
+serve(handle, { mayUpload: () => true })
 `
 
 const NOTES = `from hp_contract import serve
@@ -38,10 +45,19 @@ def handle(request, ledger):
     return [text for (text,) in ledger.db.execute("select text from note order by rowid")]
 
 
-serve(handle, migrations=["create table note(text)"])
+# Above 1 MiB, the node itself writes the database's pages.
+PADDING = "create table padding as select zeroblob(1200000)"
+
+serve(handle, migrations=["create table note(text)", PADDING])
 `
 
-const PACKED = ['network', 'sqlite-network', 'project', 'node2.hpb', 'ledgers.hpl']
+const DICE = `[ "$(cat)" = throw ] && od -An -N8 -tx8 /dev/urandom >> throws
+cat throws
+`
+
+const PACKED = ['network', 'sqlite-network', 'adapted-network', 'project', 'node2.hpb', 'ledgers.hpl']
+/** The public key of the first test vector of RFC 8032. */
+const GUEST = 'd75a980182b10ab7d54bfed3c964073a0ee172f3daa62325af021a68f707511a'
 const folder = new URL(`../test/fixtures/releases/${VERSION.split('.')[1]}/`, import.meta.url)
 const stops: (() => Promise<void>)[] = []
 const start = (...args: string[]) => startDevnet(args, (stop) => stops.push(stop))
@@ -54,14 +70,19 @@ async function awaitNextLedger(node: string): Promise<void> {
   await waitUntil('the next ledger', async () => (await readStatus(node)).seq > seq)
 }
 
+async function setInFile(path: string, settings: object): Promise<void> {
+  await writeFile(path, JSON.stringify({ ...JSON.parse(await readFile(path, 'utf8')), ...settings }))
+}
+
 /** Makes a project as `init` does, and gives it another contract. */
 async function makeProject(name: string, template: string, file: string, contract: string): Promise<void> {
   await runJson(['init', name, '--template', template])
   await writeFile(join(name, 'bin', file), contract)
   // The tests send plain lines to the network of every release.
-  const path = join(name, 'contract.json')
-  await writeFile(path, JSON.stringify({ ...JSON.parse(await readFile(path, 'utf8')), unsignedinputs: 'on' }))
+  await setInFile(join(name, 'contract.json'), { unsignedinputs: 'on' })
 }
+
+const deployCounter = () => runCli(['deploy', 'network/node1', 'network/node2', 'network/node3', 'counter', '--wait'])
 
 /** Sends signed requests, before and after a deploy, and one that a node signs. Saves one receipt. */
 async function useCounter(url: string): Promise<ContractEvent[]> {
@@ -70,13 +91,30 @@ async function useCounter(url: string): Promise<ContractEvent[]> {
   await client.request('add 2')
   await mkdir('counter/public')
   await writeFile('counter/public/index.html', '<h1>Counter</h1>\n')
-  await runJson(['deploy', 'network/node1', 'network/node2', 'network/node3', 'counter', '--wait'])
+  assert.equal((await deployCounter()).code, 0)
   await save('receipt.json', (await client.request('add 3', { receipt: true })).receipt)
   await askOverHttp(url, { method: 'POST', path: '/v1/request', body: 'add 4' })
   const events: ContractEvent[] = []
   for await (const event of subscription) if (events.push(event) === 3) break
   await client.close()
   return events
+}
+
+/** Leaves an upload, a stopped request and an undone deploy in the ledgers. Returns tickets with their outcomes. */
+async function troubleCounter(url: string): Promise<Record<string, string>> {
+  const client = await HotPocketClient.connect(url, { sign: true })
+  await client.upload(Buffer.from('an uploaded note'))
+  const outcomes: Record<string, string> = {}
+  for (const message of ['get', 'crash']) {
+    let ticket = ''
+    const outcome = await tellOutcome(client.request(message, { onTicket: (made) => (ticket = made) }))
+    outcomes[ticket] = outcome
+  }
+  assert.deepEqual(Object.values(outcomes), ['9', 'contract_error'])
+  await client.close()
+  await writeFile('counter/bin/contract.mjs', `throw new Error('this program cannot start')\n${COUNTER}`)
+  assert.equal((await deployCounter()).code, 1)
+  return outcomes
 }
 
 /** A copy of the stored network is asked, because the tests ask again, and a revoked invitation stays revoked. */
@@ -97,10 +135,14 @@ async function recordSurface(): Promise<void> {
   await save('surface.json', surface)
 }
 
-async function recordCounter(): Promise<void> {
+async function recordCounter(throws: string): Promise<void> {
   await makeProject('counter', 'node', 'contract.mjs', COUNTER)
-  const { userUrls, stop } = await start('--dir', 'network', '--contract', './counter')
+  await (await start('--dir', 'network', '--contract', './counter')).stop()
+  for (const number of [1, 2, 3, 4]) await setInFile(`network/node${number}/cfg/hp.cfg`, { restrict: true })
+  const { userUrls, stop } = await start('--dir', 'network')
   const events = await useCounter(userUrls[0] as string)
+  const outcomes = await troubleCounter(userUrls[0] as string)
+  await runJson(['peers', 'admit', 'network/node1', GUEST])
   await awaitNextLedger('network/node2')
   await runJson(['backup', 'network/node2', 'node2.hpb'])
   const { seq: exported, networkId } = await readStatus('network/node1')
@@ -112,26 +154,43 @@ async function recordCounter(): Promise<void> {
   const sample: Sample = {
     lastLedger: last.seq,
     exported,
-    answers: { get: '9', log: '2,3,4' },
+    answers: { get: '9', log: '2,3,4', note: 'an uploaded note', large: String(2n ** 64n + 1n) },
     events,
+    outcomes,
+    guests: [GUEST],
+    throws,
     receipt: { network: networkId, request: 'add 3', answer: '5' }
   }
   await save('sample.json', sample)
 }
 
+/** The node is killed, because a clean stop empties the journal of its state. */
 async function recordDatabase(): Promise<void> {
   await makeProject('notes', 'python', 'contract.py', NOTES)
-  const { userUrls, stop } = await start('--dir', 'sqlite-network', '--contract', './notes', '--nodes', '1')
+  const { userUrls, pids, stop } = await start('--dir', 'sqlite-network', '--contract', './notes', '--nodes', '1')
   const client = await HotPocketClient.connect(userUrls)
   for (const note of ['one', 'two']) await client.request(note)
+  process.kill(pids[0] as number, 'SIGKILL')
   await client.close()
-  await awaitNextLedger('sqlite-network/node1')
   await stop()
+}
+
+/** Returns what a program under an adapter has drawn from the agreed random bytes. */
+async function recordAdapted(): Promise<string> {
+  await writeFile('dice.sh', DICE)
+  const program = ['--adapter', 'stdio', '--contract', './dice.sh']
+  const { userUrls, stop } = await start('--dir', 'adapted-network', ...program, '--nodes', '2')
+  const client = await HotPocketClient.connect(userUrls)
+  const throws = await client.request<string>('throw')
+  await client.close()
+  await awaitNextLedger('adapted-network/node1')
+  await stop()
+  return throws
 }
 
 /** Logs and the files' owners would name the recording machine. */
 async function pack(): Promise<void> {
-  const options = ['--exclude=*/node?/log/*', '--owner=0', '--group=0', '--numeric-owner']
+  const options = ['--exclude=*/node?/log/*', '--exclude=*.sock', '--owner=0', '--group=0', '--numeric-owner']
   const tar = execFileSync('tar', ['-c', ...options, ...PACKED], { maxBuffer: 256 * 1024 * 1024 })
   const params = { [constants.BROTLI_PARAM_LGWIN]: 24 }
   await writeFile(new URL('files.tar.br', folder), brotliCompressSync(tar, { params }))
@@ -143,7 +202,7 @@ try {
   process.chdir(work)
   await mkdir(folder, { recursive: true })
   await runJson(['init', 'project'])
-  await recordCounter()
+  await recordCounter(await recordAdapted())
   await recordSurface()
   await recordDatabase()
   await pack()

@@ -5,6 +5,9 @@ import type { RecordedAnswer } from './surface.js'
 
 type Question = Omit<RecordedAnswer, 'shape'>
 
+/** The public key of the second test vector of RFC 8032. */
+const STRANGER = '3d4017c3e843895a92b70aa74d1b7ebc9c982ccf2ec4968cc0cd55f12af4660c'
+
 /** One request for each route of the admin socket, in an order that leaves a network of four as it was. */
 export const QUESTIONS: Question[] = [
   { method: 'GET', path: '/v1/id' },
@@ -32,6 +35,9 @@ export const QUESTIONS: Question[] = [
   { method: 'POST', path: '/v1/peers/ban', body: { peer: '{peer}', reason: 'a test', seconds: 60 } },
   { method: 'POST', path: '/v1/peers/unban', body: { peer: '{peer}' } },
   { method: 'POST', path: '/v1/peers/connect', body: { address: '{address}' } },
+  { method: 'POST', path: '/v1/peers/admit', body: { peer: STRANGER } },
+  { method: 'GET', path: '/v1/guests' },
+  { method: 'POST', path: '/v1/peers/expel', body: { peer: STRANGER } },
   { method: 'GET', path: '/v1/programs' },
   { method: 'POST', path: '/v1/programs/describe', body: { hash: '00'.repeat(32) } },
   { method: 'POST', path: '/v1/invitations', body: { key: '{peer}', expiresMs: Number.MAX_SAFE_INTEGER } },

@@ -3,7 +3,7 @@ import { once } from 'node:events'
 import { readdirSync, readFileSync } from 'node:fs'
 import { mkdir } from 'node:fs/promises'
 import { brotliDecompressSync } from 'node:zlib'
-import type { ContractEvent } from '../../src/client/node.js'
+import type { ContractEvent, HotPocketClientError } from '../../src/client/node.js'
 import { MAIN } from './node-process.js'
 import { findFreeRow } from './ports.js'
 import type { Surface, UserQuestion } from './surface.js'
@@ -19,12 +19,19 @@ export interface Sample {
   answers: Record<string, string>
   /** All events of the stored ledgers. */
   events?: ContractEvent[]
+  /** Tickets of stored requests, each with its answer or its error's code. */
+  outcomes?: Record<string, string>
+  /** The keys that the first node has admitted. */
+  guests?: string[]
+  /** The random bytes that the program of adapted-network/ has stored. */
+  throws?: string
   /** What receipt.json proves. */
   receipt?: { network: string; request: string; answer: string }
 }
 
 export interface RunningNetwork {
   userUrls: string[]
+  pids: number[]
   stop(): Promise<void>
 }
 
@@ -79,11 +86,14 @@ export async function startDevnet(
     said += chunk
     if (said.endsWith('\n}\n')) break
   }
-  const { nodes } = JSON.parse(said) as { nodes: { userUrl: string }[] }
-  return { userUrls: nodes.map(({ userUrl }) => userUrl), stop }
+  const { nodes } = JSON.parse(said) as { nodes: { userUrl: string; pid: number }[] }
+  return { userUrls: nodes.map(({ userUrl }) => userUrl), pids: nodes.map(({ pid }) => pid), stop }
 }
 
 export async function askOverHttp(userUrl: string, { method, path, body }: UserQuestion) {
   const response = await fetch(new URL(path, userUrl.replace(/^ws/, 'http')), { method, body })
   return { status: response.status, value: (await response.json()) as unknown }
 }
+
+export const tellOutcome = (call: Promise<unknown>): Promise<string> =>
+  call.then(String, (error: HotPocketClientError) => error.code)

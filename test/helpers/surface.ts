@@ -54,7 +54,7 @@ export interface RecordedAnswer {
   shape: Shape
 }
 
-/** The names and types of a JSON value; 'null' where nothing more is known. */
+/** The names and types of a JSON value; 'null' where nothing more is known. A name ends with `?` if some items of a list lack it. */
 export type Shape = string | [Shape] | { [name: string]: Shape }
 
 function describeCommand(command: Command): CommandSurface {
@@ -116,8 +116,14 @@ function merge(one: Shape, other: Shape): Shape {
   if (Array.isArray(one) || Array.isArray(other)) {
     return Array.isArray(one) && Array.isArray(other) ? [merge(one[0], other[0])] : one
   }
-  const names = [...new Set([...Object.keys(one), ...Object.keys(other)])]
-  return Object.fromEntries(names.map((name) => [name, merge(one[name] ?? 'null', other[name] ?? 'null')]))
+  const names = new Set([...Object.keys(one), ...Object.keys(other)].map((name) => name.replace(/\?$/, '')))
+  const partOf = (shape: Record<string, Shape>, name: string) => shape[name] ?? shape[`${name}?`] ?? 'null'
+  return Object.fromEntries(
+    [...names].map((name) => [
+      name in one && name in other ? name : `${name}?`,
+      merge(partOf(one, name), partOf(other, name))
+    ])
+  )
 }
 
 export function shapeOf(value: unknown): Shape {
@@ -137,5 +143,8 @@ export function findMissing(shape: Shape, value: unknown, path = 'answer'): stri
     return value.flatMap((part, index) => findMissing(shape[0], part, `${path}[${index}]`))
   }
   const parts = value as Record<string, unknown>
-  return Object.entries(shape).flatMap(([name, part]) => findMissing(part, parts[name], `${path}.${name}`))
+  return Object.entries(shape).flatMap(([name, part]) => {
+    const found = name.endsWith('?') ? (parts[name.slice(0, -1)] ?? null) : parts[name]
+    return findMissing(part, found, `${path}.${name}`)
+  })
 }

@@ -22,6 +22,7 @@ import {
   readReleaseSample,
   readReleaseSurface,
   startDevnet,
+  tellOutcome,
   unpackRelease
 } from '../helpers/release.js'
 import { listSetAside } from '../helpers/set-aside.js'
@@ -60,6 +61,14 @@ async function expectEvents({ userUrls }: RunningNetwork, events: ContractEvent[
   await client.close()
 }
 
+async function expectOutcomes({ userUrls }: RunningNetwork, outcomes: Record<string, string>): Promise<void> {
+  const client = await HotPocketClient.connect(userUrls)
+  onCleanup(() => client.close())
+  for (const [ticket, outcome] of Object.entries(outcomes))
+    expect(await tellOutcome(client.outcome(ticket))).toBe(outcome)
+  await client.close()
+}
+
 const awaitNewestWire = (node: string) =>
   waitUntil(
     'the newest wire version',
@@ -76,7 +85,7 @@ async function expectSound(dir: string, nodes: number): Promise<void> {
 }
 
 describe.each(listReleases())('what release 0.%s has stored', (name) => {
-  const { lastLedger, exported, answers, events = [] } = readReleaseSample(name)
+  const { lastLedger, exported, answers, events = [], outcomes = {}, guests } = readReleaseSample(name)
 
   it('is a network that goes on, and answers its operators and users as before', async () => {
     const base = await makeTempDir()
@@ -94,6 +103,10 @@ describe.each(listReleases())('what release 0.%s has stored', (name) => {
     const { seq } = await callJson<NodeStatus>(['status', node])
     await waitUntil('the next ledger', async () => (await callJson<NodeStatus>(['status', node])).seq > seq)
     if (events.length > 0) await expectEvents(network, events)
+    await expectOutcomes(network, outcomes)
+    if (guests !== undefined) {
+      expect((await adminRequest(node, '/v1/guests')).map(({ publicKey }) => publicKey)).toEqual(guests)
+    }
     const faults: string[] = []
     for (const { shape, status, ...question } of readReleaseSurface(name).userAnswers ?? []) {
       const answer = await askOverHttp(network.userUrls[0] as string, question)
@@ -164,10 +177,10 @@ describe('what else release 0.2 has stored', () => {
   })
 })
 
-describe('what else release 0.3 has stored', () => {
+describe.each(['3', '4'])('what else release 0.%s has stored', (name) => {
   it('is a network with a database, which goes on', needsLanguage('python'), async () => {
     const base = await makeTempDir()
-    await unpackRelease('3', base)
+    await unpackRelease(name, base)
     const dir = join(base, 'sqlite-network')
     const network = await startNetwork(dir)
     const client = await HotPocketClient.connect(network.userUrls)
@@ -175,6 +188,20 @@ describe('what else release 0.3 has stored', () => {
     expect(await client.request('three')).toEqual(['one', 'two', 'three'])
     await network.stop()
     await expectSound(dir, 1)
+  })
+})
+
+describe('the adapted program that release 0.4 has stored', () => {
+  it('keeps its random bytes', async () => {
+    const base = await makeTempDir()
+    await unpackRelease('4', base)
+    const dir = join(base, 'adapted-network')
+    const network = await startNetwork(dir)
+    const client = await HotPocketClient.connect(network.userUrls)
+    onCleanup(() => client.close())
+    expect(await client.request('show')).toBe(readReleaseSample('4').throws)
+    await network.stop()
+    await expectSound(dir, 2)
   })
 })
 
@@ -233,7 +260,8 @@ describe('a project as init made it', () => {
   for (const [release, project, language] of [
     ['2', 'project', 'node'],
     ['2', 'pyproject', 'python'],
-    ['3', 'project', 'node']
+    ['3', 'project', 'node'],
+    ['4', 'project', 'node']
   ] as const) {
     it(`runs with the ${language} library of release 0.${release}`, needsLanguage(language), async () => {
       const base = await makeTempDir()
