@@ -32,5 +32,12 @@ export const OUTPUT_UNIT_MUTANTS: UnitMutant[] = [
     "own.status === 'ok' && own.stateRoot === agreed.stateRoot",
     "own.status === 'ok'",
     'node/executor'
+  ),
+  mutant(
+    'an unrepeatable state is lost with its outputs at a restart',
+    'node/execution/resume.ts',
+    ' && !(await needsNoOutputs(ledgers, seq, run.result))',
+    '',
+    'node/execution-records'
   )
 ]

@@ -49,7 +49,8 @@ async function judgePlot(mutant: PlotMutant): Promise<Verdict> {
   if (found === null) return { killer: null, by: 'by no plot' }
   const { seed, games, plot, outcome } = found
   const { end } = await (await loadPlotter()).play(mutant.where, plot)
-  return verdictOf(seed, `plots, seed ${seed}, game ${games}: ${outcome.end}`, end === 'lost')
+  const by = games === 0 ? 'a plot that was written by hand' : `plots, seed ${seed}, game ${games}`
+  return verdictOf(seed, `${by}: ${outcome.end}`, end === 'lost')
 }
 
 async function judgeWhole(mutant: WholeMutant): Promise<Verdict> {

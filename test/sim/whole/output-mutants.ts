@@ -33,22 +33,5 @@ export const OUTPUT_MUTANTS: WholeMutant[] = [
     ],
     expected: ['false-notice'],
     override: OWN_OUTPUTS
-  },
-  {
-    name: 'separate outputs: an unrepeatable state is lost with its outputs at a restart',
-    replacements: [
-      { file: 'node/execution/resume.ts', from: ' && !(await needsNoOutputs(ledgers, seq, run.result))', to: '' }
-    ],
-    expected: ['no-progress'],
-    override: {
-      ...OWN_OUTPUTS,
-      n: 2,
-      quorum: 2,
-      speaks: true,
-      crashEveryMs: 200,
-      powerShare: 1,
-      downMs: 10,
-      inputEveryMs: 20
-    }
   }
 ]

@@ -41,7 +41,7 @@ export const ROLLOUT_MUTANTS: WholeMutant[] = [
       {
         file: STORE,
         from: 'if (changed === null) return',
-        to: 'if (changed === null && (await describeFiles(this.#dir))[0]?.hash === manifest.files[0]?.hash) return\nif (changed === null) return'
+        to: 'if ((await describeFiles(this.#dir).catch(() => []))[0]?.hash === manifest.files[0]?.hash) return\nif (changed === null) return'
       }
     ],
     expected: ['program'],

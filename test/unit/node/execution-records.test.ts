@@ -3,7 +3,7 @@ import { symlink, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { ClassicLevel } from 'classic-level'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { encodeOutputList } from '../../../src/codec/index.js'
+import { EMPTY_OUTPUTS_ROOT, encodeOutputList } from '../../../src/codec/index.js'
 import { blake3Hex } from '../../../src/crypto/index.js'
 import { decodeExecutionRecord, encodeExecutionRecord } from '../../../src/ledger/execution-record.js'
 import { ATTEMPTS_MAX, LedgerStoreError, verifyChain } from '../../../src/ledger/index.js'
@@ -147,6 +147,15 @@ describe('the last execution before a restart', () => {
       await rig.close(resultOf('mine'))
     }
     expect(await findUncommittedRun(rig.ledgers, state)).toBeNull()
+  })
+
+  it('is found without its outputs if the next ledger has agreed on its state alone', async () => {
+    const { rig, state } = await executed()
+    await rig.close({ status: 'state-only', stateRoot: AFTER, outputsRoot: EMPTY_OUTPUTS_ROOT })
+    expect(await findUncommittedRun(rig.ledgers, state)).toBeNull()
+    const config = { ...GENESIS.config, interface: 'hotpocket' as const }
+    vi.spyOn(rig.ledgers, 'getGenesis').mockReturnValue({ ...GENESIS, config })
+    expect(await findUncommittedRun(rig.ledgers, state)).toMatchObject({ outputs: [], lacksOutputs: true })
   })
 
   it('has its state made durable, in case that only the state directory holds it', async () => {
