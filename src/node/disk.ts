@@ -121,7 +121,7 @@ function logKeyAccess({ contract }: NodeConfig, log: Logger): void {
   if (contract.getsKey) log.info('the contract gets the secret key of this node, because "contractkey" is set')
   else
     log.info(
-      'the contract gets an empty private_key: if it signs with the key of this node, read SECURITY.md and set "contractkey"'
+      'the contract gets an empty private_key: if it signs with the key of this node, read "Security" in docs/reference/coming-from-hotpocket.md and set "contractkey"'
     )
 }
 

@@ -5,7 +5,7 @@ const POLL_MS = 1000
 const POLL_TIMEOUT_MS = 5000
 
 /** The status is 0 when the node did not answer. */
-export class ConsoleError extends Error {
+export class CallError extends Error {
   constructor(
     readonly status: number,
     message: string
@@ -33,10 +33,10 @@ export async function request<T>(
       ...post
     })
     const answer = await response.json()
-    if (!response.ok) throw new ConsoleError(response.status, answer.error)
+    if (!response.ok) throw new CallError(response.status, answer.error)
     return answer
   } catch (error) {
-    throw error instanceof ConsoleError ? error : new ConsoleError(0, 'the node does not answer')
+    throw error instanceof CallError ? error : new CallError(0, 'the node does not answer')
   } finally {
     clearTimeout(timer)
   }
@@ -57,8 +57,8 @@ export async function signOut(): Promise<void> {
 }
 
 /** Fetches a path once a second while the tab is visible. The last value outlives an error. */
-export function usePolled<T>(path: string, isPaused = false): { value?: T; error?: ConsoleError } {
-  const [state, setState] = useState<{ value?: T; error?: ConsoleError }>({})
+export function usePolled<T>(path: string, isPaused = false): { value?: T; error?: CallError } {
+  const [state, setState] = useState<{ value?: T; error?: CallError }>({})
   useEffect(() => {
     let isActive = !isPaused
     const poll = async (): Promise<void> => {
@@ -66,7 +66,7 @@ export function usePolled<T>(path: string, isPaused = false): { value?: T; error
         if (!document.hidden) {
           await request<T>(path, { timeoutMs: POLL_TIMEOUT_MS }).then(
             (value) => isActive && setState({ value }),
-            (error: ConsoleError) => isActive && setState((last) => ({ ...last, error }))
+            (error: CallError) => isActive && setState((last) => ({ ...last, error }))
           )
         }
         await new Promise((resolve) => setTimeout(resolve, POLL_MS))

@@ -30,10 +30,6 @@ export class Outsiders {
     this.time = new TimeShare(limits.outsiderShare, limits.outsiderBurstMs)
   }
 
-  get restingCount(): number {
-    return this.#resting?.paused.length ?? 0
-  }
-
   add(socket: Socket): void {
     if (this.#isOver || this.#sockets.has(socket)) return
     this.#sockets.add(socket)

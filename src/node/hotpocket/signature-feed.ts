@@ -78,7 +78,7 @@ export class SignatureFeed implements SignatureSource {
         if (peer !== null) await this.#follow(peer)
       } catch (error) {
         if (error instanceof CodecError && peer !== null) network.report(peer, 'wrong-answer', error.message)
-        // An older release does not know the protocol, and reconnects when it is updated.
+        // Asking again soon does not help with a peer that lacks the protocol.
         if (error instanceof RequestError && error.code === 'unsupported') retryAtMs += STREAM_MS
         log.debug(`output signatures of ${validator} do not come: ${messageOf(error)}`)
       }

@@ -67,7 +67,7 @@ class Ledger:
     def db(self) -> sqlite3.Connection:
         """The SQLite database `state/db.sqlite`. A request that fails changes nothing in it, and a read cannot change it.
 
-        Each request gets a new connection, whose transactions nest inside the ledger's. `rollback()` undoes the request's
+        Each request gets a fresh `db`, whose transactions nest inside the ledger's. `rollback()` undoes the request's
         changes since its last `commit()`. Changes outside of a BEGIN need no commit.
         """
         return self._transaction.open()

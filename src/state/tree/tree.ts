@@ -1,4 +1,4 @@
-import { blake3, blake3Hex, taggedHash, toHex } from '../../crypto/index.js'
+import { taggedHash, toHex } from '../../crypto/index.js'
 import type { Hash } from '../../model/index.js'
 import { StateError } from '../disk/errors.js'
 import { BLOCK_BYTES, LINK_BYTES_MAX, LIST_FANOUT, NAME_BYTES_MAX } from '../disk/limits.js'
@@ -114,14 +114,6 @@ export function listDepth(size: number): number {
 /** Content hash from the block hashes (32 bytes each). */
 export function contentHash(blocks: Uint8Array): Hash {
   return BlockHashes.of(blocks).hash
-}
-
-/** Content hash of bytes in memory. */
-export function hashContent(bytes: Uint8Array): Hash {
-  if (bytes.length <= BLOCK_BYTES) return blake3Hex(bytes)
-  const hashes: Buffer[] = []
-  for (let at = 0; at < bytes.length; at += BLOCK_BYTES) hashes.push(blake3(bytes.subarray(at, at + BLOCK_BYTES)))
-  return contentHash(Buffer.concat(hashes))
 }
 
 /** Hash of block `index` of a file. */

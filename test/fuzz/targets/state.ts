@@ -17,12 +17,12 @@ import {
   decodeListing,
   encodeListing,
   encodeRootChunk,
-  hashContent,
   type ListingEntry,
   NO_BLOCKS,
   rootOf,
   type TreeNode
 } from '../../../src/state/tree/tree.js'
+import { hashContent } from '../../unit/state/naive-root.js'
 import { mutateBytes } from '../engine/mutate/bytes.js'
 import { claim, target } from '../engine/target.js'
 import { hashBytes, hashHex, makeTempDir, silent, textOf, utf8 } from './shared.js'

@@ -35,7 +35,8 @@ async function startServer(share: number) {
     outsiders.end()
     server.close()
   })
-  return { outsiders, state, join, sockets }
+  const countPaused = () => [...sockets.values()].filter((socket) => socket.isPaused()).length
+  return { outsiders, state, join, sockets, countPaused }
 }
 
 const MORE = Buffer.alloc(9000)
@@ -43,10 +44,10 @@ const MORE = Buffer.alloc(9000)
 describe('outsiders', { timeout: 60_000 }, () => {
   it('wait together while the node is busy; a member does not, nor who has only come', async () => {
     // 5 ms of work cost years.
-    const { outsiders, join, sockets } = await startServer(1e-9)
+    const { outsiders, join, sockets, countPaused } = await startServer(1e-9)
     const [flooder, member, newcomer] = [await join(), await join(), await join()]
     member.socket.write(MORE)
-    await until('what the member says', () => member.got() === MORE.length && outsiders.restingCount > 0)
+    await until('what the member says', () => member.got() === MORE.length && countPaused() > 0)
     flooder.socket.write(MORE)
     newcomer.socket.write('hello')
     await until('the newcomer is heard', () => newcomer.got() === 5)
@@ -62,23 +63,23 @@ describe('outsiders', { timeout: 60_000 }, () => {
   })
 
   it('are read as fast as they go while nobody else needs the node', async () => {
-    const { outsiders, state, join } = await startServer(1e-9)
+    const { state, join, countPaused } = await startServer(1e-9)
     state.isBusy = false
     const { socket, got } = await join()
     for (let sent = 1; sent <= 20; sent++) {
       socket.write(MORE)
       await until('all of it', () => got() === sent * MORE.length)
-      expect(outsiders.restingCount).toBe(0)
+      expect(countPaused()).toBe(0)
     }
   })
 
   it('are read again after a while', async () => {
-    const { outsiders, join } = await startServer(0.5)
+    const { join, countPaused } = await startServer(0.5)
     const { socket, got } = await join()
     for (let sent = 1; sent <= 10; sent++) {
       socket.write(MORE)
       await until('all of it', () => got() === sent * MORE.length)
     }
-    await until('nobody waits', () => outsiders.restingCount === 0)
+    await until('nobody waits', () => countPaused() === 0)
   })
 })

@@ -2,7 +2,8 @@ import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { Pacer } from '../../../src/state/disk/pacer.js'
 import { updateDir } from '../../../src/state/tree/directory.js'
-import { EMPTY_DIR, encodeListing, hashContent, type TreeNode } from '../../../src/state/tree/tree.js'
+import { EMPTY_DIR, encodeListing, type TreeNode } from '../../../src/state/tree/tree.js'
+import { hashContent } from './naive-root.js'
 
 /** Sets or removes a run of names. Entries of 1,024 bytes make pages and listings end exactly on a block boundary. */
 const edit = fc.record({

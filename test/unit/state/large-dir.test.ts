@@ -20,7 +20,8 @@ const { chunkOfNode } = await import('../../../src/state/tree/chunks.js')
 const { makeDir, updateDir } = await import('../../../src/state/tree/directory.js')
 const { Pacer } = await import('../../../src/state/disk/pacer.js')
 const { BLOCK_BYTES, LIST_FANOUT } = await import('../../../src/state/disk/limits.js')
-const { blockCount, encodeListing, hashContent, makeFile } = await import('../../../src/state/tree/tree.js')
+const { blockCount, encodeListing, makeFile } = await import('../../../src/state/tree/tree.js')
+const { hashContent } = await import('./naive-root.js')
 
 const ENTRIES = 20_000
 let dir: DirNode

@@ -22,12 +22,13 @@ export function naiveLevels(blocks: Buffer): Buffer[] {
   return [blocks, ...naiveLevels(Buffer.concat(hashes))]
 }
 
+export function hashContent(content: Uint8Array): string {
+  const blocks = Buffer.concat(cut(Buffer.from(content), 65_536).map((block) => blake3(block)))
+  return (content.length === 0 ? blake3(content) : naiveLevels(blocks).at(-1)!).toString('hex')
+}
+
 function sizeAndHash(content: Buffer): Buffer {
-  const blocks = Buffer.concat(cut(content, 65_536).map((block) => blake3(block)))
-  return Buffer.concat([
-    number(content.length, 8),
-    content.length === 0 ? blake3(content) : naiveLevels(blocks).at(-1)!
-  ])
+  return Buffer.concat([number(content.length, 8), Buffer.from(hashContent(content), 'hex')])
 }
 
 function kindAndRest(file: string): [number, Buffer] {
